@@ -22,17 +22,12 @@ RACE     := -race '$(GCFLAGS) -d=checkptr=0'
 # It also has each process wait for a second before it ends, and there are many. Huge pages
 # for its own memory save it an eighth of its time.
 export GORACE ?= atexit_sleep_ms=0 no_huge_pages_for_shadow=0
-# It makes tests several times as slow, so `make test-all` runs these packages without it, and
-# with it only those of their tests that are there for goroutines that share memory.
-# `go test -race ./...` runs everything with it.
-# The longest come first, as two packages are tested at once.
-ALONE    := ./cmd/... ./server/store ./engine/... ./server/internal/agingtest ./server/internal/accessdiff ./internal/effect ./server/internal/bulk ./schema/...
-# The longest of the packages that test a running server.
-APIS     := ./server ./server/internal/spicedb ./server/internal/pembaapi ./server/portal/internal/e2e
-OTHERS    = ./server/replica $(filter-out $(shell $(GO) list $(ALONE) ./server/chaos ./server/replica ./server/portal $(APIS)),$(shell $(GO) list ./...))
-# Selects the short tests of the portal and of APIS for the race detector. Put "Race" in the name
-# of a new test that makes concurrent calls.
-CONCURRENT := Race|Concurren|Watch|Stream|Beside|Overtakes|Together|Once|Wait|Connect|Reconnect|KeyRate|Ready|DefaultConsistency
+# Groups of packages. The longest come first, as two packages are tested at once.
+CORE     := ./server/store ./engine/... ./server/internal/agingtest ./server/internal/accessdiff ./internal/effect ./server/internal/bulk ./schema/...
+APIS     := ./server ./server/internal/spicedb ./server/internal/pembaapi
+PORTAL   := ./server/portal ./server/portal/internal/e2e
+# A new package is in this group, unless another one names it.
+OTHERS    = ./server/replica $(call except,./...,./cmd/... $(CORE) $(APIS) $(PORTAL) ./server/chaos ./server/replica)
 # The settings of a release, so that the binary, the tests and the release share what is
 # compiled, and so do all checkouts on a machine. Builds that tests start inherit them.
 export GOFLAGS := $(filter-out -trimpath $(GCFLAGS),$(shell $(GO) env GOFLAGS)) -trimpath $(GCFLAGS)
@@ -47,22 +42,28 @@ unexport PEMBA_DATA_DIR PEMBA_ENDPOINT PEMBA_TOKEN PEMBA_INSECURE PEMBA_CA PEMBA
 ROOMY    := GOGC=300 GODEBUG=madvdontneed=0
 GOTEST   := $(ROOMY) '$(CURDIR)/tools/gotest.sh' -vet=off
 TEST     := $(GOTEST) -count=1 -timeout 45m
-# The race detector's own memory grows with the heap, so only their builds get more.
-RACED    := CGO_ENABLED=1 $(TEST) -exec 'env GOGC=100' $(RACE)
+# The race detector's own memory grows with the heap, so only their builds get more. What
+# the tests themselves build shares the cache of builds without it.
+RACED    := CGO_ENABLED=1 $(GOTEST) -count=1 -timeout 90m -exec 'env GOGC=100 CGO_ENABLED=0' $(RACE)
 MEASURE   = $(GO) test -p 1 -run '^$$' -bench '$(BENCH)' -timeout 0
 # $(call packages,PATTERN) lists the packages that have a test with a matching line.
 packages  = $(sort $(dir $(shell grep -rl --include='*_test.go' '$(1)' ./cmd ./engine ./internal ./schema ./server)))
+# $(call except,PACKAGES,PACKAGES) lists the first without the second.
+except    = $(filter-out $(shell $(GO) list $(2)),$(shell $(GO) list $(1)))
 # $(call need,PROGRAM,WHAT TO INSTALL)
 need      = command -v $(1) >/dev/null || { echo "$(1) is not on PATH: install $(2)" >&2; exit 1; }
 
 .DEFAULT_GOAL := help
-.PHONY: help build console console-test console-e2e vscode demo test test-all need-node need-cc lint fmt gen fuzz soak chaos bench dist clean
+.PHONY: help build console console-test console-e2e vscode demo test test-ci test-all fmt gen fuzz soak chaos bench dist clean
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build bin/pemba
 	$(ROOMY) $(GO) build -ldflags=-w -o bin/pemba ./cmd/pemba
+
+NEEDS := need-node need-cc need-git need-shell need-postgres need-s3 need-opensearch need-chromium need-unzip need-deploy
+.PHONY: $(NEEDS)
 
 need-node:
 	@$(call need,node,Node.js 20.19 or newer)
@@ -70,6 +71,41 @@ need-node:
 
 need-cc:
 	@$(call need,$(firstword $(shell $(GO) env CC)),a C compiler for the race detector)
+
+need-git:
+	@$(call need,git,git)
+	@$(call need,tar,tar)
+
+# What the commands in the documentation use.
+need-shell:
+	@$(call need,bash,bash)
+	@$(call need,curl,curl)
+	@$(call need,openssl,OpenSSL)
+	@$(call need,python3,Python 3)
+
+# Only Linux has these tests. Debian does not put the server's programs on PATH.
+need-postgres:
+ifeq ($(shell uname),Linux)
+	@PATH=$$PATH:$${PEMBA_POSTGRES_BIN:-$$(pg_config --bindir 2>/dev/null)}; $(call need,initdb,the PostgreSQL server or set PEMBA_POSTGRES_BIN)
+	@$(call need,pgbouncer,PgBouncer)
+endif
+
+need-s3:
+	@$(call need,weed,SeaweedFS (.ci/run shows how))
+
+need-opensearch:
+	@test -n "$$PEMBA_TEST_OPENSEARCH" || $(call need,opensearch,OpenSearch (.ci/run shows how))
+
+# This module ends with a message if it finds no browser.
+need-chromium: console/node_modules/.package-lock.json
+	@node console/e2e/browsers.mjs
+
+need-unzip:
+	@$(call need,unzip,unzip)
+
+need-deploy:
+	@$(call need,openssl,OpenSSL)
+	@$(call need,nginx,nginx)
 
 # npm installs when the lock file is newer than what it installed.
 console/node_modules/.package-lock.json: console/package-lock.json | need-node
@@ -98,57 +134,72 @@ demo: build ## serve example data with the console, and print a check to paste; 
 # The longest packages come first. Tests often wait, so more of them run than there are cores.
 test: ## every package in short form; needs only Go
 	@echo 'Compiling and testing; this takes a few minutes. Each package is listed when it ends.'
-	$(GOTEST) -short -timeout 45m -p 4 ./cmd/pemba ./server/store ./server/replica ./server/internal/agingtest ./server/portal $(APIS) ./...
+	$(GOTEST) -short -timeout 45m -p 4 ./cmd/pemba ./server/store ./server/replica ./server/internal/agingtest $(PORTAL) $(APIS) ./...
 
-PARTS := test-browser test-alone test-servers test-race test-opensearch test-chaos test-release test-requests test-deploy test-node test-race-chosen test-inputs lint test-api
-PARTS += test-gen
-.PHONY: $(PARTS)
+CI_PARTS := lint test-gen test-api console-test test test-race test-browser-short test-release-short
+# The release check does not repeat `make test`. Each test runs once at full size, and once
+# with the race detector, which is also the run of its short form with drawn thresholds.
+ALL_PARTS := lint lint-modules test-gen test-api test-node test-commands test-core test-servers test-opensearch
+ALL_PARTS += test-chaos test-release test-requests test-inputs test-deploy test-browser
+ALL_PARTS += test-race test-race-core test-race-apis test-race-portal test-race-commands test-race-pipelines
+.PHONY: $(CI_PARTS) $(ALL_PARTS)
 
-# Whatever writes into the tree comes first. Then two parts run at a time; the longest begin.
-test-all: need-node need-cc ## every test at full size, lint and the API check; CONTRIBUTING.md lists its tools
-	$(MAKE) -j 2 console/node_modules/.package-lock.json vscode build
-	$(MAKE) -k -j 2 $(if $(filter output-sync,$(.FEATURES)),-O) -o build -o vscode -o need-node -o need-cc $(PARTS)
+test-ci: need-node need-cc need-git need-chromium ## what every change must pass; .ci/run installs its tools and runs it
+	@MAKE='$(MAKE)' tools/parts.sh $(CI_PARTS)
 
-test-browser: console/node_modules/.package-lock.json build ## the console in Chromium (on PATH, or PEMBA_CHROMIUM); needs Node.js
+test-all: $(NEEDS) ## the release check: every test at full size; `.ci/run all` installs its tools and runs it
+	@MAKE='$(MAKE)' tools/parts.sh $(ALL_PARTS)
+
+test-browser: need-chromium build ## the console in Chromium (on PATH, or PEMBA_CHROMIUM); needs Node.js
 	cd console && npm run --silent e2e
 
-test-node: console-test vscode ## lint, types, unit tests and build of the console and the VS Code extension
-	@$(call need,unzip,unzip)
+test-browser-short: need-chromium build ## the main pages of the console and the portal in Chromium
+	cd console && npm run --silent e2e -- shell check relationships schema portal
+
+test-node: need-unzip console-test vscode ## lint, types, unit tests and build of the console and the VS Code extension
 	cd console && npm run --silent build
 	cd editors/vscode && npm run --silent test
 
-test-deploy: ## charts, manifests, alerts and release packages; needs Linux
-	@$(call need,openssl,OpenSSL)
+test-deploy: need-deploy need-git need-node ## charts, manifests, alerts, release packages, and the types of other platforms; needs Linux
 	cd deploy && $(TEST) ./...
 
 test-requests: ## random requests to every service, REQUESTS=100000 each
 	PEMBA_REQUESTS=$(REQUESTS) $(TEST) -run '^(TestWorlds|TestRandomRequests)$$' ./server ./server/internal/spicedb
 
-# These tests are the same with -short, except for scripts with a [short] condition. With
-# AFTER_TEST=1, test-alone does not repeat what `make test` has just run.
-SAME_WHEN_SHORT := Script|ServeScript|ReleasedDirectory|ReleasedBackups|ReleasedChanges
-LONGER_SCRIPTS   = $(shell grep -rl 'short]' testdata/script | sed 's,.*/,,; s,\.txtar,,' | paste -sd '|' -)
+test-commands: need-shell need-node need-postgres need-s3 ## command line, documentation, sources, sync and backups
+	$(TEST) -skip '^TestRealOpenSearch$$' ./cmd/...
 
-test-alone: ## command line, store, engine and schema; uses PostgreSQL (on PATH, or PEMBA_POSTGRES_BIN)
-	$(TEST) -skip '^Test(RealOpenSearch$(if $(AFTER_TEST),|$(SAME_WHEN_SHORT)))$$' $(ALONE)
-	$(if $(AFTER_TEST),$(TEST) -run '^Test(Serve)?Script$$/^($(LONGER_SCRIPTS))$$' ./cmd/pemba)
+test-core: need-git ## store, engine and schema
+	$(TEST) $(CORE)
 
-test-opensearch: ## pemba sync against a real OpenSearch, which it starts; needs Linux, and opensearch on PATH
+test-opensearch: need-opensearch ## pemba sync against a real OpenSearch, which it starts; needs Linux
 	$(TEST) -run '^TestRealOpenSearch$$' ./cmd/pemba
 
-test-chaos: ## clusters of real processes under a fixed schedule of faults; needs Linux
+test-chaos: need-git need-s3 ## clusters of real processes under a fixed schedule of faults; needs Linux
 	$(TEST) ./server/chaos
 
-test-servers: ## all other packages; uses Node.js
-	$(TEST) -skip '^TestRelease$$' ./server/portal $(APIS) $(OTHERS)
+test-servers: need-git need-node ## the portal, the APIs, the replica and the small packages
+	$(TEST) -skip '^TestRelease$$' $(PORTAL) $(APIS) $(OTHERS)
 
-test-race: need-cc ## the replica, clients and other small packages in short form, with the race detector
+# These parts select packages, never tests, so that a new test cannot miss the race detector.
+test-race: need-cc ## with the race detector: the replica and the small packages in short form
 	$(RACED) -short $(OTHERS)
 
-test-race-chosen: need-cc ## the concurrent tests of the remaining packages, with the race detector
-	$(RACED) -short -run '$(CONCURRENT)' ./server/portal $(APIS)
-	$(RACED) -run '(Race|Beside|InFlight)$$' ./server/store
-	$(RACED) -run '^TestServeScript$$/^(serve|peers|schedule)$$' ./cmd/pemba
+test-race-core: need-cc ## with the race detector: store, engine and schema in short form
+	$(RACED) -short $(CORE)
+
+test-race-apis: need-cc ## with the race detector: the APIs in short form
+	$(RACED) -short $(APIS)
+
+test-race-portal: need-cc ## with the race detector: the portal in short form
+	$(RACED) -short $(PORTAL)
+
+test-race-commands: need-cc ## with the race detector: the packages of the commands in short form
+	$(RACED) -short $(call except,./cmd/...,./cmd/pemba)
+
+# The short form of these packages has no PostgreSQL, OpenSearch or S3.
+test-race-pipelines: need-cc need-shell need-node need-postgres need-s3 need-opensearch ## with the race detector: sources, sync, backups and scripts at full size
+	$(RACED) ./cmd/pemba ./cmd/pemba/internal/objects
 
 test-inputs: ## seeded mutations for every fuzz target, MUTATIONS=20000 each
 	PEMBA_MUTATIONS=$(MUTATIONS) $(TEST) -run '^Fuzz' $(call packages,^func Fuzz)
@@ -159,8 +210,7 @@ test-gen: console/node_modules/.package-lock.json ## whether the generated code 
 	$(ROOMY) $(GO) run -C tools ./generate -check
 	cd console && npm run --silent gen -- -check
 
-test-api: ## compare the exported Go API with that of the last release
-	@$(call need,git,git)
+test-api: need-git ## compare the exported Go API with that of the last release
 	cd tools && $(TEST) ./apicheck ./chart
 	$(ROOMY) tools/apidiff.sh $(RELEASE)
 
@@ -168,20 +218,30 @@ test-api: ## compare the exported Go API with that of the last release
 AGAINST = ./internal/testenv/releases -release '$(RELEASE)' -old-binary '$(abspath $(OLD_BINARY))' -new-binary '$(abspath $(NEW_BINARY))'
 .PHONY: bench-release
 
-test-release: ## give the last release and this tree the same work, and compare the results; RELEASE=commit
+test-release: need-git ## give the last release and this tree the same work, and compare the results; RELEASE=commit
 	$(TEST) -run '^TestRelease$$/$(SCENARIO)' $(AGAINST)
+
+test-release-short: need-git ## a subset of make test-release
+	$(TEST) -short -run '^TestRelease$$' $(AGAINST)
 
 bench-release: ## list the operations that take more CPU time than in the last release; needs Linux
 	$(GO) test -vet=off -run '^$$' -bench '^BenchmarkRelease$$/$(SCENARIO)' -benchtime 1x -timeout 0 $(AGAINST)
 
-lint: ## gofmt, go vet, staticcheck, errcheck, ineffassign
-	@bad=$$(gofmt -l .); test -z "$$bad" || { echo "not gofmt-ed: $$bad (make fmt)"; exit 1; }
-	@export $(ROOMY); for module in . deploy tools; do \
+# $(call analyze,MODULES)
+analyze = export $(ROOMY); for module in $(1); do \
 		echo "lint $$module"; $(GO) -C $$module vet ./... || exit 1; \
 		for name in staticcheck errcheck ineffassign; do \
 			tool=$$($(GO) -C tools tool -n $$name) && (cd $$module && "$$tool" ./...) || exit 1; \
 		done; \
 	done
+
+lint: ## gofmt of all files; go vet, staticcheck, errcheck and ineffassign of the main module
+	@bad=$$(gofmt -l .); test -z "$$bad" || { echo "not gofmt-ed: $$bad (make fmt)"; exit 1; }
+	@$(call analyze,.)
+
+# They rarely change, and deploy has more dependencies to compile than Pemba itself.
+lint-modules: ## the analyzers of make lint for the modules deploy and tools
+	@$(call analyze,deploy tools)
 
 fmt: ## format all Go files
 	gofmt -w .

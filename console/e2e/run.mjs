@@ -12,6 +12,9 @@ import { availableParallelism } from 'node:os'
 const wanted = process.argv.slice(2)
 const here = new URL('.', import.meta.url)
 const files = readdirSync(here).filter((f) => f.endsWith('.test.mjs') && (wanted.length === 0 || wanted.some((w) => f.includes(w))))
+// The Makefile names the files of the short form, which a renamed file must not leave unnoticed.
+const unknown = wanted.find((w) => !files.some((f) => f.includes(w)))
+if (unknown) throw new Error(`no test file has "${unknown}" in its name`)
 const size = (file) => statSync(new URL(file, here)).size
 files.sort((a, b) => size(b) - size(a)) // the longest begin, or one of them would end long after all others
 const total = files.length

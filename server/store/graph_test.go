@@ -501,7 +501,7 @@ func TestGraphRace(t *testing.T) {
 			return err
 		})
 	}
-	for i := range testenv.Size(60, 400) {
+	for i := range 400 { // also in short form, which is the one that gets the race detector
 		apply(t, r.Store, &Transaction{Updates: append(
 			updates(t, Delete, fmt.Sprintf("document:d%d#viewer@user:anne", i)),
 			updates(t, Create, fmt.Sprintf("document:d%d#viewer@user:anne", n+i), fmt.Sprintf("document:a%d#editor@user:anne", i))...)})
