@@ -67,11 +67,13 @@ func (g *group) config(name string, expect int, join ...string) Config {
 	}
 }
 
-// logThresholds returns the default thresholds, except for those of the log.
+// logThresholds returns the default thresholds, except for those of the log. Memtables are
+// small, because clearing large ones takes a fifth of the time of these tests.
 func logThresholds(snapshotInterval time.Duration, trailingEntries uint64) *thresholds.Set {
 	set := thresholds.Default()
 	set.SnapshotInterval = snapshotInterval
 	set.TrailingEntries = trailingEntries
+	set.MemTableBytes = 2 << 20
 	return set
 }
 
