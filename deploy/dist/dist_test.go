@@ -188,10 +188,13 @@ func TestClusterGuideFiles(t *testing.T) {
 }
 
 // TestWindows makes a release for Windows alone. Nothing runs here: there is no Windows.
+// So a stub stands in for Pemba, whose code for Windows TestOtherPlatforms checks.
 func TestWindows(t *testing.T) {
 	t.Parallel()
 	out := filepath.Join(t.TempDir(), "windows")
-	if err := run(t.Context(), ordered(version, out, "windows/amd64")); err != nil {
+	o := ordered(version, out, "windows/amd64")
+	o.main = "deploy/dist/testdata/stub.go"
+	if err := run(t.Context(), o); err != nil {
 		t.Fatal(err)
 	}
 	z, err := zip.OpenReader(filepath.Join(out, "pemba_"+version+"_windows_amd64.zip"))

@@ -55,6 +55,7 @@ type release struct {
 	commit    string // "": it is not known
 	time      time.Time
 	root      string // of the project
+	main      string // the package of the binary
 	out       string // where the files go
 	work      string // for what is not part of the release
 	platforms []platform
@@ -67,6 +68,7 @@ type release struct {
 // order says what to make.
 type order struct {
 	root      string // of the project
+	main      string // package of the binary, relative to root; "": Pemba
 	version   string
 	out       string // directory of the files, which is replaced
 	platforms string // with commas between; "": all
@@ -93,7 +95,7 @@ func run(ctx context.Context, o order, rest ...string) error {
 	if len(rest) > 0 {
 		return fmt.Errorf("unknown argument %q: see -help for the flags", rest[0])
 	}
-	r, out := &release{root: o.root, level: o.level}, o.out
+	r, out := &release{root: o.root, main: cmp.Or(o.main, "./cmd/pemba"), level: o.level}, o.out
 	var err error
 	if r.version, err = parseVersion(o.version); err != nil {
 		return err
@@ -225,7 +227,7 @@ func (r *release) build(ctx context.Context) error {
 		}
 		link := fmt.Sprintf("-s -w -X main.releaseVersion=v%s -X main.releaseRevision=%s", r.version, r.commit)
 		// The flags for the compiler are those of the Makefile, so that both share what is compiled.
-		c := r.goCommand(ctx, p, "build", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=false", "-ldflags", link, "-o", to, "./cmd/pemba")
+		c := r.goCommand(ctx, p, "build", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=false", "-ldflags", link, "-o", to, r.main)
 		if out, err := c.CombinedOutput(); err != nil {
 			return fmt.Errorf("building for %s: %w\n%s", p, err, out)
 		}
