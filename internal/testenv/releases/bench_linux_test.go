@@ -45,8 +45,14 @@ func BenchmarkRelease(b *testing.B) {
 			r.work()
 		})
 	}
-	fmt.Printf("\nCPU time per operation, against %.8s with PEMBA_SEED=%d\n", both.commit, seed)
-	must(b, m.report(os.Stdout))
+	if len(m.samples) > 0 {
+		fmt.Printf("\nCPU time per operation, against %.8s with PEMBA_SEED=%d\n", both.commit, seed)
+		must(b, m.report(os.Stdout))
+	}
+	if len(m.bystanders) > 0 {
+		fmt.Printf("\nA bystander's latency in ms, and the rows that its reader received, against %.8s\n", both.commit)
+		must(b, printTable(os.Stdout, append([]string{bystanderHeader}, m.bystanders...)))
+	}
 }
 
 // sample is the CPU time of one step on each side.
@@ -61,6 +67,8 @@ func (s sample) growth() float64 { return float64(s.new) / float64(max(s.old, 1)
 type meter struct {
 	samples map[string][]sample // by row of the report
 	steps   map[string]int      // by operation, so that the sides take turns to go first
+
+	bystanders []string // the lines of their report
 }
 
 func (m *meter) perform(r *run, st step) (old, new []outcome) {
@@ -95,6 +103,10 @@ func (m *meter) perform(r *run, st step) (old, new []outcome) {
 
 // differs ignores results, which are for TestRelease to judge.
 func (*meter) differs(*run, step, string, string) {}
+
+func (m *meter) observed(r *run, old, new *observation) {
+	m.bystanders = append(m.bystanders, bystanderReport(r.scenario.variant, old, new)...)
+}
 
 // measure charges a change with the background work that follows it, such as an index merge,
 // which would otherwise fall on the next step.
@@ -170,6 +182,10 @@ func (m *meter) report(output io.Writer) error {
 		lines = append(lines, fmt.Sprintf("%.2f\t%.3f\t%.3f\t%d of %d\t%s", r.median.growth(), milliseconds(r.median.old), milliseconds(r.median.new), r.grown, r.samples, r.name))
 	}
 	lines = append(lines, fmt.Sprintf("%d of %d operations grew by more than a quarter; %d more were too short and rare to judge.", grown, len(rows), len(m.samples)-len(rows)))
+	return printTable(output, lines)
+}
+
+func printTable(output io.Writer, lines []string) error {
 	table := tabwriter.NewWriter(output, 0, 0, 2, ' ', 0)
 	if _, err := fmt.Fprintln(table, strings.Join(lines, "\n")); err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/genproto/googleapis/api/annotations"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -98,7 +99,7 @@ func (s *side) streamGRPC(ctx context.Context, method protoreflect.MethodDescrip
 		return err
 	}
 	path := fmt.Sprintf("/%s/%s", method.Parent().FullName(), method.Name())
-	stream, err := s.conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, path)
+	stream, err := s.conn.NewStream(s.authorized(ctx), &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, path)
 	if err != nil {
 		return err
 	}
@@ -128,6 +129,14 @@ func (s *side) streamGRPC(ctx context.Context, method protoreflect.MethodDescrip
 			return err
 		}
 	}
+}
+
+// authorized adds the side's key, if it has one, to the gRPC calls of a context.
+func (s *side) authorized(ctx context.Context) context.Context {
+	if s.token == "" {
+		return ctx
+	}
+	return metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+s.token)
 }
 
 // messageAsJSON includes empty fields, which would otherwise pass for new ones once they are set.
@@ -219,6 +228,9 @@ func (s *side) send(ctx context.Context, path string, body []byte) (io.ReadClose
 		return nil, err
 	}
 	request.Header.Set("Content-Type", "application/json")
+	if s.token != "" {
+		request.Header.Set("Authorization", "Bearer "+s.token)
+	}
 	return s.do(request)
 }
 

@@ -7,4 +7,7 @@
 // The work has no expected answers, because the release is the reference. Start reading at
 // scenarios_test.go, which lists the work, then run_test.go, which performs a step. The
 // portal's work is compared by the resulting access instead: see portal_test.go.
+//
+// The scenarios in work_bystanders_test.go ask what others see while an operation runs. They
+// have expected answers, so a fault counts even if the release has it too.
 package releases

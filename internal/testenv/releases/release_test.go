@@ -5,6 +5,7 @@
 package releases
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -12,9 +13,11 @@ import (
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
-// TestRelease is `make test-release`.
+// TestRelease is `make test-release`. With -short and -release, it performs only shortScenarios.
 func TestRelease(t *testing.T) {
-	testenv.Long(t, "builds the last release")
+	if *releaseFlag == "" {
+		testenv.Long(t, "builds the last release")
+	}
 	seed := testenv.Seed(t)
 	b := buildBoth(t)
 	c := &comparison{
@@ -28,6 +31,9 @@ func TestRelease(t *testing.T) {
 	all := scenarios(t)
 	performed := 0
 	for _, s := range all {
+		if testing.Short() && !slices.Contains(shortScenarios(), s.name()) {
+			continue
+		}
 		t.Run(s.name(), func(t *testing.T) {
 			r := &run{t: t, judge: c, scenario: s, rounds: 1, verifyState: true}
 			r.start(b, seed)
@@ -35,10 +41,16 @@ func TestRelease(t *testing.T) {
 			performed++
 		})
 	}
-	if performed == len(all) { // otherwise -run has selected some, or one has failed fatally
+	if performed == len(all) { // otherwise -run or -short has selected some, or one has failed fatally
 		c.conclude(t)
 	}
 }
+
+// A reader of permission sets may receive this many times the release's rows, and a few more.
+const (
+	maxRowGrowth   = 3
+	negligibleRows = 100
+)
 
 // comparison is the judge of results.
 type comparison struct {
@@ -74,6 +86,21 @@ func (c *comparison) differs(r *run, st step, difference, input string) {
 	// One fault usually shows in many worlds, so each operation is reported once.
 	c.reported[st.operation] = true
 	r.t.Errorf("PEMBA_SEED=%d, step %d, %s: %s\ninput: %s", c.seed, r.steps, name, abbreviate(difference), abbreviate(input))
+}
+
+// observed does not excuse a fault by the release's having it too.
+func (c *comparison) observed(r *run, old, new *observation) {
+	r.t.Logf("%d requests; %d of %d abandoned grants timed out; the reader received %d rows",
+		len(new.requests), new.timedOut, len(new.latencies(abandonedGrant)), new.rows)
+	faults := slices.Concat(new.faults, new.starved())
+	if old != nil && new.rows > maxRowGrowth*old.rows+negligibleRows {
+		faults = append(faults, fault{setsReader, fmt.Sprintf("received %d rows, and %d from the release", new.rows, old.rows)})
+	}
+	for _, f := range faults {
+		st := step{operation: f.kind}
+		c.differs(r, st, f.text, "")
+		delete(c.reported, f.kind) // the next operation is another case
+	}
 }
 
 func (c *comparison) conclude(t *testing.T) {

@@ -47,6 +47,8 @@ type judge interface {
 	perform(r *run, st step) (old, new []outcome)
 	// differs receives each way in which the new side fell short.
 	differs(r *run, st step, difference, input string)
+	// observed receives what a bystander saw on each side. old is nil if the release lacks the operation.
+	observed(r *run, old, new *observation)
 }
 
 // run is one scenario on both sides. Between steps, both store the same schema and relationships.
@@ -55,6 +57,7 @@ type run struct {
 	t        testing.TB
 	judge    judge
 	old, new *side
+	builds   builds // for a scenario that starts its own servers
 	scenario scenario
 
 	rounds      int  // how often repeat runs its work
@@ -81,6 +84,10 @@ func (r *run) start(b builds, seed uint64) {
 	_, _ = name.Write([]byte(r.scenario.name()))
 	r.Rand = rand.New(rand.NewPCG(seed, name.Sum64()))
 
+	if r.scenario.clustered {
+		r.builds = b
+		return
+	}
 	flags := r.scenario.flags
 	if r.scenario.held {
 		version := clusterVersion(r.t, r.startSide(b.old))

@@ -19,14 +19,16 @@ type scenario struct {
 	// unmeasured is for work that the benchmark omits, because it repeats the operations of
 	// another scenario.
 	unmeasured bool
-	work       func(*run)
+	// clustered is for work that starts a cluster for each side in turn.
+	clustered bool
+	work      func(*run)
 }
 
 func (s scenario) name() string { return s.family + "/" + s.variant }
 
 // scenarios lists all the work.
 func scenarios(t testing.TB) []scenario {
-	list := worldScenarios(t)
+	list := append(worldScenarios(t), bystanderScenarios()...)
 	return append(list,
 		scenario{family: "stores", variant: "openfga", work: openFGAWork},
 		scenario{family: "limits", variant: "default", work: defaultLimits().work},
@@ -42,6 +44,14 @@ func scenarios(t testing.TB) []scenario {
 		portalScenario("removals", removalWork),
 		portalScenario("random", randomPortalWork),
 	)
+}
+
+// shortScenarios are those that `go test -short` performs: one or more of each family.
+func shortScenarios() []string {
+	return []string{
+		"examples/portal", "random/1", "tenants/conditional", "tenants/held", "stores/openfga", "limits/scaled",
+		"portal/scim", "portal/sharing", "bystanders/import", "bystanders/first-ban", "bystanders/leader-transfer",
+	}
 }
 
 // worldScenarios do the everyday work, each on one world.

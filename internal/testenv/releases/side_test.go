@@ -19,6 +19,8 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
 // side is one tree's server, commands and embedded application in one scenario.
@@ -34,6 +36,10 @@ type side struct {
 	conn        *grpc.ClientConn
 	http        *http.Client
 	exitedCPU   time.Duration // of the processes that have ended
+
+	// In a cluster, the side itself is the first leader.
+	followers []*side
+	token     string // of the key that makes the side's requests
 
 	// Names that each side chooses for itself.
 	mark    *v1.ZedToken // of an earlier revision
@@ -131,6 +137,10 @@ func (s *side) prepare(program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(s.ctx, program, args...)
 	cmd.Dir = s.dir
 	cmd.Env = []string{"HOME=" + s.dir, "XDG_CONFIG_HOME=" + s.dir, "TMPDIR=" + s.dir}
+	if s.token != "" {
+		cmd.Env = append(cmd.Env, "PEMBA_TOKEN="+s.token)
+	}
+	testenv.Bind(cmd)
 	return cmd
 }
 
