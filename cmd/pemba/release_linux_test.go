@@ -33,6 +33,9 @@ var firstRelease = map[string]string{
 	"postgres.zip":  "0.3.0",
 	"changes.zip":   "0.4.0",
 	"deletions.zip": "0.4.0",
+	"cascades.zip":  "0.6.0",
+	"derived.zip":   "0.6.0",
+	"retained.zip":  "0.6.0",
 }
 
 func eachRelease(t *testing.T, archive string, run func(released)) {
@@ -72,9 +75,26 @@ func (w released) read(file string) string {
 // hasAllRelationships compares an export with the one that the release made.
 func (w released) hasAllRelationships(flags ...string) {
 	w.Helper()
+	w.exports("relationships.txt", flags...)
+}
+
+// exports compares an export with a file.
+func (w released) exports(file string, flags ...string) {
+	w.Helper()
 	got, err := w.pemba(append([]string{"relationship", "export"}, flags...)...).Output()
-	if want := w.read("relationships.txt"); err != nil || string(got) != want {
+	if want := w.read(file); err != nil || string(got) != want {
 		w.Errorf("exported %d bytes (%v):\n%.2000s\nwant %d:\n%.2000s", len(got), err, got, len(want), want)
+	}
+}
+
+// login signs in to the portal as Ada, for the commands that follow.
+func (w released) login() {
+	endpoint := w.endpoint
+	w.endpoint = "" // use the context of the login
+	login := w.pemba("login", endpoint, "--insecure", "--email", "ada@acme.example", "--password-stdin")
+	login.Stdin = strings.NewReader("korrekt Pferd 77 Klammer")
+	if out, err := login.CombinedOutput(); err != nil {
+		w.Fatalf("login: %v\n%s", err, out)
 	}
 }
 
@@ -84,12 +104,7 @@ func (w released) resume(dir string, flags ...string) *background {
 	server := w.serve(append(flags, "--data-dir", dir, "--raft-addr", "127.0.0.1:0", "--retention", century,
 		"--portal", "--dns-server", "127.0.0.1:9", "--grpc-preshared-key", key)...)
 	endpoint := w.endpoint
-	w.endpoint = "" // use the context of the login
-	login := w.pemba("login", endpoint, "--insecure", "--email", "ada@acme.example", "--password-stdin")
-	login.Stdin = strings.NewReader("korrekt Pferd 77 Klammer")
-	if out, err := login.CombinedOutput(); err != nil {
-		w.Fatalf("login: %v\n%s", err, out)
-	}
+	w.login()
 	w.run("audit", "verify")
 	if users := w.prints("ada@acme.example", "user", "list"); strings.Contains(users, "zelda") {
 		w.Errorf("the erased user is back:\n%s", users)
@@ -245,6 +260,36 @@ func TestReleasedPostgres(t *testing.T) {
 		w.run(w.command("remove", "app")...)
 		w.expect("", pgWait, w.change("-group:staff#member@user:ana"))
 		w.expect("d3", pgIDs, "ana")
+		if strings.Contains(sync.stderr.String(), "loaded") {
+			w.Errorf("the upgrade loaded all rows:\n%s", &sync.stderr)
+		}
+	})
+}
+
+// TestReleasedDerivedSets continues a sync whose tables have derived sets, without a reload.
+// It has yet to apply Bo's removal from the tenant.
+func TestReleasedDerivedSets(t *testing.T) {
+	const derived = "SELECT count(*) FROM pemba.sets s WHERE s::text LIKE '%member\\_\\_%'"
+	eachRelease(t, "derived.zip", func(w released) {
+		w.url = startPostgres(w)
+		w.session().exec(w.read(filepath.Join(w.fixtures, "derived.sql")))
+		w.connect()
+		w.serve("--data-dir", "data", "--raft-addr", "127.0.0.1:0", "--retention", century)
+		w.dial()
+		w.expect("1", derived)
+		w.expect("d1 d2", pgIDs, "bo")
+		w.expect("", pgIDs, "eve")
+
+		sync := w.start(w.sync()...)
+		w.await("", pgIDs, "bo")
+		w.expect("d1 d2", pgIDs, "ana")
+
+		// A new document must link to the release's set, and later changes must reach that set.
+		w.change("document:d3#tenant@tenant:acme", "document:d3#viewer@group:staff#member")
+		w.expect("", pgWait, w.change("tenant:acme#member@user:eve", "-group:staff#member@user:ana"))
+		w.expect("d1 d2 d3", pgIDs, "eve")
+		w.expect("", pgIDs, "ana")
+		w.expect("1", derived)
 		if strings.Contains(sync.stderr.String(), "loaded") {
 			w.Errorf("the upgrade loaded all rows:\n%s", &sync.stderr)
 		}

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Records what a released binary stores, for the tests in cmd/pemba/release_linux_test.go.
+# Records what a released binary stores, for the tests in cmd/pemba/release*_test.go.
 # DATABASE is the URL of an empty PostgreSQL database, for a superuser named pemba.
 # Needs curl, psql, pg_dump and python3. All keys and passwords are for these tests only.
 #
@@ -32,6 +32,8 @@ await_full_backup() {
     echo "the server wrote no full backup within a minute" >&2
     return 1
 }
+dump() { pg_dump --inserts --no-owner "$database" | grep -vE '^(--|\\|$)'; }
+now() { date -u +%Y-%m-%dT%H:%M:%SZ; }
 stop() { kill "$server" && wait "$server" && server=; }
 
 cat >schema.zed <<'END'
@@ -201,4 +203,103 @@ pemba relationship touch document:d3 banned user:bo
 sql "DELETE FROM memberships WHERE login = 'bo'"
 stop
 python3 -m zipfile -c "$out/postgres.zip" data app.yaml query.sql
-pg_dump --inserts --no-owner "$database" | grep -vE '^(--|\\|$)' >"$out/postgres.sql"
+dump >"$out/postgres.sql"
+rm -r data continuous single.backup
+
+# A sync with derived sets, and a revocation from the tenant that it has yet to apply.
+sql "SET client_min_messages = warning; DROP SCHEMA pemba, pemba_app CASCADE; DROP TABLE memberships, users, shares"
+cat >schema.zed <<'END'
+definition user {}
+definition group { relation member: user }
+definition tenant { relation member: user }
+definition document {
+    relation tenant: tenant
+    relation viewer: group#member
+    permission view = viewer & tenant->member
+}
+END
+serve --data-dir data
+pemba schema write schema.zed
+pemba relationship touch group:staff#member@user:{ana,bo,eve} tenant:acme#member@user:{ana,bo}
+pemba relationship touch document:d{1,2}#tenant@tenant:acme document:d{1,2}#viewer@group:staff#member
+pemba sync postgres --follow document#view@user --url "$database" --once
+pemba relationship delete tenant:acme#member@user:bo
+stop
+python3 -m zipfile -c "$out/derived.zip" data
+dump >"$out/derived.sql"
+grep "'member__" "$out/derived.sql"
+rm -r data
+
+# A replacement, a finished and an interrupted cascade, and a write with an idempotency key.
+cat >schema.zed <<'END'
+definition user {}
+definition tenant { relation admin: user }
+definition doc {
+    relation tenant: tenant
+    relation viewer: user
+    relation banned: user
+    permission view = (viewer + tenant->admin) - banned
+}
+END
+pemba schema write schema.zed --data-dir data
+serve --data-dir data --backup-to continuous
+await_full_backup
+curl -fsS "http://${http#http://}/v1/relationships/write" -H 'Idempotency-Key: share-plan' -o keyed.json -d '{
+    "updates": [{"operation": "OPERATION_TOUCH", "relationship": {
+        "resource": {"objectType": "doc", "objectId": "plan"}, "relation": "viewer",
+        "subject": {"object": {"objectType": "user", "objectId": "cy"}}}}]}'
+pemba relationship delete doc:plan#viewer@user:cy
+pemba relationship touch tenant:acme#admin@user:{ana,bo}
+pemba relationship touch doc:g{1,2}#{tenant@tenant:globex,viewer@user:eve,banned@user:eve,viewer@user:bo}
+pemba relationship touch doc:i{1,2}#{tenant@tenant:initech,viewer@user:eve,banned@user:{eve,fay,gus}}
+pemba relationship export >original.txt
+printf '%s\n' tenant:acme#admin@user:{ana,dee} >admins.txt
+pemba relationship import admins.txt --replace tenant#admin --yes -o json >replaced.json
+pemba relationship delete-object tenant:globex --cascade doc#tenant --yes -o json >cascaded.json
+stop
+# The rate makes the cascade pause between its transactions. It is canceled once the grants and
+# the links are deleted, so that only its journal leads to the bans.
+pemba key create slow --role admin --rate 1 >slow.key
+sed -n 's/^line: *//p' slow.key >keys
+slow=$(sed -n 's/^key: *//p' slow.key)
+serve --data-dir data --backup-to continuous --max-import-relationships 2 --key-file keys \
+    --grpc-preshared-key secret-key-of-operator
+exec 4< <(exec curl -fsSN "http://${http#http://}/pemba/v1/objects/delete-cascade" -H "Authorization: Bearer $slow" \
+    -d '{"cascade": {"object": {"objectType": "tenant", "objectId": "initech"}, "relations": ["doc#tenant"]}}')
+grep -m 1 '"deleted": *"4"' <&4
+kill $!
+export PEMBA_TOKEN=secret-key-of-operator
+pemba backup create single.backup
+pemba relationship export >relationships.txt
+stop
+unset PEMBA_TOKEN
+if grep tenant:initech relationships.txt || ! grep 'doc:i.#banned' relationships.txt; then
+    echo "the cascade did not stop between the links and the bans" >&2
+    exit 1
+fi
+now >time.txt
+python3 -m zipfile -c "$out/cascades.zip" data continuous single.backup {keyed,replaced,cascaded}.json {original,relationships,time}.txt
+rm -r data continuous single.backup
+
+# A portal in which an import has moved Ivy out of a subscription, which retains her role.
+serve --data-dir data --portal --dns-server 127.0.0.1:9 --grpc-preshared-key secret-key-of-operator
+export PEMBA_TOKEN=secret-key-of-operator
+link=$(pemba company create Acme --admin ada@acme.example --given-name Ada | grep -o 'http[^ ]*/invite/[^ ]*')
+pemba subscription create acme modeler --licences 9 --owner ada@acme.example
+printf '%s\n' email,given_name,job_title ivy@acme.example,Ivy,Analyst >analyst.csv
+printf '%s\n' email,job_title ivy@acme.example, >untitled.csv
+(
+    endpoint=$PEMBA_ENDPOINT
+    unset PEMBA_TOKEN PEMBA_ENDPOINT
+    pemba login "$endpoint" --insecure --link "$link" --password-stdin <<<'korrekt Pferd 77 Klammer'
+    pemba user import analyst.csv
+    pemba group create Analysts job-title:Analyst
+    pemba subscription include modeler Analysts --no-mail
+    pemba workspace create modeler Claims
+    pemba workspace share Claims editor ivy@acme.example --no-mail
+    pemba user import untitled.csv --update
+    pemba subscription retained modeler | grep 'editor of Claims'
+)
+stop
+now >time.txt
+python3 -m zipfile -c "$out/retained.zip" data analyst.csv time.txt
