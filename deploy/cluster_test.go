@@ -124,6 +124,7 @@ func start(t *testing.T, args, env []string) *process {
 	c.Cancel = func() error { return c.Process.Signal(os.Interrupt) }
 	c.WaitDelay = 20 * time.Second
 	c.Env, c.Stderr = append(env, "PATH="+os.Getenv("PATH")), n.log
+	bind(c)
 	out, err := c.StdoutPipe()
 	if err == nil {
 		err = c.Start()
@@ -248,11 +249,13 @@ func (n *process) overload(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	first := exec.CommandContext(ctx, pemba, "watch", "--endpoint", n.GRPC, "--insecure", "--token", testKey)
+	bind(first)
 	if err := first.Start(); err != nil {
 		t.Fatal(err)
 	}
 	n.await(t, "/metrics", func(_ int, body string) bool { return strings.Contains(body, "\npemba_watch_readers 1\n") })
 	second := exec.CommandContext(ctx, pemba, "watch", "--endpoint", n.GRPC, "--insecure", "--token", testKey)
+	bind(second)
 	if err := second.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -50,6 +50,7 @@ func startNginx(t *testing.T, n *process, bodyLimit string) (address, ca string)
 	config := fmt.Sprintf("daemon off; master_process off; pid pid; events {}\nhttp { access_log off;\n%s server { listen %s; return 200; } }", site, probe)
 	c := exec.CommandContext(t.Context(), "nginx", "-p", dir, "-e", "stderr", "-c", tempFile(t, "nginx.conf", config))
 	c.Stderr = t.Output()
+	bind(c)
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}

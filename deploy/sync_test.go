@@ -88,6 +88,7 @@ func (n *process) addSyncMetrics(t *testing.T, names map[string]bool) {
 	address := freeAddress(t)
 	sync := &process{Metrics: "http://" + address, log: new(bytes.Buffer)}
 	c := exec.CommandContext(t.Context(), pemba, append(args, "--metrics-addr", address, "--url", "host="+t.TempDir(), "--endpoint", n.GRPC, "--insecure", "--token", testKey)...)
+	bind(c)
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -29,6 +29,7 @@ func TestDemoCheck(t *testing.T) {
 	var printed, notes lockedBuffer
 	demo := exec.Command(program, args...)
 	demo.Stdout, demo.Stderr = &printed, &notes
+	testenv.Bind(demo)
 	if err := demo.Start(); err != nil {
 		t.Fatal(err)
 	}

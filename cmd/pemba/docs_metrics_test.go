@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
 type documentedMetric struct {
@@ -126,6 +128,7 @@ func TestDocsMetrics(t *testing.T) {
 	}
 	out, err := c.StdoutPipe()
 	must(err)
+	testenv.Bind(c)
 	must(c.Start())
 	defer node.kill()
 	var at printedAddresses

@@ -152,7 +152,8 @@ func runPage(t *testing.T, dir, script string) {
 		ports.move("PEMBA_METRICS_ADDR=127.0.0.1:9090"), ports.move("PEMBA_RAFT_ADDR=127.0.0.1:7000"),
 	}
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGKILL) }
+	testenv.Bind(c)
+	c.Cancel = func() error { return syscall.Kill(-c.SysProcAttr.Pgid, syscall.SIGKILL) }
 	var stderr strings.Builder
 	c.Stderr = &stderr
 	if err := c.Run(); err != nil {

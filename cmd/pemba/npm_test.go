@@ -35,6 +35,7 @@ func TestNPMClient(t *testing.T) {
 		c.Env = append(os.Environ(), "PEMBA_BINARY=pemba")
 		c.Stderr = &stderr
 		c.WaitDelay = time.Minute
+		testenv.Bind(c)
 		out, err := c.Output()
 		if err != nil {
 			t.Fatalf("%s: %v\n%s%s", c, err, out, &stderr)

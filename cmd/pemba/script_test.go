@@ -18,6 +18,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/datacmd"
+	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
 func TestMain(m *testing.M) {
@@ -158,6 +159,7 @@ func serve(ts *testscript.TestScript, neg bool, args []string) {
 	c.Stderr = &log
 	out, err := c.StdoutPipe()
 	ts.Check(err)
+	testenv.Bind(c)
 	ts.Check(c.Start())
 	stop := sync.OnceFunc(func() {
 		err := errors.Join(c.Process.Signal(os.Interrupt), c.Wait())

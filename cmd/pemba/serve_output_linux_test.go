@@ -70,6 +70,7 @@ func startStalled(t *testing.T, flags ...string) (s *stalledServer, stdout, stde
 	stderr, errWriter := s.fullPipe()
 	s.cmd.Stdout = outWriter
 	s.cmd.Stderr = errWriter
+	testenv.Bind(s.cmd)
 	s.must(s.cmd.Start())
 	t.Cleanup(func() { _ = s.cmd.Wait() }) // the context has killed it
 	s.must(outWriter.Close())

@@ -27,6 +27,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -129,6 +130,7 @@ func up(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	out, err := b.cmd.StdoutPipe()
 	ts.Check(err)
+	testenv.Bind(b.cmd)
 	ts.Check(b.cmd.Start())
 	ts.Defer(b.kill)
 	var at printedAddresses
@@ -249,6 +251,7 @@ func inBackground(ts *testscript.TestScript, neg bool, args []string) {
 	for _, name := range []string{"PATH", "HOME", "PEMBA_ENDPOINT", "PEMBA_INSECURE", "PEMBA_CACHE_SIZE", raceOptions} {
 		b.cmd.Env = append(b.cmd.Env, name+"="+ts.Getenv(name))
 	}
+	testenv.Bind(b.cmd)
 	ts.Check(b.cmd.Start())
 	ts.Defer(b.kill)
 	ts.Value(serversKey{}).(map[string]*background)[args[0]] = b

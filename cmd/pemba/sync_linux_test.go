@@ -11,11 +11,9 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -26,83 +24,6 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
-
-// postgresBin returns the directory of initdb and pg_ctl, or skips the test.
-func postgresBin(t testing.TB) string {
-	t.Helper()
-	if dir := os.Getenv("PEMBA_POSTGRES_BIN"); dir != "" {
-		return dir
-	}
-	if path, err := exec.LookPath("initdb"); err == nil {
-		if target, err := filepath.EvalSymlinks(path); err == nil { // not every program has a link
-			return filepath.Dir(target)
-		}
-	}
-	// Debian does not put the server's programs on PATH.
-	out, err := exec.CommandContext(t.Context(), "pg_config", "--bindir").Output()
-	dir := strings.TrimSpace(string(out))
-	if _, missing := os.Stat(filepath.Join(dir, "initdb")); err != nil || missing != nil {
-		t.Skip("initdb is not on PATH: install the PostgreSQL server, or set PEMBA_POSTGRES_BIN to the directory of its programs")
-	}
-	return dir
-}
-
-// startPostgres starts a PostgreSQL of its own and returns its address.
-func startPostgres(t testing.TB) string {
-	t.Helper()
-	return startPostgresFrom(t, "initdb", "-A", "trust", "-U", "pemba", "-N")
-}
-
-// startPostgresFrom starts a PostgreSQL whose data directory a program creates.
-func startPostgresFrom(t testing.TB, program string, args ...string) string {
-	t.Helper()
-	testenv.Long(t, "needs PostgreSQL")
-	bin := postgresBin(t)
-	dir, err := os.MkdirTemp("", "pemba-postgres-") // t.TempDir's parent is closed to other users
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := os.RemoveAll(dir); err != nil {
-			t.Error(err)
-		}
-	})
-	as := func(name string, args ...string) *exec.Cmd { return exec.Command(filepath.Join(bin, name), args...) }
-	if os.Getuid() == 0 { // PostgreSQL refuses to run as root
-		u, err := user.Lookup("postgres")
-		if err != nil {
-			t.Fatal(err)
-		}
-		uid, err := strconv.Atoi(u.Uid)
-		if err == nil {
-			err = os.Chown(dir, uid, -1)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		as = func(name string, args ...string) *exec.Cmd {
-			return exec.Command("runuser", append([]string{"-u", "postgres", "--", filepath.Join(bin, name)}, args...)...)
-		}
-	}
-	data := filepath.Join(dir, "data")
-	for _, c := range []*exec.Cmd{
-		as(program, append(args, "-D", data)...),
-		as("pg_ctl", "-D", data, "-w", "-l", filepath.Join(dir, "log"), "-o", "-h '' -F -c max_prepared_transactions=1 -k "+dir, "start"),
-	} {
-		c.Dir = dir
-		if out, err := c.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-	}
-	t.Cleanup(func() {
-		c := as("pg_ctl", "-D", data, "-m", "immediate", "stop")
-		c.Dir = dir
-		if out, err := c.CombinedOutput(); err != nil {
-			t.Errorf("%v: %s", err, out)
-		}
-	})
-	return "host=" + dir + " user=pemba dbname=postgres"
-}
 
 // synced is a server and a database that follows it.
 type synced struct {
@@ -117,6 +38,7 @@ type synced struct {
 func (s *synced) pemba(args ...string) *exec.Cmd {
 	c := exec.Command("pemba", args...)
 	c.Env = append(os.Environ(), "PEMBA_ENDPOINT="+s.endpoint, "PEMBA_INSECURE=true", raceOptions+"="+raceAtOnce)
+	testenv.Bind(c)
 	return c
 }
 
@@ -335,6 +257,7 @@ func (s *synced) startExample() string {
 	}
 	b := &background{cmd: exec.Command(program)}
 	b.cmd.Stderr, b.cmd.Env = &b.stderr, append(os.Environ(), "DATABASE_URL="+s.url, "PEMBA_ENDPOINT="+s.endpoint, "LISTEN=127.0.0.1:0")
+	testenv.Bind(b.cmd)
 	if err := b.cmd.Start(); err != nil {
 		s.Fatal(err)
 	}

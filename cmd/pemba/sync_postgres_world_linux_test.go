@@ -196,6 +196,7 @@ server_round_robin = 1
 		b.cmd = exec.Command("pgbouncer", "-u", "postgres", file)
 	}
 	b.cmd.Stderr = &b.stderr
+	testenv.Bind(b.cmd)
 	w.ok(b.cmd.Start())
 	w.Cleanup(b.kill)
 	w.logs(b, "process up")

@@ -49,6 +49,7 @@ func OpenSearch(t testing.TB) string {
 	server := searchCommand(t, ports[0], ports[1])
 	var log strings.Builder
 	server.Stdout, server.Stderr = &log, &log
+	Bind(server)
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -37,6 +37,7 @@ func S3(t testing.TB) string {
 	var log strings.Builder
 	weed := exec.CommandContext(t.Context(), "weed", args...)
 	weed.Dir, weed.Env, weed.Stderr = dir, []string{"HOME=" + dir}, &log
+	Bind(weed)
 	if err := weed.Start(); err != nil {
 		t.Fatal(err)
 	}

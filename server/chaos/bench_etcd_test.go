@@ -103,6 +103,7 @@ func etcdContender(b *testing.B, binary string, nodes int) contender {
 		cmd := exec.Command(binary, "--name", fmt.Sprint("n", i), "--data-dir", b.TempDir(), "--log-level", "error",
 			"--listen-client-urls", api, "--advertise-client-urls", api, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
 			"--initial-cluster", strings.Join(members, ","))
+		testenv.Bind(cmd)
 		must(b, cmd.Start())
 		b.Cleanup(func() {
 			_ = cmd.Process.Kill() // it may have ended

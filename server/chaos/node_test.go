@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/internal/testenv/planted"
 )
 
@@ -71,7 +72,7 @@ func (n *node) start() error {
 	cmd.Env = append(os.Environ(), clockEnv+"="+n.clockLink(), planted.Env+"="+n.bug, hangEnv+"="+n.hangs(), "GOMAXPROCS=2")
 	cmd.Stdout = log
 	cmd.Stderr = log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // with the tests
+	testenv.Bind(cmd)
 	if _, err := fmt.Fprintf(log, "=== %s start\n", time.Now().Format(time.StampMilli)); err != nil {
 		return err
 	}

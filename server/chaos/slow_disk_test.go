@@ -44,7 +44,7 @@ func (d *slowDisk) start(cmd *exec.Cmd, ended <-chan struct{}) error {
 	started := make(chan error)
 	go func() {
 		// The process inherits the filter of this thread. A filter cannot be removed, so the thread
-		// stays locked and ends with the goroutine. Because of Pdeathsig, it must outlive the process.
+		// stays locked and ends with the goroutine.
 		runtime.LockOSThread()
 		listener, err := suspendSyncs()
 		if err != nil {

@@ -77,6 +77,7 @@ func crashRun(t *testing.T, dir, round string, acks int) (last [crashWriters]int
 	if err != nil {
 		t.Fatal(err)
 	}
+	testenv.Bind(cmd)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

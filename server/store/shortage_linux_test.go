@@ -204,6 +204,7 @@ func shortageRun(t *testing.T, dir, name, round string) (acknowledged int, reaso
 	if err != nil {
 		t.Fatal(err)
 	}
+	testenv.Bind(cmd)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

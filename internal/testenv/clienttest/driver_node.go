@@ -19,6 +19,7 @@ func TypeScript(t *testing.T, dir string, addresses []string) Driver {
 	node := exec.CommandContext(t.Context(), "node", append([]string{"--input-type=module", "--eval", nodeDriver}, addresses...)...)
 	node.Dir = dir
 	node.Stderr = t.Output()
+	testenv.Bind(node)
 	stdin, inErr := node.StdinPipe()
 	stdout, outErr := node.StdoutPipe()
 	if err := errors.Join(inErr, outErr, node.Start()); err != nil {

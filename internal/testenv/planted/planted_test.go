@@ -60,6 +60,7 @@ func TestShortTestsFindBugs(t *testing.T) {
 				cmd := exec.CommandContext(t.Context(), binary, "-test.short", "-test.run", "^"+test+"$")
 				cmd.Dir = filepath.Join(moduleRoot, dir)
 				cmd.Env = append(os.Environ(), Env+"="+bug)
+				testenv.Bind(cmd)
 				return cmd.CombinedOutput()
 			}
 			for bug, test := range finders {

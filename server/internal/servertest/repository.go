@@ -48,6 +48,7 @@ func NodeProgram(t *testing.T, name string) func(command string, args ...string)
 		t.Helper()
 		cmd := exec.CommandContext(ctx, command, args...)
 		cmd.Dir = dir
+		testenv.Bind(cmd)
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s %s: %v\n%s", command, args[0], err, out)

@@ -75,6 +75,7 @@ func (s *exampleService) start(clients ...string) {
 	service := exec.CommandContext(s.Context(), binary)
 	service.Env = append(os.Environ(), "PEMBA_URL="+s.url, "PEMBA_ENDPOINT="+s.address, "PEMBA_TOKEN="+operatorKey, "CLIENT_ID="+strings.Join(clients, ","), "LISTEN="+s.listen)
 	service.Stderr = s.Output()
+	testenv.Bind(service)
 	s.check(service.Start())
 	s.Cleanup(func() { _ = service.Wait() }) // it reports the kill
 	testenv.Eventually(s.T, "the service refuses a forged token", func() bool { return strings.Contains(s.ask("forged", "GET /models"), "valid access token") })
