@@ -22,6 +22,10 @@ type Set struct {
 	LoaderEntries int   // from which Badger's loader is faster than its transactions
 	MemTableBytes int64 // 0 derives it from the memory limit
 
+	// LevelZeroTables is the number of tables at which level 0 is compacted, even during an import.
+	// It must be below 15, where writes stall. 0 leaves it to the store.
+	LevelZeroTables int
+
 	KeyHistoryBytes int64 // of one key's versions, above which each further one gets a key of its own
 	EmptyRangeKeys  int   // adjacent keys that are not stored, from which later scans seek past them
 
@@ -130,7 +134,8 @@ func Draw(random *rand.Rand) *Set {
 		TrailingEntries:   oneOf[uint64](random, 1, 8, 0),
 		SnapshotInterval:  oneOf(random, 20*time.Millisecond, d.SnapshotInterval),
 		FillRelationships: oneOf(random, 0, d.FillRelationships),
-		ResultAge:         d.ResultAge, // a lower one would only hide the cache from tests
+		ResultAge:         d.ResultAge,       // a lower one would only hide the cache from tests
+		LevelZeroTables:   d.LevelZeroTables, // a fixed one would keep tests from reaching bulk mode
 		KeyHistoryBytes:   oneOf(random, 1, 100, d.KeyHistoryBytes),
 		EmptyRangeKeys:    oneOf(random, 1, 3, d.EmptyRangeKeys),
 	}

@@ -83,7 +83,9 @@ func openBackend(dir string, c *Config) (*backend, error) {
 	if c.MemoryLimit > 0 && c.memTable <= 3*tableInOneBuffer {
 		o.BaseTableSize = tableInOneBuffer
 	}
-	if dir != "" && c.memTable == memTableSize {
+	if tables := c.Thresholds.LevelZeroTables; tables > 0 {
+		o.NumLevelZeroTables = tables
+	} else if dir != "" && c.memTable == memTableSize {
 		o = withWideLevels(o)
 	}
 	return openWith(o, c)
