@@ -25,19 +25,19 @@ var patches = []planted.Patch{
 	{Dir: "server/replica", Old: "c.Now = time.Now", New: skewedClock},
 	{Dir: "server", Old: "c.Now = time.Now", New: skewedClock},
 	{Dir: "server/replica", Old: "c.DiskStall = cmp.Or(c.DiskStall, DefaultDiskStall)", New: hangingDisk},
-	{Dir: "server/store", Old: "memTableSize    = 32 << 20", New: "memTableSize = 512 << 10"},
-	{Dir: "server/store", Old: "WithNumCompactors(badgerguard.Compactors)", New: "WithNumCompactors(badgerguard.Compactors).WithNumLevelZeroTables(1)"},
-	{Dir: "server/replica", Old: "c.SnapshotEvery = 16_384", New: fmt.Sprintf(shortLog, logKept)},
+	{Dir: "server/replica", Old: "c.SnapshotEvery = 16_384", New: fmt.Sprintf(lowThresholds, logKept)},
 }
 
 // logKept is how many entries are kept at least, and when there are as many more
 // they are cut.
 const logKept = 200
 
-const shortLog = `c.SnapshotEvery = %d
+const lowThresholds = `c.SnapshotEvery = %d
 		c.Store.Thresholds = new(*cmp.Or(c.Store.Thresholds, thresholds.Default()))
 		c.Store.Thresholds.SnapshotInterval = time.Second
-		c.Store.Thresholds.TrailingEntries = c.SnapshotEvery`
+		c.Store.Thresholds.TrailingEntries = c.SnapshotEvery
+		c.Store.Thresholds.MemTableBytes = 512 << 10
+		c.Store.Thresholds.LevelZeroTables = 1`
 
 const skewedClock = `c.Now = func() time.Time {
 		offset, _ := os.Readlink(os.Getenv("` + clockEnv + `"))
@@ -93,8 +93,6 @@ func build(t testing.TB, s setting) string {
 		patched = nil
 	case s.program != "":
 		return s.program
-	case s.former:
-		return released(t)
 	}
 	pemba.mu.Lock()
 	once, ok := pemba.built[name]

@@ -41,7 +41,6 @@ type setting struct {
 	nodes   int
 	bug     string        // that is planted; empty: none
 	plain   bool          // the program without patches
-	former  bool          // the program of the last release
 	program string        // the path of another program
 	args    []string      // of serve
 	skewed  bool          // the clocks of all nodes but the first are wrong, within --max-clock-skew

@@ -11,8 +11,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"syscall"
+	"testing"
 	"time"
 	"unsafe"
+
+	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
 // A node that runs short of inodes or file descriptors may end by itself: it then says
@@ -24,6 +27,8 @@ const tableWait = 150 * time.Millisecond
 
 // ballast is what a write carries so that few of them fill a table.
 const ballast = 32 << 10
+
+const levelZeroTables = `pemba_badger_tables{level="0"}`
 
 // shorten runs do, in which the node may end by itself, and has it serve again.
 func (n *nemesis) shorten(ctx context.Context, victim int, do func(*node) error) error {
@@ -103,9 +108,10 @@ func crowded(ctx context.Context, n *nemesis, victim int) error {
 }
 
 // starved has a node run short of file descriptors for some milliseconds whenever it is
-// about to compact tables, a few times or until it has ended.
+// about to compact tables, a few times or until it has ended. It fails unless the node compacts
+// the tables that it wrote.
 func starved(ctx context.Context, n *nemesis, victim int) error {
-	return n.shorten(ctx, victim, func(node *node) error {
+	err := n.shorten(ctx, victim, func(node *node) error {
 		k := newWorkload(n.cluster, n.recorder, 0).worker(0)
 		for range 3 {
 			for last := newestTable(node.dir); newestTable(node.dir) == last; {
@@ -121,16 +127,56 @@ func starved(ctx context.Context, n *nemesis, victim int) error {
 					return fmt.Errorf("node %d has written out no table: %w", victim+1, err)
 				}
 			}
-			if err := fewFiles(node.pid()); err != nil {
+			if err := errors.Join(fewFiles(node.pid()), n.compactionDue(ctx, node)); err != nil {
 				return err
 			}
 		}
 		// A compaction that has lost a table stops the node only when it is done.
-		return until(ctx, readyTimeout, func() bool {
-			score, ok := n.cluster.gauges.scrape(ctx, node)[`pemba_badger_compaction_score{level="0"}`]
-			ended, _ := node.ended()
-			return ended || ok && score < 1
-		})
+		return n.compacted(ctx, node)
+	})
+	if err != nil {
+		return err
+	}
+	return n.compacted(ctx, n.cluster.nodes[victim]) // it may have ended first, and runs again
+}
+
+// compactionDue fails if a node leaves tables in level 0 alone, so that the shortage of files has
+// met no compaction. One scrape is not enough: a compaction may end between its two values.
+func (n *nemesis) compactionDue(ctx context.Context, node *node) error {
+	var tables float64
+	for range 5 {
+		values := n.cluster.gauges.scrape(ctx, node)
+		tables = values[levelZeroTables]
+		if tables == 0 || values[`pemba_badger_compaction_score{level="0"}`] >= 1 {
+			return nil
+		}
+	}
+	return fmt.Errorf("node %d has %v tables in level 0, but no compaction is due: check lowThresholds", node.number, tables)
+}
+
+// compacted waits until a node has ended, or has no table in level 0. Every table is written to
+// that level, and leaves it only by a compaction.
+func (n *nemesis) compacted(ctx context.Context, node *node) error {
+	var tables float64
+	err := until(ctx, readyTimeout, func() bool {
+		var ok bool
+		tables, ok = n.cluster.gauges.scrape(ctx, node)[levelZeroTables]
+		ended, _ := node.ended()
+		return ended || ok && tables == 0
+	})
+	if err != nil {
+		return fmt.Errorf("node %d does not compact its %v tables in level 0: %w", node.number, tables, err)
+	}
+	return nil
+}
+
+// TestStarved runs the fault whatever the seed, because it also checks that the low thresholds
+// force compactions.
+func TestStarved(t *testing.T) {
+	testenv.Long(t, "builds a patched server and injects faults")
+	play(t, round{
+		setting: setting{nodes: 1}, seed: seedOf(t), limit: 3 * time.Minute,
+		course: func(ctx context.Context, n *nemesis) error { return starved(ctx, n, 0) },
 	})
 }
 

@@ -22,6 +22,9 @@ type gauges struct {
 	mu       sync.Mutex
 	leaders  map[leadership]bool
 	received map[int]float64 // snapshots by the process
+
+	deepBytes map[int]float64 // of the tables below level 0, by the process
+	deepened  map[int]int     // how often that has grown, by the process
 }
 
 // leadership is one node in one term.
@@ -32,7 +35,7 @@ type leadership struct {
 
 func watchGauges(t testing.TB, c *cluster) *gauges {
 	client := &http.Client{Timeout: time.Second, Transport: &http.Transport{DisableCompression: true}}
-	g := &gauges{client: client, leaders: map[leadership]bool{}, received: map[int]float64{}}
+	g := &gauges{client: client, leaders: map[leadership]bool{}, received: map[int]float64{}, deepBytes: map[int]float64{}, deepened: map[int]int{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	for i := range c.nodes {
 		g.running.Go(func() {
@@ -62,6 +65,23 @@ func (g *gauges) look(ctx context.Context, c *cluster, i int) {
 		g.leaders[leadership{i, values["pemba_raft_term"]}] = true
 	}
 	g.received[pid] = max(g.received[pid], values["pemba_raft_snapshot_installs_total"])
+	if deep, ok := belowLevelZero(values); ok && c.nodes[i].pid() == pid {
+		if last, seen := g.deepBytes[pid]; seen && deep > last {
+			g.deepened[pid]++
+		}
+		g.deepBytes[pid] = deep
+	}
+}
+
+// belowLevelZero returns the size of the tables in the other levels, if a scrape has it.
+func belowLevelZero(values map[string]float64) (size float64, ok bool) {
+	for name, value := range values {
+		if level, found := strings.CutPrefix(name, "pemba_badger_level_bytes"); found && level != `{level="0"}` {
+			size += value
+			ok = true
+		}
+	}
+	return size, ok
 }
 
 // scrape returns what a node exports without labels.
@@ -102,4 +122,18 @@ func (g *gauges) installs() int {
 		n += received
 	}
 	return int(n)
+}
+
+// compactions is how often a node moved data out of level 0. Processes that installed a snapshot
+// do not count, because that also fills the other levels.
+func (g *gauges) compactions() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	n := 0
+	for pid, times := range g.deepened {
+		if g.received[pid] == 0 {
+			n += times
+		}
+	}
+	return n
 }

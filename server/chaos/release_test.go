@@ -7,30 +7,40 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
 	"testing"
 )
 
-// releaseCommit is 0.5.0, the last release with an earlier cluster version.
-const releaseCommit = "e8b8be89"
+// release is a released version of Pemba.
+type release struct {
+	commit   string
+	version  uint32 // of the cluster
+	variable string // may name its binary
+}
 
-// released returns the program of the last release: PEMBA_CHAOS_RELEASED, or a build of its commit.
-func released(t testing.TB) string {
+// Nobody changes these.
+var (
+	// earlierFormat is 0.5.0, the last release with an earlier cluster version.
+	earlierFormat = release{commit: "e8b8be89", version: 8, variable: "PEMBA_CHAOS_RELEASED"}
+
+	// lastRelease is 0.6.0.
+	lastRelease = release{commit: "9deed1d4", version: 9, variable: "PEMBA_CHAOS_LAST_RELEASE"}
+)
+
+// program returns the binary that the release's variable names, or a build of its commit.
+func (r release) program(t testing.TB) string {
 	t.Helper()
-	if path := os.Getenv("PEMBA_CHAOS_RELEASED"); path != "" {
+	if path := os.Getenv(r.variable); path != "" {
 		return path
 	}
-	if exec.Command("git", "cat-file", "-e", releaseCommit).Run() != nil {
-		t.Skipf("commit %s is not in this clone: run git fetch --unshallow, or name its binary in PEMBA_CHAOS_RELEASED", releaseCommit)
+	if exec.Command("git", "cat-file", "-e", r.commit).Run() != nil {
+		t.Skipf("commit %s is not in this clone: run git fetch --unshallow, or name its binary in %s", r.commit, r.variable)
 	}
-	path, err := buildRelease()
+	path, err := buildCommit(r.commit)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return path
 }
-
-var buildRelease = sync.OnceValues(func() (string, error) { return buildCommit(releaseCommit) })
 
 func buildCommit(commit string) (string, error) {
 	const script = `git -C ../.. archive --prefix="$0/" "$0" | tar -x -C "$1"

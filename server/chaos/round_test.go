@@ -28,6 +28,7 @@ type round struct {
 	faults, kinds    int
 	elections        int
 	installs         int
+	compactions      int
 	streams          int64                                 // that watches begin, in a round without faults
 	course           func(context.Context, *nemesis) error // what happens before the faults, if anything
 	lasting          time.Duration                         // at least
@@ -47,7 +48,7 @@ func TestSingle(t *testing.T) {
 	testenv.Long(t, "builds a patched server and injects faults")
 	play(t, round{
 		setting: setting{nodes: 1, args: []string{"--retention-revisions", "20000"}}, seed: seedOf(t),
-		writers: 6, readers: 6, operations: 5_000, faults: 6, kinds: 3, limit: 5 * time.Minute,
+		writers: 6, readers: 6, operations: 5_000, faults: 6, kinds: 3, compactions: 1, limit: 5 * time.Minute,
 	})
 }
 
@@ -57,7 +58,7 @@ func TestRound(t *testing.T) {
 	testenv.Long(t, "builds a patched server and injects faults")
 	play(t, round{
 		setting: bad(3), seed: seedOf(t),
-		writers: 8, readers: 8, operations: 20_000, faults: 15, kinds: 6, elections: 3, installs: 1, limit: 10 * time.Minute,
+		writers: 8, readers: 8, operations: 20_000, faults: 15, kinds: 6, elections: 3, installs: 1, compactions: 1, limit: 10 * time.Minute,
 	})
 }
 
@@ -79,7 +80,7 @@ func TestLong(t *testing.T) {
 		t.Run(fmt.Sprintf("%d/nodes=%d", i, nodes), func(t *testing.T) {
 			play(t, round{
 				setting: bad(nodes), seed: seed + uint64(i), writers: 8, readers: 8,
-				operations: 4_000, faults: 6, kinds: 4, lasting: min(lasting, 2*time.Minute), limit: lasting + 10*time.Minute,
+				operations: 4_000, faults: 6, kinds: 4, compactions: 1, lasting: min(lasting, 2*time.Minute), limit: lasting + 10*time.Minute,
 			})
 		})
 	}
@@ -184,8 +185,8 @@ func (r round) play(t *testing.T, c *cluster) (*history, string) {
 	gap := h.longestGap()
 	n, kinds := faults.count()
 	t.Logf("%8.3fs: all tokens are resolved", time.Since(rec.began).Seconds())
-	return h, fmt.Sprintf("%d operations with an answer, %d faults of %d kinds (%v), %d elections, %d snapshot installs; the longest time without a write: %.2fs (from %.2fs on); %.0fs",
-		rec.ended.Load(), n, kinds, faults, c.gauges.elections(), c.gauges.installs(), (gap.to - gap.from).Seconds(), gap.from.Seconds(), time.Since(start).Seconds())
+	return h, fmt.Sprintf("%d operations with an answer, %d faults of %d kinds (%v), %d elections, %d snapshot installs, %d compactions; the longest time without a write: %.2fs (from %.2fs on); %.0fs",
+		rec.ended.Load(), n, kinds, faults, c.gauges.elections(), c.gauges.installs(), c.gauges.compactions(), (gap.to - gap.from).Seconds(), gap.from.Seconds(), time.Since(start).Seconds())
 }
 
 // hash compares the states of all members every now and then.
@@ -221,6 +222,7 @@ func (r round) missing(c *cluster, rec *recorder, n *nemesis) string {
 		{"kinds of faults", kinds, r.kinds},
 		{"elections", c.gauges.elections(), r.elections},
 		{"snapshot installs", c.gauges.installs(), r.installs},
+		{"compactions", c.gauges.compactions(), r.compactions},
 	} {
 		if d.got < d.want {
 			missing = append(missing, fmt.Sprintf("%d of %d %s", d.got, d.want, d.what))

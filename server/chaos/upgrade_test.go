@@ -18,35 +18,55 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// releasedVersion is the cluster version of the last release.
-const releasedVersion = 8
-
-// TestUpgrade upgrades three nodes from the last release while clients work, as
+// TestUpgrade upgrades three nodes to a new cluster version while clients work, as
 // docs/operate/upgrading.md says, and rolls back wherever that is promised.
 func TestUpgrade(t *testing.T) {
-	testenv.Long(t, "builds the last release and restarts nodes")
-	older, newer := released(t), build(t, setting{})
+	playUpgrade(t, earlierFormat, func(ctx context.Context, u upgrade) []upgradeStep {
+		older, newer := u.older, u.newer
+		return []upgradeStep{
+			{"upgrading one node", func() error { return u.roll(ctx, newer, false, 0) }},
+			{"replacing an old node from a snapshot", func() error { return u.reinstall(ctx, 2) }},
+			{"upgrading a second node", func() error { return u.roll(ctx, newer, false, 1) }},
+			{"going back from halfway", func() error { return u.roll(ctx, older, false, 1, 0) }},
+			{"upgrading with the version held", func() error { return u.roll(ctx, newer, true, 0, 1, 2) }},
+			{"killing the leader", func() error { return killed(ctx, u.nemesis, 2) }},
+			{"restoring a backup with the old release", func() error { return u.restoreOnOlder(ctx) }},
+			{"going back while held", func() error { return u.roll(ctx, older, false, 2, 1, 0) }},
+			{"upgrading one node with the version held", func() error { return u.roll(ctx, newer, true, 0) }},
+			{"upgrading the others without", func() error { return u.roll(ctx, newer, false, 1, 2) }},
+			{"finishing", func() error { return u.finish(ctx) }},
+		}
+	})
+}
+
+// TestMixedCluster mixes members with those of the last release, which has the same cluster
+// version. A rollback is therefore possible even after all have been upgraded.
+func TestMixedCluster(t *testing.T) {
+	playUpgrade(t, lastRelease, func(ctx context.Context, u upgrade) []upgradeStep {
+		return []upgradeStep{
+			{"upgrading one node", func() error { return u.roll(ctx, u.newer, false, 0) }},
+			{"replacing an old node from a snapshot", func() error { return u.reinstall(ctx, 2) }},
+			{"upgrading the others", func() error { return u.roll(ctx, u.newer, false, 1, 2) }},
+			{"restoring a backup with the old release", func() error { return u.restoreOnOlder(ctx) }},
+			{"going back", func() error { return u.roll(ctx, u.older, false, 0) }},
+		}
+	})
+}
+
+type upgradeStep struct {
+	name string
+	run  func() error
+}
+
+// playUpgrade founds a cluster with a release, and takes steps while clients work.
+func playUpgrade(t *testing.T, from release, steps func(context.Context, upgrade) []upgradeStep) {
+	testenv.Long(t, "builds a release and restarts nodes")
+	older, newer := from.program(t), build(t, setting{})
 	play(t, round{
-		setting: setting{nodes: 3, former: true}, seed: seedOf(t),
+		setting: setting{nodes: 3, program: older}, seed: seedOf(t),
 		writers: 4, readers: 4, operations: 500, limit: 10 * time.Minute,
 		course: func(ctx context.Context, n *nemesis) error {
-			u := upgrade{n, older, newer}
-			for _, step := range []struct {
-				name string
-				run  func() error
-			}{
-				{"upgrading one node", func() error { return u.roll(ctx, newer, false, 0) }},
-				{"replacing an old node from a snapshot", func() error { return u.reinstall(ctx, 2) }},
-				{"upgrading a second node", func() error { return u.roll(ctx, newer, false, 1) }},
-				{"going back from halfway", func() error { return u.roll(ctx, older, false, 1, 0) }},
-				{"upgrading with the version held", func() error { return u.roll(ctx, newer, true, 0, 1, 2) }},
-				{"killing the leader", func() error { return killed(ctx, n, 2) }},
-				{"restoring a backup with the old release", func() error { return u.restoreOnOlder(ctx) }},
-				{"going back while held", func() error { return u.roll(ctx, older, false, 2, 1, 0) }},
-				{"upgrading one node with the version held", func() error { return u.roll(ctx, newer, true, 0) }},
-				{"upgrading the others without", func() error { return u.roll(ctx, newer, false, 1, 2) }},
-				{"finishing", func() error { return u.finish(ctx) }},
-			} {
+			for _, step := range steps(ctx, upgrade{n, older, newer, from.version}) {
 				t.Log(step.name)
 				if err := step.run(); err != nil {
 					return fmt.Errorf("%s: %w", step.name, err)
@@ -60,11 +80,12 @@ func TestUpgrade(t *testing.T) {
 type upgrade struct {
 	*nemesis
 	older, newer string // programs
+	version      uint32 // of the cluster under the older one
 }
 
 // replace restarts a node with a program, holding the version or not.
 func (u upgrade) replace(ctx context.Context, n *node, program string, held bool) error {
-	hold := fmt.Sprint("--max-cluster-version=", releasedVersion)
+	hold := fmt.Sprint("--max-cluster-version=", u.version)
 	n.args = slices.DeleteFunc(n.args, func(arg string) bool { return arg == hold })
 	if held {
 		n.args = append(n.args, hold)
@@ -95,7 +116,7 @@ func (u upgrade) roll(ctx context.Context, program string, held bool, nodes ...i
 		if err != nil {
 			return err
 		}
-		if resp.Version != releasedVersion {
+		if resp.Version != u.version {
 			return fmt.Errorf("the cluster has version %d after node %d", resp.Version, i+1)
 		}
 	}
@@ -130,7 +151,7 @@ func (u upgrade) finish(ctx context.Context) error {
 	if err := u.replace(ctx, n, u.newer, false); err != nil {
 		return err
 	}
-	if err := errors.Join(c.versioned(ctx, releasedVersion+1), u.operations(ctx, 500)); err != nil {
+	if err := errors.Join(c.versioned(ctx, u.version+1), u.operations(ctx, 500)); err != nil {
 		return err
 	}
 	if err := c.restart(ctx, n, u.older); err == nil {
