@@ -1,9 +1,9 @@
 // The company of `pemba demo`, for flows of the portal: small, so that it is there
 // within seconds.
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { borrow, giveBack } from './browsers.mjs'
+import { spawnBound } from './children.mjs'
 import { go, judged, repository, until, watch } from './harness.mjs'
 
 export { signIn } from './harness.mjs'
@@ -12,7 +12,7 @@ const binary = process.env.PEMBA ?? join(repository, 'bin/pemba')
 
 /** demo starts the company and reads its accounts. It has no past, unless history is set. */
 async function demo(address, { history = false } = {}) {
-  const child = spawn(binary, ['demo', `--history=${history}`, '--users', '24', '--models', '3', '--diagrams', '10', '--grpc-addr', '127.0.0.1:0', '--http-addr', address, '--metrics-addr', '127.0.0.1:0', '--modeler-addr', '127.0.0.1:0'], { stdio: ['ignore', 'pipe', 'pipe'] })
+  const child = spawnBound(binary, ['demo', `--history=${history}`, '--users', '24', '--models', '3', '--diagrams', '10', '--grpc-addr', '127.0.0.1:0', '--http-addr', address, '--metrics-addr', '127.0.0.1:0', '--modeler-addr', '127.0.0.1:0'], { stdio: ['ignore', 'pipe', 'pipe'] })
   let output = ''
   const exited = new Promise((resolve) => child.once('exit', resolve))
   for (const s of [child.stdout, child.stderr]) s.on('data', (d) => { output += d })

@@ -2,13 +2,13 @@
 // hold on every page: no message on the console, no request to elsewhere, no
 // violation that axe knows of.
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { violations } from './axe.mjs'
 import { anyProfile, borrow, giveBack, leave, newProfile, windowsOf } from './browsers.mjs'
+import { spawnBound } from './children.mjs'
 
 export const repository = fileURLToPath(new URL('../../', import.meta.url))
 const shots = fileURLToPath(new URL('./shots/', import.meta.url))
@@ -19,7 +19,7 @@ const binary = process.env.PEMBA ?? join(repository, 'bin/pemba')
  * given, and waits until it is ready. stop ends it.
  */
 export async function serve(args = [], env = {}) {
-  const child = spawn(binary, [
+  const child = spawnBound(binary, [
     'serve', ...(args.includes('--data-dir') ? [] : ['--in-memory']),
     '--grpc-addr', '127.0.0.1:0', '--metrics-addr', '127.0.0.1:0', '--http-addr', '127.0.0.1:0', ...args,
   ], { env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] })
