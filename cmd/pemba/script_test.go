@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 // scripts run hundreds.
 const (
 	raceOptions = "GORACE"
-	raceAtOnce  = "atexit_sleep_ms=0"
+	raceAtOnce  = "atexit_sleep_ms=0 halt_on_error=1" // a killed server would not report a race by its exit code
 )
 
 // TestScript runs the binary end to end: every verb, right and wrong. With
