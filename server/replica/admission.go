@@ -48,22 +48,20 @@ func (c *command) asWrite(size int) writegate.Write {
 	scans := slices.ContainsFunc(tx.Deletes, func(d store.FilterDelete) bool { return !namesOne(d.Filter) })
 	switch {
 	case c.kind == kindImport || len(c.stagedOps) > 0:
-		w.Lane = writegate.Bulk
+		w.Kind = writegate.Bulk
 		w.Bytes += c.part * maxCommand // it applies the parts that were staged
 	case size >= writegate.Unit || scans && slices.ContainsFunc(tx.Deletes, isBulkPart):
-		w.Lane = writegate.Bulk
+		w.Kind = writegate.Bulk
 	case tx.Schema != nil || len(tx.Moves)+len(tx.Counters) > 0:
-		w.Lane = writegate.Reading
+		w.Kind = writegate.Reading
 	case revokes && hasOpenConditions(tx):
-		w.Lane = writegate.GuardedRevocation
+		w.Kind = writegate.GuardedRevocation
 	case revokes && scans:
-		w.Lane = writegate.FilterRevocation
-	case revokes:
-		w.Lane = writegate.NamedRevocation
+		w.Kind = writegate.FilterRevocation
 	case scans || hasOpenConditions(tx):
-		w.Lane = writegate.Reading
+		w.Kind = writegate.Reading
 	case size > maxSmallBytes:
-		w.Lane = writegate.Medium
+		w.Kind = writegate.Medium
 	}
 	return w
 }
@@ -90,16 +88,16 @@ func isBulkPart(d store.FilterDelete) bool { return d.Partial && d.Limit >= maxU
 
 // retainedBytes returns the bytes of an applied write that count while a voter is low on memory.
 // Deletes count only as parts of a large change.
-func retainedBytes(lane writegate.Lane, size int, a *applied) int {
+func retainedBytes(kind writegate.Kind, size int, a *applied) int {
 	o := &a.outcome
 	switch {
 	case a.refusal != nil || a.repeated:
 		return 0
-	case lane == writegate.Bulk && o.More:
+	case kind == writegate.Bulk && o.More:
 		return size + o.Deleted*bytesPerDelete
-	case lane == writegate.Bulk && size > maxSmallBytes:
+	case kind == writegate.Bulk && size > maxSmallBytes:
 		return size
-	case lane == writegate.Medium && (o.Deleted == 0 || o.Created+o.Touched > 0):
+	case kind == writegate.Medium && (o.Deleted == 0 || o.Created+o.Touched > 0):
 		return size
 	}
 	return 0
@@ -111,11 +109,11 @@ func (r *Replica) appendAdmitted(ctx context.Context, data []byte, w writegate.W
 	if err != nil {
 		return nil, err
 	}
-	a, err := r.appendStamped(ctx, data)
+	a, err := r.appendStamped(ctx, data, ticket.Appended)
 	if err != nil {
-		ticket.Done(0, 0)
+		ticket.Failed()
 		return nil, err
 	}
-	ticket.Done(a.took, retainedBytes(w.Lane, len(data), a))
+	ticket.Done(a.took, retainedBytes(w.Kind, len(data), a))
 	return a, nil
 }

@@ -78,7 +78,7 @@ func TestAnyVoterThrottlesLargeWrites(t *testing.T) {
 
 func TestShortageDelaysOnlyLargeDeletes(t *testing.T) {
 	for _, c := range []struct {
-		lane    writegate.Lane
+		kind    writegate.Kind
 		size    int
 		outcome store.Outcome
 		delays  bool
@@ -89,7 +89,7 @@ func TestShortageDelaysOnlyLargeDeletes(t *testing.T) {
 		{writegate.Bulk, 100, store.Outcome{Deleted: 10_000, More: true}, true},
 		{writegate.Bulk, 100, store.Outcome{Deleted: 10_000}, false},
 	} {
-		if got := retainedBytes(c.lane, c.size, &applied{outcome: c.outcome}); got > 0 != c.delays {
+		if got := retainedBytes(c.kind, c.size, &applied{outcome: c.outcome}); got > 0 != c.delays {
 			t.Errorf("%+v retains %d bytes", c, got)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-func TestLanes(t *testing.T) {
+func TestKindsOfWrites(t *testing.T) {
 	grant := touch(t, "document:a#viewer@user:anne").Updates
 	revocation := []store.Update{{Op: store.Delete, Relationship: grant[0].Relationship}}
 	guards := []store.Guard{{}}
@@ -24,16 +24,16 @@ func TestLanes(t *testing.T) {
 	for name, c := range map[string]struct {
 		tx   store.Transaction
 		size int
-		want writegate.Lane
+		want writegate.Kind
 	}{
 		"a grant":                {store.Transaction{Updates: grant}, 100, writegate.Small},
 		"a compare-and-swap":     {store.Transaction{Updates: grant, Preconditions: []store.Precondition{{Filter: one}}}, 100, writegate.Small},
 		"a broad precondition":   {store.Transaction{Updates: grant, Preconditions: []store.Precondition{{Filter: object}}}, 100, writegate.Reading},
 		"a guarded grant":        {store.Transaction{Updates: grant, Guards: guards}, 100, writegate.Reading},
 		"a schema":               {schemaOf(testSchema), 100, writegate.Reading},
-		"a named delete":         {store.Transaction{Updates: revocation}, 100, writegate.NamedRevocation},
-		"a deleted tuple":        {store.Transaction{Tuples: []store.TupleUpdate{{Op: store.Delete}}}, 100, writegate.NamedRevocation},
-		"a filter for one":       {store.Transaction{Deletes: []store.FilterDelete{{Filter: one}}}, 100, writegate.NamedRevocation},
+		"a named delete":         {store.Transaction{Updates: revocation}, 100, writegate.Small},
+		"a deleted tuple":        {store.Transaction{Tuples: []store.TupleUpdate{{Op: store.Delete}}}, 100, writegate.Small},
+		"a filter for one":       {store.Transaction{Deletes: []store.FilterDelete{{Filter: one}}}, 100, writegate.Small},
 		"a deleted object":       {store.Transaction{Deletes: []store.FilterDelete{{Filter: object}}}, 100, writegate.FilterRevocation},
 		"a replaced owner":       {store.Transaction{Updates: grant, Deletes: []store.FilterDelete{{Filter: object}}}, 100, writegate.FilterRevocation},
 		"a guarded delete":       {store.Transaction{Updates: revocation, Guards: guards}, 100, writegate.GuardedRevocation},
@@ -41,9 +41,19 @@ func TestLanes(t *testing.T) {
 		"part of an import":      {store.Transaction{Updates: grant}, 500_000, writegate.Bulk},
 		"part of a large delete": {store.Transaction{Deletes: []store.FilterDelete{{Filter: object, Limit: 10_000, Partial: true}}}, 100, writegate.Bulk},
 	} {
-		if got := (&command{kind: kindTransaction, tx: c.tx}).asWrite(c.size).Lane; got != c.want {
-			t.Errorf("%s is in lane %d, want %d", name, got, c.want)
+		if got := (&command{kind: kindTransaction, tx: c.tx}).asWrite(c.size).Kind; got != c.want {
+			t.Errorf("%s is of kind %d, want %d", name, got, c.want)
 		}
+	}
+}
+
+// slowDown makes each piece of a batch take a member that long to apply.
+func slowDown(r *Replica, each time.Duration) {
+	synctest.Wait()
+	moved := r.machine.moved
+	r.machine.moved = func() {
+		time.Sleep(each)
+		moved()
 	}
 }
 
@@ -54,12 +64,7 @@ func TestRevocationOvertakesQueuedWrites(t *testing.T) {
 		leader := g.leader()
 		members := []*Replica{leader, g.follower()}
 		propose(t, leader, Proposal{Tx: schemaOf(testSchema)})
-		synctest.Wait()
-		moved := leader.machine.moved
-		leader.machine.moved = func() {
-			time.Sleep(2 * writegate.MaxLag)
-			moved()
-		}
+		slowDown(leader, 2*writegate.MaxLag)
 		var writers sync.WaitGroup
 		defer writers.Wait()
 		for i := range queued {
@@ -76,6 +81,42 @@ func TestRevocationOvertakesQueuedWrites(t *testing.T) {
 			propose(t, r, Proposal{Tx: store.Transaction{Deletes: []store.FilterDelete{{Filter: store.Filter{ResourceType: "document"}}}}})
 			if waiting := leader.Status().WaitingWrites; waiting < queued/2 {
 				t.Errorf("after a revocation on %s, only %d of %d writes still wait", r.config.Name, waiting, queued)
+			}
+		}
+	})
+}
+
+// The caller's own writes queue, so the revocation overtakes some of them.
+func TestAbandonedGrantNeverFollowsItsRevocation(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		const trials = 90
+		members := g.found(3)
+		leader := g.leader()
+		propose(t, leader, Proposal{Tx: schemaOf(testSchema)})
+		slowDown(leader, 2*writegate.MaxLag)
+		grant := func(i int) string { return fmt.Sprintf("document:d%d#viewer@user:anne", i) }
+		var callers sync.WaitGroup
+		for i := range trials {
+			time.Sleep(70 * time.Millisecond)
+			tx := touch(t, grant(i))
+			revocation := store.Transaction{Updates: []store.Update{{Op: store.Delete, Relationship: tx.Updates[0].Relationship}}}
+			if i%2 == 0 {
+				tx.Preconditions = []store.Precondition{{Filter: store.Filter{ResourceType: "document", ResourceID: "lock"}}}
+			}
+			const patience = 300 * time.Millisecond
+			ctx, cancel := context.WithCancel(t.Context())
+			time.AfterFunc(patience+writegate.Grace/2, cancel) // the cancellation is slower than the revocation
+			callers.Go(func() { _, _ = members[i%3].Propose(ctx, Proposal{Tx: tx}) })
+			callers.Go(func() {
+				time.Sleep(patience)
+				propose(t, members[i/3%3], Proposal{Tx: revocation})
+			})
+		}
+		callers.Wait()
+		propose(t, leader, Proposal{Tx: touch(t, grant(trials))})
+		for i := range trials {
+			if readable(t, leader, grant(i)) {
+				t.Errorf("%s has outlived its revocation", grant(i))
 			}
 		}
 	})

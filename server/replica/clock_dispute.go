@@ -123,7 +123,7 @@ func (r *Replica) headSchema() (*schema.Schema, error) {
 }
 
 // appendDisputed is appendStamped for a leader whose clock is disputed.
-func (r *Replica) appendDisputed(ctx context.Context, data []byte, fault error) (*applied, error) {
+func (r *Replica) appendDisputed(ctx context.Context, data []byte, appended func(), fault error) (*applied, error) {
 	c, err := decodeCommand(data)
 	if err != nil {
 		return nil, err
@@ -139,7 +139,7 @@ func (r *Replica) appendDisputed(ctx context.Context, data []byte, fault error) 
 		return nil, err
 	}
 	stamp(data, w.peers.Load().fallbackTime(w.read()))
-	return r.appendToLog(ctx, data)
+	return r.appendToLog(ctx, data, appended)
 }
 
 // clockUnready returns an error if this node refuses requests that a majority would answer.

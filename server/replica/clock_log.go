@@ -21,7 +21,7 @@ func (r *Replica) logAhead() time.Duration {
 }
 
 // appendStamped sets the time of an encoded command and appends it on the leader.
-func (r *Replica) appendStamped(ctx context.Context, data []byte) (*applied, error) {
+func (r *Replica) appendStamped(ctx context.Context, data []byte, appended func()) (*applied, error) {
 	if err := r.awaitClockSample(ctx); err != nil {
 		return nil, err
 	}
@@ -30,10 +30,10 @@ func (r *Replica) appendStamped(ctx context.Context, data []byte) (*applied, err
 	}
 	at := r.wall.read()
 	if fault := r.wall.fault(at); fault != nil {
-		return r.appendDisputed(ctx, data, fault)
+		return r.appendDisputed(ctx, data, appended, fault)
 	}
 	stamp(data, at.wall)
-	return r.appendToLog(ctx, data)
+	return r.appendToLog(ctx, data, appended)
 }
 
 // resetLogTime sets the log's time back if it is ahead of an undisputed clock.
@@ -48,7 +48,8 @@ func (r *Replica) resetLogTime(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	ahead, at := r.logAhead(), w.read()
+	ahead := r.logAhead()
+	at := w.read()
 	if w.fault(at) != nil || ahead <= w.tolerance() {
 		return nil
 	}
@@ -56,14 +57,15 @@ func (r *Replica) resetLogTime(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a, err := r.appendToLog(ctx, data)
+	a, err := r.appendToLog(ctx, data, func() {})
 	if err != nil {
 		return &UnavailableError{Msg: "the log's time is ahead of the clock and could not be reset", RetryAfter: 100 * time.Millisecond, Err: err}
 	}
 	r.config.Logger.Warn("the log's time was ahead of the clock and has been reset", "by", ahead.String(), "revision", a.outcome.Revision)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.setBack, w.setBackAt = ahead, at.uptime
+	w.setBack = ahead
+	w.setBackAt = at.uptime
 	return nil
 }
 

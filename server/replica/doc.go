@@ -20,7 +20,7 @@
 //   - propose.go accepts writes, import.go large ones. forward.go sends them to the
 //     leader, where service.go receives them. origin.go makes sure that a proposal which
 //     is retried is applied once, retry.go does the same for requests of clients.
-//     admission*.go and internal/writegate make writes queue outside the log.
+//     admission*.go and internal/writegate make expensive writes queue outside the log.
 //   - command.go is the format of the log, machine.go applies it, and state.go is what
 //     the machine keeps in memory.
 //   - read*.go chooses the revision of a read, and token.go names revisions to clients.
@@ -76,6 +76,7 @@
 // It is fixed, because it limits a caller's wait and discards no work:
 //
 //   - Config.MaxTokenWait and leaderPatience: the caller gets UNAVAILABLE, with the cause.
+//   - maxBatchWait: the command is sent again by itself, without a limit.
 //   - enqueueTimeout and changeTimeout: the wait to enter raft's queue, not to commit. A full
 //     queue pushes back on writers.
 //   - successorWait and hashTimeout: the successor or the hash is reported as unknown.

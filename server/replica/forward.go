@@ -81,10 +81,15 @@ func (r *Replica) forward(ctx context.Context, data []byte, w writegate.Write) (
 
 func (r *Replica) sendToLeader(ctx context.Context, request *peerv1.ProposeRequest, batchable bool) (*peerv1.ProposeResponse, error) {
 	if batchable {
-		if batch, index := r.forwarding.join(request); batch != nil {
-			return batch.await(ctx, index)
+		member := r.forwarding.join(ctx, request)
+		if member == nil {
+			defer r.forwarding.ended()
+		} else if answer, err := member.await(); !wasNotAdmitted(answer) {
+			return answer, err
 		}
-		defer r.forwarding.ended()
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
 	}
 	call, release := r.untilFailover(ctx)
 	defer release()

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,16 +18,23 @@ import (
 //   - Each command keeps its own entry, result and retries. A batch is not atomic.
 //   - Only writes with little work are batched, so none waits for an expensive one in its batch.
 //   - A command waits for its batch at most maxBatchDelay, however slow the calls in progress are.
+//   - A command whose caller has left is not sent.
+//   - One call cannot carry the cancellations of several commands. So the leader lets none of them
+//     wait beyond maxBatchWait or the first of their deadlines. A command that it has not admitted
+//     by then is sent again in a call of its own, which ends with its caller.
 const (
 	maxForwardCalls = 2 // in progress, above which commands are collected
 	maxBatchDelay   = 10 * time.Millisecond
 	maxBatchLength  = 256
 	maxBatchedBytes = 1<<10 - 1 // of one command
+
+	// maxBatchWait lets a command overtake the queued writes of its caller.
+	maxBatchWait = writegate.Grace + 2*maxBatchDelay
 )
 
 // forwardBatches decides when the small commands of a follower are sent.
 type forwardBatches struct {
-	send func([]*peerv1.ProposeRequest) ([]*peerv1.ProposeResponse, error)
+	send func(*peerv1.ProposeBatchRequest) ([]*peerv1.ProposeResponse, error)
 
 	mu      sync.Mutex
 	calls   int
@@ -36,35 +44,41 @@ type forwardBatches struct {
 }
 
 type forwardBatch struct {
-	requests []*peerv1.ProposeRequest
-	due      *time.Timer
+	members []*batchMember
+	due     *time.Timer
 
-	done      chan struct{}
-	responses []*peerv1.ProposeResponse
-	err       error
+	done chan struct{}
+	err  error
+}
+
+// batchMember is one command of a batch.
+type batchMember struct {
+	batch    *forwardBatch
+	ctx      context.Context // of its caller
+	request  *peerv1.ProposeRequest
+	response *peerv1.ProposeResponse // nil if it was not sent
 }
 
 // join adds a request to the next batch. If it returns nil, the caller sends the request itself,
 // and then calls ended.
-func (f *forwardBatches) join(request *peerv1.ProposeRequest) (_ *forwardBatch, index int) {
+func (f *forwardBatches) join(ctx context.Context, request *peerv1.ProposeRequest) *batchMember {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.calls < maxForwardCalls || f.stopped {
 		f.calls++
-		return nil, 0
+		return nil
 	}
 	if f.next == nil {
 		created := &forwardBatch{done: make(chan struct{})}
 		created.due = time.AfterFunc(maxBatchDelay, func() { f.expire(created) })
 		f.next = created
 	}
-	batch := f.next
-	batch.requests = append(batch.requests, request)
-	index = len(batch.requests) - 1
-	if len(batch.requests) == maxBatchLength {
+	member := &batchMember{batch: f.next, ctx: ctx, request: request}
+	f.next.members = append(f.next.members, member)
+	if len(f.next.members) == maxBatchLength {
 		f.sendNext()
 	}
-	return batch, index
+	return member
 }
 
 func (f *forwardBatches) expire(batch *forwardBatch) {
@@ -92,10 +106,33 @@ func (f *forwardBatches) sendNext() {
 	f.calls++
 	batch.due.Stop()
 	f.sending.Go(func() {
-		batch.responses, batch.err = f.send(batch.requests)
+		batch.err = f.sendMembers(batch.members)
 		close(batch.done)
 		f.ended()
 	})
+}
+
+// sendMembers sends the commands whose callers still wait.
+func (f *forwardBatches) sendMembers(members []*batchMember) error {
+	members = slices.DeleteFunc(members, func(m *batchMember) bool { return m.ctx.Err() != nil })
+	if len(members) == 0 {
+		return nil
+	}
+	request := &peerv1.ProposeBatchRequest{}
+	now := time.Now()
+	wait := maxBatchWait
+	for _, m := range members {
+		request.Requests = append(request.Requests, m.request)
+		if deadline, ok := m.ctx.Deadline(); ok {
+			wait = min(wait, deadline.Sub(now))
+		}
+	}
+	request.MaxWaitUs = max(wait.Microseconds(), 1)
+	responses, err := f.send(request)
+	for i, response := range responses {
+		members[i].response = response
+	}
+	return err
 }
 
 // stop waits for all batches. Their calls must have been canceled.
@@ -109,28 +146,38 @@ func (f *forwardBatches) stop() {
 	f.sending.Wait()
 }
 
-// await returns the leader's response to one request. A request that is given up may still be sent.
-func (b *forwardBatch) await(ctx context.Context, index int) (*peerv1.ProposeResponse, error) {
+// await returns the leader's response. A request that is given up may already have been sent.
+func (m *batchMember) await() (*peerv1.ProposeResponse, error) {
 	select {
-	case <-b.done:
-	case <-ctx.Done():
-		return nil, unreachable(ctx, ctx.Err(), true)
+	case <-m.batch.done:
+	case <-m.ctx.Done():
+		return nil, unreachable(m.ctx, m.ctx.Err(), true)
 	}
-	if gone, ok := b.err.(*UnavailableError); ok {
+	if gone, ok := m.batch.err.(*UnavailableError); ok {
 		return nil, new(*gone) // each proposer changes its own
 	}
-	if b.err != nil {
-		return nil, b.err
+	if m.batch.err != nil {
+		return nil, m.batch.err
 	}
-	return b.responses[index], nil
+	if m.response == nil {
+		return nil, m.ctx.Err()
+	}
+	return m.response, nil
+}
+
+// wasNotAdmitted reports whether the leader has given a command of a batch back without appending it.
+func wasNotAdmitted(response *peerv1.ProposeResponse) bool {
+	fault := response.GetFault()
+	return fault.GetKind() == peerv1.Fault_UNAVAILABLE && !fault.GetMayApply()
 }
 
 func batchable(w writegate.Write, version int) bool {
-	return (w.Lane == writegate.Small || w.Lane == writegate.NamedRevocation) && w.Bytes <= maxBatchedBytes && version >= formatRetries
+	return w.Kind == writegate.Small && w.Bytes <= maxBatchedBytes && version >= formatRetries
 }
 
 // forwardBatch makes one call to the leader.
-func (r *Replica) forwardBatch(requests []*peerv1.ProposeRequest) ([]*peerv1.ProposeResponse, error) {
+func (r *Replica) forwardBatch(batch *peerv1.ProposeBatchRequest) ([]*peerv1.ProposeResponse, error) {
+	requests := batch.GetRequests()
 	call, release := r.untilFailover(r.ctx)
 	defer release()
 	call, cancel := context.WithTimeout(call, forwardTimeout)
@@ -140,7 +187,7 @@ func (r *Replica) forwardBatch(requests []*peerv1.ProposeRequest) ([]*peerv1.Pro
 		return nil, err
 	}
 	r.forwarded.Add(uint64(len(requests)))
-	answer, err := peer.ProposeBatch(call, &peerv1.ProposeBatchRequest{Requests: requests})
+	answer, err := peer.ProposeBatch(call, batch)
 	if n := len(answer.GetResponses()); err == nil && n != len(requests) {
 		err = fmt.Errorf("%d commands have %d results", len(requests), n)
 	}
@@ -152,6 +199,11 @@ func (r *Replica) forwardBatch(requests []*peerv1.ProposeRequest) ([]*peerv1.Pro
 
 // ProposeBatch implements peerv1.PeerServiceServer.
 func (s service) ProposeBatch(ctx context.Context, batch *peerv1.ProposeBatchRequest) (*peerv1.ProposeBatchResponse, error) {
+	if wait := batch.GetMaxWaitUs(); wait > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Duration(wait)*time.Microsecond)
+		defer cancel()
+	}
 	responses := make([]*peerv1.ProposeResponse, len(batch.GetRequests()))
 	var running sync.WaitGroup
 	for i, request := range batch.GetRequests() {

@@ -47,9 +47,9 @@ func TestBatchedWritesKeepTheirResults(t *testing.T) {
 			follower := g.follower()
 			g.until("the follower serves", func() bool { return follower.Lagging(time.Second) == nil })
 			var batched atomic.Int64
-			follower.forwarding.send = func(requests []*peerv1.ProposeRequest) ([]*peerv1.ProposeResponse, error) {
-				batched.Add(int64(len(requests)))
-				return follower.forwardBatch(requests)
+			follower.forwarding.send = func(batch *peerv1.ProposeBatchRequest) ([]*peerv1.ProposeResponse, error) {
+				batched.Add(int64(len(batch.Requests)))
+				return follower.forwardBatch(batch)
 			}
 			text := func(i int) string { return fmt.Sprintf("document:d%d#viewer@user:anne", i) }
 			const writers = 2*maxBatchLength + 10
@@ -84,25 +84,58 @@ func TestBatchedWritesKeepTheirResults(t *testing.T) {
 	}
 }
 
-// A batch may be sent after its caller has left, so the caller must not hear that it failed.
-func TestAbandonedBatchedWriteIsInDoubt(t *testing.T) {
+func TestBatchCarriesDeadlinesAndOmitsAbandonedWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sent := 0
+		var sent *peerv1.ProposeBatchRequest
 		f := &forwardBatches{calls: maxForwardCalls}
-		f.send = func(requests []*peerv1.ProposeRequest) ([]*peerv1.ProposeResponse, error) {
-			sent += len(requests)
+		f.send = func(batch *peerv1.ProposeBatchRequest) ([]*peerv1.ProposeResponse, error) {
+			sent = batch
+			time.Sleep(time.Second)
 			return nil, errNoLeader(nil)
 		}
-		batch, index := f.join(&peerv1.ProposeRequest{})
-		ctx, cancel := context.WithTimeout(t.Context(), maxBatchDelay/2)
-		defer cancel()
-		_, err := batch.await(ctx, index)
+		var members []*batchMember
+		for _, timeout := range []time.Duration{maxBatchDelay / 2, 3 * maxBatchDelay} {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			members = append(members, f.join(ctx, &peerv1.ProposeRequest{RequestId: timeout.String()}))
+		}
+		// The second has been sent when its caller leaves, who must not hear that it failed.
+		_, err := members[1].await()
 		if e, ok := errors.AsType[*UnavailableError](err); !ok || !e.MayApply {
 			t.Errorf("got %v, want an unknown result", err)
 		}
 		f.stop()
-		if sent != 1 {
-			t.Errorf("%d requests were sent", sent)
+		if len(sent.Requests) != 1 || sent.Requests[0] != members[1].request || sent.MaxWaitUs != (2*maxBatchDelay).Microseconds() {
+			t.Errorf("sent %v", sent)
+		}
+	})
+}
+
+// The leader is applying a long write, so a batch would wait at its gate.
+func TestCancellationReachesTheLeaderFromABatch(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		g.found(3)
+		leader := g.leader()
+		follower := g.follower()
+		propose(t, follower, Proposal{Tx: schemaOf(testSchema)})
+		slowDown(leader, 3*time.Second)
+		follower.forwarding.mu.Lock()
+		follower.forwarding.calls += maxForwardCalls // so that every write is batched
+		follower.forwarding.mu.Unlock()
+
+		var writers sync.WaitGroup
+		defer writers.Wait()
+		writers.Go(func() { propose(t, leader, Proposal{Tx: touch(t, "document:long#viewer@user:anne")}) })
+		time.Sleep(500 * time.Millisecond)
+		writers.Go(func() { propose(t, follower, Proposal{Tx: touch(t, "document:kept#viewer@user:anne")}) })
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(500*time.Millisecond, cancel)
+		if _, err := follower.Propose(ctx, Proposal{Tx: touch(t, "document:abandoned#viewer@user:anne")}); err == nil {
+			t.Fatal("the write did not wait")
+		}
+		writers.Wait()
+		if !readable(t, leader, "document:kept#viewer@user:anne") || readable(t, leader, "document:abandoned#viewer@user:anne") {
+			t.Error("want only the write whose caller waited")
 		}
 	})
 }

@@ -177,18 +177,27 @@ func (m *measuredMachine) ApplyBatch(logs []*raft.Log) []any {
 	return results
 }
 
+// applyPiece also measures each entry. The time to write them all counts for the slowest, which has
+// most likely caused it.
 func (m *measuredMachine) applyPiece(logs []*raft.Log) []any {
 	m.meters.applying.Store(int64(max(m.meters.ran(), 1)))
 	start := time.Now()
 	var before time.Duration
+	var slowest *applied
 	results := m.applyWhile(logs, func(result any) bool {
 		elapsed := time.Since(start)
 		if a, ok := result.(*applied); ok {
 			a.took = elapsed - before
+			if slowest == nil || a.took > slowest.took {
+				slowest = a
+			}
 		}
 		before = elapsed
 		return elapsed < publishEvery
 	})
 	m.moved()
+	if slowest != nil {
+		slowest.took += time.Since(start) - before
+	}
 	return results
 }

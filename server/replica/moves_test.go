@@ -198,7 +198,7 @@ func TestMoves_KeepRulesOfVersion6(t *testing.T) {
 	}
 	data, err := (&command{kind: kindTransaction, tx: movingOld(1)}).encode() // as release 0.3 proposes it
 	if err == nil {
-		_, err = r.retryUntilKnown(t.Context(), data, writegate.Write{Lane: writegate.Reading}, false)
+		_, err = r.retryUntilKnown(t.Context(), data, writegate.Write{Kind: writegate.Reading}, false)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -51,8 +51,8 @@ func (o *origins) next() origin {
 	return origin{session: o.session, sequence: o.last, settled: o.settled}
 }
 
-// done records that nobody waits for a proposal any more. If it is still in a log,
-// it will not be applied after a later one.
+// done records that nobody waits for a proposal any more. Once all earlier ones are done too,
+// the machine forgets its result, and refuses a copy that arrives after a later proposal.
 func (o *origins) done(sequence uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

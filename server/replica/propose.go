@@ -138,10 +138,6 @@ func (r *Replica) result(a *applied, key string) (Result, error) {
 	return Result{Outcome: a.outcome, Token: r.Token(a.outcome.Revision), Repeated: a.repeated}, nil
 }
 
-// retryFor is the longest time for which a proposal with an unknown result is
-// retried. It is half of the time for which the machine remembers the results.
-const retryFor = sessionAge / 2
-
 // propose appends a command to the log, on this node or through the leader, and
 // waits until it is applied here. It retries while there is no leader, and while
 // the result is unknown, if retrying is safe.
@@ -172,63 +168,6 @@ func (r *Replica) propose(ctx context.Context, c *command) (*applied, error) {
 	return r.retryUntilKnown(ctx, data, c.asWrite(len(data)), c.origin.session != 0)
 }
 
-// retryUntilKnown proposes a command until its result is known.
-func (r *Replica) retryUntilKnown(ctx context.Context, data []byte, w writegate.Write, again bool) (*applied, error) {
-	began := time.Now()
-	patience := r.leaderPatience()
-	doubt := false // an earlier try may have been applied
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
-		a, err := r.proposeOnce(ctx, data, w)
-		if err == nil {
-			return a, nil
-		}
-		var gone *UnavailableError
-		if !errors.As(err, &gone) {
-			if doubt {
-				return nil, inDoubt(err)
-			}
-			return nil, err
-		}
-		if gone.MayApply && !doubt { // the leader was lost after it had received the command
-			doubt = true
-			began = time.Now()
-		}
-		if doubt && !again || r.node.alone() || time.Since(began) >= patience || r.usable() != nil || r.stuck() != nil {
-			gone.MayApply = doubt
-			return nil, gone
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			if doubt {
-				return nil, inDoubt(ctx.Err())
-			}
-			return nil, ctx.Err()
-		case <-r.stop:
-			return nil, &UnavailableError{Msg: ErrClosed.Error(), MayApply: doubt}
-		}
-	}
-}
-
-// leaderPatience is how long a request waits for a leader: until an election that
-// started when the last leader fell silent should have ended. If that was long ago,
-// nobody knows when there will be a leader, so the request fails almost at once.
-func (r *Replica) leaderPatience() time.Duration {
-	usual := min(retryFor, max(4*r.config.ElectionTimeout, leastPatience))
-	return max(usual-r.leaderless(), r.config.ElectionTimeout)
-}
-
-// leastPatience allows for elections on busy machines.
-const leastPatience = 5 * time.Second
-
-// leaderless returns how long this node has not heard from a leader.
-func (r *Replica) leaderless() time.Duration {
-	if silent := r.lastContact(); silent >= 0 {
-		return silent
-	}
-	return r.clock.now()
-}
-
 // inDoubt is the error of a proposal that may still have been applied.
 func inDoubt(err error) error {
 	return &UnavailableError{Msg: "the write was not confirmed in time", MayApply: true, RetryAfter: 100 * time.Millisecond, Err: err}
@@ -245,8 +184,8 @@ func (r *Replica) proposeOnce(ctx context.Context, data []byte, w writegate.Writ
 
 // appendToLog appends a command to the log of this node, which leads, and waits
 // until it is applied, even if ctx ends. Giving up would leave the result unknown,
-// and raft limits the wait.
-func (r *Replica) appendToLog(ctx context.Context, data []byte) (*applied, error) {
+// and raft limits the wait. It calls appended once later commands can only follow this one.
+func (r *Replica) appendToLog(ctx context.Context, data []byte, appended func()) (*applied, error) {
 	if err := r.stuck(); err != nil {
 		return nil, err
 	}
@@ -258,6 +197,7 @@ func (r *Replica) appendToLog(ctx context.Context, data []byte) (*applied, error
 		return nil, err
 	}
 	f := r.node.raft.Apply(data, wait)
+	appended()
 	if err := r.node.answerSoon(context.Background(), f); err != nil {
 		return nil, refusedByLog(err)
 	}

@@ -1,29 +1,40 @@
 // Package writegate decides when the leader appends a write to its log.
 //
 // A committed entry cannot be refused or reordered, and revocations, consistent reads and a new
-// leader all wait until it is applied. So writes queue here, and the log holds only a little work.
-// The gate predicts no cost, and no result depends on it.
+// leader all wait until it is applied. So expensive writes queue here, and the log holds only a
+// little work. The gate predicts no cost, and no result depends on it.
 //
 // # Rule
 //
-// A write is in flight from its admission until it is applied. It is admitted while the bytes in flight
-// are below a window, both for its Lane and for its caller in that lane. A write whose size does not
-// limit its work counts as one Unit, which is also the smallest window.
+// A flow is the writes of one caller and Kind. It is heavy if its writes are large, or if the last
+// one was slow to apply, and light otherwise. A write is in flight from its admission until it is
+// applied, and is admitted while the bytes in flight are below these windows:
 //
-// The apply lag of a write is the time that the state machine works while the write is in flight. It
-// excludes waits for disks and links. A window that is in use doubles with each round of writes whose
-// lag is at most MaxLag. It falls to one Unit after any other write, and to two once it is unused. A
-// lane whose writes already lag admits nothing more until one is applied, unless it is for revocations.
+//   - that of its flow, which limits a burst until its cost is measured;
+//   - for a heavy flow, one that all heavy flows share. They take turns by the time that they used;
+//   - for a light flow whose writes are neither small nor revocations, one that those flows share.
 //
-// Of the callers that wait in a lane, the one whose writes have taken the least time goes first.
+// A window that is in use doubles with each round of writes, and falls to one Unit if a write has
+// waited for more than MaxLag of work. For the heavy flows' window, all work counts. For the others,
+// only their own does, so that nobody else's import slows them. While a window holds a light write
+// back, the next heavy one waits, for at most as long as the last one took.
 //
-// While a voter is low on memory, the bytes of an applied write stay in flight for one second per
-// Unit, because merges and compactions release them only later.
+// Nothing is admitted while the state machine spends more than MaxLag on one batch. Each commit
+// would take one of raft's few places for batches, and raft stops when they are full.
+//
+// While a voter is low on memory, medium and bulk writes are each limited to one Unit a second.
+//
+// # Order
+//
+// Writes that waited enter the log one at a time, in the order of their admission. A write overtakes
+// an earlier one of its caller only if that one cannot be admitted until Grace after its own arrival.
+// If the caller has given the earlier write up, its cancellation has that long to reach the leader.
+// So an abandoned write is never applied after its caller's next one.
 //
 // # Bound
 //
-// Lanes do not wait for each other, so a revocation waits only for the writes in flight, however many
-// are queued. In each lane, these are about twice MaxLag of work, or one write if that takes longer. A
-// burst begins with two. Only if a caller turns from cheap to expensive writes without a pause can they
-// fill a whole window, once: 16 Units, or one for each millisecond of commit latency up to 128.
+// A revocation waits for Grace and for the writes in flight, however many are queued. In each shared
+// window, these are about twice MaxLag of work, or one write if that takes longer. A burst begins with
+// two. Only if a caller turns from cheap to expensive writes without a pause can they fill a whole
+// window, once: 16 Units, or one for each millisecond of commit latency up to 128.
 package writegate

@@ -3,6 +3,7 @@ package writegate
 import (
 	"container/list"
 	"context"
+	"slices"
 	"sync"
 	"time"
 )
@@ -10,45 +11,55 @@ import (
 // Write describes a write that asks for admission.
 type Write struct {
 	Caller string
-	Lane   Lane
+	Kind   Kind
 	Bytes  int
 }
 
 // Gate admits writes. It is safe for concurrent use.
 type Gate struct {
-	mu    sync.Mutex
-	lanes [laneCount]lane
+	mu           sync.Mutex
+	callers      callers
+	heavy, light window // shared by flows
+	shortage     shortage
+	inFlight     int // writes
+
+	arrivals uint64
+	queued   []*flow // those with waiting writes
+	waiting  int     // the bytes of those writes
+	entering *Ticket // it has waited, and is admitted, but is not yet in the log
+	wake     *time.Timer
+
+	served    time.Duration // of the flow that was admitted last
+	heavyRest time.Time     // until which heavy writes wait for light ones
 
 	work         time.Duration // of the state machine, before workingSince
 	workingSince time.Time     // zero while it is idle
-
-	shortageEnds time.Time
 }
 
 // New returns a gate with nothing in flight.
 func New() *Gate {
-	g := &Gate{}
-	for i := range g.lanes {
-		g.lanes[i] = lane{window: newWindow(), flows: map[string]*flow{}}
-	}
-	return g
+	return &Gate{callers: callers{byName: map[string]*caller{}}, heavy: newWindow(), light: newWindow()}
 }
 
 // Ticket is the place of one write.
 type Ticket struct {
-	gate   *Gate
-	lane   Lane
-	flow   *flow
-	weight int
+	gate    *Gate
+	flow    *flow
+	weight  int
+	number  uint64 // in the order of arrival
+	arrived time.Time
 
 	element *list.Element // while it waits
 	ready   chan struct{} // closed when it is admitted; nil if it never waited
+	due     time.Time     // after which a shortage no longer holds it back; zero for never
 
-	admitted time.Time
-	worked   time.Duration // Gate.worked at that time
+	admitted    time.Time
+	worked      time.Duration // Gate.worked at that time
+	own, shared share         // shared has no window if the flow needed none
 }
 
-// Admit waits for the turn of a write, and fails only if ctx ends. The caller must then call Done.
+// Admit waits for the turn of a write, and fails only if ctx ends. The caller must then call Appended
+// if it hands the write to the log, and Done in any case.
 //
 // The wait needs no limit of its own: writes in flight end when they are applied, and fail when
 // leadership is lost or the disk stalls.
@@ -56,136 +67,154 @@ func (g *Gate) Admit(ctx context.Context, w Write) (*Ticket, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	t := g.arrive(w)
+	deadline, _ := ctx.Deadline()
+	t := g.arrive(w, deadline)
 	if t.ready == nil {
 		return t, nil
 	}
-	var halfway <-chan time.Time
-	if deadline, ok := ctx.Deadline(); ok && (w.Lane == Medium || w.Lane == Bulk) {
-		halfway = time.After(time.Until(deadline) / 2)
-	}
-	for {
-		select {
-		case <-t.ready:
-			return t, nil
-		case <-halfway:
-			g.exemptFromShortage(t)
-		case <-ctx.Done():
-			g.withdraw(t)
-			return nil, ctx.Err()
-		}
+	select {
+	case <-t.ready:
+		return t, nil
+	case <-ctx.Done():
+		g.withdraw(t)
+		return nil, ctx.Err()
 	}
 }
 
-func (g *Gate) arrive(w Write) *Ticket {
+func (g *Gate) arrive(w Write, deadline time.Time) *Ticket {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := time.Now()
-	l := &g.lanes[w.Lane]
-	t := &Ticket{gate: g, lane: w.Lane, flow: l.flowOf(w.Caller, now), weight: w.Lane.weight(w.Bytes)}
-	l.arrive(t.weight, now)
-	t.flow.arrive(t.weight, now)
-	// If both have room, whoever waits is held by the window of another caller.
-	if g.hasRoom(w.Lane, now) && t.flow.isOpen() {
+	f := g.callers.flowOf(w, now)
+	if f.isIdle() { // being idle earns no credit
+		f.served = max(f.served, g.served)
+	}
+	f.expire(now)
+	if shared := g.sharedWindow(f); shared != nil {
+		shared.expire(now)
+	}
+	g.arrivals++
+	t := &Ticket{gate: g, flow: f, weight: w.Kind.weight(w.Bytes), number: g.arrivals, arrived: now}
+	if len(g.queued) == 0 && g.entering == nil && !g.isBehind(now) && g.hasRoom(f) && !now.Before(g.shortage.until(t)) {
 		g.admit(t, now)
 		return t
 	}
-	t.ready = make(chan struct{})
-	l.enqueue(t)
+	g.enqueue(t)
+	if !deadline.IsZero() {
+		t.setDue(deadline)
+	}
+	g.admitNext(now)
 	return t
 }
 
-func (g *Gate) hasRoom(in Lane, now time.Time) bool {
-	l := &g.lanes[in]
-	lagging := l.inFlight > 0 && g.worked(now)-l.progress > MaxLag
-	return l.isOpen() && (!lagging || in.revokes())
+func (g *Gate) enqueue(t *Ticket) {
+	f := t.flow
+	if f.tickets.Len() == 0 {
+		g.queued = append(g.queued, f)
+	}
+	t.ready = make(chan struct{})
+	t.element = f.tickets.PushBack(t)
+	f.waiting += t.weight
+	g.waiting += t.weight
+}
+
+func (g *Gate) dequeue(t *Ticket) {
+	f := t.flow
+	f.tickets.Remove(t.element)
+	t.element = nil
+	f.waiting -= t.weight
+	g.waiting -= t.weight
+	if f.tickets.Len() == 0 {
+		at := slices.Index(g.queued, f)
+		g.queued = slices.Delete(g.queued, at, at+1)
+	}
 }
 
 func (g *Gate) admit(t *Ticket, now time.Time) {
-	l := &g.lanes[t.lane]
+	f := t.flow
 	t.admitted = now
 	t.worked = g.worked(now)
-	if l.inFlight == 0 {
-		l.progress = t.worked
+	t.own = f.admit(t.weight)
+	if shared := g.sharedWindow(f); shared != nil {
+		t.shared = shared.admit(t.weight)
 	}
-	l.served = max(l.served, t.flow.served)
-	t.flow.served = l.served // a caller cannot save up turns
-	l.admit(t.weight)
-	t.flow.admit(t.weight)
-	if t.element != nil {
-		l.dequeue(t)
-		close(t.ready)
-	}
-}
-
-// exemptFromShortage admits a write that has used half of its time, so that a shortage only delays it.
-func (g *Gate) exemptFromShortage(t *Ticket) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	now := time.Now()
-	if t.element != nil && now.Before(g.shortageEnds) {
-		g.admit(t, now)
-	}
+	g.inFlight++
+	g.served = max(g.served, f.served)
+	f.served = g.served // a caller cannot save up turns
 }
 
 func (g *Gate) withdraw(t *Ticket) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if t.element == nil { // it was admitted at the same moment
-		g.release(t, time.Now())
-		return
+	now := time.Now()
+	if t.element != nil {
+		g.dequeue(t)
+	} else { // it was admitted at the same moment
+		t.forget()
 	}
-	l := &g.lanes[t.lane]
-	l.dequeue(t)
-	l.waiting -= t.weight
-	t.flow.waiting -= t.weight
+	g.admitNext(now)
 }
 
-// Done ends a write. took is the time that applying it took, and retained are its bytes that count
-// during a shortage of memory. Both are 0 if it failed.
-func (t *Ticket) Done(took time.Duration, retained int) {
+// Appended reports that the write has its place in the log, so that the next one may follow.
+func (t *Ticket) Appended() {
+	if t.ready == nil {
+		return
+	}
 	g := t.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if g.entering == t {
+		g.entering = nil
+		g.admitNext(time.Now())
+	}
+}
+
+// Failed ends a write that was not applied here, and so has measured nothing.
+func (t *Ticket) Failed() { t.gate.withdraw(t) }
+
+func (t *Ticket) forget() {
+	t.own.window.inFlight -= t.weight
+	if t.shared.window != nil {
+		t.shared.window.inFlight -= t.weight
+	}
+	t.leave()
+}
+
+func (t *Ticket) leave() {
+	g := t.gate
+	g.inFlight--
+	if g.entering == t {
+		g.entering = nil
+	}
+}
+
+// Done ends a write. took is the time that applying it took, and retained are its bytes that count
+// during a shortage of memory.
+func (t *Ticket) Done(took time.Duration, retained int) {
+	g := t.gate
+	f := t.flow
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	now := time.Now()
-	m := measurement{weight: t.weight, latency: now.Sub(t.admitted), lag: g.worked(now) - t.worked}
-	m.congested = m.lag > MaxLag || retained > 0 && now.Before(g.shortageEnds)
-	g.lanes[t.lane].adjust(m, now)
-	t.flow.adjust(m, now)
-	t.flow.served += took
-	hold := time.Duration(0)
-	if retained > 0 { // smaller writes share a window, and so share its second
-		hold = time.Duration(max(retained, Unit)) * time.Second / Unit
+	throttled := retained > 0 && g.shortage.lasts(now)
+	if throttled {
+		g.shortage.charge(f.kind, retained, now)
 	}
-	g.releaseBy(t, now.Add(hold), now)
-}
-
-// releaseBy releases a write at a time, or as soon as there is no shortage.
-func (g *Gate) releaseBy(t *Ticket, latest, now time.Time) {
-	wait := min(latest.Sub(now), g.shortageEnds.Sub(now))
-	if wait <= 0 {
-		g.release(t, now)
-		return
+	m := measurement{weight: t.weight, took: took, latency: now.Sub(t.admitted), lag: g.worked(now) - t.worked}
+	t.own.release(m, throttled, f.waiting, now)
+	switch t.shared.window {
+	case &g.heavy:
+		t.shared.release(m, throttled || m.lag > MaxLag, g.waiting, now)
+	case &g.light:
+		t.shared.release(m, false, g.waiting, now)
 	}
-	time.AfterFunc(wait, func() {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		g.releaseBy(t, latest, time.Now())
-	})
-}
-
-func (g *Gate) release(t *Ticket, now time.Time) {
-	l := &g.lanes[t.lane]
-	l.inFlight -= t.weight
-	t.flow.inFlight -= t.weight
-	l.progress = g.worked(now)
-	for l.isOpen() {
-		next := l.next()
-		if next == nil {
-			return
-		}
-		g.admit(next, now)
+	f.served += took
+	f.slow = took > slowWrite && !f.kind.isSized()
+	if f.isHeavy() {
+		g.heavyRest = later(g.heavyRest, now.Add(took))
 	}
+	t.leave()
+	g.admitNext(now)
 }
 
 // Applying reports that the state machine begins or ends a batch of entries.
@@ -197,6 +226,8 @@ func (g *Gate) Applying(begins bool) {
 	g.workingSince = time.Time{}
 	if begins {
 		g.workingSince = now
+	} else {
+		g.admitNext(now)
 	}
 }
 
@@ -208,22 +239,12 @@ func (g *Gate) worked(now time.Time) time.Duration {
 	return g.work + now.Sub(g.workingSince)
 }
 
-// ReportShortage says that a voter is low on memory. The report expires after a lease, so that a
-// member that has failed slows nobody.
-func (g *Gate) ReportShortage(lease time.Duration) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.shortageEnds = time.Now().Add(lease)
-}
-
 // Waiting returns the number of writes that wait for admission.
 func (g *Gate) Waiting() (n int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for i := range g.lanes {
-		for _, f := range g.lanes[i].queued {
-			n += int64(f.tickets.Len())
-		}
+	for _, f := range g.queued {
+		n += int64(f.tickets.Len())
 	}
 	return n
 }

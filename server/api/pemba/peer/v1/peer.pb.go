@@ -1971,8 +1971,11 @@ func (x *ProposeResponse) GetFault() *Fault {
 }
 
 type ProposeBatchRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Requests      []*ProposeRequest      `protobuf:"bytes,1,rep,name=requests,proto3" json:"requests,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Requests []*ProposeRequest      `protobuf:"bytes,1,rep,name=requests,proto3" json:"requests,omitempty"`
+	// A command that has not entered the log after this time is answered with UNAVAILABLE, and is
+	// not applied. 0 means no limit. Releases up to 0.6.0 ignore it.
+	MaxWaitUs     int64 `protobuf:"varint,2,opt,name=max_wait_us,json=maxWaitUs,proto3" json:"max_wait_us,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2012,6 +2015,13 @@ func (x *ProposeBatchRequest) GetRequests() []*ProposeRequest {
 		return x.Requests
 	}
 	return nil
+}
+
+func (x *ProposeBatchRequest) GetMaxWaitUs() int64 {
+	if x != nil {
+		return x.MaxWaitUs
+	}
+	return 0
 }
 
 type ProposeBatchResponse struct {
@@ -2478,9 +2488,10 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\ahistory\x18< \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\"W\n" +
 	"\x0fProposeResponse\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\fR\aapplied\x12*\n" +
-	"\x05fault\x18\x02 \x01(\v2\x14.pemba.peer.v1.FaultR\x05fault\"P\n" +
+	"\x05fault\x18\x02 \x01(\v2\x14.pemba.peer.v1.FaultR\x05fault\"p\n" +
 	"\x13ProposeBatchRequest\x129\n" +
-	"\brequests\x18\x01 \x03(\v2\x1d.pemba.peer.v1.ProposeRequestR\brequests\"T\n" +
+	"\brequests\x18\x01 \x03(\v2\x1d.pemba.peer.v1.ProposeRequestR\brequests\x12\x1e\n" +
+	"\vmax_wait_us\x18\x02 \x01(\x03R\tmaxWaitUs\"T\n" +
 	"\x14ProposeBatchResponse\x12<\n" +
 	"\tresponses\x18\x01 \x03(\v2\x1e.pemba.peer.v1.ProposeResponseR\tresponses\"\x98\x01\n" +
 	"\x10ReadIndexRequest\x12\x18\n" +

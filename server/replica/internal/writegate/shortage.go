@@ -1,0 +1,68 @@
+package writegate
+
+import "time"
+
+// shortage limits the rate of writes while a voter is low on memory, because merges and compactions
+// release their bytes only some time after they are applied.
+type shortage struct {
+	ends   time.Time
+	repaid [kindCount]time.Time // when the bytes so far would have passed at one Unit a second
+}
+
+// ReportShortage says that a voter is low on memory. The report expires after a lease, so that a
+// member that has failed slows nobody.
+func (g *Gate) ReportShortage(lease time.Duration) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := time.Now()
+	if !g.shortage.lasts(now) {
+		g.shortage = shortage{}
+	}
+	g.shortage.ends = now.Add(lease)
+}
+
+func (s *shortage) lasts(now time.Time) bool { return now.Before(s.ends) }
+
+// charge counts the retained bytes of an applied write.
+func (s *shortage) charge(kind Kind, bytes int, now time.Time) {
+	s.repaid[kind] = later(s.repaid[kind], now).Add(time.Duration(bytes) * time.Second / Unit)
+}
+
+// until returns the time before which the shortage holds a write back. One Unit may be outstanding.
+//
+// The order of writes depends on this: for a waiting write, the result never falls below Grace from now.
+func (s *shortage) until(t *Ticket) time.Time {
+	limit := earlier(s.repaid[t.flow.kind].Add(-time.Second), s.ends)
+	if t.due.IsZero() {
+		return limit
+	}
+	return earlier(limit, t.due)
+}
+
+// setDue exempts a waiting write from a shortage after half of its time, so that it is only delayed.
+// The writes ahead of it in its flow must then pass too.
+func (t *Ticket) setDue(deadline time.Time) {
+	t.due = t.arrived.Add(deadline.Sub(t.arrived) / 2)
+	due := later(t.due, t.arrived.Add(Grace))
+	for element := t.element.Prev(); element != nil; element = element.Prev() {
+		ahead := element.Value.(*Ticket)
+		if !ahead.due.IsZero() && !ahead.due.After(due) {
+			return
+		}
+		ahead.due = due
+	}
+}
+
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
