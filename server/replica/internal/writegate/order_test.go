@@ -71,3 +71,24 @@ func TestSmallWritesOvertakeThrottledOnesAtOnce(t *testing.T) {
 		}
 	})
 }
+
+// The third write has so little time that it releases the first from the shortage.
+func TestOvertakenWriteStaysThrottledForGrace(t *testing.T) {
+	simulate(t, time.Millisecond, func(l *leader) {
+		part := Write{Kind: Bulk, Bytes: 5 * Unit}
+		l.gate.ReportShortage(10 * time.Second)
+		l.write(l.t.Context(), part, cheap)
+		abandoned, cancel := context.WithCancel(l.t.Context())
+		l.writers.Go(func() {
+			if l.enter(abandoned, part, cheap) != 0 {
+				t.Error("the abandoned write was applied")
+			}
+		})
+		time.Sleep(time.Second)
+		time.AfterFunc(Grace-1, cancel)
+		l.write(l.t.Context(), Write{Kind: Small}, cheap)
+		urgent, end := context.WithTimeout(l.t.Context(), Grace/2)
+		defer end()
+		l.write(urgent, part, cheap)
+	})
+}
