@@ -44,7 +44,9 @@ func (s *Server) isAdmin(ctx context.Context) bool {
 	return s.config.Auth == nil || c != nil && Role(c.Role) >= RoleAdmin
 }
 
-// isWrite reports whether a method refuses unknown JSON fields.
-func isWrite(m protoreflect.MethodDescriptor) bool {
-	return rpc.PolicyOf(fmt.Sprintf("/%s/%s", m.Parent().FullName(), m.Name())).Has(rpc.Writes | rpc.Strict)
+// hasTrait returns a function that reports whether a method has any of the traits.
+func hasTrait(traits rpc.Trait) func(protoreflect.MethodDescriptor) bool {
+	return func(m protoreflect.MethodDescriptor) bool {
+		return rpc.PolicyOf(fmt.Sprintf("/%s/%s", m.Parent().FullName(), m.Name())).Has(traits)
+	}
 }

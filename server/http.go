@@ -157,10 +157,14 @@ func (s *Server) routes(c HTTPConfig, conn *grpc.ClientConn) (http.Handler, erro
 	return withRequestID(withChallenge(withOrigins(c.Origins, mux, s.withServicePages(mux, sameOrigin(mux))))), nil
 }
 
-// withoutSelectors refuses selectors for SCIM, which reads and changes data without a gRPC call.
+// withoutSelectors refuses selectors and dry runs for SCIM, which reads and changes data without a gRPC call.
 func withoutSelectors(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := cmp.Or(rpc.CheckSelectors(rpc.Policy{}, r.Header.Values), wire.CheckStoreInQuery(r.URL.RawQuery, "")); err != nil {
+		err := cmp.Or(rpc.CheckSelectors(rpc.Policy{}, r.Header.Values), wire.CheckStoreInQuery(r.URL.RawQuery, ""))
+		if err == nil && r.Method != http.MethodGet && r.Method != http.MethodHead {
+			err = wire.CheckPlainQuery(r.URL.RawQuery)
+		}
+		if err != nil {
 			wire.WriteJSON(w, http.StatusBadRequest, map[string]any{
 				"schemas": []string{"urn:ietf:params:scim:api:messages:2.0:Error"}, "status": "400", "detail": status.Convert(err).Message(),
 			})

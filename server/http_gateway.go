@@ -78,7 +78,7 @@ func (s *Server) newGateway(conn *grpc.ClientConn) (*runtime.ServeMux, error) {
 	return mux, nil
 }
 
-// checkMessages refuses query parameters that are misspelt or name a store, and messages that are
+// checkMessages refuses query parameters that a call must not ignore, and messages that are
 // too large. For those, gRPC would answer with RESOURCE_EXHAUSTED, which tells clients to retry.
 func (s *Server) checkMessages() []grpc.DialOption {
 	most := s.backend.Limits.Message
@@ -95,24 +95,32 @@ func (s *Server) checkMessages() []grpc.DialOption {
 	}
 	return []grpc.DialOption{
 		grpc.WithUnaryInterceptor(func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, next grpc.UnaryInvoker, options ...grpc.CallOption) error {
-			if err := cmp.Or(check(req), wire.CheckStoreOfRequest(ctx, req), s.unknown.CheckQuery(ctx, req.(proto.Message).ProtoReflect().Descriptor())); err != nil {
+			if err := cmp.Or(check(req), s.checkQuery(ctx, req)); err != nil {
 				return err
 			}
 			return next(ctx, method, req, reply, conn, options...)
 		}),
 		grpc.WithStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, next grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
 			stream, err := next(ctx, d, conn, method, options...)
-			return &checkedStream{ClientStream: stream, ctx: ctx, check: check}, err
+			return &checkedStream{ClientStream: stream, check: check, checkFirst: func(m any) error { return s.checkQuery(ctx, m) }}, err
 		}),
 	}
+}
+
+// checkQuery checks the query of an HTTP request against its first message.
+func (s *Server) checkQuery(ctx context.Context, request any) error {
+	if err := wire.CheckStoreOfRequest(ctx, request); err != nil {
+		return err
+	}
+	return s.unknown.CheckOutsideMessage(ctx, request.(proto.Message).ProtoReflect())
 }
 
 // checkedStream checks each message before it is sent.
 type checkedStream struct {
 	grpc.ClientStream
-	ctx   context.Context
-	check func(any) error
-	begun bool // only the first message names a store
+	check      func(any) error
+	checkFirst func(any) error // only the first message names a store or has options
+	begun      bool
 }
 
 func (s *checkedStream) SendMsg(m any) error {
@@ -120,7 +128,7 @@ func (s *checkedStream) SendMsg(m any) error {
 		return err
 	}
 	if !s.begun {
-		if err := wire.CheckStoreOfRequest(s.ctx, m); err != nil {
+		if err := s.checkFirst(m); err != nil {
 			return err
 		}
 		s.begun = true

@@ -30,7 +30,7 @@ func TestMistakenRequests(t *testing.T) {
 		{remove, filter(`"resource_ids":["b"]`), `mean "optionalResourceId"`},
 		{remove, filter(`"OptionalResourceID":"b"`), `mean "optionalResourceId"`},
 		{remove, filter(`"optinalRelation":"viewer"`), `mean "optionalRelation"`},
-		{remove, filter(`"optionalResourceId":"b","note":"mine"`), ""},
+		{remove, filter(`"optionalResourceId":"b","note":""`), ""},
 		{remove, `{"relationshipFilter":{"resourceType":"document"}},"optionalLimit":1}`, "text follows the request"},
 		{transact, `{"guard":[]}`, `mean "guards"`},
 		{transact, `{"gaurds":[]}`, `mean "guards"`},

@@ -103,7 +103,7 @@ func New(c Config) (*Server, error) {
 		s.sessions = session.Open(session.Config{Replica: c.Replica, Logger: c.Logger, Now: c.Now})
 	}
 	s.leases.open = map[leaseKey]*lease{}
-	s.unknown = wire.NewUnknownFields(c.Logger, s.backend.Metrics.Registry, isWrite)
+	s.unknown = wire.NewUnknownFields(c.Logger, s.backend.Metrics.Registry, hasTrait(rpc.Writes), hasTrait(rpc.Writes|rpc.Strict))
 	s.registerCollectors()
 	calls := rpc.Config{Version: c.Version, OpenFGAOff: c.OpenFGA.Off, OpenFGALimits: c.OpenFGA.Limits}
 	if c.Tracing != nil {

@@ -189,6 +189,9 @@ func (s *Server) takeMessage(ctx context.Context, req any, info *grpc.UnaryServe
 
 func (s *Server) checkMessage(ctx context.Context, c *core.Call, req any) error {
 	err := wire.Validate(req)
+	if err == nil && c != nil && Policies[c.Method].Has(Writes) {
+		err = wire.CheckEncodedWrite(req)
+	}
 	if err == nil {
 		err = s.callers.Admit(ctx, c, req)
 	}

@@ -17,8 +17,8 @@ type Policy struct {
 type Trait uint32
 
 const (
-	Writes      Trait = 1 << iota // changes state, so it is logged and refuses unknown JSON fields
-	Strict                        // is treated like a write in both respects
+	Writes      Trait = 1 << iota // changes state, so it is logged and refuses unknown fields that could restrain it
+	Strict                        // is logged like a write, and likewise refuses misspelled JSON fields
 	Decides                       // evaluates permissions, so it fails on a stale or incomplete copy
 	Checks                        // only checks, so it usually needs little memory and is the last to be refused
 	ServesSets                    // feeds copies of permissions, so it is UNAVAILABLE on a stale copy

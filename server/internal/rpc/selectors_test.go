@@ -111,6 +111,9 @@ func TestEveryRPCRefusesOtherSelectors(t *testing.T) {
 			t.Errorf("SCIM with %v: %s %s", c, resp.Status, text)
 		}
 	}
+	if resp, text := s.Web.Do(t, http.MethodDelete, "/scim/v2/Users/a?dryRun=true", "", nil); resp.StatusCode != http.StatusBadRequest {
+		t.Errorf("SCIM with a dry run: %s %s", resp.Status, text)
+	}
 	if routes < 150 || s.Replica.Head() != before {
 		t.Errorf("%d routes; the revision was %d and is %d", routes, before, s.Replica.Head())
 	}

@@ -68,8 +68,9 @@ func LimitBody(limit int64, next http.Handler) http.Handler {
 		if importPaths[r.URL.Path] {
 			most *= importBodies
 		}
-		BoundBody(w, r, most)
+		body := BoundBody(w, r, most)
 		ctx := context.WithValue(r.Context(), AnswerKey{}, w.Header())
+		ctx = keepDeleteBody(ctx, r, body)
 		if r.URL.RawQuery != "" {
 			ctx = context.WithValue(ctx, queryKey{}, r.URL.RawQuery)
 		}

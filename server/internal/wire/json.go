@@ -83,7 +83,7 @@ func (b *jsonBody) decode(v any) error {
 		}
 		b.messages = json.NewDecoder(b.reader)
 	}
-	if err := b.message(b.messages, m); err != nil || streamedRequests()[name] || !b.unknown.writes()[name] {
+	if err := b.message(b.messages, m); err != nil || streamedRequests()[name] || !b.unknown.strict()[name] {
 		return err
 	}
 	// The rest could be a second write, or the fields after a misplaced brace.
@@ -118,20 +118,21 @@ func (j *requestJSON) message(from *json.Decoder, m proto.Message) error {
 	if err := json.Unmarshal(text, &value); err != nil {
 		return err
 	}
-	return jsonNames{json: j, request: d.FullName()}.message(d, value, "")
+	return jsonNames{json: j, request: d.FullName(), place: topOf(m.ProtoReflect())}.message(d, value, "")
 }
 
 // jsonNames looks for unknown names in the JSON of a request.
 type jsonNames struct {
 	json    *requestJSON
 	request protoreflect.FullName
-	exact   bool // near misses are refused: the names are within contextual relationships or a filter
+	place   place // matters only in a write
+	exact   bool  // near misses are refused: the names are within contextual relationships or a filter
 }
 
 // message checks the JSON of a message. at is the path to the message, ending in a dot.
 func (n jsonNames) message(m protoreflect.MessageDescriptor, value any, at string) error {
 	object, ok := value.(map[string]any)
-	if !ok || m.ParentFile().Package() == "google.protobuf" { // these types have their own form in JSON
+	if !ok || isWellKnown(m) { // these types have their own form in JSON
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(object)) {
@@ -139,7 +140,7 @@ func (n jsonNames) message(m protoreflect.MessageDescriptor, value any, at strin
 		if f := fieldByName(m, name); f != nil {
 			err = n.field(f, object[name], at+name)
 		} else {
-			err = n.unknownField(m, at, name, object[name])
+			err = n.unknownField(m, object, at, name)
 		}
 		if err != nil {
 			return err
@@ -148,7 +149,8 @@ func (n jsonNames) message(m protoreflect.MessageDescriptor, value any, at strin
 	return nil
 }
 
-func (n jsonNames) unknownField(m protoreflect.MessageDescriptor, at, name string, value any) error {
+func (n jsonNames) unknownField(m protoreflect.MessageDescriptor, object map[string]any, at, name string) error {
+	value := object[name]
 	if err := cmp.Or(refuseStoreField(m, at, name, value), refuseContextualField(m, at, name, value), refuseFilterField(m, at, name, value)); err != nil {
 		return err
 	}
@@ -157,7 +159,19 @@ func (n jsonNames) unknownField(m protoreflect.MessageDescriptor, at, name strin
 			return fmt.Errorf("unknown field %q: did you mean %q?", at+name, meant)
 		}
 	}
-	return n.json.unknown.found(n.request, m, at, name)
+	u := n.json.unknown
+	if u.strict()[n.request] {
+		if err := refuseNearMiss(m, at, name); err != nil {
+			return err
+		}
+	}
+	if u.writes()[n.request] {
+		if why := n.place.objection(m, object, name); why != "" {
+			return refusal(fmt.Sprintf("unknown field %.200q", at+name), why, m)
+		}
+	}
+	u.ignore(n.request, at+name)
+	return nil
 }
 
 // field checks the JSON of one field.
@@ -171,6 +185,7 @@ func (n jsonNames) field(f protoreflect.FieldDescriptor, value any, at string) e
 			}
 		}
 	case map[string]any:
+		n.place = n.place.within(f)
 		if !f.IsMap() {
 			return n.message(f.Message(), value, at+".")
 		}

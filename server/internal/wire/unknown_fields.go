@@ -20,8 +20,8 @@ import (
 )
 
 // UnknownFields decides about fields of HTTP requests that their message does not have.
-// They are ignored, so that clients of later versions work. But a write refuses a near miss
-// of a known field: without its filter, guard or expiration, it would do more than was meant.
+// They are ignored, so that clients of later versions work. But no write ignores one that could
+// restrain it (see unknown_writes.go). Strict requests also refuse a near miss of a known field.
 // So does a contextual relationship, which would otherwise hold unconditionally.
 // No request ignores a field that names a store (see NamesStore) or has contextual relationships.
 // No lookup of resources ignores a filter (see NamesFilter).
@@ -30,12 +30,14 @@ type UnknownFields struct {
 	lines   *rate.Limiter
 	ignored *prometheus.CounterVec
 	writes  func() map[protoreflect.FullName]bool // the request messages of writes
+	strict  func() map[protoreflect.FullName]bool // those, and the ones of strict reads
 }
 
-// NewUnknownFields returns the rule. isWrite reports whether a method can change something.
-func NewUnknownFields(log *slog.Logger, registry prometheus.Registerer, isWrite func(protoreflect.MethodDescriptor) bool) *UnknownFields {
+// NewUnknownFields returns the rule. isWrite reports whether a method can change something, and
+// isStrict whether it refuses near misses, as every write must.
+func NewUnknownFields(log *slog.Logger, registry prometheus.Registerer, isWrite, isStrict func(protoreflect.MethodDescriptor) bool) *UnknownFields {
 	u := &UnknownFields{
-		log: log, lines: rate.NewLimiter(rate.Every(10*time.Second), 20), writes: requestsOf(isWrite),
+		log: log, lines: rate.NewLimiter(rate.Every(10*time.Second), 20), writes: requestsOf(isWrite), strict: requestsOf(isStrict),
 		ignored: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "pemba_http_unknown_fields_total", Help: "Unknown fields ignored in HTTP requests.",
 		}, []string{"request"}),
@@ -44,18 +46,21 @@ func NewUnknownFields(log *slog.Logger, registry prometheus.Registerer, isWrite 
 	return u
 }
 
-// found handles the unknown field name of m, which is at a path in a request.
-func (u *UnknownFields) found(request protoreflect.FullName, m protoreflect.MessageDescriptor, at, name string) error {
-	if u.writes()[request] {
-		if meant := nearestField(m, name); meant != "" {
-			return fmt.Errorf("unknown field %q: did you mean %q? Nothing of this message was written", at+name, meant)
-		}
-	}
-	u.ignored.WithLabelValues(string(request)).Inc()
-	if u.lines.Allow() {
-		u.log.Warn("ignoring an unknown field of an HTTP request", "request", string(request), "field", fmt.Sprintf("%.200s", at+name))
+// refuseNearMiss returns the error for an unknown field of m that resembles a known one, or nil.
+// at is the path to m.
+func refuseNearMiss(m protoreflect.MessageDescriptor, at, name string) error {
+	if meant := nearestField(m, name); meant != "" {
+		return fmt.Errorf("unknown field %q: did you mean %q? Nothing of this message was written", at+name, meant)
 	}
 	return nil
+}
+
+// ignore counts and logs an unknown field, given by its path.
+func (u *UnknownFields) ignore(request protoreflect.FullName, field string) {
+	u.ignored.WithLabelValues(string(request)).Inc()
+	if u.lines.Allow() {
+		u.log.Warn("ignoring an unknown field of an HTTP request", "request", string(request), "field", fmt.Sprintf("%.200s", field))
+	}
 }
 
 // contextualFields returns the names of the fields that have contextual relationships.
@@ -80,30 +85,52 @@ func refuseContextualField(m protoreflect.MessageDescriptor, at, name string, va
 	return fmt.Errorf("unknown field %q: only the requests of /pemba/v1/contextual/ take contextualRelationships, at their top level", at+name)
 }
 
-// CheckQuery applies the same rule to the query parameters of a write.
-func (u *UnknownFields) CheckQuery(ctx context.Context, request protoreflect.MessageDescriptor) error {
-	text, _ := ctx.Value(queryKey{}).(string)
-	if text == "" || !u.writes()[request.FullName()] {
+// CheckOutsideMessage applies the same rules to the query of a request, and to the body of a DELETE.
+func (u *UnknownFields) CheckOutsideMessage(ctx context.Context, request protoreflect.Message) error {
+	name := request.Descriptor().FullName()
+	if !u.strict()[name] {
 		return nil
 	}
+	text, _ := ctx.Value(queryKey{}).(string)
+	unknown, err := unknownParameters(request.Descriptor(), text)
+	if err != nil {
+		return status.Errorf(codes.InvalidArgument, "the query is not valid for this request: %v", err)
+	}
+	if u.writes()[name] {
+		if err := checkUnread(ctx, request); err != nil {
+			return status.Error(codes.InvalidArgument, err.Error())
+		}
+	}
+	for _, path := range unknown {
+		u.ignore(name, path)
+	}
+	return nil
+}
+
+// unknownParameters returns the paths in a query that a request lacks, or the error for a near miss.
+func unknownParameters(request protoreflect.MessageDescriptor, text string) ([]string, error) {
+	var unknown []string
 	query, _ := url.ParseQuery(text) // the gateway refuses a malformed query where it reads one
 	for _, path := range slices.Sorted(maps.Keys(query)) {
-		m, at := request, ""
+		m := request
+		at := ""
 		path, _, _ = strings.Cut(path, "[") // the key of a map
 		for name := range strings.SplitSeq(path, ".") {
 			f := fieldByName(m, name)
 			if f == nil {
-				if err := u.found(request.FullName(), m, at, name); err != nil {
-					return status.Errorf(codes.InvalidArgument, "the query is not valid for this request: %v", err)
+				if err := refuseNearMiss(m, at, name); err != nil {
+					return nil, err
 				}
+				unknown = append(unknown, at+name)
 			}
 			if f == nil || f.Message() == nil {
 				break
 			}
-			m, at = f.Message(), at+name+"."
+			m = f.Message()
+			at += name + "."
 		}
 	}
-	return nil
+	return unknown, nil
 }
 
 func fieldByName(m protoreflect.MessageDescriptor, name string) protoreflect.FieldDescriptor {
