@@ -3,6 +3,7 @@
 package reload
 
 import (
+	"errors"
 	"log/slog"
 	"os"
 	"slices"
@@ -30,7 +31,7 @@ type Value[T any] struct {
 	next   atomic.Int64 // when to check the files again, in nanoseconds after began
 
 	mu   sync.Mutex    // held while the files are checked
-	seen []os.FileInfo // nil for a file that is missing
+	seen []os.FileInfo // nil for a file that is missing or forbidden
 }
 
 // New reads the files for the first time. It returns the error of load.
@@ -49,9 +50,25 @@ func New[T any](log *slog.Logger, now func() time.Time, load func() (T, error), 
 func look(files []string) []os.FileInfo {
 	states := make([]os.FileInfo, len(files))
 	for i, name := range files {
-		states[i], _ = os.Stat(name) // load reports the error
+		state, err := os.Stat(name) // load reports the error
+		if err == nil && !forbidden(name, state) {
+			states[i] = state
+		}
 	}
 	return states
+}
+
+// forbidden reports whether this process may not read a file. A new owner or mode changes neither
+// its size nor its time. Only regular files are opened, because opening a pipe can block.
+func forbidden(name string, state os.FileInfo) bool {
+	if !state.Mode().IsRegular() {
+		return false
+	}
+	f, err := os.Open(name)
+	if err == nil {
+		_ = f.Close() // nothing was written
+	}
+	return errors.Is(err, os.ErrPermission)
 }
 
 // unchanged also compares the identity of the files: a replacement may have the same size

@@ -68,3 +68,27 @@ func TestReload(t *testing.T) {
 		t.Error("a file was read again that had not changed")
 	}
 }
+
+// TestLostPermission changes only the mode of a file. That does not stop root, nor anyone on Windows.
+func TestLostPermission(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "value")
+	if err := os.WriteFile(name, []byte("one"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	load := func() ([]byte, error) { return os.ReadFile(name) }
+	clock := time.Unix(1000, 0)
+	v, err := reload.New(slog.New(slog.DiscardHandler), func() time.Time { return clock }, load, name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, mode := range []os.FileMode{0, 0o600} {
+		if err := os.Chmod(name, mode); err != nil {
+			t.Fatal(err)
+		}
+		clock = clock.Add(time.Second)
+		_, err := load()
+		if got := v.Get(); string(got) != "one" || v.Valid() != (err == nil) {
+			t.Errorf("with mode %o: %q, valid: %t; reading gives %v", mode, got, v.Valid(), err)
+		}
+	}
+}

@@ -61,6 +61,7 @@ type Member struct {
 	ClockWarning  string // a problem with time that does not stop it
 	GraphWarning  string // why it serves without its graph index
 	BackupWarning string // why its continuous backup is failing
+	ReloadWarning string // which of its key and TLS files it cannot reload
 	clockFault    string // why its clock is rejected
 
 	LowOnMemory bool // it refuses some requests for lack of memory

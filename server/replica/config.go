@@ -73,6 +73,10 @@ type Config struct {
 	// It may be nil.
 	Certificates func() map[string]time.Time
 
+	// ReloadWarning returns which files this node cannot reload, or "", to show to others. It may
+	// be nil.
+	ReloadWarning func() string
+
 	// MayBootstrap is called repeatedly on an empty node until it returns nil. Until then the
 	// node can join a cluster but not bootstrap one, and Serving has the error. It may be nil.
 	MayBootstrap func(context.Context) error

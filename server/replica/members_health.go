@@ -155,9 +155,12 @@ func (r *Replica) nameMembers(members []Member) {
 // fillFrom copies what a member says about itself.
 func (m *Member) fillFrom(s *peerv1.StateResponse) {
 	m.Reachable = true
-	m.Name, m.Roster, m.Build = s.GetName(), s.GetRoster(), s.GetBuild()
+	m.Name = s.GetName()
+	m.Roster = s.GetRoster()
+	m.Build = s.GetBuild()
 	m.MinFormat, m.MaxFormat = int(s.GetMinFormat()), int(s.GetMaxFormat())
-	m.VersionLimit, m.Certificates = int(s.GetVersionLimit()), s.GetCertificateExpiries()
+	m.VersionLimit = int(s.GetVersionLimit())
+	m.Certificates = s.GetCertificateExpiries()
 	m.Since = time.UnixMilli(s.GetSinceUnixMs())
 	m.Head, m.Floor = store.Revision(s.GetHead()), store.Revision(s.GetFloor())
 	m.Applied, m.LastIndex, m.Snapshot = s.GetApplied(), s.GetLastIndex(), s.GetSnapshot()
@@ -169,10 +172,13 @@ func (m *Member) fillFrom(s *peerv1.StateResponse) {
 	m.FreeBytes, m.TotalBytes = s.GetFreeBytes(), s.GetTotalBytes()
 	m.NearlyFull, m.veryFull, m.fewInodes = s.GetNearlyFull(), s.GetVeryFull(), s.GetFewInodes()
 	m.clockFault, m.ClockWarning = s.GetClockFault(), s.GetClockWarning()
-	m.GraphWarning, m.unready = s.GetGraphWarning(), s.GetUnready()
+	m.GraphWarning = s.GetGraphWarning()
+	m.unready = s.GetUnready()
 	m.BackupWarning = s.GetBackupWarning()
+	m.ReloadWarning = s.GetReloadWarning()
 	m.LowOnMemory = s.GetLowOnMemory()
-	m.Draining, m.nonVoter = s.GetDraining(), s.GetNonVoter()
+	m.Draining = s.GetDraining()
+	m.nonVoter = s.GetNonVoter()
 	m.Stopped, m.stoppedBy = s.GetStopped() != "", s.GetStopped()
 	m.hears, m.Term = s.GetLeader(), s.GetTerm()
 }

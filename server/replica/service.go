@@ -171,6 +171,9 @@ func (r *Replica) self() *peerv1.StateResponse {
 	if warning := r.backup.Load(); warning != nil {
 		s.BackupWarning = (*warning)()
 	}
+	if c.ReloadWarning != nil {
+		s.ReloadWarning = c.ReloadWarning()
+	}
 	if r.bootstrapHold() != "" {
 		s.Expect = 0 // no other node proposes it as a founder
 	}

@@ -69,15 +69,20 @@ func memberMessage(m *replica.Member) *pembav1.Member {
 	if !m.Reachable {
 		return to
 	}
-	to.VersionLimit, to.CertificateExpiries = uint32(m.VersionLimit), map[string]*timestamppb.Timestamp{}
+	to.VersionLimit = uint32(m.VersionLimit)
+	to.CertificateExpiries = map[string]*timestamppb.Timestamp{}
 	for kind, seconds := range m.Certificates {
 		to.CertificateExpiries[kind] = &timestamppb.Timestamp{Seconds: seconds}
 	}
 	if m.LastContact >= 0 {
 		to.LastContact = durationpb.New(m.LastContact)
 	}
-	to.ClockSkew, to.RoundTrip = durationpb.New(m.ClockSkew), durationpb.New(m.RoundTrip)
-	to.ClockWarning, to.GraphWarning, to.BackupWarning = m.ClockWarning, m.GraphWarning, m.BackupWarning
+	to.ClockSkew = durationpb.New(m.ClockSkew)
+	to.RoundTrip = durationpb.New(m.RoundTrip)
+	to.ClockWarning = m.ClockWarning
+	to.GraphWarning = m.GraphWarning
+	to.BackupWarning = m.BackupWarning
+	to.ReloadWarning = m.ReloadWarning
 	if m.LogWrite > 0 {
 		to.LogWrite = durationpb.New(m.LogWrite)
 	}

@@ -65,6 +65,17 @@ func suspensionLines(s *pembav1.StatusResponse) []string {
 	return lines
 }
 
+// reloadLines name the members that serve with an earlier key file or earlier TLS files.
+func reloadLines(members []*pembav1.Member) []string {
+	var lines []string
+	for _, m := range members {
+		if w := m.GetReloadWarning(); w != "" {
+			lines = append(lines, fmt.Sprintf("warning  %s: %s", memberName(m), w))
+		}
+	}
+	return lines
+}
+
 // strangerJSON is a node that does not belong to the cluster as it is, as data.
 type strangerJSON struct {
 	ID      string `json:"id"`
@@ -94,6 +105,7 @@ type memberJSON struct {
 	ClockWarning       string   `json:"clockWarning,omitempty"`
 	GraphWarning       string   `json:"graphWarning,omitempty"`
 	BackupWarning      string   `json:"backupWarning,omitempty"`
+	ReloadWarning      string   `json:"reloadWarning,omitempty"`
 	RoundTripSeconds   *float64 `json:"roundTripSeconds,omitempty"`
 	LogWriteSeconds    *float64 `json:"logWriteSeconds,omitempty"`
 
@@ -146,6 +158,8 @@ func memberHealth(m *pembav1.Member) string {
 		return strings.TrimSuffix("unhealthy: "+reason, ": ")
 	case certificateExpired(m):
 		return "certificate expired"
+	case m.GetReloadWarning() != "":
+		return "reload failed"
 	case m.GetNearlyFull():
 		return "disk nearly full"
 	case m.GetBackupWarning() != "":
@@ -164,6 +178,7 @@ func memberData(s *pembav1.StatusResponse, m *pembav1.Member) memberJSON {
 		FreeBytes: m.GetFreeBytes(), TotalBytes: m.GetTotalBytes(), NearlyFull: m.GetNearlyFull(), LowOnMemory: m.GetLowOnMemory(),
 		Build: m.GetBuild(), MinVersion: m.GetMinVersion(), MaxVersion: m.GetMaxVersion(),
 		VersionLimit: m.GetVersionLimit(), CertificateExpiries: certificateExpiries(m), BackupWarning: m.GetBackupWarning(),
+		ReloadWarning: m.GetReloadWarning(),
 	}
 	if c := m.GetLastContact(); c != nil {
 		d.LastContactSeconds = new(c.AsDuration().Seconds())
@@ -315,7 +330,7 @@ func statusText(s *pembav1.StatusResponse) string {
 	for _, x := range s.GetStrangers() {
 		line("warning  %s", strangerText(s, x))
 	}
-	for _, text := range slices.Concat(suspensionLines(s), holdLines(s), certificateLines(members)) {
+	for _, text := range slices.Concat(reloadLines(members), suspensionLines(s), holdLines(s), certificateLines(members)) {
 		line("%s", text)
 	}
 	line("")
@@ -419,7 +434,7 @@ and stores.`,
 			})
 		},
 	}
-	c.Flags().BoolVar(&exitStatus, "exit-status", false, "exit with 3 unless there is a leader, every member is healthy, no known node serves another cluster or history, no continuous backup is failing and nothing is suspended")
+	c.Flags().BoolVar(&exitStatus, "exit-status", false, "exit with 3 unless there is a leader, every member is healthy, no known node serves another cluster or history, no key file or TLS file failed to reload, no continuous backup is failing and nothing is suspended")
 	return c
 }
 
@@ -427,7 +442,7 @@ func printStatus(a *cli.App, s *pembav1.StatusResponse) error {
 	if a.Format != "table" && a.Format != "csv" {
 		return a.One(nil, cli.Item{Text: statusText(s), Value: statusData(s)})
 	}
-	for _, text := range suspensionLines(s) { // the columns describe only members
+	for _, text := range slices.Concat(reloadLines(sortedMembers(s.GetMembers())), suspensionLines(s)) { // these have no column
 		a.Note("%s", text)
 	}
 	for _, x := range s.GetStrangers() {
@@ -453,7 +468,7 @@ func wellStatus(s *pembav1.StatusResponse) bool {
 		}
 	}
 	for _, m := range s.GetMembers() {
-		if !m.GetHealthy() || m.GetNearlyFull() || m.GetLowOnMemory() || certificateExpired(m) || m.GetBackupWarning() != "" {
+		if !m.GetHealthy() || m.GetNearlyFull() || m.GetLowOnMemory() || certificateExpired(m) || m.GetBackupWarning() != "" || m.GetReloadWarning() != "" {
 			return false
 		}
 	}

@@ -59,6 +59,8 @@ func (n *daemon) start(ctx context.Context, f *serveFlags, s *settings) error {
 		return err
 	}
 	n.certificates.API = s.server.TLS
+	auth := s.server.Auth
+	s.replica.ReloadWarning = func() string { return server.ReloadWarning(auth, n.certificates) } // open adds the network
 	if s.server.Network, err = n.open(ctx, f, &s.replica); err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ test('what is not wrong yet', () => {
   expect(warnings({ members: [member('n1'), member('n2')] })).toEqual([])
   const found = warnings({ members: [member('n1'), member('n2', { build: 'v2', clockSkew: '-2.5s' })] })
   expect(found).toEqual(['The members run different builds: v1 and v2.', 'Clocks differ by up to 2.5 s: n2.'])
+  expect(warnings({ members: [member('n1'), member('n2', { reloadWarning: 'its key file cannot be reloaded' })] })).toEqual(['n2: its key file cannot be reloaded.'])
 })
 
 test('a majority that is healthy has to remain', () => {

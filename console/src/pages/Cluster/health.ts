@@ -42,6 +42,7 @@ export function warnings(s: StatusResponseJson): string[] {
   if (skewed.length > 0) found.push(t.skewClock(skewed.map((m) => nameOf(m, s.members)), span(Math.max(...skewed.map((m) => Math.abs(seconds(m.clockSkew) ?? 0))))))
   for (const m of s.members ?? []) if (m.clockWarning) found.push(`${nameOf(m, s.members)}: ${m.clockWarning}.`)
   for (const m of s.members ?? []) if (m.backupWarning) found.push(`Continuous backup is failing on ${nameOf(m, s.members)}: ${m.backupWarning}.`)
+  for (const m of s.members ?? []) if (m.reloadWarning) found.push(`${nameOf(m, s.members)}: ${m.reloadWarning}.`)
   return found
 }
 

@@ -427,7 +427,11 @@ type Member struct {
 	BackupWarning string `protobuf:"bytes,91,opt,name=backup_warning,json=backupWarning,proto3" json:"backup_warning,omitempty"`
 	// low_on_memory is set while the member refuses some requests for lack of memory. It still
 	// replicates and votes, so this does not affect healthy. Releases up to 0.5.0 never set it.
-	LowOnMemory   bool `protobuf:"varint,92,opt,name=low_on_memory,json=lowOnMemory,proto3" json:"low_on_memory,omitempty"`
+	LowOnMemory bool `protobuf:"varint,92,opt,name=low_on_memory,json=lowOnMemory,proto3" json:"low_on_memory,omitempty"`
+	// reload_warning says which of its key file and TLS files the member cannot reload. It serves
+	// with their previous contents, so this does not affect healthy. It is empty if all are in
+	// effect, or if the member runs a release before 0.7.0.
+	ReloadWarning string `protobuf:"bytes,93,opt,name=reload_warning,json=reloadWarning,proto3" json:"reload_warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -719,6 +723,13 @@ func (x *Member) GetLowOnMemory() bool {
 		return x.LowOnMemory
 	}
 	return false
+}
+
+func (x *Member) GetReloadWarning() string {
+	if x != nil {
+		return x.ReloadWarning
+	}
+	return ""
 }
 
 // Autopilot has the settings for what the leader does with members automatically. They
@@ -1706,7 +1717,7 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\ahistory\x18\b \x01(\tR\ahistory\x12\x1e\n" +
 	"\n" +
 	"superseded\x18\t \x01(\bR\n" +
-	"superseded\"\xd1\v\n" +
+	"superseded\"\xf8\v\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1753,7 +1764,8 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\rclock_warning\x18F \x01(\tR\fclockWarning\x12#\n" +
 	"\rgraph_warning\x18Z \x01(\tR\fgraphWarning\x12%\n" +
 	"\x0ebackup_warning\x18[ \x01(\tR\rbackupWarning\x12\"\n" +
-	"\rlow_on_memory\x18\\ \x01(\bR\vlowOnMemory\x1a9\n" +
+	"\rlow_on_memory\x18\\ \x01(\bR\vlowOnMemory\x12%\n" +
+	"\x0ereload_warning\x18] \x01(\tR\rreloadWarning\x1a9\n" +
 	"\vServesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ab\n" +

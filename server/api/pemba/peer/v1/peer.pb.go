@@ -494,6 +494,7 @@ type StateResponse struct {
 	BackupWarning       string                 `protobuf:"bytes,92,opt,name=backup_warning,json=backupWarning,proto3" json:"backup_warning,omitempty"`                   // why its continuous backup is failing; empty if it is not
 	LowOnMemory         bool                   `protobuf:"varint,93,opt,name=low_on_memory,json=lowOnMemory,proto3" json:"low_on_memory,omitempty"`                      // it refuses some requests for lack of memory
 	DiskTested          bool                   `protobuf:"varint,94,opt,name=disk_tested,json=diskTested,proto3" json:"disk_tested,omitempty"`                           // it has completed the write that test_disk asked for
+	ReloadWarning       string                 `protobuf:"bytes,95,opt,name=reload_warning,json=reloadWarning,proto3" json:"reload_warning,omitempty"`                   // which of its key and TLS files it cannot reload; empty if none
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -876,6 +877,13 @@ func (x *StateResponse) GetDiskTested() bool {
 		return x.DiskTested
 	}
 	return false
+}
+
+func (x *StateResponse) GetReloadWarning() string {
+	if x != nil {
+		return x.ReloadWarning
+	}
+	return ""
 }
 
 // History identifies the history that a restore or recovery began. It is missing if there
@@ -2324,7 +2332,7 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06commit\x18\x05 \x01(\x04R\x06commit\x120\n" +
 	"\ahistory\x18< \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\x123\n" +
-	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\xe7\x0e\n" +
+	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\x8e\x0f\n" +
 	"\rStateResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -2388,7 +2396,8 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\x0ebackup_warning\x18\\ \x01(\tR\rbackupWarning\x12\"\n" +
 	"\rlow_on_memory\x18] \x01(\bR\vlowOnMemory\x12\x1f\n" +
 	"\vdisk_tested\x18^ \x01(\bR\n" +
-	"diskTested\x1a9\n" +
+	"diskTested\x12%\n" +
+	"\x0ereload_warning\x18_ \x01(\tR\rreloadWarning\x1a9\n" +
 	"\vRosterEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aF\n" +

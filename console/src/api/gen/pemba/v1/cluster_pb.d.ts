@@ -643,6 +643,15 @@ export declare type Member = Message<"pemba.v1.Member"> & {
    * @generated from field: bool low_on_memory = 92;
    */
   lowOnMemory: boolean;
+
+  /**
+   * reload_warning says which of its key file and TLS files the member cannot reload. It serves
+   * with their previous contents, so this does not affect healthy. It is empty if all are in
+   * effect, or if the member runs a release before 0.7.0.
+   *
+   * @generated from field: string reload_warning = 93;
+   */
+  reloadWarning: string;
 };
 
 /**
@@ -904,6 +913,15 @@ export declare type MemberJson = {
    * @generated from field: bool low_on_memory = 92;
    */
   lowOnMemory?: boolean;
+
+  /**
+   * reload_warning says which of its key file and TLS files the member cannot reload. It serves
+   * with their previous contents, so this does not affect healthy. It is empty if all are in
+   * effect, or if the member runs a release before 0.7.0.
+   *
+   * @generated from field: string reload_warning = 93;
+   */
+  reloadWarning?: string;
 };
 
 /**
