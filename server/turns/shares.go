@@ -13,11 +13,29 @@ type Caller struct {
 	Address netip.Addr
 }
 
-// shares records how much processor time every caller has used. clock is the lowest
-// amount among active callers, roughly. A caller that is new or was idle starts at
-// clock, so that nobody can save up time by being idle.
+// halfLife is how often the recorded use of every caller halves. It is many slices, so
+// that callers get equal time even if their turns differ in length. It is still short,
+// because a caller that was idle can get ahead of a busy one for about that long.
+const halfLife = 100 * time.Millisecond
+
+// period counts the half-lives since a Queue was made.
+type period int64
+
+// use is the processor time that a caller has used recently. It depends only on the
+// caller's own work, so nobody inherits a debt, and nobody saves up time by being idle.
+type use struct {
+	amount time.Duration
+	asOf   period
+}
+
+func (u use) at(now period) time.Duration { return u.amount >> (now - u.asOf) }
+
+func (u *use) add(now period, worked time.Duration) { *u = use{u.at(now) + worked, now} }
+
+// shares records how much processor time every caller has used recently.
 type shares struct {
-	clock time.Duration
+	made  time.Time
+	now   period // of the latest charge; until the next one, halving would change no order
 	keys  map[string]*key
 	sweep int // number of keys at which idle ones are removed
 }
@@ -25,20 +43,19 @@ type shares struct {
 // key is the record of one key or person.
 type key struct {
 	name    string
-	had     time.Duration // time used, comparable between keys
-	clock   time.Duration // like shares.clock, for the addresses of this key
+	used    use
 	lines   map[netip.Addr]*line
 	sweep   int
 	inside  int              // calls that wait or work
 	waits   [2]int           // waiting calls, by kind
-	typical [2]time.Duration // average recent time of one call, by kind
+	typical [2]time.Duration // average recent processor time of one call, by kind
 }
 
 // line holds the waiting calls of one address with one key.
 type line struct {
 	key     *key
 	address netip.Addr
-	had     time.Duration // time used, comparable between the addresses of the key
+	used    use
 	inside  int
 	waiting [2][]*waiter
 }
@@ -46,16 +63,28 @@ type line struct {
 // waiter is a waiting call.
 type waiter struct {
 	turn   *Turn
-	begun  bool // the call has worked before
+	stage  stage
 	number uint64
 	ready  chan struct{} // closed when the call may work
 }
+
+// stage says how far a waiting call has come. A line serves its calls in this order, so
+// that few of them hold memory at the same time.
+type stage uint8
+
+const (
+	interrupted stage = iota // gave up its place in Pause
+	continuing               // has worked before, and has since waited for something else
+	starting
+)
 
 // minSweep is the smallest number of keys or addresses at which idle ones are
 // removed.
 const minSweep = 1024
 
-func newShares() shares { return shares{keys: map[string]*key{}, sweep: minSweep} }
+func newShares() shares {
+	return shares{made: time.Now(), keys: map[string]*key{}, sweep: minSweep}
+}
 
 // enter adds a call.
 func (s *shares) enter(who Caller) *line {
@@ -77,12 +106,6 @@ func (s *shares) enter(who Caller) *line {
 		l = &line{key: k, address: who.Address}
 		k.lines[who.Address] = l
 	}
-	if k.inside == 0 {
-		k.had = max(k.had, s.clock)
-	}
-	if l.inside == 0 {
-		l.had = max(l.had, k.clock)
-	}
 	k.inside++
 	l.inside++
 	return l
@@ -102,15 +125,11 @@ func (s *shares) leave(l *line) {
 	l.key.inside--
 }
 
-// pick records that a call of l starts to work.
-func (s *shares) pick(l *line) {
-	s.clock = max(s.clock, l.key.had)
-	l.key.clock = max(l.key.clock, l.had)
-}
-
-func (l *line) charge(worked time.Duration) {
-	l.had += worked
-	l.key.had += worked
+// charge adds work to a caller. now must not be earlier than in any previous call.
+func (s *shares) charge(l *line, now time.Time, worked time.Duration) {
+	s.now = period(now.Sub(s.made) / halfLife)
+	l.used.add(s.now, worked)
+	l.key.used.add(s.now, worked)
 }
 
 // learn updates the average time of one call.
@@ -121,20 +140,17 @@ func (k *key) learn(of kind, took time.Duration) {
 	k.typical[of] += (took - k.typical[of]) / 8
 }
 
-// before reports whether l has used less time than other. If their keys differ, it
-// compares the keys.
-func (l *line) before(other *line) bool {
+// before reports whether l has recently used less time than other. If their keys differ,
+// it compares the keys.
+func (s *shares) before(l, other *line) bool {
 	if l.key != other.key {
-		return l.key.had < other.key.had
+		return l.key.used.at(s.now) < other.key.used.at(s.now)
 	}
-	return l.had < other.had
+	return l.used.at(s.now) < other.used.at(s.now)
 }
 
-// before reports whether a waiting call should work before a working call of other.
-func (w *waiter) before(other *line) bool { return w.turn.line.before(other) }
-
 // next returns the waiting call of a kind whose turn it is: that of the caller that
-// has used the least time. At least one call must be waiting.
+// has recently used the least time. At least one call must be waiting.
 func (q *Queue) next(k kind) *waiter {
 	var best *waiter
 	for _, l := range q.lines {
@@ -142,26 +158,25 @@ func (q *Queue) next(k kind) *waiter {
 			continue
 		}
 		w := l.waiting[k][0]
-		if best == nil || l.before(best.turn.line) || !best.turn.line.before(l) && w.number < best.number {
+		if best == nil || q.shares.before(l, best.turn.line) || !q.shares.before(best.turn.line, l) && w.number < best.number {
 			best = w
 		}
 	}
 	return best
 }
 
-// join adds a call to the line of its caller. Calls that have worked before go
-// ahead of new ones.
+// join adds a call to the line of its caller, behind the calls of its own and earlier stages.
 func (q *Queue) join(w *waiter) {
 	l, k := w.turn.line, w.turn.kind
 	if len(l.waiting[short])+len(l.waiting[long]) == 0 {
 		q.lines = append(q.lines, l)
 	}
 	at := len(l.waiting[k])
-	if w.begun {
+	for at > 0 && l.waiting[k][at-1].stage > w.stage {
+		at--
+	}
+	if w.stage == interrupted {
 		q.paused++
-		if i := slices.IndexFunc(l.waiting[k], func(w *waiter) bool { return !w.begun }); i >= 0 {
-			at = i
-		}
 	}
 	l.waiting[k] = slices.Insert(l.waiting[k], at, w)
 	l.key.waits[k]++
@@ -178,7 +193,7 @@ func (q *Queue) remove(w *waiter) {
 		i := slices.Index(q.lines, l)
 		q.lines = slices.Delete(q.lines, i, i+1)
 	}
-	if w.begun {
+	if w.stage == interrupted {
 		q.paused--
 	}
 	l.key.waits[k]--

@@ -2,9 +2,10 @@
 //
 // Go runs all goroutines that are ready, each for a short time in turn, so a short
 // call has to wait for every long one that has started. Here, only a few calls work
-// at the same time. The others wait in a queue, and the caller that has used the
-// least time is next. From time to time, a long call gives up its place if it is
-// another call's turn. While there is room, no call waits.
+// at the same time. The others wait in a queue, and the caller that has recently
+// used the least time is next. From time to time, a long call gives up its place if it
+// is another call's turn. While there is room, no call waits. The time that a call
+// waits, for its turn or between Away and Back, never counts as use.
 //
 // The package does not depend on requests or authentication. Start reading with
 // Queue; shares.go decides whose turn it is, and spare.go and yield.go keep Go and the
@@ -44,7 +45,7 @@ type Queue struct {
 	number      uint64      // of the last call that had to wait
 	short       int         // number of working short calls
 	long        []*Turn     // working long calls
-	paused      int         // waiting calls that have worked before
+	paused      int         // waiting calls that were interrupted
 	longWaiting atomic.Bool // long calls are waiting
 }
 
@@ -84,7 +85,9 @@ type Turn struct {
 	since   time.Time     // start of the work that is not charged yet
 	spent   time.Duration // time charged since Enter
 
-	away atomic.Uint32 // for a long call: here, out or taken
+	// While away is out, the goroutine that takes the place may use the other fields.
+	away atomic.Uint32 // here, out or taken
+	left time.Time     // when Away was called
 }
 
 // kind distinguishes short and long calls.
@@ -95,25 +98,33 @@ const (
 	long
 )
 
-// States of a long call while it works.
+// States of a call that has been given a place.
 const (
 	here  = iota
 	out   // waits for something other than a processor; another call can take its place
 	taken // another call has taken its place
 )
 
-// maxPaused is the largest number of waiting calls that have worked before, because
-// they hold memory.
+// maxPaused is the number of interrupted calls at which long calls are no longer
+// interrupted, because they hold memory while they wait. Calls that come back are not
+// counted: they held their memory while they were away, and slow readers could
+// otherwise keep everybody's long calls from taking turns.
 const maxPaused = 64
 
 // Enter waits until a call may work. Errors are *FullError and those of ctx.
 func (q *Queue) Enter(ctx context.Context, t *Turn, who Caller, isLong bool) error {
 	q.mu.Lock()
-	t.queue, t.kind, t.line, t.spent = q, short, q.shares.enter(who), 0
+	t.queue = q
+	t.line = q.shares.enter(who)
+	t.spent = 0
+	t.kind = short
 	if isLong {
 		t.kind = long
 	}
-	return q.admit(ctx, t)
+	if t.begun {
+		return q.admit(ctx, t, continuing)
+	}
+	return q.admit(ctx, t, starting)
 }
 
 // Resume is Enter for the next step of a long-lived call. It is never refused. The call waits
@@ -125,19 +136,19 @@ func (q *Queue) Resume(ctx context.Context, t *Turn, who Caller, isLong bool) er
 
 // admit waits until a call may work. It is called with the lock held, and releases
 // it. On an error, the call has left the queue.
-func (q *Queue) admit(ctx context.Context, t *Turn) error {
+func (q *Queue) admit(ctx context.Context, t *Turn, at stage) error {
 	if q.waits[t.kind] == 0 && q.room(t.kind) {
 		q.begin(t)
 		q.mu.Unlock()
 		return nil
 	}
-	if wait := q.expected(t); !t.begun && !t.resumed && (wait > q.config.MaxWait || late(ctx, wait)) {
+	if wait := q.expected(t); at == starting && !t.resumed && (wait > q.config.MaxWait || late(ctx, wait)) {
 		q.leave(t)
 		q.mu.Unlock()
 		return &FullError{Wait: wait, Retry: min(max(wait/2, 500*time.Millisecond), q.config.MaxWait)}
 	}
 	q.number++
-	w := &waiter{turn: t, begun: t.begun, number: q.number, ready: make(chan struct{})}
+	w := &waiter{turn: t, stage: at, number: q.number, ready: make(chan struct{})}
 	q.join(w)
 	q.hand()
 	q.mu.Unlock()
@@ -198,9 +209,10 @@ func (q *Queue) room(k kind) bool {
 
 // begin lets a call work.
 func (q *Queue) begin(t *Turn) {
-	t.works, t.begun, t.since = true, true, time.Now()
+	t.works = true
+	t.begun = true
+	t.since = time.Now()
 	t.away.Store(here)
-	q.shares.pick(t.line)
 	if t.kind == long {
 		q.long = append(q.long, t)
 		q.spare.use()
@@ -225,8 +237,12 @@ func (q *Queue) end(t *Turn) {
 // charge adds the time that a call has worked to its caller.
 func (q *Queue) charge(t *Turn) {
 	now := time.Now()
-	t.line.charge(now.Sub(t.since))
-	t.spent += now.Sub(t.since)
+	worked := now.Sub(t.since)
+	if t.away.Load() != here {
+		worked = t.left.Sub(t.since)
+	}
+	q.shares.charge(t.line, now, worked)
+	t.spent += worked
 	t.since = now
 }
 
@@ -287,24 +303,34 @@ func (t *Turn) Pause(ctx context.Context) error {
 	if t.kind == long {
 		q.charge(t)
 		q.spare.use()
-		if q.waits[long] == 0 || q.paused >= maxPaused || !q.next(long).before(t.line) {
+		if q.waits[long] == 0 || q.paused >= maxPaused || !q.shares.before(q.next(long).turn.line, t.line) {
 			q.mu.Unlock()
 			return ctx.Err()
 		}
 	}
 	q.end(t)
 	t.kind = long // even if it was expected to be short
-	return q.admit(ctx, t)
+	return q.admit(ctx, t, interrupted)
 }
 
 // Away says that the call waits for something other than a processor, until Back.
-// Other calls can take its place in the meantime.
+// Other calls can take its place in the meantime, and the time does not count as use.
 func (t *Turn) Away() {
-	if t.line == nil || t.kind != long {
+	if t.line == nil {
+		return
+	}
+	q := t.queue
+	t.left = time.Now()
+	if t.kind == short { // these seldom wait, so room does not look for them
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		t.away.Store(taken)
+		q.end(t)
+		q.hand()
 		return
 	}
 	t.away.Store(out)
-	if q := t.queue; q.longWaiting.Load() { // calls that start to wait after this see the new state
+	if q.longWaiting.Load() { // calls that start to wait after this see the new state
 		q.mu.Lock()
 		q.hand()
 		q.mu.Unlock()
@@ -313,9 +339,13 @@ func (t *Turn) Away() {
 
 // Back ends Away. It waits if another call has taken the place.
 func (t *Turn) Back(ctx context.Context) error {
-	if t.line == nil || t.away.Load() == here || t.away.CompareAndSwap(out, here) {
+	if t.line == nil || t.away.Load() == here {
+		return nil
+	}
+	if t.away.CompareAndSwap(out, here) {
+		t.since = t.since.Add(time.Since(t.left))
 		return nil
 	}
 	t.queue.mu.Lock()
-	return t.queue.admit(ctx, t)
+	return t.queue.admit(ctx, t, continuing)
 }

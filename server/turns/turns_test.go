@@ -89,16 +89,20 @@ func TestShares(t *testing.T) {
 		defer stop()
 		var calls sync.WaitGroup
 		var answered atomic.Int64
+		var of [3]atomic.Int64
 		enough := make(chan struct{})
-		for _, c := range []struct {
+		for i, c := range []struct {
 			who   Caller
 			calls int
 		}{{Caller{"many", address(1)}, 50}, {Caller{"many", address(2)}, 5}, {Caller{"few", address(1)}, 4}} {
 			for range c.calls {
 				calls.Go(func() {
 					for ctx.Err() == nil {
-						// It fails at the end of the test.
-						if work(ctx, q, c.who, true, 7*time.Millisecond) == nil && answered.Add(1) == 5400 {
+						if work(ctx, q, c.who, true, 7*time.Millisecond) != nil {
+							return // at the end of the test
+						}
+						of[i].Add(1)
+						if answered.Add(1) == 5400 {
 							close(enough)
 						}
 					}
@@ -110,15 +114,13 @@ func TestShares(t *testing.T) {
 		case <-ctx.Done():
 			t.Fatalf("only %d calls were answered in 20 seconds", answered.Load())
 		}
-		q.mu.Lock()
-		many, few := q.shares.keys["many"], q.shares.keys["few"]
-		if r := float64(many.had) / float64(few.had); r < 0.95 || r > 1.05 {
-			t.Errorf("keys have had %v and %v", many.had, few.had)
+		first, second, few := of[0].Load(), of[1].Load(), of[2].Load()
+		if r := float64(first+second) / float64(few); r < 0.95 || r > 1.05 {
+			t.Errorf("the keys had %d and %d answers", first+second, few)
 		}
-		if a, b := many.lines[address(1)].had, many.lines[address(2)].had; float64(a)/float64(b) < 0.95 || float64(a)/float64(b) > 1.05 {
-			t.Errorf("addresses have had %v and %v", a, b)
+		if r := float64(first) / float64(second); r < 0.95 || r > 1.05 {
+			t.Errorf("the addresses had %d and %d answers", first, second)
 		}
-		q.mu.Unlock()
 		calls.Wait()
 		empty(t, q)
 	})
