@@ -112,7 +112,7 @@ func (w *importer) flush(ctx context.Context) error {
 	if err := cmp.Or(err, w.writing.Wait()); err != nil {
 		return err
 	}
-	w.writing.Go(func() error { return w.write(ctx, part, true) })
+	w.writing.Go(func() error { return w.write(inBackground(ctx), part, true) })
 	if w.limit = w.PartSize; w.Atomic > 0 { // two such parts would take too much memory
 		return w.writing.Wait()
 	}

@@ -109,6 +109,9 @@ func (c *CallContext) Value(key any) any {
 	if key == (CallKey{}) || key == (replica.ReaderKey{}) {
 		return &c.Call
 	}
+	if key == (turnKey{}) {
+		return &c.Call.Turn
+	}
 	if key == (scope.ContextKey{}) {
 		return c.Call.Scope
 	}

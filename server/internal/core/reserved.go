@@ -151,9 +151,10 @@ func selects(f *store.Filter, m *schema.Relation) bool {
 // storedSchema returns the newest schema, one of nothing when there is none, and the
 // revision at which it was seen.
 func (s *Backend) storedSchema(ctx context.Context) (*schema.Schema, store.Revision, error) {
-	snap, err := behindQueue(func() (*replica.Snapshot, error) {
+	newest := func() (*replica.Snapshot, error) {
 		return s.Replica.AnyClock().Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
-	})
+	}
+	snap, err := whileAway(ctx, func() (*replica.Snapshot, error) { return behindQueue(newest) })
 	if err != nil {
 		return nil, 0, err
 	}

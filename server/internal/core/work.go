@@ -11,6 +11,7 @@ import (
 
 	"github.com/pemba-authz/pemba/server/internal/throttle"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/turns"
 )
 
@@ -23,42 +24,72 @@ const (
 )
 
 // Work waits until the call of ctx may use a processor. The caller must call done
-// at the end. Until then, the call may wait only for its client, because it would
-// otherwise block others.
+// at the end. Until then, the call may wait only in a send to its client or in
+// whileAway, which give up its place. Any other wait would block others, and count as use.
 func (s *Backend) Work(ctx context.Context, isLong bool) (done func(), err error) {
-	c := CallOf(ctx)
-	if c == nil || c.Turn.Entered() {
+	t := turnOf(ctx)
+	if t == nil || t.Entered() {
 		return func() {}, nil
 	}
-	err = s.turns.Enter(ctx, &c.Turn, s.CallerOf(ctx), isLong)
+	err = s.turns.Enter(ctx, t, s.CallerOf(ctx), isLong)
 	if full, ok := errors.AsType[*turns.FullError](err); ok {
 		err = s.Overloaded(&wire.Denial{Code: codes.ResourceExhausted, Why: "share", Msg: full.Error(), Retry: full.Retry})
 	}
-	return c.Turn.Leave, err
+	return t.Leave, err
 }
 
 // Resume is Work and Pause for a stream that is already established, so it is never refused.
 // The stream calls Rest before it waits for its client or for changes.
 func (s *Backend) Resume(ctx context.Context, isLong bool) error {
-	if c := CallOf(ctx); c != nil && !c.Turn.Entered() {
-		return cmp.Or(s.turns.Resume(ctx, &c.Turn, s.CallerOf(ctx), isLong), ctx.Err())
+	if t := turnOf(ctx); t != nil && !t.Entered() {
+		return cmp.Or(s.turns.Resume(ctx, t, s.CallerOf(ctx), isLong), ctx.Err())
 	}
 	return Pause(ctx)
 }
 
 // Rest ends the turn that Resume began, if any.
 func Rest(ctx context.Context) {
-	if c := CallOf(ctx); c != nil {
-		c.Turn.Leave()
+	if t := turnOf(ctx); t != nil {
+		t.Leave()
 	}
 }
 
 // Pause lets other calls continue if it is their turn.
 func Pause(ctx context.Context) error {
-	if c := CallOf(ctx); c != nil {
-		return c.Turn.Pause(ctx)
+	if t := turnOf(ctx); t != nil {
+		return t.Pause(ctx)
 	}
 	return ctx.Err()
+}
+
+// whileAway gives up the place of a working call while it waits for a revision.
+func whileAway(ctx context.Context, await func() (*replica.Snapshot, error)) (*replica.Snapshot, error) {
+	t := turnOf(ctx)
+	if t == nil {
+		return await()
+	}
+	t.Away()
+	snap, err := await()
+	if back := t.Back(ctx); back != nil && err == nil {
+		snap.Close()
+		return nil, back
+	}
+	return snap, err
+}
+
+// turnKey is the key of the *turns.Turn that the goroutine of a context may use.
+type turnKey struct{}
+
+// inBackground returns the context for a goroutine that runs while its call may take turns,
+// because a turn belongs to a single goroutine.
+func inBackground(ctx context.Context) context.Context {
+	return context.WithValue(ctx, turnKey{}, (*turns.Turn)(nil))
+}
+
+// turnOf returns the turn of the call of ctx. It is nil outside a call, and in the background.
+func turnOf(ctx context.Context) *turns.Turn {
+	t, _ := ctx.Value(turnKey{}).(*turns.Turn)
+	return t
 }
 
 // CallerOf returns the caller for fair scheduling: the name of the key or person,

@@ -1,0 +1,42 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/pemba-authz/pemba/server/bubble"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/turns"
+)
+
+// TestWaitForRevision checks that a call gives up its place while it waits for a revision, but
+// not while one of its background goroutines does.
+func TestWaitForRevision(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		q := turns.New(turns.Config{Long: 1})
+		call := &CallContext{Context: t.Context()}
+		if err := q.Enter(call, &call.Call.Turn, turns.Caller{Key: "waits"}, LongWork); err != nil {
+			t.Fatal(err)
+		}
+		defer Rest(call)
+		worked := errors.New("another call has worked")
+		another := func() (*replica.Snapshot, error) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			var turn turns.Turn
+			if err := q.Enter(ctx, &turn, turns.Caller{Key: "other"}, LongWork); err != nil {
+				return nil, err
+			}
+			turn.Leave()
+			return nil, worked
+		}
+		if _, err := whileAway(call, another); !errors.Is(err, worked) {
+			t.Errorf("beside a waiting call: %v", err)
+		}
+		if _, err := whileAway(inBackground(call), another); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("beside a working call: %v", err)
+		}
+	})
+}
