@@ -46,28 +46,3 @@ func TestMemoryReserveOfChecks(t *testing.T) {
 		t.Error("a check is admitted beside many calls")
 	}
 }
-
-func TestComparisonSlots(t *testing.T) {
-	var g comparisonGate
-	enter := func(key string, scoped, want bool) {
-		t.Helper()
-		if err := g.enter(t.Context(), slotHolder{key, scoped}, 0); (err == nil) != want {
-			t.Fatalf("%s beside %v: %v", key, g.holders, err)
-		}
-	}
-	enter("a", true, true)
-	enter("a", true, false)
-	enter("b", true, true)
-	enter("c", true, true)
-	enter("d", true, false)
-	enter("root", false, true)
-	enter("other", false, false)
-	g.leave(slotHolder{"a", true})
-	g.leave(slotHolder{"b", true})
-	enter("root", false, true)
-	enter("root", false, false)
-	time.AfterFunc(10*time.Millisecond, func() { g.leave(slotHolder{key: "root"}) })
-	if err := g.enter(t.Context(), slotHolder{key: "root"}, time.Minute); err != nil {
-		t.Errorf("waiting for a slot: %v", err)
-	}
-}

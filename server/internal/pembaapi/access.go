@@ -2,6 +2,7 @@ package pembaapi
 
 import (
 	"cmp"
+	"context"
 	"strings"
 	"time"
 
@@ -35,18 +36,28 @@ func (s *accessService) CompareAccess(r *pembav1.CompareAccessRequest, stream pe
 	if err != nil {
 		return err
 	}
-	c.Scratch = s.NewSpool(store.Delete).Scratch // like a delete, a preview may use the disk's reserve
-	defer c.Close()
-	leave, err := s.EnterComparison(ctx)
+	listing := r.GetNoAccess() != nil || r.GetRevision() != nil && r.AllDifferences
+	slot, err := s.EnterComparison(ctx, listing)
 	if err != nil {
 		return err
 	}
-	defer leave()
 	views, err := s.openViews(ctx, r)
 	if err != nil {
+		slot.Leave()
 		return err
 	}
-	defer views.close()
+	defer views.close() // last, because a response may refer to the graph of a snapshot
+	defer slot.Leave()
+	return s.compare(ctx, c, r, views, deadline, func(m *pembav1.CompareAccessResponse) error {
+		return s.SendComparison(ctx, slot, func() error { return stream.Send(m) })
+	})
+}
+
+// compare has released the memory and the files of the comparison when it returns.
+func (s *accessService) compare(ctx context.Context, c *accessdiff.Comparison, r *pembav1.CompareAccessRequest, views *accessViews, deadline time.Time, send func(*pembav1.CompareAccessResponse) error) error {
+	c.Scratch = s.NewSpool(store.Delete).Scratch // like a delete, a preview may use the disk's reserve
+	defer c.Close()
+	defer views.closePlans()
 	write, err := s.previewWrite(ctx, views.before, r.GetWrite())
 	if err != nil {
 		return s.reworded(ctx, views.before.Store, err)
@@ -59,12 +70,13 @@ func (s *accessService) CompareAccess(r *pembav1.CompareAccessRequest, stream pe
 	if err := s.sides(ctx, c, r, write, views); err != nil {
 		return s.reworded(ctx, views.before.Store, err)
 	}
-	return s.reworded(ctx, views.before.Store, s.sendComparison(stream, c, r, views, deadline))
+	return s.reworded(ctx, views.before.Store, s.sendComparison(ctx, c, r, views, deadline, send))
 }
 
-func (s *accessService) sendComparison(stream pembav1.AccessService_CompareAccessServer, c *accessdiff.Comparison, r *pembav1.CompareAccessRequest, views *accessViews, deadline time.Time) (err error) {
-	ctx, before, after := stream.Context(), views.before.Store, cmp.Or(views.proposed, views.after.Store)
-	send := stream.Send
+func (s *accessService) sendComparison(ctx context.Context, c *accessdiff.Comparison, r *pembav1.CompareAccessRequest, views *accessViews, deadline time.Time, deliver func(*pembav1.CompareAccessResponse) error) (err error) {
+	before := views.before.Store
+	after := cmp.Or(views.proposed, views.after.Store)
+	send := deliver
 	if before != nil {
 		if err := restrictToStore(c, before, after); err != nil {
 			return err
@@ -74,7 +86,7 @@ func (s *accessService) sendComparison(stream pembav1.AccessService_CompareAcces
 				return err
 			}
 			m.StoreId = before.ID
-			return stream.Send(m)
+			return deliver(m)
 		}
 	}
 	if key := scope.Of(ctx); before == nil && !key.AllTypes() {
@@ -89,7 +101,8 @@ func (s *accessService) sendComparison(stream pembav1.AccessService_CompareAcces
 		return err
 	}
 	listed := min(len(related), maxRelated)
-	head.Coverage.Related, head.Coverage.MoreRelated = related[:listed], uint32(len(related)-listed)
+	head.Coverage.Related = related[:listed]
+	head.Coverage.MoreRelated = uint32(len(related) - listed)
 	if views.proposed != nil && r.Cursor == "" {
 		if head.ModelPlan, err = before.Plan(ctx, views.before.Snap.Snapshot, after); err != nil {
 			return err

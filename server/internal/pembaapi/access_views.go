@@ -30,13 +30,19 @@ type accessViews struct {
 	cascade *core.CascadePlan // a proposed cascade
 }
 
-func (v *accessViews) close() {
+// closePlans also lets go of their memory, because the views may stay open for a slow client.
+func (v *accessViews) closePlans() {
 	if v.undo != nil {
 		v.undo.Close()
+		v.undo = nil
 	}
 	if v.cascade != nil {
 		v.cascade.Close()
+		v.cascade = nil
 	}
+}
+
+func (v *accessViews) close() {
 	v.before.Close()
 	v.after.Close()
 }
