@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -164,6 +166,34 @@ func TestBoundedComparison(t *testing.T) {
 		if !strings.Contains(out, want) || len(out) > 2000 {
 			t.Fatalf("expected a short output with %q, but got\n%s", want, out)
 		}
+	}
+}
+
+// busyAccess refuses some calls before it answers.
+type busyAccess struct {
+	scriptedAccess
+	refusal  error
+	refusals atomic.Int32
+}
+
+func (p *busyAccess) CompareAccess(r *pembav1.CompareAccessRequest, stream pembav1.AccessService_CompareAccessServer) error {
+	if p.refusals.Add(-1) >= 0 {
+		return p.refusal
+	}
+	return p.scriptedAccess.CompareAccess(r, stream)
+}
+
+func TestWaitingComparison(t *testing.T) {
+	refusal, err := status.New(codes.ResourceExhausted, "all slots are in use; try again").WithDetails(&errdetails.RetryInfo{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &busyAccess{refusal: refusal.Err()}
+	server.responses = []*pembav1.CompareAccessResponse{{Summary: &pembav1.AccessSummary{Complete: true}}}
+	server.refusals.Store(2)
+	code, out := dryRunOn(t.Context(), t, server, "auto")
+	if code != cli.ExitOK || strings.Count(out, "waiting to compare access: all slots are in use\n") != 1 {
+		t.Errorf("exit code %d with\n%s", code, out)
 	}
 }
 

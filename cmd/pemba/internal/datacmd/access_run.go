@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -39,7 +40,8 @@ type accessRun struct {
 	began, logged    time.Time
 	bar              *cli.Progress
 	barTotal         int64
-	announced        bool // early examples were printed
+	announced        bool   // early examples were printed
+	waitsFor         string // the last refusal that was noted
 }
 
 // compareAll returns an error only if there is no result to print.
@@ -138,7 +140,9 @@ func (o *accessRun) receive(ctx context.Context, r *accessResult, request *pemba
 	defer cancel()
 	var stream pembav1.AccessService_CompareAccessClient
 	var m *pembav1.CompareAccessResponse
-	err := whileOverloaded(ctx, func() (err error) {
+	loop := overloadLoop()
+	loop.Notify = o.noteWait
+	err := loop.Run(ctx, func() (err error) {
 		if stream, err = pembav1.NewAccessServiceClient(o.client.Conn).CompareAccess(ctx, request); err == nil {
 			m, err = stream.Recv()
 		}
@@ -175,6 +179,16 @@ func (o *accessRun) receive(ctx context.Context, r *accessResult, request *pemba
 		err = errors.New("the response ended without a summary")
 	}
 	return last.GetPartial(), err
+}
+
+// noteWait says why the node has refused a call that will be repeated, unless it has just said so.
+func (o *accessRun) noteWait(refusal error, _ time.Duration) {
+	reason := strings.TrimSuffix(cli.Message(refusal), "; try again")
+	if reason != o.waitsFor {
+		o.waitsFor = reason
+		o.clearProgress()
+		o.app.Note("waiting to compare access: %s", reason)
+	}
 }
 
 func (o *accessRun) decided(partial *pembav1.AccessSummary) bool {
