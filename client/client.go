@@ -4,7 +4,8 @@
 // Reads are fully consistent unless AtLeast is used. Calls take turns among the members. If one
 // is unavailable, overloaded or hung, the call moves to the next. When all have failed, it is
 // retried with pauses of up to 20 s in total. A write carries an idempotency key, so it is applied
-// at most once. Errors carry a gRPC status, which status.Code returns.
+// at most once. If it fails without a result, pass it to Settle before you revert it. Errors carry
+// a gRPC status, which status.Code returns.
 package client
 
 import (
@@ -57,6 +58,7 @@ type Client struct {
 	contextual  *contextual  // nil for none
 	conditional *conditional // nil: a conditional result is an error
 	affinity    *affinity    // nil: each call chooses a member
+	ownKey      *string      // nil: each write gets an automatic idempotency key
 }
 
 // New returns a client that uses conn, and does not close it.

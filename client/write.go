@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
@@ -44,7 +45,7 @@ func (c *Client) Delete(ctx context.Context, relationships ...Relationship) (Tok
 	return c.Commit(ctx, Transaction{Delete: relationships})
 }
 
-// Commit applies all of tx or nothing. After a timeout, a cancellation or UNAVAILABLE, either is possible.
+// Commit applies all of tx or nothing. After ErrUnknownOutcome, either is possible; see Settle.
 func (c *Client) Commit(ctx context.Context, tx Transaction) (Token, error) {
 	if c.contextual != nil && len(tx.Require)+len(tx.Forbid) > 0 {
 		return "", invalid("guards see only stored relationships, not those of WithContextual; check first, and commit without the guard")
@@ -66,17 +67,21 @@ func (c *Client) Commit(ctx context.Context, tx Transaction) (Token, error) {
 	); err != nil {
 		return "", err
 	}
-	ctx = idempotent(ctx)
-	answer, err := call(ctx, c, func(conn grpc.ClientConnInterface) (*pembav1.WriteTransactionResponse, error) {
-		return pembav1.NewTransactionServiceClient(conn).WriteTransaction(ctx, request)
+	result, err := c.write(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (written, error) {
+		return writeTransaction(ctx, conn, request)
 	})
+	return result.token, err
+}
+
+func writeTransaction(ctx context.Context, conn grpc.ClientConnInterface, request *pembav1.WriteTransactionRequest) (written, error) {
+	answer, err := pembav1.NewTransactionServiceClient(conn).WriteTransaction(ctx, request)
 	if detail(err, "guard_resource") != "" {
 		err = fmt.Errorf("%w: %w", ErrGuard, err)
 	}
 	if err == nil && len(request.Deletes) > 0 && !answer.DeletesApplied {
-		return "", status.Error(codes.Unimplemented, "the server applied the transaction without DeleteMatching, which requires Pemba 0.3.0")
+		return written{}, status.Error(codes.Unimplemented, "the server applied the transaction without DeleteMatching, which requires Pemba 0.3.0")
 	}
-	return Token(answer.GetWrittenAt().GetToken()), err
+	return written{token: Token(answer.GetWrittenAt().GetToken())}, err
 }
 
 func addGuards(to *pembav1.WriteTransactionRequest, requirement pembav1.PermissionGuard_Requirement, queries []Query) error {
@@ -110,36 +115,57 @@ func (c *Client) DeleteObject(ctx context.Context, o Object) (int, Token, error)
 	if err != nil {
 		return 0, "", err
 	}
-	ctx = idempotent(ctx)
-	answer, err := call(ctx, c, func(conn grpc.ClientConnInterface) (*pembav1.DeleteObjectResponse, error) {
-		return pembav1.NewTransactionServiceClient(conn).DeleteObject(ctx, &pembav1.DeleteObjectRequest{Object: object})
+	result, err := c.write(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (written, error) {
+		answer, err := pembav1.NewTransactionServiceClient(conn).DeleteObject(ctx, &pembav1.DeleteObjectRequest{Object: object})
+		return written{token: Token(answer.GetDeletedAt().GetToken()), deleted: int(answer.GetDeleted())}, err
 	})
-	return int(answer.GetDeleted()), Token(answer.GetDeletedAt().GetToken()), err
+	return result.deleted, result.token, err
 }
 
 // WriteSchema replaces the schema. It fails if stored relationships would become invalid.
 func (c *Client) WriteSchema(ctx context.Context, schema string) (Token, error) {
-	ctx = idempotent(ctx)
-	answer, err := call(ctx, c, func(conn grpc.ClientConnInterface) (*v1.WriteSchemaResponse, error) {
-		return v1.NewSchemaServiceClient(conn).WriteSchema(ctx, &v1.WriteSchemaRequest{Schema: schema})
+	result, err := c.write(ctx, func(ctx context.Context, conn grpc.ClientConnInterface) (written, error) {
+		answer, err := v1.NewSchemaServiceClient(conn).WriteSchema(ctx, &v1.WriteSchemaRequest{Schema: schema})
+		return written{token: Token(answer.GetWrittenAt().GetToken())}, err
 	})
-	return Token(answer.GetWrittenAt().GetToken()), err
+	return result.token, err
 }
 
-const idempotencyHeader = "idempotency-key"
+// WithIdempotencyKey returns a client on the same connections for one call of Touch, Delete, Commit,
+// DeleteObject or WriteSchema. Any process can repeat that call with the same key, arguments and
+// credential, and gets the first result. The key has 1 to 128 visible ASCII characters.
+//
+// An error that is not such a result matches ErrUnknownOutcome, because of a possible earlier call.
+func (c *Client) WithIdempotencyKey(key string) *Client {
+	derived := c.derive()
+	derived.ownKey = &key
+	return derived
+}
+
+const (
+	idempotencyHeader = "idempotency-key"
+	maxKeyBytes       = 128
+)
 
 func idempotencyKey(ctx context.Context) string {
 	md, _ := metadata.FromOutgoingContext(ctx)
 	return cmp.Or(md[idempotencyHeader]...)
 }
 
-// idempotent adds an idempotency key, unless the caller has set one. Without it, the retry of a
-// grant whose response was lost could undo a later revocation.
-func idempotent(ctx context.Context) context.Context {
-	if idempotencyKey(ctx) != "" {
-		return ctx
+// withKey adds an idempotency key, and reports whether the caller chose it. Without one, the retry
+// of a grant whose response was lost could undo a later revocation.
+func (c *Client) withKey(ctx context.Context) (_ context.Context, own bool, _ error) {
+	switch {
+	case c.ownKey != nil:
+		key := *c.ownKey
+		if key == "" || len(key) > maxKeyBytes || strings.ContainsFunc(key, func(r rune) bool { return r < '!' || r > '~' }) {
+			return nil, false, invalid("the idempotency key is %.140q; specify 1 to %d visible ASCII characters", key, maxKeyBytes)
+		}
+		return withHeader(ctx, idempotencyHeader, key), true, nil
+	case idempotencyKey(ctx) != "":
+		return ctx, true, nil
 	}
-	return withHeader(ctx, idempotencyHeader, retry.AutomaticKeyPrefix+rand.Text())
+	return withHeader(ctx, idempotencyHeader, retry.AutomaticKeyPrefix+rand.Text()), false, nil
 }
 
 func withHeader(ctx context.Context, name, value string) context.Context {

@@ -2,7 +2,8 @@
 // can open later. It opens no network port.
 //
 // Writes are durable when they return, and reads are fully consistent. Requests pass through
-// the same validation and limits as on a server, and their errors carry a gRPC status.
+// the same validation and limits as on a server, and their errors carry a gRPC status. A write
+// whose context ends can fail with client.ErrUnknownOutcome, which client.Settle resolves.
 //
 // DB.Client returns the client that also serves a cluster. The other methods take text, as on the
 // command line: pass untrusted IDs through client.EncodeID, because "*" and "#" are syntax.

@@ -27,6 +27,10 @@ func TestClientScenarios(t *testing.T) {
 		"key rotation":        (*clientScenario).keyRotation,
 		"start of a watch":    (*clientScenario).watchStart,
 		"watch without start": (*clientScenario).watchWithoutStart,
+		"late copy":           (*clientScenario).lateCopy,
+		"refusal by the log":  (*clientScenario).refusalByLog,
+		"other refusals":      (*clientScenario).otherRefusals,
+		"restarted job":       (*clientScenario).restartedJob,
 	} {
 		t.Run(name+"/Go", func(t *testing.T) {
 			t.Parallel()
@@ -57,22 +61,32 @@ func (c *clientScenario) server(keys ...string) *servertest.ScopeServer {
 func (c *clientScenario) connect(members ...*servertest.ScopeServer) (links []*clienttest.Link) {
 	var addresses []string
 	for _, s := range members {
-		link := clienttest.NewLink(c.T, func(ctx context.Context) (net.Conn, error) {
-			if c.typeScript {
-				return new(net.Dialer).DialContext(ctx, "tcp", strings.TrimPrefix(s.URL, "http://"))
-			}
-			return s.Dialer(ctx)
-		})
+		link := clienttest.NewLink(c.T, c.dialer(s))
 		links = append(links, link)
 		addresses = append(addresses, link.Address)
 	}
+	c.start(addresses...)
+	return links
+}
+
+// dialer connects to the port that the client needs.
+func (c *clientScenario) dialer(s *servertest.ScopeServer) func(context.Context) (net.Conn, error) {
+	if !c.typeScript {
+		return s.Dialer
+	}
+	return func(ctx context.Context) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", strings.TrimPrefix(s.URL, "http://"))
+	}
+}
+
+// start creates a client with the key "app".
+func (c *clientScenario) start(addresses ...string) {
 	if c.typeScript {
 		c.do = clienttest.TypeScript(c.T, "../client/typescript", addresses)
 	} else {
 		c.do = clienttest.Go(c.T, addresses)
 	}
 	c.do(clienttest.Step{Do: "key", Key: "app"})
-	return links
 }
 
 func (c *clientScenario) expect(step, code string, ids ...string) clienttest.Result {

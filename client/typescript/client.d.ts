@@ -59,7 +59,7 @@ export interface Transaction<S extends Shape<S> = Untyped> {
   delete?: readonly Relationship<S>[];
   /** Deletes all that match, up to 100,000, before the other fields apply. With `touch`, it replaces a relation atomically. */
   deleteMatching?: readonly Filter<S>[];
-  /** Makes the application's own retries safe. The default is random. */
+  /** As in `withIdempotencyKey`, which it overrides. The default is random. */
   idempotencyKey?: string;
 }
 
@@ -92,7 +92,7 @@ interface ResourceOptions<D extends Definition> extends LookupOptions {
   where?: { [R in Checkable<D>]: readonly [relation: R, subject: Subject<Grantee<D, R>>] }[Checkable<D>];
 }
 
-/** Reads are fully consistent by default. Writes are atomic, and resolve to a token. */
+/** Reads are fully consistent by default. Writes are atomic, and resolve to a token. Pass one to `settle` before you revert it. */
 export interface Client<S extends Shape<S> = Untyped> {
   /** Returns a client that reads at the token's revision or later; without a token, fully consistently. */
   atLeast(token: string | null | undefined): Client<S>;
@@ -104,6 +104,13 @@ export interface Client<S extends Shape<S> = Untyped> {
    * Reads and watches return only what is stored, and `commit` refuses guards.
    */
   withContextual(...relationships: Relationship<S>[]): Client<S>;
+  /**
+   * Returns a client for one call of `touch`, `delete`, `commit`, `deleteObject` or `writeSchema`. Any
+   * process can repeat that call with the same key, arguments and credential, and gets the first result.
+   * An error that is not such a result has `unknownOutcome`, because of a possible earlier call.
+   * Throws unless the key has 1 to 128 visible ASCII characters.
+   */
+  withIdempotencyKey(key: string): Client<S>;
   /**
    * Returns a client for which a result that depends on a missing caveat parameter is a denial:
    * a check is false, a lookup omits the result, and a wildcard excludes the subject.
@@ -172,6 +179,22 @@ export function connect<S extends Shape<S> = Untyped>(
   options?: { timeout?: number; fetch?: Fetch },
 ): Client<S>;
 
+/**
+ * Takes the very promise that `touch`, `delete`, `commit`, `deleteObject` or `writeSchema` returned. If
+ * that fails with an unknown outcome, it repeats the write with its idempotency key until it has a
+ * result. Await it before a write that must not be overtaken, such as a revocation:
+ *
+ *     await settle(pemba.touch(grant));
+ *
+ * It continues after the write's timeout or signal, for up to a minute. It does not cancel the write:
+ * if it resolves, the write was applied.
+ *
+ * If it rejects with `unknownOutcome`, the write can be settled again, until 90 s after it began, or
+ * 9.5 minutes with `withIdempotencyKey`. After any other error, the write is never applied. All this
+ * holds for as long as the cluster remembers the key.
+ */
+export function settle<T>(write: Promise<T>): Promise<T>;
+
 export class PembaError extends Error {
   private constructor();
   /** The gRPC status code, such as "INVALID_ARGUMENT". */
@@ -180,6 +203,11 @@ export class PembaError extends Error {
   readonly reason?: string;
   /** The delay that the server requests before a retry, in milliseconds. */
   readonly retryAfter?: number;
+  /**
+   * The write may have been applied, or may be applied later; see `settle`. That can also be true of an
+   * aborted write, which rejects with the signal's reason instead of a PembaError.
+   */
+  readonly unknownOutcome: boolean;
 }
 
 /** Encodes a name, such as an email address, as an ID. Throws for an unpaired surrogate. */

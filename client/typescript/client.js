@@ -3,19 +3,24 @@
 /** @import { Call } from "./transport.js" */
 import { decodeBytes } from "./ids.js";
 import { filter, fromRelationship, granted, object, only, query, required, resourceFilter, subject, subjectType, toRelationship, updates } from "./messages.js";
+import { automaticKeyLifetime, automaticKeyPrefix, ownKeyLifetime, startWrite } from "./settle.js";
 import { collect, first, invalid, PembaError, statusError, transport } from "./transport.js";
 import { follow, position } from "./watch.js";
 
 export { decodeId, encodeId } from "./ids.js";
+export { settle } from "./settle.js";
 export { PembaError };
 
 const fullyConsistent = { fullyConsistent: true };
 const pageSize = 1000; // every server allows it
-const maxTimeout = 600_000; // the lifetime of an idempotency key
-const automaticKeyWindow = 60_000; // a busy cluster remembers keys with the prefix pemba-auto: for twice as long
+const maxTimeout = ownKeyLifetime;
+const automaticKeyWindow = automaticKeyLifetime / 2;
 
 // Pages without HTTPS have no randomUUID. The key must be unique, not secret.
 const newKey = () => globalThis.crypto?.randomUUID?.() ?? [Date.now(), Math.random(), Math.random()].join("-");
+
+/** @param {any} response @returns {string} */
+const writtenAt = (response) => response.writtenAt.token;
 
 /**
  * @param {string | readonly string[]} url
@@ -31,7 +36,7 @@ export function connect(url, key, options = {}) {
   }
   if (!Number.isFinite(timeout) || timeout < 1 || timeout > maxTimeout) throw invalid(`The timeout must be a number from 1 to ${maxTimeout} ms.`);
   if (typeof fetch !== "function") throw invalid("The option fetch must be a function like the global fetch.");
-  const keyPrefix = timeout <= automaticKeyWindow ? "pemba-auto:" : "";
+  const keyPrefix = timeout <= automaticKeyWindow ? automaticKeyPrefix : "";
   return client({ send: transport(urls, key, { timeout, fetch }), keyPrefix, consistency: fullyConsistent, contextual: [] });
 }
 
@@ -39,6 +44,7 @@ export function connect(url, key, options = {}) {
  * @typedef {object} Settings
  * @property {ReturnType<typeof transport>} send
  * @property {string} keyPrefix
+ * @property {string} [ownKey] replaces the random idempotency keys
  * @property {object} consistency
  * @property {object[]} contextual the messages of the contextual relationships
  * @property {(query: Query, missing: string[]) => void} [onConditional] makes conditional results denials
@@ -47,19 +53,32 @@ export function connect(url, key, options = {}) {
 
 /** @param {Settings} settings @returns {Client} */
 function client(settings) {
-  const { send, keyPrefix, consistency, contextual, onConditional, signal } = settings;
+  const { send, keyPrefix, ownKey, consistency, contextual, onConditional, signal } = settings;
   /** @param {AsyncGenerator<any, void>} lines */
   const single = (lines) => first(lines).finally(() => collect(lines));
-  /** @param {string} path @param {object} body @param {string} key */
-  const write = (path, body, key = keyPrefix + newKey()) => send({ path, body, headers: { "idempotency-key": required("idempotency key", key) }, signal }, single);
   /** @param {object} consistency @returns {Promise<string>} */
   const revision = async (consistency) => (await send({ path: "/v1/permissions/checkbulk", body: { consistency }, signal }, single)).checkedAt.token;
   /** @param {any} answer @param {Query} asked */
   const decide = (answer, asked) => granted(answer, onConditional && ((missing) => onConditional(asked, missing)));
 
   /**
+   * Sends a request for one transaction. Callers must return this very promise, for settle().
+   * @template T
+   * @param {string} path
+   * @param {() => { body: object, key?: string }} prepare throws for invalid arguments
+   * @param {(response: any) => T} convert
+   */
+  const write = (path, prepare, convert) =>
+    startWrite(() => {
+      const { body, key: chosen = ownKey } = prepare();
+      const key = chosen === undefined ? keyPrefix + newKey() : required("idempotency key", chosen);
+      const call = { path, body: JSON.stringify(body), headers: { "idempotency-key": key } }; // the caller may change a context later
+      return { key, own: chosen !== undefined, send: async (options) => convert(await send({ ...call, ...options }, single)) };
+    }, signal);
+
+  /**
    * Sends a check or a lookup. Contextual relationships have their own routes, which an older server lacks.
-   * @type {<T>(call: Call, read: (lines: AsyncGenerator<any, void>) => Promise<T>) => Promise<T>}
+   * @type {<T>(call: Call & { body: object }, read: (lines: AsyncGenerator<any, void>) => Promise<T>) => Promise<T>}
    */
   async function ask(call, read) {
     const body = { ...call.body, consistency };
@@ -72,7 +91,7 @@ function client(settings) {
     }
   }
 
-  /** Sends a lookup with a filter, which also has its own route. @param {Omit<Call, "path">} call */
+  /** Sends a lookup with a filter, which also has its own route. @param {Omit<Call, "path"> & { body: object }} call */
   async function askWhere(call) {
     const body = { ...call.body, consistency, contextualRelationships: contextual };
     try {
@@ -142,6 +161,12 @@ function client(settings) {
     atLeast: (token) => client({ ...settings, consistency: token ? { atLeastAsFresh: { token } } : fullyConsistent }),
     withSignal: (signal) => client({ ...settings, signal }),
     withContextual: (...relationships) => client({ ...settings, contextual: [...contextual, ...relationships.map(toRelationship)] }),
+    withIdempotencyKey(key) {
+      if (!/^[!-~]{1,128}$/.test(required("idempotency key", key))) {
+        throw invalid(`The idempotency key is "${key.slice(0, 140)}": expected 1 to 128 visible ASCII characters.`);
+      }
+      return client({ ...settings, ownKey: key });
+    },
     denyConditional: (onConditional = () => {}) => client({ ...settings, onConditional }),
 
     async check(...question) {
@@ -156,26 +181,32 @@ function client(settings) {
       });
     },
 
-    touch: async (...all) => (await write("/v1/relationships/write", { updates: updates("TOUCH", all) })).writtenAt.token,
-    delete: async (...all) => (await write("/v1/relationships/write", { updates: updates("DELETE", all) })).writtenAt.token,
-    writeSchema: async (schema) => (await write("/v1/schema/write", { schema: required("schema", schema) })).writtenAt.token,
-    async commit(tx) {
-      only(tx, "require", "forbid", "create", "touch", "delete", "deleteMatching", "idempotencyKey");
-      /** @param {string} requirement @param {readonly Query[]} queries */
-      const guards = (requirement, queries = []) => queries.map((q) => ({ requirement, ...query(q) }));
-      const body = {
-        guards: [...guards("REQUIREMENT_MUST_HOLD", tx.require), ...guards("REQUIREMENT_MUST_NOT_HOLD", tx.forbid)],
-        updates: [...updates("CREATE", tx.create), ...updates("TOUCH", tx.touch), ...updates("DELETE", tx.delete)],
-        deletes: tx.deleteMatching?.map(filter),
-      };
-      if (contextual.length && body.guards.length) {
-        throw invalid("Guards see only stored relationships, not those of withContextual(): check first, and commit without the guard.");
+    touch: (...all) => write("/v1/relationships/write", () => ({ body: { updates: updates("TOUCH", all) } }), writtenAt),
+    delete: (...all) => write("/v1/relationships/write", () => ({ body: { updates: updates("DELETE", all) } }), writtenAt),
+    writeSchema: (schema) => write("/v1/schema/write", () => ({ body: { schema: required("schema", schema) } }), writtenAt),
+    commit(tx) {
+      let hasFilters = false;
+      function prepare() {
+        only(tx, "require", "forbid", "create", "touch", "delete", "deleteMatching", "idempotencyKey");
+        /** @param {string} requirement @param {readonly Query[]} queries */
+        const guards = (requirement, queries = []) => queries.map((q) => ({ requirement, ...query(q) }));
+        const body = {
+          guards: [...guards("REQUIREMENT_MUST_HOLD", tx.require), ...guards("REQUIREMENT_MUST_NOT_HOLD", tx.forbid)],
+          updates: [...updates("CREATE", tx.create), ...updates("TOUCH", tx.touch), ...updates("DELETE", tx.delete)],
+          deletes: tx.deleteMatching?.map(filter),
+        };
+        if (contextual.length && body.guards.length) {
+          throw invalid("Guards see only stored relationships, not those of withContextual(): check first, and commit without the guard.");
+        }
+        hasFilters = Boolean(body.deletes?.length);
+        return { body, key: tx.idempotencyKey };
       }
-      const { writtenAt, deletesApplied } = await write("/pemba/v1/transactions/write", body, tx.idempotencyKey);
-      if (body.deletes?.length && !deletesApplied) {
-        throw new PembaError("UNIMPLEMENTED", "The server applied the transaction without deleteMatching, which requires Pemba 0.3.0.");
-      }
-      return writtenAt.token;
+      return write("/pemba/v1/transactions/write", prepare, (response) => {
+        if (hasFilters && !response.deletesApplied) {
+          throw new PembaError("UNIMPLEMENTED", "The server applied the transaction without deleteMatching, which requires Pemba 0.3.0.");
+        }
+        return writtenAt(response);
+      });
     },
     async deleteCascade(ref, ...relations) {
       const body = { cascade: { object: object(ref), relations } };
@@ -198,10 +229,12 @@ function client(settings) {
         return { deleted, objects: counts(plan?.objects), kept: counts(plan?.kept), revisions, token };
       });
     },
-    async deleteObject(ref) {
-      const { deleted = 0, deletedAt } = await write("/pemba/v1/objects/delete", { object: object(ref) });
-      return { deleted: Number(deleted), token: deletedAt.token };
-    },
+    deleteObject: (ref) =>
+      write(
+        "/pemba/v1/objects/delete",
+        () => ({ body: { object: object(ref) } }),
+        ({ deleted = 0, deletedAt }) => ({ deleted: Number(deleted), token: deletedAt.token }),
+      ),
 
     lookupResources(resourceObjectType, permission, who, options = {}) {
       only(options, "prefix", "context", "where");

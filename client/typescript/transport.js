@@ -5,9 +5,11 @@ import { cluster } from "./members.js";
 /**
  * @typedef {object} Call
  * @property {string} path
- * @property {object} body
+ * @property {object | string} body a string is already JSON
  * @property {Record<string, string>} [headers]
  * @property {AbortSignal} [signal]
+ * @property {number} [timeout] replaces that of the client
+ * @property {(error: unknown) => void} [failed] receives the error of each attempt
  * @property {boolean} [lengthy] lets an attempt outlast the timeout, because its duration follows the data
  * @property {{ member?: Member }} [affinity] keeps the requests of one listing on a member, which has cached its candidates
  * @property {(headers: Headers) => void} [watching] marks a watch, and receives the headers of its response
@@ -18,6 +20,7 @@ const codes = `OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEEDED NOT_FOUND
 
 export class PembaError extends Error {
   name = "PembaError";
+  unknownOutcome = false;
   /** @param {string} code @param {string} message @param {{ reason?: string, retryAfter?: number, cause?: unknown }} details */
   constructor(code, message, details = {}) {
     super(message, details);
@@ -30,11 +33,16 @@ export class PembaError extends Error {
 /** @param {string} message */
 export const invalid = (message) => new PembaError("INVALID_ARGUMENT", message);
 
+/** The metadata of the errors that a server has sent. @type {WeakMap<PembaError, Record<string, string> | undefined>} */
+export const errorMetadata = new WeakMap();
+
 /** @param {{ code: number, message: string, details?: object[] }} status */
 export function statusError({ code, message, details = [] }) {
   const info = Object.assign({}, ...details);
   const reason = info.metadata?.guard_resource ? "GUARD_FAILED" : info.reason;
-  return new PembaError(codes[code] ?? "UNKNOWN", message, { reason, retryAfter: info.retryDelay && parseFloat(info.retryDelay) * 1000 });
+  const error = new PembaError(codes[code] ?? "UNKNOWN", message, { reason, retryAfter: info.retryDelay && parseFloat(info.retryDelay) * 1000 });
+  errorMetadata.set(error, info.metadata);
+  return error;
 }
 
 /** @param {Response} response */
@@ -148,7 +156,7 @@ export function transport(urls, key, { timeout, fetch }) {
     const request = {
       method: "POST",
       headers: Object.fromEntries(new Headers({ "content-type": "application/json", ...credentials, ...headers })), // validates them
-      body: JSON.stringify(body),
+      body: typeof body === "string" ? body : JSON.stringify(body),
     };
     const controller = new AbortController();
     const abort = () => controller.abort();
@@ -189,7 +197,7 @@ export function transport(urls, key, { timeout, fetch }) {
 
   /** Repeats a call, which must be idempotent, within one deadline. @type {<T>(call: Call, read: (lines: AsyncGenerator<any, void>) => Promise<T>) => Promise<T>} */
   return async function send(call, read) {
-    const deadline = performance.now() + timeout;
+    const deadline = performance.now() + (call.timeout ?? timeout);
     const { affinity = {} } = call;
     const failover = members.failover();
     let last;
@@ -200,6 +208,7 @@ export function transport(urls, key, { timeout, fetch }) {
           affinity.member = member;
           return result;
         } catch (error) {
+          call.failed?.(error);
           delete affinity.member;
           if (!transient(error) || performance.now() + minAttempt >= deadline) throw error;
           failover.failed(member, error.retryAfter);

@@ -22,7 +22,8 @@ const (
 )
 
 // AutomaticKeyPrefix begins the idempotency keys that clients make for their own retries. A busy
-// cluster remembers these for only twice AutomaticKeyWindow, so no retry may begin after that window.
+// cluster remembers these for only twice AutomaticKeyWindow, so no retry may begin after that window,
+// unless its deadline is well within that lifetime.
 const (
 	AutomaticKeyPrefix = "pemba-auto:"
 	AutomaticKeyWindow = time.Minute

@@ -2,7 +2,10 @@ package clienttest
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"iter"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,11 +22,18 @@ type Driver func(Step) Result
 // Step is an operation of a Driver.
 type Step struct {
 	// Do is "check", "list", "key" (replaces the key), "watch" (prepares one), or "next" (reads from it).
+	// "write" starts a write, which "abort" cancels, "await" waits for, and "settle" settles.
 	Do          string
 	Key         string
 	AbortMillis int // cancels a check, without a deadline that the client could see
 	After       string
 	WithStart   bool
+
+	// Write is "touch" (lets ana view doc:a), "commit" (creates that, if she can view doc:gate),
+	// "delete" (lifts her ban from doc:b), "deleteObject" (doc:gate), or "schema" (writes Schema).
+	Write          string
+	Schema         string
+	IdempotencyKey string
 }
 
 // Result is the outcome of a Step.
@@ -31,7 +41,8 @@ type Result struct {
 	Code     string   // such as "OK"
 	IDs      []string // of the documents that were listed or touched
 	Token    string
-	KeyCalls int // of the key function, since the key was replaced
+	Unknown  bool // the outcome of a write
+	KeyCalls int  // of the key function, since the key was replaced
 }
 
 // Go returns a Driver for package client, with the gRPC addresses of the members.
@@ -55,6 +66,7 @@ func Go(t *testing.T, addresses []string) Driver {
 	return func(step Step) Result {
 		result, err := d.run(ctx, step)
 		result.Code = code.Code(status.Code(err)).String()
+		result.Unknown = errors.Is(err, client.ErrUnknownOutcome)
 		result.KeyCalls = int(d.keyCalls.Load())
 		return result
 	}
@@ -66,6 +78,8 @@ type goDriver struct {
 	key      atomic.Pointer[string]
 	keyCalls atomic.Int32
 	next     func() (client.Change, error, bool)
+	abort    context.CancelFunc
+	written  func() (client.Token, error) // waits for the last write
 }
 
 func (d *goDriver) run(ctx context.Context, step Step) (result Result, err error) {
@@ -97,8 +111,44 @@ func (d *goDriver) run(ctx context.Context, step Step) (result Result, err error
 		for _, r := range change.Touched {
 			result.IDs = append(result.IDs, r.Resource.ID)
 		}
+	case "write":
+		ctx, d.abort = context.WithCancel(ctx)
+		written := sync.OnceValues(func() (client.Token, error) { return d.write(ctx, step) })
+		d.written = written
+		go func() { _, _ = written() }()
+	case "abort":
+		d.abort()
+		_, err = d.written()
+	case "await":
+		_, err = d.written()
+	case "settle":
+		var token client.Token
+		token, err = client.Settle(d.written())
+		result.Token = string(token)
 	default:
 		d.t.Errorf("unknown step %q", step.Do)
 	}
 	return result, err
+}
+
+func (d *goDriver) write(ctx context.Context, step Step) (client.Token, error) {
+	c := d.client
+	if step.IdempotencyKey != "" {
+		c = c.WithIdempotencyKey(step.IdempotencyKey)
+	}
+	grant := viewer("a", user("ana"))
+	switch step.Write {
+	case "touch":
+		return c.Touch(ctx, grant)
+	case "commit":
+		return c.Commit(ctx, client.Transaction{Require: []client.Query{canView("gate", "ana")}, Create: []client.Relationship{grant}})
+	case "delete":
+		return c.Delete(ctx, banned("b", "ana"))
+	case "deleteObject":
+		_, token, err := c.DeleteObject(ctx, doc("gate"))
+		return token, err
+	case "schema":
+		return c.WriteSchema(ctx, step.Schema)
+	}
+	return "", fmt.Errorf("unknown write %q", step.Write)
 }

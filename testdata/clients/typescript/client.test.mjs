@@ -8,7 +8,7 @@ import test, { mock } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { start } from "@pemba-authz/pemba";
-import { connect, decodeId, encodeId } from "@pemba-authz/pemba/client";
+import { connect, decodeId, encodeId, settle } from "@pemba-authz/pemba/client";
 
 const key = "0123456789abcdef0123456789abcdef";
 const schema = readFileSync("schema.zed", "utf8");
@@ -199,6 +199,68 @@ test("a write whose response is lost applies once", async (t) => {
   assert.equal(deleted, 2);
   assert.equal(await pemba.atLeast(token).check(doc("f"), "view", user("fay")), false);
   assert.equal((await pemba.deleteObject(["group", "f"])).deleted, 0);
+});
+
+// A client whose requests get the responses in turn, and then the last one. sent has the requests.
+function scripted(...responses) {
+  const sent = [];
+  async function fetch(_, { headers, body }) {
+    const [status, answer] = responses[Math.min(sent.length, responses.length - 1)];
+    sent.push([headers["idempotency-key"], body]);
+    return Response.json(answer, { status });
+  }
+  return { client: connect(server.http, key, { fetch }), sent };
+}
+const refusal = (code, info = {}) => [400, { code, message: "no", details: [info] }];
+const accepted = [200, { writtenAt: { token: "t" } }];
+
+test("only a result of the log ends the doubt about an earlier attempt", async () => {
+  for (const [response, byLog] of [
+    [refusal(9, { metadata: { guard_resource: "document:a" } }), true],
+    [refusal(9, { metadata: { constraint_name: "c" } }), true],
+    [refusal(3, { metadata: { details_omitted: "true" } }), true],
+    [refusal(6, { reason: "ERROR_REASON_ATTEMPT_TO_RECREATE_RELATIONSHIP" }), true],
+    [refusal(3, { reason: "ERROR_REASON_TOO_MANY_RELATIONSHIPS_FOR_TRANSACTIONAL_DELETE" }), true],
+    [refusal(3, { metadata: { constraint_name: "c" } }), false],
+    [refusal(8, { retryDelay: "600s" }), false],
+    [refusal(7), false],
+  ]) {
+    const alone = scripted(response);
+    await assert.rejects(settle(alone.client.touch(viewer("s", "bo"))), { unknownOutcome: false });
+    assert.equal(alone.sent.length, 1);
+    const write = scripted(refusal(14), response).client.touch(viewer("s", "bo"));
+    await assert.rejects(write, { unknownOutcome: !byLog });
+    await assert.rejects(settle(write), { unknownOutcome: !byLog });
+  }
+});
+
+test("settle repeats the same request, but not after its key may have expired", async (t) => {
+  const context = { hour: 9 };
+  const { client, sent } = scripted(refusal(13), refusal(13), accepted);
+  const write = client.touch(viewer("s", "bo", { caveat: "office", context }));
+  await assert.rejects(write);
+  context.hour = 10;
+  assert.equal(await settle(write), "t");
+  assert.deepEqual(sent, [sent[0], sent[0], sent[0]]);
+
+  const automatic = scripted(refusal(13), accepted).client.deleteObject(doc("s"));
+  const own = scripted(refusal(13), accepted).client.withIdempotencyKey("job").writeSchema(schema);
+  await Promise.allSettled([automatic, own]);
+  const now = performance.now();
+  const clock = t.mock.method(performance, "now", () => now + 90_000);
+  await assert.rejects(settle(automatic), { unknownOutcome: true, message: /too old/ });
+  assert.equal(await settle(own), "t");
+  clock.mock.mockImplementation(() => now + 570_000);
+  await assert.rejects(settle(own), { unknownOutcome: true, message: /too old/ });
+});
+
+test("settle sends no write that was never sent, and knows only the client's promises", async () => {
+  const { client, sent } = scripted(accepted);
+  await assert.rejects(settle(client.withSignal(AbortSignal.abort()).touch(viewer("s", "bo"))), { name: "AbortError" });
+  await assert.rejects(settle(client.touch(viewer("s", ""))), { code: "INVALID_ARGUMENT", unknownOutcome: false });
+  await assert.rejects(settle(Promise.reject(new Error("wrapped"))), { code: "INVALID_ARGUMENT", unknownOutcome: true });
+  for (const bad of ["", undefined, "a b", "é", "k".repeat(129)]) assert.throws(() => client.withIdempotencyKey(bad), { code: "INVALID_ARGUMENT" });
+  assert.deepEqual(sent, []);
 });
 
 test("a cascade keeps what has another parent", async () => {

@@ -1,5 +1,5 @@
 // Only compiled. tsc fails if a line after @ts-expect-error is accepted.
-import { connect } from "@pemba-authz/pemba/client";
+import { connect, settle } from "@pemba-authz/pemba/client";
 
 import type { Schema } from "./schema.js";
 
@@ -13,6 +13,9 @@ pemba.checkEach([doc, "view", bo], [doc, "share", bo]);
 pemba.touch([doc, "viewer", ["group#member", "hr"]], [doc, "viewer", ["user:*"]], [doc, "viewer", bo, { expiresAt: new Date() }]);
 pemba.commit({ require: [[doc, "share", bo]], delete: await pemba.read({ type: "document", relation: "viewer", subject: bo }).all() });
 pemba.deleteObject(bo);
+(await settle(pemba.withIdempotencyKey("job-1").deleteObject(bo))).deleted satisfies number;
+// @ts-expect-error settle takes the promise of a write, not its result
+settle(await pemba.touch([doc, "viewer", bo]));
 pemba.deleteCascade(bo, "document#viewer");
 // @ts-expect-error a permission names no parent
 pemba.deleteCascade(bo, "document#view");

@@ -1,0 +1,126 @@
+// Writes with an unknown outcome. A write is settled once the log has a result under its idempotency
+// key, because every later copy then gets that result and writes nothing. As in the Go client:
+//
+// - An attempt that ends without a verdict leaves a copy that may be applied at any time.
+// - Only a result of the log ends that doubt. Any other refusal concerns one attempt.
+// - A caller's own key is in doubt from the start, because another process may have sent it.
+// - No repetition outlasts the key, or the write could be applied twice.
+/** @import { Call } from "./transport.js" */
+import { errorMetadata, invalid, PembaError, sleep, transient } from "./transport.js";
+
+export const automaticKeyPrefix = "pemba-auto:";
+
+// All in milliseconds.
+export const automaticKeyLifetime = 120_000;
+export const ownKeyLifetime = 600_000;
+const lifetimeMargin = 30_000; // for the last repetition to reach the log
+const settleTimeout = 60_000;
+const firstRoundTimeout = 5000; // doubles with each round; behind a proxy, only a new request can leave a hung member
+
+/**
+ * A request for one transaction. It does not change, so it can be sent again.
+ * @template T
+ * @typedef {object} Write
+ * @property {string} key
+ * @property {boolean} own the caller chose the key
+ * @property {(options: Pick<Call, "signal" | "timeout" | "failed">) => Promise<T>} send
+ */
+
+/**
+ * How to settle the promise of each write. Its error cannot carry that, because an aborted call
+ * rejects with the signal's reason, which other calls share.
+ * @type {WeakMap<Promise<unknown>, () => Promise<any>>}
+ */
+const settlers = new WeakMap();
+
+/** Includes the codes for the failures of a proxy. @param {unknown} error */
+const lacksVerdict = (error) => error instanceof PembaError && ["CANCELLED", "DEADLINE_EXCEEDED", "UNAVAILABLE", "UNKNOWN", "INTERNAL"].includes(error.code);
+
+/**
+ * Recognizes the refusals that a write with a key can get only from the log. Others, such as an
+ * unknown relation, may come from the member that received the request.
+ * @param {unknown} error
+ */
+function refusedByLog(error) {
+  if (!(error instanceof PembaError)) return false;
+  const metadata = errorMetadata.get(error) ?? {};
+  return Boolean(
+    metadata.details_omitted || // a remembered refusal
+      metadata.guard_resource ||
+      (metadata.constraint_name && error.code === "FAILED_PRECONDITION") || // a schema's has another code
+      error.reason === "ERROR_REASON_ATTEMPT_TO_RECREATE_RELATIONSHIP" ||
+      error.reason === "ERROR_REASON_TOO_MANY_RELATIONSHIPS_FOR_TRANSACTIONAL_DELETE",
+  );
+}
+
+/** @param {string} why @param {unknown} cause */
+function unsettled(why, cause) {
+  const { code = "UNKNOWN", reason, retryAfter } = cause instanceof PembaError ? cause : {};
+  const error = new PembaError(code, `The outcome of the write is unknown, ${why}: ${Object(cause).message ?? cause}`, { reason, retryAfter, cause });
+  error.unknownOutcome = true;
+  return error;
+}
+
+/**
+ * Starts a write, and returns a promise that settle() accepts.
+ * @template T
+ * @param {() => Write<T>} prepare throws for invalid arguments @param {AbortSignal} [signal]
+ * @returns {Promise<T>}
+ */
+export function startWrite(prepare, signal) {
+  /** @type {(() => Promise<T>) | undefined} */
+  let repeatWrite; // set if the outcome is unknown
+
+  async function run() {
+    const write = prepare();
+    const lifetime = write.key.startsWith(automaticKeyPrefix) ? automaticKeyLifetime : ownKeyLifetime;
+    const repeatUntil = performance.now() + lifetime - lifetimeMargin; // the log cannot have recorded the key earlier
+    const active = !signal?.aborted;
+    let doubt = write.own;
+    /** @param {unknown} error */
+    function failed(error) {
+      if (active && (signal?.aborted || lacksVerdict(error))) doubt = true;
+    }
+    try {
+      return await write.send({ signal, failed });
+    } catch (error) {
+      if (doubt && !refusedByLog(error)) {
+        repeatWrite = () => repeat(write, repeatUntil, error);
+        if (error instanceof PembaError && error !== signal?.reason) error.unknownOutcome = true;
+      }
+      throw error;
+    }
+  }
+
+  const promise = run();
+  settlers.set(promise, () => promise.catch((error) => repeatWrite?.() ?? Promise.reject(error)));
+  return promise;
+}
+
+/** @template T @param {Write<T>} write @param {number} repeatUntil @param {unknown} last @returns {Promise<T>} */
+async function repeat(write, repeatUntil, last) {
+  const deadline = Math.min(performance.now() + settleTimeout, repeatUntil);
+  if (performance.now() >= deadline) throw unsettled("and it is too old to repeat, because the cluster may forget its key", last);
+  for (let round = 0; performance.now() < deadline; round++) {
+    try {
+      return await write.send({ timeout: Math.min(firstRoundTimeout * 2 ** round, deadline - performance.now()) });
+    } catch (error) {
+      if (refusedByLog(error)) throw error;
+      last = error;
+    }
+    const pause = Math.max(Math.min(100 * 2 ** round, 5000), Object(last).retryAfter ?? 0);
+    if (!(transient(last) || lacksVerdict(last)) || performance.now() + pause >= deadline) break;
+    await sleep(pause);
+  }
+  throw unsettled("because its repetition failed", last);
+}
+
+/** @template T @param {Promise<T>} write @returns {Promise<T>} */
+export async function settle(write) {
+  const settler = settlers.get(write);
+  if (settler) return settler();
+  Promise.resolve(write).catch(() => {}); // an unhandled rejection would end the process
+  const error = invalid("settle() takes the very promise that touch, delete, commit, deleteObject or writeSchema returned, not one derived from it.");
+  error.unknownOutcome = true; // it may stand for a write
+  throw error;
+}
