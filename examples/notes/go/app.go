@@ -3,6 +3,7 @@ package main
 import (
 	"crypto/rand"
 	"encoding/json"
+	"fmt"
 	"io"
 	"log"
 	"net/http"
@@ -20,6 +21,7 @@ const pageSize = 20
 type app struct {
 	pemba *client.Client
 	notes sync.Map // Note to its text; stands in for the application's database
+	locks sync.Map // Note to a *sync.Mutex; stands in for a lock on its row
 }
 
 func newApp(pemba *client.Client) http.Handler {
@@ -81,18 +83,31 @@ func (a *app) show(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *app) share(w http.ResponseWriter, r *http.Request) {
-	note, write := Note(r.PathValue("id")), a.pemba.Touch
+	note := Note(r.PathValue("id"))
+	write := a.pemba.Touch
 	if r.Method == http.MethodDelete {
 		write = a.pemba.Delete
 	}
 	if !a.guard(w, r, note.CanShare(currentUser(r))) {
 		return
 	}
-	if _, err := write(r.Context(), note.Viewer(user(r.PathValue("user")))); err != nil {
-		fail(w, err)
+	grant := note.Viewer(user(r.PathValue("user")))
+	// A grant that timed out could be applied after its revocation, so each change waits until the
+	// one before it has a result.
+	unlock := a.lock(note)
+	defer unlock()
+	if _, err := client.Settle(write(r.Context(), grant)); err != nil {
+		fail(w, fmt.Errorf("%s %s: %w", r.Method, r.URL.EscapedPath(), err))
 		return
 	}
 	w.WriteHeader(http.StatusNoContent)
+}
+
+func (a *app) lock(note Note) (unlock func()) {
+	stored, _ := a.locks.LoadOrStore(note, new(sync.Mutex))
+	mu := stored.(*sync.Mutex)
+	mu.Lock()
+	return mu.Unlock
 }
 
 func (a *app) list(w http.ResponseWriter, r *http.Request) {

@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { createServer } from "node:http";
 
-import { encodeId, PembaError } from "@pemba-authz/pemba/client";
+import { encodeId, PembaError, settle } from "@pemba-authz/pemba/client";
 
 export const pageSize = 20;
 
@@ -13,6 +13,14 @@ const user = (name) => ["user", encodeId(name)];
 /** @param {Client<Schema>} pemba */
 export function createApp(pemba) {
   const notes = new Map(); // stands in for the application's database
+  const lastChange = new Map(); // of each note; stands in for a lock on its row
+
+  /** @type {(id: string, change: () => Promise<unknown>) => Promise<unknown>} */
+  function inTurn(id, change) {
+    const done = (lastChange.get(id) ?? Promise.resolve()).then(change, change);
+    lastChange.set(id, done);
+    return done;
+  }
 
   /** @type {(request: import("node:http").IncomingMessage) => Promise<[number, unknown]>} */
   async function route(request) {
@@ -48,31 +56,34 @@ export function createApp(pemba) {
       if (!(await pemba.check(["note", id], "share", me))) return [403, "forbidden"];
       await pemba.deleteObject(["note", id]);
       notes.delete(id);
+      lastChange.delete(id);
       return [204, ""];
     }
     if (viewer && (method === "PUT" || method === "DELETE")) {
       /** @type {Relationship<Schema>} */
       const grant = [["note", id], "viewer", user(decodeURIComponent(viewer))];
       const change = method === "PUT" ? { touch: [grant] } : { delete: [grant] };
-      await pemba.commit({ require: [[["note", id], "share", me]], ...change });
+      // A grant that timed out could be applied after its revocation, so each change waits until the
+      // one before it has a result.
+      await inTurn(id, () => settle(pemba.commit({ require: [[["note", id], "share", me]], ...change })));
       return [204, ""];
     }
     return [404, "not found"];
   }
 
   return createServer(async (request, response) => {
-    const [status, body] = await route(request).catch(fail);
+    const [status, body] = await route(request).catch((error) => fail(request, error));
     const plain = typeof body === "string";
     response.writeHead(status, { "content-type": plain ? "text/plain" : "application/json" });
     response.end(`${plain ? body : JSON.stringify(body)}\n`);
   });
 }
 
-/** @type {(error: Error) => [number, string]} */
-function fail(error) {
+/** @type {(request: import("node:http").IncomingMessage, error: Error) => [number, string]} */
+function fail({ method, url }, error) {
   const { code, reason } = error instanceof PembaError ? error : {};
   if (reason === "GUARD_FAILED") return [403, "forbidden"];
-  console.error(error.message); // only logged, because it may name other users' data
+  console.error(`${method} ${url}: ${error.message}`); // only logged, because it may name other users' data
   const invalid = error instanceof URIError || code === "INVALID_ARGUMENT" || code === "OUT_OF_RANGE" || reason === "ERROR_REASON_INVALID_CURSOR";
   return invalid ? [400, "invalid user name or cursor"] : [503, "authorization is unavailable"];
 }

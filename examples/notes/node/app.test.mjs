@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import test from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { connect, start } from "@pemba-authz/pemba";
 
@@ -46,4 +47,36 @@ test("notes", async (t) => {
   // A check that fails does not grant access.
   await connect(pemba.http).writeSchema(schema.replace("permission view", "permission read"));
   await expect(503, "ana@example.com", "GET", `/notes/${id}`);
+});
+
+test("a grant that is delayed does not outlast its revocation", async (t) => {
+  const schema = await readFile(new URL("../schema.zed", import.meta.url), "utf8");
+  const pemba = await start({ schema });
+  /** @type {(() => Promise<Response>) | undefined} */
+  let deliver;
+  /** @type {Promise<Response> | undefined} */
+  let revoked;
+  /** @type {(url: string, init: RequestInit) => Promise<Response>} */
+  async function delaying(url, init) {
+    if (!url.endsWith("/transactions/write") || revoked) return fetch(url, init);
+    if (!deliver) {
+      deliver = () => fetch(url, { ...init, signal: null });
+      return new Response("", { status: 500 });
+    }
+    revoked = call("DELETE", `/${id}/viewers/bo`);
+    await Promise.race([revoked, sleep(100)]); // it must not overtake the repetition
+    return fetch(url, init);
+  }
+  const app = createApp(connect(pemba.http, undefined, { fetch: delaying })).listen(0, "127.0.0.1");
+  t.after(() => app.close().closeAllConnections());
+  await once(app, "listening");
+  const { port } = /** @type {import("node:net").AddressInfo} */ (app.address());
+  /** @type {(method: string, path: string) => Promise<Response>} */
+  const call = (method, path) => fetch(`http://127.0.0.1:${port}/notes${path}`, { method, headers: { "x-user": "ana" } });
+
+  const { id } = /** @type {{ id: string }} */ (await (await call("POST", "")).json());
+  assert.equal((await call("PUT", `/${id}/viewers/bo`)).status, 204);
+  assert.equal((await revoked)?.status, 204);
+  assert.equal((await deliver?.())?.status, 200);
+  assert.equal(await pemba.check(`note:${id}`, "view", "user:bo"), false);
 });
