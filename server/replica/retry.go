@@ -13,7 +13,7 @@ import (
 //
 //   - Every key is kept for retryAge by the log's time. No write is refused: the table grows with
 //     the write rate instead.
-//   - Pemba's clients send an automatic key with every write, and retry for less than a minute. So
+//   - Pemba's clients send an automatic key with every write, and repeat it for at most 90 s. So
 //     above maxRetries, those keys are forgotten after automaticRetryAge already.
 //   - The newest retryEntries of the callers' own keys are kept for ownRetryAge. An import may be
 //     repeated days later, and must not restore a grant that was revoked since. That age counts by
