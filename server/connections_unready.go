@@ -14,7 +14,9 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/grpcconn"
 	"github.com/pemba-authz/pemba/server/internal/rpc"
+	"github.com/pemba-authz/pemba/server/internal/unread"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
@@ -61,8 +63,8 @@ func (s *Server) ReconnectWhenUnready(h *http.Server, creds credentials.Transpor
 	r.running.Go(s.watchReadiness)
 
 	type roundKey struct{}
-	h.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
-		return context.WithValue(ctx, roundKey{}, r.round.Load())
+	h.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
+		return context.WithValue(unread.WithConn(ctx, conn), roundKey{}, r.round.Load())
 	}
 	next := h.Handler
 	h.Handler = http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
@@ -71,7 +73,7 @@ func (s *Server) ReconnectWhenUnready(h *http.Server, creds credentials.Transpor
 		}
 		next.ServeHTTP(w, req)
 	})
-	return grpc.Creds(reconnectCredentials{creds, r})
+	return grpc.Creds(grpcconn.Credentials(creds, r.goAwayInNextRound))
 }
 
 func (s *Server) watchReadiness() {
@@ -128,24 +130,9 @@ func (r *reconnects) watchContext(method string) context.Context {
 	return context.Background()
 }
 
-// reconnectCredentials gives access to gRPC connections above TLS.
-type reconnectCredentials struct {
-	credentials.TransportCredentials
-	reconnects *reconnects
-}
-
-func (c reconnectCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	secured, info, err := c.TransportCredentials.ServerHandshake(raw)
-	if err != nil {
-		return nil, nil, err
-	}
-	conn := &goAwayConn{Conn: secured}
-	conn.release = context.AfterFunc(c.reconnects.round.Load().connections, func() {
-		time.AfterFunc(rand.N(reconnectJitter), conn.goAway)
+// goAwayInNextRound makes a new gRPC connection take part in the next round.
+func (r *reconnects) goAwayInNextRound(conn *grpcconn.Conn) (release func() bool) {
+	return context.AfterFunc(r.round.Load().connections, func() {
+		time.AfterFunc(rand.N(reconnectJitter), conn.GoAway)
 	})
-	return conn, info, nil
-}
-
-func (c reconnectCredentials) Clone() credentials.TransportCredentials {
-	return reconnectCredentials{c.TransportCredentials.Clone(), c.reconnects}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/authzen"
 	"github.com/pemba-authz/pemba/server/internal/openapi"
 	"github.com/pemba-authz/pemba/server/internal/rpc"
+	"github.com/pemba-authz/pemba/server/internal/unread"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/portal"
 	"github.com/pemba-authz/pemba/server/portal/idp"
@@ -50,11 +51,8 @@ type HTTPConfig struct {
 	MaxBody int64
 }
 
-// Flow control windows of the connection inside the process, in bytes.
-const (
-	streamWindow = 256 << 10
-	connWindow   = 4 << 20
-)
+// connWindow is the flow control window of the connection inside the process, in bytes.
+const connWindow = 4 << 20
 
 func (c HTTPConfig) validate() error {
 	for _, origin := range c.Origins {
@@ -100,10 +98,10 @@ func (s *Server) NewHTTP(c HTTPConfig) (*HTTP, error) {
 	direct := s.rpc.NewDirectCalls(g, pipe.Addr, c.ReadOnly)
 	s.register(g, direct)
 	p, err := pipe.Serve(g, "pemba", append(s.checkMessages(),
-		grpc.WithChainUnaryInterceptor(direct.Invoke), grpc.WithChainStreamInterceptor(wire.Unbuffered),
+		grpc.WithChainUnaryInterceptor(direct.Invoke), grpc.WithChainStreamInterceptor(wire.Unbuffered, s.rpc.LinkGateway),
 		// This limits how much of a stream is buffered while nobody reads it. By
 		// default gRPC would let it grow to 16 MiB.
-		grpc.WithStaticStreamWindowSize(streamWindow), grpc.WithStaticConnWindowSize(connWindow))...)
+		grpc.WithStaticStreamWindowSize(rpc.GatewayWindow), grpc.WithStaticConnWindowSize(connWindow))...)
 	if err != nil {
 		return nil, fmt.Errorf("creating the HTTP handler: %w", err)
 	}
@@ -154,7 +152,25 @@ func (s *Server) routes(c HTTPConfig, conn *grpc.ClientConn) (http.Handler, erro
 		Actions: c.AuthZEN.Actions, Relations: c.AuthZEN.Relations, Capabilities: c.AuthZEN.Capabilities,
 		PublicURL: c.PublicURL, MaxBody: c.MaxBody,
 	}, conn).Register(mux)
-	return withRequestID(withChallenge(withOrigins(c.Origins, mux, s.withServicePages(mux, sameOrigin(mux))))), nil
+	return withRequestID(s.withWriters(withOrigins(c.Origins, mux, s.withServicePages(mux, sameOrigin(mux))))), nil
+}
+
+// withWriters records every response in the ledger of unread ones, and adds challenges.
+func (s *Server) withWriters(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var writers struct { // one allocation for both
+			recorded   unread.Writer
+			challenger challenger
+		}
+		writers.recorded.Begin(s.backend.Gates.Unread, w, r)
+		defer writers.recorded.Finish()
+		w = &writers.recorded
+		if needsChallenge(r) {
+			writers.challenger = challenger{ResponseWriter: w, request: r}
+			w = &writers.challenger
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // withoutSelectors refuses selectors and dry runs for SCIM, which reads and changes data without a gRPC call.

@@ -34,16 +34,10 @@ func httpDenial(ctx context.Context, err error) error {
 // userinfoPath is the only path of the identity provider that takes access tokens.
 const userinfoPath = idp.Path + "/userinfo"
 
-// withChallenge adds the authentication scheme to every answer with status 401. The
-// other paths of the identity provider need other proofs, and answer for
-// themselves.
-func withChallenge(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !strings.HasPrefix(r.URL.Path, idp.Path+"/") || r.URL.Path == userinfoPath {
-			w = &challenger{ResponseWriter: w, request: r}
-		}
-		next.ServeHTTP(w, r)
-	})
+// needsChallenge reports whether an answer with status 401 must get the authentication scheme.
+// The other paths of the identity provider need other proofs, and answer for themselves.
+func needsChallenge(r *http.Request) bool {
+	return !strings.HasPrefix(r.URL.Path, idp.Path+"/") || r.URL.Path == userinfoPath
 }
 
 // challenger adds the challenge to an answer with status 401.

@@ -84,7 +84,7 @@ type Backend struct {
 
 // New returns a backend.
 func New(c Config, m *metrics.Set) *Backend {
-	s := &Backend{Config: c, Metrics: m, Gates: newGates(c.Limits), turns: turns.New(turns.Config{}), seed: maphash.MakeSeed()}
+	s := &Backend{Config: c, Metrics: m, Gates: newGates(c.Limits, c.Log), turns: turns.New(turns.Config{}), seed: maphash.MakeSeed()}
 	s.Engine = engine.Engine{Limits: c.Limits.Engine, Pause: Pause}
 	if c.Limits.Memory > 0 {
 		s.Replica.WatchMemory(func() bool { return s.Gates.Memory.Check(true) != nil })

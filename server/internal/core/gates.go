@@ -1,8 +1,10 @@
 package core
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"runtime"
 	runtimemetrics "runtime/metrics"
@@ -12,6 +14,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/pemba-authz/pemba/server/internal/unread"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/turns"
 )
@@ -27,6 +30,7 @@ type Gates struct {
 	Calls, Streams, Watches, Open Gate
 	Sandboxes                     Gate
 	Memory                        MemoryGate
+	Unread                        *unread.Ledger
 
 	comparisons comparisonGate
 }
@@ -46,8 +50,9 @@ type Gate struct {
 // so that one caller with very many calls cannot lock out the others.
 const spare = 8
 
-func newGates(l Limits) *Gates {
+func newGates(l Limits, log *slog.Logger) *Gates {
 	g := &Gates{Memory: MemoryGate{limit: l.Memory, made: time.Now()}}
+	g.Unread = unread.New(unread.Config{Memory: l.Memory, IdleTimeout: l.SlowReader, Lifetime: max(l.StreamTimeout, l.SlowReader), Log: log, Heap: g.Memory.heap})
 	for _, k := range []struct {
 		gate *Gate
 		kind string
@@ -60,7 +65,8 @@ func newGates(l Limits) *Gates {
 		{&g.Open, "open", l.Streams, "concurrent health watches and reflection streams (--max-streams)"},
 		{&g.Sandboxes, "sandboxes", MaxSandboxes, "concurrent sandboxes"},
 	} {
-		k.gate.most, k.gate.of = int64(k.most), map[turns.Caller]int64{}
+		k.gate.most = int64(k.most)
+		k.gate.of = map[turns.Caller]int64{}
 		k.gate.full = refusal(k.kind, "the server allows at most %d %s; try again", k.most, k.what)
 	}
 	return g
@@ -124,15 +130,40 @@ const (
 
 // maxReserveCalls is the number of running calls up to which checks may use the memory between
 // fullShare and checkShare. With so few, something else holds the memory, such as a compaction
-// during an import, and refusing checks would release none.
+// during an import, and refusing checks would release none. For the same reason, so few calls are
+// admitted while unread responses are being ended.
 const maxReserveCalls = 128
 
 // AdmitMemory returns a *denial if there is not enough memory to read a request.
 func (g *Gates) AdmitMemory(isCheck bool) error {
-	if isCheck && g.Calls.Inside.Load() < maxReserveCalls {
-		return g.Memory.refuseAbove(checkShare)
+	if g.Calls.Inside.Load() >= maxReserveCalls {
+		return g.Memory.Check(false)
 	}
-	return g.Memory.Check(false)
+	share := fullShare
+	if isCheck {
+		share = checkShare
+	}
+	err := g.Memory.refuseAbove(share)
+	if err != nil && g.Unread.Relieving() {
+		return nil
+	}
+	return err
+}
+
+// AwaitMemory returns a *denial if there is not enough memory for a stream. If unread responses are
+// being ended, it first waits for the effect of that.
+func (g *Gates) AwaitMemory(ctx context.Context) error {
+	for waited := time.Duration(0); ; waited += memoryEvery {
+		err := g.Memory.Check(true)
+		if err == nil || waited >= unread.MaxRelief || !g.Unread.Relieving() {
+			return err
+		}
+		select {
+		case <-time.After(memoryEvery):
+		case <-ctx.Done():
+			return err
+		}
+	}
 }
 
 var ErrMemory = refusal("memory", "the server is low on memory; try again")
@@ -144,6 +175,12 @@ func (g *MemoryGate) Check(much bool) error {
 		return g.refuseAbove(muchShare)
 	}
 	return g.refuseAbove(fullShare)
+}
+
+// heap implements unread.Config.Heap.
+func (g *MemoryGate) heap() (live int64, short bool) {
+	short = g.Check(true) != nil
+	return g.live.Load(), short
 }
 
 func (g *MemoryGate) refuseAbove(share float64) error {

@@ -2,6 +2,7 @@ package core
 
 import (
 	"context"
+	"log/slog"
 	"math"
 	"runtime"
 	"runtime/debug"
@@ -33,7 +34,7 @@ func TestMemoryGateOpens(t *testing.T) {
 
 // Very many running calls may be the cause of a shortage, so checks then have no reserve.
 func TestMemoryReserveOfChecks(t *testing.T) {
-	g := newGates(Limits{Memory: 100})
+	g := newGates(Limits{Memory: 100}, slog.Default())
 	g.Memory.next.Store(math.MaxInt64) // it keeps the figure below
 	g.Memory.collect.Store(math.MaxInt64)
 	g.Memory.live.Store(95)

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/tap"
 
-	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
@@ -44,7 +43,11 @@ func (s *Server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServer
 	}
 	limited := withDeadline(ctx, time.Now().Add(limit))
 	defer limited.end()
-	return next(limited, req)
+	resp, err := next(limited, req)
+	if err == nil {
+		s.deliverUnary(ctx, who.Key, resp)
+	}
+	return resp, err
 }
 
 // admitStream applies the limits to a stream. It ends the stream if it takes too
@@ -52,16 +55,16 @@ func (s *Server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServer
 func (s *Server) admitStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 	p := PolicyOf(info.FullMethod)
 	gate := gateOf(s.backend.Gates, p)
-	if gate == &s.backend.Gates.Streams {
-		if err := s.backend.Gates.Memory.Check(true); err != nil {
-			return s.backend.Overloaded(err)
-		}
-	}
 	who := s.backend.CallerOf(ss.Context())
 	if err := gate.EnterFor(who); err != nil {
 		return s.backend.Overloaded(err)
 	}
 	defer gate.LeaveFor(who)
+	if gate == &s.backend.Gates.Streams {
+		if err := s.backend.Gates.AwaitMemory(ss.Context()); err != nil {
+			return s.backend.Overloaded(err)
+		}
+	}
 	if gate == &s.backend.Gates.Watches {
 		s.backend.Metrics.Watchers.Inc()
 		defer s.backend.Metrics.Watchers.Dec()
@@ -76,10 +79,10 @@ func (s *Server) admitStream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 }
 
 // tap refuses calls when memory is short, before their message is read. Health is
-// always answered, and so is the status of the cluster, which reports the shortage.
+// always answered, and so are the calls with which an operator finds the cause.
 func (s *Server) tap(ctx context.Context, info *tap.Info) (context.Context, error) {
 	p := PolicyOf(info.FullMethodName)
-	if p.Role == RoleNone || info.FullMethodName == pembav1.ClusterService_Status_FullMethodName {
+	if p.Role == RoleNone || p.Has(Diagnoses) {
 		return ctx, nil
 	}
 	if err := s.backend.Gates.AdmitMemory(p.Has(Checks)); err != nil {

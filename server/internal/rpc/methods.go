@@ -30,6 +30,8 @@ const (
 	Guessable                     // could be used to guess secrets, so it is limited per address
 	AnyRole                       // accepts keys of every role
 	ClockAware                    // see core.Call.ClockAware
+	LargePages                    // streams messages of megabytes, so it reserves memory first
+	Diagnoses                     // helps to find the cause of a memory shortage, so it is served during one
 
 	// The headers that select data. CheckSelectors enforces these traits.
 
@@ -65,7 +67,7 @@ func byFullMethod(services map[string]map[string]Policy) map[string]Policy {
 var Policies = byFullMethod(map[string]map[string]Policy{
 	"authzed.api.v1.ExperimentalService": {
 		"BulkImportRelationships":                   {RoleWrite, ruleFor(importRule), Writes | Paced},
-		"BulkExportRelationships":                   {RoleRead, ruleFor(exportRule), ClockAware},
+		"BulkExportRelationships":                   {RoleRead, ruleFor(exportRule), ClockAware | LargePages},
 		"BulkCheckPermission":                       {RoleCheck, ruleFor(bulkCheckRule[*v1.BulkCheckPermissionRequestItem]), Decides | Checks | ClockAware},
 		"ExperimentalReflectSchema":                 {RoleRead, ruleFor(schemaRule), 0},
 		"ExperimentalComputablePermissions":         {RoleRead, ruleFor(definitionRule), 0},
@@ -85,7 +87,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"LookupResources":         {RoleCheck, ruleFor(lookupResourcesRule), Decides | ClockAware | TakesIDPrefix},
 		"LookupSubjects":          {RoleCheck, ruleFor(lookupSubjectsRule), Decides | ClockAware | TakesIDPrefix},
 		"ImportBulkRelationships": {RoleWrite, ruleFor(importRule), Writes | Paced},
-		"ExportBulkRelationships": {RoleRead, ruleFor(exportRule), ClockAware},
+		"ExportBulkRelationships": {RoleRead, ruleFor(exportRule), ClockAware | LargePages},
 	},
 	"authzed.api.v1.SchemaService": {
 		"ReadSchema":            {RoleRead, ruleFor(schemaRule), ClockAware},
@@ -146,7 +148,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"Undo":        {RoleWrite, storeOr(ruleFor(selectionRule)), Writes | ChangesMatches},
 	},
 	"pemba.v1.ClusterService": {
-		"Status":         {RoleRead, nil, 0},
+		"Status":         {RoleRead, nil, Diagnoses},
 		"Remove":         {RoleAdmin, nil, Writes},
 		"Promote":        {RoleAdmin, nil, Writes},
 		"Demote":         {RoleAdmin, nil, Writes},
@@ -155,7 +157,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"Join":           {RoleAdmin, nil, Writes},
 		"GetAutopilot":   {RoleRead, nil, 0},
 		"SetAutopilot":   {RoleAdmin, nil, Writes},
-		"StateHash":      {RoleRead, nil, 0},
+		"StateHash":      {RoleRead, nil, Diagnoses},
 	},
 	"pemba.v1.ContextualService": {
 		"CheckPermission":      {RoleCheck, withContextual(checkRule[checkRequest]), Decides | Checks | ClockAware},
@@ -175,7 +177,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"Expand":  {RoleRead, ruleFor(resourceRule), Decides | ClockAware},
 	},
 	"pemba.v1.KeyService": {
-		"ListKeys": {RoleAdmin, nil, 0},
+		"ListKeys": {RoleAdmin, nil, Diagnoses},
 	},
 	"pemba.v1.LookupService": {
 		"LookupResourcesWhere": {RoleCheck, withContextual(lookupWhereRule), Decides | ClockAware | TakesIDPrefix},
@@ -247,11 +249,11 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"ParseStoreFile": {RoleRead, nil, 0},
 	},
 	"pemba.console.v1.NodeService": {
-		"ReadSeries":   {RoleRead, nil, 0},
-		"DescribeNode": {RoleAdmin, nil, Strict},
-		"ReadSettings": {RoleAdmin, nil, 0},
-		"ReadLog":      {RoleAdmin, nil, 0},
-		"Profile":      {RoleAdmin, nil, Strict},
+		"ReadSeries":   {RoleRead, nil, Diagnoses},
+		"DescribeNode": {RoleAdmin, nil, Strict | Diagnoses},
+		"ReadSettings": {RoleAdmin, nil, Diagnoses},
+		"ReadLog":      {RoleAdmin, nil, Diagnoses},
+		"Profile":      {RoleAdmin, nil, Strict | Diagnoses},
 		"Verify":       {RoleAdmin, nil, Strict},
 		"Compact":      {RoleAdmin, nil, Writes},
 	},

@@ -6,11 +6,13 @@ import (
 	"sync"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/stats"
 
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/grpcconn"
 	"github.com/pemba-authz/pemba/server/internal/metrics"
 	"github.com/pemba-authz/pemba/server/internal/pembaapi"
 	"github.com/pemba-authz/pemba/server/internal/spicedb"
@@ -33,6 +35,7 @@ type Server struct {
 	spiceDB  *spicedb.API
 	openFGA  *openfga.Service // nil if that API is off
 	handlers streamHandlers
+	gateways gateways
 	bursts   backpressure
 	drain    sync.Once
 	draining chan struct{} // closed by Drain
@@ -60,9 +63,10 @@ func New(b *core.Backend, callers Callers, c Config) *Server {
 }
 
 // Options returns the options for a gRPC server on which Register is called: the
-// limits and the interceptors.
+// limits and the interceptors. Credentials that replace these must come from package grpcconn too.
 func (s *Server) Options() []grpc.ServerOption {
 	options := append(s.limitOptions(),
+		grpc.Creds(grpcconn.Credentials(insecure.NewCredentials(), nil)),
 		grpc.ForceServerCodecV2(envelopeCodec{encoding.GetCodecV2(proto.Name)}),
 		grpc.ChainUnaryInterceptor(s.unaryInterceptors()...),
 		grpc.ChainStreamInterceptor(s.streamInterceptors()...),

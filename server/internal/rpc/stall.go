@@ -15,7 +15,7 @@ import (
 )
 
 // stallChecks is how often a stream is checked within the limit SlowReader.
-const stallChecks = 4
+const stallChecks = 8
 
 var (
 	errStalled = &wire.Denial{Code: codes.ResourceExhausted, Why: "stalled",
@@ -29,9 +29,13 @@ type supervised struct {
 	grpc.ServerStream
 	ctx     context.Context
 	call    *core.Call // can be nil
+	out     *delivery  // can be nil
 	began   time.Time
 	request atomic.Value // the last message received
 	waiting atomic.Int64 // when the wait began, in nanoseconds after began; 0: not waiting
+
+	moves   int64         // of out, at the last call of idle
+	movedAt time.Duration // when they last changed, after began
 }
 
 func (s *supervised) Context() context.Context { return s.ctx }
@@ -50,13 +54,24 @@ func (s *supervised) SendHeader(md metadata.MD) error {
 func (s *supervised) SendMsg(m any) error {
 	defer s.wait()()
 	if s.call == nil {
-		return s.ServerStream.SendMsg(m)
+		return s.send(m)
 	}
 	s.call.Turn.Away()
-	err := s.ServerStream.SendMsg(m)
+	err := s.send(m)
 	if back := s.call.Turn.Back(s.ctx); err == nil {
 		err = back
 	}
+	return err
+}
+
+func (s *supervised) send(m any) error {
+	if s.out == nil {
+		return s.ServerStream.SendMsg(m)
+	}
+	size := encodedSize(m)
+	s.out.beginSend(size)
+	err := s.ServerStream.SendMsg(m)
+	s.out.endSend(size, err)
 	return err
 }
 
@@ -82,31 +97,62 @@ func (s *supervised) wait() func() {
 	}
 }
 
+// idle returns for how long the stream has waited without progress, even within one large message.
+func (s *supervised) idle(now time.Time) time.Duration {
+	age := now.Sub(s.began)
+	if s.out != nil {
+		if moves := s.out.moves(); moves != s.moves {
+			s.moves = moves
+			s.movedAt = age
+		}
+	}
+	since := time.Duration(s.waiting.Load())
+	if since == 0 {
+		return 0
+	}
+	return age - max(since, s.movedAt)
+}
+
+// run runs the handler.
+func (s *supervised) run(srv any, next grpc.StreamHandler) error {
+	if s.out == nil {
+		return next(srv, s)
+	}
+	return s.out.run(s.ctx, func() error { return next(srv, s) })
+}
+
 // supervise runs the handler of a stream. It ends the stream if its credential ends, if
 // the client keeps it waiting for longer than SlowReader, or if it lasts longer than limit.
 // A limit of 0 means that the stream is a watch: it ends when the server drains or is not ready.
 //
 // The only way to interrupt a blocked send is to end the stream, that is, to return
 // from here. So the handler runs in its own goroutine, which ends right after.
-// Close waits for it.
+// Close waits for it. That does not free the messages that are already queued; see delivery.
 func (s *Server) supervise(srv any, ss grpc.ServerStream, next grpc.StreamHandler, limit time.Duration) error {
 	ctx, cancel := context.WithCancel(ss.Context())
 	defer cancel()
-	stream := &supervised{ServerStream: ss, ctx: ctx, call: core.CallOf(ctx), began: time.Now()}
+	stream := &supervised{ServerStream: ss, ctx: ctx, call: core.CallOf(ctx), out: s.deliverStream(ctx), began: time.Now()}
+	var stop <-chan struct{}
+	if stream.out != nil {
+		stop = stream.out.stop
+		defer stream.out.finish(ss.Context())
+	}
 	valid, release := s.callers.Lease(ctx)
 	defer release()
 	done := make(chan error, 1)
-	if err := s.handlers.start(func() { done <- next(srv, stream) }); err != nil {
+	if err := s.handlers.start(func() { done <- stream.run(srv, next) }); err != nil {
 		return err
 	}
 	tick := time.NewTicker(max(s.backend.Limits.SlowReader/stallChecks, time.Millisecond))
 	defer tick.Stop()
 	var end <-chan time.Time
-	draining, unready := s.draining, s.callers.WatchContext(stream.call.Method)
+	draining := s.draining
+	unready := s.callers.WatchContext(stream.call.Method)
 	if limit > 0 {
 		timer := time.NewTimer(limit)
 		defer timer.Stop()
-		end, draining = timer.C, nil // a stream with a limit may finish while the server drains
+		end = timer.C
+		draining = nil // a stream with a limit may finish while the server drains
 	}
 	for {
 		select {
@@ -123,11 +169,20 @@ func (s *Server) supervise(srv any, ss grpc.ServerStream, next grpc.StreamHandle
 			return ErrDraining
 		case <-unready.Done():
 			return context.Cause(unready)
+		case <-stop:
+			return s.stall(stream)
 		case now := <-tick.C:
-			since := stream.waiting.Load()
-			if since != 0 && int64(now.Sub(stream.began))-since > int64(s.backend.Limits.SlowReader) {
-				return s.backend.Overloaded(errStalled)
+			if stream.idle(now) > s.backend.Limits.SlowReader {
+				return s.stall(stream)
 			}
 		}
 	}
+}
+
+// stall counts a stream as stalled, and returns its error.
+func (s *Server) stall(stream *supervised) error {
+	if stream.out != nil {
+		stream.out.stalled.Store(true)
+	}
+	return s.backend.Overloaded(errStalled)
 }

@@ -10,6 +10,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/server/internal/unread"
 )
 
 // TooLargeError refuses an HTTP request because of its size, with status 413.
@@ -69,8 +71,7 @@ func LimitBody(limit int64, next http.Handler) http.Handler {
 			most *= importBodies
 		}
 		body := BoundBody(w, r, most)
-		ctx := context.WithValue(r.Context(), AnswerKey{}, w.Header())
-		ctx = keepDeleteBody(ctx, r, body)
+		ctx := keepDeleteBody(&answerContext{r.Context(), w}, r, body)
 		if r.URL.RawQuery != "" {
 			ctx = context.WithValue(ctx, queryKey{}, r.URL.RawQuery)
 		}
@@ -80,6 +81,24 @@ func LimitBody(limit int64, next http.Handler) http.Handler {
 
 // AnswerKey is the context key for the header of the response.
 type AnswerKey struct{}
+
+// answerContext has the values of AnswerKey and unread.WriterKey, in one allocation.
+type answerContext struct {
+	context.Context
+	w http.ResponseWriter
+}
+
+func (c *answerContext) Value(key any) any {
+	switch key.(type) {
+	case AnswerKey:
+		return c.w.Header()
+	case unread.WriterKey:
+		if w := unread.WriterOf(c.w); w != nil {
+			return w
+		}
+	}
+	return c.Context.Value(key)
+}
 
 // Unbuffered tells nginx to pass each message of a stream on at once. By default it waits
 // for a full buffer, which delays the changes of a watch indefinitely.

@@ -1,4 +1,4 @@
-package server
+package grpcconn
 
 import (
 	"bytes"
@@ -39,14 +39,14 @@ func TestGoAwayPosition(t *testing.T) {
 	for _, size := range []int{1, 7, len(all)} {
 		for at := range all {
 			out := &recordedConn{}
-			c := &goAwayConn{Conn: out}
+			c := newConn(out)
 			for _, part := range [][]byte{all[:at], all[at:]} {
 				for p := range slices.Chunk(part, size) {
 					if n, err := c.Write(p); n != len(p) || err != nil {
 						t.Fatalf("wrote %d of %d bytes: %v", n, len(p), err)
 					}
 				}
-				c.goAway()
+				c.GoAway()
 			}
 			want := all
 			if i, _ := slices.BinarySearch(gaps, at); i < len(gaps) {

@@ -1,0 +1,50 @@
+package rpc
+
+import (
+	"context"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/pemba-authz/pemba/server/internal/unread"
+)
+
+// GatewayWindow is how many bytes of a stream the gateway buffers while its client does not read.
+const GatewayWindow = 256 << 10
+
+// gatewayHeader carries the number of an HTTP response through the pipe.
+const gatewayHeader = "pemba-gateway-response"
+
+// gateways leads from a stream in the pipe to the HTTP response that it feeds.
+type gateways struct {
+	last    atomic.Uint64
+	writers sync.Map // *unread.Writer by number, for the duration of the stream
+}
+
+// LinkGateway is a grpc.StreamClientInterceptor for the pipe of the HTTP gateway.
+func (s *Server) LinkGateway(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, next grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	number := strconv.FormatUint(s.gateways.last.Add(1), 10)
+	if w, ok := ctx.Value(unread.WriterKey{}).(*unread.Writer); ok {
+		s.gateways.writers.Store(number, w)
+		context.AfterFunc(ctx, func() { s.gateways.writers.Delete(number) })
+	}
+	return next(metadata.AppendToOutgoingContext(ctx, gatewayHeader, number), d, conn, method, options...)
+}
+
+// claim charges the HTTP response of a stream to its key, and returns it, or nil.
+func (g *gateways) claim(ctx context.Context, key string) *unread.Writer {
+	numbers := metadata.ValueFromIncomingContext(ctx, gatewayHeader)
+	if len(numbers) == 0 {
+		return nil
+	}
+	found, ok := g.writers.Load(numbers[len(numbers)-1]) // any others come from the client
+	if !ok {
+		return nil
+	}
+	w := found.(*unread.Writer)
+	w.Charge(key, GatewayWindow)
+	return w
+}
