@@ -78,7 +78,7 @@ func (s *Server) deliverUnary(ctx context.Context, key string, resp any) {
 		d.stream.Add(queuedCost(size))
 		s.backend.Gates.Unread.Add(&d.entry)
 	} else if w, ok := ctx.Value(unread.WriterKey{}).(*unread.Writer); ok {
-		w.Charge(key, 0)
+		w.Charge(unread.Owner{Key: key, Ended: s.countStalled})
 	}
 }
 
@@ -91,7 +91,7 @@ func (s *Server) deliverStream(ctx context.Context) *delivery {
 	d.stop = make(chan struct{}, 1)
 	d.running.Store(true)
 	if d.shared {
-		d.gateway = s.gateways.claim(ctx, d.key)
+		d.gateway = s.gateways.claim(ctx, unread.Owner{Key: d.key, Buffered: GatewayWindow, Ended: d.countStalled})
 	}
 	return d
 }
@@ -176,11 +176,16 @@ func (d *delivery) End() {
 		}
 		return
 	}
-	if !d.stalled.Swap(true) {
-		_ = d.server.backend.Overloaded(errStalled) // it returns its argument
-	}
+	d.countStalled()
 	d.wasReset.Store(true)
 	d.stream.Reset()
+}
+
+// countStalled counts the call once, however many steps end it.
+func (d *delivery) countStalled() {
+	if !d.stalled.Swap(true) {
+		d.server.countStalled()
+	}
 }
 
 func encodedSize(m any) int {

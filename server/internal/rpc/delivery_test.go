@@ -208,6 +208,10 @@ const (
 	exportBody = `{"optionalLimit": 10000}`
 )
 
+func stalled(t *testing.T, h *servertest.Harness) float64 {
+	return servertest.Series(servertest.Scrape(t, &servertest.Port{Server: h.Server}))["pemba_overload_refused_total{stalled}"]
+}
+
 func TestUnreadHTTPResponsesAreEnded(t *testing.T) {
 	h := startLong(t, 200*time.Millisecond)
 	for name, window := range map[string]int{"HTTP/1.1": 0, "HTTP/2": 64 << 10} {
@@ -215,11 +219,15 @@ func TestUnreadHTTPResponsesAreEnded(t *testing.T) {
 			t.Run(name+path, func(t *testing.T) {
 				w := startWeb(t, h)
 				c := w.client(window, func() {})
+				before := stalled(t, h)
 				watch := w.post(t, c, "/v1/watch", `{"optionalUpdateKinds": ["WATCH_KIND_INCLUDE_RELATIONSHIP_UPDATES", "WATCH_KIND_INCLUDE_CHECKPOINTS"]}`)
 				for range 7 { // each holds at least 6 MiB
 					w.post(t, c, path, body)
 				}
 				testenv.Eventually(t, "the excess is ended", func() bool { return w.returned.Load() >= 2 })
+				if stalled(t, h) < before+2 {
+					t.Error("the ended responses are not counted")
+				}
 				if w.returned.Load() >= 7 {
 					t.Error("no response has stayed within the allowance")
 				}

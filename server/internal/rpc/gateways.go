@@ -34,8 +34,8 @@ func (s *Server) LinkGateway(ctx context.Context, d *grpc.StreamDesc, conn *grpc
 	return next(metadata.AppendToOutgoingContext(ctx, gatewayHeader, number), d, conn, method, options...)
 }
 
-// claim charges the HTTP response of a stream to its key, and returns it, or nil.
-func (g *gateways) claim(ctx context.Context, key string) *unread.Writer {
+// claim charges the HTTP response of a stream to its owner, and returns it, or nil.
+func (g *gateways) claim(ctx context.Context, owner unread.Owner) *unread.Writer {
 	numbers := metadata.ValueFromIncomingContext(ctx, gatewayHeader)
 	if len(numbers) == 0 {
 		return nil
@@ -45,6 +45,6 @@ func (g *gateways) claim(ctx context.Context, key string) *unread.Writer {
 		return nil
 	}
 	w := found.(*unread.Writer)
-	w.Charge(key, GatewayWindow)
+	w.Charge(owner)
 	return w
 }

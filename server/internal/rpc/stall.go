@@ -182,7 +182,11 @@ func (s *Server) supervise(srv any, ss grpc.ServerStream, next grpc.StreamHandle
 // stall counts a stream as stalled, and returns its error.
 func (s *Server) stall(stream *supervised) error {
 	if stream.out != nil {
-		stream.out.stalled.Store(true)
+		stream.out.countStalled()
+	} else {
+		s.countStalled()
 	}
-	return s.backend.Overloaded(errStalled)
+	return errStalled
 }
+
+func (s *Server) countStalled() { s.backend.Metrics.Refused.WithLabelValues(errStalled.Why).Inc() }

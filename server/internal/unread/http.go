@@ -40,11 +40,10 @@ type Writer struct {
 	largest int // write since the last flush
 	entry   Entry
 
-	moves    atomic.Int64
-	bytes    atomic.Int64 // 0 between writes
-	upstream atomic.Int64
-	ending   atomic.Bool
-	key      atomic.Pointer[string]
+	moves  atomic.Int64
+	bytes  atomic.Int64 // 0 between writes
+	ending atomic.Bool
+	owner  atomic.Pointer[Owner]
 
 	mu       sync.Mutex
 	finished bool // the ResponseWriter must no longer be used
@@ -71,11 +70,15 @@ func WriterOf(w http.ResponseWriter) *Writer {
 	}
 }
 
-// Charge names the caller, and the bytes that can be buffered for w while it is blocked.
-func (w *Writer) Charge(key string, upstream int64) {
-	w.key.Store(&key)
-	w.upstream.Store(upstream)
+// Owner describes the call that a Writer answers.
+type Owner struct {
+	Key      string // of the caller
+	Buffered int64  // bytes that can pile up for the Writer while it is blocked
+	Ended    func() // called if the ledger ends the response
 }
+
+// Charge attributes w to a call.
+func (w *Writer) Charge(o Owner) { w.owner.Store(&o) }
 
 // Moves returns a number that changes when the client reads.
 func (w *Writer) Moves() int64 { return w.moves.Load() }
@@ -118,7 +121,7 @@ func (w *Writer) beginWait() {
 	if w.entry.Response == nil {
 		w.entry.Response = httpResponse{w}
 	}
-	w.bytes.Store(httpCopies*int64(w.largest) + httpOverhead + w.upstream.Load())
+	w.bytes.Store(httpCopies*int64(w.largest) + httpOverhead)
 	w.ledger.Add(&w.entry)
 }
 
@@ -146,8 +149,9 @@ type httpResponse struct{ *Writer }
 func (r httpResponse) State() State {
 	s := State{Bytes: r.bytes.Load(), Moves: r.moves.Load(), Ending: r.ending.Load()}
 	s.Waiting = s.Bytes > 0
-	if key := r.key.Load(); key != nil {
-		s.Key = *key
+	if o := r.owner.Load(); o != nil && s.Waiting {
+		s.Key = o.Key
+		s.Bytes += o.Buffered
 	}
 	if s.Ending {
 		s.Conn, _ = r.request.Context().Value(connKey{}).(io.Closer)
@@ -159,8 +163,12 @@ func (r httpResponse) State() State {
 func (r httpResponse) End() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.finished {
-		r.ending.Store(true)
-		_ = r.setDeadline(time.Unix(1, 0)) // without deadlines, the ledger closes the connection
+	if r.finished {
+		return
 	}
+	if o := r.owner.Load(); o != nil {
+		o.Ended()
+	}
+	r.ending.Store(true)
+	_ = r.setDeadline(time.Unix(1, 0)) // without deadlines, the ledger closes the connection
 }
