@@ -16,6 +16,7 @@ import (
 	"github.com/pemba-authz/pemba/console"
 	"github.com/pemba-authz/pemba/internal/pipe"
 	"github.com/pemba-authz/pemba/server/internal/authzen"
+	"github.com/pemba-authz/pemba/server/internal/grpcconn"
 	"github.com/pemba-authz/pemba/server/internal/openapi"
 	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/internal/unread"
@@ -94,7 +95,7 @@ func (s *Server) NewHTTP(c HTTPConfig) (*HTTP, error) {
 	// All HTTP streams share one connection. A limit on their number would silently
 	// block calls behind watches. The gates limit the number of calls, and refuse
 	// the rest with an error.
-	g := grpc.NewServer(append(options, grpc.MaxConcurrentStreams(math.MaxUint32))...)
+	g := grpc.NewServer(append(options, grpcconn.Plaintext(), grpc.MaxConcurrentStreams(math.MaxUint32))...)
 	direct := s.rpc.NewDirectCalls(g, pipe.Addr, c.ReadOnly)
 	s.register(g, direct)
 	p, err := pipe.Serve(g, "pemba", append(s.checkMessages(),

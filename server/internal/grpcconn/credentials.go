@@ -3,7 +3,9 @@ package grpcconn
 import (
 	"net"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
 )
 
 // Credentials returns creds with every connection as a Conn. If opened is not nil, it is called for
@@ -11,6 +13,9 @@ import (
 func Credentials(creds credentials.TransportCredentials, opened func(*Conn) (release func() bool)) credentials.TransportCredentials {
 	return wrappingCredentials{creds, opened}
 }
+
+// Plaintext returns the option for a server without TLS.
+func Plaintext() grpc.ServerOption { return grpc.Creds(Credentials(insecure.NewCredentials(), nil)) }
 
 type wrappingCredentials struct {
 	credentials.TransportCredentials

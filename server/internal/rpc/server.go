@@ -6,13 +6,11 @@ import (
 	"sync"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/stats"
 
 	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/grpcconn"
 	"github.com/pemba-authz/pemba/server/internal/metrics"
 	"github.com/pemba-authz/pemba/server/internal/pembaapi"
 	"github.com/pemba-authz/pemba/server/internal/spicedb"
@@ -63,10 +61,10 @@ func New(b *core.Backend, callers Callers, c Config) *Server {
 }
 
 // Options returns the options for a gRPC server on which Register is called: the
-// limits and the interceptors. Credentials that replace these must come from package grpcconn too.
+// limits and the interceptors. It has no credentials, which would replace the host's. Only
+// those of package grpcconn bound the memory of unread responses.
 func (s *Server) Options() []grpc.ServerOption {
 	options := append(s.limitOptions(),
-		grpc.Creds(grpcconn.Credentials(insecure.NewCredentials(), nil)),
 		grpc.ForceServerCodecV2(envelopeCodec{encoding.GetCodecV2(proto.Name)}),
 		grpc.ChainUnaryInterceptor(s.unaryInterceptors()...),
 		grpc.ChainStreamInterceptor(s.streamInterceptors()...),

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/pemba-authz/pemba/server"
+	"github.com/pemba-authz/pemba/server/internal/grpcconn"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/replica/peer"
 	"github.com/pemba-authz/pemba/server/store"
@@ -83,7 +84,7 @@ func SecondServer(t testing.TB, r *replica.Replica, change func(*server.Config))
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
-	g := grpc.NewServer(s.Options()...)
+	g := grpc.NewServer(append(s.Options(), grpcconn.Plaintext())...)
 	s.Register(g)
 	conn, err := grpc.NewClient(ListenAndServe(t, g), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/pemba-authz/pemba/server"
+	"github.com/pemba-authz/pemba/server/internal/grpcconn"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -87,7 +88,7 @@ func (h *Harness) Serve(r *replica.Replica, change func(*server.Config), options
 		t.Fatal(err)
 	}
 	h.Server = s
-	g := grpc.NewServer(append(s.Options(), options...)...)
+	g := grpc.NewServer(append(append(s.Options(), grpcconn.Plaintext()), options...)...)
 	s.Register(g)
 	listener := bufconn.Listen(1 << 20)
 	var serving sync.WaitGroup

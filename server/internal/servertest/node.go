@@ -17,6 +17,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server"
+	"github.com/pemba-authz/pemba/server/internal/grpcconn"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/turns"
 )
@@ -76,7 +77,7 @@ func StartNodeWith(t testing.TB, c replica.Config) *Node {
 		t.Fatal(err)
 	}
 	n.Server = s
-	g := grpc.NewServer(s.Options()...)
+	g := grpc.NewServer(append(s.Options(), grpcconn.Plaintext())...)
 	s.Register(g)
 	t.Cleanup(func() {
 		s.Close()

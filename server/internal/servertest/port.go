@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/pemba-authz/pemba/server"
+	"github.com/pemba-authz/pemba/server/internal/grpcconn"
 	"github.com/pemba-authz/pemba/server/replica"
 )
 
@@ -70,7 +71,7 @@ func Listen(t *testing.T, change func(*server.Config), options ...grpc.ServerOpt
 		t.Fatal(err)
 	}
 	p.addr = listener.Addr().String()
-	g := grpc.NewServer(append(p.Options(), options...)...)
+	g := grpc.NewServer(append(append(p.Options(), grpcconn.Plaintext()), options...)...)
 	p.Register(g)
 	var serving sync.WaitGroup
 	serving.Go(func() {
