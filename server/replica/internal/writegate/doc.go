@@ -12,7 +12,8 @@
 //
 //   - that of its flow, which limits a burst until its cost is measured;
 //   - for a heavy flow, one that all heavy flows share. They take turns by the time that they used;
-//   - for a light flow whose writes are neither small nor revocations, one that those flows share.
+//   - for a light flow whose writes are not small, one that limits the bursts of many callers together.
+//     Revocations have their own.
 //
 // A window that is in use doubles with each round of writes, and falls to one Unit if a write has
 // waited for more than MaxLag of work. For the heavy flows' window, all work counts. For the others,
@@ -26,14 +27,15 @@
 //
 // # Order
 //
-// Writes that waited enter the log one at a time, in the order of their admission. A write overtakes
-// an earlier one of its caller only if that one cannot be admitted until Grace after its own arrival.
-// If the caller has given the earlier write up, its cancellation has that long to reach the leader.
-// So an abandoned write is never applied after its caller's next one.
+// Writes that waited enter the log one at a time, in the order of their admission. A write never
+// overtakes a small one of its caller. It overtakes any other only if that cannot be admitted until
+// Grace after its own arrival. If the caller has given the earlier write up, its cancellation has that
+// long to reach the leader. So an abandoned write that arrives before its caller's next one is never
+// applied after it.
 //
 // # Bound
 //
-// A revocation waits for Grace and for the writes in flight, however many are queued. In each shared
+// A revocation waits for Grace and for the writes in flight, however many heavy ones are queued. In each shared
 // window, these are about twice MaxLag of work, or one write if that takes longer. A burst begins with
 // two. Only if a caller turns from cheap to expensive writes without a pause can they fill a whole
 // window, once: 16 Units, or one for each millisecond of commit latency up to 128.

@@ -17,11 +17,12 @@ type Write struct {
 
 // Gate admits writes. It is safe for concurrent use.
 type Gate struct {
-	mu           sync.Mutex
-	callers      callers
-	heavy, light window // shared by flows
-	shortage     shortage
-	inFlight     int // writes
+	mu       sync.Mutex
+	callers  callers
+	shortage shortage
+	inFlight int // writes
+
+	heavy, light, revocations window // shared by flows; see sharedWindow
 
 	arrivals uint64
 	queued   []*flow // those with waiting writes
@@ -38,7 +39,7 @@ type Gate struct {
 
 // New returns a gate with nothing in flight.
 func New() *Gate {
-	return &Gate{callers: callers{byName: map[string]*caller{}}, heavy: newWindow(), light: newWindow()}
+	return &Gate{callers: callers{byName: map[string]*caller{}}, heavy: newWindow(), light: newWindow(), revocations: newWindow()}
 }
 
 // Ticket is the place of one write.
@@ -202,11 +203,8 @@ func (t *Ticket) Done(took time.Duration, retained int) {
 	}
 	m := measurement{weight: t.weight, took: took, latency: now.Sub(t.admitted), lag: g.worked(now) - t.worked}
 	t.own.release(m, throttled, f.waiting, now)
-	switch t.shared.window {
-	case &g.heavy:
-		t.shared.release(m, throttled || m.lag > MaxLag, g.waiting, now)
-	case &g.light:
-		t.shared.release(m, false, g.waiting, now)
+	if shared := t.shared.window; shared != nil {
+		t.shared.release(m, shared == &g.heavy && (throttled || m.lag > MaxLag), g.waiting, now)
 	}
 	f.served += took
 	f.slow = took > slowWrite && !f.kind.isSized()

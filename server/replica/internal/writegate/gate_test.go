@@ -38,7 +38,7 @@ func simulate(t *testing.T, commit time.Duration, test func(*leader)) {
 		g := l.gate
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if g.inFlight+g.waiting+len(g.queued)+g.heavy.inFlight+g.light.inFlight != 0 || g.entering != nil {
+		if g.inFlight+g.waiting+len(g.queued)+g.heavy.inFlight+g.light.inFlight+g.revocations.inFlight != 0 || g.entering != nil {
 			t.Errorf("the gate is not empty: %+v", g)
 		}
 		for name, c := range g.callers.byName {
@@ -268,16 +268,34 @@ func TestSaturatingCheapWritesLeaveAnImportHalfItsSpeed(t *testing.T) {
 }
 
 func TestManyNewCallersShareAWindow(t *testing.T) {
+	for kind, unaffected := range map[Kind]Kind{Reading: FilterRevocation, FilterRevocation: Reading, GuardedRevocation: Medium} {
+		simulate(t, time.Millisecond, func(l *leader) {
+			const cost = time.Second
+			for i := range 30 {
+				l.start(2, 1, Write{Caller: fmt.Sprint(i), Kind: kind}, cost)
+			}
+			for range 20 {
+				time.Sleep(cost * 7 / 10)
+				l.expect(Write{Caller: "other", Kind: Small}, 3*cost)
+				l.expect(Write{Caller: "other", Kind: unaffected}, 3*cost)
+			}
+		})
+	}
+}
+
+func TestWritesThatWereDueLeaveNoDebt(t *testing.T) {
 	simulate(t, time.Millisecond, func(l *leader) {
-		const cost = time.Second
-		for i := range 30 {
-			l.start(2, 1, Write{Caller: fmt.Sprint(i), Kind: Reading}, cost)
+		l.gate.ReportShortage(time.Minute)
+		for range 100 {
+			ctx, cancel := context.WithTimeout(l.t.Context(), 2*time.Second)
+			l.writers.Go(func() {
+				defer cancel()
+				l.write(ctx, Write{Caller: "job", Kind: Medium, Bytes: Unit * 9 / 10}, cheap)
+			})
+			time.Sleep(100 * time.Millisecond)
 		}
-		for range 20 {
-			time.Sleep(cost * 7 / 10)
-			l.expect(Write{Caller: "other", Kind: Small}, 3*cost)
-			l.expect(Write{Caller: "other", Kind: FilterRevocation}, 3*cost)
-		}
+		l.drain()
+		l.expect(Write{Caller: "other", Kind: Medium, Bytes: 8000}, time.Second)
 	})
 }
 

@@ -21,10 +21,10 @@ func (g *Gate) admitNext(now time.Time) {
 	var next *Ticket
 	var soonest time.Time
 	for _, f := range g.queued {
-		if !g.hasRoom(f) {
+		t := f.first()
+		if !g.hasRoom(f) || t.followsSmall() {
 			continue
 		}
-		t := f.first()
 		at := later(g.shortage.until(t), g.mayOvertakeAt(t))
 		if f.isHeavy() {
 			at = later(at, heavyWaitsUntil)
@@ -70,15 +70,24 @@ func (g *Gate) sharedWindow(f *flow) *window {
 	switch {
 	case f.isHeavy():
 		return &g.heavy
-	case f.kind == Medium || f.kind == Reading:
-		return &g.light
+	case f.kind == Small:
+		return nil
+	case f.kind == FilterRevocation || f.kind == GuardedRevocation:
+		return &g.revocations
 	}
-	return nil
+	return &g.light
 }
 
 func (g *Gate) hasRoom(f *flow) bool {
 	shared := g.sharedWindow(f)
 	return f.isOpen() && (shared == nil || shared.isOpen())
+}
+
+// followsSmall reports whether an earlier small write of the same caller waits. That is never
+// overtaken: it may be part of a batch, which does not carry its cancellation.
+func (t *Ticket) followsSmall() bool {
+	small := t.flow.caller[Small].first()
+	return small != nil && small.number < t.number
 }
 
 // mayOvertakeAt returns the time from which the earlier writes of its caller no longer hold a write back.

@@ -92,3 +92,15 @@ func TestOvertakenWriteStaysThrottledForGrace(t *testing.T) {
 		l.write(urgent, part, cheap)
 	})
 }
+
+// The caller's small writes fill their window for longer than Grace.
+func TestSmallWritesAreNeverOvertaken(t *testing.T) {
+	simulate(t, 5*Grace, func(l *leader) {
+		const small = 200
+		l.start(small, 1, Write{Kind: Small, Bytes: 4000}, cheap)
+		time.Sleep(time.Millisecond)
+		if index := l.enter(l.t.Context(), Write{Kind: FilterRevocation}, cheap); index != small+1 {
+			t.Errorf("the revocation has index %d, after %d small writes", index, small)
+		}
+	})
+}

@@ -23,9 +23,12 @@ func (g *Gate) ReportShortage(lease time.Duration) {
 
 func (s *shortage) lasts(now time.Time) bool { return now.Before(s.ends) }
 
-// charge counts the retained bytes of an applied write.
+// charge counts the retained bytes of an applied write. The debt does not accumulate beyond one write
+// and one Unit, or writes that passed because they were due would hold others back long afterward.
 func (s *shortage) charge(kind Kind, bytes int, now time.Time) {
-	s.repaid[kind] = later(s.repaid[kind], now).Add(time.Duration(bytes) * time.Second / Unit)
+	cost := time.Duration(bytes) * time.Second / Unit
+	outstanding := earlier(later(s.repaid[kind], now), now.Add(time.Second))
+	s.repaid[kind] = later(s.repaid[kind], outstanding.Add(cost))
 }
 
 // until returns the time before which the shortage holds a write back. One Unit may be outstanding.
