@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/pemba-authz/pemba/server/internal/unread"
 )
 
 // Connections limits how many connections several listeners have together. Each
@@ -66,6 +68,7 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		if open := l.of.open.Add(1); l.of.most == 0 || open <= l.of.most {
+			unread.ExposeProgress(conn)
 			return &countedConn{Conn: conn, of: l.of}, nil
 		}
 		l.of.open.Add(-1)

@@ -2,8 +2,11 @@ package grpcconn
 
 import (
 	"encoding/binary"
+	"strings"
 
 	"golang.org/x/net/http2"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 const frameHeaderSize = 9
@@ -21,6 +24,12 @@ func resetFrames(streams []*Stream) []byte {
 		frames = binary.BigEndian.AppendUint32(frames, uint32(http2.ErrCodeEnhanceYourCalm))
 	}
 	return frames
+}
+
+// IsReset reports whether err is what a client of grpc-go receives after Stream.Reset.
+func IsReset(err error) bool {
+	s := status.Convert(err)
+	return s.Code() == codes.ResourceExhausted && strings.HasSuffix(s.Message(), http2.ErrCodeEnhanceYourCalm.String())
 }
 
 // scanner follows the frames in one direction of a connection.

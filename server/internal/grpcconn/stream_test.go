@@ -17,10 +17,8 @@ import (
 
 	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	_ "google.golang.org/grpc/encoding/gzip"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/pemba-authz/pemba/internal/testenv"
@@ -112,7 +110,7 @@ func TestResetEndsOneStream(t *testing.T) {
 		stream, s := open(t.Context())
 		s.Reset()
 		wantFreed(t, "by a reset", s)
-		if err := stream.RecvMsg(&wrapperspb.BytesValue{}); status.Code(err) != codes.ResourceExhausted || s.conn != kept.conn {
+		if err := stream.RecvMsg(&wrapperspb.BytesValue{}); !IsReset(err) || s.conn != kept.conn {
 			t.Fatalf("a stream that was reset: %v; on the same connection: %v", err, s.conn == kept.conn)
 		}
 	}

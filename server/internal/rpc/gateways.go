@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/pemba-authz/pemba/server/internal/grpcconn"
 	"github.com/pemba-authz/pemba/server/internal/unread"
 )
 
@@ -31,7 +32,22 @@ func (s *Server) LinkGateway(ctx context.Context, d *grpc.StreamDesc, conn *grpc
 		s.gateways.writers.Store(number, w)
 		context.AfterFunc(ctx, func() { s.gateways.writers.Delete(number) })
 	}
-	return next(metadata.AppendToOutgoingContext(ctx, gatewayHeader, number), d, conn, method, options...)
+	stream, err := next(metadata.AppendToOutgoingContext(ctx, gatewayHeader, number), d, conn, method, options...)
+	if err != nil {
+		return nil, err
+	}
+	return gatewayStream{stream}, nil
+}
+
+// gatewayStream explains a reset of the pipe's stream, which means nothing to a client of HTTP.
+type gatewayStream struct{ grpc.ClientStream }
+
+func (s gatewayStream) RecvMsg(m any) error {
+	err := s.ClientStream.RecvMsg(m)
+	if err != nil && grpcconn.IsReset(err) {
+		return errStalled.GRPCStatus().Err()
+	}
+	return err
 }
 
 // claim charges the HTTP response of a stream to its owner, and returns it, or nil.

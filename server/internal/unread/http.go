@@ -134,7 +134,7 @@ func (w *Writer) Finish() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.finished = true
-	if !w.ending.Load() {
+	if !w.ending.Load() && w.request.Context().Err() == nil { // HTTP/2 would never stop the timer of a closed stream
 		_ = w.setDeadline(time.Now().Add(w.ledger.config.Lifetime)) // not every writer has deadlines
 	}
 }

@@ -150,6 +150,10 @@ func (l *Ledger) survey() (short bool) {
 // minAllowance is what responses may hold however full the memory is.
 func (l *Ledger) minAllowance() int64 { return l.config.Memory / 16 }
 
-// allowance is what responses may hold now. It keeps the heap at 60% of the limit, well below
-// the 75% at which other calls are refused.
-func (l *Ledger) allowance() int64 { return max(l.config.Memory/5*3-l.rest, l.minAllowance()) }
+// allowance is what responses may hold before unread ones are ended. It keeps the heap at 70% of the
+// limit, below the 75% at which other calls are refused.
+func (l *Ledger) allowance() int64 { return max(l.config.Memory/10*7-l.rest, l.minAllowance()) }
+
+// reservable is what responses may hold before exports wait. It is well below the allowance, because a
+// client that reads in bursts looks like one that has stopped, and must not lose its export to another.
+func (l *Ledger) reservable() int64 { return l.allowance() - l.config.Memory/10 }

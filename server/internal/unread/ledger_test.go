@@ -31,7 +31,7 @@ func (f *fake) End() {
 	}
 }
 
-// node has 160 MiB: an allowance of 96 MiB with an empty heap, and of at least 10 MiB.
+// node has 160 MiB: an allowance of 112 MiB with an empty heap, and of at least 10 MiB.
 type node struct {
 	*Ledger
 	heap int64
@@ -110,15 +110,15 @@ func TestShortageEndsAllAbandonedResponses(t *testing.T) {
 
 func TestLargestKeyPays(t *testing.T) {
 	n := newNode()
-	n.heap = 40 * mib
+	n.heap = 56 * mib
 	other := n.add(1, State{Key: "other", Bytes: 8 * mib})
 	n.heap += 8 * mib
 	n.pass(5 * time.Second)
-	job := n.add(8, State{Key: "job", Bytes: 8 * mib}) // 16 MiB too many
+	job := n.add(13, State{Key: "job", Bytes: 4 * mib}) // 4 MiB too many
 	n.pass(patience)
 	wantEnded(t, "within their patience", job, 0)
 	n.pass(patience)
-	wantEnded(t, "the largest key", job, 2)
+	wantEnded(t, "the largest key", job, 1)
 	wantEnded(t, "the key that has paused for longer", other, 0)
 	if !n.Relieving() {
 		t.Error("no relief is expected")
@@ -132,25 +132,28 @@ func TestReadersAreSpared(t *testing.T) {
 	n.pass(sweepInterval, bursty...)
 	steady := n.add(20, State{Key: "job", Bytes: 8 * mib})
 	forgotten := n.add(2, State{Key: "job", Bytes: 8 * mib})
-	small := n.add(1, State{Key: "other", Bytes: mib})
+	small := n.add(1, State{Key: "other", Bytes: 2 * mib})
+	negligible := n.add(1, State{Key: "watcher", Bytes: mib})
 	n.pass(patience/2, steady...)
 	wantEnded(t, "forgotten, far above the allowance", forgotten, 2)
 	n.pass(4*time.Second, steady...)
 	wantEnded(t, "steady", steady, 0)
 	wantEnded(t, "pausing as before", bursty, 0)
 	wantEnded(t, "unread, beside a larger key that reads", small, 1)
+	wantEnded(t, "too small to matter", negligible, 0)
 }
 
 func TestShortageEndsSearchesOfOneKey(t *testing.T) {
 	n := newNode()
-	job := n.add(5, State{Key: "job", Bytes: 100, Evaluating: true})
+	job := n.add(minSearches, State{Key: "job", Bytes: 100, Evaluating: true})
 	other := n.add(1, State{Key: "other", Bytes: 100, Evaluating: true})
 	n.pass(5 * time.Second)
 	wantEnded(t, "without a shortage", job, 0)
 	n.heap = 130 * mib
 	n.pass(time.Second)
-	wantEnded(t, "the key with most searches", job, 5)
-	wantEnded(t, "the other key", other, 0)
+	wantEnded(t, "the key with most searches", job, minSearches)
+	n.pass(3 * MaxRelief)
+	wantEnded(t, "a single search", other, 0)
 }
 
 type closer struct{ closed chan struct{} }
@@ -201,11 +204,16 @@ func TestReserve(t *testing.T) {
 		if err := reserve("job"); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("a key that has filled the allowance: %v", err)
 		}
-		time.AfterFunc(time.Millisecond, func() { n.pass(2 * patience) })
-		if err := reserve("job"); err != nil {
-			t.Errorf("once its responses are overdue: %v", err)
+		time.AfterFunc(time.Millisecond, func() { n.pass(10 * patience) })
+		if err := reserve("job"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("while its responses pause: %v", err)
 		}
-		wantEnded(t, "to make room", job[1:], 0)
+		wantEnded(t, "paused beside a waiting export", job, 0)
+		time.AfterFunc(time.Millisecond, func() { n.pass(30 * time.Second) })
+		if err := reserve("job"); err != nil {
+			t.Errorf("once its responses are abandoned: %v", err)
+		}
+		wantEnded(t, "abandoned beside a waiting export", job, len(job))
 		if err := reserve("other"); err != nil || len(n.lines) != 0 {
 			t.Errorf("another key: %v; %d lines remain", err, len(n.lines))
 		}

@@ -9,7 +9,7 @@ import (
 type line struct {
 	first  chan struct{} // full while a reservation is the first
 	length int
-	wanted int64 // bytes for which the first has found no room
+	waits  bool // the first has found no room
 }
 
 // Reserve is Add for a response that is about to build large messages. A burst of those would fill
@@ -54,12 +54,10 @@ func (l *Ledger) leave(key string) {
 	}
 }
 
-// wanted returns the bytes for which a key waits.
-func (l *Ledger) wanted(key string) int64 {
-	if own := l.lines[key]; own != nil {
-		return own.wanted
-	}
-	return 0
+// isWaiting reports whether a reservation of a key has found no room.
+func (l *Ledger) isWaiting(key string) bool {
+	own := l.lines[key]
+	return own != nil && own.waits
 }
 
 func (l *Ledger) tryReserve(e *Entry, key string, bytes int64, take func()) bool {
@@ -73,11 +71,11 @@ func (l *Ledger) tryReserve(e *Entry, key string, bytes int64, take func()) bool
 			own += other.state.Bytes
 		}
 	}
-	if own > 0 && own+bytes > l.minAllowance() && all+bytes > l.allowance() {
-		l.lines[key].wanted = bytes
+	if own > 0 && own+bytes > l.minAllowance() && all+bytes > l.reservable() {
+		l.lines[key].waits = true
 		return false
 	}
-	l.lines[key].wanted = 0
+	l.lines[key].waits = false
 	take()
 	l.list(e)
 	return true

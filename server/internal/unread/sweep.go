@@ -24,6 +24,9 @@ const (
 	closeGrace = 2 * time.Second
 	closeBytes = 1 << 20
 
+	// minSearches is how many waiting searches make a key the suspect of a shortage.
+	minSearches = 8
+
 	logInterval = time.Minute
 )
 
@@ -148,17 +151,21 @@ func (l *Ledger) endOverdue(accounts []*account) {
 			excess += e.state.Bytes
 		}
 	}
-	much := 2 * l.minAllowance() // that much above the allowance, others are about to be refused
+	imminent := l.config.Memory / 32 // that much above the allowance, others are about to be refused
+	much := l.config.Memory / 8
+	negligible := l.config.Memory / 128
 	for _, a := range accounts {
 		var undecided int64
 		for _, e := range a.entries {
 			base := patience
-			if excess > much && a.bytes > much {
+			if excess > imminent && a.bytes > much {
 				base = urgentPatience
 			}
+			abandoned := e.idle >= l.config.IdleTimeout
+			overdue := e.overdueBy(base) >= 1 && a.bytes > negligible
 			switch {
 			case e.ended:
-			case excess+l.wanted(a.key) > 0 && (e.overdueBy(base) >= 1 || e.idle >= l.config.IdleTimeout):
+			case excess > 0 && (overdue || abandoned), abandoned && l.isWaiting(a.key):
 				excess -= e.state.Bytes
 				l.end(e)
 			case e.age <= patience:
@@ -170,15 +177,17 @@ func (l *Ledger) endOverdue(accounts []*account) {
 }
 
 // endSearches handles a shortage that Bytes does not explain. It ends the overdue searches of the
-// key that has most, and then gives the heap time to show whether that was enough.
+// key that has most, and then gives the heap time to show whether that was enough. A few searches
+// are left to the idle timeout, because the shortage may have any other cause.
 func (l *Ledger) endSearches(accounts []*account) {
 	var most []*Entry
 	for _, a := range accounts {
+		searches := slices.DeleteFunc(slices.Clone(a.entries), func(e *Entry) bool { return !e.state.Evaluating || e.ended })
+		if len(searches) < minSearches {
+			continue
+		}
 		var overdue []*Entry
-		for _, e := range a.entries {
-			if !e.state.Evaluating || e.ended {
-				continue
-			}
+		for _, e := range searches {
 			if e.longestPause == 0 && e.idle > 0 {
 				l.expectRelief()
 			}
