@@ -192,7 +192,7 @@ func (s *Backend) ViewOfSnapshot(snap *replica.Snapshot, now time.Time, values m
 
 // Snapshot returns a snapshot with the requested consistency.
 func (s *Backend) Snapshot(ctx context.Context, consistency *v1.Consistency) (*replica.Snapshot, error) {
-	snap, err := whileAway(ctx, func() (*replica.Snapshot, error) { return s.awaitSnapshot(ctx, consistency) })
+	snap, err := whileAway(ctx, func(ctx context.Context) (*replica.Snapshot, error) { return s.awaitSnapshot(ctx, consistency) })
 	return s.admitSnapshot(ctx, snap, err)
 }
 

@@ -154,7 +154,7 @@ func (s *Backend) storedSchema(ctx context.Context) (*schema.Schema, store.Revis
 	newest := func() (*replica.Snapshot, error) {
 		return s.Replica.AnyClock().Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
 	}
-	snap, err := whileAway(ctx, func() (*replica.Snapshot, error) { return behindQueue(newest) })
+	snap, err := whileAway(ctx, func(context.Context) (*replica.Snapshot, error) { return behindQueue(newest) })
 	if err != nil {
 		return nil, 0, err
 	}

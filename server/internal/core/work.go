@@ -63,13 +63,13 @@ func Pause(ctx context.Context) error {
 }
 
 // whileAway gives up the place of a working call while it waits for a revision.
-func whileAway(ctx context.Context, await func() (*replica.Snapshot, error)) (*replica.Snapshot, error) {
+func whileAway(ctx context.Context, await func(context.Context) (*replica.Snapshot, error)) (*replica.Snapshot, error) {
 	t := turnOf(ctx)
-	if t == nil {
-		return await()
+	if t == nil || !t.Entered() {
+		return await(ctx)
 	}
 	t.Away()
-	snap, err := await()
+	snap, err := await(inBackground(ctx)) // a wait within this one must not give the place up again
 	if back := t.Back(ctx); back != nil && err == nil {
 		snap.Close()
 		return nil, back

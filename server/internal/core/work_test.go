@@ -22,7 +22,7 @@ func TestWaitForRevision(t *testing.T) {
 		}
 		defer Rest(call)
 		worked := errors.New("another call has worked")
-		another := func() (*replica.Snapshot, error) {
+		another := func(context.Context) (*replica.Snapshot, error) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			var turn turns.Turn
@@ -34,6 +34,15 @@ func TestWaitForRevision(t *testing.T) {
 		}
 		if _, err := whileAway(call, another); !errors.Is(err, worked) {
 			t.Errorf("beside a waiting call: %v", err)
+		}
+		nested := func(ctx context.Context) (*replica.Snapshot, error) {
+			if turnOf(ctx) != nil {
+				t.Error("a nested wait would give the place up again")
+			}
+			return whileAway(ctx, another)
+		}
+		if _, err := whileAway(call, nested); !errors.Is(err, worked) {
+			t.Errorf("beside a nested wait: %v", err)
 		}
 		if _, err := whileAway(inBackground(call), another); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("beside a working call: %v", err)
