@@ -89,6 +89,9 @@ func TestUnknownFieldsOfWrites(t *testing.T) {
 		{deletes, "top", `"optionalLimit":1`, misplaced},
 		{object, "top", `"resourceType":"team"`, misplaced},
 		{remove, "top", `"options":{"limit":1}`, misplaced},
+		{remove, "top", `"params":{"limit":1}`, misplaced},
+		{remove, "top", `"selector":{"subjectId":"bo"}`, misplaced},
+		{object, "top", `"tenant":"a"`, misplaced},
 		{write, "top", `"relationshipFilter":{"resourceType":"team"}`, misplaced},
 		{guarded, "top", `"userId":"bo","resourceName":"plan"`, ""}, // there is no filter to narrow
 		{remove, "top", `"comment":"mine","traceId":"1","clientVersion":"2","version":3,"futureOption":true,"metadata":{"dryRun":true}`, ""},
@@ -98,6 +101,8 @@ func TestUnknownFieldsOfWrites(t *testing.T) {
 		{write, "top", `"validate_only":true`, dryRun},
 		{write, "top", `"options":{"preview":true}`, dryRun},
 		{write, "top", `"commit":false`, dryRun},
+		{write, "top", `"confirm":"false"`, dryRun},
+		{write, "top", `"flags":["quiet","dry_run"]`, dryRun},
 		{write, "top", `"mode":"DRY_RUN"`, dryRun},
 		{write, "top", `"mode":"mode","plan":"pro","previewUrl":"a"`, ""},
 		{write, "update", `"dryrun":1`, dryRun},
@@ -117,7 +122,7 @@ func TestUnknownFieldsOfWrites(t *testing.T) {
 
 		{object, "?", "dryRun", dryRun},
 		{object, "?", "a=%zz;options[dry_run]=1", dryRun},
-		{object, "?", "dryRun=false&preview=&utm_source=a", ""},
+		{object, "?", "dryRun=false&preview=&utm_source=a&X-Amz-Expires=60", ""},
 		{cascade, "?", "dryRun=true", unread},
 		{cascade, "?", "dry-run=all", "did you mean"},
 		{remove, "?", "optionalLimit=1", unread},
@@ -142,6 +147,20 @@ func TestUnknownFieldsOfWrites(t *testing.T) {
 		}
 		if kept := hasAnasGrant(t, w); kept != (c.refusal != "") {
 			t.Errorf("%s %s: the grant exists: %t", path, body, kept)
+		}
+	}
+}
+
+func TestDryRunHeaders(t *testing.T) {
+	w := servertest.StartHTTP(t, server.HTTPConfig{}, nil)
+	w.WriteSchema(recheckSchema)
+	w.Write(anasGrant)
+	body := withField(`{"object":`+anaObject+`}`, "object", "")
+	for _, value := range []string{"true", "All", "False"} {
+		resp, text := w.Do(t, "POST", "/pemba/v1/objects/delete", body, http.Header{"X-Dry-Run": {value}})
+		wantRefusal := value != "False"
+		if refused := strings.Contains(text, "asks for a dry run"); refused != wantRefusal || hasAnasGrant(t, w) != wantRefusal {
+			t.Errorf("%s: %s %s", value, resp.Status, text)
 		}
 	}
 }

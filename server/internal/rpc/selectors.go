@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"slices"
+	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/metadata"
@@ -45,7 +46,21 @@ func CheckSelectors(p Policy, values func(header string) []string) error {
 			return wire.Invalid("this call does not support the header %s: omit it. It applies only to %s", s.header, s.use)
 		}
 	}
+	if p.Has(Writes) {
+		if err := refuseDryRun(values); err != nil {
+			return err
+		}
+	}
 	return checkUnordered(values)
+}
+
+func refuseDryRun(values func(header string) []string) error {
+	for _, header := range wire.DryRunHeaders() {
+		if slices.ContainsFunc(values(header), func(value string) bool { return !slices.Contains([]string{"", "false", "0"}, strings.ToLower(value)) }) {
+			return wire.Invalid("the header %s asks for a dry run, which no header provides: omit it. Nothing was written", header)
+		}
+	}
+	return nil
 }
 
 // checkUnordered refuses a request whose choice between an outage and excess access is unclear.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/textproto"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -53,7 +54,7 @@ func PassHeader(key string) (string, bool) {
 	case name == IdempotencyKey, name == SuspendHeader, name == UnorderedHeader, name == "x-request-id", strings.HasPrefix(name, "io.spicedb."),
 		name == "traceparent", name == "tracestate", name == AtLeastHeader:
 		return name, true
-	case name == AtHeader, name == idprefix.Header, name == idprefix.EncodedHeader, name == LimitHeader:
+	case name == AtHeader, name == idprefix.Header, name == idprefix.EncodedHeader, name == LimitHeader, slices.Contains(DryRunHeaders(), name):
 		return name, true // on every route, because a call can refuse only a selector that reaches it
 	}
 	return runtime.DefaultHeaderMatcher(key)

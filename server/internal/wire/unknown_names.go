@@ -69,15 +69,18 @@ func hasValue(value any) bool {
 
 func (n fieldName) asksForDryRun(value any) bool {
 	switch strings.TrimSuffix(strings.TrimSuffix(n.joined(), "only"), "mode") {
-	case "dry", "preview", "validate", "simulate", "simulation", "pretend", "whatif", "noop":
+	case "dry", "preview", "validate", "simulate", "simulated", "simulation", "previewchanges", "pretend", "whatif", "noop":
 		return hasValue(value)
 	case "plan", "check", "test", "verify": // with a text, these are rather labels
 		return value == true
-	case "commit", "apply", "execute", "persist":
-		return value == false
+	case "commit", "apply", "execute", "persist", "confirm":
+		return value == false || value == "false"
 	}
-	if mode, isText := value.(string); isText && n.is("mode") {
+	if mode, isText := value.(string); isText && n.is("mode", "action") {
 		return parseFieldName(mode).asksForDryRun(true)
+	}
+	if flags, isList := value.([]any); isList && n.is("flags", "options") {
+		return slices.ContainsFunc(flags, func(flag any) bool { return fieldName{"mode"}.asksForDryRun(flag) })
 	}
 	return n.contains("dryrun") && hasValue(value)
 }
@@ -99,8 +102,8 @@ func (n fieldName) limitsGrant() bool {
 func (n fieldName) narrowsFilter() bool {
 	return n.contains("subject", "resource", "object", "prefix", "limit") ||
 		n.has("relation", "relations", "relationship", "relationships", "permission", "max", "maximum",
-			"where", "match", "matching", "scope", "except", "exclude", "excluded", "keep", "before", "after", "since", "older") ||
-		n.is("id", "ids", "type", "types", "user", "users", "userid", "userids", "usertype", "count", "pagesize")
+			"where", "match", "matching", "selector", "query", "scope", "principal", "except", "exclude", "excluded", "keep", "before", "after", "since", "older") ||
+		n.is("id", "ids", "type", "types", "user", "users", "userid", "userids", "usertype", "username", "useremail", "tenant", "tenantid", "count", "pagesize")
 }
 
 // annotates reports whether the name is that of a remark about the request, which selects nothing.

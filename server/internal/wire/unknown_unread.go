@@ -42,6 +42,9 @@ func keepDeleteBody(ctx context.Context, r *http.Request, body *BoundedBody) con
 func checkUnread(ctx context.Context, request protoreflect.Message) error {
 	query, _ := ctx.Value(queryKey{}).(string)
 	for name, value := range parameters(query) {
+		if signsURL(name) {
+			continue
+		}
 		if why := objectionToUnread(request, name, value); why != "" {
 			return refusal(fmt.Sprintf("query parameter %.200q", name), why, request.Descriptor())
 		}
@@ -55,6 +58,14 @@ func checkUnread(ctx context.Context, request protoreflect.Message) error {
 	}
 	return nil
 }
+
+// signsURL reports whether a query parameter is the expiration of a signed URL, not that of a grant.
+func signsURL(name string) bool {
+	return name == "Expires" || name == "X-Amz-Expires" || name == "X-Goog-Expires"
+}
+
+// DryRunHeaders are how other APIs ask for a dry run. No write supports them.
+func DryRunHeaders() []string { return []string{"dry-run", "x-dry-run"} }
 
 func objectionToUnread(request protoreflect.Message, name string, value any) string {
 	m := request.Descriptor()

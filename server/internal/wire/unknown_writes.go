@@ -144,7 +144,7 @@ func (p place) objection(m protoreflect.MessageDescriptor, object map[string]any
 		return closedRule
 	case words.contains("filter"), p.filter != nil && (nearestField(p.filter, name) != "" || words.narrowsFilter() && !words.annotates()):
 		return unmetFilter
-	case p.filter != nil && words.is("options"):
+	case p.filter != nil && words.is("options", "params", "parameters"):
 		options, _ := value.(map[string]any)
 		for option, value := range options {
 			if hasValue(value) && parseFieldName(option).narrowsFilter() {
