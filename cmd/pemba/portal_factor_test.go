@@ -11,6 +11,8 @@ import (
 	"github.com/pquerna/otp"
 	"github.com/pquerna/otp/totp"
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
 // enrol runs pemba me factor add, and enters a code for the first secret that it shows. A
@@ -25,6 +27,7 @@ func enrol(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	out, err := c.StderrPipe()
 	ts.Check(err)
+	testenv.Bind(c)
 	ts.Check(c.Start())
 	_, err = fmt.Fprint(in, ts.ReadFile(args[0]))
 	ts.Check(err)

@@ -19,6 +19,7 @@ type disturbance struct {
 	records int // of acme, which are stored before the bystander begins
 	prepare []action
 	work    []action
+	blocks  bool // whether it keeps the log busy for so long that grants must time out
 }
 
 // disturbances lists the operations. Each gets a new cluster on each side. None changes who may
@@ -38,7 +39,7 @@ func disturbances() []disturbance {
 		{name: "first-guest", work: []action{touchAndDelete("tenant:acme#guest@user:visitor")}},
 		{name: "backup", records: 2 * stored, work: []action{cli("backup", "create", "plain.backup"), cli("backup", "create", "compressed.backup", "--compress")}},
 		{name: "leader-transfer", work: slices.Repeat([]action{transferLeadership()}, 4)},
-		{name: "long-writes", prepare: []action{storeSlowGates()}, work: slices.Repeat([]action{writeUnderSlowGuards()}, 4)},
+		{name: "long-writes", prepare: []action{storeSlowGates()}, work: slices.Repeat([]action{writeUnderSlowGuards()}, 3), blocks: true},
 	}
 }
 
@@ -59,6 +60,9 @@ func (d disturbance) compare(r *run) {
 	new, err := d.observe(r, r.builds.new)
 	if err != nil {
 		r.t.Fatalf("the operation was refused: %v", err)
+	}
+	if d.blocks && new.timedOut == 0 {
+		r.t.Error("no grant timed out, so none could follow its revocation: make the operation slower")
 	}
 	r.judge.observed(r, old, new)
 }
@@ -260,7 +264,7 @@ func transferLeadership() action {
 }
 
 // slowGates is the number of guards in a long write. Each evaluates a caveat with a quadratic cost.
-const slowGates = 8
+const slowGates = 16
 
 func storeSlowGates() action {
 	var gates []engine.Relationship

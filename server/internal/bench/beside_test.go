@@ -24,6 +24,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/server/internal/servertest"
 )
 
@@ -177,7 +178,9 @@ func BenchmarkBeside(b *testing.B) {
 	s := startBench(b)
 	callers := func(b *testing.B, what string) *exec.Cmd {
 		c := exec.CommandContext(b.Context(), os.Args[0], "-scale", strconv.Itoa(*scale))
-		c.Env, c.Stderr = append(os.Environ(), loadVariable+"="+s.Address+" "+what), os.Stderr
+		c.Env = append(os.Environ(), loadVariable+"="+s.Address+" "+what)
+		c.Stderr = os.Stderr
+		testenv.Bind(c)
 		return c
 	}
 	for _, load := range []string{"nothing 0", "steady 150", "bulk 2000", "check 2000", "lookup 200"} {
