@@ -23,8 +23,7 @@ const (
 	messageOverhead = 160      // gRPC's state of a queued message
 	decodedFactor   = 2        // size of a message as Go values, relative to its encoding
 
-	// pageReservation is for an export's first pages of 2 MiB: one queued, and the next in both forms.
-	pageReservation = (2 + decodedFactor) * (2 << 20)
+	largestPage = 2 << 20 // of an export, which is assumed until it has sent one
 )
 
 // delivery is a gRPC response in the ledger of unread responses. Ending it has two steps. The first
@@ -40,6 +39,7 @@ type delivery struct {
 	stop     chan struct{}  // asks supervise to return errStalled; nil for a unary call
 	entry    unread.Entry
 	handler  atomic.Int64 // bytes that the handler holds
+	page     atomic.Int64 // the size of the largest message of a running export
 	sending  atomic.Bool
 	running  atomic.Bool // supervise has not returned
 	stalled  atomic.Bool // the call was counted as stalled
@@ -107,10 +107,7 @@ func (d *delivery) run(ctx context.Context, handler func() error) error {
 		return handler()
 	}
 	ledger := d.server.backend.Gates.Unread
-	bytes := int64(pageReservation)
-	if d.gateway != nil {
-		bytes *= 2 // it decodes a page again, and holds it as JSON
-	}
+	bytes := d.reservation(largestPage)
 	began := time.Now()
 	if err := ledger.Reserve(ctx, &d.entry, d.key, bytes, func() { d.handler.Store(bytes) }); err != nil {
 		return err
@@ -118,12 +115,26 @@ func (d *delivery) run(ctx context.Context, handler func() error) error {
 	core.CallOf(ctx).Waited.Add(int64(time.Since(began)))
 	defer ledger.Released()
 	defer d.handler.Store(0)
+	defer d.page.Store(0)
 	return handler()
+}
+
+// reservation returns the memory of an export with pages of that size: one queued, and the next two as Go
+// values, of which one is also encoded.
+func (d *delivery) reservation(page int64) int64 {
+	bytes := (2 + 2*decodedFactor) * page
+	if d.gateway != nil {
+		return 2 * bytes // it decodes a page again, and holds it as JSON
+	}
+	return bytes
 }
 
 // beginSend and endSend enclose the sending of a message of that size.
 func (d *delivery) beginSend(size int) {
 	d.handler.Store(handlerOverhead + decodedFactor*int64(size))
+	if d.policy.Has(LargePages) {
+		d.page.Store(max(d.page.Load(), int64(size)))
+	}
 	d.sending.Store(true)
 	d.stream.Add(queuedCost(size))
 	d.server.backend.Gates.Unread.Add(&d.entry)
@@ -156,7 +167,7 @@ func (d *delivery) State() unread.State {
 	queued, _ := d.stream.Queued()
 	s := unread.State{
 		Key: d.key, Bytes: queued + d.handler.Load(), Moves: d.moves(), Waiting: queued > 0, Ending: d.wasReset.Load(),
-		Evaluating: d.sending.Load() && d.policy.Has(Decides|ServesSets),
+		Evaluating: d.sending.Load() && d.policy.Has(Decides|ServesSets), Reserved: d.reservation(d.page.Load()),
 	}
 	if queued > 0 {
 		s.Bytes += streamOverhead

@@ -33,6 +33,9 @@ type State struct {
 	Waiting bool   // for the client
 	Ending  bool   // all its memory is about to be freed
 
+	// Reserved is what it will need again for its next messages. Reserve leaves room for that.
+	Reserved int64
+
 	// Evaluating says that the handler waits with the state of a search, whose size Bytes omits.
 	Evaluating bool
 

@@ -134,7 +134,9 @@ func TestReadersAreSpared(t *testing.T) {
 	forgotten := n.add(2, State{Key: "job", Bytes: 8 * mib})
 	small := n.add(1, State{Key: "other", Bytes: 2 * mib})
 	negligible := n.add(1, State{Key: "watcher", Bytes: mib})
+	exports := n.add(4, State{Key: "exporter", Bytes: 8 * mib, Reserved: 8 * mib})
 	n.pass(patience/2, steady...)
+	wantEnded(t, "exports within their reservation", exports, 0)
 	wantEnded(t, "forgotten, far above the allowance", forgotten, 2)
 	n.pass(4*time.Second, steady...)
 	wantEnded(t, "steady", steady, 0)
@@ -214,6 +216,10 @@ func TestReserve(t *testing.T) {
 			t.Errorf("once its responses are abandoned: %v", err)
 		}
 		wantEnded(t, "abandoned beside a waiting export", job, len(job))
+		n.add(6, State{Key: "reader", Bytes: mib, Reserved: 16 * mib})
+		if err := reserve("reader"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("beside exports that are between two pages: %v", err)
+		}
 		if err := reserve("other"); err != nil || len(n.lines) != 0 {
 			t.Errorf("another key: %v; %d lines remain", err, len(n.lines))
 		}

@@ -66,9 +66,10 @@ func (l *Ledger) tryReserve(e *Entry, key string, bytes int64, take func()) bool
 	l.survey()
 	var all, own int64
 	for _, other := range l.entries {
-		all += other.state.Bytes
+		needed := max(other.state.Bytes, other.state.Reserved)
+		all += needed
 		if other.state.Key == key {
-			own += other.state.Bytes
+			own += needed
 		}
 	}
 	if own > 0 && own+bytes > l.minAllowance() && all+bytes > l.reservable() {

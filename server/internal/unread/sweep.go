@@ -32,9 +32,10 @@ const (
 
 // account is the entries of one key that are not ending.
 type account struct {
-	key     string
-	entries []*Entry
-	bytes   int64
+	key      string
+	entries  []*Entry
+	bytes    int64
+	reserved int64 // the part that has waited for room, and so cannot have grown suddenly
 }
 
 func (l *Ledger) sweep() {
@@ -112,6 +113,7 @@ func (l *Ledger) accounts() []*account {
 		}
 		a.entries = append(a.entries, e)
 		a.bytes += e.state.Bytes
+		a.reserved += e.state.Reserved
 	}
 	for _, a := range byKey {
 		slices.SortFunc(a.entries, func(x, y *Entry) int { return cmp.Compare(y.overdueBy(patience), x.overdueBy(patience)) })
@@ -158,7 +160,7 @@ func (l *Ledger) endOverdue(accounts []*account) {
 		var undecided int64
 		for _, e := range a.entries {
 			base := patience
-			if excess > imminent && a.bytes > much {
+			if excess > imminent && a.bytes-a.reserved > much {
 				base = urgentPatience
 			}
 			abandoned := e.idle >= l.config.IdleTimeout
