@@ -141,13 +141,14 @@ func (f *setsFollower) verify(revision uint64) error {
 func (f *setsFollower) finish() (rows int, err error) {
 	defer time.AfterFunc(callTimeout, f.cancel).Stop()
 	defer f.cancel()
-	_, err = write(overGRPC, opTouch, lastGrant()).do(f.side)
-	if err != nil {
+	_, refusal := write(overGRPC, opTouch, lastGrant()).do(f.side)
+	if refusal != nil {
 		f.cancel()
-		<-f.ended
-		return f.rows, fmt.Errorf("refused: %w", err)
 	}
 	err = <-f.ended
+	if refusal != nil {
+		return f.rows, fmt.Errorf("refused: %w", refusal)
+	}
 	return f.rows, err
 }
 
