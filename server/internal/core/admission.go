@@ -86,7 +86,11 @@ var errNeedsConsistency = errors.New("admission requires a fully consistent snap
 
 // CheckWrite applies the admission of Propose without writing, and amends tx as Propose would.
 func (s *Backend) CheckWrite(ctx context.Context, tx *store.Transaction) error {
-	a, err := s.admit(ctx, *tx)
+	admit := s.admit
+	if len(tx.Deletes) > 0 { // no store will notice an outdated schema
+		admit = s.admitConsistently
+	}
+	a, err := admit(ctx, *tx)
 	if err == nil {
 		*tx = *a.tx
 	}
@@ -101,6 +105,10 @@ func (s *Backend) admit(ctx context.Context, tx store.Transaction) (*admission, 
 			return a, nil
 		}
 	}
+	return s.admitConsistently(ctx, tx)
+}
+
+func (s *Backend) admitConsistently(ctx context.Context, tx store.Transaction) (*admission, error) {
 	snap, err := s.snapshotAt(ctx, 0)
 	if err != nil {
 		return nil, err
@@ -112,9 +120,10 @@ func (s *Backend) admit(ctx context.Context, tx store.Transaction) (*admission, 
 // run closes the snapshot.
 func (a *admission) run(ctx context.Context) error {
 	defer a.snap.Close()
-	tx, version, writer := a.tx, a.snap.ClusterVersion(), writerOf(ctx)
-	if !a.consistent && (tx.Schema != nil || len(tx.Moves)+len(tx.Deletes) > 0 ||
-		len(tx.Preconditions) > 0 && version < namesVersion || len(tx.Guards) > 0 && version < guardsVersion) {
+	tx := a.tx
+	version := a.snap.ClusterVersion()
+	writer := writerOf(ctx)
+	if !a.consistent && needsConsistency(tx, version, writer) {
 		return errNeedsConsistency
 	}
 	state, err := a.suspensionAt(a.snap)
@@ -135,6 +144,27 @@ func (a *admission) run(ctx context.Context) error {
 		tx.NamesChecked = a.snap.Revision()
 	}
 	return nil
+}
+
+// needsConsistency reports whether the store could not tell that a transaction was admitted on an
+// outdated state. A fully consistent snapshot waits for the log, and so doubles a write's latency.
+func needsConsistency(tx *store.Transaction, version int, writer Writer) bool {
+	switch {
+	case tx.Schema != nil || len(tx.Moves) > 0:
+		return true
+	case len(tx.Deletes) > 0 && (tx.Bulk || writer != byClient || slices.ContainsFunc(tx.Deletes, dependsOnData)):
+		return true
+	case len(tx.Preconditions)+len(tx.Deletes) > 0 && version < namesVersion:
+		return true
+	}
+	return len(tx.Guards) > 0 && version < guardsVersion
+}
+
+// dependsOnData reports whether a delete is admitted by more than the schema and the claims: as part of
+// a planned change, by the stored usersets (checkDeleteFilter), or by recorded moves (deleteAliases).
+func dependsOnData(d store.FilterDelete) bool {
+	subject := d.Filter.Subject
+	return d.Partial || subject != nil && (subject.Relation != nil || subject.ID != "" && d.Filter.ResourceID != "")
 }
 
 // bindSchema makes the store refuse the transaction after any other schema write.

@@ -116,12 +116,34 @@ func TestOvertakenWriteIsAdmittedAgain(t *testing.T) {
 		"import": {ByImport, store.Transaction{Schema: new(admissionSchema), Updates: touching("viewer"),
 			Documents: []store.DocumentUpdate{{Key: "progress"}}}, (*admissionTest).suspend, "is incomplete"},
 		"update": {byClient, store.Transaction{Updates: touching("viewer")}, (*admissionTest).claimViewers, "is owned"},
+		"filter": {byClient, store.Transaction{Deletes: []store.FilterDelete{{Filter: store.Filter{ResourceType: "doc"}}}}, (*admissionTest).claimViewers, "owned"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newAdmissionTest(t)
 			s.overtake = func() { c.overtake(s) }
 			s.refuses(WithWriter(t.Context(), c.writer), c.tx, c.reason)
 		})
+	}
+}
+
+func TestWhichDeletesWaitForTheLog(t *testing.T) {
+	s := newAdmissionTest(t)
+	ana := &store.SubjectFilter{Type: "user", ID: "ana"}
+	for name, c := range map[string]struct {
+		delete store.FilterDelete
+		waits  bool
+	}{
+		"a resource":   {store.FilterDelete{Filter: store.Filter{ResourceType: "doc", ResourceID: "a"}}, false},
+		"a subject":    {store.FilterDelete{Filter: store.Filter{Subject: ana}}, false},
+		"both objects": {store.FilterDelete{Filter: store.Filter{ResourceType: "doc", ResourceID: "a", Subject: ana}}, true},
+		"a userset":    {store.FilterDelete{Filter: store.Filter{Subject: &store.SubjectFilter{Type: "user", Relation: new("")}}}, true},
+		"a page":       {store.FilterDelete{Filter: store.Filter{ResourceType: "doc"}, Limit: 1, Partial: true}, true},
+	} {
+		a, err := s.admit(t.Context(), store.Transaction{Deletes: []store.FilterDelete{c.delete}})
+		s.must(err)
+		if a.consistent != c.waits {
+			t.Errorf("%s was admitted on a consistent snapshot: %t", name, a.consistent)
+		}
 	}
 }
 
