@@ -17,7 +17,7 @@ import (
 // no command is proposed that is newer than the version of the cluster.
 const (
 	minFormat = 1
-	maxFormat = 9
+	maxFormat = 10
 )
 
 // What each format added.
@@ -39,6 +39,8 @@ const (
 	formatAging       = 9 // replicated state does not grow with the age of the cluster
 	formatDerivedSets = 9 // permission sets may link to derived sets
 	formatMatches     = 9 // UnchangedMatches
+
+	formatStableGuards = 10 // memberships in required unions do not rename derived sets
 )
 
 // maxCommand is the largest encoded command, in bytes.

@@ -33,8 +33,9 @@ type machine struct {
 	install func(io.Reader) error // replaces the state by that of another member
 	broken  error
 
-	secret           atomic.Pointer[clusterSecret] // that of the state, for readers; nil if there is none
-	derivedSetsSince atomic.Uint64                 // that of the state, for readers
+	secret            atomic.Pointer[clusterSecret] // that of the state, for readers; nil if there is none
+	derivedSetsSince  atomic.Uint64                 // that of the state, for readers
+	stableGuardsSince atomic.Uint64                 // likewise
 
 	mu    sync.Mutex    // held while entries are applied
 	index atomic.Uint64 // of the newest entry that was applied
@@ -115,6 +116,7 @@ func (m *machine) publish(s *state) {
 		m.secret.Store(new(s.secret))
 	}
 	m.derivedSetsSince.Store(uint64(s.derivedSetsSince))
+	m.stableGuardsSince.Store(uint64(s.stableGuardsSince))
 }
 
 // fail stops the machine. The caller holds mu.

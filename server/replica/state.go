@@ -30,7 +30,8 @@ type state struct {
 	sessions sessions
 	secret   clusterSecret
 
-	derivedSetsSince store.Revision // the entry that reached formatDerivedSets; 0 if none has
+	derivedSetsSince  store.Revision // the entry that reached formatDerivedSets; 0 if none has
+	stableGuardsSince store.Revision // likewise for formatStableGuards
 }
 
 func newState() *state {
@@ -40,6 +41,8 @@ func newState() *state {
 // format returns the oldest format that can express the state.
 func (s *state) format() byte {
 	switch {
+	case s.version >= formatStableGuards: // an older program would send other rows of permission sets
+		return formatStableGuards
 	case s.version >= formatAging: // an older program would keep state that the others free
 		return formatAging
 	case s.version >= formatRetries: // an older program would refuse writes that the others apply
@@ -88,6 +91,9 @@ func (s *state) encode(stored []byte) ([]byte, error) {
 	if format >= formatDerivedSets {
 		e.Uvarint(uint64(s.derivedSetsSince))
 	}
+	if format >= formatStableGuards {
+		e.Uvarint(uint64(s.stableGuardsSince))
+	}
 	return e.Buf, e.Err
 }
 
@@ -119,6 +125,9 @@ func decodeState(data []byte) (s *state, stored []byte, err error) {
 	}
 	if format >= formatDerivedSets {
 		s.derivedSetsSince = store.Revision(d.Uvarint())
+	}
+	if format >= formatStableGuards {
+		s.stableGuardsSince = store.Revision(d.Uvarint())
 	}
 	if d.Err == nil && len(d.Rest) > 0 {
 		d.Fail("%d trailing bytes", len(d.Rest))

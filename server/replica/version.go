@@ -84,6 +84,9 @@ func (s *state) raiseVersion(rev store.Revision, version int) {
 	if s.version < formatDerivedSets && version >= formatDerivedSets {
 		s.derivedSetsSince = rev
 	}
+	if s.version < formatStableGuards && version >= formatStableGuards {
+		s.stableGuardsSince = rev
+	}
 	s.version = max(s.version, version)
 }
 
@@ -91,6 +94,12 @@ func (s *state) raiseVersion(rev store.Revision, version int) {
 // permission sets. The answer for a revision never changes, and is the same on all members.
 func (s *Snapshot) AllowsDerivedSets() bool {
 	since := store.Revision(s.replica.machine.derivedSetsSince.Load())
+	return since != 0 && s.Revision() >= since
+}
+
+// AllowsStableGuards is AllowsDerivedSets for the layout of engine.SetPlan.WithStableGuards.
+func (s *Snapshot) AllowsStableGuards() bool {
+	since := store.Revision(s.replica.machine.stableGuardsSince.Load())
 	return since != 0 && s.Revision() >= since
 }
 

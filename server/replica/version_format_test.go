@@ -84,23 +84,22 @@ func installInto(t *testing.T, dir string, from *Replica) *machine {
 
 func TestDerivedSetsFollowTheRevision(t *testing.T) {
 	dir := t.TempDir()
-	want := map[store.Revision]bool{}
-	for _, limit := range []int{formatDerivedSets - 1, formatDerivedSets - 1, -1, -1} {
-		r := open(t, Config{Dir: dir, MaxVersion: limit, Store: store.Config{MinFree: 1}})
-		if limit < 0 {
-			testenv.Eventually(t, "the version rises", func() bool { return r.RequireVersion(t.Context(), formatDerivedSets) == nil })
-		}
+	versions := map[store.Revision]int{}
+	for _, version := range []int{formatDerivedSets - 1, formatDerivedSets - 1, formatDerivedSets, formatStableGuards, formatStableGuards} {
+		r := open(t, Config{Dir: dir, MaxVersion: version, Store: store.Config{MinFree: 1}})
+		testenv.Eventually(t, "the version rises", func() bool { return r.RequireVersion(t.Context(), version) == nil })
 		propose(t, r, Proposal{})
-		want[r.Head()] = limit < 0
+		versions[r.Head()] = version
 		joined := &Replica{machine: installInto(t, t.TempDir(), r)}
-		for rev, allowed := range want {
+		for rev, then := range versions {
 			snap, err := r.SnapshotAt(rev)
 			if err != nil {
 				t.Fatal(err)
 			}
-			copied := &Snapshot{Snapshot: snap.Snapshot, replica: joined}
-			if snap.AllowsDerivedSets() != allowed || copied.AllowsDerivedSets() != allowed {
-				t.Errorf("revision %d of %d: %t, and %t on a new member; want %t", rev, r.Head(), snap.AllowsDerivedSets(), copied.AllowsDerivedSets(), allowed)
+			for _, s := range []*Snapshot{snap, {Snapshot: snap.Snapshot, replica: joined}} {
+				if s.AllowsDerivedSets() != (then >= formatDerivedSets) || s.AllowsStableGuards() != (then >= formatStableGuards) {
+					t.Errorf("revision %d of %d has version %d, but allows derived sets: %t, and stable guards: %t", rev, r.Head(), then, s.AllowsDerivedSets(), s.AllowsStableGuards())
+				}
 			}
 			snap.Close()
 		}
