@@ -146,6 +146,9 @@ func (d *descent) each(r *schema.Relation, id string, a *schema.Allowed, level c
 		if d.bytes > d.walk.limits.CandidateBytes {
 			return true, tooMuchMemory(&d.walk.limits)
 		}
+		if len(d.found) > d.walk.limits.Candidates {
+			return true, tooManyResults(&d.walk.limits)
+		}
 		return false, nil
 	})
 }

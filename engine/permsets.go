@@ -65,7 +65,10 @@ type setCache struct {
 	steps       map[node]*steps
 	derivations map[node]derivation
 	derived     map[node]map[rowSet]bool
-	entries     int
+
+	listedMembers map[listedKey]map[string]certainty
+
+	entries int
 }
 
 // maxCachedEntries take about 25 MB.
@@ -74,7 +77,10 @@ const maxCachedEntries = 1 << 17
 // keep makes room for more entries.
 func (c *setCache) keep(entries int) {
 	if c.steps == nil || c.entries >= maxCachedEntries {
-		*c = setCache{shapes: map[node]*shape{}, steps: map[node]*steps{}, derivations: map[node]derivation{}, derived: map[node]map[rowSet]bool{}}
+		*c = setCache{
+			shapes: map[node]*shape{}, steps: map[node]*steps{}, derivations: map[node]derivation{}, derived: map[node]map[rowSet]bool{},
+			listedMembers: map[listedKey]map[string]certainty{},
+		}
 	}
 	c.entries += entries
 }
@@ -90,7 +96,7 @@ func (r *SetReader) Rows(ctx context.Context, o Object, to SetRows) error {
 		kind := &r.Plan.kinds[q.Index]
 		n := node{q, o.ID}
 		if kind.listed() {
-			if err := r.addMemberRows(rowSet{node: n}, to); err != nil {
+			if err := r.addMemberRows(n, to); err != nil {
 				return err
 			}
 		}
@@ -108,22 +114,39 @@ func (r *SetReader) Rows(ctx context.Context, o Object, to SetRows) error {
 }
 
 // addMemberRows adds those of a set, and of the sets that are derived from it.
-func (r *SetReader) addMemberRows(s rowSet, to SetRows) error {
-	members, err := r.members(s)
-	ref := s.ref()
-	for m, state := range members {
-		to.Members[MemberRow{ref, m}] = state
-	}
-	if len(members) == 0 || s.guard != "" || !r.Plan.Linked(s.relation) {
-		return err
-	}
-	all, err := r.derivedFrom(s.node)
-	for derived := range all {
-		if err == nil && derived.node == s.node {
-			err = r.addMemberRows(derived, to)
+func (r *SetReader) addMemberRows(n node, to SetRows) error {
+	add := func(set SetRef, members map[Object]State) {
+		for m, state := range members {
+			to.Members[MemberRow{set, m}] = state
 		}
 	}
-	return err
+	members, derived, err := r.membersAndDerived(n)
+	if err != nil {
+		return err
+	}
+	add(n.ref(), members)
+	for _, s := range derived {
+		if members, err = r.members(s); err != nil {
+			return err
+		}
+		add(s.ref(), members)
+	}
+	return nil
+}
+
+// membersAndDerived returns the members of a set, and the sets derived from it that may have any.
+func (r *SetReader) membersAndDerived(n node) (members map[Object]State, derived []rowSet, err error) {
+	members, err = r.members(rowSet{node: n})
+	if len(members) == 0 || !r.Plan.Linked(n.relation) {
+		return members, nil, err
+	}
+	all, err := r.derivedFrom(n)
+	for s := range all {
+		if s.node == n {
+			derived = append(derived, s)
+		}
+	}
+	return members, derived, err
 }
 
 // Members returns the members of one set, as Rows does.

@@ -213,7 +213,7 @@ func (c *ascent) find() error {
 		who.all = set.Unstratified
 		for _, r := range []*SetReader{c.before, c.after} {
 			for _, s := range c.plan.subjects {
-				err := r.eachCandidate(operation{nil, set}, subject.ID, s, func(id string, _ certainty) error {
+				err := r.eachCandidate(operation{nil, set}, subject.ID, s, 0, func(id string, _ certainty) error {
 					who.all = who.all || id == Wildcard
 					who.some[Object{s.Name, id}] = true
 					return nil

@@ -368,7 +368,7 @@ func (d *differ) compareLists(n rowSet, who *subjects) (bool, error) {
 	var lists [2]map[Object]State
 	for i, r := range []*SetReader{d.before, d.after} {
 		var err error
-		if lists[i], err = r.membersInstead(n, len(who.some)); errors.Is(err, errChecksCheaper) {
+		if lists[i], err = r.membersInstead(n, len(who.some)); errors.Is(err, errTooMany) {
 			return false, nil
 		} else if err != nil {
 			return false, err

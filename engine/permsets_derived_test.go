@@ -17,7 +17,17 @@ const guardedSchema = `
 caveat on_site(office bool) { office }
 definition user {}
 definition group { relation member: user | group#member }
+definition org {
+	relation parent: org
+	relation admin: user | group#member
+	relation auditor: user
+	permission manage = admin + auditor + parent->manage
+}
 definition tenant {
+	relation org: org
+	relation guest: user | user:* | user with on_site | group#member
+	permission access = member + guest + org->admin
+	permission reach = guest + org->manage
 	relation member: user | user:* | user with on_site | group#member
 	relation suspended: user | user with on_site | group#member
 	permission active = member - suspended
@@ -29,7 +39,10 @@ definition folder {
 	relation editor: group#member
 	relation banned: user | user:* | user with on_site | group#member
 	permission blocked = banned + parent->blocked + tenant->suspended
+	relation guest: user
 	permission inside = tenant->active + parent->inside
+	permission open = guest + tenant->access
+	permission invited = guest + editor + parent->invited + tenant->access
 	permission allowed = tenant->member - tenant->suspended
 	permission edit = (editor + parent->edit) & tenant->active
 	permission view = %s
@@ -57,6 +70,11 @@ var guardedViews = []string{
 	"((viewer + parent->view) & tenant->member) - blocked",
 	"(viewer & allowed) + (tenant->active & parent->view)",
 	"(viewer + parent->view) & inside & tenant->member",
+	"(viewer + parent->view) & tenant->access",
+	"((viewer + parent->view) & tenant->access) - blocked",
+	"(viewer + parent->view) & parent->open & tenant->reach",
+	"(viewer + parent->view) & (parent->invited - tenant->suspended)",
+	"(viewer + parent->view) & (tenant->active + tenant->reach) - parent->open",
 }
 
 // guardedWorld draws a world in which most sets have guards.
@@ -65,18 +83,21 @@ func guardedWorld(t *testing.T, seed uint64) enginetest.World {
 		tenant:N#member@user:N tenant:N#member@user:N tenant:N#member@group:N#member tenant:N#suspended@user:N
 		folder:N#tenant@tenant:N folder:N#tenant@tenant:N folder:N#parent@folder:N folder:N#viewer@user:N
 		folder:N#viewer@group:N#member folder:N#editor@group:N#member folder:N#banned@user:N
-		doc:N#tenant@tenant:N doc:N#parent@folder:N doc:N#viewer@user:N doc:N#viewer@group:N#member`)
+		doc:N#tenant@tenant:N doc:N#parent@folder:N doc:N#viewer@user:N doc:N#viewer@group:N#member
+		tenant:N#org@org:N tenant:N#guest@user:N org:N#admin@user:N folder:N#guest@user:N`)
 	rare := strings.Fields(`tenant:N#member@user:* folder:N#viewer@user:* doc:N#banned@user:N
 		tenant:N#member@user:N[on_site] tenant:N#suspended@user:N[on_site] tenant:N#suspended@group:N#member
 		folder:N#tenant@tenant:N[on_site] folder:N#parent@folder:N[on_site] folder:N#banned@group:N#member
-		folder:N#banned@user:* folder:N#banned@user:N[on_site]`)
+		folder:N#banned@user:* folder:N#banned@user:N[on_site]
+		tenant:N#guest@user:* tenant:N#guest@user:N[on_site] tenant:N#guest@group:N#member
+		org:N#parent@org:N org:N#auditor@user:N org:N#admin@group:N#member`)
 	views := append([]string{unguardedView}, guardedViews...)
 	random := rand.New(rand.NewPCG(seed, 0))
 	draw := func(from []string) string { return from[random.IntN(len(from))] }
 	var all []engine.Relationship
-	for i := range 36 {
+	for i := range 44 {
 		text := draw(forms)
-		if i < 3 {
+		if i < 5 {
 			text = draw(rare)
 		}
 		for range 2 {
@@ -111,7 +132,7 @@ func followGuarded(t *testing.T, view string, relationships []string) (*banning,
 	}
 	follow := []*schema.Relation{s.Relation("doc", "view")}
 	subjects := []*schema.Type{s.Type("user")}
-	b := followPlan(t, engine.NewSetPlan(s, follow, subjects).WithDerivedSets(), relationships)
+	b := followPlan(t, engine.NewSetPlan(s, follow, subjects).WithStableGuards(), relationships)
 	b.Schema = text
 	b.follow = follow
 	b.subjects = subjects
@@ -139,7 +160,7 @@ func tenantWith(documents int) []string {
 
 func TestGuardedRowsFollowTheRelationships(t *testing.T) {
 	_, plain := followGuarded(t, unguardedView, tenantWith(200))
-	for _, view := range guardedViews {
+	for _, view := range guardedViews[:8] { // the others are for TestMembershipsKeepNames and the random worlds
 		measure := func(documents int) (rows, changed, reads int) {
 			b, all := followGuarded(t, view, tenantWith(documents))
 			b.toggle("tenant:t#suspended@user:1") // fills the index of derived sets

@@ -65,6 +65,16 @@ func (g guard) sets(s *schema.Schema) (all []node) {
 	return all
 }
 
+// clauses returns those with one sign.
+func (g guard) clauses(sign string) (all []string) {
+	for clause := range strings.SplitSeq(string(g), clauseSeparator) {
+		if strings.HasPrefix(clause, sign) {
+			all = append(all, clause)
+		}
+	}
+	return all
+}
+
 func operandsOf(clause string, s *schema.Schema) (all []node) {
 	if len(clause) <= len(requires) {
 		return nil
@@ -149,12 +159,12 @@ func (b *guardBuilder) require(x schema.Expr, of *schema.Relation) {
 			return
 		}
 	}
-	top, nested := b.union(x, of)
+	top, nested := b.union(x, of, b.Plan.required)
 	b.clauses = append(b.clauses, newClause(requires, append(top, nested...)...))
 }
 
 func (b *guardBuilder) exclude(x schema.Expr, of *schema.Relation) {
-	top, nested := b.union(x, of)
+	top, nested := b.union(x, of, byOccupancy)
 	for _, n := range nested {
 		sign := excludes
 		if b.isDirect(n) {
@@ -169,7 +179,7 @@ func (b *guardBuilder) exclude(x schema.Expr, of *schema.Relation) {
 
 // union returns the sets of other objects whose union is an operand. The nested ones are those of
 // objects that inherit from another.
-func (b *guardBuilder) union(x schema.Expr, of *schema.Relation) (top, nested []node) {
+func (b *guardBuilder) union(x schema.Expr, of *schema.Relation, how naming) (top, nested []node) {
 	own := shapes{SetReader: b.SetReader, id: b.id, seen: map[*schema.Relation]bool{}}
 	if b.failed || !b.ok(own.expr(x, of)) {
 		return nil, nil
@@ -178,23 +188,33 @@ func (b *guardBuilder) union(x schema.Expr, of *schema.Relation) (top, nested []
 		b.failed = true
 		return nil, nil
 	}
-	seen := map[node]bool{}
-	for todo := b.targets(&own.shape, b.id); len(todo) > 0 && !b.failed; todo = todo[1:] {
-		n := todo[0]
-		if seen[n] {
-			continue
-		}
-		seen[n] = true
-		if !b.Plan.kinds[n.relation.Index].expands {
-			top = append(top, n)
-		} else if s, err := b.ownShape(n); b.ok(err) {
-			parents := b.targets(&s, n.id)
-			if len(parents) == 0 {
-				top = append(top, b.occupied(&s, n.id)...)
-			} else {
-				nested = append(nested, b.occupied(&s, n.id)...)
+	type target struct {
+		node
+		how naming
+	}
+	var todo []target
+	seen := map[target]bool{}
+	visit := func(sets []node, how naming) {
+		for _, n := range sets {
+			if t := (target{n, how}); !seen[t] {
+				seen[t] = true
+				todo = append(todo, t)
 			}
-			todo = append(todo, parents...)
+		}
+	}
+	visit(b.targets(&own.shape, b.id), how)
+	for ; len(todo) > 0 && !b.failed; todo = todo[1:] {
+		t := todo[0]
+		if b.Plan.namesTarget(t.relation, t.how) {
+			top = append(top, t.node)
+		} else if s, err := b.ownShape(t.node); b.ok(err) {
+			parents := b.targets(&s, t.id)
+			if len(parents) == 0 {
+				top = append(top, b.ownSets(t.node, &s, t.how)...)
+			} else {
+				nested = append(nested, b.ownSets(t.node, &s, t.how)...)
+			}
+			visit(parents, b.Plan.namingAbove(t.relation, t.how))
 		}
 	}
 	return top, nested

@@ -11,19 +11,33 @@ import (
 type guardKind struct {
 	guarded     bool // a root or part that may have a guard on its own object
 	guarding    bool // a guard may name its sets
-	expands     bool // a guard names the sets in this union instead
-	inExpansion bool // a relation of such a union, which a guard omits while it is empty
+	expands     bool // a union with arrows, whose operands a guard may name instead
+	hasOwn      bool // such a union also has relations of its own object
+	inExpansion bool // one of those relations, which a guard may omit while it is empty
+	ownOfTarget bool // one of those relations, which a guard names even while it is empty
 	inWhole     bool // a whole is made of it
 }
 
 // WithDerivedSets returns a plan whose rows give the same answers, but whose number does not
 // grow with the product of subjects and resources under a guard, such as "& tenant->member". Its
 // rows also name derived sets, whose relations are not in the schema.
-func (p *SetPlan) WithDerivedSets() *SetPlan {
+func (p *SetPlan) WithDerivedSets() *SetPlan { return p.withGuards(byOccupancy) }
+
+// WithStableGuards is WithDerivedSets, except that a membership in a required union, such as a
+// tenant's first guest, does not rename derived sets. The changes of one plan do not apply to the
+// rows of the other.
+func (p *SetPlan) WithStableGuards() *SetPlan { return p.withGuards(byRelations) }
+
+// HasStableGuards reports whether the rows may differ from those of WithDerivedSets.
+func (p *SetPlan) HasStableGuards() bool { return p.hasStableGuards }
+
+func (p *SetPlan) withGuards(required naming) *SetPlan {
 	next := *p
 	next.kinds = slices.Clone(p.kinds)
 	next.operands = map[schema.Expr][]schema.Expr{}
 	next.granted = map[dependence]bool{}
+	next.planned = map[plannedTarget]bool{}
+	next.required = required
 	for _, r := range p.schema.Relations() {
 		if p.kinds[r.Index].whole {
 			for _, q := range append(MadeOf(r), r) {
@@ -35,6 +49,7 @@ func (p *SetPlan) WithDerivedSets() *SetPlan {
 			next.planGuards(r.Plan, r)
 		}
 	}
+	next.identify()
 	return &next
 }
 
@@ -60,16 +75,44 @@ func (p *SetPlan) planGuards(x schema.Expr, of *schema.Relation) {
 
 // planOperator records that all operands but the first may be guards.
 func (p *SetPlan) planOperator(x schema.Expr, operands []schema.Expr, of *schema.Relation) {
-	arrows := leavesOnObject(operands[1:]...).arrows
-	if len(arrows) == 0 {
+	if len(leavesOnObject(operands[1:]...).arrows) == 0 {
 		return
 	}
 	p.operands[x] = operands
 	for _, k := range p.kinds[of.Index].readers {
 		p.kinds[k.Index].guarded = true
 	}
-	p.planTargets(arrows)
+	for _, y := range operands[1:] {
+		if _, negated := x.(*schema.Exclusion); negated {
+			p.planTargets(y, byOccupancy)
+		} else {
+			p.planRequired(y)
+		}
+	}
 	p.planFirstGranted(operands[:len(operands)-1], of)
+}
+
+// planRequired follows an operand as guardBuilder.require does.
+func (p *SetPlan) planRequired(x schema.Expr) {
+	switch x := x.(type) {
+	case *schema.Intersection:
+		for _, y := range x.Of {
+			p.planRequired(y)
+		}
+		return
+	case *schema.Exclusion:
+		p.planRequired(x.Base)
+		p.planTargets(x.Minus, byOccupancy)
+		return
+	case *schema.Ref:
+		if q := x.Relation; q.IsPermission() && !q.Recursive {
+			if p.planOnce(q, inlined) {
+				p.planRequired(q.Plan)
+			}
+			return
+		}
+	}
+	p.planTargets(x, p.required)
 }
 
 // dependence says that one relation or permission is made of another.
@@ -119,31 +162,56 @@ func (p *SetPlan) planDependence(of, on *schema.Relation) {
 	}
 }
 
-// planTargets expands the unions that inherit from other objects, so that all folders below a ban
-// have the same guard. A set without arrows is the top of its hierarchy. Guards name it even while
-// it is empty, because a tenant's first suspension would otherwise replace all of its links.
-func (p *SetPlan) planTargets(arrows []*schema.ArrowExpr) {
-	for _, x := range arrows {
-		for _, t := range x.Targets {
-			if t == nil || p.kinds[t.Index].expands {
-				continue
+// plannedTarget is a set that guards reach with one naming.
+type plannedTarget struct {
+	relation *schema.Relation
+	naming   naming
+}
+
+// planOnce reports whether a set has yet to be planned with a naming.
+func (p *SetPlan) planOnce(r *schema.Relation, how naming) bool {
+	first := !p.planned[plannedTarget{r, how}]
+	p.planned[plannedTarget{r, how}] = true
+	return first
+}
+
+// planTargets records which sets a guard may name for the arrows of an expression.
+func (p *SetPlan) planTargets(x schema.Expr, how naming) {
+	for _, arrow := range leavesOnObject(x).arrows {
+		for _, t := range arrow.Targets {
+			if t != nil && p.planOnce(t, how) {
+				p.planTarget(t, how)
 			}
-			k := &p.kinds[t.Index]
-			leaves := leavesOnObject(t.Plan)
-			if !k.part || k.whole || k.resolves || len(leaves.arrows) == 0 || holdsSelf(t, map[*schema.Relation]bool{}) {
-				k.guarding = true
-				continue
-			}
-			k.expands = true
-			for _, q := range leaves.sets {
-				if inner := &p.kinds[q.Index]; inner.whole || !q.IsPermission() {
-					inner.guarding = true
-					inner.inExpansion = true
-				}
-			}
-			p.planTargets(leaves.arrows)
 		}
 	}
+}
+
+// planTarget expands a union that inherits from other objects, so that all folders below a ban
+// have the same guard. A set without arrows is the top of its hierarchy. Guards name it even while
+// it is empty, because a tenant's first suspension would otherwise replace all of its links.
+func (p *SetPlan) planTarget(t *schema.Relation, how naming) {
+	k := &p.kinds[t.Index]
+	leaves := leavesOnObject(t.Plan)
+	own := slices.DeleteFunc(leaves.sets, func(q *schema.Relation) bool {
+		return !p.reachable(q) || q.IsPermission() && !p.kinds[q.Index].whole
+	})
+	k.expands = k.part && !k.whole && !k.resolves && len(leaves.arrows) > 0 && !holdsSelf(t, map[*schema.Relation]bool{})
+	k.hasOwn = len(own) > 0
+	if p.namesTarget(t, how) {
+		k.guarding = true
+		return
+	}
+	for _, q := range own {
+		inner := &p.kinds[q.Index]
+		inner.guarding = true
+		if how == byOccupancy || t.Recursive {
+			inner.inExpansion = true
+		} else {
+			inner.ownOfTarget = true
+		}
+	}
+	p.hasStableGuards = p.hasStableGuards || how != byOccupancy && k.hasOwn
+	p.planTargets(t.Plan, p.namingAbove(t, how))
 }
 
 // objectLeaves is what some expressions read without leaving their object.

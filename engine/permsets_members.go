@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"errors"
 
 	"github.com/pemba-authz/pemba/schema"
@@ -42,11 +41,11 @@ func (r *SetReader) members(n rowSet) (map[Object]State, error) { return r.membe
 // idsPerCheck is the number of members that can be listed in the time of one check.
 const idsPerCheck = 20
 
-// errChecksCheaper means that listing a set would take longer than checking some subjects.
-var errChecksCheaper = errors.New("checks are cheaper than a list")
+// errTooMany means that a set has more subjects than its caller wants to list.
+var errTooMany = errors.New("the set is too large to list")
 
 // membersInstead is members for a caller who could check some subjects instead, unless their
-// number is 0. Then it may return errChecksCheaper.
+// number is 0. Then it may return errTooMany.
 func (r *SetReader) membersInstead(n rowSet, subjects int) (map[Object]State, error) {
 	s, there, err := r.makeupOf(n)
 	if !there || err != nil {
@@ -92,13 +91,13 @@ func (r *SetReader) addMembers(to map[Object]State, n node, s *shape, t *schema.
 }
 
 // named returns the subjects of a type that may be members, or exceptions to the wildcard. Unless
-// limit is 0, it returns errChecksCheaper instead of more than so many.
+// limit is 0, it returns errTooMany instead of more than so many.
 func (r *SetReader) named(n node, s *shape, t *schema.Type, limit int) (map[string]certainty, error) {
 	named := map[string]certainty{}
 	add := func(id string, level certainty) error {
 		named[id] = max(named[id], level)
 		if limit > 0 && len(named) > limit {
-			return errChecksCheaper
+			return errTooMany
 		}
 		return nil
 	}
@@ -116,44 +115,33 @@ func (r *SetReader) named(n node, s *shape, t *schema.Type, limit int) (map[stri
 		}
 	}
 	for _, op := range s.resolved {
-		if err := r.eachCandidate(op, n.id, t, add); err != nil {
+		if err := r.eachCandidate(op, n.id, t, limit, add); err != nil {
 			return nil, err
 		}
 	}
 	for _, g := range s.guarded {
-		if err := r.eachGuarded(n, &g, t, limit, func(id string, _ certainty) error { return add(id, candidate) }); err != nil {
+		side, err := r.smallestSide(n, &g, t, limit)
+		if err != nil {
 			return nil, err
+		}
+		for id := range side {
+			if err := add(id, candidate); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return named, nil
 }
 
-// eachGuarded calls f for the named subjects of a guarded shape. If that has the wildcard, the
-// guard names them too.
-func (r *SetReader) eachGuarded(n node, g *guardedShape, t *schema.Type, limit int, f func(string, certainty) error) error {
-	granted, err := r.named(n, &g.shape, t, limit)
-	for id, level := range granted {
-		err = cmp.Or(err, f(id, level))
-	}
-	if err != nil || granted[Wildcard] == absent {
-		return err
-	}
-	for _, set := range g.guard.sets(r.Plan.schema) {
-		if err := r.eachCandidate(operation{nil, set.relation}, set.id, t, f); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // eachCandidate calls f for everybody who may be in what an operation holds, or may be an
-// exception to its wildcard.
-func (r *SetReader) eachCandidate(op operation, id string, t *schema.Type, f func(string, certainty) error) error {
+// exception to its wildcard. Unless limit is 0, it returns errTooMany instead of reading much more
+// than so many subjects.
+func (r *SetReader) eachCandidate(op operation, id string, t *schema.Type, limit int, f func(string, certainty) error) error {
 	if !op.of.ReachesType(t) {
 		return nil
 	}
 	q := &query{findsSubjects, op, id, Subject{Object: Object{Type: t.Name}}}
-	c, err := r.Engine.collect(r.ctx, q, pageHistory{})
+	c, err := r.collect(q, limit)
 	if err != nil {
 		if r.noAnswer(err) {
 			return nil
@@ -172,6 +160,22 @@ func (r *SetReader) eachCandidate(op operation, id string, t *schema.Type, f fun
 		}
 	}
 	return nil
+}
+
+// collect is that of the engine, with the limit of eachCandidate.
+func (r *SetReader) collect(q *query, limit int) (*candidates, error) {
+	if limit == 0 {
+		return r.Engine.collect(r.ctx, q, pageHistory{})
+	}
+	limited := *r.Engine
+	limited.Limits = limited.Limits.withDefaults()
+	limited.Limits.Reads = min(limited.Limits.Reads, limit)
+	limited.Limits.Candidates = min(limited.Limits.Candidates, limit)
+	c, err := limited.collect(r.ctx, q, pageHistory{})
+	if _, exceeded := errors.AsType[*LimitError](err); exceeded {
+		return nil, errTooMany
+	}
+	return c, err
 }
 
 // value answers whether a subject is a member of a set; "*" stands for one that is

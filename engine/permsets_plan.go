@@ -34,10 +34,15 @@ type SetPlan struct {
 	subjects []*schema.Type
 	kinds    []setKind // by Relation.Index
 	above    [][]user  // by Relation.Index: which sets are made of it
+	key      string    // in the result cache
 
 	// operands has those of each operator that may have guards, which are all but the first.
 	operands map[schema.Expr][]schema.Expr
 	granted  map[dependence]bool // through which links pass under a guard
+	planned  map[plannedTarget]bool
+
+	required        naming // of the unions that a guard requires
+	hasStableGuards bool
 }
 
 // setKind is what the plan says of one relation or permission.
@@ -96,6 +101,7 @@ func NewSetPlan(s *schema.Schema, follow []*schema.Relation, subjects []*schema.
 		k := &p.kinds[r.Index]
 		k.local = p.staysOnObject(r, map[*schema.Relation]bool{})
 	}
+	p.identify()
 	return p
 }
 

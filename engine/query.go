@@ -25,6 +25,7 @@ const (
 	findsSubjects
 	findsOperand  // the subjects of a cachedOperand
 	findsFiltered // resources; in place of a resource, the query has the key of a ResourceFilter
+	findsRows     // of permission sets; the subject is the object or set, and the resource is the key of a SetPlan
 )
 
 func (q *query) resultType() string {

@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -105,8 +106,12 @@ func newFollowing(t *trial, random *rand.Rand) *following {
 		return nil
 	}
 	f.plan = engine.NewSetPlan(t.schema, f.follow, f.subjects)
-	if t.Seed%5 != 0 {
+	switch t.Seed % 5 {
+	case 0:
+	case 1:
 		f.plan = f.plan.WithDerivedSets()
+	default:
+		f.plan = f.plan.WithStableGuards()
 	}
 	if t.Seed%2 == 0 {
 		f.hurry(t.Seed / 2)
@@ -183,7 +188,7 @@ func followWorld(ctx context.Context, w enginetest.World, caveats *cachedCaveats
 	if err != nil {
 		return err
 	}
-	if err := f.compare(at, rows, seen); err != nil {
+	if err := cmp.Or(f.compare(at, rows, seen), f.comparePages(ctx, at, rows)); err != nil {
 		return fmt.Errorf("at first: %w", err)
 	}
 	for range 8 {
