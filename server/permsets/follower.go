@@ -27,6 +27,7 @@ const (
 	TooMuch       Reason = "one change touches more rows than are compared"
 
 	layoutChanged Reason = "the cluster was upgraded and now uses derived sets"
+	namesChanged  Reason = "the cluster was upgraded and renamed derived sets"
 )
 
 // Step is the difference between two revisions.
@@ -36,14 +37,8 @@ type Step struct {
 
 	Rebuild  Reason       // if not "", Changes is empty, and all rows of After must be read again
 	Affected []Permission // permissions that a change of the schema or the list affects
-}
 
-// Answers returns the answers that the step changed, as of After. See engine.DiffAnswers.
-func (s *Step) Answers(ctx context.Context) (map[engine.MemberRow]engine.State, error) {
-	if s.Changes.Len() == 0 {
-		return nil, nil
-	}
-	return engine.DiffAnswers(ctx, s.Before.reader, s.After.reader, &s.Changes)
+	changed []engine.Relationship // nil if they were too many
 }
 
 // Follower reports what changed from one revision to the next. It must be closed.
@@ -202,11 +197,17 @@ func (f *Follower) compare(ctx context.Context) (*Step, error) {
 			step.Rebuild = SchemaChanged
 		}
 	}
-	if step.Rebuild == "" && f.before.hasDerivedSets() != f.view.hasDerivedSets() {
-		step.Rebuild = layoutChanged
+	if step.Rebuild == "" && f.before.oldestLayout() != f.view.oldestLayout() {
+		step.Rebuild = namesChanged
+		if f.before.oldestLayout() == resolvedLayout {
+			step.Rebuild = layoutChanged
+		}
 	}
 	if step.Rebuild == "" && f.view.reader != nil {
-		step.Changes, err = f.diff(ctx)
+		step.changed, err = f.changed(ctx)
+		if err == nil {
+			step.Changes, err = f.diff(ctx, step.changed)
+		}
 		if _, tooMuch := errors.AsType[*engine.LimitError](err); !tooMuch {
 			return step, err
 		}
@@ -220,11 +221,7 @@ func (f *Follower) compare(ctx context.Context) (*Step, error) {
 
 // diff returns the rows that differ between the two views. An *engine.LimitError means
 // that reading all rows again is cheaper.
-func (f *Follower) diff(ctx context.Context) (engine.SetChanges, error) {
-	changed, err := f.changed(ctx)
-	if err != nil {
-		return engine.SetChanges{}, err
-	}
+func (f *Follower) diff(ctx context.Context, changed []engine.Relationship) (engine.SetChanges, error) {
 	before := f.before.reader
 	if before.Plan != f.view.reader.Plan { // the schema or the layout changed, but not for the followed permissions
 		before = f.source.reader(f.before, f.view.reader.Plan)
@@ -233,10 +230,15 @@ func (f *Follower) diff(ctx context.Context) (engine.SetChanges, error) {
 		before.Resolved = nil
 		f.finder.lend(f.view)
 	}
-	longest := cmp.Or(f.source.LongestDiff, longestDiff)
+	return f.source.diffSets(ctx, before, f.view.reader, changed)
+}
+
+// diffSets is engine.DiffSets within the time limit.
+func (s *Source) diffSets(ctx context.Context, before, after *engine.SetReader, changed []engine.Relationship) (engine.SetChanges, error) {
+	longest := cmp.Or(s.LongestDiff, longestDiff)
 	ctx, cancel := context.WithTimeoutCause(ctx, longest, &engine.LimitError{What: "seconds to compare two revisions", Limit: int64(longest.Seconds())})
 	defer cancel()
-	changes, err := engine.DiffSets(ctx, before, f.view.reader, changed)
+	changes, err := engine.DiffSets(ctx, before, after, changed)
 	if err != nil && len(changed) > 0 {
 		first := &changed[0]
 		err = fmt.Errorf("%d changed relationships, the first in %s#%s: %w", len(changed), first.Resource.Type, first.Relation, cmp.Or(context.Cause(ctx), err))

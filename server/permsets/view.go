@@ -40,6 +40,10 @@ type Source struct {
 	// Consumers resume on any member, so the answer must depend only on the revision.
 	DerivedSets func(*replica.Snapshot) bool
 
+	// AnswersOnly says that the caller reads only Step.Answers. These do not depend on the layout
+	// of the rows, so the newest layout is used at every revision, and never changes.
+	AnswersOnly bool
+
 	// Pace is the least pause between two steps of a follower. Comparing many changes
 	// together costs little more than comparing one, so without it frequent writes would
 	// keep a processor busy.
@@ -68,7 +72,28 @@ type View struct {
 	snap   *snapshot
 	reader *engine.SetReader
 
-	allowsDerived bool // see Source.DerivedSets
+	layout layout
+}
+
+// layout is how rows express intersections and exclusions.
+type layout int
+
+const (
+	resolvedLayout layout = iota // without derived sets
+	derivedLayout                // see engine.SetPlan.WithDerivedSets
+	stableLayout                 // see engine.SetPlan.WithStableGuards
+)
+
+func (s *Source) layoutAt(snap *replica.Snapshot) layout {
+	switch {
+	case s.AnswersOnly:
+		return stableLayout
+	case s.DerivedSets == nil || !s.DerivedSets(snap):
+		return resolvedLayout
+	case snap.AllowsStableGuards():
+		return stableLayout
+	}
+	return derivedLayout
 }
 
 // View returns the view of a snapshot. If that fails, it closes the snapshot. A nil list
@@ -92,11 +117,11 @@ func (s *Source) viewAfter(before *View, snap *replica.Snapshot, list List) (*Vi
 		return nil, err
 	}
 	v.source = s
-	v.allowsDerived = s.DerivedSets != nil && s.DerivedSets(snap)
-	if before != nil && before.reader != nil && before.Schema == v.Schema && slices.Equal(before.List, v.List) && before.allowsDerived == v.allowsDerived {
+	v.layout = s.layoutAt(snap)
+	if before != nil && before.reader != nil && before.Schema == v.Schema && slices.Equal(before.List, v.List) && before.layout == v.layout {
 		v.reader = s.reader(v, before.reader.Plan)
 	} else {
-		v.reader = s.reader(v, v.plan())
+		v.reader = s.reader(v, v.plan(v.layout))
 	}
 	return v, nil
 }
@@ -136,7 +161,7 @@ func (s *Source) newView(snap *replica.Snapshot, list List) (v *View, err error)
 }
 
 // plan returns nil if the schema has none of the permissions in the list.
-func (v *View) plan() *engine.SetPlan {
+func (v *View) plan(l layout) *engine.SetPlan {
 	var follow []*schema.Relation
 	var subjects []*schema.Type
 	for _, p := range v.List {
@@ -155,15 +180,25 @@ func (v *View) plan() *engine.SetPlan {
 		return nil
 	}
 	plan := engine.NewSetPlan(v.Schema, follow, subjects)
-	if v.allowsDerived {
+	switch l {
+	case stableLayout:
+		return plan.WithStableGuards()
+	case derivedLayout:
 		return plan.WithDerivedSets()
+	case resolvedLayout:
 	}
 	return plan
 }
 
-// hasDerivedSets reports whether the rows can differ from those without derived sets.
-func (v *View) hasDerivedSets() bool {
-	return v.allowsDerived && v.reader != nil && v.reader.Plan.HasDerivedSets()
+// oldestLayout returns the oldest layout that has the same rows as the view.
+func (v *View) oldestLayout() layout {
+	switch {
+	case v.reader == nil || !v.reader.Plan.HasDerivedSets():
+		return resolvedLayout
+	case v.reader.Plan.HasStableGuards():
+		return stableLayout
+	}
+	return derivedLayout
 }
 
 // reader returns a reader of the view's snapshot. The plan can be that of a later schema
@@ -230,6 +265,35 @@ func (v *View) Rows(ctx context.Context, from engine.Object) iter.Seq2[*ObjectRo
 		}
 	}
 }
+
+// RowsAfter yields single rows, in the order of Rows and engine.SetReader.RowsAfter. It starts
+// after a subject in a set, or at the set's object if the set has no relation. It stops after an
+// error.
+func (v *View) RowsAfter(ctx context.Context, set, subject engine.SetRef) iter.Seq2[engine.SetRow, error] {
+	return func(yield func(engine.SetRow, error) bool) {
+		if v.reader == nil {
+			return
+		}
+		for o, err := range v.objects(ctx, set.Object) {
+			if err != nil {
+				yield(engine.SetRow{}, err)
+				return
+			}
+			from := set
+			if o != set.Object {
+				from = engine.SetRef{Object: o}
+			}
+			for row, err := range v.reader.RowsAfter(ctx, from, subject) {
+				if !yield(row, err) || err != nil {
+					return
+				}
+			}
+		}
+	}
+}
+
+// ResumesAtRows reports whether every member that can serve the revision has RowsAfter.
+func (v *View) ResumesAtRows() bool { return v.snap.AllowsStableGuards() }
 
 // Resolved returns the sets of an object whose members are listed one by one because of an
 // operator.

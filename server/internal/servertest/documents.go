@@ -54,6 +54,7 @@ definition folder {
 	relation member: user | group#member
 	permission view = viewer + parent->view
 	permission blocked = banned + parent->blocked
+	permission access = member + parent->member
 }
 
 definition document {
@@ -64,6 +65,7 @@ definition document {
 	permission read = viewer - banned
 	permission guarded = (viewer & folder->member) - folder->blocked
 	permission unblocked = (viewer + folder->view) - folder->blocked
+	permission inside = viewer & folder->access
 }
 
 caveat limit(level int) {

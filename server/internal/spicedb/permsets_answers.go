@@ -17,7 +17,6 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/permsets"
-	"github.com/pemba-authz/pemba/server/replica"
 )
 
 // answersService is WatchPermissionsService of authzed.api.materialize.v0, which is
@@ -37,8 +36,7 @@ func (s *answersService) WatchPermissions(r *materialize.WatchPermissionsRequest
 	}
 	owner := &setsOwner{API: s.API}
 	source := owner.source(ctx)
-	// Answers do not depend on the layout of the rows, and a change of layout would end the watch.
-	source.DerivedSets = func(*replica.Snapshot) bool { return true }
+	source.AnswersOnly = true
 	f, err := source.Follow(ctx, list, r.OptionalStartingAfter.GetToken())
 	if err != nil {
 		return s.notReached(r.OptionalStartingAfter, err)
@@ -116,8 +114,8 @@ func (s *answersService) answers(ctx context.Context, list permsets.List, step *
 	if step == nil {
 		return nil, nil
 	}
-	if step.Rebuild != "" {
-		return nil, status.Errorf(codes.FailedPrecondition, "%s: repeat all lookups and watch without a token; WatchPermissionSets reports the revision to start from", step.Rebuild)
+	if step.Rebuild != "" && step.Rebuild != permsets.TooMuch {
+		return nil, repeatLookups(step)
 	}
 	done, err := s.Work(ctx, core.LongWork)
 	if err != nil {
@@ -126,6 +124,9 @@ func (s *answersService) answers(ctx context.Context, list permsets.List, step *
 	defer done()
 	answers, err := step.Answers(ctx)
 	if limit, ok := errors.AsType[*engine.LimitError](err); ok {
+		if step.Rebuild != "" {
+			return nil, repeatLookups(step)
+		}
 		return nil, status.Errorf(codes.ResourceExhausted, "one change affects more than %d %s; WatchPermissionSets reports it in fewer rows", limit.Limit, limit.What)
 	}
 	if err != nil {
@@ -142,6 +143,10 @@ func (s *answersService) answers(ctx context.Context, list permsets.List, step *
 		}
 	}
 	return out, nil
+}
+
+func repeatLookups(step *permsets.Step) error {
+	return status.Errorf(codes.FailedPrecondition, "%s: repeat all lookups and watch without a token; WatchPermissionSets reports the revision to start from", step.Rebuild)
 }
 
 var permissionships = [...]materialize.PermissionChange_Permissionship{

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -143,22 +144,23 @@ func serveAtVersion(t *testing.T, dir string, version int) *servertest.Harness {
 	return h
 }
 
-// TestDerivedSetsAcrossUpgrade follows guarded permissions through an upgrade and a restart. Only
-// consumers whose rows change reload, and only once.
+// TestDerivedSetsAcrossUpgrade follows guarded permissions through upgrades and restarts. Only
+// consumers whose rows change reload, and only once for each version.
 func TestDerivedSetsAcrossUpgrade(t *testing.T) {
-	switches := map[*setsConsumer]bool{
-		{permission: "guarded"}:                      false, // as `pemba sync` of 0.5.0, which would discard derived sets
-		{permission: "read", derivedSets: true}:      false,
-		{permission: "guarded", derivedSets: true}:   true,
-		{permission: "unblocked", derivedSets: true}: true,
-		{permission: "guarded", materialize: true}:   true,
+	switches := map[*setsConsumer][]int{
+		{permission: "guarded"}:                      nil, // as `pemba sync` of 0.5.0, which would discard derived sets
+		{permission: "read", derivedSets: true}:      nil,
+		{permission: "guarded", derivedSets: true}:   {9},
+		{permission: "unblocked", derivedSets: true}: {9},
+		{permission: "guarded", materialize: true}:   {9},
+		{permission: "inside", derivedSets: true}:    {9, 10},
 	}
 	dir := t.TempDir()
 	w := setsWorld{rand.New(rand.NewPCG(testenv.Seed(t), 4))}
 	h := serveAtVersion(t, dir, 8)
 	h.WriteSchema(servertest.SetsSchema)
 	h.Write("document:kept#folder@folder:kept", "document:kept#viewer@group:kept#member", "group:kept#member@user:u0",
-		"folder:kept#member@user:u0", "folder:kept#banned@user:u1")
+		"folder:kept#member@user:u0", "folder:kept#banned@user:u1", "folder:kept#parent@folder:top")
 	for range 20 {
 		h.Write(w.relationship())
 		h.Write(w.guard())
@@ -170,7 +172,7 @@ func TestDerivedSetsAcrossUpgrade(t *testing.T) {
 	for c := range switches {
 		c.load(t, h)
 	}
-	for _, version := range []int{8, 9, 9} {
+	for _, version := range []int{8, 9, 9, 10, 10} {
 		h.Stop()
 		h = serveAtVersion(t, dir, version)
 		watches := map[*setsConsumer]func(){}
@@ -178,12 +180,17 @@ func TestDerivedSetsAcrossUpgrade(t *testing.T) {
 			watches[c] = c.watch(t, h)
 		}
 		w.changeWhileWatched(t, h, watches)
-		for c, switched := range switches {
-			want := switched && version == 9
+		for c, versions := range switches {
+			reloads, _ := slices.BinarySearch(versions, version+1)
 			derived := strings.Contains(fmt.Sprint(c.rows, c.pairs), "#member__")
-			if derived != want || (c.loads == 2) != want || c.loads > 2 {
-				t.Fatalf("version %d: derived sets: %t, want %t\n%+v", version, derived, want, c)
+			if derived != (reloads > 0) || c.loads != 1+reloads {
+				t.Fatalf("version %d: derived sets: %t, want %d reloads\n%+v", version, derived, reloads, c)
 			}
+		}
+		listed, cursor := listPairs(t, materialize.NewWatchPermissionSetsServiceClient(h.Conn), func() {})
+		(&setsConsumer{permission: "guarded", pairs: listed, token: cursor.Token}).compare(t, h)
+		if strings.Contains(cursor.StartingKey, "@") != (version >= 10) { // an older member would skip rows
+			t.Errorf("version %d: the cursor has the key %s", version, cursor.StartingKey)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	materialize "github.com/authzed/authzed-go/proto/authzed/api/materialize/v0"
@@ -127,94 +126,6 @@ func (s *API) notReached(token *v1.ZedToken, err error) error {
 		}
 	}
 	return err
-}
-
-// setLister sends the rows of one call. It holds each back until the next is known,
-// since the very last one of all says so.
-type setLister struct {
-	view  *permsets.View
-	limit uint32
-	sent  uint32
-	held  *materialize.LookupPermissionSetsResponse
-	out   grpc.ServerStreamingServer[materialize.LookupPermissionSetsResponse]
-}
-
-func (l *setLister) list(cursor *materialize.Cursor) error {
-	token := wire.FromToken(l.view.Token())
-	from, skip, err := placeOfRow(cursor)
-	if err != nil {
-		return err
-	}
-	for rows, err := range l.view.Rows(l.out.Context(), from) {
-		if err != nil {
-			return err
-		}
-		for i, change := range certainRows(rows.SetRows, token) {
-			if rows.Object == from && uint32(i) < skip {
-				continue
-			}
-			if err := l.flush(); err != nil || l.sent == l.limit {
-				return err
-			}
-			l.held = &materialize.LookupPermissionSetsResponse{Change: change, Cursor: &materialize.Cursor{
-				Limit: l.limit, Token: token, StartingKey: rows.Object.String(), StartingIndex: uint32(i + 1),
-			}}
-		}
-	}
-	if l.held != nil {
-		l.held.Cursor.CompletedMembers = true
-	}
-	return l.flush()
-}
-
-func (l *setLister) flush() error {
-	if l.held == nil {
-		return nil
-	}
-	held := l.held
-	l.held = nil
-	l.sent++
-	return l.out.Send(held)
-}
-
-// placeOfRow reads where a cursor stands: at an object, after so many of its rows.
-func placeOfRow(c *materialize.Cursor) (from engine.Object, skip uint32, err error) {
-	if c == nil || c.StartingKey == "" {
-		return from, 0, nil
-	}
-	typeName, id, ok := strings.Cut(c.StartingKey, ":")
-	if !ok {
-		return from, 0, wire.InvalidCursor("the starting key of the cursor does not name an object; pass the cursor exactly as received")
-	}
-	return engine.Object{Type: typeName, ID: id}, c.StartingIndex, nil
-}
-
-// certainRows returns the certain rows of one object as what adds them, in order.
-func certainRows(rows engine.SetRows, token *v1.ZedToken) []*materialize.PermissionSetChange {
-	var out []*materialize.PermissionSetChange
-	for row, state := range rows.Members {
-		if state == engine.Yes && (row.Member.ID != engine.Wildcard || !hasExceptions(rows.Members, row)) {
-			out = append(out, memberChange(row, true, token))
-		}
-	}
-	for row, state := range rows.Links {
-		if state == engine.Yes {
-			out = append(out, linkChange(row, true, token))
-		}
-	}
-	slices.SortFunc(out, compareSetChanges)
-	return out
-}
-
-// hasExceptions reports whether anybody is not meant by a wildcard, or only on a
-// condition.
-func hasExceptions(members map[engine.MemberRow]engine.State, everybody engine.MemberRow) bool {
-	for row, state := range members {
-		if state != engine.Yes && row.Set == everybody.Set && row.Member.Type == everybody.Member.Type {
-			return true
-		}
-	}
-	return false
 }
 
 func memberChange(row engine.MemberRow, added bool, token *v1.ZedToken) *materialize.PermissionSetChange {
