@@ -4,7 +4,8 @@
 // each permission for all subjects at once, as sets (set.go). A set that several resources use,
 // or that the change cannot reach, is evaluated once while cache.go has room for it. results.go
 // compares the sets of both sides.
-// For one subject or one resource, restricted.go uses the lookups of the engine instead.
+// For one subject, restricted.go uses the lookups of the engine instead. For one resource,
+// race.go uses whichever ends first.
 //
 // Sets cannot decide two cases. If a check may fail, on a caveat, the depth limit or a cycle
 // through an exclusion, the engine is asked. If a subject is conditional on both sides, its
@@ -131,6 +132,7 @@ type run struct {
 	algebra
 	ctx              context.Context
 	lookups          context.Context // see lookupContext
+	race             *race           // nil unless all subjects of one resource are selected
 	sides            [2]*engine.Engine
 	err              error // the first failure of an evaluation
 	steps, evaluated int
@@ -154,10 +156,13 @@ type run struct {
 	work     int // reads, their entries and evaluations so far
 }
 
+func (c *Comparison) thresholds() *thresholds.Evaluator {
+	return cmp.Or(c.tuning, graph.ThresholdsOf(graph.SourceOf(c.Before.Reader)))
+}
+
 func (c *Comparison) newRun(ctx context.Context) *run {
-	tuning := cmp.Or(c.tuning, graph.ThresholdsOf(graph.SourceOf(c.Before.Reader)))
 	r := &run{
-		Comparison: c, algebra: newAlgebra(tuning.MaxToggled), ctx: ctx, sides: [2]*engine.Engine{&c.Before, &c.After},
+		Comparison: c, algebra: newAlgebra(c.thresholds().MaxToggled), ctx: ctx, sides: [2]*engine.Engine{&c.Before, &c.After},
 		slots: map[string]int{}, objects: map[engine.Object]*object{}, vertices: map[vertexKey]*vertex{},
 		cache: cache{byType: map[string]map[string]*record{}, epoch: 1},
 	}
@@ -215,9 +220,15 @@ func (c *Comparison) Run(ctx context.Context, resume engine.Object, visit func(e
 // stepsPerPause is the number of reads and checks between two pauses.
 const stepsPerPause = 32
 
-// step pauses at intervals, and fails if the comparison has to end.
+// step pauses at intervals, and fails if the comparison or the evaluation of sets has to end.
 func (r *run) step() error {
-	if r.steps++; r.steps%stepsPerPause == 0 {
+	r.steps++
+	if r.race != nil {
+		if err := r.race.keepUp(); err != nil {
+			return err
+		}
+	}
+	if r.steps%stepsPerPause == 0 {
 		return r.pause()
 	}
 	return r.ctx.Err()

@@ -111,6 +111,18 @@ func (r *run) compact() {
 	r.working = 0
 }
 
+// discard clears the failure of an evaluation, with the incomplete values that it has left. The
+// cache has none of those. Only the resource's object remains, without its cells.
+func (r *run) discard(resource *object) {
+	r.err = nil
+	r.objects = map[engine.Object]*object{}
+	r.vertices = map[vertexKey]*vertex{}
+	r.bytes = 0
+	r.working = 0
+	*resource = *r.object(resource.Object)
+	r.objects[resource.Object] = resource
+}
+
 // trim leaves half the memory for the next permission, and reports whether it dropped the objects.
 func (r *run) trim() bool {
 	limit := int(cmp.Or(r.maxKeptBytes, r.maxBytes()/2))

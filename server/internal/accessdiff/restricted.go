@@ -9,8 +9,9 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 )
 
-// Sets pay off when many resources and subjects share them. A comparison for one subject or one
-// resource asks the engine first, which reads only the smaller side of a tenant guard.
+// Sets pay off when many resources and subjects share them. A comparison for one subject asks
+// the engine first, which reads only the smaller side of a tenant guard. For one resource, its
+// lookups race the sets (race.go).
 //
 // After any error, the sets are evaluated instead: a lookup names only its first result without an
 // answer, and cannot continue beyond a limit. The differences are the same either way, except
@@ -114,25 +115,23 @@ func (r *run) continues(err error) bool {
 	return err == nil && r.err == nil && r.lookups.Err() == nil
 }
 
-// askEngine returns the outcomes on both sides, or false if the sets have to be evaluated.
+// askEngine returns the outcomes of one selected subject, or false if the sets have to be evaluated.
 func (q *question) askEngine() (sides [2]partition, ok bool) {
 	_, narrowed := q.accessible[q.target.Type]
-	oneResource := q.run.Resource.ID != ""
-	var ask func(side int) (partition, bool)
-	switch {
-	case q.Subject.ID != "" && (narrowed || oneResource):
-		ask = q.checkSubject
-	case oneResource && q.subjects.selected == everybody:
-		ask = q.lookupSubjects
-	default:
+	if q.Subject.ID == "" || !narrowed && q.run.Resource.ID == "" {
 		return sides, false
 	}
+	return q.askBothSides(q.target, q.checkSubject)
+}
+
+// askBothSides returns the outcomes on both sides, or false if one of them has no answer.
+func (r *run) askBothSides(t *target, ask func(t *target, side int) (partition, bool)) (sides [2]partition, ok bool) {
 	for side := range sides {
-		if !q.defines(side, q.target) {
+		if !r.defines(side, t) {
 			sides[side][engine.No] = everybody
 			continue
 		}
-		sides[side], ok = ask(side)
+		sides[side], ok = ask(t, side)
 		if !ok {
 			return sides, false
 		}
@@ -140,44 +139,9 @@ func (q *question) askEngine() (sides [2]partition, ok bool) {
 	return sides, true
 }
 
-func (q *question) checkSubject(side int) (p partition, ok bool) {
-	answer, err := q.sides[side].Check(q.ctx, q.Change.Resource, q.target.names[side], q.subjects.subjectOn(side, q.Subject.ID))
+func (q *question) checkSubject(t *target, side int) (p partition, ok bool) {
+	answer, err := q.sides[side].Check(q.ctx, q.Change.Resource, t.names[side], t.kind.subjectOn(side, q.Subject.ID))
 	q.fail(q.step())
-	p[answer.State] = q.subjects.selected
+	p[answer.State] = t.kind.selected
 	return p, err == nil
-}
-
-func (q *question) lookupSubjects(side int) (p partition, ok bool) {
-	e := *q.sides[side]
-	e.WildcardExceptions = true
-	name := q.target.names[side]
-	wildcard := q.subjects.subjectOn(side, engine.Wildcard)
-	// Unlike the lookup, this check fails if denials reach the depth limit.
-	others, err := e.Check(q.lookups, q.Change.Resource, name, CheckedAs(wildcard))
-	if err != nil {
-		return p, false
-	}
-	var numbers [len(p)][]uint32
-	add := func(s engine.SubjectResult) {
-		if s.ID != engine.Wildcard && s.State != others.State {
-			n, _ := q.subjects.number(s.ID)
-			numbers[s.State] = append(numbers[s.State], n)
-		}
-	}
-	for found, err := range e.LookupSubjects(q.lookups, q.Change.Resource, name, wildcard.Type, wildcard.Relation, "") {
-		if !q.continues(err) {
-			return p, false
-		}
-		add(found)
-		for _, exception := range found.Excluded {
-			add(exception)
-		}
-	}
-	named := nobody
-	for outcome := range p {
-		p[outcome] = q.setOf(numbers[outcome]...)
-		named = q.or(named, p[outcome])
-	}
-	p[others.State] = named.not()
-	return p, true
 }

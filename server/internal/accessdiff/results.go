@@ -17,13 +17,21 @@ func CheckedAs(subject engine.Subject) engine.Subject {
 
 // compareResource appends the changes of a resource.
 func (r *run) compareResource(found []Change, resource engine.Object, targets []target) ([]Change, error) {
+	if r.Resource.ID != "" && r.Subject.ID == "" {
+		r.race = r.newRace(resource, targets)
+		defer r.race.close()
+	}
 	o := r.object(resource)
 	for i := range targets {
 		if r.trim() {
 			o = r.object(resource)
 		}
 		q := question{run: r, target: &targets[i], Change: Change{Resource: resource, Permission: targets[i].Relation, subjects: targets[i].kind}}
-		q.compare(o)
+		if r.race != nil {
+			r.race.compare(&q, o, i)
+		} else {
+			q.compare(o)
+		}
 		if r.err != nil {
 			return nil, r.err
 		}
@@ -60,7 +68,14 @@ func (q *question) compare(o *object) {
 	if !ok {
 		sides, ok = q.evaluateSets(o)
 	}
-	if !ok || sides[before] == sides[after] && sides[before][engine.Conditional] == nobody && sides[before][failed] == nobody {
+	if ok {
+		q.classifyAll(sides)
+	}
+}
+
+// classifyAll adds the differences between the outcomes on both sides.
+func (q *question) classifyAll(sides [2]partition) {
+	if sides[before] == sides[after] && sides[before][engine.Conditional] == nobody && sides[before][failed] == nobody {
 		return
 	}
 	for was := range failed + 1 {
