@@ -14,32 +14,6 @@ import (
 // maxID is OpenSearch's limit for a document ID, in bytes.
 const maxID = 512
 
-// entry is one value of a field or, with except, of its notField.
-type entry struct {
-	field, name string
-	except      bool
-}
-
-// entries is the set of permission values of one document.
-type entries map[entry]bool
-
-// toward returns e with those of its differences from want applied that allow accepts.
-// A difference grants if it adds a member or removes an exception.
-func (e entries) toward(want entries, allow func(e entry, grants bool) bool) entries {
-	next := make(entries, len(want))
-	for v := range e {
-		if want[v] || !allow(v, v.except) {
-			next[v] = true
-		}
-	}
-	for v := range want {
-		if !e[v] && allow(v, !v.except) {
-			next[v] = true
-		}
-	}
-	return next
-}
-
 // collection is an index or alias, with the values that its documents must have.
 type collection struct {
 	name    string

@@ -8,7 +8,7 @@
 // OpenSearch has no transactions, and the application writes the same documents, so a stored
 // position proves nothing about them. Instead the rows are held in memory (collection.go),
 // documents that differ are marked dirty (compare.go), and they stay dirty until they are
-// written, revocations before grants (write.go).
+// written (write.go), in an order that keeps every intermediate state right (waves.go).
 package ossync
 
 import (
@@ -74,6 +74,8 @@ type Indexes struct {
 	at          setrows.Position // of the rows in memory
 	previous    position         // left by the previous process, until forgetDeleted has used it
 	checked     time.Time        // end of the last comparison; zero after a failure
+	waits       map[waiter]wait  // who was left behind by the last step
+	maxChecks   int              // checksPerStep, except in tests
 }
 
 // Open connects to OpenSearch.
@@ -82,7 +84,7 @@ func Open(ctx context.Context, c *Config) (*Indexes, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := &Indexes{Config: c, client: cl, writer: writer{id: rand.Text()}}
+	x := &Indexes{Config: c, client: cl, writer: writer{id: rand.Text()}, maxChecks: checksPerStep}
 	x.skip = func(what string) { x.log("skipped %s", what) }
 	err = x.call(ctx, http.MethodGet, "/", nil, nil)
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
@@ -228,11 +230,12 @@ func (x *Indexes) Age(ctx context.Context) (age time.Duration, ok bool, err erro
 }
 
 // step brings the indexes to the rows in memory, and stores the position. Whatever fails,
-// it writes all revocations that it can.
+// it writes the revocations that it can (hold.go).
 func (x *Indexes) step(ctx context.Context, heartbeat time.Time) (err error) {
 	defer func() {
 		if err != nil {
 			x.checked = time.Time{}
+			x.writer.mayGrant = false // a failed revocation may still arrive
 		}
 	}()
 	due := time.Since(x.checked) >= x.CheckEvery
@@ -246,11 +249,7 @@ func (x *Indexes) step(ctx context.Context, heartbeat time.Time) (err error) {
 		x.forgetDeleted(ctx)
 		x.checked = time.Now()
 	}
-	w := &flush{Indexes: x, held: map[string]bool{}, stuck: map[document]bool{}}
-	if err := cmp.Or(err, w.run(ctx, revoking)); err != nil {
-		return err
-	}
-	if err := cmp.Or(w.run(ctx, granting), w.rejected); err != nil {
+	if err := x.flush(ctx, err); err != nil {
 		return err
 	}
 	return x.commit(ctx, heartbeat)

@@ -32,6 +32,7 @@ type hit struct {
 	Routing string `json:"_routing"`
 	Source  object `json:"_source"`
 	absent  bool
+	values  entries // replace Source in a step
 }
 
 type shardCounts struct {
@@ -62,7 +63,8 @@ func (x *Indexes) refresh(ctx context.Context, c *collection) error {
 	if s := &done.Shards; err == nil && (s.Failed > 0 || s.Total > 0 && s.Successful == 0) {
 		err = s.failure("refresh", c.name)
 	}
-	c.refreshErr, c.unrefreshed = err, err != nil
+	c.refreshErr = err
+	c.unrefreshed = c.unrefreshed && err != nil
 	return err
 }
 

@@ -46,7 +46,7 @@ type writer struct {
 	id        string
 	touched   time.Time // last attempt to write the status; zero without a claim
 	mustLoad  bool
-	mayGrant  bool // the epoch has changed since the last revocation
+	mayGrant  bool // the epoch has changed since the last wave with a revocation
 	displaced int  // times since the last commit
 }
 
@@ -89,8 +89,8 @@ func (x *Indexes) writeStatus(ctx context.Context, s *storedStatus, refresh bool
 	return x.call(ctx, http.MethodPut, path, s.Source, nil)
 }
 
-// beginGrants changes the epoch if anything may have been revoked in it. Within one epoch access
-// thus grows and then shrinks, and a search cannot join a revoked entry with a later grant.
+// beginGrants changes the epoch if anything may have been revoked in it. Within one epoch, no grant
+// thus follows the revocation of an earlier wave, and a search cannot join the two.
 func (x *Indexes) beginGrants(ctx context.Context, s *storedStatus) error {
 	if x.writer.mayGrant || !s.Found { // commit must notice a lost status
 		return nil

@@ -27,14 +27,15 @@ func (x *Indexes) Verify(ctx context.Context, at setrows.Position, differs func(
 	}
 	different := false
 	check := func(c *collection, id string, is entries) {
-		want, reported := c.want(id), map[setrows.Key]bool{}
-		is.toward(want, func(e entry, _ bool) bool {
+		want := c.want(id)
+		reported := map[setrows.Key]bool{}
+		for e := range is.differences(want) {
 			if key := x.keyOf(c, id, e); !reported[key] {
-				reported[key], different = true, true
+				reported[key] = true
+				different = true
 				differs(key, is.describe(e), want.describe(e))
 			}
-			return false
-		})
+		}
 		delete(c.dirty, id)
 	}
 	if err := x.readAll(ctx, all, check); err != nil {

@@ -5,248 +5,325 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
+	"time"
 
 	"github.com/pemba-authz/pemba/internal/retry"
 )
 
-// phase is one pass over the dirty documents. While revoking, access only shrinks. Granting
-// begins once that is searchable, so access then stays within that of the new revision.
-type phase bool
-
-const (
-	revoking phase = false
-	granting phase = true
-)
-
-type document struct{ index, id, routing string }
-
-func (h *hit) document() document { return document{h.Index, h.ID, h.Routing} }
-
-// flush writes the dirty documents of one step.
+// flush writes the dirty documents of one step, in the waves of waves.go.
 type flush struct {
 	*Indexes
-	rejected error             // the first revocation that OpenSearch rejected permanently
-	stuck    map[document]bool // documents with such a revocation
-	held     map[string]bool   // sets in those revocations: a grant to one would reach the wrong subjects
+	*schedule
+	holds
+	began time.Time
+
+	failed    error // the first failure that is not a rejection
+	rejected  error // the first revocation that OpenSearch rejected permanently
+	displaced bool
+	revoked   bool // in this wave
+	forcing   bool // the waves are over, and overdue documents get their revocations
 }
 
-// change is one item of a bulk request.
-type change struct {
-	*hit
-	values entries // nil deletes the document
-	err    error
+// flush brings the dirty documents to the rows. compared is the error of the preceding comparison.
+func (x *Indexes) flush(ctx context.Context, compared error) error {
+	w := &flush{
+		Indexes: x, schedule: newSchedule(x.collections, x.collections.named(x.subjects()), x.maxChecks), began: time.Now(),
+		holds: holds{
+			noGrants: compared != nil, checks: checksPerStep,
+			blind: map[*collection]bool{}, links: map[string]bool{}, members: map[string]bool{}, wildcards: map[string]*move{},
+		},
+	}
+	w.fail(compared)
+	w.survey(ctx)
+	w.arrange(w.collections)
+	for _, v := range waves() {
+		w.run(ctx, v)
+	}
+	if w.failed != nil || w.rejected != nil {
+		w.forcing = true
+		for _, k := range []kind{ofSubjects, ofWildcards, ofDocuments} {
+			w.run(ctx, wave{k, w.forced})
+		}
+	}
+	w.dropPlaceholders(ctx)
+	w.settle()
+	return cmp.Or(w.failed, w.rejected)
 }
 
-// run continues after a failure, so that one shard or index does not hold up the others.
-func (w *flush) run(ctx context.Context, p phase) (failed error) {
+func (w *flush) fail(err error) {
+	w.failed = cmp.Or(w.failed, err)
+	w.displaced = w.displaced || errors.Is(err, errDisplaced)
+}
+
+// batches calls f for parts of some moves. It continues after a failure, so that one shard does not
+// hold up the others. It returns the moves that it did not try, as they would fail alike.
+func (w *flush) batches(ctx context.Context, c *collection, moves []*move, f func([]*move) error) []*move {
+	slices.SortFunc(moves, func(a, b *move) int { return cmp.Compare(a.id, b.id) })
+	for len(moves) > 0 && !w.displaced {
+		n := min(len(moves), batchSize)
+		err := f(moves[:n])
+		moves = moves[n:]
+		w.fail(err)
+		w.fail(w.keepAlive(ctx))
+		if _, unreachable := errors.AsType[*url.Error](err); unreachable && c.refreshErr == nil {
+			break
+		}
+	}
+	return moves
+}
+
+// survey reads the old state.
+func (w *flush) survey(ctx context.Context) {
+	w.refreshAll(ctx)
 	for _, c := range w.collections {
 		if len(c.indexes) == 0 { // once it exists, it is compared in full
 			clear(c.dirty)
-			continue
 		}
-		for ids := range slices.Chunk(slices.Sorted(maps.Keys(c.dirty)), batchSize) {
-			loop := retry.Loop{MaxAttempts: 1 + retries, Retryable: contended}
-			err := loop.Run(ctx, func() error { return w.batch(ctx, c, ids, p, loop.Failures()) })
-			failed = cmp.Or(failed, err)
-			if _, unreachable := errors.AsType[*url.Error](err); unreachable && c.refreshErr == nil || errors.Is(err, errDisplaced) {
-				break
-			}
+		if c.compared.IsZero() && (c.own || len(c.indexes) > 0) {
+			w.markBlind(c)
 		}
-		if c.unrefreshed && !c.own { // terms lookups read in real time
-			failed = cmp.Or(failed, w.refresh(ctx, c))
+		var moves []*move
+		for id := range c.dirty {
+			moves = append(moves, w.include(c, id))
 		}
-		if len(c.dirty) == 0 {
-			c.dirty = map[string]bool{} // a map that was large stays slow to iterate
+		for _, m := range w.batches(ctx, c, moves, func(part []*move) error { return w.read(ctx, c, part) }) {
+			m.copies = nil
+			w.markUnread(m)
 		}
 	}
-	return failed
+}
+
+// read replaces the copies of some moves with those that OpenSearch has now.
+func (w *flush) read(ctx context.Context, c *collection, moves []*move) error {
+	ids := make([]string, len(moves))
+	for i, m := range moves {
+		ids[i] = m.id
+		m.copies = nil
+		m.outdated = false
+	}
+	hits, err := w.fetch(ctx, c, ids)
+	answered := map[string]bool{}
+	for _, h := range hits {
+		m := w.moves[c][h.ID]
+		answered[h.ID] = true
+		h.values = c.decode(h.Source)
+		h.Source = nil
+		switch {
+		case h.absent && !c.own && !(w.creates(c) && c.create[h.ID]):
+		case len(h.values) == 0 && c.mapped != nil && !c.mapped[h.Index]: // a write would map the fields as text
+			m.unmapped = true
+		default:
+			m.copies = append(m.copies, h)
+		}
+	}
+	for _, m := range moves {
+		if err != nil && (!c.direct() || !answered[m.id]) {
+			w.markUnread(m)
+		}
+	}
+	return err
+}
+
+// refreshAll makes all writes searchable. Terms lookups read in real time, and need no refresh.
+func (w *flush) refreshAll(ctx context.Context) {
+	for _, c := range w.collections {
+		if !c.unrefreshed || c.own {
+			continue
+		}
+		if err := w.refresh(ctx, c); err != nil {
+			w.fail(err)
+			w.markBlind(c)
+		}
+	}
+}
+
+// run writes one wave.
+func (w *flush) run(ctx context.Context, v wave) {
+	for _, c := range w.collections {
+		var due []*move
+		for _, m := range w.moves[c] {
+			if w.due(m, v) {
+				due = append(due, m)
+			}
+		}
+		for _, m := range w.batches(ctx, c, due, func(part []*move) error { return w.batch(ctx, c, part, v) }) {
+			w.stick(m)
+		}
+	}
+	w.refreshAll(ctx)
+	if w.revoked {
+		w.writer.mayGrant = false
+		w.revoked = false
+	}
+}
+
+// due reports whether a wave has something to write for a move.
+func (w *flush) due(m *move, v wave) bool {
+	return m.kind == v.kind && m.stuck == w.forcing &&
+		slices.ContainsFunc(m.copies, func(h *hit) bool { return !h.values.equal(v.value(m, h)) })
 }
 
 func contended(err error) bool {
 	return statusOf(err) == http.StatusConflict || statusOf(err) == http.StatusTooManyRequests
 }
 
-// batch writes one phase of some documents, and marks as clean those that need nothing more.
-func (w *flush) batch(ctx context.Context, c *collection, ids []string, p phase, attempt int) error {
-	hits, unread := w.fetch(ctx, c, ids)
-	changes, pending := w.changes(c, hits, p)
-	if p == granting && unread == nil {
-		var err error
-		if changes, err = w.dropPlaceholders(ctx, c, hits, changes); err != nil {
-			return err
+// batch writes a wave for some moves, and takes those that fail out of the step.
+func (w *flush) batch(ctx context.Context, c *collection, moves []*move, v wave) (failed error) {
+	var changes []*change
+	loop := retry.Loop{MaxAttempts: 1 + retries, Retryable: contended}
+	err := loop.Run(ctx, func() error {
+		failed = cmp.Or(failed, w.reread(ctx, c, moves, v))
+		changes = w.changes(moves, v)
+		if err := w.begin(ctx, changes); err != nil {
+			// The epoch cannot change, which stops only grants.
+			failed = cmp.Or(failed, err)
+			w.noGrants = true
+			changes = w.changes(moves, v)
+		}
+		// The last attempt is unconditional, so that a busy document cannot starve a revocation.
+		return w.write(ctx, c, changes, loop.Failures() < retries)
+	})
+	for _, ch := range changes {
+		if ch.err != nil {
+			w.giveUp(ch)
 		}
 	}
-	if len(changes) > 0 {
-		s, err := w.ownStatus(ctx)
-		if p == revoking {
-			w.writer.mayGrant = false
-		} else if err == nil {
+	return cmp.Or(err, failed)
+}
+
+// reread reads the documents whose versions are unknown, so that their writes are conditional.
+func (w *flush) reread(ctx context.Context, c *collection, moves []*move, v wave) error {
+	outdated := slices.DeleteFunc(slices.Clone(moves), func(m *move) bool { return !m.outdated || !w.due(m, v) })
+	if len(outdated) == 0 {
+		return nil
+	}
+	err := w.read(ctx, c, outdated)
+	w.fail(err)
+	return err
+}
+
+// changes returns the writes of a wave, except those that are held back.
+func (w *flush) changes(moves []*move, v wave) (changes []*change) {
+	for _, m := range moves {
+		if !w.due(m, v) {
+			continue
+		}
+		var own []*change
+		for _, h := range m.copies {
+			next := v.value(m, h)
+			if next == nil { // which would delete the document
+				next = entries{}
+			}
+			if !next.equal(h.values) {
+				own = append(own, &change{hit: h, move: m, next: next})
+			}
+		}
+		if w.displaced || !w.forcing && slices.ContainsFunc(own, func(ch *change) bool { return w.held(m, ch.hit, ch.next) }) {
+			w.stick(m)
+		} else {
+			changes = append(changes, own...)
+		}
+	}
+	return changes
+}
+
+// begin checks that this process is still the writer, and changes the epoch if grants need that.
+func (w *flush) begin(ctx context.Context, changes []*change) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	grants := false
+	for _, ch := range changes {
+		widens, narrows := ch.move.effect(ch.hit, ch.next)
+		grants = grants || widens
+		w.revoked = w.revoked || narrows
+	}
+	s, err := w.ownStatus(ctx)
+	if err == nil {
+		w.stale = w.began.Sub(s.Source.Heartbeat) > patience
+		if grants {
 			err = w.beginGrants(ctx, &s)
 		}
-		if errors.Is(err, errDisplaced) || err != nil && p == granting {
-			return err
-		}
-		c.unrefreshed = true
-		// The last attempt is unconditional, so that a busy document cannot starve a revocation.
-		w.bulk(ctx, c, changes, attempt < retries)
 	}
-	failed, refused := unread, map[string]bool{}
+	if !grants && !errors.Is(err, errDisplaced) { // commit meets the failure again
+		return nil
+	}
+	w.fail(err)
+	return err
+}
+
+// write sends changes, and returns the first failure that may be transient.
+func (w *flush) write(ctx context.Context, c *collection, changes []*change, conditional bool) (failed error) {
+	if len(changes) == 0 {
+		return nil
+	}
+	c.unrefreshed = true
+	w.bulk(ctx, c, changes, conditional)
 	for _, ch := range changes {
-		switch {
-		case ch.err == nil:
-		case Lost(ch.err) || !errors.Is(ch.err, errItem):
-			failed, pending[ch.ID] = cmp.Or(failed, ch.err), true
-		case p == revoking:
-			w.hold(c, ch)
-			pending[ch.ID] = true
-		default:
-			if !c.refused[ch.ID] {
-				w.skip(fmt.Sprintf("a grant, which will be retried: %v", ch.err))
+		ch.move.outdated = true
+		if ch.err == nil {
+			ch.values = ch.next
+			ch.absent = false
+			delete(c.create, ch.ID)
+			continue
+		}
+		ch.move.attempted = append(ch.move.attempted, ch.next)
+		if !rejection(ch.err) {
+			failed = cmp.Or(failed, ch.err)
+		}
+	}
+	return failed
+}
+
+// rejection reports whether one document has refused a write, and will do so again.
+func rejection(err error) bool { return errors.Is(err, errItem) && !Lost(err) }
+
+// giveUp handles a write that has failed for this step.
+func (w *flush) giveUp(ch *change) {
+	m := ch.move
+	m.failed = true
+	_, revokes := m.effect(ch.hit, m.want)
+	if m.c.own { // a copy of a public set needs its exceptions
+		_, excepts := m.effect(ch.hit, m.bridged())
+		revokes = revokes || excepts
+	}
+	switch {
+	case !rejection(ch.err):
+		w.fail(ch.err)
+	case revokes:
+		w.rejected = cmp.Or(w.rejected, fmt.Errorf("a revocation was rejected, so the indexes are stale: %w", ch.err))
+	default: // its other copies go on
+		w.refuse(m, ch.err)
+		m.copies = slices.DeleteFunc(m.copies, func(h *hit) bool { return h == ch.hit })
+		return
+	}
+	w.stick(m)
+}
+
+// refuse skips a grant. The document grants too little, which endangers no other.
+func (w *flush) refuse(m *move, err error) {
+	if !m.c.refused[m.id] {
+		w.skip(fmt.Sprintf("a grant, which will be retried: %v", err))
+	}
+	m.c.refused[m.id] = true
+	m.refused = true
+}
+
+// settle marks as clean the documents that need nothing more.
+func (w *flush) settle() {
+	for c, moves := range w.moves {
+		c.dirty = map[string]bool{} // a map that was large stays slow to iterate
+		for id, m := range moves {
+			if m.stuck || m.unread || m.unmapped {
+				c.dirty[id] = true
+			} else if !m.refused {
+				delete(c.refused, id)
+				delete(c.create, id)
 			}
-			c.refused[ch.ID], refused[ch.ID] = true, true
 		}
 	}
-	for _, id := range ids {
-		if unread != nil || pending[id] {
-			continue
-		}
-		if delete(c.dirty, id); !refused[id] {
-			delete(c.refused, id)
-			delete(c.create, id)
-		}
-	}
-	return cmp.Or(w.keepAlive(ctx), failed)
-}
-
-// changes returns the writes of a phase, and the IDs that will still differ after them.
-func (w *flush) changes(c *collection, hits []*hit, p phase) (changes []*change, pending map[string]bool) {
-	pending = map[string]bool{}
-	for _, h := range hits {
-		if h.absent && !c.own {
-			// A missing document grants nothing, whereas a missing subject lacks its exceptions.
-			if may := w.creates(c) && c.create[h.ID]; !may || p == revoking {
-				pending[h.ID] = may
-				continue
-			}
-		}
-		is, want, stuck := c.decode(h.Source), c.want(h.ID), w.stuck[h.document()]
-		if len(is) == 0 && c.mapped != nil && !c.mapped[h.Index] { // a write would map the fields as text
-			pending[h.ID] = true
-			continue
-		}
-		next := is.toward(want, func(e entry, grants bool) bool { return !stuck && (!grants || p == granting && !w.held[e.name]) })
-		if !maps.Equal(next, want) {
-			pending[h.ID] = true
-		}
-		if !maps.Equal(next, is) {
-			changes = append(changes, &change{hit: h, values: next})
-		}
-	}
-	return changes, pending
-}
-
-// hold records a rejected revocation. Grants that cannot combine with it go on.
-func (w *flush) hold(c *collection, ch *change) {
-	w.stuck[ch.document()] = true
-	w.rejected = cmp.Or(w.rejected, fmt.Errorf("a revocation was rejected, so the indexes are stale: %w", ch.err))
-	c.decode(ch.Source).toward(ch.values, func(e entry, _ bool) bool {
-		w.held[e.name] = strings.Contains(e.name, "#")
-		return false
-	})
-}
-
-// dropPlaceholders deletes documents that have only permission fields, if the application
-// has written the same ID to another shard or index.
-func (w *flush) dropPlaceholders(ctx context.Context, c *collection, hits []*hit, changes []*change) ([]*change, error) {
-	var repeated []string
-	copies := map[string]int{}
-	for _, h := range hits {
-		if copies[h.ID]++; copies[h.ID] == 2 {
-			repeated = append(repeated, h.ID)
-		}
-	}
-	if repeated == nil {
-		return changes, nil
-	}
-	empty, written := map[document]*hit{}, map[string]bool{}
-	err := w.scan(ctx, c, search{query: idsQuery(repeated), whole: true}, func(h *hit) {
-		for _, field := range c.sourceFields() {
-			delete(h.Source, field)
-		}
-		if len(h.Source) > 0 {
-			written[h.ID] = true
-		} else if h.Routing == "" {
-			empty[h.document()] = h
-		}
-	})
-	changes = slices.DeleteFunc(changes, func(ch *change) bool { return written[ch.ID] && empty[ch.document()] != nil })
-	for _, h := range empty {
-		if written[h.ID] {
-			changes = append(changes, &change{hit: h})
-		}
-	}
-	return changes, err
-}
-
-// errItem marks the failure of one document, as opposed to that of its request.
-var errItem = errors.New("cannot write")
-
-func (ch *change) lines(c *collection, conditional bool) lines {
-	target := object{"_index": ch.Index, "_id": ch.ID}
-	if ch.Routing != "" {
-		target["routing"] = ch.Routing
-	}
-	if ch.values == nil || conditional && ch.Term > 0 {
-		target["if_seq_no"], target["if_primary_term"] = ch.SeqNo, ch.Term
-	} else {
-		target["retry_on_conflict"] = 10
-	}
-	if ch.values == nil {
-		return lines{object{"delete": target}}
-	}
-	return lines{object{"update": target}, object{"doc": c.encode(ch.values), "doc_as_upsert": ch.absent}}
-}
-
-// bulk sends changes, and sets the err of each.
-func (x *Indexes) bulk(ctx context.Context, c *collection, changes []*change, conditional bool) {
-	var body lines
-	for _, ch := range changes {
-		body = append(body, ch.lines(c, conditional)...)
-	}
-	type result struct {
-		Status int
-		Error  cause
-	}
-	var done struct {
-		Items []struct{ Update, Delete result }
-	}
-	err := x.send(ctx, http.MethodPost, "/_bulk?timeout="+shardTimeout.String(), body, &done)
-	if half := len(changes) / 2; statusOf(err) == http.StatusRequestEntityTooLarge {
-		if half > 0 {
-			x.bulk(ctx, c, changes[:half], conditional)
-			x.bulk(ctx, c, changes[half:], conditional)
-			return
-		}
-		err = fmt.Errorf("%w %s in %s: %w", errItem, changes[0].ID, changes[0].Index, err)
-	}
-	if err == nil && len(done.Items) != len(changes) {
-		err = fmt.Errorf("%w: %d results for %d writes to %s", errIncomplete, len(done.Items), len(changes), c.name)
-	}
-	for i, ch := range changes {
-		if ch.err = err; err != nil {
-			continue
-		}
-		r := cmp.Or(done.Items[i].Update, done.Items[i].Delete)
-		if r.Status == http.StatusNotFound { // deleted since it was read
-			r.Status = http.StatusConflict
-		}
-		if r.Status != http.StatusOK && r.Status != http.StatusCreated {
-			ch.err = fmt.Errorf("%w %s in %s: %w", errItem, ch.ID, ch.Index, &responseError{r.Status, r.Error})
-		}
-	}
+	w.noteWaits()
 }
