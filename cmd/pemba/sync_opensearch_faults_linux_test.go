@@ -52,10 +52,11 @@ type searchGate struct {
 	countdown int // steps until the fault
 	lasts     int // steps that it lasts, if it is transient
 	victim    string
+	skipped   bool // a victim's grant may be missing, until the next exact state
 	states    int
 
 	entries   map[string][]string // as last written, by index, ID and field
-	revokedIn string              // the epoch of the last revocation
+	revokedIn map[string]string   // the epoch of the last revocation in documents, subjects and the wildcard
 }
 
 func (g *searchGate) locked(f func()) {
@@ -72,8 +73,8 @@ func (g *searchGate) wait(what string, holds func() bool) {
 	})
 }
 
-// check demands that users find only what some revision since the stored one allows and,
-// when a position has just been stored, exactly what that revision allows.
+// check demands that users find what all revisions since the stored one allow, only what one of
+// them allows and, when a position has just been stored, exactly what that revision allows.
 func (g *searchGate) check(after string, exact bool) {
 	g.states++
 	found := map[string]bool{}
@@ -86,12 +87,19 @@ func (g *searchGate) check(after string, exact bool) {
 			}
 		}
 	}
+	g.skipped = g.skipped && !exact
+	for pair := range g.truth[g.stored] {
+		revoked := slices.ContainsFunc(slices.Collect(maps.Values(g.truth)), func(allowed map[string]bool) bool { return !allowed[pair] })
+		if !found[pair] && !revoked && !g.skipped {
+			g.Errorf("after %s: %s is not found, which all revisions from %d to %d allow", after, pair, g.stored, g.head)
+		}
+	}
 	if exact && !maps.Equal(found, g.truth[g.stored]) {
 		g.Errorf("revision %d is stored with %v, want %v; relationships: %v", g.stored, found, g.truth[g.stored], g.present)
 	}
 }
 
-// checkEpoch demands that no grant follows a revocation within one epoch.
+// checkEpoch demands that within one epoch no grant follows a revocation that a search reads separately.
 func (g *searchGate) checkEpoch(action, body string) {
 	var u struct {
 		Update  object
@@ -103,6 +111,13 @@ func (g *searchGate) checkEpoch(action, body string) {
 	}
 	if g.entries == nil {
 		g.entries = map[string][]string{}
+		g.revokedIn = map[string]string{}
+	}
+	part := "documents"
+	if u.Update["_id"] == "user:*" {
+		part = "the wildcard"
+	} else if u.Update["_index"] == g.index+"-subjects" {
+		part = "subjects"
 	}
 	epoch := g.epoch()
 	exceeds := func(a, b []string) bool {
@@ -114,11 +129,14 @@ func (g *searchGate) checkEpoch(action, body string) {
 		if strings.HasSuffix(field, "_not") {
 			grants, revokes = revokes, grants
 		}
-		if g.entries[key] = names; grants && epoch == g.revokedIn {
-			g.Errorf("%s: a grant follows a revocation in epoch %q", key, epoch)
+		g.entries[key] = names
+		for other, revoked := range g.revokedIn {
+			if grants && other != part && revoked == epoch {
+				g.Errorf("%s: a grant follows a revocation in %s in epoch %q", key, other, epoch)
+			}
 		}
-		if revokes && (!u.Created || u.Update["_index"] == g.index+"-subjects") {
-			g.revokedIn = epoch
+		if revokes && (!u.Created || part != "documents") {
+			g.revokedIn[part] = epoch
 		}
 	}
 }
@@ -190,6 +208,7 @@ func (g *searchGate) bulk(call, body string) object {
 		fault := g.step()
 		if id, _, _ := strings.Cut(updates[i][0], ","); fault == searchRejected && g.victim == "" {
 			g.victim = id
+			g.skipped = true
 		} else if fault == searchRejected && g.victim != id {
 			fault = ""
 		}
@@ -294,17 +313,13 @@ func searchUnderFaults(w *searchWorld, stride int, faults ...searchFault) {
 	stop := g.launch()
 	round := 0
 	g.wait("the rows are loaded", func() bool { return g.stored == g.head })
-	views := []string{
-		"viewer + folder->view", "viewer & folder->view", "folder->view + (viewer - banned)", "(viewer + folder->view) - banned",
-		"viewer - folder->banned", "viewer - folder->view",
-	}
 	for _, rebuild := range []bool{false, true} {
 		for step, unreached := 0, 0; unreached < 3 && !w.Failed(); step, round = step+stride, round+1 {
 			fault, picked := faults[round%len(faults)], g.pick()
 			g.locked(func() {
 				g.fault, g.countdown, g.lasts = fault, step, 1+3*g.source.IntN(2)
 				if rebuild {
-					g.pemba.Load(searchSchema(views[round%len(views)]))
+					g.pemba.Load(searchSchema(randomView(g.source, 1+round%3)))
 					g.record()
 				}
 				g.toggle(picked)
@@ -333,6 +348,14 @@ func searchUnderFaults(w *searchWorld, stride int, faults ...searchFault) {
 	w.Logf("%d rounds, %d states", round, g.states)
 }
 
+// randomView returns an expression for searchSchema. Restrictions by an arrow give derived sets.
+func randomView(r *rand.Rand, depth int) string {
+	if depth == 0 {
+		return []string{"viewer", "viewer", "folder->view", "folder->view", "folder->banned", "banned"}[r.IntN(6)]
+	}
+	return fmt.Sprintf("(%s %c %s)", randomView(r, depth-1), "++-&"[r.IntN(4)], randomView(r, r.IntN(depth)))
+}
+
 func allSearchFaults() []searchFault {
 	return []searchFault{searchKilled, searchUnheard, searchThrottled, searchPartial, searchRejected}
 }
@@ -342,6 +365,14 @@ func (w *searchWorld) plainDocuments() {
 	for d := range 6 {
 		w.do(fmt.Sprint("PUT /DOCS/_doc/d", d), `{"title":"Plan"}`)
 	}
+}
+
+// TestOpenSearchKills is the part of TestOpenSearchFaults that waits for no reconnection.
+func TestOpenSearchKills(t *testing.T) {
+	t.Parallel()
+	w := newSearchWorld(t, startSearchStandIn(t))
+	w.plainDocuments()
+	searchUnderFaults(w, 5, searchKilled)
 }
 
 func TestOpenSearchFaults(t *testing.T) {

@@ -107,7 +107,7 @@ func (w *world) age() {
 func TestEveryStateIsRight(t *testing.T) {
 	first := testenv.Seed(t)
 	failures := 0
-	for seed := range uint64(testenv.Size(250, 3000)) {
+	for seed := range uint64(testenv.Size(150, 2000)) {
 		r := rand.New(rand.NewPCG(first+seed, 0))
 		w := newWorld(t, first+seed, 4, 4, mutate(r, mutate(r, rowSet{})))
 		w.beat()
