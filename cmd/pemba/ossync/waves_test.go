@@ -209,13 +209,16 @@ func TestRequests(t *testing.T) {
 func TestKillsDoNotPileUpCopies(t *testing.T) {
 	w := newWorld(t, 1, 2, 2, rowsOf("A>u0 A>u1 d0>A"))
 	w.checks = -100
+	killed := false
 	w.fault = func(call, index, _ string) int {
-		if call == "update" && index == documentIndex {
+		killed = killed || call == "update" && index == documentIndex
+		if killed {
 			return http.StatusServiceUnavailable
 		}
 		return 0
 	}
 	for i := range 5 {
+		killed = false
 		if w.restart(rowsOf("A>u0 d0>A d0>u1"+many(1+i, "A>uN"))) == nil {
 			t.Fatal("the step has succeeded")
 		}
