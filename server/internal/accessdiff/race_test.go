@@ -63,8 +63,9 @@ func sharedPlan(viewers, members, permissions int, more ...string) (*Comparison,
 }
 
 func TestRaceReadsLittleMoreThanSets(t *testing.T) {
-	for _, permissions := range []int{1, 8} {
-		c, reader := sharedPlan(2000, 2000, permissions)
+	// With 30 viewers, the lookups of one permission are cheaper than the sets, but not those of all.
+	for permissions, viewers := range map[int]int{1: 2000, 8: 2000, 40: 30} {
+		c, reader := sharedPlan(viewers, 3000, permissions)
 		want := collect(t.Context(), t, c)
 		complete := reader.reads
 		c.Resource = sharedDoc
@@ -131,6 +132,25 @@ func TestRaceDiscardsAbandonedSets(t *testing.T) {
 	c.tuning = &thresholds.Evaluator{MaxToggled: 1}
 	if got := collect(t.Context(), t, c); len(got) != 3002 || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %d differences, want the %d of the complete comparison", len(got), len(want))
+	}
+}
+
+func TestRaceDiscardsAbandonedSummaries(t *testing.T) {
+	c, _ := sharedPlan(1, 1000, 1)
+	c.Subject.Type = "user"
+	c.Before.Pause = func(context.Context) error { return errLookupsWon }
+	r := c.newRun(t.Context())
+	r.findKinds()
+	target := &r.targets()[0][0]
+	q := question{run: r, target: target, Change: Change{Resource: sharedDoc, subjects: target.kind}}
+	q.below(forMembers)
+	if !errors.Is(r.err, errLookupsWon) {
+		t.Fatalf("got %v, want an abandoned summary", r.err)
+	}
+	c.Before.Pause = nil
+	r.discard(r.object(sharedDoc))
+	if got := q.below(forMembers).subjects.listed.len(); got != 1001 {
+		t.Errorf("got %d subjects, want 1001", got)
 	}
 }
 
