@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/importstate"
+	"github.com/pemba-authz/pemba/internal/followed"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -134,25 +134,18 @@ func (e *WildcardError) Error() string {
 		e.Permission, e.Relation, e.Permission.SubjectType, e.Permission)
 }
 
-// relation returns the permission's relation in a schema, and the type of its subjects.
+// relation returns the permission's relation in a schema and the type of its subjects, or
+// why it has no rows.
 func (p Permission) relation(s *schema.Schema) (*schema.Relation, *schema.Type, error) {
-	r, err := engine.Resolve(s, p.ResourceType, p.Permission)
-	if err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", p, err)
+	r, t, err := followed.Resolve(s, p.ResourceType, p.Permission, p.SubjectType)
+	if err != nil && !followed.IsEmpty(err) {
+		err = fmt.Errorf("%s: %w", p, err)
 	}
-	t := s.Type(p.SubjectType)
-	if t == nil {
-		return nil, nil, fmt.Errorf("%s: %w", p, &engine.UnknownTypeError{Type: p.SubjectType})
-	}
-	// A suspended permission has no rows. An error would stop its copies, with their old rows.
-	if !r.ReachesType(t) && s.Type(importstate.CopyInProgress) == nil && s.Type(importstate.WriteInProgress) == nil {
-		return nil, nil, fmt.Errorf("%s can never contain a %s: no relation on any path allows one", r, p.SubjectType)
-	}
-	return r, t, nil
+	return r, t, err
 }
 
-// Check returns an error if the list cannot be followed with a schema. An entry must have
-// Wildcards set if its permission can hold a wildcard.
+// Check returns an error if the entries of the list cannot be selected for the first time with
+// a schema. An entry must have Wildcards set if its permission can hold a wildcard.
 func (l List) Check(s *schema.Schema) error {
 	var faults []error
 	for _, p := range l {
@@ -162,16 +155,19 @@ func (l List) Check(s *schema.Schema) error {
 				err = &WildcardError{p, from.String()}
 			}
 		}
-		faults = append(faults, err)
+		faults = append(faults, followed.Refusal(s, err))
 	}
 	return errors.Join(faults...)
 }
 
-// Known returns an error if a schema does not have all permissions in the list.
+// Known returns an error if a schema does not have all permissions in the list. It accepts
+// one that nobody can have.
 func (l List) Known(s *schema.Schema) error {
-	faults := make([]error, len(l))
-	for i, p := range l {
-		_, _, faults[i] = p.relation(s)
+	var faults []error
+	for _, p := range l {
+		if _, _, err := p.relation(s); !followed.IsEmpty(err) {
+			faults = append(faults, err)
+		}
 	}
 	return errors.Join(faults...)
 }
@@ -182,7 +178,7 @@ func (l List) Known(s *schema.Schema) error {
 func (p Permission) Resolved(s *schema.Schema) ([]string, error) {
 	r, _, err := p.relation(s)
 	if err != nil {
-		return nil, err
+		return nil, followed.Refusal(s, err)
 	}
 	var out []string
 	for _, below := range engine.MadeOf(r) {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"reflect"
+	"regexp"
 	"testing"
 	"time"
 
@@ -19,7 +20,8 @@ import (
 var stepWorlds = flag.Uint64("worlds", 25, "random worlds of TestStepsOfManyRevisions")
 
 // TestStepsOfManyRevisions writes and deletes the same few relationships several times
-// within each step. The rows that the steps lead to must be those of a new view.
+// within each step, and sets permissions to nil and back. The rows that the steps lead to
+// must be those of a new view.
 func TestStepsOfManyRevisions(t *testing.T) {
 	changed := 0
 	for seed := range *stepWorlds {
@@ -33,16 +35,23 @@ func TestStepsOfManyRevisions(t *testing.T) {
 func stepThrough(t *testing.T, w enginetest.World) (changed int) {
 	f, write, end := followWorld(t, w)
 	defer end()
-	rows, random := freshRows(t, f), rand.New(rand.NewPCG(w.Seed, 2))
+	rows := freshRows(t, f)
+	random := rand.New(rand.NewPCG(w.Seed, 2))
 	for range min(8, len(w.Relationships)) {
 		few := w.Relationships[random.IntN(len(w.Relationships)):]
 		for range 1 + random.IntN(5) {
 			op := []store.Op{store.Touch, store.Delete}[random.IntN(2)]
 			write(store.Transaction{Updates: updates(op, few[random.IntN(min(2, len(few))):][:1])})
 		}
+		for range random.IntN(5) - 2 {
+			write(store.Transaction{Schema: new(drawSchema(w.Schema, random))})
+		}
 		step, err := f.Next(t.Context(), time.Minute)
 		if err != nil {
 			t.Fatalf("%v\n%s", err, w)
+		}
+		if step.Rebuild != "" {
+			rows = freshRows(t, f)
 		}
 		rows.Apply(step.Changes)
 		changed += step.Changes.Len()
@@ -51,6 +60,19 @@ func stepThrough(t *testing.T, w enginetest.World) (changed int) {
 		}
 	}
 	return changed
+}
+
+var permissionLine = regexp.MustCompile(`(?m)^(\s*permission [^=]+=).*$`)
+
+// drawSchema returns a schema with none, some or all of its permissions set to nil.
+func drawSchema(text string, random *rand.Rand) string {
+	share := random.IntN(4)
+	return permissionLine.ReplaceAllStringFunc(text, func(line string) string {
+		if random.IntN(3) < share {
+			return permissionLine.ReplaceAllString(line, "$1 nil")
+		}
+		return line
+	})
 }
 
 // freshRows reads all rows at the follower's revision through a view of its own.

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/permsets"
@@ -43,16 +44,51 @@ func (s *API) permissionSets() *permsets.Source {
 	}
 }
 
-// followed returns why the list of a view cannot be served where wildcards have to be
-// known, nil if it can.
-func followed(v *permsets.View) error {
+// requireList fails if nothing is followed. No schema makes it fail: a client that gets an
+// error keeps its old rows, including those that were revoked.
+func requireList(v *permsets.View) error {
 	if len(v.List) == 0 {
 		return status.Error(codes.FailedPrecondition, permsets.ErrNothing.Error())
 	}
-	if err := v.List.Check(v.Schema); err != nil {
-		return status.Error(codes.FailedPrecondition, err.Error())
-	}
 	return nil
+}
+
+// unconfirmedWildcards returns the entries that have gained a wildcard since they were added
+// without Wildcards.
+func unconfirmedWildcards(list permsets.List, s *schema.Schema) permsets.List {
+	return slices.DeleteFunc(slices.Clone(list), func(p permsets.Permission) bool {
+		_, unconfirmed := errors.AsType[*permsets.WildcardError](permsets.List{p}.Check(s))
+		return !unconfirmed
+	})
+}
+
+// withheldWildcards are the subject types whose member * is not sent, because no entry confirms
+// that clients handle it. Omitting a row only denies. The types change only with a rebuild.
+type withheldWildcards map[string]bool
+
+func withheldIn(v *permsets.View) withheldWildcards {
+	types := withheldWildcards{}
+	for _, p := range unconfirmedWildcards(v.List, v.Schema) {
+		types[p.SubjectType] = true
+	}
+	for _, p := range v.List {
+		if p.Wildcards {
+			delete(types, p.SubjectType)
+		}
+	}
+	return types
+}
+
+func (types withheldWildcards) has(member engine.Object) bool {
+	return member.ID == engine.Wildcard && types[member.Type]
+}
+
+// remove returns the changes that may be sent.
+func (types withheldWildcards) remove(changes []*materialize.PermissionSetChange) []*materialize.PermissionSetChange {
+	return slices.DeleteFunc(changes, func(c *materialize.PermissionSetChange) bool {
+		member := c.GetChildMember()
+		return types.has(engine.Object{Type: member.GetObjectType(), ID: member.GetObjectId()})
+	})
 }
 
 // maxSetRows bounds how many rows one call lists.
@@ -110,7 +146,7 @@ func (s *materializeService) listedAt(ctx context.Context, r *materialize.Lookup
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(followed(view), s.CheckSetsCurrent(ctx, view.Schema, relationsOf(view.Schema, view.List))); err != nil {
+	if err := cmp.Or(requireList(view), s.CheckSetsCurrent(ctx, view.Schema, relationsOf(view.Schema, view.List))); err != nil {
 		view.Close()
 		return nil, err
 	}
@@ -181,13 +217,13 @@ func (s *materializeService) WatchPermissionSets(r *materialize.WatchPermissionS
 		return s.notReached(r.OptionalStartingAfter, err)
 	}
 	defer f.Close()
-	if err := followed(f.View()); err != nil {
+	if err := requireList(f.View()); err != nil {
 		return err
 	}
 	if err := out.SendHeader(nil); err != nil { // everything from here on will be sent
 		return err
 	}
-	w := &setWatcher{API: s.API, out: out}
+	w := &setWatcher{API: s.API, out: out, withheld: withheldIn(f.View())}
 	for {
 		step, err := owner.next(ctx, f)
 		if err == nil {
@@ -204,6 +240,7 @@ type setWatcher struct {
 	*API
 	out      grpc.ServerStreamingServer[materialize.WatchPermissionSetsResponse]
 	complete completions
+	withheld withheldWildcards
 }
 
 // completions are the revisions that a watch has said to be complete. Those that change
@@ -239,6 +276,7 @@ func (w *setWatcher) send(ctx context.Context, view *permsets.View, step *permse
 		if changes, err = certainChanges(ctx, step, token); err != nil {
 			return err
 		}
+		changes = w.withheld.remove(changes)
 	}
 	for _, c := range changes {
 		if err := w.event(&materialize.WatchPermissionSetsResponse{Response: &materialize.WatchPermissionSetsResponse_Change{Change: c}}); err != nil {
@@ -263,6 +301,7 @@ func (w *setWatcher) event(resp *materialize.WatchPermissionSetsResponse) error 
 // goes on from: for those who do so and read on, and for those who open a new watch.
 func (w *setWatcher) rebuild(step *permsets.Step, view *permsets.View, token *v1.ZedToken) error {
 	w.complete.owed = false
+	w.withheld = withheldIn(view)
 	if len(step.Affected) > 0 {
 		breaking := &materialize.BreakingSchemaChange{ChangeAt: token}
 		for _, p := range step.Affected {
@@ -274,7 +313,7 @@ func (w *setWatcher) rebuild(step *permsets.Step, view *permsets.View, token *v1
 			return err
 		}
 	}
-	if err := followed(view); err != nil {
+	if err := requireList(view); err != nil {
 		return err
 	}
 	return w.event(&materialize.WatchPermissionSetsResponse{Response: &materialize.WatchPermissionSetsResponse_LookupPermissionSetsRequired{

@@ -32,6 +32,7 @@ func (l *setLister) list(cursor *materialize.Cursor) error {
 	if err != nil {
 		return err
 	}
+	withheld := withheldIn(l.view)
 	object := set.Object
 	var index uint32
 	if set.Relation != "" {
@@ -41,7 +42,7 @@ func (l *setLister) list(cursor *materialize.Cursor) error {
 		if err != nil {
 			return err
 		}
-		if row.State != engine.Yes || row.HasExceptions {
+		if row.State != engine.Yes || row.HasExceptions || withheld.has(row.Subject.Object) {
 			continue
 		}
 		if row.Set.Object != object {

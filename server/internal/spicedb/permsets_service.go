@@ -2,6 +2,7 @@ package spicedb
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/followed"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
@@ -107,12 +109,12 @@ func (s *permissionSetsService) WriteFollowed(ctx context.Context, r *pembav1.Wr
 	if err := mayRevealSets(ctx, a.Engine.Schema, follow); err != nil && r.StoreId == "" {
 		return nil, err
 	}
-	if err := follow.In(at.Namespace).Check(at.Schema); err != nil {
-		return nil, owner.refuse(err)
-	}
 	stored, version, err := permsets.StoredIn(a.Snap, at.Key)
 	if err != nil {
 		return nil, err
+	}
+	if err := checkAdditions(at, stored, follow); err != nil {
+		return nil, owner.refuse(err)
 	}
 	for _, p := range unfollow {
 		i := slices.IndexFunc(stored, func(q permsets.Permission) bool { return p.Compare(q) == 0 })
@@ -136,6 +138,20 @@ func (s *permissionSetsService) WriteFollowed(ctx context.Context, r *pembav1.Wr
 	return &pembav1.WriteFollowedResponse{WrittenAt: wire.FromToken(result.Token), StoreId: r.StoreId}, nil
 }
 
+// checkAdditions returns why permissions cannot be added to a stored list. An entry that
+// nobody can have any more may be repeated, as a deployment script does.
+func checkAdditions(at *permsets.Store, stored, added permsets.List) error {
+	var faults []error
+	for _, p := range added {
+		err := permsets.List{p}.In(at.Namespace).Check(at.Schema)
+		_, listed := slices.BinarySearchFunc(stored, p, permsets.Permission.Compare)
+		if !listed || !followed.IsEmpty(err) {
+			faults = append(faults, err)
+		}
+	}
+	return errors.Join(faults...)
+}
+
 // toFollowed converts permissions of a request; nil for none.
 func toFollowed(all []*pembav1.FollowedPermission) (permsets.List, error) {
 	if len(all) > maxFollowed {
@@ -156,9 +172,9 @@ func toFollowed(all []*pembav1.FollowedPermission) (permsets.List, error) {
 	return list, nil
 }
 
-// check returns why rows of a view cannot be given, nil if they can. A list that a
-// request brings has to fit the schema; of the cluster's, entries that do not are left
-// out.
+// check returns why rows of a view cannot be given, nil if they can. The schema must
+// have the names in a list that a request brings; of the cluster's, entries that it lacks
+// are left out. A permission that nobody can have is served, without rows.
 func (o *setsOwner) check(view *permsets.View, own permsets.List) error {
 	if len(view.List) == 0 {
 		return o.refuse(permsets.ErrNothing)
