@@ -70,6 +70,9 @@ func (f *pgFaults) sweep(rebuild bool) {
 	for ; !f.Failed(); step++ {
 		if rebuild {
 			views := []string{"viewer - banned", "viewer", "viewer & banned", "banned - viewer", "viewer + banned", "viewer & folder->member", "viewer - folder->blocked"}
+			if f.revision > 0 { // a permission that nobody can have cannot be selected
+				views = append(views, "nil", "folder")
+			}
 			f.acknowledge(f.defineGuarded(views[f.rand.IntN(len(views))]))
 		}
 		f.report.exec("BEGIN ISOLATION LEVEL REPEATABLE READ")

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/followed"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -15,7 +16,7 @@ func warnOfFollowed(ctx context.Context, a *cli.App, cl *cli.Client, compiled *s
 		return
 	}
 	for _, f := range r.GetFollowed() {
-		if _, _, err := cli.ResolveFollowed(compiled, f.GetPermission()); err != nil {
+		if _, _, err := cli.ResolveFollowed(compiled, f.GetPermission()); err != nil && !followed.IsEmpty(err) {
 			a.Note("warning: the cluster follows %s, which this schema lacks: its copies will grant nothing", cli.FollowedName(f.GetPermission()))
 		}
 	}

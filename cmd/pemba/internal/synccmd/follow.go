@@ -23,6 +23,9 @@ type rowsPart struct {
 // rows calls f for the rows of a revision, and returns which one it was. The next ones
 // are received while f works.
 func (s *syncer) rows(ctx context.Context, at string, f func([]setrows.Row) error) (setrows.Position, error) {
+	if len(s.follow) == 0 { // the server would take that for the cluster's list
+		return setrows.Position{Token: at}, nil
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := s.cl.Sets.ListRows(ctx, &pembav1.ListRowsRequest{Consistency: cli.ConsistencyAt(at), Follow: s.follow, StoreId: s.cl.store, DerivedSets: s.derivedSets()})

@@ -14,6 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/followed"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/permsets"
@@ -24,10 +25,16 @@ type syncPlan struct {
 	head     clusterHead
 	schema   *schema.Schema
 	wanted   []*pembav1.FollowedPermission
-	follow   []*pembav1.FollowedPermission // those of wanted that the schema has
-	fault    error                         // why it lacks one
+	follow   []*pembav1.FollowedPermission // those of wanted that can have rows
+	empty    []string                      // those that nobody can have, which servers up to 0.6.0 refuse
+	fault    error                         // why the schema lacks one
+	noSchema error                         // why there is no schema at all
 	followed setrows.Followed
 }
+
+// requestsAll reports whether the server is asked for every wanted permission. Its watch does not
+// report that one of the others has rows again.
+func (p *syncPlan) requestsAll() bool { return len(p.follow) == len(p.wanted) }
 
 // derivedMark precedes the stored list of permissions if the rows were requested with derived
 // sets. Changes of one layout would leave revoked rows of the other in place, so a process that
@@ -109,6 +116,7 @@ func (s *syncer) planAt(ctx context.Context, token string) (syncPlan, error) {
 	compiled, err := s.cl.schemaAt(ctx, token)
 	if cli.IsCode(err, codes.NotFound) {
 		p.fault = err
+		p.noSchema = err
 		compiled, err = cli.CompileSchema("", "")
 	}
 	if err != nil {
@@ -124,6 +132,10 @@ func (s *syncer) planAt(ctx context.Context, token string) (syncPlan, error) {
 		names = append(names, cli.FollowedName(f))
 		root.Subjects = append(root.Subjects, f.GetSubjectType())
 		r, t, err := cli.ResolveFollowed(compiled, f)
+		if followed.IsEmpty(err) {
+			p.empty = append(p.empty, cli.FollowedName(f))
+			continue
+		}
 		if err != nil {
 			p.fault = cmp.Or(p.fault, err)
 			p.followed.Missing = append(p.followed.Missing, cli.FollowedName(f))
@@ -181,7 +193,7 @@ func (s *syncer) checkPlan(ctx context.Context, token string) error {
 	switch {
 	case cli.IsCode(err, codes.FailedPrecondition), cli.IsCode(err, codes.OutOfRange):
 		return s.again(ctx, string(permsets.TokenTooOld))
-	case err == nil && !reflect.DeepEqual(then.followed, s.followed):
+	case err == nil && (!reflect.DeepEqual(then.followed, s.followed) || !slices.Equal(then.empty, s.empty)):
 		return s.again(ctx, string(permsets.SchemaChanged))
 	}
 	return err

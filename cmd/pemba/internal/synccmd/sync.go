@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -84,6 +83,8 @@ type syncer struct {
 	reached bool   // the tables were brought to a revision since the last failure
 	started bool   // they were at least once
 	metrics *syncMetrics
+
+	selected bool // checkSelection has accepted the permissions
 }
 
 // run goes on after either side was gone for a while.
@@ -167,7 +168,7 @@ func (s *syncer) session(ctx context.Context) (err error) {
 	if err := s.plan(ctx); err != nil {
 		return err
 	}
-	if s.fault != nil && (s.flags.print || s.flags.verify) {
+	if s.fault != nil && (s.flags.print || s.flags.verify && s.head.gone != nil) {
 		return s.fault
 	}
 	if s.flags.print {
@@ -184,6 +185,9 @@ func (s *syncer) session(ctx context.Context) (err error) {
 		return fmt.Errorf("the database: %w", err)
 	}
 	defer func() { err = errors.Join(err, s.target.Close()) }()
+	if err := s.checkSelection(ctx); err != nil {
+		return err
+	}
 	if err := s.acquire(ctx, waiting); err != nil {
 		return err
 	}
@@ -205,23 +209,13 @@ func (s *syncer) write(ctx context.Context) error {
 	}
 	s.target.Keep(s.followed)
 	at, ok, err := s.target.Position(ctx)
-	if err == nil && !ok && s.flags.verify { // rows are verified in the layout that they have
-		s.toggleDerivedSets()
-		s.target.Keep(s.followed)
-		at, ok, err = s.target.Position(ctx)
-	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case s.flags.verify && !ok:
-		return fmt.Errorf("there are no rows of %s", strings.TrimPrefix(s.followed.Follow, derivedMark))
-	case s.flags.verify:
-		return s.verify(ctx, at)
-	case s.fault != nil && !ok && at.Token == "" && !s.started: // probably a typing error
-		return s.fault
-	case s.fault != nil:
-		s.app.Note("warning: the schema lacks %s, which grants nothing until it is defined again or no longer followed", strings.Join(s.followed.Missing, ", "))
 	}
+	if s.flags.verify {
+		return s.verify(ctx, at.Token)
+	}
+	s.notePermissionsWithoutRows()
 	s.metrics.missing.Set(float64(len(s.followed.Missing)))
 	if err := s.readLag(ctx); err != nil {
 		return err
@@ -242,9 +236,9 @@ func (s *syncer) write(ctx context.Context) error {
 
 // sharedTarget is a target for which several processes compete.
 type sharedTarget interface {
+	listKeeper
 	TryAcquire(ctx context.Context) (bool, error)
 	Abandoned(ctx context.Context, follow string) ([]string, error)
-	StoredFollow(ctx context.Context) (string, error)
 }
 
 const (
@@ -260,12 +254,6 @@ func (s *syncer) acquire(ctx context.Context, waiting func()) error {
 	t, shared := s.target.(sharedTarget)
 	if !shared {
 		return nil
-	}
-	if s.fault != nil && !s.started && len(s.flags.follow) > 0 { // a typing error must not replace working tables
-		stored, err := t.Abandoned(ctx, "")
-		if err != nil || slices.ContainsFunc(s.followed.Missing, func(p string) bool { return !slices.Contains(stored, p) }) {
-			return cmp.Or(err, s.fault)
-		}
 	}
 	for began := time.Now(); ; {
 		acquired, err := t.TryAcquire(ctx)

@@ -3,24 +3,59 @@ package synccmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
 	"github.com/pemba-authz/pemba/engine"
 )
 
+// planStoredRows replaces the plan by the one with which the rows at a token were written, and
+// returns their position. Which sets are requested and stored depends on the schema of that
+// revision, and on the layout that the writer chose.
+func (s *syncer) planStoredRows(ctx context.Context, token string) (setrows.Position, error) {
+	noRows := fmt.Errorf("there are no rows of %s", strings.TrimPrefix(s.followed.Follow, derivedMark))
+	if token == "" {
+		return setrows.Position{}, noRows
+	}
+	plan, err := s.planAt(ctx, token)
+	if err != nil {
+		return setrows.Position{}, err
+	}
+	plan.head = s.head
+	s.syncPlan = plan
+	for range 2 {
+		s.target.Keep(s.followed)
+		at, ok, err := s.target.Position(ctx)
+		if err != nil || ok {
+			return at, err
+		}
+		s.toggleDerivedSets()
+	}
+	return setrows.Position{}, noRows
+}
+
 // verify compares the copy with what the server says at its revision.
-func (s *syncer) verify(ctx context.Context, at setrows.Position) error {
-	compare, one, all := s.compareRows, "table", "tables"
+func (s *syncer) verify(ctx context.Context, token string) error {
+	at, err := s.planStoredRows(ctx, token)
+	if err != nil {
+		return err
+	}
+	s.notePermissionsWithoutRows()
+	compare := s.compareRows
+	one, all := "table", "tables"
 	if v, ok := s.target.(rowVerifier); ok {
-		compare, one, all = v.Verify, "index", "indexes"
+		compare = v.Verify
+		one, all = "index", "indexes"
 	}
 	differ := 0
-	err := compare(ctx, at, func(row setrows.Key, stored, want string) {
-		if differ++; differ <= 20 {
+	err = compare(ctx, at, func(row setrows.Key, stored, want string) {
+		differ++
+		if differ <= 20 {
 			s.app.Note("%s in %s: the %s has %s, the server %s", setrows.NameOf(row.Subject), row.Set, one, stored, want)
 		}
 	})

@@ -197,7 +197,7 @@ func (w *syncWatch) takeHead(ctx context.Context, head clusterHead) error {
 }
 
 func (w *syncWatch) store(ctx context.Context) error {
-	if w.fault != nil { // the watch does not report that a missing permission is back
+	if !w.requestsAll() {
 		if err := w.checkPlan(ctx, w.pending.Token); err != nil {
 			return err
 		}
