@@ -170,6 +170,7 @@ func TestOpenSearchAcrossSchemaChanges(t *testing.T) {
 	w.write("document:a#folder@folder:f", "folder:f#viewer@user:ana", "document:a#viewer@group:g#member", "group:g#member@user:ana")
 	w.contains(w.sync(4, "--once", "--follow", "document#view@group"), "can never contain a group")
 	w.sync(0, "--once")
+	w.contains(w.sync(4, "--once", "--follow", "document#view@group"), "can never contain a group")
 	log, stop := w.start()
 	w.logs(log, "loaded")
 	w.soonFinds("ana", "a")

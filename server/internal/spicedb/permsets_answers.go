@@ -102,7 +102,7 @@ func (s *answersService) watched(ctx context.Context, all []*materialize.Watched
 	if err := mayRevealSets(ctx, a.Engine.Schema, list); err != nil {
 		return nil, err
 	}
-	if err := list.Check(a.Engine.Schema); err != nil {
+	if err := unconfirmedWildcards(list, a.Engine.Schema).Check(a.Engine.Schema); err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return list.Sorted(), nil

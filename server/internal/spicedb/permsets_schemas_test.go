@@ -166,6 +166,17 @@ func TestEmptyPermissionIsRefusedOnlyAtFirst(t *testing.T) {
 	if err != nil || !strings.Contains(resp.Followed[0].Fault, "can never contain a user") {
 		t.Errorf("followed is %v, %v", resp, err)
 	}
+	//lint:ignore SA1019 its clients have not all moved on
+	answers, err := materialize.NewWatchPermissionsServiceClient(h.Conn).WatchPermissions(t.Context(), &materialize.WatchPermissionsRequest{
+		Permissions: []*materialize.WatchedPermission{{ResourceType: "document", Permission: "read", SubjectType: "user"}}, OptionalStartingAfter: c.token,
+	})
+	if err == nil {
+		h.Write("document:d1#viewer@user:u1")
+		_, err = answers.Recv()
+	}
+	if err != nil {
+		t.Errorf("WatchPermissions: %v", err)
+	}
 	for i, step := range []struct {
 		request *pembav1.WriteFollowedRequest
 		want    codes.Code

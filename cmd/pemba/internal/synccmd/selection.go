@@ -46,13 +46,8 @@ func (s *syncer) checkSelection(ctx context.Context) error {
 // storedSelection returns the permissions of this store or schema that the target holds.
 func (s *syncer) storedSelection(ctx context.Context) ([]string, error) {
 	t, ok := s.target.(listKeeper)
-	if !ok { // it only tells whether it holds any
-		s.target.Keep(s.followed)
-		at, _, err := s.target.Position(ctx)
-		if err != nil || at.Token == "" {
-			return nil, err
-		}
-		return setrows.Permissions(s.followed.Follow), nil
+	if !ok {
+		return nil, nil
 	}
 	stored, err := t.StoredFollow(ctx)
 	if _, other := setrows.OtherOwner(stored, s.followed.Follow); err != nil || other {
