@@ -59,3 +59,11 @@ func TestTargetsShareInheritedMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestBothHalvesKeepOtherGuards(t *testing.T) {
+	all := append(tenantWith(2), "tenant:t#org@org:o", "org:o#admin@user:4", "tenant:t#guest@user:2", "tenant:t#suspended@user:2", "tenant:t#suspended@user:4")
+	b, rows := followGuarded(t, "(viewer & tenant->access) - tenant->suspended", all)
+	if err := b.compare(b.at, rows, &setCensus{}); err != nil {
+		t.Error(err)
+	}
+}

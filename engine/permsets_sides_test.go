@@ -71,3 +71,15 @@ func TestScatteredBansSelectListedMembersOnce(t *testing.T) {
 		t.Errorf("%d reads, and %d with ten times the banning folders", few, many)
 	}
 }
+
+// The wildcard is the smallest side, but does not name the members.
+func TestWildcardGuardDoesNotLimitMembers(t *testing.T) {
+	all := []string{"doc:d#tenant@tenant:t", "doc:d#viewer@group:all#member", "tenant:t#member@user:*"}
+	for i := range 150 {
+		all = append(all, fmt.Sprintf("group:all#member@user:%d", i))
+	}
+	b, rows := followGuarded(t, "viewer & tenant->member", all)
+	if err := b.compare(b.at, rows, &setCensus{}); err != nil {
+		t.Error(err)
+	}
+}
