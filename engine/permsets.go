@@ -67,6 +67,8 @@ type setCache struct {
 	derived     map[node]map[rowSet]bool
 
 	listedMembers map[listedKey]map[string]certainty
+	namedTargets  map[node]bool
+	siblings      map[holding]int // up to one more than maxSiblings
 
 	entries int
 }
@@ -79,7 +81,7 @@ func (c *setCache) keep(entries int) {
 	if c.steps == nil || c.entries >= maxCachedEntries {
 		*c = setCache{
 			shapes: map[node]*shape{}, steps: map[node]*steps{}, derivations: map[node]derivation{}, derived: map[node]map[rowSet]bool{},
-			listedMembers: map[listedKey]map[string]certainty{},
+			listedMembers: map[listedKey]map[string]certainty{}, namedTargets: map[node]bool{}, siblings: map[holding]int{},
 		}
 	}
 	c.entries += entries

@@ -18,10 +18,10 @@ import (
 // Invariant: a set in an excludesNested clause names all its members directly. It therefore cannot
 // exclude a subject that is not listed.
 
-// splitByBans returns the two halves of a derived set, or nil.
-func (p *SetPlan) splitByBans(s rowSet) []rowSet {
+// split returns sets whose union is a derived set.
+func (p *SetPlan) split(s rowSet) []rowSet {
 	if k := &p.kinds[s.relation.Index]; !k.whole || k.wild {
-		return nil
+		return []rowSet{s}
 	}
 	var shared []guard
 	var relations []node
@@ -33,7 +33,7 @@ func (p *SetPlan) splitByBans(s rowSet) []rowSet {
 		}
 	}
 	if len(relations) == 0 {
-		return nil
+		return []rowSet{s}
 	}
 	return []rowSet{
 		{s.node, allOf(append(shared, newClause(requiresUnlisted, relations...))...)},

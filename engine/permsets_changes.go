@@ -52,8 +52,9 @@ type differ struct {
 	marks         map[rowSet]*mark
 	inputs        map[node]*subjects // of derived sets, with who may have come or gone
 	uses          map[rowSet]use
-	relisted      map[Object]bool // the subjects of noteListing
-	blamed        int             // sets that changes went up to since the last search for resolved sets
+	relisted      map[Object]bool  // the subjects of noteListing
+	recounted     map[holding]bool // those for which crossesMaxSiblings was true
+	blamed        int              // sets that changes went up to since the last search for resolved sets
 	changes       SetChanges
 }
 
@@ -96,8 +97,8 @@ func DiffSets(ctx context.Context, before, after *SetReader, changed []Relations
 	before.ctx, after.ctx = ctx, ctx
 	d := &differ{
 		plan: after.Plan, before: before, after: after, marks: map[rowSet]*mark{}, inputs: map[node]*subjects{}, uses: map[rowSet]use{},
-		relisted: map[Object]bool{},
-		changes:  SetChanges{Members: map[MemberRow]RowChange{}, Links: map[LinkRow]RowChange{}},
+		relisted: map[Object]bool{}, recounted: map[holding]bool{},
+		changes: SetChanges{Members: map[MemberRow]RowChange{}, Links: map[LinkRow]RowChange{}},
 	}
 	for i := range changed {
 		if err := d.search(); err != nil {
@@ -177,13 +178,15 @@ func (d *differ) change(c *Relationship) error {
 	if d.after.Resolved != nil && (c.Subject.Relation != "" || d.plan.kinds[rel.Index].leads) {
 		d.after.Resolved.outdate(rel.Type, c.Resource.ID)
 	}
-	var todo []node
+	todo, err := d.renamed(rel, c)
+	if err != nil {
+		return err
+	}
 	for _, k := range d.plan.kinds[rel.Index].readers {
 		n := node{k.Relation, c.Resource.ID}
 		kind := &d.plan.kinds[k.Index]
 		reshapes := k.narrows || kind.expands && d.plan.kinds[rel.Index].inExpansion || kind.guarded && c.Subject.IsWildcard()
 		if reshapes && d.plan.HasDerivedSets() && !k.Unstratified {
-			var err error
 			if reshapes, err = d.reshapes(rel, c); err != nil {
 				return err
 			}

@@ -90,11 +90,6 @@ func (r *SetReader) derivedLinks(n node) (derivation, error) {
 
 func (r *SetReader) derive(n node) (derivation, error) {
 	links := map[rowSet]State{}
-	link := func(to step) {
-		for _, s := range r.Plan.split(to.rowSet) {
-			links[s] = max(links[s], to.state)
-		}
-	}
 	seen := map[rowSet]State{}
 	variants := map[node]int{}
 	for todo := []step{{rowSet{node: n}, Yes}}; len(todo) > 0; todo = todo[1:] {
@@ -104,11 +99,15 @@ func (r *SetReader) derive(n node) (derivation, error) {
 			return derivation{}, err
 		}
 		if at.guard != "" && next.owns {
-			link(at)
+			links[at.rowSet] = max(links[at.rowSet], at.state)
 		}
 		for _, l := range next.links {
-			if l = at.then(l); l.guard != "" {
-				link(l)
+			l = at.then(l)
+			if l.guard == "" {
+				continue
+			}
+			for _, s := range r.Plan.split(l.rowSet) {
+				links[s] = max(links[s], l.state)
 			}
 		}
 		for _, p := range next.parts {

@@ -164,7 +164,7 @@ func (b *guardBuilder) require(x schema.Expr, of *schema.Relation) {
 }
 
 func (b *guardBuilder) exclude(x schema.Expr, of *schema.Relation) {
-	top, nested := b.union(x, of, byOccupancy)
+	top, nested := b.union(x, of, byRelation)
 	for _, n := range nested {
 		sign := excludes
 		if b.isDirect(n) {
@@ -188,33 +188,23 @@ func (b *guardBuilder) union(x schema.Expr, of *schema.Relation, how naming) (to
 		b.failed = true
 		return nil, nil
 	}
-	type target struct {
-		node
-		how naming
-	}
-	var todo []target
-	seen := map[target]bool{}
-	visit := func(sets []node, how naming) {
-		for _, n := range sets {
-			if t := (target{n, how}); !seen[t] {
-				seen[t] = true
-				todo = append(todo, t)
-			}
+	seen := map[node]bool{}
+	for todo := b.targets(&own.shape, b.id); len(todo) > 0 && !b.failed; todo = todo[1:] {
+		n := todo[0]
+		if seen[n] {
+			continue
 		}
-	}
-	visit(b.targets(&own.shape, b.id), how)
-	for ; len(todo) > 0 && !b.failed; todo = todo[1:] {
-		t := todo[0]
-		if b.Plan.namesTarget(t.relation, t.how) {
-			top = append(top, t.node)
-		} else if s, err := b.ownShape(t.node); b.ok(err) {
-			parents := b.targets(&s, t.id)
+		seen[n] = true
+		if !b.Plan.kinds[n.relation.Index].expands {
+			top = append(top, n)
+		} else if s, err := b.ownShape(n); b.ok(err) {
+			parents := b.targets(&s, n.id)
 			if len(parents) == 0 {
-				top = append(top, b.ownSets(t.node, &s, t.how)...)
+				top = append(top, b.ownSets(n, &s, how)...)
 			} else {
-				nested = append(nested, b.ownSets(t.node, &s, t.how)...)
+				nested = append(nested, b.ownSets(n, &s, how)...)
 			}
-			visit(parents, b.Plan.namingAbove(t.relation, t.how))
+			todo = append(todo, parents...)
 		}
 	}
 	return top, nested

@@ -11,22 +11,22 @@ import (
 type guardKind struct {
 	guarded     bool // a root or part that may have a guard on its own object
 	guarding    bool // a guard may name its sets
-	expands     bool // a union with arrows, whose operands a guard may name instead
-	hasOwn      bool // such a union also has relations of its own object
-	inExpansion bool // one of those relations, which a guard may omit while it is empty
-	ownOfTarget bool // one of those relations, which a guard names even while it is empty
+	expands     bool // a guard names the sets in this union instead
+	inExpansion bool // a relation of such a union, which a guard omits while it is empty
+	stable      bool // a guard may name such a union byObject
+	inStable    bool // a relation of the latter, or the left side of one of its arrows
 	inWhole     bool // a whole is made of it
 }
 
 // WithDerivedSets returns a plan whose rows give the same answers, but whose number does not
 // grow with the product of subjects and resources under a guard, such as "& tenant->member". Its
 // rows also name derived sets, whose relations are not in the schema.
-func (p *SetPlan) WithDerivedSets() *SetPlan { return p.withGuards(byOccupancy) }
+func (p *SetPlan) WithDerivedSets() *SetPlan { return p.withGuards(byRelation) }
 
-// WithStableGuards is WithDerivedSets, except that a membership in a required union, such as a
-// tenant's first guest, does not rename derived sets. The changes of one plan do not apply to the
-// rows of the other.
-func (p *SetPlan) WithStableGuards() *SetPlan { return p.withGuards(byRelations) }
+// WithStableGuards is WithDerivedSets, except that a guard also names the empty relations of a
+// required union, so that a tenant's first guest does not rename derived sets. The changes of one
+// plan do not apply to the rows of the other.
+func (p *SetPlan) WithStableGuards() *SetPlan { return p.withGuards(byObject) }
 
 // HasStableGuards reports whether the rows may differ from those of WithDerivedSets.
 func (p *SetPlan) HasStableGuards() bool { return p.hasStableGuards }
@@ -84,7 +84,7 @@ func (p *SetPlan) planOperator(x schema.Expr, operands []schema.Expr, of *schema
 	}
 	for _, y := range operands[1:] {
 		if _, negated := x.(*schema.Exclusion); negated {
-			p.planTargets(y, byOccupancy)
+			p.planTargets(y, byRelation)
 		} else {
 			p.planRequired(y)
 		}
@@ -102,7 +102,7 @@ func (p *SetPlan) planRequired(x schema.Expr) {
 		return
 	case *schema.Exclusion:
 		p.planRequired(x.Base)
-		p.planTargets(x.Minus, byOccupancy)
+		p.planTargets(x.Minus, byRelation)
 		return
 	case *schema.Ref:
 		if q := x.Relation; q.IsPermission() && !q.Recursive {
@@ -192,26 +192,26 @@ func (p *SetPlan) planTargets(x schema.Expr, how naming) {
 func (p *SetPlan) planTarget(t *schema.Relation, how naming) {
 	k := &p.kinds[t.Index]
 	leaves := leavesOnObject(t.Plan)
-	own := slices.DeleteFunc(leaves.sets, func(q *schema.Relation) bool {
-		return !p.reachable(q) || q.IsPermission() && !p.kinds[q.Index].whole
-	})
-	k.expands = k.part && !k.whole && !k.resolves && len(leaves.arrows) > 0 && !holdsSelf(t, map[*schema.Relation]bool{})
-	k.hasOwn = len(own) > 0
-	if p.namesTarget(t, how) {
+	if !k.part || k.whole || k.resolves || len(leaves.arrows) == 0 || holdsSelf(t, map[*schema.Relation]bool{}) {
 		k.guarding = true
 		return
 	}
-	for _, q := range own {
-		inner := &p.kinds[q.Index]
-		inner.guarding = true
-		if how == byOccupancy || t.Recursive {
-			inner.inExpansion = true
-		} else {
-			inner.ownOfTarget = true
+	k.expands = true
+	stable := how == byObject
+	k.stable = k.stable || stable
+	for _, q := range leaves.sets {
+		if inner := &p.kinds[q.Index]; inner.whole || !q.IsPermission() {
+			inner.guarding = true
+			inner.inExpansion = inner.inExpansion || !stable
+			inner.inStable = inner.inStable || stable
+			p.hasStableGuards = p.hasStableGuards || stable
 		}
 	}
-	p.hasStableGuards = p.hasStableGuards || how != byOccupancy && k.hasOwn
-	p.planTargets(t.Plan, p.namingAbove(t, how))
+	for _, arrow := range leaves.arrows {
+		left := &p.kinds[arrow.Left.Index]
+		left.inStable = left.inStable || stable
+	}
+	p.planTargets(t.Plan, how)
 }
 
 // objectLeaves is what some expressions read without leaving their object.

@@ -1,57 +1,41 @@
 package engine
 
 import (
+	"cmp"
+	"errors"
 	"slices"
-	"strings"
 
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// naming says how a guard names a union that inherits from other objects, such as
-// "access = member + guest + org->admin". The name of a derived set follows from it, so whatever
-// changes the name replaces every link to that set.
-//
-// A union without relations of its own is always replaced by what it inherits. A hierarchy, such as
-// nested folders, has too many objects for a derived set each, so a guard omits those of its objects
-// that name nobody, under any naming.
+// naming says which relations a guard names of a union that inherits from other objects, such as
+// "access = member + guest + org->admin". The name of a derived set follows from them, so whatever
+// changes them replaces every link to that set. But only objects that a guard omits can share a set.
 type naming uint8
 
 const (
-	// byOccupancy names the relations that are not empty. Exclusions use it: a link can only add
-	// members, so every folder would otherwise need its own copy of each group.
-	byOccupancy naming = iota
+	// byRelation names the relations that are not empty. Exclusions use it.
+	byRelation naming = iota
 
-	// byRelations names the relations of the arrow's target, empty or not, and what it inherits
-	// byTarget. No membership changes these names.
-	byRelations
-
-	// byTarget names the union itself.
-	byTarget
+	// byObject names all relations of the arrow's target, empty or not, so no membership changes the
+	// name. The exception is a target that names nobody, and is one of many: with
+	// "access = guest + org->member", every project would store each member of an all-staff group.
+	byObject
 
 	// inlined is for a permission of the guarded object, which a guard replaces by its operands.
 	inlined
 )
 
-// namesTarget reports whether a guard names a set itself, instead of its operands.
-func (p *SetPlan) namesTarget(t *schema.Relation, how naming) bool {
-	k := &p.kinds[t.Index]
-	return !k.expands || how == byTarget && k.hasOwn && !t.Recursive
-}
-
-// namingAbove returns the naming of the sets from which an expanded union inherits.
-func (p *SetPlan) namingAbove(t *schema.Relation, how naming) naming {
-	if how == byRelations && p.kinds[t.Index].hasOwn {
-		return byTarget
-	}
-	return how
-}
+// maxSiblings is the number of objects that may inherit from one and still count as few. It bounds
+// their copies of a derived set. It is part of the layout, so all members must agree on it.
+const maxSiblings = 8
 
 // ownSets returns what a guard names of an expanded union's own object.
 func (b *guardBuilder) ownSets(n node, s *shape, how naming) (sets []node) {
-	if how == byOccupancy {
+	if how == byRelation {
 		return b.occupied(s, n.id)
 	}
-	if n.relation.Recursive && len(b.occupied(s, n.id)) == 0 {
+	if named, err := b.isNamed(n); !b.ok(err) || !named {
 		return nil
 	}
 	for _, q := range slices.Concat(s.wholes, s.relations) {
@@ -60,51 +44,170 @@ func (b *guardBuilder) ownSets(n node, s *shape, how naming) (sets []node) {
 	return sets
 }
 
-// split returns one or two sets whose union is a derived set.
-func (p *SetPlan) split(s rowSet) []rowSet {
-	if halves := p.splitByBans(s); halves != nil {
-		return halves
+// isNamed reports whether guards name the relations of an expanded union byObject.
+func (r *SetReader) isNamed(n node) (bool, error) {
+	if known, ok := r.namedTargets[n]; ok {
+		return known, nil
 	}
-	if halves := p.splitByInheritance(s); halves != nil {
-		return halves
+	s, err := r.ownShape(n)
+	if err != nil {
+		return false, err
 	}
-	return []rowSet{s}
+	b := guardBuilder{SetReader: r}
+	named := len(b.occupied(&s, n.id)) > 0
+	if b.err != nil {
+		return false, b.err
+	}
+	if !named && len(s.relations) > 0 && !n.relation.Recursive { // a hierarchy can be large although each level is small
+		many, err := r.isOneOfMany(n)
+		if err != nil {
+			return false, err
+		}
+		named = !many
+	}
+	r.keep(1)
+	r.namedTargets[n] = named
+	return named, nil
 }
 
-// splitByInheritance separates the members who pass a guard by what its targets inherit from those
-// whom a target names itself. With "access = guest + org->member", each project would otherwise
-// store all members of a group. Now the projects share the first half, and each has its guests.
-func (p *SetPlan) splitByInheritance(s rowSet) []rowSet {
-	if !p.hasStableGuards {
+// isOneOfMany reports whether an expanded union, or one from which it inherits, has many siblings.
+func (r *SetReader) isOneOfMany(start node) (bool, error) {
+	seen := map[node]bool{start: true}
+	for todo := []node{start}; len(todo) > 0; todo = todo[1:] {
+		s, err := r.ownShape(todo[0])
+		if err != nil {
+			return false, err
+		}
+		err = r.eachParent(&s, todo[0].id, func(parent node, h holding) error {
+			if r.Plan.kinds[parent.relation.Index].expands && !seen[parent] {
+				seen[parent] = true
+				todo = append(todo, parent)
+			}
+			return r.limitSiblings(h)
+		})
+		if err != nil {
+			return errors.Is(err, errTooMany), ignoreTooMany(err)
+		}
+	}
+	return false, nil
+}
+
+// eachParent calls f for the sets to which the arrows of a shape lead, whatever their caveats.
+func (r *SetReader) eachParent(s *shape, id string, f func(node, holding) error) error {
+	for _, x := range s.arrows {
+		for i, t := range x.Targets {
+			if t == nil || !firstOfKind(x.Left.Allowed, i) || !r.Plan.reachable(t) {
+				continue
+			}
+			a := x.Left.Allowed[i]
+			err := r.anyone().each(x.Left, id, a, func(_ value, target string) (bool, error) {
+				subject := Subject{Object: Object{a.Type.Name, target}}
+				if a.Relation != nil {
+					subject.Relation = a.Relation.Name
+				}
+				return false, f(node{t, target}, holding{x.Left, subject})
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// limitSiblings returns errTooMany if more than maxSiblings objects have a holding.
+func (r *SetReader) limitSiblings(h holding) error {
+	count, known := r.siblings[h]
+	if !known {
+		err := h.eachHolder(r.Engine.Reader, func() error { return r.Engine.pause(r.ctx) }, func(e Entry) error {
+			if e.Trait.Alive(r.Engine.Now) {
+				count++
+			}
+			if count > maxSiblings {
+				return errTooMany
+			}
+			return nil
+		})
+		if err := ignoreTooMany(err); err != nil {
+			return err
+		}
+		r.keep(1)
+		r.siblings[h] = count
+	}
+	if count > maxSiblings {
+		return errTooMany
+	}
+	return nil
+}
+
+func ignoreTooMany(err error) error {
+	if errors.Is(err, errTooMany) {
 		return nil
 	}
-	var shared []guard
-	var own []node
-	for clause := range strings.SplitSeq(string(s.guard), clauseSeparator) {
-		var named, inherited []node
-		if strings.HasPrefix(clause, requires) {
-			named, inherited = p.separateOwn(operandsOf(clause, p.schema))
+	return err
+}
+
+// renamed returns the expanded unions for which a relationship has changed isNamed, other than by
+// giving them another parent.
+func (d *differ) renamed(rel *schema.Relation, c *Relationship) (sets []node, _ error) {
+	if !d.plan.hasStableGuards || !d.plan.kinds[rel.Index].inStable {
+		return nil, nil
+	}
+	var todo []node
+	seen := map[node]bool{}
+	visit := func(q *schema.Relation) func(id string) error {
+		return func(id string) error {
+			for _, k := range d.plan.kinds[q.Index].readers {
+				if n := (node{k.Relation, id}); d.plan.kinds[k.Index].stable && !seen[n] {
+					seen[n] = true
+					todo = append(todo, n)
+				}
+			}
+			return d.within()
 		}
-		if len(named) == 0 || len(inherited) == 0 {
-			shared = append(shared, guard(clause))
+	}
+	h := holding{rel, c.Subject}
+	crossed, err := d.crossesMaxSiblings(h)
+	if crossed {
+		err = d.after.eachHolder(h, visit(rel))
+	}
+	if err := cmp.Or(err, visit(rel)(c.Resource.ID)); err != nil {
+		return nil, err
+	}
+	for ; len(todo) > 0; todo = todo[1:] {
+		n := todo[0]
+		before, errBefore := d.before.isNamed(n)
+		after, errAfter := d.after.isNamed(n)
+		if err := cmp.Or(errBefore, errAfter); err != nil {
+			return nil, err
+		}
+		if before != after {
+			sets = append(sets, n)
 			continue
 		}
-		shared = append(shared, newClause(requires, inherited...))
-		own = append(own, named...)
-	}
-	if len(own) == 0 {
-		return nil
-	}
-	return []rowSet{{s.node, allOf(shared...)}, {s.node, s.guard.and(newClause(requires, own...))}}
-}
-
-func (p *SetPlan) separateOwn(sets []node) (own, inherited []node) {
-	for _, n := range sets {
-		if p.kinds[n.relation.Index].ownOfTarget {
-			own = append(own, n)
-		} else {
-			inherited = append(inherited, n)
+		for _, u := range d.plan.above[n.relation.Index] {
+			if !crossed || u.kind != schema.Arrow || !d.plan.kinds[u.via.Index].inStable {
+				continue
+			}
+			if err := eachUser(n, &u, d.after.eachHolder, visit(u.Relation)); err != nil {
+				return nil, err
+			}
 		}
 	}
-	return own, inherited
+	return sets, nil
+}
+
+// crossesMaxSiblings reports whether the objects with a holding have become many or few. It does
+// so only once for each holding.
+func (d *differ) crossesMaxSiblings(h holding) (bool, error) {
+	if !d.plan.kinds[h.relation.Index].leads || d.recounted[h] {
+		return false, nil
+	}
+	before := d.before.limitSiblings(h)
+	after := d.after.limitSiblings(h)
+	if err := cmp.Or(ignoreTooMany(before), ignoreTooMany(after)); err != nil || (before == nil) == (after == nil) {
+		return false, err
+	}
+	d.recounted[h] = true
+	return true, nil
 }

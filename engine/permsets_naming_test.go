@@ -1,7 +1,9 @@
 package engine_test
 
 import (
+	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"testing"
 )
 
@@ -51,8 +53,9 @@ func TestTargetsShareInheritedMembers(t *testing.T) {
 	for i := range folders {
 		all = append(all, fmt.Sprintf("doc:%d#parent@folder:f%[1]d", i), fmt.Sprintf("doc:%d#viewer@group:0#member", i), fmt.Sprintf("folder:f%d#tenant@tenant:t", i))
 	}
+	all = append(all, "folder:f2#parent@folder:0", "folder:f2#banned@user:outsider")
 	_, plain := followGuarded(t, "viewer + parent->open", all)
-	for _, view := range []string{"viewer & parent->open", "viewer & parent->invited"} {
+	for _, view := range []string{"viewer & parent->open", "viewer & parent->inside", "(viewer & parent->open) - parent->blocked"} {
 		_, rows := followGuarded(t, view, append(all, "folder:f1#guest@user:2"))
 		if len(rows.Members) > 2*len(plain.Members) || len(rows.Links) > 2*folders {
 			t.Errorf("%s has %d members and %d links; the union has %d members", view, len(rows.Members), len(rows.Links), len(plain.Members))
@@ -60,10 +63,49 @@ func TestTargetsShareInheritedMembers(t *testing.T) {
 	}
 }
 
-func TestBothHalvesKeepOtherGuards(t *testing.T) {
-	all := append(tenantWith(2), "tenant:t#org@org:o", "org:o#admin@user:4", "tenant:t#guest@user:2", "tenant:t#suspended@user:2", "tenant:t#suspended@user:4")
-	b, rows := followGuarded(t, "(viewer & tenant->access) - tenant->suspended", all)
-	if err := b.compare(b.at, rows, &setCensus{}); err != nil {
-		t.Error(err)
+// TestNamesFollowSiblings links folders to tenants and tenants to organizations at random, so that
+// both cross the number of siblings that count as few.
+func TestNamesFollowSiblings(t *testing.T) {
+	random := rand.New(rand.NewPCG(*seed, 9))
+	all := []string{"group:g#member@user:0", "group:g#member@user:1", "group:g#member@user:2", "org:o#admin@user:0"}
+	var toggled []string
+	for i := range 9 {
+		all = append(all, fmt.Sprintf("doc:%d#parent@folder:%[1]d", i), fmt.Sprintf("doc:%d#viewer@group:g#member", i))
+		links := []string{fmt.Sprintf("folder:%d#tenant@tenant:0", i), fmt.Sprintf("tenant:%d#org@org:o", i)}
+		all = append(all, links...)
+		if i >= 7 {
+			toggled = append(toggled, links...)
+		}
+	}
+	toggled = append(toggled, "tenant:0#member@user:1", "tenant:0#guest@user:2", "folder:1#guest@user:2")
+	b, rows := followGuarded(t, "viewer & parent->open", all)
+	for range 150 {
+		change := []string{toggled[random.IntN(len(toggled))]}
+		if other := toggled[random.IntN(len(toggled))]; other != change[0] && random.IntN(3) == 0 {
+			change = append(change, other)
+		}
+		changes, _ := b.toggle(change...)
+		if err := cmp.Or(b.apply(t.Context(), rows, changes, b.at), b.compare(b.at, rows, &setCensus{})); err != nil {
+			t.Fatal(change, err)
+		}
+	}
+}
+
+func TestFirstGuestOfOneOfManyTenantsKeepsNames(t *testing.T) {
+	reads := func(documents int) int {
+		all := tenantWith(documents)
+		for i := range 20 {
+			all = append(all, fmt.Sprintf("tenant:%d#org@org:o", i))
+		}
+		b, _ := followGuarded(t, "viewer & tenant->access", append(all, "tenant:t#org@org:o"))
+		b.toggle("tenant:t#guest@user:0") // fills the index of derived sets
+		changes, reads := b.toggle("tenant:t#guest@user:0")
+		if len(changes.Links) > 0 {
+			t.Errorf("%d links change", len(changes.Links))
+		}
+		return reads
+	}
+	if few, many := reads(20), reads(200); many > 2*few {
+		t.Errorf("%d reads, and %d with ten times the documents", few, many)
 	}
 }
