@@ -121,6 +121,8 @@ type importRow struct {
 
 	leave *portalv1.DeactivateUserRequest // set by a plan that deactivates the user
 
+	comeback comeback // set by a plan that reactivates the user
+
 	alone    bool // the row needs its own transaction
 	done     bool // the row has its final result
 	withheld bool // the user stays deactivated, although a guessed column says active
@@ -217,6 +219,7 @@ func (row *importRow) take() error {
 // reset discards the result of an earlier plan.
 func (row *importRow) reset() {
 	row.result = &portalv1.ImportRow{Line: row.result.Line, Email: row.result.Email}
+	row.comeback = comeback{}
 }
 
 // fail ends a row with an error.
@@ -233,6 +236,7 @@ func (row *importRow) fail(err error) {
 
 // report returns the response, with the number of rows for each result.
 func (im *importing) report() *portalv1.ImportUsersResponse {
+	im.resp.Warnings = append(im.resp.Warnings, im.comebackWarnings()...)
 	im.resp.Warnings = append(im.resp.Warnings, im.invitationWarnings()...)
 	im.resp.Warnings = append(im.resp.Warnings, slices.Sorted(maps.Values(im.excesses))...)
 	for _, row := range im.rows {
@@ -246,6 +250,7 @@ func (im *importing) report() *portalv1.ImportUsersResponse {
 			im.resp.Changed++
 			if !row.leaves() && slices.Contains(row.result.Changes, "active") {
 				row.result.Reactivated = true
+				row.reportComeback()
 				im.resp.Reactivated++
 			}
 			if slices.Contains(row.result.Changes, "email") {

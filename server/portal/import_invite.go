@@ -43,6 +43,8 @@ func (im *importing) invites(v *view, row *importRow) (bool, error) {
 		return false, nil
 	case row.result.Result == portalv1.ImportRow_RESULT_CREATED:
 		return im.request.Invite, nil
+	case slices.Contains(row.comeback.NotRestored, lostPassword):
+		return im.request.Invite || im.request.Reinvite, nil
 	case !im.request.Reinvite:
 		return false, nil
 	}

@@ -304,6 +304,9 @@ func (im *importing) change(ctx context.Context, p *importPlan, part *action, ro
 	if row.doc.GivenName == "" && slices.Contains(row.has, "given_name") {
 		return invalid("given_name", "a value is required")
 	}
+	if err := row.guardIdentity(p.view, part); err != nil {
+		return err
+	}
 	turn, effects, err := im.turn(ctx, p.view, row)
 	if err != nil {
 		part.name = turn.name
@@ -336,6 +339,10 @@ func (im *importing) change(ctx context.Context, p *importPlan, part *action, ro
 		row.result.Result = portalv1.ImportRow_RESULT_UNCHANGED
 	}
 	part.sentence = fmt.Sprintf("changed %s of %s by an import", enumerate(words(changes), "and"), part.called)
+	if len(row.comeback.NotRestored) > 0 {
+		part.sentence += row.comeback.clause()
+		part.after = withField(part.after, "not_restored", row.comeback.NotRestored)
+	}
 	return nil
 }
 
@@ -347,7 +354,9 @@ func (im *importing) turn(ctx context.Context, v *view, row *importRow) (*action
 		return turn, nil, nil
 	}
 	if *row.active {
-		return turn, nil, v.activates(ctx, turn, row.user)
+		var err error
+		row.comeback, err = v.reactivates(ctx, turn, row.user, row.columns())
+		return turn, nil, err
 	}
 	turn, err := im.deactivates(ctx, v, row)
 	if err != nil || !im.request.DryRun {

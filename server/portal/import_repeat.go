@@ -8,6 +8,8 @@ type importAnswer struct {
 	Result  portalv1.ImportRow_Result `json:"result"`
 	User    string                    `json:"user,omitempty"`
 	Changes []string                  `json:"changes,omitempty"`
+
+	Comeback comeback `json:"comeback,omitzero"`
 }
 
 // answersOf returns the answers for the rows that a transaction writes.
@@ -15,7 +17,7 @@ func answersOf(rows []*importRow, single bool) []importAnswer {
 	var out []importAnswer
 	for i, row := range rows {
 		if r := row.result; !row.done && (single || !row.alone) {
-			out = append(out, importAnswer{i, r.Result, r.UserId, r.Changes})
+			out = append(out, importAnswer{i, r.Result, r.UserId, r.Changes, row.comeback})
 		}
 	}
 	return out
@@ -36,5 +38,6 @@ func (im *importing) again(rows []*importRow, answer []importAnswer) {
 		row.result.Result = done.Result
 		row.result.UserId = done.User
 		row.result.Changes = done.Changes
+		row.comeback = done.Comeback
 	}
 }

@@ -46,7 +46,7 @@ func (v *view) otherHolder(on engine.Object, relation, userID string) (string, e
 		if id == userID {
 			continue
 		}
-		if active, err := v.active(id); err != nil || active {
+		if works, err := v.worksAs(relation, id); err != nil || works {
 			return id, err
 		}
 	}

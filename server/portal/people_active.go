@@ -25,7 +25,10 @@ func (v *view) activity(ctx context.Context, a *action, name, permission, senten
 // ActivateUser activates a user, whose roles then take effect again.
 func (s *peopleService) ActivateUser(ctx context.Context, r *portalv1.ActivateUserRequest) (*portalv1.Written, error) {
 	return s.act(ctx, func(v *view, a *action) error {
-		if err := v.activates(ctx, a, r.Id); err != nil || a.unchanged {
+		if err := v.activates(ctx, a, r.Id); err != nil {
+			return err
+		}
+		if err := v.confirmReturn(a, r.Id); err != nil || a.unchanged {
 			return err
 		}
 		return v.licences(ctx, a)
@@ -96,16 +99,15 @@ func (v *view) deactivates(ctx context.Context, a *action, r *portalv1.Deactivat
 	if err != nil {
 		return err
 	}
-	if a.unchanged = !active; a.unchanged {
+	a.unchanged = !active
+	if a.unchanged {
 		return nil
 	}
 	roles, err := v.keptRoles(a, r.Id)
 	if err != nil {
 		return err
 	}
-	a.before, a.after = map[string]any{"active": true}, map[string]any{"active": false}
-	a.relation(store.Create, v.company(), "deactivated", subject(user(r.Id), ""))
-	if err := v.releasesCheckOuts(a, r.Id); err != nil {
+	if err := v.shutsOut(a, r.Id); err != nil {
 		return err
 	}
 	l, err := v.legacy(ctx, roles, r)
@@ -124,6 +126,17 @@ func (v *view) deactivates(ctx context.Context, a *action, r *portalv1.Deactivat
 	a.after = map[string]any{"active": false, "successor": r.Successor, "roles_handed_over": len(l.roles), "workspaces_handed_over": len(l.workspaces)}
 	a.sentence += ", whom " + v.person(r.Successor) + " succeeds"
 	return v.inherits(ctx, a, l)
+}
+
+// shutsOut plans what every deactivation does.
+func (v *view) shutsOut(a *action, id string) error {
+	a.before = map[string]any{"active": true}
+	a.after = map[string]any{"active": false}
+	a.relation(store.Create, v.company(), "deactivated", subject(user(id), ""))
+	if err := v.beginAbsence(a, id); err != nil {
+		return err
+	}
+	return v.releasesCheckOuts(a, id)
 }
 
 // leavesNothing refuses to deactivate a user who is the only holder of a role, unless

@@ -165,6 +165,11 @@ func (v *view) updates(ctx context.Context, a *action, r *portalv1.UpdateUserReq
 		return nil
 	}
 	a.sentence = fmt.Sprintf("changed %s of %s", enumerate(words(changes), "and"), v.called(a.target))
+	if slices.Contains(changes, "given_name") {
+		if err := v.acceptName(a, r.Id, *change.given); err != nil {
+			return err
+		}
+	}
 	if err := v.settle(ctx, a, t); err != nil {
 		return err
 	}

@@ -103,6 +103,7 @@ func (v *view) retires(ctx context.Context, a *action, id string) (string, error
 		d.Removed = true
 		a.document(at(version, put(userKey(of, id), d)))
 	}
+	a.forget(absenceKey(of, id)) // the same action may deactivate the user
 	keys, err := v.accountKeys(ctx, id)
 	if err != nil {
 		return "", err
@@ -132,7 +133,7 @@ func (v *view) retires(ctx context.Context, a *action, id string) (string, error
 // accountKeys returns the keys of a user's credentials and queued mails.
 func (v *view) accountKeys(ctx context.Context, id string) ([]string, error) {
 	of := v.caller.Company
-	keys := []string{passwordKey(of, id), factorsKey(of, id), enrolKey(of, id), verifiedKey(of, id), neverActiveKey(of, id)}
+	keys := []string{passwordKey(of, id), factorsKey(of, id), enrolKey(of, id), verifiedKey(of, id), neverActiveKey(of, id), absenceKey(of, id)}
 	for doc, err := range v.snap.Documents(ctx, mailKey(of, id, ""), "") {
 		if err != nil {
 			return nil, err

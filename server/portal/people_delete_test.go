@@ -45,7 +45,7 @@ func (f *firm) remainsOf(o engine.Object) string {
 		}
 	}
 	for _, prefix := range []string{
-		passwordKey(f.id, ""), factorsKey(f.id, ""), identityPrefix, emailKey(""), companyPrefix(f.id) + "scim-name/", groupNameKey(f.id, ""),
+		absenceKey(f.id, ""), passwordKey(f.id, ""), factorsKey(f.id, ""), identityPrefix, emailKey(""), companyPrefix(f.id) + "scim-name/", groupNameKey(f.id, ""),
 	} {
 		for doc, err := range v.snap.Documents(f.t.Context(), prefix, "") {
 			done(f.t, err)

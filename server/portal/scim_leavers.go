@@ -25,9 +25,7 @@ func (v *view) leavesCompany(ctx context.Context, a *action, id string) error {
 	if err != nil {
 		return err
 	}
-	a.before, a.after = map[string]any{"active": true}, map[string]any{"active": false}
-	a.relation(store.Create, v.company(), "deactivated", subject(user(id), ""))
-	if err := v.releasesCheckOuts(a, id); err != nil {
+	if err := v.shutsOut(a, id); err != nil {
 		return err
 	}
 	heirs := map[string]string{} // by subscription

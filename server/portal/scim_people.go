@@ -180,13 +180,15 @@ func (v *view) joins(ctx context.Context, a *action, id string, u *RosterUser) e
 		return err
 	}
 	d := &userDoc{Email: *c.email, GivenName: *c.given, Surname: *c.surname, JobTitle: *c.title, ManagerEmail: *c.manager, UserName: *c.userName, ExternalID: *c.externalID}
-	a.target, a.called, a.sentence = user(id), d.name(), fmt.Sprintf("created the user %s (%s)", d.name(), d.Email)
+	a.target = user(id)
+	a.called = d.name()
+	a.sentence = fmt.Sprintf("created the user %s (%s)", d.name(), d.Email)
 	if err := v.begin(ctx, a, "user.create", v.company(), "create_user"); err != nil {
 		return err
 	}
 	t := v.titles(a)
 	if err := v.registers(a, t, id, d, !u.Active); err != nil {
-		return err
+		return v.adviseOnAddress(err, d.Email)
 	}
 	if err := v.moveUserName(a, id, "", d.UserName); err != nil {
 		return err
@@ -201,6 +203,8 @@ func (v *view) joins(ctx context.Context, a *action, id string, u *RosterUser) e
 // ChangeUser changes a user as change says. change may be called several times, each time
 // with the current user, and must have no side effects.
 func (r *Roster) ChangeUser(ctx context.Context, id string, change func(*RosterUser) error) (*RosterUser, error) {
+	var back comeback
+	var token scimTokenDoc
 	_, err := r.portal.act(ctx, func(v *view, a *action) error {
 		if err := v.begin(ctx, a, "user.edit", v.company(), "edit_user"); err != nil {
 			return err
@@ -212,10 +216,20 @@ func (r *Roster) ChangeUser(ctx context.Context, id string, change func(*RosterU
 		if err := change(u); err != nil {
 			return err
 		}
-		return v.keeps(ctx, a, id, u)
+		if _, err := v.document(scimTokenKey(v.caller.Company, v.caller.Scim), &token); err != nil {
+			return err
+		}
+		back, err = v.keeps(ctx, a, id, u)
+		return err
 	})
+	if other := takeover(err); other != nil && other.active {
+		return nil, r.undoReturn(ctx, id, other)
+	}
 	if err != nil {
 		return nil, err
+	}
+	if slices.Contains(back.NotRestored, lostPassword) && !token.NoInvitations {
+		r.portal.welcome(ctx, id, "", false)
 	}
 	u, err := r.User(ctx, id)
 	if err == nil && !u.Active {
@@ -263,50 +277,62 @@ func (v *view) rosterChange(u *RosterUser) (*userChange, error) {
 	return c, err
 }
 
-// keeps plans to make a user what the directory says.
-func (v *view) keeps(ctx context.Context, a *action, id string, u *RosterUser) error {
+// keeps plans to make a user what the directory says. The comeback is that of a reactivation.
+func (v *view) keeps(ctx context.Context, a *action, id string, u *RosterUser) (back comeback, err error) {
 	c, err := v.rosterChange(u)
 	if err != nil {
-		return err
+		return back, err
 	}
-	a.target, a.called = user(id), v.person(id)
+	a.target = user(id)
+	a.called = v.person(id)
+	was, err := v.active(id)
+	if err != nil {
+		return back, err
+	}
+	b, err := v.absenceOf(id)
+	if err != nil {
+		return back, err
+	}
+	if err := v.guardIdentity(a, b, c, was); err != nil {
+		return back, err
+	}
 	t := v.titles(a)
 	changes, err := v.edits(a, t, id, c, 0)
 	if err != nil {
-		return err
+		return back, err
 	}
-	was, err := v.active(id)
-	if err != nil {
-		return err
-	}
-	if a.unchanged = was == u.Active && len(changes) == 0; a.unchanged {
-		return nil
+	a.unchanged = was == u.Active && len(changes) == 0
+	if a.unchanged {
+		return back, nil
 	}
 	a.sentence = fmt.Sprintf("changed %s of %s", enumerate(words(changes), "and"), a.called)
-	if was != u.Active {
-		if err := v.alsoActivates(ctx, a, id, u.Active); err != nil {
-			return err
-		}
+	turn := &action{}
+	switch {
+	case !was && !u.Active:
+		b.keepIdentity(a)
+	case !was:
+		back, err = v.reactivates(ctx, turn, id, c)
+		turn.sentence += back.clause()
+		a.addTurn(turn)
+	case !u.Active:
+		err = v.leavesCompany(ctx, turn, id)
+		a.addTurn(turn)
 	}
-	return v.settle(ctx, a, t)
+	if err != nil {
+		return back, err
+	}
+	return back, v.settle(ctx, a, t)
 }
 
-// alsoActivates adds to a change that the user is activated or deactivated, and names the
-// action after that.
-func (v *view) alsoActivates(ctx context.Context, a *action, id string, active bool) error {
-	turn, plan := &action{}, v.activates
-	if !active {
-		plan = v.leavesCompany
-	}
-	err := plan(ctx, turn, id)
+// addTurn adds an activation or deactivation to a change, and names the action after it.
+func (a *action) addTurn(turn *action) {
 	a.also = append(a.also, permissionOn{a.on, a.permission})
-	a.name, a.permission, a.sentence = turn.name, turn.permission, turn.sentence
-	if err != nil {
-		return err
-	}
+	a.name = turn.name
+	a.permission = turn.permission
+	a.sentence = turn.sentence
 	a.merge(turn)
-	a.before, a.after = joined(a.before, turn.before), joined(a.after, turn.after)
-	return nil
+	a.before = joined(a.before, turn.before)
+	a.after = joined(a.after, turn.after)
 }
 
 // joined are the fields of two parts of a record.

@@ -21,10 +21,12 @@ const maxSkipped = 1_000
 // DeactivateUser deactivates a user unless check refuses, and then changes the other
 // attributes as far as possible. change sets those that it can read and returns an error
 // for the others; it must have no side effects. Skipped attributes are recorded in the
-// audit log and do not fail the call.
+// audit log and do not fail the call, unless they describe another person and the user was
+// deactivated already.
 func (r *Roster) DeactivateUser(ctx context.Context, id string, check, change func(*RosterUser) error) (*RosterUser, error) {
-	if _, err := r.portal.act(ctx, func(v *view, a *action) error {
-		wasActive, err := v.dismisses(ctx, a, id, check)
+	var wasActive bool
+	if _, err := r.portal.act(ctx, func(v *view, a *action) (err error) {
+		wasActive, err = v.dismisses(ctx, a, id, check)
 		a.unchanged = !wasActive
 		return err
 	}); err != nil {
@@ -34,7 +36,9 @@ func (r *Roster) DeactivateUser(ctx context.Context, id string, check, change fu
 		return nil, err
 	}
 	skipped, err := r.describe(ctx, id, change)
-	if err != nil {
+	if takeover(err) != nil && wasActive {
+		skipped = err.Error()
+	} else if err != nil {
 		return nil, err
 	}
 	var u *RosterUser
@@ -72,7 +76,8 @@ func (v *view) dismisses(ctx context.Context, a *action, id string, check func(*
 }
 
 // describe changes the attributes of a user together or, if that is refused, one by one.
-// It returns why some were skipped; "": none was.
+// It returns why some were skipped; "": none was. If they describe another person, it changes
+// none and returns that refusal.
 func (r *Roster) describe(ctx context.Context, id string, change func(*RosterUser) error) (skipped string, err error) {
 	var want RosterUser
 	var problems error
@@ -80,7 +85,7 @@ func (r *Roster) describe(ctx context.Context, id string, change func(*RosterUse
 		problems = change(u)
 		want = *u
 	})
-	if rejected(err) {
+	if rejected(err) && takeover(err) == nil {
 		for _, set := range []func(*RosterUser){
 			func(u *RosterUser) { u.Email = want.Email },
 			func(u *RosterUser) { u.UserName = want.UserName },
@@ -91,7 +96,8 @@ func (r *Roster) describe(ctx context.Context, id string, change func(*RosterUse
 			func(u *RosterUser) { u.Manager, u.ManagerEmail = want.Manager, want.ManagerEmail },
 		} {
 			if err = r.amend(ctx, id, set); rejected(err) {
-				problems, err = errors.Join(problems, err), nil
+				problems = errors.Join(problems, err)
+				err = nil
 			} else if err != nil {
 				break
 			}
@@ -120,7 +126,8 @@ func (r *Roster) amend(ctx context.Context, id string, set func(*RosterUser)) er
 		active := u.Active
 		set(u)
 		u.Active = active
-		return v.keeps(ctx, a, id, u)
+		_, err = v.keeps(ctx, a, id, u)
+		return err
 	})
 	return err
 }
@@ -142,12 +149,14 @@ func (r *Roster) WithdrawTitle(ctx context.Context, id, title string) (withdrawn
 			return err
 		}
 		groups, err := collect(v.resources(subject(jobTitle(claim.Title), "holder"), "group", "direct_member"))
-		if withdrawn = u.JobTitle == title && len(groups) > 0; !withdrawn {
+		withdrawn = u.JobTitle == title && len(groups) > 0
+		if !withdrawn {
 			a.unchanged = true
 			return err
 		}
 		u.JobTitle = ""
-		return v.keeps(ctx, a, id, u)
+		_, err = v.keeps(ctx, a, id, u)
+		return err
 	})
 	return withdrawn && err == nil, err
 }

@@ -44,6 +44,7 @@ type scimTokenDoc struct {
 	Name          string    `json:"name"`
 	Successor     string    `json:"successor"` // id of the administrator who takes over the roles that only a leaver has
 	NoInvitations bool      `json:"no_invitations,omitempty"`
+	NewDirectory  bool      `json:"new_directory,omitempty"` // see guardIdentity
 	Created       time.Time `json:"created"`
 	Creator       string    `json:"creator,omitempty"` // id of a user; see scimCreator
 }
@@ -134,7 +135,7 @@ func (s *scimService) CreateScimToken(ctx context.Context, r *portalv1.CreateSci
 		if len(all) >= maxScimTokens {
 			return ruleViolation("17", "the company has %d SCIM tokens, which is the limit; revoke one that is not used", len(all))
 		}
-		d := scimTokenDoc{Name: name, Successor: r.Successor, NoInvitations: r.NoInvitations, Created: v.engine.Now, Creator: v.caller.User}
+		d := scimTokenDoc{Name: name, Successor: r.Successor, NoInvitations: r.NoInvitations, NewDirectory: r.NewDirectory, Created: v.engine.Now, Creator: v.caller.User}
 		if d.Successor == "" {
 			d.Successor = v.caller.User
 		}

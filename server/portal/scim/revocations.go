@@ -53,12 +53,14 @@ func (h *handler) changeUser(r *http.Request, e edit) (*portal.RosterUser, error
 		})
 	}
 	var lostTitle string
+	var wasActive bool
 	u, err := h.roster.ChangeUser(r.Context(), id, func(u *portal.RosterUser) error {
 		lostTitle = ""
 		if err := check(u); err != nil {
 			return err
 		}
 		title := u.JobTitle
+		wasActive = u.Active
 		a, err := e(attributesOf(u))
 		err = cmp.Or(err, takeUser(u, a))
 		if !strings.EqualFold(title, u.JobTitle) {
@@ -66,7 +68,7 @@ func (h *handler) changeUser(r *http.Request, e edit) (*portal.RosterUser, error
 		}
 		return err
 	})
-	if !permanent(err) || lostTitle == "" {
+	if !permanent(err) || lostTitle == "" || !wasActive && otherPerson(err) {
 		return u, err
 	}
 	withdrawn, failure := h.roster.WithdrawTitle(r.Context(), id, lostTitle)
@@ -74,6 +76,13 @@ func (h *handler) changeUser(r *http.Request, e edit) (*portal.RosterUser, error
 		return nil, cmp.Or(failure, err)
 	}
 	return nil, &partialError{err, "the previous title was removed, because it grants access"}
+}
+
+// otherPerson reports whether a request was refused because its externalId is not the user's. Its
+// title then says nothing about the user.
+func otherPerson(err error) bool {
+	refusal, ok := errors.AsType[*portal.Refusal](err)
+	return ok && refusal.Fault == portal.Rule && refusal.Field == "external_id"
 }
 
 // changeGroup applies an edit to the group of a request.

@@ -1,0 +1,126 @@
+package portal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// A directory that finds a new hire's userName updates the leaver's account. It may do so in any
+// number and order of requests, so the externalId is fixed from the deactivation until seven days
+// after a reactivation by SCIM or an import (rule 5).
+
+// freeAddress is the advice for a directory that needs the address of a deactivated user.
+const freeAddress = "to free the address for another person, erase the deactivated user (pemba user erase) or change their address"
+
+// otherPerson is the refusal to replace the externalId of a user.
+type otherPerson struct {
+	*Refusal
+	renames bool // the given name differs too
+	active  bool // the user was just reactivated
+}
+
+func (e *otherPerson) Unwrap() error { return e.Refusal }
+
+// takeover returns err if it refuses both another externalId and another given name, and
+// otherwise nil.
+func takeover(err error) *otherPerson {
+	if other, ok := errors.AsType[*otherPerson](err); ok && other.renames {
+		return other
+	}
+	return nil
+}
+
+// guardIdentity refuses a change that replaces a fixed externalId. If the change clears it, as
+// every PUT without one does, it is kept instead.
+func (v *view) guardIdentity(a *action, b *absence, c *userChange, active bool) error {
+	stored := b.user.ExternalID
+	if stored == "" || stored == *c.externalID {
+		return nil
+	}
+	var token scimTokenDoc
+	if _, err := v.document(scimTokenKey(v.caller.Company, v.caller.Scim), &token); err != nil {
+		return err
+	}
+	now := v.engine.Now
+	renames := !b.leftAs(*c.given)
+	a.requireVersion(b.key, b.version) // conflicts with a concurrent deactivation
+	switch {
+	case active && (!b.justReturned(now) || token.Created.After(b.Returned)): // a later token did not reactivate them
+		return nil
+	case *c.externalID == "":
+		c.externalID = &stored
+		return nil
+	case token.NewDirectory && now.Sub(token.Created) <= briefAbsence && !renames:
+		return nil
+	}
+	state := "is deactivated"
+	if active {
+		state = "was deactivated until recently"
+	}
+	return &otherPerson{renames: renames, active: active, Refusal: &Refusal{Fault: Rule, Rule: "5", Field: "external_id", Msg: fmt.Sprintf(
+		"external_id: %s %s and has another externalId; %s. If it is the same person, an administrator must activate them (pemba user activate). A new directory needs a token created with --new-directory",
+		b.user.name(), state, freeAddress)}}
+}
+
+// undoReturn deactivates a user again whose reactivation turned out to be meant for another
+// person, who could otherwise use the account through its address. It returns the error for the
+// directory.
+func (r *Roster) undoReturn(ctx context.Context, id string, refusal *otherPerson) error {
+	var undone bool
+	_, err := r.portal.act(further(ctx), func(v *view, a *action) error {
+		b, err := v.absenceOf(id)
+		if err != nil {
+			return err
+		}
+		undone = false
+		if b.justReturned(v.engine.Now) {
+			undone, err = v.dismisses(ctx, a, id, func(*RosterUser) error { return nil })
+		}
+		if err != nil || !undone {
+			v.followUp(a, "user.deactivate", user(id))
+			a.unchanged = true
+			return err
+		}
+		a.sentence += "; the directory had reactivated the account for another person"
+		// The time stays unknown. Otherwise each retry would begin another seven days.
+		a.forget(b.key)
+		a.document(at(b.version, put(b.key, absenceDoc{Name: b.Name, Identified: b.Identified})))
+		return nil
+	})
+	switch {
+	case rejected(err), err == nil && !undone: // such as the last administrator
+		return refusal
+	case err != nil:
+		return err
+	}
+	if err := r.portal.handOverRest(ctx, id); err != nil {
+		return err
+	}
+	refusal.Msg += " (the user was deactivated again)"
+	return refusal
+}
+
+// adviseOnAddress adds to the refusal of a new user how to free an address that a deactivated
+// user has.
+func (v *view) adviseOnAddress(refused error, address string) error {
+	refusal, ok := errors.AsType[*Refusal](refused)
+	if !ok || refusal.Fault != Taken || refusal.Field != "email" {
+		return refused
+	}
+	holder, err := v.userAt(address)
+	if err != nil {
+		return err
+	}
+	if holder == "" {
+		return refused
+	}
+	active, err := v.active(holder)
+	if err != nil {
+		return err
+	}
+	if !active {
+		refusal.Msg += "; " + freeAddress
+	}
+	return refused
+}
