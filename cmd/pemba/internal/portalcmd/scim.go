@@ -52,6 +52,7 @@ The token is revoked when you are deactivated or no longer an administrator.`, c
 		})
 	c.Flags().StringVar(&successor, "successor", "", "email address of the administrator who takes over from deprovisioned users (default: you)")
 	c.Flags().BoolVar(&r.NoInvitations, "no-invitations", false, "send no mail to users whom the directory creates")
+	c.Flags().BoolVar(&r.NewDirectory, "new-directory", false, "for seven days, let the token replace the externalId of deactivated users whose given name stays the same")
 	return c
 }
 

@@ -81,7 +81,7 @@ code is then 3. A file can have up to 10,000 rows and 2 MiB.`, cli.ExactArgs(1, 
 		})
 	c.Flags().BoolVar(&r.DryRun, "dry-run", false, "only check the rows, and change nothing")
 	c.Flags().BoolVar(&r.Update, "update", false, "change users who exist; without it their rows fail")
-	c.Flags().BoolVar(&r.Invite, "invite", false, "send activation links to users who are created")
+	c.Flags().BoolVar(&r.Invite, "invite", false, "send activation links to users who are created, or reactivated without their password")
 	c.Flags().BoolVar(&r.Reinvite, "reinvite", false, "with --update, send new links to existing users who have never signed in")
 	c.Flags().BoolVar(&r.WithoutOwner, "without-owner", false, "deactivate users even if workspaces are left without an active owner")
 	c.Flags().StringSliceVar(&successors, "successor", nil, "new owner of workspaces that nobody else owns, when rows deactivate users or change their job titles")
@@ -218,6 +218,11 @@ func (p *Client) printImport(report *portalv1.ImportUsersResponse, dry bool) err
 	if report.GetReactivated() > 0 || report.GetAddressesChanged() > 0 {
 		p.Note("of the changed users: %d reactivated, %d with a changed address", report.GetReactivated(), report.GetAddressesChanged())
 	}
+	for _, r := range report.GetRows() {
+		if r.GetAdministratorRestored() || len(r.GetNotRestored()) > 0 {
+			p.Note("line %d reactivates the account of %s", r.GetLine(), r.GetReactivatedName())
+		}
+	}
 	for _, warning := range report.GetWarnings() {
 		p.Note("%s", warning)
 	}
@@ -254,6 +259,12 @@ func importChanges(r *portalv1.ImportRow) string {
 	}
 	if r.GetReactivated() {
 		details = append(details, "reactivated")
+	}
+	if r.GetAdministratorRestored() {
+		details = append(details, "administrator again")
+	}
+	if lost := r.GetNotRestored(); len(lost) > 0 {
+		details = append(details, "not restored: "+strings.ReplaceAll(strings.Join(lost, ", "), "_", " "))
 	}
 	if r.GetReactivationWithheld() {
 		details = append(details, "stays deactivated")

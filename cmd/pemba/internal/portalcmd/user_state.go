@@ -10,7 +10,9 @@ import (
 )
 
 func userActivateCommand(a *cli.App) *cobra.Command {
-	return onUser(a, "activate", "Activate a user", "All roles of the user apply again.", func(ctx context.Context, p *Client, id, word string) error {
+	return onUser(a, "activate", "Activate a user", `All roles and sign-in methods of the user apply again. Use it only for the same person: it also
+lets SCIM and imports change the user's externalId and given name, even if they have activated
+the user already.`, func(ctx context.Context, p *Client, id, word string) error {
 		w, err := p.People.ActivateUser(ctx, &portalv1.ActivateUserRequest{Id: id})
 		if err != nil {
 			return err
