@@ -102,3 +102,37 @@ export const reactivation = async ({ d, as }) => {
   await press('See what would happen')
   await withheld.waitFor()
 }
+
+/** reusedAddress: the review refuses a new hire at a leaver's address, and says what a returning user does not regain. */
+export const reusedAddress = async ({ d, as }) => {
+  const call = await caller(d, d.admin)
+  const load = (rows) => call('POST users:import', { csv: ['email,given_name,active', ...rows].join('\n'), update: true })
+  const { rows } = await load(['js@harbour.example,John,true', 'kim@harbour.example,Kim,true', 'lou@harbour.example,Lou,true'])
+  for (const { userId } of rows) await call('POST administrators', { userId })
+  await load(['js@harbour.example,John,false', 'kim@harbour.example,Kim,false', 'lou@harbour.example,Lou,false'])
+
+  // A directory that tries to give Lou's account away makes the time of the deactivation unknown.
+  const { secret } = await call('POST scim-tokens', { name: 'Okta' })
+  const settings = await as(d.admin, '/people')
+  const provision = (value) => fetch(new URL(`/scim/v2/Users/${rows[2].userId}`, settings.url()), {
+    method: 'PATCH',
+    headers: { Authorization: `Bearer ${secret}`, 'Content-Type': 'application/scim+json' },
+    body: JSON.stringify({ schemas: ['urn:ietf:params:scim:api:messages:2.0:PatchOp'], Operations: [{ op: 'replace', value }] }),
+  })
+  assert.equal((await provision({ active: true, externalId: 'first' })).status, 200)
+  assert.equal((await provision({ externalId: 'second', name: { givenName: 'Liv' } })).status, 400)
+
+  const page = await as(d.admin, '/people/import')
+  await page.locator('main textarea').fill('email,given_name,active\njs@harbour.example,Jane,true\nkim@harbour.example,Kim,true\nlou@harbour.example,Lou,true')
+  await page.getByRole('button', { name: 'Next', exact: true }).click()
+  await page.getByRole('checkbox', { name: 'Update existing users' }).check()
+  await page.getByRole('button', { name: 'See what would happen' }).click()
+  await page.getByRole('row', { name: /js@.*would reactivate John under another given name/ }).waitFor()
+  await page.getByRole('row', { name: /kim@.*Account of Kim · Administrator again/ }).waitFor()
+  const lou = page.getByRole('row', { name: /lou@.*Not restored: administrator role/ })
+  await lou.waitFor()
+  await audit(page, 'import-reused-address')
+  await page.getByRole('button', { name: 'Import 2' }).click()
+  await page.getByText('1 user did not regain their credentials or administrator role.').waitFor()
+  await lou.waitFor()
+}

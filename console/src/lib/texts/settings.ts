@@ -7,6 +7,7 @@ export const settings = {
   directory: {
     reading: 'Loading tokens', about: 'Provision users and groups from your directory, such as Microsoft Entra ID or Okta, with SCIM 2.0. New users are added automatically, and users who leave lose access immediately.', url: 'SCIM URL',
     none: 'No directory is connected', noneHint: 'Create a token, then enter it and the SCIM URL in your directory’s provisioning settings.', add: 'Create token', made: 'The token was created', secret: 'SCIM token', nameHint: 'The name of your directory.',
+    replaces: 'Replaces another directory', replacesHint: 'For seven days, it may change the external IDs of deactivated users whose given name stays the same.',
     silent: 'Send no invitations', silentHint: 'Users added by the directory receive no email.', successor: 'Successor', leavers: 'When the only owner of a workspace leaves, it goes to an owner of the subscription. When the only owner of a subscription leaves, it goes to you.',
     creator: 'Created by', lifetime: 'The token is revoked when you are deactivated or no longer an administrator.',
     revoke: 'Revoke', revokeTitle: (n: string) => `Revoke ${n}?`, revokeAbout: 'The directory can no longer connect. Existing users and groups do not change.', revoked: 'The token was revoked',

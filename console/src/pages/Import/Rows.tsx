@@ -21,6 +21,9 @@ function details(r: ImportRowJson): string {
   return [
     r.deactivated && t.outcome.deactivated,
     r.reactivated && t.outcome.reactivated,
+    r.reactivatedName && t.comeback.account(r.reactivatedName),
+    r.administratorRestored && t.comeback.administrator,
+    r.notRestored?.length && t.comeback.notRestored(list(r.notRestored.map((name) => t.comeback.lost[name] ?? name))),
     r.reactivationWithheld && t.outcome.withheld,
     fields.length > 0 && t.changes(list(fields)),
     r.previousEmail && t.outcome.previous(r.previousEmail),
@@ -43,7 +46,7 @@ export function Rows({ rows, done }: { rows: readonly ImportRowJson[]; done: boo
   const words = done ? t.done : t.will
   const filters = [
     ...(['created', 'changed', 'unchanged', 'failed'] as const).map((k) => ({ value: k, label: words[k], rows: rows.filter((r) => kindOf(r) === k) })),
-    ...(['reactivated', 'readdressed', 'withheld'] as const).map((k) => ({ value: k, label: t.filters[k], rows: rows.filter(accountChanges[k]) })),
+    ...(['reactivated', 'reset', 'readdressed', 'withheld'] as const).map((k) => ({ value: k, label: t.filters[k], rows: rows.filter(accountChanges[k]) })),
   ].filter((f) => f.rows.length > 0)
   const shown = filters.find((f) => f.value === only)?.rows ?? [...rows]
   return (

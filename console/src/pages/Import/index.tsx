@@ -121,7 +121,7 @@ function Mapped({ file, previous, busy, onBack, onChoice, onNext }: MappedProps)
 
 /** AccountChanges counts the reactivations and the changed addresses. */
 function AccountChanges({ rows, done }: { rows: readonly ImportRowJson[]; done: boolean }) {
-  return (['reactivated', 'readdressed'] as const).map((kind) => {
+  return (['reactivated', 'reset', 'readdressed'] as const).map((kind) => {
     const n = rows.filter(accountChanges[kind]).length
     return n > 0 && <Text key={kind} size="sm" fw={600}>{t[kind](n, done)}</Text>
   })

@@ -47,6 +47,7 @@ export async function sendAll(lines: readonly number[], size: number, send: (lin
 /** accountChanges selects the rows that decide who can use an existing account. They are counted and listed separately. */
 export const accountChanges = {
   reactivated: (row: ImportRowJson): boolean => !!row.reactivated,
+  reset: (row: ImportRowJson): boolean => !!row.notRestored?.length,
   readdressed: (row: ImportRowJson): boolean => row.result === 'RESULT_CHANGED' && !!row.changes?.includes('email'),
   withheld: (row: ImportRowJson): boolean => !!row.reactivationWithheld,
 }

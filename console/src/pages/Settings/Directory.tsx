@@ -70,7 +70,7 @@ export function Directory() {
 }
 
 function Create({ onMade, onClose }: { onMade: (m: CreateScimTokenResponseJson) => void; onClose: () => void }) {
-  const form = useForm({ initialValues: { name: '', noInvitations: false }, validate: { name: needed } })
+  const form = useForm({ initialValues: { name: '', noInvitations: false, newDirectory: false }, validate: { name: needed } })
   const create = useChange((v: typeof form.values) => post<CreateScimTokenResponseJson>(path('scim-tokens'), v))
   const submit = async (v: typeof form.values) => {
     try {
@@ -84,6 +84,7 @@ function Create({ onMade, onClose }: { onMade: (m: CreateScimTokenResponseJson) 
     <DialogForm onSubmit={form.onSubmit((v) => void submit(v))} onCancel={onClose} action={t.add} dirty={form.isDirty()} busy={create.isPending}>
       <TextInput label={texts.company.name} description={t.nameHint} required data-autofocus {...form.getInputProps('name')} />
       <Checkbox label={t.silent} description={t.silentHint} {...form.getInputProps('noInvitations', { type: 'checkbox' })} />
+      <Checkbox label={t.replaces} description={t.replacesHint} {...form.getInputProps('newDirectory', { type: 'checkbox' })} />
       <Text size="sm">{t.leavers}</Text>
       <Text size="sm">{t.lifetime}</Text>
       <FormFailure error={create.error} what={t.add} errors={form.errors} labels={{ name: texts.company.name }} />
