@@ -1297,7 +1297,8 @@ type ImportUsersRequest struct {
 	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// update changes users who already exist. Without it, their rows are errors.
 	Update bool `protobuf:"varint,4,opt,name=update,proto3" json:"update,omitempty"`
-	// invite sends activation links to the users who are created.
+	// invite sends activation links to the users who are created, and to those who are
+	// reactivated without their password.
 	Invite bool `protobuf:"varint,5,opt,name=invite,proto3" json:"invite,omitempty"`
 	// file is the saved file, to send instead of csv. Its encoding can be UTF-8, UTF-16 or
 	// a regional code page.
@@ -1785,12 +1786,18 @@ type ImportRow struct {
 	Groups         []string `protobuf:"bytes,12,rep,name=groups,proto3" json:"groups,omitempty"`                                        // names of the groups that the user is added to
 	Services       []string `protobuf:"bytes,13,rep,name=services,proto3" json:"services,omitempty"`                                    // names of the services that the user is included in
 	NeedsSuccessor bool     `protobuf:"varint,14,opt,name=needs_successor,json=needsSuccessor,proto3" json:"needs_successor,omitempty"` // the row failed for lack of a suitable successor
-	Reactivated    bool     `protobuf:"varint,15,opt,name=reactivated,proto3" json:"reactivated,omitempty"`                             // the row reactivates a user, who regains all roles
+	Reactivated    bool     `protobuf:"varint,15,opt,name=reactivated,proto3" json:"reactivated,omitempty"`                             // the row reactivates a user; see not_restored
 	// reactivation_withheld is set if the user stays deactivated, because only a guessed column
 	// says that they are active. They are not added to the row's groups and services.
 	ReactivationWithheld bool `protobuf:"varint,16,opt,name=reactivation_withheld,json=reactivationWithheld,proto3" json:"reactivation_withheld,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// not_restored is what a reactivated user had and does not regain, because they were
+	// deactivated for more than seven days or an unknown time: "password", "second_factor",
+	// "external_account", and the roles "administrator", "operator" and "observer".
+	NotRestored           []string `protobuf:"bytes,17,rep,name=not_restored,json=notRestored,proto3" json:"not_restored,omitempty"`
+	ReactivatedName       string   `protobuf:"bytes,18,opt,name=reactivated_name,json=reactivatedName,proto3" json:"reactivated_name,omitempty"`                    // whose account the row reactivates: their name before it
+	AdministratorRestored bool     `protobuf:"varint,19,opt,name=administrator_restored,json=administratorRestored,proto3" json:"administrator_restored,omitempty"` // the reactivated user is an administrator again
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *ImportRow) Reset() {
@@ -1931,6 +1938,27 @@ func (x *ImportRow) GetReactivated() bool {
 func (x *ImportRow) GetReactivationWithheld() bool {
 	if x != nil {
 		return x.ReactivationWithheld
+	}
+	return false
+}
+
+func (x *ImportRow) GetNotRestored() []string {
+	if x != nil {
+		return x.NotRestored
+	}
+	return nil
+}
+
+func (x *ImportRow) GetReactivatedName() string {
+	if x != nil {
+		return x.ReactivatedName
+	}
+	return ""
+}
+
+func (x *ImportRow) GetAdministratorRestored() bool {
+	if x != nil {
+		return x.AdministratorRestored
 	}
 	return false
 }
@@ -2919,7 +2947,7 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\x14reactivating_columns\x18\v \x03(\v2=.pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntryR\x13reactivatingColumns\x1aF\n" +
 	"\x18ReactivatingColumnsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xee\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf3\x05\n" +
 	"\tImportRow\x12\x12\n" +
 	"\x04line\x18\x01 \x01(\rR\x04line\x129\n" +
 	"\x06result\x18\x02 \x01(\x0e2!.pemba.portal.v1.ImportRow.ResultR\x06result\x12\x14\n" +
@@ -2937,7 +2965,10 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\bservices\x18\r \x03(\tR\bservices\x12'\n" +
 	"\x0fneeds_successor\x18\x0e \x01(\bR\x0eneedsSuccessor\x12 \n" +
 	"\vreactivated\x18\x0f \x01(\bR\vreactivated\x123\n" +
-	"\x15reactivation_withheld\x18\x10 \x01(\bR\x14reactivationWithheld\"p\n" +
+	"\x15reactivation_withheld\x18\x10 \x01(\bR\x14reactivationWithheld\x12!\n" +
+	"\fnot_restored\x18\x11 \x03(\tR\vnotRestored\x12)\n" +
+	"\x10reactivated_name\x18\x12 \x01(\tR\x0freactivatedName\x125\n" +
+	"\x16administrator_restored\x18\x13 \x01(\bR\x15administratorRestored\"p\n" +
 	"\x06Result\x12\x16\n" +
 	"\x12RESULT_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eRESULT_CREATED\x10\x01\x12\x12\n" +

@@ -65,7 +65,9 @@ type PeopleServiceClient interface {
 	// through their job title lose their roles on its workspaces when the title changes.
 	PreviewUpdate(ctx context.Context, in *UpdateUserRequest, opts ...grpc.CallOption) (*PreviewResponse, error)
 	// ActivateUser needs activate_user. All roles that the user kept work again, but the
-	// old sessions, tokens and links do not.
+	// old sessions, tokens and links do not. It confirms that the same person has returned,
+	// also after SCIM or an import has activated them, so those may again change the user's
+	// externalId and given name.
 	ActivateUser(ctx context.Context, in *ActivateUserRequest, opts ...grpc.CallOption) (*Written, error)
 	// DeactivateUser needs deactivate_user. It also ends the user's sessions, machine
 	// tokens and one-time link, in the same transaction.
@@ -379,7 +381,9 @@ type PeopleServiceServer interface {
 	// through their job title lose their roles on its workspaces when the title changes.
 	PreviewUpdate(context.Context, *UpdateUserRequest) (*PreviewResponse, error)
 	// ActivateUser needs activate_user. All roles that the user kept work again, but the
-	// old sessions, tokens and links do not.
+	// old sessions, tokens and links do not. It confirms that the same person has returned,
+	// also after SCIM or an import has activated them, so those may again change the user's
+	// externalId and given name.
 	ActivateUser(context.Context, *ActivateUserRequest) (*Written, error)
 	// DeactivateUser needs deactivate_user. It also ends the user's sessions, machine
 	// tokens and one-time link, in the same transaction.

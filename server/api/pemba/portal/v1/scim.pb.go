@@ -226,6 +226,9 @@ type CreateScimTokenRequest struct {
 	Successor string `protobuf:"bytes,2,opt,name=successor,proto3" json:"successor,omitempty"`
 	// no_invitations sends no mail to users whom the directory creates.
 	NoInvitations bool `protobuf:"varint,3,opt,name=no_invitations,json=noInvitations,proto3" json:"no_invitations,omitempty"`
+	// new_directory is for a company that changes its directory. For seven days, the token may
+	// replace the externalId of deactivated users whose given name stays the same.
+	NewDirectory  bool `protobuf:"varint,4,opt,name=new_directory,json=newDirectory,proto3" json:"new_directory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -277,6 +280,13 @@ func (x *CreateScimTokenRequest) GetSuccessor() string {
 func (x *CreateScimTokenRequest) GetNoInvitations() bool {
 	if x != nil {
 		return x.NoInvitations
+	}
+	return false
+}
+
+func (x *CreateScimTokenRequest) GetNewDirectory() bool {
+	if x != nil {
+		return x.NewDirectory
 	}
 	return false
 }
@@ -411,11 +421,12 @@ const file_pemba_portal_v1_scim_proto_rawDesc = "" +
 	"\x16ListScimTokensResponse\x122\n" +
 	"\x06tokens\x18\x01 \x03(\v2\x1a.pemba.portal.v1.ScimTokenR\x06tokens\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x121\n" +
-	"\aread_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\"q\n" +
+	"\aread_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\"\x96\x01\n" +
 	"\x16CreateScimTokenRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tsuccessor\x18\x02 \x01(\tR\tsuccessor\x12%\n" +
-	"\x0eno_invitations\x18\x03 \x01(\bR\rnoInvitations\"\xae\x01\n" +
+	"\x0eno_invitations\x18\x03 \x01(\bR\rnoInvitations\x12#\n" +
+	"\rnew_directory\x18\x04 \x01(\bR\fnewDirectory\"\xae\x01\n" +
 	"\x17CreateScimTokenResponse\x120\n" +
 	"\x05token\x18\x01 \x01(\v2\x1a.pemba.portal.v1.ScimTokenR\x05token\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\tR\x06secret\x12\x10\n" +

@@ -1105,7 +1105,8 @@ export declare type ImportUsersRequest = Message<"pemba.portal.v1.ImportUsersReq
   update: boolean;
 
   /**
-   * invite sends activation links to the users who are created.
+   * invite sends activation links to the users who are created, and to those who are
+   * reactivated without their password.
    *
    * @generated from field: bool invite = 5;
    */
@@ -1202,7 +1203,8 @@ export declare type ImportUsersRequestJson = {
   update?: boolean;
 
   /**
-   * invite sends activation links to the users who are created.
+   * invite sends activation links to the users who are created, and to those who are
+   * reactivated without their password.
    *
    * @generated from field: bool invite = 5;
    */
@@ -1730,7 +1732,7 @@ export declare type ImportRow = Message<"pemba.portal.v1.ImportRow"> & {
   needsSuccessor: boolean;
 
   /**
-   * the row reactivates a user, who regains all roles
+   * the row reactivates a user; see not_restored
    *
    * @generated from field: bool reactivated = 15;
    */
@@ -1743,6 +1745,29 @@ export declare type ImportRow = Message<"pemba.portal.v1.ImportRow"> & {
    * @generated from field: bool reactivation_withheld = 16;
    */
   reactivationWithheld: boolean;
+
+  /**
+   * not_restored is what a reactivated user had and does not regain, because they were
+   * deactivated for more than seven days or an unknown time: "password", "second_factor",
+   * "external_account", and the roles "administrator", "operator" and "observer".
+   *
+   * @generated from field: repeated string not_restored = 17;
+   */
+  notRestored: string[];
+
+  /**
+   * whose account the row reactivates: their name before it
+   *
+   * @generated from field: string reactivated_name = 18;
+   */
+  reactivatedName: string;
+
+  /**
+   * the reactivated user is an administrator again
+   *
+   * @generated from field: bool administrator_restored = 19;
+   */
+  administratorRestored: boolean;
 };
 
 /**
@@ -1843,7 +1868,7 @@ export declare type ImportRowJson = {
   needsSuccessor?: boolean;
 
   /**
-   * the row reactivates a user, who regains all roles
+   * the row reactivates a user; see not_restored
    *
    * @generated from field: bool reactivated = 15;
    */
@@ -1856,6 +1881,29 @@ export declare type ImportRowJson = {
    * @generated from field: bool reactivation_withheld = 16;
    */
   reactivationWithheld?: boolean;
+
+  /**
+   * not_restored is what a reactivated user had and does not regain, because they were
+   * deactivated for more than seven days or an unknown time: "password", "second_factor",
+   * "external_account", and the roles "administrator", "operator" and "observer".
+   *
+   * @generated from field: repeated string not_restored = 17;
+   */
+  notRestored?: string[];
+
+  /**
+   * whose account the row reactivates: their name before it
+   *
+   * @generated from field: string reactivated_name = 18;
+   */
+  reactivatedName?: string;
+
+  /**
+   * the reactivated user is an administrator again
+   *
+   * @generated from field: bool administrator_restored = 19;
+   */
+  administratorRestored?: boolean;
 };
 
 /**
@@ -2685,7 +2733,9 @@ export declare const PeopleService: GenService<{
   },
   /**
    * ActivateUser needs activate_user. All roles that the user kept work again, but the
-   * old sessions, tokens and links do not.
+   * old sessions, tokens and links do not. It confirms that the same person has returned,
+   * also after SCIM or an import has activated them, so those may again change the user's
+   * externalId and given name.
    *
    * @generated from rpc pemba.portal.v1.PeopleService.ActivateUser
    */

@@ -208,6 +208,14 @@ export declare type CreateScimTokenRequest = Message<"pemba.portal.v1.CreateScim
    * @generated from field: bool no_invitations = 3;
    */
   noInvitations: boolean;
+
+  /**
+   * new_directory is for a company that changes its directory. For seven days, the token may
+   * replace the externalId of deactivated users whose given name stays the same.
+   *
+   * @generated from field: bool new_directory = 4;
+   */
+  newDirectory: boolean;
 };
 
 /**
@@ -233,6 +241,14 @@ export declare type CreateScimTokenRequestJson = {
    * @generated from field: bool no_invitations = 3;
    */
   noInvitations?: boolean;
+
+  /**
+   * new_directory is for a company that changes its directory. For seven days, the token may
+   * replace the externalId of deactivated users whose given name stays the same.
+   *
+   * @generated from field: bool new_directory = 4;
+   */
+  newDirectory?: boolean;
 };
 
 /**
