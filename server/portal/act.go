@@ -70,6 +70,9 @@ type action struct {
 	// effects are returned with the result, and by previews.
 	effects []*portalv1.Effect
 
+	// report asks for the lost and the remaining access to be added to the effects; nil: no report.
+	report *reportScope
+
 	// excesses are the audit records of subscriptions that the action takes beyond their
 	// licenses.
 	excesses []*action
@@ -139,6 +142,8 @@ func (p *Portal) act(ctx context.Context, plan func(v *view, a *action) error) (
 type outcome struct {
 	*portalv1.Written
 	again bool // the call is a repetition: it was done before, and nothing was planned
+
+	revision store.Revision // of its transaction; 0: nothing was written
 }
 
 // answer is act for calls that return more than Written. Only the plan may fill in what
@@ -176,8 +181,8 @@ func (p *Portal) attempt(ctx context.Context, answer any, plan func(v *view, a *
 		return outcome{}, false, err
 	}
 	if before.same(v.caller) {
-		written, err := v.answered(before, answer)
-		return outcome{written, true}, false, err
+		written, err := v.answered(ctx, before, answer)
+		return outcome{Written: written, again: true, revision: before.version}, false, err
 	}
 	a := &action{}
 	if err := plan(v, a); err != nil {
@@ -191,7 +196,8 @@ func (p *Portal) attempt(ctx context.Context, answer any, plan func(v *view, a *
 		}
 	}
 	if a.unchanged {
-		return outcome{Written: &portalv1.Written{WrittenAt: v.token(), Effects: a.effects}}, false, nil
+		done.Written = &portalv1.Written{WrittenAt: v.token(), Effects: v.resultEffects(ctx, a.report, 0, a.effects)}
+		return done, false, nil
 	}
 	if len(a.returning) > 0 {
 		return outcome{}, true, &leftBehind{a.returning}
@@ -202,15 +208,17 @@ func (p *Portal) attempt(ctx context.Context, answer any, plan func(v *view, a *
 	if err := v.complete(ctx, a); err != nil {
 		return outcome{}, false, err
 	}
-	result, err := p.propose(ctx, a.tx)
+	result, err := v.commit(ctx, a)
 	if err != nil {
 		return outcome{}, overtaken(err), err
 	}
-	done.Written = &portalv1.Written{WrittenAt: &v1.ZedToken{Token: result.Token}, Effects: a.effects}
+	done.Written = &portalv1.Written{WrittenAt: &v1.ZedToken{Token: result.Token}}
+	done.revision = result.Revision
 	if len(result.Records) > 0 {
 		done.Audit = result.Records[0]
 	}
 	p.clearRest(ctx, a)
+	done.Effects = v.resultEffects(ctx, a.report, result.Revision, a.effects)
 	return done, false, nil
 }
 

@@ -25,6 +25,12 @@ func (p *Portal) preview(ctx context.Context, plan func(v *view, a *action) erro
 		return nil, err
 	}
 	resp := &portalv1.PreviewResponse{Allowed: !refused, ReadAt: v.token(), Effects: a.effects}
+	if a.report != nil {
+		resp.Effects, err = v.withReport(ctx, a.report, a, a.effects)
+		if err != nil {
+			return nil, err
+		}
+	}
 	if d := a.departures; d != nil {
 		if refused { // the plan ended before its report
 			losses, err := d.effects(v)

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
 	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -43,6 +44,10 @@ type repeatDoc struct {
 	At      time.Time       `json:"at"`
 
 	Effects []*portalv1.Effect `json:"effects,omitempty"` // of Written
+
+	// Report is made again for each repetition. Effects then begin with the notice that it is
+	// missing, which is the answer of version 0.6.0.
+	Report *reportScope `json:"report,omitempty"`
 }
 
 // Asked adds the identity of its request to the context of a call, because a retry key is
@@ -106,7 +111,7 @@ func (v *view) repeated() (*repeated, error) {
 }
 
 // answered returns the first answer again, and fills in answer unless it is nil.
-func (v *view) answered(r *repeated, answer any) (*portalv1.Written, error) {
+func (v *view) answered(ctx context.Context, r *repeated, answer any) (*portalv1.Written, error) {
 	if answer != nil && r.Answer != nil {
 		reflect.ValueOf(answer).Elem().SetZero() // a plan may have filled it in before the first call overtook it
 		if err := json.Unmarshal(r.Answer, answer); err != nil {
@@ -114,6 +119,10 @@ func (v *view) answered(r *repeated, answer any) (*portalv1.Written, error) {
 		}
 	}
 	done := &portalv1.Written{WrittenAt: &v1.ZedToken{Token: v.portal.replica.Token(r.version)}, Effects: r.Effects}
+	if r.Report != nil {
+		planned := slices.DeleteFunc(r.Effects, func(e *portalv1.Effect) bool { return e.Kind == reportMissing })
+		done.Effects = v.resultEffects(ctx, r.Report, r.version, planned)
+	}
 	var err error
 	done.Audit, err = v.recordOf(r.Company, r.version)
 	return done, err
@@ -129,7 +138,10 @@ func (v *view) remembers(a *action, before *repeated, answer any) error {
 	if before.version != 0 {
 		return &replica.RetryMismatchError{Key: v.caller.RetryKey}
 	}
-	d := repeatDoc{Request: v.caller.Request, Company: a.company, At: v.engine.Now, Effects: a.effects}
+	d := repeatDoc{Request: v.caller.Request, Company: a.company, At: v.engine.Now, Effects: a.effects, Report: a.report}
+	if d.Report != nil {
+		d.Effects = withoutReport(d.Effects)
+	}
 	if d.Company == "" {
 		d.Company = v.caller.Company
 	}
@@ -158,7 +170,7 @@ func (p *Portal) repeats(ctx context.Context) (*portalv1.Written, error) {
 	if err != nil || !r.same(v.caller) {
 		return nil, err
 	}
-	return v.answered(r, nil)
+	return v.answered(ctx, r, nil)
 }
 
 // created is the answer of calls that create something.

@@ -11,7 +11,7 @@ import (
 )
 
 // effects says who leaves each subscription that has not ended, and what happens to the roles of
-// all leavers. Unlike plannedLosses, it does not need a complete plan.
+// all leavers. Unlike a report, it does not need a complete plan.
 func (d *departures) effects(v *view) ([]*portalv1.Effect, error) {
 	report := lossReport{}
 	for _, l := range d.leavers {

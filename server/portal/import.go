@@ -9,6 +9,7 @@ import (
 	"time"
 
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // importBatch is how many rows one transaction writes. Each row still has its own result
@@ -104,6 +105,7 @@ type importing struct {
 	excesses map[string]string // warnings, by subscription
 	departed departures        // of the rows written so far, or planned by a dry run
 	planned  *action           // all rows of a dry run
+	commits  []store.Revision  // of the transactions so far, including those of an earlier call of the same name
 }
 
 // importRow is a row with its result.

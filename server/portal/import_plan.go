@@ -13,6 +13,9 @@ import (
 
 // write writes the rows, most of them in batches. v is the state before the import.
 func (im *importing) write(ctx context.Context, v *view) error {
+	if err := im.repeatTurns(ctx, v); err != nil {
+		return err
+	}
 	first, rest := im.turnsFirst(v)
 	if err := im.writeAlone(ctx, first); err != nil {
 		return err
@@ -87,7 +90,9 @@ func (im *importing) writeAlone(ctx context.Context, batch []*importRow) error {
 		}
 		err := im.commit(ctx, []*importRow{row})
 		for errors.Is(err, errManyWorkspaces) {
-			_, err = im.people.act(further(ctx), func(v *view, a *action) error { return v.handsOverSome(ctx, a, row.leave) })
+			var handed outcome
+			handed, err = im.people.answer(further(ctx), nil, func(v *view, a *action) error { return v.handsOverSome(ctx, a, row.leave) })
+			im.noteCommit(handed)
 			if err == nil {
 				err = im.commit(ctx, []*importRow{row})
 			}
@@ -107,8 +112,7 @@ func (im *importing) commit(ctx context.Context, rows []*importRow) error {
 	single := len(rows) == 1
 	var answer []importAnswer
 	var departed *departures
-	name := fmt.Sprintf("%d rows from line %d", len(rows), rows[0].result.Line)
-	written, err := im.people.answer(step(ctx, name), &answer, func(v *view, a *action) error {
+	written, err := im.people.answer(step(ctx, batchName(rows)), &answer, func(v *view, a *action) error {
 		if err := im.plan(ctx, v, a, rows, single); err != nil {
 			return err
 		}
@@ -120,6 +124,7 @@ func (im *importing) commit(ctx context.Context, rows []*importRow) error {
 		return err
 	}
 	im.resp.WrittenAt = written.WrittenAt
+	im.noteCommit(written)
 	im.noteExcesses(written.Effects)
 	if departed != nil {
 		im.departed.leavers = append(im.departed.leavers, departed.leavers...)

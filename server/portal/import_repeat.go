@@ -1,6 +1,16 @@
 package portal
 
-import portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+import (
+	"context"
+	"fmt"
+
+	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+)
+
+// batchName names the step of a call that writes some rows.
+func batchName(rows []*importRow) string {
+	return fmt.Sprintf("%d rows from line %d", len(rows), rows[0].result.Line)
+}
 
 // importAnswer is the remembered answer for a row that was written.
 type importAnswer struct {
@@ -40,4 +50,26 @@ func (im *importing) again(rows []*importRow, answer []importAnswer) {
 		row.result.Changes = done.Changes
 		row.comeback = done.Comeback
 	}
+}
+
+// repeatTurns restores the rows that an earlier call of the same name wrote separately to activate or
+// deactivate a user. They change nothing now, so their transactions would not be found again.
+func (im *importing) repeatTurns(ctx context.Context, v *view) error {
+	if v.caller.repeatKey() == "" {
+		return nil
+	}
+	for _, row := range im.rows {
+		if row.done || row.active == nil {
+			continue
+		}
+		rows := []*importRow{row}
+		_, written, err := v.snap.Document(CallerOf(step(ctx, batchName(rows))).repeatKey())
+		if err == nil && written {
+			err = im.writeAlone(ctx, rows)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -2,7 +2,7 @@ package portal
 
 import (
 	"context"
-	"maps"
+	"encoding/binary"
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -10,190 +10,225 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// A loss is the difference between a user's highest roles in two states. So a deleted role
-// is no loss if another path gives as much; remaining.go reports that path instead.
+// A loss is the difference between a user's highest roles before and after a change. So a deleted
+// role is no loss if another path gives as much; remaining.go reports that path instead.
+//
+// The cost must not be the users times their workspaces. So only the objects that the change
+// reaches are compared (losses_reach.go), and only once for each cohort.
 
 const roleAdministrator = "administrator"
 
-// roleRelations are the relations that give access.
-var roleRelations = []typeRelation{
-	{"company", roleAdministrator},
-	{"subscription", "participant"}, {"subscription", roleViewer}, {"subscription", roleOwner},
-	{"model", roleContributor}, {"model", roleEditor}, {"model", roleOwner},
-	{"project", roleDeveloper}, {"project", roleOwner},
+// The indexes of the two states of a comparison.
+const (
+	beforeChange = iota
+	afterChange
+)
+
+// cohort is a set of users who have the same roles on the compared objects, from the same groups.
+type cohort struct {
+	users   []string
+	active  bool         // before the change
+	holders [2][]*holder // by state: the first user, and their groups that have roles
 }
 
-// plannedLosses describes what some users lose by an action, and then what happens to the
-// roles of those who leave a subscription. The plan must be complete.
-func (v *view) plannedLosses(ctx context.Context, a *action, users []string) ([]*portalv1.Effect, error) {
-	before := v.rolesAfter(&action{})
-	after := v.rolesAfter(a)
-	after.stored = before.stored
-	effects, err := compareRoles(ctx, before, after, users)
-	if err != nil || a.departures == nil {
-		return effects, err
+// losses describes what some users lose if the updates of an action are applied to the view.
+func (v *view) losses(ctx context.Context, change *action, users []string) ([]*portalv1.Effect, error) {
+	c, err := v.comparison(ctx, change)
+	if err != nil {
+		return nil, err
 	}
-	return append(effects, a.departures.roleEffects(v)...), nil
-}
-
-// compareRoles describes what some users lose between two states. The first must be stored,
-// not planned.
-func compareRoles(ctx context.Context, before, after *roleReader, users []string) ([]*portalv1.Effect, error) {
-	report := lossReport{}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(users))) {
-		if err := report.addUser(ctx, before, after, id); err != nil {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		if err := c.addUser(id); err != nil {
 			return nil, err
 		}
 	}
-	return report.effects(before.view), nil
+	for _, k := range c.cohorts {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		c.compare(k)
+	}
+	return c.lines.effects(v), nil
 }
 
-func (r lossReport) addUser(ctx context.Context, before, after *roleReader, id string) error {
-	active, err := before.can(ctx, id, before.company(), "sign_in")
-	if err != nil {
-		return err
-	}
-	staysActive, err := after.active(id)
+// addUser reports a deactivation, or puts the user into their cohort.
+func (c *comparison) addUser(id string) error {
+	active, staysActive, err := c.activity(id)
 	if err != nil {
 		return err
 	}
 	if active && !staysActive {
-		r.add(lossKind{scope: "company", role: roleUser}, id, after.company())
+		c.lines.add(lossKind{scope: "company", role: roleUser}, id, c.company())
 		return nil
 	}
-	had, err := before.highestRoles(id)
-	if err != nil {
+	if len(c.reached) == 0 {
+		return nil
+	}
+	self := &holder{}
+	if err := c.readHolder(self, subject(user(id), "")); err != nil {
 		return err
 	}
-	has, err := after.highestRoles(id)
-	if err != nil {
-		return err
+	k := &cohort{active: active}
+	for state := range k.holders {
+		k.holders[state] = c.withGroups(self, state)
 	}
-	for on, g := range had {
-		if on.Type == "subscription" && has[on].role == "" {
-			r.addLeaver(id, on)
-		}
-		keeps := has.effective(g, after.company())
-		if active && g.role != roleUser && accessRank[keeps] < accessRank[g.role] {
-			r.addRole(id, g, keeps)
-		}
+	key := k.key()
+	if known := c.cohorts[key]; known != nil {
+		k = known
+	} else {
+		c.cohorts[key] = k
 	}
+	k.users = append(k.users, id)
 	return nil
 }
 
-// userRoles has the highest role of a user on each object, direct or through groups.
-type userRoles map[engine.Object]accessGrant
+// activity reports whether a user can sign in before the change, and is active after it.
+func (c *comparison) activity(id string) (active, staysActive bool, err error) {
+	who := subject(user(id), "")
+	registered, err := c.has(c.company(), "pool_user", who)
+	if err != nil {
+		return false, false, err
+	}
+	deactivated, err := c.has(c.company(), "deactivated", who)
+	if err != nil {
+		return false, false, err
+	}
+	staysActive = !deactivated
+	if turned, ok := c.turned[id]; ok {
+		staysActive = turned
+	} else if op, ok := c.pending[engine.Relationship{Resource: c.company(), Relation: "deactivated", Subject: who}]; ok {
+		staysActive = op == store.Delete
+	}
+	return registered && !deactivated, staysActive, nil
+}
 
-// effective returns the role on the object of a grant, including what is inherited from the
-// subscription and the company; "": none, or plain inclusion.
-func (u userRoles) effective(g accessGrant, company engine.Object) string {
-	highest := ""
-	for _, on := range []engine.Object{g.on, subscription(g.sub), company} {
-		role := u[on].role
-		if role != roleUser && accessRank[role] > accessRank[highest] {
+// withGroups returns a user, and then the groups with roles that contain them in a state, sorted.
+func (c *comparison) withGroups(self *holder, state int) []*holder {
+	c.walks++
+	found := []*holder{self}
+	for i := 0; i < len(found); i++ {
+		for _, parent := range found[i].parents[state] {
+			if parent.walk != c.walks {
+				parent.walk = c.walks
+				found = append(found, parent)
+			}
+		}
+	}
+	groups := slices.DeleteFunc(found[1:], func(h *holder) bool { return len(h.grants[state]) == 0 })
+	slices.SortFunc(groups, func(a, b *holder) int { return a.number - b.number })
+	return found[:1+len(groups)]
+}
+
+// key is equal for cohorts that lose the same. Each list in it is preceded by its length.
+func (k *cohort) key() string {
+	key := make([]byte, 1, 64)
+	if k.active {
+		key[0] = 1
+	}
+	for state, holders := range k.holders {
+		own := holders[0].grants[state]
+		key = binary.AppendUvarint(key, uint64(len(own)))
+		for _, g := range own {
+			key = binary.AppendUvarint(key, uint64(g.place.number))
+			key = append(key, byte(g.rank))
+		}
+		groups := holders[1:]
+		key = binary.AppendUvarint(key, uint64(len(groups)))
+		for _, h := range groups {
+			key = binary.AppendUvarint(key, uint64(h.number))
+		}
+	}
+	return string(key)
+}
+
+// compare reports the losses of a cohort.
+func (c *comparison) compare(k *cohort) {
+	var lines []*loss
+	count := func(l *loss) {
+		l.pairs += len(k.users)
+		if !slices.Contains(lines, l) {
+			lines = append(lines, l)
+		}
+	}
+	places := c.markHighest(k)
+	for _, p := range places {
+		had := p.role(beforeChange)
+		if had.rank == 0 {
+			continue
+		}
+		if p.on.Type == "subscription" && p.role(afterChange).rank == 0 {
+			count(c.lineOf(p, roleUser, ""))
+		}
+		keeps := c.effective(p)
+		if k.active && had.name != roleUser && keeps.rank < had.rank {
+			count(c.lineOf(p, had.name, keeps.name))
+		}
+	}
+	for _, p := range places {
+		p.highest = [2]rankedRole{}
+	}
+	for _, l := range lines {
+		for _, id := range k.users {
+			l.users[id] = true
+		}
+	}
+}
+
+// markHighest sets place.highest for a cohort, and returns the places on which it has a role.
+// The result is valid until the next call.
+func (c *comparison) markHighest(k *cohort) []*place {
+	c.marked = c.marked[:0]
+	for state, holders := range k.holders {
+		for _, h := range holders {
+			for _, g := range h.grants[state] {
+				highest := &g.place.highest
+				if highest[beforeChange].rank+highest[afterChange].rank == 0 {
+					c.marked = append(c.marked, g.place)
+				}
+				if g.rank > highest[state].rank {
+					highest[state] = g.rankedRole
+				}
+			}
+		}
+	}
+	return c.marked
+}
+
+// role omits a workspace role outside the cohort's subscriptions, which grants nothing.
+func (p *place) role(state int) rankedRole {
+	if p.sub != nil && p.sub.highest[state].rank == 0 {
+		return rankedRole{}
+	}
+	return p.highest[state]
+}
+
+// effective returns the role on a place after the change, including what is inherited from the
+// subscription and the company. Plain inclusion counts as none.
+func (c *comparison) effective(p *place) rankedRole {
+	var highest rankedRole
+	for _, from := range [...]*place{p, p.sub, c.top} {
+		if from == nil {
+			continue
+		}
+		role := from.role(afterChange)
+		if role.rank > highest.rank && role.name != roleUser {
 			highest = role
 		}
 	}
 	return highest
 }
 
-// roleReader reads the roles of users as they will be after an action.
-type roleReader struct {
-	*projection
-	given  map[engine.Subject][]engine.Relationship // by the action
-	stored map[engine.Subject][]engine.Relationship // cache of storedRoles
-	grants map[engine.Subject][]accessGrant         // cache of grantsOf
-}
-
-func (v *view) rolesAfter(a *action) *roleReader {
-	r := &roleReader{
-		projection: v.afterAction(a),
-		given:      map[engine.Subject][]engine.Relationship{},
-		stored:     map[engine.Subject][]engine.Relationship{},
-		grants:     map[engine.Subject][]accessGrant{},
+// lineOf returns the line for a loss on a place, which it adds to the line's objects. Most cohorts
+// lose the same on a place, so it remembers the last line.
+func (c *comparison) lineOf(p *place, role, keeps string) *loss {
+	kind := roleLoss(p.on, role, keeps)
+	if p.line == nil || p.lineKind != kind {
+		p.lineKind = kind
+		p.line = c.lines.line(kind)
+		p.line.objects[p.on] = true
 	}
-	for rel, op := range r.pending {
-		if op != store.Delete && slices.Contains(roleRelations, typeRelation{rel.Resource.Type, rel.Relation}) {
-			r.given[rel.Subject] = append(r.given[rel.Subject], rel)
-		}
-	}
-	return r
-}
-
-// highestRoles omits workspace roles outside the user's subscriptions, which grant nothing.
-func (r *roleReader) highestRoles(id string) (userRoles, error) {
-	routes, err := r.routes(subject(user(id), ""))
-	if err != nil {
-		return nil, err
-	}
-	roles := userRoles{}
-	for _, path := range routes {
-		grants, err := r.grantsOf(path.last())
-		if err != nil {
-			return nil, err
-		}
-		for _, g := range grants {
-			if accessRank[g.role] > accessRank[roles[g.on].role] {
-				roles[g.on] = g
-			}
-		}
-	}
-	maps.DeleteFunc(roles, func(_ engine.Object, g accessGrant) bool {
-		return g.sub != "" && roles[subscription(g.sub)].role == ""
-	})
-	return roles, nil
-}
-
-// grantsOf returns the direct roles that a user or group will have, except in ended subscriptions.
-func (r *roleReader) grantsOf(holder engine.Subject) ([]accessGrant, error) {
-	if grants, ok := r.grants[holder]; ok {
-		return grants, nil
-	}
-	stored, err := r.storedRoles(holder)
-	if err != nil {
-		return nil, err
-	}
-	var grants []accessGrant
-	for _, rel := range slices.Concat(stored, r.given[holder]) {
-		if op, changed := r.pending[rel]; changed && op == store.Delete {
-			continue
-		}
-		ended, err := r.hasEnded(rel.Resource)
-		if err != nil {
-			return nil, err
-		}
-		if ended {
-			continue
-		}
-		g := accessGrant{on: rel.Resource, role: rel.Relation}
-		if rel.Relation == "participant" {
-			g.role = roleUser
-		}
-		if workspaceRoles[g.on.Type] != nil {
-			g.sub, err = r.single(g.on, "subscription", "subscription")
-			if err != nil {
-				return nil, err
-			}
-		}
-		grants = append(grants, g)
-	}
-	r.grants[holder] = grants
-	return grants, nil
-}
-
-func (r *roleReader) storedRoles(holder engine.Subject) ([]engine.Relationship, error) {
-	if roles, ok := r.stored[holder]; ok {
-		return roles, nil
-	}
-	var roles []engine.Relationship
-	for _, use := range roleRelations {
-		for id, err := range r.resources(holder, use.kind, use.relation) {
-			if err != nil {
-				return nil, err
-			}
-			roles = append(roles, engine.Relationship{Resource: engine.Object{Type: use.kind, ID: id}, Relation: use.relation, Subject: holder})
-		}
-	}
-	r.stored[holder] = roles
-	return roles, nil
+	return p.line
 }

@@ -28,27 +28,32 @@ type loss struct {
 	pairs   int // of a user and an object
 }
 
-func (r lossReport) add(kind lossKind, userID string, on engine.Object) {
+func (r lossReport) line(kind lossKind) *loss {
 	l := r[kind]
 	if l == nil {
 		l = &loss{users: map[string]bool{}, objects: map[engine.Object]bool{}}
 		r[kind] = l
 	}
+	return l
+}
+
+func (r lossReport) add(kind lossKind, userID string, on engine.Object) {
+	l := r.line(kind)
 	l.users[userID] = true
 	l.objects[on] = true
 	l.pairs++
 }
 
 func (r lossReport) addLeaver(userID string, sub engine.Object) {
-	r.addRole(userID, accessGrant{on: sub, role: roleUser}, "")
+	r.add(roleLoss(sub, roleUser, ""), userID, sub)
 }
 
-func (r lossReport) addRole(userID string, g accessGrant, keeps string) {
-	kind := lossKind{scope: g.on.Type, role: g.role, keeps: keeps}
-	if g.on.Type == "subscription" {
-		kind.sub = g.on.ID
+func roleLoss(on engine.Object, role, keeps string) lossKind {
+	kind := lossKind{scope: on.Type, role: role, keeps: keeps}
+	if on.Type == "subscription" {
+		kind.sub = on.ID
 	}
-	r.add(kind, userID, g.on)
+	return kind
 }
 
 // compare puts the widest loss first.

@@ -15,8 +15,8 @@ import (
 )
 
 // A removal deletes one relationship, but access can have several paths. So its plan ends
-// with reportRemaining, which says what is lost, and then names the paths that remain and how
-// to end each. Previews and results run the same plan, and so give the same report.
+// with reportRemaining. The report says what is lost, and then names the paths that remain and how
+// to end each; action_report.go says when it is made.
 
 // removal is a member who loses a role or a membership.
 type removal struct {
@@ -100,17 +100,13 @@ func (a *action) reportUnchanged(on engine.Object, reason string) {
 	a.effects = append(a.effects, &portalv1.Effect{Kind: "unchanged", Resource: on.String(), Sentence: textform.Capital(reason) + "; there is nothing to remove."})
 }
 
-// reportRemaining adds to the effects of an action the access that is lost and that remains after
+// reportRemaining asks for the report of the access that is lost and that remains after
 // removals from a workspace, group, subscription or company. The plan must be complete.
 func (v *view) reportRemaining(ctx context.Context, a *action, from engine.Object, removals ...removal) error {
-	if len(removals) == 0 {
-		return nil
+	if len(removals) > 0 {
+		v.planReport(a, []engine.Object{from}, removals)
 	}
-	r, err := v.remaining(ctx, a, []engine.Object{from}, removals)
-	if err != nil {
-		return err
-	}
-	return r.report(ctx, a)
+	return ctx.Err()
 }
 
 // reportAfterTitle is reportRemaining for a user whom an action gives another job title, and so
@@ -131,11 +127,10 @@ func (v *view) reportAfterTitle(ctx context.Context, a *action, who engine.Subje
 				Sentence: fmt.Sprintf("%s is no longer in %s through %s.", v.called(who.Object), v.called(group(id)), v.called(u.Relationship.Resource))})
 		}
 	}
-	r, err := v.remaining(ctx, a, groups, []removal{{who: who}})
-	if err != nil {
-		return err
+	if len(groups) > 0 {
+		v.planReport(a, groups, []removal{{who: who}})
 	}
-	return r.report(ctx, a)
+	return ctx.Err()
 }
 
 // otherAccess describes, for the error of a refused removal, the member's access apart from
@@ -165,7 +160,7 @@ func (v *view) remaining(ctx context.Context, a *action, objects []engine.Object
 		byKey:      map[keptPathKey]*keptPath{},
 	}
 	for _, from := range objects {
-		if err := r.readScope(from); err != nil {
+		if err := r.readScope(ctx, from); err != nil {
 			return nil, err
 		}
 	}
@@ -200,21 +195,17 @@ func (r *remainder) addMember(ctx context.Context, from engine.Object, removed r
 	return nil
 }
 
-// report adds the losses before the other effects of an action, and the paths after them.
-func (r *remainder) report(ctx context.Context, a *action) error {
-	losses, err := r.plannedLosses(ctx, a, r.removed)
-	if err != nil {
-		return err
-	}
-	a.effects = append(losses, a.effects...)
+// effects describes the paths.
+func (r *remainder) effects() []*portalv1.Effect {
+	var effects []*portalv1.Effect
 	for _, path := range r.paths {
-		a.effects = append(a.effects, &portalv1.Effect{Kind: "role_kept", Resource: path.on.String(), Sentence: r.keptSentence(path),
+		effects = append(effects, &portalv1.Effect{Kind: "role_kept", Resource: path.on.String(), Sentence: r.keptSentence(path),
 			Users: uint32(len(path.users)), Predicate: r.keptPredicate(path, "keep")})
 	}
 	if more := len(r.byKey) - len(r.paths); more > 0 {
-		a.effects = append(a.effects, &portalv1.Effect{Kind: "role_kept", Sentence: "Access also remains by " + plural.Count(more, "other path") + "."})
+		effects = append(effects, &portalv1.Effect{Kind: "role_kept", Sentence: "Access also remains by " + plural.Count(more, "other path") + "."})
 	}
-	return nil
+	return effects
 }
 
 // usersOf returns the users whom a member stands for, sorted.
@@ -230,12 +221,12 @@ func (v *view) usersOf(ctx context.Context, who engine.Subject) ([]string, error
 }
 
 // readScope reads the grants on everything that a removal from an object affects.
-func (r *remainder) readScope(from engine.Object) error {
+func (r *remainder) readScope(ctx context.Context, from engine.Object) error {
 	switch from.Type {
 	case "subscription":
 		return r.readSubscription(from, true)
 	case "group":
-		return r.readGroup(from)
+		return r.readGroup(ctx, from)
 	case "company":
 		subs, err := r.bought()
 		if err != nil {
@@ -252,7 +243,7 @@ func (r *remainder) readScope(from engine.Object) error {
 }
 
 // readGroup reads the grants on whatever a group, or a group above it, has a role on.
-func (r *remainder) readGroup(on engine.Object) error {
+func (r *remainder) readGroup(ctx context.Context, on engine.Object) error {
 	above, err := r.routesAbove(subject(on, "member"))
 	if err != nil {
 		return err
@@ -264,6 +255,9 @@ func (r *remainder) readGroup(on engine.Object) error {
 				return err
 			}
 			for _, id := range ids {
+				if err := ctx.Err(); err != nil {
+					return err
+				}
 				switch target := (engine.Object{Type: use.kind, ID: id}); use.kind {
 				case "subscription":
 					err = r.readSubscription(target, true)

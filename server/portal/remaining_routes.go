@@ -34,7 +34,7 @@ type projection struct {
 
 func (v *view) afterAction(a *action) *projection {
 	p := &projection{
-		seating: &seating{view: v, action: &action{}, pending: a.pending()},
+		seating: &seating{view: v, action: &action{}, pending: a.pendingWithCleared()},
 		joined:  map[engine.Subject][]engine.Subject{},
 		titled:  map[engine.Subject]engine.Subject{},
 		above:   map[engine.Subject][]route{},
@@ -48,14 +48,22 @@ func (v *view) afterAction(a *action) *projection {
 			p.titled[r.Subject] = subject(r.Resource, "holder")
 		}
 	}
-	if a.departures != nil { // roles that exceed the transaction are deleted right after it
-		for _, l := range a.departures.leavers {
-			for _, h := range l.roles {
-				p.pending[engine.Relationship{Resource: h.on, Relation: h.role, Subject: l.who}] = store.Delete
-			}
+	return p
+}
+
+// pendingWithCleared is pending with the roles that exceed the transaction, which are deleted right
+// after it.
+func (a *action) pendingWithCleared() map[engine.Relationship]store.Op {
+	pending := a.pending()
+	if a.departures == nil {
+		return pending
+	}
+	for _, l := range a.departures.leavers {
+		for _, h := range l.roles {
+			pending[engine.Relationship{Resource: h.on, Relation: h.role, Subject: l.who}] = store.Delete
 		}
 	}
-	return p
+	return pending
 }
 
 // parents returns the groups that will contain a member directly.

@@ -63,7 +63,7 @@ func (v *view) userNames(users map[string]bool) string {
 	ids := slices.Sorted(maps.Keys(users))
 	var names []string
 	for _, id := range ids[:min(len(ids), namedUsers)] {
-		names = append(names, v.person(id))
+		names = append(names, v.reportedName(id))
 	}
 	slices.Sort(names)
 	if more := len(ids) - len(names); more > 0 {

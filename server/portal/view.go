@@ -27,6 +27,8 @@ type view struct {
 
 	present *view // the current state, if this one is from readPast
 
+	erasures *view // a state whose erased users reports do not name; nil: none
+
 	// turned has the users that a dry run activates or deactivates.
 	turned map[string]bool
 
