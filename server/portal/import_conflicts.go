@@ -17,11 +17,11 @@ import (
 // position: one of several equal rows, or a failed row that only deactivates a user who has
 // left according to all rows.
 func (im *importing) failConflicts() {
+	rows := im.sharingRows()
 	contents := map[*importRow]string{}
-	for _, row := range im.rows {
+	for _, row := range rows {
 		contents[row] = row.content()
 	}
-	rows := slices.Clone(im.rows)
 	slices.SortStableFunc(rows, func(a, b *importRow) int {
 		// A row with its user's current address comes first, and of two spellings the one in lower case.
 		return cmp.Or(cmp.Compare(a.previous, b.previous), cmp.Compare(contents[a], contents[b]), cmp.Compare(b.doc.Email, a.doc.Email))
@@ -61,6 +61,19 @@ func (im *importing) failConflicts() {
 			row.detach()
 		}
 	}
+}
+
+// sharingRows returns the rows that have an identity in common with another. Most files have none.
+func (im *importing) sharingRows() []*importRow {
+	uses := map[string]int{}
+	for _, row := range im.rows {
+		for _, identity := range row.identities {
+			uses[identity]++
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(im.rows), func(row *importRow) bool {
+		return !slices.ContainsFunc(row.identities, func(identity string) bool { return uses[identity] > 1 })
+	})
 }
 
 // failDoubtfulGrants fails the rows that would reactivate a user or change an address, although

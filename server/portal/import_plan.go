@@ -301,10 +301,15 @@ func (im *importing) change(ctx context.Context, p *importPlan, part *action, ro
 	part.name = "user.edit"
 	part.permission = "edit_user"
 	part.target = user(id)
-	part.called = p.person(id)
+	var stored userDoc
+	version, readErr := p.document(userKey(p.caller.Company, id), &stored)
+	if readErr != nil {
+		return readErr
+	}
+	part.called = stored.name()
 	row.result.UserId = id
-	if err := p.exists("id", "user", id, userKey(p.caller.Company, id)); err != nil { // deleted since the import began
-		return err
+	if version == 0 || stored.Removed { // deleted since the import began
+		return notFound("user", id)
 	}
 	if row.doc.GivenName == "" && slices.Contains(row.has, "given_name") {
 		return invalid("given_name", "a value is required")
