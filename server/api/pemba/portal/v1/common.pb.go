@@ -619,8 +619,11 @@ type Effect struct {
 	Blocks bool `protobuf:"varint,4,opt,name=blocks,proto3" json:"blocks,omitempty"`
 	// users and predicate let a client add up the lost and the remaining access of several calls
 	// about different users. predicate continues a sentence that begins with "N users".
-	Users         uint32 `protobuf:"varint,5,opt,name=users,proto3" json:"users,omitempty"`
-	Predicate     string `protobuf:"bytes,6,opt,name=predicate,proto3" json:"predicate,omitempty"`
+	Users     uint32 `protobuf:"varint,5,opt,name=users,proto3" json:"users,omitempty"`
+	Predicate string `protobuf:"bytes,6,opt,name=predicate,proto3" json:"predicate,omitempty"`
+	// restorable is true if the effect names retained roles whose fate the request's
+	// restore_roles decides.
+	Restorable    bool `protobuf:"varint,17,opt,name=restorable,proto3" json:"restorable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -695,6 +698,13 @@ func (x *Effect) GetPredicate() string {
 		return x.Predicate
 	}
 	return ""
+}
+
+func (x *Effect) GetRestorable() bool {
+	if x != nil {
+		return x.Restorable
+	}
+	return false
 }
 
 // Succession says who gets the workspaces of one subscription that an action would leave
@@ -822,14 +832,17 @@ const file_pemba_portal_v1_common_proto_rawDesc = "" +
 	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12\x14\n" +
 	"\x05audit\x18\x02 \x01(\x04R\x05audit\x12\x12\n" +
 	"\x04link\x18\x03 \x01(\tR\x04link\x121\n" +
-	"\aeffects\x18\x04 \x03(\v2\x17.pemba.portal.v1.EffectR\aeffects\"\xa0\x01\n" +
+	"\aeffects\x18\x04 \x03(\v2\x17.pemba.portal.v1.EffectR\aeffects\"\xc0\x01\n" +
 	"\x06Effect\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1a\n" +
 	"\bsentence\x18\x02 \x01(\tR\bsentence\x12\x1a\n" +
 	"\bresource\x18\x03 \x01(\tR\bresource\x12\x16\n" +
 	"\x06blocks\x18\x04 \x01(\bR\x06blocks\x12\x14\n" +
 	"\x05users\x18\x05 \x01(\rR\x05users\x12\x1c\n" +
-	"\tpredicate\x18\x06 \x01(\tR\tpredicate\"\xf9\x01\n" +
+	"\tpredicate\x18\x06 \x01(\tR\tpredicate\x12\x1e\n" +
+	"\n" +
+	"restorable\x18\x11 \x01(\bR\n" +
+	"restorable\"\xf9\x01\n" +
 	"\n" +
 	"Succession\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\tR\x0esubscriptionId\x122\n" +

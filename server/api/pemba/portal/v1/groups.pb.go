@@ -598,7 +598,9 @@ type ChangeMembersRequest struct {
 	// successors are users who get the workspaces that would be left without an owner. In
 	// each subscription, the first successor who owns it gets them. If there is none, the
 	// caller gets them if they own the subscription.
-	Successors    []string `protobuf:"bytes,4,rep,name=successors,proto3" json:"successors,omitempty"`
+	Successors []string `protobuf:"bytes,4,rep,name=successors,proto3" json:"successors,omitempty"`
+	// restore_roles works as in IncludeUsersRequest.
+	RestoreRoles  bool `protobuf:"varint,5,opt,name=restore_roles,json=restoreRoles,proto3" json:"restore_roles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -659,6 +661,13 @@ func (x *ChangeMembersRequest) GetSuccessors() []string {
 		return x.Successors
 	}
 	return nil
+}
+
+func (x *ChangeMembersRequest) GetRestoreRoles() bool {
+	if x != nil {
+		return x.RestoreRoles
+	}
+	return false
 }
 
 type ListEffectiveMembersRequest struct {
@@ -1185,14 +1194,15 @@ const file_pemba_portal_v1_groups_proto_rawDesc = "" +
 	"\x05_nameB\x0e\n" +
 	"\f_description\"$\n" +
 	"\x12DeleteGroupRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"\xa2\x01\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\xc7\x01\n" +
 	"\x14ChangeMembersRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
 	"\x03add\x18\x02 \x03(\v2\x17.pemba.portal.v1.MemberR\x03add\x12/\n" +
 	"\x06remove\x18\x03 \x03(\v2\x17.pemba.portal.v1.MemberR\x06remove\x12\x1e\n" +
 	"\n" +
 	"successors\x18\x04 \x03(\tR\n" +
-	"successors\"^\n" +
+	"successors\x12#\n" +
+	"\rrestore_roles\x18\x05 \x01(\bR\frestoreRoles\"^\n" +
 	"\x1bListEffectiveMembersRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12/\n" +
 	"\x06paging\x18\x02 \x01(\v2\x17.pemba.portal.v1.PagingR\x06paging\"k\n" +

@@ -861,7 +861,9 @@ type UpdateUserRequest struct {
 	// if_version is the version that the user must have; 0 accepts any version.
 	IfVersion uint64 `protobuf:"varint,7,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
 	// successors are used if the job title changes. They work as in ChangeMembersRequest.
-	Successors    []string `protobuf:"bytes,8,rep,name=successors,proto3" json:"successors,omitempty"`
+	Successors []string `protobuf:"bytes,8,rep,name=successors,proto3" json:"successors,omitempty"`
+	// restore_roles is used if the job title changes. It works as in IncludeUsersRequest.
+	RestoreRoles  bool `protobuf:"varint,19,opt,name=restore_roles,json=restoreRoles,proto3" json:"restore_roles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -950,6 +952,13 @@ func (x *UpdateUserRequest) GetSuccessors() []string {
 		return x.Successors
 	}
 	return nil
+}
+
+func (x *UpdateUserRequest) GetRestoreRoles() bool {
+	if x != nil {
+		return x.RestoreRoles
+	}
+	return false
 }
 
 type ActivateUserRequest struct {
@@ -2855,7 +2864,7 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\n" +
 	"written_at\x18\x02 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12\x14\n" +
 	"\x05audit\x18\x03 \x01(\x04R\x05audit\x12\x12\n" +
-	"\x04link\x18\x04 \x01(\tR\x04link\"\xd1\x02\n" +
+	"\x04link\x18\x04 \x01(\tR\x04link\"\xf6\x02\n" +
 	"\x11UpdateUserRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
 	"\x05email\x18\x02 \x01(\tH\x00R\x05email\x88\x01\x01\x12\"\n" +
@@ -2868,7 +2877,8 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"if_version\x18\a \x01(\x04R\tifVersion\x12\x1e\n" +
 	"\n" +
 	"successors\x18\b \x03(\tR\n" +
-	"successorsB\b\n" +
+	"successors\x12#\n" +
+	"\rrestore_roles\x18\x13 \x01(\bR\frestoreRolesB\b\n" +
 	"\x06_emailB\r\n" +
 	"\v_given_nameB\n" +
 	"\n" +

@@ -1099,7 +1099,11 @@ type IncludeUsersRequest struct {
 	Role    string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`       // "owner", "viewer", "user"; groups cannot be owner
 	Message string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"` // added to the mail that notifies them
 	// no_mail sends no mail.
-	NoMail        bool `protobuf:"varint,5,opt,name=no_mail,json=noMail,proto3" json:"no_mail,omitempty"`
+	NoMail bool `protobuf:"varint,5,opt,name=no_mail,json=noMail,proto3" json:"no_mail,omitempty"`
+	// restore_roles restores the retained roles of the users whom the request brings back into
+	// the subscription. Without it those roles are deleted, and workspaces that have no other
+	// active owner go to an owner of the subscription. The effects name the roles either way.
+	RestoreRoles  bool `protobuf:"varint,6,opt,name=restore_roles,json=restoreRoles,proto3" json:"restore_roles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1165,6 +1169,13 @@ func (x *IncludeUsersRequest) GetMessage() string {
 func (x *IncludeUsersRequest) GetNoMail() bool {
 	if x != nil {
 		return x.NoMail
+	}
+	return false
+}
+
+func (x *IncludeUsersRequest) GetRestoreRoles() bool {
+	if x != nil {
+		return x.RestoreRoles
 	}
 	return false
 }
@@ -1793,13 +1804,14 @@ const file_pemba_portal_v1_subscriptions_proto_rawDesc = "" +
 	"\x06groups\x18\x04 \x01(\bR\x06groups\"v\n" +
 	"\x0eSearchResponse\x121\n" +
 	"\amembers\x18\x01 \x03(\v2\x17.pemba.portal.v1.MemberR\amembers\x121\n" +
-	"\aread_at\x18\x02 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\"\x9f\x01\n" +
+	"\aread_at\x18\x02 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\"\xc4\x01\n" +
 	"\x13IncludeUsersRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x121\n" +
 	"\amembers\x18\x02 \x03(\v2\x17.pemba.portal.v1.MemberR\amembers\x12\x12\n" +
 	"\x04role\x18\x03 \x01(\tR\x04role\x12\x18\n" +
 	"\amessage\x18\x04 \x01(\tR\amessage\x12\x17\n" +
-	"\ano_mail\x18\x05 \x01(\bR\x06noMail\"\xee\x01\n" +
+	"\ano_mail\x18\x05 \x01(\bR\x06noMail\x12#\n" +
+	"\rrestore_roles\x18\x06 \x01(\bR\frestoreRoles\"\xee\x01\n" +
 	"\x1dCreateSubscriptionUserRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05email\x18\x02 \x01(\tR\x05email\x12\x1d\n" +
@@ -1848,7 +1860,7 @@ const file_pemba_portal_v1_subscriptions_proto_rawDesc = "" +
 	"\x11editor_share_open\x18\x04 \x01(\bH\x02R\x0feditorShareOpen\x88\x01\x01B\x0e\n" +
 	"\f_create_openB\x0f\n" +
 	"\r_publish_openB\x14\n" +
-	"\x12_editor_share_open2\xa4\x0e\n" +
+	"\x12_editor_share_open2\xc1\x0f\n" +
 	"\x13SubscriptionService\x12\x8c\x01\n" +
 	"\x11ListSubscriptions\x12).pemba.portal.v1.ListSubscriptionsRequest\x1a*.pemba.portal.v1.ListSubscriptionsResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/portal/v1/subscriptions\x12\x8b\x01\n" +
 	"\x0fGetSubscription\x12'.pemba.portal.v1.GetSubscriptionRequest\x1a(.pemba.portal.v1.GetSubscriptionResponse\"%\x82\xd3\xe4\x93\x02\x1f\x12\x1d/portal/v1/subscriptions/{id}\x12\xa3\x01\n" +
@@ -1856,7 +1868,8 @@ const file_pemba_portal_v1_subscriptions_proto_rawDesc = "" +
 	"\x11ListRetainedRoles\x12).pemba.portal.v1.ListRetainedRolesRequest\x1a*.pemba.portal.v1.ListRetainedRolesResponse\"4\x82\xd3\xe4\x93\x02.\x12,/portal/v1/subscriptions/{id}/retained-roles\x12}\n" +
 	"\n" +
 	"SearchPool\x12\".pemba.portal.v1.SearchPoolRequest\x1a\x1f.pemba.portal.v1.SearchResponse\"*\x82\xd3\xe4\x93\x02$\x12\"/portal/v1/subscriptions/{id}/pool\x12~\n" +
-	"\fIncludeUsers\x12$.pemba.portal.v1.IncludeUsersRequest\x1a\x18.pemba.portal.v1.Written\".\x82\xd3\xe4\x93\x02(:\x01*\"#/portal/v1/subscriptions/{id}/users\x12\xb0\x01\n" +
+	"\fIncludeUsers\x12$.pemba.portal.v1.IncludeUsersRequest\x1a\x18.pemba.portal.v1.Written\".\x82\xd3\xe4\x93\x02(:\x01*\"#/portal/v1/subscriptions/{id}/users\x12\x9a\x01\n" +
+	"\x10PreviewInclusion\x12$.pemba.portal.v1.IncludeUsersRequest\x1a .pemba.portal.v1.PreviewResponse\">\x82\xd3\xe4\x93\x028:\x01*\"3/portal/v1/subscriptions/{id}/users:preview-include\x12\xb0\x01\n" +
 	"\x16CreateSubscriptionUser\x12..pemba.portal.v1.CreateSubscriptionUserRequest\x1a/.pemba.portal.v1.CreateSubscriptionUserResponse\"5\x82\xd3\xe4\x93\x02/:\x01*\"*/portal/v1/subscriptions/{id}/users:create\x12\x8c\x01\n" +
 	"\x13SetSubscriptionRole\x12+.pemba.portal.v1.SetSubscriptionRoleRequest\x1a\x18.pemba.portal.v1.Written\".\x82\xd3\xe4\x93\x02(:\x01*2#/portal/v1/subscriptions/{id}/users\x12\xa5\x01\n" +
 	"\x17PreviewSubscriptionRole\x12+.pemba.portal.v1.SetSubscriptionRoleRequest\x1a .pemba.portal.v1.PreviewResponse\";\x82\xd3\xe4\x93\x025:\x01*\"0/portal/v1/subscriptions/{id}/users:preview-role\x12\x99\x01\n" +
@@ -1956,26 +1969,28 @@ var file_pemba_portal_v1_subscriptions_proto_depIdxs = []int32{
 	10, // 37: pemba.portal.v1.SubscriptionService.ListRetainedRoles:input_type -> pemba.portal.v1.ListRetainedRolesRequest
 	14, // 38: pemba.portal.v1.SubscriptionService.SearchPool:input_type -> pemba.portal.v1.SearchPoolRequest
 	16, // 39: pemba.portal.v1.SubscriptionService.IncludeUsers:input_type -> pemba.portal.v1.IncludeUsersRequest
-	17, // 40: pemba.portal.v1.SubscriptionService.CreateSubscriptionUser:input_type -> pemba.portal.v1.CreateSubscriptionUserRequest
-	19, // 41: pemba.portal.v1.SubscriptionService.SetSubscriptionRole:input_type -> pemba.portal.v1.SetSubscriptionRoleRequest
-	19, // 42: pemba.portal.v1.SubscriptionService.PreviewSubscriptionRole:input_type -> pemba.portal.v1.SetSubscriptionRoleRequest
-	20, // 43: pemba.portal.v1.SubscriptionService.RemoveSubscriptionUser:input_type -> pemba.portal.v1.RemoveSubscriptionUserRequest
-	21, // 44: pemba.portal.v1.SubscriptionService.PreviewRemoval:input_type -> pemba.portal.v1.PreviewRemovalRequest
-	23, // 45: pemba.portal.v1.SubscriptionService.SetSwitches:input_type -> pemba.portal.v1.SetSwitchesRequest
-	3,  // 46: pemba.portal.v1.SubscriptionService.ListSubscriptions:output_type -> pemba.portal.v1.ListSubscriptionsResponse
-	6,  // 47: pemba.portal.v1.SubscriptionService.GetSubscription:output_type -> pemba.portal.v1.GetSubscriptionResponse
-	9,  // 48: pemba.portal.v1.SubscriptionService.ListSubscriptionUsers:output_type -> pemba.portal.v1.ListSubscriptionUsersResponse
-	13, // 49: pemba.portal.v1.SubscriptionService.ListRetainedRoles:output_type -> pemba.portal.v1.ListRetainedRolesResponse
-	15, // 50: pemba.portal.v1.SubscriptionService.SearchPool:output_type -> pemba.portal.v1.SearchResponse
-	34, // 51: pemba.portal.v1.SubscriptionService.IncludeUsers:output_type -> pemba.portal.v1.Written
-	18, // 52: pemba.portal.v1.SubscriptionService.CreateSubscriptionUser:output_type -> pemba.portal.v1.CreateSubscriptionUserResponse
-	34, // 53: pemba.portal.v1.SubscriptionService.SetSubscriptionRole:output_type -> pemba.portal.v1.Written
-	35, // 54: pemba.portal.v1.SubscriptionService.PreviewSubscriptionRole:output_type -> pemba.portal.v1.PreviewResponse
-	34, // 55: pemba.portal.v1.SubscriptionService.RemoveSubscriptionUser:output_type -> pemba.portal.v1.Written
-	22, // 56: pemba.portal.v1.SubscriptionService.PreviewRemoval:output_type -> pemba.portal.v1.PreviewRemovalResponse
-	34, // 57: pemba.portal.v1.SubscriptionService.SetSwitches:output_type -> pemba.portal.v1.Written
-	46, // [46:58] is the sub-list for method output_type
-	34, // [34:46] is the sub-list for method input_type
+	16, // 40: pemba.portal.v1.SubscriptionService.PreviewInclusion:input_type -> pemba.portal.v1.IncludeUsersRequest
+	17, // 41: pemba.portal.v1.SubscriptionService.CreateSubscriptionUser:input_type -> pemba.portal.v1.CreateSubscriptionUserRequest
+	19, // 42: pemba.portal.v1.SubscriptionService.SetSubscriptionRole:input_type -> pemba.portal.v1.SetSubscriptionRoleRequest
+	19, // 43: pemba.portal.v1.SubscriptionService.PreviewSubscriptionRole:input_type -> pemba.portal.v1.SetSubscriptionRoleRequest
+	20, // 44: pemba.portal.v1.SubscriptionService.RemoveSubscriptionUser:input_type -> pemba.portal.v1.RemoveSubscriptionUserRequest
+	21, // 45: pemba.portal.v1.SubscriptionService.PreviewRemoval:input_type -> pemba.portal.v1.PreviewRemovalRequest
+	23, // 46: pemba.portal.v1.SubscriptionService.SetSwitches:input_type -> pemba.portal.v1.SetSwitchesRequest
+	3,  // 47: pemba.portal.v1.SubscriptionService.ListSubscriptions:output_type -> pemba.portal.v1.ListSubscriptionsResponse
+	6,  // 48: pemba.portal.v1.SubscriptionService.GetSubscription:output_type -> pemba.portal.v1.GetSubscriptionResponse
+	9,  // 49: pemba.portal.v1.SubscriptionService.ListSubscriptionUsers:output_type -> pemba.portal.v1.ListSubscriptionUsersResponse
+	13, // 50: pemba.portal.v1.SubscriptionService.ListRetainedRoles:output_type -> pemba.portal.v1.ListRetainedRolesResponse
+	15, // 51: pemba.portal.v1.SubscriptionService.SearchPool:output_type -> pemba.portal.v1.SearchResponse
+	34, // 52: pemba.portal.v1.SubscriptionService.IncludeUsers:output_type -> pemba.portal.v1.Written
+	35, // 53: pemba.portal.v1.SubscriptionService.PreviewInclusion:output_type -> pemba.portal.v1.PreviewResponse
+	18, // 54: pemba.portal.v1.SubscriptionService.CreateSubscriptionUser:output_type -> pemba.portal.v1.CreateSubscriptionUserResponse
+	34, // 55: pemba.portal.v1.SubscriptionService.SetSubscriptionRole:output_type -> pemba.portal.v1.Written
+	35, // 56: pemba.portal.v1.SubscriptionService.PreviewSubscriptionRole:output_type -> pemba.portal.v1.PreviewResponse
+	34, // 57: pemba.portal.v1.SubscriptionService.RemoveSubscriptionUser:output_type -> pemba.portal.v1.Written
+	22, // 58: pemba.portal.v1.SubscriptionService.PreviewRemoval:output_type -> pemba.portal.v1.PreviewRemovalResponse
+	34, // 59: pemba.portal.v1.SubscriptionService.SetSwitches:output_type -> pemba.portal.v1.Written
+	47, // [47:60] is the sub-list for method output_type
+	34, // [34:47] is the sub-list for method input_type
 	34, // [34:34] is the sub-list for extension type_name
 	34, // [34:34] is the sub-list for extension extendee
 	0,  // [0:34] is the sub-list for field type_name

@@ -27,6 +27,7 @@ const (
 	SubscriptionService_ListRetainedRoles_FullMethodName       = "/pemba.portal.v1.SubscriptionService/ListRetainedRoles"
 	SubscriptionService_SearchPool_FullMethodName              = "/pemba.portal.v1.SubscriptionService/SearchPool"
 	SubscriptionService_IncludeUsers_FullMethodName            = "/pemba.portal.v1.SubscriptionService/IncludeUsers"
+	SubscriptionService_PreviewInclusion_FullMethodName        = "/pemba.portal.v1.SubscriptionService/PreviewInclusion"
 	SubscriptionService_CreateSubscriptionUser_FullMethodName  = "/pemba.portal.v1.SubscriptionService/CreateSubscriptionUser"
 	SubscriptionService_SetSubscriptionRole_FullMethodName     = "/pemba.portal.v1.SubscriptionService/SetSubscriptionRole"
 	SubscriptionService_PreviewSubscriptionRole_FullMethodName = "/pemba.portal.v1.SubscriptionService/PreviewSubscriptionRole"
@@ -39,7 +40,8 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// SubscriptionService manages a company's subscriptions and their users.
+// SubscriptionService manages a company's subscriptions and their users. In an ended
+// subscription, the company's administrators can still list, lower and remove roles.
 type SubscriptionServiceClient interface {
 	// ListSubscriptions returns the subscriptions that the caller may open, as shown on the
 	// dashboard.
@@ -48,7 +50,7 @@ type SubscriptionServiceClient interface {
 	// ListSubscriptionUsers needs list_users on the subscription.
 	ListSubscriptionUsers(ctx context.Context, in *ListSubscriptionUsersRequest, opts ...grpc.CallOption) (*ListSubscriptionUsersResponse, error)
 	// ListRetainedRoles returns the users whom SCIM or an import has moved out of the
-	// subscription, and who get their workspace roles back if they return in time. It needs
+	// subscription, and whose workspace roles can be restored if they return in time. It needs
 	// list_users. RemoveSubscriptionUser removes a user's retained roles.
 	ListRetainedRoles(ctx context.Context, in *ListRetainedRolesRequest, opts ...grpc.CallOption) (*ListRetainedRolesResponse, error)
 	// SearchPool finds users and groups of the company that are not included in the
@@ -58,6 +60,8 @@ type SubscriptionServiceClient interface {
 	// none. It needs include_user, and for owners also set_owner. It is refused if there
 	// are not enough licences.
 	IncludeUsers(ctx context.Context, in *IncludeUsersRequest, opts ...grpc.CallOption) (*Written, error)
+	// PreviewInclusion shows what IncludeUsers would do.
+	PreviewInclusion(ctx context.Context, in *IncludeUsersRequest, opts ...grpc.CallOption) (*PreviewResponse, error)
 	// CreateSubscriptionUser creates a user of the company and includes them in the
 	// subscription, in one transaction. It needs create_new_user.
 	CreateSubscriptionUser(ctx context.Context, in *CreateSubscriptionUserRequest, opts ...grpc.CallOption) (*CreateSubscriptionUserResponse, error)
@@ -145,6 +149,16 @@ func (c *subscriptionServiceClient) IncludeUsers(ctx context.Context, in *Includ
 	return out, nil
 }
 
+func (c *subscriptionServiceClient) PreviewInclusion(ctx context.Context, in *IncludeUsersRequest, opts ...grpc.CallOption) (*PreviewResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PreviewResponse)
+	err := c.cc.Invoke(ctx, SubscriptionService_PreviewInclusion_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *subscriptionServiceClient) CreateSubscriptionUser(ctx context.Context, in *CreateSubscriptionUserRequest, opts ...grpc.CallOption) (*CreateSubscriptionUserResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(CreateSubscriptionUserResponse)
@@ -209,7 +223,8 @@ func (c *subscriptionServiceClient) SetSwitches(ctx context.Context, in *SetSwit
 // All implementations must embed UnimplementedSubscriptionServiceServer
 // for forward compatibility.
 //
-// SubscriptionService manages a company's subscriptions and their users.
+// SubscriptionService manages a company's subscriptions and their users. In an ended
+// subscription, the company's administrators can still list, lower and remove roles.
 type SubscriptionServiceServer interface {
 	// ListSubscriptions returns the subscriptions that the caller may open, as shown on the
 	// dashboard.
@@ -218,7 +233,7 @@ type SubscriptionServiceServer interface {
 	// ListSubscriptionUsers needs list_users on the subscription.
 	ListSubscriptionUsers(context.Context, *ListSubscriptionUsersRequest) (*ListSubscriptionUsersResponse, error)
 	// ListRetainedRoles returns the users whom SCIM or an import has moved out of the
-	// subscription, and who get their workspace roles back if they return in time. It needs
+	// subscription, and whose workspace roles can be restored if they return in time. It needs
 	// list_users. RemoveSubscriptionUser removes a user's retained roles.
 	ListRetainedRoles(context.Context, *ListRetainedRolesRequest) (*ListRetainedRolesResponse, error)
 	// SearchPool finds users and groups of the company that are not included in the
@@ -228,6 +243,8 @@ type SubscriptionServiceServer interface {
 	// none. It needs include_user, and for owners also set_owner. It is refused if there
 	// are not enough licences.
 	IncludeUsers(context.Context, *IncludeUsersRequest) (*Written, error)
+	// PreviewInclusion shows what IncludeUsers would do.
+	PreviewInclusion(context.Context, *IncludeUsersRequest) (*PreviewResponse, error)
 	// CreateSubscriptionUser creates a user of the company and includes them in the
 	// subscription, in one transaction. It needs create_new_user.
 	CreateSubscriptionUser(context.Context, *CreateSubscriptionUserRequest) (*CreateSubscriptionUserResponse, error)
@@ -272,6 +289,9 @@ func (UnimplementedSubscriptionServiceServer) SearchPool(context.Context, *Searc
 }
 func (UnimplementedSubscriptionServiceServer) IncludeUsers(context.Context, *IncludeUsersRequest) (*Written, error) {
 	return nil, status.Error(codes.Unimplemented, "method IncludeUsers not implemented")
+}
+func (UnimplementedSubscriptionServiceServer) PreviewInclusion(context.Context, *IncludeUsersRequest) (*PreviewResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PreviewInclusion not implemented")
 }
 func (UnimplementedSubscriptionServiceServer) CreateSubscriptionUser(context.Context, *CreateSubscriptionUserRequest) (*CreateSubscriptionUserResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CreateSubscriptionUser not implemented")
@@ -420,6 +440,24 @@ func _SubscriptionService_IncludeUsers_Handler(srv interface{}, ctx context.Cont
 	return interceptor(ctx, in, info, handler)
 }
 
+func _SubscriptionService_PreviewInclusion_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(IncludeUsersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SubscriptionServiceServer).PreviewInclusion(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SubscriptionService_PreviewInclusion_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SubscriptionServiceServer).PreviewInclusion(ctx, req.(*IncludeUsersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _SubscriptionService_CreateSubscriptionUser_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(CreateSubscriptionUserRequest)
 	if err := dec(in); err != nil {
@@ -558,6 +596,10 @@ var SubscriptionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "IncludeUsers",
 			Handler:    _SubscriptionService_IncludeUsers_Handler,
+		},
+		{
+			MethodName: "PreviewInclusion",
+			Handler:    _SubscriptionService_PreviewInclusion_Handler,
 		},
 		{
 			MethodName: "CreateSubscriptionUser",

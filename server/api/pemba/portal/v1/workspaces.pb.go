@@ -232,7 +232,10 @@ type ListWorkspacesRequest struct {
 	// the subscription.
 	OnlyInactiveOwners bool `protobuf:"varint,5,opt,name=only_inactive_owners,json=onlyInactiveOwners,proto3" json:"only_inactive_owners,omitempty"`
 	// order is "name" (default), "changed" or "created". A "-" in front reverses it.
-	Order         string `protobuf:"bytes,6,opt,name=order,proto3" json:"order,omitempty"`
+	Order string `protobuf:"bytes,6,opt,name=order,proto3" json:"order,omitempty"`
+	// even_if_ended lets an administrator list the workspaces of an ended subscription, in
+	// order to lower or remove their roles.
+	EvenIfEnded   bool `protobuf:"varint,7,opt,name=even_if_ended,json=evenIfEnded,proto3" json:"even_if_ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -307,6 +310,13 @@ func (x *ListWorkspacesRequest) GetOrder() string {
 		return x.Order
 	}
 	return ""
+}
+
+func (x *ListWorkspacesRequest) GetEvenIfEnded() bool {
+	if x != nil {
+		return x.EvenIfEnded
+	}
+	return false
 }
 
 type ListWorkspacesResponse struct {
@@ -410,8 +420,11 @@ type CreateWorkspaceRequest struct {
 	SubscriptionId string                 `protobuf:"bytes,1,opt,name=subscription_id,json=subscriptionId,proto3" json:"subscription_id,omitempty"`
 	Name           string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`               // 1 to 200 characters
 	Description    string                 `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"` // at most 4,000 characters
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// restore_roles is used if the caller is an administrator who is not in the subscription,
+	// and is therefore included. It works as in IncludeUsersRequest.
+	RestoreRoles  bool `protobuf:"varint,4,opt,name=restore_roles,json=restoreRoles,proto3" json:"restore_roles,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateWorkspaceRequest) Reset() {
@@ -465,11 +478,19 @@ func (x *CreateWorkspaceRequest) GetDescription() string {
 	return ""
 }
 
+func (x *CreateWorkspaceRequest) GetRestoreRoles() bool {
+	if x != nil {
+		return x.RestoreRoles
+	}
+	return false
+}
+
 type CreateWorkspaceResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Workspace     *Workspace             `protobuf:"bytes,1,opt,name=workspace,proto3" json:"workspace,omitempty"`
 	WrittenAt     *v1.ZedToken           `protobuf:"bytes,2,opt,name=written_at,json=writtenAt,proto3" json:"written_at,omitempty"`
 	Audit         uint64                 `protobuf:"varint,3,opt,name=audit,proto3" json:"audit,omitempty"`
+	Effects       []*Effect              `protobuf:"bytes,4,rep,name=effects,proto3" json:"effects,omitempty"` // on the caller's retained roles
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -523,6 +544,13 @@ func (x *CreateWorkspaceResponse) GetAudit() uint64 {
 		return x.Audit
 	}
 	return 0
+}
+
+func (x *CreateWorkspaceResponse) GetEffects() []*Effect {
+	if x != nil {
+		return x.Effects
+	}
+	return nil
 }
 
 type GetWorkspaceRequest struct {
@@ -1263,7 +1291,10 @@ type ChangeAccessRequest struct {
 	Changes []*AccessChange        `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"` // 1 to 100
 	Message string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"` // added to the mail to members who get a role
 	// no_mail sends no mail.
-	NoMail        bool `protobuf:"varint,4,opt,name=no_mail,json=noMail,proto3" json:"no_mail,omitempty"`
+	NoMail bool `protobuf:"varint,4,opt,name=no_mail,json=noMail,proto3" json:"no_mail,omitempty"`
+	// restore_roles is used if a change includes its member. It works as in
+	// IncludeUsersRequest, but a role that a change names replaces the retained one.
+	RestoreRoles  bool `protobuf:"varint,5,opt,name=restore_roles,json=restoreRoles,proto3" json:"restore_roles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1322,6 +1353,13 @@ func (x *ChangeAccessRequest) GetMessage() string {
 func (x *ChangeAccessRequest) GetNoMail() bool {
 	if x != nil {
 		return x.NoMail
+	}
+	return false
+}
+
+func (x *ChangeAccessRequest) GetRestoreRoles() bool {
+	if x != nil {
+		return x.RestoreRoles
 	}
 	return false
 }
@@ -1677,30 +1715,33 @@ const file_pemba_portal_v1_workspaces_proto_rawDesc = "" +
 	"portal_url\x18\x10 \x01(\tR\tportalUrl\x12%\n" +
 	"\x0eeffective_role\x18\x11 \x01(\tR\reffectiveRole\x121\n" +
 	"\athrough\x18\x12 \x01(\v2\x17.pemba.portal.v1.MemberR\athrough\x12\x14\n" +
-	"\x05users\x18\x13 \x01(\rR\x05users\"\xe5\x01\n" +
+	"\x05users\x18\x13 \x01(\rR\x05users\"\x89\x02\n" +
 	"\x15ListWorkspacesRequest\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\tR\x0esubscriptionId\x12/\n" +
 	"\x06paging\x18\x02 \x01(\v2\x17.pemba.portal.v1.PagingR\x06paging\x12\x16\n" +
 	"\x06search\x18\x03 \x01(\tR\x06search\x12\x12\n" +
 	"\x04mine\x18\x04 \x01(\bR\x04mine\x120\n" +
 	"\x14only_inactive_owners\x18\x05 \x01(\bR\x12onlyInactiveOwners\x12\x14\n" +
-	"\x05order\x18\x06 \x01(\tR\x05order\"\x7f\n" +
+	"\x05order\x18\x06 \x01(\tR\x05order\x12\"\n" +
+	"\reven_if_ended\x18\a \x01(\bR\vevenIfEnded\"\x7f\n" +
 	"\x16ListWorkspacesResponse\x12:\n" +
 	"\n" +
 	"workspaces\x18\x01 \x03(\v2\x1a.pemba.portal.v1.WorkspaceR\n" +
 	"workspaces\x12)\n" +
 	"\x04page\x18\x02 \x01(\v2\x15.pemba.portal.v1.PageR\x04page\"J\n" +
 	"\x17ListMyWorkspacesRequest\x12/\n" +
-	"\x06paging\x18\x01 \x01(\v2\x17.pemba.portal.v1.PagingR\x06paging\"w\n" +
+	"\x06paging\x18\x01 \x01(\v2\x17.pemba.portal.v1.PagingR\x06paging\"\x9c\x01\n" +
 	"\x16CreateWorkspaceRequest\x12'\n" +
 	"\x0fsubscription_id\x18\x01 \x01(\tR\x0esubscriptionId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
-	"\vdescription\x18\x03 \x01(\tR\vdescription\"\xa2\x01\n" +
+	"\vdescription\x18\x03 \x01(\tR\vdescription\x12#\n" +
+	"\rrestore_roles\x18\x04 \x01(\bR\frestoreRoles\"\xd5\x01\n" +
 	"\x17CreateWorkspaceResponse\x128\n" +
 	"\tworkspace\x18\x01 \x01(\v2\x1a.pemba.portal.v1.WorkspaceR\tworkspace\x127\n" +
 	"\n" +
 	"written_at\x18\x02 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12\x14\n" +
-	"\x05audit\x18\x03 \x01(\x04R\x05audit\"%\n" +
+	"\x05audit\x18\x03 \x01(\x04R\x05audit\x121\n" +
+	"\aeffects\x18\x04 \x03(\v2\x17.pemba.portal.v1.EffectR\aeffects\"%\n" +
 	"\x13GetWorkspaceRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x83\x01\n" +
 	"\x14GetWorkspaceResponse\x128\n" +
@@ -1752,12 +1793,13 @@ const file_pemba_portal_v1_workspaces_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\v2\x17.pemba.portal.v1.MemberR\x06member\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12!\n" +
 	"\fpresent_role\x18\x03 \x01(\tR\vpresentRole\x12\x18\n" +
-	"\ainclude\x18\x04 \x01(\bR\ainclude\"\x91\x01\n" +
+	"\ainclude\x18\x04 \x01(\bR\ainclude\"\xb6\x01\n" +
 	"\x13ChangeAccessRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x127\n" +
 	"\achanges\x18\x02 \x03(\v2\x1d.pemba.portal.v1.AccessChangeR\achanges\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x17\n" +
-	"\ano_mail\x18\x04 \x01(\bR\x06noMail\"\xfb\x01\n" +
+	"\ano_mail\x18\x04 \x01(\bR\x06noMail\x12#\n" +
+	"\rrestore_roles\x18\x05 \x01(\bR\frestoreRoles\"\xfb\x01\n" +
 	"\x15PreviewAccessResponse\x121\n" +
 	"\aeffects\x18\x01 \x03(\v2\x17.pemba.portal.v1.EffectR\aeffects\x12\x18\n" +
 	"\aallowed\x18\x02 \x01(\bR\aallowed\x121\n" +
@@ -1860,58 +1902,59 @@ var file_pemba_portal_v1_workspaces_proto_depIdxs = []int32{
 	28, // 8: pemba.portal.v1.ListMyWorkspacesRequest.paging:type_name -> pemba.portal.v1.Paging
 	0,  // 9: pemba.portal.v1.CreateWorkspaceResponse.workspace:type_name -> pemba.portal.v1.Workspace
 	30, // 10: pemba.portal.v1.CreateWorkspaceResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	0,  // 11: pemba.portal.v1.GetWorkspaceResponse.workspace:type_name -> pemba.portal.v1.Workspace
-	30, // 12: pemba.portal.v1.GetWorkspaceResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	31, // 13: pemba.portal.v1.PreviewWorkspaceResponse.effects:type_name -> pemba.portal.v1.Effect
-	30, // 14: pemba.portal.v1.PreviewWorkspaceResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	27, // 15: pemba.portal.v1.AccessEntry.member:type_name -> pemba.portal.v1.Member
-	27, // 16: pemba.portal.v1.AccessEntry.through:type_name -> pemba.portal.v1.Member
-	13, // 17: pemba.portal.v1.ListAccessResponse.entries:type_name -> pemba.portal.v1.AccessEntry
-	13, // 18: pemba.portal.v1.ListAccessResponse.inherited:type_name -> pemba.portal.v1.AccessEntry
-	30, // 19: pemba.portal.v1.ListAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	25, // 20: pemba.portal.v1.ListAccessResponse.history_since:type_name -> google.protobuf.Timestamp
-	27, // 21: pemba.portal.v1.SearchCandidatesResponse.members:type_name -> pemba.portal.v1.Member
-	27, // 22: pemba.portal.v1.SearchCandidatesResponse.outside:type_name -> pemba.portal.v1.Member
-	30, // 23: pemba.portal.v1.SearchCandidatesResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	27, // 24: pemba.portal.v1.AccessChange.member:type_name -> pemba.portal.v1.Member
-	17, // 25: pemba.portal.v1.ChangeAccessRequest.changes:type_name -> pemba.portal.v1.AccessChange
-	31, // 26: pemba.portal.v1.PreviewAccessResponse.effects:type_name -> pemba.portal.v1.Effect
-	30, // 27: pemba.portal.v1.PreviewAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	30, // 28: pemba.portal.v1.SetOwnerResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	28, // 29: pemba.portal.v1.ListWorkspaceActivityRequest.paging:type_name -> pemba.portal.v1.Paging
-	32, // 30: pemba.portal.v1.ListWorkspaceActivityResponse.records:type_name -> pemba.portal.v1.AuditRecord
-	29, // 31: pemba.portal.v1.ListWorkspaceActivityResponse.page:type_name -> pemba.portal.v1.Page
-	1,  // 32: pemba.portal.v1.WorkspaceService.ListWorkspaces:input_type -> pemba.portal.v1.ListWorkspacesRequest
-	3,  // 33: pemba.portal.v1.WorkspaceService.ListMyWorkspaces:input_type -> pemba.portal.v1.ListMyWorkspacesRequest
-	4,  // 34: pemba.portal.v1.WorkspaceService.CreateWorkspace:input_type -> pemba.portal.v1.CreateWorkspaceRequest
-	6,  // 35: pemba.portal.v1.WorkspaceService.GetWorkspace:input_type -> pemba.portal.v1.GetWorkspaceRequest
-	8,  // 36: pemba.portal.v1.WorkspaceService.UpdateWorkspace:input_type -> pemba.portal.v1.UpdateWorkspaceRequest
-	9,  // 37: pemba.portal.v1.WorkspaceService.DeleteWorkspace:input_type -> pemba.portal.v1.DeleteWorkspaceRequest
-	10, // 38: pemba.portal.v1.WorkspaceService.PreviewWorkspaceDeletion:input_type -> pemba.portal.v1.PreviewWorkspaceDeletionRequest
-	12, // 39: pemba.portal.v1.WorkspaceService.ListAccess:input_type -> pemba.portal.v1.ListAccessRequest
-	15, // 40: pemba.portal.v1.WorkspaceService.SearchCandidates:input_type -> pemba.portal.v1.SearchCandidatesRequest
-	18, // 41: pemba.portal.v1.WorkspaceService.ChangeAccess:input_type -> pemba.portal.v1.ChangeAccessRequest
-	18, // 42: pemba.portal.v1.WorkspaceService.PreviewAccess:input_type -> pemba.portal.v1.ChangeAccessRequest
-	20, // 43: pemba.portal.v1.WorkspaceService.SetOwner:input_type -> pemba.portal.v1.SetOwnerRequest
-	22, // 44: pemba.portal.v1.WorkspaceService.ListWorkspaceActivity:input_type -> pemba.portal.v1.ListWorkspaceActivityRequest
-	2,  // 45: pemba.portal.v1.WorkspaceService.ListWorkspaces:output_type -> pemba.portal.v1.ListWorkspacesResponse
-	2,  // 46: pemba.portal.v1.WorkspaceService.ListMyWorkspaces:output_type -> pemba.portal.v1.ListWorkspacesResponse
-	5,  // 47: pemba.portal.v1.WorkspaceService.CreateWorkspace:output_type -> pemba.portal.v1.CreateWorkspaceResponse
-	7,  // 48: pemba.portal.v1.WorkspaceService.GetWorkspace:output_type -> pemba.portal.v1.GetWorkspaceResponse
-	33, // 49: pemba.portal.v1.WorkspaceService.UpdateWorkspace:output_type -> pemba.portal.v1.Written
-	33, // 50: pemba.portal.v1.WorkspaceService.DeleteWorkspace:output_type -> pemba.portal.v1.Written
-	11, // 51: pemba.portal.v1.WorkspaceService.PreviewWorkspaceDeletion:output_type -> pemba.portal.v1.PreviewWorkspaceResponse
-	14, // 52: pemba.portal.v1.WorkspaceService.ListAccess:output_type -> pemba.portal.v1.ListAccessResponse
-	16, // 53: pemba.portal.v1.WorkspaceService.SearchCandidates:output_type -> pemba.portal.v1.SearchCandidatesResponse
-	33, // 54: pemba.portal.v1.WorkspaceService.ChangeAccess:output_type -> pemba.portal.v1.Written
-	19, // 55: pemba.portal.v1.WorkspaceService.PreviewAccess:output_type -> pemba.portal.v1.PreviewAccessResponse
-	21, // 56: pemba.portal.v1.WorkspaceService.SetOwner:output_type -> pemba.portal.v1.SetOwnerResponse
-	23, // 57: pemba.portal.v1.WorkspaceService.ListWorkspaceActivity:output_type -> pemba.portal.v1.ListWorkspaceActivityResponse
-	45, // [45:58] is the sub-list for method output_type
-	32, // [32:45] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	31, // 11: pemba.portal.v1.CreateWorkspaceResponse.effects:type_name -> pemba.portal.v1.Effect
+	0,  // 12: pemba.portal.v1.GetWorkspaceResponse.workspace:type_name -> pemba.portal.v1.Workspace
+	30, // 13: pemba.portal.v1.GetWorkspaceResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	31, // 14: pemba.portal.v1.PreviewWorkspaceResponse.effects:type_name -> pemba.portal.v1.Effect
+	30, // 15: pemba.portal.v1.PreviewWorkspaceResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	27, // 16: pemba.portal.v1.AccessEntry.member:type_name -> pemba.portal.v1.Member
+	27, // 17: pemba.portal.v1.AccessEntry.through:type_name -> pemba.portal.v1.Member
+	13, // 18: pemba.portal.v1.ListAccessResponse.entries:type_name -> pemba.portal.v1.AccessEntry
+	13, // 19: pemba.portal.v1.ListAccessResponse.inherited:type_name -> pemba.portal.v1.AccessEntry
+	30, // 20: pemba.portal.v1.ListAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	25, // 21: pemba.portal.v1.ListAccessResponse.history_since:type_name -> google.protobuf.Timestamp
+	27, // 22: pemba.portal.v1.SearchCandidatesResponse.members:type_name -> pemba.portal.v1.Member
+	27, // 23: pemba.portal.v1.SearchCandidatesResponse.outside:type_name -> pemba.portal.v1.Member
+	30, // 24: pemba.portal.v1.SearchCandidatesResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	27, // 25: pemba.portal.v1.AccessChange.member:type_name -> pemba.portal.v1.Member
+	17, // 26: pemba.portal.v1.ChangeAccessRequest.changes:type_name -> pemba.portal.v1.AccessChange
+	31, // 27: pemba.portal.v1.PreviewAccessResponse.effects:type_name -> pemba.portal.v1.Effect
+	30, // 28: pemba.portal.v1.PreviewAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	30, // 29: pemba.portal.v1.SetOwnerResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	28, // 30: pemba.portal.v1.ListWorkspaceActivityRequest.paging:type_name -> pemba.portal.v1.Paging
+	32, // 31: pemba.portal.v1.ListWorkspaceActivityResponse.records:type_name -> pemba.portal.v1.AuditRecord
+	29, // 32: pemba.portal.v1.ListWorkspaceActivityResponse.page:type_name -> pemba.portal.v1.Page
+	1,  // 33: pemba.portal.v1.WorkspaceService.ListWorkspaces:input_type -> pemba.portal.v1.ListWorkspacesRequest
+	3,  // 34: pemba.portal.v1.WorkspaceService.ListMyWorkspaces:input_type -> pemba.portal.v1.ListMyWorkspacesRequest
+	4,  // 35: pemba.portal.v1.WorkspaceService.CreateWorkspace:input_type -> pemba.portal.v1.CreateWorkspaceRequest
+	6,  // 36: pemba.portal.v1.WorkspaceService.GetWorkspace:input_type -> pemba.portal.v1.GetWorkspaceRequest
+	8,  // 37: pemba.portal.v1.WorkspaceService.UpdateWorkspace:input_type -> pemba.portal.v1.UpdateWorkspaceRequest
+	9,  // 38: pemba.portal.v1.WorkspaceService.DeleteWorkspace:input_type -> pemba.portal.v1.DeleteWorkspaceRequest
+	10, // 39: pemba.portal.v1.WorkspaceService.PreviewWorkspaceDeletion:input_type -> pemba.portal.v1.PreviewWorkspaceDeletionRequest
+	12, // 40: pemba.portal.v1.WorkspaceService.ListAccess:input_type -> pemba.portal.v1.ListAccessRequest
+	15, // 41: pemba.portal.v1.WorkspaceService.SearchCandidates:input_type -> pemba.portal.v1.SearchCandidatesRequest
+	18, // 42: pemba.portal.v1.WorkspaceService.ChangeAccess:input_type -> pemba.portal.v1.ChangeAccessRequest
+	18, // 43: pemba.portal.v1.WorkspaceService.PreviewAccess:input_type -> pemba.portal.v1.ChangeAccessRequest
+	20, // 44: pemba.portal.v1.WorkspaceService.SetOwner:input_type -> pemba.portal.v1.SetOwnerRequest
+	22, // 45: pemba.portal.v1.WorkspaceService.ListWorkspaceActivity:input_type -> pemba.portal.v1.ListWorkspaceActivityRequest
+	2,  // 46: pemba.portal.v1.WorkspaceService.ListWorkspaces:output_type -> pemba.portal.v1.ListWorkspacesResponse
+	2,  // 47: pemba.portal.v1.WorkspaceService.ListMyWorkspaces:output_type -> pemba.portal.v1.ListWorkspacesResponse
+	5,  // 48: pemba.portal.v1.WorkspaceService.CreateWorkspace:output_type -> pemba.portal.v1.CreateWorkspaceResponse
+	7,  // 49: pemba.portal.v1.WorkspaceService.GetWorkspace:output_type -> pemba.portal.v1.GetWorkspaceResponse
+	33, // 50: pemba.portal.v1.WorkspaceService.UpdateWorkspace:output_type -> pemba.portal.v1.Written
+	33, // 51: pemba.portal.v1.WorkspaceService.DeleteWorkspace:output_type -> pemba.portal.v1.Written
+	11, // 52: pemba.portal.v1.WorkspaceService.PreviewWorkspaceDeletion:output_type -> pemba.portal.v1.PreviewWorkspaceResponse
+	14, // 53: pemba.portal.v1.WorkspaceService.ListAccess:output_type -> pemba.portal.v1.ListAccessResponse
+	16, // 54: pemba.portal.v1.WorkspaceService.SearchCandidates:output_type -> pemba.portal.v1.SearchCandidatesResponse
+	33, // 55: pemba.portal.v1.WorkspaceService.ChangeAccess:output_type -> pemba.portal.v1.Written
+	19, // 56: pemba.portal.v1.WorkspaceService.PreviewAccess:output_type -> pemba.portal.v1.PreviewAccessResponse
+	21, // 57: pemba.portal.v1.WorkspaceService.SetOwner:output_type -> pemba.portal.v1.SetOwnerResponse
+	23, // 58: pemba.portal.v1.WorkspaceService.ListWorkspaceActivity:output_type -> pemba.portal.v1.ListWorkspaceActivityResponse
+	46, // [46:59] is the sub-list for method output_type
+	33, // [33:46] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_pemba_portal_v1_workspaces_proto_init() }

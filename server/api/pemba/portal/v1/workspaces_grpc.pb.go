@@ -64,7 +64,9 @@ type WorkspaceServiceClient interface {
 	SearchCandidates(ctx context.Context, in *SearchCandidatesRequest, opts ...grpc.CallOption) (*SearchCandidatesResponse, error)
 	// ChangeAccess gives, changes and removes roles in one transaction. It needs share to
 	// give a role, change_user_role to change one, and remove_user to remove one.
-	// Removing a member who has a role only through a group is refused.
+	// Removing a member who has a role only through a group is refused. A role can be
+	// lowered or removed even if it has no effect at the moment; in an ended subscription, by
+	// the company's administrators.
 	ChangeAccess(ctx context.Context, in *ChangeAccessRequest, opts ...grpc.CallOption) (*Written, error)
 	// PreviewAccess returns the effects that ChangeAccess would have, including the members
 	// and licences that groups bring. It needs the same permissions, and changes nothing.
@@ -245,7 +247,9 @@ type WorkspaceServiceServer interface {
 	SearchCandidates(context.Context, *SearchCandidatesRequest) (*SearchCandidatesResponse, error)
 	// ChangeAccess gives, changes and removes roles in one transaction. It needs share to
 	// give a role, change_user_role to change one, and remove_user to remove one.
-	// Removing a member who has a role only through a group is refused.
+	// Removing a member who has a role only through a group is refused. A role can be
+	// lowered or removed even if it has no effect at the moment; in an ended subscription, by
+	// the company's administrators.
 	ChangeAccess(context.Context, *ChangeAccessRequest) (*Written, error)
 	// PreviewAccess returns the effects that ChangeAccess would have, including the members
 	// and licences that groups bring. It needs the same permissions, and changes nothing.

@@ -573,6 +573,14 @@ export declare type Effect = Message<"pemba.portal.v1.Effect"> & {
    * @generated from field: string predicate = 6;
    */
   predicate: string;
+
+  /**
+   * restorable is true if the effect names retained roles whose fate the request's
+   * restore_roles decides.
+   *
+   * @generated from field: bool restorable = 17;
+   */
+  restorable: boolean;
 };
 
 /**
@@ -624,6 +632,14 @@ export declare type EffectJson = {
    * @generated from field: string predicate = 6;
    */
   predicate?: string;
+
+  /**
+   * restorable is true if the effect names retained roles whose fate the request's
+   * restore_roles decides.
+   *
+   * @generated from field: bool restorable = 17;
+   */
+  restorable?: boolean;
 };
 
 /**

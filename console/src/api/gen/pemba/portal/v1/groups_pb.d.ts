@@ -509,6 +509,13 @@ export declare type ChangeMembersRequest = Message<"pemba.portal.v1.ChangeMember
    * @generated from field: repeated string successors = 4;
    */
   successors: string[];
+
+  /**
+   * restore_roles works as in IncludeUsersRequest.
+   *
+   * @generated from field: bool restore_roles = 5;
+   */
+  restoreRoles: boolean;
 };
 
 /**
@@ -540,6 +547,13 @@ export declare type ChangeMembersRequestJson = {
    * @generated from field: repeated string successors = 4;
    */
   successors?: string[];
+
+  /**
+   * restore_roles works as in IncludeUsersRequest.
+   *
+   * @generated from field: bool restore_roles = 5;
+   */
+  restoreRoles?: boolean;
 };
 
 /**

@@ -753,6 +753,13 @@ export declare type UpdateUserRequest = Message<"pemba.portal.v1.UpdateUserReque
    * @generated from field: repeated string successors = 8;
    */
   successors: string[];
+
+  /**
+   * restore_roles is used if the job title changes. It works as in IncludeUsersRequest.
+   *
+   * @generated from field: bool restore_roles = 19;
+   */
+  restoreRoles: boolean;
 };
 
 /**
@@ -802,6 +809,13 @@ export declare type UpdateUserRequestJson = {
    * @generated from field: repeated string successors = 8;
    */
   successors?: string[];
+
+  /**
+   * restore_roles is used if the job title changes. It works as in IncludeUsersRequest.
+   *
+   * @generated from field: bool restore_roles = 19;
+   */
+  restoreRoles?: boolean;
 };
 
 /**

@@ -1014,6 +1014,15 @@ export declare type IncludeUsersRequest = Message<"pemba.portal.v1.IncludeUsersR
    * @generated from field: bool no_mail = 5;
    */
   noMail: boolean;
+
+  /**
+   * restore_roles restores the retained roles of the users whom the request brings back into
+   * the subscription. Without it those roles are deleted, and workspaces that have no other
+   * active owner go to an owner of the subscription. The effects name the roles either way.
+   *
+   * @generated from field: bool restore_roles = 6;
+   */
+  restoreRoles: boolean;
 };
 
 /**
@@ -1052,6 +1061,15 @@ export declare type IncludeUsersRequestJson = {
    * @generated from field: bool no_mail = 5;
    */
   noMail?: boolean;
+
+  /**
+   * restore_roles restores the retained roles of the users whom the request brings back into
+   * the subscription. Without it those roles are deleted, and workspaces that have no other
+   * active owner go to an owner of the subscription. The effects name the roles either way.
+   *
+   * @generated from field: bool restore_roles = 6;
+   */
+  restoreRoles?: boolean;
 };
 
 /**
@@ -1549,7 +1567,8 @@ export declare type SetSwitchesRequestJson = {
 export declare const SetSwitchesRequestSchema: GenMessage<SetSwitchesRequest, {jsonType: SetSwitchesRequestJson}>;
 
 /**
- * SubscriptionService manages a company's subscriptions and their users.
+ * SubscriptionService manages a company's subscriptions and their users. In an ended
+ * subscription, the company's administrators can still list, lower and remove roles.
  *
  * @generated from service pemba.portal.v1.SubscriptionService
  */
@@ -1585,7 +1604,7 @@ export declare const SubscriptionService: GenService<{
   },
   /**
    * ListRetainedRoles returns the users whom SCIM or an import has moved out of the
-   * subscription, and who get their workspace roles back if they return in time. It needs
+   * subscription, and whose workspace roles can be restored if they return in time. It needs
    * list_users. RemoveSubscriptionUser removes a user's retained roles.
    *
    * @generated from rpc pemba.portal.v1.SubscriptionService.ListRetainedRoles
@@ -1617,6 +1636,16 @@ export declare const SubscriptionService: GenService<{
     methodKind: "unary";
     input: typeof IncludeUsersRequestSchema;
     output: typeof WrittenSchema;
+  },
+  /**
+   * PreviewInclusion shows what IncludeUsers would do.
+   *
+   * @generated from rpc pemba.portal.v1.SubscriptionService.PreviewInclusion
+   */
+  previewInclusion: {
+    methodKind: "unary";
+    input: typeof IncludeUsersRequestSchema;
+    output: typeof PreviewResponseSchema;
   },
   /**
    * CreateSubscriptionUser creates a user of the company and includes them in the

@@ -302,6 +302,14 @@ export declare type ListWorkspacesRequest = Message<"pemba.portal.v1.ListWorkspa
    * @generated from field: string order = 6;
    */
   order: string;
+
+  /**
+   * even_if_ended lets an administrator list the workspaces of an ended subscription, in
+   * order to lower or remove their roles.
+   *
+   * @generated from field: bool even_if_ended = 7;
+   */
+  evenIfEnded: boolean;
 };
 
 /**
@@ -344,6 +352,14 @@ export declare type ListWorkspacesRequestJson = {
    * @generated from field: string order = 6;
    */
   order?: string;
+
+  /**
+   * even_if_ended lets an administrator list the workspaces of an ended subscription, in
+   * order to lower or remove their roles.
+   *
+   * @generated from field: bool even_if_ended = 7;
+   */
+  evenIfEnded?: boolean;
 };
 
 /**
@@ -436,6 +452,14 @@ export declare type CreateWorkspaceRequest = Message<"pemba.portal.v1.CreateWork
    * @generated from field: string description = 3;
    */
   description: string;
+
+  /**
+   * restore_roles is used if the caller is an administrator who is not in the subscription,
+   * and is therefore included. It works as in IncludeUsersRequest.
+   *
+   * @generated from field: bool restore_roles = 4;
+   */
+  restoreRoles: boolean;
 };
 
 /**
@@ -460,6 +484,14 @@ export declare type CreateWorkspaceRequestJson = {
    * @generated from field: string description = 3;
    */
   description?: string;
+
+  /**
+   * restore_roles is used if the caller is an administrator who is not in the subscription,
+   * and is therefore included. It works as in IncludeUsersRequest.
+   *
+   * @generated from field: bool restore_roles = 4;
+   */
+  restoreRoles?: boolean;
 };
 
 /**
@@ -486,6 +518,13 @@ export declare type CreateWorkspaceResponse = Message<"pemba.portal.v1.CreateWor
    * @generated from field: uint64 audit = 3;
    */
   audit: bigint;
+
+  /**
+   * on the caller's retained roles
+   *
+   * @generated from field: repeated pemba.portal.v1.Effect effects = 4;
+   */
+  effects: Effect[];
 };
 
 /**
@@ -506,6 +545,13 @@ export declare type CreateWorkspaceResponseJson = {
    * @generated from field: uint64 audit = 3;
    */
   audit?: string;
+
+  /**
+   * on the caller's retained roles
+   *
+   * @generated from field: repeated pemba.portal.v1.Effect effects = 4;
+   */
+  effects?: EffectJson[];
 };
 
 /**
@@ -1167,6 +1213,14 @@ export declare type ChangeAccessRequest = Message<"pemba.portal.v1.ChangeAccessR
    * @generated from field: bool no_mail = 4;
    */
   noMail: boolean;
+
+  /**
+   * restore_roles is used if a change includes its member. It works as in
+   * IncludeUsersRequest, but a role that a change names replaces the retained one.
+   *
+   * @generated from field: bool restore_roles = 5;
+   */
+  restoreRoles: boolean;
 };
 
 /**
@@ -1198,6 +1252,14 @@ export declare type ChangeAccessRequestJson = {
    * @generated from field: bool no_mail = 4;
    */
   noMail?: boolean;
+
+  /**
+   * restore_roles is used if a change includes its member. It works as in
+   * IncludeUsersRequest, but a role that a change names replaces the retained one.
+   *
+   * @generated from field: bool restore_roles = 5;
+   */
+  restoreRoles?: boolean;
 };
 
 /**
@@ -1595,7 +1657,9 @@ export declare const WorkspaceService: GenService<{
   /**
    * ChangeAccess gives, changes and removes roles in one transaction. It needs share to
    * give a role, change_user_role to change one, and remove_user to remove one.
-   * Removing a member who has a role only through a group is refused.
+   * Removing a member who has a role only through a group is refused. A role can be
+   * lowered or removed even if it has no effect at the moment; in an ended subscription, by
+   * the company's administrators.
    *
    * @generated from rpc pemba.portal.v1.WorkspaceService.ChangeAccess
    */
