@@ -65,6 +65,9 @@ func Explain(ctx context.Context, e *core.Backend, r *pembav1.ExplainRequest, co
 		return nil, err
 	}
 	resp.CheckedAt = a.Token()
+	if e.Reserved != nil {
+		explainEnded(resp)
+	}
 	if contextual != nil {
 		markContextual(resp, contextual.Relationships)
 	}
