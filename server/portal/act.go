@@ -58,11 +58,15 @@ type action struct {
 
 	// successors are the users whom the request names as new owners of workspaces that
 	// would otherwise have none. departures are the users who drop out of subscriptions.
-	// returning are users who come into a subscription and still have roles there from an
-	// earlier time, which must be deleted first.
+	// returning has the roles from an earlier time that must be deleted before their holders
+	// come into a subscription. restores is set if a person asks to restore retained roles.
 	successors []string
 	departures *departures
-	returning  []leaver
+	returning  *leftBehind
+	restores   bool
+
+	// awaited are the users, by subscription, who return in later transactions of the request.
+	awaited map[string][]string
 
 	// imported marks the rows of a file. Users who drop out through them retain their roles.
 	imported bool
@@ -150,20 +154,23 @@ type outcome struct {
 // the answer points to. For a repetition, it is filled in as it was in the first call.
 func (p *Portal) answer(ctx context.Context, answer any, plan func(v *view, a *action) error) (outcome, error) {
 	var err error
+	var cleared []*portalv1.Effect
 	for try := range tries {
 		var done outcome
 		var more bool
 		done, more, err = p.attempt(ctx, answer, func(v *view, a *action) error {
 			a.contended = try >= tries/2
+			a.effects = slices.Clone(cleared)
 			return plan(v, a)
 		})
 		if !more {
 			return done, err
 		}
 		if behind, ok := errors.AsType[*leftBehind](err); ok {
-			if err := p.settleDepartures(ctx, behind.who, nil); err != nil {
+			if err := p.clearBeforeReturn(ctx, behind); err != nil {
 				return outcome{}, err
 			}
+			cleared = behind.effects
 		}
 	}
 	return outcome{}, conflict("other users keep changing the same data; reload it and try again (%v)", err)
@@ -199,8 +206,8 @@ func (p *Portal) attempt(ctx context.Context, answer any, plan func(v *view, a *
 		done.Written = &portalv1.Written{WrittenAt: v.token(), Effects: v.resultEffects(ctx, a.report, 0, a.effects)}
 		return done, false, nil
 	}
-	if len(a.returning) > 0 {
-		return outcome{}, true, &leftBehind{a.returning}
+	if a.returning != nil {
+		return outcome{}, true, a.returning
 	}
 	if err := v.remembers(a, before, answer); err != nil {
 		return outcome{}, false, err

@@ -3,7 +3,6 @@ package portal
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/pemba-authz/pemba/internal/textform"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
@@ -42,10 +41,6 @@ func (p *Portal) preview(ctx context.Context, plan func(v *view, a *action) erro
 		if resp.Successions, err = v.successions(d.successors); err != nil {
 			return nil, err
 		}
-	}
-	for _, of := range a.returning {
-		resp.Effects = append(resp.Effects, &portalv1.Effect{Kind: "role_lost", Resource: subscription(of.sub).String(),
-			Sentence: fmt.Sprintf("The former roles of %s in %s do not come back", v.called(of.who.Object), v.called(subscription(of.sub)))})
 	}
 	if refused {
 		resp.Effects = append(resp.Effects, blocking(refusal, a))
@@ -98,7 +93,7 @@ func (s *subscriptionService) PreviewRemoval(ctx context.Context, r *portalv1.Pr
 	p, err := s.preview(ctx, func(v *view, a *action) error {
 		err := v.removes(ctx, a, &portalv1.RemoveSubscriptionUserRequest{Id: r.Id, Member: r.Member, Successor: r.Successor, DirectOnly: r.DirectOnly})
 		if err == nil {
-			err = v.previewKept(a, subject(a.target, ""), resp)
+			err = v.previewKept(r.Id, subject(a.target, ""), resp)
 		}
 		if a.departures == nil || len(a.departures.successors) == 0 {
 			return err

@@ -50,6 +50,7 @@ type leaving struct {
 	locks []string // diagrams that they have checked out
 
 	retention retention
+	retains   bool   // the retention goes on
 	retained  []held // roles that stay stored, and so are not in roles
 }
 
@@ -101,6 +102,9 @@ func (v *view) depart(ctx context.Context, a *action, leavers []leaver) error {
 			return err
 		}
 		d.leavers = append(d.leavers, l)
+	}
+	if err := v.rememberMoves(a); err != nil {
+		return err
 	}
 	heirs := map[engine.Object]string{}
 	for _, l := range d.leavers {

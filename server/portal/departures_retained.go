@@ -2,7 +2,6 @@ package portal
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -16,9 +15,10 @@ import (
 // for a time (rule 8). The roles stay stored and grant nothing, because the schema requires
 // membership of the subscription. Check-outs are released at once: they block other editors.
 //
-// Only an unexpired retentionDoc lets stored roles take effect again. Returning and clearing
-// both write it at the version that they read, so only one of them succeeds. Version 0.5.0
-// ignores the document, and clears the roles of a user whom it includes.
+// Only an unexpired retentionDoc lets stored roles take effect again; departures_returns.go
+// says when they do. Returning and clearing both write it at the version that they read, so
+// only one of them succeeds. Version 0.5.0 ignores the document, and clears the roles of a user
+// whom it includes. A user without roles gets the document too; see licence_returns.go.
 
 // roleRetention is how long a user has to return.
 const roleRetention = 7 * 24 * time.Hour
@@ -33,7 +33,8 @@ func retentionKey(company, sub, userID string) string {
 	return retentionPrefix(company) + sub + "/" + userID
 }
 
-// retentionDoc exists from a move until the user returns or the last role is cleared.
+// retentionDoc exists from a move until the user returns, or until it has expired or been
+// ended and the last role is cleared.
 type retentionDoc struct {
 	Expires   time.Time `json:"expires,omitzero"`    // zero: clearing has begun
 	Successor string    `json:"successor,omitempty"` // preferred new owner of the user's workspaces
@@ -78,20 +79,26 @@ func (v *view) applyRetention(ctx context.Context, a *action, l *leaving) error 
 	if err != nil || deleted {
 		return err
 	}
-	r := &l.retention
-	r.retentionDoc = retentionDoc{Expires: v.engine.Now.Add(roleRetention)}
+	d := retentionDoc{Expires: v.engine.Now.Add(roleRetention)}
 	if a.imported && slices.ContainsFunc(l.roles, func(h held) bool { return h.role == roleOwner }) {
-		r.Successor, err = v.successorIn(ctx, &action{successors: a.successors}, l.sub, nil)
+		d.Successor, err = v.successorIn(ctx, &action{successors: a.successors}, l.sub, nil)
 		if err != nil {
 			return err
 		}
 	}
-	a.document(at(r.version, put(r.key, r.retentionDoc)))
-	l.retainRoles()
+	a.retain(l, d)
 	return nil
 }
 
+// retain plans the retention of a leaver.
+func (a *action) retain(l *leaving, d retentionDoc) {
+	l.retention.retentionDoc = d
+	a.document(at(l.retention.version, put(l.retention.key, d)))
+	l.retainRoles()
+}
+
 func (l *leaving) retainRoles() {
+	l.retains = true
 	l.retained = l.roles
 	l.roles = nil
 }
@@ -101,7 +108,7 @@ func (l *leaving) retainRoles() {
 func (a *action) endRetention(l *leaving, clearsAll bool) {
 	r := l.retention
 	switch {
-	case r.version == 0 || len(l.retained) > 0:
+	case r.version == 0 || l.retains:
 	case clearsAll:
 		a.document(at(r.version, drop(r.key)))
 	case !r.Expires.IsZero():
@@ -120,24 +127,6 @@ func (v *view) preferredSuccessors(r retention) ([]string, error) {
 		return nil, err
 	}
 	return []string{r.Successor}, nil
-}
-
-// reportRestored tells the caller and the audit log whose retained roles take effect again.
-func (v *view) reportRestored(a *action, returned []*leaving) {
-	if len(returned) == 0 {
-		return
-	}
-	var names []string
-	roles := 0
-	for _, l := range returned {
-		names = append(names, v.person(l.who.ID))
-		roles += len(l.roles)
-	}
-	slices.Sort(names)
-	who := enumerate(few(slices.Compact(names)), "and")
-	a.membershipRecord().sentence += fmt.Sprintf("; restored %s of %s", plural.Count(roles, "retained role"), who)
-	a.effects = append(a.effects, &portalv1.Effect{Kind: "role_given",
-		Sentence: fmt.Sprintf("%s restored for %s.", plural.Irregular(roles, "retained role is", "retained roles are"), who)})
 }
 
 // retainedRoles counts the roles that leavers retain.

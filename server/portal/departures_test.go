@@ -211,7 +211,7 @@ func TestRule08_OldData(t *testing.T) {
 	}
 	preview, err := (&groupService{Portal: o.Portal}).PreviewMembers(o.as("ada"), &portalv1.ChangeMembersRequest{Id: g, Add: []*portalv1.Member{o.member("otto")}})
 	done(t, err)
-	if !preview.Allowed || !says(preview, "role_lost", "do not come back") {
+	if !preview.Allowed || !says(preview, "role_lost", "former roles are permanently deleted") {
 		t.Errorf("%v", preview)
 	}
 	done(t, o.changes("ada", g, o.member("otto"), nil))

@@ -32,6 +32,8 @@ type Refusal struct {
 	Permission string        // the missing permission
 	Grantors   []string      // who can grant it: names and e-mail addresses, at most 5
 	RetryAfter time.Duration // for Locked
+
+	full string // the subscription that has too few licenses
 }
 
 func (r *Refusal) Error() string { return r.Msg }

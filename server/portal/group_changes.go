@@ -177,6 +177,7 @@ func (v *view) changesMembers(ctx context.Context, a *action, r *portalv1.Change
 	a.name = "group.members"
 	a.permission = "manage"
 	a.successors = r.Successors
+	a.restores = r.RestoreRoles
 	on, d, _, err := v.findGroup(r.Id)
 	if err != nil {
 		return err

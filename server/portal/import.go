@@ -62,6 +62,9 @@ func (s *peopleService) ImportUsers(ctx context.Context, r *portalv1.ImportUsers
 	if err := im.choose(r.Lines); err != nil {
 		return nil, err
 	}
+	if err := im.findReturns(ctx, v); err != nil {
+		return nil, err
+	}
 	if r.DryRun {
 		err = im.preview(ctx, v)
 	} else {
@@ -79,6 +82,9 @@ func (s *peopleService) ImportUsers(ctx context.Context, r *portalv1.ImportUsers
 // preview finds the results of a dry run.
 func (im *importing) preview(ctx context.Context, v *view) error {
 	if err := im.judge(ctx, v); err != nil {
+		return err
+	}
+	if err := im.withdrawTitles(ctx, v); err != nil {
 		return err
 	}
 	if err := im.deactivateLeavers(ctx, v, im.rows); err != nil {
@@ -124,6 +130,8 @@ type importRow struct {
 	leave *portalv1.DeactivateUserRequest // set by a plan that deactivates the user
 
 	comeback comeback // set by a plan that reactivates the user
+	returns    []string // subscriptions into which the row brings a moved user back
+	unlicensed bool     // the row has failed for lack of a license
 
 	alone    bool // the row needs its own transaction
 	done     bool // the row has its final result
@@ -230,6 +238,7 @@ func (row *importRow) fail(err error) {
 	row.reset()
 	row.result.Result = portalv1.ImportRow_RESULT_ERROR
 	row.result.Error = err.Error()
+	row.unlicensed = fullSubscription(err) != ""
 	if r, ok := errors.AsType[*Refusal](err); ok {
 		row.result.Column = r.Field
 		row.result.NeedsSuccessor = r.Rule == "8" || r.Rule == "12" || r.Rule == "7" || r.Field == "successor"

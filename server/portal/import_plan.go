@@ -30,6 +30,9 @@ func (im *importing) write(ctx context.Context, v *view) error {
 			return err
 		}
 	}
+	if err := im.withdrawTitles(ctx, v); err != nil {
+		return err
+	}
 	return im.deactivateLeavers(ctx, v, rest)
 }
 
@@ -157,6 +160,7 @@ func (im *importing) plan(ctx context.Context, v *view, a *action, rows []*impor
 	a.sentence = "imported users"
 	a.successors = im.successors
 	a.imported = true
+	a.awaited = im.awaited()
 	if im.request.Update {
 		a.also = append(a.also, permissionOn{v.company(), "edit_user"})
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"sort"
-	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/errtype"
@@ -37,7 +36,7 @@ func (im *importing) judge(ctx context.Context, v *view) error {
 			if err != nil {
 				return err
 			}
-			if slices.ContainsFunc(subs, func(sub string) bool { return strings.Contains(refusal.Msg, v.called(subscription(sub))) }) {
+			if slices.Contains(subs, refusal.full) && !slices.Contains(row.returns, refusal.full) {
 				row.fail(refusal)
 			}
 		}
@@ -64,6 +63,7 @@ func (im *importing) judgeRows(ctx context.Context, v *view, rows []*importRow) 
 		}
 		a.merge(part)
 	}
+	a.awaited = im.awaited()
 	if err := v.settle(ctx, a, p.titles); err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ func (w *seating) turnover(ctx context.Context, subs []string) error {
 		return err
 	}
 	var leavers []leaver
-	var returned []*leaving
+	var returners []*returner
 	for _, sub := range subs {
 		for _, who := range leave {
 			in, err := w.stays(sub, who)
@@ -33,27 +33,28 @@ func (w *seating) turnover(ctx context.Context, subs []string) error {
 			if in {
 				continue
 			}
-			if was, err := w.belongsTo(sub, who); err != nil {
+			was, err := w.belongsTo(sub, who)
+			if err != nil {
 				return err
-			} else if was {
+			}
+			if was {
 				leavers = append(leavers, leaver{sub, who})
 			}
 		}
 		for _, who := range enter {
-			l, err := w.enters(sub, who)
+			r, err := w.enters(sub, who)
 			if err != nil {
 				return err
 			}
-			if l != nil {
-				returned = append(returned, l)
+			if r != nil {
+				returners = append(returners, r)
 			}
 		}
 	}
 	if err := w.depart(ctx, w.action, leavers); err != nil {
 		return err
 	}
-	w.reportRestored(w.action, returned)
-	return nil
+	return w.admit(ctx, returners)
 }
 
 // reached returns the users and groups that may drop out of subscriptions (op is Delete)
@@ -111,44 +112,6 @@ func (w *seating) stays(sub string, who engine.Subject) (bool, error) {
 	}
 	return w.holds(subscription(sub), "participant", who)
 }
-
-// enters handles a user or group that comes into a subscription and still has roles there.
-// If the roles are retained, it returns them. Otherwise it adds their holder to
-// action.returning, so that they are deleted first.
-func (w *seating) enters(sub string, who engine.Subject) (*leaving, error) {
-	in, err := w.stays(sub, who)
-	if err != nil || !in {
-		return nil, err
-	}
-	of := leaver{sub, who}
-	l, err := w.leaving(of)
-	if err != nil || l.empty() && l.retention.version == 0 {
-		return nil, err
-	}
-	was, err := w.belongsTo(sub, who)
-	if err != nil || was {
-		return nil, err
-	}
-	if !l.empty() && !w.unexpired(l.retention.retentionDoc) {
-		w.action.returning = append(w.action.returning, of)
-		return nil, nil
-	}
-	w.action.document(at(l.retention.version, drop(l.retention.key)))
-	l.roles = slices.DeleteFunc(l.roles, func(h held) bool { // the action may replace a retained role
-		op, changed := w.pending[engine.Relationship{Resource: h.on, Relation: h.role, Subject: who}]
-		return changed && op == store.Delete
-	})
-	if len(l.roles) == 0 {
-		return nil, nil
-	}
-	return l, nil
-}
-
-// leftBehind is the error for an action that would include users who still have roles
-// from an earlier time.
-type leftBehind struct{ who []leaver }
-
-func (*leftBehind) Error() string { return "roles from a previous membership are being deleted" }
 
 // clearRest deletes the roles that did not fit into the transaction, or that it did not
 // see. If that fails, the roles grant nothing, and are deleted when their holder is

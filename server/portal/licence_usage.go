@@ -18,8 +18,11 @@ type licenseUsage struct {
 	before, after int
 
 	// base counts the users who were included before the action and are active after it,
-	// except those who are activated for the first time. Anything above it needs free licenses.
+	// except those who are activated for the first time, and the users whom a directory brings
+	// back. Anything above it needs free licenses.
 	base int
+
+	awaited int // users whom the same request brings back later
 }
 
 // licensesInUse returns the number of active users in a subscription of a company.
@@ -73,7 +76,15 @@ func (w *seating) usage(ctx context.Context, sub string) (licenseUsage, error) {
 	if err != nil {
 		return licenseUsage{}, err
 	}
-	u := licenseUsage{before: int(before), after: len(after), base: int(before)}
+	returns, err := w.countReturns(ctx, sub, after)
+	if err != nil {
+		return licenseUsage{}, err
+	}
+	awaited, err := w.countAwaited(sub, after)
+	if err != nil {
+		return licenseUsage{}, err
+	}
+	u := licenseUsage{before: int(before), after: len(after), base: int(before) + returns, awaited: awaited}
 	statuses := maps.Clone(w.pending)
 	maps.DeleteFunc(statuses, func(r engine.Relationship, _ store.Op) bool { return r.Relation != "deactivated" })
 	first, err := w.firstActivated()
@@ -87,7 +98,7 @@ func (w *seating) usage(ctx context.Context, sub string) (licenseUsage, error) {
 		return u, nil
 	}
 	base, err := (&seating{view: w.view, action: &action{}, pending: statuses}).licensed(ctx, sub)
-	u.base = len(base)
+	u.base = len(base) + returns
 	return u, err
 }
 
@@ -127,8 +138,8 @@ func (w *seating) checkUsage(ctx context.Context, sub string, bought *subscripti
 	on := subscription(sub)
 	licenses := int(bought.Licences)
 	// An existing excess blocks only its own growth.
-	if u.after > max(licenses, u.base) && !w.overdraft {
-		return tooFewLicences(w.called(on), licenses, u.base, u.after-u.base)
+	if u.after > max(licenses-u.awaited, u.base) && !w.overdraft {
+		return &Refusal{Fault: Rule, Rule: "19", full: sub, Msg: tooFewLicences(w.called(on), licenses, u.base+u.awaited, u.after-u.base)}
 	}
 	if u.after <= max(licenses, u.before) {
 		return nil
@@ -194,10 +205,10 @@ func (w *seating) seatAgain(ctx context.Context, sub string) error {
 	return w.checkUsage(ctx, sub, &bought)
 }
 
-func tooFewLicences(subscription string, bought, used, needed int) error {
+func tooFewLicences(subscription string, bought, used, needed int) string {
 	if used > bought {
-		return ruleViolation("19", "%s has %s for %s; buy more, or remove users first", subscription, plural.Count(used, "active user"), plural.Count(bought, "license"))
+		return fmt.Sprintf("%s has %s for %s; buy more, or remove users first", subscription, plural.Count(used, "active user"), plural.Count(bought, "license"))
 	}
-	return ruleViolation("19", "%s has %s, of which %s free, and %s needed; buy more, or remove users first",
+	return fmt.Sprintf("%s has %s, of which %s free, and %s needed; buy more, or remove users first",
 		subscription, plural.Count(bought, "license"), plural.Irregular(bought-used, "is", "are"), plural.Irregular(needed, "is", "are"))
 }

@@ -9,7 +9,8 @@ import (
 )
 
 // Every active user who is included in a subscription uses one license, whether directly
-// or through groups (rule 19). Reactivation is never refused, so it can exceed the number.
+// or through groups (rule 19). A reactivation and a directory's return of a user are never
+// refused, so they can exceed the number.
 //
 // seatsDoc counts the included users, active or not, as every version of the server in a
 // cluster maintains it. That is an upper bound of the licenses in use, so the active users
@@ -173,7 +174,7 @@ func (w *seating) seat(ctx context.Context, sub string) error {
 	if err != nil {
 		return err
 	}
-	if now.Used > bought.Licences && !bought.ended() { // resuming reports any excess
+	if int(now.Used)+len(w.action.awaited[sub]) > int(bought.Licences) && !bought.ended() { // resuming reports any excess
 		if err := w.checkUsage(ctx, sub, &bought); err != nil {
 			return err
 		}

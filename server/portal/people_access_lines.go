@@ -88,7 +88,11 @@ func (l *listing) judgeAccess(ctx context.Context, userID string, lines []access
 			theirs = append(theirs, question{permissionOn{line.on, permission}, func() { m.Permissions = append(m.Permissions, permission) }})
 		}
 		for _, a := range lineActions(line) {
-			callers = append(callers, question{permissionOn{line.on, a.permission}, func() { m.Allowed = append(m.Allowed, a.name) }})
+			q, err := l.evenIfEnded(ctx, line.on, a.permission)
+			if err != nil {
+				return err
+			}
+			callers = append(callers, question{q, func() { m.Allowed = append(m.Allowed, a.name) }})
 		}
 	}
 	if err := l.answer(ctx, userID, theirs); err != nil {

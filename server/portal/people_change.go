@@ -148,6 +148,7 @@ func (s *peopleService) UpdateUser(ctx context.Context, r *portalv1.UpdateUserRe
 func (v *view) updates(ctx context.Context, a *action, r *portalv1.UpdateUserRequest, change *userChange) error {
 	a.target = user(r.Id)
 	a.successors = r.Successors
+	a.restores = r.RestoreRoles
 	a.sentence = "changed " + v.called(a.target)
 	if err := v.begin(ctx, a, "user.edit", v.company(), "edit_user"); err != nil {
 		return err

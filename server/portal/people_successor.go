@@ -230,13 +230,18 @@ func (l *legacy) effects(v *view) []*portalv1.Effect {
 // previewSuccession describes what a successor would get, or why the deactivation would
 // be refused, in the words of that refusal.
 func (v *view) previewSuccession(ctx context.Context, resp *portalv1.PreviewResponse, l *legacy) error {
-	err := v.inherits(ctx, &action{}, l)
+	a := &action{}
+	err := v.inherits(ctx, a, l)
+	if err == nil { // a successor who joins an ended subscription may lose retained roles there
+		a.relation(store.Create, v.company(), "deactivated", subject(user(l.user), ""))
+		err = v.licences(ctx, a)
+	}
 	if refusal, ok := errors.AsType[*Refusal](err); ok {
 		resp.Allowed = false
 		resp.Effects = append(resp.Effects, &portalv1.Effect{Kind: "role_handed_over", Sentence: textform.Capital(refusal.Msg), Resource: user(l.user).String(), Blocks: true})
 		return nil
 	}
-	resp.Effects = append(resp.Effects, l.effects(v)...)
+	resp.Effects = slices.Concat(resp.Effects, l.effects(v), a.effects)
 	return err
 }
 

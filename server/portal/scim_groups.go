@@ -2,6 +2,7 @@ package portal
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -231,8 +232,28 @@ func (g *RosterGroup) clean() (name, external string, err error) {
 
 // ChangeGroup changes a group as change says. change may be called several times, each
 // time with the current group; what it adds and removes must not depend on that. check
-// (nil: none) may refuse the change, given the group before it.
+// (nil: none) may refuse the change, given the group before it. If there are too few licenses,
+// the members who need none are changed despite the error.
 func (r *Roster) ChangeGroup(ctx context.Context, id string, check, change func(*RosterGroup) error) (*RosterGroup, error) {
+	err := r.changeGroup(ctx, id, check, func(_ *view, now *RosterGroup) (*RosterGroup, error) { return now.changed(change) })
+	if refusal, ok := errors.AsType[*Refusal](err); ok && refusal.full != "" {
+		err = r.changeWithinLicenses(ctx, id, change, refusal)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return r.Group(ctx, id)
+}
+
+// changed returns a changed copy of a group.
+func (g *RosterGroup) changed(change func(*RosterGroup) error) (*RosterGroup, error) {
+	want := *g
+	want.Members = slices.Clone(g.Members)
+	return &want, change(&want)
+}
+
+// changeGroup makes a group what wanted returns, in as many transactions as that takes.
+func (r *Roster) changeGroup(ctx context.Context, id string, check func(*RosterGroup) error, wanted func(*view, *RosterGroup) (*RosterGroup, error)) error {
 	for more := true; more; check = nil {
 		_, err := r.portal.act(ctx, func(v *view, a *action) error {
 			if err := v.begin(ctx, a, "group.edit", v.company(), "manage_groups"); err != nil {
@@ -247,20 +268,20 @@ func (r *Roster) ChangeGroup(ctx context.Context, id string, check, change func(
 					return err
 				}
 			}
-			a.target, a.called = group(id), d.Name
-			want := *now
-			want.Members = slices.Clone(now.Members)
-			if err := change(&want); err != nil {
+			a.target = group(id)
+			a.called = d.Name
+			want, err := wanted(v, now)
+			if err != nil {
 				return err
 			}
-			more, err = v.keepsGroup(ctx, a, now, &want, d, version)
+			more, err = v.keepsGroup(ctx, a, now, want, d, version)
 			return err
 		})
 		if err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return r.Group(ctx, id)
+	return nil
 }
 
 // keepsGroup plans to make a group what the directory says, and reports whether more
@@ -270,11 +291,18 @@ func (v *view) keepsGroup(ctx context.Context, a *action, now, want *RosterGroup
 	if d.Name, d.ExternalID, err = want.clean(); err != nil {
 		return false, err
 	}
-	add, remove := membersBut(want.Members, now.Members), membersBut(now.Members, want.Members)
-	if add, err = v.withoutDeleted(add); err != nil {
+	remove := membersBut(now.Members, want.Members)
+	add, err := v.withoutDeleted(membersBut(want.Members, now.Members))
+	if err != nil {
 		return false, err
 	}
 	more = len(add)+len(remove) > scimMembers
+	if more {
+		add, err = v.returnsFirst(ctx, add)
+		if err != nil {
+			return false, err
+		}
+	}
 	remove = remove[:min(len(remove), scimMembers)]
 	add = add[:min(len(add), scimMembers-len(remove))]
 	if err := v.changeMembers(a, now.ID, "", add, remove); err != nil {
@@ -288,10 +316,12 @@ func (v *view) keepsGroup(ctx context.Context, a *action, now, want *RosterGroup
 			a.sentence = "; " + a.sentence
 		}
 		a.sentence = fmt.Sprintf("changed the group “%s”", was.Name) + a.sentence
-		a.before, a.after = was, map[string]any{"group": d, "members": a.after}
+		a.before = was
+		a.after = map[string]any{"group": d, "members": a.after}
 		a.document(at(version, put(groupKey(v.caller.Company, now.ID), d)))
 	}
-	if a.unchanged = a.sentence == ""; a.unchanged {
+	a.unchanged = a.sentence == ""
+	if a.unchanged {
 		return false, nil
 	}
 	return more, v.licences(ctx, a)

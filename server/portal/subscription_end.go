@@ -11,6 +11,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	"github.com/pemba-authz/pemba/server/internal/endedcompany"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -25,7 +26,7 @@ import (
 // of the permission member to find out who is included.
 
 // endedSuffix cannot occur in the id of a company; see companyID.
-const endedSuffix = "_ended"
+const endedSuffix = endedcompany.Suffix
 
 // endingVersion is the cluster version that ending requires. Older members would deny access too,
 // but would overlook the subscription when they hand over a leaver's roles.
@@ -80,17 +81,48 @@ func (v *view) endedReason(on engine.Object) string {
 	return "the subscription that contains " + v.called(on) + " has ended"
 }
 
-// needsEvenIfEnded is needs for a step in managing the company's users, which an ended
-// subscription must not block. Administrators can then still take the step.
-func (v *view) needsEvenIfEnded(ctx context.Context, a *action, sub engine.Object, permission string) error {
-	ended, err := v.hasEnded(sub)
+// evenIfEnded returns the permission for a step that an ended subscription must not block:
+// managing the company's users, and listing, lowering or removing roles. Administrators can then
+// still take the step. Others need the usual permission, whose refusal says why they lack it.
+func (v *view) evenIfEnded(ctx context.Context, on engine.Object, permission string) (permissionOn, error) {
+	usual := permissionOn{on, permission}
+	ended, err := v.hasEnded(on)
+	if err != nil || !ended {
+		return usual, err
+	}
+	administers, err := v.may(ctx, v.company(), "admin")
+	if err != nil || !administers {
+		return usual, err
+	}
+	return permissionOn{v.company(), "admin"}, nil
+}
+
+// needEvenIfEnded is need for such a step.
+func (v *view) needEvenIfEnded(ctx context.Context, on engine.Object, permission string) error {
+	q, err := v.evenIfEnded(ctx, on, permission)
 	if err != nil {
 		return err
 	}
-	if ended {
-		return v.needs(ctx, a, v.company(), "admin")
+	return v.need(ctx, q.on, q.permission)
+}
+
+// needsEvenIfEnded is needs for such a step.
+func (v *view) needsEvenIfEnded(ctx context.Context, a *action, on engine.Object, permission string) error {
+	q, err := v.evenIfEnded(ctx, on, permission)
+	if err != nil {
+		return err
 	}
-	return v.needs(ctx, a, sub, permission)
+	return v.needs(ctx, a, q.on, q.permission)
+}
+
+// beginReduction is begin for such a step. If the subscription has ended, the plan itself must
+// refuse whatever raises a role.
+func (v *view) beginReduction(ctx context.Context, a *action, name string, on engine.Object, permission string) error {
+	q, err := v.evenIfEnded(ctx, on, permission)
+	if err != nil {
+		return err
+	}
+	return v.begin(ctx, a, name, q.on, q.permission)
 }
 
 // EndSubscription denies everything in a subscription, and keeps its data and roles.
@@ -166,7 +198,7 @@ func (v *view) endedSubscriptions(ctx context.Context) ([]*portalv1.EndedSubscri
 }
 
 // releaseGroup refuses to delete an empty group that is still used. It plans to remove the uses
-// in ended subscriptions, because nobody can remove them there.
+// in ended subscriptions, which their owners cannot do.
 func (v *view) releaseGroup(a *action, on engine.Object) error {
 	who := subject(on, "member")
 	for _, use := range groupUses {

@@ -35,14 +35,14 @@ func (v *view) removes(ctx context.Context, a *action, r *portalv1.RemoveSubscri
 	if r.Successor != "" {
 		a.successors = []string{r.Successor}
 	}
-	if err := v.begin(ctx, a, "subscription.user.remove", sub, "remove_user"); err != nil {
+	if err := v.beginReduction(ctx, a, "subscription.user.remove", sub, "remove_user"); err != nil {
 		return err
 	}
 	role, err := v.subscriptionRole(id, who)
 	if err != nil {
 		return err
 	}
-	if err := v.keptByGroups(a, who, role, r.DirectOnly); err != nil {
+	if err := v.keptByGroups(a, sub, who, role, r.DirectOnly); err != nil {
 		return err
 	}
 	if role == "" {
@@ -90,15 +90,15 @@ func (v *view) removes(ctx context.Context, a *action, r *portalv1.RemoveSubscri
 // keptByGroups handles the removal of a user whom groups keep in the subscription.
 // Success would suggest that their access has ended, so the caller must have asked for
 // the direct entry only.
-func (v *view) keptByGroups(a *action, who engine.Subject, role string, directOnly bool) error {
+func (v *view) keptByGroups(a *action, sub engine.Object, who engine.Subject, role string, directOnly bool) error {
 	if who.Type != "user" && role != "" { // a group's own entry can always be removed
 		return nil
 	}
-	groups, err := collect(v.subjects(a.on, "participant", "group", "member"))
+	groups, err := collect(v.subjects(sub, "participant", "group", "member"))
 	if err != nil {
 		return err
 	}
-	indirect, err := v.afterAction(a).describeRoutes(who, a.on, func(as engine.Subject) bool { return slices.Contains(groups, as.ID) })
+	indirect, err := v.afterAction(a).describeRoutes(who, sub, func(as engine.Subject) bool { return slices.Contains(groups, as.ID) })
 	if err != nil || indirect == "" {
 		return err
 	}
@@ -110,15 +110,15 @@ func (v *view) keptByGroups(a *action, who engine.Subject, role string, directOn
 	case !directOnly:
 		return ruleViolation("8", refusal+"; to remove only their direct entry, set direct_only (--direct-only)", name, indirect)
 	}
-	in, err := v.inclusionOf(a.on.ID, who)
-	a.sentence = fmt.Sprintf("removed the direct entry of %s from %s; they keep access through %s", name, v.called(a.on), in.names())
+	in, err := v.inclusionOf(sub.ID, who)
+	a.sentence = fmt.Sprintf("removed the direct entry of %s from %s; they keep access through %s", name, v.called(sub), in.names())
 	return err
 }
 
 // previewKept lists the groups that keep a user in a subscription once their direct entry
 // is removed.
-func (v *view) previewKept(a *action, who engine.Subject, resp *portalv1.PreviewRemovalResponse) error {
-	in, err := v.inclusionOf(a.on.ID, who)
+func (v *view) previewKept(sub string, who engine.Subject, resp *portalv1.PreviewRemovalResponse) error {
+	in, err := v.inclusionOf(sub, who)
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ func (s *subscriptionService) ListRetainedRoles(ctx context.Context, r *portalv1
 	if _, _, err := l.findSubscription(r.Id); err != nil {
 		return nil, err
 	}
-	if err := l.need(ctx, subscription(r.Id), "list_users"); err != nil {
+	if err := l.needEvenIfEnded(ctx, subscription(r.Id), "list_users"); err != nil {
 		return nil, err
 	}
 	rows, err := l.retainedUsers(ctx, r.Id, typed.Fold(r.Search))

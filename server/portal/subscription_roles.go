@@ -30,53 +30,73 @@ func (v *view) needs(ctx context.Context, a *action, on engine.Object, permissio
 
 // IncludeUsers includes users and groups of the company, all or none.
 func (s *subscriptionService) IncludeUsers(ctx context.Context, r *portalv1.IncludeUsersRequest) (*portalv1.Written, error) {
-	if n := len(r.Members); n == 0 || n > maxMembers {
-		return nil, invalid("members", "the list has %d entries; 1 to %d are allowed", n, maxMembers)
-	}
-	message, err := prose("message", r.Message, 0, 1_000)
+	tell, err := checkInclusion(r)
 	if err != nil {
 		return nil, err
 	}
-	tell := &notice{message: message}
-	written, err := s.answer(ctx, tell, func(v *view, a *action) error {
-		d, _, err := v.findSubscription(r.Id)
-		if err != nil {
-			return err
-		}
-		a.service = d.Service
-		if err := v.begin(ctx, a, "subscription.user.include", subscription(r.Id), "include_user"); err != nil {
-			return err
-		}
-		var names, ids []string
-		var members []engine.Subject
-		for i, m := range r.Members {
-			s, err := v.asSubject(fmt.Sprintf("members[%d]", i), m)
-			if err != nil {
-				return err
-			}
-			if err := v.include(ctx, a, r.Id, s, r.Role); err != nil {
-				return err
-			}
-			names, ids, members = append(names, v.called(s.Object)), append(ids, s.String()), append(members, s)
-		}
-		slices.Sort(ids)
-		if ids = slices.Compact(ids); len(ids) < len(r.Members) {
-			return invalid("members", "a member is listed twice")
-		}
-		a.unchanged = len(a.tx.Updates) == 0
-		a.after = included{ids, r.Role, message}
-		a.sentence = fmt.Sprintf("included %s in %s as %s", enumerate(few(names), "and"), v.called(a.on), r.Role)
-		tell.includes(v, r.Id, d.Service, r.Role, members)
-		if a.unchanged {
-			tell.Path = ""
-		}
-		return v.licences(ctx, a)
-	})
+	written, err := s.answer(ctx, tell, func(v *view, a *action) error { return v.includesAll(ctx, a, r, tell) })
 	if err != nil || r.NoMail {
 		return written.Written, err
 	}
 	written.Link = s.tell(after(ctx, written.Written), tell)
 	return written.Written, nil
+}
+
+// PreviewInclusion returns the effects that IncludeUsers would have.
+func (s *subscriptionService) PreviewInclusion(ctx context.Context, r *portalv1.IncludeUsersRequest) (*portalv1.PreviewResponse, error) {
+	tell, err := checkInclusion(r)
+	if err != nil {
+		return nil, err
+	}
+	return s.preview(ctx, func(v *view, a *action) error { return v.includesAll(ctx, a, r, tell) })
+}
+
+// checkInclusion checks the bounds of a request, and begins its notice.
+func checkInclusion(r *portalv1.IncludeUsersRequest) (*notice, error) {
+	if n := len(r.Members); n == 0 || n > maxMembers {
+		return nil, invalid("members", "the list has %d entries; 1 to %d are allowed", n, maxMembers)
+	}
+	message, err := prose("message", r.Message, 0, 1_000)
+	return &notice{message: message}, err
+}
+
+func (v *view) includesAll(ctx context.Context, a *action, r *portalv1.IncludeUsersRequest, tell *notice) error {
+	d, _, err := v.findSubscription(r.Id)
+	if err != nil {
+		return err
+	}
+	a.service = d.Service
+	a.restores = r.RestoreRoles
+	if err := v.begin(ctx, a, "subscription.user.include", subscription(r.Id), "include_user"); err != nil {
+		return err
+	}
+	var names, ids []string
+	var members []engine.Subject
+	for i, m := range r.Members {
+		s, err := v.asSubject(fmt.Sprintf("members[%d]", i), m)
+		if err != nil {
+			return err
+		}
+		if err := v.include(ctx, a, r.Id, s, r.Role); err != nil {
+			return err
+		}
+		names = append(names, v.called(s.Object))
+		ids = append(ids, s.String())
+		members = append(members, s)
+	}
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	if len(ids) < len(r.Members) {
+		return invalid("members", "a member is listed twice")
+	}
+	a.unchanged = len(a.tx.Updates) == 0
+	a.after = included{ids, r.Role, tell.message}
+	a.sentence = fmt.Sprintf("included %s in %s as %s", enumerate(few(names), "and"), v.called(a.on), r.Role)
+	tell.includes(v, r.Id, d.Service, r.Role, members)
+	if a.unchanged {
+		tell.Path = ""
+	}
+	return v.licences(ctx, a)
 }
 
 type included struct {
@@ -176,7 +196,7 @@ func (v *view) setsRole(ctx context.Context, a *action, r *portalv1.SetSubscript
 	a.service = d.Service
 	a.target = who.Object
 	sub := subscription(r.Id)
-	if err := v.begin(ctx, a, "subscription.role.set", sub, "change_user_role"); err != nil {
+	if err := v.beginReduction(ctx, a, "subscription.role.set", sub, "change_user_role"); err != nil {
 		return err
 	}
 	if err := v.subscriptionRoleFor(ctx, a, r.Id, who, r.Role); err != nil {
@@ -187,6 +207,8 @@ func (v *view) setsRole(ctx context.Context, a *action, r *portalv1.SetSubscript
 		return err
 	}
 	switch {
+	case d.ended() && accessRank[r.Role] > accessRank[has]:
+		return v.lacks(ctx, sub, "change_user_role")
 	case has == "":
 		return ruleViolation("7", "%s is not included in %s directly; include them first", v.called(who.Object), v.called(sub))
 	case r.PresentRole != "" && r.PresentRole != has:
@@ -195,7 +217,7 @@ func (v *view) setsRole(ctx context.Context, a *action, r *portalv1.SetSubscript
 		if err := v.keepsOwner(a, r.Id, who.ID); err != nil {
 			return err
 		}
-		if err := v.needs(ctx, a, sub, "set_owner"); err != nil {
+		if err := v.needsEvenIfEnded(ctx, a, sub, "set_owner"); err != nil {
 			return err
 		}
 	}
@@ -206,7 +228,8 @@ func (v *view) setsRole(ctx context.Context, a *action, r *portalv1.SetSubscript
 		}
 		a.requireRelationship(v.company(), "deactivated", who, false)
 	}
-	a.before, a.after = map[string]any{"role": has}, map[string]any{"role": r.Role}
+	a.before = map[string]any{"role": has}
+	a.after = map[string]any{"role": r.Role}
 	a.sentence = fmt.Sprintf("made %s %s of %s", v.called(who.Object), subscriptionRoleName(r.Role), v.called(sub))
 	a.requireRelationship(sub, "participant", who, true)
 	if has != roleUser {

@@ -17,7 +17,8 @@ func (s *subscriptionService) ListSubscriptionUsers(ctx context.Context, r *port
 		return nil, err
 	}
 	defer l.close()
-	if _, _, err := l.findSubscription(r.Id); err != nil {
+	d, _, err := l.findSubscription(r.Id)
+	if err != nil {
 		return nil, err
 	}
 	if r.Role != "" && !isSubscriptionRole(r.Role) {
@@ -28,7 +29,7 @@ func (s *subscriptionService) ListSubscriptionUsers(ctx context.Context, r *port
 		return nil, err
 	}
 	filter.search = typed.Fold(r.Search)
-	if err := l.need(ctx, subscription(r.Id), "list_users"); err != nil {
+	if err := l.needEvenIfEnded(ctx, subscription(r.Id), "list_users"); err != nil {
 		return nil, err
 	}
 	var grouped map[string]string
@@ -48,6 +49,9 @@ func (s *subscriptionService) ListSubscriptionUsers(ctx context.Context, r *port
 	allowed, err := l.allowed(ctx, subscription(r.Id), "set_owner", "change_user_role", "remove_user")
 	if err != nil {
 		return nil, err
+	}
+	if d.ended() { // then the caller is an administrator
+		allowed = []string{"change_user_role", "remove_user"}
 	}
 	resp := &portalv1.ListSubscriptionUsersResponse{Page: l.page(next, len(rows))}
 	roles := map[engine.Subject][]held{}
@@ -223,7 +227,7 @@ func (s *subscriptionService) SearchPool(ctx context.Context, r *portalv1.Search
 	if _, _, err := l.findSubscription(r.Id); err != nil {
 		return nil, err
 	}
-	if err := l.need(ctx, subscription(r.Id), "search_company_pool"); err != nil {
+	if err := l.needEvenIfEnded(ctx, subscription(r.Id), "search_company_pool"); err != nil {
 		return nil, err
 	}
 	limit, err := foundLimit(r.Limit)

@@ -84,7 +84,7 @@ func (s *workspaceService) ListAccess(ctx context.Context, r *portalv1.ListAcces
 	if err != nil {
 		return nil, err
 	}
-	if err := v.need(ctx, on, "read"); err != nil {
+	if err := v.needEvenIfEnded(ctx, on, "read"); err != nil {
 		return nil, err
 	}
 	since, err := v.historySince(d.Created)
@@ -92,7 +92,8 @@ func (s *workspaceService) ListAccess(ctx context.Context, r *portalv1.ListAcces
 		return nil, err
 	}
 	resp := &portalv1.ListAccessResponse{ReadAt: v.token(), HistorySince: timestamppb.New(since)}
-	if resp.Allowed, err = v.allowed(ctx, on, "share", "change_user_role", "remove_user"); err != nil {
+	resp.Allowed, err = v.accessPowers(ctx, on)
+	if err != nil {
 		return nil, err
 	}
 	powers := slices.Contains(resp.Allowed, "remove_user")
@@ -124,8 +125,7 @@ func (s *workspaceService) ListAccess(ctx context.Context, r *portalv1.ListAcces
 		if err := v.howEntryWorks(entry, on, d.Subscription, h.who, roles); err != nil {
 			return nil, err
 		}
-		otherOwner := slices.ContainsFunc(owners, func(owner engine.Subject) bool { return owner != h.who })
-		if h.role != roleOwner || powers && otherOwner {
+		if h.role != roleOwner || powers && !lastOwner(h.who, owners, all) {
 			for _, permission := range []string{"change_user_role", "remove_user"} {
 				if slices.Contains(resp.Allowed, permission) {
 					entry.Allowed = append(entry.Allowed, permission)
@@ -138,10 +138,35 @@ func (s *workspaceService) ListAccess(ctx context.Context, r *portalv1.ListAcces
 	return resp, err
 }
 
+// accessPowers returns what a caller who may list the roles on a workspace may do with them.
+func (v *view) accessPowers(ctx context.Context, on engine.Object) ([]string, error) {
+	ended, err := v.hasEnded(on)
+	if err != nil {
+		return nil, err
+	}
+	if ended { // then the caller is an administrator
+		return []string{"change_user_role", "remove_user"}, nil
+	}
+	return v.allowed(ctx, on, "share", "change_user_role", "remove_user")
+}
+
+// lastOwner reports whether a workspace depends on one of its owners (rule 12). A retained owner
+// can stand in only for another retained one.
+func lastOwner(who engine.Subject, included []engine.Subject, all []holding) bool {
+	if slices.Contains(included, who) {
+		return len(included) == 1
+	}
+	return !slices.ContainsFunc(all, func(h holding) bool { return h.role == roleOwner && h.who != who })
+}
+
 // howEntryWorks fills in whether a role takes effect, and which role counts.
 func (v *view) howEntryWorks(entry *portalv1.AccessEntry, on engine.Object, sub string, who engine.Subject, roles map[engine.Subject]string) error {
 	in, err := v.belongsTo(sub, who)
-	entry.Works = in && entry.Member.Active
+	if err != nil {
+		return err
+	}
+	ended, err := v.hasEnded(subscription(sub))
+	entry.Works = in && entry.Member.Active && !ended
 	if err != nil || who.Type != "user" {
 		return err
 	}
@@ -163,6 +188,10 @@ func (v *view) rolesAbove(sub engine.Object) []permissionOn {
 // inherited returns the active people whose rights on a workspace come from the
 // subscription or the company, each with the reason.
 func (v *view) inherited(sub engine.Object) ([]*portalv1.AccessEntry, error) {
+	ended, err := v.hasEnded(sub)
+	if err != nil || ended {
+		return nil, err
+	}
 	var out []*portalv1.AccessEntry
 	seen := map[engine.Subject]bool{} // people with several reasons are listed with the highest
 	for _, from := range v.rolesAbove(sub) {

@@ -31,7 +31,9 @@ func (s *workspaceService) CreateWorkspace(ctx context.Context, r *portalv1.Crea
 	}
 	made := created{newID()}
 	written, err := s.answer(ctx, &made, func(v *view, a *action) error {
-		a.name, a.on, a.permission = "workspace.create", subscription(r.SubscriptionId), "create_workspace"
+		a.name = "workspace.create"
+		a.on = subscription(r.SubscriptionId)
+		a.permission = "create_workspace"
 		service, err := v.serviceOf(r.SubscriptionId)
 		if err != nil {
 			return err
@@ -45,11 +47,15 @@ func (s *workspaceService) CreateWorkspace(ctx context.Context, r *portalv1.Crea
 			Created: now, Changed: now, Creator: v.caller.User,
 		}
 		on := engine.Object{Type: d.Kind, ID: made.ID}
-		a.service, a.target, a.called = service, on, name
-		a.sentence, a.after = "created "+d.described(), d
+		a.service = service
+		a.target = on
+		a.called = name
+		a.sentence = "created " + d.described()
+		a.after = d
 		a.document(at(0, put(workspaceKey(v.caller.Company, made.ID), d)))
 		a.relation(store.Create, on, "subscription", subject(subscription(r.SubscriptionId), ""))
 		a.relation(store.Create, on, roleOwner, subject(user(v.caller.User), ""))
+		a.restores = r.RestoreRoles
 		return v.creatorIsIn(ctx, a)
 	})
 	if err != nil {
@@ -59,7 +65,7 @@ func (s *workspaceService) CreateWorkspace(ctx context.Context, r *portalv1.Crea
 	if err != nil {
 		return nil, err
 	}
-	return &portalv1.CreateWorkspaceResponse{Workspace: got.Workspace, WrittenAt: written.WrittenAt, Audit: written.Audit}, nil
+	return &portalv1.CreateWorkspaceResponse{Workspace: got.Workspace, WrittenAt: written.WrittenAt, Audit: written.Audit, Effects: written.Effects}, nil
 }
 
 // creatorIsIn includes the creator of a workspace in its subscription, if they are not

@@ -21,13 +21,13 @@ func (s *workspaceService) PreviewAccess(ctx context.Context, r *portalv1.Change
 	}
 	resp := &portalv1.PreviewAccessResponse{}
 	p, err := s.preview(ctx, func(v *view, a *action) error {
-		c, err := v.newAccessPlan(ctx, a, r.Id)
+		c, err := v.newAccessPlan(ctx, a, r)
 		if err != nil {
 			return err
 		}
 		refusal := c.addAll(ctx, r.Changes)
 		for _, permission := range slices.Sorted(maps.Keys(c.needs)) {
-			if err := v.need(ctx, c.on, permission); err != nil {
+			if err := v.needEvenIfEnded(ctx, c.on, permission); err != nil {
 				return err
 			}
 		}

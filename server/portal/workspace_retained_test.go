@@ -47,7 +47,7 @@ func TestMove_ListsOmitRetainedRoles(t *testing.T) {
 	want(2, "Eli Acme", "Otto Acme")
 	m.leave()
 	want(1, "Otto Acme")
-	done(t, m.include("acme-modeler", "otto", roleUser))
+	m.rejoin()
 	want(2, "Eli Acme", "Otto Acme")
 }
 
@@ -55,7 +55,7 @@ func TestMove_ReplacedRoleIsNotRestored(t *testing.T) {
 	m := newMover(t)
 	m.leave()
 	written, err := (&workspaceService{Portal: m.Portal}).ChangeAccess(m.as("ada"), &portalv1.ChangeAccessRequest{
-		Id: m.shared, Changes: []*portalv1.AccessChange{{Member: m.member("otto"), Role: roleContributor, Include: true}},
+		Id: m.shared, Changes: []*portalv1.AccessChange{{Member: m.member("otto"), Role: roleContributor, Include: true}}, RestoreRoles: true,
 	})
 	done(t, err)
 	if effects := fmt.Sprint(written.Effects); !strings.Contains(effects, "1 retained role is restored") {

@@ -31,7 +31,7 @@ func (s *workspaceService) ChangeAccess(ctx context.Context, r *portalv1.ChangeA
 	}
 	tell := &notice{message: message}
 	written, err := s.answer(ctx, tell, func(v *view, a *action) error {
-		c, err := v.newAccessPlan(ctx, a, r.Id)
+		c, err := v.newAccessPlan(ctx, a, r)
 		if err != nil {
 			return err
 		}
@@ -41,7 +41,9 @@ func (s *workspaceService) ChangeAccess(ctx context.Context, r *portalv1.ChangeA
 		if err := c.finish(ctx, message); err != nil {
 			return err
 		}
-		tell.shares(v, c.sub.ID, c.on, a.called, c.given)
+		told := maps.Clone(c.given)
+		maps.DeleteFunc(told, func(who engine.Subject, _ string) bool { return c.dormant[who] })
+		tell.shares(v, c.sub.ID, c.on, a.called, told)
 		return nil
 	})
 	if err != nil || r.NoMail {
@@ -64,13 +66,16 @@ type accessPlan struct {
 	*view
 	action        *action
 	on, sub       engine.Object
+	ended         bool                      // the subscription has ended, so roles can only be reduced
 	roles         map[engine.Subject]string // that there are after the changes so far
 	given         map[engine.Subject]string // by this action
+	dormant       map[engine.Subject]bool   // their lowered role has no effect, so they are not notified
 	seen          map[engine.Subject]bool
 	needs         map[string]bool // permissions
 	guarded       int
-	owners        int // that there are after the changes so far
-	removesOwner  bool
+	owners        int  // in the subscription, after the changes so far
+	removesOwner  bool // who is in the subscription
+	handsOver     bool // a retained owner returns in a lower role, so a successor steps in if needed
 	words         []string
 	before, after []string
 	removals      []removal
@@ -78,17 +83,19 @@ type accessPlan struct {
 }
 
 // newAccessPlan starts a plan from the current roles on a workspace.
-func (v *view) newAccessPlan(ctx context.Context, a *action, id string) (*accessPlan, error) {
-	a.name, a.permission = "workspace.access", "read"
-	on, d, _, err := v.findWorkspace(id)
+func (v *view) newAccessPlan(ctx context.Context, a *action, r *portalv1.ChangeAccessRequest) (*accessPlan, error) {
+	on, d, _, err := v.findWorkspace(r.Id)
 	if err != nil {
 		return nil, err
 	}
-	a.on, a.called = on, d.Name
-	if err := v.need(ctx, on, "read"); err != nil {
+	a.target = on
+	a.called = d.Name
+	a.restores = r.RestoreRoles
+	if err := v.beginReduction(ctx, a, "workspace.access", on, "read"); err != nil {
 		return nil, err
 	}
-	if a.service, err = v.serviceOf(d.Subscription); err != nil {
+	a.service, err = v.serviceOf(d.Subscription)
+	if err != nil {
 		return nil, err
 	}
 	present, err := v.holdings(on)
@@ -97,7 +104,11 @@ func (v *view) newAccessPlan(ctx context.Context, a *action, id string) (*access
 	}
 	c := &accessPlan{
 		view: v, action: a, on: on, sub: subscription(d.Subscription), roles: map[engine.Subject]string{}, seen: map[engine.Subject]bool{},
-		needs: map[string]bool{}, given: map[engine.Subject]string{},
+		needs: map[string]bool{}, given: map[engine.Subject]string{}, dormant: map[engine.Subject]bool{},
+	}
+	c.ended, err = v.hasEnded(c.sub)
+	if err != nil {
+		return nil, err
 	}
 	for _, h := range present {
 		c.roles[h.who] = h.role
@@ -132,7 +143,8 @@ func (c *accessPlan) add(ctx context.Context, field string, change *portalv1.Acc
 		return invalid(field+".member", "the member is listed twice; keep one of the changes")
 	}
 	c.seen[who] = true
-	role, was := change.Role, c.roles[who]
+	role := change.Role
+	was := c.roles[who]
 	if role != "" && !slices.Contains(workspaceRoles[c.on.Type], role) {
 		return invalid(field+".role", "%.40q is not a role of a %s; the roles are %s", role, c.on.Type, strings.Join(workspaceRoles[c.on.Type], ", "))
 	}
@@ -145,14 +157,13 @@ func (c *accessPlan) add(ctx context.Context, field string, change *portalv1.Acc
 		}
 		returns = !in
 	}
-	if returns && role == was {
-		c.given[who] = role
-		if err := c.allow(name, who, role, ""); err != nil {
-			return err
-		}
-		return c.within(ctx, name, who, true)
+	if c.ended && (returns || accessRank[role] > accessRank[was]) {
+		return c.lacks(ctx, c.on, "share")
 	}
-	if was != change.PresentRole && !returns {
+	if returns {
+		return c.regrant(ctx, who, role, was)
+	}
+	if was != change.PresentRole {
 		if was != "" && change.PresentRole == "" {
 			return conflict("%s is already %s; change that role instead of giving another", name, textform.Indefinite(was))
 		}
@@ -164,35 +175,71 @@ func (c *accessPlan) add(ctx context.Context, field string, change *portalv1.Acc
 	if role == was {
 		return nil
 	}
-	if accessRank[role] < accessRank[was] {
-		c.removals = append(c.removals, removal{who, role})
-	}
 	if err := c.allow(name, who, role, was); err != nil {
 		return err
 	}
-	if was != "" {
+	if accessRank[role] < accessRank[was] {
+		err = c.reduce(who, role)
+	} else {
+		err = c.within(ctx, name, who, change.Include)
+	}
+	if err != nil {
+		return err
+	}
+	c.replace(who, role, was)
+	return nil
+}
+
+// regrant plans to include a member who has a retained role on the workspace, in the role that
+// the change names. Only that role survives the inclusion.
+func (c *accessPlan) regrant(ctx context.Context, who engine.Subject, role, was string) error {
+	name := c.view.called(who.Object)
+	if err := c.allow(name, who, role, ""); err != nil {
+		return err
+	}
+	if err := c.within(ctx, name, who, true); err != nil {
+		return err
+	}
+	c.handsOver = c.handsOver || was == roleOwner && role != roleOwner
+	c.replace(who, role, was)
+	return nil
+}
+
+// reduce notes a lowered or removed role. That grants nothing, so the role need not work now.
+func (c *accessPlan) reduce(who engine.Subject, role string) error {
+	c.removals = append(c.removals, removal{who, role})
+	in, err := c.belongsTo(c.sub.ID, who)
+	c.dormant[who] = !in || c.ended
+	return err
+}
+
+// replace plans to replace a member's direct role; "": none.
+func (c *accessPlan) replace(who engine.Subject, role, was string) {
+	name := c.view.called(who.Object)
+	op := store.Create
+	switch {
+	case was == role:
+		op = store.Touch
+	case was != "":
 		c.action.relation(store.Delete, c.on, was, who)
 		c.action.requireRelationship(c.on, was, who, true)
 		c.before = append(c.before, name+": "+was)
 	}
 	delete(c.roles, who)
 	if role != "" {
-		c.roles[who], c.given[who] = role, role
-		c.action.relation(store.Create, c.on, role, who)
+		c.roles[who] = role
+		c.given[who] = role
+		c.action.relation(op, c.on, role, who)
 		c.after = append(c.after, name+": "+role)
-		if err := c.within(ctx, name, who, change.Include); err != nil {
-			return err
-		}
 	}
 	switch {
 	case role == "":
 		c.words = append(c.words, fmt.Sprintf("removed %s (%s)", name, was))
-	case was == "":
+	case was == "" || was == role:
 		c.words = append(c.words, fmt.Sprintf("made %s %s", name, role))
 	default:
 		c.words = append(c.words, fmt.Sprintf("made %s %s instead of %s", name, role, was))
 	}
-	return nil
 }
 
 func orNone(role string) string {
@@ -225,13 +272,13 @@ func (c *accessPlan) allow(name string, who engine.Subject, role, was string) er
 	case role == roleOwner:
 		c.owners++
 	default:
-		c.removesOwner = true
 		in, err := c.belongsTo(c.sub.ID, who)
 		if err != nil {
 			return err
 		}
 		if in { // a retained owner was not counted
 			c.owners--
+			c.removesOwner = true
 		}
 	}
 	return nil
@@ -331,21 +378,15 @@ func (c *accessPlan) finish(ctx context.Context, message string) error {
 		a.unchanged = true
 		return c.reportRemaining(ctx, a, c.on, c.removals...)
 	}
-	if c.owners == 0 && c.removesOwner {
+	owned := c.handsOver || slices.Contains(slices.Collect(maps.Values(c.roles)), roleOwner)
+	if !owned || c.owners == 0 && c.removesOwner {
 		return ruleViolation("12", "%s would be left without an owner; make another user owner first", c.view.called(c.on))
 	}
 	if err := c.reportGroupRoles(); err != nil {
 		return err
 	}
-	a.permission = ""
-	for _, permission := range []string{"share", "change_user_role", "remove_user"} {
-		switch {
-		case !c.needs[permission]:
-		case a.permission == "":
-			a.permission = permission
-		default:
-			a.also = append(a.also, permissionOn{c.on, permission})
-		}
+	if !c.ended { // otherwise the action needs an administrator, and nothing else
+		c.setPermissions()
 	}
 	a.sentence = strings.Join(c.words, ", ") + " on " + c.view.called(c.on)
 	if len(c.before) > 0 {
@@ -367,6 +408,21 @@ func (c *accessPlan) finish(ctx context.Context, message string) error {
 	return c.reportRemaining(ctx, a, c.on, c.removals...)
 }
 
+// setPermissions makes the action need the permissions of its changes.
+func (c *accessPlan) setPermissions() {
+	a := c.action
+	a.permission = ""
+	for _, permission := range []string{"share", "change_user_role", "remove_user"} {
+		switch {
+		case !c.needs[permission]:
+		case a.permission == "":
+			a.permission = permission
+		default:
+			a.also = append(a.also, permissionOn{c.on, permission})
+		}
+	}
+}
+
 // checkAbsent refuses to remove a member who has a role only through groups. For other
 // members without a role, it reports that nothing changes.
 func (c *accessPlan) checkAbsent(ctx context.Context) error {
@@ -374,7 +430,7 @@ func (c *accessPlan) checkAbsent(ctx context.Context) error {
 		return nil
 	}
 	// The answer describes the member's groups, which readers of a workspace may not see.
-	if may, err := c.may(ctx, c.on, "remove_user"); err != nil || !may {
+	if may, err := c.may(ctx, c.on, "remove_user"); err != nil || !may && !c.ended {
 		return err
 	}
 	after := c.view.afterAction(c.action)

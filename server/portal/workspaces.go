@@ -83,7 +83,11 @@ func (s *workspaceService) ListWorkspaces(ctx context.Context, r *portalv1.ListW
 		return nil, err
 	}
 	sub := subscription(r.SubscriptionId)
-	if err := l.need(ctx, sub, "access_portal"); err != nil {
+	need := l.need
+	if r.EvenIfEnded {
+		need = l.needEvenIfEnded
+	}
+	if err := need(ctx, sub, "access_portal"); err != nil {
 		return nil, err
 	}
 	readable, err := l.mayRead(ctx, sub, workspaceKind(service))
@@ -137,7 +141,11 @@ const sortableTime = "2006-01-02T15:04:05.000"
 // mayRead returns the workspaces of a kind that the caller may read; nil for all of
 // the subscription.
 func (l *listing) mayRead(ctx context.Context, sub engine.Object, kind string) (map[string]bool, error) {
-	all, err := l.may(ctx, sub, "list_workspaces")
+	q, err := l.evenIfEnded(ctx, sub, "list_workspaces")
+	if err != nil {
+		return nil, err
+	}
+	all, err := l.may(ctx, q.on, q.permission)
 	if err != nil || all {
 		return nil, err
 	}

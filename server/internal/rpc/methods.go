@@ -413,6 +413,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"CreateSubscriptionUser":  {RoleAdmin, nil, Writes},
 		"SetSubscriptionRole":     {RoleAdmin, nil, Writes},
 		"RemoveSubscriptionUser":  {RoleAdmin, nil, Writes},
+		"PreviewInclusion":        {RoleAdmin, nil, Strict},
 		"PreviewRemoval":          {RoleAdmin, nil, Strict},
 		"PreviewSubscriptionRole": {RoleAdmin, nil, Strict},
 		"SetSwitches":             {RoleAdmin, nil, Writes},

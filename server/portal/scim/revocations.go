@@ -10,8 +10,9 @@ import (
 	"github.com/pemba-authz/pemba/server/portal"
 )
 
-// A PUT or PATCH is atomic, with one exception: the part that takes access away is
-// applied even if the rest is refused.
+// A PUT or PATCH is atomic, with two exceptions. The part that takes access away is applied
+// even if the rest is refused. And a lack of licenses keeps out only the members who need one;
+// see portal.Roster.ChangeGroup.
 
 // partialError is the refusal of a request whose revocation was applied.
 type partialError struct {
