@@ -143,7 +143,7 @@ func groupDeleteCommand(a *cli.App) *cobra.Command {
 }
 
 func groupChangeCommand(a *cli.App, use, short string) *cobra.Command {
-	var dry bool
+	var dry, restore bool
 	var successors []string
 	c := ask(a, use+" GROUP MEMBER...", short, `The changes are atomic. A cycle of groups is refused, and the error shows it.
 Users who leave the group, and were in a subscription only through it, lose their roles
@@ -162,9 +162,10 @@ successor. A removal lists the access that remains. Removing an indirect member 
 			if err != nil {
 				return err
 			}
-			r := &portalv1.ChangeMembersRequest{Id: id, Add: all}
+			r := &portalv1.ChangeMembersRequest{Id: id, Add: all, RestoreRoles: restore}
 			if use == "remove" {
-				r.Add, r.Remove = nil, all
+				r.Add = nil
+				r.Remove = all
 			}
 			if r.Successors, err = p.heirs(ctx, g.GetGroup().GetSubscriptionId(), successors); err != nil {
 				return err
@@ -186,6 +187,9 @@ successor. A removal lists the access that remains. Removing an indirect member 
 			return did(p.App, w, "%s: %s %s", args[0], use, strings.Join(args[1:], ", "))
 		})
 	declareDeparture(c, &dry, &successors)
+	if use == "add" {
+		declareRestore(c, &restore)
+	}
 	return c
 }
 

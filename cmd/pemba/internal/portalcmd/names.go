@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
@@ -167,20 +170,46 @@ func (p *Client) workspace(ctx context.Context, word string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var all []named
+	var active, ended []string
 	for _, s := range subs.GetSubscriptions() {
+		active = append(active, s.GetId())
+	}
+	for _, s := range subs.GetEnded() {
+		ended = append(ended, s.GetId())
+	}
+	all, err := p.workspacesIn(ctx, active, word)
+	if err != nil {
+		return "", err
+	}
+	id, err := find("workspace", word, all)
+	if id != "" || err != nil {
+		return id, err
+	}
+	// Administrators can still reduce the roles in an ended subscription. Its workspaces come
+	// last, so that they make no name ambiguous, and are all listed, because word may be an id.
+	all, err = p.workspacesIn(ctx, ended, "")
+	if err != nil && status.Code(err) != codes.PermissionDenied {
+		return "", err
+	}
+	return pick("workspace", word, all)
+}
+
+// workspacesIn returns the workspaces of some subscriptions that a search finds.
+func (p *Client) workspacesIn(ctx context.Context, subs []string, search string) ([]named, error) {
+	var all []named
+	for _, sub := range subs {
 		err := everyPage(func(page *portalv1.Paging) (*portalv1.Page, error) {
-			r, err := p.Workspaces.ListWorkspaces(ctx, &portalv1.ListWorkspacesRequest{SubscriptionId: s.GetId(), Search: word, Paging: page})
+			r, err := p.Workspaces.ListWorkspaces(ctx, &portalv1.ListWorkspacesRequest{SubscriptionId: sub, Search: search, Paging: page, EvenIfEnded: true})
 			for _, w := range r.GetWorkspaces() {
 				all = append(all, named{w.GetId(), w.GetName(), ""})
 			}
 			return r.GetPage(), err
 		})
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 	}
-	return pick("workspace", word, all)
+	return all, nil
 }
 
 // group finds a group by name or id.

@@ -326,6 +326,9 @@ func effects(a *cli.App, m proto.Message, all []*portalv1.Effect, allowed bool) 
 	if len(all) == 0 {
 		lines = []string{"nothing else changes"}
 	}
+	if hint := restoreHint(all); hint != "" {
+		lines = append(lines, hint)
+	}
 	if !allowed {
 		lines = append(lines, "refused: see the blocking items marked with !")
 	}

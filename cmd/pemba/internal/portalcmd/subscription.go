@@ -172,7 +172,7 @@ var subscriptionRoles = []string{"owner", "viewer", "user"}
 
 func subscriptionIncludeCommand(a *cli.App) *cobra.Command {
 	var role, message string
-	var noMail bool
+	var noMail, restore, dry bool
 	c := ask(a, "include SERVICE WHO...", "Include users or groups of the company", `The change is atomic. They are notified by mail; without a mail server, the command
 prints the link to send them.`, cli.MinArgs(2, "SERVICE WHO..."),
 		func(ctx context.Context, p *Client, args []string) error {
@@ -188,13 +188,23 @@ prints the link to send them.`, cli.MinArgs(2, "SERVICE WHO..."),
 				}
 				members = append(members, m)
 			}
-			w, err := p.Subscriptions.IncludeUsers(ctx, &portalv1.IncludeUsersRequest{Id: id, Members: members, Role: role, Message: message, NoMail: noMail})
+			r := &portalv1.IncludeUsersRequest{Id: id, Members: members, Role: role, Message: message, NoMail: noMail, RestoreRoles: restore}
+			if dry {
+				preview, err := p.Subscriptions.PreviewInclusion(ctx, r)
+				if err != nil {
+					return err
+				}
+				return effects(p.App, preview, preview.GetEffects(), preview.GetAllowed())
+			}
+			w, err := p.Subscriptions.IncludeUsers(ctx, r)
 			if err != nil {
 				return err
 			}
 			return did(p.App, w, "included %s as %s", strings.Join(args[1:], ", "), role)
 		})
 	declareMail(c, &message, &noMail)
+	declareRestore(c, &restore)
+	c.Flags().BoolVar(&dry, "dry-run", false, "show the effects without applying them")
 	c.Flags().StringVar(&role, "role", "user", "owner, viewer or user")
 	cli.Complete(c, "role", subscriptionRoles...)
 	return c

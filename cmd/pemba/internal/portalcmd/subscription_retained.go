@@ -15,8 +15,8 @@ func subscriptionRetainedCommand(a *cli.App) *cobra.Command {
 	var f paged
 	var search string
 	c := ask(a, "retained SERVICE", "List the roles retained after a move", `A user whom SCIM or an import moves out of a subscription loses access at once, but gets
-their workspace roles back if they return within seven days. To clear the roles sooner,
-run "pemba subscription remove".`, cli.ExactArgs(1, "SERVICE"), func(ctx context.Context, p *Client, args []string) error {
+their workspace roles back if SCIM or an import returns them within seven days, or if you
+include them with --restore-roles. To clear the roles sooner, run "pemba subscription remove".`, cli.ExactArgs(1, "SERVICE"), func(ctx context.Context, p *Client, args []string) error {
 		id, err := p.subscription(ctx, args[0])
 		if err != nil {
 			return err
@@ -48,4 +48,19 @@ func retainedRoles(u *portalv1.RetainedUser) string {
 		roles = append(roles, fmt.Sprintf("and %d more", more))
 	}
 	return strings.Join(roles, ", ")
+}
+
+// declareRestore declares the flag of a command that may bring users back into a subscription.
+func declareRestore(c *cobra.Command, restore *bool) {
+	c.Flags().BoolVar(restore, "restore-roles", false, "restore the retained roles of users who return to a subscription, instead of deleting them")
+}
+
+// restoreHint says how to keep the retained roles that a preview would delete; "" if there are none.
+func restoreHint(all []*portalv1.Effect) string {
+	for _, e := range all {
+		if e.GetRestorable() && e.GetKind() == "role_lost" {
+			return "to keep the retained roles, pass --restore-roles"
+		}
+	}
+	return ""
 }

@@ -149,13 +149,13 @@ func userCreateCommand(a *cli.App) *cobra.Command {
 
 func userEditCommand(a *cli.App) *cobra.Command {
 	var email, given, surname, title, manager string
-	var dry bool
+	var dry, restore bool
 	var successors []string
 	c := onUser(a, "edit", "Change a user", `Changes only the specified fields. A user who is in a subscription only through a job title, and
 gets another one, loses the roles there; workspaces that only this user owns go to you, if
 you own the subscription, or to a successor.`, nil)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		r := &portalv1.UpdateUserRequest{}
+		r := &portalv1.UpdateUserRequest{RestoreRoles: restore}
 		changed := false
 		for name, field := range map[string]struct {
 			to    **string
@@ -199,6 +199,7 @@ you own the subscription, or to a successor.`, nil)
 	c.Flags().StringVar(&title, "job-title", "", "job title")
 	c.Flags().StringVar(&manager, "manager", "", "email address of the manager")
 	declareDeparture(c, &dry, &successors)
+	declareRestore(c, &restore)
 	return c
 }
 

@@ -73,6 +73,7 @@ func workspaceListCommand(a *cli.App) *cobra.Command {
 	f.declare(c)
 	c.Flags().BoolVar(&r.Mine, "mine", false, "only those on which you have a role")
 	c.Flags().BoolVar(&r.OnlyInactiveOwners, "only-inactive-owners", false, "only those without an owner who is active and in the subscription")
+	c.Flags().BoolVar(&r.EvenIfEnded, "even-if-ended", false, "as an administrator, list them even if the subscription has ended")
 	c.Flags().StringVar(&r.Order, "order", "name", "name, changed or created; a leading - reverses the order")
 	return c
 }
@@ -95,17 +96,22 @@ func workspaceMineCommand(a *cli.App) *cobra.Command {
 
 func workspaceCreateCommand(a *cli.App) *cobra.Command {
 	var description string
+	var restore bool
 	c := ask(a, "create SERVICE NAME", "Create a workspace and become its owner", "", cli.ExactArgs(2, "SERVICE NAME"), func(ctx context.Context, p *Client, args []string) error {
 		sub, err := p.subscription(ctx, args[0])
 		if err != nil {
 			return err
 		}
-		made, err := p.Workspaces.CreateWorkspace(ctx, &portalv1.CreateWorkspaceRequest{SubscriptionId: sub, Name: args[1], Description: description})
+		made, err := p.Workspaces.CreateWorkspace(ctx, &portalv1.CreateWorkspaceRequest{SubscriptionId: sub, Name: args[1], Description: description, RestoreRoles: restore})
 		if err != nil {
 			return err
 		}
+		for _, e := range made.GetEffects() {
+			p.Note("%s", e.GetSentence())
+		}
 		return facts(p.App, made.GetWorkspace(), []string{"workspace"}, made.GetWorkspace().GetId())
 	})
+	declareRestore(c, &restore)
 	c.Flags().StringVar(&description, "description", "", "description of the workspace")
 	return c
 }
@@ -262,7 +268,7 @@ func (p *Client) explainNoRole(ctx context.Context, id, word string, unknown err
 
 func workspaceShareCommand(a *cli.App) *cobra.Command {
 	var message string
-	var noMail, include, dry bool
+	var noMail, include, restore, dry bool
 	c := ask(a, "share WORKSPACE ROLE WHO...", "Grant a role to users or groups of the subscription", `The roles of a model are owner, editor and contributor, those of a project owner and
 developer. The change is atomic. They are notified by mail; without a mail
 server, the command prints the link to send them.`,
@@ -271,7 +277,7 @@ server, the command prints the link to send them.`,
 			if err != nil {
 				return err
 			}
-			r := &portalv1.ChangeAccessRequest{Id: id, Message: message, NoMail: noMail}
+			r := &portalv1.ChangeAccessRequest{Id: id, Message: message, NoMail: noMail, RestoreRoles: restore}
 			for _, word := range args[2:] {
 				found, err := p.Workspaces.SearchCandidates(ctx, &portalv1.SearchCandidatesRequest{Id: id, Search: word, Limit: most})
 				if err != nil {
@@ -306,6 +312,7 @@ server, the command prints the link to send them.`,
 			return did(p.App, w, "%s: %s for %s", args[0], args[1], strings.Join(args[2:], ", "))
 		})
 	declareMail(c, &message, &noMail)
+	declareRestore(c, &restore)
 	c.Flags().BoolVar(&dry, "dry-run", false, "show the effects, with the members and licenses of groups, without applying them")
 	c.Flags().BoolVar(&include, "include", false, "include those who are not in the subscription yet")
 	return c
