@@ -122,3 +122,79 @@ export const retained = async ({ d, as }) => {
   await button(page.getByRole('dialog'), 'Remove').click()
   await page.getByText('No roles are retained').waitFor()
 }
+
+/** Share lowers a retained role without including its holder, and restores retained roles only on request. */
+export const returning = async ({ d, as, browser }) => {
+  const { call, sid, group } = await team(d, 'Varga', ['Ilka'])
+  const { user } = await call('POST users', { email: 'rune@acme.example', givenName: 'Rune', surname: 'Moe', jobTitle: 'Actuary' })
+  const { jobTitles } = await call('GET job-titles?search=Actuary')
+  await call(`POST groups/${group.id}/members`, { add: [{ jobTitle: jobTitles[0].id }] })
+  const ids = {}
+  for (const name of ['Payroll', 'Canteen']) {
+    ids[name] = (await call(`POST subscriptions/${sid}/workspaces`, { name })).workspace.id
+    await call(`POST workspaces/${ids[name]}/access`, { changes: [{ member: { user: user.id }, role: 'owner' }] })
+  }
+  await call('POST users:import', { csv: `email,job_title\n${user.email},`, update: true })
+  const entry = async (name) => (await call(`GET workspaces/${ids[name]}/access`)).entries.find((e) => e.member.user === user.id)
+
+  const page = await as(d.admin, `/services/${sid}?tab=users`)
+  await page.setViewportSize({ width: 1360, height: 850 })
+  const dialog = page.getByRole('dialog')
+  const pick = async () => {
+    await dialog.getByLabel('Users or groups').first().fill(user.email)
+    await page.getByRole('option', { name: user.email }).click()
+  }
+  const lower = async (name, role) => {
+    await dialog.getByLabel(`Role of ${name}`).first().click()
+    await page.getByRole('option', { name: new RegExp(`^${role}`) }).click()
+  }
+  await page.getByRole('button', { name: /^Include/ }).click()
+  await pick()
+  await dialog.getByText('2 retained roles are permanently deleted').waitFor()
+  await audit(page, 'include-returning')
+  await button(dialog, 'Cancel').click()
+
+  await go(page, `/services/${sid}/workspaces/${ids.Canteen}`)
+  await button(page, 'Share').click()
+  await lower('Rune Moe', 'Editor')
+  await button(dialog, 'Save changes').click()
+  await dialog.waitFor({ state: 'detached' })
+  assert.equal((await entry('Canteen')).role, 'editor')
+  assert.ok(!(await entry('Canteen')).works)
+
+  await button(page, 'Share').click()
+  await pick()
+  await dialog.getByText('permanently deleted for Rune Moe: owner of the model “Payroll”').waitFor()
+  await audit(page, 'share-returning')
+  await dialog.getByLabel('Restore retained roles').check()
+  await dialog.getByText('restored for Rune Moe: owner of the model “Payroll”').waitFor()
+  await button(dialog, 'Save changes').click()
+  await dialog.waitFor({ state: 'detached' })
+  assert.ok((await entry('Payroll')).works)
+
+  await page.reload()
+  await button(page, 'Share').click()
+  await lower(d.admin.name ?? (await call('GET me')).person.givenName, 'Editor')
+  await dialog.getByText('Blocked:').waitFor()
+  await audit(page, 'share-blocked')
+  await button(dialog, 'Cancel').click()
+
+  browser.expect(/403 .*\/portal\/v1\/subscriptions\//)
+  await operator(d)(`POST operator/subscriptions/${sid}/end`, {})
+  try {
+    await go(page, '/')
+    await page.getByRole('link', { name: 'Lower or remove roles' }).click()
+    await page.getByRole('row').nth(1).waitFor()
+    await audit(page, 'ended-users')
+    await page.getByRole('tab', { name: 'Models' }).click()
+    await page.getByRole('row', { name: /Canteen/ }).first().getByRole('button').click()
+    await page.getByRole('menuitem', { name: 'Lower or remove roles' }).click()
+    await lower('Rune Moe', 'Contributor')
+    await audit(page, 'ended-share')
+    await button(dialog, 'Save changes').click()
+    await dialog.waitFor({ state: 'detached' })
+    assert.equal((await entry('Canteen')).role, 'contributor')
+  } finally {
+    await operator(d)(`POST operator/subscriptions/${sid}/resume`, {})
+  }
+}

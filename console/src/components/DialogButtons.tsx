@@ -5,13 +5,23 @@ import { Group } from '@mantine/core'
 export function DialogButtons({ children }: { children: ReactNode }) {
   const watching = useRef<MutationObserver>(undefined)
   useEffect(() => () => watching.current?.disconnect(), [])
+  const bar = useRef<HTMLDivElement>(null)
+  // Whatever is scrolled into view must end above the buttons, also if a summary makes them taller.
+  useEffect(() => {
+    const buttons = bar.current
+    const dialog = buttons?.closest<HTMLElement>('[role=dialog]')
+    if (!buttons || !dialog) return
+    const observer = new ResizeObserver(() => dialog.style.setProperty('--app-buttons-height', `${buttons.offsetHeight}px`))
+    observer.observe(buttons)
+    return () => observer.disconnect()
+  }, [])
   const onPress = (e: MouseEvent) => {
     const dialog = e.currentTarget.closest('[role=dialog]')
     watching.current?.disconnect()
     if (dialog) watching.current = revealError(dialog)
   }
   return (
-    <Group justify="flex-end" className="app-dialog-buttons" onClickCapture={onPress}>
+    <Group ref={bar} justify="flex-end" className="app-dialog-buttons" onClickCapture={onPress}>
       {children}
     </Group>
   )

@@ -24,11 +24,13 @@ type Props = {
   ready?: boolean
   /** aside stands opposite the buttons. */
   aside?: ReactNode
+  /** summary stays in view above the buttons. */
+  summary?: ReactNode
   children: ReactNode
 }
 
 /** DialogForm is what a dialog asks for, with its buttons: what changes something waits while nothing can be changed. */
-export function DialogForm({ onSubmit, onCancel, cancel = texts.common.cancel, action, danger = false, stored = true, dirty, busy, ready = true, aside, children }: Props) {
+export function DialogForm({ onSubmit, onCancel, cancel = texts.common.cancel, action, danger = false, stored = true, dirty, busy, ready = true, aside, summary, children }: Props) {
   const { readOnly } = useMe()
   useUnsaved(dirty)
   const Act = stored ? WriteButton : Button
@@ -37,6 +39,7 @@ export function DialogForm({ onSubmit, onCancel, cancel = texts.common.cancel, a
       <Stack>
         {children}
         <DialogButtons>
+          {summary && <Box w="100%">{summary}</Box>}
           {aside && <Box mr="auto">{aside}</Box>}
           <Group>
             <Button variant="default" onClick={onCancel} {...(danger ? { 'data-autofocus': true } : {})}>{cancel}</Button>

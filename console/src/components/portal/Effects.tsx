@@ -25,7 +25,7 @@ export function Effects({ effects, refused = false }: { effects: readonly Effect
 export function EffectList({ effects }: { effects: readonly EffectJson[] }) {
   const t = texts.portal
   const all = effects.toSorted((a, b) => Number(!!b.blocks) - Number(!!a.blocks))
-  const folds = (e: EffectJson, i: number) => i >= few && all.length > few + 1 && !isLoss(e)
+  const folds = (e: EffectJson, i: number) => i >= few && all.length > few + 1 && !isLoss(e) && !e.restorable
   const rest = all.filter(folds)
   return (
     <>

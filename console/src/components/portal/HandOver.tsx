@@ -30,7 +30,7 @@ export function handOver(link: string | undefined, whom: string): void {
 }
 
 /** needsAttention is false for a result that only confirms a loss. The next result replaces it, so that routine removals do not cover the page. */
-const needsAttention = (g: Given): boolean => !g.effects?.every(isLoss)
+const needsAttention = (g: Given): boolean => !g.effects?.every((e) => isLoss(e) && !e.restorable)
 
 /** savedWith confirms a change. What the server adds, such as access that is lost or remains, stays on the page until it is closed. */
 export function savedWith(text: string, { effects = [] }: WrittenJson): void {

@@ -26,10 +26,15 @@ export const removals = {
   retained: {
     title: 'Retained roles', roles: 'Roles', until: 'Retained until', none: 'No roles are retained', show: 'Show retained roles', back: 'Back to users',
     notice: (users: string) => `Roles are retained for ${users} whom SCIM or an import moved out of this service.`,
-    about: 'These users have no access and take no license. If they are included again within seven days of the move, their roles are restored. Otherwise the roles are cleared, and workspaces without an owner pass to a subscription owner.',
+    about: 'These users have no access and take no license. Their roles are restored if SCIM or an import brings them back within seven days, or if you choose that when you include them. Otherwise the roles are cleared, and workspaces without an owner pass to a subscription owner.',
+    restore: 'Restore retained roles', restoreAbout: 'For users whom SCIM or an import moved out of a service in the last seven days. Otherwise their roles there are deleted.',
     role: (role: string, workspace: string) => `${role} of “${workspace}”`,
     remove: 'Remove roles', removeTitle: (name: string) => `Remove the retained roles of ${name}?`, removed: (name: string) => `Removed the retained roles of ${name}`,
     removeAbout: 'The roles will not be restored if the user returns.',
+  },
+  ended: {
+    about: 'Nobody has access. Its roles take effect again if your vendor resumes it; until then you can lower and remove them.',
+    reduce: 'Lower or remove roles',
   },
   unlink: {
     action: 'Unlink external account', title: (name: string) => `Unlink the external account of ${name}?`, done: 'External account unlinked',

@@ -1,5 +1,6 @@
 import { Badge, Group, Paper, Progress, Text, Title } from '@mantine/core'
 import type { EndedSubscriptionJson, SubscriptionJson } from '../../api/gen/pemba/portal/v1/subscriptions_pb'
+import { may, useMe } from '../../api/me'
 import { useSubscriptions } from '../../api/portal/subscriptions'
 import { personName, roleLabel, serviceIcon, serviceName, workspaceNoun } from '../../api/portal/words'
 import { Empty } from '../../components/Empty'
@@ -56,6 +57,7 @@ function Line({ of: s }: { of: SubscriptionJson }) {
 }
 
 function EndedLine({ of: s }: { of: EndedSubscriptionJson }) {
+  const administers = may(useMe(), 'include_administrator')
   return (
     <li>
       <span className="app-initials" aria-hidden><Icon name={serviceIcon(s.service)} size={16} /></span>
@@ -65,6 +67,7 @@ function EndedLine({ of: s }: { of: EndedSubscriptionJson }) {
           <Badge color="gray" variant="light">{t.ended}</Badge>
         </Group>
         <Text size="xs" c="dimmed">{t.endedAt(moment(new Date(s.endedAt ?? 0)))} {texts.common.endedHint}</Text>
+        {administers && <TextLink to="/services/$sid" params={{ sid: s.id ?? '' }} size="xs">{texts.removals.ended.reduce}</TextLink>}
       </div>
     </li>
   )

@@ -1,8 +1,8 @@
 import { useEffect, useRef, useState } from 'react'
-import { Button, Progress as Bar, Select, Stack, Text } from '@mantine/core'
+import { Button, Checkbox, Progress as Bar, Select, Stack, Text } from '@mantine/core'
 import { useQueryClient } from '@tanstack/react-query'
 import { post } from '../../api/client'
-import type { MemberJson } from '../../api/gen/pemba/portal/v1/common_pb'
+import type { EffectJson, MemberJson, WrittenJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import { someGroups } from '../../api/portal/groups'
 import { path } from '../../api/portal/lists'
 import { useSubscriptions } from '../../api/portal/subscriptions'
@@ -12,6 +12,7 @@ import { Dialog } from '../../components/Dialog'
 import { DialogButtons } from '../../components/DialogButtons'
 import { DialogForm } from '../../components/DialogForm'
 import { Partial } from '../../components/Outcome'
+import { savedWith } from '../../components/portal/HandOver'
 import { MemberPicker } from '../../components/portal/MemberPicker'
 import { noHeir, PickHeir, type Heir } from '../../components/portal/Successors'
 import { count, plural } from '../../lib/format'
@@ -32,23 +33,26 @@ const about = { deactivate: t.deactivateAbout, group: t.groupAbout, service: t.s
 const members = (part: readonly Item[]): MemberJson[] => part.map((i) => ({ user: i.id }))
 
 /** actOn is how many people go into one call, and the call. */
-function actOn(what: What, target: string, heir: Heir): [number, (part: Item[]) => Promise<unknown>] {
+function actOn(what: What, target: string, heir: Heir, restoreRoles: boolean): [number, (part: Item[]) => Promise<WrittenJson>] {
   if (what === 'deactivate') return [1, ([i]) => post(path('users', i?.id ?? '', 'deactivate'), heir)]
-  if (what === 'group') return [100, (part) => post(path('groups', target, 'members'), { add: members(part) })]
-  return [100, (part) => post(path('subscriptions', target, 'users'), { members: members(part), role: 'user' })]
+  if (what === 'group') return [100, (part) => post(path('groups', target, 'members'), { add: members(part), restoreRoles })]
+  return [100, (part) => post(path('subscriptions', target, 'users'), { members: members(part), role: 'user', restoreRoles })]
 }
 
 function Body({ what, items, onClose }: Props) {
   const client = useQueryClient()
   const [target, setTarget] = useState('')
   const [heir, setHeir] = useState(noHeir)
+  const [restoreRoles, setRestoreRoles] = useState(false)
   const [progress, setProgress] = useState<Progress>()
   const stop = useRef<AbortController>(undefined)
   useEffect(() => () => stop.current?.abort(), []) // closing is stopping
   const run = async () => {
     stop.current = new AbortController()
-    const [size, act] = actOn(what, target, heir)
-    const end = await runAll(items, size, act, setProgress, stop.current.signal)
+    const [size, act] = actOn(what, target, heir, restoreRoles)
+    const effects: EffectJson[] = []
+    const end = await runAll(items, size, async (part) => effects.push(...((await act(part)).effects ?? [])), setProgress, stop.current.signal)
+    if (effects.some((e) => e.restorable)) savedWith(t.titles[what], { effects })
     announce(t.done(count(end.done), count(end.total)))
     await client.invalidateQueries({ queryKey: ['portal'] })
   }
@@ -60,6 +64,7 @@ function Body({ what, items, onClose }: Props) {
         {danger && <PickHeir candidates={[]} value={heir} onChange={setHeir} />}
         {what === 'group' && <PickGroup onPick={setTarget} />}
         {what === 'service' && <PickService onPick={setTarget} />}
+        {!danger && <Checkbox label={texts.removals.retained.restore} description={texts.removals.retained.restoreAbout} checked={restoreRoles} onChange={(e) => setRestoreRoles(e.currentTarget.checked)} />}
       </DialogForm>
     )
   }

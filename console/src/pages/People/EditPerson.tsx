@@ -12,6 +12,7 @@ import { Failure } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
 import { Effects } from '../../components/portal/Effects'
 import { savedWith } from '../../components/portal/HandOver'
+import { RestoreRoles } from '../../components/portal/Returning'
 import { StoredForm } from '../../components/portal/StoredForm'
 import { Successors } from '../../components/portal/Successors'
 import { changed } from '../../lib/changed'
@@ -38,12 +39,12 @@ function Fresh({ id, onClose }: { id: string; onClose: () => void }) {
   return <Form stored={one.data.user ?? {}} onClose={onClose} />
 }
 
-type TitleProps = { id: string; was: string; title: string; successors: string[]; onSuccessors: (ids: string[]) => void }
+type TitleProps = { id: string; was: string; title: string; successors: string[]; onSuccessors: (ids: string[]) => void; restore: boolean; onRestore: (restore: boolean) => void }
 
 /** OtherTitle says who drops out of which service by another job title, before it is saved. */
-function OtherTitle({ id, was, title, successors, onSuccessors }: TitleProps) {
+function OtherTitle({ id, was, title, successors, onSuccessors, restore, onRestore }: TitleProps) {
   const [asked] = useDebouncedValue(title, 300)
-  const change = { jobTitle: asked, successors }
+  const change = { jobTitle: asked, successors, restoreRoles: restore }
   const preview = useQuery({
     queryKey: ['portal', 'retitling', id, change],
     queryFn: ({ signal }) => post<PreviewResponseJson>(path('users', id, 'preview'), change, { signal }),
@@ -55,6 +56,7 @@ function OtherTitle({ id, was, title, successors, onSuccessors }: TitleProps) {
   return (
     <>
       <Effects effects={preview.data.effects} refused={!preview.data.allowed} />
+      <RestoreRoles effects={preview.data.effects} restore={restore} onRestore={onRestore} />
       <Successors of={preview.data.successions ?? []} value={successors} onChange={onSuccessors} />
     </>
   )
@@ -70,7 +72,8 @@ function Form({ stored, onClose }: { stored: UserJson; onClose: () => void }) {
   })
   const before = form.getInitialValues()
   const [successors, setSuccessors] = useState<string[]>([])
-  const update = useChange((v: typeof form.values) => patch<WrittenJson>(path('users', stored.id ?? ''), { ...changed(before, v, fieldNames), ifVersion: v.version, successors }))
+  const [restoreRoles, setRestoreRoles] = useState(false)
+  const update = useChange((v: typeof form.values) => patch<WrittenJson>(path('users', stored.id ?? ''), { ...changed(before, v, fieldNames), ifVersion: v.version, successors, restoreRoles }))
   const save = async (v: typeof form.values) => {
     const written = await update.mutateAsync(v)
     savedWith(t.people.saved(userName({ ...stored, ...v })), written)
@@ -78,7 +81,7 @@ function Form({ stored, onClose }: { stored: UserJson; onClose: () => void }) {
   return (
     <StoredForm form={form} stored={{ ...fieldsOf(stored), version: stored.version ?? '0' }} onSave={save} onClose={onClose} fresh={false} labels={t.fields} compared={fieldNames} meanwhile={t.form.changedMeanwhile}>
       <PersonFields form={form} own={before.email} />
-      <OtherTitle id={stored.id ?? ''} was={before.jobTitle} title={form.values.jobTitle} successors={successors} onSuccessors={setSuccessors} />
+      <OtherTitle id={stored.id ?? ''} was={before.jobTitle} title={form.values.jobTitle} successors={successors} onSuccessors={setSuccessors} restore={restoreRoles} onRestore={setRestoreRoles} />
     </StoredForm>
   )
 }

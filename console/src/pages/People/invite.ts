@@ -1,10 +1,11 @@
 import { post } from '../../api/client'
-import type { MemberJson } from '../../api/gen/pemba/portal/v1/common_pb'
+import type { MemberJson, WrittenJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import type { CreateUserResponseJson } from '../../api/gen/pemba/portal/v1/people_pb'
 import type { CreateSubscriptionUserResponseJson } from '../../api/gen/pemba/portal/v1/subscriptions_pb'
 import { path } from '../../api/portal/lists'
 import { everyone, userName } from '../../api/portal/people'
 import { memberName } from '../../api/portal/words'
+import { savedWith } from '../../components/portal/HandOver'
 import { sentence } from '../../lib/sentence'
 import { texts } from '../../lib/texts'
 import type { Invitee } from './addresses'
@@ -27,15 +28,19 @@ async function create(who: Invitee, { subscription, role, message }: Offer): Pro
 /** invite can be repeated: people who are registered already keep their link or password, and get what they lack. */
 export async function invite(who: Invitee, offer: Offer, stop: AbortSignal): Promise<Invitation> {
   const result: Invitation = { email: who.email, name: userName(who) }
+  const report = (written: WrittenJson) => {
+    if (written.effects?.some((e) => e.restorable)) savedWith(`${result.name}: ${texts.invite.states.extended}`, written)
+  }
   try {
     const known = (await everyone({ search: who.email }, stop)).find((u) => u.email?.toLowerCase() === who.email.toLowerCase())
     const { userId: user, link } = known ? { userId: known.id, link: '' } : await create(who, offer)
     if (link) result.link = link
     if (known) result.name = userName(known)
-    if (known && offer.subscription) await post(path('subscriptions', offer.subscription, 'users'), { members: [{ user }], role: offer.role, message: offer.message })
+    if (known && offer.subscription) report(await post(path('subscriptions', offer.subscription, 'users'), { members: [{ user }], role: offer.role, message: offer.message }))
     result.state = !known ? 'invited' : offer.subscription || offer.groups.length > 0 ? 'extended' : 'known'
     for (const group of offer.groups) {
-      await post(path('groups', group.group ?? '', 'members'), { add: [{ user }] })
+      await post<WrittenJson>(path('groups', group.group ?? '', 'members'), { add: [{ user }] })
+        .then(report)
         .catch((e) => { result.failure = `${result.failure ?? ''} ${texts.invite.notInGroup(memberName(group), why(e))}` })
     }
   } catch (e) {

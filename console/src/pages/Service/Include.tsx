@@ -7,12 +7,12 @@ import { path, useChange } from '../../api/portal/lists'
 import { searchPool } from '../../api/portal/subscriptions'
 import { useRoleAbout } from '../../api/portal/roles'
 import { asMember, can, memberName, roleLabel } from '../../api/portal/words'
-import { saved } from '../../components/Announcer'
 import { Dialog } from '../../components/Dialog'
 import { DialogForm } from '../../components/DialogForm'
 import { Failure } from '../../components/Failure'
-import { handOver } from '../../components/portal/HandOver'
+import { handOver, savedWith } from '../../components/portal/HandOver'
 import { MemberPicker } from '../../components/portal/MemberPicker'
+import { Returning, useReturning } from '../../components/portal/Returning'
 import { list } from '../../lib/format'
 import { texts } from '../../lib/texts'
 
@@ -29,15 +29,18 @@ function Form({ of: s, onClose }: { of: SubscriptionJson; onClose: () => void })
   const [members, setMembers] = useState<MemberJson[]>([])
   const [role, setRole] = useState('user')
   const [message, setMessage] = useState('')
-  const include = useChange(() => post<WrittenJson>(path('subscriptions', id, 'users'), { members: members.map(asMember), role, message }))
+  const [restoreRoles, setRestoreRoles] = useState(false)
+  const request = { members: members.map(asMember), role, restoreRoles }
+  const preview = useReturning(path('subscriptions', id, 'users') + ':preview-include', request, members.length > 0)
+  const include = useChange(() => post<WrittenJson>(path('subscriptions', id, 'users'), { ...request, message }))
   const left = (s.licences ?? 0) - (s.licencesUsed ?? 0) - members.filter((m) => m.user).length
   const roles = ['user', 'viewer', ...(can(s.allowed, 'set_owner') ? ['owner'] : [])]
   const submit = async () => {
-    const { link } = await include.mutateAsync()
+    const written = await include.mutateAsync()
     const names = list(members.map(memberName))
-    saved(`${t.included}: ${names}`)
+    savedWith(`${t.included}: ${names}`, written)
     onClose()
-    handOver(link, names)
+    handOver(written.link, names)
   }
   return (
     <DialogForm onCancel={onClose} onSubmit={() => void submit().catch(() => undefined)} action={t.include} dirty={members.length > 0} ready={members.length > 0} busy={include.isPending}>
@@ -45,6 +48,7 @@ function Form({ of: s, onClose }: { of: SubscriptionJson; onClose: () => void })
       <MemberPicker label={texts.portal.share.who} value={members} onChange={setMembers} of={`pool ${id}`} search={(text, signal) => searchPool(id, text, signal)} first />
       <Select label={texts.portal.role} value={role} onChange={(r) => setRole(r ?? 'user')} allowDeselect={false} data={roles.map((r) => ({ value: r, label: roleLabel(r) }))} description={roleAbout(role, 'subscription', s.id)} />
       <Textarea label={t.message} autosize minRows={2} maxRows={6} maxLength={1000} value={message} onChange={(e) => setMessage(e.currentTarget.value)} />
+      <Returning preview={preview} restore={restoreRoles} onRestore={setRestoreRoles} />
       {s.licences ? <Text size="sm" role="status" {...(left < 0 ? { c: 'var(--mantine-color-error)', fw: 600 } : {})}>{left < 0 ? t.tooMany(-left) : t.left(left)}</Text> : null}
       {include.isError && <Failure error={include.error} what={t.include} />}
     </DialogForm>

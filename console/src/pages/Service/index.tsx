@@ -1,7 +1,8 @@
 import { Alert, Group, Progress, Tabs, Text } from '@mantine/core'
 import { getRouteApi } from '@tanstack/react-router'
 import type { SubscriptionJson } from '../../api/gen/pemba/portal/v1/subscriptions_pb'
-import { useSubscription } from '../../api/portal/subscriptions'
+import { may, useMe } from '../../api/me'
+import { useSubscription, useSubscriptions } from '../../api/portal/subscriptions'
 import { can, personName, serviceName, workspaceNoun } from '../../api/portal/words'
 import { Refused } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
@@ -9,6 +10,7 @@ import { Page, titleOf } from '../../components/Page'
 import { PortalLink } from '../../components/portal/PortalLink'
 import { count, list, plural } from '../../lib/format'
 import { texts } from '../../lib/texts'
+import { Ended } from './Ended'
 import { Groups } from './Groups'
 import { Settings } from './Settings'
 import { Users } from './Users'
@@ -26,6 +28,9 @@ export function Service() {
   const one = useSubscription(sid)
   const s = one.data?.subscription
   const excess = (s?.licencesUsed ?? 0) - (s?.licences ?? 0)
+  const ended = useSubscriptions().data?.ended?.find((e) => e.id === sid)
+  const administers = may(useMe(), 'include_administrator')
+  if (ended && administers) return <Page title={serviceName(ended.service)}><Ended of={ended} /></Page>
   return (
     <Page title={titleOf(one, s && serviceName(s.service), texts.company.service)} about={s && <About of={s} />} actions={s && <PortalLink url={s.portalUrl} service={s.service} />}>
       {one.isPending && <Loading />}

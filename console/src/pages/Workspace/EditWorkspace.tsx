@@ -1,11 +1,12 @@
 import { Text, Textarea, TextInput } from '@mantine/core'
 import { useForm } from '@mantine/form'
 import { patch, post } from '../../api/client'
+import type { WrittenJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import type { WorkspaceJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
 import { path, useChange } from '../../api/portal/lists'
 import { useWorkspace } from '../../api/portal/workspaces'
-import { saved } from '../../components/Announcer'
 import { Dialog } from '../../components/Dialog'
+import { savedWith } from '../../components/portal/HandOver'
 import { StoredForm } from '../../components/portal/StoredForm'
 import { changed } from '../../lib/changed'
 import { needed } from '../../lib/needed'
@@ -29,11 +30,10 @@ function Form({ subscription, noun, workspace, onClose }: Props) {
   const form = useForm({ initialValues: fieldsOf(workspace), validate: { name: needed } })
   const change = useChange((v: typeof form.values) =>
     workspace
-      ? patch(path('workspaces', workspace.id ?? ''), { ...changed(form.getInitialValues(), v, kept), ifVersion: v.version })
-      : post(path('subscriptions', subscription, 'workspaces'), { name: v.name, description: v.description }))
+      ? patch<WrittenJson>(path('workspaces', workspace.id ?? ''), { ...changed(form.getInitialValues(), v, kept), ifVersion: v.version })
+      : post<WrittenJson>(path('subscriptions', subscription, 'workspaces'), { name: v.name, description: v.description }))
   const save = async (v: typeof form.values) => {
-    await change.mutateAsync(v)
-    saved(workspace ? t.saved : t.created(v.name))
+    savedWith(workspace ? t.saved : t.created(v.name), await change.mutateAsync(v))
   }
   return (
     <StoredForm form={form} stored={fieldsOf(stored)} onSave={save} onClose={onClose} {...(workspace ? {} : { action: t.create(noun) })} fresh={!workspace} labels={labels} compared={kept} meanwhile={t.changedMeanwhile}>

@@ -7,7 +7,7 @@ import type { MemberJson, WrittenJson } from '../../api/gen/pemba/portal/v1/comm
 import type { ListAccessResponseJson, WorkspaceJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
 import { path, useChange } from '../../api/portal/lists'
 import { searchCandidates, useAccess } from '../../api/portal/workspaces'
-import { memberKey, memberName, roleLabel } from '../../api/portal/words'
+import { can, memberKey, memberName, roleLabel } from '../../api/portal/words'
 import { CopyButton } from '../../components/CopyButton'
 import { Dialog } from '../../components/Dialog'
 import { DialogForm } from '../../components/DialogForm'
@@ -65,20 +65,28 @@ type FormProps = { workspace: WorkspaceJson; access: ListAccessResponseJson; beg
 
 function Form({ workspace, access, begin, outside: first, onReload, onClose }: FormProps) {
   const id = workspace.id ?? ''
-  const entries = access.entries ?? []
   const roles = access.roles ?? []
+  const shares = can(access.allowed, 'share')
   const [picked, setPicked] = useState<MemberJson[]>([])
   const [role, setRole] = useState(roles.find((r) => r !== 'owner') ?? roles[0] ?? '')
-  const [pending, setPending] = useState<Pending>(() => (begin && roles.includes(begin.role) ? plan(new Map(), entries, begin.member, begin.role) : new Map()))
   const [message, setMessage] = useState('')
-  // A colleague who is not in the subscription yet is included with the role.
+  const [restoreRoles, setRestoreRoles] = useState(false)
+  // A colleague who is not in the subscription yet is included with the role. That takes picking them:
+  // lowering a retained role in the list includes nobody. The retained role of somebody who joins does not count.
   const [outsiders, setOutsiders] = useState<ReadonlySet<string>>(new Set(first))
-  const save = useChange((all: Pending) => post<WrittenJson>(path('workspaces', id, 'access'), { changes: changes(all, entries, outsiders), message }))
+  const [added, setAdded] = useState<ReadonlySet<string>>(new Set(first))
+  const joining = new Set([...added, ...picked.map(memberKey).filter((key) => outsiders.has(key))])
+  const entriesBut = (keys: ReadonlySet<string>) => (access.entries ?? []).filter((e) => !keys.has(memberKey(e.member)))
+  const listed = entriesBut(added)
+  const entries = entriesBut(joining)
+  const [pending, setPending] = useState<Pending>(() => (begin && roles.includes(begin.role) ? plan(new Map(), entries, begin.member, begin.role) : new Map()))
+  const save = useChange((all: Pending) => post<WrittenJson>(path('workspaces', id, 'access'), { changes: changes(all, entries, joining), message, restoreRoles }))
   // A person who is picked is saved, too, so what becomes of them is shown as well.
   const all = grant(pending, entries, picked, role)
   const unchanged = picked.filter((m) => hasAtLeast(pending, entries, m, role)).map(memberName)
   const add = () => {
     setPending(all)
+    setAdded(joining)
     setPicked([])
   }
   const find = async (search: string, signal: AbortSignal) => {
@@ -95,13 +103,15 @@ function Form({ workspace, access, begin, outside: first, onReload, onClose }: F
     handOver(written.link, someNames(names))
   }
   const set = (m: MemberJson, to: string) => {
-    setPending(plan(pending, entries, m, to))
+    setPending(plan(pending, listed, m, to))
+    if (!to) setAdded(new Set([...added].filter((key) => key !== memberKey(m))))
     setPicked(picked.filter((p) => memberKey(p) !== memberKey(m))) // or the picker's role would override this choice
   }
+  const summary = all.size > 0 && <SharePreview workspace={id} changes={changes(all, entries, joining)} plain={sentences(all, entries)} restore={restoreRoles} onRestore={setRestoreRoles} />
   return (
-    <DialogForm onSubmit={() => void submit().catch(() => undefined)} onCancel={onClose} action={t.save} dirty={all.size > 0} ready={all.size > 0} busy={save.isPending} aside={<CopyButton variant="subtle" size="sm" value={`${window.location.origin}/console/services/${workspace.subscriptionId}/workspaces/${id}`}>{t.copy}</CopyButton>}>
+    <DialogForm summary={summary} onSubmit={() => void submit().catch(() => undefined)} onCancel={onClose} action={t.save} dirty={all.size > 0} ready={all.size > 0} busy={save.isPending} aside={<CopyButton variant="subtle" size="sm" value={`${window.location.origin}/console/services/${workspace.subscriptionId}/workspaces/${id}`}>{t.copy}</CopyButton>}>
       {roles.length === 0 && <Alert color="gray">{t.noRights}</Alert>}
-      {roles.length > 0 && (
+      {shares && (
         <>
           <MemberPicker label={t.who} value={picked} onChange={setPicked} of={`candidates ${id}`} search={find} description={texts.removals.paste.hint} first note={(m) => (outsiders.has(memberKey(m)) ? t.outside : '')} />
           <Group align="flex-end" wrap="nowrap">
@@ -111,15 +121,10 @@ function Form({ workspace, access, begin, outside: first, onReload, onClose }: F
           {unchanged.length > 0 && <Text size="sm" role="status">{texts.removals.notLowered(someNames(unchanged), unchanged.length)}</Text>}
         </>
       )}
-      <Present entries={entries} pending={pending} roles={roles} onSet={set} />
+      <Present entries={listed} pending={pending} roles={roles} onSet={set} />
       <Inherited entries={access.inherited ?? []} />
-      {all.size > 0 && (
-        <Alert variant="light" color="sea" title={t.pending} role="status">
-          <SharePreview workspace={id} changes={changes(all, entries, outsiders)} plain={sentences(all, entries)} />
-          <Textarea mt="sm" autosize minRows={2} maxRows={6} label={t.notify} value={message} maxLength={500} onChange={(e) => setMessage(e.currentTarget.value)} />
-        </Alert>
-      )}
-      {isConflict(save.error) && <Conflict onReload={() => { setPending(new Map()); save.reset(); onReload() }}>{save.error instanceof Error ? save.error.message : ''}</Conflict>}
+      {all.size > 0 && shares && <Textarea autosize minRows={2} maxRows={6} label={t.notify} value={message} maxLength={500} onChange={(e) => setMessage(e.currentTarget.value)} />}
+      {isConflict(save.error) && <Conflict onReload={() => { setPending(new Map()); setAdded(new Set()); save.reset(); onReload() }}>{save.error instanceof Error ? save.error.message : ''}</Conflict>}
       {save.isError && !isConflict(save.error) && <Failure error={save.error} what={t.save} />}
     </DialogForm>
   )
