@@ -172,9 +172,10 @@ export const returning = async ({ d, as, browser }) => {
   await dialog.waitFor({ state: 'detached' })
   assert.ok((await entry('Payroll')).works)
 
-  await page.reload()
+  await go(page, `/services/${sid}/workspaces/${ids.Payroll}`)
   await button(page, 'Share').click()
-  await lower(d.admin.name ?? (await call('GET me')).person.givenName, 'Editor')
+  await lower('Rune Moe', 'Editor')
+  await lower((await call('GET me')).person.givenName, 'Editor')
   await dialog.getByText('Blocked:').waitFor()
   await audit(page, 'share-blocked')
   await button(dialog, 'Cancel').click()
