@@ -44,7 +44,8 @@ func (s *Server) browserSession(r *http.Request) (*portal.Caller, time.Time, err
 }
 
 // ofService are the calls that the portal of a service may make for a person, by their
-// access token: what belongs to workspaces and diagrams, and nothing of their account.
+// access token: what belongs to workspaces and diagrams, and nothing of their account. The
+// portal further limits each permission to the service's own subscription.
 func ofService(method string) bool {
 	for _, prefix := range []string{rpc.PortalPrefix + "WorkspaceService/", rpc.PortalPrefix + "DiagramService/"} {
 		if strings.HasPrefix(method, prefix) {

@@ -123,6 +123,9 @@ func (v *view) may(ctx context.Context, on engine.Object, permission string) (bo
 	if !v.caller.known() {
 		return false, nil
 	}
+	if in, err := v.inScope(on, permission); err != nil || !in {
+		return false, err
+	}
 	answer, err := v.engine.Check(ctx, on, permission, v.caller.subject())
 	return answer.State == engine.Yes, err
 }
@@ -142,6 +145,13 @@ func (v *view) rights(ctx context.Context, userID string, questions []permission
 	c := v.engine.Checker(ctx, subject(user(userID), ""))
 	defer c.Release()
 	for i, q := range questions {
+		in, err := v.inScope(q.on, q.permission)
+		if err != nil {
+			return nil, err
+		}
+		if !in {
+			continue
+		}
 		answer, err := c.Check(q.on, q.permission)
 		if err != nil {
 			return nil, err
@@ -192,6 +202,13 @@ func (v *view) nobody() error {
 
 // lacks returns the refusal for callers who lack a permission.
 func (v *view) lacks(ctx context.Context, on engine.Object, permission string) error {
+	in, err := v.inScope(on, permission)
+	if err != nil {
+		return err
+	}
+	if !in {
+		return v.outOfScope(on, permission)
+	}
 	r := &Refusal{Fault: NotAllowed, Resource: on, Permission: permission}
 	ended, err := v.hasEnded(on)
 	if err != nil {
@@ -207,6 +224,9 @@ func (v *view) lacks(ctx context.Context, on engine.Object, permission string) e
 		return err
 	}
 	r.Msg = fmt.Sprintf("you lack the permission %s on %s", permission, v.called(on))
+	if permission == "check_out" { // saving and other edits need it too
+		r.Msg = "you lack the permission to edit " + v.called(on)
+	}
 	if permission == "access_portal" {
 		if service, err := v.serviceOf(on.ID); err == nil && service != "" {
 			r.Msg = fmt.Sprintf("you do not have access to %s (permission %s)", serviceName(service), permission)
