@@ -278,6 +278,9 @@ func differences(a, b *userDoc, old, now map[string]any) []string {
 func words(names []string) []string {
 	out := make([]string, len(names))
 	for i, n := range names {
+		if n == "active" {
+			n = "status"
+		}
 		out[i] = "the " + strings.ReplaceAll(strings.Replace(n, "email", "email address", 1), "_", " ")
 	}
 	return out
