@@ -130,7 +130,19 @@ func recognizeColumn(name string, cells []string) string {
 
 // namesService reports whether a cell lists a service.
 func namesService(cell string) bool {
-	return slices.ContainsFunc(listed(cell, listSeparators+","), func(name string) bool { return serviceCalled(name) != "" })
+	return indirectService.MatchString(cell) || slices.ContainsFunc(directServices(cell), func(name string) bool { return serviceCalled(name) != "" })
+}
+
+// directServices returns the names of the services in which a cell asks for a direct entry.
+func directServices(cell string) []string {
+	return listed(indirectService.ReplaceAllString(cell, ";"), listSeparators+",")
+}
+
+// isInformational reports whether a column that holds nothing to import is skipped unasked:
+// the ids of another system, or the way that an export describes.
+func isInformational(name string) bool {
+	key := columnKey(name)
+	return key == "id" || key == columnKey(inclusionColumn)
 }
 
 // serviceCalled returns the id of the service with a name or id; "": none.

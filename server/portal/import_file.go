@@ -161,7 +161,7 @@ func readHead(field string, t *table.Table, statuses statusColumns, columns map[
 		}
 		twice := !repeatable(name) && slices.Contains(names[:i], name)
 		switch {
-		case name == "" && (mapped || directory || userColumn(cell) != "" || columnKey(cell) == "id"):
+		case name == "" && (mapped || directory || userColumn(cell) != "" || isInformational(cell)):
 			continue
 		case !slices.Contains(importColumns, name) && mapped:
 			return nil, invalid("columns", "%.60q is mapped to %.60q, which is not a column; %s, or empty to skip it", cell, name, known)
@@ -233,7 +233,7 @@ func (row *userRow) readCell(h *userHead, column int, text string, plain bool) e
 	name := h.names[column]
 	switch {
 	case name == "services":
-		row.services = append(row.services, listed(text, listSeparators+",")...)
+		row.services = append(row.services, directServices(text)...)
 	case name == "groups" && h.keys[column] == "groups":
 		row.groupLists = append(row.groupLists, listed(text, listSeparators)...)
 	case name == "groups": // a department may be called "Sales, Europe"

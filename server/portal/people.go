@@ -63,7 +63,8 @@ func (s *peopleService) ListUsers(ctx context.Context, r *portalv1.ListUsersRequ
 		return nil, err
 	}
 	f, err := l.filter(r.Search, r.State, r.Service, r.Role)
-	if err == nil && r.Indirect {
+	indirect := countsGroups(r)
+	if err == nil && indirect {
 		err = l.countGroups(ctx, f)
 	}
 	if err != nil {
@@ -92,8 +93,8 @@ func (s *peopleService) ListUsers(ctx context.Context, r *portalv1.ListUsersRequ
 	for _, row := range page {
 		resp.Users = append(resp.Users, show.user(row))
 	}
-	if r.Indirect {
-		if err := l.addGroupServices(show, resp.Users...); err != nil {
+	if indirect {
+		if err := l.addInclusions(resp.Users...); err != nil {
 			return nil, err
 		}
 	}
@@ -334,7 +335,7 @@ func (s *peopleService) GetUser(ctx context.Context, r *portalv1.GetUserRequest)
 	}
 	u.Linked = len(links) > 0
 	if r.Indirect {
-		if err := l.addGroupServices(show, u); err != nil {
+		if err := l.addInclusions(u); err != nil {
 			return nil, err
 		}
 	}

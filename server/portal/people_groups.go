@@ -2,7 +2,6 @@ package portal
 
 import (
 	"context"
-	"slices"
 
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
@@ -34,23 +33,16 @@ func (v *view) countGroups(ctx context.Context, f *peopleFilter) error {
 	return nil
 }
 
-// addGroupServices adds to users the services that their groups are included in.
-func (v *view) addGroupServices(show *peopleShow, users ...*portalv1.User) error {
-	for _, u := range users {
-		all, err := v.belongings(u.Id)
-		if err != nil {
-			return err
-		}
-		for _, b := range all[1:] { // the first is the user
-			for sub, err := range v.resources(b.as, "subscription", "participant") {
-				if err != nil {
-					return err
-				}
-				u.Services = append(u.Services, show.services[sub])
-			}
-		}
-		slices.Sort(u.Services)
-		u.Services = slices.Compact(u.Services)
-	}
-	return nil
+// userQuery is a request for a list or an export of users.
+type userQuery interface {
+	GetService() portalv1.Service
+	GetRole() string
+	GetIndirect() bool
+	GetDirectOnly() bool
+}
+
+// countsGroups reports whether a request counts access through groups. One for a service's
+// users does so unasked, because with a directory nearly everybody is included that way.
+func countsGroups(r userQuery) bool {
+	return !r.GetDirectOnly() && (r.GetIndirect() || r.GetService() != portalv1.Service_SERVICE_UNSPECIFIED || r.GetRole() == roleViewer)
 }

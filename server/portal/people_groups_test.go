@@ -17,7 +17,9 @@ func TestListUsers_ThroughGroups(t *testing.T) {
 	})
 	done(t, err)
 	for r, found := range map[*portalv1.ListUsersRequest]bool{
-		{Service: modeler}:                                      false,
+		{Service: modeler}:                                      true,
+		{Role: roleViewer}:                                      true,
+		{Service: modeler, DirectOnly: true}:                    false,
 		{Indirect: true, Service: modeler}:                      true,
 		{Indirect: true, Service: portalv1.Service_SERVICE_BI}:  false,
 		{Indirect: true, Role: roleViewer}:                      true,

@@ -152,7 +152,7 @@ func subscriptionUsersCommand(a *cli.App) *cobra.Command {
 	c.Flags().StringVar(&state, "state", "", "only users who are invited, active or deactivated")
 	cli.Complete(c, "state", "invited", "active", "deactivated")
 	c.Flags().StringVar(&role, "role", "", "only owner, viewer or user")
-	c.Flags().BoolVar(&indirect, "indirect", false, "also list users who are included through groups")
+	c.Flags().BoolVar(&indirect, "indirect", true, "also list users who are included through groups; --indirect=false lists only the direct entries")
 	cli.Complete(c, "role", subscriptionRoles...)
 	return c
 }

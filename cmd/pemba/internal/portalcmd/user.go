@@ -17,12 +17,16 @@ func UserCommands(a *cli.App) *cobra.Command {
 }
 
 // userFilter are the flags that select users.
-type userFilter struct{ search, state, service, role string }
+type userFilter struct {
+	search, state, service, role string
+	directOnly                   bool
+}
 
 func (f *userFilter) declare(c *cobra.Command) {
 	c.Flags().StringVar(&f.search, "search", "", "only those whose name, address or job title contains this")
 	c.Flags().StringVar(&f.state, "state", "", "only invited, active or deactivated")
-	c.Flags().StringVar(&f.service, "service", "", "filter by service")
+	c.Flags().StringVar(&f.service, "service", "", "only users of this service, also through groups")
+	c.Flags().BoolVar(&f.directOnly, "direct-only", false, "ignore services and roles that users have through groups")
 	c.Flags().StringVar(&f.role, "role", "", "only administrator, owner or viewer")
 	cli.Complete(c, "state", "invited", "active", "deactivated")
 	cli.Complete(c, "service", serviceWords()...)
@@ -52,10 +56,21 @@ func stateWord(s portalv1.UserState) string {
 	return strings.ToLower(strings.TrimPrefix(s.String(), "USER_STATE_"))
 }
 
+// serviceAndWay adds the way to a service that a user has only through groups. An import
+// recognizes this form, and adds no direct entry for it.
+func serviceAndWay(u *portalv1.User, s portalv1.Service) string {
+	for _, in := range u.GetInclusions() {
+		if in.GetService() == s && !in.GetDirect() {
+			return serviceWord(s) + " (" + in.GetDescription() + ")"
+		}
+	}
+	return serviceWord(s)
+}
+
 func userRow(u *portalv1.User) row {
 	var services []string
 	for _, s := range u.GetServices() {
-		services = append(services, serviceWord(s))
+		services = append(services, serviceAndWay(u, s))
 	}
 	return row{u, []string{u.GetEmail(), strings.TrimSpace(u.GetGivenName() + " " + u.GetSurname()), userState(u), u.GetJobTitle(), strings.Join(services, " "), when(u.GetSeenAt()), u.GetId()}}
 }
@@ -72,7 +87,10 @@ func userListCommand(a *cli.App) *cobra.Command {
 			return err
 		}
 		all, err := pages(p.App, &f, func(page *portalv1.Paging) ([]row, *portalv1.Page, error) {
-			r, err := p.People.ListUsers(ctx, &portalv1.ListUsersRequest{Paging: page, Search: filter.search, State: state, Service: service, Role: filter.role, Order: order})
+			r, err := p.People.ListUsers(ctx, &portalv1.ListUsersRequest{
+				Paging: page, Search: filter.search, State: state, Service: service, Role: filter.role, Order: order,
+				Indirect: !filter.directOnly, DirectOnly: filter.directOnly,
+			})
 			var out []row
 			for _, u := range r.GetUsers() {
 				out = append(out, userRow(u))
@@ -91,7 +109,7 @@ func userListCommand(a *cli.App) *cobra.Command {
 }
 
 func (p *Client) showUser(ctx context.Context, id string) error {
-	r, err := p.People.GetUser(ctx, &portalv1.GetUserRequest{Id: id})
+	r, err := p.People.GetUser(ctx, &portalv1.GetUserRequest{Id: id, Indirect: true})
 	if err != nil {
 		return err
 	}

@@ -292,7 +292,9 @@ func userExportCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		stream, err := p.People.ExportUsers(ctx, &portalv1.ExportUsersRequest{Search: filter.search, State: state, Service: service, Role: filter.role})
+		stream, err := p.People.ExportUsers(ctx, &portalv1.ExportUsersRequest{
+			Search: filter.search, State: state, Service: service, Role: filter.role, Indirect: !filter.directOnly, DirectOnly: filter.directOnly,
+		})
 		if err != nil {
 			return err
 		}
