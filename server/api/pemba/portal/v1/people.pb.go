@@ -131,7 +131,7 @@ func (x ImportRow_Result) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportRow_Result.Descriptor instead.
 func (ImportRow_Result) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{21, 0}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{22, 0}
 }
 
 type UnlinkUserRequest struct {
@@ -234,8 +234,8 @@ type User struct {
 	Administrator bool                   `protobuf:"varint,8,opt,name=administrator,proto3" json:"administrator,omitempty"`
 	CreatedAt     *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	SeenAt        *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=seen_at,json=seenAt,proto3" json:"seen_at,omitempty"`
-	// services are the services that the user is included in directly, not through a group
-	// or job title, unless the request sets indirect.
+	// services are the services that the user is included in directly, and through groups
+	// if the request counts them; see ListUsersRequest.indirect.
 	Services []Service `protobuf:"varint,11,rep,packed,name=services,proto3,enum=pemba.portal.v1.Service" json:"services,omitempty"`
 	// version is the version for if_version in UpdateUserRequest.
 	Version uint64 `protobuf:"varint,12,opt,name=version,proto3" json:"version,omitempty"`
@@ -254,7 +254,10 @@ type User struct {
 	Deleted bool `protobuf:"varint,17,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	// linked is whether the user is linked to an account at an external identity provider.
 	// Only GetUser returns it.
-	Linked        bool `protobuf:"varint,18,opt,name=linked,proto3" json:"linked,omitempty"`
+	Linked bool `protobuf:"varint,18,opt,name=linked,proto3" json:"linked,omitempty"`
+	// inclusions say how the user is included in each of services. They are set if the
+	// request counts groups.
+	Inclusions    []*Inclusion `protobuf:"bytes,39,rep,name=inclusions,proto3" json:"inclusions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -415,6 +418,86 @@ func (x *User) GetLinked() bool {
 	return false
 }
 
+func (x *User) GetInclusions() []*Inclusion {
+	if x != nil {
+		return x.Inclusions
+	}
+	return nil
+}
+
+// Inclusion is how a user is included in a service.
+type Inclusion struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service Service                `protobuf:"varint,1,opt,name=service,proto3,enum=pemba.portal.v1.Service" json:"service,omitempty"`
+	Direct  bool                   `protobuf:"varint,2,opt,name=direct,proto3" json:"direct,omitempty"`
+	// groups are the included groups that contain the user, also through nested groups or a
+	// job title.
+	Groups []*Member `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
+	// description says the same in words, with a shortest path from each group to the user:
+	// "directly, through Staff > Finance > job title Analyst". It names at most five ways.
+	Description   string `protobuf:"bytes,4,opt,name=description,proto3" json:"description,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Inclusion) Reset() {
+	*x = Inclusion{}
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Inclusion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Inclusion) ProtoMessage() {}
+
+func (x *Inclusion) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Inclusion.ProtoReflect.Descriptor instead.
+func (*Inclusion) Descriptor() ([]byte, []int) {
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Inclusion) GetService() Service {
+	if x != nil {
+		return x.Service
+	}
+	return Service_SERVICE_UNSPECIFIED
+}
+
+func (x *Inclusion) GetDirect() bool {
+	if x != nil {
+		return x.Direct
+	}
+	return false
+}
+
+func (x *Inclusion) GetGroups() []*Member {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *Inclusion) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
 type ListUsersRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Paging *Paging                `protobuf:"bytes,1,opt,name=paging,proto3" json:"paging,omitempty"`
@@ -427,15 +510,18 @@ type ListUsersRequest struct {
 	Role string `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"`
 	// order is "name" (default), "email", "created" or "seen". A "-" in front reverses it.
 	Order string `protobuf:"bytes,6,opt,name=order,proto3" json:"order,omitempty"`
-	// indirect counts access through groups in service, role and User.services.
-	Indirect      bool `protobuf:"varint,7,opt,name=indirect,proto3" json:"indirect,omitempty"`
+	// indirect counts access through groups in service, role and User.services. It is implied
+	// by service, and by the role "viewer".
+	Indirect bool `protobuf:"varint,7,opt,name=indirect,proto3" json:"indirect,omitempty"`
+	// direct_only counts no access through groups, whatever the other fields are.
+	DirectOnly    bool `protobuf:"varint,28,opt,name=direct_only,json=directOnly,proto3" json:"direct_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListUsersRequest) Reset() {
 	*x = ListUsersRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[3]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -447,7 +533,7 @@ func (x *ListUsersRequest) String() string {
 func (*ListUsersRequest) ProtoMessage() {}
 
 func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[3]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -460,7 +546,7 @@ func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{3}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListUsersRequest) GetPaging() *Paging {
@@ -512,6 +598,13 @@ func (x *ListUsersRequest) GetIndirect() bool {
 	return false
 }
 
+func (x *ListUsersRequest) GetDirectOnly() bool {
+	if x != nil {
+		return x.DirectOnly
+	}
+	return false
+}
+
 type ListUsersResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Users         []*User                `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty"`
@@ -522,7 +615,7 @@ type ListUsersResponse struct {
 
 func (x *ListUsersResponse) Reset() {
 	*x = ListUsersResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[4]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -534,7 +627,7 @@ func (x *ListUsersResponse) String() string {
 func (*ListUsersResponse) ProtoMessage() {}
 
 func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[4]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -547,7 +640,7 @@ func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{4}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListUsersResponse) GetUsers() []*User {
@@ -574,7 +667,7 @@ type GetUserRequest struct {
 
 func (x *GetUserRequest) Reset() {
 	*x = GetUserRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[5]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -586,7 +679,7 @@ func (x *GetUserRequest) String() string {
 func (*GetUserRequest) ProtoMessage() {}
 
 func (x *GetUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[5]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -599,7 +692,7 @@ func (x *GetUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserRequest.ProtoReflect.Descriptor instead.
 func (*GetUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{5}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetUserRequest) GetId() string {
@@ -626,7 +719,7 @@ type GetUserResponse struct {
 
 func (x *GetUserResponse) Reset() {
 	*x = GetUserResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[6]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -638,7 +731,7 @@ func (x *GetUserResponse) String() string {
 func (*GetUserResponse) ProtoMessage() {}
 
 func (x *GetUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[6]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -651,7 +744,7 @@ func (x *GetUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserResponse.ProtoReflect.Descriptor instead.
 func (*GetUserResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{6}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetUserResponse) GetUser() *User {
@@ -689,7 +782,7 @@ type CreateUserRequest struct {
 
 func (x *CreateUserRequest) Reset() {
 	*x = CreateUserRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[7]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -701,7 +794,7 @@ func (x *CreateUserRequest) String() string {
 func (*CreateUserRequest) ProtoMessage() {}
 
 func (x *CreateUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[7]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -714,7 +807,7 @@ func (x *CreateUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUserRequest.ProtoReflect.Descriptor instead.
 func (*CreateUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{7}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CreateUserRequest) GetEmail() string {
@@ -794,7 +887,7 @@ type CreateUserResponse struct {
 
 func (x *CreateUserResponse) Reset() {
 	*x = CreateUserResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[8]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -806,7 +899,7 @@ func (x *CreateUserResponse) String() string {
 func (*CreateUserResponse) ProtoMessage() {}
 
 func (x *CreateUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[8]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -819,7 +912,7 @@ func (x *CreateUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUserResponse.ProtoReflect.Descriptor instead.
 func (*CreateUserResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{8}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CreateUserResponse) GetUser() *User {
@@ -870,7 +963,7 @@ type UpdateUserRequest struct {
 
 func (x *UpdateUserRequest) Reset() {
 	*x = UpdateUserRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[9]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -882,7 +975,7 @@ func (x *UpdateUserRequest) String() string {
 func (*UpdateUserRequest) ProtoMessage() {}
 
 func (x *UpdateUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[9]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -895,7 +988,7 @@ func (x *UpdateUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateUserRequest.ProtoReflect.Descriptor instead.
 func (*UpdateUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{9}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UpdateUserRequest) GetId() string {
@@ -970,7 +1063,7 @@ type ActivateUserRequest struct {
 
 func (x *ActivateUserRequest) Reset() {
 	*x = ActivateUserRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[10]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1075,7 @@ func (x *ActivateUserRequest) String() string {
 func (*ActivateUserRequest) ProtoMessage() {}
 
 func (x *ActivateUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[10]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1088,7 @@ func (x *ActivateUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivateUserRequest.ProtoReflect.Descriptor instead.
 func (*ActivateUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{10}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ActivateUserRequest) GetId() string {
@@ -1021,7 +1114,7 @@ type DeactivateUserRequest struct {
 
 func (x *DeactivateUserRequest) Reset() {
 	*x = DeactivateUserRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[11]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1033,7 +1126,7 @@ func (x *DeactivateUserRequest) String() string {
 func (*DeactivateUserRequest) ProtoMessage() {}
 
 func (x *DeactivateUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[11]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1046,7 +1139,7 @@ func (x *DeactivateUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeactivateUserRequest.ProtoReflect.Descriptor instead.
 func (*DeactivateUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{11}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DeactivateUserRequest) GetId() string {
@@ -1079,7 +1172,7 @@ type EraseUserRequest struct {
 
 func (x *EraseUserRequest) Reset() {
 	*x = EraseUserRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[12]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1091,7 +1184,7 @@ func (x *EraseUserRequest) String() string {
 func (*EraseUserRequest) ProtoMessage() {}
 
 func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[12]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1104,7 +1197,7 @@ func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserRequest.ProtoReflect.Descriptor instead.
 func (*EraseUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{12}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *EraseUserRequest) GetId() string {
@@ -1125,7 +1218,7 @@ type PreviewDeactivationRequest struct {
 
 func (x *PreviewDeactivationRequest) Reset() {
 	*x = PreviewDeactivationRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[13]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1137,7 +1230,7 @@ func (x *PreviewDeactivationRequest) String() string {
 func (*PreviewDeactivationRequest) ProtoMessage() {}
 
 func (x *PreviewDeactivationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[13]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1150,7 +1243,7 @@ func (x *PreviewDeactivationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewDeactivationRequest.ProtoReflect.Descriptor instead.
 func (*PreviewDeactivationRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{13}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PreviewDeactivationRequest) GetId() string {
@@ -1188,7 +1281,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[14]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1200,7 +1293,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[14]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1213,7 +1306,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{14}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PreviewResponse) GetEffects() []*Effect {
@@ -1253,7 +1346,7 @@ type ResendInvitationRequest struct {
 
 func (x *ResendInvitationRequest) Reset() {
 	*x = ResendInvitationRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[15]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1265,7 +1358,7 @@ func (x *ResendInvitationRequest) String() string {
 func (*ResendInvitationRequest) ProtoMessage() {}
 
 func (x *ResendInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[15]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1278,7 +1371,7 @@ func (x *ResendInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResendInvitationRequest.ProtoReflect.Descriptor instead.
 func (*ResendInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{15}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ResendInvitationRequest) GetId() string {
@@ -1334,7 +1427,7 @@ type ImportUsersRequest struct {
 
 func (x *ImportUsersRequest) Reset() {
 	*x = ImportUsersRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[16]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1439,7 @@ func (x *ImportUsersRequest) String() string {
 func (*ImportUsersRequest) ProtoMessage() {}
 
 func (x *ImportUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[16]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1452,7 @@ func (x *ImportUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUsersRequest.ProtoReflect.Descriptor instead.
 func (*ImportUsersRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{16}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ImportUsersRequest) GetCsv() string {
@@ -1448,7 +1541,7 @@ type ReadUserFileRequest struct {
 
 func (x *ReadUserFileRequest) Reset() {
 	*x = ReadUserFileRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[17]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1460,7 +1553,7 @@ func (x *ReadUserFileRequest) String() string {
 func (*ReadUserFileRequest) ProtoMessage() {}
 
 func (x *ReadUserFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[17]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1473,7 +1566,7 @@ func (x *ReadUserFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadUserFileRequest.ProtoReflect.Descriptor instead.
 func (*ReadUserFileRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{17}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReadUserFileRequest) GetFile() []byte {
@@ -1499,7 +1592,7 @@ type ReadUserFileResponse struct {
 
 func (x *ReadUserFileResponse) Reset() {
 	*x = ReadUserFileResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[18]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1511,7 +1604,7 @@ func (x *ReadUserFileResponse) String() string {
 func (*ReadUserFileResponse) ProtoMessage() {}
 
 func (x *ReadUserFileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[18]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1524,7 +1617,7 @@ func (x *ReadUserFileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadUserFileResponse.ProtoReflect.Descriptor instead.
 func (*ReadUserFileResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{18}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReadUserFileResponse) GetEncoding() string {
@@ -1591,7 +1684,7 @@ type UserFileColumn struct {
 
 func (x *UserFileColumn) Reset() {
 	*x = UserFileColumn{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[19]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1603,7 +1696,7 @@ func (x *UserFileColumn) String() string {
 func (*UserFileColumn) ProtoMessage() {}
 
 func (x *UserFileColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[19]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1616,7 +1709,7 @@ func (x *UserFileColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserFileColumn.ProtoReflect.Descriptor instead.
 func (*UserFileColumn) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{19}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *UserFileColumn) GetName() string {
@@ -1672,7 +1765,7 @@ type ImportUsersResponse struct {
 
 func (x *ImportUsersResponse) Reset() {
 	*x = ImportUsersResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[20]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1684,7 +1777,7 @@ func (x *ImportUsersResponse) String() string {
 func (*ImportUsersResponse) ProtoMessage() {}
 
 func (x *ImportUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[20]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1697,7 +1790,7 @@ func (x *ImportUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUsersResponse.ProtoReflect.Descriptor instead.
 func (*ImportUsersResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{20}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ImportUsersResponse) GetRows() []*ImportRow {
@@ -1811,7 +1904,7 @@ type ImportRow struct {
 
 func (x *ImportRow) Reset() {
 	*x = ImportRow{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[21]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1823,7 +1916,7 @@ func (x *ImportRow) String() string {
 func (*ImportRow) ProtoMessage() {}
 
 func (x *ImportRow) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[21]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1836,7 +1929,7 @@ func (x *ImportRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportRow.ProtoReflect.Descriptor instead.
 func (*ImportRow) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{21}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ImportRow) GetLine() uint32 {
@@ -1978,14 +2071,15 @@ type ExportUsersRequest struct {
 	State         UserState              `protobuf:"varint,2,opt,name=state,proto3,enum=pemba.portal.v1.UserState" json:"state,omitempty"`
 	Service       Service                `protobuf:"varint,3,opt,name=service,proto3,enum=pemba.portal.v1.Service" json:"service,omitempty"`
 	Role          string                 `protobuf:"bytes,4,opt,name=role,proto3" json:"role,omitempty"`
-	Indirect      bool                   `protobuf:"varint,5,opt,name=indirect,proto3" json:"indirect,omitempty"` // as in ListUsersRequest
+	Indirect      bool                   `protobuf:"varint,5,opt,name=indirect,proto3" json:"indirect,omitempty"`                        // as in ListUsersRequest
+	DirectOnly    bool                   `protobuf:"varint,26,opt,name=direct_only,json=directOnly,proto3" json:"direct_only,omitempty"` // as in ListUsersRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExportUsersRequest) Reset() {
 	*x = ExportUsersRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[22]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1997,7 +2091,7 @@ func (x *ExportUsersRequest) String() string {
 func (*ExportUsersRequest) ProtoMessage() {}
 
 func (x *ExportUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[22]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2010,7 +2104,7 @@ func (x *ExportUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportUsersRequest.ProtoReflect.Descriptor instead.
 func (*ExportUsersRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{22}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ExportUsersRequest) GetSearch() string {
@@ -2048,6 +2142,13 @@ func (x *ExportUsersRequest) GetIndirect() bool {
 	return false
 }
 
+func (x *ExportUsersRequest) GetDirectOnly() bool {
+	if x != nil {
+		return x.DirectOnly
+	}
+	return false
+}
+
 type ExportUsersResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Csv           string                 `protobuf:"bytes,1,opt,name=csv,proto3" json:"csv,omitempty"` // a part of the file, cut at the end of a line
@@ -2057,7 +2158,7 @@ type ExportUsersResponse struct {
 
 func (x *ExportUsersResponse) Reset() {
 	*x = ExportUsersResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[23]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2069,7 +2170,7 @@ func (x *ExportUsersResponse) String() string {
 func (*ExportUsersResponse) ProtoMessage() {}
 
 func (x *ExportUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[23]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2082,7 +2183,7 @@ func (x *ExportUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportUsersResponse.ProtoReflect.Descriptor instead.
 func (*ExportUsersResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{23}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ExportUsersResponse) GetCsv() string {
@@ -2106,7 +2207,7 @@ type ListUsersByRoleRequest struct {
 
 func (x *ListUsersByRoleRequest) Reset() {
 	*x = ListUsersByRoleRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[24]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2118,7 +2219,7 @@ func (x *ListUsersByRoleRequest) String() string {
 func (*ListUsersByRoleRequest) ProtoMessage() {}
 
 func (x *ListUsersByRoleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[24]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2131,7 +2232,7 @@ func (x *ListUsersByRoleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersByRoleRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersByRoleRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{24}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListUsersByRoleRequest) GetPaging() *Paging {
@@ -2175,7 +2276,7 @@ type RoleHolder struct {
 
 func (x *RoleHolder) Reset() {
 	*x = RoleHolder{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[25]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2187,7 +2288,7 @@ func (x *RoleHolder) String() string {
 func (*RoleHolder) ProtoMessage() {}
 
 func (x *RoleHolder) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[25]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2200,7 +2301,7 @@ func (x *RoleHolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleHolder.ProtoReflect.Descriptor instead.
 func (*RoleHolder) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{25}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RoleHolder) GetPerson() *Person {
@@ -2248,7 +2349,7 @@ type ListUsersByRoleResponse struct {
 
 func (x *ListUsersByRoleResponse) Reset() {
 	*x = ListUsersByRoleResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[26]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2260,7 +2361,7 @@ func (x *ListUsersByRoleResponse) String() string {
 func (*ListUsersByRoleResponse) ProtoMessage() {}
 
 func (x *ListUsersByRoleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[26]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2273,7 +2374,7 @@ func (x *ListUsersByRoleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersByRoleResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersByRoleResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{26}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListUsersByRoleResponse) GetHolders() []*RoleHolder {
@@ -2299,7 +2400,7 @@ type GetUserAccessRequest struct {
 
 func (x *GetUserAccessRequest) Reset() {
 	*x = GetUserAccessRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[27]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2311,7 +2412,7 @@ func (x *GetUserAccessRequest) String() string {
 func (*GetUserAccessRequest) ProtoMessage() {}
 
 func (x *GetUserAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[27]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2324,7 +2425,7 @@ func (x *GetUserAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserAccessRequest.ProtoReflect.Descriptor instead.
 func (*GetUserAccessRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{27}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetUserAccessRequest) GetId() string {
@@ -2354,7 +2455,7 @@ type AccessLine struct {
 
 func (x *AccessLine) Reset() {
 	*x = AccessLine{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[28]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2366,7 +2467,7 @@ func (x *AccessLine) String() string {
 func (*AccessLine) ProtoMessage() {}
 
 func (x *AccessLine) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[28]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2379,7 +2480,7 @@ func (x *AccessLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessLine.ProtoReflect.Descriptor instead.
 func (*AccessLine) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{28}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AccessLine) GetResource() string {
@@ -2470,7 +2571,7 @@ type GetUserAccessResponse struct {
 
 func (x *GetUserAccessResponse) Reset() {
 	*x = GetUserAccessResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[29]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2482,7 +2583,7 @@ func (x *GetUserAccessResponse) String() string {
 func (*GetUserAccessResponse) ProtoMessage() {}
 
 func (x *GetUserAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[29]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2495,7 +2596,7 @@ func (x *GetUserAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserAccessResponse.ProtoReflect.Descriptor instead.
 func (*GetUserAccessResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{29}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetUserAccessResponse) GetLines() []*AccessLine {
@@ -2528,7 +2629,7 @@ type ListUserSessionsRequest struct {
 
 func (x *ListUserSessionsRequest) Reset() {
 	*x = ListUserSessionsRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[30]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2540,7 +2641,7 @@ func (x *ListUserSessionsRequest) String() string {
 func (*ListUserSessionsRequest) ProtoMessage() {}
 
 func (x *ListUserSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[30]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2553,7 +2654,7 @@ func (x *ListUserSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUserSessionsRequest.ProtoReflect.Descriptor instead.
 func (*ListUserSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{30}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListUserSessionsRequest) GetId() string {
@@ -2573,7 +2674,7 @@ type EndUserSessionsRequest struct {
 
 func (x *EndUserSessionsRequest) Reset() {
 	*x = EndUserSessionsRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[31]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2585,7 +2686,7 @@ func (x *EndUserSessionsRequest) String() string {
 func (*EndUserSessionsRequest) ProtoMessage() {}
 
 func (x *EndUserSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[31]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2598,7 +2699,7 @@ func (x *EndUserSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndUserSessionsRequest.ProtoReflect.Descriptor instead.
 func (*EndUserSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{31}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *EndUserSessionsRequest) GetId() string {
@@ -2623,7 +2724,7 @@ type ListAdministratorsRequest struct {
 
 func (x *ListAdministratorsRequest) Reset() {
 	*x = ListAdministratorsRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[32]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2635,7 +2736,7 @@ func (x *ListAdministratorsRequest) String() string {
 func (*ListAdministratorsRequest) ProtoMessage() {}
 
 func (x *ListAdministratorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[32]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2648,7 +2749,7 @@ func (x *ListAdministratorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAdministratorsRequest.ProtoReflect.Descriptor instead.
 func (*ListAdministratorsRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{32}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{33}
 }
 
 type ListAdministratorsResponse struct {
@@ -2663,7 +2764,7 @@ type ListAdministratorsResponse struct {
 
 func (x *ListAdministratorsResponse) Reset() {
 	*x = ListAdministratorsResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[33]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2675,7 +2776,7 @@ func (x *ListAdministratorsResponse) String() string {
 func (*ListAdministratorsResponse) ProtoMessage() {}
 
 func (x *ListAdministratorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[33]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2688,7 +2789,7 @@ func (x *ListAdministratorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAdministratorsResponse.ProtoReflect.Descriptor instead.
 func (*ListAdministratorsResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{33}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListAdministratorsResponse) GetAdministrators() []*User {
@@ -2721,7 +2822,7 @@ type IncludeAdministratorRequest struct {
 
 func (x *IncludeAdministratorRequest) Reset() {
 	*x = IncludeAdministratorRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[34]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2733,7 +2834,7 @@ func (x *IncludeAdministratorRequest) String() string {
 func (*IncludeAdministratorRequest) ProtoMessage() {}
 
 func (x *IncludeAdministratorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[34]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2746,7 +2847,7 @@ func (x *IncludeAdministratorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncludeAdministratorRequest.ProtoReflect.Descriptor instead.
 func (*IncludeAdministratorRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{34}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *IncludeAdministratorRequest) GetUserId() string {
@@ -2765,7 +2866,7 @@ type RemoveAdministratorRequest struct {
 
 func (x *RemoveAdministratorRequest) Reset() {
 	*x = RemoveAdministratorRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[35]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2777,7 +2878,7 @@ func (x *RemoveAdministratorRequest) String() string {
 func (*RemoveAdministratorRequest) ProtoMessage() {}
 
 func (x *RemoveAdministratorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[35]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2790,7 +2891,7 @@ func (x *RemoveAdministratorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAdministratorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveAdministratorRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{35}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RemoveAdministratorRequest) GetUserId() string {
@@ -2808,7 +2909,7 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\x11UnlinkUserRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\")\n" +
 	"\x17ResetUserFactorsRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"\xfd\x04\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\xb9\x05\n" +
 	"\x04User\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05email\x18\x02 \x01(\tR\x05email\x12\x1d\n" +
@@ -2830,7 +2931,15 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\rsecond_factor\x18\x0f \x01(\bR\fsecondFactor\x12\x18\n" +
 	"\aerasing\x18\x10 \x01(\bR\aerasing\x12\x18\n" +
 	"\adeleted\x18\x11 \x01(\bR\adeleted\x12\x16\n" +
-	"\x06linked\x18\x12 \x01(\bR\x06linked\"\x87\x02\n" +
+	"\x06linked\x18\x12 \x01(\bR\x06linked\x12:\n" +
+	"\n" +
+	"inclusions\x18' \x03(\v2\x1a.pemba.portal.v1.InclusionR\n" +
+	"inclusions\"\xaa\x01\n" +
+	"\tInclusion\x122\n" +
+	"\aservice\x18\x01 \x01(\x0e2\x18.pemba.portal.v1.ServiceR\aservice\x12\x16\n" +
+	"\x06direct\x18\x02 \x01(\bR\x06direct\x12/\n" +
+	"\x06groups\x18\x03 \x03(\v2\x17.pemba.portal.v1.MemberR\x06groups\x12 \n" +
+	"\vdescription\x18\x04 \x01(\tR\vdescription\"\xa8\x02\n" +
 	"\x10ListUsersRequest\x12/\n" +
 	"\x06paging\x18\x01 \x01(\v2\x17.pemba.portal.v1.PagingR\x06paging\x12\x16\n" +
 	"\x06search\x18\x02 \x01(\tR\x06search\x120\n" +
@@ -2838,7 +2947,9 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\aservice\x18\x04 \x01(\x0e2\x18.pemba.portal.v1.ServiceR\aservice\x12\x12\n" +
 	"\x04role\x18\x05 \x01(\tR\x04role\x12\x14\n" +
 	"\x05order\x18\x06 \x01(\tR\x05order\x12\x1a\n" +
-	"\bindirect\x18\a \x01(\bR\bindirect\"k\n" +
+	"\bindirect\x18\a \x01(\bR\bindirect\x12\x1f\n" +
+	"\vdirect_only\x18\x1c \x01(\bR\n" +
+	"directOnly\"k\n" +
 	"\x11ListUsersResponse\x12+\n" +
 	"\x05users\x18\x01 \x03(\v2\x15.pemba.portal.v1.UserR\x05users\x12)\n" +
 	"\x04page\x18\x02 \x01(\v2\x15.pemba.portal.v1.PageR\x04page\"<\n" +
@@ -2984,13 +3095,15 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\x0eRESULT_CREATED\x10\x01\x12\x12\n" +
 	"\x0eRESULT_CHANGED\x10\x02\x12\x14\n" +
 	"\x10RESULT_UNCHANGED\x10\x03\x12\x10\n" +
-	"\fRESULT_ERROR\x10\x04\"\xc2\x01\n" +
+	"\fRESULT_ERROR\x10\x04\"\xe3\x01\n" +
 	"\x12ExportUsersRequest\x12\x16\n" +
 	"\x06search\x18\x01 \x01(\tR\x06search\x120\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1a.pemba.portal.v1.UserStateR\x05state\x122\n" +
 	"\aservice\x18\x03 \x01(\x0e2\x18.pemba.portal.v1.ServiceR\aservice\x12\x12\n" +
 	"\x04role\x18\x04 \x01(\tR\x04role\x12\x1a\n" +
-	"\bindirect\x18\x05 \x01(\bR\bindirect\"'\n" +
+	"\bindirect\x18\x05 \x01(\bR\bindirect\x12\x1f\n" +
+	"\vdirect_only\x18\x1a \x01(\bR\n" +
+	"directOnly\"'\n" +
 	"\x13ExportUsersResponse\x12\x10\n" +
 	"\x03csv\x18\x01 \x01(\tR\x03csv\"\xa9\x01\n" +
 	"\x16ListUsersByRoleRequest\x12/\n" +
@@ -3088,152 +3201,156 @@ func file_pemba_portal_v1_people_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_portal_v1_people_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_pemba_portal_v1_people_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_pemba_portal_v1_people_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_pemba_portal_v1_people_proto_goTypes = []any{
 	(UserState)(0),                      // 0: pemba.portal.v1.UserState
 	(ImportRow_Result)(0),               // 1: pemba.portal.v1.ImportRow.Result
 	(*UnlinkUserRequest)(nil),           // 2: pemba.portal.v1.UnlinkUserRequest
 	(*ResetUserFactorsRequest)(nil),     // 3: pemba.portal.v1.ResetUserFactorsRequest
 	(*User)(nil),                        // 4: pemba.portal.v1.User
-	(*ListUsersRequest)(nil),            // 5: pemba.portal.v1.ListUsersRequest
-	(*ListUsersResponse)(nil),           // 6: pemba.portal.v1.ListUsersResponse
-	(*GetUserRequest)(nil),              // 7: pemba.portal.v1.GetUserRequest
-	(*GetUserResponse)(nil),             // 8: pemba.portal.v1.GetUserResponse
-	(*CreateUserRequest)(nil),           // 9: pemba.portal.v1.CreateUserRequest
-	(*CreateUserResponse)(nil),          // 10: pemba.portal.v1.CreateUserResponse
-	(*UpdateUserRequest)(nil),           // 11: pemba.portal.v1.UpdateUserRequest
-	(*ActivateUserRequest)(nil),         // 12: pemba.portal.v1.ActivateUserRequest
-	(*DeactivateUserRequest)(nil),       // 13: pemba.portal.v1.DeactivateUserRequest
-	(*EraseUserRequest)(nil),            // 14: pemba.portal.v1.EraseUserRequest
-	(*PreviewDeactivationRequest)(nil),  // 15: pemba.portal.v1.PreviewDeactivationRequest
-	(*PreviewResponse)(nil),             // 16: pemba.portal.v1.PreviewResponse
-	(*ResendInvitationRequest)(nil),     // 17: pemba.portal.v1.ResendInvitationRequest
-	(*ImportUsersRequest)(nil),          // 18: pemba.portal.v1.ImportUsersRequest
-	(*ReadUserFileRequest)(nil),         // 19: pemba.portal.v1.ReadUserFileRequest
-	(*ReadUserFileResponse)(nil),        // 20: pemba.portal.v1.ReadUserFileResponse
-	(*UserFileColumn)(nil),              // 21: pemba.portal.v1.UserFileColumn
-	(*ImportUsersResponse)(nil),         // 22: pemba.portal.v1.ImportUsersResponse
-	(*ImportRow)(nil),                   // 23: pemba.portal.v1.ImportRow
-	(*ExportUsersRequest)(nil),          // 24: pemba.portal.v1.ExportUsersRequest
-	(*ExportUsersResponse)(nil),         // 25: pemba.portal.v1.ExportUsersResponse
-	(*ListUsersByRoleRequest)(nil),      // 26: pemba.portal.v1.ListUsersByRoleRequest
-	(*RoleHolder)(nil),                  // 27: pemba.portal.v1.RoleHolder
-	(*ListUsersByRoleResponse)(nil),     // 28: pemba.portal.v1.ListUsersByRoleResponse
-	(*GetUserAccessRequest)(nil),        // 29: pemba.portal.v1.GetUserAccessRequest
-	(*AccessLine)(nil),                  // 30: pemba.portal.v1.AccessLine
-	(*GetUserAccessResponse)(nil),       // 31: pemba.portal.v1.GetUserAccessResponse
-	(*ListUserSessionsRequest)(nil),     // 32: pemba.portal.v1.ListUserSessionsRequest
-	(*EndUserSessionsRequest)(nil),      // 33: pemba.portal.v1.EndUserSessionsRequest
-	(*ListAdministratorsRequest)(nil),   // 34: pemba.portal.v1.ListAdministratorsRequest
-	(*ListAdministratorsResponse)(nil),  // 35: pemba.portal.v1.ListAdministratorsResponse
-	(*IncludeAdministratorRequest)(nil), // 36: pemba.portal.v1.IncludeAdministratorRequest
-	(*RemoveAdministratorRequest)(nil),  // 37: pemba.portal.v1.RemoveAdministratorRequest
-	nil,                                 // 38: pemba.portal.v1.ImportUsersRequest.ColumnsEntry
-	nil,                                 // 39: pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntry
-	nil,                                 // 40: pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntry
-	(*timestamppb.Timestamp)(nil),       // 41: google.protobuf.Timestamp
-	(Service)(0),                        // 42: pemba.portal.v1.Service
-	(*Person)(nil),                      // 43: pemba.portal.v1.Person
-	(*Paging)(nil),                      // 44: pemba.portal.v1.Paging
-	(*Page)(nil),                        // 45: pemba.portal.v1.Page
-	(*v1.ZedToken)(nil),                 // 46: authzed.api.v1.ZedToken
-	(*Effect)(nil),                      // 47: pemba.portal.v1.Effect
-	(*Succession)(nil),                  // 48: pemba.portal.v1.Succession
-	(*Member)(nil),                      // 49: pemba.portal.v1.Member
-	(*Step)(nil),                        // 50: pemba.portal.v1.Step
-	(*Written)(nil),                     // 51: pemba.portal.v1.Written
-	(*ListSessionsResponse)(nil),        // 52: pemba.portal.v1.ListSessionsResponse
+	(*Inclusion)(nil),                   // 5: pemba.portal.v1.Inclusion
+	(*ListUsersRequest)(nil),            // 6: pemba.portal.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),           // 7: pemba.portal.v1.ListUsersResponse
+	(*GetUserRequest)(nil),              // 8: pemba.portal.v1.GetUserRequest
+	(*GetUserResponse)(nil),             // 9: pemba.portal.v1.GetUserResponse
+	(*CreateUserRequest)(nil),           // 10: pemba.portal.v1.CreateUserRequest
+	(*CreateUserResponse)(nil),          // 11: pemba.portal.v1.CreateUserResponse
+	(*UpdateUserRequest)(nil),           // 12: pemba.portal.v1.UpdateUserRequest
+	(*ActivateUserRequest)(nil),         // 13: pemba.portal.v1.ActivateUserRequest
+	(*DeactivateUserRequest)(nil),       // 14: pemba.portal.v1.DeactivateUserRequest
+	(*EraseUserRequest)(nil),            // 15: pemba.portal.v1.EraseUserRequest
+	(*PreviewDeactivationRequest)(nil),  // 16: pemba.portal.v1.PreviewDeactivationRequest
+	(*PreviewResponse)(nil),             // 17: pemba.portal.v1.PreviewResponse
+	(*ResendInvitationRequest)(nil),     // 18: pemba.portal.v1.ResendInvitationRequest
+	(*ImportUsersRequest)(nil),          // 19: pemba.portal.v1.ImportUsersRequest
+	(*ReadUserFileRequest)(nil),         // 20: pemba.portal.v1.ReadUserFileRequest
+	(*ReadUserFileResponse)(nil),        // 21: pemba.portal.v1.ReadUserFileResponse
+	(*UserFileColumn)(nil),              // 22: pemba.portal.v1.UserFileColumn
+	(*ImportUsersResponse)(nil),         // 23: pemba.portal.v1.ImportUsersResponse
+	(*ImportRow)(nil),                   // 24: pemba.portal.v1.ImportRow
+	(*ExportUsersRequest)(nil),          // 25: pemba.portal.v1.ExportUsersRequest
+	(*ExportUsersResponse)(nil),         // 26: pemba.portal.v1.ExportUsersResponse
+	(*ListUsersByRoleRequest)(nil),      // 27: pemba.portal.v1.ListUsersByRoleRequest
+	(*RoleHolder)(nil),                  // 28: pemba.portal.v1.RoleHolder
+	(*ListUsersByRoleResponse)(nil),     // 29: pemba.portal.v1.ListUsersByRoleResponse
+	(*GetUserAccessRequest)(nil),        // 30: pemba.portal.v1.GetUserAccessRequest
+	(*AccessLine)(nil),                  // 31: pemba.portal.v1.AccessLine
+	(*GetUserAccessResponse)(nil),       // 32: pemba.portal.v1.GetUserAccessResponse
+	(*ListUserSessionsRequest)(nil),     // 33: pemba.portal.v1.ListUserSessionsRequest
+	(*EndUserSessionsRequest)(nil),      // 34: pemba.portal.v1.EndUserSessionsRequest
+	(*ListAdministratorsRequest)(nil),   // 35: pemba.portal.v1.ListAdministratorsRequest
+	(*ListAdministratorsResponse)(nil),  // 36: pemba.portal.v1.ListAdministratorsResponse
+	(*IncludeAdministratorRequest)(nil), // 37: pemba.portal.v1.IncludeAdministratorRequest
+	(*RemoveAdministratorRequest)(nil),  // 38: pemba.portal.v1.RemoveAdministratorRequest
+	nil,                                 // 39: pemba.portal.v1.ImportUsersRequest.ColumnsEntry
+	nil,                                 // 40: pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntry
+	nil,                                 // 41: pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntry
+	(*timestamppb.Timestamp)(nil),       // 42: google.protobuf.Timestamp
+	(Service)(0),                        // 43: pemba.portal.v1.Service
+	(*Person)(nil),                      // 44: pemba.portal.v1.Person
+	(*Member)(nil),                      // 45: pemba.portal.v1.Member
+	(*Paging)(nil),                      // 46: pemba.portal.v1.Paging
+	(*Page)(nil),                        // 47: pemba.portal.v1.Page
+	(*v1.ZedToken)(nil),                 // 48: authzed.api.v1.ZedToken
+	(*Effect)(nil),                      // 49: pemba.portal.v1.Effect
+	(*Succession)(nil),                  // 50: pemba.portal.v1.Succession
+	(*Step)(nil),                        // 51: pemba.portal.v1.Step
+	(*Written)(nil),                     // 52: pemba.portal.v1.Written
+	(*ListSessionsResponse)(nil),        // 53: pemba.portal.v1.ListSessionsResponse
 }
 var file_pemba_portal_v1_people_proto_depIdxs = []int32{
 	0,  // 0: pemba.portal.v1.User.state:type_name -> pemba.portal.v1.UserState
-	41, // 1: pemba.portal.v1.User.created_at:type_name -> google.protobuf.Timestamp
-	41, // 2: pemba.portal.v1.User.seen_at:type_name -> google.protobuf.Timestamp
-	42, // 3: pemba.portal.v1.User.services:type_name -> pemba.portal.v1.Service
-	43, // 4: pemba.portal.v1.User.manager:type_name -> pemba.portal.v1.Person
-	44, // 5: pemba.portal.v1.ListUsersRequest.paging:type_name -> pemba.portal.v1.Paging
-	0,  // 6: pemba.portal.v1.ListUsersRequest.state:type_name -> pemba.portal.v1.UserState
-	42, // 7: pemba.portal.v1.ListUsersRequest.service:type_name -> pemba.portal.v1.Service
-	4,  // 8: pemba.portal.v1.ListUsersResponse.users:type_name -> pemba.portal.v1.User
-	45, // 9: pemba.portal.v1.ListUsersResponse.page:type_name -> pemba.portal.v1.Page
-	4,  // 10: pemba.portal.v1.GetUserResponse.user:type_name -> pemba.portal.v1.User
-	46, // 11: pemba.portal.v1.GetUserResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	4,  // 12: pemba.portal.v1.CreateUserResponse.user:type_name -> pemba.portal.v1.User
-	46, // 13: pemba.portal.v1.CreateUserResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	47, // 14: pemba.portal.v1.PreviewResponse.effects:type_name -> pemba.portal.v1.Effect
-	46, // 15: pemba.portal.v1.PreviewResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	48, // 16: pemba.portal.v1.PreviewResponse.successions:type_name -> pemba.portal.v1.Succession
-	38, // 17: pemba.portal.v1.ImportUsersRequest.columns:type_name -> pemba.portal.v1.ImportUsersRequest.ColumnsEntry
-	39, // 18: pemba.portal.v1.ImportUsersRequest.guessed_columns:type_name -> pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntry
-	21, // 19: pemba.portal.v1.ReadUserFileResponse.columns:type_name -> pemba.portal.v1.UserFileColumn
-	23, // 20: pemba.portal.v1.ImportUsersResponse.rows:type_name -> pemba.portal.v1.ImportRow
-	46, // 21: pemba.portal.v1.ImportUsersResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	47, // 22: pemba.portal.v1.ImportUsersResponse.effects:type_name -> pemba.portal.v1.Effect
-	40, // 23: pemba.portal.v1.ImportUsersResponse.reactivating_columns:type_name -> pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntry
-	1,  // 24: pemba.portal.v1.ImportRow.result:type_name -> pemba.portal.v1.ImportRow.Result
-	0,  // 25: pemba.portal.v1.ExportUsersRequest.state:type_name -> pemba.portal.v1.UserState
-	42, // 26: pemba.portal.v1.ExportUsersRequest.service:type_name -> pemba.portal.v1.Service
-	44, // 27: pemba.portal.v1.ListUsersByRoleRequest.paging:type_name -> pemba.portal.v1.Paging
-	42, // 28: pemba.portal.v1.ListUsersByRoleRequest.service:type_name -> pemba.portal.v1.Service
-	43, // 29: pemba.portal.v1.RoleHolder.person:type_name -> pemba.portal.v1.Person
-	49, // 30: pemba.portal.v1.RoleHolder.through:type_name -> pemba.portal.v1.Member
-	27, // 31: pemba.portal.v1.ListUsersByRoleResponse.holders:type_name -> pemba.portal.v1.RoleHolder
-	45, // 32: pemba.portal.v1.ListUsersByRoleResponse.page:type_name -> pemba.portal.v1.Page
-	42, // 33: pemba.portal.v1.AccessLine.service:type_name -> pemba.portal.v1.Service
-	49, // 34: pemba.portal.v1.AccessLine.through:type_name -> pemba.portal.v1.Member
-	50, // 35: pemba.portal.v1.AccessLine.why:type_name -> pemba.portal.v1.Step
-	30, // 36: pemba.portal.v1.GetUserAccessResponse.lines:type_name -> pemba.portal.v1.AccessLine
-	46, // 37: pemba.portal.v1.GetUserAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	4,  // 38: pemba.portal.v1.ListAdministratorsResponse.administrators:type_name -> pemba.portal.v1.User
-	46, // 39: pemba.portal.v1.ListAdministratorsResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	5,  // 40: pemba.portal.v1.PeopleService.ListUsers:input_type -> pemba.portal.v1.ListUsersRequest
-	7,  // 41: pemba.portal.v1.PeopleService.GetUser:input_type -> pemba.portal.v1.GetUserRequest
-	9,  // 42: pemba.portal.v1.PeopleService.CreateUser:input_type -> pemba.portal.v1.CreateUserRequest
-	11, // 43: pemba.portal.v1.PeopleService.UpdateUser:input_type -> pemba.portal.v1.UpdateUserRequest
-	11, // 44: pemba.portal.v1.PeopleService.PreviewUpdate:input_type -> pemba.portal.v1.UpdateUserRequest
-	12, // 45: pemba.portal.v1.PeopleService.ActivateUser:input_type -> pemba.portal.v1.ActivateUserRequest
-	13, // 46: pemba.portal.v1.PeopleService.DeactivateUser:input_type -> pemba.portal.v1.DeactivateUserRequest
-	15, // 47: pemba.portal.v1.PeopleService.PreviewDeactivation:input_type -> pemba.portal.v1.PreviewDeactivationRequest
-	14, // 48: pemba.portal.v1.PeopleService.EraseUser:input_type -> pemba.portal.v1.EraseUserRequest
-	17, // 49: pemba.portal.v1.PeopleService.ResendInvitation:input_type -> pemba.portal.v1.ResendInvitationRequest
-	18, // 50: pemba.portal.v1.PeopleService.ImportUsers:input_type -> pemba.portal.v1.ImportUsersRequest
-	19, // 51: pemba.portal.v1.PeopleService.ReadUserFile:input_type -> pemba.portal.v1.ReadUserFileRequest
-	24, // 52: pemba.portal.v1.PeopleService.ExportUsers:input_type -> pemba.portal.v1.ExportUsersRequest
-	26, // 53: pemba.portal.v1.PeopleService.ListUsersByRole:input_type -> pemba.portal.v1.ListUsersByRoleRequest
-	29, // 54: pemba.portal.v1.PeopleService.GetUserAccess:input_type -> pemba.portal.v1.GetUserAccessRequest
-	32, // 55: pemba.portal.v1.PeopleService.ListUserSessions:input_type -> pemba.portal.v1.ListUserSessionsRequest
-	33, // 56: pemba.portal.v1.PeopleService.EndUserSessions:input_type -> pemba.portal.v1.EndUserSessionsRequest
-	34, // 57: pemba.portal.v1.PeopleService.ListAdministrators:input_type -> pemba.portal.v1.ListAdministratorsRequest
-	36, // 58: pemba.portal.v1.PeopleService.IncludeAdministrator:input_type -> pemba.portal.v1.IncludeAdministratorRequest
-	37, // 59: pemba.portal.v1.PeopleService.RemoveAdministrator:input_type -> pemba.portal.v1.RemoveAdministratorRequest
-	3,  // 60: pemba.portal.v1.PeopleService.ResetUserFactors:input_type -> pemba.portal.v1.ResetUserFactorsRequest
-	2,  // 61: pemba.portal.v1.PeopleService.UnlinkUser:input_type -> pemba.portal.v1.UnlinkUserRequest
-	6,  // 62: pemba.portal.v1.PeopleService.ListUsers:output_type -> pemba.portal.v1.ListUsersResponse
-	8,  // 63: pemba.portal.v1.PeopleService.GetUser:output_type -> pemba.portal.v1.GetUserResponse
-	10, // 64: pemba.portal.v1.PeopleService.CreateUser:output_type -> pemba.portal.v1.CreateUserResponse
-	51, // 65: pemba.portal.v1.PeopleService.UpdateUser:output_type -> pemba.portal.v1.Written
-	16, // 66: pemba.portal.v1.PeopleService.PreviewUpdate:output_type -> pemba.portal.v1.PreviewResponse
-	51, // 67: pemba.portal.v1.PeopleService.ActivateUser:output_type -> pemba.portal.v1.Written
-	51, // 68: pemba.portal.v1.PeopleService.DeactivateUser:output_type -> pemba.portal.v1.Written
-	16, // 69: pemba.portal.v1.PeopleService.PreviewDeactivation:output_type -> pemba.portal.v1.PreviewResponse
-	51, // 70: pemba.portal.v1.PeopleService.EraseUser:output_type -> pemba.portal.v1.Written
-	51, // 71: pemba.portal.v1.PeopleService.ResendInvitation:output_type -> pemba.portal.v1.Written
-	22, // 72: pemba.portal.v1.PeopleService.ImportUsers:output_type -> pemba.portal.v1.ImportUsersResponse
-	20, // 73: pemba.portal.v1.PeopleService.ReadUserFile:output_type -> pemba.portal.v1.ReadUserFileResponse
-	25, // 74: pemba.portal.v1.PeopleService.ExportUsers:output_type -> pemba.portal.v1.ExportUsersResponse
-	28, // 75: pemba.portal.v1.PeopleService.ListUsersByRole:output_type -> pemba.portal.v1.ListUsersByRoleResponse
-	31, // 76: pemba.portal.v1.PeopleService.GetUserAccess:output_type -> pemba.portal.v1.GetUserAccessResponse
-	52, // 77: pemba.portal.v1.PeopleService.ListUserSessions:output_type -> pemba.portal.v1.ListSessionsResponse
-	51, // 78: pemba.portal.v1.PeopleService.EndUserSessions:output_type -> pemba.portal.v1.Written
-	35, // 79: pemba.portal.v1.PeopleService.ListAdministrators:output_type -> pemba.portal.v1.ListAdministratorsResponse
-	51, // 80: pemba.portal.v1.PeopleService.IncludeAdministrator:output_type -> pemba.portal.v1.Written
-	51, // 81: pemba.portal.v1.PeopleService.RemoveAdministrator:output_type -> pemba.portal.v1.Written
-	51, // 82: pemba.portal.v1.PeopleService.ResetUserFactors:output_type -> pemba.portal.v1.Written
-	51, // 83: pemba.portal.v1.PeopleService.UnlinkUser:output_type -> pemba.portal.v1.Written
-	62, // [62:84] is the sub-list for method output_type
-	40, // [40:62] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	42, // 1: pemba.portal.v1.User.created_at:type_name -> google.protobuf.Timestamp
+	42, // 2: pemba.portal.v1.User.seen_at:type_name -> google.protobuf.Timestamp
+	43, // 3: pemba.portal.v1.User.services:type_name -> pemba.portal.v1.Service
+	44, // 4: pemba.portal.v1.User.manager:type_name -> pemba.portal.v1.Person
+	5,  // 5: pemba.portal.v1.User.inclusions:type_name -> pemba.portal.v1.Inclusion
+	43, // 6: pemba.portal.v1.Inclusion.service:type_name -> pemba.portal.v1.Service
+	45, // 7: pemba.portal.v1.Inclusion.groups:type_name -> pemba.portal.v1.Member
+	46, // 8: pemba.portal.v1.ListUsersRequest.paging:type_name -> pemba.portal.v1.Paging
+	0,  // 9: pemba.portal.v1.ListUsersRequest.state:type_name -> pemba.portal.v1.UserState
+	43, // 10: pemba.portal.v1.ListUsersRequest.service:type_name -> pemba.portal.v1.Service
+	4,  // 11: pemba.portal.v1.ListUsersResponse.users:type_name -> pemba.portal.v1.User
+	47, // 12: pemba.portal.v1.ListUsersResponse.page:type_name -> pemba.portal.v1.Page
+	4,  // 13: pemba.portal.v1.GetUserResponse.user:type_name -> pemba.portal.v1.User
+	48, // 14: pemba.portal.v1.GetUserResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	4,  // 15: pemba.portal.v1.CreateUserResponse.user:type_name -> pemba.portal.v1.User
+	48, // 16: pemba.portal.v1.CreateUserResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	49, // 17: pemba.portal.v1.PreviewResponse.effects:type_name -> pemba.portal.v1.Effect
+	48, // 18: pemba.portal.v1.PreviewResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	50, // 19: pemba.portal.v1.PreviewResponse.successions:type_name -> pemba.portal.v1.Succession
+	39, // 20: pemba.portal.v1.ImportUsersRequest.columns:type_name -> pemba.portal.v1.ImportUsersRequest.ColumnsEntry
+	40, // 21: pemba.portal.v1.ImportUsersRequest.guessed_columns:type_name -> pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntry
+	22, // 22: pemba.portal.v1.ReadUserFileResponse.columns:type_name -> pemba.portal.v1.UserFileColumn
+	24, // 23: pemba.portal.v1.ImportUsersResponse.rows:type_name -> pemba.portal.v1.ImportRow
+	48, // 24: pemba.portal.v1.ImportUsersResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	49, // 25: pemba.portal.v1.ImportUsersResponse.effects:type_name -> pemba.portal.v1.Effect
+	41, // 26: pemba.portal.v1.ImportUsersResponse.reactivating_columns:type_name -> pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntry
+	1,  // 27: pemba.portal.v1.ImportRow.result:type_name -> pemba.portal.v1.ImportRow.Result
+	0,  // 28: pemba.portal.v1.ExportUsersRequest.state:type_name -> pemba.portal.v1.UserState
+	43, // 29: pemba.portal.v1.ExportUsersRequest.service:type_name -> pemba.portal.v1.Service
+	46, // 30: pemba.portal.v1.ListUsersByRoleRequest.paging:type_name -> pemba.portal.v1.Paging
+	43, // 31: pemba.portal.v1.ListUsersByRoleRequest.service:type_name -> pemba.portal.v1.Service
+	44, // 32: pemba.portal.v1.RoleHolder.person:type_name -> pemba.portal.v1.Person
+	45, // 33: pemba.portal.v1.RoleHolder.through:type_name -> pemba.portal.v1.Member
+	28, // 34: pemba.portal.v1.ListUsersByRoleResponse.holders:type_name -> pemba.portal.v1.RoleHolder
+	47, // 35: pemba.portal.v1.ListUsersByRoleResponse.page:type_name -> pemba.portal.v1.Page
+	43, // 36: pemba.portal.v1.AccessLine.service:type_name -> pemba.portal.v1.Service
+	45, // 37: pemba.portal.v1.AccessLine.through:type_name -> pemba.portal.v1.Member
+	51, // 38: pemba.portal.v1.AccessLine.why:type_name -> pemba.portal.v1.Step
+	31, // 39: pemba.portal.v1.GetUserAccessResponse.lines:type_name -> pemba.portal.v1.AccessLine
+	48, // 40: pemba.portal.v1.GetUserAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	4,  // 41: pemba.portal.v1.ListAdministratorsResponse.administrators:type_name -> pemba.portal.v1.User
+	48, // 42: pemba.portal.v1.ListAdministratorsResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	6,  // 43: pemba.portal.v1.PeopleService.ListUsers:input_type -> pemba.portal.v1.ListUsersRequest
+	8,  // 44: pemba.portal.v1.PeopleService.GetUser:input_type -> pemba.portal.v1.GetUserRequest
+	10, // 45: pemba.portal.v1.PeopleService.CreateUser:input_type -> pemba.portal.v1.CreateUserRequest
+	12, // 46: pemba.portal.v1.PeopleService.UpdateUser:input_type -> pemba.portal.v1.UpdateUserRequest
+	12, // 47: pemba.portal.v1.PeopleService.PreviewUpdate:input_type -> pemba.portal.v1.UpdateUserRequest
+	13, // 48: pemba.portal.v1.PeopleService.ActivateUser:input_type -> pemba.portal.v1.ActivateUserRequest
+	14, // 49: pemba.portal.v1.PeopleService.DeactivateUser:input_type -> pemba.portal.v1.DeactivateUserRequest
+	16, // 50: pemba.portal.v1.PeopleService.PreviewDeactivation:input_type -> pemba.portal.v1.PreviewDeactivationRequest
+	15, // 51: pemba.portal.v1.PeopleService.EraseUser:input_type -> pemba.portal.v1.EraseUserRequest
+	18, // 52: pemba.portal.v1.PeopleService.ResendInvitation:input_type -> pemba.portal.v1.ResendInvitationRequest
+	19, // 53: pemba.portal.v1.PeopleService.ImportUsers:input_type -> pemba.portal.v1.ImportUsersRequest
+	20, // 54: pemba.portal.v1.PeopleService.ReadUserFile:input_type -> pemba.portal.v1.ReadUserFileRequest
+	25, // 55: pemba.portal.v1.PeopleService.ExportUsers:input_type -> pemba.portal.v1.ExportUsersRequest
+	27, // 56: pemba.portal.v1.PeopleService.ListUsersByRole:input_type -> pemba.portal.v1.ListUsersByRoleRequest
+	30, // 57: pemba.portal.v1.PeopleService.GetUserAccess:input_type -> pemba.portal.v1.GetUserAccessRequest
+	33, // 58: pemba.portal.v1.PeopleService.ListUserSessions:input_type -> pemba.portal.v1.ListUserSessionsRequest
+	34, // 59: pemba.portal.v1.PeopleService.EndUserSessions:input_type -> pemba.portal.v1.EndUserSessionsRequest
+	35, // 60: pemba.portal.v1.PeopleService.ListAdministrators:input_type -> pemba.portal.v1.ListAdministratorsRequest
+	37, // 61: pemba.portal.v1.PeopleService.IncludeAdministrator:input_type -> pemba.portal.v1.IncludeAdministratorRequest
+	38, // 62: pemba.portal.v1.PeopleService.RemoveAdministrator:input_type -> pemba.portal.v1.RemoveAdministratorRequest
+	3,  // 63: pemba.portal.v1.PeopleService.ResetUserFactors:input_type -> pemba.portal.v1.ResetUserFactorsRequest
+	2,  // 64: pemba.portal.v1.PeopleService.UnlinkUser:input_type -> pemba.portal.v1.UnlinkUserRequest
+	7,  // 65: pemba.portal.v1.PeopleService.ListUsers:output_type -> pemba.portal.v1.ListUsersResponse
+	9,  // 66: pemba.portal.v1.PeopleService.GetUser:output_type -> pemba.portal.v1.GetUserResponse
+	11, // 67: pemba.portal.v1.PeopleService.CreateUser:output_type -> pemba.portal.v1.CreateUserResponse
+	52, // 68: pemba.portal.v1.PeopleService.UpdateUser:output_type -> pemba.portal.v1.Written
+	17, // 69: pemba.portal.v1.PeopleService.PreviewUpdate:output_type -> pemba.portal.v1.PreviewResponse
+	52, // 70: pemba.portal.v1.PeopleService.ActivateUser:output_type -> pemba.portal.v1.Written
+	52, // 71: pemba.portal.v1.PeopleService.DeactivateUser:output_type -> pemba.portal.v1.Written
+	17, // 72: pemba.portal.v1.PeopleService.PreviewDeactivation:output_type -> pemba.portal.v1.PreviewResponse
+	52, // 73: pemba.portal.v1.PeopleService.EraseUser:output_type -> pemba.portal.v1.Written
+	52, // 74: pemba.portal.v1.PeopleService.ResendInvitation:output_type -> pemba.portal.v1.Written
+	23, // 75: pemba.portal.v1.PeopleService.ImportUsers:output_type -> pemba.portal.v1.ImportUsersResponse
+	21, // 76: pemba.portal.v1.PeopleService.ReadUserFile:output_type -> pemba.portal.v1.ReadUserFileResponse
+	26, // 77: pemba.portal.v1.PeopleService.ExportUsers:output_type -> pemba.portal.v1.ExportUsersResponse
+	29, // 78: pemba.portal.v1.PeopleService.ListUsersByRole:output_type -> pemba.portal.v1.ListUsersByRoleResponse
+	32, // 79: pemba.portal.v1.PeopleService.GetUserAccess:output_type -> pemba.portal.v1.GetUserAccessResponse
+	53, // 80: pemba.portal.v1.PeopleService.ListUserSessions:output_type -> pemba.portal.v1.ListSessionsResponse
+	52, // 81: pemba.portal.v1.PeopleService.EndUserSessions:output_type -> pemba.portal.v1.Written
+	36, // 82: pemba.portal.v1.PeopleService.ListAdministrators:output_type -> pemba.portal.v1.ListAdministratorsResponse
+	52, // 83: pemba.portal.v1.PeopleService.IncludeAdministrator:output_type -> pemba.portal.v1.Written
+	52, // 84: pemba.portal.v1.PeopleService.RemoveAdministrator:output_type -> pemba.portal.v1.Written
+	52, // 85: pemba.portal.v1.PeopleService.ResetUserFactors:output_type -> pemba.portal.v1.Written
+	52, // 86: pemba.portal.v1.PeopleService.UnlinkUser:output_type -> pemba.portal.v1.Written
+	65, // [65:87] is the sub-list for method output_type
+	43, // [43:65] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_pemba_portal_v1_people_proto_init() }
@@ -3243,14 +3360,14 @@ func file_pemba_portal_v1_people_proto_init() {
 	}
 	file_pemba_portal_v1_common_proto_init()
 	file_pemba_portal_v1_session_proto_init()
-	file_pemba_portal_v1_people_proto_msgTypes[9].OneofWrappers = []any{}
+	file_pemba_portal_v1_people_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_portal_v1_people_proto_rawDesc), len(file_pemba_portal_v1_people_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   39,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -96,7 +96,8 @@ type PeopleServiceClient interface {
 	// is recognized as. It writes nothing.
 	ReadUserFile(ctx context.Context, in *ReadUserFileRequest, opts ...grpc.CallOption) (*ReadUserFileResponse, error)
 	// ExportUsers streams users as a CSV file that is safe to open in a spreadsheet. It has
-	// the same filters as ListUsers.
+	// the same filters as ListUsers. With a service, it adds the column how_included, which
+	// ImportUsers ignores.
 	ExportUsers(ctx context.Context, in *ExportUsersRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportUsersResponse], error)
 	// ListUsersByRole returns who has a role, on what, and through which group. It needs
 	// view_users_by_role.
@@ -412,7 +413,8 @@ type PeopleServiceServer interface {
 	// is recognized as. It writes nothing.
 	ReadUserFile(context.Context, *ReadUserFileRequest) (*ReadUserFileResponse, error)
 	// ExportUsers streams users as a CSV file that is safe to open in a spreadsheet. It has
-	// the same filters as ListUsers.
+	// the same filters as ListUsers. With a service, it adds the column how_included, which
+	// ImportUsers ignores.
 	ExportUsers(*ExportUsersRequest, grpc.ServerStreamingServer[ExportUsersResponse]) error
 	// ListUsersByRole returns who has a role, on what, and through which group. It needs
 	// view_users_by_role.

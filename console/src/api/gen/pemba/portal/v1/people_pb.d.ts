@@ -123,8 +123,8 @@ export declare type User = Message<"pemba.portal.v1.User"> & {
   seenAt?: Timestamp;
 
   /**
-   * services are the services that the user is included in directly, not through a group
-   * or job title, unless the request sets indirect.
+   * services are the services that the user is included in directly, and through groups
+   * if the request counts them; see ListUsersRequest.indirect.
    *
    * @generated from field: repeated pemba.portal.v1.Service services = 11;
    */
@@ -182,6 +182,14 @@ export declare type User = Message<"pemba.portal.v1.User"> & {
    * @generated from field: bool linked = 18;
    */
   linked: boolean;
+
+  /**
+   * inclusions say how the user is included in each of services. They are set if the
+   * request counts groups.
+   *
+   * @generated from field: repeated pemba.portal.v1.Inclusion inclusions = 39;
+   */
+  inclusions: Inclusion[];
 };
 
 /**
@@ -239,8 +247,8 @@ export declare type UserJson = {
   seenAt?: TimestampJson;
 
   /**
-   * services are the services that the user is included in directly, not through a group
-   * or job title, unless the request sets indirect.
+   * services are the services that the user is included in directly, and through groups
+   * if the request counts them; see ListUsersRequest.indirect.
    *
    * @generated from field: repeated pemba.portal.v1.Service services = 11;
    */
@@ -298,6 +306,14 @@ export declare type UserJson = {
    * @generated from field: bool linked = 18;
    */
   linked?: boolean;
+
+  /**
+   * inclusions say how the user is included in each of services. They are set if the
+   * request counts groups.
+   *
+   * @generated from field: repeated pemba.portal.v1.Inclusion inclusions = 39;
+   */
+  inclusions?: InclusionJson[];
 };
 
 /**
@@ -305,6 +321,78 @@ export declare type UserJson = {
  * Use `create(UserSchema)` to create a new message.
  */
 export declare const UserSchema: GenMessage<User, {jsonType: UserJson}>;
+
+/**
+ * Inclusion is how a user is included in a service.
+ *
+ * @generated from message pemba.portal.v1.Inclusion
+ */
+export declare type Inclusion = Message<"pemba.portal.v1.Inclusion"> & {
+  /**
+   * @generated from field: pemba.portal.v1.Service service = 1;
+   */
+  service: Service;
+
+  /**
+   * @generated from field: bool direct = 2;
+   */
+  direct: boolean;
+
+  /**
+   * groups are the included groups that contain the user, also through nested groups or a
+   * job title.
+   *
+   * @generated from field: repeated pemba.portal.v1.Member groups = 3;
+   */
+  groups: Member[];
+
+  /**
+   * description says the same in words, with a shortest path from each group to the user:
+   * "directly, through Staff > Finance > job title Analyst". It names at most five ways.
+   *
+   * @generated from field: string description = 4;
+   */
+  description: string;
+};
+
+/**
+ * Inclusion is how a user is included in a service.
+ *
+ * @generated from message pemba.portal.v1.Inclusion
+ */
+export declare type InclusionJson = {
+  /**
+   * @generated from field: pemba.portal.v1.Service service = 1;
+   */
+  service?: ServiceJson;
+
+  /**
+   * @generated from field: bool direct = 2;
+   */
+  direct?: boolean;
+
+  /**
+   * groups are the included groups that contain the user, also through nested groups or a
+   * job title.
+   *
+   * @generated from field: repeated pemba.portal.v1.Member groups = 3;
+   */
+  groups?: MemberJson[];
+
+  /**
+   * description says the same in words, with a shortest path from each group to the user:
+   * "directly, through Staff > Finance > job title Analyst". It names at most five ways.
+   *
+   * @generated from field: string description = 4;
+   */
+  description?: string;
+};
+
+/**
+ * Describes the message pemba.portal.v1.Inclusion.
+ * Use `create(InclusionSchema)` to create a new message.
+ */
+export declare const InclusionSchema: GenMessage<Inclusion, {jsonType: InclusionJson}>;
 
 /**
  * @generated from message pemba.portal.v1.ListUsersRequest
@@ -348,11 +436,19 @@ export declare type ListUsersRequest = Message<"pemba.portal.v1.ListUsersRequest
   order: string;
 
   /**
-   * indirect counts access through groups in service, role and User.services.
+   * indirect counts access through groups in service, role and User.services. It is implied
+   * by service, and by the role "viewer".
    *
    * @generated from field: bool indirect = 7;
    */
   indirect: boolean;
+
+  /**
+   * direct_only counts no access through groups, whatever the other fields are.
+   *
+   * @generated from field: bool direct_only = 28;
+   */
+  directOnly: boolean;
 };
 
 /**
@@ -397,11 +493,19 @@ export declare type ListUsersRequestJson = {
   order?: string;
 
   /**
-   * indirect counts access through groups in service, role and User.services.
+   * indirect counts access through groups in service, role and User.services. It is implied
+   * by service, and by the role "viewer".
    *
    * @generated from field: bool indirect = 7;
    */
   indirect?: boolean;
+
+  /**
+   * direct_only counts no access through groups, whatever the other fields are.
+   *
+   * @generated from field: bool direct_only = 28;
+   */
+  directOnly?: boolean;
 };
 
 /**
@@ -1996,6 +2100,13 @@ export declare type ExportUsersRequest = Message<"pemba.portal.v1.ExportUsersReq
    * @generated from field: bool indirect = 5;
    */
   indirect: boolean;
+
+  /**
+   * as in ListUsersRequest
+   *
+   * @generated from field: bool direct_only = 26;
+   */
+  directOnly: boolean;
 };
 
 /**
@@ -2028,6 +2139,13 @@ export declare type ExportUsersRequestJson = {
    * @generated from field: bool indirect = 5;
    */
   indirect?: boolean;
+
+  /**
+   * as in ListUsersRequest
+   *
+   * @generated from field: bool direct_only = 26;
+   */
+  directOnly?: boolean;
 };
 
 /**
@@ -2834,7 +2952,8 @@ export declare const PeopleService: GenService<{
   },
   /**
    * ExportUsers streams users as a CSV file that is safe to open in a spreadsheet. It has
-   * the same filters as ListUsers.
+   * the same filters as ListUsers. With a service, it adds the column how_included, which
+   * ImportUsers ignores.
    *
    * @generated from rpc pemba.portal.v1.PeopleService.ExportUsers
    */
