@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
+import { caller, company } from './demo.mjs'
 import { audit, go, scenario, settled } from './harness.mjs'
 
 const schema = `
@@ -101,4 +102,31 @@ export const incomplete = () =>
       assert.equal(await page.getByRole('button', { name: 'Export CSV' }).count(), 0)
       assert.equal(await page.getByText('No access found').count(), 0)
     }
+  })
+
+/** inPortal: one row for each resource, deletions in Changes, and the way into a service. */
+export const inPortal = () =>
+  company(async ({ d, as }) => {
+    const call = await caller(d, d.admin)
+    const { user } = await call('POST users', { email: 'bea@harbour.example', givenName: 'Bea', noInvitation: true })
+    const { group } = await call('POST groups', { name: 'Reviewers of Bea' })
+    await call(`POST groups/${group.id}/members`, { add: [{ user: user.id }] })
+    await call('POST subscriptions/harbour-modeler/users', { members: [{ group: group.id }], role: 'user' })
+    const page = await as(d.admin, '/people?service=SERVICE_MODELER&search=bea')
+    await page.setViewportSize({ width: 1360, height: 800 })
+    await page.getByText('through Reviewers of Bea').waitFor()
+    await audit(page, 'people-of-service')
+
+    await call(`POST groups/${group.id}/members`, { remove: [{ user: user.id }] })
+    await go(page, '/workbench/changes')
+    await page.getByText('Bea is no longer a direct member of Reviewers of Bea').waitFor()
+    await audit(page, 'changes-deletion')
+
+    const { users } = await call(`GET users?search=${d.editor.email}`)
+    await go(page, `/workbench/access?subject=user:${users[0].id}`)
+    await page.getByRole('button', { name: 'Export CSV' }).waitFor()
+    await settled(page)
+    assert.equal(await page.getByRole('row', { name: /Motor claims/ }).count(), 1)
+    assert.match(await page.getByRole('row').nth(1).textContent(), /Harbour Insurance/)
+    await audit(page, 'review-portal')
   })

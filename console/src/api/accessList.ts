@@ -1,5 +1,6 @@
 // Who has which access: a comparison with a state that has none.
 import { CancelledError, useQuery, useQueryClient } from '@tanstack/react-query'
+import { addToPairs, type AccessPair, type AccessRow } from '../lib/accessPairs'
 import { objectText, parseContext } from '../lib/relationship'
 import { texts } from '../lib/texts'
 import { stream } from './client'
@@ -19,18 +20,8 @@ const maxRows = 200_000
 
 export type AccessQuery = { subject?: string; resource?: string; permission?: string; at?: string; context?: string; relations?: true }
 
-export type AccessRow = {
-  resource: string
-  permission: string
-  subject: string
-  access: 'allowed' | 'conditional' | 'error'
-  missingContext: string[]
-  exceptions: string[]
-  reason: string
-}
-
 /** AccessList has the rows so far. Only a list that has ended has a summary, which says whether it is complete. */
-export type AccessList = { rows: AccessRow[]; summary?: AccessSummaryJson }
+export type AccessList = { rows: AccessRow[]; pairs: AccessPair[]; summary?: AccessSummaryJson }
 
 function accessOf(d: AccessDifferenceJson): AccessRow['access'] {
   if (d.before === 'PERMISSIONSHIP_HAS_PERMISSION') return 'allowed'
@@ -59,19 +50,26 @@ async function listAccess(query: AccessQuery, signal: AbortSignal, onProgress: (
     allRelations: query.relations,
   }
   let rows: AccessRow[] = []
+  const pairs = new Map<string, AccessPair>()
+  const list = (summary?: AccessSummaryJson): AccessList => ({ rows, pairs: [...pairs.values()], summary })
   let cursor = ''
   for (;;) {
     let summary: AccessSummaryJson = { limit: t.truncated }
     for await (const m of stream<CompareAccessResponseJson>('POST', '/pemba/v1/access/compare', { ...request, cursor }, { signal })) {
-      rows = rows.concat((m.differences ?? []).map(rowOf))
-      if (rows.length > maxRows) return { rows: rows.slice(0, maxRows), summary: { limit: t.tooLong(maxRows) } }
+      const received = (m.differences ?? []).map(rowOf)
+      const kept = received.slice(0, maxRows - rows.length)
+      rows = rows.concat(kept)
+      addToPairs(pairs, kept)
+      if (kept.length < received.length) return list({ limit: t.tooLong(maxRows) })
       summary = m.summary ?? summary
-      onProgress({ rows })
+      onProgress(list())
     }
-    if (summary.complete || !summary.cursor || summary.cursor === cursor) return { rows, summary }
+    if (summary.complete || !summary.cursor || summary.cursor === cursor) return list(summary)
     cursor = summary.cursor
   }
 }
+
+const noPairs: AccessPair[] = []
 
 /** useAccessList lists access while it is shown. Each round starts with an empty list. */
 export function useAccessList(query: AccessQuery, round: number) {
@@ -88,6 +86,7 @@ export function useAccessList(query: AccessQuery, round: number) {
   })
   return {
     rows: q.data?.rows ?? [],
+    pairs: q.data?.pairs ?? noPairs,
     summary: q.data?.summary,
     time: q.dataUpdatedAt,
     running: q.fetchStatus !== 'idle',

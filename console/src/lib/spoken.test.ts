@@ -11,6 +11,16 @@ test.each([
   ['claim:c5#adjuster@team:t1#member', 'team:t1#member is adjuster of claim:c5'],
 ])('%s', (text, want) => expect(saying(parseRelationship(text), names)).toBe(want))
 
+test.each([
+  ['model:m1#editor@user:u1', 'Lena Vogt is editor of Motor claims'],
+  ['group:g1#direct_member@user:u1', 'Lena Vogt is a direct member of Fraud squad'],
+  ['company:c1#deactivated@user:u1', 'Lena Vogt is deactivated in Harbour'],
+])('the deletion of %s does not read as a grant', (text, stored) => {
+  const all = new Map([...names, ['company:c1', { name: 'Harbour' }]])
+  expect(saying(parseRelationship(text), all)).toBe(stored)
+  expect(saying(parseRelationship(text), all, true)).toBe(stored.replace(' is ', ' is no longer '))
+})
+
 test('a step is said by names where they are known', () => {
   const step = (objectType: string, objectId: string) => tree([{ kind: 'KIND_UNION', resource: { objectType, objectId }, relation: 'edit' }])
   expect([step('model', 'm1'), step('claim', 'c5')].map((s) => s && spoken(s, names))).toEqual(['edit on Motor claims', 'claim:c5#edit'])

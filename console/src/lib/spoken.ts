@@ -11,13 +11,23 @@ export type Names = ReadonlyMap<string, { name: string }>
 export const objectsOf = (s: Step): string[] => [s.resource, ...(s.relationship ? objectsIn(s.relationship) : [])].filter(Boolean)
 export const objectsIn = (r: RelationshipJson): string[] => [objectText(r.resource), objectText(r.subject?.object)]
 
-/** saying is a relationship as a sentence without its full stop: "Lena Vogt is editor of Motor claims". */
-export function saying(r: RelationshipJson, names: Names): string {
-  const of = (object: string) => names.get(object)?.name ?? object
+function subjectName(r: RelationshipJson, names: Names): string {
+  if (r.subject?.object?.objectId === '*') return t.wildcard(r.subject.object.objectType ?? '')
   const subject = objectText(r.subject?.object)
+  const name = names.get(subject)?.name
   const set = r.subject?.optionalRelation
-  if (r.subject?.object?.objectId === '*') return t.is(t.wildcard(r.subject.object.objectType ?? ''), r.relation ?? '', of(objectText(r.resource)))
-  return t.is(!set ? of(subject) : names.has(subject) ? t.userset(set, of(subject)) : subjectText(r.subject), r.relation ?? '', of(objectText(r.resource)))
+  if (!set) return name ?? subject
+  return name === undefined ? subjectText(r.subject) : t.userset(set, name)
+}
+
+/** saying is a relationship, or its deletion, as a sentence without its full stop: "Lena Vogt is editor of Motor claims". */
+export function saying(r: RelationshipJson, names: Names, deleted = false): string {
+  const subject = subjectName(r, names)
+  const relation = r.relation ?? ''
+  const resource = objectText(r.resource)
+  const name = names.get(resource)?.name // only the portal's objects have names
+  const worded = name === undefined ? undefined : t.portal(subject, relation, name, deleted)
+  return worded ?? (deleted ? t.isNoLonger : t.is)(subject, relation, name ?? resource)
 }
 
 /** spoken says what a step did: in words where the names are known, and else as it is written. */

@@ -14,10 +14,11 @@ export const accessReview = {
   noneHint: 'An id that does not exist has no access either, so check its spelling.',
   running: (n: number) => `${plural(n, 'row')} so far`,
   found: (n: number) => plural(n, 'row'),
+  permissions: (n: number) => plural(n, 'permission'),
   incomplete: 'This list is incomplete',
   stopped: 'It was stopped before its end.',
   truncated: 'the response ended without a summary',
-  tooLong: (n: number) => `the console lists at most ${plural(n, 'row')}; narrow the list, or run \`pemba access list\``,
+  tooLong: (n: number) => `the console lists at most ${plural(n, 'permission')}; narrow the list, or run \`pemba access list\``,
   unanswered: (n: number) => `Access is unknown in ${plural(n, 'row')}, marked “error”.`,
   scoped: 'Resources and subjects outside the types of your key are not listed.',
   export: 'Export CSV',
@@ -27,5 +28,5 @@ export const accessReview = {
   everyone: 'everyone',
   except: (shown: string[], more: number) =>
     `everyone except ${list(more > 0 ? [...shown, `${plural(more, 'other')} (see the export)`] : shown)}`,
-  why: 'Why',
+  why: (permission: string) => `Why: ${permission}`,
 } as const

@@ -2,6 +2,7 @@ import { plural } from '../format'
 
 /** What the pages about a company and its people say. */
 export const company = {
+  howIncluded: 'Included',
   pages: {
     people: 'Users', import: 'Import users', groups: 'Groups', administrators: 'Administrators', roles: 'Roles', audit: 'Audit log', me: 'My account', settings: 'Sign-in settings',
   },

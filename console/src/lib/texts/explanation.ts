@@ -9,6 +9,25 @@ export const explanation = {
   dependsOn: (names: string[]) => (names.length === 0 ? 'Depends on missing context values' : `Depends on ${list(names)}`),
   undecided: 'The check could not be decided',
   is: (subject: string, relation: string, resource: string) => `${subject} is ${relation} of ${resource}`,
+  isNoLonger: (subject: string, relation: string, resource: string) => `${subject} is no longer ${relation} of ${resource}`,
+  /** portal words the portal's relations whose names do not fit into "is … of". */
+  portal: (subject: string, relation: string, resource: string, deleted: boolean): string | undefined => {
+    const is = deleted ? 'is no longer' : 'is'
+    const onOrOff = `The switch “${relation}” of ${resource} is ${deleted ? 'off' : 'on'}`
+    return new Map([
+      ['deactivated', `${subject} ${is} deactivated in ${resource}`],
+      ['pool_user', `${subject} ${is} registered in ${resource}`],
+      ['participant', `${subject} ${is} included in ${resource}`],
+      ['direct_member', `${subject} ${is} a direct member of ${resource}`],
+      ['audience', `${subject} ${is} in the audience of ${resource}`],
+      ['checked_out_by', `${resource} ${is} checked out by ${subject}`],
+      ['published', `${resource} ${is} published`],
+      ['create_open', onOrOff],
+      ['publish_open', onOrOff],
+      ['editor_share_open', onOrOff],
+    ]).get(relation)
+  },
+  deleted: 'Deleted: ',
   userset: (relation: string, of: string) => `Every ${relation} of ${of}`,
   on: (permission: string, resource: string) => `${permission} on ${resource}`,
   itself: (name: string) => `${name} itself`,

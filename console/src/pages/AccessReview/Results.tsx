@@ -1,26 +1,40 @@
+import { useMemo } from 'react'
 import { Alert, Button, Group, Text } from '@mantine/core'
 import { useNavigate } from '@tanstack/react-router'
-import { useAccessList, type AccessQuery, type AccessRow } from '../../api/accessList'
+import { useAccessList, type AccessQuery } from '../../api/accessList'
+import { useAllNames } from '../../api/portal/names'
 import { AsOf } from '../../components/AsOf'
 import { Coded } from '../../components/Coded'
 import { DataTable } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Failure } from '../../components/Failure'
+import { sortPairs, type AccessPair, type AccessRow } from '../../lib/accessPairs'
 import { download } from '../../lib/download'
 import { sentence } from '../../lib/sentence'
 import { texts } from '../../lib/texts'
 import { columns, isEveryone, toCSV } from './columns'
 
 const t = texts.accessReview
-const nameOf = (r: AccessRow) => `${r.resource} ${r.permission} ${r.subject}`
+const keyOf = (p: AccessPair) => p.key
+
+/** maxNamed bounds the requests for names. A longer list is ordered by ids. */
+const maxNamed = 5_000
+
+/** useSorted orders a list once it has ended, so that rows do not move while others arrive. */
+function useSorted(pairs: AccessPair[], running: boolean): AccessPair[] {
+  const objects = useMemo(() => (running ? [] : [...new Set(pairs.flatMap((p) => [p.resource, p.subject]))]), [pairs, running])
+  const names = useAllNames(objects, objects.length <= maxNamed)
+  return useMemo(() => (running ? pairs : sortPairs(pairs, names)), [pairs, running, names])
+}
 
 /** Results exports only a list that has reached its end, because a file would not show that rows are missing. */
 export function Results({ query, round, onRepeat }: { query: AccessQuery; round: number; onRepeat: () => void }) {
   const navigate = useNavigate()
-  const { rows, summary, time, running, error, stop } = useAccessList(query, round)
+  const { rows, pairs, summary, time, running, error, stop } = useAccessList(query, round)
+  const sorted = useSorted(pairs, running)
   if (error) return <Failure error={error} what={texts.workbench.pages.access} retry={onRepeat} />
   const complete = !!summary?.complete
-  const unanswered = rows.filter((r) => r.access === 'error').length
+  const unanswered = pairs.filter((p) => p.rows.some((r) => r.access === 'error')).length
   const explain = ({ resource, permission, subject }: AccessRow) =>
     void navigate({ to: '/workbench/check', search: { resource, permission, subject, at: query.at, context: query.context } })
   return (
@@ -28,8 +42,9 @@ export function Results({ query, round, onRepeat }: { query: AccessQuery; round:
       <Group justify="space-between">
         <Group gap="sm">
           <Text fw={600} role="status">
-            {complete ? t.found(rows.length) : t.running(rows.length)}
+            {complete ? t.found(pairs.length) : t.running(pairs.length)}
           </Text>
+          {rows.length > pairs.length && <Text size="sm">{t.permissions(rows.length)}</Text>}
           {running && (
             <Button size="compact-sm" color="red" variant="light" onClick={stop}>
               {texts.common.stop}
@@ -55,14 +70,20 @@ export function Results({ query, round, onRepeat }: { query: AccessQuery; round:
         </Empty>
       )}
       {rows.length > 0 && (
-        <DataTable<AccessRow>
+        <DataTable<AccessPair>
           label={t.access}
           counted
-          rows={rows}
-          rowKey={nameOf}
-          rowName={nameOf}
+          rows={sorted}
+          rowKey={keyOf}
+          rowName={keyOf}
           columns={columns}
-          actions={(r) => [{ label: t.why, onClick: () => explain(r), reason: isEveryone(r) ? texts.workbench.wildcard : undefined }]}
+          actions={(p) =>
+            p.rows.map((r) => ({
+              label: t.why(r.permission),
+              onClick: () => explain(r),
+              reason: isEveryone(r) ? texts.workbench.wildcard : undefined,
+            }))
+          }
         />
       )}
     </>

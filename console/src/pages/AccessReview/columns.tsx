@@ -1,7 +1,7 @@
-import { Badge, Text } from '@mantine/core'
-import type { AccessRow } from '../../api/accessList'
+import { Badge, Stack, Text } from '@mantine/core'
 import type { Column } from '../../components/DataTable'
 import { Named } from '../../components/Named'
+import { byOutcome, type AccessPair, type AccessRow } from '../../lib/accessPairs'
 import { csv } from '../../lib/download'
 import { texts } from '../../lib/texts'
 
@@ -11,41 +11,40 @@ const shownExceptions = 10
 const colors = { allowed: 'sea', conditional: 'violet', error: 'red' }
 const wrapped = { overflowWrap: 'anywhere' } as const // ids can be wider than a column
 
-export const isEveryone = (r: AccessRow): boolean => r.subject.endsWith(':*')
+export const isEveryone = (r: { subject: string }): boolean => r.subject.endsWith(':*')
 
-export const columns: Column<AccessRow>[] = [
-  { id: 'resource', header: c.resource, width: 'minmax(160px, 2fr)', cell: (r) => <Named of={r.resource} /> },
-  { id: 'permission', header: c.permission, width: 'minmax(140px, 1.5fr)', cell: (r) => <span className="app-mono">{r.permission}</span> },
-  { id: 'subject', header: c.subject, width: 'minmax(160px, 2fr)', cell: (r) => <Subject row={r} /> },
-  { id: 'access', header: t.access, width: 'minmax(140px, 1.5fr)', cell: (r) => <Access row={r} /> },
+export const columns: Column<AccessPair>[] = [
+  { id: 'resource', header: c.resource, width: 'minmax(160px, 2fr)', cell: (p) => <Named of={p.resource} /> },
+  { id: 'subject', header: c.subject, width: 'minmax(160px, 2fr)', cell: (p) => <Named of={p.subject} /> },
+  { id: 'access', header: t.access, width: 'minmax(240px, 4fr)', cell: (p) => <Access pair={p} /> },
 ]
 
-function Subject({ row }: { row: AccessRow }) {
-  if (!isEveryone(row)) return <Named of={row.subject} />
-  const shown = row.exceptions.slice(0, shownExceptions)
+function Access({ pair }: { pair: AccessPair }) {
   return (
-    <>
-      <span className="app-mono">{row.subject}</span>
-      <Text size="sm" fw={600} style={wrapped}>
-        {shown.length > 0 ? t.except(shown, row.exceptions.length - shown.length) : t.everyone}
-      </Text>
-    </>
+    <Stack gap={4}>
+      {byOutcome(pair).map(({ outcome, permissions }) => (
+        <Outcome key={outcome.permission} row={outcome} permissions={permissions} />
+      ))}
+    </Stack>
   )
 }
 
-function Access({ row }: { row: AccessRow }) {
+function Outcome({ row, permissions }: { row: AccessRow; permissions: string[] }) {
+  const shown = row.exceptions.slice(0, shownExceptions)
   const detail = row.missingContext.length > 0 ? t.depends(row.missingContext) : row.reason
   return (
-    <>
-      <Badge variant="light" color={colors[row.access]}>
+    <div style={wrapped}>
+      <Badge variant="light" color={colors[row.access]} mr="xs">
         {t.states[row.access]}
       </Badge>
-      {detail && (
-        <Text size="sm" style={wrapped}>
-          {detail}
+      <span className="app-mono">{permissions.join(', ')}</span>
+      {isEveryone(row) && (
+        <Text size="sm" fw={600}>
+          {shown.length > 0 ? t.except(shown, row.exceptions.length - shown.length) : t.everyone}
         </Text>
       )}
-    </>
+      {detail && <Text size="sm">{detail}</Text>}
+    </div>
   )
 }
 

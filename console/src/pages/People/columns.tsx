@@ -36,3 +36,13 @@ export const columns: Column<UserJson>[] = [
   { id: 'factor', header: t.secondFactor, width: '56px', cell: (u) => (u.secondFactor ? t.yes : <Text span size="sm" c="dimmed">{t.no}</Text>) },
   { id: 'seen', header: t.seen, width: '108px', sort: true, cell: (u) => <AgoOrNever at={u.seenAt} /> },
 ]
+
+/** columnsFor shows how users are included, instead of all their services, in a list of one service's users. */
+export function columnsFor(service: string | undefined): Column<UserJson>[] {
+  if (!service) return columns
+  const included: Column<UserJson> = {
+    id: 'included', header: t.howIncluded, width: 'minmax(132px, 1.6fr)',
+    cell: (u) => <span className="app-wrap">{u.inclusions?.find((i) => i.service === service)?.description}</span>,
+  }
+  return columns.map((c) => (c.id === 'services' ? included : c))
+}

@@ -18,7 +18,7 @@ import { texts } from '../../lib/texts'
 import { AddPerson } from './AddPerson'
 import { Bulk, type What } from './Bulk'
 import type { Item } from './bulk'
-import { columns } from './columns'
+import { columnsFor } from './columns'
 import { Deactivate } from './Deactivate'
 import { EditPerson } from './EditPerson'
 import { Export } from './Export'
@@ -92,7 +92,7 @@ function List({ users, filter, onOrder }: { users: Users; filter: Filter; onOrde
       {row.failure && <Failure {...row.failure} />}
       {all.isError && <Failure error={all.error} what={t.bulk.collecting} retry={() => all.mutate()} />}
       <SelectionBar selected={selected.size} total={users.total ?? users.rows.length} collecting={all.isPending} onAll={() => all.mutate()} onNone={() => setSelected(new Map())} onDo={setDoing} />
-      <DataTable label={t.pages.people} columns={columns} rows={users.rows} rowKey={(u) => u.id ?? ''} rowName={userName}
+      <DataTable label={t.pages.people} columns={columnsFor(filter.service)} rows={users.rows} rowKey={(u) => u.id ?? ''} rowName={userName}
         total={users.total} hasMore={users.hasNextPage} loadingMore={users.isFetchingNextPage} onMore={users.more}
         selected={new Set(selected.keys())} onSelect={select} onOpen={open} actions={(u) => row.actions(u, () => open(u))} order={filter.order ?? 'name'} onOrder={onOrder} />
       {doing && <Bulk what={doing} items={[...selected.values()]} onClose={() => { setDoing(undefined); setSelected(new Map()) }} />}
