@@ -22,6 +22,7 @@ definition risk_model {
 	relation editor: user | team#member
 
 	permission edit = owner + editor
+	permission delete = owner
 }
 `
 
