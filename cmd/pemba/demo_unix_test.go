@@ -45,7 +45,7 @@ func TestDemoCheck(t *testing.T) {
 	shell := exec.CommandContext(t.Context(), "sh", "-ec", script)
 	shell.Env = []string{"HOME=" + t.TempDir(), "LC_ALL=C.UTF-8", "PEMBA_DATA_DIR=first"} // left by another page
 	out, err := shell.CombinedOutput()
-	if err != nil || !regexp.MustCompile(`(?s)^allow\n.*✓ team:actuaries#member@user:ana\n.*\ndeny\n`).Match(out) {
+	if err != nil || !regexp.MustCompile(`(?s)^allow\n.*✓ team:actuaries#member@user:ana\n.*\ndeny\n.*\n  create risk_model:flood#owner@user:ana\n$`).Match(out) {
 		t.Errorf("%s: %v\n%s", script, err, out)
 	}
 }

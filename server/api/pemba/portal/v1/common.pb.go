@@ -540,6 +540,8 @@ type Written struct {
 	// ("access_lost") and the roles that are deleted ("role_lost"), then each path by which access
 	// remains after a removal ("role_kept"), a removal that found nothing to remove
 	// ("unchanged"), and more active users than licenses ("licences_exceeded").
+	// If the change succeeded but its lost and remaining access could not be listed, the first
+	// effect says so ("report_missing").
 	Effects       []*Effect `protobuf:"bytes,4,rep,name=effects,proto3" json:"effects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -467,6 +467,8 @@ export declare type Written = Message<"pemba.portal.v1.Written"> & {
    * ("access_lost") and the roles that are deleted ("role_lost"), then each path by which access
    * remains after a removal ("role_kept"), a removal that found nothing to remove
    * ("unchanged"), and more active users than licenses ("licences_exceeded").
+   * If the change succeeded but its lost and remaining access could not be listed, the first
+   * effect says so ("report_missing").
    *
    * @generated from field: repeated pemba.portal.v1.Effect effects = 4;
    */
@@ -512,6 +514,8 @@ export declare type WrittenJson = {
    * ("access_lost") and the roles that are deleted ("role_lost"), then each path by which access
    * remains after a removal ("role_kept"), a removal that found nothing to remove
    * ("unchanged"), and more active users than licenses ("licences_exceeded").
+   * If the change succeeded but its lost and remaining access could not be listed, the first
+   * effect says so ("report_missing").
    *
    * @generated from field: repeated pemba.portal.v1.Effect effects = 4;
    */
