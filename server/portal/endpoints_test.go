@@ -179,11 +179,19 @@ func TestEndpoints(t *testing.T) {
 func (f *fixture) refusesAfterEnding(rows []endpointRow) {
 	setEnded(f, f.portal, "acme-modeler", true)
 	inModeler := regexp.MustCompile(`^(subscription:modeler|model:|diagram:)`)
+	reducing := []string{
+		"SubscriptionService/ListRetainedRoles", "SubscriptionService/ListSubscriptionUsers", "SubscriptionService/SearchPool",
+		"SubscriptionService/RemoveSubscriptionUser", "SubscriptionService/PreviewRemoval",
+		"WorkspaceService/ListAccess", "WorkspaceService/ChangeAccess", "WorkspaceService/PreviewAccess",
+	}
 	for _, row := range rows {
 		if !inModeler.MatchString(row.who) || row.method == "GroupService/ListGroups" { // administrators still manage all groups
 			continue
 		}
 		for _, who := range []string{"company_admin", "modeler_service_owner", "model_editor"} {
+			if who == "company_admin" && slices.Contains(reducing, row.method) { // TestReduction_AnyStoredRole covers these
+				continue
+			}
 			_, err := f.call(f.dry(who), row.method, row.request)
 			if r, ok := errors.AsType[*Refusal](err); !ok || r.Fault != NotAllowed {
 				f.Errorf("%s as %q in an ended subscription: %v", row.method, who, err)

@@ -129,9 +129,10 @@ type importRow struct {
 
 	leave *portalv1.DeactivateUserRequest // set by a plan that deactivates the user
 
-	comeback comeback // set by a plan that reactivates the user
+	comeback   comeback // set by a plan that reactivates the user
 	returns    []string // subscriptions into which the row brings a moved user back
 	unlicensed bool     // the row has failed for lack of a license
+	otherName  bool     // the row has failed because it renames a user who has just returned
 
 	alone    bool // the row needs its own transaction
 	done     bool // the row has its final result

@@ -43,15 +43,14 @@ func (row *importRow) guardIdentity(v *view, part *action) error {
 	name := b.user.name()
 	switch {
 	case active && b.justReturned(v.engine.Now):
+		row.otherName = true
 		return invalid("given_name", "%s was reactivated in the last seven days, and the row has another given name; if it is the same person, change the name by hand. Otherwise deactivate the user; %s", name, freeAddress)
-	case active:
+	case active, unused:
 	case !reactivates:
-		if !unused {
-			b.keepIdentity(part)
-		}
+		b.keepIdentity(part)
 	case renames, row.doc.GivenName == "" && !b.user.fitsDisplayName(row.displayName):
 		return otherGivenName(fmt.Sprintf("the row would reactivate %s under another given name", name))
-	case !unused && !b.leftAs(b.user.GivenName):
+	case !b.leftAs(b.user.GivenName):
 		return otherGivenName(fmt.Sprintf("the row would reactivate %s, whose given name changed after the deactivation", name))
 	}
 	return nil

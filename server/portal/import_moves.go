@@ -50,13 +50,16 @@ func (im *importing) awaited() map[string][]string {
 	return users
 }
 
-// withdrawTitles removes the previous job title of users whose row was refused for lack of a
-// license, as SCIM does: a full subscription must not preserve the access of the previous job.
-// The rows still count as failed.
+// withdrawTitles ends the previous job title of users whose row was refused for lack of a license,
+// or for their given name, as SCIM does: neither may preserve the access of the previous job. The
+// rows still count as failed.
+//
+// If another column needs the license, the new title is set, because it may grant the same access.
+// A row that may name another person grants nothing.
 func (im *importing) withdrawTitles(ctx context.Context, v *view) error {
 	var failed, bare []*importRow
 	for _, row := range im.rows {
-		if !row.unlicensed || row.user == "" || !slices.Contains(row.has, "job_title") {
+		if !row.unlicensed && !row.otherName || row.user == "" || !slices.Contains(row.has, "job_title") {
 			continue
 		}
 		leaves, err := v.leavesGroups(row.user, row.doc.JobTitle)
@@ -65,13 +68,23 @@ func (im *importing) withdrawTitles(ctx context.Context, v *view) error {
 		}
 		if leaves {
 			failed = append(failed, row)
-			bare = append(bare, &importRow{user: row.user, has: []string{"job_title"}, result: &portalv1.ImportRow{Line: row.result.Line}})
+			bare = append(bare, row.onlyTitle(!row.otherName))
 		}
 	}
-	if len(bare) == 0 {
-		return nil
+	if err := im.applyBare(ctx, v, "job title", bare); err != nil {
+		return err
 	}
-	if err := im.applyBare(ctx, v, bare); err != nil {
+	var again []*importRow
+	for i, row := range bare {
+		if row.unlicensed {
+			bare[i] = row.onlyTitle(false)
+			again = append(again, bare[i])
+		}
+	}
+	if im.request.DryRun && len(again) > 0 { // which judges all rows together
+		again = bare
+	}
+	if err := im.applyBare(ctx, v, "no job title", again); err != nil {
 		return err
 	}
 	for i, row := range failed {
@@ -79,7 +92,11 @@ func (im *importing) withdrawTitles(ctx context.Context, v *view) error {
 		case portalv1.ImportRow_RESULT_CHANGED:
 			row.result.UserId = result.UserId
 			row.result.Changes = result.Changes
-			row.result.Error += "; only the previous job title is removed, because it grants access"
+			if bare[i].doc.JobTitle == "" {
+				row.result.Error += "; only the previous job title is removed, because it grants access"
+			} else {
+				row.result.Error += "; only the job title is changed, because the previous one grants access"
+			}
 		case portalv1.ImportRow_RESULT_ERROR:
 			row.result.Error += "; the user also keeps the previous job title: " + result.Error
 		}
@@ -87,15 +104,27 @@ func (im *importing) withdrawTitles(ctx context.Context, v *view) error {
 	return nil
 }
 
+// onlyTitle returns a row that sets only the job title: to that of this row, or to none.
+func (row *importRow) onlyTitle(keep bool) *importRow {
+	bare := &importRow{user: row.user, has: []string{"job_title"}, result: &portalv1.ImportRow{Line: row.result.Line}}
+	if keep {
+		bare.doc.JobTitle = row.doc.JobTitle
+	}
+	return bare
+}
+
 // applyBare writes additional rows after those of the file, or adds them to a dry run.
-func (im *importing) applyBare(ctx context.Context, v *view, rows []*importRow) error {
+func (im *importing) applyBare(ctx context.Context, v *view, name string, rows []*importRow) error {
+	if len(rows) == 0 {
+		return nil
+	}
 	if im.request.DryRun {
 		clear(v.turned)
 		first, rest := im.turnsFirst(v)
-		return im.judgeRows(ctx, v, slices.Concat(first, rest, rows))
+		return im.judgeEach(ctx, v, slices.Concat(first, rest, rows))
 	}
 	for batch := range slices.Chunk(rows, im.batch) {
-		if err := im.writeBatch(step(ctx, "job title"), batch, batch); err != nil {
+		if err := im.writeBatch(step(ctx, name), batch, batch); err != nil {
 			return err
 		}
 	}

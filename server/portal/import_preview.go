@@ -16,6 +16,11 @@ import (
 func (im *importing) judge(ctx context.Context, v *view) error {
 	rows := slices.Concat(im.turnsFirst(v))
 	v.turned = map[string]bool{}
+	return im.judgeEach(ctx, v, rows)
+}
+
+// judgeEach is judgeRows, but fails the rows that cause its refusals.
+func (im *importing) judgeEach(ctx context.Context, v *view, rows []*importRow) error {
 	for {
 		if err := im.judgeRows(ctx, v, rows); !errtype.Is[*Refusal](err) {
 			return err

@@ -104,3 +104,23 @@ func TestLicenses_RefusedTitleEndsPreviousAccess(t *testing.T) {
 		}
 	}
 }
+
+// Both titles grant the model. Only the row's service lacks a license.
+func TestLicenses_RefusedServiceKeepsCommonAccess(t *testing.T) {
+	o := newOffice(t)
+	model := o.workspace("cora", "acme-modeler")
+	for _, g := range []string{o.group("Clerks", o.titled("otto", "Clerk")), o.group("Leads", o.titled("eli", "Lead"))} {
+		done(t, o.includeGroup(g))
+		o.changeAccess(t, model, oneChange(theGroup(g), roleEditor, ""))
+	}
+	buy(t, o.Portal, "acme", portalv1.Service_SERVICE_AI, 1)
+	for _, dry := range []bool{true, false} {
+		resp, err := o.firm().people.ImportUsers(o.as("ada"), &portalv1.ImportUsersRequest{
+			Csv: "email,job_title,services\notto@acme.example,Lead,ai\n", Update: true, DryRun: dry,
+		})
+		done(t, err)
+		if resp.Failed != 1 || !strings.Contains(resp.Rows[0].Error, "only the job title is changed") || !o.may(model, "otto", "edit") {
+			t.Errorf("dry run %t: %v", dry, resp)
+		}
+	}
+}

@@ -31,8 +31,7 @@ type absenceDoc struct {
 	Returned  time.Time `json:"returned,omitzero"`  // when SCIM or an import reactivated the user
 
 	// Name is a digest, because an erasure by version 0.6.0 leaves this document.
-	Name       string `json:"name"`
-	Identified bool   `json:"identified,omitempty"` // the user had an externalId
+	Name string `json:"name"`
 }
 
 // absence is an absenceDoc as it was read.
@@ -58,7 +57,7 @@ func (v *view) absenceOf(id string) (*absence, error) {
 }
 
 func (b *absence) currentIdentity() absenceDoc {
-	return absenceDoc{Name: b.digest(b.user.GivenName), Identified: b.user.ExternalID != ""}
+	return absenceDoc{Name: b.digest(b.user.GivenName)}
 }
 
 func (b *absence) digest(givenName string) string {

@@ -39,10 +39,20 @@ func (v *view) reactivates(ctx context.Context, a *action, id string, c *userCha
 	who := subject(user(id), "")
 	// The user cannot have become the last active administrator by the time of the commit.
 	a.requireRelationship(v.company(), "deactivated", who, true)
-	a.document(at(b.version, put(b.key, absenceDoc{Returned: v.engine.Now, Name: b.Name, Identified: b.Identified})))
-	back := comeback{Name: b.user.name(), reason: v.lapse(b)}
-	if back.reason == "" && !b.Identified && c.given != nil && !b.leftAs(*c.given) {
-		back.reason = "the given name changed, and no externalId identified the user"
+	first, err := v.neverActive(id)
+	if err != nil {
+		return comeback{}, err
+	}
+	back := comeback{Name: b.user.name()}
+	if first { // a future hire has not left, so their name and externalId may still be corrected
+		a.document(at(b.version, drop(b.key)))
+	} else {
+		a.document(at(b.version, put(b.key, absenceDoc{Returned: v.engine.Now, Name: b.Name})))
+		back.reason = v.lapse(b)
+	}
+	// An unchanged externalId proves nothing: a request may omit it, or derive it from the address.
+	if back.reason == "" && !first && c.given != nil && !b.leftAs(*c.given) {
+		back.reason = "the given name changed"
 	}
 	if back.reason == "" {
 		back.Administrator, err = v.has(v.company(), "administrator", who)

@@ -152,7 +152,10 @@ func TestAccountBelongsToOnePerson(t *testing.T) {
 		{"a", "off; token; !id=b; token new; !id=b given=Jane; off id=b; on id=c", "John c true", false},
 		{"a", "off; token new; given=Jane; !id=b", "Jane a false", false},
 		{"a", "off; token new; wait 169h; !id=b", "John a false", false},
-		{"a", "off; wait 168h; on surname=Berg given=Jack; off; wait 168h; on", "Jack a true", false},
+		{"a", "off; wait 168h; on surname=Berg; off; wait 168h; on", "John a true", false},
+		{"a", "off; on id= given=Jane", "Jane a true", true},
+		{"", "off; on; !id=b given=Jane", "John  false", false},
+		{"", "off; on; id=b", "John b true", false},
 		{"a", "off; wait 168h; off; wait 1ms; on email=new@acme.example", "John a true", true},
 		{"a", "off; wait -1h; on", "John a true", true},
 		{"a", "old-deactivate; off; on", "John a true", true},
@@ -186,6 +189,21 @@ func TestAccountBelongsToOnePerson(t *testing.T) {
 			}
 			same(t, "what the account holds", r.holds(), want)
 		})
+	}
+}
+
+func TestFutureHireIsNoReturner(t *testing.T) {
+	r := newReuse(t, "a", -1)
+	for i, story := range []string{"on; id=bob given=Bob", "import email,given_name,active / NEW,Bob,true; import email,given_name / NEW,Bobby"} {
+		address := fmt.Sprintf("hire%d@acme.example", i)
+		u, err := r.Roster().CreateUser(r.scim, RosterUser{UserName: address, Email: address, GivenName: "Robert", ExternalID: address})
+		done(t, err)
+		r.john = u.ID
+		for text := range strings.SplitSeq(strings.ReplaceAll(story, "NEW", address), "; ") {
+			if r.step(text) {
+				t.Errorf("%s is refused", text)
+			}
+		}
 	}
 }
 

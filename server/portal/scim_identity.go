@@ -35,15 +35,16 @@ func takeover(err error) *otherPerson {
 // every PUT without one does, it is kept instead.
 func (v *view) guardIdentity(a *action, b *absence, c *userChange, active bool) error {
 	stored := b.user.ExternalID
-	if stored == "" || stored == *c.externalID {
+	now := v.engine.Now
+	renames := !b.leftAs(*c.given)
+	// A user who had no externalId can only be told from another person by the given name.
+	if stored == *c.externalID || stored == "" && !(active && renames) {
 		return nil
 	}
 	var token scimTokenDoc
 	if _, err := v.document(scimTokenKey(v.caller.Company, v.caller.Scim), &token); err != nil {
 		return err
 	}
-	now := v.engine.Now
-	renames := !b.leftAs(*c.given)
 	a.requireVersion(b.key, b.version) // conflicts with a concurrent deactivation
 	switch {
 	case active && (!b.justReturned(now) || token.Created.After(b.Returned)): // a later token did not reactivate them
@@ -85,7 +86,7 @@ func (r *Roster) undoReturn(ctx context.Context, id string, refusal *otherPerson
 		a.sentence += "; the directory had reactivated the account for another person"
 		// The time stays unknown. Otherwise each retry would begin another seven days.
 		a.forget(b.key)
-		a.document(at(b.version, put(b.key, absenceDoc{Name: b.Name, Identified: b.Identified})))
+		a.document(at(b.version, put(b.key, absenceDoc{Name: b.Name})))
 		return nil
 	})
 	switch {

@@ -225,7 +225,7 @@ func (v *view) lacks(ctx context.Context, on engine.Object, permission string) e
 	}
 	r.Msg = fmt.Sprintf("you lack the permission %s on %s", permission, v.called(on))
 	if permission == "check_out" { // saving and other edits need it too
-		r.Msg = "you lack the permission to edit " + v.called(on)
+		r.Msg = "you lack the permission to edit " + v.called(on) + " (check_out)"
 	}
 	if permission == "access_portal" {
 		if service, err := v.serviceOf(on.ID); err == nil && service != "" {
