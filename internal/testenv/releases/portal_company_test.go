@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"path"
 	"strings"
 
@@ -37,6 +38,7 @@ type company struct {
 	ids       map[string]string        // by name
 	users     map[string]string        // names by id, including deleted users
 	resources map[engine.Object]string // names, including those of deleted resources
+	workers   []string                 // the ids of a large company's numbered users
 }
 
 func newCompany(s *side, id string) *company {
@@ -150,17 +152,22 @@ func (c *company) addResource(resourceType, id, name string) {
 
 // refresh learns the users and groups that a step has created, renamed or deleted.
 func (c *company) refresh() error {
-	users, err := c.request(c.adminToken, "GET /portal/v1/users?paging.size=100", "")
+	users, err := c.list("users", "users")
 	if err != nil {
 		return err
 	}
 	for id := range c.users {
 		c.users[id] = "a deleted user"
 	}
-	for _, user := range listField(users, "users") {
+	domain := c.expand("@")
+	c.workers = nil
+	for _, user := range users {
 		id := textField(user, "id")
-		name := strings.TrimSuffix(textField(user, "email"), c.expand("@"))
-		if name != "" {
+		name := strings.TrimSuffix(textField(user, "email"), domain)
+		if isWorker(name) {
+			c.workers = append(c.workers, id)
+		}
+		if name != "" && isChecked(name) {
 			c.users[id] = name
 			c.ids[name] = id
 		}
@@ -170,6 +177,23 @@ func (c *company) refresh() error {
 		c.addResource("group", textField(group, "id"), textField(group, "name"))
 	}
 	return err
+}
+
+// list returns a field of all pages of a list.
+func (c *company) list(location, name string) ([]any, error) {
+	var all []any
+	cursor := ""
+	for {
+		page, err := c.request(c.adminToken, "GET /portal/v1/"+location+"?paging.size=1000&paging.cursor="+url.QueryEscape(cursor), "")
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, listField(page, name)...)
+		cursor = textField(page, "page", "next")
+		if cursor == "" {
+			return all, nil
+		}
+	}
 }
 
 // expand completes the addresses and ids in a text. An address is unique among all companies, so

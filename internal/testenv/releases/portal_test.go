@@ -19,6 +19,7 @@ type portalRun struct {
 	*run
 	companies   int
 	permissions map[string][]string // of the release, by type
+	judged      map[string]bool     // the differences in access that the current company has shown
 }
 
 func portalScenario(variant string, work func(*portalRun)) scenario {
@@ -36,6 +37,12 @@ func task(operation, input string, do func(*company) error) step {
 	return step{operation: operation, actions: []action{a}, changes: true}
 }
 
+// query is a step whose result is compared, so it must contain no ids.
+func query(operation, input string, ask func(*company) (any, error)) step {
+	a := action{input, func(s *side) (any, error) { return ask(s.company) }}
+	return step{operation: operation, actions: []action{a}}
+}
+
 // refusable marks a step that both sides may refuse, wholly or in part.
 func refusable(st step) step {
 	st.refusable = true
@@ -46,12 +53,18 @@ func refusable(st step) step {
 // so a difference in access ends its case, even if it is allowed. Other cases are not affected.
 func (p *portalRun) compare(name string, steps ...step) {
 	p.part = name
+	p.createCompany((*company).create)
+	p.proceed(name, steps...)
+}
+
+func (p *portalRun) createCompany(create func(*company) error) {
 	p.companies++
+	p.judged = map[string]bool{}
 	id := fmt.Sprint("acme", p.companies)
 	const setup = "company setup"
 	p.require(setup, action{id, func(s *side) (any, error) {
 		s.company = newCompany(s, id)
-		return nil, s.company.create()
+		return nil, create(s.company)
 	}})
 	if p.permissions == nil {
 		response, err := p.old.company.request(operatorKey, "POST /v1/schema/read", "{}")
@@ -59,6 +72,12 @@ func (p *portalRun) compare(name string, steps ...step) {
 		p.permissions = permissionsByType(p.t, textField(response, "schemaText"))
 		p.sameAccess(step{operation: setup}, id)
 	}
+}
+
+// proceed performs a case in the current company. The differences of earlier cases remain, so each
+// case needs users of its own.
+func (p *portalRun) proceed(name string, steps ...step) {
+	p.part = name
 	for _, st := range steps {
 		input := st.actions[0].input
 		v := p.perform(st)
@@ -73,7 +92,7 @@ func (p *portalRun) compare(name string, steps ...step) {
 }
 
 // sameAccess is called after refusals too: an import may fail in part, and a file that only the
-// new side accepts may grant access.
+// new side accepts may grant access. It ignores a difference that an earlier step left unchanged.
 func (p *portalRun) sameAccess(st step, input string) bool {
 	var old, new access
 	var oldErr, newErr error
@@ -85,7 +104,9 @@ func (p *portalRun) sameAccess(st step, input string) bool {
 		p.t.Fatalf("checking access after %s: %v", p.stepName(st), err)
 	}
 	differences := slices.Concat(new.beyond(old, "gains"), old.beyond(new, "lacks"))
+	differences = slices.DeleteFunc(differences, func(d string) bool { return p.judged[d] })
 	for _, d := range differences {
+		p.judged[d] = true
 		p.judge.differs(p.run, st, d, input)
 	}
 	return len(differences) == 0
@@ -110,7 +131,8 @@ func (a access) beyond(other access, verb string) []string {
 	return differences
 }
 
-// access checks every permission of every user and resource that the company has ever had.
+// access checks every permission of every user and resource that the company has ever had. Of a
+// large company's workers and models, it checks a sample.
 func (c *company) access(permissions map[string][]string) (access, error) {
 	if err := c.refresh(); err != nil {
 		return nil, err

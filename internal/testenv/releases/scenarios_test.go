@@ -26,6 +26,11 @@ type scenario struct {
 
 func (s scenario) name() string { return s.family + "/" + s.variant }
 
+func unmeasured(s scenario) scenario {
+	s.unmeasured = true
+	return s
+}
+
 // scenarios lists all the work.
 func scenarios(t testing.TB) []scenario {
 	list := append(worldScenarios(t), bystanderScenarios()...)
@@ -43,6 +48,8 @@ func scenarios(t testing.TB) []scenario {
 		portalScenario("sharing", sharingWork),
 		portalScenario("removals", removalWork),
 		portalScenario("random", randomPortalWork),
+		portalScenario("large", largePortalWork),
+		unmeasured(portalScenario("returns", returnWork)),
 	)
 }
 
