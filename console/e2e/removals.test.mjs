@@ -154,6 +154,23 @@ export const returning = async ({ d, as, browser }) => {
   await audit(page, 'include-returning')
   await button(dialog, 'Cancel').click()
 
+  await go(page, `/groups/${group.id}`)
+  await button(page, 'Add members').click()
+  await dialog.getByLabel('Members').first().fill(user.email)
+  await page.getByRole('option', { name: user.email }).click()
+  await dialog.getByText('2 retained roles are permanently deleted').waitFor()
+  await audit(page, 'members-returning')
+  await button(dialog, 'Cancel').click()
+
+  await go(page, `/people/${user.id}`)
+  await button(page, 'Edit').click()
+  await dialog.getByLabel('Job title').fill('Actuary')
+  await dialog.getByText('2 retained roles are permanently deleted').waitFor()
+  await audit(page, 'title-returning')
+  await dialog.getByLabel('Restore retained roles').check()
+  await dialog.getByText('2 retained roles are restored').waitFor()
+  await button(dialog, 'Cancel').click()
+
   await go(page, `/services/${sid}/workspaces/${ids.Canteen}`)
   await button(page, 'Share').click()
   await lower('Rune Moe', 'Editor')

@@ -13,6 +13,7 @@ export const removals = {
     losing: (users: string) => `${users} will lose all access to this service and all roles on its workspaces.`,
     lost: (users: string) => `${users} lost all access to this service and all roles on its workspaces.`,
     keeping: (users: string) => `${users} will keep access`, kept: (users: string) => `${users} kept access`,
+    unreported: (users: string) => `${users} may still have access, because the removal’s report is missing`,
     skipped: (n: string) => `${n} cannot be removed`, group: 'Remove groups one at a time, from the row’s menu.',
     removed: (done: string, all: string) => `Removed ${done} of ${all}`,
   },

@@ -40,6 +40,7 @@ export function RemoveUsers({ id, members, onStart, onClose }: Props) {
   const [checked, setChecked] = useState(0)
   const [progress, setProgress] = useState<Progress>()
   const [kept, setKept] = useState<NamedEffect[][]>([])
+  const [unreported, setUnreported] = useState<string[]>([])
   const stop = useRef<AbortController>(undefined)
   useEffect(() => () => stop.current?.abort(), []) // closing is stopping
   const preview = useQuery({
@@ -66,6 +67,7 @@ export function RemoveUsers({ id, members, onStart, onClose }: Props) {
   const keeping = allowed.map((c) => remaining(memberName(c.member), c.effects)).filter((lines) => lines.length > 0)
   const successions = all.flatMap((c) => c.successions ?? [])
   const workspaces = String(successions.reduce((sum, s) => sum + Number(s.workspaces ?? 0), 0))
+  const lost = (progress?.done ?? 0) - kept.length - unreported.length
   const run = async () => {
     stop.current = new AbortController()
     // Unless the preview said that a group keeps a user, the server must refuse a removal that leaves them included.
@@ -77,7 +79,8 @@ export function RemoveUsers({ id, members, onStart, onClose }: Props) {
     const end = await runAll(items, 1, async ([item]) => {
       const { effects } = await post<WrittenJson>(users + ':remove', { member: { user: item?.id }, successor, directOnly: grouped.has(item?.id) })
       const lines = remaining(item?.name ?? '', effects)
-      if (lines.length > 0) setKept((before) => [...before, lines])
+      if (effects?.some((e) => e.kind === 'report_missing')) setUnreported((before) => [...before, item?.name ?? ''])
+      else if (lines.length > 0) setKept((before) => [...before, lines])
     }, setProgress, stop.current.signal)
     announce(t.removed(count(end.done), count(members.length)))
     await Promise.all([client.invalidateQueries({ queryKey: ['portal'] }), client.invalidateQueries({ queryKey: ['me'] })])
@@ -91,8 +94,9 @@ export function RemoveUsers({ id, members, onStart, onClose }: Props) {
         {!progress && <Lines title={t.keeping(plural(keeping.length, 'user'))} lines={sentences(keeping)} />}
         {progress && <Bar value={(100 * (progress.done + progress.failed.length)) / progress.total} aria-label={t.remove} />}
         {progress && <Text size="sm">{t.removed(count(progress.done), count(members.length))}</Text>}
-        {progress && progress.done > kept.length && <Text size="sm">{t.lost(plural(progress.done - kept.length, 'user'))}</Text>}
+        {lost > 0 && <Text size="sm">{t.lost(plural(lost, 'user'))}</Text>}
         <Lines title={t.kept(plural(kept.length, 'user'))} lines={sentences(kept)} />
+        <Lines title={t.unreported(plural(unreported.length, 'user'))} lines={unreported} />
         <Lines title={t.skipped(count(refused.length))} lines={refused} />
         {progress?.finished && <Partial done={progress.done} failed={progress.failed.map((f) => ({ item: f.item.name, reason: f.reason }))} name="not-removed.tsv" />}
         {!progress && <Successors of={successions.slice(0, 1).map((s) => ({ ...s, workspaces }))} value={heirs} onChange={setHeirs} />}

@@ -28,6 +28,7 @@ export function SharePreview({ workspace, changes, plain, restore, onRestore }: 
   const urgency = (e: EffectJson) => (e.blocks ? 2 : Number(!!e.restorable))
   return (
     <Alert variant="light" color={blocked ? 'red' : preview.isError ? 'yellow' : 'sea'} title={t.share.pending} role="status" p="xs">
+      {/* eslint-disable-next-line jsx-a11y-x/no-noninteractive-tabindex -- what scrolls must be reached by keyboard */}
       <div role="group" aria-label={t.share.pending} tabIndex={0} style={{ maxHeight: '22vh', overflowY: 'auto' }}>
         <List size="sm">{effects.toSorted((a, b) => urgency(b) - urgency(a)).map((e, i) => <List.Item key={i} fw={urgency(e) > 0 || e.kind === (losses.length > 0 ? 'access_lost' : 'role_kept') ? 600 : undefined}>{e.blocks && `${t.blocks}: `}{e.sentence}</List.Item>)}</List>
         {preview.isLoading && <Text size="sm">{t.share.counting}</Text>}
