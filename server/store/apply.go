@@ -93,7 +93,7 @@ func (s *Store) checkApplicable(rev Revision, tx *Transaction) error {
 // Apply checks this itself, unless the store was opened by OpenAt.
 func (s *Store) CheckSpace(tx *Transaction) error {
 	if tx.OnlyDeletes() {
-		return s.checkSpace(s.config.MinFree / 4)
+		return s.checkSpace(s.RequiredSpaceForDeletes())
 	}
 	return s.checkSpace(s.RequiredSpace())
 }

@@ -25,7 +25,12 @@ type backend struct {
 
 	config *Config // of the store
 
+	retired atomic.Bool // another database has replaced it
+
+	levelZeroTables, stallTables int // the options with which it was opened
+
 	wideLevels    bool
+	room          compactionRoom
 	bulk          bulkMode
 	throttle      throttle
 	levelZeroFull atomic.Pointer[time.Time] // since when; see awaitLevelZero
@@ -93,6 +98,10 @@ func openBackend(dir string, c *Config) (*backend, error) {
 
 func openWith(o badger.Options, c *Config) (*backend, error) {
 	b := &backend{dir: o.Dir, config: c, wideLevels: o.NumLevelZeroTables == bulkTables}
+	b.levelZeroTables = o.NumLevelZeroTables
+	b.stallTables = o.NumLevelZeroTablesStall
+	b.room.admitted = map[int]*admission{}
+	b.room.waiting = map[int]uint64{}
 	b.overflows.since = map[string]Revision{}
 	b.empty.minKeys = max(c.Thresholds.EmptyRangeKeys, 1)
 	if o.InMemory {
@@ -109,6 +118,8 @@ func openWith(o badger.Options, c *Config) (*backend, error) {
 	}
 	b.watch = badgerguard.NewWatch(o.Dir, c.Failed, b.requireSpace, func(err error) error { return &StorageError{Op: "writing", Err: err} })
 	b.watch.Built = b.throttleCompaction
+	b.watch.Admit = b.awaitRoom
+	b.watch.Ended = b.room.ended
 	o = o.WithLogger(b.watch).WithNumMemtables(max(o.NumMemtables, len(logs)))
 	opened := make(chan error, 1)
 	go func() {
@@ -162,7 +173,7 @@ func backendOptions(dir string, memTable int64) badger.Options {
 
 // close closes the database. After a fault it leaves the files as they are, as if
 // the process had been killed, because Badger must not write or remove anything
-// then.
+// then. While a compaction waits for room, closing continues in the background.
 func (b *backend) close() error {
 	b.bulk.close()
 	if b.watch == nil {
@@ -176,12 +187,19 @@ func (b *backend) close() error {
 	}
 	b.watch.Closing()
 	closed := make(chan error, 1)
-	go func() { closed <- b.db.Close() }()
-	select {
-	case err := <-closed:
-		return errors.Join(err, b.watch.Closed())
-	case <-b.watch.Broken():
-		return b.fault()
+	go func() { closed <- errors.Join(b.db.Close(), b.watch.Closed()) }()
+	for {
+		select {
+		case err := <-closed:
+			return err
+		case <-b.watch.Broken():
+			return b.fault()
+		case <-time.After(roomPoll):
+		}
+		// Badger cannot cancel a compaction. What was written is durable, so the process may end.
+		if room := b.room.state(); room.awaited > 0 && !room.discarded {
+			return nil
+		}
 	}
 }
 

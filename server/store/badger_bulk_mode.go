@@ -24,7 +24,7 @@ const (
 // up. The mode begins when the credit reaches bulkLinger, and ends when none is left.
 //
 // A database opens in bulk mode, since it may have been closed in it. The mode ends only when the
-// base level has no excess (see pace), and the disk has room for the compaction that follows.
+// base level has no excess (see pace).
 type bulkMode struct {
 	serving atomic.Bool  // the mode has ended; written under mu
 	writers atomic.Int32 // large writes in progress; written under mu
@@ -103,7 +103,7 @@ func (b *backend) endBulkMode() {
 		return
 	}
 	top := b.topLevels()
-	if top.tables >= servingTables && (top.excess > 0 || b.roomFor(b.config.MinFree+b.compactionReserve()) != nil) {
+	if top.tables >= servingTables && top.excess > 0 {
 		b.bulk.timer.Reset(bulkLinger)
 		return
 	}

@@ -21,8 +21,9 @@ const (
 	// queuedTables may be full, but not yet in level 0.
 	queuedTables = 2
 
-	// unreservedTables of compaction output fit in the default MinFree.
-	unreservedTables = 5
+	// unreservedTables of compaction output fit in the default MinFree, beside what deletes need and
+	// the memory tables that are not in level 0 yet.
+	unreservedTables = 4
 )
 
 // withWideLevels returns options that trade temporary disk space for fewer compactions.
@@ -40,12 +41,17 @@ type topLevels struct {
 	tables int   // in level 0
 	bytes  int64 // of both levels
 	excess int64 // bytes that compactions must move out of the base level
+
+	tableBytes uint64 // the size of the largest tables that compactions write
+	totalBytes uint64 // of all levels
 }
 
 func (b *backend) topLevels() topLevels {
 	levels := b.db.Levels()
 	top := topLevels{tables: levels[0].NumTables, bytes: levels[0].Size}
+	top.tableBytes = uint64(levels[len(levels)-1].TargetFileSize)
 	for i, level := range levels {
+		top.totalBytes += uint64(level.Size)
 		if !level.IsBaseLevel {
 			continue
 		}
@@ -104,17 +110,4 @@ func (b *backend) waitWhile(behind func(topLevels) bool) error {
 		}
 	}
 	return nil
-}
-
-// compactionReserve returns the disk space that the next compaction of level 0 needs in addition
-// to MinFree. A running one is already using its space.
-func (b *backend) compactionReserve() uint64 {
-	if !b.wideLevels {
-		return 0
-	}
-	top := b.topLevels()
-	if top.tables >= b.bulk.levelZeroLimit() {
-		return 0
-	}
-	return uint64(max(top.bytes-unreservedTables*b.config.memTable, 0))
 }

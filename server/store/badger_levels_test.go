@@ -44,9 +44,7 @@ func TestWideLevels(t *testing.T) {
 
 	b.endLargeWrite(time.Now())
 	b.endBulkMode()
-	if b.db.Opts().NumLevelZeroTables != bulkTables {
-		t.Fatal("a compaction starts without disk space for it")
-	}
+	testenv.Eventually(t, "the compaction waits for disk space", func() bool { return b.room.state().awaited > 0 })
 	freed.Store(1 << 30)
 	testenv.Eventually(t, "level 0 is compacted after an import", func() bool { return b.topLevels().tables < servingTables })
 

@@ -102,8 +102,10 @@ func (d *database) sync() error {
 // retire closes a database when its last reader has finished, and removes its
 // files.
 func (s *Store) retire(d *database) {
+	d.backend.retired.Store(true)
 	s.retiring.Go(func() {
 		d.readers.drain()
+		d.backend.room.discard()
 		err := d.backend.close()
 		if d.origin.name != "" {
 			err = errors.Join(err, os.RemoveAll(s.dir.database(d.origin)))

@@ -46,6 +46,7 @@
 //   - dump.go writes a revision with its history. load.go replaces the database
 //     (database.go) by such a dump while snapshots are open. fill*.go restores a backup
 //     that way. rewrite*.go replaces it by a copy without obsolete versions.
+//   - contents.go compares the state hash for everything that reads all data.
 //   - ship*.go read and replay revisions for continuous backup.
 //   - import.go, retention.go, expired.go and verify.go build on these.
 package store

@@ -43,7 +43,7 @@ const dumped = string(tableChanges) + string(tableDocuments) + string(tableForwa
 // newer. Transactions continue meanwhile.
 //
 // It returns a *FutureRevisionError above the head, an *ExpiredRevisionError if rev
-// is no longer kept, ErrClosed, a *StorageError, or the error of ctx or w.
+// is no longer kept, ErrClosed, a *CorruptError, a *StorageError, or the error of ctx or w.
 func (s *Store) Dump(ctx context.Context, rev Revision, w io.Writer) error {
 	sn, err := s.pinned(rev)
 	if err != nil {
@@ -54,9 +54,12 @@ func (s *Store) Dump(ctx context.Context, rev Revision, w io.Writer) error {
 	if err != nil {
 		return err
 	}
+	if err := sn.view.checkBlocks(func(int) error { return ctx.Err() }); err != nil { // the state hash does not cover the history
+		return err
+	}
 	d := newDumpWriter(w)
 	n := 0
-	return d.finish(sn.view.versions(func() Revision {
+	return d.finish(sn.view.checkedVersions(func() Revision {
 		floor = max(floor, sn.db.origin.floor, sn.db.readers.forgotten())
 		d.header(rev, floor)
 		return floor

@@ -381,5 +381,5 @@ type DiskFullError struct {
 }
 
 func (e *DiskFullError) Error() string {
-	return fmt.Sprintf("the disk of %s has %s for this operation; deletes require a quarter of the reserve for writes", e.Dir, roomText(e.Free, e.Need, e.Inodes))
+	return fmt.Sprintf("the disk of %s has %s for this operation: enlarge the volume or remove unrelated files from it; deletes need less free space than other writes, but free none before the retention has passed", e.Dir, roomText(e.Free, e.Need, e.Inodes))
 }

@@ -79,67 +79,78 @@ func (g *graphStore) Scan(ctx context.Context, rev uint64) (graph.Scan, func(), 
 		time.Sleep(time.Millisecond)
 	}
 	v, done, err := g.pin(Revision(rev))
-	return v.graphScan(func(int) error {
+	return v.checkedGraphScan(func(int) error {
 		yielder.Yield()
 		return ctx.Err()
 	}), done, err
 }
 
-// graphStretch is the number of keys between two pauses of a scan.
-const graphStretch = 2048
-
 // graphScan reads an index. It calls pause with the bytes read, while it keeps no file open.
 func (v view) graphScan(pause func(bytes int) error) graph.Scan {
 	return func(d graph.Direction) iter.Seq2[*graph.Change, error] {
 		return func(yield func(*graph.Change, error) bool) {
-			r := indexReader{view: v, next: []byte{tableForward}, split: splitForward}
-			if d == graph.Up {
-				r.next, r.split = []byte{tableReverse}, splitReverse
-			}
-			for r.next != nil {
-				bytes, err := r.read()
-				if err = cmp.Or(err, v.fault(), pause(bytes)); err != nil {
-					yield(nil, err)
-					return
-				}
-				for i := range r.batch {
-					if !yield(&r.batch[i], nil) {
-						return
-					}
-				}
+			if err := v.yieldIndex(d, nil, pause, yield); err != nil && err != errStopped {
+				yield(nil, err)
 			}
 		}
 	}
 }
 
-type indexReader struct {
-	view  view
-	split func(key []byte) (engine.Relationship, error)
-	next  []byte // nil at the end
-	batch []graph.Change
+// checkedGraphScan is graphScan for a build, which begins with one complete scan in each direction.
+// The later of these two fails unless all data matches the state hash.
+func (v view) checkedGraphScan(pause func(bytes int) error) graph.Scan {
+	var sum contents
+	started := map[graph.Direction]bool{}
+	completed := 0
+	return func(d graph.Direction) iter.Seq2[*graph.Change, error] {
+		if started[d] {
+			return v.graphScan(pause)(d)
+		}
+		started[d] = true
+		return func(yield func(*graph.Change, error) bool) {
+			err := v.yieldIndex(d, &sum, pause, yield)
+			if err == nil {
+				completed++
+			}
+			if err == nil && completed == 2 {
+				err = v.finishContents(&sum, pause)
+			}
+			if err != nil && err != errStopped {
+				yield(nil, err)
+			}
+		}
+	}
 }
 
-func (r *indexReader) read() (bytes int, err error) {
-	defer recoverRead(&err)
-	s, err := r.view.scan(r.next[:1])
-	if err != nil {
-		return 0, err
+// yieldIndex yields the relationships of an index, and adds them to sum unless that is nil.
+func (v view) yieldIndex(d graph.Direction, sum *contents, pause func(bytes int) error, yield func(*graph.Change, error) bool) error {
+	table := tableForward
+	split := splitForward
+	if d == graph.Up {
+		table = tableReverse
+		split = splitReverse
 	}
-	defer s.close()
-	s.seek(r.next)
-	for r.batch, r.next = r.batch[:0], nil; s.valid(); s.next() {
-		if len(r.batch) == graphStretch || bytes > stretchBytes {
-			r.next = append(r.next, s.key()...)
-			break
+	var batch []graph.Change
+	collect := func(key, value []byte, mark byte) error {
+		relationship, err := split(key)
+		if err == nil && sum != nil {
+			err = sum.add(key, value, mark)
 		}
-		relationship, keyErr := r.split(s.key())
-		value, err := s.value()
-		if err = cmp.Or(keyErr, err); err != nil {
-			return 0, err
-		}
-		r.batch, bytes = append(r.batch, graphChange(&relationship, value, false)), bytes+len(s.key())+len(value)
+		batch = append(batch, graphChange(&relationship, value, false))
+		return err
 	}
-	return bytes, nil
+	return v.scanTable(table, collect, func(bytes int) error {
+		if err := pause(bytes); err != nil {
+			return err
+		}
+		for i := range batch {
+			if !yield(&batch[i], nil) {
+				return errStopped
+			}
+		}
+		batch = batch[:0]
+		return nil
+	})
 }
 
 func (g *graphStore) Changes(after, to uint64, undo bool, maxBytes int64) iter.Seq2[[]graph.Change, error] {

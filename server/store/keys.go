@@ -224,3 +224,19 @@ func splitOverflow(key []byte) []byte {
 	const suffix = 1 + 8
 	return key[1 : len(key)-suffix]
 }
+
+// forwardKeyOf appends the forward key of the relationship with a reverse key, without allocating.
+func forwardKeyOf(buf, reverse []byte) (_ []byte, ok bool) {
+	var p [6][]byte
+	p[5] = reverse[1:]
+	for i := range 5 {
+		if p[i], p[5], ok = bytes.Cut(p[5], []byte{separator}); !ok {
+			return buf, false
+		}
+	}
+	buf = append(buf, tableForward)
+	for _, i := range [...]int{3, 5, 4, 0, 2} {
+		buf = append(append(buf, p[i]...), separator)
+	}
+	return append(buf, p[1]...), true
+}

@@ -64,12 +64,7 @@ type loader struct {
 	in      *dumpReader
 	bulk    *bulk
 	checked int64 // bytes after which to check the free space again
-
-	hash             Hash // of the contents at the revision of the dump
-	forward, reverse int64
-	schema           []byte   // the newest
-	schemaAt         Revision // the revision that wrote it
-	last             []byte   // key
+	sum     contents
 }
 
 // database loads the dump into a new directory.
@@ -171,51 +166,23 @@ func (l *loader) version(v *version) error {
 	if v.mark&(overflowMark|removalMark) != 0 {
 		return &DumpError{fmt.Sprintf("is damaged: %.40q has the mark %#x", v.key, v.mark)}
 	}
-	if string(v.key) != string(l.last) {
-		l.last = append(l.last[:0], v.key...)
-		if err := l.see(v); err != nil {
-			return err
-		}
+	if err := l.sum.addVersion(v); err != nil {
+		return &DumpError{fmt.Sprintf("is damaged: %.40q: %v", v.key, err)}
 	}
 	return l.bulk.add(v)
 }
 
-// see adds the newest version of a key to the sums that compare checks.
-func (l *loader) see(v *version) error {
-	if v.remove {
-		return nil
-	}
-	switch v.key[0] {
-	case tableForward:
-		l.forward++
-		l.hash.add(v.key, v.value, 0)
-	case tableReverse:
-		l.reverse++
-	case tableDocuments:
-		l.hash.add(v.key, v.value, v.mark)
-	case tableSchemas:
-		_, rev, _, err := splitChunk(v.key)
-		if err != nil {
-			return err
-		}
-		if rev != l.schemaAt {
-			l.schema, l.schemaAt = nil, rev
-		}
-		l.schema = append(l.schema, v.value...)
-	}
-	return nil
-}
-
 // compare checks that the dump belongs to the state.
 func (l *loader) compare() error {
-	if l.schemaAt > 0 {
-		l.hash.add([]byte{tableSchemas}, l.schema, 0)
-	}
+	hash := l.sum.stateHash()
+	forward, reverse := l.sum.forward, l.sum.reverse
 	switch n := l.state.relationships(); {
-	case l.hash != l.state.hash:
-		return &DumpError{fmt.Sprintf("has state hash %s, but its metadata records %s", l.hash, l.state.hash)}
-	case l.forward != n || l.reverse != n:
-		return &DumpError{fmt.Sprintf("has %d relationships, %d in its reverse index, but its metadata records %d", l.forward, l.reverse, n)}
+	case hash != l.state.hash:
+		return &DumpError{fmt.Sprintf("has state hash %s, but its metadata records %s", hash, l.state.hash)}
+	case forward.entries != n || reverse.entries != n:
+		return &DumpError{fmt.Sprintf("has %d relationships, %d in its reverse index, but its metadata records %d", forward.entries, reverse.entries, n)}
+	case forward != reverse:
+		return &DumpError{"has a reverse index that differs from its relationships"}
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -42,7 +41,6 @@ type rewrite struct {
 	store  *Store
 	ctx    context.Context
 	source *Snapshot // while it is open, Badger keeps all later versions
-	state  *state    // at source
 	floor  Revision
 
 	origin origin
@@ -58,15 +56,11 @@ func (s *Store) newRewrite(ctx context.Context) (*rewrite, error) {
 	if err := s.finishWriting(); err != nil {
 		return nil, err
 	}
-	at, err := decodeState(s.state.encode())
-	if err != nil {
-		return nil, err
-	}
 	sn, err := s.Snapshot(0)
 	if err != nil {
 		return nil, err
 	}
-	return &rewrite{store: s, ctx: ctx, source: sn, state: at, origin: sn.db.origin, copied: sn.rev}, nil
+	return &rewrite{store: s, ctx: ctx, source: sn, origin: sn.db.origin, copied: sn.rev}, nil
 }
 
 // The copy catches up while transactions continue, until a round has few versions to copy.
@@ -85,7 +79,7 @@ func (w *rewrite) run() (err error) {
 		}
 	}()
 	// The copy would give damaged data valid checksums.
-	if err := w.source.db.backend.checkBlocks(w.step); err != nil {
+	if err := w.source.view.checkBlocks(w.step); err != nil {
 		return err
 	}
 	if dir := w.store.dir; dir != nil {
@@ -139,30 +133,12 @@ func (w *rewrite) copyAll(to *bulk) (err error) {
 	if err != nil {
 		return err
 	}
-	sums := &loader{state: w.state}
-	err = w.source.view.versions(func() Revision { return w.floor }, func(v *version) error {
+	return w.source.view.checkedVersions(func() Revision { return w.floor }, func(v *version) error {
 		if err := w.step(len(v.key) + len(v.value)); err != nil || recordBefore(v.key, records) {
 			return err
 		}
-		if !bytes.Equal(v.key, sums.last) {
-			sums.last = append(sums.last[:0], v.key...)
-			if err := sums.see(v); err != nil {
-				return err
-			}
-		}
 		return to.add(v)
 	})
-	if err == nil && sums.compare() != nil {
-		return errors.New("the stored data does not match its state hash or counts; run `pemba node verify`")
-	}
-	return err
-}
-
-// recoverRead keeps background work from ending the process: Badger panics at some kinds of damage.
-func recoverRead(err *error) {
-	if p := recover(); p != nil {
-		*err = fmt.Errorf("reading panicked: %.300v; run `pemba node verify`", p)
-	}
 }
 
 // catchUp durably copies the versions up to head that the copy lacks, and returns their number.

@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/pemba-authz/pemba/internal/testenv"
-	"github.com/pemba-authz/pemba/server/store/internal/badgerguard"
 )
 
 func must(t testing.TB, err error) {
@@ -142,7 +141,7 @@ func TestCompactFails(t *testing.T) {
 	}
 	p := places(t, s, "u007")[0]
 	rot(t, p.name, p.at, 1)
-	if err := s.Compact(t.Context()); !errors.As(err, new(*badgerguard.DamagedError)) {
+	if err := s.Compact(t.Context()); !errors.As(err, new(*CorruptError)) {
 		t.Errorf("with a damaged table: %v", err)
 	}
 	rot(t, p.name, p.at, 1)

@@ -115,7 +115,7 @@ func (i *Image) Write(ctx context.Context, w io.Writer) error {
 	}
 	d := newDumpWriter(w)
 	d.header(i.Revision, i.Revision)
-	return d.finish(i.snap.view.versions(func() Revision { return i.Revision }, func(v *version) error {
+	return d.finish(i.snap.view.checkedVersions(func() Revision { return i.Revision }, func(v *version) error {
 		switch table := v.key[0]; {
 		case ctx.Err() != nil, table == tableStates, table == tableChanges:
 			return ctx.Err()

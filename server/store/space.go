@@ -21,8 +21,15 @@ func (s *Store) Space() (free, total uint64, err error) {
 // RequiredSpace returns how many bytes must be free for writes other than deletes: MinFree, and
 // room for the next compaction.
 func (s *Store) RequiredSpace() uint64 {
-	return s.config.MinFree + s.db().backend.compactionReserve()
+	return s.db().backend.spaceForWrites()
 }
+
+// RequiredSpaceForDeletes returns how many bytes must be free for any write: a quarter of MinFree,
+// and room for a compaction that is running or cannot be postponed any longer.
+func (s *Store) RequiredSpaceForDeletes() uint64 { return s.db().backend.spaceForDeletes() }
+
+// deletingNeeds is the fraction of MinFree that deletes leave free: a quarter.
+const deletingNeeds = 4
 
 // roomyDisks asks the system for free space, but not again at once where there is plenty.
 // Otherwise each write would ask twice.

@@ -33,8 +33,8 @@ type Config struct {
 
 	// MinFree is how many bytes must stay free on the disk; 0 means 256 MiB. Below
 	// it, transactions that only delete are still accepted, down to a quarter of
-	// it. Below an eighth the store stops, and is closed properly only if there is
-	// space for the memory tables. Nothing that was acknowledged is lost. Badger
+	// it. Below an eighth a write stops the store, which is closed properly only if there
+	// is space for the memory tables. Nothing that was acknowledged is lost. Badger
 	// writes tables of up to 32 MiB, and the system kills the process if there is
 	// no space for one, so values below the default are for tests.
 	MinFree uint64
@@ -46,6 +46,10 @@ type Config struct {
 	// From then on, every read and write fails, and the process must end: the store
 	// is only complete when another process opens it. It may be nil.
 	Failed func(error)
+
+	// Damaged is called whenever a backup, dump, graph build or compaction finds that the stored
+	// data differs from what was written. It must not wait for the store. It may be nil.
+	Damaged func(fault string)
 
 	// Logger receives errors that the store recovers from. It may be nil.
 	Logger *slog.Logger

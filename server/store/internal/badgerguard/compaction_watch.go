@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -30,6 +31,13 @@ type Watch struct {
 	// Built, unless it is nil, is called with the time that building a table took, before the table
 	// is written. The compaction waits for it. It must be set before the database is opened.
 	Built func(time.Duration)
+
+	// Admit, unless it is nil, is called after Built with the number of the compactor, once the
+	// database is open. If it returns false, the compaction omits that table and the rest of its key
+	// range, which is only for a database that is about to be removed. Ended is called when the
+	// compactor has finished or given up. Both must be set before the database is opened.
+	Admit func(id int) bool
+	Ended func(id int)
 
 	dir  string
 	stop func(error)       // called once with the reason why the database stopped; may be nil
@@ -121,10 +129,19 @@ func (w *Watch) Debugf(format string, args ...any) {
 			if w.Built != nil {
 				w.Built(took)
 			}
+			if keys > 0 && !w.admits(id) {
+				if err := w.BeginTable(id, false); err != nil {
+					return err
+				}
+				runtime.Goexit() // Badger releases the goroutine's resources in deferred calls
+			}
 			return w.BeginTable(id, keys > 0)
 		})
 	case saysDone:
-		w.hear(args, w.ends)
+		w.hear(args, func(id int) error {
+			defer w.ended(id)
+			return w.ends(id)
+		})
 	case saysFull:
 		w.flushes.Store(0)
 	}
@@ -136,7 +153,25 @@ func (w *Watch) Infof(string, ...any) {}
 // Warningf implements badger.Logger.
 func (w *Watch) Warningf(format string, args ...any) {
 	if format == saysFailed {
-		w.hear(args, func(id int) error { return w.gaveUp(id, fmt.Sprint(args[1])) })
+		w.hear(args, func(id int) error {
+			defer w.ended(id)
+			return w.gaveUp(id, fmt.Sprint(args[1]))
+		})
+	}
+}
+
+func (w *Watch) admits(id int) bool {
+	select {
+	case <-w.opened:
+		return w.Admit == nil || w.Admit(id)
+	case <-w.refused:
+		return true // BeginTable fails
+	}
+}
+
+func (w *Watch) ended(id int) {
+	if w.Ended != nil {
+		w.Ended(id)
 	}
 }
 
@@ -213,7 +248,10 @@ func (w *Watch) BeginTable(id int, full bool) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err := errors.Join(w.Fault(), w.room()); err != nil {
+	if err := w.Fault(); err != nil {
+		return err
+	}
+	if err := w.room(); full && err != nil {
 		return err
 	}
 	c := w.running[id]
