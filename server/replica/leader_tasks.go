@@ -59,6 +59,9 @@ func (r *Replica) runLeaderTasks() {
 // doLeaderTasks does the tasks that are due.
 func (r *Replica) doLeaderTasks(ctx context.Context, done *leaderTasks) error {
 	now := r.config.Now()
+	if r.outOfSpace() { // the other tasks write, and can wait
+		return r.compare(ctx, now, done)
+	}
 	return errors.Join(expireKeys(ctx, r, now), r.moveFloor(ctx, now, done), r.removeExpired(ctx, now, done), r.dropStages(ctx, now), r.compare(ctx, now, done))
 }
 

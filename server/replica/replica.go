@@ -225,6 +225,9 @@ func (r *Replica) boot(ctx context.Context) (*files, error) {
 		}
 		return err
 	}
+	if err := r.loadVerdict(); err != nil { // first, because building the graph may find damage
+		return nil, err
+	}
 	if err := r.openStore(ctx, m); err != nil {
 		return nil, err
 	}
@@ -232,7 +235,7 @@ func (r *Replica) boot(ctx context.Context) (*files, error) {
 	if err != nil {
 		return nil, errors.Join(err, r.store.Close())
 	}
-	if err := errors.Join(r.identify(f), r.loadPledge(), r.loadVerdict(), r.config.loadVersionLimit()); err != nil {
+	if err := errors.Join(r.identify(f), r.loadPledge(), r.config.loadVersionLimit()); err != nil {
 		return nil, errors.Join(err, f.close(), r.store.Close())
 	}
 	m.moved = func() {
@@ -251,6 +254,7 @@ func (r *Replica) openStore(ctx context.Context, m *machine) error {
 	var at *base
 	c := r.config.Store
 	c.Failed = r.fail
+	c.Damaged = r.foundDamage
 	c.Logger = r.config.Logger
 	c.KeepFormat = r.config.holdsBelow(formatAging)
 	s, err := store.OpenAt(c, func() (stored []byte, err error) {

@@ -182,7 +182,7 @@ func (r *Replica) self() *peerv1.StateResponse {
 	space := r.space()
 	s.FreeBytes, s.TotalBytes = space.free, space.total
 	s.NearlyFull = space.below(r.store.RequiredSpace())
-	s.VeryFull = space.below(c.minFree() / deletingNeeds)
+	s.VeryFull = space.below(r.store.RequiredSpaceForDeletes())
 	s.FewInodes = s.NearlyFull && store.FewInodes(c.Dir, r.store.RequiredSpace())
 	if err := r.failure.Load(); err != nil {
 		s.Stopped = (*err).Error()

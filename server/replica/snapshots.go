@@ -90,6 +90,8 @@ type snapshots struct {
 
 	flushTerm func() error // must precede a snapshot; nil until raft starts
 
+	damaged func(fault string) // nil until the log is open
+
 	dump  func(io.Writer, store.Revision) error // writes the stored data at a revision
 	whole func() (scratch, error)               // creates the file for a complete snapshot
 	first store.Revision                        // the revision at which the store was opened, for a snapshot without a frame
@@ -234,11 +236,17 @@ func (k *sink) closeFile() (err error) {
 	return err
 }
 
+// snapshotMismatch is raft's error for a damaged snapshot, which has no type.
+const snapshotMismatch = "CRC mismatch"
+
 // Open implements raft.SnapshotStore. The snapshot that it returns includes the
 // stored data, or is a pendingDump.
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, r, err := s.SnapshotStore.Open(id)
 	if err != nil {
+		if s.damaged != nil && err.Error() == snapshotMismatch {
+			s.damaged(fmt.Sprintf("the checksum of raft snapshot %s is wrong", id))
+		}
 		return nil, nil, err
 	}
 	f, err := readFrame(r)

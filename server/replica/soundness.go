@@ -99,9 +99,36 @@ func (r *Replica) condemn(damage string, outvoted bool) {
 	if v := r.verdict.Load(); v.Damage != "" && v.Outvoted == outvoted {
 		return
 	}
-	r.config.Logger.Error("this node's data is damaged; it no longer serves requests: keep its data directory, and replace the node", "fault", damage)
+	r.config.Logger.Error(damagedMessage, "fault", damage)
 	r.yield()
 	r.judge(func(v *verdict) { v.Damage, v.Outvoted = damage, outvoted })
+}
+
+// foundDamage is condemn for work other than a verification. It may be called before raft starts,
+// and by raft's goroutines, so it leaves the transfer of leadership to the autopilot.
+func (r *Replica) foundDamage(damage string) {
+	if r.Damaged() != nil {
+		return
+	}
+	r.config.Logger.Error(damagedMessage, "fault", damage)
+	r.judge(func(v *verdict) { v.Damage = damage })
+}
+
+const damagedMessage = "this node's data is damaged; it no longer serves requests: keep its data directory, and replace the node"
+
+// damageLog marks the node as damaged when an entry of its log cannot be read.
+type damageLog struct {
+	raft.LogStore
+	found func(damage string)
+}
+
+// GetLog implements raft.LogStore.
+func (l *damageLog) GetLog(index uint64, entry *raft.Log) error {
+	err := l.LogStore.GetLog(index, entry)
+	if damage, ok := errors.AsType[*DamagedLogError](err); ok {
+		l.found(fmt.Sprintf("the log %s: %s", damage.File, damage.Msg))
+	}
+	return err
 }
 
 // yield transfers leadership, if another member can take it.

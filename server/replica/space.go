@@ -11,8 +11,8 @@ import (
 // If a disk is full, the system kills the process when Badger writes to a mapped
 // file, and again at every start until there is space. So writes are refused while
 // any voter has little free space, which each member reports with its state. Other
-// programs may fill the disk as well, so a member also stops itself before it runs
-// out of space.
+// programs may fill the disk as well. A member that runs out of space then stops itself if
+// the others can continue without it. Otherwise it serves reads, and nothing is written.
 const (
 	deletingNeeds = 4                  // the fraction of minFree that must be free for deletes: a quarter
 	runningNeeds  = store.RunningNeeds // the fraction below which a node stops
@@ -55,7 +55,7 @@ func (r *Replica) watchSpace() {
 	}
 }
 
-// guardSpace stops the node if there is too little space to run, and logs when
+// guardSpace stops the node if it has too little space and the others can continue, and logs when
 // there is too little for writes and when there is enough again. It returns whether
 // there is too little.
 func (r *Replica) guardSpace(s space, full bool) bool {
@@ -66,7 +66,7 @@ func (r *Replica) guardSpace(s space, full bool) bool {
 		log = log.With("short_of", "inodes")
 	}
 	switch {
-	case s.below(toRun):
+	case s.below(toRun) && r.othersHaveRoom():
 		r.machine.halt(&store.NoRoomError{Dir: r.config.Dir, Free: s.free, Need: toRun, Inodes: store.FewInodes(r.config.Dir, toRun)})
 		return true
 	case s.below(need) && !full:
@@ -77,6 +77,27 @@ func (r *Replica) guardSpace(s space, full bool) bool {
 		return false
 	}
 	return full
+}
+
+// outOfSpace reports whether the next write could stop this node.
+func (r *Replica) outOfSpace() bool {
+	toRun := r.config.minFree() / runningNeeds
+	return r.space().below(toRun + toRun/4)
+}
+
+// othersHaveRoom reports whether a majority of the voters could accept deletes without this node.
+func (r *Replica) othersHaveRoom() bool {
+	if r.node.alone() {
+		return false
+	}
+	c := r.askMembers(r.ctx, nil)
+	able := 0
+	for _, m := range c.Members {
+		if m.Voter && !m.Self && m.Reachable && !m.Stopped && !m.veryFull {
+			able++
+		}
+	}
+	return c.Quorum > 0 && able >= c.Quorum
 }
 
 // checkSpace refuses a command that needs space while a voter has too little: this node, or one
@@ -125,7 +146,7 @@ func growing() *store.Transaction { return &store.Transaction{Updates: make([]st
 func (r *Replica) memberFull(m *Member) error {
 	need := r.store.RequiredSpace()
 	if m.veryFull {
-		need = r.config.minFree() / deletingNeeds
+		need = max(r.store.RequiredSpaceForDeletes(), m.FreeBytes+1<<20) // the member does not report what it needs
 	}
 	return &store.DiskFullError{Dir: "member " + m.ID + " at " + m.Address, Free: m.FreeBytes, Need: need, Inodes: m.fewInodes}
 }

@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -155,6 +153,32 @@ func TestDiskFills(t *testing.T) {
 	})
 }
 
+// No other member could continue, so a sole voter serves reads on a disk that is completely full.
+func TestSoleVoterServesOnFullDisk(t *testing.T) {
+	const minFree = 32 << 20
+	small := newDisk(t)
+	r := open(t, small.config(Config{Name: "n1", Store: store.Config{MinFree: minFree, Retention: time.Nanosecond}}))
+	propose(t, r, Proposal{Tx: schemaOf(testSchema)})
+	propose(t, r, Proposal{Tx: touch(t, "document:a#viewer@user:anne")})
+	small.leave(t, r, 0)
+	r.guardSpace(r.space(), false)
+	if _, err := r.Propose(t.Context(), Proposal{}); !errors.As(err, new(*store.DiskFullError)) {
+		t.Errorf("a write: %v", err)
+	}
+	head := r.Head()
+	if err := r.doLeaderTasks(t.Context(), &leaderTasks{}); err != nil || r.Head() != head {
+		t.Errorf("the leader's tasks wrote up to revision %d after %d: %v", r.Head(), head, err)
+	}
+	sn, err := r.Snapshot(t.Context(), Consistency{Mode: FullyConsistent})
+	if err != nil {
+		t.Fatal(err)
+	}
+	sn.Close()
+	small.leave(t, r, 2*minFree)
+	propose(t, r, Proposal{Tx: touch(t, "document:b#viewer@user:anne")})
+	shut(t, r)
+}
+
 func storeWithMinFree(t *testing.T, minFree uint64) *store.Store {
 	s, err := store.Open(store.Config{InMemory: true, CacheBytes: -1, MinFree: minFree})
 	if err != nil {
@@ -198,10 +222,6 @@ func TestGuardSpace(t *testing.T) {
 	}
 	if stopped != nil {
 		t.Fatal(stopped)
-	}
-	r.guardSpace(space{free: 99, total: 10_000}, full)
-	if a, ok := r.machine.Apply(&raft.Log{Index: 1}).(*applied); stopped == nil || !ok || a.broken != stopped {
-		t.Errorf("with less than an eighth it applies, %v", stopped)
 	}
 }
 

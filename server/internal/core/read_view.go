@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"errors"
+	"iter"
 	"strings"
 	"time"
 
@@ -256,12 +257,23 @@ func (a *ReadView) Relationships(ctx context.Context, f store.Filter, place stri
 		}
 		after = &last
 	}
+	return a.eachAlive(ctx, a.Snap.Relationships(ctx, f, after), each)
+}
+
+// CheckedRelationships is Relationships without a filter, for a backup. It fails at the end if the
+// stored data is damaged.
+func (a *ReadView) CheckedRelationships(ctx context.Context, each func(engine.Relationship) (bool, error)) error {
+	return a.eachAlive(ctx, a.Snap.CheckedRelationships(ctx), each)
+}
+
+func (a *ReadView) eachAlive(ctx context.Context, all iter.Seq2[engine.Relationship, error], each func(engine.Relationship) (bool, error)) error {
 	n := 0
-	for r, err := range a.Snap.Relationships(ctx, f, after) {
+	for r, err := range all {
 		if err != nil {
 			return err
 		}
-		if n++; n%readPause == 0 {
+		n++
+		if n%readPause == 0 {
 			if err := Pause(ctx); err != nil {
 				return err
 			}

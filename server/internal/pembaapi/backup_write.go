@@ -43,7 +43,7 @@ func WriteBackup(ctx context.Context, w *backup.Writer, snap *store.Snapshot, he
 		return err
 	}
 	return w.Finish(func(yield func(engine.Relationship, error) bool) {
-		for r, err := range snap.Relationships(ctx, store.Filter{}, nil) {
+		for r, err := range snap.CheckedRelationships(ctx) {
 			if (err != nil || r.Trait.Alive(now)) && !yield(r, err) {
 				return
 			}

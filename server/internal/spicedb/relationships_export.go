@@ -46,7 +46,8 @@ func (p *permissionsService) ExportBulkRelationships(r *v1.ExportBulkRelationshi
 		return err
 	}
 	defer a.Close()
-	if len(metadata.ValueFromIncomingContext(ctx, wire.BackupHeader)) > 0 {
+	isBackup := len(metadata.ValueFromIncomingContext(ctx, wire.BackupHeader)) > 0
+	if isBackup {
 		a.Engine.Now = p.Replica.ConfirmedTime(a.Engine.Now)
 		a.ClockFault = nil
 	}
@@ -73,7 +74,7 @@ func (p *permissionsService) ExportBulkRelationships(r *v1.ExportBulkRelationshi
 		bytes = 0
 		return err
 	}
-	err = readSpellings(ctx, a, filters, place, func(found engine.Relationship) (bool, error) {
+	add := func(found engine.Relationship) (bool, error) {
 		relationship, err := wire.Writable(a.Engine.Schema, found)
 		if err != nil {
 			return false, err
@@ -85,7 +86,12 @@ func (p *permissionsService) ExportBulkRelationships(r *v1.ExportBulkRelationshi
 			return true, nil
 		}
 		return true, send()
-	})
+	}
+	if isBackup && r.OptionalRelationshipFilter == nil && place == "" {
+		err = a.CheckedRelationships(ctx, add)
+	} else {
+		err = readSpellings(ctx, a, filters, place, add)
+	}
 	if err == nil && len(page) > 0 {
 		err = send()
 	}

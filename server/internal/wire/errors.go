@@ -349,6 +349,7 @@ var rules = []rule{
 	as(func(e *store.OvertakenError) Verdict { return Verdict{Code: codes.Aborted} }),
 	as(func(e *store.TransactionTooBigError) Verdict { return Verdict{Code: codes.InvalidArgument} }),
 	as(func(e *store.DiskFullError) Verdict { return Verdict{Code: codes.ResourceExhausted} }),
+	as(func(e *store.CorruptError) Verdict { return Verdict{Code: codes.DataLoss} }),
 }
 
 // clusterCodes are the codes for refused changes of the cluster.
