@@ -432,6 +432,9 @@ type Member struct {
 	// with their previous contents, so this does not affect healthy. It is empty if all are in
 	// effect, or if the member runs a release before 0.7.0.
 	ReloadWarning string `protobuf:"bytes,93,opt,name=reload_warning,json=reloadWarning,proto3" json:"reload_warning,omitempty"`
+	// disk_warning says that the member's compactions lack disk space, or soon will. It does not
+	// affect healthy. It is empty if there is enough, or if the member runs a release before 0.7.0.
+	DiskWarning   string `protobuf:"bytes,94,opt,name=disk_warning,json=diskWarning,proto3" json:"disk_warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -728,6 +731,13 @@ func (x *Member) GetLowOnMemory() bool {
 func (x *Member) GetReloadWarning() string {
 	if x != nil {
 		return x.ReloadWarning
+	}
+	return ""
+}
+
+func (x *Member) GetDiskWarning() string {
+	if x != nil {
+		return x.DiskWarning
 	}
 	return ""
 }
@@ -1717,7 +1727,7 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\ahistory\x18\b \x01(\tR\ahistory\x12\x1e\n" +
 	"\n" +
 	"superseded\x18\t \x01(\bR\n" +
-	"superseded\"\xf8\v\n" +
+	"superseded\"\x9b\f\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1765,7 +1775,8 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\rgraph_warning\x18Z \x01(\tR\fgraphWarning\x12%\n" +
 	"\x0ebackup_warning\x18[ \x01(\tR\rbackupWarning\x12\"\n" +
 	"\rlow_on_memory\x18\\ \x01(\bR\vlowOnMemory\x12%\n" +
-	"\x0ereload_warning\x18] \x01(\tR\rreloadWarning\x1a9\n" +
+	"\x0ereload_warning\x18] \x01(\tR\rreloadWarning\x12!\n" +
+	"\fdisk_warning\x18^ \x01(\tR\vdiskWarning\x1a9\n" +
 	"\vServesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ab\n" +

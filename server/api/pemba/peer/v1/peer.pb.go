@@ -495,6 +495,7 @@ type StateResponse struct {
 	LowOnMemory         bool                   `protobuf:"varint,93,opt,name=low_on_memory,json=lowOnMemory,proto3" json:"low_on_memory,omitempty"`                      // it refuses some requests for lack of memory
 	DiskTested          bool                   `protobuf:"varint,94,opt,name=disk_tested,json=diskTested,proto3" json:"disk_tested,omitempty"`                           // it has completed the write that test_disk asked for
 	ReloadWarning       string                 `protobuf:"bytes,95,opt,name=reload_warning,json=reloadWarning,proto3" json:"reload_warning,omitempty"`                   // which of its key and TLS files it cannot reload; empty if none
+	DiskWarning         string                 `protobuf:"bytes,96,opt,name=disk_warning,json=diskWarning,proto3" json:"disk_warning,omitempty"`                         // how compactions are short of disk space; empty if they are not
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -882,6 +883,13 @@ func (x *StateResponse) GetDiskTested() bool {
 func (x *StateResponse) GetReloadWarning() string {
 	if x != nil {
 		return x.ReloadWarning
+	}
+	return ""
+}
+
+func (x *StateResponse) GetDiskWarning() string {
+	if x != nil {
+		return x.DiskWarning
 	}
 	return ""
 }
@@ -2332,7 +2340,7 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06commit\x18\x05 \x01(\x04R\x06commit\x120\n" +
 	"\ahistory\x18< \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\x123\n" +
-	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\x8e\x0f\n" +
+	"\bstanding\x18= \x01(\v2\x17.pemba.peer.v1.StandingR\bstanding\"\xb1\x0f\n" +
 	"\rStateResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -2397,7 +2405,8 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\rlow_on_memory\x18] \x01(\bR\vlowOnMemory\x12\x1f\n" +
 	"\vdisk_tested\x18^ \x01(\bR\n" +
 	"diskTested\x12%\n" +
-	"\x0ereload_warning\x18_ \x01(\tR\rreloadWarning\x1a9\n" +
+	"\x0ereload_warning\x18_ \x01(\tR\rreloadWarning\x12!\n" +
+	"\fdisk_warning\x18` \x01(\tR\vdiskWarning\x1a9\n" +
 	"\vRosterEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aF\n" +

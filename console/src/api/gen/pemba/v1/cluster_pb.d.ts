@@ -652,6 +652,14 @@ export declare type Member = Message<"pemba.v1.Member"> & {
    * @generated from field: string reload_warning = 93;
    */
   reloadWarning: string;
+
+  /**
+   * disk_warning says that the member's compactions lack disk space, or soon will. It does not
+   * affect healthy. It is empty if there is enough, or if the member runs a release before 0.7.0.
+   *
+   * @generated from field: string disk_warning = 94;
+   */
+  diskWarning: string;
 };
 
 /**
@@ -922,6 +930,14 @@ export declare type MemberJson = {
    * @generated from field: string reload_warning = 93;
    */
   reloadWarning?: string;
+
+  /**
+   * disk_warning says that the member's compactions lack disk space, or soon will. It does not
+   * affect healthy. It is empty if there is enough, or if the member runs a release before 0.7.0.
+   *
+   * @generated from field: string disk_warning = 94;
+   */
+  diskWarning?: string;
 };
 
 /**
