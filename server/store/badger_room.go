@@ -116,6 +116,7 @@ func (r *compactionRoom) discard() {
 type roomState struct {
 	outstanding       uint64
 	awaited           uint64 // the most free bytes for which a compaction waits; 0 if none does
+	running           bool
 	compactsLevelZero bool
 	discarded         bool
 }
@@ -123,7 +124,7 @@ type roomState struct {
 func (r *compactionRoom) state() roomState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s := roomState{outstanding: r.outstanding(), compactsLevelZero: r.compactsLevelZero(), discarded: r.discarded}
+	s := roomState{outstanding: r.outstanding(), running: len(r.admitted) > 0, compactsLevelZero: r.compactsLevelZero(), discarded: r.discarded}
 	for _, need := range r.waiting {
 		s.awaited = max(s.awaited, need)
 	}

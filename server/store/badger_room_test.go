@@ -59,6 +59,9 @@ func (d *crampedDisk) read(t *testing.T) {
 
 func TestCompactionWaitsForRoom(t *testing.T) {
 	d := newCrampedDisk(t)
+	if got := d.store.CompactionSpace(); got.Awaited <= d.free.Load() || got.Running {
+		t.Errorf("the store reports %+v", got)
+	}
 	deletes := &Transaction{}
 	must(t, d.store.CheckSpace(deletes))
 	for d.store.CheckSpace(deletes) == nil {

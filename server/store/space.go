@@ -28,6 +28,23 @@ func (s *Store) RequiredSpace() uint64 {
 // and room for a compaction that is running or cannot be postponed any longer.
 func (s *Store) RequiredSpaceForDeletes() uint64 { return s.db().backend.spaceForDeletes() }
 
+// CompactionSpace is what compactions need of the disk.
+type CompactionSpace struct {
+	Copy    uint64 // bytes of all tables, which is about the most that Compact writes
+	Awaited uint64 // free bytes for which one of Badger's compactions waits; 0 if none does
+	Running bool   // one of them has begun to write, and frees its inputs at the end
+}
+
+// CompactionSpace waits neither for the disk nor for a write. It is zero for a store in memory.
+func (s *Store) CompactionSpace() CompactionSpace {
+	if s.dir == nil {
+		return CompactionSpace{}
+	}
+	b := s.db().backend
+	room := b.room.state()
+	return CompactionSpace{Copy: uint64(b.size()), Awaited: room.awaited, Running: room.running}
+}
+
 // deletingNeeds is the fraction of MinFree that deletes leave free: a quarter.
 const deletingNeeds = 4
 
@@ -103,12 +120,19 @@ func roomText(free, need uint64, inodes bool) string {
 	return fmt.Sprintf("%d MiB free, and %d MiB must stay free", free>>20, need>>20)
 }
 
+// flushingNeeds replaces RunningNeeds while a memory table is on the disk twice, as a write-ahead
+// log and as a table. That takes more than deletes leave above an eighth, but only for a moment.
+const flushingNeeds = 32
+
 // requireSpace returns a *NoRoomError if Badger must not write anything.
 func (b *backend) requireSpace() error {
-	if b.dir == "" {
+	if b.dir == "" || b.roomFor(b.config.MinFree/RunningNeeds) == nil {
 		return nil
 	}
-	return b.roomFor(b.config.MinFree / RunningNeeds)
+	if countMemtables(b.dir) > 1 {
+		return b.roomFor(b.config.MinFree / flushingNeeds)
+	}
+	return b.roomFor(b.config.MinFree / RunningNeeds) // a flush may have just ended
 }
 
 func (b *backend) roomFor(need uint64) error {
@@ -126,7 +150,7 @@ const closingNeeds = 1 << 20
 // because Badger would write its memory tables. Their contents are also in the
 // write-ahead logs, which have about the same size.
 func (b *backend) roomToClose() error {
-	if b.requireSpace() == nil {
+	if b.roomFor(b.config.MinFree/RunningNeeds) == nil {
 		return nil
 	}
 	names, err := filesMatching(b.dir, walPattern)

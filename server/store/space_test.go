@@ -2,7 +2,9 @@ package store
 
 import (
 	"errors"
+	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -85,6 +87,24 @@ func TestNoRoom(t *testing.T) {
 				t.Errorf("revision 2 was acknowledged, and there is %d, %v", rev, err)
 			}
 		})
+	}
+}
+
+// With the default sizes, a flush takes more than deletes leave above an eighth of MinFree.
+func TestWritesContinueDuringFlush(t *testing.T) {
+	var free uint64
+	b := &backend{dir: t.TempDir(), config: &Config{MinFree: DefaultMinFree}}
+	b.config.Disk = func(string) (uint64, uint64, error) { return free, 1 << 30, nil }
+	const afterFlush = DefaultMinFree/deletingNeeds - memTableSize*9/8
+	for i, step := range []struct {
+		free uint64
+		runs bool
+	}{{afterFlush, false}, {afterFlush, true}, {1 << 20, false}} {
+		must(t, os.WriteFile(filepath.Join(b.dir, fmt.Sprint(i, ".mem")), nil, 0o600))
+		free = step.free
+		if err := b.requireSpace(); (err == nil) != step.runs {
+			t.Errorf("with %d memory tables and %d bytes free: %v", i+1, free, err)
+		}
 	}
 }
 
