@@ -125,10 +125,18 @@ type damageLog struct {
 // GetLog implements raft.LogStore.
 func (l *damageLog) GetLog(index uint64, entry *raft.Log) error {
 	err := l.LogStore.GetLog(index, entry)
-	if damage, ok := errors.AsType[*DamagedLogError](err); ok {
-		l.found(fmt.Sprintf("the log %s: %s", damage.File, damage.Msg))
+	if fault := logFault(err); fault != "" {
+		l.found(fault)
 	}
 	return err
+}
+
+// logFault returns the damage that an error of the log shows, or "".
+func logFault(err error) string {
+	if damage, ok := errors.AsType[*DamagedLogError](err); ok {
+		return fmt.Sprintf("the log %s: %s", damage.File, damage.Msg)
+	}
+	return ""
 }
 
 // yield transfers leadership, if another member can take it.

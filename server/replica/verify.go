@@ -98,15 +98,20 @@ func (r *Replica) Verify(ctx context.Context, progress func(done, total int64)) 
 // verify verifies the stored data once, and records a successful result.
 func (r *Replica) verify(ctx context.Context, o store.VerifyOptions) (store.Verified, error) {
 	began := r.config.Now()
+	before := r.verdict.Load().Damage
 	found, err := r.store.VerifyWith(ctx, o)
+	if err == nil {
+		err = r.verifyRaftFiles(ctx, o.Rest)
+	}
 	if err != nil {
 		return found, err
 	}
 	now := r.config.Now()
 	r.judge(func(v *verdict) {
 		next := verdict{Finished: now, Took: max(now.Sub(began), 0), Revision: found.Revision, Hash: found.Hash, Relationships: found.Relationships}
-		if v.Outvoted { // the data was known to be consistent
-			next.Damage, next.Outvoted = v.Damage, true
+		if v.Outvoted || v.Damage != before { // the data was known to be consistent, or other work found damage meanwhile
+			next.Damage = v.Damage
+			next.Outvoted = v.Outvoted
 		}
 		*v = next
 	})

@@ -1,0 +1,96 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// verifyRaftFiles reads the log and the newest snapshot. If one is damaged, it marks the node, and
+// returns a *store.CorruptError. rest may be nil.
+func (r *Replica) verifyRaftFiles(ctx context.Context, rest func(context.Context, int64) error) error {
+	if !r.node.files.durable {
+		return nil
+	}
+	err := r.verifyLog(ctx, rest)
+	fault := logFault(err)
+	if err == nil {
+		fault, err = r.node.files.snapshots.fault()
+	}
+	if fault == "" {
+		return err
+	}
+	r.foundDamage(fault)
+	return &store.CorruptError{Dir: r.config.Dir, Msg: fault}
+}
+
+func (r *Replica) verifyLog(ctx context.Context, rest func(context.Context, int64) error) error {
+	f := r.node.files
+	first, err := f.logs.FirstIndex()
+	last, lastErr := f.logs.LastIndex()
+	if err := errors.Join(err, lastErr); err != nil {
+		return err
+	}
+	if r.node.only() && r.Damaged() == nil { // no other node could serve, and nobody needs the earlier entries
+		first = max(first, f.snapshots.newest.Load()+1)
+	}
+	for index := max(first, 1); index <= last; index++ {
+		var entry raft.Log
+		err := f.sized.LogStore.GetLog(index, &entry) // past the cache
+		if errors.Is(err, raft.ErrLogNotFound) {      // it was truncated meanwhile
+			continue
+		}
+		if err == nil && rest != nil {
+			err = rest(ctx, int64(len(entry.Data)))
+		}
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fault returns how the newest snapshot is damaged, or "". Raft renames a snapshot only when it is
+// complete, so every error but one of the system is damage.
+func (s *snapshots) fault() (string, error) {
+	all, err := os.ReadDir(s.dir)
+	for _, e := range all {
+		var term, index uint64
+		if _, err := fmt.Sscanf(e.Name(), "%d-%d-", &term, &index); err != nil || filepath.Ext(e.Name()) == ".tmp" || index < s.newest.Load() {
+			continue
+		}
+		_, contents, err := s.SnapshotStore.Open(e.Name())
+		switch {
+		case err == nil:
+			_ = contents.Close() // it was only read
+		case errors.Is(err, fs.ErrNotExist): // a newer one has replaced it
+		case errors.As(err, new(*fs.PathError)):
+			return "", err
+		default:
+			return fmt.Sprintf("raft snapshot %s cannot be read: %v", e.Name(), err), nil
+		}
+	}
+	return "", err
+}
+
+// List implements raft.SnapshotStore. Raft skips a snapshot whose description is damaged, and then
+// has none for a member that needs it.
+func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
+	all, err := s.SnapshotStore.List()
+	if err != nil || len(all) > 0 || s.damaged == nil || s.dir == "" {
+		return all, err
+	}
+	fault, err := s.fault()
+	if fault != "" {
+		s.damaged(fault)
+	}
+	return nil, err
+}
