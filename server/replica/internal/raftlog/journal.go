@@ -148,6 +148,10 @@ func (l *journaledLog) start() error {
 		l.direct = -1
 		return nil
 	}
+	if errors.Is(err, syscall.ENOSPC) { // an election's small entries may still fit into bbolt's free pages
+		l.direct = DirectAppends
+		return nil
+	}
 	return err
 }
 
