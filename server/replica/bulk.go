@@ -27,7 +27,11 @@ func (r *Replica) MaxAtomic() int {
 // Scratch returns the directory for temporary files, "" for a node in memory, and a check of
 // the free space that an operation requires.
 func (r *Replica) Scratch(op store.Op) (dir string, checkSpace func() error) {
-	return r.config.Dir, func() error { return r.store.CheckSpace(&store.Transaction{Updates: []store.Update{{Op: op}}}) }
+	check := func() error { return r.store.CheckSpace(&store.Transaction{Updates: []store.Update{{Op: op}}}) }
+	if op != store.Delete {
+		return r.config.Dir, check
+	}
+	return r.config.Dir, func() error { return r.awaitSpace(r.ctx, check) }
 }
 
 // HasResult reports whether this node has applied a proposal with a retry key.

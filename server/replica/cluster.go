@@ -62,6 +62,7 @@ type Member struct {
 	GraphWarning  string // why it serves without its graph index
 	BackupWarning string // why its continuous backup is failing
 	ReloadWarning string // which of its key and TLS files it cannot reload
+	DiskWarning   string // how its compactions are short of disk space
 	clockFault    string // why its clock is rejected
 
 	LowOnMemory bool // it refuses some requests for lack of memory

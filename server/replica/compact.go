@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -141,13 +142,9 @@ func (r *Replica) rewriteDatabase(g store.Garbage) (before, after uint64, err er
 	if err := errors.Join(err, r.StartCompaction()); err != nil {
 		return 0, 0, err
 	}
-	// The copy must not make the cluster refuse writes, unless it does already.
-	space, reserve := r.space(), r.config.minFree()
-	if space.below(reserve) {
-		reserve /= deletingNeeds
-	}
-	if need := reserve + min(before, uint64(g.TotalBytes-g.Bytes)); space.below(need) {
-		return 0, 0, &store.DiskFullError{Dir: r.config.Dir, Free: space.free, Need: need, Inodes: store.FewInodes(r.config.Dir, need)}
+	reserve := reserveBesideCopy(r.space(), r.config.minFree(), r.store.RequiredSpace(), r.store.RequiredSpaceForDeletes())
+	if err := r.ownSpace(reserve + min(before, uint64(g.TotalBytes-g.Bytes))); err != nil {
+		return 0, 0, err
 	}
 	// The store keeps what a replay from the last snapshot would read.
 	if err := r.node.snapshot(); err != nil {
@@ -158,4 +155,38 @@ func (r *Replica) rewriteDatabase(g store.Garbage) (before, after uint64, err er
 	}
 	after, err = r.store.DiskBytes()
 	return before, after, err
+}
+
+// reserveBesideCopy returns what a compaction must leave free: the space for the writes that are
+// still accepted. It may borrow what they leave for Badger's next compaction, which can wait.
+func reserveBesideCopy(s space, minFree, forWrites, forDeletes uint64) uint64 {
+	switch {
+	case s.below(forDeletes):
+		return minFree / deletingNeeds
+	case s.below(forWrites):
+		return forDeletes
+	}
+	return minFree
+}
+
+// compactionSpaceLow reports whether a copy of the database does not fit, or would not after
+// growing by a quarter. A small one always fits into what writes leave free.
+func (r *Replica) compactionSpaceLow(s space, c store.CompactionSpace) bool {
+	minFree := r.config.minFree()
+	return c.Copy > minFree/2 && s.below(minFree+c.Copy+c.Copy/2) && !r.Compaction().Running // which has taken its space
+}
+
+// diskWarning says how compactions are short of space, or returns "".
+func (r *Replica) diskWarning(s space) string {
+	c := r.store.CompactionSpace()
+	need := r.config.minFree() + c.Copy
+	switch {
+	case c.Awaited > 0:
+		return fmt.Sprintf("a compaction waits until %d MiB are free, and %d MiB are: enlarge the volume; deletes only consume space meanwhile", c.Awaited>>20, s.free>>20)
+	case !r.compactionSpaceLow(s, c):
+		return ""
+	case s.below(need):
+		return fmt.Sprintf("a compaction needs up to %d MiB, but only %d MiB are free: unless most of the data is history, only a larger volume helps; deletes consume space", need>>20, s.free>>20)
+	}
+	return fmt.Sprintf("a compaction needs up to %d MiB of the %d MiB that are free: enlarge the volume or lower --retention while it still fits; afterward only a larger volume helps", need>>20, s.free>>20)
 }

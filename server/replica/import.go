@@ -93,7 +93,11 @@ func (i *Import) send(ctx context.Context) error {
 		return err
 	}
 	c := &command{kind: kindStage, stage: i.id, part: i.parts, updates: i.pending}
-	if err := i.replica.checkSpace(c); err != nil && !i.deletes {
+	tx := growing()
+	if i.deletes {
+		tx = &store.Transaction{}
+	}
+	if err := i.replica.spaceFor(tx); err != nil {
 		return err
 	}
 	i.parts++

@@ -59,7 +59,7 @@ func (r *Replica) runLeaderTasks() {
 // doLeaderTasks does the tasks that are due.
 func (r *Replica) doLeaderTasks(ctx context.Context, done *leaderTasks) error {
 	now := r.config.Now()
-	if r.outOfSpace() { // the other tasks write, and can wait
+	if r.spaceForUpkeep() != nil { // the other tasks write, and can wait
 		return r.compare(ctx, now, done)
 	}
 	return errors.Join(expireKeys(ctx, r, now), r.moveFloor(ctx, now, done), r.removeExpired(ctx, now, done), r.dropStages(ctx, now), r.compare(ctx, now, done))
@@ -84,7 +84,11 @@ func (r *Replica) compare(ctx context.Context, now time.Time, done *leaderTasks)
 
 // proposeOwn proposes a transaction of the leader.
 func (r *Replica) proposeOwn(ctx context.Context, tx store.Transaction) error {
-	a, err := r.propose(ctx, &command{kind: kindTransaction, tx: tx})
+	c := &command{kind: kindTransaction, tx: tx}
+	if err := r.checkSpace(c); err != nil {
+		return err
+	}
+	a, err := r.propose(ctx, c)
 	if err != nil {
 		return err
 	}

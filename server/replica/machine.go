@@ -31,6 +31,7 @@ type machine struct {
 	moved   func()                // called when the head may have moved
 	stopped func(error)           // called once, when the machine cannot continue
 	install func(io.Reader) error // replaces the state by that of another member
+	room    func(uint64) error    // returns an error unless a snapshot of that size fits; may be nil
 	broken  error
 
 	secret            atomic.Pointer[clusterSecret] // that of the state, for readers; nil if there is none
@@ -324,6 +325,9 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, m.broken
 	}
 	data, err := m.state.encode(m.store.State())
+	if err == nil && m.room != nil {
+		err = m.room(uint64(len(data)))
+	}
 	return &snapshot{store: m.store, frame: frame{head: m.store.Head(), index: m.index.Load(), state: data}}, err
 }
 

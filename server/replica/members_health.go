@@ -158,29 +158,40 @@ func (m *Member) fillFrom(s *peerv1.StateResponse) {
 	m.Name = s.GetName()
 	m.Roster = s.GetRoster()
 	m.Build = s.GetBuild()
-	m.MinFormat, m.MaxFormat = int(s.GetMinFormat()), int(s.GetMaxFormat())
+	m.MinFormat = int(s.GetMinFormat())
+	m.MaxFormat = int(s.GetMaxFormat())
 	m.VersionLimit = int(s.GetVersionLimit())
 	m.Certificates = s.GetCertificateExpiries()
 	m.Since = time.UnixMilli(s.GetSinceUnixMs())
-	m.Head, m.Floor = store.Revision(s.GetHead()), store.Revision(s.GetFloor())
-	m.Applied, m.LastIndex, m.Snapshot = s.GetApplied(), s.GetLastIndex(), s.GetSnapshot()
+	m.Head = store.Revision(s.GetHead())
+	m.Floor = store.Revision(s.GetFloor())
+	m.Applied = s.GetApplied()
+	m.LastIndex = s.GetLastIndex()
+	m.Snapshot = s.GetSnapshot()
 	m.LastContact = time.Duration(s.GetLastContactMs()) * time.Millisecond
 	m.LogWrite = time.Duration(s.GetLogWriteUs()) * time.Microsecond
 	m.CheckP50 = time.Duration(s.GetCheckP50Us()) * time.Microsecond
 	m.CheckP99 = time.Duration(s.GetCheckP99Us()) * time.Microsecond
 	m.DiskStall = time.Duration(s.GetDiskStallMs()) * time.Millisecond
-	m.FreeBytes, m.TotalBytes = s.GetFreeBytes(), s.GetTotalBytes()
-	m.NearlyFull, m.veryFull, m.fewInodes = s.GetNearlyFull(), s.GetVeryFull(), s.GetFewInodes()
-	m.clockFault, m.ClockWarning = s.GetClockFault(), s.GetClockWarning()
+	m.FreeBytes = s.GetFreeBytes()
+	m.TotalBytes = s.GetTotalBytes()
+	m.NearlyFull = s.GetNearlyFull()
+	m.veryFull = s.GetVeryFull()
+	m.fewInodes = s.GetFewInodes()
+	m.clockFault = s.GetClockFault()
+	m.ClockWarning = s.GetClockWarning()
 	m.GraphWarning = s.GetGraphWarning()
 	m.unready = s.GetUnready()
 	m.BackupWarning = s.GetBackupWarning()
 	m.ReloadWarning = s.GetReloadWarning()
+	m.DiskWarning = s.GetDiskWarning()
 	m.LowOnMemory = s.GetLowOnMemory()
 	m.Draining = s.GetDraining()
 	m.nonVoter = s.GetNonVoter()
-	m.Stopped, m.stoppedBy = s.GetStopped() != "", s.GetStopped()
-	m.hears, m.Term = s.GetLeader(), s.GetTerm()
+	m.Stopped = s.GetStopped() != ""
+	m.stoppedBy = s.GetStopped()
+	m.hears = s.GetLeader()
+	m.Term = s.GetTerm()
 }
 
 // whyUnhealthy returns why a member that answers is not healthy, "" if it is.

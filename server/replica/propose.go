@@ -55,16 +55,29 @@ func (r *Replica) Propose(ctx context.Context, p Proposal) (Result, error) {
 	return r.proposeTransaction(ctx, p)
 }
 
-func (r *Replica) proposeTransaction(ctx context.Context, p Proposal) (Result, error) {
+func (r *Replica) proposeTransaction(ctx context.Context, p Proposal) (result Result, err error) {
+	if !p.Tx.OnlyDeletes() {
+		return r.tryTransaction(ctx, p)
+	}
+	err = r.awaitSpace(ctx, func() (err error) {
+		result, err = r.tryTransaction(ctx, p)
+		return err
+	})
+	return result, err
+}
+
+func (r *Replica) tryTransaction(ctx context.Context, p Proposal) (Result, error) {
 	ctx = withRequestID(ctx, p.RequestID)
 	c := &command{kind: kindTransaction, tx: p.Tx, key: newRetryKey(p.Identity, p.RetryKey)}
 	c.automaticKey = strings.HasPrefix(p.RetryKey, retry.AutomaticKeyPrefix) && r.version() >= formatRetries
 	if p.Tx.Schema == nil {
 		c.judged = p.Tx.NamesChecked // in the header, so that it may differ under one retry key
 	}
-	if err := r.checkSpace(c); err != nil {
+	release, err := r.reserveSpace(ctx, c)
+	if err != nil {
 		return Result{}, err
 	}
+	defer release()
 	if err := r.checkClock(c, r.ClockFault()); err != nil {
 		return Result{}, err
 	}
@@ -88,7 +101,7 @@ func (r *Replica) proposeTransaction(ctx context.Context, p Proposal) (Result, e
 		if err := r.requireVersion(ctx, formatRetries); err != nil {
 			return Result{}, &UnavailableError{Msg: retriesFull, RetryAfter: time.Minute, Err: err}
 		}
-		return r.proposeTransaction(ctx, p)
+		return r.tryTransaction(ctx, p)
 	}
 	return r.result(a, p.RetryKey)
 }
@@ -147,6 +160,11 @@ func (r *Replica) propose(ctx context.Context, c *command) (*applied, error) {
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
+	}
+	if !c.carriesData() { // the others were checked by what they carry
+		if err := r.checkSpace(c); err != nil {
+			return nil, err
+		}
 	}
 	if err := r.checkRules(ctx, c); err != nil {
 		return nil, err

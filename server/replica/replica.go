@@ -68,6 +68,7 @@ type Replica struct {
 	verdict   atomic.Pointer[verdict] // result of the last verification
 	verifying verifying
 
+	deleting    atomic.Int64 // bytes that deletes in progress will write; see reserveSpace
 	compactions compactions
 	retention   retentionState
 
@@ -216,7 +217,7 @@ func (r *Replica) open(ctx context.Context) error {
 // entries are applied again, even if the store already has their revisions: the
 // newest one may be there while earlier ones are incomplete.
 func (r *Replica) boot(ctx context.Context) (*files, error) {
-	m := &machine{stopped: r.fail, moved: func() {}}
+	m := &machine{stopped: r.fail, room: r.spaceToRun, moved: func() {}}
 	m.install = func(from io.Reader) error {
 		r.installs.Add(1)
 		err := m.restore(r.ctx, from)

@@ -75,9 +75,11 @@ func (s service) accept(ctx context.Context, req *peerv1.ProposeRequest) (w writ
 	if format := int(data[0]); format > s.r.version() {
 		return w, &ClusterError{Fault: ClusterState, Msg: fmt.Sprintf("the command has format %d, and the cluster has version %d", format, s.r.version())}
 	}
-	if err := s.r.checkSpace(c); err != nil {
+	release, err := s.r.reserveSpace(ctx, c)
+	if err != nil {
 		return w, err
 	}
+	release() // its proposer has reserved the space, but does not know that of the other members
 	s.r.config.Logger.DebugContext(ctx, "received a forwarded write", "request_id", req.GetRequestId())
 	return c.asWrite(len(data)), nil
 }
@@ -152,7 +154,8 @@ func (r *Replica) self() *peerv1.StateResponse {
 		DiskStallMs:   r.disk.stalledFor().Milliseconds(),
 		Pledge:        r.pledged.Load(), Expect: uint32(c.Expect), NonVoter: c.NonVoter,
 	}
-	s.CheckP50Us, s.CheckP99Us = r.meters.checkP50.Load(), r.meters.checkP99.Load()
+	s.CheckP50Us = r.meters.checkP50.Load()
+	s.CheckP99Us = r.meters.checkP99.Load()
 	s.VersionLimit = uint32(max(c.MaxVersion, 0))
 	if c.Certificates != nil {
 		s.CertificateExpiries = map[string]int64{}
@@ -161,7 +164,8 @@ func (r *Replica) self() *peerv1.StateResponse {
 		}
 	}
 	age, revisions := r.Retention()
-	s.RetentionNs, s.RetentionRevisions = int64(age), revisions
+	s.RetentionNs = int64(age)
+	s.RetentionRevisions = revisions
 	if g := r.graph.Load(); g != nil && !g.Ready {
 		s.GraphWarning = g.Problem
 	}
@@ -180,7 +184,9 @@ func (r *Replica) self() *peerv1.StateResponse {
 	r.describeClock(s)
 	s.LowOnMemory = r.admission.memory.isLow()
 	space := r.space()
-	s.FreeBytes, s.TotalBytes = space.free, space.total
+	s.FreeBytes = space.free
+	s.TotalBytes = space.total
+	s.DiskWarning = r.diskWarning(space)
 	s.NearlyFull = space.below(r.store.RequiredSpace())
 	s.VeryFull = space.below(r.store.RequiredSpaceForDeletes())
 	s.FewInodes = s.NearlyFull && store.FewInodes(c.Dir, r.store.RequiredSpace())

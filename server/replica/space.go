@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -15,10 +16,14 @@ import (
 // the others can continue without it. Otherwise it serves reads, and nothing is written.
 const (
 	deletingNeeds = 4                  // the fraction of minFree that must be free for deletes: a quarter
-	runningNeeds  = store.RunningNeeds // the fraction below which a node stops
+	runningNeeds  = store.RunningNeeds // the fraction below which a node writes nothing
 
 	spaceEvery = 250 * time.Millisecond // time between two checks of the disk
 	censusAge  = 5 * time.Second        // after which the leader's knowledge of the other members is too old
+
+	// spaceGrace is how long a member may be out of space before it stops. The flush of a memory
+	// table ends sooner, and equal volumes that fill together do so within it.
+	spaceGrace = 5 * time.Second
 )
 
 // space is the free space and the size of a disk, in bytes; zero if there is no
@@ -44,45 +49,108 @@ func (r *Replica) watchSpace() {
 	}
 	tick := time.NewTicker(spaceEvery)
 	defer tick.Stop()
-	full := false
+	var known spaceWatch
 	for {
 		select {
 		case <-tick.C:
-			full = r.guardSpace(r.space(), full)
+			r.guardSpace(r.space(), &known)
 		case <-r.stop:
 			return
 		}
 	}
 }
 
+// spaceWatch is what guardSpace has found so far.
+type spaceWatch struct {
+	full      bool      // there is too little space for writes
+	exhausted time.Time // since when there is too little to run; zero if there is enough
+}
+
 // guardSpace stops the node if it has too little space and the others can continue, and logs when
-// there is too little for writes and when there is enough again. It returns whether
-// there is too little.
-func (r *Replica) guardSpace(s space, full bool) bool {
+// there is too little for writes and when there is enough again.
+func (r *Replica) guardSpace(s space, known *spaceWatch) {
 	need := r.store.RequiredSpace()
 	toRun := r.config.minFree() / runningNeeds
 	log := r.config.Logger.With("dir", r.config.Dir, "free_bytes", s.free, "min_free_bytes", need)
 	if s.below(need) && store.FewInodes(r.config.Dir, need) {
 		log = log.With("short_of", "inodes")
 	}
+	if !s.below(toRun) {
+		known.exhausted = time.Time{}
+	} else if known.exhausted.IsZero() {
+		known.exhausted = time.Now()
+	}
 	switch {
-	case s.below(toRun) && r.othersHaveRoom():
+	case s.below(toRun) && time.Since(known.exhausted) >= spaceGrace && r.othersHaveRoom():
 		r.machine.halt(&store.NoRoomError{Dir: r.config.Dir, Free: s.free, Need: toRun, Inodes: store.FewInodes(r.config.Dir, toRun)})
-		return true
-	case s.below(need) && !full:
+	case s.below(need) && !known.full:
 		log.Warn("the disk is nearly full: the cluster accepts only deletes until space is freed, or this node no longer votes")
-		return true
-	case full && !s.below(need+toRun):
+		known.full = true
+	case known.full && !s.below(need+toRun):
 		log.Info("disk space is available again")
-		return false
+		known.full = false
+	}
+}
+
+// ownSpace returns a *store.DiskFullError if less than need is free on this node's disk.
+func (r *Replica) ownSpace(need uint64) error {
+	if s := r.space(); s.below(need) {
+		return &store.DiskFullError{Dir: r.config.Dir, Free: s.free, Need: need, Inodes: store.FewInodes(r.config.Dir, need)}
+	}
+	return nil
+}
+
+// spaceToRun returns an error unless this node can write that many bytes, and then still run.
+func (r *Replica) spaceToRun(bytes uint64) error {
+	return r.ownSpace(r.config.minFree()/runningNeeds + bytes)
+}
+
+// votersSpace is ownSpace for this node if it votes, and for the voters that the leader knows about.
+func (r *Replica) votersSpace(need uint64) error {
+	if err := r.unlessReadReplica(r.ownSpace(need)); err != nil {
+		return err
+	}
+	for _, m := range r.recentMembers() {
+		if m.blocksWrites() && (space{free: m.FreeBytes, total: m.TotalBytes}).below(need) {
+			return m.diskFull(need)
+		}
+	}
+	return nil
+}
+
+// unlessReadReplica ignores a lack of space on a read replica. It forwards its writes, as it must
+// apply those of the others anyway.
+func (r *Replica) unlessReadReplica(full error) error {
+	if full == nil {
+		return nil
+	}
+	if self, ok := r.node.server(r.id); ok && self.Suffrage != raft.Voter {
+		return nil
 	}
 	return full
 }
 
-// outOfSpace reports whether the next write could stop this node.
-func (r *Replica) outOfSpace() bool {
+// recentMembers returns the members as the leader last saw them; none on another node.
+func (r *Replica) recentMembers() []Member {
+	seen := r.census.Load()
+	if seen == nil || time.Since(seen.at) > censusAge {
+		return nil
+	}
+	return seen.cluster.Members
+}
+
+// blocksWrites reports whether writes need space on another member. One that has stopped applies nothing.
+func (m *Member) blocksWrites() bool { return m.Voter && !m.Self && !m.Stopped }
+
+func (m *Member) diskFull(need uint64) error {
+	return &store.DiskFullError{Dir: "member " + m.ID + " at " + m.Address, Free: m.FreeBytes, Need: need, Inodes: m.fewInodes}
+}
+
+// spaceForUpkeep returns an error unless the leader may raise the floor. That must outlast deletes,
+// because a compaction depends on it, but it too can cause the flush of a memory table.
+func (r *Replica) spaceForUpkeep() error {
 	toRun := r.config.minFree() / runningNeeds
-	return r.space().below(toRun + toRun/4)
+	return r.votersSpace(toRun + toRun/2)
 }
 
 // othersHaveRoom reports whether a majority of the voters could accept deletes without this node.
@@ -101,38 +169,31 @@ func (r *Replica) othersHaveRoom() bool {
 }
 
 // checkSpace refuses a command that needs space while a voter has too little: this node, or one
-// that the leader knows about. A read replica forwards it, as it must apply the others' writes anyway.
+// that the leader knows about.
 func (r *Replica) checkSpace(c *command) error {
-	switch c.kind {
-	case kindTransaction, kindStage, kindImport:
-	default:
-		return nil
+	switch {
+	case !c.carriesData(): // it must remain possible to demote another voter that is full
+		return r.unlessReadReplica(r.spaceToRun(0))
+	case c.kind != kindTransaction:
+		return r.spaceFor(growing())
+	case c.tx.Floor > 0:
+		return r.spaceForUpkeep()
 	}
-	tx := &c.tx
-	if c.kind != kindTransaction {
-		tx = growing()
-	}
-	if tx.Floor > 0 || len(tx.Expired) > 0 {
-		return nil
-	}
-	if err := r.store.CheckSpace(tx); err != nil {
-		if self, ok := r.node.server(r.id); !ok || self.Suffrage == raft.Voter {
-			return err
-		}
-	}
-	seen := r.census.Load()
-	if seen == nil || time.Since(seen.at) > censusAge {
-		return nil
-	}
-	return r.othersSpace(seen.cluster, tx)
+	return r.spaceFor(&c.tx)
 }
 
-// othersSpace returns an error if another voter has too little space for a
-// transaction. A member that has stopped does not count, because it applies
-// nothing.
-func (r *Replica) othersSpace(c *Cluster, tx *store.Transaction) error {
-	for _, m := range c.Members {
-		if m.Voter && !m.Self && !m.Stopped && (m.veryFull || m.NearlyFull && !tx.OnlyDeletes()) {
+func (c *command) carriesData() bool {
+	return c.kind == kindTransaction || c.kind == kindStage || c.kind == kindImport
+}
+
+// spaceFor returns an error if a voter has too little space for transactions of this kind.
+func (r *Replica) spaceFor(tx *store.Transaction) error {
+	return cmp.Or(r.unlessReadReplica(r.store.CheckSpace(tx)), r.othersSpace(tx))
+}
+
+func (r *Replica) othersSpace(tx *store.Transaction) error {
+	for _, m := range r.recentMembers() {
+		if m.blocksWrites() && (m.veryFull || m.NearlyFull && !tx.OnlyDeletes()) {
 			return r.memberFull(&m)
 		}
 	}
@@ -148,5 +209,5 @@ func (r *Replica) memberFull(m *Member) error {
 	if m.veryFull {
 		need = max(r.store.RequiredSpaceForDeletes(), m.FreeBytes+1<<20) // the member does not report what it needs
 	}
-	return &store.DiskFullError{Dir: "member " + m.ID + " at " + m.Address, Free: m.FreeBytes, Need: need, Inodes: m.fewInodes}
+	return m.diskFull(need)
 }

@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -114,7 +115,7 @@ func TestDiskFills(t *testing.T) {
 			}
 		}
 
-		small.leave(t, full, minFree*3/16)
+		small.leave(t, full, minFree*7/32)
 		for _, r := range all {
 			g.until("deletes are refused", func() bool { return refused(r, remove("document:b#viewer@user:anne")) })
 			sn, err := r.Snapshot(t.Context(), Consistency{Mode: FullyConsistent})
@@ -161,7 +162,7 @@ func TestSoleVoterServesOnFullDisk(t *testing.T) {
 	propose(t, r, Proposal{Tx: schemaOf(testSchema)})
 	propose(t, r, Proposal{Tx: touch(t, "document:a#viewer@user:anne")})
 	small.leave(t, r, 0)
-	r.guardSpace(r.space(), false)
+	r.guardSpace(r.space(), &spaceWatch{exhausted: time.Now().Add(-spaceGrace)})
 	if _, err := r.Propose(t.Context(), Proposal{}); !errors.As(err, new(*store.DiskFullError)) {
 		t.Errorf("a write: %v", err)
 	}
@@ -169,14 +170,180 @@ func TestSoleVoterServesOnFullDisk(t *testing.T) {
 	if err := r.doLeaderTasks(t.Context(), &leaderTasks{}); err != nil || r.Head() != head {
 		t.Errorf("the leader's tasks wrote up to revision %d after %d: %v", r.Head(), head, err)
 	}
-	sn, err := r.Snapshot(t.Context(), Consistency{Mode: FullyConsistent})
-	if err != nil {
-		t.Fatal(err)
+	if err := r.set(t.Context(), func(s settings) settings { return s.hold("n2", true) }); !isDiskFull(err) {
+		t.Errorf("a change of the settings: %v", err)
 	}
-	sn.Close()
+	if err := r.node.snapshot(); err == nil || !strings.Contains(err.Error(), "enlarge the volume") {
+		t.Errorf("a snapshot of the log: %v", err)
+	}
+	answers(t, r)
 	small.leave(t, r, 2*minFree)
 	propose(t, r, Proposal{Tx: touch(t, "document:b#viewer@user:anne")})
 	shut(t, r)
+}
+
+func isDiskFull(err error) bool { return errors.As(err, new(*store.DiskFullError)) }
+
+// answers checks that a member serves fully consistent reads, and so has neither stopped nor
+// counts as damaged.
+func answers(t *testing.T, r *Replica) {
+	t.Helper()
+	sn, err := r.Snapshot(t.Context(), Consistency{Mode: FullyConsistent})
+	if err != nil {
+		t.Fatalf("%s: %v", r.config.Name, err)
+	}
+	sn.Close()
+}
+
+// volumes has the free space of simulated disks, by the name of their member.
+type volumes map[string]*atomic.Uint64
+
+func (g *group) foundOnVolumes(minFree uint64) volumes {
+	v := volumes{}
+	g.foundWith(func(c *Config) {
+		free := new(atomic.Uint64)
+		free.Store(1 << 30)
+		v[c.Name] = free
+		c.Store.MinFree = minFree
+		c.Store.Retention = time.Second
+		c.Store.Disk = func(string) (uint64, uint64, error) { return free.Load(), 1 << 30, nil }
+	})
+	return v
+}
+
+// Equal volumes fill within moments of each other, and the leader's may be the last.
+func TestEqualVolumesFill(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		const minFree = 32 << 20
+		v := g.foundOnVolumes(minFree)
+		leader := g.leader()
+		overfill(t, leader) // so the floor is due to rise
+		g.same()
+		for name, r := range g.nodes {
+			if r != leader {
+				v[name].Store(0)
+				pause(t.Context(), spaceGrace/4)
+			}
+		}
+		last := leader.node.raft.LastIndex()
+		for _, onLeader := range []uint64{minFree, 0} {
+			v[leader.config.Name].Store(onLeader)
+			if err := leader.MoveFloor(t.Context()); !isDiskFull(err) {
+				t.Errorf("raising the floor: %v", err)
+			}
+			pause(t.Context(), 2*choresEvery)
+			for _, r := range g.nodes {
+				if _, err := r.Propose(t.Context(), Proposal{}); !isDiskFull(err) {
+					t.Errorf("a delete: %v", err)
+				}
+				answers(t, r)
+			}
+		}
+		if now := leader.node.raft.LastIndex(); now != last {
+			t.Errorf("the log grew from entry %d to %d", last, now)
+		}
+		for _, free := range v {
+			free.Store(2 * minFree)
+		}
+		g.until("the floor rises", func() bool { return leader.store.Floor() > 0 })
+		propose(t, g.follower(), Proposal{Tx: touch(t, "document:b#viewer@user:anne")})
+		g.same()
+	})
+}
+
+// writeLarge writes relationships with ids of a kilobyte, and returns the delete of all of them.
+func writeLarge(t *testing.T, r *Replica, n int) store.Transaction {
+	for first := 0; first < n; first += 100 {
+		var texts []string
+		for i := range 100 {
+			texts = append(texts, fmt.Sprintf("document:%d%s#viewer@user:anne", first+i, strings.Repeat("d", 1000)))
+		}
+		propose(t, r, Proposal{Tx: touch(t, texts...)})
+	}
+	return store.Transaction{Deletes: []store.FilterDelete{{Filter: store.Filter{ResourceType: "document"}}}}
+}
+
+func TestDeleteMustFit(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		const minFree = 1 << 20
+		v := g.foundOnVolumes(minFree)
+		all := writeLarge(t, g.leader(), 300)
+		g.same()
+		tight := g.follower()
+		v[tight.config.Name].Store(minFree / 2)
+		pause(t.Context(), 2*surveyEvery)
+		for _, r := range g.nodes {
+			_, err := r.Propose(t.Context(), Proposal{Tx: all})
+			if !isDiskFull(err) || !strings.Contains(err.Error(), "delete fewer") {
+				t.Errorf("deleting all through %s: %v", r.config.Name, err)
+			}
+		}
+
+		all.Deletes[0].Limit = 10
+		all.Deletes[0].Partial = true
+		tight.deleting.Add(minFree) // by other deletes
+		time.AfterFunc(time.Second, func() { tight.deleting.Add(-minFree) })
+		propose(t, tight, Proposal{Tx: all})
+		if reserved := tight.deleting.Load(); reserved != 0 {
+			t.Errorf("it did not wait for other deletes, or keeps its space: %d bytes are reserved", reserved)
+		}
+	})
+}
+
+func TestWarningWhileCompactionFits(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		const minFree = 1 << 20
+		var free atomic.Uint64
+		free.Store(1 << 30)
+		c := g.config("n1", 1)
+		c.Store.MinFree = minFree
+		c.Store.Disk = func(string) (uint64, uint64, error) { return free.Load(), 1 << 30, nil }
+		r := g.open(c)
+		warns := func(left uint64, want string) {
+			t.Helper()
+			free.Store(left)
+			seen, err := r.Cluster(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			m := seen.Members[0]
+			if !m.Healthy || m.NearlyFull || !strings.Contains(m.DiskWarning, want) || (m.DiskWarning == "") != (want == "") || r.Status().CompactionSpaceLow != (want != "") {
+				t.Errorf("with %d bytes free, want %q: %+v", left, want, m)
+			}
+		}
+		compact := func() {
+			t.Helper()
+			if _, _, err := r.rewriteDatabase(store.Garbage{TotalBytes: 1 << 30}); err != nil {
+				t.Fatal(err)
+			}
+			g.until("the request has ended", func() bool { return !r.Compaction().Running })
+		}
+		propose(t, r, Proposal{Tx: schemaOf(testSchema)})
+		compact() // which writes tables
+		warns(minFree, "")
+
+		free.Store(1 << 30)
+		writeLarge(t, r, 500)
+		compact()
+		size := r.store.CompactionSpace().Copy
+		warns(minFree+2*size, "")
+		warns(minFree+size*4/3, "while it still fits")
+		compact()
+		warns(minFree+size/2, "only a larger volume helps")
+	})
+}
+
+func TestReserveBesideCopy(t *testing.T) {
+	for _, test := range []struct{ free, forDeletes, want uint64 }{
+		{900, 64, 256},
+		{500, 64, 64},   // writes are refused although more than minFree is free
+		{500, 300, 300}, // one of Badger's compactions is running
+		{500, 600, 64},  // deletes are refused too
+	} {
+		if got := reserveBesideCopy(space{free: test.free, total: 2000}, 256, 700, test.forDeletes); got != test.want {
+			t.Errorf("%+v: %d", test, got)
+		}
+	}
 }
 
 func storeWithMinFree(t *testing.T, minFree uint64) *store.Store {
@@ -202,7 +369,7 @@ func TestGuardSpace(t *testing.T) {
 		config:  Config{Logger: slog.New(slog.NewTextHandler(&log, nil)), Store: store.Config{MinFree: 800}},
 		machine: &machine{stopped: func(err error) { stopped = err }, moved: func() {}},
 	}
-	full := false
+	var known spaceWatch
 	for _, step := range []struct {
 		free uint64
 		full bool
@@ -212,12 +379,14 @@ func TestGuardSpace(t *testing.T) {
 		{900, false, "is available again"}, {850, false, ""}, {100, true, "nearly full"},
 	} {
 		log.Reset()
-		full = r.guardSpace(space{free: step.free, total: 10_000}, full)
-		if got := log.String(); full != step.full || !strings.Contains(got, step.says) || (step.says == "") != (got == "") {
-			t.Errorf("%d free: full %t, %q; want %t, %q", step.free, full, got, step.full, step.says)
+		r.guardSpace(space{free: step.free, total: 10_000}, &known)
+		if got := log.String(); known.full != step.full || !strings.Contains(got, step.says) || (step.says == "") != (got == "") {
+			t.Errorf("%d free: full %t, %q; want %t, %q", step.free, known.full, got, step.full, step.says)
 		}
 	}
-	if r.guardSpace(space{}, false) {
+	known = spaceWatch{}
+	r.guardSpace(space{}, &known)
+	if known.full {
 		t.Error("a disk that is not known is full")
 	}
 	if stopped != nil {

@@ -50,6 +50,9 @@ type Status struct {
 	Staleness   time.Duration // how old the state of this node may be; negative if unknown
 	DiskPending time.Duration // how long the oldest unfinished write to the disk has taken; 0 for none
 
+	CompactionSpaceLow bool   // a copy of the database no longer fits, or soon will not
+	AwaitedBytes       uint64 // free space for which one of Badger's compactions waits; 0 if none does
+
 	Verification Verification
 	Clock        ClockStatus
 
@@ -63,7 +66,8 @@ func (r *Replica) StoreStats() store.Stats { return r.store.Stats() }
 // Status returns the state for metrics. It may wait for a write that is being
 // applied; Serving does not.
 func (r *Replica) Status() Status {
-	h, free := r.history.Load(), r.space()
+	h := r.history.Load()
+	free := r.space()
 	s := Status{
 		Err: r.Serving(), Leader: r.node.established.Load(), LogRecent: r.logLatency(),
 		ID: string(r.id), Name: r.config.Name, Since: r.since, Cluster: h.cluster, Epoch: h.epoch, History: h.ID, Version: r.version(),
@@ -77,10 +81,15 @@ func (r *Replica) Status() Status {
 		Applied: r.appliedIndex(), WaitingWrites: r.admission.gate.Waiting(), LastIndex: r.node.raft.LastIndex(),
 		Store: r.store.RecentStats(), Raft: r.node.raft.Stats(), Measures: r.meters.measures(), Verification: r.Verification(),
 	}
-	s.Ready, s.Clock = s.Err == nil, r.clockStatus()
+	s.Ready = s.Err == nil
+	s.Clock = r.clockStatus()
 	s.Conflict = r.Conflict() != nil
+	compaction := r.store.CompactionSpace()
+	s.CompactionSpaceLow = r.compactionSpaceLow(free, compaction)
+	s.AwaitedBytes = compaction.Awaited
 	_, s.DiskPending = r.disk.pending()
-	if s.Staleness = r.fresh.age(); s.Staleness == unknownAge {
+	s.Staleness = r.fresh.age()
+	if s.Staleness == unknownAge {
 		s.Staleness = -1
 	}
 	s.LeaderID, _ = r.leader()

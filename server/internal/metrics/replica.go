@@ -113,6 +113,8 @@ func (c *replicaCollector) describeCluster(add func(kind prometheus.ValueType, n
 	add(n, "pemba_raft_snapshot_dumps_total", "Full snapshots written for other members.", func(s replica.Status) float64 { return float64(s.SnapshotDumps) })
 	add(g, "pemba_raft_snapshot_dump_seconds", "Time taken to write the last full snapshot for another member.", func(s replica.Status) float64 { return s.SnapshotDump.Seconds() })
 	add(g, "pemba_store_free_bytes", "Free disk space; 0 for an in-memory store.", func(s replica.Status) float64 { return float64(s.FreeBytes) })
+	add(g, "pemba_store_compaction_space_low", "1 when the free disk space does not suffice for a copy of the database, or soon will not.", func(s replica.Status) float64 { return Bool(s.CompactionSpaceLow) })
+	add(g, "pemba_badger_compaction_awaited_bytes", "Free disk space for which a compaction of the database's tables waits; 0 if none does.", func(s replica.Status) float64 { return float64(s.AwaitedBytes) })
 	add(g, "pemba_store_total_bytes", "Disk size; 0 for an in-memory store.", func(s replica.Status) float64 { return float64(s.TotalBytes) })
 }
 

@@ -83,11 +83,13 @@ func memberMessage(m *replica.Member) *pembav1.Member {
 	to.GraphWarning = m.GraphWarning
 	to.BackupWarning = m.BackupWarning
 	to.ReloadWarning = m.ReloadWarning
+	to.DiskWarning = m.DiskWarning
 	if m.LogWrite > 0 {
 		to.LogWrite = durationpb.New(m.LogWrite)
 	}
 	if m.CheckP99 > 0 {
-		to.CheckP50, to.CheckP99 = durationpb.New(m.CheckP50), durationpb.New(m.CheckP99)
+		to.CheckP50 = durationpb.New(m.CheckP50)
+		to.CheckP99 = durationpb.New(m.CheckP99)
 	}
 	if !m.Since.IsZero() {
 		to.Since = timestamppb.New(m.Since)

@@ -76,6 +76,18 @@ func reloadLines(members []*pembav1.Member) []string {
 	return lines
 }
 
+// diskLines name the members whose compactions are short of space. Such a member still does all
+// that it is asked, so this does not affect --exit-status.
+func diskLines(members []*pembav1.Member) []string {
+	var lines []string
+	for _, m := range members {
+		if w := m.GetDiskWarning(); w != "" {
+			lines = append(lines, fmt.Sprintf("warning  the disk of %s is low on space: %s", memberName(m), w))
+		}
+	}
+	return lines
+}
+
 // strangerJSON is a node that does not belong to the cluster as it is, as data.
 type strangerJSON struct {
 	ID      string `json:"id"`
@@ -106,6 +118,7 @@ type memberJSON struct {
 	GraphWarning       string   `json:"graphWarning,omitempty"`
 	BackupWarning      string   `json:"backupWarning,omitempty"`
 	ReloadWarning      string   `json:"reloadWarning,omitempty"`
+	DiskWarning        string   `json:"diskWarning,omitempty"`
 	RoundTripSeconds   *float64 `json:"roundTripSeconds,omitempty"`
 	LogWriteSeconds    *float64 `json:"logWriteSeconds,omitempty"`
 
@@ -178,7 +191,7 @@ func memberData(s *pembav1.StatusResponse, m *pembav1.Member) memberJSON {
 		FreeBytes: m.GetFreeBytes(), TotalBytes: m.GetTotalBytes(), NearlyFull: m.GetNearlyFull(), LowOnMemory: m.GetLowOnMemory(),
 		Build: m.GetBuild(), MinVersion: m.GetMinVersion(), MaxVersion: m.GetMaxVersion(),
 		VersionLimit: m.GetVersionLimit(), CertificateExpiries: certificateExpiries(m), BackupWarning: m.GetBackupWarning(),
-		ReloadWarning: m.GetReloadWarning(),
+		ReloadWarning: m.GetReloadWarning(), DiskWarning: m.GetDiskWarning(),
 	}
 	if c := m.GetLastContact(); c != nil {
 		d.LastContactSeconds = new(c.AsDuration().Seconds())
@@ -330,7 +343,7 @@ func statusText(s *pembav1.StatusResponse) string {
 	for _, x := range s.GetStrangers() {
 		line("warning  %s", strangerText(s, x))
 	}
-	for _, text := range slices.Concat(reloadLines(members), suspensionLines(s), holdLines(s), certificateLines(members)) {
+	for _, text := range slices.Concat(reloadLines(members), diskLines(members), suspensionLines(s), holdLines(s), certificateLines(members)) {
 		line("%s", text)
 	}
 	line("")
@@ -442,14 +455,15 @@ func printStatus(a *cli.App, s *pembav1.StatusResponse) error {
 	if a.Format != "table" && a.Format != "csv" {
 		return a.One(nil, cli.Item{Text: statusText(s), Value: statusData(s)})
 	}
-	for _, text := range slices.Concat(reloadLines(sortedMembers(s.GetMembers())), suspensionLines(s)) { // these have no column
+	members := sortedMembers(s.GetMembers())
+	for _, text := range slices.Concat(reloadLines(members), diskLines(members), suspensionLines(s)) { // these have no column
 		a.Note("%s", text)
 	}
 	for _, x := range s.GetStrangers() {
 		a.Note("warning  %s", strangerText(s, x))
 	}
 	out := a.List(statusColumns...)
-	for _, m := range sortedMembers(s.GetMembers()) {
+	for _, m := range members {
 		if err := out.Add(cli.Item{Cells: statusCells(s, m, a.Format == "table")}); err != nil {
 			return err
 		}

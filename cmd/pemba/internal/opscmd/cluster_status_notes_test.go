@@ -45,6 +45,14 @@ func TestStatusWithoutGraph(t *testing.T) {
 	}
 }
 
+func TestStatusLowOnDiskSpace(t *testing.T) {
+	m := &pembav1.Member{Id: "a", Reachable: true, Healthy: true, DiskWarning: "a compaction waits"}
+	s := &pembav1.StatusResponse{Cluster: "c", Leader: "a", Members: []*pembav1.Member{m}}
+	if text := statusText(s); !strings.Contains(text, m.DiskWarning) || memberData(s, m).DiskWarning != m.DiskWarning || !wellStatus(s) {
+		t.Errorf("--exit-status passes: %t\n%s", wellStatus(s), text)
+	}
+}
+
 func TestStatusOfSplit(t *testing.T) {
 	for _, other := range []*pembav1.Stranger{
 		{Cluster: "d"},

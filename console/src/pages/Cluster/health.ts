@@ -43,6 +43,7 @@ export function warnings(s: StatusResponseJson): string[] {
   for (const m of s.members ?? []) if (m.clockWarning) found.push(`${nameOf(m, s.members)}: ${m.clockWarning}.`)
   for (const m of s.members ?? []) if (m.backupWarning) found.push(`Continuous backup is failing on ${nameOf(m, s.members)}: ${m.backupWarning}.`)
   for (const m of s.members ?? []) if (m.reloadWarning) found.push(`${nameOf(m, s.members)}: ${m.reloadWarning}.`)
+  for (const m of s.members ?? []) if (m.diskWarning) found.push(`The disk of ${nameOf(m, s.members)} is low on space: ${m.diskWarning}.`)
   return found
 }
 

@@ -1,0 +1,114 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// Deletes may use most of the reserve that other writes leave. But the history keeps all that they
+// remove, so a short command can write hundreds of megabytes, and once it is in the log, every member
+// must apply it. So on a tight disk a delete is measured first.
+const (
+	// Deletes are measured while a voter has less than this many times minFree to spare.
+	tightSpace = 4
+
+	// unmeasuredShare is the fraction of minFree that deletes in progress may take from what must
+	// stay free. The rest suffices for the flush of a memory table.
+	unmeasuredShare = 16
+
+	// A delete waits this long for space that a compaction or other deletes have reserved.
+	spacePatience = 15 * time.Second
+	spacePoll     = 100 * time.Millisecond
+)
+
+// deleteTooLargeError wraps the *store.DiskFullError for a delete of which a part would fit.
+type deleteTooLargeError struct{ full error }
+
+func (e *deleteTooLargeError) Error() string {
+	return "the history keeps what is deleted, so delete fewer relationships at once: " + e.full.Error()
+}
+
+func (e *deleteTooLargeError) Unwrap() error { return e.full }
+
+// reserveSpace is checkSpace that also sets aside what a delete writes, until release is called.
+func (r *Replica) reserveSpace(ctx context.Context, c *command) (release func(), _ error) {
+	release = func() {}
+	if err := r.checkSpace(c); err != nil || c.kind != kindTransaction || !c.tx.OnlyDeletes() {
+		return release, err
+	}
+	minFree := r.config.minFree()
+	kept := r.store.RequiredSpaceForDeletes()
+	if r.votersSpace(kept+tightSpace*minFree) == nil {
+		return release, nil
+	}
+	size := r.deletedBytes(ctx, &c.tx)
+	all := r.deleting.Add(size)
+	err := r.votersSpace(kept - minFree/unmeasuredShare + uint64(all))
+	if err == nil {
+		return func() { r.deleting.Add(-size) }, nil
+	}
+	r.deleting.Add(-size)
+	if alone := r.votersSpace(minFree/deletingNeeds - minFree/unmeasuredShare + uint64(size)); alone != nil {
+		err = &deleteTooLargeError{alone}
+	}
+	return release, err
+}
+
+// deletedBytes estimates what a delete writes; 0 if it would be refused.
+func (r *Replica) deletedBytes(ctx context.Context, tx *store.Transaction) (size int64) {
+	if len(tx.Updates)+len(tx.Deletes)+len(tx.Tuples) == 0 {
+		return 0
+	}
+	sn, err := r.store.Snapshot(0)
+	if err != nil {
+		return 0
+	}
+	defer sn.Close()
+	verdict, err := sn.Judge(ctx, r.asApplied(store.Transaction{Updates: tx.Updates, Deletes: tx.Deletes, Tuples: tx.Tuples}))
+	if err != nil {
+		return 0
+	}
+	for _, change := range verdict.Changes() {
+		recorded := change.Relationship
+		recorded.Trait = change.Before
+		key := recorded.Key()
+		size += int64(relationshipSize(&recorded) + 2*relationshipSize(&key)) // the record, and both indexes
+	}
+	return size
+}
+
+// awaitSpace repeats a delete while it is refused for space that is only reserved.
+func (r *Replica) awaitSpace(ctx context.Context, try func() error) error {
+	for began := time.Now(); ; {
+		err := try()
+		if err == nil || time.Since(began) >= spacePatience || !r.spaceReturns(err) {
+			return err
+		}
+		select {
+		case <-time.After(spacePoll):
+		case <-ctx.Done():
+			return err
+		case <-r.stop:
+			return err
+		}
+	}
+}
+
+// spaceReturns reports whether a delete was certainly not applied, and may find room without help.
+func (r *Replica) spaceReturns(err error) bool {
+	full, ok := errors.AsType[*store.DiskFullError](err)
+	if !ok || errors.As(err, new(*UnavailableError)) {
+		return false
+	}
+	compaction := r.store.CompactionSpace()
+	switch {
+	case compaction.Running && compaction.Awaited == 0:
+		return true
+	case errors.As(err, new(*deleteTooLargeError)), compaction.Awaited > 0 && full.Need >= compaction.Awaited:
+		return false
+	}
+	return full.Free >= r.config.minFree()/deletingNeeds
+}
