@@ -45,9 +45,12 @@ func newKey(t *testing.T) backup.Key {
 
 func start(t *testing.T) *harness { return startAt(t, t.TempDir(), 1) }
 
-func startAt(t *testing.T, dir string, cluster uint64) *harness {
+func startAt(t *testing.T, dir string, cluster uint64) *harness { return startOn(t, dir, cluster, "") }
+
+// startOn keeps the node's data in dataDir, or in memory for "".
+func startOn(t *testing.T, dir string, cluster uint64, dataDir string) *harness {
 	log := slog.New(slog.DiscardHandler)
-	r, err := replica.Open(t.Context(), replica.Config{Name: fmt.Sprint("node-", cluster), InMemory: true, MaxClockSkew: -1, Logger: log, Cluster: cluster, Epoch: 1, Store: store.Config{CacheBytes: 1 << 20}})
+	r, err := replica.Open(t.Context(), replica.Config{Name: fmt.Sprint("node-", cluster), Dir: dataDir, InMemory: dataDir == "", MaxClockSkew: -1, Logger: log, Cluster: cluster, Epoch: 1, Store: store.Config{CacheBytes: 1 << 20, MinFree: 1}})
 	must(t, err)
 	t.Cleanup(func() { must(t, r.Close()) })
 	h := &harness{t: t, dir: dir}
