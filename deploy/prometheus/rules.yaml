@@ -234,7 +234,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }}: the disk is nearly full, the cluster refuses writes"
-          description: Deletes and reads still succeed. Below an eighth of --min-free-disk the node stops.
+          description: Reads still succeed, and so do deletes for a while, but they consume space. Enlarge the volume.
       - alert: PembaDiskFilling
         expr: >-
           pemba_store_free_bytes / pemba_store_total_bytes < 0.15
@@ -244,6 +244,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the disk is nearly full, or will be within a day"
           description: Enlarge it before writes are refused.
+      - alert: PembaCompactionSpaceLow
+        expr: pemba_store_compaction_space_low == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the disk has little room left for a compaction"
+          description: Enlarge it, or lower --retention while a copy of the data still fits. Afterward only a larger volume helps.
+      - alert: PembaCompactionWaits
+        expr: pemba_badger_compaction_awaited_bytes > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: a compaction waits until {{ $value | humanize1024 }}B of disk space are free"
+          description: Enlarge the volume. Reads continue, but become slower, and eventually all writes are refused.
       - alert: PembaLogTooLarge
         expr: pemba_raft_log_bytes > pemba_raft_log_max_bytes
         for: 15m

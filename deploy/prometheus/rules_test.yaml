@@ -492,7 +492,7 @@ tests:
         severity: critical
       exp_annotations:
         summary: 'n1:9090: the disk is nearly full, the cluster refuses writes'
-        description: Deletes and reads still succeed. Below an eighth of --min-free-disk the node stops.
+        description: Reads still succeed, and so do deletes for a while, but they consume space. Enlarge the volume.
   - eval_time: 140m
     alertname: PembaDiskFilling
     exp_alerts:
@@ -503,6 +503,40 @@ tests:
       exp_annotations:
         summary: 'n1:9090: the disk is nearly full, or will be within a day'
         description: Enlarge it before writes are refused.
+- name: compactions run out of room
+  interval: 1m
+  input_series:
+  - series: pemba_store_compaction_space_low{job="pemba",instance="n1:9090"}
+    values: 0x8 1x50
+  - series: pemba_badger_compaction_awaited_bytes{job="pemba",instance="n1:9090"}
+    values: 0x28 536870912x30
+  alert_rule_test:
+  - eval_time: 10m
+    alertname: PembaCompactionSpaceLow
+    exp_alerts: []
+  - eval_time: 20m
+    alertname: PembaCompactionSpaceLow
+    exp_alerts:
+    - exp_labels:
+        job: pemba
+        instance: n1:9090
+        severity: warning
+      exp_annotations:
+        summary: 'n1:9090: the disk has little room left for a compaction'
+        description: Enlarge it, or lower --retention while a copy of the data still fits. Afterward only a larger volume helps.
+  - eval_time: 30m
+    alertname: PembaCompactionWaits
+    exp_alerts: []
+  - eval_time: 40m
+    alertname: PembaCompactionWaits
+    exp_alerts:
+    - exp_labels:
+        job: pemba
+        instance: n1:9090
+        severity: warning
+      exp_annotations:
+        summary: 'n1:9090: a compaction waits until 512MiB of disk space are free'
+        description: Enlarge the volume. Reads continue, but become slower, and eventually all writes are refused.
 - name: a disk is slow
   interval: 1m
   input_series:
