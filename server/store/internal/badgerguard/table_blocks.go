@@ -123,6 +123,9 @@ func readIndex(r io.ReaderAt, size int64) (*fb.TableIndex, error) {
 	if err := checkSum(data, sum); err != nil {
 		return nil, err
 	}
+	if len(data) == 0 { // zeros pass as an empty index with its checksum
+		return nil, errors.New("it is empty")
+	}
 	return fb.GetRootAsTableIndex(data, 0), nil
 }
 
