@@ -12,3 +12,5 @@ import (
 func Lock(dir string) (*os.File, error) {
 	return nil, fmt.Errorf("data directory %s: disk storage is supported only on Linux and macOS; use --in-memory, or run Pemba for Linux in WSL or a container", dir)
 }
+
+func lockForReading(dir string) (*os.File, error) { return Lock(dir) }

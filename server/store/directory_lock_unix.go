@@ -19,7 +19,25 @@ func Lock(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, describe(dir, err)
 	}
-	err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	return flock(dir, lock, syscall.LOCK_EX)
+}
+
+// lockForReading keeps servers out of a data directory without changing it. It returns nil if there
+// is no lock file.
+func lockForReading(dir string) (*os.File, error) {
+	lock, err := os.Open(filepath.Join(dir, lockFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return flock(dir, lock, syscall.LOCK_SH)
+}
+
+// flock closes the file if it fails.
+func flock(dir string, lock *os.File, how int) (*os.File, error) {
+	err := syscall.Flock(int(lock.Fd()), how|syscall.LOCK_NB)
 	switch {
 	case errors.Is(err, syscall.EWOULDBLOCK):
 		return nil, errors.Join(&DirectoryInUseError{Dir: dir}, lock.Close())

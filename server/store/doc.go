@@ -47,6 +47,7 @@
 //     (database.go) by such a dump while snapshots are open. fill*.go restores a backup
 //     that way. rewrite*.go replaces it by a copy without obsolete versions.
 //   - contents.go compares the state hash for everything that reads all data.
+//     salvage*.go read the relationships of a directory that cannot be opened.
 //   - ship*.go read and replay revisions for continuous backup.
 //   - import.go, retention.go, expired.go and verify.go build on these.
 package store

@@ -5,5 +5,6 @@
 //     compaction_undo.go reverts that compaction at the next start.
 //   - table_list.go reads and writes the manifest.
 //   - table_ends.go and table_blocks.go find truncated and damaged tables.
+//   - salvage*.go read tables and write-ahead logs without Badger.
 //   - level_zero.go changes a private option of an open database.
 package badgerguard
