@@ -19,7 +19,7 @@ import (
 )
 
 func DebugCommands(a *cli.App) *cobra.Command {
-	return cli.Group("debug", "Inspect a store or a cluster, and collect data for a bug report", "", verifyCommand(a), stateHashCommand(a), logCommand(a), bundleCommand(a), exportOldCommand(a))
+	return cli.Group("debug", "Inspect a store or a cluster, and collect data for a bug report", "", verifyCommand(a), stateHashCommand(a), logCommand(a), bundleCommand(a), salvageCommand(a), exportOldCommand(a))
 }
 
 // verifiedJSON is what a store that fits together holds.
