@@ -79,6 +79,20 @@ func memTableWithin(limit int64) int64 {
 
 // openBackend opens the database of a directory, or one in memory for "".
 func openBackend(dir string, c *Config) (*backend, error) {
+	return openWith(servingOptions(dir, c), c)
+}
+
+// surveyed is the checksum mode of a database whose tables a start has just verified.
+const surveyed = options.NoVerification
+
+// openWithoutCompactions opens a surveyed database, whatever the size of its write-ahead logs.
+func openWithoutCompactions(dir string, c *Config) (*backend, error) {
+	const neverStall = 1 << 20
+	o := backendOptions(dir, memTableSize).WithChecksumVerificationMode(surveyed)
+	return openWith(o.WithNumCompactors(0).WithNumLevelZeroTablesStall(neverStall), c)
+}
+
+func servingOptions(dir string, c *Config) badger.Options {
 	o := backendOptions(dir, c.memTable)
 	if c.MemoryLimit > 0 && c.memTable <= memTableSize/4 {
 		// Compactions hold over a dozen buffers of twice the size of a table, which otherwise
@@ -93,7 +107,7 @@ func openBackend(dir string, c *Config) (*backend, error) {
 	} else if dir != "" && c.memTable == memTableSize {
 		o = withWideLevels(o)
 	}
-	return openWith(o, c)
+	return o
 }
 
 func openWith(o badger.Options, c *Config) (*backend, error) {
@@ -104,7 +118,7 @@ func openWith(o badger.Options, c *Config) (*backend, error) {
 	b.room.waiting = map[int]uint64{}
 	b.overflows.since = map[string]Revision{}
 	b.empty.minKeys = max(c.Thresholds.EmptyRangeKeys, 1)
-	if o.InMemory {
+	if o.InMemory || o.ReadOnly {
 		var err error
 		b.db, err = badger.OpenManaged(o)
 		return b, err

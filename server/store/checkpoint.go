@@ -8,18 +8,15 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/pemba-authz/pemba/server/store/internal/badgerguard"
 	"github.com/pemba-authz/pemba/server/store/internal/fileio"
 )
 
 // Badger cannot tell that its list of tables has lost its end. It would take the
 // missing tables for leftovers and delete them. So CHECKPOINT names a revision that
-// is certainly durable, and the tables have a second hard link until an opened
-// store has reached that revision.
+// is certainly durable, and a start refuses a database that lacks it.
 const (
 	checkpointFile   = "CHECKPOINT"
 	checkpointFormat = "revision %d of %s\n" // the first database has no name
-	asideDir         = "aside"
 	tablePattern     = "*.sst"
 )
 
@@ -56,45 +53,4 @@ func (d *directory) durable() (Revision, error) {
 		return d.origin.base, nil
 	}
 	return max(rev, d.origin.base), nil
-}
-
-// setAside gives the tables a second link and copies their list. If an earlier
-// attempt to open the store failed, its links are still there and are kept. A file
-// system without hard links does without.
-func (d *directory) setAside() error {
-	aside := filepath.Join(d.path, asideDir)
-	if err := os.Mkdir(aside, 0o700); err != nil {
-		if errors.Is(err, fs.ErrExist) {
-			return nil
-		}
-		return describe(d.path, err)
-	}
-	manifest, err := os.ReadFile(filepath.Join(d.database(d.origin), badgerguard.Manifest))
-	if err != nil {
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		return describe(d.path, err)
-	}
-	if err := os.WriteFile(filepath.Join(aside, badgerguard.Manifest), manifest, 0o600); err != nil {
-		return describe(d.path, err)
-	}
-	tables, err := filesMatching(d.database(d.origin), tablePattern)
-	if err != nil {
-		return err
-	}
-	for _, name := range tables {
-		if err := os.Link(name, filepath.Join(aside, filepath.Base(name))); err != nil {
-			return os.RemoveAll(aside)
-		}
-	}
-	return nil
-}
-
-// dropAside removes the second links.
-func (d *directory) dropAside() error {
-	if err := os.RemoveAll(filepath.Join(d.path, asideDir)); err != nil {
-		return describe(d.path, err)
-	}
-	return nil
 }

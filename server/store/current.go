@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -31,7 +32,8 @@ func readCurrent(path string) (origin, error) {
 		return origin{}, describe(path, err)
 	}
 	var o origin
-	if _, err := fmt.Sscanf(string(text), currentFormat, &o.name, &o.base, &o.floor); err != nil || databaseNumber(o.name) == 0 {
+	_, err = fmt.Sscanf(string(text), currentFormat, &o.name, &o.base, &o.floor)
+	if err != nil || databaseNumber(o.name) == 0 || !strings.HasSuffix(string(text), "\n") {
 		return origin{}, &CorruptError{Dir: path, Msg: fmt.Sprintf("%s says %.80q", currentFile, text)}
 	}
 	return o, nil
@@ -94,21 +96,20 @@ func (d *directory) switchTo(o origin) error {
 	return nil
 }
 
-// dropOthers removes the leftovers. It writes a checkpoint that names the current
-// database first. An older version, which does not know CURRENT, cannot read that,
-// and so does not take the directory for an empty one.
+// dropOthers removes the leftovers. Before it removes the first database, it writes a checkpoint
+// that names the current one. An older version, which does not know CURRENT, cannot read that, and
+// so does not take the directory for an empty one.
 func (d *directory) dropOthers() error {
 	names, err := d.databases()
 	if err != nil {
 		return err
 	}
-	for _, name := range names {
+	for _, name := range slices.Backward(names) { // the first comes last, because it may need space
 		if name == d.origin.name {
 			continue
 		}
-		rev, err := d.durable()
-		if err == nil {
-			err = d.checkpoint(d.origin, rev)
+		if name == databaseDir {
+			err = d.checkpointCurrent()
 		}
 		if err == nil {
 			err = os.RemoveAll(filepath.Join(d.path, name))
@@ -118,4 +119,17 @@ func (d *directory) dropOthers() error {
 		}
 	}
 	return nil
+}
+
+// checkpointCurrent makes the checkpoint name the current database, unless it does.
+func (d *directory) checkpointCurrent() error {
+	rev, err := d.durable()
+	if err != nil {
+		return err
+	}
+	text, err := os.ReadFile(filepath.Join(d.path, checkpointFile))
+	if err == nil && string(text) == fmt.Sprintf(checkpointFormat, rev, d.origin.name) {
+		return nil
+	}
+	return d.checkpoint(d.origin, rev)
 }

@@ -42,16 +42,16 @@ type origin struct {
 	floor Revision // of that dump
 }
 
-// openDatabase opens the database of an origin.
+// openDatabase opens the database with which the store starts.
 func (s *Store) openDatabase(o origin) (*database, error) {
 	path := ""
 	if s.dir != nil {
 		path = s.dir.database(o)
+		if err := s.flushLogs(path); err != nil {
+			return nil, err
+		}
 	}
-	if err := flushOtherLogs(path, &s.config); err != nil {
-		return nil, err
-	}
-	b, err := openBackend(path, &s.config)
+	b, err := openWith(servingOptions(path, &s.config).WithChecksumVerificationMode(surveyed), &s.config)
 	if err != nil {
 		return nil, err
 	}

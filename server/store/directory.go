@@ -6,11 +6,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
 
-	"github.com/pemba-authz/pemba/server/store/internal/badgerguard"
 	"github.com/pemba-authz/pemba/server/store/internal/fileio"
 )
 
@@ -92,44 +92,36 @@ func (d *directory) checkFormat() error {
 		return describe(d.path, err)
 	}
 	var number int
-	if _, err := fmt.Sscanf(string(text), formatPrefix+"%d\n", &number); err != nil {
-		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has a %s file with unexpected contents: %.80q", formatFile, text)}
-	}
+	_, err = fmt.Sscanf(string(text), formatPrefix+"%d\n", &number)
 	switch {
-	case (number == formatJournaled || number == formatOverflow) && d.format == formatLogged:
+	case err != nil:
+	case d.format == formatLogged && number >= formatLogged && number <= formatOverflow:
+		if parseFeatures(string(text)).text() == string(text) {
+			return nil
+		}
+	case number == d.format:
+		return nil
 	case number > d.format:
-		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has format %d, from a newer version of pemba; this version reads format %d: use the newer version", number, d.format)}
-	case number < d.format:
-		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has format %d, from an older version of pemba; this version reads format %d: migrate it with `pemba debug export-old DIR FILE` and `pemba backup restore FILE --data-dir NEW`", number, d.format)}
+		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has format %d, from a newer version of pemba; this version reads format %d: use the newer version", number, d.format) + unlessDamaged}
+	default:
+		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has format %d, from an older version of pemba; this version reads format %d: migrate it with `pemba debug export-old DIR FILE` and `pemba backup restore FILE --data-dir NEW`", number, d.format) + unlessDamaged}
 	}
-	durable, err := d.durable()
-	if err != nil {
-		return err
-	}
-	if err := d.removeLeftovers(durable); err != nil {
-		return describe(d.path, err)
-	}
-	if _, err := os.Stat(filepath.Join(d.database(d.origin), badgerguard.Manifest)); errors.Is(err, fs.ErrNotExist) && !d.fresh() {
-		return &CorruptError{Dir: d.path, Msg: "the database has no " + badgerguard.Manifest}
-	}
-	return nil
+	return &FormatError{Dir: d.path, Msg: fmt.Sprintf("is damaged: it has a %s file with unexpected contents: %.80q; %s", formatFile, text, damageRemedy)}
 }
 
-// fresh reports whether the database directory is missing or empty, as after a
-// crash during its creation. A loaded database was complete before it got its name.
-func (d *directory) fresh() bool {
-	if d.origin.name != databaseDir {
-		return false
-	}
-	names, err := os.ReadDir(d.database(d.origin))
-	return errors.Is(err, fs.ErrNotExist) || err == nil && len(names) == 0
-}
+const unlessDamaged = ". If no such version has used it, its " + formatFile + " file is damaged: " + damageRemedy
 
 // begin marks an empty directory as a store.
 func (d *directory) begin() error {
 	names, err := os.ReadDir(d.path)
 	if err != nil {
 		return describe(d.path, err)
+	}
+	has := func(name string) bool {
+		return slices.ContainsFunc(names, func(n fs.DirEntry) bool { return n.Name() == name })
+	}
+	if !has("restoring") && (has(checkpointFile) || has(currentFile) || has(databaseDir) && has("raft")) {
+		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("is damaged: it has no %s file; %s", formatFile, damageRemedy)}
 	}
 	for _, n := range names {
 		if n.Name() == "restoring" { // where `pemba backup restore` builds the store

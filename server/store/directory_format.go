@@ -49,8 +49,12 @@ func readFeatures(dir string) (features, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return features{}, nil
 	}
-	rest, overflow := strings.CutPrefix(string(text), formatText(formatOverflow))
-	return features{journal: rest == journalLine || rest == formatText(formatJournaled), overflow: overflow}, err
+	return parseFeatures(string(text)), err
+}
+
+func parseFeatures(text string) features {
+	rest, overflow := strings.CutPrefix(text, formatText(formatOverflow))
+	return features{journal: rest == journalLine || rest == formatText(formatJournaled), overflow: overflow}
 }
 
 // changingFeatures serializes the store and the log, which share the file and nothing else.

@@ -41,6 +41,7 @@
 //     that its compactions lose nothing and that its tables are complete. overflow*.go and
 //     empty_ranges.go keep the size of tables and the cost of scans independent of the history.
 //   - directory.go, current.go and checkpoint.go manage the other files of the directory.
+//     open_survey.go decides at a start whether they are usable.
 //     open_at.go opens a store that a log of transactions feeds. That log then keeps the
 //     small state.
 //   - dump.go writes a revision with its history. load.go replaces the database

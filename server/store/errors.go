@@ -367,8 +367,10 @@ func (e *CorruptError) Error() string {
 	if e.Dir == "" {
 		return "the store is corrupt: " + what
 	}
-	return fmt.Sprintf("data directory %s is corrupt: %s; keep the directory, which may hold the only copy of recent writes; if other members have a leader, move it aside and let the node join them, otherwise restore a backup into a new directory", e.Dir, what)
+	return fmt.Sprintf("data directory %s is corrupt: %s; %s", e.Dir, what, damageRemedy)
 }
+
+const damageRemedy = "keep the directory, which may hold the only copy of recent writes; if other members have a leader, move it aside and let the node join them, otherwise restore a backup into a new directory"
 
 func (e *CorruptError) Unwrap() error { return e.Err }
 

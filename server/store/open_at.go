@@ -8,9 +8,9 @@ import (
 
 // OpenAt opens the store of a directory for a log of transactions, at a state that
 // State returned, or at the empty one. It calls base once for that state (nil for
-// the empty one), after locking the directory. All later transactions must be
-// applied again at the same revisions. They are judged on the same states as the
-// first time, and write the same, whether or not the directory already contains
+// the empty one), after locking the directory and before changing it. All later
+// transactions must be applied again at the same revisions. They are judged on the same
+// states as the first time, and write the same, whether or not the directory already contains
 // them. If the state belongs to a dump that was received but not loaded (see
 // BaseOf), open at the empty state and Load the dump.
 //
@@ -37,18 +37,26 @@ func (s *Store) format() int {
 	return formatNumber
 }
 
-// loadBase checks that the directory contains the whole state that it is opened at.
-func (s *Store) loadBase() error {
+// readBase sets the state at which the store is opened. Without a log, that is the empty state
+// until load has run.
+func (s *Store) readBase() error {
+	s.state = newState()
+	if !s.logged {
+		return nil
+	}
 	state, err := s.base()
-	if err != nil {
+	if err != nil || state == nil {
 		return err
 	}
-	s.state = newState()
-	if state != nil {
-		if s.state, err = decodeState(state); err != nil {
-			return s.corrupt("the raft snapshot cannot be read", err)
-		}
+	s.state, err = decodeState(state)
+	if err != nil {
+		return s.corrupt("the raft snapshot cannot be read", err)
 	}
+	return nil
+}
+
+// loadBase checks that the directory contains the whole state that it is opened at.
+func (s *Store) loadBase() (err error) {
 	base := s.state.head
 	v := s.db().backend.view(base)
 	if base > 0 {

@@ -27,8 +27,7 @@ func (s *Store) splitOversizedTables() (origin, error) {
 	if err != nil || !s.logged || largest <= limit {
 		return current, err
 	}
-	const neverStall = 1 << 20
-	source, err := openWith(backendOptions(path, memTableSize).WithNumCompactors(0).WithNumLevelZeroTablesStall(neverStall), &s.config)
+	source, err := openWithoutCompactions(path, &s.config)
 	if err != nil {
 		return current, err
 	}
@@ -63,9 +62,6 @@ func (s *Store) migrate(source *backend, largest, total int64) origin {
 
 // copyDatabase copies every version, including those after the state at which the store is opened.
 func (s *Store) copyDatabase(source *backend, size int64) (o origin, err error) {
-	if err := s.dir.dropOthers(); err != nil { // an interrupted attempt
-		return o, err
-	}
 	if err := s.checkSpace(uint64(size) + s.config.MinFree/4); err != nil {
 		return o, err
 	}

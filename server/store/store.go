@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -50,6 +51,14 @@ type Config struct {
 	// Damaged is called whenever a backup, dump, graph build or compaction finds that the stored
 	// data differs from what was written. It must not wait for the store. It may be nil.
 	Damaged func(fault string)
+
+	// CheckWritten may refuse a directory whose newest revision is the given one, before anything
+	// in it is changed. It is called several times, and may be nil.
+	CheckWritten func(Revision) error
+
+	// RemoveLeftovers removes the caller's temporary files from the locked directory, before a start
+	// measures the free space. It may be called twice, and may be nil.
+	RemoveLeftovers func() error
 
 	// Logger receives errors that the store recovers from. It may be nil.
 	Logger *slog.Logger
@@ -193,24 +202,91 @@ func openStore(s *Store) (*Store, error) {
 }
 
 func (s *Store) open() error {
-	var from origin
-	var durable Revision
-	if !s.config.InMemory {
-		var err error
-		durable, err = s.prepareDirectory()
-		if err != nil {
+	if s.config.InMemory {
+		if err := s.readBase(); err != nil {
 			return err
 		}
-		from, err = s.splitOversizedTables()
-		if err != nil {
-			return s.corrupt("the database cannot be opened", err)
+		return s.openAccepted(origin{}, &survey{})
+	}
+	found, err := s.prepareDirectory()
+	if err != nil {
+		return err
+	}
+	from, err := s.splitOversizedTables()
+	if err != nil {
+		return s.corrupt("the database cannot be opened", err)
+	}
+	if err := s.openAccepted(from, found); err != nil {
+		return err
+	}
+	if from != s.dir.origin {
+		if err := s.switchTo(from, found.durable); err != nil {
+			return err
 		}
 	}
+	return errors.Join(s.dir.removeAll(s.dir.unverifiedPath()), s.dir.dropOthers())
+}
+
+// prepareDirectory locks the directory, decides whether it is usable, and only then repairs what a
+// crash has left. See open_survey.go.
+func (s *Store) prepareDirectory() (found *survey, err error) {
+	s.dir, err = openDirectory(s.config.Dir, s.format())
+	if err != nil {
+		return nil, err
+	}
+	format, err := readFeatures(s.dir.path)
+	if err != nil {
+		return nil, describe(s.dir.path, err)
+	}
+	if format.overflow {
+		s.AllowNewFormat()
+	}
+	if err := s.readBase(); err != nil {
+		return nil, err
+	}
+	if err := badgerguard.RemoveMirror(filepath.Join(s.dir.path, trialDir)); err != nil {
+		return nil, describe(s.dir.path, err)
+	}
+	found, err = s.takeSurvey()
+	if err != nil {
+		return nil, err
+	}
+	if err := s.settleDoubt(found); err != nil {
+		return nil, err
+	}
+	if err := s.removeLeftovers(found); err != nil || found.files == nil {
+		return found, err
+	}
+	if err := found.files.Repair(); err != nil {
+		return nil, s.corrupt("the database cannot be repaired", err)
+	}
+	if err := Resync(s.dir.database(s.dir.origin), walPattern, valueLogPattern); err != nil { // tables were checked when they were written
+		return nil, fmt.Errorf("rewriting files after a failed disk write: %w", err)
+	}
+	return found, nil
+}
+
+// openAccepted opens a database and makes it readable.
+func (s *Store) openAccepted(from origin, found *survey) error {
 	d, err := s.openDatabase(from)
 	if err != nil {
 		return s.corrupt("the database cannot be opened", err)
 	}
 	s.current.Store(d)
+	if err := s.loadState(found.durable); err != nil {
+		return err
+	}
+	if found.doubt != "" {
+		if err := s.verifyAtStart(); err != nil {
+			return err
+		}
+	}
+	d.start(s.state)
+	return nil
+}
+
+// loadState loads the small state and the schemas, and checks that a durable revision exists.
+func (s *Store) loadState(durable Revision) error {
 	load := s.load
 	newest := func() (Revision, error) { return s.state.head, nil }
 	if s.logged {
@@ -220,59 +296,14 @@ func (s *Store) open() error {
 	if err := load(); err != nil {
 		return err
 	}
-	switch found, err := newest(); {
-	case err != nil:
+	found, err := newest()
+	if err != nil {
 		return s.corrupt("the change records cannot be read", err)
-	case found < durable:
-		return s.corrupt(fmt.Sprintf("revision %d was written, and the newest found is %d; the original tables are in %s", durable, found, asideDir), nil)
 	}
-	d.start(s.state)
-	if s.dir == nil {
-		return nil
+	if found < durable {
+		return s.behind(durable, found)
 	}
-	if from != s.dir.origin {
-		if err := s.switchTo(from, durable); err != nil {
-			return err
-		}
-	}
-	if err := s.dir.dropAside(); err != nil {
-		return err
-	}
-	return s.dir.dropOthers()
-}
-
-// prepareDirectory locks the directory and repairs what a crash has left. It returns a revision that
-// the database must have.
-func (s *Store) prepareDirectory() (durable Revision, err error) {
-	s.dir, err = openDirectory(s.config.Dir, s.format())
-	if err != nil {
-		return 0, err
-	}
-	if err := s.checkSpace(s.config.MinFree / 4); err != nil {
-		return 0, fmt.Errorf("free disk space first: %w", err)
-	}
-	format, err := readFeatures(s.dir.path)
-	if err != nil {
-		return 0, describe(s.dir.path, err)
-	}
-	if format.overflow {
-		s.AllowNewFormat()
-	}
-	durable, err = s.dir.durable()
-	if err != nil {
-		return 0, err
-	}
-	path := s.dir.database(s.dir.origin)
-	if err := badgerguard.UndoCompactions(path); err != nil {
-		return 0, s.corrupt("the manifest cannot be repaired", err)
-	}
-	if err := Resync(path, walPattern, valueLogPattern); err != nil { // tables were checked when they were written
-		return 0, fmt.Errorf("rewriting files after a failed disk write: %w", err)
-	}
-	if name, err := badgerguard.CheckTables(path); err != nil {
-		return 0, openError(s.dir.path, fmt.Sprintf("table %s is damaged", name), err)
-	}
-	return durable, s.dir.setAside()
+	return s.checkWritten(found)
 }
 
 // load reads the newest stored copy of the small state and applies the records

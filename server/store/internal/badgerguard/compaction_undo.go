@@ -3,89 +3,133 @@ package badgerguard
 import (
 	"errors"
 	"fmt"
-	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/dgraph-io/badger/v4/pb"
 	"github.com/dgraph-io/badger/v4/table"
 
 	"github.com/pemba-authz/pemba/server/store/internal/fileio"
 )
 
-// UndoCompactions undoes the newest compactions of a database that is not open, as
-// long as everything that they read still exists: then the watch had not confirmed
-// them yet. Undoing a confirmed one does no harm, because it is just repeated.
-// Tables written from memory stay.
-func UndoCompactions(dir string) error {
-	kept := filepath.Join(dir, keptTables)
+// undo undoes the newest compactions of a database that is not open, as long as
+// everything that they read still exists: then the watch had not confirmed them
+// yet. Undoing a confirmed one does no harm, because it is just repeated. Tables
+// written from memory stay.
+type undo struct {
+	dir         string
+	tables      map[uint64]*pb.ManifestChange // the list afterward
+	compactions int
+	torn        bool
+
+	inputs  map[uint64]bool // of the compactions; needed until the list is written
+	outputs map[uint64]bool // that none of them has read
+	copies  []string        // names of inputs that only exist in keptTables
+}
+
+// planUndo changes no file.
+func planUndo(dir string) (*undo, error) {
 	list, changes, err := readTableList(dir)
-	if list == nil || err != nil {
-		return errors.Join(err, os.RemoveAll(kept))
-	}
-	anew, err := fileio.Unsynced(dir) // if so, the list on the disk may differ from what the system shows
 	if err != nil {
-		return errors.Join(err, list.close())
+		return nil, err
 	}
-	undone := 0
-	var copies []string
+	defer func() { _ = list.close() }() // only read
+	header := make([]byte, listHeader)
+	if _, err := list.file.ReadAt(header, 0); err != nil {
+		return nil, fmt.Errorf("reading its header: %w", err)
+	}
+	if string(header) != listMagic {
+		return nil, errors.New("its header is damaged")
+	}
+	info, err := list.file.Stat()
+	if err != nil {
+		return nil, err
+	}
+	u := &undo{dir: dir, tables: list.tables, torn: list.read < info.Size(), inputs: map[uint64]bool{}, outputs: map[uint64]bool{}}
 	for _, c := range slices.Backward(changes) {
 		if !c.compaction() {
 			continue
 		}
-		from, whole, err := list.whole(&c, dir, kept)
-		if err != nil {
-			return errors.Join(err, list.close())
+		copies, whole, err := list.whole(&c, dir, filepath.Join(dir, keptTables))
+		if err != nil || !whole {
+			return u, err
 		}
-		if !whole {
-			break
-		}
-		copies = append(copies, from...)
-		for _, t := range c.added {
-			delete(list.tables, t.Id)
-		}
-		for _, t := range c.removed {
-			list.tables[t.Id] = t
-		}
-		undone++
+		u.copies = append(u.copies, copies...)
+		u.add(&c)
 	}
-	if undone > 0 || anew {
-		err = list.restore(dir, kept, copies)
+	return u, nil
+}
+
+func (u *undo) add(c *tableChange) {
+	for _, t := range c.added {
+		delete(u.tables, t.Id)
+		u.outputs[t.Id] = !u.inputs[t.Id]
 	}
-	if err = errors.Join(err, list.close()); err != nil {
-		return fmt.Errorf("rolling back %d unfinished compactions: %w", undone, err)
+	for _, t := range c.removed {
+		u.tables[t.Id] = t
+		u.inputs[t.Id] = true
+		delete(u.outputs, t.Id)
+	}
+	u.compactions++
+}
+
+// tablePaths returns where the listed tables are before apply.
+func (u *undo) tablePaths() (paths []string) {
+	for _, id := range slices.Sorted(maps.Keys(u.tables)) {
+		name := table.IDToFilename(id)
+		if slices.Contains(u.copies, name) {
+			name = filepath.Join(keptTables, name)
+		}
+		paths = append(paths, filepath.Join(u.dir, name))
+	}
+	return paths
+}
+
+// apply writes the list, after restoring the tables that only exist as copies.
+func (u *undo) apply() error {
+	kept := filepath.Join(u.dir, keptTables)
+	anew, err := fileio.Unsynced(u.dir) // if so, the list on the disk may differ from what the system shows
+	if err != nil {
+		return err
+	}
+	for _, name := range u.copies {
+		if err := fileio.Copy(filepath.Join(u.dir, name), filepath.Join(kept, name)); err != nil {
+			return err
+		}
+	}
+	if u.compactions > 0 || u.torn || anew {
+		if err := writeList(u.dir, u.tables); err != nil {
+			return fmt.Errorf("rolling back %d unfinished compactions: %w", u.compactions, err)
+		}
 	}
 	return os.RemoveAll(kept)
 }
 
-// readTableList returns the list of tables with the changes that led to it; nil if
-// there is none, or if Badger will refuse it. The list that was kept is read first
-// if Badger has replaced its own with a new one that begins with all tables.
+// readTableList returns the list of tables with the changes that led to it. The list that was kept
+// is read first if Badger has replaced its own with a new one that begins with all tables.
 func readTableList(dir string) (*tableList, []tableChange, error) {
-	names := []string{keptList, Manifest}
-	if now := begin(filepath.Join(dir, Manifest)); now == [listFrame]byte{} || now == begin(filepath.Join(dir, keptList)) {
-		names = names[1:]
-	}
-	for _, name := range names {
-		list, err := openTableList(dir, filepath.Join(dir, name))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return nil, nil, err
-		}
-		changes, err := list.next()
-		if err == nil {
-			return list, changes, nil
-		}
-		if fileio.Remedy(dir, err) != "" {
-			return nil, nil, errors.Join(err, list.close())
-		}
-		if err := list.close(); err != nil {
-			return nil, nil, err
+	if now := begin(filepath.Join(dir, Manifest)); now != [listFrame]byte{} && now != begin(filepath.Join(dir, keptList)) {
+		list, changes, err := readTableListFrom(dir, keptList)
+		if err == nil || fileio.Remedy(dir, err) != "" {
+			return list, changes, err
 		}
 	}
-	return nil, nil, nil
+	return readTableListFrom(dir, Manifest)
+}
+
+func readTableListFrom(dir, name string) (*tableList, []tableChange, error) {
+	list, err := openTableList(dir, filepath.Join(dir, name))
+	if err != nil {
+		return nil, nil, err
+	}
+	list.crashed = true
+	changes, err := list.next()
+	if err != nil {
+		return nil, nil, errors.Join(err, list.close())
+	}
+	return list, changes, nil
 }
 
 // begin returns the length and the checksum of the first change in a list.
@@ -121,14 +165,4 @@ func (l *tableList) whole(c *tableChange, dir, kept string) (copies []string, wh
 		copies = append(copies, name)
 	}
 	return copies, true, nil
-}
-
-// restore writes the list, after restoring the tables that only exist as copies.
-func (l *tableList) restore(dir, kept string, copies []string) error {
-	for _, name := range copies {
-		if err := fileio.Copy(filepath.Join(dir, name), filepath.Join(kept, name)); err != nil {
-			return err
-		}
-	}
-	return l.write()
 }

@@ -147,7 +147,7 @@ func replaceList(t *testing.T, db string) {
 	if err != nil || !changes[len(changes)-1].compaction() {
 		t.Fatalf("%v; the newest change is %+v", err, changes[len(changes)-1])
 	}
-	if err := list.write(); err != nil {
+	if err := writeList(db, list.tables); err != nil {
 		t.Fatal(err)
 	}
 	all, err := os.ReadFile(name)
@@ -195,9 +195,17 @@ func TestUndoCompactions(t *testing.T) {
 			db, read := compacted(t)
 			test.change(t, db, read)
 			before := listed(t, db)
-			if err := UndoCompactions(db); err != nil {
-				t.Fatal(err)
+			survey, err := TakeSurvey(db, func(_, _ []byte) {})
+			must(t, err)
+			if test.back && (len(survey.Unlisted) > 0 || len(survey.Disposable) == 0) {
+				t.Errorf("unlisted are %v, and disposable %v", survey.Unlisted, survey.Disposable)
 			}
+			for _, path := range survey.Disposable {
+				must(t, os.Remove(path))
+			}
+			survey, err = TakeSurvey(db, func(_, _ []byte) {}) // as after a crash at this point
+			must(t, err)
+			must(t, survey.Repair())
 			after := listed(t, db)
 			for _, id := range read {
 				if slices.Contains(after, id) != test.back {

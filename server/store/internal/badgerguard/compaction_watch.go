@@ -26,7 +26,7 @@ import (
 // So the watch, which is that logger, keeps the files of all tables from before the
 // first message. It releases them when the list of tables has as many new tables as
 // were announced. If some are missing, the logger never returns: the database
-// stops, and UndoCompactions repairs it at the next start.
+// stops, and Survey.Repair reverts it at the next start.
 type Watch struct {
 	// Built, unless it is nil, is called with the time that building a table took, before the table
 	// is written. The compaction waits for it. It must be set before the database is opened.

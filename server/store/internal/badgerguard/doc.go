@@ -6,5 +6,6 @@
 //   - table_list.go reads and writes the manifest.
 //   - table_ends.go and table_blocks.go find truncated and damaged tables.
 //   - salvage*.go read tables and write-ahead logs without Badger.
+//   - survey.go and write_ahead_log.go tell what Badger would discard when it opens a database.
 //   - level_zero.go changes a private option of an open database.
 package badgerguard

@@ -1,6 +1,7 @@
 package badgerguard
 
 import (
+	"bufio"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -20,8 +21,8 @@ import (
 
 // Badger checks the checksums of a table when it opens or writes it, but not when
 // it reads from it. Its own check of all tables reads them without a pause, and
-// panics at some kinds of damage. So the daily verification reads the tables here,
-// block by block, from the files.
+// panics at some kinds of damage. So a start and the daily verification read the
+// tables here, block by block, from the files.
 
 // DamagedError means that a table does not contain what was written.
 type DamagedError struct {
@@ -41,7 +42,7 @@ func CheckBlocks(db *badger.DB, dir string, rest func(read int) error) error {
 	}
 	for _, t := range db.Tables() {
 		name := table.IDToFilename(t.ID)
-		err := checkFile(filepath.Join(dir, name), rest)
+		_, err := checkFile(filepath.Join(dir, name), rest)
 		if damage := (*DamagedError)(nil); errors.As(err, &damage) || errors.Is(err, fs.ErrNotExist) {
 			// A compaction removes tables from the list before it empties and
 			// deletes their files.
@@ -74,40 +75,61 @@ func lists(db *badger.DB, id uint64) bool {
 	return slices.ContainsFunc(db.Tables(), func(t badger.TableInfo) bool { return t.ID == id })
 }
 
-// checkFile checks the checksums of one table.
-func checkFile(name string, rest func(read int) error) error {
+// checkFile checks the checksums of one table, and returns its highest version.
+func checkFile(name string, rest func(read int) error) (newest uint64, _ error) {
 	f, err := os.Open(name)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer func() { _ = f.Close() }() // only read
 	damaged := func(err error) error { return &DamagedError{filepath.Base(name), err} }
 	info, err := f.Stat()
 	if err != nil {
-		return err
+		return 0, err
 	}
 	index, err := readIndex(f, info.Size())
 	if err != nil {
-		return damaged(fmt.Errorf("its index: %w", err))
+		return 0, damaged(fmt.Errorf("its index: %w", err))
 	}
+	blocks := bufio.NewReaderSize(f, readBuffer)
 	var buf []byte
 	var at fb.BlockOffset
+	var end int64 // of the previous block
 	for i := range index.OffsetsLength() {
-		if !index.Offsets(&at, i) || int64(at.Offset())+int64(at.Len()) > info.Size() {
-			return damaged(fmt.Errorf("its index has no offset for block %d", i))
+		if !index.Offsets(&at, i) || int64(at.Offset()) != end || end+int64(at.Len()) > info.Size() {
+			return 0, damaged(fmt.Errorf("its index has no offset for block %d", i))
 		}
+		end += int64(at.Len())
 		buf = slices.Grow(buf[:0], int(at.Len()))[:at.Len()]
-		if _, err := f.ReadAt(buf, int64(at.Offset())); err != nil {
-			return damaged(fmt.Errorf("block %d: %w", i, err))
+		if _, err := io.ReadFull(blocks, buf); err != nil {
+			return 0, damaged(fmt.Errorf("block %d: %w", i, err))
 		}
 		if err := checkBlock(buf); err != nil {
-			return damaged(fmt.Errorf("block %d: %w", i, err))
+			return 0, damaged(fmt.Errorf("block %d: %w", i, err))
 		}
 		if err := rest(len(buf)); err != nil {
-			return err
+			return 0, err
 		}
 	}
-	return nil
+	return index.MaxVersion(), nil
+}
+
+// newestInTable returns the highest version of a table whose index is intact.
+func newestInTable(name string) (uint64, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = f.Close() }() // only read
+	info, err := f.Stat()
+	if err != nil {
+		return 0, err
+	}
+	index, err := readIndex(f, info.Size())
+	if err != nil {
+		return 0, err
+	}
+	return index.MaxVersion(), nil
 }
 
 // readIndex reads the index at the end of a table, and checks its checksum.
@@ -119,6 +141,9 @@ func readIndex(r io.ReaderAt, size int64) (*fb.TableIndex, error) {
 	data, _, err := lastPart(r, from)
 	if err != nil {
 		return nil, err
+	}
+	if len(data) == 0 { // zeros, whose checksum is zero too
+		return nil, io.ErrUnexpectedEOF
 	}
 	if err := checkSum(data, sum); err != nil {
 		return nil, err

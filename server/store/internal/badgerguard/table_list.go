@@ -29,6 +29,10 @@ type tableList struct {
 	file   *os.File // the old file even after it was replaced
 	read   int64    // bytes of the file that were read
 	tables map[uint64]*pb.ManifestChange
+
+	// crashed means that nothing writes the file, and that a power failure may have left its last
+	// change with the right size but the wrong contents.
+	crashed bool
 }
 
 // tableChange is one change of the list.
@@ -43,6 +47,9 @@ const (
 	listHeader = 8 // of the file: a magic number and two versions
 	listFrame  = 8 // of each change: its length and its checksum
 )
+
+// listMagic is the header of a list.
+const listMagic = "Bdgr\x00\x00\x00\x08"
 
 // openTableList opens the list of a directory. It starts reading at the file from,
 // which may be one that Badger has replaced.
@@ -73,7 +80,8 @@ func (l *tableList) next() ([]tableChange, error) {
 	if err := l.file.Close(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	l.file, l.read = f, listHeader
+	l.file = f
+	l.read = listHeader
 	old := l.tables
 	l.tables = map[uint64]*pb.ManifestChange{}
 	all, err := l.rest()
@@ -139,6 +147,9 @@ func (l *tableList) rest() ([]tableChange, error) {
 		}
 		var set pb.ManifestChangeSet
 		if crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)) != binary.BigEndian.Uint32(frame[4:]) {
+			if l.crashed && l.read+listFrame+size == info.Size() {
+				return changes, nil
+			}
 			return nil, fmt.Errorf("the manifest has a wrong checksum at byte %d", l.read)
 		}
 		if err := proto.Unmarshal(data, &set); err != nil {
@@ -164,24 +175,30 @@ func (l *tableList) apply(all []*pb.ManifestChange) tableChange {
 	return c
 }
 
-// write replaces the file by a list of the known tables. It begins with an empty
-// change, like the list of a new database: see readTableList.
-func (l *tableList) write() error {
-	text := make([]byte, listHeader, listHeader+listFrame)
-	if _, err := l.file.ReadAt(text, 0); err != nil {
+// writeList replaces the list of a directory.
+func writeList(dir string, tables map[uint64]*pb.ManifestChange) error {
+	text, err := encodeList(tables)
+	if err != nil {
 		return err
 	}
+	return fileio.Write(filepath.Join(dir, Manifest), string(text))
+}
+
+// encodeList returns a list that begins with an empty change, like that of a new database: see
+// readTableList.
+func encodeList(tables map[uint64]*pb.ManifestChange) ([]byte, error) {
 	var set pb.ManifestChangeSet
-	for _, t := range l.tables {
+	for _, t := range tables {
 		set.Changes = append(set.Changes, t)
 	}
 	data, err := proto.Marshal(&set)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	text = binary.BigEndian.AppendUint32(text[:listHeader+listFrame], uint32(len(data)))
+	text := append([]byte(listMagic), make([]byte, listFrame)...)
+	text = binary.BigEndian.AppendUint32(text, uint32(len(data)))
 	text = binary.BigEndian.AppendUint32(text, crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)))
-	return fileio.Write(l.name, string(append(text, data...)))
+	return append(text, data...), nil
 }
 
 // Badger may replace the list in the very change of a compaction that lost a table.
