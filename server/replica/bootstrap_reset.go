@@ -33,7 +33,7 @@ const (
 	resetFile     = "reset"     // in raftDir of a directory that was reset
 
 	// storeFiles matches the store's entries in the data directory, except for FORMAT and LOCK.
-	storeFiles = `^(db|db-\d+|graph|aside|CURRENT|CHECKPOINT)$`
+	storeFiles = `^(db|db-\d+|graph|aside|trial|CURRENT|CHECKPOINT)$`
 )
 
 // errReset means that a reset is committed, and the directory must be opened again.

@@ -50,13 +50,12 @@ func (r *Replica) openFiles() (*files, error) {
 		return nil, err
 	}
 	s := f.snapshots
-	s.settle, s.dump, s.whole, s.first = r.store.Settle, r.dump, r.newScratch, r.store.Head()
+	s.settle = r.store.Settle
+	s.dump = r.dump
+	s.whole = r.newScratch
+	s.first = r.store.Head()
 	stamped := &appliedLog{LogStore: f.logs, applied: r.machine.index.Load}
-	err = r.checkEnd(f.logs)
-	if err == nil {
-		err = stamped.replay(r.machine)
-	}
-	if err != nil {
+	if err := stamped.replay(r.machine); err != nil {
 		return nil, errors.Join(err, f.close())
 	}
 	if f.durable {
@@ -70,7 +69,8 @@ func (r *Replica) openFiles() (*files, error) {
 	if f.sized, err = raftlog.NewSized(stamped, f.found, r.config.maxLogBytes()/16); err != nil {
 		return nil, errors.Join(err, f.close())
 	}
-	f.logs, f.found = f.sized, nil
+	f.logs = f.sized
+	f.found = nil
 	return f, nil
 }
 
@@ -102,36 +102,23 @@ func openFiles(c *Config) (*files, error) {
 	return &files{logs: l, found: found, stable: l.Stable, saveVote: l.SaveVote, snapshots: snapshots, durable: true, fresh: l.Empty && len(all) == 0, close: l.Close}, nil
 }
 
-// checkEnd checks that the log contains everything that was applied from it.
-// Entries are in the log before they are in the store. The log may only end earlier
-// if a snapshot replaced the rest, or if a recovery was interrupted.
-func (r *Replica) checkEnd(logs raft.LogStore) error {
-	last, err := logs.LastIndex()
-	if err != nil {
-		return fmt.Errorf("reading the log: %w", err)
+// removeUnusedLog removes a log that failed to open because a crash interrupted its creation,
+// and reports whether it did.
+func (r *Replica) removeUnusedLog(cause error) bool {
+	if written, err := r.store.Written(); err != nil || written > 0 || !r.config.logUnused(cause) {
+		return false
 	}
-	written, err := r.store.Written()
-	if err != nil {
-		return err
-	}
-	if uint64(written) <= max(last, r.machine.index.Load()) || r.config.unrecovered() != nil {
-		return nil
-	}
-	return &DamagedLogError{File: filepath.Join(r.config.Dir, raftDir, logFile), Msg: fmt.Sprintf("it ends with entry %d, but entry %d was applied from it", last, written)}
+	return os.Remove(filepath.Join(r.config.Dir, raftDir, logFile)) == nil
 }
 
-// removeUnusedLog removes a log that failed to open because a crash interrupted its creation,
-// and reports whether it did. A node gets its id before it stores an entry or a vote.
-func (r *Replica) removeUnusedLog(cause error) bool {
-	dir := filepath.Join(r.config.Dir, raftDir)
+// logUnused reports whether a log that failed to open may never have been used. A node gets its id
+// after it has created its log, and before it stores an entry or a vote.
+func (c *Config) logUnused(cause error) bool {
+	dir := filepath.Join(c.Dir, raftDir)
 	if _, err := os.Stat(filepath.Join(dir, idFile)); !errors.Is(err, fs.ErrNotExist) || store.Remedy(dir, cause) != "" {
 		return false
 	}
-	if written, err := r.store.Written(); err != nil || written > 0 {
-		return false
-	}
 	const emptyPages = 8
-	file := filepath.Join(dir, logFile)
-	info, err := os.Stat(file)
-	return err == nil && info.Size() <= int64(emptyPages*os.Getpagesize()) && os.Remove(file) == nil
+	info, err := os.Stat(filepath.Join(dir, logFile))
+	return errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() <= int64(emptyPages*os.Getpagesize())
 }

@@ -236,7 +236,7 @@ func (r *Replica) boot(ctx context.Context) (*files, error) {
 	if err != nil {
 		return nil, errors.Join(err, r.store.Close())
 	}
-	if err := errors.Join(r.identify(f), r.loadPledge(), r.config.loadVersionLimit()); err != nil {
+	if err := errors.Join(r.identify(f), r.config.loadVersionLimit()); err != nil {
 		return nil, errors.Join(err, f.close(), r.store.Close())
 	}
 	m.moved = func() {
@@ -258,8 +258,17 @@ func (r *Replica) openStore(ctx context.Context, m *machine) error {
 	c.Damaged = r.foundDamage
 	c.Logger = r.config.Logger
 	c.KeepFormat = r.config.holdsBelow(formatAging)
+	var lastEntry uint64
+	if !r.config.InMemory {
+		c.CheckWritten = func(written store.Revision) error { return r.config.checkEnd(at, lastEntry, written) }
+		c.RemoveLeftovers = func() error { return removeLeftovers(r.config.snapshotsDir()) }
+	}
 	s, err := store.OpenAt(c, func() (stored []byte, err error) {
-		if at, err = openBase(&r.config); err != nil || at.rest != nil {
+		at, err = openBase(&r.config)
+		if err == nil {
+			lastEntry, err = r.checkFiles(at)
+		}
+		if err != nil || at.rest != nil {
 			return nil, err
 		}
 		return at.stored, nil

@@ -97,19 +97,18 @@ type snapshots struct {
 	first store.Revision                        // the revision at which the store was opened, for a snapshot without a frame
 }
 
+func (c *Config) snapshotsDir() string { return filepath.Join(c.Dir, raftDir, "snapshots") }
+
 func openSnapshots(c *Config) (*snapshots, error) {
 	dir := filepath.Join(c.Dir, raftDir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	if err := removeLeftovers(filepath.Join(dir, "snapshots")); err != nil {
-		return nil, fmt.Errorf("opening raft snapshots: %w", err)
-	}
 	s, err := raft.NewFileSnapshotStore(dir, 1, raftfix.NewLogWriter(c.Logger))
 	if err != nil {
 		return nil, fmt.Errorf("opening raft snapshots: %w", err)
 	}
-	return &snapshots{SnapshotStore: s, dir: filepath.Join(dir, "snapshots")}, nil
+	return &snapshots{SnapshotStore: s, dir: c.snapshotsDir()}, nil
 }
 
 // removeLeftovers removes the snapshots that a killed process was writing or removing, which
@@ -137,7 +136,7 @@ func removeLeftovers(dir string) error {
 			}
 		} else if _, err := os.ReadFile(filepath.Join(name, "meta.json")); errors.Is(err, os.ErrNotExist) {
 			undescribed[name] = index
-		} else if err != nil { // raft would start without the snapshot
+		} else if err != nil {
 			return err
 		} else {
 			newest = max(newest, index)
@@ -347,73 +346,6 @@ func (w *roomy) Write(p []byte) (int, error) {
 		}
 	}
 	return w.w.Write(p)
-}
-
-// readSnapshot returns the state of the newest snapshot and the store's part of it,
-// or the empty state.
-func readSnapshot(c *Config) (*state, []byte, error) {
-	b, err := openBase(c)
-	if err != nil {
-		return nil, nil, err
-	}
-	return b.state, b.stored, b.close()
-}
-
-// base is the state from which a node starts: the newest snapshot of its log, or
-// nothing.
-type base struct {
-	state  *state
-	stored []byte    // the store's part of the state; nil for none
-	index  uint64    // the last entry that is part of it
-	rest   io.Reader // the stored data, if the store still has to load it; else nil
-	file   io.Closer // may be nil
-}
-
-func (b *base) close() error {
-	if b.file == nil {
-		return nil
-	}
-	return b.file.Close()
-}
-
-// openBase reads the newest snapshot. If that came from another member, and the
-// node stopped before the store had loaded it, rest is set to complete that.
-func openBase(c *Config) (*base, error) {
-	if c.InMemory {
-		return &base{state: newState()}, nil
-	}
-	s, err := openSnapshots(c)
-	if err != nil {
-		return nil, err
-	}
-	all, err := s.List()
-	if err != nil {
-		return nil, fmt.Errorf("listing raft snapshots: %w", err)
-	}
-	if len(all) == 0 {
-		return &base{state: newState()}, nil
-	}
-	meta, r, err := s.SnapshotStore.Open(all[0].ID)
-	if err != nil {
-		return nil, fmt.Errorf("opening raft snapshot %s: %w", all[0].ID, err)
-	}
-	b := &base{file: r, index: meta.Index}
-	f, err := readFrame(r)
-	if err == nil {
-		b.index = max(b.index, f.index)
-		b.state, b.stored, err = decodeState(f.state)
-	}
-	has := store.Revision(0)
-	if err == nil && f.whole {
-		has, err = store.BaseOf(c.Dir)
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("reading raft snapshot %s: %w", meta.ID, err), r.Close())
-	}
-	if f.whole && has != f.head {
-		b.rest = r
-	}
-	return b, nil
 }
 
 // restore loads the state of another member.

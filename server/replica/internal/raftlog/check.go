@@ -102,13 +102,8 @@ func (l *checkedLog) damaged(index uint64, msg string) error {
 }
 
 // openLog opens the file of a log after checking it, because the library would
-// crash on a damaged file.
-func openLog(path string, options *bbolt.Options) (*Bolt, error) {
-	return openLogAfter(path, options, func(Sizes) error { return nil })
-}
-
-// openLogAfter is openLog that calls prepare between checking the file and opening it.
-func openLogAfter(path string, options *bbolt.Options, prepare func(Sizes) error) (b *Bolt, err error) {
+// crash on a damaged file. It calls prepare between checking the file and opening it.
+func openLog(path string, options *bbolt.Options, prepare func(Sizes) error) (b *Bolt, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = &DamagedError{path, fmt.Sprint(p)}
@@ -164,6 +159,9 @@ func walkLog(file string, sizes *Sizes) error {
 		err := tx.ForEach(func(name []byte, bucket *bbolt.Bucket) error {
 			found[string(name)] = true
 			return bucket.ForEach(func(key, value []byte) error {
+				if string(name) == entryBucket && len(key) != 8 && len(key) != 9 { // see addSpacers
+					return &DamagedError{file, fmt.Sprintf("it has a key of %d bytes", len(key))}
+				}
 				sizes.addStored(name, key, value)
 				return nil
 			})

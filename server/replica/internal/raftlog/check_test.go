@@ -40,7 +40,7 @@ func writeLog(t *testing.T) (dir, file string, entries []*raft.Log) {
 
 // readLogFile returns the log entries in a file.
 func readLogFile(file string) ([]*raft.Log, error) {
-	b, err := openLog(file, &bbolt.Options{ReadOnly: true})
+	b, err := openLog(file, &bbolt.Options{ReadOnly: true}, func(Sizes) error { return nil })
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +184,7 @@ func oldHead(page []byte) []byte {
 // error; without the check, the library would loop forever.
 func TestRoundLog(t *testing.T) {
 	_, file, _ := writeLog(t)
-	b, err := openLog(file, &bbolt.Options{NoSync: true})
+	b, err := openLog(file, &bbolt.Options{NoSync: true}, func(Sizes) error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}

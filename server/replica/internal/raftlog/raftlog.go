@@ -57,7 +57,7 @@ func Open(c Config) (*Log, error) {
 	}
 	var found Sizes
 	options := &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: time.Second, NoSync: c.NoSync}
-	b, err := openLogAfter(file, options, func(sizes Sizes) error {
+	b, err := openLog(file, options, func(sizes Sizes) error {
 		found = sizes
 		return shrinkLog(c, file, sizes.bytes())
 	})
@@ -94,7 +94,11 @@ func OpenStopped(dir string) (*Log, error) {
 	if _, err := os.Stat(name); err != nil {
 		return nil, err
 	}
-	b, err := openLog(name, &bbolt.Options{ReadOnly: true, Timeout: stopTimeout})
+	var found Sizes
+	b, err := openLog(name, &bbolt.Options{ReadOnly: true, Timeout: stopTimeout}, func(sizes Sizes) error {
+		found = sizes
+		return nil
+	})
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		return nil, &store.DirectoryInUseError{Dir: dir}
 	}
@@ -105,7 +109,7 @@ func OpenStopped(dir string) (*Log, error) {
 	if err != nil {
 		return nil, errors.Join(err, b.Close())
 	}
-	return &Log{LogStore: &checkedLog{l, name}, Stable: b, close: b.Close}, nil
+	return &Log{LogStore: &checkedLog{l, name}, Stable: b, Sizes: found, close: b.Close}, nil
 }
 
 // Entries returns the entries of a log, starting at an index.

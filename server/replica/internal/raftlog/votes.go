@@ -105,7 +105,7 @@ func openVotes(dir string, b *Bolt, wanted bool) (*voteJournal, error) {
 	case missing:
 		err = durable.WriteFile(name, empty)
 	case err == nil && len(data) != len(empty):
-		err = &DamagedError{name, "its size is wrong"}
+		err = errVotesSize(name)
 	case err == nil && !slices.Equal(data, empty):
 		if err = b.adoptVotes(data); err == nil {
 			err = durable.WriteFile(name, empty)
@@ -120,6 +120,8 @@ func openVotes(dir string, b *Bolt, wanted bool) (*voteJournal, error) {
 	}
 	return &voteJournal{file: file}, nil
 }
+
+func errVotesSize(name string) error { return &DamagedError{name, "its size is wrong"} }
 
 func (b *Bolt) adoptVotes(journal []byte) error {
 	stored, err := raftfix.ReadVote(b)

@@ -1,0 +1,123 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/pemba-authz/pemba/server/replica/internal/raftfix"
+	"github.com/pemba-authz/pemba/server/replica/internal/raftlog"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// checkFiles reads everything in raftDir that can refuse a start, and returns the last index of the
+// log. It runs under the directory's lock, before the store or the log has changed a file.
+func (r *Replica) checkFiles(at *base) (last uint64, err error) {
+	c := &r.config
+	if c.InMemory {
+		return 0, nil
+	}
+	if at.meta.ID != "" {
+		if err := c.checkDescription(&at.meta); err != nil {
+			return 0, c.unreadable("raft snapshot "+at.meta.ID, err)
+		}
+	}
+	members := at.meta.Configuration.Clone().Servers
+	visit := func(entry *raft.Log) {
+		if entry.Type == raft.LogConfiguration {
+			members = append(members, raft.DecodeConfiguration(entry.Data).Servers...)
+		}
+	}
+	last, err = raftlog.Check(c.Dir, at.meta.Index, visit, checkStable)
+	if remedy := store.Remedy(c.Dir, err); remedy != "" {
+		return 0, fmt.Errorf("reading the log: %w; %s, then restart", err, remedy)
+	}
+	if err != nil && (at.meta.ID != "" || !c.logUnused(err)) {
+		return 0, err
+	}
+	if err := c.checkID(members); err != nil {
+		return 0, c.unreadable("the node id", err)
+	}
+	return last, c.unreadable("a file in "+raftDir, r.checkNotes())
+}
+
+func checkStable(stable raft.StableStore) error {
+	_, voteErr := raftfix.ReadVote(stable)
+	_, err := (&files{stable: stable}).history()
+	return cmp.Or(voteErr, err)
+}
+
+// checkNotes reads the small files, and keeps the pledge.
+func (r *Replica) checkNotes() error {
+	c := &r.config
+	_, historyErr := newerHistory(c.Dir)
+	_, _, rivalryErr := readRivalry(c.Dir)
+	if _, err := c.recordedVersionLimit(); err != nil && c.MaxVersion == 0 && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("the cluster version limit in %s, which --max-cluster-version replaces: %w", versionLimitFile, err)
+	}
+	return cmp.Or(historyErr, rivalryErr, r.loadPledge())
+}
+
+// checkID compares the node's id, which has no checksum, with those of the members. A node that
+// joins or was removed is not among them. But ids are random, so one that nearly matches is damaged.
+func (c *Config) checkID(members []raft.Server) error {
+	name := filepath.Join(c.Dir, raftDir, idFile)
+	text, err := os.ReadFile(name)
+	id := strings.TrimSpace(string(text))
+	missing := errors.Is(err, fs.ErrNotExist)
+	switch {
+	case missing:
+		id = firstID
+	case err != nil:
+		return err
+	case !validID(id):
+		return fmt.Errorf("%s contains %.80q, which is not a node id", name, text)
+	}
+	var fault error
+	for _, m := range members {
+		switch other := string(m.ID); {
+		case other == id:
+			return nil
+		case missing:
+			fault = fmt.Errorf("%s is missing", name)
+		case differInOneByte(id, other):
+			fault = fmt.Errorf("%s contains %s, but the cluster's members include %q", name, id, other)
+		}
+	}
+	return fault
+}
+
+func differInOneByte(a, b string) bool {
+	same := 0
+	for same < min(len(a), len(b)) && a[same] == b[same] {
+		same++
+	}
+	return len(a) == len(b) && same < len(a) && a[same+1:] == b[same+1:]
+}
+
+// checkEnd checks that the log contains everything that was applied from it.
+// Entries are in the log before they are in the store. The log may only end earlier
+// if a snapshot replaced the rest, or if a recovery was interrupted.
+func (c *Config) checkEnd(at *base, last uint64, written store.Revision) error {
+	if uint64(written) <= max(last, at.index) || at.rest != nil || c.unrecovered() != nil {
+		return nil
+	}
+	return &DamagedLogError{File: filepath.Join(c.Dir, raftDir, logFile), Msg: fmt.Sprintf("it ends with entry %d, but entry %d was applied from it", last, written)}
+}
+
+// unreadable adds the remedy to an error, unless that is nil.
+func (c *Config) unreadable(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if remedy := store.Remedy(c.Dir, err); remedy != "" {
+		return fmt.Errorf("reading %s: %w; %s, then restart", what, err, remedy)
+	}
+	return &store.CorruptError{Dir: c.Dir, Msg: what + " cannot be read", Err: err}
+}
