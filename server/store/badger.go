@@ -25,6 +25,8 @@ type backend struct {
 
 	config *Config // of the store
 
+	recovered Revision // the newest version that the start found; see withoutStored
+
 	retired atomic.Bool // another database has replaced it
 
 	levelZeroTables, stallTables int // the options with which it was opened
@@ -271,7 +273,7 @@ func (b *backend) prepare(rev Revision, entries []entry) ([]entry, error) {
 	if err := b.overflowLongHistories(rev, entries); err != nil {
 		return nil, err
 	}
-	return b.overflows.route(rev, entries), nil
+	return b.withoutStored(rev, b.overflows.route(rev, entries)), nil
 }
 
 func failedWrite(err error) <-chan error {
@@ -282,7 +284,7 @@ func failedWrite(err error) <-chan error {
 
 // commit starts an atomic write of prepared entries.
 func (b *backend) commit(rev Revision, entries []entry) <-chan error {
-	if err := b.requireSpace(); err != nil {
+	if err := b.requireSpace(); err != nil && len(entries) > 0 {
 		return failedWrite(err)
 	}
 	txn := b.db.NewTransactionAt(uint64(rev), true)

@@ -55,6 +55,7 @@ func (s *Store) openDatabase(o origin) (*database, error) {
 	if err != nil {
 		return nil, err
 	}
+	b.recovered = Revision(b.db.MaxVersion())
 	return s.newDatabase(o, b), nil
 }
 
