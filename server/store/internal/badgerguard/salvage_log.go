@@ -10,14 +10,10 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 )
 
-// A write-ahead log has a header, entries, and then zeros. An entry has Badger's flags, the user
-// byte, three varints (the lengths of key and value, and an expiration), the key, the value and
-// a checksum.
+// write_ahead_log.go describes the format of a log.
 const (
-	logHeader    = 20
 	maxLog       = 1 << 30 // far more than twice the size of a memory table
 	pageSize     = 4096
-	endOfTxnBit  = 1 << 7
 	maxLogLength = 128 << 10
 )
 
@@ -40,7 +36,7 @@ func (s *Salvage) readLog(f *os.File, size int64) (damage string, _ error) {
 			continue
 		}
 		at += length
-		if value.Meta&endOfTxnBit != 0 {
+		if value.Meta&flagCommit != 0 {
 			continue
 		}
 		if err := s.visit(key, value); err != nil {

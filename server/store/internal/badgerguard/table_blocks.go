@@ -142,14 +142,11 @@ func readIndex(r io.ReaderAt, size int64) (*fb.TableIndex, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(data) == 0 { // zeros, whose checksum is zero too
+	if len(data) == 0 { // zeros pass as an empty index with its checksum
 		return nil, io.ErrUnexpectedEOF
 	}
 	if err := checkSum(data, sum); err != nil {
 		return nil, err
-	}
-	if len(data) == 0 { // zeros pass as an empty index with its checksum
-		return nil, errors.New("it is empty")
 	}
 	return fb.GetRootAsTableIndex(data, 0), nil
 }
