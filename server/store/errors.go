@@ -370,7 +370,7 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("data directory %s is corrupt: %s; %s", e.Dir, what, damageRemedy)
 }
 
-const damageRemedy = "keep the directory, which may hold the only copy of recent writes; if other members have a leader, move it aside and let the node join them, otherwise restore a backup into a new directory"
+const damageRemedy = "keep the directory, which may hold the only copy of recent writes; if other members have a leader, move it aside and let the node join them, otherwise restore a backup into a new directory, and recover later writes with `pemba debug salvage`"
 
 func (e *CorruptError) Unwrap() error { return e.Err }
 

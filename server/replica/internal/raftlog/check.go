@@ -24,7 +24,7 @@ type DamagedError struct {
 }
 
 func (e *DamagedError) Error() string {
-	return fmt.Sprintf("the log %s is damaged: %s; keep the directory, which may hold the only copy of recent writes; if other members have a leader, move it aside and let the node join them, otherwise restore a backup into a new directory", e.File, e.Msg)
+	return fmt.Sprintf("the log %s is damaged: %s; keep the directory, which may hold the only copy of recent writes; if other members have a leader, move it aside and let the node join them, otherwise restore a backup into a new directory, and recover later writes with `pemba debug salvage`", e.File, e.Msg)
 }
 
 // checkedLog adds checksums to the entries. Otherwise, a disk that returns wrong
