@@ -105,17 +105,32 @@ func (r *Replica) spaceToRun(bytes uint64) error {
 	return r.ownSpace(r.config.minFree()/runningNeeds + bytes)
 }
 
-// votersSpace is ownSpace for this node if it votes, and for the voters that the leader knows about.
-func (r *Replica) votersSpace(need uint64) error {
-	if err := r.unlessReadReplica(r.ownSpace(need)); err != nil {
+// votersSpace returns an error unless every voter can write that many bytes, and keep a reserve. It
+// covers this node if it votes, and the voters that the leader knows about.
+func (r *Replica) votersSpace(reserve, bytes uint64) error {
+	if err := r.unlessReadReplica(r.ownSpace(reserve + bytes)); err != nil {
 		return err
 	}
+	return r.otherVotersSpace(reserve, bytes)
+}
+
+func (r *Replica) otherVotersSpace(reserve, bytes uint64) error {
 	for _, m := range r.recentMembers() {
+		need := m.reserve(reserve) + bytes
 		if m.blocksWrites() && (space{free: m.FreeBytes, total: m.TotalBytes}).below(need) {
 			return m.diskFull(need)
 		}
 	}
 	return nil
+}
+
+// reserve adapts this node's reserve to another member, whose minFree may be smaller, and is not
+// reported. While that member accepts deletes, its own reserve leaves a quarter of its free space.
+func (m *Member) reserve(own uint64) uint64 {
+	if m.veryFull {
+		return own
+	}
+	return min(own, m.FreeBytes-m.FreeBytes/(unmeasuredShare/deletingNeeds))
 }
 
 // unlessReadReplica ignores a lack of space on a read replica. It forwards its writes, as it must
@@ -150,7 +165,7 @@ func (m *Member) diskFull(need uint64) error {
 // because a compaction depends on it, but it too can cause the flush of a memory table.
 func (r *Replica) spaceForUpkeep() error {
 	toRun := r.config.minFree() / runningNeeds
-	return r.votersSpace(toRun + toRun/2)
+	return r.votersSpace(toRun+toRun/2, 0)
 }
 
 // othersHaveRoom reports whether a majority of the voters could accept deletes without this node.

@@ -41,17 +41,17 @@ func (r *Replica) reserveSpace(ctx context.Context, c *command) (release func(),
 	}
 	minFree := r.config.minFree()
 	kept := r.store.RequiredSpaceForDeletes()
-	if r.votersSpace(kept+tightSpace*minFree) == nil {
+	if r.votersSpace(kept, tightSpace*minFree) == nil {
 		return release, nil
 	}
 	size := r.deletedBytes(ctx, &c.tx)
 	all := r.deleting.Add(size)
-	err := r.votersSpace(kept - minFree/unmeasuredShare + uint64(all))
+	err := r.votersSpace(kept-minFree/unmeasuredShare, uint64(all))
 	if err == nil {
 		return func() { r.deleting.Add(-size) }, nil
 	}
 	r.deleting.Add(-size)
-	if alone := r.votersSpace(minFree/deletingNeeds - minFree/unmeasuredShare + uint64(size)); alone != nil {
+	if alone := r.votersSpace(minFree/deletingNeeds-minFree/unmeasuredShare, uint64(size)); alone != nil {
 		err = &deleteTooLargeError{alone}
 	}
 	return release, err

@@ -420,6 +420,26 @@ func TestMemberFull(t *testing.T) {
 	}
 }
 
+func TestVoterWithSmallerMinimum(t *testing.T) {
+	const free = 1200 << 20
+	r := &Replica{}
+	for _, c := range []struct {
+		reserve, bytes    uint64
+		veryFull, refused bool
+	}{
+		{reserve: 2 * free, bytes: 100},
+		{reserve: 2 * free, bytes: free / 3, refused: true},
+		{reserve: 2 * free, veryFull: true, refused: true},
+		{reserve: free / 2, bytes: free / 3},
+	} {
+		other := Member{Voter: true, FreeBytes: free, TotalBytes: free, veryFull: c.veryFull}
+		r.census.Store(&memberHealth{at: time.Now(), cluster: &Cluster{Members: []Member{other}}})
+		if err := r.otherVotersSpace(c.reserve, c.bytes); isDiskFull(err) != c.refused {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
 // The runbook demotes a full voter to unblock writes. Its own clients must then be served too.
 func TestFullReadReplicaForwardsWrites(t *testing.T) {
 	grouped(t, func(t *testing.T, g *group) {
