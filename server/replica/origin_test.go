@@ -4,13 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
 
 	"github.com/pemba-authz/pemba/server/store"
@@ -168,13 +167,19 @@ func TestFirstFormat(t *testing.T) {
 		second := g.open(g.config("n2", 0, "n1:1"))
 		g.until("it votes", func() bool { return second.node.voters() == 2 })
 		g.same()
-		g.shut(second)
-		g.shut(r) // it has the same id, and would see itself at another address
-		if err := os.Remove(filepath.Join(second.config.Dir, raftDir, idFile)); err != nil {
-			t.Fatal(err)
-		}
-		if second = g.again(second); second.id != firstID {
-			t.Errorf("a directory without an id is of %s", second.id)
-		}
 	})
+}
+
+// A directory without an id is from before nodes had ids only if its log says so. Otherwise it has lost the file.
+func TestDirectoryWithoutID(t *testing.T) {
+	r := &Replica{config: Config{Dir: t.TempDir()}}
+	if err := r.config.checkID([]raft.Server{{ID: newID()}}); err == nil {
+		t.Error("a member that lost its id was accepted")
+	}
+	if err := r.config.checkID([]raft.Server{{ID: firstID}, {ID: newID()}}); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.identify(&files{stable: raft.NewInmemStore()}); err != nil || r.id != firstID {
+		t.Errorf("its id is %q: %v", r.id, err)
+	}
 }

@@ -84,15 +84,17 @@ func TestCheckpointOfAnotherBase(t *testing.T) {
 }
 
 func TestCheckpointAheadOfTheLog(t *testing.T) {
-	for builds, replayed := range []string{"document:a#viewer@user:anne", "document:b#viewer@user:anne"} {
+	// The other history also writes a. An entry that no replay overwrites would be damage.
+	const a, b = "document:a#viewer@user:anne", "document:b#viewer@user:anne"
+	for builds, replayed := range [][]string{{a}, {a, b}} {
 		r := viewersRig(t, 10)
 		state := r.State()
-		r.write(Create, "document:a#viewer@user:anne")
+		r.write(Create, a)
 		apply(t, r.Store, &Transaction{Floor: r.Head()})
 		must(t, r.Close())
 		r.Store = openAt(t, r.setup, state)
 		r.views(10)
-		r.write(Create, replayed)
+		r.write(Create, replayed...)
 		apply(t, r.Store, &Transaction{Floor: r.Head()})
 		r.expect(uint64(builds), 0)
 	}
