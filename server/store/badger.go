@@ -29,6 +29,8 @@ type backend struct {
 
 	retired atomic.Bool // another database has replaced it
 
+	closing chan struct{} // nil unless close has returned early; closed once the files are unused
+
 	levelZeroTables, stallTables int // the options with which it was opened
 
 	wideLevels    bool
@@ -203,7 +205,11 @@ func (b *backend) close() error {
 	}
 	b.watch.Closing()
 	closed := make(chan error, 1)
-	go func() { closed <- errors.Join(b.db.Close(), b.watch.Closed()) }()
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		closed <- errors.Join(b.db.Close(), b.watch.Closed())
+	}()
 	for {
 		select {
 		case err := <-closed:
@@ -214,6 +220,7 @@ func (b *backend) close() error {
 		}
 		// Badger cannot cancel a compaction. What was written is durable, so the process may end.
 		if room := b.room.state(); room.awaited > 0 && !room.discarded {
+			b.closing = ended
 			return nil
 		}
 	}

@@ -47,6 +47,8 @@ func (d *crampedDisk) write(t *testing.T) {
 	d.rev++
 	d.keys = append(d.keys, entries[0].key)
 	must(t, d.apply(d.rev, entries))
+	// Pending flushes would add tables that the test does not expect.
+	testenv.Eventually(t, "the memory table is flushed", func() bool { return countMemtables(d.dir) <= 1 })
 }
 
 func (d *crampedDisk) read(t *testing.T) {
@@ -95,15 +97,31 @@ func TestClosingBesideWaitingCompaction(t *testing.T) {
 	d := newCrampedDisk(t)
 	must(t, d.close())
 	d.free.Store(1 << 30)
-	var reopened *backend
-	testenv.Eventually(t, "closing ends once there is room", func() bool {
-		var err error
-		reopened, err = openWith(backendOptions(d.dir, smallMemTable), d.config)
-		return err == nil
-	})
+	<-d.closing
+	reopened, err := openWith(backendOptions(d.dir, smallMemTable), d.config)
+	must(t, err)
 	d.backend = reopened
 	d.read(t)
 	must(t, d.close())
+}
+
+func TestDirectoryStaysLockedWhileClosing(t *testing.T) {
+	c := Config{Dir: t.TempDir(), MinFree: 1 << 20}
+	open := func() (*Store, error) { return OpenAt(c, func() ([]byte, error) { return nil, nil }) }
+	s, err := open()
+	must(t, err)
+	closing := make(chan struct{})
+	s.db().backend.closing = closing
+	must(t, s.Close())
+	if _, err := open(); !errors.As(err, new(*DirectoryInUseError)) {
+		t.Fatalf("opening during the close: %v", err)
+	}
+	close(closing)
+	testenv.Eventually(t, "the lock is released", func() bool {
+		s, err = open()
+		return err == nil
+	})
+	must(t, s.Close())
 }
 
 // A replaced database must close, or its files would keep the disk full.

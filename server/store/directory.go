@@ -83,6 +83,19 @@ func (d *directory) database(o origin) string { return filepath.Join(d.path, o.n
 // close releases the lock.
 func (d *directory) close() error { return d.lock.Close() }
 
+// closeAfter keeps the lock while the database is still closing in the background. Badger's own lock
+// is not enough, because files are removed after its release.
+func (d *directory) closeAfter(closing <-chan struct{}) error {
+	if closing == nil {
+		return d.close()
+	}
+	go func() {
+		<-closing
+		_ = d.close() // the caller has left
+	}()
+	return nil
+}
+
 func (d *directory) checkFormat() error {
 	text, err := os.ReadFile(filepath.Join(d.path, formatFile))
 	switch {

@@ -385,7 +385,7 @@ func (s *Store) Close() error {
 	s.indexing.Wait()
 	errs = append(errs, s.retired)
 	if s.dir != nil {
-		errs = append(errs, s.dir.close())
+		errs = append(errs, s.dir.closeAfter(d.backend.closing))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("closing the store: %w", err)
