@@ -370,14 +370,21 @@ func TestGraphOnFullDisk(t *testing.T) {
 	if err := r.db().graph.Refresh(); !errors.As(err, &full) || r.exact().Problem == "" {
 		t.Fatalf("%v, %+v", err, r.Stats().Graph)
 	}
-	r.restart(func() {})
+	// A compaction that waits for room would keep the directory locked.
+	freeSpace := func() {
+		r.full.Store(false)
+		testenv.Eventually(t, "no compaction waits", func() bool { return r.CompactionSpace().Awaited == 0 })
+	}
+	r.db().graph.Close()
+	freeSpace()
+	r.restart(func() { r.full.Store(true) })
 	testenv.Eventually(t, "the build fails", func() bool { return r.Stats().Graph.Failures > 0 })
 	r.write(Delete, "document:d2#viewer@user:anne")
 	if r.views(98); r.Stats().Graph.Ready {
 		t.Error("the graph exceeds its memory")
 	}
 
-	r.full.Store(false)
+	freeSpace()
 	if g := r.exact(); !g.Mapped || g.Problem != "" {
 		t.Errorf("with free space: %+v", g)
 	}
