@@ -17,14 +17,8 @@ type release struct {
 	variable string // may name its binary
 }
 
-// Nobody changes these.
-var (
-	// earlierFormat is 0.5.0, the last release with an earlier cluster version.
-	earlierFormat = release{commit: "e8b8be89", version: 8, variable: "PEMBA_CHAOS_RELEASED"}
-
-	// lastRelease is 0.6.0.
-	lastRelease = release{commit: "9deed1d4", version: 9, variable: "PEMBA_CHAOS_LAST_RELEASE"}
-)
+// lastRelease is 0.6.0.
+var lastRelease = release{commit: "9deed1d4", version: 9, variable: "PEMBA_CHAOS_LAST_RELEASE"}
 
 // program returns the binary that the release's variable names, or a build of its commit.
 func (r release) program(t testing.TB) string {

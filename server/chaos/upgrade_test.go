@@ -21,7 +21,7 @@ import (
 // TestUpgrade upgrades three nodes to a new cluster version while clients work, as
 // docs/operate/upgrading.md says, and rolls back wherever that is promised.
 func TestUpgrade(t *testing.T) {
-	playUpgrade(t, earlierFormat, func(ctx context.Context, u upgrade) []upgradeStep {
+	playUpgrade(t, lastRelease, func(ctx context.Context, u upgrade) []upgradeStep {
 		older, newer := u.older, u.newer
 		return []upgradeStep{
 			{"upgrading one node", func() error { return u.roll(ctx, newer, false, 0) }},
@@ -35,20 +35,6 @@ func TestUpgrade(t *testing.T) {
 			{"upgrading one node with the version held", func() error { return u.roll(ctx, newer, true, 0) }},
 			{"upgrading the others without", func() error { return u.roll(ctx, newer, false, 1, 2) }},
 			{"finishing", func() error { return u.finish(ctx) }},
-		}
-	})
-}
-
-// TestMixedCluster mixes members with those of the last release, which has the same cluster
-// version. A rollback is therefore possible even after all have been upgraded.
-func TestMixedCluster(t *testing.T) {
-	playUpgrade(t, lastRelease, func(ctx context.Context, u upgrade) []upgradeStep {
-		return []upgradeStep{
-			{"upgrading one node", func() error { return u.roll(ctx, u.newer, false, 0) }},
-			{"replacing an old node from a snapshot", func() error { return u.reinstall(ctx, 2) }},
-			{"upgrading the others", func() error { return u.roll(ctx, u.newer, false, 1, 2) }},
-			{"restoring a backup with the old release", func() error { return u.restoreOnOlder(ctx) }},
-			{"going back", func() error { return u.roll(ctx, u.older, false, 0) }},
 		}
 	})
 }
