@@ -83,7 +83,7 @@ func must(b *testing.B, err error) {
 
 func (f nodeFault) measure(b *testing.B, offset int) {
 	c := benchCluster(b, 3, 3, false)
-	must(b, c.versioned(b.Context(), lastRelease.version))
+	must(b, c.versionedWithin(b.Context(), lastRelease.version, lastRelease.version+1))
 	leader, err := c.leader(b.Context())
 	must(b, err)
 	victim := (leader + offset) % 3

@@ -24,7 +24,7 @@ const (
 func measureRevocations(b *testing.B) {
 	ctx := b.Context()
 	c := slownessCluster(b, setting{nodes: 3})
-	must(b, c.versioned(ctx, lastRelease.version))
+	must(b, c.versionedWithin(ctx, lastRelease.version, lastRelease.version+1))
 	t := startTraffic(b, c)
 	var guards calls
 	burst := func(writes int) {

@@ -85,7 +85,7 @@ type slowFailover struct {
 
 func (f slowFailover) measure(b *testing.B) {
 	c := slownessCluster(b, setting{nodes: 3, slowDisks: true})
-	must(b, c.versioned(b.Context(), lastRelease.version))
+	must(b, c.versionedWithin(b.Context(), lastRelease.version, lastRelease.version+1))
 	t := startTraffic(b, c)
 	leader, err := c.leader(b.Context())
 	must(b, err)
@@ -166,7 +166,7 @@ type parallelImport struct {
 
 func (p parallelImport) measure(b *testing.B) {
 	c := slownessCluster(b, setting{nodes: 3})
-	must(b, c.versioned(b.Context(), lastRelease.version))
+	must(b, c.versionedWithin(b.Context(), lastRelease.version, lastRelease.version+1))
 	t := startTraffic(b, c)
 	t.forgetLatencies()
 	var imports calls
@@ -234,7 +234,7 @@ func (c *cluster) streamImport(ctx context.Context, id, size int) error {
 
 func measureGuards(b *testing.B) {
 	c := slownessCluster(b, setting{nodes: 3})
-	must(b, c.versioned(b.Context(), lastRelease.version))
+	must(b, c.versionedWithin(b.Context(), lastRelease.version, lastRelease.version+1))
 	t := startTraffic(b, c)
 	writers := int(guardBacklog/t.calibrateGuard()) + 1
 	t.report(float64(writers), "writers")
@@ -358,7 +358,7 @@ func (t *traffic) writeMegabyte() string {
 
 func measurePausedDisks(b *testing.B) {
 	c := slownessCluster(b, setting{nodes: 3, slowDisks: true})
-	must(b, c.versioned(b.Context(), lastRelease.version))
+	must(b, c.versionedWithin(b.Context(), lastRelease.version, lastRelease.version+1))
 	t := startTraffic(b, c)
 	end := time.Now().Add(diskPause)
 	for _, n := range c.nodes {

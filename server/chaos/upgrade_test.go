@@ -171,10 +171,14 @@ func (c *cluster) restart(ctx context.Context, n *node, program string) error {
 
 // versioned waits until all members know that the cluster has a version.
 func (c *cluster) versioned(ctx context.Context, version uint32) error {
+	return c.versionedWithin(ctx, version, version)
+}
+
+func (c *cluster) versionedWithin(ctx context.Context, version, maximum uint32) error {
 	for _, client := range c.clients {
 		for {
 			resp, err := client.Status(ctx, &pembav1.StatusRequest{})
-			if err == nil && resp.Version == version {
+			if err == nil && resp.Version >= version && resp.Version <= maximum {
 				break
 			}
 			if wait(ctx, 50*time.Millisecond) != nil {
