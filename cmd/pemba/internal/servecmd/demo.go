@@ -33,9 +33,9 @@ func DemoCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "demo",
 		Short: "Run a demo company with the portal, the console and a service",
-		Long: `Serves example data from memory, until it is interrupted. It first prints a check and a
-revocation to try. Then it creates a company in the Customer Portal, starts Modeler Services,
-a service that uses Pemba, and prints their addresses, three accounts and a tour.`,
+		Long: `Serves example data from memory, until it is interrupted. It first prints a check to try.
+Then it creates a company in the Customer Portal, and starts Modeler Services, a service that
+uses Pemba. It prints a revocation to try, their addresses, three accounts and a tour.`,
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			f.avoidBusyPorts(c.Flags())
@@ -243,8 +243,7 @@ func (d *demo) passOn(said io.Reader, serves func()) {
 
 // tour says where everything is and what to try.
 func (d *demo) tour() {
-	_, _ = fmt.Fprintf(d.Stdout, `
-serving
+	_, _ = fmt.Fprintf(d.Stdout, `serving
   Console            %s
   Modeler Services   http://%s/
   gRPC               %s

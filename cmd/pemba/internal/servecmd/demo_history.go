@@ -57,6 +57,7 @@ func (d *demo) live(ctx context.Context) error {
 		}
 	}
 	d.travel(ctx, 0)
+	d.suggestRevocation()
 	return nil
 }
 

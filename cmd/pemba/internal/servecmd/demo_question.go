@@ -67,13 +67,23 @@ func (d *demo) askQuestion(ctx context.Context) error {
 May Ana edit the flood model, and why?
   demo check risk_model:flood edit user:ana --explain
 
-Remove her from the team, and ask again:
+`, ownCommand(), d.grpc, d.operatorKey)
+	if err != nil {
+		return err
+	}
+	if !d.history {
+		d.suggestRevocation()
+	}
+	d.Note("meanwhile, creating a company for the tour of the console …")
+	return nil
+}
+
+// suggestRevocation prints the commands of the visitor's first write. It must wait until the clock
+// has reached the present, because the write gets the clock's time.
+func (d *demo) suggestRevocation() {
+	_, _ = fmt.Fprint(d.Stdout, `Remove her from the team, and ask again:
   demo relationship delete team:actuaries member user:ana
   demo check risk_model:flood edit user:ana --explain
 
-`, ownCommand(), d.grpc, d.operatorKey)
-	if err == nil {
-		d.Note("meanwhile, creating a company for the tour of the console …")
-	}
-	return err
+`)
 }
