@@ -102,15 +102,20 @@ func (f *files) current(c *Config) error {
 	if c.InMemory {
 		return nil
 	}
-	newest, err := newerHistory(c.Dir)
+	ours, err := f.history()
 	if err != nil {
 		return err
 	}
-	ours, err := f.history()
-	if err != nil || newest <= ours.epoch {
+	return c.checkEpoch(ours.epoch)
+}
+
+// checkEpoch returns an error if the directory has recorded a newer epoch than its own.
+func (c *Config) checkEpoch(ours uint64) error {
+	newest, err := newerHistory(c.Dir)
+	if err != nil || newest <= ours {
 		return err
 	}
-	return errNewerEpoch(ours.epoch, newest)
+	return errNewerEpoch(ours, newest)
 }
 
 // loadFormer reads the addresses of members that were left behind, and adds those

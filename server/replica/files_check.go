@@ -29,10 +29,19 @@ func (r *Replica) checkFiles(at *base) (last uint64, err error) {
 		}
 	}
 	members := at.meta.Configuration.Clone().Servers
+	latest := at.meta.Configuration.Servers
 	visit := func(entry *raft.Log) {
 		if entry.Type == raft.LogConfiguration {
-			members = append(members, raft.DecodeConfiguration(entry.Data).Servers...)
+			latest = raft.DecodeConfiguration(entry.Data).Servers
+			members = append(members, latest...)
 		}
+	}
+	var epoch uint64
+	checkStable := func(stable raft.StableStore) error {
+		_, voteErr := raftfix.ReadVote(stable)
+		h, err := (&files{stable: stable}).history()
+		epoch = h.epoch
+		return cmp.Or(voteErr, err)
 	}
 	last, err = raftlog.Check(c.Dir, at.meta.Index, visit, checkStable)
 	if remedy := store.Remedy(c.Dir, err); remedy != "" {
@@ -44,13 +53,34 @@ func (r *Replica) checkFiles(at *base) (last uint64, err error) {
 	if err := c.checkID(members); err != nil {
 		return 0, c.unreadable("the node id", err)
 	}
-	return last, c.unreadable("a file in "+raftDir, r.checkNotes())
+	if err := r.checkNotes(); err != nil {
+		return 0, c.unreadable("a file in "+raftDir, err)
+	}
+	if r.serves {
+		return last, c.checkStanding(epoch, latest)
+	}
+	return last, nil
 }
 
-func checkStable(stable raft.StableStore) error {
-	_, voteErr := raftfix.ReadVote(stable)
-	_, err := (&files{stable: stable}).history()
-	return cmp.Or(voteErr, err)
+// checkStanding refuses an intact directory whose node must not serve. A single node that is to
+// join others is checked later, because it may first give up its own cluster (shouldReset).
+func (c *Config) checkStanding(epoch uint64, members []raft.Server) error {
+	if len(members) <= 1 && len(c.Join) > 0 {
+		return nil
+	}
+	if err := c.checkEpoch(epoch); err != nil {
+		return err
+	}
+	voters := 0
+	for _, m := range members {
+		if m.Suffrage == raft.Voter {
+			voters++
+		}
+	}
+	if _, offline := c.Network.(*noNetwork); offline && voters > 1 {
+		return &MemberError{Dir: c.Dir, Members: len(members)}
+	}
+	return nil
 }
 
 // checkNotes reads the small files, and keeps the pledge.

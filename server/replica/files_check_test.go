@@ -173,3 +173,36 @@ func startsCorrectly(t *testing.T, image dirimage.Image, model map[string]bool) 
 	}
 	return true
 }
+
+// An intact directory that must not be served is not recovered from its crash either.
+func TestRefusedStandingChangesNoFile(t *testing.T) {
+	refuses := func(t *testing.T, image dirimage.Image, reason string) {
+		t.Helper()
+		c := damageConfig(image.Write(t))
+		if _, err := Open(t.Context(), c); err == nil || !strings.Contains(err.Error(), reason) {
+			t.Fatalf("the start says %v, want %q", err, reason)
+		}
+		if changed := image.Differences(dirimage.Read(t, c.Dir)); len(changed) > 0 {
+			t.Errorf("it changed %q", changed)
+		}
+	}
+	t.Run("superseded", func(t *testing.T) {
+		images, _ := usedDirectory(t)
+		image := images["kill"]
+		image[filepath.Join(raftDir, surpassedFile)] = dirimage.Of([]byte("7\n"))
+		refuses(t, image, "cluster recover --supersede")
+	})
+	t.Run("member without a network", func(t *testing.T) {
+		var image dirimage.Image
+		grouped(t, func(t *testing.T, g *group) {
+			join := []string{"n1:1", "n2:1"}
+			first := g.open(g.config("n1", 2, join...))
+			second := g.open(g.config("n2", 2, join...))
+			g.until("the cluster serves", func() bool { return first.Serving() == nil && second.Serving() == nil })
+			propose(t, first, Proposal{Tx: schemaOf(testSchema)})
+			g.kill(first)
+			image = dirimage.Read(t, first.config.Dir)
+		})
+		refuses(t, image, "one of 2 cluster members")
+	})
+}

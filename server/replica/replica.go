@@ -72,6 +72,9 @@ type Replica struct {
 	compactions compactions
 	retention   retentionState
 
+	serves bool        // it is opened to serve, and not for a recovery or restore
+	opened atomic.Bool // Open has succeeded
+
 	complained atomic.Int64 // when complain last logged, by clock; 0 for never
 	counts
 
@@ -124,6 +127,7 @@ func Open(ctx context.Context, c Config) (*Replica, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the node: %w", err)
 	}
+	r.opened.Store(true)
 	return r, nil
 }
 
@@ -155,6 +159,7 @@ func newReplica(c Config) *Replica {
 }
 
 func (r *Replica) open(ctx context.Context) error {
+	r.serves = true
 	f, err := r.bootOrReset(ctx)
 	if err != nil {
 		r.cancel()
@@ -256,6 +261,7 @@ func (r *Replica) openStore(ctx context.Context, m *machine) error {
 	c := r.config.Store
 	c.Failed = r.fail
 	c.Damaged = r.foundDamage
+	c.AwaitSpace = r.awaitSpaceToApply
 	c.Logger = r.config.Logger
 	c.KeepFormat = r.config.holdsBelow(formatAging)
 	var lastEntry uint64

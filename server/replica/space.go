@@ -82,7 +82,9 @@ func (r *Replica) guardSpace(s space, known *spaceWatch) {
 	}
 	switch {
 	case s.below(toRun) && time.Since(known.exhausted) >= spaceGrace && r.othersHaveRoom():
-		r.machine.halt(&store.NoRoomError{Dir: r.config.Dir, Free: s.free, Need: toRun, Inodes: store.FewInodes(r.config.Dir, toRun)})
+		err := &store.NoRoomError{Dir: r.config.Dir, Free: s.free, Need: toRun, Inodes: store.FewInodes(r.config.Dir, toRun)}
+		r.fail(err) // first, because an entry that waits for space holds the machine
+		r.machine.halt(err)
 	case s.below(need) && !known.full:
 		log.Warn("the disk is nearly full: the cluster accepts only deletes until space is freed, or this node no longer votes")
 		known.full = true
@@ -90,6 +92,21 @@ func (r *Replica) guardSpace(s space, known *spaceWatch) {
 		log.Info("disk space is available again")
 		known.full = false
 	}
+}
+
+// awaitSpaceToApply lets a committed entry wait for space that another program has taken. A start does not
+// wait, because it has no reads to serve, and its error names the remedy.
+func (r *Replica) awaitSpaceToApply() bool {
+	if !r.opened.Load() {
+		return false
+	}
+	select {
+	case <-time.After(spaceEvery):
+		return true
+	case <-r.stop:
+	case <-r.failed:
+	}
+	return false
 }
 
 // ownSpace returns a *store.DiskFullError if less than need is free on this node's disk.

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/testenv/dirimage"
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -179,6 +181,56 @@ func TestSoleVoterServesOnFullDisk(t *testing.T) {
 	answers(t, r)
 	small.leave(t, r, 2*minFree)
 	propose(t, r, Proposal{Tx: touch(t, "document:b#viewer@user:anne")})
+	shut(t, r)
+}
+
+// Another program takes the last space after a write was admitted.
+func TestAdmittedWriteWaitsForSpace(t *testing.T) {
+	const minFree = 32 << 20
+	var taken, armed atomic.Bool
+	c := Config{Dir: t.TempDir(), Store: store.Config{MinFree: minFree}}
+	c.Store.Disk = func(dir string) (free, total uint64, err error) {
+		if dir != c.Dir && armed.Swap(false) { // only the database asks about its own directory
+			taken.Store(true)
+		}
+		if taken.Load() {
+			return 0, diskSize, nil
+		}
+		return diskSize, diskSize, nil
+	}
+	r := open(t, c)
+	propose(t, r, Proposal{Tx: schemaOf(testSchema)})
+	writeOnFullDisk := func(text string) <-chan error {
+		armed.Store(true)
+		tx := touch(t, text)
+		ended := make(chan error, 1)
+		go func() {
+			_, err := r.Propose(t.Context(), Proposal{Tx: tx})
+			ended <- err
+		}()
+		testenv.Eventually(t, "the space is taken", taken.Load)
+		select {
+		case err := <-ended:
+			t.Fatalf("the write did not wait: %v", err)
+		case <-time.After(2 * spaceEvery):
+		}
+		answers(t, r)
+		return ended
+	}
+	ended := writeOnFullDisk("document:a#viewer@user:anne")
+	taken.Store(false)
+	if err := <-ended; err != nil {
+		t.Fatal(err)
+	}
+
+	ended = writeOnFullDisk("document:b#viewer@user:anne")
+	shut(t, r)
+	<-ended
+	// The database cannot be closed on a full disk, so its lock ends only with the process.
+	r = open(t, Config{Dir: dirimage.Read(t, c.Dir).Write(t)})
+	if !readable(t, r, "document:b#viewer@user:anne") {
+		t.Error("the committed write is lost")
+	}
 	shut(t, r)
 }
 

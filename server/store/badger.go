@@ -291,8 +291,10 @@ func failedWrite(err error) <-chan error {
 
 // commit starts an atomic write of prepared entries.
 func (b *backend) commit(rev Revision, entries []entry) <-chan error {
-	if err := b.requireSpace(); err != nil && len(entries) > 0 {
-		return failedWrite(err)
+	if len(entries) > 0 {
+		if err := b.awaitSpace(); err != nil {
+			return failedWrite(err)
+		}
 	}
 	txn := b.db.NewTransactionAt(uint64(rev), true)
 	defer txn.Discard()
@@ -348,7 +350,7 @@ func (b *backend) load(rev Revision, entries []entry) error {
 	}
 	loader := b.db.NewKVLoader(partsAhead)
 	for part := range slices.Chunk(entries, b.config.Thresholds.LoaderEntries) {
-		if err := b.requireSpace(); err != nil {
+		if err := b.awaitSpace(); err != nil {
 			return err
 		}
 		if err := loadEntries(loader, rev, part); err != nil {

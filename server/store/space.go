@@ -135,6 +135,17 @@ func (b *backend) requireSpace() error {
 	return b.roomFor(b.config.MinFree / RunningNeeds) // a flush may have just ended
 }
 
+// awaitSpace is requireSpace for a transaction. One that is in a log cannot be refused any longer,
+// and its failure would stop the node. Reads continue while it waits.
+func (b *backend) awaitSpace() error {
+	for {
+		err := b.requireSpace()
+		if err == nil || b.config.AwaitSpace == nil || !b.config.AwaitSpace() {
+			return err
+		}
+	}
+}
+
 func (b *backend) roomFor(need uint64) error {
 	free, total, err := b.config.Disk(b.dir)
 	if err == nil && total > 0 && free < need {

@@ -60,6 +60,10 @@ type Config struct {
 	// measures the free space. It may be called twice, and may be nil.
 	RemoveLeftovers func() error
 
+	// AwaitSpace is called while a transaction cannot be written, because the disk is full. It waits
+	// for a moment, and reports whether to try again. If it is nil, the transaction fails at once.
+	AwaitSpace func() bool
+
 	// Logger receives errors that the store recovers from. It may be nil.
 	Logger *slog.Logger
 
