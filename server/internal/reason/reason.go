@@ -18,6 +18,7 @@ type Reason string
 // The reasons. Clients match them, so they never change.
 const (
 	NoSafeOrder Reason = "NO_SAFE_ORDER"
+	PlanChanged Reason = "PLAN_CHANGED"
 	Suspended   Reason = "SUSPENDED"
 	StaleCopy   Reason = "STALE_COPY"
 	StaleNode   Reason = "STALE_NODE"

@@ -137,6 +137,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 	},
 	"pemba.v1.AccessService": {
 		"CompareAccess": {RoleRead, storeOr(ruleFor(compareRule)), Decides},
+		"PlanWrite":     {RoleRead, ruleFor(planWriteRule), LongRunning},
 	},
 	"pemba.v1.BackupService": {
 		"ExportDocuments":  {RoleAdmin, nil, Strict | ClockAware},
@@ -222,6 +223,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 	"pemba.v1.TransactionService": {
 		"WriteTransaction":  {RoleWrite, ruleFor(transactionRule), Writes | ClockAware | ChangesMatches},
 		"DeleteCascade":     {RoleWrite, ruleFor(deleteCascadeRule), Writes | NoTimeout | ChangesMatches},
+		"DeleteMatching":    {RoleWrite, ruleFor(deleteMatchingRule), Writes | LongRunning | ClockAware | ChangesMatches},
 		"DeleteObject":      {RoleWrite, ruleFor(deleteObjectRule), Writes | LongRunning | ClockAware | ChangesMatches},
 		"ImportTransaction": {RoleAdmin, nil, Writes},
 		"ImportUpdates":     {RoleWrite, ruleFor(importUpdatesRule), Writes | LongRunning},

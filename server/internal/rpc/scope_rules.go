@@ -173,6 +173,10 @@ func deleteRule(s *scope.Scope, at place, r *v1.DeleteRelationshipsRequest) erro
 	return cmp.Or(deleteFilterRule(s, at, r.RelationshipFilter), eachInScope(s, "precondition", r.OptionalPreconditions, filteredRule))
 }
 
+func deleteMatchingRule(s *scope.Scope, at place, r *pembav1.DeleteMatchingRequest) error {
+	return cmp.Or(schemaRule(s, at, r), deleteRule(s, at, cmp.Or(r.Delete, &v1.DeleteRelationshipsRequest{})))
+}
+
 func transactionRule(s *scope.Scope, _ place, r *pembav1.WriteTransactionRequest) error {
 	return cmp.Or(eachInScope(s, "update", r.Updates, updateRule), eachInScope(s, "precondition", r.Preconditions, filteredRule),
 		eachInScope(s, "guard", r.Guards, checkRule), eachInScope(s, "document update", r.DocumentUpdates, documentRule),
@@ -233,6 +237,10 @@ func compareRule(s *scope.Scope, at place, r *pembav1.CompareAccessRequest) erro
 	return cmp.Or(cascade, undoRule(s, at, r.GetUndo()),
 		restrictionRule(s, at, r.Resource), restrictionRule(s, at, r.Subject), eachInScope(s, "permission", r.Permissions, restrictionRule),
 		proposedWriteRule(s, at, r.GetWrite()))
+}
+
+func planWriteRule(s *scope.Scope, at place, r *pembav1.PlanWriteRequest) error {
+	return cmp.Or(schemaRule(s, at, r), proposedWriteRule(s, at, r.Write))
 }
 
 func proposedWriteRule(s *scope.Scope, at place, w *pembav1.ProposedWrite) error {

@@ -76,7 +76,105 @@ func (x AccessDifference_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AccessDifference_Kind.Descriptor instead.
 func (AccessDifference_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{7, 0}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{9, 0}
+}
+
+type PlanWriteRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// consistency selects the state before the write. The default is fully consistent.
+	Consistency *v1.Consistency `protobuf:"bytes,1,opt,name=consistency,proto3" json:"consistency,omitempty"`
+	// write must have only updates, only deletes, or one move.
+	Write         *ProposedWrite `protobuf:"bytes,2,opt,name=write,proto3" json:"write,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlanWriteRequest) Reset() {
+	*x = PlanWriteRequest{}
+	mi := &file_pemba_v1_access_service_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlanWriteRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlanWriteRequest) ProtoMessage() {}
+
+func (x *PlanWriteRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_access_service_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlanWriteRequest.ProtoReflect.Descriptor instead.
+func (*PlanWriteRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *PlanWriteRequest) GetConsistency() *v1.Consistency {
+	if x != nil {
+		return x.Consistency
+	}
+	return nil
+}
+
+func (x *PlanWriteRequest) GetWrite() *ProposedWrite {
+	if x != nil {
+		return x.Write
+	}
+	return nil
+}
+
+type PlanWriteResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Plan          *ChangePlan            `protobuf:"bytes,1,opt,name=plan,proto3" json:"plan,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlanWriteResponse) Reset() {
+	*x = PlanWriteResponse{}
+	mi := &file_pemba_v1_access_service_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlanWriteResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlanWriteResponse) ProtoMessage() {}
+
+func (x *PlanWriteResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_access_service_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlanWriteResponse.ProtoReflect.Descriptor instead.
+func (*PlanWriteResponse) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PlanWriteResponse) GetPlan() *ChangePlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
 }
 
 type CompareAccessRequest struct {
@@ -132,7 +230,7 @@ type CompareAccessRequest struct {
 
 func (x *CompareAccessRequest) Reset() {
 	*x = CompareAccessRequest{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[0]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -144,7 +242,7 @@ func (x *CompareAccessRequest) String() string {
 func (*CompareAccessRequest) ProtoMessage() {}
 
 func (x *CompareAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[0]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -157,7 +255,7 @@ func (x *CompareAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareAccessRequest.ProtoReflect.Descriptor instead.
 func (*CompareAccessRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{0}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *CompareAccessRequest) GetConsistency() *v1.Consistency {
@@ -386,7 +484,7 @@ type NoAccess struct {
 
 func (x *NoAccess) Reset() {
 	*x = NoAccess{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[1]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -398,7 +496,7 @@ func (x *NoAccess) String() string {
 func (*NoAccess) ProtoMessage() {}
 
 func (x *NoAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[1]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -411,7 +509,7 @@ func (x *NoAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoAccess.ProtoReflect.Descriptor instead.
 func (*NoAccess) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{1}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{3}
 }
 
 // ProposedSchema is a schema write.
@@ -427,7 +525,7 @@ type ProposedSchema struct {
 
 func (x *ProposedSchema) Reset() {
 	*x = ProposedSchema{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[2]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -439,7 +537,7 @@ func (x *ProposedSchema) String() string {
 func (*ProposedSchema) ProtoMessage() {}
 
 func (x *ProposedSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[2]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -452,7 +550,7 @@ func (x *ProposedSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedSchema.ProtoReflect.Descriptor instead.
 func (*ProposedSchema) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{2}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ProposedSchema) GetText() string {
@@ -497,7 +595,7 @@ type ProposedWrite struct {
 
 func (x *ProposedWrite) Reset() {
 	*x = ProposedWrite{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -509,7 +607,7 @@ func (x *ProposedWrite) String() string {
 func (*ProposedWrite) ProtoMessage() {}
 
 func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -522,7 +620,7 @@ func (x *ProposedWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedWrite.ProtoReflect.Descriptor instead.
 func (*ProposedWrite) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{3}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ProposedWrite) GetUpdates() []*v1.RelationshipUpdate {
@@ -578,7 +676,7 @@ type ProposedImport struct {
 
 func (x *ProposedImport) Reset() {
 	*x = ProposedImport{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -590,7 +688,7 @@ func (x *ProposedImport) String() string {
 func (*ProposedImport) ProtoMessage() {}
 
 func (x *ProposedImport) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -603,7 +701,7 @@ func (x *ProposedImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedImport.ProtoReflect.Descriptor instead.
 func (*ProposedImport) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{4}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ProposedImport) GetBatchSize() uint32 {
@@ -634,7 +732,7 @@ type ProposedMove struct {
 
 func (x *ProposedMove) Reset() {
 	*x = ProposedMove{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +744,7 @@ func (x *ProposedMove) String() string {
 func (*ProposedMove) ProtoMessage() {}
 
 func (x *ProposedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +757,7 @@ func (x *ProposedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposedMove.ProtoReflect.Descriptor instead.
 func (*ProposedMove) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{5}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ProposedMove) GetResourceType() string {
@@ -703,7 +801,7 @@ type CompareAccessResponse struct {
 
 func (x *CompareAccessResponse) Reset() {
 	*x = CompareAccessResponse{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -715,7 +813,7 @@ func (x *CompareAccessResponse) String() string {
 func (*CompareAccessResponse) ProtoMessage() {}
 
 func (x *CompareAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -728,7 +826,7 @@ func (x *CompareAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareAccessResponse.ProtoReflect.Descriptor instead.
 func (*CompareAccessResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{6}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CompareAccessResponse) GetDifferences() []*AccessDifference {
@@ -794,7 +892,7 @@ type AccessDifference struct {
 
 func (x *AccessDifference) Reset() {
 	*x = AccessDifference{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -806,7 +904,7 @@ func (x *AccessDifference) String() string {
 func (*AccessDifference) ProtoMessage() {}
 
 func (x *AccessDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -819,7 +917,7 @@ func (x *AccessDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessDifference.ProtoReflect.Descriptor instead.
 func (*AccessDifference) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{7}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AccessDifference) GetKind() AccessDifference_Kind {
@@ -935,7 +1033,7 @@ type AccessProgress struct {
 
 func (x *AccessProgress) Reset() {
 	*x = AccessProgress{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -947,7 +1045,7 @@ func (x *AccessProgress) String() string {
 func (*AccessProgress) ProtoMessage() {}
 
 func (x *AccessProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -960,7 +1058,7 @@ func (x *AccessProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessProgress.ProtoReflect.Descriptor instead.
 func (*AccessProgress) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{8}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AccessProgress) GetResources() uint64 {
@@ -1032,7 +1130,7 @@ type AccessSummary struct {
 
 func (x *AccessSummary) Reset() {
 	*x = AccessSummary{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1044,7 +1142,7 @@ func (x *AccessSummary) String() string {
 func (*AccessSummary) ProtoMessage() {}
 
 func (x *AccessSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1057,7 +1155,7 @@ func (x *AccessSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessSummary.ProtoReflect.Descriptor instead.
 func (*AccessSummary) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{9}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AccessSummary) GetComplete() bool {
@@ -1168,7 +1266,7 @@ type AccessTotal struct {
 
 func (x *AccessTotal) Reset() {
 	*x = AccessTotal{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1180,7 +1278,7 @@ func (x *AccessTotal) String() string {
 func (*AccessTotal) ProtoMessage() {}
 
 func (x *AccessTotal) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1193,7 +1291,7 @@ func (x *AccessTotal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessTotal.ProtoReflect.Descriptor instead.
 func (*AccessTotal) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{10}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AccessTotal) GetKind() AccessDifference_Kind {
@@ -1283,7 +1381,7 @@ type AccessCoverage struct {
 
 func (x *AccessCoverage) Reset() {
 	*x = AccessCoverage{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[11]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1295,7 +1393,7 @@ func (x *AccessCoverage) String() string {
 func (*AccessCoverage) ProtoMessage() {}
 
 func (x *AccessCoverage) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[11]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1308,7 +1406,7 @@ func (x *AccessCoverage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessCoverage.ProtoReflect.Descriptor instead.
 func (*AccessCoverage) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{11}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AccessCoverage) GetPermissions() uint32 {
@@ -1406,7 +1504,7 @@ type RelatedComparison struct {
 
 func (x *RelatedComparison) Reset() {
 	*x = RelatedComparison{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[12]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1516,7 @@ func (x *RelatedComparison) String() string {
 func (*RelatedComparison) ProtoMessage() {}
 
 func (x *RelatedComparison) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[12]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1529,7 @@ func (x *RelatedComparison) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelatedComparison.ProtoReflect.Descriptor instead.
 func (*RelatedComparison) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{12}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RelatedComparison) GetStoreId() string {
@@ -1472,7 +1570,7 @@ type ModelPlan struct {
 
 func (x *ModelPlan) Reset() {
 	*x = ModelPlan{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[13]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1484,7 +1582,7 @@ func (x *ModelPlan) String() string {
 func (*ModelPlan) ProtoMessage() {}
 
 func (x *ModelPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[13]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1497,7 +1595,7 @@ func (x *ModelPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelPlan.ProtoReflect.Descriptor instead.
 func (*ModelPlan) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{13}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ModelPlan) GetModelId() string {
@@ -1563,7 +1661,7 @@ type AccessCount struct {
 
 func (x *AccessCount) Reset() {
 	*x = AccessCount{}
-	mi := &file_pemba_v1_access_service_proto_msgTypes[14]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1575,7 +1673,7 @@ func (x *AccessCount) String() string {
 func (*AccessCount) ProtoMessage() {}
 
 func (x *AccessCount) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_access_service_proto_msgTypes[14]
+	mi := &file_pemba_v1_access_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1588,7 +1686,7 @@ func (x *AccessCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessCount.ProtoReflect.Descriptor instead.
 func (*AccessCount) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{14}
+	return file_pemba_v1_access_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AccessCount) GetResourceType() string {
@@ -1658,7 +1756,12 @@ var File_pemba_v1_access_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\xc5\x06\n" +
+	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1apemba/v1/change_plan.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\x80\x01\n" +
+	"\x10PlanWriteRequest\x12=\n" +
+	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x12-\n" +
+	"\x05write\x18\x02 \x01(\v2\x17.pemba.v1.ProposedWriteR\x05write\"=\n" +
+	"\x11PlanWriteResponse\x12(\n" +
+	"\x04plan\x18\x01 \x01(\v2\x14.pemba.v1.ChangePlanR\x04plan\"\xc5\x06\n" +
 	"\x14CompareAccessRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x129\n" +
 	"\brevision\x18\x02 \x01(\v2\x1b.authzed.api.v1.ConsistencyH\x00R\brevision\x122\n" +
@@ -1813,9 +1916,10 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\bsubjects\x18\x06 \x01(\x04R\bsubjects\x12\x1c\n" +
 	"\tresources\x18\a \x01(\x04R\tresources\x12\x1c\n" +
 	"\teverybody\x18\b \x01(\bR\teverybody\x12 \n" +
-	"\vfingerprint\x18\t \x01(\x06R\vfingerprint2\x88\x01\n" +
+	"\vfingerprint\x18\t \x01(\x06R\vfingerprint2\xf6\x01\n" +
 	"\rAccessService\x12w\n" +
-	"\rCompareAccess\x12\x1e.pemba.v1.CompareAccessRequest\x1a\x1f.pemba.v1.CompareAccessResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/access/compare0\x01B:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
+	"\rCompareAccess\x12\x1e.pemba.v1.CompareAccessRequest\x1a\x1f.pemba.v1.CompareAccessResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/access/compare0\x01\x12l\n" +
+	"\tPlanWrite\x12\x1a.pemba.v1.PlanWriteRequest\x1a\x1b.pemba.v1.PlanWriteResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\"\x1b/pemba/v1/access/plan-writeB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
 
 var (
 	file_pemba_v1_access_service_proto_rawDescOnce sync.Once
@@ -1830,86 +1934,94 @@ func file_pemba_v1_access_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_access_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_v1_access_service_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_pemba_v1_access_service_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_pemba_v1_access_service_proto_goTypes = []any{
 	(AccessDifference_Kind)(0),                     // 0: pemba.v1.AccessDifference.Kind
-	(*CompareAccessRequest)(nil),                   // 1: pemba.v1.CompareAccessRequest
-	(*NoAccess)(nil),                               // 2: pemba.v1.NoAccess
-	(*ProposedSchema)(nil),                         // 3: pemba.v1.ProposedSchema
-	(*ProposedWrite)(nil),                          // 4: pemba.v1.ProposedWrite
-	(*ProposedImport)(nil),                         // 5: pemba.v1.ProposedImport
-	(*ProposedMove)(nil),                           // 6: pemba.v1.ProposedMove
-	(*CompareAccessResponse)(nil),                  // 7: pemba.v1.CompareAccessResponse
-	(*AccessDifference)(nil),                       // 8: pemba.v1.AccessDifference
-	(*AccessProgress)(nil),                         // 9: pemba.v1.AccessProgress
-	(*AccessSummary)(nil),                          // 10: pemba.v1.AccessSummary
-	(*AccessTotal)(nil),                            // 11: pemba.v1.AccessTotal
-	(*AccessCoverage)(nil),                         // 12: pemba.v1.AccessCoverage
-	(*RelatedComparison)(nil),                      // 13: pemba.v1.RelatedComparison
-	(*ModelPlan)(nil),                              // 14: pemba.v1.ModelPlan
-	(*AccessCount)(nil),                            // 15: pemba.v1.AccessCount
-	nil,                                            // 16: pemba.v1.ModelPlan.IgnoredTuplesEntry
-	nil,                                            // 17: pemba.v1.ModelPlan.RevivedTuplesEntry
-	(*v1.Consistency)(nil),                         // 18: authzed.api.v1.Consistency
-	(*Cascade)(nil),                                // 19: pemba.v1.Cascade
-	(*UndoSelection)(nil),                          // 20: pemba.v1.UndoSelection
-	(*structpb.Struct)(nil),                        // 21: google.protobuf.Struct
-	(*v1.RelationshipUpdate)(nil),                  // 22: authzed.api.v1.RelationshipUpdate
-	(*v1.RelationshipFilter)(nil),                  // 23: authzed.api.v1.RelationshipFilter
-	(*v1.Precondition)(nil),                        // 24: authzed.api.v1.Precondition
-	(*v1.ObjectReference)(nil),                     // 25: authzed.api.v1.ObjectReference
-	(v1.CheckPermissionResponse_Permissionship)(0), // 26: authzed.api.v1.CheckPermissionResponse.Permissionship
-	(*v1.Relationship)(nil),                        // 27: authzed.api.v1.Relationship
-	(*ExplainResponse)(nil),                        // 28: pemba.v1.ExplainResponse
-	(*v1.ZedToken)(nil),                            // 29: authzed.api.v1.ZedToken
-	(*timestamppb.Timestamp)(nil),                  // 30: google.protobuf.Timestamp
+	(*PlanWriteRequest)(nil),                       // 1: pemba.v1.PlanWriteRequest
+	(*PlanWriteResponse)(nil),                      // 2: pemba.v1.PlanWriteResponse
+	(*CompareAccessRequest)(nil),                   // 3: pemba.v1.CompareAccessRequest
+	(*NoAccess)(nil),                               // 4: pemba.v1.NoAccess
+	(*ProposedSchema)(nil),                         // 5: pemba.v1.ProposedSchema
+	(*ProposedWrite)(nil),                          // 6: pemba.v1.ProposedWrite
+	(*ProposedImport)(nil),                         // 7: pemba.v1.ProposedImport
+	(*ProposedMove)(nil),                           // 8: pemba.v1.ProposedMove
+	(*CompareAccessResponse)(nil),                  // 9: pemba.v1.CompareAccessResponse
+	(*AccessDifference)(nil),                       // 10: pemba.v1.AccessDifference
+	(*AccessProgress)(nil),                         // 11: pemba.v1.AccessProgress
+	(*AccessSummary)(nil),                          // 12: pemba.v1.AccessSummary
+	(*AccessTotal)(nil),                            // 13: pemba.v1.AccessTotal
+	(*AccessCoverage)(nil),                         // 14: pemba.v1.AccessCoverage
+	(*RelatedComparison)(nil),                      // 15: pemba.v1.RelatedComparison
+	(*ModelPlan)(nil),                              // 16: pemba.v1.ModelPlan
+	(*AccessCount)(nil),                            // 17: pemba.v1.AccessCount
+	nil,                                            // 18: pemba.v1.ModelPlan.IgnoredTuplesEntry
+	nil,                                            // 19: pemba.v1.ModelPlan.RevivedTuplesEntry
+	(*v1.Consistency)(nil),                         // 20: authzed.api.v1.Consistency
+	(*ChangePlan)(nil),                             // 21: pemba.v1.ChangePlan
+	(*Cascade)(nil),                                // 22: pemba.v1.Cascade
+	(*UndoSelection)(nil),                          // 23: pemba.v1.UndoSelection
+	(*structpb.Struct)(nil),                        // 24: google.protobuf.Struct
+	(*v1.RelationshipUpdate)(nil),                  // 25: authzed.api.v1.RelationshipUpdate
+	(*v1.RelationshipFilter)(nil),                  // 26: authzed.api.v1.RelationshipFilter
+	(*v1.Precondition)(nil),                        // 27: authzed.api.v1.Precondition
+	(*v1.ObjectReference)(nil),                     // 28: authzed.api.v1.ObjectReference
+	(v1.CheckPermissionResponse_Permissionship)(0), // 29: authzed.api.v1.CheckPermissionResponse.Permissionship
+	(*v1.Relationship)(nil),                        // 30: authzed.api.v1.Relationship
+	(*ExplainResponse)(nil),                        // 31: pemba.v1.ExplainResponse
+	(*v1.ZedToken)(nil),                            // 32: authzed.api.v1.ZedToken
+	(*timestamppb.Timestamp)(nil),                  // 33: google.protobuf.Timestamp
 }
 var file_pemba_v1_access_service_proto_depIdxs = []int32{
-	18, // 0: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
-	18, // 1: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
-	3,  // 2: pemba.v1.CompareAccessRequest.schema:type_name -> pemba.v1.ProposedSchema
-	4,  // 3: pemba.v1.CompareAccessRequest.write:type_name -> pemba.v1.ProposedWrite
-	19, // 4: pemba.v1.CompareAccessRequest.cascade:type_name -> pemba.v1.Cascade
-	20, // 5: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
-	2,  // 6: pemba.v1.CompareAccessRequest.no_access:type_name -> pemba.v1.NoAccess
-	21, // 7: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
-	6,  // 8: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
-	22, // 9: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	23, // 10: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	6,  // 11: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
-	24, // 12: pemba.v1.ProposedWrite.preconditions:type_name -> authzed.api.v1.Precondition
-	5,  // 13: pemba.v1.ProposedWrite.import:type_name -> pemba.v1.ProposedImport
-	8,  // 14: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
-	9,  // 15: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
-	10, // 16: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
-	0,  // 17: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
-	25, // 18: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
-	25, // 19: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
-	26, // 20: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	26, // 21: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	27, // 22: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
-	28, // 23: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
-	28, // 24: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
-	10, // 25: pemba.v1.AccessProgress.partial:type_name -> pemba.v1.AccessSummary
-	29, // 26: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
-	29, // 27: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
-	15, // 28: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
-	14, // 29: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
-	11, // 30: pemba.v1.AccessSummary.totals:type_name -> pemba.v1.AccessTotal
-	12, // 31: pemba.v1.AccessSummary.coverage:type_name -> pemba.v1.AccessCoverage
-	0,  // 32: pemba.v1.AccessTotal.kind:type_name -> pemba.v1.AccessDifference.Kind
-	30, // 33: pemba.v1.AccessCoverage.before_time:type_name -> google.protobuf.Timestamp
-	30, // 34: pemba.v1.AccessCoverage.after_time:type_name -> google.protobuf.Timestamp
-	13, // 35: pemba.v1.AccessCoverage.related:type_name -> pemba.v1.RelatedComparison
-	16, // 36: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
-	17, // 37: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
-	1,  // 38: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
-	7,  // 39: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
-	39, // [39:40] is the sub-list for method output_type
-	38, // [38:39] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	20, // 0: pemba.v1.PlanWriteRequest.consistency:type_name -> authzed.api.v1.Consistency
+	6,  // 1: pemba.v1.PlanWriteRequest.write:type_name -> pemba.v1.ProposedWrite
+	21, // 2: pemba.v1.PlanWriteResponse.plan:type_name -> pemba.v1.ChangePlan
+	20, // 3: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
+	20, // 4: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
+	5,  // 5: pemba.v1.CompareAccessRequest.schema:type_name -> pemba.v1.ProposedSchema
+	6,  // 6: pemba.v1.CompareAccessRequest.write:type_name -> pemba.v1.ProposedWrite
+	22, // 7: pemba.v1.CompareAccessRequest.cascade:type_name -> pemba.v1.Cascade
+	23, // 8: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
+	4,  // 9: pemba.v1.CompareAccessRequest.no_access:type_name -> pemba.v1.NoAccess
+	24, // 10: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
+	8,  // 11: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
+	25, // 12: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	26, // 13: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	8,  // 14: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
+	27, // 15: pemba.v1.ProposedWrite.preconditions:type_name -> authzed.api.v1.Precondition
+	7,  // 16: pemba.v1.ProposedWrite.import:type_name -> pemba.v1.ProposedImport
+	10, // 17: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
+	11, // 18: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
+	12, // 19: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
+	0,  // 20: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
+	28, // 21: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
+	28, // 22: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
+	29, // 23: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	29, // 24: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	30, // 25: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
+	31, // 26: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
+	31, // 27: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
+	12, // 28: pemba.v1.AccessProgress.partial:type_name -> pemba.v1.AccessSummary
+	32, // 29: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
+	32, // 30: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
+	17, // 31: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
+	16, // 32: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
+	13, // 33: pemba.v1.AccessSummary.totals:type_name -> pemba.v1.AccessTotal
+	14, // 34: pemba.v1.AccessSummary.coverage:type_name -> pemba.v1.AccessCoverage
+	0,  // 35: pemba.v1.AccessTotal.kind:type_name -> pemba.v1.AccessDifference.Kind
+	33, // 36: pemba.v1.AccessCoverage.before_time:type_name -> google.protobuf.Timestamp
+	33, // 37: pemba.v1.AccessCoverage.after_time:type_name -> google.protobuf.Timestamp
+	15, // 38: pemba.v1.AccessCoverage.related:type_name -> pemba.v1.RelatedComparison
+	18, // 39: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
+	19, // 40: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
+	3,  // 41: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
+	1,  // 42: pemba.v1.AccessService.PlanWrite:input_type -> pemba.v1.PlanWriteRequest
+	9,  // 43: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
+	2,  // 44: pemba.v1.AccessService.PlanWrite:output_type -> pemba.v1.PlanWriteResponse
+	43, // [43:45] is the sub-list for method output_type
+	41, // [41:43] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_access_service_proto_init() }
@@ -1918,9 +2030,10 @@ func file_pemba_v1_access_service_proto_init() {
 		return
 	}
 	file_pemba_v1_cascade_proto_init()
+	file_pemba_v1_change_plan_proto_init()
 	file_pemba_v1_change_service_proto_init()
 	file_pemba_v1_explain_service_proto_init()
-	file_pemba_v1_access_service_proto_msgTypes[0].OneofWrappers = []any{
+	file_pemba_v1_access_service_proto_msgTypes[2].OneofWrappers = []any{
 		(*CompareAccessRequest_Revision)(nil),
 		(*CompareAccessRequest_Schema)(nil),
 		(*CompareAccessRequest_Write)(nil),
@@ -1935,7 +2048,7 @@ func file_pemba_v1_access_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_access_service_proto_rawDesc), len(file_pemba_v1_access_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   17,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -22,6 +22,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	AccessService_CompareAccess_FullMethodName = "/pemba.v1.AccessService/CompareAccess"
+	AccessService_PlanWrite_FullMethodName     = "/pemba.v1.AccessService/PlanWrite"
 )
 
 // AccessServiceClient is the client API for AccessService service.
@@ -35,6 +36,9 @@ type AccessServiceClient interface {
 	// and subject, progress every second, and finally a summary. The result is incomplete
 	// unless the stream ends with a summary in which complete is true.
 	CompareAccess(ctx context.Context, in *CompareAccessRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CompareAccessResponse], error)
+	// PlanWrite counts what a proposed write would change, or fails with the error that the write
+	// would return. It compares no access. It applies only to the main schema.
+	PlanWrite(ctx context.Context, in *PlanWriteRequest, opts ...grpc.CallOption) (*PlanWriteResponse, error)
 }
 
 type accessServiceClient struct {
@@ -64,6 +68,16 @@ func (c *accessServiceClient) CompareAccess(ctx context.Context, in *CompareAcce
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type AccessService_CompareAccessClient = grpc.ServerStreamingClient[CompareAccessResponse]
 
+func (c *accessServiceClient) PlanWrite(ctx context.Context, in *PlanWriteRequest, opts ...grpc.CallOption) (*PlanWriteResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PlanWriteResponse)
+	err := c.cc.Invoke(ctx, AccessService_PlanWrite_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // AccessServiceServer is the server API for AccessService service.
 // All implementations must embed UnimplementedAccessServiceServer
 // for forward compatibility.
@@ -75,6 +89,9 @@ type AccessServiceServer interface {
 	// and subject, progress every second, and finally a summary. The result is incomplete
 	// unless the stream ends with a summary in which complete is true.
 	CompareAccess(*CompareAccessRequest, grpc.ServerStreamingServer[CompareAccessResponse]) error
+	// PlanWrite counts what a proposed write would change, or fails with the error that the write
+	// would return. It compares no access. It applies only to the main schema.
+	PlanWrite(context.Context, *PlanWriteRequest) (*PlanWriteResponse, error)
 	mustEmbedUnimplementedAccessServiceServer()
 }
 
@@ -87,6 +104,9 @@ type UnimplementedAccessServiceServer struct{}
 
 func (UnimplementedAccessServiceServer) CompareAccess(*CompareAccessRequest, grpc.ServerStreamingServer[CompareAccessResponse]) error {
 	return status.Error(codes.Unimplemented, "method CompareAccess not implemented")
+}
+func (UnimplementedAccessServiceServer) PlanWrite(context.Context, *PlanWriteRequest) (*PlanWriteResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PlanWrite not implemented")
 }
 func (UnimplementedAccessServiceServer) mustEmbedUnimplementedAccessServiceServer() {}
 func (UnimplementedAccessServiceServer) testEmbeddedByValue()                       {}
@@ -120,13 +140,36 @@ func _AccessService_CompareAccess_Handler(srv interface{}, stream grpc.ServerStr
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type AccessService_CompareAccessServer = grpc.ServerStreamingServer[CompareAccessResponse]
 
+func _AccessService_PlanWrite_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PlanWriteRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AccessServiceServer).PlanWrite(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AccessService_PlanWrite_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AccessServiceServer).PlanWrite(ctx, req.(*PlanWriteRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // AccessService_ServiceDesc is the grpc.ServiceDesc for AccessService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var AccessService_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "pemba.v1.AccessService",
 	HandlerType: (*AccessServiceServer)(nil),
-	Methods:     []grpc.MethodDesc{},
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "PlanWrite",
+			Handler:    _AccessService_PlanWrite_Handler,
+		},
+	},
 	Streams: []grpc.StreamDesc{
 		{
 			StreamName:    "CompareAccess",

@@ -82,9 +82,12 @@ type DeleteCascadeRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Cascade *Cascade               `protobuf:"bytes,1,opt,name=cascade,proto3" json:"cascade,omitempty"`
 	// dry_run sends the plan or the error of the delete, and writes nothing.
-	DryRun        bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	DryRun bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// expected_digest confirms the plan of a dry run. Relationships that are written after the first
+	// transaction are then not deleted: the call fails with PLAN_CHANGED instead.
+	ExpectedDigest string `protobuf:"bytes,3,opt,name=expected_digest,json=expectedDigest,proto3" json:"expected_digest,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DeleteCascadeRequest) Reset() {
@@ -129,6 +132,13 @@ func (x *DeleteCascadeRequest) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *DeleteCascadeRequest) GetExpectedDigest() string {
+	if x != nil {
+		return x.ExpectedDigest
+	}
+	return ""
 }
 
 type DeleteCascadeResponse struct {
@@ -229,9 +239,15 @@ type CascadePlan struct {
 	// if the plan continues one. Deleting them abandons it.
 	ResumedJournal string `protobuf:"bytes,6,opt,name=resumed_journal,json=resumedJournal,proto3" json:"resumed_journal,omitempty"`
 	// earlier_revisions are those of the interrupted cascade that are retained, and not undone.
-	EarlierRevisions []uint64 `protobuf:"varint,7,rep,packed,name=earlier_revisions,json=earlierRevisions,proto3" json:"earlier_revisions,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	EarlierRevisions []uint64    `protobuf:"varint,7,rep,packed,name=earlier_revisions,json=earlierRevisions,proto3" json:"earlier_revisions,omitempty"`
+	Change           *ChangePlan `protobuf:"bytes,8,opt,name=change,proto3" json:"change,omitempty"`
+	// severed are the relations in which surviving objects lose a link to a deleted one.
+	Severed []*SeveredLinks `protobuf:"bytes,9,rep,name=severed,proto3" json:"severed,omitempty"`
+	// unlinked counts the objects that only a journal older than the history still lists. They may
+	// have left the object since, so deleting them requires expected_digest.
+	Unlinked      uint64 `protobuf:"varint,10,opt,name=unlinked,proto3" json:"unlinked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CascadePlan) Reset() {
@@ -313,24 +329,107 @@ func (x *CascadePlan) GetEarlierRevisions() []uint64 {
 	return nil
 }
 
+func (x *CascadePlan) GetChange() *ChangePlan {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+func (x *CascadePlan) GetSevered() []*SeveredLinks {
+	if x != nil {
+		return x.Severed
+	}
+	return nil
+}
+
+func (x *CascadePlan) GetUnlinked() uint64 {
+	if x != nil {
+		return x.Unlinked
+	}
+	return 0
+}
+
+// SeveredLinks are the deleted relationships of one relation whose resources survive a cascade.
+type SeveredLinks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Relation      string                 `protobuf:"bytes,1,opt,name=relation,proto3" json:"relation,omitempty"` // as TYPE#RELATION
+	Relationships uint64                 `protobuf:"varint,2,opt,name=relationships,proto3" json:"relationships,omitempty"`
+	Examples      []*v1.Relationship     `protobuf:"bytes,3,rep,name=examples,proto3" json:"examples,omitempty"` // the first ten
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SeveredLinks) Reset() {
+	*x = SeveredLinks{}
+	mi := &file_pemba_v1_cascade_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SeveredLinks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SeveredLinks) ProtoMessage() {}
+
+func (x *SeveredLinks) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_cascade_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SeveredLinks.ProtoReflect.Descriptor instead.
+func (*SeveredLinks) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_cascade_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *SeveredLinks) GetRelation() string {
+	if x != nil {
+		return x.Relation
+	}
+	return ""
+}
+
+func (x *SeveredLinks) GetRelationships() uint64 {
+	if x != nil {
+		return x.Relationships
+	}
+	return 0
+}
+
+func (x *SeveredLinks) GetExamples() []*v1.Relationship {
+	if x != nil {
+		return x.Examples
+	}
+	return nil
+}
+
 var File_pemba_v1_cascade_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_cascade_proto_rawDesc = "" +
 	"\n" +
-	"\x16pemba/v1/cascade.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\"`\n" +
+	"\x16pemba/v1/cascade.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a\x1apemba/v1/change_plan.proto\"`\n" +
 	"\aCascade\x127\n" +
 	"\x06object\x18\x01 \x01(\v2\x1f.authzed.api.v1.ObjectReferenceR\x06object\x12\x1c\n" +
-	"\trelations\x18\x02 \x03(\tR\trelations\"\\\n" +
+	"\trelations\x18\x02 \x03(\tR\trelations\"\x85\x01\n" +
 	"\x14DeleteCascadeRequest\x12+\n" +
 	"\acascade\x18\x01 \x01(\v2\x11.pemba.v1.CascadeR\acascade\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\xcd\x01\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12'\n" +
+	"\x0fexpected_digest\x18\x03 \x01(\tR\x0eexpectedDigest\"\xcd\x01\n" +
 	"\x15DeleteCascadeResponse\x12)\n" +
 	"\x04plan\x18\x01 \x01(\v2\x15.pemba.v1.CascadePlanR\x04plan\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\x04R\adeleted\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x1a\n" +
 	"\bcomplete\x18\x04 \x01(\bR\bcomplete\x127\n" +
 	"\n" +
-	"deleted_at\x18\x05 \x01(\v2\x18.authzed.api.v1.ZedTokenR\tdeletedAt\"\xce\x03\n" +
+	"deleted_at\x18\x05 \x01(\v2\x18.authzed.api.v1.ZedTokenR\tdeletedAt\"\xca\x04\n" +
 	"\vCascadePlan\x12<\n" +
 	"\aobjects\x18\x01 \x03(\v2\".pemba.v1.CascadePlan.ObjectsEntryR\aobjects\x12$\n" +
 	"\rrelationships\x18\x02 \x01(\x04R\rrelationships\x123\n" +
@@ -338,13 +437,21 @@ const file_pemba_v1_cascade_proto_rawDesc = "" +
 	"\akept_by\x18\x04 \x03(\v2\x1c.authzed.api.v1.RelationshipR\x06keptBy\x12$\n" +
 	"\x0ekept_in_portal\x18\x05 \x01(\bR\fkeptInPortal\x12'\n" +
 	"\x0fresumed_journal\x18\x06 \x01(\tR\x0eresumedJournal\x12+\n" +
-	"\x11earlier_revisions\x18\a \x03(\x04R\x10earlierRevisions\x1a:\n" +
+	"\x11earlier_revisions\x18\a \x03(\x04R\x10earlierRevisions\x12,\n" +
+	"\x06change\x18\b \x01(\v2\x14.pemba.v1.ChangePlanR\x06change\x120\n" +
+	"\asevered\x18\t \x03(\v2\x16.pemba.v1.SeveredLinksR\asevered\x12\x1a\n" +
+	"\bunlinked\x18\n" +
+	" \x01(\x04R\bunlinked\x1a:\n" +
 	"\fObjectsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a7\n" +
 	"\tKeptEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01B:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x8a\x01\n" +
+	"\fSeveredLinks\x12\x1a\n" +
+	"\brelation\x18\x01 \x01(\tR\brelation\x12$\n" +
+	"\rrelationships\x18\x02 \x01(\x04R\rrelationships\x128\n" +
+	"\bexamples\x18\x03 \x03(\v2\x1c.authzed.api.v1.RelationshipR\bexamplesB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
 
 var (
 	file_pemba_v1_cascade_proto_rawDescOnce sync.Once
@@ -358,31 +465,36 @@ func file_pemba_v1_cascade_proto_rawDescGZIP() []byte {
 	return file_pemba_v1_cascade_proto_rawDescData
 }
 
-var file_pemba_v1_cascade_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_pemba_v1_cascade_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_pemba_v1_cascade_proto_goTypes = []any{
 	(*Cascade)(nil),               // 0: pemba.v1.Cascade
 	(*DeleteCascadeRequest)(nil),  // 1: pemba.v1.DeleteCascadeRequest
 	(*DeleteCascadeResponse)(nil), // 2: pemba.v1.DeleteCascadeResponse
 	(*CascadePlan)(nil),           // 3: pemba.v1.CascadePlan
-	nil,                           // 4: pemba.v1.CascadePlan.ObjectsEntry
-	nil,                           // 5: pemba.v1.CascadePlan.KeptEntry
-	(*v1.ObjectReference)(nil),    // 6: authzed.api.v1.ObjectReference
-	(*v1.ZedToken)(nil),           // 7: authzed.api.v1.ZedToken
-	(*v1.Relationship)(nil),       // 8: authzed.api.v1.Relationship
+	(*SeveredLinks)(nil),          // 4: pemba.v1.SeveredLinks
+	nil,                           // 5: pemba.v1.CascadePlan.ObjectsEntry
+	nil,                           // 6: pemba.v1.CascadePlan.KeptEntry
+	(*v1.ObjectReference)(nil),    // 7: authzed.api.v1.ObjectReference
+	(*v1.ZedToken)(nil),           // 8: authzed.api.v1.ZedToken
+	(*v1.Relationship)(nil),       // 9: authzed.api.v1.Relationship
+	(*ChangePlan)(nil),            // 10: pemba.v1.ChangePlan
 }
 var file_pemba_v1_cascade_proto_depIdxs = []int32{
-	6, // 0: pemba.v1.Cascade.object:type_name -> authzed.api.v1.ObjectReference
-	0, // 1: pemba.v1.DeleteCascadeRequest.cascade:type_name -> pemba.v1.Cascade
-	3, // 2: pemba.v1.DeleteCascadeResponse.plan:type_name -> pemba.v1.CascadePlan
-	7, // 3: pemba.v1.DeleteCascadeResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
-	4, // 4: pemba.v1.CascadePlan.objects:type_name -> pemba.v1.CascadePlan.ObjectsEntry
-	5, // 5: pemba.v1.CascadePlan.kept:type_name -> pemba.v1.CascadePlan.KeptEntry
-	8, // 6: pemba.v1.CascadePlan.kept_by:type_name -> authzed.api.v1.Relationship
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	7,  // 0: pemba.v1.Cascade.object:type_name -> authzed.api.v1.ObjectReference
+	0,  // 1: pemba.v1.DeleteCascadeRequest.cascade:type_name -> pemba.v1.Cascade
+	3,  // 2: pemba.v1.DeleteCascadeResponse.plan:type_name -> pemba.v1.CascadePlan
+	8,  // 3: pemba.v1.DeleteCascadeResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
+	5,  // 4: pemba.v1.CascadePlan.objects:type_name -> pemba.v1.CascadePlan.ObjectsEntry
+	6,  // 5: pemba.v1.CascadePlan.kept:type_name -> pemba.v1.CascadePlan.KeptEntry
+	9,  // 6: pemba.v1.CascadePlan.kept_by:type_name -> authzed.api.v1.Relationship
+	10, // 7: pemba.v1.CascadePlan.change:type_name -> pemba.v1.ChangePlan
+	4,  // 8: pemba.v1.CascadePlan.severed:type_name -> pemba.v1.SeveredLinks
+	9,  // 9: pemba.v1.SeveredLinks.examples:type_name -> authzed.api.v1.Relationship
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_cascade_proto_init() }
@@ -390,13 +502,14 @@ func file_pemba_v1_cascade_proto_init() {
 	if File_pemba_v1_cascade_proto != nil {
 		return
 	}
+	file_pemba_v1_change_plan_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_cascade_proto_rawDesc), len(file_pemba_v1_cascade_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

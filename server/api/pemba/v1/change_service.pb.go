@@ -456,8 +456,14 @@ type UndoSelection struct {
 	// it restores no grant and lifts no ban that has one of them, or its userset, as the subject.
 	// Servers before 0.5.0 ignore the field, and do not set UndoSummary.excluded.
 	ExcludedSubjects []string `protobuf:"bytes,5,rep,name=excluded_subjects,json=excludedSubjects,proto3" json:"excluded_subjects,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// whole also selects the other transactions of the changes that the revisions belong to,
+	// including those of an interrupted call that was repeated. Servers before 0.7.0 ignore it.
+	Whole bool `protobuf:"varint,6,opt,name=whole,proto3" json:"whole,omitempty"`
+	// ineffective also selects the revisions in the ranges that changed nothing, such as repetitions
+	// of the mistake. Otherwise they are decisions to keep, unless they are specified by themselves.
+	Ineffective   bool `protobuf:"varint,7,opt,name=ineffective,proto3" json:"ineffective,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UndoSelection) Reset() {
@@ -523,6 +529,20 @@ func (x *UndoSelection) GetExcludedSubjects() []string {
 		return x.ExcludedSubjects
 	}
 	return nil
+}
+
+func (x *UndoSelection) GetWhole() bool {
+	if x != nil {
+		return x.Whole
+	}
+	return false
+}
+
+func (x *UndoSelection) GetIneffective() bool {
+	if x != nil {
+		return x.Ineffective
+	}
+	return false
 }
 
 type RevisionRange struct {
@@ -642,9 +662,13 @@ type PlanUndoResponse struct {
 	// requests_recorded is false if the undo requires force, and from servers before 0.4.0.
 	RequestsRecorded bool `protobuf:"varint,6,opt,name=requests_recorded,json=requestsRecorded,proto3" json:"requests_recorded,omitempty"`
 	// unaffected_subjects are the excluded_subjects to which the undo would grant nothing anyway.
-	UnaffectedSubjects []string `protobuf:"bytes,7,rep,name=unaffected_subjects,json=unaffectedSubjects,proto3" json:"unaffected_subjects,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	UnaffectedSubjects []string    `protobuf:"bytes,7,rep,name=unaffected_subjects,json=unaffectedSubjects,proto3" json:"unaffected_subjects,omitempty"`
+	Plan               *ChangePlan `protobuf:"bytes,8,opt,name=plan,proto3" json:"plan,omitempty"`
+	// other_revisions counts the revisions that belong to the selected changes, and that only
+	// UndoSelection.whole would select.
+	OtherRevisions uint64 `protobuf:"varint,9,opt,name=other_revisions,json=otherRevisions,proto3" json:"other_revisions,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PlanUndoResponse) Reset() {
@@ -726,13 +750,30 @@ func (x *PlanUndoResponse) GetUnaffectedSubjects() []string {
 	return nil
 }
 
+func (x *PlanUndoResponse) GetPlan() *ChangePlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
+func (x *PlanUndoResponse) GetOtherRevisions() uint64 {
+	if x != nil {
+		return x.OtherRevisions
+	}
+	return 0
+}
+
 type UndoRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Selection *UndoSelection         `protobuf:"bytes,1,opt,name=selection,proto3" json:"selection,omitempty"`
 	// store_id selects an OpenFGA store, as in ListChangesRequest.
-	StoreId       string `protobuf:"bytes,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	StoreId string `protobuf:"bytes,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	// expected_digest confirms the plan of PlanUndo. Writes that arrive after the first transaction
+	// can still cause conflicts.
+	ExpectedDigest string `protobuf:"bytes,3,opt,name=expected_digest,json=expectedDigest,proto3" json:"expected_digest,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *UndoRequest) Reset() {
@@ -775,6 +816,13 @@ func (x *UndoRequest) GetSelection() *UndoSelection {
 func (x *UndoRequest) GetStoreId() string {
 	if x != nil {
 		return x.StoreId
+	}
+	return ""
+}
+
+func (x *UndoRequest) GetExpectedDigest() string {
+	if x != nil {
+		return x.ExpectedDigest
 	}
 	return ""
 }
@@ -885,7 +933,7 @@ type UndoSummary struct {
 	Deleted    uint64                 `protobuf:"varint,4,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	Unchanged  uint64                 `protobuf:"varint,5,opt,name=unchanged,proto3" json:"unchanged,omitempty"`   // already in their earlier state
 	Expired    uint64                 `protobuf:"varint,6,opt,name=expired,proto3" json:"expired,omitempty"`       // not restored, because they have expired
-	Conflicted uint64                 `protobuf:"varint,7,opt,name=conflicted,proto3" json:"conflicted,omitempty"` // skipped, because another revision has changed them since
+	Conflicted uint64                 `protobuf:"varint,7,opt,name=conflicted,proto3" json:"conflicted,omitempty"` // skipped, because an unselected revision has decided them
 	// conflicts are the first 1,000 of the conflicted relationships.
 	Conflicts []*UndoConflict `protobuf:"bytes,8,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
 	// excluded counts those that were skipped for excluded_subjects. It is set if the request has any.
@@ -894,8 +942,11 @@ type UndoSummary struct {
 	// listed if their ids are long.
 	PossibleLeavers     []*PossibleLeaver `protobuf:"bytes,10,rep,name=possible_leavers,json=possibleLeavers,proto3" json:"possible_leavers,omitempty"`
 	PossibleLeaverCount uint64            `protobuf:"varint,11,opt,name=possible_leaver_count,json=possibleLeaverCount,proto3" json:"possible_leaver_count,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// unsafe is set if the selection is an unsafe part. Every update that could grant access is then
+	// skipped, and counted as conflicted.
+	Unsafe        *UnsafeUndo `protobuf:"bytes,12,opt,name=unsafe,proto3" json:"unsafe,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UndoSummary) Reset() {
@@ -1005,6 +1056,86 @@ func (x *UndoSummary) GetPossibleLeaverCount() uint64 {
 	return 0
 }
 
+func (x *UndoSummary) GetUnsafe() *UnsafeUndo {
+	if x != nil {
+		return x.Unsafe
+	}
+	return nil
+}
+
+// UnsafeUndo is a check that a part would allow, although neither the present state nor the undo
+// of the whole changes does.
+type UnsafeUndo struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// These are omitted if they lie outside the scope of the key.
+	Resource   *v1.ObjectReference `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
+	Permission string              `protobuf:"bytes,2,opt,name=permission,proto3" json:"permission,omitempty"`
+	Subject    *v1.ObjectReference `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`
+	// safe_selection undoes the whole changes. It is omitted if the selection already does, and only
+	// a skipped relationship makes it unsafe.
+	SafeSelection *UndoSelection `protobuf:"bytes,4,opt,name=safe_selection,json=safeSelection,proto3" json:"safe_selection,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnsafeUndo) Reset() {
+	*x = UnsafeUndo{}
+	mi := &file_pemba_v1_change_service_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnsafeUndo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnsafeUndo) ProtoMessage() {}
+
+func (x *UnsafeUndo) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_change_service_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnsafeUndo.ProtoReflect.Descriptor instead.
+func (*UnsafeUndo) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *UnsafeUndo) GetResource() *v1.ObjectReference {
+	if x != nil {
+		return x.Resource
+	}
+	return nil
+}
+
+func (x *UnsafeUndo) GetPermission() string {
+	if x != nil {
+		return x.Permission
+	}
+	return ""
+}
+
+func (x *UnsafeUndo) GetSubject() *v1.ObjectReference {
+	if x != nil {
+		return x.Subject
+	}
+	return nil
+}
+
+func (x *UnsafeUndo) GetSafeSelection() *UndoSelection {
+	if x != nil {
+		return x.SafeSelection
+	}
+	return nil
+}
+
 // PossibleLeaver is a subject to which the undo grants access, and that has lost another
 // relationship since the undone change. Its revocation may have been refused or never sent,
 // because the relationship was missing. A scoped key sees only losses within its types.
@@ -1024,7 +1155,7 @@ type PossibleLeaver struct {
 
 func (x *PossibleLeaver) Reset() {
 	*x = PossibleLeaver{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1036,7 +1167,7 @@ func (x *PossibleLeaver) String() string {
 func (*PossibleLeaver) ProtoMessage() {}
 
 func (x *PossibleLeaver) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1049,7 +1180,7 @@ func (x *PossibleLeaver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PossibleLeaver.ProtoReflect.Descriptor instead.
 func (*PossibleLeaver) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{10}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PossibleLeaver) GetSubject() *v1.ObjectReference {
@@ -1094,21 +1225,27 @@ func (x *PossibleLeaver) GetTime() *timestamppb.Timestamp {
 	return nil
 }
 
-// UndoConflict is a relationship, and the last unselected revision that changed it. It has no
+// UndoConflict is a relationship, and the last unselected revision that covered it. It has no
 // revision if it is skipped because of excluded_subjects, without which it could grant too much.
 type UndoConflict struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Relationship  *v1.Relationship       `protobuf:"bytes,1,opt,name=relationship,proto3" json:"relationship,omitempty"` // without caveat and expiration
-	Revision      uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	Actor         string                 `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
-	Time          *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=time,proto3" json:"time,omitempty"`
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Relationship *v1.Relationship       `protobuf:"bytes,1,opt,name=relationship,proto3" json:"relationship,omitempty"` // without caveat and expiration
+	Revision     uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	Actor        string                 `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
+	Time         *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=time,proto3" json:"time,omitempty"`
+	// unsafe is set if it is skipped only because of UndoSummary.unsafe. The revision is then the
+	// first selected one.
+	Unsafe bool `protobuf:"varint,5,opt,name=unsafe,proto3" json:"unsafe,omitempty"`
+	// ineffective is set if the revision lies in a selected range, but changed nothing that is
+	// selected; see UndoSelection.ineffective.
+	Ineffective   bool `protobuf:"varint,6,opt,name=ineffective,proto3" json:"ineffective,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UndoConflict) Reset() {
 	*x = UndoConflict{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[11]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1120,7 +1257,7 @@ func (x *UndoConflict) String() string {
 func (*UndoConflict) ProtoMessage() {}
 
 func (x *UndoConflict) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[11]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1133,7 +1270,7 @@ func (x *UndoConflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoConflict.ProtoReflect.Descriptor instead.
 func (*UndoConflict) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{11}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UndoConflict) GetRelationship() *v1.Relationship {
@@ -1164,11 +1301,25 @@ func (x *UndoConflict) GetTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *UndoConflict) GetUnsafe() bool {
+	if x != nil {
+		return x.Unsafe
+	}
+	return false
+}
+
+func (x *UndoConflict) GetIneffective() bool {
+	if x != nil {
+		return x.Ineffective
+	}
+	return false
+}
+
 var File_pemba_v1_change_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpemba/v1/change_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8c\x04\n" +
+	"\x1dpemba/v1/change_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1apemba/v1/change_plan.proto\"\x8c\x04\n" +
 	"\x12ListChangesRequest\x12#\n" +
 	"\rfrom_revision\x18\x01 \x01(\x04R\ffromRevision\x12\x1f\n" +
 	"\vto_revision\x18\x02 \x01(\x04R\n" +
@@ -1211,19 +1362,21 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x06schema\x18\v \x01(\bR\x06schema\x12\x16\n" +
 	"\x06expiry\x18\f \x01(\bR\x06expiry\x12>\n" +
 	"\bexamples\x18\r \x03(\v2\".authzed.api.v1.RelationshipUpdateR\bexamples\x12!\n" +
-	"\fundo_refusal\x18\x0e \x01(\tR\vundoRefusal\"\xdb\x01\n" +
+	"\fundo_refusal\x18\x0e \x01(\tR\vundoRefusal\"\x93\x02\n" +
 	"\rUndoSelection\x125\n" +
 	"\trevisions\x18\x01 \x03(\v2\x17.pemba.v1.RevisionRangeR\trevisions\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12:\n" +
 	"\x06filter\x18\x03 \x01(\v2\".authzed.api.v1.RelationshipFilterR\x06filter\x12\x14\n" +
 	"\x05force\x18\x04 \x01(\bR\x05force\x12+\n" +
-	"\x11excluded_subjects\x18\x05 \x03(\tR\x10excludedSubjects\"9\n" +
+	"\x11excluded_subjects\x18\x05 \x03(\tR\x10excludedSubjects\x12\x14\n" +
+	"\x05whole\x18\x06 \x01(\bR\x05whole\x12 \n" +
+	"\vineffective\x18\a \x01(\bR\vineffective\"9\n" +
 	"\rRevisionRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\"c\n" +
 	"\x0fPlanUndoRequest\x125\n" +
 	"\tselection\x18\x01 \x01(\v2\x17.pemba.v1.UndoSelectionR\tselection\x12\x19\n" +
-	"\bstore_id\x18\x02 \x01(\tR\astoreId\"\xea\x02\n" +
+	"\bstore_id\x18\x02 \x01(\tR\astoreId\"\xbd\x03\n" +
 	"\x10PlanUndoResponse\x121\n" +
 	"\aread_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x12/\n" +
 	"\asummary\x18\x02 \x01(\v2\x15.pemba.v1.UndoSummaryR\asummary\x12>\n" +
@@ -1232,10 +1385,13 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"changed_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tchangedAt\x12\x19\n" +
 	"\bstore_id\x18\x05 \x01(\tR\astoreId\x12+\n" +
 	"\x11requests_recorded\x18\x06 \x01(\bR\x10requestsRecorded\x12/\n" +
-	"\x13unaffected_subjects\x18\a \x03(\tR\x12unaffectedSubjects\"_\n" +
+	"\x13unaffected_subjects\x18\a \x03(\tR\x12unaffectedSubjects\x12(\n" +
+	"\x04plan\x18\b \x01(\v2\x14.pemba.v1.ChangePlanR\x04plan\x12'\n" +
+	"\x0fother_revisions\x18\t \x01(\x04R\x0eotherRevisions\"\x88\x01\n" +
 	"\vUndoRequest\x125\n" +
 	"\tselection\x18\x01 \x01(\v2\x17.pemba.v1.UndoSelectionR\tselection\x12\x19\n" +
-	"\bstore_id\x18\x02 \x01(\tR\astoreId\"\x99\x02\n" +
+	"\bstore_id\x18\x02 \x01(\tR\astoreId\x12'\n" +
+	"\x0fexpected_digest\x18\x03 \x01(\tR\x0eexpectedDigest\"\x99\x02\n" +
 	"\fUndoResponse\x12/\n" +
 	"\asummary\x18\x01 \x01(\v2\x15.pemba.v1.UndoSummaryR\asummary\x12\x1c\n" +
 	"\tremaining\x18\x02 \x01(\x04R\tremaining\x12\x1a\n" +
@@ -1244,7 +1400,7 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"written_at\x18\x04 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12%\n" +
 	"\x0efirst_revision\x18\x05 \x01(\x04R\rfirstRevision\x12#\n" +
 	"\rlast_revision\x18\x06 \x01(\x04R\flastRevision\x12\x19\n" +
-	"\bstore_id\x18\a \x01(\tR\astoreId\"\xb2\x03\n" +
+	"\bstore_id\x18\a \x01(\tR\astoreId\"\xe0\x03\n" +
 	"\vUndoSummary\x12\x1c\n" +
 	"\trevisions\x18\x01 \x01(\x04R\trevisions\x12\x1a\n" +
 	"\brestored\x18\x02 \x01(\x04R\brestored\x12\x1a\n" +
@@ -1259,20 +1415,31 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\bexcluded\x18\t \x01(\x04H\x00R\bexcluded\x88\x01\x01\x12C\n" +
 	"\x10possible_leavers\x18\n" +
 	" \x03(\v2\x18.pemba.v1.PossibleLeaverR\x0fpossibleLeavers\x122\n" +
-	"\x15possible_leaver_count\x18\v \x01(\x04R\x13possibleLeaverCountB\v\n" +
-	"\t_excluded\"\xf9\x01\n" +
+	"\x15possible_leaver_count\x18\v \x01(\x04R\x13possibleLeaverCount\x12,\n" +
+	"\x06unsafe\x18\f \x01(\v2\x14.pemba.v1.UnsafeUndoR\x06unsafeB\v\n" +
+	"\t_excluded\"\xe4\x01\n" +
+	"\n" +
+	"UnsafeUndo\x12;\n" +
+	"\bresource\x18\x01 \x01(\v2\x1f.authzed.api.v1.ObjectReferenceR\bresource\x12\x1e\n" +
+	"\n" +
+	"permission\x18\x02 \x01(\tR\n" +
+	"permission\x129\n" +
+	"\asubject\x18\x03 \x01(\v2\x1f.authzed.api.v1.ObjectReferenceR\asubject\x12>\n" +
+	"\x0esafe_selection\x18\x04 \x01(\v2\x17.pemba.v1.UndoSelectionR\rsafeSelection\"\xf9\x01\n" +
 	"\x0ePossibleLeaver\x129\n" +
 	"\asubject\x18\x01 \x01(\v2\x1f.authzed.api.v1.ObjectReferenceR\asubject\x12\x18\n" +
 	"\aupdates\x18\x02 \x01(\x04R\aupdates\x120\n" +
 	"\x04lost\x18\x03 \x01(\v2\x1c.authzed.api.v1.RelationshipR\x04lost\x12\x1a\n" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x12\x14\n" +
 	"\x05actor\x18\x05 \x01(\tR\x05actor\x12.\n" +
-	"\x04time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\xb2\x01\n" +
+	"\x04time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\xec\x01\n" +
 	"\fUndoConflict\x12@\n" +
 	"\frelationship\x18\x01 \x01(\v2\x1c.authzed.api.v1.RelationshipR\frelationship\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12.\n" +
-	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time2\xc5\x02\n" +
+	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
+	"\x06unsafe\x18\x05 \x01(\bR\x06unsafe\x12 \n" +
+	"\vineffective\x18\x06 \x01(\bR\vineffective2\xc5\x02\n" +
 	"\rChangeService\x12m\n" +
 	"\vListChanges\x12\x1c.pemba.v1.ListChangesRequest\x1a\x1d.pemba.v1.ListChangesResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/pemba/v1/changes/list\x12i\n" +
 	"\bPlanUndo\x12\x19.pemba.v1.PlanUndoRequest\x1a\x1a.pemba.v1.PlanUndoResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\"\x1b/pemba/v1/changes/plan-undo\x12Z\n" +
@@ -1291,7 +1458,7 @@ func file_pemba_v1_change_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_change_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_v1_change_service_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_pemba_v1_change_service_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_pemba_v1_change_service_proto_goTypes = []any{
 	(ListChangesRequest_Kind)(0),  // 0: pemba.v1.ListChangesRequest.Kind
 	(*ListChangesRequest)(nil),    // 1: pemba.v1.ListChangesRequest
@@ -1304,55 +1471,62 @@ var file_pemba_v1_change_service_proto_goTypes = []any{
 	(*UndoRequest)(nil),           // 8: pemba.v1.UndoRequest
 	(*UndoResponse)(nil),          // 9: pemba.v1.UndoResponse
 	(*UndoSummary)(nil),           // 10: pemba.v1.UndoSummary
-	(*PossibleLeaver)(nil),        // 11: pemba.v1.PossibleLeaver
-	(*UndoConflict)(nil),          // 12: pemba.v1.UndoConflict
-	(*timestamppb.Timestamp)(nil), // 13: google.protobuf.Timestamp
-	(*v1.RelationshipFilter)(nil), // 14: authzed.api.v1.RelationshipFilter
-	(*v1.ZedToken)(nil),           // 15: authzed.api.v1.ZedToken
-	(*structpb.Struct)(nil),       // 16: google.protobuf.Struct
-	(*v1.RelationshipUpdate)(nil), // 17: authzed.api.v1.RelationshipUpdate
-	(*v1.ObjectReference)(nil),    // 18: authzed.api.v1.ObjectReference
-	(*v1.Relationship)(nil),       // 19: authzed.api.v1.Relationship
+	(*UnsafeUndo)(nil),            // 11: pemba.v1.UnsafeUndo
+	(*PossibleLeaver)(nil),        // 12: pemba.v1.PossibleLeaver
+	(*UndoConflict)(nil),          // 13: pemba.v1.UndoConflict
+	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
+	(*v1.RelationshipFilter)(nil), // 15: authzed.api.v1.RelationshipFilter
+	(*v1.ZedToken)(nil),           // 16: authzed.api.v1.ZedToken
+	(*structpb.Struct)(nil),       // 17: google.protobuf.Struct
+	(*v1.RelationshipUpdate)(nil), // 18: authzed.api.v1.RelationshipUpdate
+	(*ChangePlan)(nil),            // 19: pemba.v1.ChangePlan
+	(*v1.ObjectReference)(nil),    // 20: authzed.api.v1.ObjectReference
+	(*v1.Relationship)(nil),       // 21: authzed.api.v1.Relationship
 }
 var file_pemba_v1_change_service_proto_depIdxs = []int32{
-	13, // 0: pemba.v1.ListChangesRequest.since:type_name -> google.protobuf.Timestamp
-	13, // 1: pemba.v1.ListChangesRequest.until:type_name -> google.protobuf.Timestamp
-	14, // 2: pemba.v1.ListChangesRequest.filter:type_name -> authzed.api.v1.RelationshipFilter
+	14, // 0: pemba.v1.ListChangesRequest.since:type_name -> google.protobuf.Timestamp
+	14, // 1: pemba.v1.ListChangesRequest.until:type_name -> google.protobuf.Timestamp
+	15, // 2: pemba.v1.ListChangesRequest.filter:type_name -> authzed.api.v1.RelationshipFilter
 	0,  // 3: pemba.v1.ListChangesRequest.kind:type_name -> pemba.v1.ListChangesRequest.Kind
 	3,  // 4: pemba.v1.ListChangesResponse.changes:type_name -> pemba.v1.RevisionChanges
-	13, // 5: pemba.v1.ListChangesResponse.retained_since:type_name -> google.protobuf.Timestamp
-	15, // 6: pemba.v1.RevisionChanges.written_at:type_name -> authzed.api.v1.ZedToken
-	13, // 7: pemba.v1.RevisionChanges.time:type_name -> google.protobuf.Timestamp
-	16, // 8: pemba.v1.RevisionChanges.metadata:type_name -> google.protobuf.Struct
-	17, // 9: pemba.v1.RevisionChanges.examples:type_name -> authzed.api.v1.RelationshipUpdate
+	14, // 5: pemba.v1.ListChangesResponse.retained_since:type_name -> google.protobuf.Timestamp
+	16, // 6: pemba.v1.RevisionChanges.written_at:type_name -> authzed.api.v1.ZedToken
+	14, // 7: pemba.v1.RevisionChanges.time:type_name -> google.protobuf.Timestamp
+	17, // 8: pemba.v1.RevisionChanges.metadata:type_name -> google.protobuf.Struct
+	18, // 9: pemba.v1.RevisionChanges.examples:type_name -> authzed.api.v1.RelationshipUpdate
 	5,  // 10: pemba.v1.UndoSelection.revisions:type_name -> pemba.v1.RevisionRange
-	14, // 11: pemba.v1.UndoSelection.filter:type_name -> authzed.api.v1.RelationshipFilter
+	15, // 11: pemba.v1.UndoSelection.filter:type_name -> authzed.api.v1.RelationshipFilter
 	4,  // 12: pemba.v1.PlanUndoRequest.selection:type_name -> pemba.v1.UndoSelection
-	15, // 13: pemba.v1.PlanUndoResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	16, // 13: pemba.v1.PlanUndoResponse.read_at:type_name -> authzed.api.v1.ZedToken
 	10, // 14: pemba.v1.PlanUndoResponse.summary:type_name -> pemba.v1.UndoSummary
-	17, // 15: pemba.v1.PlanUndoResponse.examples:type_name -> authzed.api.v1.RelationshipUpdate
-	13, // 16: pemba.v1.PlanUndoResponse.changed_at:type_name -> google.protobuf.Timestamp
-	4,  // 17: pemba.v1.UndoRequest.selection:type_name -> pemba.v1.UndoSelection
-	10, // 18: pemba.v1.UndoResponse.summary:type_name -> pemba.v1.UndoSummary
-	15, // 19: pemba.v1.UndoResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	12, // 20: pemba.v1.UndoSummary.conflicts:type_name -> pemba.v1.UndoConflict
-	11, // 21: pemba.v1.UndoSummary.possible_leavers:type_name -> pemba.v1.PossibleLeaver
-	18, // 22: pemba.v1.PossibleLeaver.subject:type_name -> authzed.api.v1.ObjectReference
-	19, // 23: pemba.v1.PossibleLeaver.lost:type_name -> authzed.api.v1.Relationship
-	13, // 24: pemba.v1.PossibleLeaver.time:type_name -> google.protobuf.Timestamp
-	19, // 25: pemba.v1.UndoConflict.relationship:type_name -> authzed.api.v1.Relationship
-	13, // 26: pemba.v1.UndoConflict.time:type_name -> google.protobuf.Timestamp
-	1,  // 27: pemba.v1.ChangeService.ListChanges:input_type -> pemba.v1.ListChangesRequest
-	6,  // 28: pemba.v1.ChangeService.PlanUndo:input_type -> pemba.v1.PlanUndoRequest
-	8,  // 29: pemba.v1.ChangeService.Undo:input_type -> pemba.v1.UndoRequest
-	2,  // 30: pemba.v1.ChangeService.ListChanges:output_type -> pemba.v1.ListChangesResponse
-	7,  // 31: pemba.v1.ChangeService.PlanUndo:output_type -> pemba.v1.PlanUndoResponse
-	9,  // 32: pemba.v1.ChangeService.Undo:output_type -> pemba.v1.UndoResponse
-	30, // [30:33] is the sub-list for method output_type
-	27, // [27:30] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	18, // 15: pemba.v1.PlanUndoResponse.examples:type_name -> authzed.api.v1.RelationshipUpdate
+	14, // 16: pemba.v1.PlanUndoResponse.changed_at:type_name -> google.protobuf.Timestamp
+	19, // 17: pemba.v1.PlanUndoResponse.plan:type_name -> pemba.v1.ChangePlan
+	4,  // 18: pemba.v1.UndoRequest.selection:type_name -> pemba.v1.UndoSelection
+	10, // 19: pemba.v1.UndoResponse.summary:type_name -> pemba.v1.UndoSummary
+	16, // 20: pemba.v1.UndoResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	13, // 21: pemba.v1.UndoSummary.conflicts:type_name -> pemba.v1.UndoConflict
+	12, // 22: pemba.v1.UndoSummary.possible_leavers:type_name -> pemba.v1.PossibleLeaver
+	11, // 23: pemba.v1.UndoSummary.unsafe:type_name -> pemba.v1.UnsafeUndo
+	20, // 24: pemba.v1.UnsafeUndo.resource:type_name -> authzed.api.v1.ObjectReference
+	20, // 25: pemba.v1.UnsafeUndo.subject:type_name -> authzed.api.v1.ObjectReference
+	4,  // 26: pemba.v1.UnsafeUndo.safe_selection:type_name -> pemba.v1.UndoSelection
+	20, // 27: pemba.v1.PossibleLeaver.subject:type_name -> authzed.api.v1.ObjectReference
+	21, // 28: pemba.v1.PossibleLeaver.lost:type_name -> authzed.api.v1.Relationship
+	14, // 29: pemba.v1.PossibleLeaver.time:type_name -> google.protobuf.Timestamp
+	21, // 30: pemba.v1.UndoConflict.relationship:type_name -> authzed.api.v1.Relationship
+	14, // 31: pemba.v1.UndoConflict.time:type_name -> google.protobuf.Timestamp
+	1,  // 32: pemba.v1.ChangeService.ListChanges:input_type -> pemba.v1.ListChangesRequest
+	6,  // 33: pemba.v1.ChangeService.PlanUndo:input_type -> pemba.v1.PlanUndoRequest
+	8,  // 34: pemba.v1.ChangeService.Undo:input_type -> pemba.v1.UndoRequest
+	2,  // 35: pemba.v1.ChangeService.ListChanges:output_type -> pemba.v1.ListChangesResponse
+	7,  // 36: pemba.v1.ChangeService.PlanUndo:output_type -> pemba.v1.PlanUndoResponse
+	9,  // 37: pemba.v1.ChangeService.Undo:output_type -> pemba.v1.UndoResponse
+	35, // [35:38] is the sub-list for method output_type
+	32, // [32:35] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_change_service_proto_init() }
@@ -1360,6 +1534,7 @@ func file_pemba_v1_change_service_proto_init() {
 	if File_pemba_v1_change_service_proto != nil {
 		return
 	}
+	file_pemba_v1_change_plan_proto_init()
 	file_pemba_v1_change_service_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1367,7 +1542,7 @@ func file_pemba_v1_change_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_change_service_proto_rawDesc), len(file_pemba_v1_change_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

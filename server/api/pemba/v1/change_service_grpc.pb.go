@@ -38,9 +38,10 @@ type ChangeServiceClient interface {
 	// PlanUndo reports what Undo would write, and fails if Undo would be refused.
 	// AccessService.CompareAccess reports the effect on access.
 	PlanUndo(ctx context.Context, in *PlanUndoRequest, opts ...grpc.CallOption) (*PlanUndoResponse, error)
-	// Undo returns each relationship to its state before the first selected revision that
-	// changed it, unless another revision has changed it since. It writes transactions of up to
-	// 1,000 updates and sends a response after each. An interrupted call can be repeated.
+	// Undo writes the state that would exist if the selected revisions had never been written. It
+	// never allows what neither the present state nor the undo of their whole changes allows. It
+	// writes transactions of up to 1,000 updates and sends a response after each. An interrupted
+	// call can be repeated.
 	// It cannot know of a revocation that was refused or never sent; see possible_leavers.
 	Undo(ctx context.Context, in *UndoRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[UndoResponse], error)
 }
@@ -104,9 +105,10 @@ type ChangeServiceServer interface {
 	// PlanUndo reports what Undo would write, and fails if Undo would be refused.
 	// AccessService.CompareAccess reports the effect on access.
 	PlanUndo(context.Context, *PlanUndoRequest) (*PlanUndoResponse, error)
-	// Undo returns each relationship to its state before the first selected revision that
-	// changed it, unless another revision has changed it since. It writes transactions of up to
-	// 1,000 updates and sends a response after each. An interrupted call can be repeated.
+	// Undo writes the state that would exist if the selected revisions had never been written. It
+	// never allows what neither the present state nor the undo of their whole changes allows. It
+	// writes transactions of up to 1,000 updates and sends a response after each. An interrupted
+	// call can be repeated.
 	// It cannot know of a revocation that was refused or never sent; see possible_leavers.
 	Undo(*UndoRequest, grpc.ServerStreamingServer[UndoResponse]) error
 	mustEmbedUnimplementedChangeServiceServer()

@@ -155,9 +155,12 @@ type MoveRelationshipsRequest struct {
 	// optional_schema_seen makes the call fail if the schema was written after this revision.
 	OptionalSchemaSeen *v1.ZedToken `protobuf:"bytes,6,opt,name=optional_schema_seen,json=optionalSchemaSeen,proto3" json:"optional_schema_seen,omitempty"`
 	// finish moves nothing, and removes the record of the move.
-	Finish        bool `protobuf:"varint,7,opt,name=finish,proto3" json:"finish,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Finish bool `protobuf:"varint,7,opt,name=finish,proto3" json:"finish,omitempty"`
+	// expected_digest confirms the plan of AccessService.PlanWrite for all that remains to be moved,
+	// so it belongs only in the first call.
+	ExpectedDigest string `protobuf:"bytes,8,opt,name=expected_digest,json=expectedDigest,proto3" json:"expected_digest,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *MoveRelationshipsRequest) Reset() {
@@ -237,6 +240,13 @@ func (x *MoveRelationshipsRequest) GetFinish() bool {
 		return x.Finish
 	}
 	return false
+}
+
+func (x *MoveRelationshipsRequest) GetExpectedDigest() string {
+	if x != nil {
+		return x.ExpectedDigest
+	}
+	return ""
 }
 
 type MoveRelationshipsResponse struct {
@@ -324,7 +334,7 @@ const file_pemba_v1_move_service_proto_rawDesc = "" +
 	"\x17RenameRelationsResponse\x127\n" +
 	"\n" +
 	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12\x14\n" +
-	"\x05moved\x18\x02 \x01(\x04R\x05moved\"\xac\x02\n" +
+	"\x05moved\x18\x02 \x01(\x04R\x05moved\"\xd5\x02\n" +
 	"\x18MoveRelationshipsRequest\x12#\n" +
 	"\rresource_type\x18\x01 \x01(\tR\fresourceType\x12#\n" +
 	"\rfrom_relation\x18\x02 \x01(\tR\ffromRelation\x12\x1f\n" +
@@ -333,7 +343,8 @@ const file_pemba_v1_move_service_proto_rawDesc = "" +
 	"\bsubjects\x18\x04 \x01(\bR\bsubjects\x12%\n" +
 	"\x0eoptional_limit\x18\x05 \x01(\rR\roptionalLimit\x12J\n" +
 	"\x14optional_schema_seen\x18\x06 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x12optionalSchemaSeen\x12\x16\n" +
-	"\x06finish\x18\a \x01(\bR\x06finish\"\x96\x01\n" +
+	"\x06finish\x18\a \x01(\bR\x06finish\x12'\n" +
+	"\x0fexpected_digest\x18\b \x01(\tR\x0eexpectedDigest\"\x96\x01\n" +
 	"\x19MoveRelationshipsResponse\x123\n" +
 	"\bmoved_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\amovedAt\x12\x14\n" +
 	"\x05moved\x18\x02 \x01(\x04R\x05moved\x12\x12\n" +

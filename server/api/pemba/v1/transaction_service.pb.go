@@ -126,7 +126,7 @@ func (x PermissionGuard_Requirement) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PermissionGuard_Requirement.Descriptor instead.
 func (PermissionGuard_Requirement) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{15, 0}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{16, 0}
 }
 
 type DocumentUpdate_Operation int32
@@ -175,7 +175,60 @@ func (x DocumentUpdate_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DocumentUpdate_Operation.Descriptor instead.
 func (DocumentUpdate_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{16, 0}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{17, 0}
+}
+
+type DeleteMatchingRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The fields are those of WriteBulkOptions.
+	Delete         *v1.DeleteRelationshipsRequest `protobuf:"bytes,1,opt,name=delete,proto3" json:"delete,omitempty"`
+	ExpectedDigest string                         `protobuf:"bytes,2,opt,name=expected_digest,json=expectedDigest,proto3" json:"expected_digest,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *DeleteMatchingRequest) Reset() {
+	*x = DeleteMatchingRequest{}
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteMatchingRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteMatchingRequest) ProtoMessage() {}
+
+func (x *DeleteMatchingRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteMatchingRequest.ProtoReflect.Descriptor instead.
+func (*DeleteMatchingRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *DeleteMatchingRequest) GetDelete() *v1.DeleteRelationshipsRequest {
+	if x != nil {
+		return x.Delete
+	}
+	return nil
+}
+
+func (x *DeleteMatchingRequest) GetExpectedDigest() string {
+	if x != nil {
+		return x.ExpectedDigest
+	}
+	return ""
 }
 
 type ImportUpdatesRequest struct {
@@ -187,7 +240,7 @@ type ImportUpdatesRequest struct {
 
 func (x *ImportUpdatesRequest) Reset() {
 	*x = ImportUpdatesRequest{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[0]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -199,7 +252,7 @@ func (x *ImportUpdatesRequest) String() string {
 func (*ImportUpdatesRequest) ProtoMessage() {}
 
 func (x *ImportUpdatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[0]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -212,7 +265,7 @@ func (x *ImportUpdatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUpdatesRequest.ProtoReflect.Descriptor instead.
 func (*ImportUpdatesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{0}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *ImportUpdatesRequest) GetUpdates() []*v1.RelationshipUpdate {
@@ -233,7 +286,7 @@ type ImportUpdatesResponse struct {
 
 func (x *ImportUpdatesResponse) Reset() {
 	*x = ImportUpdatesResponse{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[1]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -245,7 +298,7 @@ func (x *ImportUpdatesResponse) String() string {
 func (*ImportUpdatesResponse) ProtoMessage() {}
 
 func (x *ImportUpdatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[1]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -258,7 +311,7 @@ func (x *ImportUpdatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUpdatesResponse.ProtoReflect.Descriptor instead.
 func (*ImportUpdatesResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{1}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ImportUpdatesResponse) GetWritten() uint64 {
@@ -293,7 +346,7 @@ type RefusedItem struct {
 
 func (x *RefusedItem) Reset() {
 	*x = RefusedItem{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[2]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -305,7 +358,7 @@ func (x *RefusedItem) String() string {
 func (*RefusedItem) ProtoMessage() {}
 
 func (x *RefusedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[2]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -318,7 +371,7 @@ func (x *RefusedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedItem.ProtoReflect.Descriptor instead.
 func (*RefusedItem) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{2}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RefusedItem) GetIndex() uint64 {
@@ -350,7 +403,7 @@ type WriteBulkRequest struct {
 
 func (x *WriteBulkRequest) Reset() {
 	*x = WriteBulkRequest{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -362,7 +415,7 @@ func (x *WriteBulkRequest) String() string {
 func (*WriteBulkRequest) ProtoMessage() {}
 
 func (x *WriteBulkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -375,7 +428,7 @@ func (x *WriteBulkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteBulkRequest.ProtoReflect.Descriptor instead.
 func (*WriteBulkRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{3}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *WriteBulkRequest) GetOptions() *WriteBulkOptions {
@@ -410,15 +463,18 @@ type WriteBulkOptions struct {
 	SkipIdentical bool `protobuf:"varint,3,opt,name=skip_identical,json=skipIdentical,proto3" json:"skip_identical,omitempty"`
 	// progress is written by every transaction. The stream fails if another client changes it.
 	Progress *DocumentUpdate `protobuf:"bytes,4,opt,name=progress,proto3" json:"progress,omitempty"`
-	// delete replaces the updates and all other options. It must have no limit.
-	Delete        *v1.DeleteRelationshipsRequest `protobuf:"bytes,5,opt,name=delete,proto3" json:"delete,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// delete replaces the updates and the options above. It must have no limit.
+	Delete *v1.DeleteRelationshipsRequest `protobuf:"bytes,5,opt,name=delete,proto3" json:"delete,omitempty"`
+	// expected_digest confirms the plan that AccessService.PlanWrite has returned for delete. Matches
+	// that are written after the first transaction then remain.
+	ExpectedDigest string `protobuf:"bytes,6,opt,name=expected_digest,json=expectedDigest,proto3" json:"expected_digest,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WriteBulkOptions) Reset() {
 	*x = WriteBulkOptions{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -430,7 +486,7 @@ func (x *WriteBulkOptions) String() string {
 func (*WriteBulkOptions) ProtoMessage() {}
 
 func (x *WriteBulkOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -443,7 +499,7 @@ func (x *WriteBulkOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteBulkOptions.ProtoReflect.Descriptor instead.
 func (*WriteBulkOptions) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{4}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *WriteBulkOptions) GetOperation() v1.RelationshipUpdate_Operation {
@@ -481,6 +537,13 @@ func (x *WriteBulkOptions) GetDelete() *v1.DeleteRelationshipsRequest {
 	return nil
 }
 
+func (x *WriteBulkOptions) GetExpectedDigest() string {
+	if x != nil {
+		return x.ExpectedDigest
+	}
+	return ""
+}
+
 type WriteBulkResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// complete is set in the last response.
@@ -499,14 +562,16 @@ type WriteBulkResponse struct {
 	Total uint64 `protobuf:"varint,7,opt,name=total,proto3" json:"total,omitempty"`
 	// deleted is the number of stored relationships that were deleted so far. Servers before 0.6.0
 	// omit it.
-	Deleted       *uint64 `protobuf:"varint,8,opt,name=deleted,proto3,oneof" json:"deleted,omitempty"`
+	Deleted *uint64 `protobuf:"varint,8,opt,name=deleted,proto3,oneof" json:"deleted,omitempty"`
+	// linked is as in ChangePlan.
+	Linked        bool `protobuf:"varint,9,opt,name=linked,proto3" json:"linked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WriteBulkResponse) Reset() {
 	*x = WriteBulkResponse{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -518,7 +583,7 @@ func (x *WriteBulkResponse) String() string {
 func (*WriteBulkResponse) ProtoMessage() {}
 
 func (x *WriteBulkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -531,7 +596,7 @@ func (x *WriteBulkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteBulkResponse.ProtoReflect.Descriptor instead.
 func (*WriteBulkResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{5}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *WriteBulkResponse) GetComplete() bool {
@@ -590,6 +655,13 @@ func (x *WriteBulkResponse) GetDeleted() uint64 {
 	return 0
 }
 
+func (x *WriteBulkResponse) GetLinked() bool {
+	if x != nil {
+		return x.Linked
+	}
+	return false
+}
+
 type ReplaceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// options is the only field of the first message, and is not allowed in others.
@@ -606,7 +678,7 @@ type ReplaceRequest struct {
 
 func (x *ReplaceRequest) Reset() {
 	*x = ReplaceRequest{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -618,7 +690,7 @@ func (x *ReplaceRequest) String() string {
 func (*ReplaceRequest) ProtoMessage() {}
 
 func (x *ReplaceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -631,7 +703,7 @@ func (x *ReplaceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{6}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReplaceRequest) GetOptions() *ReplaceOptions {
@@ -677,7 +749,7 @@ type ReplaceOptions struct {
 
 func (x *ReplaceOptions) Reset() {
 	*x = ReplaceOptions{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -689,7 +761,7 @@ func (x *ReplaceOptions) String() string {
 func (*ReplaceOptions) ProtoMessage() {}
 
 func (x *ReplaceOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -702,7 +774,7 @@ func (x *ReplaceOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceOptions.ProtoReflect.Descriptor instead.
 func (*ReplaceOptions) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{7}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReplaceOptions) GetFilters() []*v1.RelationshipFilter {
@@ -769,14 +841,16 @@ type ReplaceResponse struct {
 	Token *v1.ZedToken `protobuf:"bytes,10,opt,name=token,proto3" json:"token,omitempty"`
 	// updates continue the list of list_limit: a create for an added relationship, a touch for a
 	// changed one, and a delete. The list includes deletes of expired matches, which no count does.
-	Updates       []*v1.RelationshipUpdate `protobuf:"bytes,11,rep,name=updates,proto3" json:"updates,omitempty"`
+	Updates []*v1.RelationshipUpdate `protobuf:"bytes,11,rep,name=updates,proto3" json:"updates,omitempty"`
+	// plan is that of the latest comparison, in the first response after it and in the last.
+	Plan          *ChangePlan `protobuf:"bytes,12,opt,name=plan,proto3" json:"plan,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReplaceResponse) Reset() {
 	*x = ReplaceResponse{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -788,7 +862,7 @@ func (x *ReplaceResponse) String() string {
 func (*ReplaceResponse) ProtoMessage() {}
 
 func (x *ReplaceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -801,7 +875,7 @@ func (x *ReplaceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{8}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReplaceResponse) GetComplete() bool {
@@ -881,6 +955,13 @@ func (x *ReplaceResponse) GetUpdates() []*v1.RelationshipUpdate {
 	return nil
 }
 
+func (x *ReplaceResponse) GetPlan() *ChangePlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
 type ReplaceCounts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Added         uint64                 `protobuf:"varint,1,opt,name=added,proto3" json:"added,omitempty"`
@@ -892,7 +973,7 @@ type ReplaceCounts struct {
 
 func (x *ReplaceCounts) Reset() {
 	*x = ReplaceCounts{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -904,7 +985,7 @@ func (x *ReplaceCounts) String() string {
 func (*ReplaceCounts) ProtoMessage() {}
 
 func (x *ReplaceCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -917,7 +998,7 @@ func (x *ReplaceCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceCounts.ProtoReflect.Descriptor instead.
 func (*ReplaceCounts) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{9}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ReplaceCounts) GetAdded() uint64 {
@@ -958,7 +1039,7 @@ type ImportTransactionRequest struct {
 
 func (x *ImportTransactionRequest) Reset() {
 	*x = ImportTransactionRequest{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -970,7 +1051,7 @@ func (x *ImportTransactionRequest) String() string {
 func (*ImportTransactionRequest) ProtoMessage() {}
 
 func (x *ImportTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -983,7 +1064,7 @@ func (x *ImportTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportTransactionRequest.ProtoReflect.Descriptor instead.
 func (*ImportTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{10}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ImportTransactionRequest) GetSchema() string {
@@ -1026,7 +1107,7 @@ type ImportTransactionResponse struct {
 
 func (x *ImportTransactionResponse) Reset() {
 	*x = ImportTransactionResponse{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[11]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1038,7 +1119,7 @@ func (x *ImportTransactionResponse) String() string {
 func (*ImportTransactionResponse) ProtoMessage() {}
 
 func (x *ImportTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[11]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1051,7 +1132,7 @@ func (x *ImportTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportTransactionResponse.ProtoReflect.Descriptor instead.
 func (*ImportTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{11}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ImportTransactionResponse) GetWrittenAt() *v1.ZedToken {
@@ -1101,7 +1182,7 @@ type WriteTransactionRequest struct {
 
 func (x *WriteTransactionRequest) Reset() {
 	*x = WriteTransactionRequest{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[12]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1113,7 +1194,7 @@ func (x *WriteTransactionRequest) String() string {
 func (*WriteTransactionRequest) ProtoMessage() {}
 
 func (x *WriteTransactionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[12]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1126,7 +1207,7 @@ func (x *WriteTransactionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteTransactionRequest.ProtoReflect.Descriptor instead.
 func (*WriteTransactionRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{12}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WriteTransactionRequest) GetPreconditions() []*v1.Precondition {
@@ -1204,7 +1285,7 @@ type WriteTransactionResponse struct {
 
 func (x *WriteTransactionResponse) Reset() {
 	*x = WriteTransactionResponse{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[13]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1216,7 +1297,7 @@ func (x *WriteTransactionResponse) String() string {
 func (*WriteTransactionResponse) ProtoMessage() {}
 
 func (x *WriteTransactionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[13]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1229,7 +1310,7 @@ func (x *WriteTransactionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteTransactionResponse.ProtoReflect.Descriptor instead.
 func (*WriteTransactionResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{13}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WriteTransactionResponse) GetWrittenAt() *v1.ZedToken {
@@ -1273,7 +1354,7 @@ type DocumentPrecondition struct {
 
 func (x *DocumentPrecondition) Reset() {
 	*x = DocumentPrecondition{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[14]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1285,7 +1366,7 @@ func (x *DocumentPrecondition) String() string {
 func (*DocumentPrecondition) ProtoMessage() {}
 
 func (x *DocumentPrecondition) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[14]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1298,7 +1379,7 @@ func (x *DocumentPrecondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentPrecondition.ProtoReflect.Descriptor instead.
 func (*DocumentPrecondition) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{14}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DocumentPrecondition) GetKey() string {
@@ -1331,7 +1412,7 @@ type PermissionGuard struct {
 
 func (x *PermissionGuard) Reset() {
 	*x = PermissionGuard{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[15]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +1424,7 @@ func (x *PermissionGuard) String() string {
 func (*PermissionGuard) ProtoMessage() {}
 
 func (x *PermissionGuard) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[15]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +1437,7 @@ func (x *PermissionGuard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PermissionGuard.ProtoReflect.Descriptor instead.
 func (*PermissionGuard) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{15}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PermissionGuard) GetRequirement() PermissionGuard_Requirement {
@@ -1413,7 +1494,7 @@ type DocumentUpdate struct {
 
 func (x *DocumentUpdate) Reset() {
 	*x = DocumentUpdate{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[16]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1425,7 +1506,7 @@ func (x *DocumentUpdate) String() string {
 func (*DocumentUpdate) ProtoMessage() {}
 
 func (x *DocumentUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[16]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1438,7 +1519,7 @@ func (x *DocumentUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentUpdate.ProtoReflect.Descriptor instead.
 func (*DocumentUpdate) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{16}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DocumentUpdate) GetOperation() DocumentUpdate_Operation {
@@ -1482,13 +1563,15 @@ type DeleteObjectRequest struct {
 	Object *v1.ObjectReference `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"`
 	// idempotency_key makes retries safe, as in WriteTransactionRequest.
 	IdempotencyKey string `protobuf:"bytes,2,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
+	// expected_digest confirms the plan that AccessService.PlanWrite has returned for the object.
+	ExpectedDigest string `protobuf:"bytes,3,opt,name=expected_digest,json=expectedDigest,proto3" json:"expected_digest,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DeleteObjectRequest) Reset() {
 	*x = DeleteObjectRequest{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[17]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1500,7 +1583,7 @@ func (x *DeleteObjectRequest) String() string {
 func (*DeleteObjectRequest) ProtoMessage() {}
 
 func (x *DeleteObjectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[17]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1513,7 +1596,7 @@ func (x *DeleteObjectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObjectRequest.ProtoReflect.Descriptor instead.
 func (*DeleteObjectRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{17}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DeleteObjectRequest) GetObject() *v1.ObjectReference {
@@ -1526,6 +1609,13 @@ func (x *DeleteObjectRequest) GetObject() *v1.ObjectReference {
 func (x *DeleteObjectRequest) GetIdempotencyKey() string {
 	if x != nil {
 		return x.IdempotencyKey
+	}
+	return ""
+}
+
+func (x *DeleteObjectRequest) GetExpectedDigest() string {
+	if x != nil {
+		return x.ExpectedDigest
 	}
 	return ""
 }
@@ -1545,7 +1635,7 @@ type DeleteObjectResponse struct {
 
 func (x *DeleteObjectResponse) Reset() {
 	*x = DeleteObjectResponse{}
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[18]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1557,7 +1647,7 @@ func (x *DeleteObjectResponse) String() string {
 func (*DeleteObjectResponse) ProtoMessage() {}
 
 func (x *DeleteObjectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_transaction_service_proto_msgTypes[18]
+	mi := &file_pemba_v1_transaction_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1570,7 +1660,7 @@ func (x *DeleteObjectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObjectResponse.ProtoReflect.Descriptor instead.
 func (*DeleteObjectResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{18}
+	return file_pemba_v1_transaction_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DeleteObjectResponse) GetDeletedAt() *v1.ZedToken {
@@ -1598,7 +1688,10 @@ var File_pemba_v1_transaction_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\n" +
-	"\"pemba/v1/transaction_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x16pemba/v1/cascade.proto\"T\n" +
+	"\"pemba/v1/transaction_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1apemba/v1/change_plan.proto\"\x84\x01\n" +
+	"\x15DeleteMatchingRequest\x12B\n" +
+	"\x06delete\x18\x01 \x01(\v2*.authzed.api.v1.DeleteRelationshipsRequestR\x06delete\x12'\n" +
+	"\x0fexpected_digest\x18\x02 \x01(\tR\x0eexpectedDigest\"T\n" +
 	"\x14ImportUpdatesRequest\x12<\n" +
 	"\aupdates\x18\x01 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\"\x9b\x01\n" +
 	"\x15ImportUpdatesResponse\x12\x18\n" +
@@ -1612,14 +1705,15 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\x10WriteBulkRequest\x124\n" +
 	"\aoptions\x18\x01 \x01(\v2\x1a.pemba.v1.WriteBulkOptionsR\aoptions\x12<\n" +
 	"\aupdates\x18\x02 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\x12\x14\n" +
-	"\x05abort\x18\x03 \x01(\bR\x05abort\"\x9e\x02\n" +
+	"\x05abort\x18\x03 \x01(\bR\x05abort\"\xc7\x02\n" +
 	"\x10WriteBulkOptions\x12J\n" +
 	"\toperation\x18\x01 \x01(\x0e2,.authzed.api.v1.RelationshipUpdate.OperationR\toperation\x12\x1d\n" +
 	"\n" +
 	"batch_size\x18\x02 \x01(\rR\tbatchSize\x12%\n" +
 	"\x0eskip_identical\x18\x03 \x01(\bR\rskipIdentical\x124\n" +
 	"\bprogress\x18\x04 \x01(\v2\x18.pemba.v1.DocumentUpdateR\bprogress\x12B\n" +
-	"\x06delete\x18\x05 \x01(\v2*.authzed.api.v1.DeleteRelationshipsRequestR\x06delete\"\xa1\x02\n" +
+	"\x06delete\x18\x05 \x01(\v2*.authzed.api.v1.DeleteRelationshipsRequestR\x06delete\x12'\n" +
+	"\x0fexpected_digest\x18\x06 \x01(\tR\x0eexpectedDigest\"\xb9\x02\n" +
 	"\x11WriteBulkResponse\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x127\n" +
 	"\n" +
@@ -1629,7 +1723,8 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\awritten\x18\x05 \x01(\x04R\awritten\x12\x1c\n" +
 	"\tunchanged\x18\x06 \x01(\x04R\tunchanged\x12\x14\n" +
 	"\x05total\x18\a \x01(\x04R\x05total\x12\x1d\n" +
-	"\adeleted\x18\b \x01(\x04H\x00R\adeleted\x88\x01\x01B\n" +
+	"\adeleted\x18\b \x01(\x04H\x00R\adeleted\x88\x01\x01\x12\x16\n" +
+	"\x06linked\x18\t \x01(\bR\x06linkedB\n" +
 	"\n" +
 	"\b_deleted\"\x9a\x01\n" +
 	"\x0eReplaceRequest\x122\n" +
@@ -1645,7 +1740,7 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\n" +
 	"batch_size\x18\x05 \x01(\rR\tbatchSize\x12\x1d\n" +
 	"\n" +
-	"list_limit\x18\x06 \x01(\rR\tlistLimit\"\xc8\x03\n" +
+	"list_limit\x18\x06 \x01(\rR\tlistLimit\"\xf2\x03\n" +
 	"\x0fReplaceResponse\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12-\n" +
 	"\x12needs_confirmation\x18\x02 \x01(\bR\x11needsConfirmation\x12\x1a\n" +
@@ -1660,7 +1755,8 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\brevision\x18\t \x01(\x04R\brevision\x12.\n" +
 	"\x05token\x18\n" +
 	" \x01(\v2\x18.authzed.api.v1.ZedTokenR\x05token\x12<\n" +
-	"\aupdates\x18\v \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\"Y\n" +
+	"\aupdates\x18\v \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\x12(\n" +
+	"\x04plan\x18\f \x01(\v2\x14.pemba.v1.ChangePlanR\x04plan\"Y\n" +
 	"\rReplaceCounts\x12\x14\n" +
 	"\x05added\x18\x01 \x01(\x04R\x05added\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\x04R\achanged\x12\x18\n" +
@@ -1718,10 +1814,11 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\x15OPERATION_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fOPERATION_WRITE\x10\x01\x12\x14\n" +
 	"\x10OPERATION_DELETE\x10\x02B\r\n" +
-	"\v_if_version\"w\n" +
+	"\v_if_version\"\xa0\x01\n" +
 	"\x13DeleteObjectRequest\x127\n" +
 	"\x06object\x18\x01 \x01(\v2\x1f.authzed.api.v1.ObjectReferenceR\x06object\x12'\n" +
-	"\x0fidempotency_key\x18\x02 \x01(\tR\x0eidempotencyKey\"\x8f\x01\n" +
+	"\x0fidempotency_key\x18\x02 \x01(\tR\x0eidempotencyKey\x12'\n" +
+	"\x0fexpected_digest\x18\x03 \x01(\tR\x0eexpectedDigest\"\x8f\x01\n" +
 	"\x14DeleteObjectResponse\x127\n" +
 	"\n" +
 	"deleted_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\tdeletedAt\x12\x18\n" +
@@ -1730,7 +1827,7 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\rDocumentClass\x12\x1e\n" +
 	"\x1aDOCUMENT_CLASS_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13DOCUMENT_CLASS_OPEN\x10\x01\x12\x19\n" +
-	"\x15DOCUMENT_CLASS_SEALED\x10\x022\x83\a\n" +
+	"\x15DOCUMENT_CLASS_SEALED\x10\x022\x87\b\n" +
 	"\x12TransactionService\x12\x82\x01\n" +
 	"\x10WriteTransaction\x12!.pemba.v1.WriteTransactionRequest\x1a\".pemba.v1.WriteTransactionResponse\"'\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/pemba/v1/transactions/write\x12r\n" +
 	"\fDeleteObject\x12\x1d.pemba.v1.DeleteObjectRequest\x1a\x1e.pemba.v1.DeleteObjectResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/objects/delete\x12\x7f\n" +
@@ -1739,7 +1836,8 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\tWriteBulk\x12\x1a.pemba.v1.WriteBulkRequest\x1a\x1b.pemba.v1.WriteBulkResponse(\x010\x01\x12O\n" +
 	"\x14ReplaceRelationships\x12\x18.pemba.v1.ReplaceRequest\x1a\x19.pemba.v1.ReplaceResponse(\x010\x01\x12J\n" +
 	"\x0fPlanReplacement\x12\x18.pemba.v1.ReplaceRequest\x1a\x19.pemba.v1.ReplaceResponse(\x010\x01\x12\x82\x01\n" +
-	"\rImportUpdates\x12\x1e.pemba.v1.ImportUpdatesRequest\x1a\x1f.pemba.v1.ImportUpdatesResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/pemba/v1/transactions/import-updatesB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
+	"\rImportUpdates\x12\x1e.pemba.v1.ImportUpdatesRequest\x1a\x1f.pemba.v1.ImportUpdatesResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/pemba/v1/transactions/import-updates\x12\x81\x01\n" +
+	"\x0eDeleteMatching\x12\x1f.pemba.v1.DeleteMatchingRequest\x1a\x1b.pemba.v1.WriteBulkResponse\"1\x82\xd3\xe4\x93\x02+:\x01*\"&/pemba/v1/transactions/delete-matchingB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
 
 var (
 	file_pemba_v1_transaction_service_proto_rawDescOnce sync.Once
@@ -1754,102 +1852,108 @@ func file_pemba_v1_transaction_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_transaction_service_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pemba_v1_transaction_service_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_pemba_v1_transaction_service_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_pemba_v1_transaction_service_proto_goTypes = []any{
 	(DocumentClass)(0),                    // 0: pemba.v1.DocumentClass
 	(PermissionGuard_Requirement)(0),      // 1: pemba.v1.PermissionGuard.Requirement
 	(DocumentUpdate_Operation)(0),         // 2: pemba.v1.DocumentUpdate.Operation
-	(*ImportUpdatesRequest)(nil),          // 3: pemba.v1.ImportUpdatesRequest
-	(*ImportUpdatesResponse)(nil),         // 4: pemba.v1.ImportUpdatesResponse
-	(*RefusedItem)(nil),                   // 5: pemba.v1.RefusedItem
-	(*WriteBulkRequest)(nil),              // 6: pemba.v1.WriteBulkRequest
-	(*WriteBulkOptions)(nil),              // 7: pemba.v1.WriteBulkOptions
-	(*WriteBulkResponse)(nil),             // 8: pemba.v1.WriteBulkResponse
-	(*ReplaceRequest)(nil),                // 9: pemba.v1.ReplaceRequest
-	(*ReplaceOptions)(nil),                // 10: pemba.v1.ReplaceOptions
-	(*ReplaceResponse)(nil),               // 11: pemba.v1.ReplaceResponse
-	(*ReplaceCounts)(nil),                 // 12: pemba.v1.ReplaceCounts
-	(*ImportTransactionRequest)(nil),      // 13: pemba.v1.ImportTransactionRequest
-	(*ImportTransactionResponse)(nil),     // 14: pemba.v1.ImportTransactionResponse
-	(*WriteTransactionRequest)(nil),       // 15: pemba.v1.WriteTransactionRequest
-	(*WriteTransactionResponse)(nil),      // 16: pemba.v1.WriteTransactionResponse
-	(*DocumentPrecondition)(nil),          // 17: pemba.v1.DocumentPrecondition
-	(*PermissionGuard)(nil),               // 18: pemba.v1.PermissionGuard
-	(*DocumentUpdate)(nil),                // 19: pemba.v1.DocumentUpdate
-	(*DeleteObjectRequest)(nil),           // 20: pemba.v1.DeleteObjectRequest
-	(*DeleteObjectResponse)(nil),          // 21: pemba.v1.DeleteObjectResponse
-	(*v1.RelationshipUpdate)(nil),         // 22: authzed.api.v1.RelationshipUpdate
-	(*v1.ZedToken)(nil),                   // 23: authzed.api.v1.ZedToken
-	(v1.RelationshipUpdate_Operation)(0),  // 24: authzed.api.v1.RelationshipUpdate.Operation
-	(*v1.DeleteRelationshipsRequest)(nil), // 25: authzed.api.v1.DeleteRelationshipsRequest
-	(*v1.Relationship)(nil),               // 26: authzed.api.v1.Relationship
-	(*v1.RelationshipFilter)(nil),         // 27: authzed.api.v1.RelationshipFilter
-	(*v1.Precondition)(nil),               // 28: authzed.api.v1.Precondition
-	(*structpb.Struct)(nil),               // 29: google.protobuf.Struct
-	(*v1.ObjectReference)(nil),            // 30: authzed.api.v1.ObjectReference
-	(*v1.SubjectReference)(nil),           // 31: authzed.api.v1.SubjectReference
-	(*structpb.Value)(nil),                // 32: google.protobuf.Value
-	(*DeleteCascadeRequest)(nil),          // 33: pemba.v1.DeleteCascadeRequest
-	(*DeleteCascadeResponse)(nil),         // 34: pemba.v1.DeleteCascadeResponse
+	(*DeleteMatchingRequest)(nil),         // 3: pemba.v1.DeleteMatchingRequest
+	(*ImportUpdatesRequest)(nil),          // 4: pemba.v1.ImportUpdatesRequest
+	(*ImportUpdatesResponse)(nil),         // 5: pemba.v1.ImportUpdatesResponse
+	(*RefusedItem)(nil),                   // 6: pemba.v1.RefusedItem
+	(*WriteBulkRequest)(nil),              // 7: pemba.v1.WriteBulkRequest
+	(*WriteBulkOptions)(nil),              // 8: pemba.v1.WriteBulkOptions
+	(*WriteBulkResponse)(nil),             // 9: pemba.v1.WriteBulkResponse
+	(*ReplaceRequest)(nil),                // 10: pemba.v1.ReplaceRequest
+	(*ReplaceOptions)(nil),                // 11: pemba.v1.ReplaceOptions
+	(*ReplaceResponse)(nil),               // 12: pemba.v1.ReplaceResponse
+	(*ReplaceCounts)(nil),                 // 13: pemba.v1.ReplaceCounts
+	(*ImportTransactionRequest)(nil),      // 14: pemba.v1.ImportTransactionRequest
+	(*ImportTransactionResponse)(nil),     // 15: pemba.v1.ImportTransactionResponse
+	(*WriteTransactionRequest)(nil),       // 16: pemba.v1.WriteTransactionRequest
+	(*WriteTransactionResponse)(nil),      // 17: pemba.v1.WriteTransactionResponse
+	(*DocumentPrecondition)(nil),          // 18: pemba.v1.DocumentPrecondition
+	(*PermissionGuard)(nil),               // 19: pemba.v1.PermissionGuard
+	(*DocumentUpdate)(nil),                // 20: pemba.v1.DocumentUpdate
+	(*DeleteObjectRequest)(nil),           // 21: pemba.v1.DeleteObjectRequest
+	(*DeleteObjectResponse)(nil),          // 22: pemba.v1.DeleteObjectResponse
+	(*v1.DeleteRelationshipsRequest)(nil), // 23: authzed.api.v1.DeleteRelationshipsRequest
+	(*v1.RelationshipUpdate)(nil),         // 24: authzed.api.v1.RelationshipUpdate
+	(*v1.ZedToken)(nil),                   // 25: authzed.api.v1.ZedToken
+	(v1.RelationshipUpdate_Operation)(0),  // 26: authzed.api.v1.RelationshipUpdate.Operation
+	(*v1.Relationship)(nil),               // 27: authzed.api.v1.Relationship
+	(*v1.RelationshipFilter)(nil),         // 28: authzed.api.v1.RelationshipFilter
+	(*ChangePlan)(nil),                    // 29: pemba.v1.ChangePlan
+	(*v1.Precondition)(nil),               // 30: authzed.api.v1.Precondition
+	(*structpb.Struct)(nil),               // 31: google.protobuf.Struct
+	(*v1.ObjectReference)(nil),            // 32: authzed.api.v1.ObjectReference
+	(*v1.SubjectReference)(nil),           // 33: authzed.api.v1.SubjectReference
+	(*structpb.Value)(nil),                // 34: google.protobuf.Value
+	(*DeleteCascadeRequest)(nil),          // 35: pemba.v1.DeleteCascadeRequest
+	(*DeleteCascadeResponse)(nil),         // 36: pemba.v1.DeleteCascadeResponse
 }
 var file_pemba_v1_transaction_service_proto_depIdxs = []int32{
-	22, // 0: pemba.v1.ImportUpdatesRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	5,  // 1: pemba.v1.ImportUpdatesResponse.refused:type_name -> pemba.v1.RefusedItem
-	23, // 2: pemba.v1.ImportUpdatesResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	7,  // 3: pemba.v1.WriteBulkRequest.options:type_name -> pemba.v1.WriteBulkOptions
-	22, // 4: pemba.v1.WriteBulkRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	24, // 5: pemba.v1.WriteBulkOptions.operation:type_name -> authzed.api.v1.RelationshipUpdate.Operation
-	19, // 6: pemba.v1.WriteBulkOptions.progress:type_name -> pemba.v1.DocumentUpdate
-	25, // 7: pemba.v1.WriteBulkOptions.delete:type_name -> authzed.api.v1.DeleteRelationshipsRequest
-	23, // 8: pemba.v1.WriteBulkResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	10, // 9: pemba.v1.ReplaceRequest.options:type_name -> pemba.v1.ReplaceOptions
-	26, // 10: pemba.v1.ReplaceRequest.relationships:type_name -> authzed.api.v1.Relationship
-	27, // 11: pemba.v1.ReplaceOptions.filters:type_name -> authzed.api.v1.RelationshipFilter
-	12, // 12: pemba.v1.ReplaceResponse.difference:type_name -> pemba.v1.ReplaceCounts
-	12, // 13: pemba.v1.ReplaceResponse.written:type_name -> pemba.v1.ReplaceCounts
-	23, // 14: pemba.v1.ReplaceResponse.token:type_name -> authzed.api.v1.ZedToken
-	22, // 15: pemba.v1.ReplaceResponse.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	22, // 16: pemba.v1.ImportTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	19, // 17: pemba.v1.ImportTransactionRequest.progress:type_name -> pemba.v1.DocumentUpdate
-	23, // 18: pemba.v1.ImportTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	28, // 19: pemba.v1.WriteTransactionRequest.preconditions:type_name -> authzed.api.v1.Precondition
-	18, // 20: pemba.v1.WriteTransactionRequest.guards:type_name -> pemba.v1.PermissionGuard
-	22, // 21: pemba.v1.WriteTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	19, // 22: pemba.v1.WriteTransactionRequest.document_updates:type_name -> pemba.v1.DocumentUpdate
-	29, // 23: pemba.v1.WriteTransactionRequest.optional_transaction_metadata:type_name -> google.protobuf.Struct
-	17, // 24: pemba.v1.WriteTransactionRequest.document_preconditions:type_name -> pemba.v1.DocumentPrecondition
-	27, // 25: pemba.v1.WriteTransactionRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	23, // 26: pemba.v1.WriteTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	1,  // 27: pemba.v1.PermissionGuard.requirement:type_name -> pemba.v1.PermissionGuard.Requirement
-	30, // 28: pemba.v1.PermissionGuard.resource:type_name -> authzed.api.v1.ObjectReference
-	31, // 29: pemba.v1.PermissionGuard.subject:type_name -> authzed.api.v1.SubjectReference
-	29, // 30: pemba.v1.PermissionGuard.context:type_name -> google.protobuf.Struct
-	2,  // 31: pemba.v1.DocumentUpdate.operation:type_name -> pemba.v1.DocumentUpdate.Operation
-	0,  // 32: pemba.v1.DocumentUpdate.document_class:type_name -> pemba.v1.DocumentClass
-	32, // 33: pemba.v1.DocumentUpdate.value:type_name -> google.protobuf.Value
-	30, // 34: pemba.v1.DeleteObjectRequest.object:type_name -> authzed.api.v1.ObjectReference
-	23, // 35: pemba.v1.DeleteObjectResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
-	15, // 36: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
-	20, // 37: pemba.v1.TransactionService.DeleteObject:input_type -> pemba.v1.DeleteObjectRequest
-	33, // 38: pemba.v1.TransactionService.DeleteCascade:input_type -> pemba.v1.DeleteCascadeRequest
-	13, // 39: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
-	6,  // 40: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
-	9,  // 41: pemba.v1.TransactionService.ReplaceRelationships:input_type -> pemba.v1.ReplaceRequest
-	9,  // 42: pemba.v1.TransactionService.PlanReplacement:input_type -> pemba.v1.ReplaceRequest
-	3,  // 43: pemba.v1.TransactionService.ImportUpdates:input_type -> pemba.v1.ImportUpdatesRequest
-	16, // 44: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
-	21, // 45: pemba.v1.TransactionService.DeleteObject:output_type -> pemba.v1.DeleteObjectResponse
-	34, // 46: pemba.v1.TransactionService.DeleteCascade:output_type -> pemba.v1.DeleteCascadeResponse
-	14, // 47: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
-	8,  // 48: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
-	11, // 49: pemba.v1.TransactionService.ReplaceRelationships:output_type -> pemba.v1.ReplaceResponse
-	11, // 50: pemba.v1.TransactionService.PlanReplacement:output_type -> pemba.v1.ReplaceResponse
-	4,  // 51: pemba.v1.TransactionService.ImportUpdates:output_type -> pemba.v1.ImportUpdatesResponse
-	44, // [44:52] is the sub-list for method output_type
-	36, // [36:44] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	23, // 0: pemba.v1.DeleteMatchingRequest.delete:type_name -> authzed.api.v1.DeleteRelationshipsRequest
+	24, // 1: pemba.v1.ImportUpdatesRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	6,  // 2: pemba.v1.ImportUpdatesResponse.refused:type_name -> pemba.v1.RefusedItem
+	25, // 3: pemba.v1.ImportUpdatesResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	8,  // 4: pemba.v1.WriteBulkRequest.options:type_name -> pemba.v1.WriteBulkOptions
+	24, // 5: pemba.v1.WriteBulkRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	26, // 6: pemba.v1.WriteBulkOptions.operation:type_name -> authzed.api.v1.RelationshipUpdate.Operation
+	20, // 7: pemba.v1.WriteBulkOptions.progress:type_name -> pemba.v1.DocumentUpdate
+	23, // 8: pemba.v1.WriteBulkOptions.delete:type_name -> authzed.api.v1.DeleteRelationshipsRequest
+	25, // 9: pemba.v1.WriteBulkResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	11, // 10: pemba.v1.ReplaceRequest.options:type_name -> pemba.v1.ReplaceOptions
+	27, // 11: pemba.v1.ReplaceRequest.relationships:type_name -> authzed.api.v1.Relationship
+	28, // 12: pemba.v1.ReplaceOptions.filters:type_name -> authzed.api.v1.RelationshipFilter
+	13, // 13: pemba.v1.ReplaceResponse.difference:type_name -> pemba.v1.ReplaceCounts
+	13, // 14: pemba.v1.ReplaceResponse.written:type_name -> pemba.v1.ReplaceCounts
+	25, // 15: pemba.v1.ReplaceResponse.token:type_name -> authzed.api.v1.ZedToken
+	24, // 16: pemba.v1.ReplaceResponse.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	29, // 17: pemba.v1.ReplaceResponse.plan:type_name -> pemba.v1.ChangePlan
+	24, // 18: pemba.v1.ImportTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	20, // 19: pemba.v1.ImportTransactionRequest.progress:type_name -> pemba.v1.DocumentUpdate
+	25, // 20: pemba.v1.ImportTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	30, // 21: pemba.v1.WriteTransactionRequest.preconditions:type_name -> authzed.api.v1.Precondition
+	19, // 22: pemba.v1.WriteTransactionRequest.guards:type_name -> pemba.v1.PermissionGuard
+	24, // 23: pemba.v1.WriteTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	20, // 24: pemba.v1.WriteTransactionRequest.document_updates:type_name -> pemba.v1.DocumentUpdate
+	31, // 25: pemba.v1.WriteTransactionRequest.optional_transaction_metadata:type_name -> google.protobuf.Struct
+	18, // 26: pemba.v1.WriteTransactionRequest.document_preconditions:type_name -> pemba.v1.DocumentPrecondition
+	28, // 27: pemba.v1.WriteTransactionRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	25, // 28: pemba.v1.WriteTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	1,  // 29: pemba.v1.PermissionGuard.requirement:type_name -> pemba.v1.PermissionGuard.Requirement
+	32, // 30: pemba.v1.PermissionGuard.resource:type_name -> authzed.api.v1.ObjectReference
+	33, // 31: pemba.v1.PermissionGuard.subject:type_name -> authzed.api.v1.SubjectReference
+	31, // 32: pemba.v1.PermissionGuard.context:type_name -> google.protobuf.Struct
+	2,  // 33: pemba.v1.DocumentUpdate.operation:type_name -> pemba.v1.DocumentUpdate.Operation
+	0,  // 34: pemba.v1.DocumentUpdate.document_class:type_name -> pemba.v1.DocumentClass
+	34, // 35: pemba.v1.DocumentUpdate.value:type_name -> google.protobuf.Value
+	32, // 36: pemba.v1.DeleteObjectRequest.object:type_name -> authzed.api.v1.ObjectReference
+	25, // 37: pemba.v1.DeleteObjectResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
+	16, // 38: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
+	21, // 39: pemba.v1.TransactionService.DeleteObject:input_type -> pemba.v1.DeleteObjectRequest
+	35, // 40: pemba.v1.TransactionService.DeleteCascade:input_type -> pemba.v1.DeleteCascadeRequest
+	14, // 41: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
+	7,  // 42: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
+	10, // 43: pemba.v1.TransactionService.ReplaceRelationships:input_type -> pemba.v1.ReplaceRequest
+	10, // 44: pemba.v1.TransactionService.PlanReplacement:input_type -> pemba.v1.ReplaceRequest
+	4,  // 45: pemba.v1.TransactionService.ImportUpdates:input_type -> pemba.v1.ImportUpdatesRequest
+	3,  // 46: pemba.v1.TransactionService.DeleteMatching:input_type -> pemba.v1.DeleteMatchingRequest
+	17, // 47: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
+	22, // 48: pemba.v1.TransactionService.DeleteObject:output_type -> pemba.v1.DeleteObjectResponse
+	36, // 49: pemba.v1.TransactionService.DeleteCascade:output_type -> pemba.v1.DeleteCascadeResponse
+	15, // 50: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
+	9,  // 51: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
+	12, // 52: pemba.v1.TransactionService.ReplaceRelationships:output_type -> pemba.v1.ReplaceResponse
+	12, // 53: pemba.v1.TransactionService.PlanReplacement:output_type -> pemba.v1.ReplaceResponse
+	5,  // 54: pemba.v1.TransactionService.ImportUpdates:output_type -> pemba.v1.ImportUpdatesResponse
+	9,  // 55: pemba.v1.TransactionService.DeleteMatching:output_type -> pemba.v1.WriteBulkResponse
+	47, // [47:56] is the sub-list for method output_type
+	38, // [38:47] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_transaction_service_proto_init() }
@@ -1858,17 +1962,18 @@ func file_pemba_v1_transaction_service_proto_init() {
 		return
 	}
 	file_pemba_v1_cascade_proto_init()
-	file_pemba_v1_transaction_service_proto_msgTypes[5].OneofWrappers = []any{}
-	file_pemba_v1_transaction_service_proto_msgTypes[10].OneofWrappers = []any{}
-	file_pemba_v1_transaction_service_proto_msgTypes[14].OneofWrappers = []any{}
-	file_pemba_v1_transaction_service_proto_msgTypes[16].OneofWrappers = []any{}
+	file_pemba_v1_change_plan_proto_init()
+	file_pemba_v1_transaction_service_proto_msgTypes[6].OneofWrappers = []any{}
+	file_pemba_v1_transaction_service_proto_msgTypes[11].OneofWrappers = []any{}
+	file_pemba_v1_transaction_service_proto_msgTypes[15].OneofWrappers = []any{}
+	file_pemba_v1_transaction_service_proto_msgTypes[17].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_transaction_service_proto_rawDesc), len(file_pemba_v1_transaction_service_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -30,6 +30,7 @@ const (
 	TransactionService_ReplaceRelationships_FullMethodName = "/pemba.v1.TransactionService/ReplaceRelationships"
 	TransactionService_PlanReplacement_FullMethodName      = "/pemba.v1.TransactionService/PlanReplacement"
 	TransactionService_ImportUpdates_FullMethodName        = "/pemba.v1.TransactionService/ImportUpdates"
+	TransactionService_DeleteMatching_FullMethodName       = "/pemba.v1.TransactionService/DeleteMatching"
 )
 
 // TransactionServiceClient is the client API for TransactionService service.
@@ -73,6 +74,8 @@ type TransactionServiceClient interface {
 	// ImportUpdates is WriteBulk in one request, for browsers. It skips and reports updates that
 	// the schema does not allow, and creates of existing relationships.
 	ImportUpdates(ctx context.Context, in *ImportUpdatesRequest, opts ...grpc.CallOption) (*ImportUpdatesResponse, error)
+	// DeleteMatching is the delete of WriteBulk in one request, for browsers.
+	DeleteMatching(ctx context.Context, in *DeleteMatchingRequest, opts ...grpc.CallOption) (*WriteBulkResponse, error)
 }
 
 type transactionServiceClient struct {
@@ -181,6 +184,16 @@ func (c *transactionServiceClient) ImportUpdates(ctx context.Context, in *Import
 	return out, nil
 }
 
+func (c *transactionServiceClient) DeleteMatching(ctx context.Context, in *DeleteMatchingRequest, opts ...grpc.CallOption) (*WriteBulkResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(WriteBulkResponse)
+	err := c.cc.Invoke(ctx, TransactionService_DeleteMatching_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // TransactionServiceServer is the server API for TransactionService service.
 // All implementations must embed UnimplementedTransactionServiceServer
 // for forward compatibility.
@@ -222,6 +235,8 @@ type TransactionServiceServer interface {
 	// ImportUpdates is WriteBulk in one request, for browsers. It skips and reports updates that
 	// the schema does not allow, and creates of existing relationships.
 	ImportUpdates(context.Context, *ImportUpdatesRequest) (*ImportUpdatesResponse, error)
+	// DeleteMatching is the delete of WriteBulk in one request, for browsers.
+	DeleteMatching(context.Context, *DeleteMatchingRequest) (*WriteBulkResponse, error)
 	mustEmbedUnimplementedTransactionServiceServer()
 }
 
@@ -255,6 +270,9 @@ func (UnimplementedTransactionServiceServer) PlanReplacement(grpc.BidiStreamingS
 }
 func (UnimplementedTransactionServiceServer) ImportUpdates(context.Context, *ImportUpdatesRequest) (*ImportUpdatesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportUpdates not implemented")
+}
+func (UnimplementedTransactionServiceServer) DeleteMatching(context.Context, *DeleteMatchingRequest) (*WriteBulkResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteMatching not implemented")
 }
 func (UnimplementedTransactionServiceServer) mustEmbedUnimplementedTransactionServiceServer() {}
 func (UnimplementedTransactionServiceServer) testEmbeddedByValue()                            {}
@@ -381,6 +399,24 @@ func _TransactionService_ImportUpdates_Handler(srv interface{}, ctx context.Cont
 	return interceptor(ctx, in, info, handler)
 }
 
+func _TransactionService_DeleteMatching_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteMatchingRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionServiceServer).DeleteMatching(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TransactionService_DeleteMatching_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionServiceServer).DeleteMatching(ctx, req.(*DeleteMatchingRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // TransactionService_ServiceDesc is the grpc.ServiceDesc for TransactionService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -403,6 +439,10 @@ var TransactionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ImportUpdates",
 			Handler:    _TransactionService_ImportUpdates_Handler,
+		},
+		{
+			MethodName: "DeleteMatching",
+			Handler:    _TransactionService_DeleteMatching_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -7,6 +7,7 @@
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { CheckPermissionResponse_Permissionship, CheckPermissionResponse_PermissionshipJson, Consistency, ConsistencyJson, Precondition, PreconditionJson, RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
+import type { ChangePlan, ChangePlanJson } from "./change_plan_pb";
 import type { Cascade, CascadeJson } from "./cascade_pb";
 import type { UndoSelection, UndoSelectionJson } from "./change_service_pb";
 import type { StructJson, Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
@@ -17,6 +18,76 @@ import type { ExplainResponse, ExplainResponseJson } from "./explain_service_pb"
  * Describes the file pemba/v1/access_service.proto.
  */
 export declare const file_pemba_v1_access_service: GenFile;
+
+/**
+ * @generated from message pemba.v1.PlanWriteRequest
+ */
+export declare type PlanWriteRequest = Message<"pemba.v1.PlanWriteRequest"> & {
+  /**
+   * consistency selects the state before the write. The default is fully consistent.
+   *
+   * @generated from field: authzed.api.v1.Consistency consistency = 1;
+   */
+  consistency?: Consistency;
+
+  /**
+   * write must have only updates, only deletes, or one move.
+   *
+   * @generated from field: pemba.v1.ProposedWrite write = 2;
+   */
+  write?: ProposedWrite;
+};
+
+/**
+ * @generated from message pemba.v1.PlanWriteRequest
+ */
+export declare type PlanWriteRequestJson = {
+  /**
+   * consistency selects the state before the write. The default is fully consistent.
+   *
+   * @generated from field: authzed.api.v1.Consistency consistency = 1;
+   */
+  consistency?: ConsistencyJson;
+
+  /**
+   * write must have only updates, only deletes, or one move.
+   *
+   * @generated from field: pemba.v1.ProposedWrite write = 2;
+   */
+  write?: ProposedWriteJson;
+};
+
+/**
+ * Describes the message pemba.v1.PlanWriteRequest.
+ * Use `create(PlanWriteRequestSchema)` to create a new message.
+ */
+export declare const PlanWriteRequestSchema: GenMessage<PlanWriteRequest, {jsonType: PlanWriteRequestJson}>;
+
+/**
+ * @generated from message pemba.v1.PlanWriteResponse
+ */
+export declare type PlanWriteResponse = Message<"pemba.v1.PlanWriteResponse"> & {
+  /**
+   * @generated from field: pemba.v1.ChangePlan plan = 1;
+   */
+  plan?: ChangePlan;
+};
+
+/**
+ * @generated from message pemba.v1.PlanWriteResponse
+ */
+export declare type PlanWriteResponseJson = {
+  /**
+   * @generated from field: pemba.v1.ChangePlan plan = 1;
+   */
+  plan?: ChangePlanJson;
+};
+
+/**
+ * Describes the message pemba.v1.PlanWriteResponse.
+ * Use `create(PlanWriteResponseSchema)` to create a new message.
+ */
+export declare const PlanWriteResponseSchema: GenMessage<PlanWriteResponse, {jsonType: PlanWriteResponseJson}>;
 
 /**
  * @generated from message pemba.v1.CompareAccessRequest
@@ -1777,6 +1848,17 @@ export declare const AccessService: GenService<{
     methodKind: "server_streaming";
     input: typeof CompareAccessRequestSchema;
     output: typeof CompareAccessResponseSchema;
+  },
+  /**
+   * PlanWrite counts what a proposed write would change, or fails with the error that the write
+   * would return. It compares no access. It applies only to the main schema.
+   *
+   * @generated from rpc pemba.v1.AccessService.PlanWrite
+   */
+  planWrite: {
+    methodKind: "unary";
+    input: typeof PlanWriteRequestSchema;
+    output: typeof PlanWriteResponseSchema;
   },
 }>;
 

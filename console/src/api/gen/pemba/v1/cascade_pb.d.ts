@@ -7,6 +7,7 @@
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
 import type { ObjectReference, ObjectReferenceJson, Relationship, RelationshipJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
+import type { ChangePlan, ChangePlanJson } from "./change_plan_pb";
 
 /**
  * Describes the file pemba/v1/cascade.proto.
@@ -72,6 +73,14 @@ export declare type DeleteCascadeRequest = Message<"pemba.v1.DeleteCascadeReques
    * @generated from field: bool dry_run = 2;
    */
   dryRun: boolean;
+
+  /**
+   * expected_digest confirms the plan of a dry run. Relationships that are written after the first
+   * transaction are then not deleted: the call fails with PLAN_CHANGED instead.
+   *
+   * @generated from field: string expected_digest = 3;
+   */
+  expectedDigest: string;
 };
 
 /**
@@ -89,6 +98,14 @@ export declare type DeleteCascadeRequestJson = {
    * @generated from field: bool dry_run = 2;
    */
   dryRun?: boolean;
+
+  /**
+   * expected_digest confirms the plan of a dry run. Relationships that are written after the first
+   * transaction are then not deleted: the call fails with PLAN_CHANGED instead.
+   *
+   * @generated from field: string expected_digest = 3;
+   */
+  expectedDigest?: string;
 };
 
 /**
@@ -238,6 +255,26 @@ export declare type CascadePlan = Message<"pemba.v1.CascadePlan"> & {
    * @generated from field: repeated uint64 earlier_revisions = 7;
    */
   earlierRevisions: bigint[];
+
+  /**
+   * @generated from field: pemba.v1.ChangePlan change = 8;
+   */
+  change?: ChangePlan;
+
+  /**
+   * severed are the relations in which surviving objects lose a link to a deleted one.
+   *
+   * @generated from field: repeated pemba.v1.SeveredLinks severed = 9;
+   */
+  severed: SeveredLinks[];
+
+  /**
+   * unlinked counts the objects that only a journal older than the history still lists. They may
+   * have left the object since, so deleting them requires expected_digest.
+   *
+   * @generated from field: uint64 unlinked = 10;
+   */
+  unlinked: bigint;
 };
 
 /**
@@ -293,6 +330,26 @@ export declare type CascadePlanJson = {
    * @generated from field: repeated uint64 earlier_revisions = 7;
    */
   earlierRevisions?: string[];
+
+  /**
+   * @generated from field: pemba.v1.ChangePlan change = 8;
+   */
+  change?: ChangePlanJson;
+
+  /**
+   * severed are the relations in which surviving objects lose a link to a deleted one.
+   *
+   * @generated from field: repeated pemba.v1.SeveredLinks severed = 9;
+   */
+  severed?: SeveredLinksJson[];
+
+  /**
+   * unlinked counts the objects that only a journal older than the history still lists. They may
+   * have left the object since, so deleting them requires expected_digest.
+   *
+   * @generated from field: uint64 unlinked = 10;
+   */
+  unlinked?: string;
 };
 
 /**
@@ -300,4 +357,62 @@ export declare type CascadePlanJson = {
  * Use `create(CascadePlanSchema)` to create a new message.
  */
 export declare const CascadePlanSchema: GenMessage<CascadePlan, {jsonType: CascadePlanJson}>;
+
+/**
+ * SeveredLinks are the deleted relationships of one relation whose resources survive a cascade.
+ *
+ * @generated from message pemba.v1.SeveredLinks
+ */
+export declare type SeveredLinks = Message<"pemba.v1.SeveredLinks"> & {
+  /**
+   * as TYPE#RELATION
+   *
+   * @generated from field: string relation = 1;
+   */
+  relation: string;
+
+  /**
+   * @generated from field: uint64 relationships = 2;
+   */
+  relationships: bigint;
+
+  /**
+   * the first ten
+   *
+   * @generated from field: repeated authzed.api.v1.Relationship examples = 3;
+   */
+  examples: Relationship[];
+};
+
+/**
+ * SeveredLinks are the deleted relationships of one relation whose resources survive a cascade.
+ *
+ * @generated from message pemba.v1.SeveredLinks
+ */
+export declare type SeveredLinksJson = {
+  /**
+   * as TYPE#RELATION
+   *
+   * @generated from field: string relation = 1;
+   */
+  relation?: string;
+
+  /**
+   * @generated from field: uint64 relationships = 2;
+   */
+  relationships?: string;
+
+  /**
+   * the first ten
+   *
+   * @generated from field: repeated authzed.api.v1.Relationship examples = 3;
+   */
+  examples?: RelationshipJson[];
+};
+
+/**
+ * Describes the message pemba.v1.SeveredLinks.
+ * Use `create(SeveredLinksSchema)` to create a new message.
+ */
+export declare const SeveredLinksSchema: GenMessage<SeveredLinks, {jsonType: SeveredLinksJson}>;
 

@@ -9,6 +9,7 @@ import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { StructJson, Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 import type { RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
 import type { ObjectReference, ObjectReferenceJson, Relationship, RelationshipJson, RelationshipUpdate, RelationshipUpdateJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
+import type { ChangePlan, ChangePlanJson } from "./change_plan_pb";
 
 /**
  * Describes the file pemba/v1/change_service.proto.
@@ -518,6 +519,22 @@ export declare type UndoSelection = Message<"pemba.v1.UndoSelection"> & {
    * @generated from field: repeated string excluded_subjects = 5;
    */
   excludedSubjects: string[];
+
+  /**
+   * whole also selects the other transactions of the changes that the revisions belong to,
+   * including those of an interrupted call that was repeated. Servers before 0.7.0 ignore it.
+   *
+   * @generated from field: bool whole = 6;
+   */
+  whole: boolean;
+
+  /**
+   * ineffective also selects the revisions in the ranges that changed nothing, such as repetitions
+   * of the mistake. Otherwise they are decisions to keep, unless they are specified by themselves.
+   *
+   * @generated from field: bool ineffective = 7;
+   */
+  ineffective: boolean;
 };
 
 /**
@@ -564,6 +581,22 @@ export declare type UndoSelectionJson = {
    * @generated from field: repeated string excluded_subjects = 5;
    */
   excludedSubjects?: string[];
+
+  /**
+   * whole also selects the other transactions of the changes that the revisions belong to,
+   * including those of an interrupted call that was repeated. Servers before 0.7.0 ignore it.
+   *
+   * @generated from field: bool whole = 6;
+   */
+  whole?: boolean;
+
+  /**
+   * ineffective also selects the revisions in the ranges that changed nothing, such as repetitions
+   * of the mistake. Otherwise they are decisions to keep, unless they are specified by themselves.
+   *
+   * @generated from field: bool ineffective = 7;
+   */
+  ineffective?: boolean;
 };
 
 /**
@@ -700,6 +733,19 @@ export declare type PlanUndoResponse = Message<"pemba.v1.PlanUndoResponse"> & {
    * @generated from field: repeated string unaffected_subjects = 7;
    */
   unaffectedSubjects: string[];
+
+  /**
+   * @generated from field: pemba.v1.ChangePlan plan = 8;
+   */
+  plan?: ChangePlan;
+
+  /**
+   * other_revisions counts the revisions that belong to the selected changes, and that only
+   * UndoSelection.whole would select.
+   *
+   * @generated from field: uint64 other_revisions = 9;
+   */
+  otherRevisions: bigint;
 };
 
 /**
@@ -750,6 +796,19 @@ export declare type PlanUndoResponseJson = {
    * @generated from field: repeated string unaffected_subjects = 7;
    */
   unaffectedSubjects?: string[];
+
+  /**
+   * @generated from field: pemba.v1.ChangePlan plan = 8;
+   */
+  plan?: ChangePlanJson;
+
+  /**
+   * other_revisions counts the revisions that belong to the selected changes, and that only
+   * UndoSelection.whole would select.
+   *
+   * @generated from field: uint64 other_revisions = 9;
+   */
+  otherRevisions?: string;
 };
 
 /**
@@ -773,6 +832,14 @@ export declare type UndoRequest = Message<"pemba.v1.UndoRequest"> & {
    * @generated from field: string store_id = 2;
    */
   storeId: string;
+
+  /**
+   * expected_digest confirms the plan of PlanUndo. Writes that arrive after the first transaction
+   * can still cause conflicts.
+   *
+   * @generated from field: string expected_digest = 3;
+   */
+  expectedDigest: string;
 };
 
 /**
@@ -790,6 +857,14 @@ export declare type UndoRequestJson = {
    * @generated from field: string store_id = 2;
    */
   storeId?: string;
+
+  /**
+   * expected_digest confirms the plan of PlanUndo. Writes that arrive after the first transaction
+   * can still cause conflicts.
+   *
+   * @generated from field: string expected_digest = 3;
+   */
+  expectedDigest?: string;
 };
 
 /**
@@ -955,7 +1030,7 @@ export declare type UndoSummary = Message<"pemba.v1.UndoSummary"> & {
   expired: bigint;
 
   /**
-   * skipped, because another revision has changed them since
+   * skipped, because an unselected revision has decided them
    *
    * @generated from field: uint64 conflicted = 7;
    */
@@ -987,6 +1062,14 @@ export declare type UndoSummary = Message<"pemba.v1.UndoSummary"> & {
    * @generated from field: uint64 possible_leaver_count = 11;
    */
   possibleLeaverCount: bigint;
+
+  /**
+   * unsafe is set if the selection is an unsafe part. Every update that could grant access is then
+   * skipped, and counted as conflicted.
+   *
+   * @generated from field: pemba.v1.UnsafeUndo unsafe = 12;
+   */
+  unsafe?: UnsafeUndo;
 };
 
 /**
@@ -1036,7 +1119,7 @@ export declare type UndoSummaryJson = {
   expired?: string;
 
   /**
-   * skipped, because another revision has changed them since
+   * skipped, because an unselected revision has decided them
    *
    * @generated from field: uint64 conflicted = 7;
    */
@@ -1068,6 +1151,14 @@ export declare type UndoSummaryJson = {
    * @generated from field: uint64 possible_leaver_count = 11;
    */
   possibleLeaverCount?: string;
+
+  /**
+   * unsafe is set if the selection is an unsafe part. Every update that could grant access is then
+   * skipped, and counted as conflicted.
+   *
+   * @generated from field: pemba.v1.UnsafeUndo unsafe = 12;
+   */
+  unsafe?: UnsafeUndoJson;
 };
 
 /**
@@ -1075,6 +1166,78 @@ export declare type UndoSummaryJson = {
  * Use `create(UndoSummarySchema)` to create a new message.
  */
 export declare const UndoSummarySchema: GenMessage<UndoSummary, {jsonType: UndoSummaryJson}>;
+
+/**
+ * UnsafeUndo is a check that a part would allow, although neither the present state nor the undo
+ * of the whole changes does.
+ *
+ * @generated from message pemba.v1.UnsafeUndo
+ */
+export declare type UnsafeUndo = Message<"pemba.v1.UnsafeUndo"> & {
+  /**
+   * These are omitted if they lie outside the scope of the key.
+   *
+   * @generated from field: authzed.api.v1.ObjectReference resource = 1;
+   */
+  resource?: ObjectReference;
+
+  /**
+   * @generated from field: string permission = 2;
+   */
+  permission: string;
+
+  /**
+   * @generated from field: authzed.api.v1.ObjectReference subject = 3;
+   */
+  subject?: ObjectReference;
+
+  /**
+   * safe_selection undoes the whole changes. It is omitted if the selection already does, and only
+   * a skipped relationship makes it unsafe.
+   *
+   * @generated from field: pemba.v1.UndoSelection safe_selection = 4;
+   */
+  safeSelection?: UndoSelection;
+};
+
+/**
+ * UnsafeUndo is a check that a part would allow, although neither the present state nor the undo
+ * of the whole changes does.
+ *
+ * @generated from message pemba.v1.UnsafeUndo
+ */
+export declare type UnsafeUndoJson = {
+  /**
+   * These are omitted if they lie outside the scope of the key.
+   *
+   * @generated from field: authzed.api.v1.ObjectReference resource = 1;
+   */
+  resource?: ObjectReferenceJson;
+
+  /**
+   * @generated from field: string permission = 2;
+   */
+  permission?: string;
+
+  /**
+   * @generated from field: authzed.api.v1.ObjectReference subject = 3;
+   */
+  subject?: ObjectReferenceJson;
+
+  /**
+   * safe_selection undoes the whole changes. It is omitted if the selection already does, and only
+   * a skipped relationship makes it unsafe.
+   *
+   * @generated from field: pemba.v1.UndoSelection safe_selection = 4;
+   */
+  safeSelection?: UndoSelectionJson;
+};
+
+/**
+ * Describes the message pemba.v1.UnsafeUndo.
+ * Use `create(UnsafeUndoSchema)` to create a new message.
+ */
+export declare const UnsafeUndoSchema: GenMessage<UnsafeUndo, {jsonType: UnsafeUndoJson}>;
 
 /**
  * PossibleLeaver is a subject to which the undo grants access, and that has lost another
@@ -1171,7 +1334,7 @@ export declare type PossibleLeaverJson = {
 export declare const PossibleLeaverSchema: GenMessage<PossibleLeaver, {jsonType: PossibleLeaverJson}>;
 
 /**
- * UndoConflict is a relationship, and the last unselected revision that changed it. It has no
+ * UndoConflict is a relationship, and the last unselected revision that covered it. It has no
  * revision if it is skipped because of excluded_subjects, without which it could grant too much.
  *
  * @generated from message pemba.v1.UndoConflict
@@ -1198,10 +1361,26 @@ export declare type UndoConflict = Message<"pemba.v1.UndoConflict"> & {
    * @generated from field: google.protobuf.Timestamp time = 4;
    */
   time?: Timestamp;
+
+  /**
+   * unsafe is set if it is skipped only because of UndoSummary.unsafe. The revision is then the
+   * first selected one.
+   *
+   * @generated from field: bool unsafe = 5;
+   */
+  unsafe: boolean;
+
+  /**
+   * ineffective is set if the revision lies in a selected range, but changed nothing that is
+   * selected; see UndoSelection.ineffective.
+   *
+   * @generated from field: bool ineffective = 6;
+   */
+  ineffective: boolean;
 };
 
 /**
- * UndoConflict is a relationship, and the last unselected revision that changed it. It has no
+ * UndoConflict is a relationship, and the last unselected revision that covered it. It has no
  * revision if it is skipped because of excluded_subjects, without which it could grant too much.
  *
  * @generated from message pemba.v1.UndoConflict
@@ -1228,6 +1407,22 @@ export declare type UndoConflictJson = {
    * @generated from field: google.protobuf.Timestamp time = 4;
    */
   time?: TimestampJson;
+
+  /**
+   * unsafe is set if it is skipped only because of UndoSummary.unsafe. The revision is then the
+   * first selected one.
+   *
+   * @generated from field: bool unsafe = 5;
+   */
+  unsafe?: boolean;
+
+  /**
+   * ineffective is set if the revision lies in a selected range, but changed nothing that is
+   * selected; see UndoSelection.ineffective.
+   *
+   * @generated from field: bool ineffective = 6;
+   */
+  ineffective?: boolean;
 };
 
 /**
@@ -1265,9 +1460,10 @@ export declare const ChangeService: GenService<{
     output: typeof PlanUndoResponseSchema;
   },
   /**
-   * Undo returns each relationship to its state before the first selected revision that
-   * changed it, unless another revision has changed it since. It writes transactions of up to
-   * 1,000 updates and sends a response after each. An interrupted call can be repeated.
+   * Undo writes the state that would exist if the selected revisions had never been written. It
+   * never allows what neither the present state nor the undo of their whole changes allows. It
+   * writes transactions of up to 1,000 updates and sends a response after each. An interrupted
+   * call can be repeated.
    * It cannot know of a revocation that was refused or never sent; see possible_leavers.
    *
    * @generated from rpc pemba.v1.ChangeService.Undo

@@ -161,6 +161,14 @@ export declare type MoveRelationshipsRequest = Message<"pemba.v1.MoveRelationshi
    * @generated from field: bool finish = 7;
    */
   finish: boolean;
+
+  /**
+   * expected_digest confirms the plan of AccessService.PlanWrite for all that remains to be moved,
+   * so it belongs only in the first call.
+   *
+   * @generated from field: string expected_digest = 8;
+   */
+  expectedDigest: string;
 };
 
 /**
@@ -209,6 +217,14 @@ export declare type MoveRelationshipsRequestJson = {
    * @generated from field: bool finish = 7;
    */
   finish?: boolean;
+
+  /**
+   * expected_digest confirms the plan of AccessService.PlanWrite for all that remains to be moved,
+   * so it belongs only in the first call.
+   *
+   * @generated from field: string expected_digest = 8;
+   */
+  expectedDigest?: string;
 };
 
 /**

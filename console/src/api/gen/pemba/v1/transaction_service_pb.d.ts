@@ -7,8 +7,9 @@
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { JsonObject, Message } from "@bufbuild/protobuf";
-import type { ObjectReference, ObjectReferenceJson, Relationship, RelationshipJson, RelationshipUpdate, RelationshipUpdate_Operation, RelationshipUpdate_OperationJson, RelationshipUpdateJson, SubjectReference, SubjectReferenceJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
 import type { DeleteRelationshipsRequest, DeleteRelationshipsRequestJson, Precondition, PreconditionJson, RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
+import type { ObjectReference, ObjectReferenceJson, Relationship, RelationshipJson, RelationshipUpdate, RelationshipUpdate_Operation, RelationshipUpdate_OperationJson, RelationshipUpdateJson, SubjectReference, SubjectReferenceJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
+import type { ChangePlan, ChangePlanJson } from "./change_plan_pb";
 import type { StructJson, Value, ValueJson } from "@bufbuild/protobuf/wkt";
 import type { DeleteCascadeRequestSchema, DeleteCascadeResponseSchema } from "./cascade_pb";
 
@@ -16,6 +17,46 @@ import type { DeleteCascadeRequestSchema, DeleteCascadeResponseSchema } from "./
  * Describes the file pemba/v1/transaction_service.proto.
  */
 export declare const file_pemba_v1_transaction_service: GenFile;
+
+/**
+ * @generated from message pemba.v1.DeleteMatchingRequest
+ */
+export declare type DeleteMatchingRequest = Message<"pemba.v1.DeleteMatchingRequest"> & {
+  /**
+   * The fields are those of WriteBulkOptions.
+   *
+   * @generated from field: authzed.api.v1.DeleteRelationshipsRequest delete = 1;
+   */
+  delete?: DeleteRelationshipsRequest;
+
+  /**
+   * @generated from field: string expected_digest = 2;
+   */
+  expectedDigest: string;
+};
+
+/**
+ * @generated from message pemba.v1.DeleteMatchingRequest
+ */
+export declare type DeleteMatchingRequestJson = {
+  /**
+   * The fields are those of WriteBulkOptions.
+   *
+   * @generated from field: authzed.api.v1.DeleteRelationshipsRequest delete = 1;
+   */
+  delete?: DeleteRelationshipsRequestJson;
+
+  /**
+   * @generated from field: string expected_digest = 2;
+   */
+  expectedDigest?: string;
+};
+
+/**
+ * Describes the message pemba.v1.DeleteMatchingRequest.
+ * Use `create(DeleteMatchingRequestSchema)` to create a new message.
+ */
+export declare const DeleteMatchingRequestSchema: GenMessage<DeleteMatchingRequest, {jsonType: DeleteMatchingRequestJson}>;
 
 /**
  * @generated from message pemba.v1.ImportUpdatesRequest
@@ -231,11 +272,19 @@ export declare type WriteBulkOptions = Message<"pemba.v1.WriteBulkOptions"> & {
   progress?: DocumentUpdate;
 
   /**
-   * delete replaces the updates and all other options. It must have no limit.
+   * delete replaces the updates and the options above. It must have no limit.
    *
    * @generated from field: authzed.api.v1.DeleteRelationshipsRequest delete = 5;
    */
   delete?: DeleteRelationshipsRequest;
+
+  /**
+   * expected_digest confirms the plan that AccessService.PlanWrite has returned for delete. Matches
+   * that are written after the first transaction then remain.
+   *
+   * @generated from field: string expected_digest = 6;
+   */
+  expectedDigest: string;
 };
 
 /**
@@ -272,11 +321,19 @@ export declare type WriteBulkOptionsJson = {
   progress?: DocumentUpdateJson;
 
   /**
-   * delete replaces the updates and all other options. It must have no limit.
+   * delete replaces the updates and the options above. It must have no limit.
    *
    * @generated from field: authzed.api.v1.DeleteRelationshipsRequest delete = 5;
    */
   delete?: DeleteRelationshipsRequestJson;
+
+  /**
+   * expected_digest confirms the plan that AccessService.PlanWrite has returned for delete. Matches
+   * that are written after the first transaction then remain.
+   *
+   * @generated from field: string expected_digest = 6;
+   */
+  expectedDigest?: string;
 };
 
 /**
@@ -345,6 +402,13 @@ export declare type WriteBulkResponse = Message<"pemba.v1.WriteBulkResponse"> & 
    * @generated from field: optional uint64 deleted = 8;
    */
   deleted?: bigint;
+
+  /**
+   * linked is as in ChangePlan.
+   *
+   * @generated from field: bool linked = 9;
+   */
+  linked: boolean;
 };
 
 /**
@@ -407,6 +471,13 @@ export declare type WriteBulkResponseJson = {
    * @generated from field: optional uint64 deleted = 8;
    */
   deleted?: string;
+
+  /**
+   * linked is as in ChangePlan.
+   *
+   * @generated from field: bool linked = 9;
+   */
+  linked?: boolean;
 };
 
 /**
@@ -656,6 +727,13 @@ export declare type ReplaceResponse = Message<"pemba.v1.ReplaceResponse"> & {
    * @generated from field: repeated authzed.api.v1.RelationshipUpdate updates = 11;
    */
   updates: RelationshipUpdate[];
+
+  /**
+   * plan is that of the latest comparison, in the first response after it and in the last.
+   *
+   * @generated from field: pemba.v1.ChangePlan plan = 12;
+   */
+  plan?: ChangePlan;
 };
 
 /**
@@ -733,6 +811,13 @@ export declare type ReplaceResponseJson = {
    * @generated from field: repeated authzed.api.v1.RelationshipUpdate updates = 11;
    */
   updates?: RelationshipUpdateJson[];
+
+  /**
+   * plan is that of the latest comparison, in the first response after it and in the last.
+   *
+   * @generated from field: pemba.v1.ChangePlan plan = 12;
+   */
+  plan?: ChangePlanJson;
 };
 
 /**
@@ -1422,6 +1507,13 @@ export declare type DeleteObjectRequest = Message<"pemba.v1.DeleteObjectRequest"
    * @generated from field: string idempotency_key = 2;
    */
   idempotencyKey: string;
+
+  /**
+   * expected_digest confirms the plan that AccessService.PlanWrite has returned for the object.
+   *
+   * @generated from field: string expected_digest = 3;
+   */
+  expectedDigest: string;
 };
 
 /**
@@ -1441,6 +1533,13 @@ export declare type DeleteObjectRequestJson = {
    * @generated from field: string idempotency_key = 2;
    */
   idempotencyKey?: string;
+
+  /**
+   * expected_digest confirms the plan that AccessService.PlanWrite has returned for the object.
+   *
+   * @generated from field: string expected_digest = 3;
+   */
+  expectedDigest?: string;
 };
 
 /**
@@ -1652,6 +1751,16 @@ export declare const TransactionService: GenService<{
     methodKind: "unary";
     input: typeof ImportUpdatesRequestSchema;
     output: typeof ImportUpdatesResponseSchema;
+  },
+  /**
+   * DeleteMatching is the delete of WriteBulk in one request, for browsers.
+   *
+   * @generated from rpc pemba.v1.TransactionService.DeleteMatching
+   */
+  deleteMatching: {
+    methodKind: "unary";
+    input: typeof DeleteMatchingRequestSchema;
+    output: typeof WriteBulkResponseSchema;
   },
 }>;
 
