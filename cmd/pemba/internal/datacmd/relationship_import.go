@@ -5,9 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"iter"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +13,6 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/schema"
-	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/textfile"
 )
 
@@ -191,61 +188,4 @@ func printImported(a *cli.App, done importedJSON) error {
 		Cells: []string{done.Revision, fmt.Sprint(done.Transactions), fmt.Sprint(done.Relationships), fmt.Sprint(done.Unchanged)},
 		Value: done,
 	})
-}
-
-// source gives the relationships of an input, each checked, so that a fault
-// names its line.
-type source struct {
-	in    *bufio.Reader
-	check func(engine.Relationship) error
-	lines int64 // that held a relationship
-}
-
-func (s *source) relationships() iter.Seq2[engine.Relationship, error] {
-	return func(yield func(engine.Relationship, error) bool) {
-		for l, err := range readRecords(s.in) {
-			if err != nil {
-				yield(engine.Relationship{}, err)
-				return
-			}
-			s.lines++
-			if strings.HasPrefix(l.Text, "{") { // which may have been cut out of an array
-				l.Text = strings.TrimSuffix(l.Text, ",")
-			}
-			r, err := backup.ParseLine(l.Text)
-			if err == nil {
-				err = s.check(r)
-			}
-			if err != nil {
-				yield(engine.Relationship{}, cli.Refusedf("%w", l.Fault(err)))
-				return
-			}
-			if !yield(r, nil) {
-				return
-			}
-		}
-	}
-}
-
-// sound gives relationships that are checked already.
-func sound(found []engine.Relationship) iter.Seq2[engine.Relationship, error] {
-	return func(yield func(engine.Relationship, error) bool) {
-		for _, r := range found {
-			if !yield(r, nil) {
-				return
-			}
-		}
-	}
-}
-
-// countedReader moves a bar by what is read.
-type countedReader struct {
-	io.Reader
-	bar *cli.Progress
-}
-
-func (r *countedReader) Read(p []byte) (int, error) {
-	n, err := r.Reader.Read(p)
-	r.bar.Add(int64(n))
-	return n, err
 }

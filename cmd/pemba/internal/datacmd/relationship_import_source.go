@@ -1,0 +1,69 @@
+package datacmd
+
+import (
+	"bufio"
+	"io"
+	"iter"
+	"strings"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/backup"
+)
+
+// source gives the relationships of an input, each checked, so that a fault
+// names its line.
+type source struct {
+	in    *bufio.Reader
+	check func(engine.Relationship) error
+	lines int64 // that held a relationship
+}
+
+func (s *source) relationships() iter.Seq2[engine.Relationship, error] {
+	return func(yield func(engine.Relationship, error) bool) {
+		for l, err := range readRecords(s.in) {
+			if err != nil {
+				yield(engine.Relationship{}, err)
+				return
+			}
+			s.lines++
+			if strings.HasPrefix(l.Text, "{") { // which may have been cut out of an array
+				l.Text = strings.TrimSuffix(l.Text, ",")
+			}
+			r, err := backup.ParseLine(l.Text)
+			if err == nil {
+				err = s.check(r)
+			}
+			if err != nil {
+				yield(engine.Relationship{}, cli.Refusedf("%w", l.Fault(err)))
+				return
+			}
+			if !yield(r, nil) {
+				return
+			}
+		}
+	}
+}
+
+// sound gives relationships that are checked already.
+func sound(found []engine.Relationship) iter.Seq2[engine.Relationship, error] {
+	return func(yield func(engine.Relationship, error) bool) {
+		for _, r := range found {
+			if !yield(r, nil) {
+				return
+			}
+		}
+	}
+}
+
+// countedReader moves a bar by what is read.
+type countedReader struct {
+	io.Reader
+	bar *cli.Progress
+}
+
+func (r *countedReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	r.bar.Add(int64(n))
+	return n, err
+}
