@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/raft"
@@ -18,7 +19,7 @@ import (
 
 // checkFiles reads everything in raftDir that can refuse a start, and returns the last index of the
 // log. It runs under the directory's lock, before the store or the log has changed a file.
-func (r *Replica) checkFiles(at *base) (last uint64, err error) {
+func (r *Replica) checkFiles(at *base, found *standing) (last uint64, err error) {
 	c := &r.config
 	if c.InMemory {
 		return 0, nil
@@ -29,18 +30,17 @@ func (r *Replica) checkFiles(at *base) (last uint64, err error) {
 		}
 	}
 	members := at.meta.Configuration.Clone().Servers
-	latest := at.meta.Configuration.Servers
+	found.members = at.meta.Configuration.Servers
 	visit := func(entry *raft.Log) {
 		if entry.Type == raft.LogConfiguration {
-			latest = raft.DecodeConfiguration(entry.Data).Servers
-			members = append(members, latest...)
+			found.members = raft.DecodeConfiguration(entry.Data).Servers
+			members = append(members, found.members...)
 		}
 	}
-	var epoch uint64
 	checkStable := func(stable raft.StableStore) error {
 		_, voteErr := raftfix.ReadVote(stable)
 		h, err := (&files{stable: stable}).history()
-		epoch = h.epoch
+		found.epoch = h.epoch
 		return cmp.Or(voteErr, err)
 	}
 	last, err = raftlog.Check(c.Dir, at.meta.Index, visit, checkStable)
@@ -50,35 +50,31 @@ func (r *Replica) checkFiles(at *base) (last uint64, err error) {
 	if err != nil && (at.meta.ID != "" || !c.logUnused(err)) {
 		return 0, err
 	}
-	if err := c.checkID(members); err != nil {
+	if found.id, err = c.checkID(members); err != nil {
 		return 0, c.unreadable("the node id", err)
 	}
-	if err := r.checkNotes(); err != nil {
-		return 0, c.unreadable("a file in "+raftDir, err)
-	}
-	if r.serves {
-		return last, c.checkStanding(epoch, latest)
-	}
-	return last, nil
+	return last, c.unreadable("a file in "+raftDir, r.checkNotes())
+}
+
+// standing is what the files say about the node's place in its cluster.
+type standing struct {
+	id      raft.ServerID
+	epoch   uint64
+	members []raft.Server // of the latest configuration
 }
 
 // checkStanding refuses an intact directory whose node must not serve. A single node that is to
 // join others is checked later, because it may first give up its own cluster (shouldReset).
-func (c *Config) checkStanding(epoch uint64, members []raft.Server) error {
-	if len(members) <= 1 && len(c.Join) > 0 {
+func (c *Config) checkStanding(s standing) error {
+	if c.InMemory || len(s.members) <= 1 && len(c.Join) > 0 {
 		return nil
 	}
-	if err := c.checkEpoch(epoch); err != nil {
+	if err := c.checkEpoch(s.epoch); err != nil {
 		return err
 	}
-	voters := 0
-	for _, m := range members {
-		if m.Suffrage == raft.Voter {
-			voters++
-		}
-	}
-	if _, offline := c.Network.(*noNetwork); offline && voters > 1 {
-		return &MemberError{Dir: c.Dir, Members: len(members)}
+	otherVoter := func(m raft.Server) bool { return m.Suffrage == raft.Voter && m.ID != s.id }
+	if _, offline := c.Network.(*noNetwork); offline && slices.ContainsFunc(s.members, otherVoter) {
+		return &MemberError{Dir: c.Dir, Members: len(s.members)}
 	}
 	return nil
 }
@@ -96,7 +92,7 @@ func (r *Replica) checkNotes() error {
 
 // checkID compares the node's id, which has no checksum, with those of the members. A node that
 // joins or was removed is not among them. But ids are random, so one that nearly matches is damaged.
-func (c *Config) checkID(members []raft.Server) error {
+func (c *Config) checkID(members []raft.Server) (raft.ServerID, error) {
 	name := filepath.Join(c.Dir, raftDir, idFile)
 	text, err := os.ReadFile(name)
 	id := strings.TrimSpace(string(text))
@@ -105,22 +101,22 @@ func (c *Config) checkID(members []raft.Server) error {
 	case missing:
 		id = firstID
 	case err != nil:
-		return err
+		return "", err
 	case !validID(id):
-		return fmt.Errorf("%s contains %.80q, which is not a node id", name, text)
+		return "", fmt.Errorf("%s contains %.80q, which is not a node id", name, text)
 	}
 	var fault error
 	for _, m := range members {
 		switch other := string(m.ID); {
 		case other == id:
-			return nil
+			return m.ID, nil
 		case missing:
 			fault = fmt.Errorf("%s is missing", name)
 		case differInOneByte(id, other):
 			fault = fmt.Errorf("%s contains %s, but the cluster's members include %q", name, id, other)
 		}
 	}
-	return fault
+	return raft.ServerID(id), fault
 }
 
 func differInOneByte(a, b string) bool {

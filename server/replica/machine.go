@@ -37,6 +37,7 @@ type machine struct {
 	secret            atomic.Pointer[clusterSecret] // that of the state, for readers; nil if there is none
 	derivedSetsSince  atomic.Uint64                 // that of the state, for readers
 	stableGuardsSince atomic.Uint64                 // likewise
+	currentSettings   atomic.Pointer[settings]      // likewise, because an entry may hold mu until there is disk space
 
 	mu    sync.Mutex    // held while entries are applied
 	index atomic.Uint64 // of the newest entry that was applied
@@ -118,6 +119,7 @@ func (m *machine) publish(s *state) {
 	}
 	m.derivedSetsSince.Store(uint64(s.derivedSetsSince))
 	m.stableGuardsSince.Store(uint64(s.stableGuardsSince))
+	m.currentSettings.Store(new(s.settings))
 }
 
 // fail stops the machine. The caller holds mu.
@@ -184,6 +186,7 @@ func (m *machine) applyCommand(rev store.Revision, c *command, data []byte) (*ap
 		return &applied{}, nil
 	case kindSettings:
 		m.state.settings = c.settings
+		m.publish(m.state)
 		return &applied{}, nil
 	case kindStage:
 		return m.state.stages.add(c, m.state.time), nil
@@ -281,9 +284,10 @@ func (m *machine) writeToStore(rev store.Revision, tx *store.Transaction) (*appl
 
 // settings returns the settings of the cluster.
 func (m *machine) settings() settings {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.state.settings
+	if s := m.currentSettings.Load(); s != nil {
+		return *s
+	}
+	return settings{}
 }
 
 // knowsOutcome reports whether there is a result for a retry key.

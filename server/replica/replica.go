@@ -127,6 +127,7 @@ func Open(ctx context.Context, c Config) (*Replica, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the node: %w", err)
 	}
+	r.store.RecentStats() // so that monitoring has a result to fall back on
 	r.opened.Store(true)
 	return r, nil
 }
@@ -269,10 +270,16 @@ func (r *Replica) openStore(ctx context.Context, m *machine) error {
 		c.CheckWritten = func(written store.Revision) error { return r.config.checkEnd(at, lastEntry, written) }
 		c.RemoveLeftovers = func() error { return removeLeftovers(r.config.snapshotsDir()) }
 	}
+	var refusal error // of a directory whose store is intact
 	s, err := store.OpenAt(c, func() (stored []byte, err error) {
 		at, err = openBase(&r.config)
+		var found standing
 		if err == nil {
-			lastEntry, err = r.checkFiles(at)
+			lastEntry, err = r.checkFiles(at, &found)
+		}
+		if err == nil && r.serves {
+			refusal = r.config.checkStanding(found)
+			err = refusal
 		}
 		if err != nil || at.rest != nil {
 			return nil, err
@@ -291,7 +298,7 @@ func (r *Replica) openStore(ctx context.Context, m *machine) error {
 		err = errors.Join(err, at.close())
 	}
 	if err != nil {
-		return err
+		return cmp.Or(refusal, err)
 	}
 	m.state = at.state
 	m.store = s

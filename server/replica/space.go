@@ -79,6 +79,7 @@ func (r *Replica) guardSpace(s space, known *spaceWatch) {
 		known.exhausted = time.Time{}
 	} else if known.exhausted.IsZero() {
 		known.exhausted = time.Now()
+		log.Warn("the disk is full: this node writes nothing, and writes that were accepted wait for space")
 	}
 	switch {
 	case s.below(toRun) && time.Since(known.exhausted) >= spaceGrace && r.othersHaveRoom():
@@ -95,9 +96,9 @@ func (r *Replica) guardSpace(s space, known *spaceWatch) {
 }
 
 // awaitSpaceToApply lets a committed entry wait for space that another program has taken. A start does not
-// wait, because it has no reads to serve, and its error names the remedy.
+// wait, because it has no reads to serve, and its error names the remedy. Nor does a shutdown.
 func (r *Replica) awaitSpaceToApply() bool {
-	if !r.opened.Load() {
+	if !r.opened.Load() || r.draining.Load() {
 		return false
 	}
 	select {

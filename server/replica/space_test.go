@@ -215,6 +215,9 @@ func TestAdmittedWriteWaitsForSpace(t *testing.T) {
 		case <-time.After(2 * spaceEvery):
 		}
 		answers(t, r)
+		if _, err := r.Cluster(t.Context()); err != nil { // a member also decides by this whether to stop
+			t.Fatal(err)
+		}
 		return ended
 	}
 	ended := writeOnFullDisk("document:a#viewer@user:anne")

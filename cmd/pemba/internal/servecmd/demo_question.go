@@ -81,7 +81,7 @@ May Ana edit the flood model, and why?
 // suggestRevocation prints the commands of the visitor's first write. It must wait until the clock
 // has reached the present, because the write gets the clock's time.
 func (d *demo) suggestRevocation() {
-	_, _ = fmt.Fprint(d.Stdout, `Remove her from the team, and ask again:
+	_, _ = fmt.Fprint(d.Stdout, `Remove Ana from the team, and ask again:
   demo relationship delete team:actuaries member user:ana
   demo check risk_model:flood edit user:ana --explain
 
