@@ -16,6 +16,9 @@ func (r *Replica) KeepsRevocations() bool {
 	return r.version() >= formatExtended || r.raisesAlone(formatExtended)
 }
 
+// KeepsLabels reports whether the cluster has version 10. Below it, a transaction loses its label.
+func (r *Replica) KeepsLabels() bool { return r.version() >= formatLabels }
+
 // MaxAtomic returns the maximum number of updates in a transaction with Bulk.
 func (r *Replica) MaxAtomic() int {
 	if !r.KeepsRevocations() {

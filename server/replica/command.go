@@ -41,6 +41,7 @@ const (
 	formatMatches     = 9 // UnchangedMatches
 
 	formatStableGuards = 10 // memberships in required unions do not rename derived sets
+	formatLabels       = 10 // store.Label
 )
 
 // maxCommand is the largest encoded command, in bytes.
@@ -112,6 +113,8 @@ func stamp(data []byte, now time.Time) {
 // format returns the oldest format that can express the command.
 func (c *command) format() byte {
 	switch {
+	case c.tx.Label.ID != 0:
+		return formatLabels
 	case c.kind == kindExpire:
 		return formatAging
 	case len(c.tx.UnchangedMatches) > 0:
@@ -289,6 +292,9 @@ func decodeCommand(data []byte) (*command, error) {
 	if len(c.tx.UnchangedMatches) > 0 && (format < formatMatches || c.tx.UnnamedSince == 0) {
 		d.Fail("its unchanged matches require format %d and a revision", formatMatches)
 	}
+	if c.tx.Label.ID != 0 && format < formatLabels {
+		d.Fail("its label requires format %d", formatLabels)
+	}
 	early := c.tx // the fields of the options and the extension
 	switch c.kind {
 	case kindFound:
@@ -350,6 +356,7 @@ func decodeCommand(data []byte) (*command, error) {
 	c.tx.UnnamedSince = early.UnnamedSince
 	c.tx.UnchangedMatches = early.UnchangedMatches
 	c.tx.PartOf = early.PartOf
+	c.tx.Label = early.Label
 	if format >= formatLineage && (c.kind == kindFound || c.kind == kindEpoch) && len(d.Rest) > 0 {
 		c.epoch, c.lineage = d.lineage()
 	}
@@ -395,7 +402,7 @@ func (d *decoder) number() int {
 	return int(n)
 }
 
-// digest identifies what a command does, without its time, origin and options. So a retry matches
+// digest identifies what a command does, without its time, origin, options and label. So a retry matches
 // its first attempt even if the cluster version was raised in between.
 func digest(data []byte) (sum [16]byte) {
 	header := commandHeader
@@ -403,6 +410,9 @@ func digest(data []byte) (sum [16]byte) {
 		header += originSize
 	}
 	if data[0] >= formatOptions {
+		if data[header]&optionLabel != 0 {
+			header += labelSize
+		}
 		header++
 	}
 	whole := sha256.Sum256(data[header:])

@@ -1,12 +1,22 @@
 package replica
 
+import (
+	"encoding/binary"
+
+	"github.com/pemba-authz/pemba/server/store"
+)
+
 // From formatOptions on, a byte of options follows the origin of a command.
 const (
 	optionExtension    byte = 1 << iota // the extension of formatExtended follows
 	optionAutomaticKey                  // command.automaticKey
 	optionSecret                        // the secret follows, before the extension
 	optionMatches                       // the filters of UnchangedMatches follow, before the extension
+	optionLabel                         // the label follows, before all others
 )
+
+// labelSize is that of an ID and two booleans.
+const labelSize = 10
 
 func (c *command) options() (options byte) {
 	if c.isExtended() {
@@ -21,19 +31,25 @@ func (c *command) options() (options byte) {
 	if len(c.tx.UnchangedMatches) > 0 {
 		options |= optionMatches
 	}
+	if c.tx.Label.ID != 0 {
+		options |= optionLabel
+	}
 	return options
 }
 
 // needsOptions reports whether the command has an option that an older format cannot express, and
 // that applies to its kind.
 func (c *command) needsOptions() bool {
+	labeled := c.tx.Label.ID != 0
 	switch c.kind {
 	case kindTransaction:
-		return (c.automaticKey || len(c.tx.UnchangedMatches) > 0) && c.secret == secret{}
+		return (labeled || c.automaticKey || len(c.tx.UnchangedMatches) > 0) && c.secret == secret{}
+	case kindImport:
+		return labeled && !c.automaticKey && c.secret == secret{}
 	case kindFound, kindVersion:
-		return !c.automaticKey && c.secret != secret{}
+		return !labeled && !c.automaticKey && c.secret != secret{}
 	case kindExpire: // its format has the byte, but no option applies
-		return !c.automaticKey && c.secret == secret{}
+		return !labeled && !c.automaticKey && c.secret == secret{}
 	}
 	return false
 }
@@ -41,6 +57,11 @@ func (c *command) needsOptions() bool {
 func (e *encoder) options(c *command) {
 	options := c.options()
 	e.Byte(options)
+	if options&optionLabel != 0 {
+		e.Buf = binary.BigEndian.AppendUint64(e.Buf, c.tx.Label.ID)
+		e.Bool(c.tx.Label.First)
+		e.Bool(c.tx.Label.More)
+	}
 	if options&optionSecret != 0 {
 		e.Buf = append(e.Buf, c.secret[:]...)
 	}
@@ -55,6 +76,12 @@ func (e *encoder) options(c *command) {
 func (d *decoder) options(c *command) byte {
 	options := d.Byte()
 	c.automaticKey = options&optionAutomaticKey != 0
+	if options&optionLabel != 0 {
+		c.tx.Label = store.Label{ID: d.Uint64(), First: d.Bool(), More: d.Bool()}
+		if c.tx.Label.ID == 0 {
+			d.Fail("its label has no id")
+		}
+	}
 	if options&optionSecret != 0 {
 		copy(c.secret[:], d.Take(uint64(len(c.secret))))
 	}
@@ -64,7 +91,7 @@ func (d *decoder) options(c *command) byte {
 			d.Fail("its options %#x are invalid without filters", options)
 		}
 	}
-	if options >= optionMatches<<1 || options&optionSecret != 0 && c.secret == (secret{}) {
+	if options >= optionLabel<<1 || options&optionSecret != 0 && c.secret == (secret{}) {
 		d.Fail("its options %#x are invalid", options)
 	}
 	return options

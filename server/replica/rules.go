@@ -13,6 +13,9 @@ import (
 // that only newer rules allow has to wait until the version of the cluster shows
 // that all members know them.
 func (r *Replica) checkRules(ctx context.Context, c *command) error {
+	if !r.KeepsLabels() {
+		c.tx.Label = store.Label{}
+	}
 	if len(c.tx.PartOf) > 0 && !r.KeepsRevocations() {
 		c.tx.PartOf = nil // older versions record no requests
 	}

@@ -25,6 +25,7 @@ type Record struct {
 	Tuples    []Change // the same for the relationships of namespaces
 	Documents []DocumentChange
 	Requests  Requests
+	Label     Label
 }
 
 // Change is one relationship that a revision changed.
@@ -66,12 +67,16 @@ func encodeRecord(r *Record, changes []*change) ([]byte, error) {
 	for _, c := range changes {
 		size += 8 + len(c.key) + len(c.before) + len(c.after)
 	}
-	buf := append(make([]byte, 0, size), recordFormat, flags(r.Schema, r.Expiry, r.Requests.Recorded, r.Requests.onlyWrites(changes)))
+	set := flags(r.Schema, r.Expiry, r.Requests.Recorded, r.Requests.onlyWrites(changes), r.Label.ID != 0, r.Label.First, r.Label.More)
+	buf := append(make([]byte, 0, size), recordFormat, set)
 	buf = binary.AppendUvarint(buf, uint64(r.Previous))
 	buf = binary.AppendVarint(buf, r.Time.UnixMilli())
 	buf = binary.AppendUvarint(buf, uint64(r.Floor))
 	buf = binary.BigEndian.AppendUint64(buf, r.Hash[0])
 	buf = binary.BigEndian.AppendUint64(buf, r.Hash[1])
+	if r.Label.ID != 0 {
+		buf = binary.BigEndian.AppendUint64(buf, r.Label.ID)
+	}
 	buf = appendBytes(appendString(buf, r.Actor), metadata)
 	buf = binary.AppendUvarint(buf, uint64(len(changes)))
 	for _, c := range changes {

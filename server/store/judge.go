@@ -64,7 +64,7 @@ func (s *Store) newJudge(rev Revision, tx *Transaction) *judge {
 		byKey: map[string]*change{}, applying: true,
 		record: Record{
 			Revision: rev, Previous: s.state.head, Time: fromMillis(ms), Floor: max(tx.Floor, s.state.floor),
-			Hash: s.state.hash, Actor: tx.Actor, Metadata: tx.Metadata, Expiry: len(tx.Expired) > 0,
+			Hash: s.state.hash, Actor: tx.Actor, Metadata: tx.Metadata, Label: tx.Label, Expiry: len(tx.Expired) > 0,
 		},
 	}
 	j.outcome.Revision, j.outcome.Time = rev, j.record.Time

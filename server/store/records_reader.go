@@ -25,13 +25,15 @@ type RecordReader struct {
 	Schema      bool // the schema was replaced
 	Expiry      bool // the changes only remove expired relationships
 	HasRequests bool // see Requests.Recorded
-	Len         int  // the number of changed relationships and tuples
+	Label       Label
+	Len         int // the number of changed relationships and tuples
 
 	view      view
 	snapshot  *Snapshot // nil for the store's own reads
 	pause     func() error
 	first     []byte // chunk
 	metadata  []byte
+	labelAt   int // the offset of the label's ID, if there is one
 	changesAt int // offset
 	tailAt    int // the offset after the changes; 0 if it is not known yet
 	err       error
@@ -184,6 +186,10 @@ func (r *RecordReader) readHead() error {
 		r.Time = fromMillis(c.Varint())
 		r.Floor = Revision(c.Uvarint())
 		r.Hash = c.hash()
+		if f&labeled != 0 {
+			r.labelAt = c.offset()
+			r.Label = Label{ID: c.Uint64(), First: f&labelFirst != 0, More: f&labelMore != 0}
+		}
 		r.Actor = c.String()
 		r.metadata = c.Bytes()
 	})
@@ -287,7 +293,7 @@ func (r *RecordReader) encoded(selector Selector) iter.Seq[encodedChange] {
 // tail returns a cursor after the changes.
 func (r *RecordReader) tail() *recordCursor {
 	if r.tailAt == 0 {
-		r.Has(Selector{[]keyPattern{{prefix: endOfIndex, end: endOfIndex}}}) // skips every change
+		r.Has(Selector{patterns: []keyPattern{{prefix: endOfIndex, end: endOfIndex}}}) // skips every change
 	}
 	return r.cursor(r.tailAt)
 }
@@ -361,7 +367,7 @@ func (c *recordCursor) unchanged(yield func([]byte) bool) {
 func (r *RecordReader) decode(s Selector) (*Record, error) {
 	out := &Record{
 		Revision: r.Revision, Previous: r.Previous, Time: r.Time, Floor: r.Floor, Hash: r.Hash,
-		Actor: r.Actor, Metadata: r.Metadata(), Schema: r.Schema, Expiry: r.Expiry,
+		Actor: r.Actor, Metadata: r.Metadata(), Schema: r.Schema, Expiry: r.Expiry, Label: r.Label,
 	}
 	for c := range r.Changes(s) {
 		if inNamespace(c.Relationship.Resource.Type) {

@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/pemba-authz/pemba/internal/graph"
@@ -11,6 +12,7 @@ import (
 // Selector selects the changes of a record by their encoded keys. The zero value selects none.
 type Selector struct {
 	patterns []keyPattern // sorted by prefix
+	ordered  bool         // their ends are sorted too
 }
 
 type keyPattern struct {
@@ -42,13 +44,19 @@ func Select(filters ...Filter) (s Selector) {
 		s.patterns = append(s.patterns, p)
 	}
 	slices.SortFunc(s.patterns, func(a, b keyPattern) int { return bytes.Compare(a.prefix, b.prefix) })
+	s.ordered = slices.IsSortedFunc(s.patterns, func(a, b keyPattern) int { return bytes.Compare(a.end, b.end) })
 	return s
 }
 
 // advance drops the leading patterns that end at or before a key, and reports whether it did.
 func (s *Selector) advance(key []byte) (dropped bool) {
 	for len(s.patterns) > 0 && bytes.Compare(key, s.patterns[0].end) >= 0 {
-		s.patterns, dropped = s.patterns[1:], true
+		ended := 1
+		if s.ordered { // otherwise many patterns would make each small record expensive
+			ended = sort.Search(len(s.patterns), func(i int) bool { return bytes.Compare(key, s.patterns[i].end) < 0 })
+		}
+		s.patterns = s.patterns[ended:]
+		dropped = true
 	}
 	return dropped
 }

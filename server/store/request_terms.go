@@ -64,6 +64,7 @@ func (t *recordTerms) addDeletions(deletions []Deletion, unrecorded bool) {
 // terms must agree with RecordReader.terms.
 func (j *judge) terms() (terms recordTerms) {
 	requests := &j.record.Requests
+	terms.addLabel(j.record.Label)
 	for _, c := range j.changes {
 		if !c.has && !j.record.Expiry {
 			terms.addDeleted(c.key)
@@ -79,8 +80,9 @@ func (j *judge) terms() (terms recordTerms) {
 }
 
 func (r *RecordReader) terms() (terms recordTerms) {
+	terms.addLabel(r.Label)
 	if r.onlyWrites {
-		return nil
+		return terms
 	}
 	for c := range r.encoded(allChanges) {
 		if c.op == Delete && !r.Expiry {

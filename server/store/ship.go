@@ -18,7 +18,7 @@ import (
 //
 // and a delta is what one revision wrote:
 //
-//	revision, record without requests, [schema], the value of each document that it wrote, counters
+//	revision, record without label and requests, [schema], the value of each document that it wrote, counters
 //
 // Numbers are uvarints, and all other fields have a length. counters is empty if the
 // registrations are those of the delta before it.
@@ -245,11 +245,18 @@ func (w *deltaWriter) bytes(p []byte) {
 	w.write(p)
 }
 
-// record copies the first size bytes of a record.
+// record copies the first size bytes of a record, except for the ID of its label.
 func (w *deltaWriter) record(r *RecordReader, size int) {
 	w.uvarint(uint64(r.Revision))
-	w.uvarint(uint64(size))
-	for c := r.cursor(0); c.offset() < size && w.err == nil; {
+	c := r.cursor(0)
+	if r.Label.ID == 0 {
+		w.uvarint(uint64(size))
+	} else {
+		w.uvarint(uint64(size - labelBytes))
+		w.write(r.first[:r.labelAt])
+		c = r.cursor(r.labelAt + labelBytes)
+	}
+	for c.offset() < size && w.err == nil {
 		if !c.more() {
 			r.malformed()
 			return

@@ -297,6 +297,9 @@ type Transaction struct {
 	// With UnchangedMatches, they are the filters of a replacement, which keeps some matches.
 	PartOf []Deletion
 
+	// Label is kept in the record of the revision. It is not part of what an idempotency key identifies.
+	Label Label
+
 	// Bulk marks a part of a large change. Its updates or tuples may exceed one command of the log.
 	Bulk bool
 
