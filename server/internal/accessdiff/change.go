@@ -27,6 +27,9 @@ type class struct {
 	subjects set
 }
 
+// SubjectType returns the type of the subjects.
+func (c *Change) SubjectType() string { return c.subjects.Type }
+
 // Usersets reports whether the subjects are usersets.
 func (c *Change) Usersets() bool { return c.subjects.Relation != "" }
 

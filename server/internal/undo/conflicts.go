@@ -1,56 +1,57 @@
 package undo
 
 import (
-	"cmp"
 	"context"
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/effect"
-	"github.com/pemba-authz/pemba/internal/spool"
 )
-
-// trackUnchanged treats the ineffective updates of a revision as conflicts.
-func (p *Plan) trackUnchanged(r *Record, by cause) {
-	// Naming a relationship does not repeat a delete by filter, so it is a separate decision.
-	repeats := p.namingActors[r.Actor] || p.actors[r.Actor] && len(r.Deletions()) > 0
-	if p.selection.selectsRequests(r, repeats) {
-		return
-	}
-	for key := range r.Unchanged(p.tracked) {
-		p.keepState(r, by, append(p.config.Moves.Aliases(key), key)...)
-	}
-}
-
-// keepState records that a revision named relationships without changing them.
-func (p *Plan) keepState(r *Record, by cause, keys ...engine.Relationship) {
-	for _, key := range keys {
-		if e := p.findAt(key, r.Revision); e != nil && (e.have.stored || !p.isUndo(r)) {
-			p.request(e, e.have, by)
-			p.save(e)
-		}
-	}
-}
 
 // isUndo reports whether a revision was written by any run of this undo.
 func (p *Plan) isUndo(r *Record) bool { return r.Metadata[metadataKey] == p.revisions }
 
-// request records that an unselected revision asked for a state. The caller saves e.
-func (p *Plan) request(e *entry, to state, by cause) {
-	if !to.equal(e.want) && !e.moved {
-		p.unsettled = p.unsettled || !e.other.exists() || !to.equal(e.have)
-		e.other = later(e.other, by)
+// ignoresRequests reports whether the requests without effect of a revision belong to the mistake.
+// A revision that changed nothing is not listed, so a range alone does not select it: it may be a
+// revocation that the mistake had anticipated.
+func (p *Plan) ignoresRequests(r *Record) bool {
+	part, isPart := p.commands.find(r.Revision)
+	if part.sameCall || p.isUndo(r) {
+		return true
+	}
+	s := &p.selection
+	return s.covers(r) && (isPart || s.Ineffective || s.single[r.Revision] || s.selects(r))
+}
+
+// noteCovered is the replay's covered.
+func (p *Plan) noteCovered(e *entry, was state, by cause) {
+	if !e.other.exists() || !was.equal(e.have) {
+		p.unsettled = true
+	}
+	if e.matches && !e.other.exists() && !was.equal(e.want) {
+		p.Revised = true
+	}
+	if p.inRange(by) {
+		p.doubtful = true
 	}
 	// If the mistake replaced one role by another, revoking the new one also revokes the old.
-	if !e.want.stored && p.grants(&e.key, effect.Add) && (!to.stored || e.have.action(to, time.UnixMilli(by.millis))&effect.Remove != 0) {
-		p.unsettled = true
-		for replaced := range p.between(e.key.Resource, e.key.Subject.Object) {
-			if replaced.want.stored {
-				replaced.revoked = later(replaced.revoked, by)
-				p.save(replaced)
-			}
+	revokes := !e.have.stored || was.action(e.have, time.UnixMilli(by.millis))&effect.Remove != 0
+	if e.want.stored || !revokes || !p.grants(&e.key, effect.Add) {
+		return
+	}
+	for replaced := range p.between(e.key.Resource, e.key.Subject.Object) {
+		if replaced.want.stored {
+			replaced.revoked = later(replaced.revoked, by)
+			p.save(replaced)
+			p.unsettled = true
 		}
 	}
+}
+
+// inRange reports whether the ranges and the actor of the selection include a cause.
+func (p *Plan) inRange(by cause) bool {
+	head := p.head(by)
+	return p.selection.includes(head.Revision, head.Actor)
 }
 
 // grants reports whether an action on a relationship can grant access.
@@ -63,58 +64,47 @@ func (p *Plan) willGrant(e *entry, now time.Time) bool {
 	return e.next(now).writes() && p.grants(&e.key, e.have.action(e.want, now))
 }
 
-// settle also skips the updates that would grant wrongly because of the conflicts, the exclusions
-// and the filter.
+// settle skips the roles whose replacements were revoked, and all grants of an unsafe part.
 func (p *Plan) settle(ctx context.Context, src Source) error {
 	if !p.unsettled {
 		return nil
 	}
 	p.unsettled = false
 	now := p.config.Now()
-	pending := false // a grant remains
-	var by cause     // of a skipped revocation
+	grants := false
 	for e := range p.selected {
 		if e.revoked.exists() && p.willGrant(e, now) {
 			e.other = e.revoked
+			p.Revised = true
 			p.save(e)
+			p.withholds = p.withholds || p.grants(&e.key, e.want.action(e.have, now))
 		}
-		pending = pending || p.willGrant(e, now)
-		if e.next(now).skips() && p.grants(&e.key, e.want.action(e.have, now)) {
-			by = cmp.Or(e.other, by, p.exclusion())
-		}
+		grants = grants || p.willGrant(e, now)
 	}
-	by = cmp.Or(by, p.omitted.by)
-	for distance := 0; by.exists() && pending; distance++ {
-		var err error
-		pending, err = p.skipWrongGrants(ctx, src, distance, by, now)
-		if err != nil {
-			return err
-		}
+	if err := p.checkRemainders(); err != nil || !grants {
+		return err
 	}
-	return p.Err()
+	gain, err := p.findWrongGain(ctx, src, now)
+	if gain != nil {
+		p.Unsafe = gain
+		p.Revised = true
+		p.skipUnsafe(func(e *entry) bool { return p.willGrant(e, now) })
+	}
+	return err
 }
 
-// skipWrongGrants skips the grants within a distance of wrong gains, and reports whether the
-// remaining ones must be compared again.
-func (p *Plan) skipWrongGrants(ctx context.Context, src Source, distance int, by cause, now time.Time) (again bool, _ error) {
-	p.comparisons++
-	g := &gains{plan: p, objects: spool.NewTable(p.scratch), subjectTypes: map[string]bool{}}
-	defer func() { _ = g.objects.Close() }() // its content is no longer needed
-	if err := p.findGains(ctx, src, g, now); err != nil || len(g.subjectTypes) == 0 {
-		return false, err
-	}
-	g.objects.Seal(p.pause)
+// SkipAll makes an unsafe plan write nothing, for when its revocations alone violate a constraint.
+func (p *Plan) SkipAll() {
+	now := p.config.Now()
+	p.skipUnsafe(func(e *entry) bool { return e.next(now).writes() })
+}
+
+func (p *Plan) skipUnsafe(skips func(*entry) bool) {
 	for e := range p.selected {
-		if !p.willGrant(e, now) {
-			continue
+		if skips(e) {
+			e.other = p.first
+			e.unsafe = true
+			p.save(e)
 		}
-		if !g.suspects(e, distance, now) {
-			again = true
-			continue
-		}
-		e.other = by
-		p.save(e)
 	}
-	p.fail(g.objects.Err())
-	return again, p.Err()
 }

@@ -115,6 +115,7 @@ func (e *entry) encode() []byte {
 	w.bool(e.moved)
 	w.bool(e.benefited)
 	w.bool(e.excluded)
+	w.bool(e.unsafe)
 	return append(w, byte(e.written))
 }
 
@@ -132,6 +133,7 @@ func decodeEntry(key engine.Relationship, r decoder) *entry {
 		moved:     r.bool(),
 		benefited: r.bool(),
 		excluded:  r.bool(),
+		unsafe:    r.bool(),
 		written:   Outcome(r.take(1)[0]),
 	}
 }
@@ -140,10 +142,9 @@ func (s subjectState) encode() []byte {
 	w := make(encoder, 0, 32)
 	w.cause(s.lostBy)
 	w.uint64(uint64(s.lostAt))
-	w.uint32(s.gainedIn)
 	return w
 }
 
 func decodeSubject(r decoder) subjectState {
-	return subjectState{lostBy: r.cause(), lostAt: int64(r.uint64()), gainedIn: r.uint32()}
+	return subjectState{lostBy: r.cause(), lostAt: int64(r.uint64())}
 }

@@ -89,13 +89,14 @@ type entry struct {
 	traitAt int64 // the offset of the trait of want in tables.details, if it has a condition
 
 	have      state
-	other     cause          // the last unselected revision that conflicts with want
+	other     cause          // the last unselected revision that covered it, unless a selected change follows
 	revoked   cause          // the last revocation of a mistaken grant between the same objects
 	deletedAt store.Revision // the last unselected revision that deleted it
 	moved     bool           // other moved it to another relation
 	written   Outcome        // what Write did
 	benefited bool           // that granted access to its subject
 	excluded  bool           // it would grant access to an excluded subject
+	unsafe    bool           // other stands for Plan.Unsafe
 }
 
 // Outcome is what an undo does with one relationship.
@@ -104,7 +105,7 @@ type Outcome uint8
 const (
 	Unchanged  Outcome = iota // it already has its earlier state
 	Expired                   // its earlier state has expired
-	Conflicted                // a later request contradicts it
+	Conflicted                // an unselected command has decided it, or the part is unsafe
 	Excluded                  // it would grant access to an excluded subject
 	Restored
 	Reverted

@@ -38,21 +38,13 @@ func (p *Plan) benefits(e *entry, now time.Time) bool {
 	return p.willGrant(e, now)
 }
 
-// mayRevoke reports whether the deletes of a revision were decided apart from the selected change.
-// It must be called before trackDeletions.
-func (p *Plan) mayRevoke(r *Record) bool {
-	renames := r.Schema && p.config.Namespace == "" || r.Metadata[moveKey] != nil
-	if p.Revisions == 0 || r.Expiry || renames || p.isUndo(r) || p.selection.selects(r) {
-		return false
-	}
-	return !slices.ContainsFunc(r.Deletions(), func(d store.Deletion) bool { return p.progress(r, d.Filter) == unfinished })
-}
-
-// trackLosses records the grants that a revision deleted, unless they have been written again or
+// trackLosses records the grants that an unselected revision deleted, unless they have been written again or
 // the caller's key cannot see them.
 func (p *Plan) trackLosses(src Source, r *Record, by cause) error {
+	_, isPart := p.commands.find(r.Revision)
+	renames := r.Schema && p.config.Namespace == "" || r.Metadata[moveKey] != nil
 	all := store.Select(store.Filter{Namespace: p.config.Namespace})
-	if !p.mayRevoke(r) || r.Count(all)[store.Delete] == 0 { // counting is much cheaper than decoding
+	if isPart || renames || r.Count(all)[store.Delete] == 0 { // counting is much cheaper than decoding
 		return nil
 	}
 	for c := range r.Changes(all) {
@@ -147,6 +139,7 @@ func (p *Plan) exclude(entries iter.Seq[*entry]) {
 		if !p.selection.excludes(e.key.Subject.Object) || !p.benefits(e, now) {
 			continue
 		}
+		p.withholds = p.withholds || p.grants(&e.key, e.want.action(e.have, now))
 		e.excluded = true
 		p.affected[e.key.Subject.Object] = true
 		p.unsettled = true

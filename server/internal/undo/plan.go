@@ -1,10 +1,10 @@
-// Package undo computes and writes the inverse of revisions.
+// Package undo writes the state that would exist if some commands had never run. It never allows
+// what neither that state nor the present one allows.
 //
-// A Plan first collects the relationships that the selection changed, with their earlier state.
-// It then follows the change records from the first selected revision on, which gives their current
-// state and their conflicts. Nothing outlives the call, so an interrupted undo is planned again.
-// Start with plan.go; conflicts.go, deletions.go and omitted.go decide what is skipped, leavers.go
-// who may have left, scope.go what a key may undo, and run.go writes the rest.
+// A Plan first collects the relationships that the selection changed, and then replays the change
+// records for them. Nothing outlives the call, so an interrupted undo is planned again. Start with
+// plan.go and replay.go. commands.go finds the revisions of a command, guard.go decides whether a
+// part of it is safe, leavers.go who may have left, and scope.go what a key may undo. run.go writes.
 //
 // # Invariants
 //
@@ -36,6 +36,7 @@ type Source interface {
 	Revision() store.Revision
 	RevisionsOf(ctx context.Context, filters []store.Filter) ([]store.Revision, bool, error)
 	RequestsFor(after store.Revision, relationships iter.Seq[engine.Relationship], filters []store.Filter) ([]store.Revision, store.Revision)
+	RevisionsLabeled(after store.Revision, ids []uint64) ([]store.Revision, store.Revision)
 	Retained() (store.Revision, time.Time, error)
 	Records(ctx context.Context, after store.Revision, pause func(context.Context) error) iter.Seq2[*store.RecordReader, error]
 }
@@ -57,28 +58,31 @@ type Config struct {
 
 // Plan is the inverse of a selection. The caller must call Close. It is not safe for concurrent use.
 type Plan struct {
-	Revisions  int       // the number of selected revisions
-	ChangedAt  time.Time // the time of the first one
-	Unrecorded bool      // it grants access, and ineffective requests since then may be unknown
+	Revisions      int       // the number of selected revisions that changed relationships
+	OtherRevisions int       // those of their commands that are not selected
+	ChangedAt      time.Time // the time of the first one
+	Unrecorded     bool      // it grants access, and ineffective requests since then may be unknown
+	Unsafe         *Gain     // unless it is nil, the plan grants nothing
+	Revised        bool      // a write since New has changed the updates
 
-	config    Config
-	selection Selection
-	revisions string         // of the selection
-	seen      store.Revision // records up to here have been read
-	tracked   store.Selector // the resource types of the entries
-	related   related
-	omitted   omitted
-	written   Counts
-	*tables
+	*replay
+	requested Selection
+	selection Selection // with the revisions that Whole adds
+	revisions string    // as requested
+	commands  *commands
+	first     cause           // the first selected revision
+	actors    map[string]bool // of the selected revisions
+	changes   int             // that these made
+
+	related related
+	seen    store.Revision // records up to here have been read
+	written Counts
 
 	granting, excluding map[effect.Kind]bool
 
-	actors        map[string]bool           // of the selected revisions
-	namingActors  map[string]bool           // of those that did not delete by filter
-	deferred      map[string]deferredFilter // by filterID
-	deferredBytes int
-	unsettled     bool   // there are new conflicts
-	comparisons   uint32 // that settle has run
+	unsettled bool // settle has work to do
+	doubtful  bool // a revision in a range is kept because it had no effect, but may be part of the mistake
+	withholds bool // an update that can restrict access is skipped, although the whole undo has it
 
 	affected   map[engine.Object]bool // the excluded subjects that the undo would have benefited
 	remainders map[string]*remainder  // by actor
@@ -87,6 +91,7 @@ type Plan struct {
 // New plans an undo. It returns a *RefusedError if the selection cannot be undone. The plan
 // can be used until ctx ends.
 func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) {
+	requested := s
 	s.merge()
 	s.sortExcluded()
 	floor, _, err := src.Retained()
@@ -102,56 +107,90 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 	}
 	model := effect.Model{Schemas: c.Schemas}
 	p := &Plan{
-		config: c, selection: s, revisions: s.Revisions(), seen: first - 1,
-		tables:   newTables(c.Scratch, func() error { return c.Pause(ctx) }),
-		granting: model.Granting(), excluding: model.Excluding(), Unrecorded: c.Legacy,
-		actors: map[string]bool{}, namingActors: map[string]bool{}, deferred: map[string]deferredFilter{},
-		remainders: map[string]*remainder{}, affected: map[engine.Object]bool{},
+		replay:    newReplay(&c, func() error { return c.Pause(ctx) }),
+		requested: requested, selection: s, revisions: s.Revisions(), commands: newCommands(),
+		granting: model.Granting(), excluding: model.Excluding(), Unrecorded: c.Legacy, unsettled: true,
+		actors: map[string]bool{}, remainders: map[string]*remainder{}, affected: map[engine.Object]bool{},
 	}
+	p.covered = p.noteCovered
 	err = p.build(ctx, src)
 	if err := cmp.Or(p.Err(), err); err != nil {
 		p.Close()
 		return nil, err
 	}
+	p.Revised = false
 	return p, nil
-}
-
-// Close removes the temporary files.
-func (p *Plan) Close() {
-	p.tables.Close()
-	if p.omitted.tables != nil {
-		p.omitted.Close()
-	}
 }
 
 func (p *Plan) build(ctx context.Context, src Source) error {
 	if err := p.checkExcluded(); err != nil {
 		return err
 	}
+	if err := p.selectWhole(ctx, src); err != nil {
+		return err
+	}
+	p.seen = p.FirstRevision() - 1
 	if err := p.relateChanges(ctx, src); err != nil {
 		return err
 	}
 	if err := p.collect(ctx, src); err != nil {
 		return err
 	}
-	p.relateRequests(src)
-	if err := p.follow(ctx, src); err != nil {
-		return err
-	}
 	if p.Revisions == 0 {
 		return refuse("revision %.200s has no matching changes to undo; \"pemba relationship changes --filter TYPE\" lists revisions and their actors", p.revisions)
 	}
-	p.exclude(p.selected)
-	if err := p.collectOmitted(ctx, src); err != nil {
+	if err := p.findCommands(ctx, src); err != nil {
 		return err
 	}
+	p.related.addRequests(src, p.seen, p.tables)
+	if err := p.follow(ctx, src); err != nil {
+		return err
+	}
+	p.exclude(p.selected)
 	if err := p.settle(ctx, src); err != nil {
 		return err
 	}
-	if err := p.checkRemainders(); err != nil {
+	return p.checkLegacy()
+}
+
+// FirstRevision returns where the selection begins.
+func (p *Plan) FirstRevision() store.Revision { return p.selection.Ranges[0].First }
+
+// selectWhole extends the ranges, if the selection asks for that.
+func (p *Plan) selectWhole(ctx context.Context, src Source) error {
+	s := &p.selection
+	if !s.Whole {
+		return nil
+	}
+	named := newCommands()
+	for reader, err := range (&related{s.Ranges}).records(ctx, src, p.config, s.Ranges[0].First-1, src.Revision()) {
+		if err != nil {
+			return err
+		}
+		if r := (&Record{RecordReader: reader}); s.covers(r) {
+			named.add(r)
+		}
+	}
+	if err := named.resolve(ctx, src, p.config); err != nil {
 		return err
 	}
-	return p.checkLegacy()
+	if named.truncated != 0 {
+		return refuse("the change of revision %d began before the retained history, or below cluster version 10; select its revisions without --whole", named.truncated)
+	}
+	s.Ranges = named.extend(s.Ranges)
+	return nil
+}
+
+func (p *Plan) findCommands(ctx context.Context, src Source) error {
+	if err := p.commands.resolve(ctx, src, p.config); err != nil {
+		return err
+	}
+	for _, part := range p.commands.parts {
+		if part.changes > 0 && !p.selection.includes(part.revision, part.actor) {
+			p.OtherRevisions++
+		}
+	}
+	return nil
 }
 
 // checkLegacy refuses what is unsafe without the requests that cluster version 7 records.
@@ -175,10 +214,10 @@ func (p *Plan) checkLegacy() error {
 	return nil
 }
 
-// collect fills the tables with the relationships and filters of the selected ranges.
+// collect fills the tables with the relationships that the selected revisions changed.
 func (p *Plan) collect(ctx context.Context, src Source) error {
 	last := p.selection.Ranges[len(p.selection.Ranges)-1].Last
-	for reader, err := range p.records(ctx, src, last) {
+	for reader, err := range p.related.records(ctx, src, p.config, p.seen, last) {
 		if err != nil {
 			return err
 		}
@@ -191,7 +230,6 @@ func (p *Plan) collect(ctx context.Context, src Source) error {
 		}
 	}
 	p.entries.Seal(p.pause)
-	p.deletions.Seal(p.pause)
 	var types []store.Filter
 	for name := range p.kinds {
 		types = append(types, store.Filter{Namespace: p.config.Namespace, ResourceType: name})
@@ -201,15 +239,18 @@ func (p *Plan) collect(ctx context.Context, src Source) error {
 }
 
 func (p *Plan) collectRecord(r *Record) error {
-	for _, d := range r.Deletions() {
-		p.deletions.Add(deletionKey(r, d.Filter), []byte{unselected})
-		p.related.addFilter(d.Filter)
-	}
 	if err := p.confine(r); err != nil || r.hidden {
 		return err
 	}
-	if why := Refusal(r); why != "" && p.selection.selects(r) {
+	selected := p.selection.selects(r)
+	if why := Refusal(r); why != "" && selected {
 		return refuse("revision %d cannot be undone: %s; leave it out of the selection", r.Revision, why)
+	}
+	if selected || p.selection.single[r.Revision] {
+		p.commands.add(r)
+	}
+	if selected {
+		p.count(r)
 	}
 	for c := range r.Changes(p.selection.candidates(p.config.Namespace)) {
 		if matches := p.selection.matches(c); matches || p.selection.replaces(c) {
@@ -219,29 +260,24 @@ func (p *Plan) collectRecord(r *Record) error {
 	return nil
 }
 
+func (p *Plan) count(r *Record) {
+	if p.Revisions == 0 {
+		p.first = p.newCause(r.Revision, r.Time, r.Actor)
+		p.ChangedAt = r.Time
+	}
+	p.Revisions++
+	p.actors[r.Actor] = true
+	p.changes += r.Len
+}
+
 // follow reads the records that the plan has not seen. The caller must then call settle.
 func (p *Plan) follow(ctx context.Context, src Source) error {
-	for reader, err := range p.records(ctx, src, src.Revision()) {
+	for reader, err := range p.related.records(ctx, src, p.config, p.seen, src.Revision()) {
 		if err != nil {
 			return err
 		}
-		r := NewRecord(reader, p.config.Namespace)
-		if err := p.confine(r); err != nil {
-			return err
-		}
-		p.Unrecorded = p.Unrecorded || p.Revisions > 0 && !r.HasRequests && !r.Expiry && !p.selection.selects(r) && !p.isUndo(r)
-		by := p.newCause(r.Revision, r.Time, r.Actor)
-		if err := p.trackLosses(src, r, by); err != nil {
-			return err
-		}
-		p.trackDeletions(r, by)
-		if p.selection.covers(r) && !r.hidden {
-			p.trackSelected(r)
-		} else {
-			p.track(r, by)
-		}
-		p.trackUnchanged(r, by)
-		if err := cmp.Or(r.Err(), p.Err()); err != nil {
+		err = p.followRecord(src, NewRecord(reader, p.config.Namespace))
+		if err := cmp.Or(reader.Err(), p.Err(), err); err != nil {
 			return err
 		}
 	}
@@ -250,70 +286,26 @@ func (p *Plan) follow(ctx context.Context, src Source) error {
 	return p.Err()
 }
 
-// trackSelected records a revision within the selection.
-func (p *Plan) trackSelected(r *Record) {
-	if p.selection.selects(r) {
-		p.Revisions++
-		if p.Revisions == 1 {
-			p.ChangedAt = r.Time
-		}
-		p.actors[r.Actor] = true
-		p.namingActors[r.Actor] = p.namingActors[r.Actor] || len(r.Deletions()) == 0
+func (p *Plan) followRecord(src Source, r *Record) error {
+	if err := p.confine(r); err != nil {
+		return err
 	}
-	for c := range r.Changes(p.selection.candidates(p.config.Namespace)) {
-		if e := p.findAt(c.Relationship, r.Revision); e != nil {
-			e.have = p.after(c)
-			p.save(e)
+	by := p.newCause(r.Revision, r.Time, r.Actor)
+	if r.Revision > p.first.revision && !r.Expiry && !p.isUndo(r) && !p.selection.selects(r) {
+		p.Unrecorded = p.Unrecorded || !r.HasRequests
+		if err := p.trackLosses(src, r, by); err != nil {
+			return err
 		}
 	}
-}
-
-// track records the changes of a revision that is not selected.
-func (p *Plan) track(r *Record, by cause) {
-	deleted := false
-	for c := range r.Changes(p.tracked) {
-		if !r.Expiry && !p.isUndo(r) {
-			p.keepState(r, by, p.config.Moves.Aliases(c.Relationship)...)
-		}
-		e := p.findAt(c.Relationship, r.Revision)
-		if e == nil {
-			continue
-		}
-		after := p.after(c)
-		switch {
-		case r.Expiry: // nobody decided this
-		case p.isUndo(r) && after.action(e.want, r.Time) == 0:
-		default:
-			p.request(e, after, by)
-			e.other = by
-			e.moved = false
-			if c.Op == store.Delete {
-				e.deletedAt = r.Revision
-				deleted = true
-			}
-		}
-		e.have = after
-		p.save(e)
+	if p.selection.covers(r) && !r.hidden {
+		p.omit(r, p.selection.candidates(p.config.Namespace))
+	} else {
+		p.keepChanges(r, by, p.isUndo(r))
 	}
-	if deleted {
-		p.markMoved(r)
+	if !p.ignoresRequests(r) {
+		p.keepRequests(r, by)
 	}
-}
-
-// markMoved marks the deleted entries whose objects the revision connected by a relationship
-// outside the plan. A mistaken grant that was renamed is gone, but must not be reported as undone.
-func (p *Plan) markMoved(r *Record) {
-	for c := range r.Changes(p.tracked) {
-		if c.Op != store.Create || p.findAt(c.Relationship, r.Revision) != nil {
-			continue
-		}
-		for e := range p.between(c.Relationship.Resource, c.Relationship.Subject.Object) {
-			if e.deletedAt == r.Revision {
-				e.moved = true
-				p.save(e)
-			}
-		}
-	}
+	return nil
 }
 
 // update returns the update for an outcome that writes, and the size of its ids and its caveat.
@@ -347,10 +339,35 @@ func (p *Plan) sizedUpdates(yield func(store.Update, int) bool) {
 	}
 }
 
+// Effects yields the remaining updates by their effect: a create for an added relationship, a touch
+// for a changed one, and a delete. The caller checks Err.
+func (p *Plan) Effects(yield func(store.Update) bool) {
+	now := p.config.Now()
+	for e := range p.selected {
+		o := e.next(now)
+		if !o.writes() {
+			continue
+		}
+		u, _ := p.update(e, o)
+		if o == Restored {
+			u.Op = store.Create
+		}
+		if p.err != nil || !yield(u) {
+			return
+		}
+	}
+}
+
 // Conflict is a relationship that is skipped, and the revision that conflicts with it.
 type Conflict struct {
 	Relationship engine.Relationship
 	By           *store.RecordHead // has the revision 0 if the cause is an excluded subject
+	Unsafe       bool              // it is skipped only because of Plan.Unsafe
+	Ineffective  bool              // By lies in a selected range, but had no effect
+}
+
+func (p *Plan) conflict(e *entry) Conflict {
+	return Conflict{e.key, p.head(e.other), e.unsafe, !e.unsafe && p.inRange(e.other)}
 }
 
 // Summary counts the outcomes, planned or written, and returns up to limit conflicts. The caller
@@ -364,7 +381,7 @@ func (p *Plan) Summary(limit int) (counts Counts, conflicts []Conflict) {
 		}
 		counts[o]++
 		if o == Conflicted && len(conflicts) < limit {
-			conflicts = append(conflicts, Conflict{e.key, p.head(e.other)})
+			conflicts = append(conflicts, p.conflict(e))
 		}
 	}
 	return counts, conflicts
@@ -374,7 +391,7 @@ func (p *Plan) Summary(limit int) (counts Counts, conflicts []Conflict) {
 func (p *Plan) ConflictOn(resource engine.Object) (Conflict, bool) {
 	for e := range p.scan(objectKey(resource), "") {
 		if e.matches && e.next(p.config.Now()).skips() {
-			return Conflict{e.key, p.head(e.other)}, true
+			return p.conflict(e), true
 		}
 	}
 	return Conflict{}, false
@@ -385,6 +402,12 @@ func (p *Plan) String() string {
 	id := fmt.Sprint(p.revisions, " ", p.selection.Actor, " ", p.selection.filterText())
 	if len(p.selection.Excluded) > 0 {
 		id += fmt.Sprint(" except ", p.selection.Excluded)
+	}
+	if p.selection.Whole {
+		id += " whole"
+	}
+	if p.selection.Ineffective {
+		id += " ineffective"
 	}
 	for _, rest := range p.remainders {
 		if rest.hidden != 0 { // another key would undo other revisions

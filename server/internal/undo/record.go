@@ -15,6 +15,8 @@ type Record struct {
 
 	changes, tuples, documents bool // whether it has any
 	hidden                     bool // from the caller's key
+
+	deleted *[]store.Deletion // nil until they are read
 }
 
 // NewRecord describes a revision within a namespace. For a store, r.Schema must report a new
@@ -34,4 +36,12 @@ func NewRecord(r *store.RecordReader, in store.Namespace) *Record {
 		}
 	}
 	return out
+}
+
+// deletions is Deletions, which it reads only once.
+func (r *Record) deletions() []store.Deletion {
+	if r.deleted == nil {
+		r.deleted = new(r.Deletions())
+	}
+	return *r.deleted
 }

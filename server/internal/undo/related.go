@@ -12,14 +12,10 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// maxSelectedFilters bounds related.filters. With more, every revision is read.
-const maxSelectedFilters = 1024
-
 // related has the revisions that can affect a plan, so that a plan for one resource or subject
 // does not read the changes of all others.
 type related struct {
-	ranges  []Range        // ascending and disjoint; the last one has no end
-	filters []store.Filter // of the deletes in the selected ranges, whose progress the plan follows
+	ranges []Range // ascending and disjoint
 }
 
 func (l *related) add(revisions []store.Revision, ranges ...Range) {
@@ -31,21 +27,14 @@ func (l *related) add(revisions []store.Revision, ranges ...Range) {
 
 func (l *related) addAll() { l.ranges = []Range{{0, math.MaxUint64}} }
 
-func (l *related) hasAll() bool { return l.ranges[0] == Range{0, math.MaxUint64} }
-
-func (l *related) addFilter(f store.Filter) {
-	n := len(l.filters)
-	if n == maxSelectedFilters {
-		l.addAll()
-	}
-	if !l.hasAll() && (n == 0 || filterID(f) != filterID(l.filters[n-1])) {
-		l.filters = append(l.filters, f)
-	}
-}
+func (l *related) hasAll() bool { return len(l.ranges) > 0 && l.ranges[0] == Range{0, math.MaxUint64} }
 
 // next returns the first related revision that is not before rev.
 func (l *related) next(rev store.Revision) store.Revision {
 	i := sort.Search(len(l.ranges), func(i int) bool { return l.ranges[i].Last >= rev })
+	if i == len(l.ranges) {
+		return math.MaxUint64
+	}
 	return max(rev, l.ranges[i].First)
 }
 
@@ -62,7 +51,7 @@ func (p *Plan) relateChanges(ctx context.Context, src Source) error {
 		p.related.addAll()
 		return err
 	}
-	revisions = slices.AppendSeq(revisions, maps.Keys(p.selection.single)) // see selectsRequests
+	revisions = slices.AppendSeq(revisions, maps.Keys(p.selection.single)) // they select their commands
 	p.related.add(revisions, Range{src.Revision() + 1, math.MaxUint64})
 	if !p.config.Scope.Writes("", "") { // see confine
 		p.related.add(nil, p.selection.Ranges...)
@@ -70,44 +59,43 @@ func (p *Plan) relateChanges(ctx context.Context, src Source) error {
 	return nil
 }
 
-// relateRequests adds the revisions that can conflict with an entry without changing it, or reveal
-// a leaver.
-func (p *Plan) relateRequests(src Source) {
-	if p.related.hasAll() {
+// addRequests adds the revisions that can cover an entry without changing it, or reveal a leaver.
+func (l *related) addRequests(src Source, after store.Revision, entries *tables) {
+	if l.hasAll() {
 		return
 	}
 	keys := func(yield func(engine.Relationship) bool) {
-		for e := range p.scan(nil, "") {
+		for e := range entries.scan(nil, "") {
 			if !yield(e.key) {
 				return
 			}
 		}
 	}
-	revisions, known := src.RequestsFor(p.seen, keys, p.related.filters)
-	p.related.add(revisions, Range{p.seen, known})
+	revisions, known := src.RequestsFor(after, keys, nil)
+	l.add(revisions, Range{after, known})
 }
 
 // seekDistance is the number of revisions or changes from which a seek is cheaper than skipping
 // records one at a time. A seek discards that many records that the store has read ahead.
 const seekDistance = 128
 
-// records yields the related records that the plan has not seen, up to a revision.
-func (p *Plan) records(ctx context.Context, src Source, last store.Revision) iter.Seq2[*store.RecordReader, error] {
+// records yields the related records in (after, last].
+func (l *related) records(ctx context.Context, src Source, c *Config, after, last store.Revision) iter.Seq2[*store.RecordReader, error] {
 	return func(yield func(*store.RecordReader, error) bool) {
-		for after := p.seen; after < last; {
-			after = p.readUntilSeek(ctx, src, after, last, yield)
+		for at := after; at < last && l.next(at+1) <= last; {
+			at = l.readUntilSeek(src.Records(ctx, l.next(at+1)-1, c.Pause), last, yield)
 		}
 	}
 }
 
 // readUntilSeek returns the revision after which to continue.
-func (p *Plan) readUntilSeek(ctx context.Context, src Source, after, last store.Revision, yield func(*store.RecordReader, error) bool) store.Revision {
-	for r, err := range src.Records(ctx, after, p.config.Pause) {
+func (l *related) readUntilSeek(records iter.Seq2[*store.RecordReader, error], last store.Revision, yield func(*store.RecordReader, error) bool) store.Revision {
+	for r, err := range records {
 		if err != nil {
 			yield(nil, err)
 			return last
 		}
-		next := p.related.next(r.Revision)
+		next := l.next(r.Revision)
 		if next > last {
 			return last
 		}

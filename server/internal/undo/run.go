@@ -41,7 +41,8 @@ func (p *Plan) Write(ctx context.Context, t Target, part []store.Update) (Counts
 		attempts[len(outcomes)]++
 		if overtaken(err) && attempts[len(outcomes)] < maxAttempts {
 			continue
-		} else if err != nil {
+		}
+		if err != nil {
 			return p.written, err
 		}
 		p.markWritten(outcomes)

@@ -20,6 +20,9 @@ type Selection struct {
 	Filters []store.Filter // none for any relationship; they differ only in their id prefix
 	Force   bool           // see Plan.Unrecorded
 
+	Whole       bool // also selects the other revisions of the commands in Ranges
+	Ineffective bool // also selects the revisions in Ranges that changed nothing
+
 	// Excluded are subjects to which, and to whose usersets, the undo grants nothing.
 	Excluded []engine.Object
 
@@ -72,16 +75,13 @@ func (s *Selection) Revisions() string {
 	return strings.Join(parts, ",")
 }
 
-func (s *Selection) covers(r *Record) bool {
-	i, _ := slices.BinarySearchFunc(s.Ranges, r.Revision, func(x Range, rev store.Revision) int { return cmp.Compare(x.Last, rev) })
-	return i < len(s.Ranges) && r.Revision >= s.Ranges[i].First && !r.Expiry && (s.Actor == "" || s.Actor == r.Actor)
+// includes reports whether a revision lies in a range, and has the actor.
+func (s *Selection) includes(rev store.Revision, actor string) bool {
+	i, _ := slices.BinarySearchFunc(s.Ranges, rev, func(x Range, rev store.Revision) int { return cmp.Compare(x.Last, rev) })
+	return i < len(s.Ranges) && rev >= s.Ranges[i].First && (s.Actor == "" || s.Actor == actor)
 }
 
-// selectsRequests reports whether the requests of a revision are undone too. One that changed
-// nothing is not listed, so a range includes it only if it repeats the selected change.
-func (s *Selection) selectsRequests(r *Record, repeats bool) bool {
-	return s.covers(r) && (repeats || s.single[r.Revision] || s.selects(r))
-}
+func (s *Selection) covers(r *Record) bool { return !r.Expiry && s.includes(r.Revision, r.Actor) }
 
 // replaces reports whether a change outside the filter may have replaced a matching relationship.
 func (s *Selection) replaces(c store.Change) bool {

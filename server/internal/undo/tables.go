@@ -20,9 +20,8 @@ type tables struct {
 	scratch spool.Config
 	pause   func() error
 
-	entries   *spool.Table // by entryKey
-	deletions *spool.Table // the progress of each delete by filter in the selected ranges
-	details   spool.Spool  // values of variable size: traits and lost relationships
+	entries *spool.Table // by entryKey
+	details spool.Spool  // values of variable size: traits and lost relationships
 
 	// These are built on first use.
 	reverse  *spool.Table // the reverseKey of each entry
@@ -40,15 +39,13 @@ type tables struct {
 type kind struct{ relation, subjectType, subjectRelation string }
 
 type subjectState struct {
-	lostBy   cause  // the last revision that deleted one of its other grants
-	lostAt   int64  // the offset of that relationship in details
-	gainedIn uint32 // the last comparison in which it wrongly gained access
+	lostBy cause // the last revision that deleted one of its other grants
+	lostAt int64 // the offset of that relationship in details
 }
 
 func newTables(scratch spool.Config, pause func() error) *tables {
 	t := &tables{scratch: scratch, pause: pause, details: spool.Spool{Config: scratch}, kinds: map[string][]kind{}, actorNumbers: map[string]uint32{}}
 	t.entries = t.newTable()
-	t.deletions = t.newTable()
 	return t
 }
 
@@ -147,17 +144,23 @@ func (t *tables) head(c cause) *store.RecordHead {
 // insert adds the entry for a change, unless an earlier change has done so.
 func (t *tables) insert(c store.Change, rev store.Revision, matches bool) {
 	e := entry{key: c.Relationship.Key(), since: rev, matches: matches}
-	if c.Op != store.Create {
-		trait := t.encodeTrait(c.Before)
-		e.want = storedWith(trait)
-		if e.want.condition != (digest{}) {
-			e.traitAt = t.addDetail(trait)
-		}
-	}
+	t.wantBefore(&e, c)
 	t.entries.Add(entryKey(e.key), e.encode())
 	k := kind{e.key.Relation, e.key.Subject.Type, e.key.Subject.Relation}
 	if known := t.kinds[e.key.Resource.Type]; !slices.Contains(known, k) {
 		t.kinds[e.key.Resource.Type] = append(known, k)
+	}
+}
+
+// wantBefore makes a new entry return to the state before a change.
+func (t *tables) wantBefore(e *entry, c store.Change) {
+	if c.Op == store.Create {
+		return
+	}
+	trait := t.encodeTrait(c.Before)
+	e.want = storedWith(trait)
+	if e.want.condition != (digest{}) {
+		e.traitAt = t.addDetail(trait)
 	}
 }
 

@@ -37,7 +37,7 @@ func (p *Plan) Validate(src engine.Reader, maxBytes int, dryRun func([]store.Upd
 		}
 		if err == nil && divided && complete {
 			divided = false
-			err = p.newView(src, p.config.Now(), Outcome.writes).checkConstraints(p.config.Schemas, resource)
+			err = p.newView(src, p.config.Now()).checkConstraints(p.config.Schemas, resource)
 		}
 		return cmp.Or(p.Err(), err)
 	}

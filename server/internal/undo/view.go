@@ -1,7 +1,6 @@
 package undo
 
 import (
-	"errors"
 	"iter"
 	"strings"
 	"time"
@@ -16,16 +15,13 @@ const (
 	pageBytes   = 256 << 10
 )
 
-// view is an engine.Reader in which the entries with some outcomes have their earlier state. It
+// view is an engine.Reader in which the remaining updates of a replay are written. It
 // reads the plan's tables, so the outcomes must not change while it is in use.
 type view struct {
 	*tables
-	base    engine.Reader
-	now     time.Time
-	selects func(Outcome) bool
-	rest    storedPage // what the last merge has not used
-
-	reads, maxReads int // reads fail above maxReads, unless it is 0
+	base engine.Reader
+	now  time.Time
+	rest storedPage // what the last merge has not used
 }
 
 // storedPage is the beginning of a list in the base.
@@ -35,19 +31,27 @@ type storedPage struct {
 	more        bool
 }
 
-func (t *tables) newView(base engine.Reader, now time.Time, selects func(Outcome) bool) *view {
-	return &view{tables: t, base: base, now: now, selects: selects}
+func (t *tables) newView(base engine.Reader, now time.Time) *view {
+	return &view{tables: t, base: base, now: now}
 }
 
 // Propose applies the updates to the second state of a comparison, which can be used until Close.
 func (p *Plan) Propose(c *accessdiff.Comparison) {
-	v := p.newView(c.After.Reader, p.config.Now(), Outcome.writes)
+	v := p.newView(c.After.Reader, p.config.Now())
 	c.After.Reader = v
 	c.Streamed = v.changed
 	c.Indexes = append(c.Indexes, v)
 }
 
-func (v *view) applies(e *entry) bool { return e.matches && v.selects(e.next(v.now)) }
+func (v *view) applies(e *entry) bool { return e.matches && e.next(v.now).writes() }
+
+// stateOf returns the state of an entry in the view, given that in its base.
+func (v *view) stateOf(e *entry, inBase state) state {
+	if v.applies(e) {
+		return e.want
+	}
+	return inBase
+}
 
 // changed yields the keys in which the view differs from its base.
 func (v *view) changed(yield func(engine.Relationship, error) bool) {
@@ -61,21 +65,8 @@ func (v *view) changed(yield func(engine.Relationship, error) bool) {
 	}
 }
 
-var errReadBudget = errors.New("the read budget is exhausted")
-
-func (v *view) budgetErr() error {
-	if v.maxReads > 0 && v.reads > v.maxReads {
-		return errReadBudget
-	}
-	return nil
-}
-
 // Find implements engine.Reader.
 func (v *view) Find(resource engine.Object, relation string, subject engine.Subject) (*engine.Trait, bool, error) {
-	v.reads++
-	if err := v.budgetErr(); err != nil {
-		return nil, false, err
-	}
 	e := v.find(engine.Relationship{Resource: resource, Relation: relation, Subject: subject})
 	if err := v.Err(); err != nil {
 		return nil, false, err
@@ -127,10 +118,6 @@ type list struct {
 // page reads until an id remains, because only the last page may be empty.
 func (v *view) page(after string, l list) ([]engine.Entry, bool, error) {
 	for {
-		v.reads++
-		if err := v.budgetErr(); err != nil {
-			return nil, false, err
-		}
 		page, end, err := v.merge(after, l)
 		if err != nil || len(page) > 0 || end == "" {
 			return page, end != "", err

@@ -1,0 +1,221 @@
+package undo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"hash/maphash"
+	"slices"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// A command is what a user asked for once: a write, or all transactions of a large change,
+// including those of an interrupted call that was repeated. Its transactions have one store.Label.
+// A delete needs none, because its actor and its filters identify it, also across pages.
+
+// maxWantedCommands bounds the commands that are looked up in the store's index. With more, the
+// whole history is read.
+const maxWantedCommands = 1 << 15
+
+var deleteSeed = maphash.MakeSeed()
+
+// label returns the zero value for a revision that is a command by itself.
+func (r *Record) label() store.Label {
+	if r.Label.ID != 0 || len(r.deletions()) == 0 {
+		return r.Label
+	}
+	var l store.Label
+	identity := join(r.Actor)
+	for _, d := range r.deletions() {
+		identity = append(identity, filterID(d.Filter)+"\n"...)
+		l.More = l.More || d.More
+	}
+	l.ID = maphash.Bytes(deleteSeed, identity)
+	return l
+}
+
+func filterID(f store.Filter) string {
+	subject := cmp.Or(f.Subject, &store.SubjectFilter{})
+	id := join(string(f.Namespace), f.ResourceType, f.ResourceID, f.ResourceIDPrefix, f.Relation, subject.Type, subject.ID)
+	if subject.Relation != nil {
+		id = append(id, join(*subject.Relation)...)
+	}
+	return string(id)
+}
+
+// part is a revision of a command that has several.
+type part struct {
+	revision store.Revision
+	actor    string
+	changes  int
+	call     int  // counts the calls of the command
+	sameCall bool // as a revision that was passed to commands.add
+}
+
+// commands finds all revisions of the commands to which some revisions belong.
+type commands struct {
+	parts     []part         // ascending; the result of resolve
+	truncated store.Revision // the oldest retained part of a command that began earlier; 0 for none
+
+	added    []store.Revision // ascending
+	deleters map[string]bool
+	wanted   map[uint64]bool // no longer complete once it has maxWantedCommands
+	labels   []uint64
+	filters  []store.Filter
+}
+
+func newCommands() *commands {
+	return &commands{deleters: map[string]bool{}, wanted: map[uint64]bool{}}
+}
+
+// add takes revisions in ascending order.
+func (c *commands) add(r *Record) {
+	l := r.label()
+	if l.ID == 0 {
+		return
+	}
+	c.added = append(c.added, r.Revision)
+	if r.Label.ID == 0 {
+		c.deleters[r.Actor] = true
+	}
+	if c.wanted[l.ID] || c.wantsAll() {
+		return
+	}
+	c.wanted[l.ID] = true
+	if r.Label.ID != 0 {
+		c.labels = append(c.labels, l.ID)
+	} else {
+		c.filters = append(c.filters, r.deletions()[0].Filter)
+	}
+}
+
+func (c *commands) wantsAll() bool { return len(c.wanted) == maxWantedCommands }
+
+// candidates returns the revisions that may be parts.
+func (c *commands) candidates(src Source, floor store.Revision) (l related) {
+	if c.wantsAll() {
+		l.addAll()
+		return l
+	}
+	revisions, known := src.RevisionsLabeled(floor, c.labels)
+	l.add(revisions, Range{floor, known})
+	if len(c.filters) > 0 {
+		none := func(func(engine.Relationship) bool) {}
+		revisions, known = src.RequestsFor(floor, none, c.filters)
+		l.add(revisions, Range{floor, known})
+	}
+	return l
+}
+
+// openCommand is a command whose last transaction has not been read.
+type openCommand struct {
+	parts     []part
+	calls     int
+	added     map[int]bool // the calls that have an added revision
+	truncated bool
+}
+
+// resolve reads the history from the floor, because an interrupted call may be of any age.
+func (c *commands) resolve(ctx context.Context, src Source, config *Config) (err error) {
+	const attempts = 3
+	for i := 0; i < attempts && len(c.added) > 0; i++ {
+		c.parts = nil
+		err = c.read(ctx, src, config)
+		if !errors.As(err, new(*store.ExpiredRevisionError)) { // otherwise the floor has just risen
+			break
+		}
+	}
+	return err
+}
+
+func (c *commands) read(ctx context.Context, src Source, config *Config) error {
+	floor, _, err := src.Retained()
+	if err != nil {
+		return err
+	}
+	open := map[uint64]*openCommand{}
+	unfinished := 0 // open commands that have an added revision
+	candidates := c.candidates(src, floor)
+	for reader, err := range candidates.records(ctx, src, config, floor, src.Revision()) {
+		if err != nil {
+			return err
+		}
+		if reader.Revision > c.added[len(c.added)-1] && unfinished == 0 {
+			break
+		}
+		if reader.Label.ID == 0 && !c.deleters[reader.Actor] {
+			continue
+		}
+		l := (&Record{RecordReader: reader}).label()
+		if err := reader.Err(); err != nil {
+			return err
+		}
+		if l.ID == 0 || !c.wanted[l.ID] && !c.wantsAll() {
+			continue
+		}
+		command := open[l.ID]
+		if command == nil {
+			command = &openCommand{truncated: reader.Label.ID != 0 && !l.First}
+			open[l.ID] = command
+		}
+		if l.First {
+			command.calls++
+		}
+		command.parts = append(command.parts, part{revision: reader.Revision, actor: reader.Actor, changes: reader.Len, call: command.calls})
+		if _, added := slices.BinarySearch(c.added, reader.Revision); added {
+			if command.added == nil {
+				command.added = map[int]bool{}
+				unfinished++
+			}
+			command.added[command.calls] = true
+		}
+		if !l.More {
+			delete(open, l.ID)
+			if c.collect(command) {
+				unfinished--
+			}
+		}
+	}
+	for _, command := range open {
+		c.collect(command)
+	}
+	slices.SortFunc(c.parts, func(a, b part) int { return cmp.Compare(a.revision, b.revision) })
+	return nil
+}
+
+// collect reports whether a command has an added revision, and then keeps its parts.
+func (c *commands) collect(command *openCommand) bool {
+	if command.added == nil {
+		return false
+	}
+	if command.truncated {
+		c.truncated = command.parts[0].revision
+	}
+	if len(command.parts) == 1 {
+		return true
+	}
+	for _, p := range command.parts {
+		p.sameCall = command.added[p.call]
+		c.parts = append(c.parts, p)
+	}
+	return true
+}
+
+func (c *commands) find(rev store.Revision) (_ part, found bool) {
+	i, found := slices.BinarySearchFunc(c.parts, rev, func(p part, rev store.Revision) int { return cmp.Compare(p.revision, rev) })
+	if !found {
+		return part{}, false
+	}
+	return c.parts[i], true
+}
+
+// extend returns the union of some ranges and the parts.
+func (c *commands) extend(ranges []Range) []Range {
+	all := slices.Clone(ranges)
+	for _, p := range c.parts {
+		all = append(all, Range{p.revision, p.revision})
+	}
+	return mergeRanges(all)
+}

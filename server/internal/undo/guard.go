@@ -1,0 +1,244 @@
+package undo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/server/internal/accessdiff"
+)
+
+// A plan is a part if it leaves out something that the undo of its whole commands would write:
+// because of a filter, a selection of some of their revisions, an excluded subject or a replaced
+// role. The guard compares its result with both the present state and that whole undo (whole.go).
+
+// Gain is a check that a part allows, but neither the present state nor the whole undo.
+type Gain struct {
+	Resource   engine.Object
+	Permission string
+	Subject    engine.Object
+}
+
+// findWrongGain returns nil if the plan is safe.
+func (p *Plan) findWrongGain(ctx context.Context, src Source, now time.Time) (*Gain, error) {
+	planned := p.newView(src, now)
+	whole, err := p.replayWhole(ctx, src, planned)
+	if whole == nil {
+		return nil, err
+	}
+	defer whole.Close()
+	g := &guard{plan: p, src: src, now: now, planned: planned, whole: whole.newView(src, now)}
+	err = g.run(ctx)
+	if err := cmp.Or(p.Err(), whole.Err()); err != nil {
+		return nil, err
+	}
+	if err == nil || g.found != nil {
+		return g.found, nil
+	}
+	for !p.config.Scope.AllTypes() && errors.Unwrap(err) != nil { // the resource may be another team's
+		err = errors.Unwrap(err)
+	}
+	return nil, fmt.Errorf("checking that this part of the change is safe to undo (the whole change needs no such check): %w", err)
+}
+
+// SafeSelection returns the selection of the whole undo, unless that is the plan's own.
+func (p *Plan) SafeSelection() (_ Selection, differs bool) {
+	s := p.requested
+	differs = len(s.Filters) > 0 || p.OtherRevisions > 0 && !s.Whole || p.doubtful
+	if len(s.Filters) > 0 && len(p.actors) == 1 && len(p.selection.single) == 0 {
+		s.Actor = p.head(p.first).Actor // the filter no longer leaves out the others
+	}
+	s.Filters = nil
+	s.Whole = s.Whole || p.OtherRevisions > 0
+	s.Ineffective = s.Ineffective || p.doubtful
+	return s, differs
+}
+
+type guard struct {
+	plan           *Plan
+	src            Source
+	now            time.Time
+	planned, whole *view
+	found          *Gain
+}
+
+var errFound = errors.New("a wrong gain was found")
+
+// run intersects what the part gains over the present with what it gains over the whole undo. It
+// lists the resources from the smaller difference, so that its cost follows the part if that is
+// one tenant of many, and the rest if that is one ban.
+func (g *guard) run(ctx context.Context) error {
+	rest := 0
+	restricts := false
+	for key, action := range g.rest {
+		rest++
+		restricts = restricts || g.plan.grants(&key, action)
+	}
+	if !restricts {
+		return nil
+	}
+	updates := 0
+	for range g.planned.changed {
+		updates++
+	}
+	for i, s := range g.plan.config.Schemas {
+		present := g.plan.config.Engine
+		present.Schema = s
+		present.Reader = engine.Overlay(g.src, nil)
+		present.Now = g.now
+		present.Refuse = nil
+		overPresent := accessdiff.Comparison{Before: present, After: present, Streamed: g.planned.changed, Scratch: g.plan.scratch}
+		overPresent.After.Reader = g.planned
+		overPresent.Indexes = []engine.Enumerator{g.src, g.planned, g.whole}
+		for _, r := range (effect.Model{Schemas: g.plan.config.Schemas[i : i+1]}).Roots() {
+			overPresent.Permissions = append(overPresent.Permissions, accessdiff.Name{Type: r.Type.Name, Relation: r.Name})
+		}
+		overWhole := overPresent
+		overWhole.Before.Reader = g.whole
+		overWhole.Streamed = g.restKeys
+		listed, other := overWhole, overPresent
+		if updates < rest {
+			listed, other = other, listed
+		}
+		if err := g.intersect(ctx, listed, other); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rest yields the relationships in which the two results differ, with the action that leads from the
+// whole undo to the part.
+func (g *guard) rest(yield func(engine.Relationship, effect.Action) bool) {
+	for e := range g.whole.selected {
+		inPart := e.have
+		if own := g.planned.find(e.key); own != nil {
+			inPart = g.planned.stateOf(own, e.have)
+		}
+		if action := g.whole.stateOf(e, e.have).action(inPart, g.now); action != 0 && !yield(e.key, action) {
+			return
+		}
+	}
+	for e := range g.planned.selected { // these cannot affect a gain, so the whole undo omits them
+		if g.planned.applies(e) && g.whole.find(e.key) == nil && !yield(e.key, e.have.action(e.want, g.now)) {
+			return
+		}
+	}
+}
+
+func (g *guard) restKeys(yield func(engine.Relationship, error) bool) {
+	for key := range g.rest {
+		if !yield(key, nil) {
+			return
+		}
+	}
+	if err := cmp.Or(g.planned.Err(), g.whole.Err()); err != nil {
+		yield(engine.Relationship{}, err)
+	}
+}
+
+// intersect runs the other comparison for each resource on which the listed one has a gain.
+func (g *guard) intersect(ctx context.Context, listed, other accessdiff.Comparison) error {
+	defer listed.Close()
+	other.Streamed = nil
+	other.Unlisted = true
+	return listed.Run(ctx, engine.Object{}, func(resource engine.Object, changes []accessdiff.Change) error {
+		if !slices.ContainsFunc(changes, hasGain) {
+			return cmp.Or(ctx.Err(), g.plan.config.Pause(ctx))
+		}
+		one := other
+		one.Resource = resource
+		defer one.Close()
+		return one.Run(ctx, engine.Object{}, func(_ engine.Object, others []accessdiff.Change) error {
+			for _, a := range changes {
+				for _, b := range others {
+					if subject, ok := commonGain(&a, &b); ok {
+						g.found = &Gain{resource, a.Permission, subject}
+						return errFound
+					}
+				}
+			}
+			return cmp.Or(ctx.Err(), g.plan.config.Pause(ctx))
+		})
+	})
+}
+
+// isGain includes a condition that may have changed.
+func isGain(d accessdiff.Difference) bool {
+	return d.Kind != accessdiff.Lost && d.After.Err == nil && d.After.State != engine.No
+}
+
+func hasGain(c accessdiff.Change) bool {
+	for d := range c.All() {
+		if isGain(d) {
+			return true
+		}
+	}
+	return false
+}
+
+// gains is what the subjects of one type gain in a permission.
+type gains struct {
+	everybody bool
+	except    []string // sorted
+
+	next  func() (accessdiff.Difference, bool)
+	named engine.Object // the next other subject, in the order of ids; zero after the last
+}
+
+func (s *gains) advance() {
+	for d, ok := s.next(); ok; d, ok = s.next() {
+		switch {
+		case !isGain(d):
+		case d.Subject.IsWildcard():
+			s.everybody = true
+			s.except = d.Exceptions
+		default:
+			s.named = d.Subject.Object
+			return
+		}
+	}
+	s.named = engine.Object{}
+}
+
+// includes must be called for the subjects in the order of their ids.
+func (s *gains) includes(subject engine.Object) bool {
+	if _, excepted := slices.BinarySearch(s.except, subject.ID); s.everybody && !excepted {
+		return true
+	}
+	return s.named == subject
+}
+
+// commonGain returns a subject that gains access in both changes.
+func commonGain(a, b *accessdiff.Change) (subject engine.Object, found bool) {
+	if a.Permission != b.Permission || a.SubjectType() != b.SubjectType() {
+		return subject, false
+	}
+	var sides [2]gains
+	for i, c := range []*accessdiff.Change{a, b} {
+		next, stop := iter.Pull(c.All())
+		defer stop()
+		sides[i].next = next
+		sides[i].advance()
+	}
+	if sides[0].everybody && sides[1].everybody {
+		return engine.Object{Type: a.SubjectType(), ID: engine.Wildcard}, true
+	}
+	for sides[0].named.ID != "" || sides[1].named.ID != "" {
+		first, second := &sides[0], &sides[1]
+		if first.named.ID == "" || second.named.ID != "" && second.named.ID < first.named.ID {
+			first, second = second, first
+		}
+		if second.includes(first.named) {
+			return first.named, true
+		}
+		first.advance()
+	}
+	return subject, false
+}
