@@ -57,6 +57,7 @@ func reasonStatuses(source, pattern string) map[string]string {
 func pembaReasons(t *testing.T, source string) map[string]string {
 	known := map[string]string{
 		"NO_SAFE_ORDER": "FailedPrecondition",
+		"PLAN_CHANGED":  "Aborted",
 		"SUSPENDED":     "FailedPrecondition, Unavailable",
 		"STALE_COPY":    "FailedPrecondition, Unavailable",
 		"STALE_NODE":    "Unavailable",
@@ -154,6 +155,7 @@ var reasonDescriptions = map[string]string{
 	"WRITE_OR_DELETE_PRECONDITION_FAILURE":            "A precondition failed. Nothing was changed.",
 
 	"NO_SAFE_ORDER": "A large change cannot be split safely. Split it, or send `pemba-suspend: true` or `pemba-unordered: true`; see [Large changes](../build/large-changes.md#without-a-safe-order).",
+	"PLAN_CHANGED":  "The change would no longer write the plan that `expected_digest` confirms. Preview it again; see [Large changes](../build/large-changes.md#review-and-confirm).",
 	"SUSPENDED":     "A large change, an import or a restore is incomplete, so a permission, a schema write or a store (Unavailable) is refused. See [the runbook](../operate/runbook.md#checks-are-suspended).",
 	"STALE_COPY":    "A source or an import is further behind than its `--max-staleness`. Stores and permission sets return Unavailable.",
 	"STALE_NODE":    "The node's data is older than the `--max-staleness` of `pemba serve`. Retry on another node.",

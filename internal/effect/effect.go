@@ -76,6 +76,17 @@ func (m Model) Granting() map[Kind]bool {
 	return kinds
 }
 
+// UsesSelf reports whether a permission of a type can hold without any relationship.
+func UsesSelf(t *schema.Type) (found bool) {
+	for _, r := range t.Members {
+		eachLeaf(r.Expr, func(x schema.Expr) {
+			_, isSelf := x.(*schema.Self)
+			found = found || isSelf
+		})
+	}
+	return found
+}
+
 // Dependents returns the named permissions and all that are computed from them.
 func Dependents(s *schema.Schema, names []string) (all []*schema.Relation) {
 	for _, r := range s.Relations() {

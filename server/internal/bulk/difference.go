@@ -4,10 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
-	"hash"
 	"hash/crc32"
 	"iter"
 	"time"
@@ -55,46 +52,26 @@ func (s *Set) all(yield func(record, error) bool) {
 	}
 }
 
-// Counts are the numbers of updates by their effect.
-type Counts struct{ Added, Changed, Deleted uint64 }
-
-// Count adds one update of a Difference.
-func (c *Counts) Count(op store.Op) {
-	switch op {
-	case store.Create:
-		c.Added++
-	case store.Touch:
-		c.Changed++
-	case store.Delete:
-		c.Deleted++
-	}
-}
-
 // Difference turns one set into another. An expired relationship counts as absent.
 type Difference struct {
-	Counts
-	Unchanged uint64
-	Checksum  uint32 // of the wanted set
+	*Summary
+	Checksum uint32 // of the wanted set
 
 	// Updates are sorted by key. A delete has the stored trait. If there is any difference, they
 	// also delete expired relationships, which a constraint would otherwise still see.
 	Updates Spool
 
-	now    time.Time
-	digest hash.Hash
+	now time.Time
 }
-
-// Digest identifies the counted updates, and what they overwrite.
-func (d *Difference) Digest() string { return hex.EncodeToString(d.digest.Sum(nil)[:16]) }
 
 // Compare calls pause for each relationship. The caller must close the Updates of the result.
 func Compare(ctx context.Context, stored, wanted *Set, now time.Time, pause func(context.Context) error) (*Difference, error) {
-	d := &Difference{Updates: Spool{Scratch: wanted.sorted.records.Config}, now: now, digest: sha256.New()}
+	d := &Difference{Summary: NewSummary(), Updates: Spool{Scratch: wanted.sorted.records.Config}, now: now}
 	if err := d.merge(ctx, stored, wanted, pause); err != nil {
 		d.Updates.Close()
 		return nil, err
 	}
-	if d.Counts == (Counts{}) {
+	if d.IsEmpty() {
 		d.Updates.Close()
 	}
 	return d, nil
@@ -159,7 +136,7 @@ func (d *Difference) add(before, after record) error {
 		return d.update(store.Create, after)
 	case exists:
 		return d.update(store.Delete, before)
-	case before != nil: // not in the digest, because the leader may remove it at any time
+	case before != nil: // it has expired
 		before[opOffset] = byte(store.Delete)
 		return d.Updates.add(before)
 	}
@@ -168,8 +145,11 @@ func (d *Difference) add(before, after record) error {
 
 func (d *Difference) update(op store.Op, r record) error {
 	r[opOffset] = byte(op)
-	d.Count(op)
-	d.digest.Write(r)
+	var u store.Update
+	if err := r.decode(&u); err != nil {
+		return err
+	}
+	d.note(r, &u)
 	return d.Updates.add(r)
 }
 
@@ -179,34 +159,4 @@ func (r record) alive(now time.Time) bool {
 	}
 	expires, _ := graph.Trait(r[r.offset(6):]).Split()
 	return (&engine.Trait{Expires: expires}).Alive(now)
-}
-
-// EachPart visits the updates in parts of about PartBytes. Unless a single resource exceeds
-// that size, a part has all updates of its resources, and whole is true.
-func (d *Difference) EachPart(visit func(part []store.Update, whole bool) error) error {
-	var part []store.Update
-	size := 0
-	continued := false // part begins within a resource
-	err := d.Updates.each(func(r record) error {
-		var u store.Update
-		if err := r.decode(&u); err != nil {
-			return err
-		}
-		within := len(part) > 0 && part[len(part)-1].Relationship.Resource == u.Relationship.Resource
-		if !within && (continued || size >= PartBytes/2) || size >= PartBytes/2+PartBytes {
-			if err := visit(part, !continued && !within); err != nil {
-				return err
-			}
-			part = nil
-			size = 0
-			continued = within
-		}
-		part = append(part, u)
-		size += len(r)
-		return nil
-	})
-	if err != nil || len(part) == 0 {
-		return err
-	}
-	return visit(part, !continued)
 }

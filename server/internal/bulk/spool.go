@@ -160,3 +160,33 @@ func (s *Spool) EachResource(visit func([]store.Update) error) error {
 		return visit(complete)
 	})
 }
+
+// EachPart visits sorted updates in parts of about PartBytes. Unless a single resource exceeds
+// that size, a part has all updates of its resources, and whole is true.
+func (s *Spool) EachPart(visit func(part []store.Update, whole bool) error) error {
+	var part []store.Update
+	size := 0
+	continued := false // part begins within a resource
+	err := s.each(func(r record) error {
+		var u store.Update
+		if err := r.decode(&u); err != nil {
+			return err
+		}
+		within := len(part) > 0 && part[len(part)-1].Relationship.Resource == u.Relationship.Resource
+		if !within && (continued || size >= PartBytes/2) || size >= PartBytes/2+PartBytes {
+			if err := visit(part, !continued && !within); err != nil {
+				return err
+			}
+			part = nil
+			size = 0
+			continued = within
+		}
+		part = append(part, u)
+		size += len(r)
+		return nil
+	})
+	if err != nil || len(part) == 0 {
+		return err
+	}
+	return visit(part, !continued)
+}

@@ -44,6 +44,9 @@ type Set struct {
 	Kept   map[string]uint64     // by type
 	KeptBy []engine.Relationship // the parents of the first kept objects
 
+	// Unlinked counts the deleted objects that only the journal leads to. Each sets it.
+	Unlinked uint64
+
 	journal  spool.Dictionary // until Find
 	released []bool           // by number in the journal
 
@@ -169,12 +172,14 @@ func (s *Set) spares(r *engine.Relationship) bool {
 // that have any. own is false if the relationship's resource survives.
 func (s *Set) Each(visit func(r engine.Relationship, own bool) error) (map[string]uint64, error) {
 	objects := map[string]uint64{}
+	s.Unlinked = 0
 	for n, kept := range s.kept {
 		if kept {
 			continue
 		}
 		o := s.object(n)
 		exists := false
+		linked := n == 0
 		for side, relationships := range []iter.Seq[engine.Relationship]{s.fromObject(s.all, o), s.toObject(s.all, o)} {
 			own := side == 0
 			for r := range relationships {
@@ -182,10 +187,11 @@ func (s *Set) Each(visit func(r engine.Relationship, own bool) error) (map[strin
 					continue
 				}
 				exists = true
+				linked = linked || own && s.namesParent(&r) && r.Trait.Alive(s.Now)
 				if !own && s.Has(r.Resource) {
 					continue
 				}
-				if err := visit(r.Key(), own); err != nil {
+				if err := visit(r, own); err != nil {
 					return nil, err
 				}
 			}
@@ -193,8 +199,20 @@ func (s *Set) Each(visit func(r engine.Relationship, own bool) error) (map[strin
 		if exists {
 			objects[o.Type]++
 		}
+		if exists && !linked {
+			s.Unlinked++
+		}
 	}
 	return objects, s.Err()
+}
+
+// Descendants yields the deleted objects other than the root, and whether each can be a subject.
+func (s *Set) Descendants(yield func(o engine.Object, subject bool) bool) {
+	for n := 1; n < len(s.kept); n++ {
+		if o := s.object(n); !s.kept[n] && !yield(o, s.all.bySubject[o.Type] != nil) {
+			return
+		}
+	}
 }
 
 var errStopped = errors.New("the caller has stopped the iteration")
@@ -202,7 +220,7 @@ var errStopped = errors.New("the caller has stopped the iteration")
 // Relationships yields those of Each. An error ends the sequence.
 func (s *Set) Relationships(yield func(engine.Relationship, error) bool) {
 	_, err := s.Each(func(r engine.Relationship, _ bool) error {
-		if !yield(r, nil) {
+		if !yield(r.Key(), nil) {
 			return errStopped
 		}
 		return nil

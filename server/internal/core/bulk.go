@@ -39,8 +39,8 @@ type Change struct {
 	// At is the revision to plan at, or 0 for the newest.
 	At store.Revision
 
-	// Write commits one part. Calls do not overlap.
-	Write func(ctx context.Context, part []store.Update) error
+	// Write commits one part, and is told whether it is the last. Calls do not overlap.
+	Write func(ctx context.Context, part []store.Update, last bool) error
 
 	paged    bool      // see bulk.Config
 	sequence *sequence // that Write proposes with; may be nil
@@ -123,7 +123,8 @@ func (s *Backend) writePlan(ctx context.Context, c *Change) (repeated bool, _ er
 		if err == nil && !valid {
 			err = c.Updates.Add(part...)
 		} else if err == nil {
-			writing.Go(func() error { return c.Write(ctx, part) })
+			last := plan.Remaining == 0
+			writing.Go(func() error { return c.Write(ctx, part, last) })
 		}
 		if err != nil {
 			return repeated, err

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -9,9 +10,12 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/internal/bulk"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -52,10 +56,7 @@ type deleter struct {
 
 func (s *Backend) newDeleter(tx store.Transaction, progress func(Written) error) *deleter {
 	done := Written{What: "deleted", Next: "repeat the call to delete the rest"}
-	d := &deleter{sequence: sequence{Backend: s, done: done, progress: progress}, next: tx}
-	for _, del := range tx.Deletes {
-		d.filters = append(d.filters, del.Filter)
-	}
+	d := &deleter{sequence: sequence{Backend: s, done: done, progress: progress}, filters: filtersOf(&tx), next: tx}
 	d.next.Deletes = nil
 	return d
 }
@@ -65,15 +66,109 @@ func (s *Backend) newDeleter(tx store.Transaction, progress func(Written) error)
 // preconditions, and the last always has the filters.
 func (s *Backend) DeleteAll(ctx context.Context, tx store.Transaction, progress func(Written) error) (Written, error) {
 	d := s.newDeleter(tx, progress)
-	c := d.change()
-	more, err := d.deleteMatching(ctx, s.Limits.Delete, false)
-	for more && err == nil {
-		more, err = d.deleteMore(ctx, c)
-	}
-	if err == nil {
-		err = s.EndSuspension(ctx, c.Operation)
-	}
+	err := d.deleteAll(ctx)
 	return d.done, err
+}
+
+// deleteAll needs a plan only if the order matters. Otherwise the store finds the matches.
+func (d *deleter) deleteAll(ctx context.Context) error {
+	more, err := d.deleteMatching(ctx, d.Limits.Delete, false)
+	for more && err == nil {
+		var free bool
+		free, err = d.allowsAnyOrder(ctx)
+		if err != nil {
+			return err
+		}
+		if !free {
+			return d.Run(ctx, Job{Produce: d.planRest, Contended: deleteContended})
+		}
+		more, err = d.deleteMatching(ctx, d.change().PartSize, true)
+	}
+	if err != nil {
+		return err
+	}
+	return d.EndSuspension(ctx, d.operation())
+}
+
+const deleteContended = "other clients keep writing relationships that match the filter; stop them, and repeat the delete"
+
+// planRest lists the matches, and then deletes by the filters those that were written meanwhile.
+func (d *deleter) planRest(ctx context.Context) (*Plan, error) {
+	p := &Plan{Change: d.change()}
+	p.Finish = func(ctx context.Context) error {
+		more, err := d.deleteMatching(ctx, d.Limits.Delete, false)
+		if more {
+			return ErrOutdated
+		}
+		return err
+	}
+	if err := d.anchor(ctx, &p.Change); err != nil {
+		return nil, err
+	}
+	snap, err := d.snapshotAt(ctx, p.At)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	return p, d.listAt(ctx, snap, &p.Change, nil)
+}
+
+// ConfirmedDelete is a delete of exactly the matches that a plan has counted.
+type ConfirmedDelete struct {
+	Digest   string
+	Key      string              // the idempotency key in the request, if it has a field for one
+	Atomic   bool                // it fails unless it fits one transaction
+	Progress func(Written) error // may be nil
+}
+
+// DeleteConfirmed is DeleteAll for the plan of PlanWrite.
+func (s *Backend) DeleteConfirmed(ctx context.Context, tx store.Transaction, c ConfirmedDelete) (Written, error) {
+	if err := refuseOwnKey(cmp.Or(c.Key, wire.Header(ctx, wire.IdempotencyKey))); err != nil {
+		return Written{}, err
+	}
+	d := s.newDeleter(tx, c.Progress)
+	d.keyless = true
+	produce := func(ctx context.Context) (*Plan, error) { return d.planConfirmed(ctx, tx, c.Atomic) }
+	err := s.Run(ctx, Job{Produce: produce, Digest: c.Digest, Contended: deleteContended})
+	return d.done, err
+}
+
+// refuseOwnKey accepts only the idempotency keys that a client adds to every call.
+func refuseOwnKey(key string) error {
+	if key == "" || strings.HasPrefix(key, retry.AutomaticKeyPrefix) {
+		return nil
+	}
+	return wire.Invalid("a delete with expected_digest takes no idempotency key, because the digest already limits what a retry deletes; omit the key")
+}
+
+func (d *deleter) planConfirmed(ctx context.Context, tx store.Transaction, atomic bool) (*Plan, error) {
+	snap, err := d.snapshotAt(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	// The listed deletes alone would miss what is wrong with the filters, such as the old name of a move.
+	if err := d.CheckWrite(ctx, &tx); err != nil {
+		return nil, err
+	}
+	if atomic {
+		_, err = d.Replica.Judge(ctx, snap, tx)
+	} else {
+		_, err = d.judgeDelete(ctx, snap, tx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{Change: d.change(), Summary: bulk.NewSummary()}
+	p.Write = d.deletePart
+	if err := d.listAt(ctx, snap, &p.Change, p.Summary); err != nil {
+		return nil, err
+	}
+	p.Atomic = atomic || p.Updates.Len() <= min(d.Limits.Delete, d.Replica.MaxAtomic())
+	if p.Updates.Len() == 0 { // the filters are recorded even without a match
+		p.Finish = func(ctx context.Context) error { return d.deletePart(ctx, nil, true) }
+	}
+	return p, nil
 }
 
 func (d *deleter) operation() Operation {
@@ -84,23 +179,10 @@ func (d *deleter) operation() Operation {
 	return Operation{Name: "delete", Input: strings.Join(texts, " and ")}
 }
 
+// change is for parts that a delete by the filters follows.
 func (d *deleter) change() Change {
-	return Change{Operation: d.operation(), PartSize: min(d.Limits.Delete, DefaultPartSize), Write: d.deletePart, sequence: &d.sequence}
-}
-
-func (d *deleter) deleteMore(ctx context.Context, c Change) (more bool, _ error) {
-	if free, err := d.allowsAnyOrder(ctx); err != nil {
-		return false, err
-	} else if free {
-		return d.deleteMatching(ctx, c.PartSize, true)
-	}
-	if err := d.list(ctx, &c); err != nil {
-		return false, err
-	}
-	if err := d.WriteChange(ctx, c); err != nil {
-		return false, err
-	}
-	return d.deleteMatching(ctx, d.Limits.Delete, false)
+	write := func(ctx context.Context, part []store.Update, _ bool) error { return d.deletePart(ctx, part, false) }
+	return Change{Operation: d.operation(), PartSize: min(d.Limits.Delete, DefaultPartSize), Write: write, sequence: &d.sequence}
 }
 
 // deleteMatching reports whether a filter has more than limit matches. Unless partial is set, it then deletes nothing.
@@ -117,7 +199,7 @@ func (d *deleter) deleteMatching(ctx context.Context, limit int, partial bool) (
 	return result.More, d.committed(ctx, result, result.Deleted)
 }
 
-func (d *deleter) deletePart(ctx context.Context, part []store.Update) error {
+func (d *deleter) deletePart(ctx context.Context, part []store.Update, last bool) error {
 	tx := d.next
 	now := d.Now()
 	expired := 0
@@ -130,7 +212,7 @@ func (d *deleter) deletePart(ctx context.Context, part []store.Update) error {
 	tx.Updates = part
 	tx.Bulk = true
 	for _, f := range d.filters {
-		tx.PartOf = append(tx.PartOf, store.Deletion{Filter: f, More: true})
+		tx.PartOf = append(tx.PartOf, store.Deletion{Filter: f, More: !last})
 	}
 	result, err := d.propose(ctx, tx)
 	if err != nil {
@@ -184,34 +266,19 @@ func (d *deleter) allowsAnyOrder(ctx context.Context) (bool, error) {
 	}), nil
 }
 
-// list sets the updates and the revision of a change.
-func (d *deleter) list(ctx context.Context, c *Change) error {
-	if err := d.anchor(ctx, c); err != nil {
-		return err
-	}
-	snap, err := d.snapshotAt(ctx, c.At)
-	if err != nil {
-		return err
-	}
-	defer snap.Close()
-	return d.listAt(ctx, snap, c)
-}
-
-func (d *deleter) listAt(ctx context.Context, snap *replica.Snapshot, c *Change) error {
+// listAt sets the updates and the revision of a change, and adds them to a summary unless that is nil.
+func (d *deleter) listAt(ctx context.Context, snap *replica.Snapshot, c *Change, summary *bulk.Summary) error {
 	c.At = snap.Revision()
 	c.Updates = d.NewSpool(store.Delete)
-	for i, f := range d.filters {
-		for r, err := range snap.Relationships(ctx, f, nil) {
-			// The filters of a preview may overlap.
-			listed := slices.ContainsFunc(d.filters[:i], func(earlier store.Filter) bool { return earlier.Matches(&r) })
-			if err == nil && !listed {
-				err = c.Updates.Add(store.Update{Op: store.Delete, Relationship: r})
-			}
-			if err != nil {
-				c.Updates.Close()
-				return err
-			}
+	count := d.summarizeDelete(summary)
+	err := eachMatch(ctx, snap, d.filters, func(r engine.Relationship) error {
+		if err := c.Updates.Add(store.Update{Op: store.Delete, Relationship: r}); err != nil || summary == nil {
+			return err
 		}
+		return count(r)
+	})
+	if err != nil {
+		c.Updates.Close()
 	}
-	return nil
+	return err
 }

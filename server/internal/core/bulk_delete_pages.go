@@ -78,7 +78,7 @@ func (d *deleter) deleteNextPage(ctx context.Context, limit int) (more bool, _ e
 		part, err = p.Next()
 	}
 	if err == nil {
-		err = d.deletePart(ctx, part)
+		err = d.deletePart(ctx, part, false)
 	}
 	if err != nil || p.Remaining <= limit || !d.pages.put(p, d.Limits.pagedBudget()) {
 		d.pages.discard(p)
@@ -93,7 +93,7 @@ func (d *deleter) planPages(ctx context.Context, limit int) (*pagedDelete, error
 	}
 	defer snap.Close()
 	c := Change{Operation: d.operation(), PartSize: limit, paged: true}
-	if err := d.listAt(ctx, snap, &c); err != nil {
+	if err := d.listAt(ctx, snap, &c, nil); err != nil {
 		return nil, err
 	}
 	plan, err := d.planChange(ctx, &c)

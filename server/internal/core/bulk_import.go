@@ -39,6 +39,7 @@ type importer struct {
 	limit    int // of pending
 	last     engine.Object
 	spooling bool // the rest must be reordered
+	begun    bool // see beginChange
 	writing  errgroup.Group
 }
 
@@ -104,19 +105,31 @@ func (w *importer) flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if w.spooling = !w.allowsAnyOrder(state.original); w.spooling {
+	w.spooling = !w.allowsAnyOrder(state.original)
+	if w.spooling {
 		return nil
 	}
+	w.beginChange()
 	part, err := w.pending.Updates()
 	w.pending.Close()
 	if err := cmp.Or(err, w.writing.Wait()); err != nil {
 		return err
 	}
-	w.writing.Go(func() error { return w.write(inBackground(ctx), part, true) })
-	if w.limit = w.PartSize; w.Atomic > 0 { // two such parts would take too much memory
+	w.writing.Go(func() error { return w.write(inBackground(ctx), part, true, false) })
+	w.limit = w.PartSize
+	if w.Atomic > 0 { // two such parts would take too much memory
 		return w.writing.Wait()
 	}
 	return nil
+}
+
+// beginChange is called for an import of several transactions. The updates that it has so far
+// identify it, because it may write before the input ends. One with a document cannot be undone.
+func (w *importer) beginChange() {
+	if !w.begun && w.Document == nil {
+		w.labels = NewLabeler(w.change().Operation)
+	}
+	w.begun = true
 }
 
 func (w *importer) allowsAnyOrder(s *schema.Schema) bool {
@@ -133,7 +146,9 @@ func (w *importer) change() Change {
 	return Change{
 		Operation: Operation{Name: "import", Input: fmt.Sprintf("%d-%08x", w.pending.Len(), w.pending.Checksum())},
 		Updates:   w.pending, PartSize: w.PartSize, Check: w.check, sequence: &w.sequence,
-		Write: func(ctx context.Context, part []store.Update) error { return w.write(ctx, part, false) },
+		Write: func(ctx context.Context, part []store.Update, last bool) error {
+			return w.write(ctx, part, false, last)
+		},
 	}
 }
 
@@ -144,6 +159,7 @@ func (w *importer) finish(ctx context.Context) error {
 	}
 	w.done.Total = w.done.Count + w.done.Unchanged + uint64(w.pending.Len())
 	if w.isOversized() || w.spooling && w.pending.Len() > w.Atomic {
+		w.beginChange()
 		if err := w.anchor(ctx, &c); err != nil {
 			return err
 		}
@@ -152,7 +168,7 @@ func (w *importer) finish(ctx context.Context) error {
 	part, err := w.pending.Updates()
 	w.pending.Close()
 	if err == nil {
-		err = w.write(ctx, part, true)
+		err = w.write(ctx, part, true, true)
 	}
 	if err != nil {
 		return err
@@ -175,7 +191,7 @@ func (w *importer) transaction(updates []store.Update) store.Transaction {
 	return tx
 }
 
-func (w *importer) write(ctx context.Context, part []store.Update, inOrder bool) (err error) {
+func (w *importer) write(ctx context.Context, part []store.Update, inOrder, last bool) (err error) {
 	count := len(part)
 	if w.SkipIdentical {
 		part, count, err = w.withoutIdentical(ctx, part)
@@ -183,10 +199,13 @@ func (w *importer) write(ctx context.Context, part []store.Update, inOrder bool)
 	if err == nil && len(part) <= DefaultPartSize && w.proposed > 0 {
 		err = w.awaitMemory(ctx)
 	}
+	if err == nil && len(part) == 0 && last && w.labels.open {
+		return w.endChange(ctx)
+	}
 	if err != nil || len(part) == 0 {
 		return err
 	}
-	result, err := w.proposeDistinct(ctx, part)
+	result, err := w.proposeDistinct(ctx, part, w.labels.Next(last))
 	if err != nil {
 		return err
 	}
@@ -199,10 +218,11 @@ func (w *importer) write(ctx context.Context, part []store.Update, inOrder bool)
 }
 
 // proposeDistinct looks for duplicates only after the store has found one.
-func (w *importer) proposeDistinct(ctx context.Context, part []store.Update) (replica.Result, error) {
+func (w *importer) proposeDistinct(ctx context.Context, part []store.Update, label store.Label) (replica.Result, error) {
 	ctx, end := w.StartSpan(ctx, "replica.Commit")
 	defer end()
 	tx := w.transaction(part)
+	tx.Label = label
 	if w.Document != nil && w.done.Revision != 0 {
 		tx.Documents[0].IfVersion = new(w.done.Revision)
 	}

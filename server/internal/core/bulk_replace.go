@@ -10,9 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server/internal/bulk"
 	"github.com/pemba-authz/pemba/server/internal/wire"
@@ -42,21 +39,18 @@ type Replacement struct {
 // Replaced is the state of a replacement.
 type Replaced struct {
 	// Of the latest comparison.
-	Compared, Unchanged uint64
-	Difference          bulk.Counts
-	Digest              string
-	NeedsConfirmation   bool
+	Compared          uint64
+	Plan              *Plan // nil before the first; it may have been closed
+	PlannedAt         store.Revision
+	NeedsConfirmation bool
 
 	Written      bulk.Counts
 	Transactions int
 	Revision     store.Revision // of the latest transaction
-	At           store.Revision // that the result describes
 }
 
 // comparedPerReport is the number of stored matches between two reports of progress.
 const comparedPerReport = 50_000
-
-var errMatchesChanged = status.Error(codes.Aborted, "other clients keep changing relationships that match the filters; stop them or narrow the filters, and repeat the replacement")
 
 type replacer struct {
 	sequence
@@ -87,13 +81,11 @@ func (s *Backend) Replace(ctx context.Context, in Replacement) (Replaced, error)
 	if err := w.receive(ctx); err != nil {
 		return w.state, err
 	}
-	for range maxIdlePlans {
-		err := w.attempt(ctx)
-		if !errors.Is(err, errMatchesChanged) {
-			return w.state, err
-		}
-	}
-	return w.state, errMatchesChanged
+	err := w.Run(ctx, Job{
+		Produce: w.produce, Digest: w.Digest, Review: w.review,
+		Contended: "other clients keep changing relationships that match the filters; stop them or narrow the filters, and repeat the replacement",
+	})
+	return w.state, err
 }
 
 // admitFilters requires that the caller may delete all that the filters can match.
@@ -147,37 +139,44 @@ func (w *replacer) receive(ctx context.Context) error {
 	return nil
 }
 
-// attempt returns errMatchesChanged if its comparison has become outdated.
-func (w *replacer) attempt(ctx context.Context) error {
-	d, err := w.admittedDifference(ctx)
+func (w *replacer) produce(ctx context.Context) (*Plan, error) {
+	snap, err := w.snapshotAt(ctx, 0)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer d.Updates.Close()
-	w.state.Difference = d.Counts
-	w.state.Unchanged = d.Unchanged
-	w.state.Digest = d.Digest()
-	w.state.At = w.seen
-	if w.Digest != "" && w.Digest != d.Digest() && d.Updates.Len() > 0 {
-		return status.Errorf(codes.Aborted, "the difference is not the one that was confirmed, because the input or the stored relationships have changed: "+
-			"it now adds %d, changes %d and deletes %d; review it again", d.Added, d.Changed, d.Deleted)
+	defer snap.Close()
+	d, err := w.admittedDifference(ctx, snap)
+	if err != nil {
+		return nil, err
 	}
 	// The operation is named after the input, because a repeated call has a smaller difference.
 	op := Operation{Name: "replacement", Input: fmt.Sprintf("%08x-%08x", d.Checksum, filtersChecksum(w.Filters))}
-	c := Change{Operation: op, Updates: &d.Updates, PartSize: w.PartSize, Write: w.write}
-	w.state.NeedsConfirmation = !w.DryRun && d.Deleted > 0 && !w.AllowDeletes && w.Digest == ""
-	if w.DryRun || w.state.NeedsConfirmation {
-		if err := d.EachPart(func(part []store.Update, _ bool) error { return w.List(part) }); err != nil {
+	if w.state.Plan == nil {
+		w.labels = NewLabeler(op)
+	}
+	p := &Plan{Change: Change{Operation: op, Updates: &d.Updates, PartSize: w.PartSize, Write: w.write}, Summary: d.Summary}
+	if d.Updates.Len() == 0 && w.Replica.KeepsLabels() { // an undo must know that the matches are as they should be
+		p.Finish = func(ctx context.Context) error {
+			_, err := w.proposeIfUnchanged(ctx, nil, true)
 			return err
 		}
-		return w.CheckChange(ctx, c)
 	}
-	if err := w.Progress(w.state); err != nil {
-		return err
+	p.DeletesMayGrant, err = w.deletesMayGrant(ctx, snap, d.DeletedKinds, nil)
+	if err != nil {
+		p.Close()
+		return nil, err
 	}
-	err = w.WriteChange(ctx, c)
-	w.state.At = w.Replica.Head() // it includes the end of a suspension
-	return err
+	return p, nil
+}
+
+func (w *replacer) review(p *Plan) (write bool, _ error) {
+	w.state.Plan = p
+	w.state.PlannedAt = w.seen
+	w.state.NeedsConfirmation = !w.DryRun && p.Summary.Deleted > 0 && !w.AllowDeletes && w.Digest == ""
+	if w.DryRun || w.state.NeedsConfirmation {
+		return false, p.Updates.EachPart(func(part []store.Update, _ bool) error { return w.List(part) })
+	}
+	return true, w.Progress(w.state)
 }
 
 // filtersChecksum does not depend on the order of the filters.
@@ -189,12 +188,7 @@ func filtersChecksum(filters []store.Filter) (sum uint32) {
 }
 
 // admittedDifference also checks constraints, so that a violation does not stop the change halfway.
-func (w *replacer) admittedDifference(ctx context.Context) (*bulk.Difference, error) {
-	snap, err := w.snapshotAt(ctx, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer snap.Close()
+func (w *replacer) admittedDifference(ctx context.Context, snap *replica.Snapshot) (*bulk.Difference, error) {
 	w.seen = snap.Revision()
 	w.now = w.Now()
 	// After a rename or a move, a filter would miss relationships.
@@ -205,8 +199,8 @@ func (w *replacer) admittedDifference(ctx context.Context) (*bulk.Difference, er
 	if err != nil {
 		return nil, err
 	}
-	err = d.EachPart(func(part []store.Update, whole bool) error {
-		tx := w.transaction(part)
+	err = d.Updates.EachPart(func(part []store.Update, whole bool) error {
+		tx := w.transaction(part, true)
 		if whole {
 			return w.PreviewAtomic(ctx, snap, &tx)
 		}
@@ -271,14 +265,11 @@ func (w *replacer) compare(ctx context.Context, snap *replica.Snapshot) (*bulk.D
 
 // transaction turns creates into touches, because the leader's clock may not yet agree that a
 // stored version has expired.
-func (w *replacer) transaction(part []store.Update) store.Transaction {
+func (w *replacer) transaction(part []store.Update, last bool) store.Transaction {
 	tx := store.Transaction{Updates: slices.Clone(part), Bulk: true, UnnamedSince: w.seen, UnchangedMatches: w.Filters}
-	// The filters revoke all that the input omits, so an undo of an earlier delete must not restore
-	// it. In later transactions, they would conflict with an undo of this replacement.
-	if w.state.Transactions == 0 {
-		for _, f := range w.Filters {
-			tx.PartOf = append(tx.PartOf, store.Deletion{Filter: f})
-		}
+	tx.Label = w.labels.Next(last)
+	for _, f := range w.Filters { // the input decides every match, not only those that differ
+		tx.PartOf = append(tx.PartOf, store.Deletion{Filter: f, More: !last})
 	}
 	for i := range tx.Updates {
 		if u := &tx.Updates[i]; u.Op == store.Delete {
@@ -290,13 +281,13 @@ func (w *replacer) transaction(part []store.Update) store.Transaction {
 	return tx
 }
 
-func (w *replacer) write(ctx context.Context, part []store.Update) error {
+func (w *replacer) write(ctx context.Context, part []store.Update, last bool) error {
 	if w.proposed > 0 && len(part) <= DefaultPartSize { // a larger part may itself be what fills the memory
 		if err := w.awaitMemory(ctx); err != nil {
 			return err
 		}
 	}
-	result, err := w.proposeIfUnchanged(ctx, part)
+	result, err := w.proposeIfUnchanged(ctx, part, last)
 	if err != nil {
 		return err
 	}
@@ -313,17 +304,17 @@ func (w *replacer) write(ctx context.Context, part []store.Update) error {
 
 // proposeIfUnchanged repeats a refusal that had another cause than a changed match, such as a
 // write without effect.
-func (w *replacer) proposeIfUnchanged(ctx context.Context, part []store.Update) (replica.Result, error) {
+func (w *replacer) proposeIfUnchanged(ctx context.Context, part []store.Update, last bool) (replica.Result, error) {
 	for range maxAttempts {
 		if err := w.catchUp(ctx); err != nil {
 			return replica.Result{}, err
 		}
-		result, err := w.propose(ctx, w.transaction(part))
+		result, err := w.propose(ctx, w.transaction(part, last))
 		if _, overtaken := errors.AsType[*store.OvertakenError](err); !overtaken {
 			return result, err
 		}
 	}
-	return replica.Result{}, errMatchesChanged
+	return replica.Result{}, ErrOutdated
 }
 
 // catchUp advances seen, so that the store has few revisions to examine while other writes wait.
@@ -336,7 +327,7 @@ func (w *replacer) catchUp(ctx context.Context) error {
 	selector := store.Select(w.Filters...)
 	for record, err := range snap.Records(ctx, w.seen, Pause) {
 		if _, expired := errors.AsType[*store.ExpiredRevisionError](err); expired {
-			return errMatchesChanged
+			return ErrOutdated
 		} else if err != nil {
 			return err
 		}
@@ -344,7 +335,7 @@ func (w *replacer) catchUp(ctx context.Context) error {
 			continue
 		}
 		for range record.Changes(selector) {
-			return errMatchesChanged
+			return ErrOutdated
 		}
 		if err := record.Err(); err != nil {
 			return err

@@ -21,10 +21,15 @@ type sequence struct {
 	done     Written
 	progress func(Written) error // may be nil
 	proposed int
+	labels   Labeler
+	keyless  bool // the call is idempotent by its digest, and ignores an automatic key
 }
 
 // key is the caller's own for the first transaction. The others contain a byte that no header can.
 func (q *sequence) key(ctx context.Context) string {
+	if q.keyless {
+		return ""
+	}
 	key := wire.Header(ctx, wire.IdempotencyKey)
 	if key == "" || q.proposed == 0 {
 		return key
@@ -34,12 +39,31 @@ func (q *sequence) key(ctx context.Context) string {
 
 func (q *sequence) propose(ctx context.Context, tx store.Transaction) (replica.Result, error) {
 	key := q.key(ctx)
-	if q.proposed++; tx.Bulk {
+	q.proposed++
+	return q.proposeWithKey(ctx, tx, key)
+}
+
+// proposeWithKey is for the transactions that a repeated call need not propose in the same order.
+func (q *sequence) proposeWithKey(ctx context.Context, tx store.Transaction, key string) (replica.Result, error) {
+	if tx.Bulk {
 		if err := q.Access.Recheck(ctx); err != nil {
 			return replica.Result{}, err
 		}
 	}
-	return q.ProposeKeyed(ctx, tx, key)
+	result, err := q.ProposeKeyed(ctx, tx, key)
+	if err == nil {
+		q.labels.Committed(&tx)
+	}
+	return result, err
+}
+
+// endChange records the end of a change whose last transaction could not.
+func (q *sequence) endChange(ctx context.Context) error {
+	if !q.Replica.KeepsLabels() {
+		return nil
+	}
+	_, err := q.proposeWithKey(ctx, store.Transaction{Label: q.labels.Next(true)}, "")
+	return err
 }
 
 func (q *sequence) committed(ctx context.Context, result replica.Result, count int) error {

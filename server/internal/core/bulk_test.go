@@ -98,7 +98,7 @@ func TestChangeStopsWithItsSuspension(t *testing.T) {
 	parts := 0
 	err := s.WriteChange(ctx, Change{
 		Operation: operation, Updates: updates, PartSize: 1,
-		Write: func(ctx context.Context, part []store.Update) error {
+		Write: func(ctx context.Context, part []store.Update, _ bool) error {
 			parts++
 			if _, err := s.Propose(ctx, store.Transaction{Updates: part, Bulk: true}); err != nil {
 				return err

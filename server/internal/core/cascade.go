@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
+	"fmt"
 
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/store"
@@ -17,22 +15,23 @@ import (
 // Invariants:
 //
 //   - Before a transaction that may not be the last, the journal has all objects of the round.
+//   - Before its first delete, a round has recorded its objects for later undos.
 //   - Before each transaction, the round has seen the writes since its plan. It ends early if one
 //     gives an object a surviving parent, or if the transaction would lift a ban from one.
 //   - The call succeeds only after a round during which nobody has written to its objects.
 //   - A repeated call finds only what remains, so only the completion has the idempotency key.
 
-// CascadeProgress is told about each plan, and each transaction that deletes relationships.
-type CascadeProgress struct {
-	Planned func(*CascadePlan) error
-	Deleted func(Written) error
+// CascadeCall has the options of one call.
+type CascadeCall struct {
+	Digest  string                   // unless empty, the only plan that may be written
+	Planned func(*CascadePlan) error // for each plan
+	Deleted func(Written) error      // for each transaction that deletes relationships
 }
 
-var errCascadeOvertaken = errors.New("concurrent writes require a new plan")
-
 // DeleteCascade deletes an object and those that belong to it, as resources and as subjects.
-func (s *Backend) DeleteCascade(ctx context.Context, c Cascade, progress CascadeProgress) (Written, error) {
-	q := &sequence{Backend: s, done: Written{What: "deleted", Next: "repeat the call to delete the rest"}, progress: progress.Deleted}
+func (s *Backend) DeleteCascade(ctx context.Context, c Cascade, call CascadeCall) (Written, error) {
+	done := Written{What: "deleted", Next: "repeat the call to delete the rest"}
+	q := &sequence{Backend: s, done: done, progress: call.Deleted, labels: NewLabeler(c.operation())}
 	// A consistent read makes this node know the completion of an earlier call.
 	if _, _, err := s.storedSchema(ctx); err != nil {
 		return q.done, err
@@ -40,25 +39,23 @@ func (s *Backend) DeleteCascade(ctx context.Context, c Cascade, progress Cascade
 	if q.earlierStep(ctx) != noStep {
 		return q.done, s.completeCascade(ctx, c) // it fails if the key was used for another request
 	}
-	smallest := 0
-	for idle := 0; idle < maxIdlePlans; idle++ {
-		round := &cascadeRound{sequence: q, cascade: c}
-		err := round.run(ctx, progress.Planned)
-		if err == nil {
-			err = cmp.Or(s.EndSuspension(ctx, c.operation()), s.removeJournal(ctx, c))
-		}
-		if err == nil {
-			err = s.completeCascade(ctx, c)
-		}
-		if !errors.Is(err, errCascadeOvertaken) {
-			return q.done, err
-		}
-		if smallest == 0 || round.plan.Total < smallest {
-			smallest = round.plan.Total
-			idle = 0
-		}
+	var round *cascadeRound
+	err := s.Run(ctx, Job{
+		Produce: func(ctx context.Context) (*Plan, error) {
+			round = &cascadeRound{sequence: q, cascade: c, confirmed: call.Digest != ""}
+			return round.produce(ctx)
+		},
+		Digest:    call.Digest,
+		Review:    func(*Plan) (bool, error) { return true, cmp.Or(round.checkJournal(), call.Planned(round.plan)) },
+		Contended: fmt.Sprintf("other clients keep writing to %s or its objects; stop these writes, and repeat the call", c.Root),
+	})
+	if err == nil {
+		err = s.removeJournal(ctx, c)
 	}
-	return q.done, status.Errorf(codes.Aborted, "other clients keep writing to %s or its objects; stop these writes, and repeat the call", c.Root)
+	if err == nil {
+		err = s.completeCascade(ctx, c)
+	}
+	return q.done, err
 }
 
 // completeCascade records the call's idempotency key, if it has one.
@@ -71,72 +68,81 @@ func (s *Backend) completeCascade(ctx context.Context, c Cascade) (err error) {
 
 type cascadeRound struct {
 	*sequence
-	cascade Cascade
-	plan    *CascadePlan
-	atomic  bool
+	cascade   Cascade
+	confirmed bool // by a digest
+	plan      *CascadePlan
+	covered   bool // see cover
 
 	seen       store.Revision
 	late       *lateMatches
 	incomplete bool // there are late matches
 }
 
-func (r *cascadeRound) run(ctx context.Context, planned func(*CascadePlan) error) error {
+func (r *cascadeRound) produce(ctx context.Context) (*Plan, error) {
 	snap, err := r.snapshotAt(ctx, 0)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	defer snap.Close()
 	r.seen = snap.Revision()
 	r.plan, err = r.planCascade(ctx, snap, r.cascade)
-	snap.Close()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer r.plan.Close()
 	r.late = newLateMatches(r.plan.Schema)
-	r.atomic = r.plan.isAtomic()
-	if err := planned(r.plan); err != nil || r.plan.Total == 0 {
-		return err
-	}
-	if err := r.write(ctx); err != nil {
-		return err
-	}
-	if err := r.prepare(ctx, nil); err != nil || !r.incomplete {
-		return err
-	}
-	return errCascadeOvertaken
+	r.plan.Plan.Write = r.deletePart
+	r.plan.Plan.Finish = r.finish
+	return r.plan.Plan, nil
 }
 
-func (r *cascadeRound) write(ctx context.Context) error {
-	c := r.plan.change
-	if !r.atomic {
-		c.Write = r.deletePart
-		return r.WriteChange(ctx, c)
+// checkJournal refuses to trust a journal that the history can no longer correct.
+func (r *cascadeRound) checkJournal() error {
+	if !r.plan.Stale || r.plan.Unlinked == 0 || r.confirmed {
+		return nil
 	}
-	all, err := c.Updates.Updates()
+	return failedPrecondition("an interrupted cascade that is older than the history lists %d objects that no link connects to %s, and they may have left it since; "+
+		"review the dry run and confirm its digest, or abandon that cascade by deleting the documents under %s", r.plan.Unlinked, r.cascade.Root, r.plan.Journal)
+}
+
+func (r *cascadeRound) deletePart(ctx context.Context, part []store.Update, _ bool) error {
+	covers, err := r.cover(ctx)
 	if err != nil {
 		return err
 	}
-	return r.deletePart(ctx, all)
-}
-
-func (r *cascadeRound) deletePart(ctx context.Context, part []store.Update) error {
 	if err := cmp.Or(r.Access.Recheck(ctx), r.prepare(ctx, part)); err != nil {
 		return err
 	}
-	tx := store.Transaction{Updates: part, Bulk: true, Metadata: map[string]any{cascadeKey: r.plan.Journal}}
-	result, err := r.ProposeKeyed(ctx, tx, "")
+	last := r.plan.Plan.Atomic && !r.incomplete
+	tx := store.Transaction{Updates: part, PartOf: covers, Label: r.labels.Next(last), Bulk: true, Metadata: map[string]any{cascadeKey: r.plan.Journal}}
+	result, err := r.proposeWithKey(ctx, tx, "")
 	if _, violated := errors.AsType[*store.ConstraintError](err); violated {
-		return errCascadeOvertaken // the next plan reports the violation, if it remains
+		return ErrOutdated // the next plan reports the violation, if it remains
 	} else if err != nil {
 		return err
 	}
 	return r.committed(ctx, result, result.Deleted)
 }
 
-// prepare establishes the first two invariants.
+func (r *cascadeRound) finish(ctx context.Context) error {
+	if r.plan.Total == 0 {
+		return r.coverOnly(ctx)
+	}
+	if err := r.prepare(ctx, nil); err != nil {
+		return err
+	}
+	switch {
+	case r.incomplete:
+		return ErrOutdated
+	case r.labels.open:
+		return r.endChange(ctx)
+	}
+	return nil
+}
+
+// prepare establishes the invariants of the journal and of concurrent writes.
 func (r *cascadeRound) prepare(ctx context.Context, part []store.Update) error {
 	err := r.observe(ctx, part)
-	if r.atomic && !r.incomplete && err == nil {
+	if r.plan.Plan.Atomic && !r.incomplete && err == nil {
 		return nil
 	}
 	if err != nil && part != nil {
@@ -163,8 +169,9 @@ func (r *cascadeRound) observe(ctx context.Context, part []store.Update) error {
 			if change.Op == store.Delete || !r.plan.Deletes(change.Relationship) {
 				continue
 			}
-			if r.plan.Rescues(&change.Relationship) {
-				return errCascadeOvertaken
+			// Until a confirmed plan has begun, it can still be refused as a whole.
+			if r.plan.Rescues(&change.Relationship) || r.confirmed && r.done.Transactions == 0 {
+				return ErrOutdated
 			}
 			r.incomplete = true
 			r.late.add(&change.Relationship)
@@ -176,7 +183,7 @@ func (r *cascadeRound) observe(ctx context.Context, part []store.Update) error {
 	r.seen = snap.Revision()
 	state, err := r.suspensionAt(snap)
 	if err == nil && !r.late.permit(state.original, part) {
-		err = errCascadeOvertaken
+		err = ErrOutdated
 	}
 	return cmp.Or(r.plan.Err(), err)
 }

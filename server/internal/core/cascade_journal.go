@@ -40,6 +40,7 @@ func (p *CascadePlan) resume(ctx context.Context, snap *replica.Snapshot) error 
 	}
 	err := p.replay(ctx, snap, began)
 	if _, expired := errors.AsType[*store.ExpiredRevisionError](err); expired {
+		p.Stale = true
 		return p.replay(ctx, snap, 0) // all that is retained
 	}
 	return err
@@ -78,7 +79,7 @@ func (r *cascadeRound) writeJournal(ctx context.Context) error {
 			return err
 		}
 		number++
-		key := fmt.Sprintf("%s%d-%d", r.plan.Journal, r.plan.change.At, number)
+		key := fmt.Sprintf("%s%d-%d", r.plan.Journal, r.plan.Plan.At, number)
 		if err := r.changeJournal(ctx, store.DocumentUpdate{Key: key, Class: store.ClassOpen, Value: page}); err != nil {
 			return err
 		}

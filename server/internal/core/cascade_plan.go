@@ -1,12 +1,14 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/bulk"
 	"github.com/pemba-authz/pemba/server/internal/cascade"
@@ -66,34 +68,38 @@ func (c Cascade) parents(s *schema.Schema) (all []*schema.Relation, _ error) {
 // CascadePlan is a validated cascade at one revision. The caller must call Close.
 type CascadePlan struct {
 	*cascade.Set
+	Plan         *Plan
 	Objects      map[string]uint64 // by type
 	Total        int               // relationships
 	KeptInPortal bool
+	Severed      map[string]*SeveredLinks // by TYPE#RELATION
 
 	Journal string   // the prefix of its documents
 	Resumed bool     // they exist
+	Stale   bool     // they are older than the history, which would show what has left the root since
 	Earlier []uint64 // the revisions that have deleted a part, as far as they can be undone
 
-	change Change
+	root []store.Filter
 }
+
+// SeveredLinks are deleted relationships whose resources survive.
+type SeveredLinks struct {
+	Count    uint64
+	Examples []engine.Relationship
+}
+
+const severedExamples = 10
 
 // Close removes the temporary files.
-func (p *CascadePlan) Close() {
-	p.Set.Close()
-	p.change.Updates.Close()
-}
-
-func (p *CascadePlan) isAtomic() bool {
-	return p.Total <= p.change.PartSize && p.change.Updates.Bytes() <= bulk.PartBytes
-}
+func (p *CascadePlan) Close() { p.Plan.Close() }
 
 // PreviewCascade returns the plan of DeleteCascade, or the error with which that would fail.
 func (s *Backend) PreviewCascade(ctx context.Context, snap *replica.Snapshot, c Cascade) (*CascadePlan, error) {
 	p, err := s.planCascade(ctx, snap, c)
-	if err != nil || p.isAtomic() {
-		return p, err
+	if err != nil {
+		return nil, err
 	}
-	if err := s.CheckChange(ctx, p.change); err != nil {
+	if err := s.CheckPlan(ctx, p.Plan); err != nil {
 		p.Close()
 		return nil, err
 	}
@@ -128,7 +134,8 @@ func (s *Backend) planCascade(ctx context.Context, snap *replica.Snapshot, c Cas
 	if memory := s.Limits.Engine.CandidateBytes; memory > 0 {
 		config.Scratch.Memory = int(memory / 2)
 	}
-	p := &CascadePlan{Set: cascade.New(config), KeptInPortal: keptInPortal, Journal: c.journal(), change: Change{
+	p := &CascadePlan{Set: cascade.New(config), KeptInPortal: keptInPortal, Severed: map[string]*SeveredLinks{}, Journal: c.journal(), root: filtersOf(&root)}
+	p.Plan = &Plan{Summary: bulk.NewSummary(), Release: p.Set.Close, Change: Change{
 		Operation: c.operation(), Updates: updates, At: snap.Revision(),
 		PartSize: min(s.Limits.Delete, DefaultPartSize, s.Replica.MaxAtomic()),
 	}}
@@ -168,19 +175,33 @@ func (s *Backend) listCascade(ctx context.Context, snap *replica.Snapshot, p *Ca
 	}
 	constrained := s.NewSpool(store.Delete) // a deleted object keeps no relationship, so it violates nothing
 	defer constrained.Close()
+	count := s.summarizeDelete(p.Plan.Summary)
+	mayGrant := map[effect.Kind]bool{}
+	usesSelf := p.selfTypes()
 	p.Objects, err = p.Each(func(r engine.Relationship, own bool) error {
-		u := store.Update{Op: store.Delete, Relationship: r}
+		u := store.Update{Op: store.Delete, Relationship: r.Key()}
 		if !own && requiresRelationship(p.Schema.Type(r.Resource.Type)) {
 			if err := constrained.Add(u); err != nil {
 				return err
 			}
 		}
-		return p.change.Updates.Add(u)
+		if !own && r.Trait.Alive(p.Now) {
+			p.sever(u.Relationship)
+		}
+		if !own || usesSelf[r.Resource.Type] { // any other deleted object keeps no permission
+			mayGrant[effect.KindOf(&r)] = true
+		}
+		return cmp.Or(count(r), p.Plan.Updates.Add(u))
 	})
 	if err != nil {
 		return err
 	}
-	p.Total = p.change.Updates.Len()
+	p.Total = p.Plan.Updates.Len()
+	p.Plan.Atomic = p.Total <= p.Plan.PartSize && p.Plan.Updates.Bytes() <= bulk.PartBytes
+	p.Plan.DeletesMayGrant, err = s.deletesMayGrant(ctx, snap, mayGrant, nil)
+	if err != nil {
+		return err
+	}
 	return constrained.EachResource(func(updates []store.Update) error {
 		_, err := s.Replica.Judge(ctx, snap, store.Transaction{Updates: updates, Bulk: true})
 		if err != nil {
@@ -188,4 +209,25 @@ func (s *Backend) listCascade(ctx context.Context, snap *replica.Snapshot, p *Ca
 		}
 		return Pause(ctx)
 	})
+}
+
+func (p *CascadePlan) selfTypes() map[string]bool {
+	types := map[string]bool{}
+	for _, t := range p.Schema.Types() {
+		types[t.Name] = effect.UsesSelf(t)
+	}
+	return types
+}
+
+func (p *CascadePlan) sever(link engine.Relationship) {
+	name := link.Resource.Type + "#" + link.Relation
+	links := p.Severed[name]
+	if links == nil {
+		links = &SeveredLinks{}
+		p.Severed[name] = links
+	}
+	links.Count++
+	if links.Count <= severedExamples {
+		links.Examples = append(links.Examples, link)
+	}
 }

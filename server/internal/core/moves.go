@@ -71,6 +71,23 @@ func (s *Backend) planMove(ctx context.Context, snap *replica.Snapshot, tx store
 	return p, err
 }
 
+// ConfirmMove fails unless the digest is empty, or that of all that remains to be moved.
+func (s *Mover) ConfirmMove(ctx context.Context, m store.Move, digest string) error {
+	if digest == "" {
+		return nil
+	}
+	snap, err := s.snapshotAt(ctx, 0)
+	if err != nil {
+		return err
+	}
+	defer snap.Close()
+	plan, err := s.PlanWrite(ctx, snap, store.Transaction{Moves: []store.Move{m}})
+	if err != nil {
+		return err
+	}
+	return confirm(plan.Summary, digest)
+}
+
 // Move writes the next batch. It exceeds the limit if only one transaction is safe.
 func (s *Mover) Move(ctx context.Context, m store.Move, limit int, seen *store.Revision) (replica.Result, error) {
 	tx := store.Transaction{Moves: []store.Move{m}, Metadata: map[string]any{"pemba-move": m.String()}}

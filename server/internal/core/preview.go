@@ -37,23 +37,26 @@ func (s *Backend) PreviewAtomic(ctx context.Context, snap *replica.Snapshot, tx 
 	return err
 }
 
-func (s *Backend) previewDelete(ctx context.Context, snap *replica.Snapshot, tx store.Transaction) error {
-	for i := range tx.Deletes {
-		tx.Deletes[i].Limit = s.Limits.Delete
-	}
+// judgeDelete validates a delete of any size, and reports whether it needs several transactions.
+func (s *Backend) judgeDelete(ctx context.Context, snap *replica.Snapshot, tx store.Transaction) (split bool, _ error) {
+	tx.Deletes = filterDeletes(filtersOf(&tx), s.Limits.Delete, false)
 	_, err := s.Replica.Judge(ctx, snap, tx)
 	if _, split := errors.AsType[*store.DeleteLimitError](err); !split {
+		return false, err
+	}
+	return true, s.judgeInParts(ctx, snap, tx)
+}
+
+func (s *Backend) previewDelete(ctx context.Context, snap *replica.Snapshot, tx store.Transaction) error {
+	if split, err := s.judgeDelete(ctx, snap, tx); !split || err != nil {
 		return err
 	}
 	d := s.newDeleter(tx, nil)
 	c := d.change()
-	if err := s.judgeInParts(ctx, snap, tx); err != nil {
-		return err
-	}
 	if free, err := d.allowsAnyOrder(ctx); free || err != nil {
 		return err
 	}
-	if err := d.listAt(ctx, snap, &c); err != nil {
+	if err := d.listAt(ctx, snap, &c, nil); err != nil {
 		return err
 	}
 	return s.CheckChange(ctx, c)

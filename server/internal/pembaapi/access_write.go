@@ -7,6 +7,7 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
+	"github.com/pemba-authz/pemba/engine"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
@@ -16,37 +17,60 @@ import (
 
 // previewWrite converts a proposed write, and returns the error with which it would fail.
 func (s *accessService) previewWrite(ctx context.Context, v *core.ReadView, w *pembav1.ProposedWrite) (*store.Transaction, error) {
-	if err := checkMoveCount(w.GetMoves()); err != nil || w == nil {
-		return &store.Transaction{}, err
-	} else if v.Store != nil {
+	if w == nil {
+		return &store.Transaction{}, nil
+	}
+	if v.Store != nil {
+		if err := checkMoveCount(w.Moves); err != nil {
+			return nil, err
+		}
 		return s.previewStoreWrite(ctx, v, w)
 	}
-	if o := wire.DeletedObject(w); o != nil {
-		return s.previewObjectDelete(ctx, v, o)
-	}
-	limit := len(w.GetUpdates())
-	if w.GetAtomic() {
-		limit = s.Limits.Updates
-	}
-	tx, err := s.ToTransaction(&v1.WriteRelationshipsRequest{Updates: w.GetUpdates(), OptionalPreconditions: w.GetPreconditions()}, limit)
+	tx, err := s.toProposed(ctx, w)
 	if err != nil {
 		return nil, err
 	}
-	if tx.Deletes, err = toDeletes(ctx, nil, w); err != nil {
-		return nil, err
+	if o := wire.DeletedObject(w); o != nil {
+		return &tx, explainObjectRefusal(s.Backend, engine.Object{Type: o.ObjectType, ID: o.ObjectId}, s.PreviewAtomic(ctx, v.Snap, &tx))
 	}
-	for _, m := range w.GetMoves() {
-		tx.Moves = append(tx.Moves, store.Move{Type: m.ResourceType, From: m.From, To: m.To, Subjects: m.Subjects})
-	}
-	if o := w.GetImport(); o != nil || len(tx.Updates) > s.Limits.Updates {
+	if o := w.Import; o != nil || len(tx.Updates) > s.Limits.Updates {
 		size := min(cmp.Or(int(o.GetBatchSize()), core.DefaultPartSize), s.Replica.MaxAtomic())
 		return &tx, s.PreviewImport(ctx, v.Snap, &tx, core.Import{PartSize: size, SkipIdentical: o.GetSkipIdentical()})
 	}
-	if w.GetAtomic() && len(tx.Updates)+len(tx.Moves) == 0 {
+	if w.Atomic && len(tx.Updates)+len(tx.Moves) == 0 {
 		return &tx, s.PreviewAtomic(ctx, v.Snap, &tx)
 	}
-	tx.Bulk = len(tx.Deletes) > 0 && len(tx.Updates) == 0 && !w.GetAtomic() // as in WriteBulk
 	return &tx, s.Preview(ctx, v.Snap, &tx)
+}
+
+// toProposed converts a write to the main schema as its own method would.
+func (s *accessService) toProposed(ctx context.Context, w *pembav1.ProposedWrite) (tx store.Transaction, err error) {
+	if err := checkMoveCount(w.Moves); err != nil {
+		return tx, err
+	}
+	if object := wire.DeletedObject(w); object != nil {
+		o, err := wire.ToObject(object, "object")
+		if err != nil {
+			return tx, err
+		}
+		tx, _, err = s.ObjectDelete(ctx, o)
+		return tx, err
+	}
+	limit := len(w.Updates)
+	if w.Atomic {
+		limit = s.Limits.Updates
+	}
+	tx, err = s.ToTransaction(&v1.WriteRelationshipsRequest{Updates: w.Updates, OptionalPreconditions: w.Preconditions}, limit)
+	if err != nil {
+		return tx, err
+	}
+	for _, m := range w.Moves {
+		tx.Moves = append(tx.Moves, store.Move{Type: m.ResourceType, From: m.From, To: m.To, Subjects: m.Subjects})
+	}
+	tx.Deletes, err = toDeletes(ctx, nil, w)
+	onlyDeletes := len(tx.Deletes) > 0 && len(tx.Updates) == 0 && !w.Atomic
+	tx.Bulk = onlyDeletes || w.Import != nil || len(tx.Updates) > s.Limits.Updates // as in WriteBulk
+	return tx, err
 }
 
 func toDeletes(ctx context.Context, in *openfga.State, w *pembav1.ProposedWrite) (deletes []store.FilterDelete, err error) {

@@ -40,6 +40,9 @@ func (s *moveService) MoveRelationships(ctx context.Context, r *pembav1.MoveRela
 		}
 		seen = &revision
 	}
+	if err := s.ConfirmMove(ctx, m, r.ExpectedDigest); err != nil {
+		return nil, err
+	}
 	result, err := s.Move(ctx, m, cmp.Or(int(r.OptionalLimit), moveBatch), seen)
 	return &pembav1.MoveRelationshipsResponse{MovedAt: wire.FromToken(result.Token), Moved: uint64(result.Deleted), More: result.More, Recorded: true}, err
 }

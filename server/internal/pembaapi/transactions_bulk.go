@@ -2,6 +2,7 @@ package pembaapi
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -24,7 +25,7 @@ func (t *transactionService) WriteBulk(stream pembav1.TransactionService_WriteBu
 	} else if err != nil {
 		return err
 	}
-	progress := func(w core.Written) error { return stream.Send(bulkResponse(w)) }
+	progress := func(w core.Written) error { return stream.Send(t.bulkResponse(w)) }
 	var done core.Written
 	if o := first.Options; o.Delete == nil {
 		done, err = t.importBulk(stream, o, progress)
@@ -34,13 +35,45 @@ func (t *transactionService) WriteBulk(stream pembav1.TransactionService_WriteBu
 	if err != nil {
 		return err
 	}
-	last := bulkResponse(done)
-	last.Complete, last.WrittenAt = true, wire.FromToken(t.Replica.Token(t.Replica.Head()))
-	return stream.Send(last)
+	return stream.Send(t.lastBulkResponse(done))
 }
 
-func bulkResponse(w core.Written) *pembav1.WriteBulkResponse {
-	return &pembav1.WriteBulkResponse{Revision: uint64(w.Revision), Transactions: uint64(w.Transactions), Written: w.Count, Unchanged: w.Unchanged, Total: w.Total, Deleted: &w.Deleted}
+func (t *transactionService) bulkResponse(w core.Written) *pembav1.WriteBulkResponse {
+	return &pembav1.WriteBulkResponse{
+		Revision: uint64(w.Revision), Transactions: uint64(w.Transactions), Written: w.Count, Unchanged: w.Unchanged, Total: w.Total,
+		Deleted: &w.Deleted, Linked: t.Replica.KeepsLabels(),
+	}
+}
+
+func (t *transactionService) lastBulkResponse(w core.Written) *pembav1.WriteBulkResponse {
+	last := t.bulkResponse(w)
+	last.Complete = true
+	last.WrittenAt = wire.FromToken(t.Replica.Token(t.Replica.Head()))
+	return last
+}
+
+// DeleteMatching implements pemba.v1.
+func (t *transactionService) DeleteMatching(ctx context.Context, r *pembav1.DeleteMatchingRequest) (*pembav1.WriteBulkResponse, error) {
+	if r.Delete == nil || r.Delete.OptionalLimit != 0 || r.Delete.OptionalCursor != nil {
+		return nil, wire.Invalid("delete is required, and must have no limit and no cursor")
+	}
+	tx, invalid := t.ToDelete(ctx, r.Delete)
+	if err := cmp.Or(wire.Validate(r.Delete), invalid); err != nil {
+		return nil, err
+	}
+	done, err := t.deleteMatches(ctx, tx, r.ExpectedDigest, nil)
+	if err != nil {
+		return nil, done.Stopped(err)
+	}
+	return t.lastBulkResponse(done), nil
+}
+
+func (t *transactionService) deleteMatches(ctx context.Context, tx store.Transaction, digest string, progress func(core.Written) error) (core.Written, error) {
+	tx.Bulk = true // its matches were counted and confirmed under one name
+	if digest == "" {
+		return t.DeleteAll(ctx, tx, progress)
+	}
+	return t.DeleteConfirmed(ctx, tx, core.ConfirmedDelete{Digest: digest, Progress: progress})
 }
 
 func (t *transactionService) deleteBulk(stream pembav1.TransactionService_WriteBulkServer, o *pembav1.WriteBulkOptions, progress func(core.Written) error) (core.Written, error) {
@@ -58,11 +91,13 @@ func (t *transactionService) deleteBulk(stream pembav1.TransactionService_WriteB
 	if invalid != nil {
 		return core.Written{}, invalid
 	}
-	tx.Bulk = true // its matches were counted and confirmed under one name
-	return t.DeleteAll(stream.Context(), tx, progress)
+	return t.deleteMatches(stream.Context(), tx, o.ExpectedDigest, progress)
 }
 
 func (t *transactionService) importBulk(stream pembav1.TransactionService_WriteBulkServer, o *pembav1.WriteBulkOptions, progress func(core.Written) error) (core.Written, error) {
+	if o.ExpectedDigest != "" {
+		return core.Written{}, wire.Invalid("expected_digest applies only to delete; updates are written as they are sent")
+	}
 	in := core.Import{PartSize: min(cmp.Or(int(o.BatchSize), core.DefaultPartSize), t.Replica.MaxAtomic()), SkipIdentical: o.SkipIdentical, Progress: progress}
 	switch o.Operation {
 	case v1.RelationshipUpdate_OPERATION_CREATE:

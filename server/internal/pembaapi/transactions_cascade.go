@@ -4,6 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
 	"github.com/pemba-authz/pemba/engine"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -31,10 +35,14 @@ func (t *transactionService) DeleteCascade(r *pembav1.DeleteCascadeRequest, stre
 	if err != nil {
 		return err
 	}
+	if r.DryRun {
+		return t.previewCascade(ctx, r.Cascade, stream)
+	}
 	var deleted uint64
-	progress := core.CascadeProgress{
+	call := core.CascadeCall{
+		Digest: r.ExpectedDigest,
 		Planned: func(p *core.CascadePlan) error {
-			plan, err := fromCascadePlan(p)
+			plan, err := fromCascadePlan(t.Backend, p)
 			if err != nil {
 				return err
 			}
@@ -45,46 +53,75 @@ func (t *transactionService) DeleteCascade(r *pembav1.DeleteCascadeRequest, stre
 			return stream.Send(&pembav1.DeleteCascadeResponse{Deleted: deleted, Revision: uint64(w.Revision)})
 		},
 	}
-	var done core.Written
-	if r.DryRun {
-		err = t.countCascade(ctx, c, progress.Planned)
-	} else {
-		done, err = t.Backend.DeleteCascade(ctx, c, progress)
-	}
+	done, err := t.Backend.DeleteCascade(ctx, c, call)
 	if err != nil {
 		return done.Stopped(explainCascadeRefusal(c, err))
 	}
 	return stream.Send(&pembav1.DeleteCascadeResponse{Deleted: deleted, Complete: true, DeletedAt: wire.FromToken(t.Replica.Token(t.Replica.Head()))})
 }
 
-func (t *transactionService) countCascade(ctx context.Context, c core.Cascade, send func(*core.CascadePlan) error) error {
+func (t *transactionService) previewCascade(ctx context.Context, c *pembav1.Cascade, stream pembav1.TransactionService_DeleteCascadeServer) error {
 	snap, err := t.Snapshot(ctx, wire.FullyConsistent)
 	if err != nil {
 		return err
 	}
-	defer snap.Close()
-	plan, err := t.PreviewCascade(ctx, snap, c)
+	plan, err := describeCascade(ctx, t.Backend, snap, c)
+	snap.Close()
 	if err != nil {
 		return err
 	}
-	defer plan.Close()
-	return send(plan)
+	if err := stream.Send(&pembav1.DeleteCascadeResponse{Plan: plan}); err != nil {
+		return err
+	}
+	return stream.Send(&pembav1.DeleteCascadeResponse{Complete: true, DeletedAt: wire.FromToken(t.Replica.Token(t.Replica.Head()))})
 }
 
-func fromCascadePlan(p *core.CascadePlan) (*pembav1.CascadePlan, error) {
-	out := &pembav1.CascadePlan{Objects: p.Objects, Relationships: uint64(p.Total), Kept: p.Kept, KeptInPortal: p.KeptInPortal}
+// describeCascade returns the plan of a cascade, or the error with which it would fail.
+func describeCascade(ctx context.Context, b *core.Backend, snap *replica.Snapshot, request *pembav1.Cascade) (*pembav1.CascadePlan, error) {
+	c, err := toCascade(request)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := b.PreviewCascade(ctx, snap, c)
+	if err != nil {
+		return nil, explainCascadeRefusal(c, err)
+	}
+	defer plan.Close()
+	return fromCascadePlan(b, plan)
+}
+
+func fromCascadePlan(b *core.Backend, p *core.CascadePlan) (out *pembav1.CascadePlan, err error) {
+	out = &pembav1.CascadePlan{Objects: p.Objects, Relationships: uint64(p.Total), Kept: p.Kept, KeptInPortal: p.KeptInPortal}
 	if p.Resumed {
 		out.ResumedJournal = p.Journal
 		out.EarlierRevisions = p.Earlier
 	}
-	for _, link := range p.KeptBy {
+	if p.Stale {
+		out.Unlinked = p.Unlinked
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.Severed)) {
+		links := &pembav1.SeveredLinks{Relation: name, Relationships: p.Severed[name].Count}
+		if links.Examples, err = fromLinks(p.Severed[name].Examples); err != nil {
+			return nil, err
+		}
+		out.Severed = append(out.Severed, links)
+	}
+	if out.KeptBy, err = fromLinks(p.KeptBy); err != nil {
+		return nil, err
+	}
+	out.Change, err = fromPlan(b, nil, p.Plan, p.Plan.At)
+	return out, err
+}
+
+func fromLinks(links []engine.Relationship) (all []*v1.Relationship, _ error) {
+	for _, link := range links {
 		r, err := wire.FromRelationship(link)
 		if err != nil {
 			return nil, err
 		}
-		out.KeptBy = append(out.KeptBy, r)
+		all = append(all, r)
 	}
-	return out, nil
+	return all, nil
 }
 
 func explainCascadeRefusal(c core.Cascade, err error) error {

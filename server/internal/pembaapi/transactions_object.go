@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
-
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/retry"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -25,24 +23,18 @@ func (t *transactionService) DeleteObject(ctx context.Context, r *pembav1.Delete
 	if err != nil {
 		return nil, err
 	}
+	if r.ExpectedDigest != "" {
+		done, err := t.DeleteConfirmed(ctx, tx, core.ConfirmedDelete{Digest: r.ExpectedDigest, Key: r.IdempotencyKey, Atomic: true})
+		if err != nil {
+			return nil, explainObjectRefusal(t.Backend, o, err)
+		}
+		return &pembav1.DeleteObjectResponse{DeletedAt: wire.FromToken(done.Token), Deleted: done.Count, KeptInPortal: kept}, nil
+	}
 	result, err := t.ProposeOnce(ctx, tx, r.IdempotencyKey)
 	if err != nil {
 		return nil, explainObjectRefusal(t.Backend, o, err)
 	}
 	return &pembav1.DeleteObjectResponse{DeletedAt: wire.FromToken(result.Token), Deleted: uint64(result.Deleted), KeptInPortal: kept}, nil
-}
-
-// previewObjectDelete returns the transaction of DeleteObject, and the error with which it would fail.
-func (s *accessService) previewObjectDelete(ctx context.Context, v *core.ReadView, object *v1.ObjectReference) (*store.Transaction, error) {
-	o, err := wire.ToObject(object, "object")
-	if err != nil {
-		return nil, err
-	}
-	tx, _, err := s.ObjectDelete(ctx, o)
-	if err != nil {
-		return nil, err
-	}
-	return &tx, explainObjectRefusal(s.Backend, o, s.PreviewAtomic(ctx, v.Snap, &tx))
 }
 
 // explainObjectRefusal describes an error in terms of the object, because the caller sent no filters.

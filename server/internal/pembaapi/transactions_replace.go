@@ -22,16 +22,17 @@ const (
 
 // ReplaceRelationships implements pemba.v1.
 func (t *transactionService) ReplaceRelationships(stream pembav1.TransactionService_ReplaceRelationshipsServer) error {
-	return t.replace(&replaceCall{stream: stream})
+	return t.replace(&replaceCall{backend: t.Backend, stream: stream})
 }
 
 // PlanReplacement implements pemba.v1.
 func (t *transactionService) PlanReplacement(stream pembav1.TransactionService_PlanReplacementServer) error {
-	return t.replace(&replaceCall{stream: stream, dryRun: true})
+	return t.replace(&replaceCall{backend: t.Backend, stream: stream, dryRun: true})
 }
 
 // replaceCall converts the messages of one stream.
 type replaceCall struct {
+	backend  *core.Backend
 	stream   pembav1.TransactionService_ReplaceRelationshipsServer
 	dryRun   bool
 	received int
@@ -68,10 +69,16 @@ func (t *transactionService) replace(c *replaceCall) error {
 	if err != nil {
 		return err
 	}
-	last := replaceResponse(done)
+	last, err := c.response(done)
+	if err != nil {
+		return err
+	}
 	last.Complete = !done.NeedsConfirmation
 	last.NeedsConfirmation = done.NeedsConfirmation
-	last.Token = wire.FromToken(t.Replica.Token(done.At))
+	last.Token = last.Plan.ReadAt
+	if !c.dryRun && !done.NeedsConfirmation {
+		last.Token = wire.FromToken(t.Replica.Token(t.Replica.Head())) // it includes the end of a suspension
+	}
 	return c.stream.Send(last)
 }
 
@@ -122,8 +129,24 @@ func (c *replaceCall) receive() ([]store.Update, error) {
 }
 
 func (c *replaceCall) progress(state core.Replaced) error {
+	r, err := c.response(state)
+	if err != nil {
+		return err
+	}
+	if state.Plan == c.state.Plan {
+		r.Plan = nil
+	}
 	c.state = state
-	return c.stream.Send(replaceResponse(state))
+	return c.stream.Send(r)
+}
+
+// response is replaceResponse with the plan.
+func (c *replaceCall) response(state core.Replaced) (r *pembav1.ReplaceResponse, err error) {
+	r = replaceResponse(state)
+	if state.Plan != nil {
+		r.Plan, err = fromPlan(c.backend, nil, state.Plan, state.PlannedAt)
+	}
+	return r, err
 }
 
 func (c *replaceCall) list(part []store.Update) error {
@@ -147,10 +170,16 @@ func (c *replaceCall) list(part []store.Update) error {
 }
 
 func replaceResponse(r core.Replaced) *pembav1.ReplaceResponse {
-	return &pembav1.ReplaceResponse{
-		Compared: r.Compared, Difference: replaceCounts(r.Difference), Digest: r.Digest, Unchanged: r.Unchanged,
+	out := &pembav1.ReplaceResponse{
+		Compared: r.Compared, Difference: &pembav1.ReplaceCounts{},
 		Written: replaceCounts(r.Written), Transactions: uint64(r.Transactions), Revision: uint64(r.Revision),
 	}
+	if r.Plan != nil {
+		out.Difference = replaceCounts(r.Plan.Summary.Counts)
+		out.Digest = r.Plan.Summary.Digest()
+		out.Unchanged = r.Plan.Summary.Unchanged
+	}
+	return out
 }
 
 func replaceCounts(c bulk.Counts) *pembav1.ReplaceCounts {

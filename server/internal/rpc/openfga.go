@@ -49,7 +49,7 @@ func (h openFGAHost) WriteChange(ctx context.Context, c openfga.Change) error {
 	if err := c.List(updates.Add); err != nil {
 		return err
 	}
-	write := func(ctx context.Context, part []store.Update) error {
+	write := func(ctx context.Context, part []store.Update, _ bool) error {
 		if err := h.backend.Access.Recheck(ctx); err != nil {
 			return err
 		}

@@ -240,6 +240,9 @@ func compareRule(s *scope.Scope, at place, r *pembav1.CompareAccessRequest) erro
 }
 
 func planWriteRule(s *scope.Scope, at place, r *pembav1.PlanWriteRequest) error {
+	if r.Cascade != nil {
+		return deleteCascadeRule(s, at, &pembav1.DeleteCascadeRequest{Cascade: r.Cascade})
+	}
 	return cmp.Or(schemaRule(s, at, r), proposedWriteRule(s, at, r.Write))
 }
 

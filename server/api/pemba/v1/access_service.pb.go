@@ -84,7 +84,9 @@ type PlanWriteRequest struct {
 	// consistency selects the state before the write. The default is fully consistent.
 	Consistency *v1.Consistency `protobuf:"bytes,1,opt,name=consistency,proto3" json:"consistency,omitempty"`
 	// write must have only updates, only deletes, or one move.
-	Write         *ProposedWrite `protobuf:"bytes,2,opt,name=write,proto3" json:"write,omitempty"`
+	Write *ProposedWrite `protobuf:"bytes,2,opt,name=write,proto3" json:"write,omitempty"`
+	// cascade replaces write. It is the dry run of DeleteCascade, for a key that may only read.
+	Cascade       *Cascade `protobuf:"bytes,3,opt,name=cascade,proto3" json:"cascade,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -133,9 +135,17 @@ func (x *PlanWriteRequest) GetWrite() *ProposedWrite {
 	return nil
 }
 
+func (x *PlanWriteRequest) GetCascade() *Cascade {
+	if x != nil {
+		return x.Cascade
+	}
+	return nil
+}
+
 type PlanWriteResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Plan          *ChangePlan            `protobuf:"bytes,1,opt,name=plan,proto3" json:"plan,omitempty"`
+	Cascade       *CascadePlan           `protobuf:"bytes,2,opt,name=cascade,proto3" json:"cascade,omitempty"` // for a cascade
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -173,6 +183,13 @@ func (*PlanWriteResponse) Descriptor() ([]byte, []int) {
 func (x *PlanWriteResponse) GetPlan() *ChangePlan {
 	if x != nil {
 		return x.Plan
+	}
+	return nil
+}
+
+func (x *PlanWriteResponse) GetCascade() *CascadePlan {
+	if x != nil {
+		return x.Cascade
 	}
 	return nil
 }
@@ -1756,12 +1773,14 @@ var File_pemba_v1_access_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1apemba/v1/change_plan.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\x80\x01\n" +
+	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1apemba/v1/change_plan.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\xad\x01\n" +
 	"\x10PlanWriteRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x12-\n" +
-	"\x05write\x18\x02 \x01(\v2\x17.pemba.v1.ProposedWriteR\x05write\"=\n" +
+	"\x05write\x18\x02 \x01(\v2\x17.pemba.v1.ProposedWriteR\x05write\x12+\n" +
+	"\acascade\x18\x03 \x01(\v2\x11.pemba.v1.CascadeR\acascade\"n\n" +
 	"\x11PlanWriteResponse\x12(\n" +
-	"\x04plan\x18\x01 \x01(\v2\x14.pemba.v1.ChangePlanR\x04plan\"\xc5\x06\n" +
+	"\x04plan\x18\x01 \x01(\v2\x14.pemba.v1.ChangePlanR\x04plan\x12/\n" +
+	"\acascade\x18\x02 \x01(\v2\x15.pemba.v1.CascadePlanR\acascade\"\xc5\x06\n" +
 	"\x14CompareAccessRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x129\n" +
 	"\brevision\x18\x02 \x01(\v2\x1b.authzed.api.v1.ConsistencyH\x00R\brevision\x122\n" +
@@ -1957,71 +1976,74 @@ var file_pemba_v1_access_service_proto_goTypes = []any{
 	nil,                                            // 18: pemba.v1.ModelPlan.IgnoredTuplesEntry
 	nil,                                            // 19: pemba.v1.ModelPlan.RevivedTuplesEntry
 	(*v1.Consistency)(nil),                         // 20: authzed.api.v1.Consistency
-	(*ChangePlan)(nil),                             // 21: pemba.v1.ChangePlan
-	(*Cascade)(nil),                                // 22: pemba.v1.Cascade
-	(*UndoSelection)(nil),                          // 23: pemba.v1.UndoSelection
-	(*structpb.Struct)(nil),                        // 24: google.protobuf.Struct
-	(*v1.RelationshipUpdate)(nil),                  // 25: authzed.api.v1.RelationshipUpdate
-	(*v1.RelationshipFilter)(nil),                  // 26: authzed.api.v1.RelationshipFilter
-	(*v1.Precondition)(nil),                        // 27: authzed.api.v1.Precondition
-	(*v1.ObjectReference)(nil),                     // 28: authzed.api.v1.ObjectReference
-	(v1.CheckPermissionResponse_Permissionship)(0), // 29: authzed.api.v1.CheckPermissionResponse.Permissionship
-	(*v1.Relationship)(nil),                        // 30: authzed.api.v1.Relationship
-	(*ExplainResponse)(nil),                        // 31: pemba.v1.ExplainResponse
-	(*v1.ZedToken)(nil),                            // 32: authzed.api.v1.ZedToken
-	(*timestamppb.Timestamp)(nil),                  // 33: google.protobuf.Timestamp
+	(*Cascade)(nil),                                // 21: pemba.v1.Cascade
+	(*ChangePlan)(nil),                             // 22: pemba.v1.ChangePlan
+	(*CascadePlan)(nil),                            // 23: pemba.v1.CascadePlan
+	(*UndoSelection)(nil),                          // 24: pemba.v1.UndoSelection
+	(*structpb.Struct)(nil),                        // 25: google.protobuf.Struct
+	(*v1.RelationshipUpdate)(nil),                  // 26: authzed.api.v1.RelationshipUpdate
+	(*v1.RelationshipFilter)(nil),                  // 27: authzed.api.v1.RelationshipFilter
+	(*v1.Precondition)(nil),                        // 28: authzed.api.v1.Precondition
+	(*v1.ObjectReference)(nil),                     // 29: authzed.api.v1.ObjectReference
+	(v1.CheckPermissionResponse_Permissionship)(0), // 30: authzed.api.v1.CheckPermissionResponse.Permissionship
+	(*v1.Relationship)(nil),                        // 31: authzed.api.v1.Relationship
+	(*ExplainResponse)(nil),                        // 32: pemba.v1.ExplainResponse
+	(*v1.ZedToken)(nil),                            // 33: authzed.api.v1.ZedToken
+	(*timestamppb.Timestamp)(nil),                  // 34: google.protobuf.Timestamp
 }
 var file_pemba_v1_access_service_proto_depIdxs = []int32{
 	20, // 0: pemba.v1.PlanWriteRequest.consistency:type_name -> authzed.api.v1.Consistency
 	6,  // 1: pemba.v1.PlanWriteRequest.write:type_name -> pemba.v1.ProposedWrite
-	21, // 2: pemba.v1.PlanWriteResponse.plan:type_name -> pemba.v1.ChangePlan
-	20, // 3: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
-	20, // 4: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
-	5,  // 5: pemba.v1.CompareAccessRequest.schema:type_name -> pemba.v1.ProposedSchema
-	6,  // 6: pemba.v1.CompareAccessRequest.write:type_name -> pemba.v1.ProposedWrite
-	22, // 7: pemba.v1.CompareAccessRequest.cascade:type_name -> pemba.v1.Cascade
-	23, // 8: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
-	4,  // 9: pemba.v1.CompareAccessRequest.no_access:type_name -> pemba.v1.NoAccess
-	24, // 10: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
-	8,  // 11: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
-	25, // 12: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	26, // 13: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	8,  // 14: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
-	27, // 15: pemba.v1.ProposedWrite.preconditions:type_name -> authzed.api.v1.Precondition
-	7,  // 16: pemba.v1.ProposedWrite.import:type_name -> pemba.v1.ProposedImport
-	10, // 17: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
-	11, // 18: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
-	12, // 19: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
-	0,  // 20: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
-	28, // 21: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
-	28, // 22: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
-	29, // 23: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	29, // 24: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	30, // 25: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
-	31, // 26: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
-	31, // 27: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
-	12, // 28: pemba.v1.AccessProgress.partial:type_name -> pemba.v1.AccessSummary
-	32, // 29: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
-	32, // 30: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
-	17, // 31: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
-	16, // 32: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
-	13, // 33: pemba.v1.AccessSummary.totals:type_name -> pemba.v1.AccessTotal
-	14, // 34: pemba.v1.AccessSummary.coverage:type_name -> pemba.v1.AccessCoverage
-	0,  // 35: pemba.v1.AccessTotal.kind:type_name -> pemba.v1.AccessDifference.Kind
-	33, // 36: pemba.v1.AccessCoverage.before_time:type_name -> google.protobuf.Timestamp
-	33, // 37: pemba.v1.AccessCoverage.after_time:type_name -> google.protobuf.Timestamp
-	15, // 38: pemba.v1.AccessCoverage.related:type_name -> pemba.v1.RelatedComparison
-	18, // 39: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
-	19, // 40: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
-	3,  // 41: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
-	1,  // 42: pemba.v1.AccessService.PlanWrite:input_type -> pemba.v1.PlanWriteRequest
-	9,  // 43: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
-	2,  // 44: pemba.v1.AccessService.PlanWrite:output_type -> pemba.v1.PlanWriteResponse
-	43, // [43:45] is the sub-list for method output_type
-	41, // [41:43] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	21, // 2: pemba.v1.PlanWriteRequest.cascade:type_name -> pemba.v1.Cascade
+	22, // 3: pemba.v1.PlanWriteResponse.plan:type_name -> pemba.v1.ChangePlan
+	23, // 4: pemba.v1.PlanWriteResponse.cascade:type_name -> pemba.v1.CascadePlan
+	20, // 5: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
+	20, // 6: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
+	5,  // 7: pemba.v1.CompareAccessRequest.schema:type_name -> pemba.v1.ProposedSchema
+	6,  // 8: pemba.v1.CompareAccessRequest.write:type_name -> pemba.v1.ProposedWrite
+	21, // 9: pemba.v1.CompareAccessRequest.cascade:type_name -> pemba.v1.Cascade
+	24, // 10: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
+	4,  // 11: pemba.v1.CompareAccessRequest.no_access:type_name -> pemba.v1.NoAccess
+	25, // 12: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
+	8,  // 13: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
+	26, // 14: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	27, // 15: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	8,  // 16: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
+	28, // 17: pemba.v1.ProposedWrite.preconditions:type_name -> authzed.api.v1.Precondition
+	7,  // 18: pemba.v1.ProposedWrite.import:type_name -> pemba.v1.ProposedImport
+	10, // 19: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
+	11, // 20: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
+	12, // 21: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
+	0,  // 22: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
+	29, // 23: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
+	29, // 24: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
+	30, // 25: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	30, // 26: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	31, // 27: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
+	32, // 28: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
+	32, // 29: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
+	12, // 30: pemba.v1.AccessProgress.partial:type_name -> pemba.v1.AccessSummary
+	33, // 31: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
+	33, // 32: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
+	17, // 33: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
+	16, // 34: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
+	13, // 35: pemba.v1.AccessSummary.totals:type_name -> pemba.v1.AccessTotal
+	14, // 36: pemba.v1.AccessSummary.coverage:type_name -> pemba.v1.AccessCoverage
+	0,  // 37: pemba.v1.AccessTotal.kind:type_name -> pemba.v1.AccessDifference.Kind
+	34, // 38: pemba.v1.AccessCoverage.before_time:type_name -> google.protobuf.Timestamp
+	34, // 39: pemba.v1.AccessCoverage.after_time:type_name -> google.protobuf.Timestamp
+	15, // 40: pemba.v1.AccessCoverage.related:type_name -> pemba.v1.RelatedComparison
+	18, // 41: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
+	19, // 42: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
+	3,  // 43: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
+	1,  // 44: pemba.v1.AccessService.PlanWrite:input_type -> pemba.v1.PlanWriteRequest
+	9,  // 45: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
+	2,  // 46: pemba.v1.AccessService.PlanWrite:output_type -> pemba.v1.PlanWriteResponse
+	45, // [45:47] is the sub-list for method output_type
+	43, // [43:45] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_access_service_proto_init() }

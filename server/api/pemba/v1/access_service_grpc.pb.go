@@ -36,8 +36,8 @@ type AccessServiceClient interface {
 	// and subject, progress every second, and finally a summary. The result is incomplete
 	// unless the stream ends with a summary in which complete is true.
 	CompareAccess(ctx context.Context, in *CompareAccessRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CompareAccessResponse], error)
-	// PlanWrite counts what a proposed write would change, or fails with the error that the write
-	// would return. It compares no access. It applies only to the main schema.
+	// PlanWrite counts what a proposed write to the main schema would change. Unlike CompareAccess,
+	// it does not evaluate preconditions, constraints or access.
 	PlanWrite(ctx context.Context, in *PlanWriteRequest, opts ...grpc.CallOption) (*PlanWriteResponse, error)
 }
 
@@ -89,8 +89,8 @@ type AccessServiceServer interface {
 	// and subject, progress every second, and finally a summary. The result is incomplete
 	// unless the stream ends with a summary in which complete is true.
 	CompareAccess(*CompareAccessRequest, grpc.ServerStreamingServer[CompareAccessResponse]) error
-	// PlanWrite counts what a proposed write would change, or fails with the error that the write
-	// would return. It compares no access. It applies only to the main schema.
+	// PlanWrite counts what a proposed write to the main schema would change. Unlike CompareAccess,
+	// it does not evaluate preconditions, constraints or access.
 	PlanWrite(context.Context, *PlanWriteRequest) (*PlanWriteResponse, error)
 	mustEmbedUnimplementedAccessServiceServer()
 }

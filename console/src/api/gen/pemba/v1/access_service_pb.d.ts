@@ -7,8 +7,8 @@
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { CheckPermissionResponse_Permissionship, CheckPermissionResponse_PermissionshipJson, Consistency, ConsistencyJson, Precondition, PreconditionJson, RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
+import type { Cascade, CascadeJson, CascadePlan, CascadePlanJson } from "./cascade_pb";
 import type { ChangePlan, ChangePlanJson } from "./change_plan_pb";
-import type { Cascade, CascadeJson } from "./cascade_pb";
 import type { UndoSelection, UndoSelectionJson } from "./change_service_pb";
 import type { StructJson, Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 import type { ObjectReference, ObjectReferenceJson, Relationship, RelationshipJson, RelationshipUpdate, RelationshipUpdateJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
@@ -36,6 +36,13 @@ export declare type PlanWriteRequest = Message<"pemba.v1.PlanWriteRequest"> & {
    * @generated from field: pemba.v1.ProposedWrite write = 2;
    */
   write?: ProposedWrite;
+
+  /**
+   * cascade replaces write. It is the dry run of DeleteCascade, for a key that may only read.
+   *
+   * @generated from field: pemba.v1.Cascade cascade = 3;
+   */
+  cascade?: Cascade;
 };
 
 /**
@@ -55,6 +62,13 @@ export declare type PlanWriteRequestJson = {
    * @generated from field: pemba.v1.ProposedWrite write = 2;
    */
   write?: ProposedWriteJson;
+
+  /**
+   * cascade replaces write. It is the dry run of DeleteCascade, for a key that may only read.
+   *
+   * @generated from field: pemba.v1.Cascade cascade = 3;
+   */
+  cascade?: CascadeJson;
 };
 
 /**
@@ -71,6 +85,13 @@ export declare type PlanWriteResponse = Message<"pemba.v1.PlanWriteResponse"> & 
    * @generated from field: pemba.v1.ChangePlan plan = 1;
    */
   plan?: ChangePlan;
+
+  /**
+   * for a cascade
+   *
+   * @generated from field: pemba.v1.CascadePlan cascade = 2;
+   */
+  cascade?: CascadePlan;
 };
 
 /**
@@ -81,6 +102,13 @@ export declare type PlanWriteResponseJson = {
    * @generated from field: pemba.v1.ChangePlan plan = 1;
    */
   plan?: ChangePlanJson;
+
+  /**
+   * for a cascade
+   *
+   * @generated from field: pemba.v1.CascadePlan cascade = 2;
+   */
+  cascade?: CascadePlanJson;
 };
 
 /**
@@ -1850,8 +1878,8 @@ export declare const AccessService: GenService<{
     output: typeof CompareAccessResponseSchema;
   },
   /**
-   * PlanWrite counts what a proposed write would change, or fails with the error that the write
-   * would return. It compares no access. It applies only to the main schema.
+   * PlanWrite counts what a proposed write to the main schema would change. Unlike CompareAccess,
+   * it does not evaluate preconditions, constraints or access.
    *
    * @generated from rpc pemba.v1.AccessService.PlanWrite
    */

@@ -1,0 +1,64 @@
+package core
+
+import (
+	"context"
+
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// A cascade deletes only the relationships that its objects still have. An undo must not restore
+// the others either, so the cascade records its objects as filters, as DeleteObject does. Without
+// labels, those would conflict with the undo of the cascade itself.
+
+// coverageBytes bounds the filters of one transaction, which may also have a part of the deletes.
+const coverageBytes = 512 << 10
+
+// filterBytes is the size of a filter without its type and id.
+const filterBytes = 16
+
+// cover records the objects of the round once. It returns the last filters, for the next transaction.
+func (r *cascadeRound) cover(ctx context.Context) (filters []store.Deletion, _ error) {
+	if r.covered || !r.Replica.KeepsLabels() {
+		return nil, nil
+	}
+	r.covered = true
+	add := func(f store.Filter) { filters = append(filters, store.Deletion{Filter: f, More: true}) }
+	for _, f := range r.plan.root {
+		add(f)
+	}
+	size := 0
+	for o, isSubject := range r.plan.Descendants {
+		if size >= coverageBytes {
+			if err := r.recordFilters(ctx, filters, false); err != nil {
+				return nil, err
+			}
+			filters = nil
+			size = 0
+		}
+		bytes := filterBytes + len(o.Type) + len(o.ID)
+		add(store.Filter{ResourceType: o.Type, ResourceID: o.ID})
+		size += bytes
+		if isSubject {
+			add(store.Filter{Subject: &store.SubjectFilter{Type: o.Type, ID: o.ID}})
+			size += bytes
+		}
+	}
+	return filters, r.plan.Err()
+}
+
+// coverOnly ends a cascade that has nothing to delete.
+func (r *cascadeRound) coverOnly(ctx context.Context) error {
+	filters, err := r.cover(ctx)
+	if err != nil || !r.covered {
+		return err
+	}
+	return r.recordFilters(ctx, filters, true)
+}
+
+func (r *cascadeRound) recordFilters(ctx context.Context, filters []store.Deletion, last bool) error {
+	if err := r.plan.Err(); err != nil {
+		return err
+	}
+	_, err := r.proposeWithKey(ctx, store.Transaction{PartOf: filters, Label: r.labels.Next(last), Bulk: true}, "")
+	return err
+}

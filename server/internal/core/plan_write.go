@@ -1,0 +1,175 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/server/internal/bulk"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// PlanWrite summarizes a transaction that has only updates, only deletes, or one move. It admits the
+// transaction, but leaves its validation to Preview. The plan lists no updates, and needs no Close.
+func (s *Backend) PlanWrite(ctx context.Context, snap *replica.Snapshot, tx store.Transaction) (*Plan, error) {
+	if min(len(tx.Updates), 1)+min(len(tx.Deletes), 1)+len(tx.Moves) > 1 {
+		return nil, wire.Invalid("a plan is for only updates, only deletes, or one move")
+	}
+	if err := s.CheckWrite(ctx, &tx); err != nil {
+		return nil, err
+	}
+	if len(tx.Updates) == 0 { // a small write, such as a revocation, must not wait for long work
+		done, err := s.Work(ctx, LongWork)
+		if err != nil {
+			return nil, err
+		}
+		defer done()
+	}
+	p := &Plan{Change: Change{At: snap.Revision()}, Summary: bulk.NewSummary()}
+	filters := filtersOf(&tx)
+	var err error
+	switch {
+	case len(tx.Moves) > 0:
+		return p, s.summarizeMove(ctx, snap, tx.Moves[0], p.Summary)
+	case len(filters) > 0:
+		err = eachMatch(ctx, snap, filters, s.summarizeDelete(p.Summary))
+	default:
+		err = s.summarizeUpdates(snap, tx.Updates, p.Summary)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p.DeletesMayGrant, err = s.deletesMayGrant(ctx, snap, p.Summary.DeletedKinds, filters)
+	return p, err
+}
+
+func filtersOf(tx *store.Transaction) (filters []store.Filter) {
+	for _, d := range tx.Deletes {
+		filters = append(filters, d.Filter)
+	}
+	return filters
+}
+
+// eachMatch visits each stored match once, although the filters may overlap.
+func eachMatch(ctx context.Context, snap *replica.Snapshot, filters []store.Filter, visit func(engine.Relationship) error) error {
+	for i, f := range filters {
+		for r, err := range snap.Relationships(ctx, f, nil) {
+			if err := cmp.Or(err, Pause(ctx)); err != nil {
+				return err
+			}
+			if slices.ContainsFunc(filters[:i], func(earlier store.Filter) bool { return earlier.Matches(&r) }) {
+				continue
+			}
+			if err := visit(r); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// summarizeDelete returns a function that counts the delete of a stored relationship.
+func (s *Backend) summarizeDelete(summary *bulk.Summary) func(engine.Relationship) error {
+	now := s.Now()
+	return func(r engine.Relationship) error {
+		if !r.Trait.Alive(now) {
+			return nil
+		}
+		return summary.Add(store.Update{Op: store.Delete, Relationship: r})
+	}
+}
+
+// summarizeUpdates counts the last update of each relationship.
+func (s *Backend) summarizeUpdates(snap *replica.Snapshot, updates []store.Update, summary *bulk.Summary) error {
+	last := make(map[engine.Relationship]int, len(updates))
+	for i := range updates {
+		last[updates[i].Relationship.Key()] = i
+	}
+	for i, u := range updates {
+		if last[u.Relationship.Key()] != i {
+			continue
+		}
+		if err := s.summarizeUpdate(snap, u, summary); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Backend) summarizeUpdate(snap *replica.Snapshot, u store.Update, summary *bulk.Summary) error {
+	stored := u.Relationship
+	trait, exists, err := snap.Find(stored.Resource, stored.Relation, stored.Subject)
+	if err != nil {
+		return err
+	}
+	stored.Trait = trait
+	now := s.Now()
+	exists = exists && trait.Alive(now)
+	wanted := u.Op != store.Delete && u.Relationship.Trait.Alive(now)
+	switch {
+	case exists && !wanted:
+		return summary.Add(store.Update{Op: store.Delete, Relationship: stored})
+	case wanted && !exists:
+		return summary.Add(store.Update{Op: store.Create, Relationship: u.Relationship})
+	case exists && effect.Replacing(trait, u.Relationship.Trait) != 0:
+		return cmp.Or(summary.Overwrites(stored), summary.Add(store.Update{Op: store.Touch, Relationship: u.Relationship}))
+	}
+	summary.Unchanged++
+	return nil
+}
+
+// summarizeMove counts a delete and a touch for each source.
+func (s *Backend) summarizeMove(ctx context.Context, snap *replica.Snapshot, m store.Move, summary *bulk.Summary) error {
+	sources := []store.Filter{{ResourceType: m.Type, Relation: m.From}}
+	if m.Subjects {
+		sources = append(sources, store.Filter{Subject: &store.SubjectFilter{Type: m.Type, Relation: &m.From}})
+	}
+	now := s.Now()
+	return eachMatch(ctx, snap, sources, func(source engine.Relationship) error {
+		if !source.Trait.Alive(now) {
+			return nil
+		}
+		target := source
+		if source.Resource.Type == m.Type && source.Relation == m.From {
+			target.Relation = m.To
+		}
+		if m.Subjects && source.Subject.Type == m.Type && source.Subject.Relation == m.From {
+			target.Subject.Relation = m.To
+		}
+		return cmp.Or(summary.Add(store.Update{Op: store.Delete, Relationship: source}),
+			s.summarizeUpdate(snap, store.Update{Op: store.Touch, Relationship: target}, summary))
+	})
+}
+
+// deletesMayGrant reports whether deleting relationships of some kinds can give access. filters
+// are those that select them, if any.
+//
+// Deleting all relationships of a resource leaves it no permission, whatever bans it had. That gives
+// access only on a surviving resource that excludes its members.
+func (s *Backend) deletesMayGrant(ctx context.Context, snap *replica.Snapshot, deleted map[effect.Kind]bool, filters []store.Filter) (bool, error) {
+	model, _, err := s.modelAt(ctx, snap)
+	if err != nil {
+		return false, err
+	}
+	excluding := model.Excluding()
+	empties := len(filters) > 0 && !slices.ContainsFunc(filters, func(f store.Filter) bool { return f.Relation != "" || f.Subject != nil })
+	emptiesType := func(name string) bool {
+		return slices.ContainsFunc(filters, func(f store.Filter) bool { return f == store.Filter{ResourceType: name} })
+	}
+	for k := range deleted {
+		if !excluding[k] {
+			continue
+		}
+		survivingLink := func(link effect.Kind) bool {
+			return link.SubjectType == k.Type && excluding[link] && !emptiesType(link.Type)
+		}
+		if !empties || effect.UsesSelf(model.Schemas[0].Type(k.Type)) || slices.ContainsFunc(model.Links().Kinds, survivingLink) {
+			return true, nil
+		}
+	}
+	return false, nil
+}

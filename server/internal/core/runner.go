@@ -1,0 +1,134 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/server/internal/bulk"
+	"github.com/pemba-authz/pemba/server/internal/reason"
+)
+
+// Every change of relationships that depends on the stored data has one lifecycle. Its operation
+// only produces a Plan. Run compares that with what the caller has confirmed, writes it in a safe
+// order (bulk.go), and asks for a new plan if concurrent writes have made it outdated.
+//
+// Invariants:
+//
+//   - With a digest, each transaction carries out a plan that has this digest, or changes nothing.
+//   - A plan lists its updates, so it never deletes a relationship that was written after it.
+//   - All transactions of a change have one label (labels.go).
+
+// Plan is what an operation would write at one revision.
+type Plan struct {
+	Change
+	Summary         *bulk.Summary // may be nil if the job has no digest
+	DeletesMayGrant bool
+	Atomic          bool // the updates are one transaction, whatever their size
+
+	// Finish, unless it is nil, is called after the last part, or instead if there are no updates.
+	Finish func(context.Context) error
+
+	// Release, unless it is nil, frees what the operation holds for the plan.
+	Release func()
+}
+
+// Close removes the temporary files.
+func (p *Plan) Close() {
+	p.Updates.Close()
+	if p.Release != nil {
+		p.Release()
+	}
+}
+
+// ErrOutdated makes Run produce a new plan. Any function of a plan may return it.
+var ErrOutdated = errors.New("concurrent writes require a new plan")
+
+// Job is one call of an operation.
+type Job struct {
+	// Produce returns the plan for the newest state.
+	Produce func(context.Context) (*Plan, error)
+
+	// Digest, unless it is empty, confirms a plan.
+	Digest string
+
+	// Review, unless it is nil, sees each confirmed plan. If it returns false, the plan is only validated.
+	Review func(*Plan) (write bool, _ error)
+
+	// Contended is the message for when other clients keep making the plans outdated.
+	Contended string
+}
+
+// Run carries out a job.
+func (s *Backend) Run(ctx context.Context, j Job) error {
+	smallest := math.MaxInt
+	for idle := 0; idle < maxIdlePlans; idle++ {
+		plan, err := j.Produce(ctx)
+		if err != nil {
+			return err
+		}
+		if size := plan.Updates.Len(); size < smallest {
+			smallest = size
+			idle = 0
+		}
+		err = s.runPlan(ctx, &j, plan)
+		plan.Close()
+		if !errors.Is(err, ErrOutdated) {
+			return err
+		}
+	}
+	return status.Error(codes.Aborted, j.Contended)
+}
+
+func (s *Backend) runPlan(ctx context.Context, j *Job, plan *Plan) error {
+	if err := confirm(plan.Summary, j.Digest); err != nil {
+		return err
+	}
+	if j.Review != nil {
+		write, err := j.Review(plan)
+		if err != nil {
+			return err
+		}
+		if !write {
+			return s.CheckPlan(ctx, plan)
+		}
+	}
+	if err := s.writeUpdates(ctx, plan); err != nil || plan.Finish == nil {
+		return err
+	}
+	return plan.Finish(ctx)
+}
+
+// confirm accepts an empty plan with any digest, so that a call can be repeated after a lost response.
+func confirm(plan *bulk.Summary, digest string) error {
+	if digest == "" || plan.IsEmpty() || digest == plan.Digest() {
+		return nil
+	}
+	return reason.PlanChanged.Errorf(codes.Aborted, "the plan is not the one that was confirmed, because the input or the stored relationships have changed: "+
+		"it now adds %d, changes %d and deletes %d; review it again", plan.Added, plan.Changed, plan.Deleted)
+}
+
+// CheckPlan returns the error with which a plan would fail before its first part, and consumes its updates.
+func (s *Backend) CheckPlan(ctx context.Context, plan *Plan) error {
+	if plan.Atomic {
+		return nil
+	}
+	return s.CheckChange(ctx, plan.Change)
+}
+
+func (s *Backend) writeUpdates(ctx context.Context, plan *Plan) error {
+	if !plan.Atomic || plan.Updates.Len() == 0 {
+		return s.WriteChange(ctx, plan.Change)
+	}
+	all, err := plan.Updates.Updates()
+	if err != nil {
+		return err
+	}
+	if err := plan.Write(ctx, all, true); err != nil {
+		return err
+	}
+	return s.EndSuspension(ctx, plan.Operation)
+}

@@ -1,0 +1,59 @@
+package pembaapi
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/pemba-authz/pemba/engine"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/openfga"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// fromPlan describes a plan that was made at a revision. in is nil for the main schema.
+func fromPlan(b *core.Backend, in *openfga.State, p *core.Plan, at store.Revision) (*pembav1.ChangePlan, error) {
+	s := p.Summary
+	out := &pembav1.ChangePlan{
+		Added: s.Added, Changed: s.Changed, Deleted: s.Deleted, Unchanged: s.Unchanged, Digest: s.Digest(),
+		DeletesMayGrant: p.DeletesMayGrant, ReadAt: wire.FromToken(b.Replica.Token(at)), Linked: b.Replica.KeepsLabels(),
+	}
+	for _, u := range s.Examples {
+		example, err := exampleUpdate(in, u)
+		if err != nil {
+			return nil, err
+		}
+		out.Examples = append(out.Examples, example)
+	}
+	return out, nil
+}
+
+// PlanWrite implements pemba.v1.
+func (s *accessService) PlanWrite(ctx context.Context, r *pembav1.PlanWriteRequest) (*pembav1.PlanWriteResponse, error) {
+	if (r.Write == nil) == (r.Cascade == nil) {
+		return nil, wire.Invalid("specify either write or cascade")
+	}
+	v, err := s.NewReadView(ctx, cmp.Or(r.Consistency, wire.FullyConsistent), nil)
+	if err != nil {
+		return nil, err
+	}
+	defer v.Close()
+	if r.Cascade != nil {
+		plan, err := describeCascade(ctx, s.Backend, v.Snap, r.Cascade)
+		return &pembav1.PlanWriteResponse{Plan: plan.GetChange(), Cascade: plan}, err
+	}
+	tx, err := s.toProposed(ctx, r.Write)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := s.Backend.PlanWrite(ctx, v.Snap, tx)
+	if o := wire.DeletedObject(r.Write); o != nil && err != nil {
+		return nil, explainObjectRefusal(s.Backend, engine.Object{Type: o.ObjectType, ID: o.ObjectId}, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	described, err := fromPlan(s.Backend, nil, plan, plan.At)
+	return &pembav1.PlanWriteResponse{Plan: described}, err
+}
