@@ -90,6 +90,12 @@ func (e *ServerError) tooLargeForProxy() bool {
 	return strings.HasPrefix(e.Status.Message(), "unexpected HTTP status code received from server: 413")
 }
 
+// PlanChanged reports whether a write was refused because it no longer has the confirmed digest.
+func PlanChanged(err error) bool {
+	e, ok := errors.AsType[*ServerError](err)
+	return ok && e.reason() == "PLAN_CHANGED"
+}
+
 // StreamReset recognizes how a proxy enforces its size limit once the response has begun.
 func StreamReset(err error) bool {
 	e, ok := errors.AsType[*ServerError](err)

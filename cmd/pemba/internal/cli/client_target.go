@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,6 +74,48 @@ func (a *App) Target() (target, error) {
 		}
 	}
 	return t, t.Check()
+}
+
+// TargetFlags returns the flags with which a printed command reaches the same store, whatever the
+// environment and the current context are by then. They never include a token.
+func (a *App) TargetFlags() string {
+	t, err := a.named()
+	if err != nil {
+		return ""
+	}
+	var flags []string
+	_, byEndpoint := a.setting("endpoint", "PEMBA_ENDPOINT")
+	switch {
+	case t.Dir != "":
+		if absolute, err := filepath.Abs(t.Dir); err == nil {
+			t.Dir = absolute
+		}
+		return "--data-dir " + ShellWord(t.Dir)
+	case byEndpoint && !a.Root.PersistentFlags().Changed("context"):
+		flags = append(flags, "--endpoint", ShellWord(t.Endpoint))
+	default:
+		contexts, _ := LoadContexts() // named has read them
+		flags = append(flags, "--context", ShellWord(cmp.Or(a.Context, contexts.Current)))
+	}
+	if a.Insecure {
+		flags = append(flags, "--insecure")
+	}
+	for _, file := range [][2]string{{"--ca", a.CA}, {"--cert", a.Cert}, {"--key", a.Key}} {
+		if file[1] != "" {
+			flags = append(flags, file[0], ShellWord(file[1]))
+		}
+	}
+	return strings.Join(flags, " ")
+}
+
+var plainWord = regexp.MustCompile(`^[\w/.:,@%+=-]+$`)
+
+// ShellWord quotes a text for a POSIX shell, if it needs that.
+func ShellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
 // Directory returns the directory that a command works on, which does something

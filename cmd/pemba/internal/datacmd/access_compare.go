@@ -31,7 +31,7 @@ type comparison struct {
 	modelID                    string
 	allRelations               bool
 	decides                    func(*pembav1.AccessSummary) bool // see guard
-	leavers                    leaversJSON                       // of an undo
+	details                    planDetails                       // of a dry run
 }
 
 // failOn is the value of --fail-on.
@@ -86,7 +86,7 @@ func (c *comparison) run(ctx context.Context, a *cli.App, cl *cli.Client, r *pem
 	r.ModelId = c.modelID
 	r.AllRelations = c.allRelations
 	r.Usersets = true
-	o := &accessRun{app: a, client: cl, request: r, leavers: c.leavers}
+	o := &accessRun{app: a, client: cl, request: r, details: c.details}
 	switch a.Format {
 	case "jsonl", "csv", "table":
 		o.startList()

@@ -2,14 +2,10 @@ package datacmd
 
 import (
 	"context"
-	"fmt"
-	"iter"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/engine"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -34,50 +30,11 @@ func (d *dryRun) declare(c *cobra.Command) {
 	}
 }
 
-// write previews a write with its preconditions.
+// write previews a write to a store, which has no plan.
 func (d *dryRun) write(ctx context.Context, a *cli.App, cl *cli.Client, w *pembav1.ProposedWrite) error {
-	if len(w.Preconditions) > 0 {
-		if err := cl.RequireBulk(ctx, "--dry-run with preconditions"); err != nil {
-			return err
-		}
-	}
-	_, err := d.run(ctx, a, cl, &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_Write{Write: w}})
+	_, err := d.run(ctx, a, cl, comparedWrite(nil, w))
 	if err == nil {
 		a.Note("dry run: nothing was written")
-	} else if cli.ExitCode(err) == cli.ExitConflict {
-		return cli.Refusedf("the write would be refused: %w", err)
 	}
-	return err
-}
-
-// maxDryImport is the number of relationships that the dry run of an import sends, in one request.
-const maxDryImport = 50_000
-
-// load previews an import.
-func (d *dryRun) load(ctx context.Context, a *cli.App, cl *cli.Client, input iter.Seq2[engine.Relationship, error], f ImportFlags) error {
-	var all []engine.Relationship
-	for r, err := range input {
-		if err != nil {
-			return err
-		}
-		if all = append(all, r); len(all) > maxDryImport {
-			return cli.Refusedf("--dry-run accepts at most %d relationships: import into a restored copy, and run pemba access diff there", maxDryImport)
-		}
-	}
-	if len(all) == 0 {
-		return cli.Refusedf("the input is empty: no relationships to import")
-	}
-	op := v1.RelationshipUpdate_OPERATION_CREATE
-	if !f.Create {
-		op, all = v1.RelationshipUpdate_OPERATION_TOUCH, engine.NewMemory(all...).All() // the last duplicate counts
-	}
-	updates, err := updatesOf(op, all)
-	if err != nil {
-		return err
-	}
-	options := &pembav1.ProposedImport{BatchSize: uint32(min(f.batch, 1<<30)), SkipIdentical: f.Create && f.resume}
-	if err = d.write(ctx, a, cl, &pembav1.ProposedWrite{Updates: updates, Import: options}); cli.TooLarge(err) {
-		return fmt.Errorf("--dry-run sends the whole import in one request: %w", err)
-	}
-	return err
+	return judgeWrite(nil, err)
 }

@@ -56,7 +56,7 @@ type comparisonJSON struct {
 	NotCompared []string          `json:"not_compared,omitempty"`
 	Related     []comparisonJSON  `json:"related,omitempty"`
 
-	leaversJSON // of an undo
+	planDetails
 }
 
 type accessTotalJSON struct {
@@ -189,7 +189,7 @@ func (o *accessRun) print() error {
 	j.Limit = o.limit()
 	j.Compared = o.compared()
 	j.NotCompared = o.omissions()
-	j.leaversJSON = o.leavers
+	j.planDetails = o.details
 	for _, r := range o.results[1:] {
 		if r.shown() || !r.total.Complete {
 			j.Related = append(j.Related, r.data())

@@ -33,7 +33,7 @@ type accessRun struct {
 	decides func(*pembav1.AccessSummary) bool                       // nil to compare everything
 	list    *cli.Printer                                            // for the formats that list every difference
 	item    func(*accessResult, *pembav1.AccessDifference) cli.Item // a row of list
-	leavers leaversJSON
+	details planDetails
 
 	results          []*accessResult // the requested comparison comes first
 	started, stopped bool

@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"fmt"
@@ -233,4 +234,20 @@ func explainAt(ctx context.Context, cl *cli.Client, r *pembav1.ExplainCheckReque
 		return nil, cli.Refusedf("the server does not support --at for stores: upgrade it")
 	}
 	return explained, err
+}
+
+// confirmCount makes sure that the user means to delete n tuples, which what describes.
+func confirmCount(a *cli.App, c *cobra.Command, what string, n, count int64, yes bool) error {
+	switch {
+	case c.Flags().Changed("count"):
+		if n != count {
+			return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf("%s, but --count is %d: nothing was deleted", what, count)}
+		}
+	case yes || n == 0:
+	case isInteractive(a):
+		return askYes(c.Context(), a, bufio.NewReader(a.Stdin), what+". Delete?", "deleted")
+	default:
+		return cli.Usagef("%s: confirm with --count %d or --yes", what, n)
+	}
+	return nil
 }

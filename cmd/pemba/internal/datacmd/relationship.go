@@ -55,7 +55,7 @@ transaction, and otherwise in a safe order. The number that existed is printed t
 
 func writeCommand(a *cli.App, op v1.RelationshipUpdate_Operation, name, short string) *cobra.Command {
 	var f writeFlags
-	var dry dryRun
+	var flags changeFlags
 	c := &cobra.Command{
 		Use:   name + " RESOURCE RELATION SUBJECT | RELATIONSHIP… | -",
 		Short: short,
@@ -68,7 +68,7 @@ them from stdin (one per line, text or NDJSON). They are applied in one atomic t
 		Args: cli.MinArgs(1, "RESOURCE RELATION SUBJECT, or relationships, or -"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if op == v1.RelationshipUpdate_OPERATION_DELETE && slices.Equal(args, []string{cli.StdinName}) {
-				return deleteFromStdin(c.Context(), a, &f, &dry)
+				return deleteFromStdin(c.Context(), a, &f, &flags)
 			}
 			relationships, err := relationshipArgs(a, args)
 			if err != nil {
@@ -79,7 +79,7 @@ them from stdin (one per line, text or NDJSON). They are applied in one atomic t
 				return err
 			}
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
-				return sendWrite(c.Context(), a, cl, op, request, &dry)
+				return sendWrite(c.Context(), a, cl, op, request, &flags)
 			})
 		},
 		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg, cli.RelationArg, cli.SubjectArg),
@@ -94,12 +94,12 @@ them from stdin (one per line, text or NDJSON). They are applied in one atomic t
 		c.MarkFlagsMutuallyExclusive("expires-at", "expiration-time")
 	}
 	preconditionFlags(c, &f.mustMatch, &f.mustNotMatch)
-	dry.declare(c)
+	flags.declare(c)
 	return c
 }
 
 // sendWrite writes or previews one transaction.
-func sendWrite(ctx context.Context, a *cli.App, cl *cli.Client, op v1.RelationshipUpdate_Operation, request *v1.WriteRelationshipsRequest, dry *dryRun) (err error) {
+func sendWrite(ctx context.Context, a *cli.App, cl *cli.Client, op v1.RelationshipUpdate_Operation, request *v1.WriteRelationshipsRequest, flags *changeFlags) (err error) {
 	if err := checkPreconditions(ctx, cl, request.OptionalPreconditions); err != nil {
 		return err
 	}
@@ -107,17 +107,36 @@ func sendWrite(ctx context.Context, a *cli.App, cl *cli.Client, op v1.Relationsh
 	if err != nil {
 		return err
 	}
-	if dry.enabled {
-		return dry.write(ctx, a, cl, &pembav1.ProposedWrite{Updates: request.Updates, Preconditions: request.OptionalPreconditions, Atomic: true})
-	}
+	run := &changeRun{app: a, client: cl, flags: flags, name: "write", done: "written", undoFlags: noUndo}
+	write := &namedWrite{changeRun: run, request: request}
 	if op == v1.RelationshipUpdate_OPERATION_DELETE {
-		return deleteAtomically(ctx, a, cl, request)
+		run.name = "delete"
+		return run.run(ctx, &namedDelete{namedWrite: write})
 	}
-	r, err := cl.Permissions.WriteRelationships(ctx, request)
-	if err != nil {
-		return err
-	}
-	return printRevision(ctx, a, cl, r.GetWrittenAt())
+	return run.run(ctx, write)
+}
+
+// namedWrite is one transaction of named relationships. It cannot write any others, so comparing
+// its digest before the write suffices.
+type namedWrite struct {
+	*changeRun
+	request *v1.WriteRelationshipsRequest
+	token   *v1.ZedToken
+}
+
+func (n *namedWrite) plan(ctx context.Context) (*proposal, error) {
+	return planWrite(ctx, n.client, &pembav1.ProposedWrite{Updates: n.request.Updates, Preconditions: n.request.OptionalPreconditions, Atomic: true}, "")
+}
+
+func (n *namedWrite) write(ctx context.Context, _ string, w *written) error {
+	r, err := n.client.Permissions.WriteRelationships(ctx, n.request)
+	n.token = r.GetWrittenAt()
+	w.before = nil
+	return err
+}
+
+func (n *namedWrite) finish(ctx context.Context, _ *written) error {
+	return printRevision(ctx, n.app, n.client, n.token)
 }
 
 func preconditionFlags(c *cobra.Command, mustMatch, mustNotMatch *[]string) {

@@ -1,13 +1,9 @@
 package datacmd
 
 import (
-	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"strings"
 
 	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/schema"
@@ -24,8 +20,7 @@ import (
 )
 
 func bulkDeleteCommand(a *cli.App) *cobra.Command {
-	var yes bool
-	var dry dryRun
+	var flags changeFlags
 	var count int64
 	var subject string
 	var mustMatch, mustNotMatch []string
@@ -33,8 +28,9 @@ func bulkDeleteCommand(a *cli.App) *cobra.Command {
 		Use:   "bulk-delete " + filterArgs,
 		Short: "Delete all relationships that match",
 		Long: fmt.Sprintf(`Counts the relationships that match and have not expired, and deletes them once that is
-confirmed: by a "y" on a terminal, by --count with their number, or by --yes. Up to
-%d are deleted atomically; larger deletes use several transactions, grants before exclusions.
+confirmed: by a "y" on a terminal, by --count with their number, by --confirm with the digest of a
+dry run, or by --yes. Only --yes also deletes matches that are written meanwhile. Up to %d are
+deleted atomically; larger deletes use several transactions, grants before exclusions.
 
 @SUBJECT_TYPE:ID selects the relationships of a subject, on resources of all types. To delete an
 object both as resource and as subject, use delete-object.`, store.MaxDelete),
@@ -56,123 +52,102 @@ object both as resource and as subject, use delete-object.`, store.MaxDelete),
 				if err := checkPreconditions(c.Context(), cl, conditions); err != nil {
 					return err
 				}
-				n, err := confirmDeletion(a, c, cl, f, count, yes || dry.enabled)
-				if err != nil {
-					return err
-				}
 				conditions, err = spellPreconditions(c.Context(), cl, conditions)
 				if err != nil {
 					return err
 				}
-				if dry.enabled {
-					a.Note("%s would be deleted", plural.Count(int(n), "relationship"))
-					return dry.write(c.Context(), a, cl, &pembav1.ProposedWrite{Deletes: spellings(f.RelationshipFilter, false), Preconditions: conditions})
+				run := &changeRun{app: a, client: cl, flags: &flags, name: "delete", done: "deleted", plansFirst: true}
+				if c.Flags().Changed("count") {
+					run.count = &count
 				}
-				return deleteMatching(c.Context(), a, cl, f, conditions, n)
+				return run.run(c.Context(), &filterDelete{changeRun: run, filter: f, conditions: conditions})
 			})
 		},
 		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg, cli.RelationArg, cli.SubjectArg),
 	}
-	cli.YesOrForceFlag(c, &yes)
+	cli.YesOrForceFlag(c, &flags.yes)
 	c.Flags().Int64Var(&count, "count", 0, "delete only if exactly this many match")
 	c.Flags().StringVar(&subject, "subject-filter", "", "select by subject, as SUBJECT_TYPE[:ID[#RELATION]], without naming a relation")
 	preconditionFlags(c, &mustMatch, &mustNotMatch)
-	dry.declare(c)
+	flags.declare(c)
 	cli.SuspendFlag(c)
 	return c
 }
 
-// confirmDeletion counts what matches and makes sure that the user means it.
-func confirmDeletion(a *cli.App, c *cobra.Command, cl *cli.Client, f filter, count int64, yes bool) (int64, error) {
-	var n int64
-	for _, err := range matching(c.Context(), cl, f, "") {
+// filterDelete is bulk-delete.
+type filterDelete struct {
+	*changeRun
+	filter     filter
+	conditions []*v1.Precondition
+
+	matches      int64 // of the latest plan
+	result       deletedJSON
+	transactions uint64
+}
+
+func (d *filterDelete) plan(ctx context.Context) (*proposal, error) {
+	f := d.filter
+	p, err := planWrite(ctx, d.client, &pembav1.ProposedWrite{Deletes: spellings(f.RelationshipFilter, false), Preconditions: d.conditions}, "")
+	if err == nil && p.plan == nil {
+		p.count, err = d.countMatches(ctx)
+	}
+	if err == nil && p.count == 0 {
+		err = checkMatchable(ctx, d.client, "", "", f.RelationshipFilter, "@")
+	}
+	if err != nil {
+		return nil, err
+	}
+	d.matches = int64(p.count)
+	if p.count > 0 {
+		p.question = fmt.Sprintf("%s match %s", plural.Count(p.count, "relationship"), f.text)
+		p.hint = fmt.Sprint("--count ", p.count)
+	}
+	if d.flags.enabled {
+		p.show = func() { d.app.Note("%s would be deleted", plural.Count(p.count, "relationship")) }
+	}
+	return p, nil
+}
+
+// countMatches is for servers without PlanWrite.
+func (d *filterDelete) countMatches(ctx context.Context) (n uint64, _ error) {
+	for _, err := range matching(ctx, d.client, d.filter, "") {
 		if err != nil {
 			return 0, err
 		}
 		n++
 	}
-	if n == 0 {
-		if err := checkMatchable(c.Context(), cl, "", "", f.RelationshipFilter, "@"); err != nil {
-			return 0, err
-		}
-	}
-	return n, confirmCount(a, c, fmt.Sprintf("%s match %s", plural.Count(int(n), "relationship"), f.text), n, count, yes)
+	return n, nil
 }
 
-// confirmCount makes sure that the user means to delete n things, which what describes.
-func confirmCount(a *cli.App, c *cobra.Command, what string, n, count int64, yes bool) error {
-	switch {
-	case c.Flags().Changed("count"):
-		if n != count {
-			return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf("%s, but --count is %d: nothing was deleted", what, count)}
-		}
-	case yes || n == 0:
-	case cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stderr):
-		return askToDelete(a, what)
-	default:
-		return cli.Usagef("%s: confirm with --count %d or --yes", what, n)
-	}
-	return nil
-}
-
-func askToDelete(a *cli.App, what string) error {
-	a.Note("%s. Delete? [y/N]", what)
-	answer, err := bufio.NewReader(a.Stdin).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	if strings.TrimSpace(strings.ToLower(answer)) != "y" {
-		return errors.New("nothing was deleted")
-	}
-	return nil
-}
-
-// deleteMatching shows the progress of a delete of about n relationships.
-func deleteMatching(ctx context.Context, a *cli.App, cl *cli.Client, f filter, conditions []*v1.Precondition, n int64) error {
-	bar := a.Progress(n, "deleting")
+func (d *filterDelete) write(ctx context.Context, digest string, w *written) error {
+	f := d.filter
+	bar := d.app.Progress(d.matches, "deleting")
 	defer bar.Finish()
-	request := &v1.DeleteRelationshipsRequest{RelationshipFilter: f.RelationshipFilter, OptionalPreconditions: conditions}
+	request := &v1.DeleteRelationshipsRequest{RelationshipFilter: f.RelationshipFilter, OptionalPreconditions: d.conditions}
 	call, cancel := context.WithCancel(withEncodedIDs(ctx, f.RelationshipFilter, false))
 	defer cancel()
-	w, err := cl.StartBulk(call, &pembav1.WriteBulkOptions{Delete: request})
-	if cli.IsCode(err, codes.Unimplemented) || err == nil && ignoredEncodedIDs(call, w.Header()) {
-		if err := checkLiteralDelete(ctx, cl, f); err != nil {
+	stream, err := d.client.StartBulk(call, &pembav1.WriteBulkOptions{Delete: request, ExpectedDigest: digest})
+	if cli.IsCode(err, codes.Unimplemented) || err == nil && ignoredEncodedIDs(call, stream.Header()) {
+		if err := checkLiteralDelete(ctx, d.client, f); err != nil {
 			return err
 		}
 	}
 	if cli.IsCode(err, codes.Unimplemented) {
-		if s, err := cl.Schema(ctx); n > store.MaxDelete && f.OptionalRelation == "" && (err != nil || len(effect.Model{Schemas: []*schema.Schema{s}}.Excluding()) > 0) {
-			return cli.Refusedf("a server before 0.4.0 may delete exclusions before grants: upgrade it, or delete one relation at a time, grants first")
-		}
-		r, err := cl.Permissions.DeleteRelationships(ctx, request)
-		bar.Finish()
-		if err != nil {
-			return err
-		}
-		return printDeleted(a, deletedJSON{cl.Number(ctx, r.GetDeletedAt().GetToken()), int64(r.RelationshipsDeletedCount)})
+		return d.writeUnary(ctx, request)
 	} else if err != nil {
 		return err
 	}
-	var ranges revisionList
-	done, err := w.Run(nil, func(r *pembav1.WriteBulkResponse) {
-		bar.Set(int64(r.Written), max(n, int64(r.Written)))
-		ranges.add(r.Revision)
+	done, err := stream.Run(nil, func(r *pembav1.WriteBulkResponse) {
+		bar.Set(int64(r.Written), max(d.matches, int64(r.Written)))
+		w.addBulk(r)
 	})
 	bar.Finish()
-	if err != nil {
-		ranges.noteUndo(a, "delete", err)
-	} else if done.Transactions > 1 {
-		a.Note("the delete took %d transactions; to revert it: pemba relationship undo %s", done.Transactions, rangesText(ranges...))
-	}
+	d.result = deletedJSON{Revision: fmt.Sprint(done.Revision), Deleted: int64(done.Written)}
+	d.transactions = done.Transactions
 	if err == nil {
-		if err := printDeleted(a, deletedJSON{fmt.Sprint(done.Revision), int64(done.Written)}); err != nil {
-			return err
-		}
-		return a.CheckChange(ctx, cl, cli.Change{Large: done.Transactions > 1, Writes: func(resourceType, relation string) bool {
-			return cmp.Or(f.ResourceType, resourceType) == resourceType && cmp.Or(f.OptionalRelation, relation) == relation
-		}})
+		return nil
 	}
-	a.NoteSuspension(ctx, cl)
+	d.app.NoteSuspension(ctx, d.client)
 	switch {
 	case cli.OutcomeUnknown(err):
 		return fmt.Errorf("stopped after at least %s; run the command again to continue: %w", plural.Count(int(done.Written), "deletion"), err)
@@ -182,13 +157,40 @@ func deleteMatching(ctx context.Context, a *cli.App, cl *cli.Client, f filter, c
 	return err
 }
 
+// writeUnary is for SpiceDB and servers before 0.4.0.
+func (d *filterDelete) writeUnary(ctx context.Context, request *v1.DeleteRelationshipsRequest) error {
+	if d.matches > store.MaxDelete && d.filter.OptionalRelation == "" {
+		if s, err := d.client.Schema(ctx); err != nil || len(effect.Model{Schemas: []*schema.Schema{s}}.Excluding()) > 0 {
+			return cli.Refusedf("a server before 0.4.0 may delete exclusions before grants: upgrade it, or delete one relation at a time, grants first")
+		}
+	}
+	r, err := d.client.Permissions.DeleteRelationships(ctx, request)
+	if err != nil {
+		return err
+	}
+	d.result = deletedJSON{Revision: d.client.Number(ctx, r.GetDeletedAt().GetToken()), Deleted: int64(r.RelationshipsDeletedCount)}
+	return nil
+}
+
+func (d *filterDelete) finish(ctx context.Context, w *written) error {
+	if err := printDeleted(d.app, d.result, w); err != nil || d.transactions == 0 {
+		return err
+	}
+	f := d.filter
+	return d.app.CheckChange(ctx, d.client, cli.Change{Large: d.transactions > 1, Writes: func(resourceType, relation string) bool {
+		return cmp.Or(f.ResourceType, resourceType) == resourceType && cmp.Or(f.OptionalRelation, relation) == relation
+	}})
+}
+
 // deletedJSON is what a bulk deletion answers with.
 type deletedJSON struct {
 	Revision string `json:"revision"` // the last
 	Deleted  int64  `json:"deleted"`
+	Warning  string `json:"warning,omitempty"` // that it gives access
 }
 
-func printDeleted(a *cli.App, d deletedJSON) error {
+func printDeleted(a *cli.App, d deletedJSON, w *written) error {
+	d.Warning = *w.gains
 	return a.One([]string{"revision", "deleted"}, cli.Item{
 		Text:  fmt.Sprintf("revision %s: %d deleted", d.Revision, d.Deleted),
 		Cells: []string{d.Revision, fmt.Sprint(d.Deleted)},

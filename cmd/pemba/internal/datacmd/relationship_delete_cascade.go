@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,65 +18,59 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// cascadeCommand is delete-object with --cascade.
-type cascadeCommand struct {
-	app     *cli.App
-	client  *cli.Client
+// cascadeDelete is delete-object with --cascade.
+type cascadeDelete struct {
+	*changeRun
 	root    engine.Object
 	cascade *pembav1.Cascade
+
+	first, latest *pembav1.CascadePlan // of the writes
+	deleted       uint64               // by all calls
+	deletedAt     string
+	transactions  int
 }
 
-func (c *cascadeCommand) run(ctx context.Context, dry *dryRun, yes bool) error {
-	if yes && !dry.enabled {
-		return c.delete(ctx)
-	}
+func (c *cascadeDelete) plan(ctx context.Context) (*proposal, error) {
 	var plan *pembav1.CascadePlan
-	err := c.call(ctx, true, func(r *pembav1.DeleteCascadeResponse) {
-		if r.Plan != nil {
-			plan = r.Plan
-		}
+	err := c.call(ctx, &pembav1.DeleteCascadeRequest{Cascade: c.cascade, DryRun: true}, func(r *pembav1.DeleteCascadeResponse) {
+		plan = cmp.Or(r.Plan, plan)
 	})
-	if dry.enabled && cli.IsCode(err, codes.PermissionDenied) {
-		return c.compare(ctx, dry, "objects are counted only for a key that may delete them")
+	if c.flags.enabled && cli.IsCode(err, codes.PermissionDenied) { // a key that may only read can still preview
+		var r *pembav1.PlanWriteResponse
+		r, err = pembav1.NewAccessServiceClient(c.client.Conn).PlanWrite(ctx, &pembav1.PlanWriteRequest{Cascade: c.cascade})
+		plan = r.GetCascade()
+		if cli.IsCode(err, codes.Unimplemented) {
+			return c.propose(nil), nil
+		}
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	c.noteResumed(plan)
-	c.noteKept(plan)
-	what := fmt.Sprintf("%s and %s would be deleted", objectCounts(plan.GetObjects()), plural.Count(int(plan.GetRelationships()), "relationship"))
-	switch {
-	case dry.enabled:
-		return c.compare(ctx, dry, what)
-	case !cli.IsTerminal(c.app.Stdin) || !cli.IsTerminal(c.app.Stderr):
-		return cli.Usagef("%s: confirm with --yes, or preview with --dry-run", what)
+	p := c.propose(plan)
+	p.question = fmt.Sprintf("%s and %s would be deleted", objectCounts(plan.GetObjects()), plural.Count(int(plan.GetRelationships()), "relationship"))
+	p.details.Cascade = cascadePlanData(plan)
+	p.show = func() {
+		c.noteResumed(plan)
+		c.noteSurvivors(plan)
+		if c.flags.enabled {
+			c.app.Note("%s", p.question)
+		}
 	}
-	if err := askToDelete(c.app, what+" (--dry-run shows who gains or loses access)"); err != nil {
-		return err
-	}
-	return c.delete(ctx)
+	return p, nil
 }
 
-func (c *cascadeCommand) compare(ctx context.Context, dry *dryRun, note string) error {
-	c.app.Note("%s", note)
-	_, err := dry.run(ctx, c.app, c.client, &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_Cascade{Cascade: c.cascade}})
-	if err == nil {
-		c.app.Note("dry run: nothing was written")
+func (c *cascadeDelete) propose(plan *pembav1.CascadePlan) *proposal {
+	p := &proposal{plan: plan.GetChange()}
+	p.access = func() (*pembav1.CompareAccessRequest, error) {
+		return &pembav1.CompareAccessRequest{Consistency: atPlan(p.plan), After: &pembav1.CompareAccessRequest_Cascade{Cascade: c.cascade}}, nil
 	}
-	return err
-}
-
-func (c *cascadeCommand) noteResumed(plan *pembav1.CascadePlan) {
-	if journal := plan.GetResumedJournal(); journal != "" {
-		c.app.Note("this continues an interrupted cascade, whose objects are listed in the documents under %s", journal)
-	} else if plan.GetRelationships() == 0 {
-		c.app.Note("warning: %s has no relationships", c.root)
-	}
+	p.deletes = p.access
+	return p
 }
 
 // call returns nil only after the last response.
-func (c *cascadeCommand) call(ctx context.Context, dry bool, visit func(*pembav1.DeleteCascadeResponse)) error {
-	stream, err := c.client.Transactions.DeleteCascade(ctx, &pembav1.DeleteCascadeRequest{Cascade: c.cascade, DryRun: dry})
+func (c *cascadeDelete) call(ctx context.Context, request *pembav1.DeleteCascadeRequest, visit func(*pembav1.DeleteCascadeResponse)) error {
+	stream, err := c.client.Transactions.DeleteCascade(ctx, request)
 	complete := false
 	for err == nil {
 		var r *pembav1.DeleteCascadeResponse
@@ -95,69 +90,106 @@ func (c *cascadeCommand) call(ctx context.Context, dry bool, visit func(*pembav1
 	return err
 }
 
-func (c *cascadeCommand) delete(ctx context.Context) error {
-	var first, latest *pembav1.CascadePlan
+func (c *cascadeDelete) write(ctx context.Context, digest string, w *written) error {
 	var last *pembav1.DeleteCascadeResponse
-	var ranges revisionList
 	var total uint64
-	transactions := 0
 	bar := c.app.Progress(1, "deleting")
-	err := c.call(ctx, false, func(r *pembav1.DeleteCascadeResponse) {
+	err := c.call(ctx, &pembav1.DeleteCascadeRequest{Cascade: c.cascade, ExpectedDigest: digest}, func(r *pembav1.DeleteCascadeResponse) {
 		last = r
-		if first == nil {
-			first = r.Plan
-			for _, revision := range first.GetEarlierRevisions() {
-				ranges.add(revision)
-			}
-		}
 		if r.Plan != nil {
-			latest = r.Plan
+			c.planned(r.Plan, w)
 			total = r.Deleted + r.Plan.Relationships
 		}
 		if r.Revision != 0 {
-			ranges.add(r.Revision)
-			transactions++
+			w.add(r.Revision)
+			c.transactions++
 		}
 		bar.Set(int64(r.Deleted), int64(total))
 	})
 	bar.Finish()
-	ranges.noteUndo(c.app, "delete", err)
-	if err != nil {
-		c.app.NoteSuspension(ctx, c.client)
-		if last != nil && cli.OutcomeUnknown(err) {
-			return fmt.Errorf("stopped after at least %s; run the command again to continue: %w", plural.Count(int(last.Deleted), "deletion"), err)
-		}
-		return err
+	c.deleted += last.GetDeleted()
+	c.deletedAt = last.GetDeletedAt().GetToken()
+	if err == nil {
+		return nil
 	}
-	c.noteResumed(first)
-	c.noteKept(first)
-	if latest != first {
-		c.app.Note("other clients wrote to these objects meanwhile; the counts of objects are those at the start")
-		c.noteKept(latest)
+	c.app.NoteSuspension(ctx, c.client)
+	if last != nil && cli.OutcomeUnknown(err) {
+		return fmt.Errorf("stopped after at least %s; run the command again to continue: %w", plural.Count(c.deleted, "deletion"), err)
 	}
-	if err := c.print(ctx, first, last); err != nil {
-		return err
-	}
-	return c.app.CheckChange(ctx, c.client, cli.Change{Large: transactions > 1, Writes: func(resourceType, _ string) bool { return first.GetObjects()[resourceType] > 0 }})
+	return err
 }
 
-// cascadeJSON is the result of a cascade. The maps count objects by type.
+// planned takes each plan that a write reports. The first describes the change, once it has begun.
+func (c *cascadeDelete) planned(plan *pembav1.CascadePlan, w *written) {
+	c.latest = plan
+	if c.transactions > 0 {
+		return
+	}
+	c.first = plan
+	if w.gains == nil {
+		w.planned(c.propose(plan))
+	}
+	w.revisions = nil
+	for _, revision := range plan.EarlierRevisions {
+		w.add(revision)
+	}
+}
+
+// cascadeJSON is the result of a cascade.
 type cascadeJSON struct {
 	deletedJSON
-	Objects map[string]uint64 `json:"objects,omitempty"`
-	Kept    map[string]uint64 `json:"kept,omitempty"`
+	cascadePlanJSON
 }
 
-func (c *cascadeCommand) print(ctx context.Context, plan *pembav1.CascadePlan, last *pembav1.DeleteCascadeResponse) error {
-	d := deletedJSON{c.client.Number(ctx, last.GetDeletedAt().GetToken()), int64(last.Deleted)}
-	return c.app.One([]string{"revision", "deleted"}, cli.Item{
-		Text:  fmt.Sprintf("revision %s: %s and %s deleted", d.Revision, objectCounts(plan.GetObjects()), plural.Count(int(d.Deleted), "relationship")),
+type cascadePlanJSON struct {
+	Objects  map[string]uint64 `json:"objects,omitempty"` // by type
+	Kept     map[string]uint64 `json:"kept,omitempty"`    // likewise
+	Severed  map[string]uint64 `json:"severed,omitempty"` // relationships of surviving objects, by relation
+	Unlinked uint64            `json:"unlinked,omitempty"`
+}
+
+func cascadePlanData(plan *pembav1.CascadePlan) *cascadePlanJSON {
+	j := &cascadePlanJSON{Objects: plan.GetObjects(), Kept: plan.GetKept(), Severed: map[string]uint64{}, Unlinked: plan.GetUnlinked()}
+	for _, links := range plan.GetSevered() {
+		j.Severed[links.Relation] = links.Relationships
+	}
+	return j
+}
+
+func (c *cascadeDelete) finish(ctx context.Context, w *written) error {
+	if c.answers == nil { // otherwise the question has shown this
+		c.noteResumed(c.first)
+		c.noteSurvivors(c.first)
+	}
+	if c.latest != c.first {
+		c.app.Note("other clients wrote to these objects meanwhile; the counts of objects are those at the start")
+		c.noteSurvivors(c.latest)
+	}
+	d := deletedJSON{Revision: c.client.Number(ctx, c.deletedAt), Deleted: int64(c.deleted), Warning: *w.gains}
+	err := c.app.One([]string{"revision", "deleted"}, cli.Item{
+		Text:  fmt.Sprintf("revision %s: %s and %s deleted", d.Revision, objectCounts(c.first.GetObjects()), plural.Count(int(d.Deleted), "relationship")),
 		Cells: []string{d.Revision, fmt.Sprint(d.Deleted)},
-		Value: cascadeJSON{d, plan.GetObjects(), plan.GetKept()},
+		Value: cascadeJSON{d, *cascadePlanData(c.first)},
 	})
+	if err != nil {
+		return err
+	}
+	return c.app.CheckChange(ctx, c.client, cli.Change{Large: c.transactions > 1, Writes: func(resourceType, _ string) bool { return c.first.GetObjects()[resourceType] > 0 }})
 }
 
-func (c *cascadeCommand) noteKept(plan *pembav1.CascadePlan) {
+func (c *cascadeDelete) noteResumed(plan *pembav1.CascadePlan) {
+	if journal := plan.GetResumedJournal(); journal != "" {
+		c.app.Note("this continues an interrupted cascade, whose objects are listed in the documents under %s", journal)
+	} else if plan.GetRelationships() == 0 {
+		c.app.Note("warning: %s has no relationships", c.root)
+	}
+	if n := plan.GetUnlinked(); n > 0 {
+		c.app.Note("warning: that cascade is older than the history, and only its list connects %s to %s; they may have left it since", plural.Count(n, "object"), c.root)
+	}
+}
+
+// noteSurvivors shows the objects that lose a link, because a forgotten --cascade leaves them there.
+func (c *cascadeDelete) noteSurvivors(plan *pembav1.CascadePlan) {
 	if plan.GetKeptInPortal() {
 		noteKeptInPortal(c.app, c.root)
 	}
@@ -165,9 +197,17 @@ func (c *cascadeCommand) noteKept(plan *pembav1.CascadePlan) {
 		c.app.Note("kept for a surviving parent: %s, such as", objectCounts(plan.Kept))
 	}
 	for _, r := range plan.GetKeptBy() {
-		child := r.GetResource()
-		parent := r.GetSubject().GetObject()
-		c.app.Note("  %s:%s, whose %s is %s:%s", child.GetObjectType(), child.GetObjectId(), r.Relation, parent.GetObjectType(), parent.GetObjectId())
+		c.app.Note("  %s, whose %s is %s", cli.ObjectOf(r.GetResource()), r.Relation, cli.ObjectOf(r.GetSubject().GetObject()))
+	}
+	if len(plan.GetSevered()) > 0 {
+		c.app.Note("surviving objects lose their links to deleted ones:")
+	}
+	for _, links := range plan.GetSevered() {
+		var objects []string
+		for _, r := range links.Examples {
+			objects = append(objects, cli.ObjectOf(r.Resource).String())
+		}
+		c.app.Note("  %s: %s, of %s", links.Relation, plural.Count(links.Relationships, "link"), firstOf(objects, int(links.Relationships)))
 	}
 }
 

@@ -12,26 +12,38 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/internal/relproto"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// deleteAtomically reports the count on standard error, because scripts read the revision.
-func deleteAtomically(ctx context.Context, a *cli.App, cl *cli.Client, request *v1.WriteRelationshipsRequest) error {
+// namedDelete reports its count on standard error, because scripts read the revision.
+type namedDelete struct{ *namedWrite }
+
+func (n *namedDelete) write(ctx context.Context, _ string, w *written) error {
 	var header metadata.MD
 	counting := metadata.AppendToOutgoingContext(ctx, relproto.DeletedHeader, "true")
-	r, err := cl.Permissions.WriteRelationships(counting, request, grpc.Header(&header))
+	r, err := n.client.Permissions.WriteRelationships(counting, n.request, grpc.Header(&header))
 	if err != nil {
 		return err
 	}
+	n.token = r.GetWrittenAt()
 	for _, value := range header.Get(relproto.DeletedHeader) { // older servers send none
-		if deleted, err := strconv.Atoi(value); err == nil {
-			noteDeleted(a, deleted, len(request.Updates))
+		deleted, err := strconv.Atoi(value)
+		if err != nil {
+			continue
+		}
+		noteDeleted(n.app, deleted, len(n.request.Updates))
+		if deleted > 0 && w.before == nil {
+			w.addToken(ctx, n.client, n.token.GetToken())
+			w.before = func(ctx context.Context) *proposal {
+				return planBefore(ctx, n.client, &pembav1.ProposedWrite{Updates: n.request.Updates, Atomic: true}, w.first())
+			}
 		}
 	}
-	return printRevision(ctx, a, cl, r.GetWrittenAt())
+	return nil
 }
 
 func noteDeleted(a *cli.App, deleted, named int) {
@@ -46,7 +58,7 @@ func noteDeleted(a *cli.App, deleted, named int) {
 }
 
 // deleteFromStdin tries one transaction first, because only the server knows its limit.
-func deleteFromStdin(ctx context.Context, a *cli.App, f *writeFlags, dry *dryRun) error {
+func deleteFromStdin(ctx context.Context, a *cli.App, f *writeFlags, flags *changeFlags) error {
 	in, err := saveInput(ctx, a, cli.StdinName)
 	if err != nil {
 		return err
@@ -55,6 +67,7 @@ func deleteFromStdin(ctx context.Context, a *cli.App, f *writeFlags, dry *dryRun
 	return a.WithClient(ctx, func(cl *cli.Client) error {
 		// A delete need not have the caveat that the schema requires, so the server validates it.
 		lines := in.relationships(func() (*schema.Schema, error) { return cl.Schema(ctx) }, func(engine.Relationship) error { return nil })
+		run := &changeRun{app: a, client: cl, flags: flags, name: "delete", done: "deleted"}
 		conditional := len(f.mustMatch)+len(f.mustNotMatch) > 0
 		keys, err := firstKeys(lines, maxDryImport+1)
 		switch {
@@ -62,25 +75,23 @@ func deleteFromStdin(ctx context.Context, a *cli.App, f *writeFlags, dry *dryRun
 			return err
 		case err != nil:
 			return cli.Usagef("%w", err)
-		case len(keys) > maxDryImport && (conditional || dry.enabled):
-			return cli.Refusedf("--dry-run and preconditions accept at most %d relationships: split the input", maxDryImport)
+		case len(keys) > maxDryImport && (conditional || flags.reviewed()):
+			return cli.Refusedf("--dry-run, --confirm, --fail-on and preconditions accept at most %d relationships: split the input", maxDryImport)
 		case len(keys) > maxDryImport:
-			return deleteInParts(ctx, a, cl, lines)
+			return run.run(ctx, &deleteInParts{changeRun: run, lines: lines})
 		}
 		request, err := f.request(v1.RelationshipUpdate_OPERATION_DELETE, keys)
 		if err != nil {
 			return err
 		}
-		err = sendWrite(ctx, a, cl, v1.RelationshipUpdate_OPERATION_DELETE, request, dry)
+		err = sendWrite(ctx, a, cl, v1.RelationshipUpdate_OPERATION_DELETE, request, flags)
 		switch {
 		case !cli.TooManyUpdates(err) && !cli.TooLarge(err):
 			return err
 		case conditional:
 			return fmt.Errorf("a delete with preconditions must fit one transaction: %w", err)
-		case dry.enabled:
-			return dry.write(ctx, a, cl, &pembav1.ProposedWrite{Updates: request.Updates, Import: &pembav1.ProposedImport{}})
 		}
-		return deleteInParts(ctx, a, cl, sound(keys))
+		return run.run(ctx, &deleteInParts{changeRun: run, lines: sound(keys), proposed: &pembav1.ProposedWrite{Updates: request.Updates, Import: &pembav1.ProposedImport{}}})
 	})
 }
 
@@ -102,43 +113,76 @@ func firstKeys(lines iter.Seq2[engine.Relationship, error], limit int) (keys []e
 	return keys, nil
 }
 
-func deleteInParts(ctx context.Context, a *cli.App, cl *cli.Client, lines iter.Seq2[engine.Relationship, error]) error {
+// deleteInParts is a delete of named relationships that exceeds one transaction.
+type deleteInParts struct {
+	*changeRun
+	lines    iter.Seq2[engine.Relationship, error]
+	proposed *pembav1.ProposedWrite // nil if the lines exceed one request
+
+	relations map[relationName]bool
+	result    *pembav1.WriteBulkResponse
+}
+
+func (d *deleteInParts) plan(ctx context.Context) (*proposal, error) {
+	return planWrite(ctx, d.client, d.proposed, "")
+}
+
+func (d *deleteInParts) write(ctx context.Context, _ string, w *written) error {
 	const op = v1.RelationshipUpdate_OPERATION_DELETE
-	var w *cli.BulkWrite
+	var stream *cli.BulkWrite
 	err := whileOverloaded(ctx, func() (err error) {
-		w, err = cl.StartBulk(ctx, &pembav1.WriteBulkOptions{Operation: op})
+		stream, err = d.client.StartBulk(ctx, &pembav1.WriteBulkOptions{Operation: op})
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("the delete exceeds one transaction: %w", err)
 	}
-	written := map[relationName]bool{}
-	var revisions revisionList
+	d.relations = map[relationName]bool{}
 	var bar *cli.Progress
-	done, err := w.Run(bulkUpdates(op, notingRelations(lines, written)), func(r *pembav1.WriteBulkResponse) {
+	d.result, err = stream.Run(bulkUpdates(op, notingRelations(d.lines, d.relations)), func(r *pembav1.WriteBulkResponse) {
 		if bar == nil {
-			bar = a.Progress(int64(r.Total), "deleting")
+			bar = d.app.Progress(int64(r.Total), "deleting")
 		}
 		bar.Set(int64(r.Written), int64(r.Total))
-		revisions.add(r.Revision)
+		w.addBulk(r)
 	})
 	bar.Finish()
-	revisions.noteUndo(a, "delete", err)
-	if err != nil {
-		a.NoteSuspension(ctx, cl)
-		if done.Transactions > 0 || cli.OutcomeUnknown(err) {
-			return fmt.Errorf("stopped after at least %s: %w (to continue, repeat the command)", plural.Count(int(done.Transactions), "transaction"), err)
-		}
-		return fmt.Errorf("nothing was deleted: %w", err)
+	if err == nil {
+		w.before = func(ctx context.Context) *proposal { return d.before(ctx, w) }
+		return nil
 	}
-	if done.Deleted != nil {
-		noteDeleted(a, int(*done.Deleted), int(done.Total))
+	d.app.NoteSuspension(ctx, d.client)
+	if d.result.Transactions > 0 || cli.OutcomeUnknown(err) {
+		return fmt.Errorf("stopped after at least %s: %w (to continue, repeat the command)", plural.Count(int(d.result.Transactions), "transaction"), err)
 	}
-	if err := printRevision(ctx, a, cl, done.WrittenAt); err != nil {
+	return fmt.Errorf("nothing was deleted: %w", err)
+}
+
+// before describes a delete that is too large to propose by its relations.
+func (d *deleteInParts) before(ctx context.Context, w *written) *proposal {
+	if d.proposed != nil {
+		return planBefore(ctx, d.client, d.proposed, w.first())
+	}
+	s, err := d.client.Schema(ctx)
+	if err != nil || d.result.GetDeleted() == 0 {
+		return nil
+	}
+	p := &proposal{plan: &pembav1.ChangePlan{}, deletes: func() (*pembav1.CompareAccessRequest, error) { return nil, errTooLargeToCompare }}
+	for k := range (effect.Model{Schemas: []*schema.Schema{s}}).Excluding() {
+		p.plan.DeletesMayGrant = p.plan.DeletesMayGrant || d.relations[relationName{k.Type, k.Relation}]
+	}
+	return p
+}
+
+func (d *deleteInParts) finish(ctx context.Context, _ *written) error {
+	if d.result.Deleted != nil {
+		noteDeleted(d.app, int(*d.result.Deleted), int(d.result.Total))
+	}
+	if err := printRevision(ctx, d.app, d.client, d.result.WrittenAt); err != nil {
 		return err
 	}
-	return a.CheckChange(ctx, cl, cli.Change{
-		Large:  done.Transactions > 1,
-		Writes: func(resourceType, relation string) bool { return written[relationName{resourceType, relation}] },
+	return d.app.CheckChange(ctx, d.client, cli.Change{
+		Large:  d.result.Transactions > 1,
+		Writes: func(resourceType, relation string) bool { return d.relations[relationName{resourceType, relation}] },
 	})
 }

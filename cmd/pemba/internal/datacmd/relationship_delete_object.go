@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"context"
 	"fmt"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -9,14 +10,14 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/internal/relproto"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
 func deleteObjectCommand(a *cli.App) *cobra.Command {
-	var yes bool
-	var dry dryRun
+	var flags changeFlags
 	var relations []string
 	c := &cobra.Command{
 		Use:   "delete-object TYPE:ID",
@@ -37,47 +38,73 @@ in a safe order; repeat the command to finish an interrupted one.`, store.MaxDel
 				return cli.Usagef("%w", err)
 			}
 			ctx := c.Context()
-			if c.Flags().Changed("cascade") {
-				return a.WithClient(ctx, func(cl *cli.Client) error {
-					command := cascadeCommand{a, cl, o, &pembav1.Cascade{Object: relproto.Object(o), Relations: relations}}
-					return command.run(ctx, &dry, yes)
-				})
-			}
-			if !yes && !dry.enabled {
-				what := fmt.Sprintf("%s will lose all its relationships, as resource and as subject", o)
-				if !cli.IsTerminal(a.Stdin) || !cli.IsTerminal(a.Stderr) {
-					return cli.Usagef("%s: confirm with --yes, or preview with --dry-run", what)
-				}
-				if err := askToDelete(a, what); err != nil {
-					return err
-				}
-			}
 			return a.WithClient(ctx, func(cl *cli.Client) error {
-				if dry.enabled {
-					return dry.write(ctx, a, cl, &pembav1.ProposedWrite{Atomic: true, Deletes: []*v1.RelationshipFilter{
-						{ResourceType: o.Type, OptionalResourceId: o.ID},
-						{OptionalSubjectFilter: &v1.SubjectFilter{SubjectType: o.Type, OptionalSubjectId: o.ID}},
-					}})
+				run := &changeRun{app: a, client: cl, flags: &flags, name: "delete", done: "deleted", plansFirst: !flags.yes}
+				if c.Flags().Changed("cascade") {
+					return run.run(ctx, &cascadeDelete{changeRun: run, root: o, cascade: &pembav1.Cascade{Object: relproto.Object(o), Relations: relations}})
 				}
-				r, err := cl.Transactions.DeleteObject(ctx, &pembav1.DeleteObjectRequest{Object: relproto.Object(o)})
-				if cli.IsCode(err, codes.Unimplemented) {
-					return cli.Refusedf("delete-object needs a server of 0.4.0 or later: upgrade it, or run bulk-delete for @%[1]s and then for %[1]s", o)
-				} else if err != nil {
-					return err
-				}
-				if r.KeptInPortal {
-					noteKeptInPortal(a, o)
-				}
-				return printDeleted(a, deletedJSON{cl.Number(ctx, r.GetDeletedAt().GetToken()), int64(r.Deleted)})
+				return run.run(ctx, &objectDelete{changeRun: run, object: o})
 			})
 		},
 		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg),
 	}
-	c.Flags().BoolVar(&yes, "yes", false, "delete without confirmation")
+	c.Flags().BoolVar(&flags.yes, "yes", false, "delete without confirmation")
 	c.Flags().StringSliceVar(&relations, "cascade", nil, "also delete the objects that belong to it through `TYPE#RELATION`; repeatable")
-	dry.declare(c)
+	flags.declare(c)
 	cli.SuspendFlag(c)
 	return c
+}
+
+// objectDelete is delete-object without --cascade.
+type objectDelete struct {
+	*changeRun
+	object engine.Object
+	result deletedJSON
+}
+
+func (d *objectDelete) proposed() *pembav1.ProposedWrite {
+	return &pembav1.ProposedWrite{Atomic: true, Deletes: []*v1.RelationshipFilter{
+		{ResourceType: d.object.Type, OptionalResourceId: d.object.ID},
+		{OptionalSubjectFilter: &v1.SubjectFilter{SubjectType: d.object.Type, OptionalSubjectId: d.object.ID}},
+	}}
+}
+
+func (d *objectDelete) plan(ctx context.Context) (*proposal, error) {
+	p, err := planWrite(ctx, d.client, d.proposed(), "")
+	if err != nil {
+		return nil, err
+	}
+	lost := "all its relationships"
+	if p.plan != nil {
+		lost = plural.Count(p.count, "relationship")
+	}
+	p.question = fmt.Sprintf("%s will lose %s, as resource and as subject", d.object, lost)
+	return p, nil
+}
+
+func (d *objectDelete) write(ctx context.Context, digest string, w *written) error {
+	r, err := d.client.Transactions.DeleteObject(ctx, &pembav1.DeleteObjectRequest{Object: relproto.Object(d.object), ExpectedDigest: digest})
+	if cli.IsCode(err, codes.Unimplemented) {
+		return cli.Refusedf("delete-object needs a server of 0.4.0 or later: upgrade it, or run bulk-delete for @%[1]s and then for %[1]s", d.object)
+	} else if err != nil {
+		return err
+	}
+	if r.KeptInPortal {
+		noteKeptInPortal(d.app, d.object)
+	}
+	d.result = deletedJSON{Revision: w.addToken(ctx, d.client, r.GetDeletedAt().GetToken()), Deleted: int64(r.Deleted)}
+	w.linked = false // it is one transaction
+	if r.Deleted == 0 {
+		w.revisions = nil
+	}
+	if w.before == nil {
+		w.before = func(ctx context.Context) *proposal { return planBefore(ctx, d.client, d.proposed(), w.first()) }
+	}
+	return nil
+}
+
+func (d *objectDelete) finish(_ context.Context, w *written) error {
+	return printDeleted(d.app, d.result, w)
 }
 
 func noteKeptInPortal(a *cli.App, o engine.Object) {

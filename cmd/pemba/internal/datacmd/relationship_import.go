@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"iter"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/schema"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/textfile"
 )
 
@@ -20,8 +22,9 @@ import (
 type ImportFlags struct {
 	Create, touch, resume bool
 	batch                 int
-	dry                   dryRun
-	streamErr             error // why an earlier attempt could not send the input as one stream
+	change                changeFlags
+	streamErr             error                            // why an earlier attempt could not send the input as one stream
+	observe               func(*pembav1.WriteBulkResponse) // sees each response; may be nil
 }
 
 // CreateBatch is the default number of relationships per transaction.
@@ -52,7 +55,7 @@ requires a "y" on a terminal, --confirm or --yes. OpenFGA stores are not support
 			if c.Flags().Changed("store") {
 				return cli.Usagef("import and --replace apply only to the main schema, not to an OpenFGA store: see pemba openfga --help")
 			}
-			if err := replace.validate(c, f.dry.enabled); err != nil {
+			if err := replace.validate(c, f.change.enabled); err != nil {
 				return err
 			}
 			if len(replace.filters) > 0 {
@@ -72,7 +75,8 @@ requires a "y" on a terminal, --confirm or --yes. OpenFGA stores are not support
 	c.Flags().BoolVar(&f.resume, "resume", false, "continue an interrupted import with --create: skip relationships that are stored identically")
 	c.Flags().IntVar(&f.batch, "batch", 0, "relationships per transaction")
 	replace.declare(c)
-	f.dry.declare(c)
+	c.Flags().BoolVar(&f.change.yes, "yes", false, "with --replace, delete without confirmation")
+	f.change.declare(c)
 	c.Flags().String("store", "", "not supported") // related commands have it, so its refusal needs a reason
 	c.Flags().Lookup("store").Hidden = true
 	cli.SuspendFlag(c)
@@ -106,37 +110,115 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 		source.lines = int64(len(found))
 		relationships = sound(found)
 	}
-	if f.dry.enabled {
-		bar.Finish()
-		return f.dry.load(ctx, a, cl, relationships, f)
-	}
-	written := map[relationName]bool{}
-	done, err := Import(ctx, a, cl, f, notingRelations(relationships, written), bar)
-	if (cli.TooLarge(err) || cli.StreamReset(err)) && f.streamErr == nil && name != cli.StdinName && size > 0 && (!f.Create || done.Transactions == 0) {
-		f.streamErr = err
+	run := &changeRun{app: a, client: cl, flags: &f.change, name: "import", done: "written"}
+	op := &fileImport{changeRun: run, options: f, name: name, source: source, relationships: relationships, bar: bar}
+	err = run.run(ctx, op)
+	if op.streamErr != nil && name != cli.StdinName && size > 0 && !f.change.reviewed() {
+		f.streamErr = op.streamErr
 		return importFrom(ctx, a, cl, name, f)
 	}
+	return err
+}
+
+// maxDryImport is the number of relationships that the plan of an import sends, in one request.
+const maxDryImport = 50_000
+
+// fileImport is import without --replace. It writes the lines that it has planned, and cannot write
+// any others, so comparing its digest before the write suffices.
+type fileImport struct {
+	*changeRun
+	options       ImportFlags
+	name          string
+	source        *source
+	relationships iter.Seq2[engine.Relationship, error]
+	bar           *cli.Progress
+
+	relations map[relationName]bool
+	result    *pembav1.WriteBulkResponse
+	streamErr error // set if the write may succeed without a stream
+}
+
+func (m *fileImport) plan(ctx context.Context) (*proposal, error) {
+	m.bar.Finish()
+	var all []engine.Relationship
+	for r, err := range m.relationships {
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, r)
+		if len(all) > maxDryImport {
+			return nil, cli.Refusedf("--dry-run, --confirm and --fail-on accept at most %d relationships: import into a restored copy, and run pemba access diff there", maxDryImport)
+		}
+	}
+	if len(all) == 0 {
+		return nil, cli.Refusedf("the input is empty: no relationships to import")
+	}
+	m.relationships = sound(all)
+	f := m.options
+	op := v1.RelationshipUpdate_OPERATION_CREATE
+	if !f.Create {
+		op = v1.RelationshipUpdate_OPERATION_TOUCH
+		all = engine.NewMemory(all...).All() // the last duplicate counts
+	}
+	updates, err := updatesOf(op, all)
 	if err != nil {
-		a.NoteSuspension(ctx, cl)
+		return nil, err
 	}
+	options := &pembav1.ProposedImport{BatchSize: uint32(min(f.batch, 1<<30)), SkipIdentical: f.Create && f.resume}
+	p, err := planWrite(ctx, m.client, &pembav1.ProposedWrite{Updates: updates, Import: options}, "")
+	if err != nil {
+		return nil, explainTooLarge(err)
+	}
+	p.deletes = nil
+	p.judge = func(s *pembav1.AccessSummary, err error) error { return explainTooLarge(judgeWrite(s, err)) }
+	return p, nil
+}
+
+func explainTooLarge(err error) error {
+	if cli.TooLarge(err) {
+		return fmt.Errorf("--dry-run sends the whole import in one request: %w", err)
+	}
+	return err
+}
+
+func (m *fileImport) write(ctx context.Context, _ string, w *written) error {
+	f := m.options
+	f.observe = w.addBulk
+	m.relations = map[relationName]bool{}
+	done, err := Import(ctx, m.app, m.client, f, notingRelations(m.relationships, m.relations), m.bar)
+	m.result = done
+	if err == nil && m.source.lines == 0 {
+		return cli.Refusedf("%s is empty: no relationships to import", cli.DisplayName(m.name))
+	}
+	if err == nil {
+		return nil
+	}
+	m.app.NoteSuspension(ctx, m.client)
+	var failure error
 	switch {
-	case cli.OutcomeUnknown(err), err != nil && cli.StreamReset(f.streamErr):
-		return fmt.Errorf("stopped after at least %s: %w (%s)", plural.Count(int(done.Written), "relationship"), err, f.continuation())
-	case err != nil && done.Transactions > 0:
-		return fmt.Errorf("stopped after %s in %s: %w (%s)",
+	case cli.OutcomeUnknown(err), cli.StreamReset(f.streamErr):
+		failure = fmt.Errorf("stopped after at least %s: %w (%s)", plural.Count(int(done.Written), "relationship"), err, f.continuation())
+	case done.Transactions > 0:
+		failure = fmt.Errorf("stopped after %s in %s: %w (%s)",
 			plural.Count(int(done.Written), "relationship"), plural.Count(int(done.Transactions), "transaction"), err, f.continuation())
-	case err != nil:
-		return fmt.Errorf("nothing was written: %w", err)
-	case source.lines == 0:
-		return cli.Refusedf("%s is empty: no relationships to import", cli.DisplayName(name))
+	default:
+		failure = fmt.Errorf("nothing was written: %w", err)
 	}
-	err = printImported(a, importedJSON{cl.Number(ctx, done.WrittenAt.GetToken()), int(done.Transactions), int64(done.Written), int64(done.Unchanged)})
+	if (cli.TooLarge(err) || cli.StreamReset(err)) && f.streamErr == nil && (!f.Create || done.Transactions == 0) {
+		m.streamErr = err
+	}
+	return failure
+}
+
+func (m *fileImport) finish(ctx context.Context, _ *written) error {
+	done := m.result
+	err := printImported(m.app, importedJSON{m.client.Number(ctx, done.WrittenAt.GetToken()), int(done.Transactions), int64(done.Written), int64(done.Unchanged)})
 	if err != nil {
 		return err
 	}
-	return a.CheckChange(ctx, cl, cli.Change{
-		Large:  f.resume || done.Transactions > 1 || source.lines > int64(cmp.Or(f.batch, CreateBatch)),
-		Writes: func(resourceType, relation string) bool { return written[relationName{resourceType, relation}] },
+	return m.app.CheckChange(ctx, m.client, cli.Change{
+		Large:  m.options.resume || done.Transactions > 1 || m.source.lines > int64(cmp.Or(m.options.batch, CreateBatch)),
+		Writes: func(resourceType, relation string) bool { return m.relations[relationName{resourceType, relation}] },
 	})
 }
 

@@ -24,24 +24,20 @@ import (
 
 // replaceFlags are --replace and the flags that require it.
 type replaceFlags struct {
-	filters                      []string
-	digest                       string
-	yes, allowEmpty, failOnDrift bool
+	filters                 []string
+	allowEmpty, failOnDrift bool
 }
 
 func (f *replaceFlags) declare(c *cobra.Command) {
 	c.Flags().StringArrayVar(&f.filters, "replace", nil, "make the relationships that match this filter, such as group#member, equal to the file (repeatable)")
-	c.Flags().BoolVar(&f.yes, "yes", false, "with --replace, delete without confirmation")
-	c.Flags().StringVar(&f.digest, "confirm", "", "with --replace, write only the difference with this digest, which --dry-run prints")
 	c.Flags().BoolVar(&f.allowEmpty, "allow-empty", false, "with --replace, accept a file without relationships, which deletes all matches")
 	c.Flags().BoolVar(&f.failOnDrift, "fail-on-drift", false, "with --replace and --dry-run, exit with 3 if any relationship differs")
-	c.MarkFlagsMutuallyExclusive("yes", "confirm")
 	c.MarkFlagsMutuallyExclusive("replace", "create")
 	c.MarkFlagsMutuallyExclusive("replace", "resume")
 }
 
 func (f *replaceFlags) validate(c *cobra.Command, dryRun bool) error {
-	for _, name := range []string{"yes", "confirm", "allow-empty", "fail-on-drift"} {
+	for _, name := range []string{"yes", "allow-empty", "fail-on-drift"} {
 		if c.Flags().Changed(name) && len(f.filters) == 0 {
 			return cli.Usagef("--%s requires --replace: nothing was written", name)
 		}
@@ -52,29 +48,28 @@ func (f *replaceFlags) validate(c *cobra.Command, dryRun bool) error {
 	return nil
 }
 
-// shownUpdates is how many updates of a difference are printed.
-const shownUpdates = 20
+const replacementName = "replacement"
 
-// replacement is one run of import --replace.
+// replacement is import --replace.
 type replacement struct {
-	app     *cli.App
-	client  *cli.Client
-	schema  *schema.Schema
-	input   *savedInput
-	options *pembav1.ReplaceOptions
-	filters []store.Filter // with both spellings of an id prefix
+	*changeRun
+	schema      *schema.Schema
+	input       *savedInput
+	options     *pembav1.ReplaceOptions
+	filters     []store.Filter // with both spellings of an id prefix
+	failOnDrift bool
 
 	listed       []*v1.RelationshipUpdate // by the latest call
-	revisions    revisionList
-	written      replacedJSON
+	unconfirmed  *pembav1.ReplaceResponse // the plan that the latest write did not carry out
+	result       replacedJSON
 	bar          *cli.Progress
 	barIsWriting bool
 }
 
 func replaceFrom(ctx context.Context, a *cli.App, name string, f ImportFlags, flags replaceFlags) (err error) {
-	r := &replacement{app: a, options: &pembav1.ReplaceOptions{
-		AllowEmpty: flags.allowEmpty, AllowDeletes: flags.yes, ExpectedDigest: flags.digest,
-		BatchSize: uint32(min(f.batch, 1<<30)), ListLimit: maxDryImport + 1,
+	run := &changeRun{app: a, flags: &f.change, name: replacementName, done: "written"}
+	r := &replacement{changeRun: run, failOnDrift: flags.failOnDrift, options: &pembav1.ReplaceOptions{
+		AllowEmpty: flags.allowEmpty, AllowDeletes: f.change.yes, BatchSize: uint32(min(f.batch, 1<<30)), ListLimit: maxDryImport + 1,
 	}}
 	for _, text := range flags.filters {
 		parsed, err := parseFilter(text)
@@ -96,10 +91,7 @@ func replaceFrom(ctx context.Context, a *cli.App, name string, f ImportFlags, fl
 		if err := r.readSchema(ctx); err != nil {
 			return err
 		}
-		if f.dry.enabled {
-			return r.preview(ctx, &f.dry, flags.failOnDrift)
-		}
-		return r.write(ctx)
+		return run.run(ctx, r)
 	})
 }
 
@@ -147,16 +139,22 @@ func (r *replacement) relationships(yield func(engine.Relationship, error) bool)
 	}
 }
 
-// call sends the whole input. Its result is that of cli.Client.Replace.
-func (r *replacement) call(ctx context.Context, dryRun bool) (last *pembav1.ReplaceResponse, err error) {
+// call sends the whole input, as a dry run if w is nil. Its result is that of cli.Client.Replace.
+func (r *replacement) call(ctx context.Context, w *written) (last *pembav1.ReplaceResponse, err error) {
+	observe := func(m *pembav1.ReplaceResponse) {
+		r.observe(m)
+		if w != nil {
+			r.report(m, w)
+		}
+	}
 	ctx = metadata.AppendToOutgoingContext(ctx, idprefix.EncodedHeader, "true")
 	err = whileOverloaded(ctx, func() (err error) {
 		r.listed = nil
-		last, err = r.client.Replace(ctx, cli.ReplaceCall{Options: r.options, DryRun: dryRun, Input: r.relationships, Response: r.observe})
+		last, err = r.client.Replace(ctx, cli.ReplaceCall{Options: r.options, DryRun: w == nil, Input: r.relationships, Response: observe})
 		r.bar.Finish()
 		r.bar = nil
 		r.barIsWriting = false
-		r.written.add(last)
+		r.result.add(last)
 		return err
 	})
 	if cli.IsCode(err, codes.Unimplemented) {
@@ -167,7 +165,6 @@ func (r *replacement) call(ctx context.Context, dryRun bool) (last *pembav1.Repl
 
 func (r *replacement) observe(m *pembav1.ReplaceResponse) {
 	r.listed = append(r.listed, m.Updates...)
-	r.revisions.add(m.Revision)
 	done := totalOf(m.Written)
 	total := max(totalOf(m.Difference), done)
 	switch {
@@ -190,97 +187,116 @@ func totalOf(c *pembav1.ReplaceCounts) int64 {
 	return int64(c.GetAdded() + c.GetChanged() + c.GetDeleted())
 }
 
-// write holds no stream open while a person decides. The digest binds the second call to the first.
-func (r *replacement) write(ctx context.Context) error {
-	last, err := r.call(ctx, false)
-	for err == nil && last.NeedsConfirmation {
-		if err := r.confirm(last); err != nil {
-			r.revisions.noteUndo(r.app, "replacement", nil) // a concurrent write may have added the deletes halfway
-			r.app.NoteSuspension(ctx, r.client)
-			return err
-		}
-		r.options.ExpectedDigest = last.Digest
-		last, err = r.call(ctx, false)
+// report takes each response of a write. The first plan that is carried out describes the change.
+func (r *replacement) report(m *pembav1.ReplaceResponse, w *written) {
+	if m.Plan != nil && w.before == nil && !m.NeedsConfirmation {
+		w.planned(r.propose(m))
 	}
-	r.revisions.noteUndo(r.app, "replacement", err)
+	w.add(m.Revision)
+}
+
+func (r *replacement) plan(ctx context.Context) (*proposal, error) {
+	last := r.unconfirmed
+	r.unconfirmed = nil
+	if last == nil {
+		var err error
+		if last, err = r.call(ctx, nil); err != nil {
+			return nil, err
+		}
+	}
+	return r.propose(last), nil
+}
+
+func (r *replacement) propose(m *pembav1.ReplaceResponse) *proposal {
+	listed := r.listed
+	d := m.Difference
+	p := &proposal{plan: m.Plan}
+	if p.plan == nil { // a server of 0.6.0 has all but the examples
+		p.plan = &pembav1.ChangePlan{Added: d.GetAdded(), Changed: d.GetChanged(), Deleted: d.GetDeleted(), Unchanged: m.Unchanged, Digest: m.Digest, ReadAt: m.Token}
+		p.plan.Examples = listed[:min(len(listed), keptExamples)]
+	}
+	if n := p.plan.Deleted; n > 0 {
+		p.question = plural.Count(n, "relationship") + " would be deleted"
+	}
+	p.access = func() (*pembav1.CompareAccessRequest, error) {
+		if len(listed) > maxDryImport {
+			return nil, errTooLargeToCompare
+		}
+		return r.compared(p.plan, listed), nil
+	}
+	p.deletes = func() (*pembav1.CompareAccessRequest, error) {
+		deletes := onlyDeletes(listed)
+		if len(listed) == 0 { // a write lists nothing
+			deletes = onlyDeletes(p.plan.Examples)
+		}
+		if uint64(len(deletes)) < p.plan.Deleted {
+			return nil, errTooLargeToCompare
+		}
+		return r.compared(p.plan, deletes), nil
+	}
+	p.judge = func(_ *pembav1.AccessSummary, err error) error {
+		if cli.TooLarge(err) {
+			err = fmt.Errorf("--dry-run sends the whole difference in one request: %w", err)
+		}
+		if r.failOnDrift && !isEmpty(p.plan) {
+			return &cli.CodedError{Code: cli.ExitNegative, Err: errors.Join(err, fmt.Errorf("the stored relationships differ from %s", cli.DisplayName(r.input.name)))}
+		}
+		return err
+	}
+	return p
+}
+
+var errTooLargeToCompare = cli.Refusedf("--dry-run and --fail-on compare access for at most %d updates: narrow the filters, or replace in a restored copy and run pemba access diff there", maxDryImport)
+
+func onlyDeletes(updates []*v1.RelationshipUpdate) []*v1.RelationshipUpdate {
+	return slices.DeleteFunc(slices.Clone(updates), func(u *v1.RelationshipUpdate) bool { return u.Operation != v1.RelationshipUpdate_OPERATION_DELETE })
+}
+
+func (r *replacement) compared(p *pembav1.ChangePlan, updates []*v1.RelationshipUpdate) *pembav1.CompareAccessRequest {
+	write := &pembav1.ProposedWrite{Import: &pembav1.ProposedImport{BatchSize: r.options.BatchSize}}
+	for _, u := range updates {
+		if u.Operation == v1.RelationshipUpdate_OPERATION_CREATE { // an expired version may be stored
+			u = &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: u.Relationship}
+		}
+		write.Updates = append(write.Updates, u)
+	}
+	return comparedWrite(p, write)
+}
+
+// write needs no plan first: without a digest or --yes, the server writes only a difference without deletes.
+func (r *replacement) write(ctx context.Context, digest string, w *written) error {
+	r.options.ExpectedDigest = digest
+	last, err := r.call(ctx, w)
 	if err != nil {
 		r.app.NoteSuspension(ctx, r.client)
-		if r.written.Transactions > 0 || last != nil && (cli.OutcomeUnknown(err) || errors.Is(err, io.ErrUnexpectedEOF)) {
-			return fmt.Errorf("stopped after at least %s: %w (to continue, repeat the command)", plural.Count(r.written.Transactions, "transaction"), err)
+		if r.result.Transactions > 0 || last != nil && (cli.OutcomeUnknown(err) || errors.Is(err, io.ErrUnexpectedEOF)) {
+			return fmt.Errorf("stopped after at least %s: %w (to continue, repeat the command)", plural.Count(r.result.Transactions, "transaction"), err)
 		}
 		return fmt.Errorf("nothing was written: %w", err)
 	}
-	r.written.Token = last.Token.GetToken()
-	r.written.Revision = r.client.Number(ctx, r.written.Token)
-	r.written.Unchanged = last.Unchanged
-	if err := r.written.print(r.app); err != nil {
+	if last.NeedsConfirmation {
+		if r.result.Transactions > 0 { // a concurrent write has added the deletes halfway
+			r.app.NoteSuspension(ctx, r.client)
+		}
+		r.unconfirmed = last
+		return errUnconfirmed
+	}
+	r.result.Token = last.Token.GetToken()
+	r.result.Unchanged = last.Unchanged
+	return nil
+}
+
+func (r *replacement) finish(ctx context.Context, w *written) error {
+	r.result.Revision = r.client.Number(ctx, r.result.Token)
+	r.result.Warning = *w.gains
+	if err := r.result.print(r.app); err != nil {
 		return err
 	}
-	return r.app.CheckChange(ctx, r.client, cli.Change{Large: r.written.Transactions > 1, Writes: func(resourceType, relation string) bool {
+	return r.app.CheckChange(ctx, r.client, cli.Change{Large: r.result.Transactions > 1, Writes: func(resourceType, relation string) bool {
 		return slices.ContainsFunc(r.filters, func(f store.Filter) bool {
 			return cmp.Or(f.ResourceType, resourceType) == resourceType && cmp.Or(f.Relation, relation) == relation
 		})
 	}})
-}
-
-func (r *replacement) confirm(plan *pembav1.ReplaceResponse) error {
-	r.showDifference(plan)
-	what := plural.Count(int(plan.Difference.GetDeleted()), "relationship") + " would be deleted"
-	if cli.IsTerminal(r.app.Stdin) && cli.IsTerminal(r.app.Stderr) {
-		return askToDelete(r.app, what)
-	}
-	return cli.Usagef("%s: confirm with --confirm %s or --yes", what, plan.Digest)
-}
-
-// showDifference prints deletes first, because they are what is confirmed.
-func (r *replacement) showDifference(plan *pembav1.ReplaceResponse) {
-	signs := map[v1.RelationshipUpdate_Operation]string{
-		v1.RelationshipUpdate_OPERATION_CREATE: "+", v1.RelationshipUpdate_OPERATION_TOUCH: "~", v1.RelationshipUpdate_OPERATION_DELETE: "-",
-	}
-	slices.SortStableFunc(r.listed, func(a, b *v1.RelationshipUpdate) int { return cmp.Compare(b.Operation, a.Operation) })
-	for _, u := range r.listed[:min(len(r.listed), shownUpdates)] {
-		r.app.Note("%s %s", signs[u.Operation], cli.RelationshipFrom(u.Relationship))
-	}
-	if len(r.listed) > shownUpdates {
-		r.app.Note("only %d updates are shown", shownUpdates)
-	}
-	d := plan.Difference
-	r.app.Note("%d to add, %d to change, %d to delete, %d unchanged; digest %s", d.GetAdded(), d.GetChanged(), d.GetDeleted(), plan.Unchanged, plan.Digest)
-}
-
-func (r *replacement) preview(ctx context.Context, dry *dryRun, failOnDrift bool) error {
-	plan, err := r.call(ctx, true)
-	if err != nil {
-		return err
-	}
-	r.showDifference(plan)
-	err = r.compareAccess(ctx, dry, plan)
-	if failOnDrift && totalOf(plan.Difference) > 0 {
-		return &cli.CodedError{Code: cli.ExitNegative, Err: errors.Join(err, fmt.Errorf("the stored relationships differ from %s", cli.DisplayName(r.input.name)))}
-	}
-	return err
-}
-
-func (r *replacement) compareAccess(ctx context.Context, dry *dryRun, plan *pembav1.ReplaceResponse) error {
-	if len(r.listed) > maxDryImport {
-		return cli.Refusedf("--dry-run compares access for at most %d updates: narrow the filters, or replace in a restored copy and run pemba access diff there", maxDryImport)
-	}
-	for _, u := range r.listed {
-		if u.Operation == v1.RelationshipUpdate_OPERATION_CREATE { // an expired version may be stored
-			u.Operation = v1.RelationshipUpdate_OPERATION_TOUCH
-		}
-	}
-	write := &pembav1.ProposedWrite{Updates: r.listed, Import: &pembav1.ProposedImport{BatchSize: r.options.BatchSize}}
-	_, err := dry.run(ctx, r.app, r.client, &pembav1.CompareAccessRequest{
-		Consistency: cli.ConsistencyAt(plan.Token.GetToken()), After: &pembav1.CompareAccessRequest_Write{Write: write},
-	})
-	if cli.TooLarge(err) {
-		return fmt.Errorf("--dry-run sends the whole difference in one request: %w", err)
-	}
-	if err == nil {
-		r.app.Note("dry run: nothing was written")
-	}
-	return err
 }
 
 // replacedJSON is the result of a replacement.
@@ -292,6 +308,7 @@ type replacedJSON struct {
 	Changed      uint64 `json:"changed"`
 	Deleted      uint64 `json:"deleted"`
 	Unchanged    uint64 `json:"unchanged"`
+	Warning      string `json:"warning,omitempty"` // that its deletes give access
 }
 
 func (d *replacedJSON) add(last *pembav1.ReplaceResponse) {

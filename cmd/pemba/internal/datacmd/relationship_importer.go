@@ -41,6 +41,9 @@ func Import(ctx context.Context, a *cli.App, cl *cli.Client, f ImportFlags, in i
 	}
 	writing := false
 	return w.Run(bulkUpdates(o.Operation, in), func(r *pembav1.WriteBulkResponse) {
+		if f.observe != nil {
+			f.observe(r)
+		}
 		if !writing && r.Total > r.Written+r.Unchanged {
 			bar.Finish()
 			bar = a.Progress(int64(r.Total), "writing")

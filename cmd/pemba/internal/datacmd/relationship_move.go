@@ -19,7 +19,7 @@ import (
 
 type moveFlags struct {
 	subjects, force, finish bool
-	dry                     dryRun
+	change                  changeFlags
 }
 
 func moveCommand(a *cli.App) *cobra.Command {
@@ -48,8 +48,10 @@ you run --finish. To rename a relation atomically, use "pemba schema write --ren
 	c.Flags().BoolVar(&f.subjects, "subjects", false, "also rewrite the subjects TYPE:ID#OLD")
 	c.Flags().BoolVar(&f.force, "force", false, "move even if access changes or the comparison is incomplete")
 	c.Flags().BoolVar(&f.finish, "finish", false, "move nothing, and make the two relations independent again")
-	f.dry.declare(c)
-	c.MarkFlagsMutuallyExclusive("finish", "dry-run")
+	f.change.declare(c)
+	for _, name := range []string{"dry-run", "confirm", "fail-on"} {
+		c.MarkFlagsMutuallyExclusive("finish", name)
+	}
 	cli.SuspendFlag(c)
 	return c
 }
@@ -72,43 +74,70 @@ func (f *moveFlags) run(ctx context.Context, a *cli.App, cl *cli.Client, m store
 	if err := cl.RequireBulk(ctx, "a move"); err != nil {
 		return err
 	}
-	summary, err := f.compare(ctx, a, cl, m)
+	request.OptionalSchemaSeen = &v1.ZedToken{Token: stored.Written}
+	run := &changeRun{app: a, client: cl, flags: &f.change, name: "move", done: "moved", plansFirst: true, undoFlags: noUndo}
+	return run.run(ctx, &relationMove{changeRun: run, move: m, force: f.force, request: request})
+}
+
+// relationMove is move without --finish.
+type relationMove struct {
+	*changeRun
+	move    store.Move
+	force   bool
+	request *pembav1.MoveRelationshipsRequest
+
+	result   movedJSON
+	batches  int
+	recorded bool
+}
+
+func (m *relationMove) plan(ctx context.Context) (p *proposal, err error) {
+	write := &pembav1.ProposedWrite{Moves: []*pembav1.ProposedMove{proposedMove(m.move)}}
+	p = &proposal{access: func() (*pembav1.CompareAccessRequest, error) { return comparedWrite(nil, write), nil }}
+	if m.flags.reviewed() { // otherwise it moves whatever there is, so counting would be wasted
+		if p, err = planWrite(ctx, m.client, write, ""); err != nil {
+			return nil, err
+		}
+	}
+	p.deletes = nil
+	p.judge = func(s *pembav1.AccessSummary, err error) error {
+		if err != nil {
+			return err
+		}
+		return m.object(s, nil)
+	}
+	p.examine = func(ctx context.Context) error {
+		decides := func(s *pembav1.AccessSummary) bool { return changesAccess(m.move, s) }
+		summary, err := new(comparison).guard(ctx, m.app, m.client, comparedWrite(p.plan, write), decides)
+		if err != nil && (!m.force || ctx.Err() != nil) {
+			return err
+		}
+		return m.object(summary, err)
+	}
+	return p, nil
+}
+
+// object refuses a move that changes access, or whose comparison has failed, unless it is forced.
+func (m *relationMove) object(summary *pembav1.AccessSummary, failure error) error {
 	var objection string
 	switch {
-	case err != nil && (!f.force || f.dry.enabled || ctx.Err() != nil):
-		return err
-	case err != nil:
-		objection = err.Error()
-	case changesAccess(m, summary):
+	case failure != nil:
+		objection = failure.Error()
+	case changesAccess(m.move, summary):
 		objection = "the move changes access"
 	case len(summary.GetPermissions()) > 0:
-		a.Note("warning: after the move, checks and lookups with the subject %s:ID#%s must use %[1]s:ID#%[3]s", m.Type, m.From, m.To)
+		m.app.Note("warning: after the move, checks and lookups with the subject %s:ID#%s must use %[1]s:ID#%[3]s", m.move.Type, m.move.From, m.move.To)
 	}
 	switch {
 	case objection == "":
-	case f.force:
-		a.Note("warning: %s", objection)
-	case f.dry.enabled:
-		a.Note("warning: %s, so it would be refused without --force", objection)
+	case m.force:
+		m.app.Note("warning: %s", objection)
+	case m.flags.enabled:
+		m.app.Note("warning: %s, so it would be refused without --force", objection)
 	default:
 		return cli.Refusedf("%s: nothing was moved; pass --force to move anyway", objection)
 	}
-	if f.dry.enabled {
-		a.Note("dry run: nothing was moved")
-		return nil
-	}
-	request.OptionalSchemaSeen = &v1.ZedToken{Token: stored.Written}
-	return moveAll(ctx, a, cl, request)
-}
-
-// compare prints the comparison, to standard error unless it is the command's result.
-func (f *moveFlags) compare(ctx context.Context, a *cli.App, cl *cli.Client, m store.Move) (*pembav1.AccessSummary, error) {
-	write := &pembav1.ProposedWrite{Moves: []*pembav1.ProposedMove{proposedMove(m)}}
-	r := &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_Write{Write: write}}
-	if f.dry.enabled {
-		return f.dry.run(ctx, a, cl, r)
-	}
-	return f.dry.guard(ctx, a, cl, r, func(s *pembav1.AccessSummary) bool { return changesAccess(m, s) })
+	return nil
 }
 
 // changesAccess disregards the usersets that the move was asked to rewrite.
@@ -127,41 +156,50 @@ type movedJSON struct {
 	Moved    int64  `json:"moved"`
 }
 
-func moveAll(ctx context.Context, a *cli.App, cl *cli.Client, request *pembav1.MoveRelationshipsRequest) error {
-	bar := a.Progress(-1, "moving")
+func (m *relationMove) write(ctx context.Context, digest string, _ *written) error {
+	bar := m.app.Progress(-1, "moving")
 	defer bar.Finish()
-	var done movedJSON
-	recorded := false
-	batches := 0
+	m.request.ExpectedDigest = digest
 	for more := true; more; {
-		r, err := pembav1.NewMoveServiceClient(cl.Conn).MoveRelationships(ctx, request)
+		r, err := pembav1.NewMoveServiceClient(m.client.Conn).MoveRelationships(ctx, m.request)
 		if err != nil {
-			if done.Moved > 0 || cli.ExitCode(err) != cli.ExitRefused { // an unanswered batch may have committed
+			if m.result.Moved > 0 || cli.ExitCode(err) != cli.ExitRefused && !cli.PlanChanged(err) { // an unanswered batch may have committed
 				bar.Finish()
-				a.Note("stopped after moving at least %s; run the command again to continue", plural.Count(int(done.Moved), "relationship"))
-				a.NoteSuspension(ctx, cl)
+				m.app.Note("stopped after moving at least %s; run the command again to continue", plural.Count(int(m.result.Moved), "relationship"))
+				m.app.NoteSuspension(ctx, m.client)
 			}
 			return err
 		}
-		done = movedJSON{r.GetMovedAt().GetToken(), done.Moved + int64(r.GetMoved())}
+		m.request.ExpectedDigest = ""
+		m.result = movedJSON{r.GetMovedAt().GetToken(), m.result.Moved + int64(r.GetMoved())}
 		more = r.GetMore()
-		recorded = r.GetRecorded()
-		batches++
+		m.recorded = r.GetRecorded()
+		m.batches++
 		bar.Add(int64(r.GetMoved()))
 	}
-	bar.Finish()
-	if recorded {
-		a.Note("checks and reads must use %s#%s; a write under one name applies to both or fails, until you remove %s from the schema or run this command with --finish",
-			request.ResourceType, request.ToRelation, request.FromRelation)
+	return nil
+}
+
+func (m *relationMove) finish(ctx context.Context, _ *written) error {
+	move := m.move
+	if m.recorded {
+		m.app.Note("checks and reads must use %s#%s; a write under one name applies to both or fails, until you remove %s from the schema or run this command with --finish",
+			move.Type, move.To, move.From)
 	}
-	done.Revision = cl.Number(ctx, done.Revision)
-	err := a.One([]string{"revision", "moved"}, cli.Item{
+	if m.result.Moved > 0 { // an undo would restore what is revoked under the new name
+		var flags phrases
+		flags.add(move.Subjects, "--subjects")
+		flags.add(true, m.app.TargetFlags())
+		m.app.Note("to move everything in %[1]s#%[2]s back: pemba relationship move %[1]s#%[2]s %[3]s %[4]s", move.Type, move.To, move.From, strings.Join(flags, " "))
+	}
+	done := movedJSON{m.client.Number(ctx, m.result.Revision), m.result.Moved}
+	err := m.app.One([]string{"revision", "moved"}, cli.Item{
 		Text: fmt.Sprintf("revision %s: %d moved", done.Revision, done.Moved), Cells: []string{done.Revision, fmt.Sprint(done.Moved)}, Value: done,
 	})
 	if err != nil {
 		return err
 	}
-	return a.CheckChange(ctx, cl, cli.Change{Large: batches > 1, Writes: func(resourceType, relation string) bool {
-		return resourceType == request.ResourceType && (relation == request.FromRelation || relation == request.ToRelation)
+	return m.app.CheckChange(ctx, m.client, cli.Change{Large: m.batches > 1, Writes: func(resourceType, relation string) bool {
+		return resourceType == move.Type && (relation == move.From || relation == move.To)
 	}})
 }

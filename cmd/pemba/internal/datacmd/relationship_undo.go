@@ -1,13 +1,10 @@
 package datacmd
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -20,70 +17,73 @@ import (
 	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/internal/plural"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
-	"github.com/pemba-authz/pemba/server/backup"
 )
 
-// undoRun is one run of "relationship undo".
+// undoRun is "relationship undo".
 type undoRun struct {
-	app         *cli.App
-	selection   pembav1.UndoSelection
-	filter      string
-	store       storeFlag
-	dryRun, yes bool
-	comparison  comparison
+	*changeRun
+	selection pembav1.UndoSelection
+	filter    string
+	store     storeFlag
+	storeID   string
+
+	planned *pembav1.UndoSummary
+	result  *pembav1.UndoResponse
 }
 
 func relationshipUndoCommand(a *cli.App) *cobra.Command {
-	u := &undoRun{app: a}
+	u := &undoRun{changeRun: &changeRun{app: a, flags: &changeFlags{}, name: "undo", done: "undone", plansFirst: true}}
 	c := &cobra.Command{
 		Use:   "undo REVISION[..REVISION]…",
 		Short: "Revert the changes of revisions, keeping later ones",
-		Long: `Returns each relationship to its state before the first selected revision that changed it.
+		Long: `Writes the state that would exist if the selected revisions had never been written.
 The command shows who gains or loses access, and asks for confirmation. Ranges are inclusive,
 and their bounds can also be times. "pemba relationship changes" lists the revisions.
 A long comparison stops after a few seconds; --dry-run completes it.
 
-A relationship is skipped and listed if a later write contradicts the undo, even one that had
-no effect, such as the delete of an absent relationship. The exit code is then 6.
+A relationship is skipped and listed if a later command has decided it, even without effect, such
+as the delete of an absent relationship. If you select a part of a change, and it would allow what
+neither the present state nor the undo of the whole change allows, nothing is granted, and the safe
+selection is printed. In both cases the exit code is 6.
 
 An undo cannot know of a revocation that was refused or never sent because its relationship was
 missing. It warns of subjects who have lost other relationships since; see --exclude-subject.
 
 More than 1000 updates take several transactions. If interrupted, repeat the command.`,
-		Example: "  pemba relationship undo 1234 --dry-run\n  pemba relationship undo 1234..1240 --actor shop --yes\n  pemba relationship undo 30m..20m --filter group:eng",
+		Example: "  pemba relationship undo 1234 --whole --dry-run\n  pemba relationship undo 1234..1240 --actor shop --yes\n  pemba relationship undo 30m..20m --filter group:eng",
 		Args:    cli.MinArgs(1, "REVISION or FIRST..LAST"),
-		RunE: func(c *cobra.Command, args []string) error {
-			if err := u.checkFlags(c); err != nil {
+		RunE: func(c *cobra.Command, args []string) (err error) {
+			u.selection.Filter, err = u.store.filter(u.filter)
+			if err := cmp.Or(err, checkPrefix(u.filter)); err != nil {
 				return err
 			}
-			return a.WithClient(c.Context(), func(cl *cli.Client) error { return u.run(c.Context(), cl, args) })
+			return a.WithClient(c.Context(), func(cl *cli.Client) error { return u.start(c.Context(), cl, args) })
 		},
 	}
+	c.Flags().BoolVar(&u.selection.Whole, "whole", false, "also undo the other transactions of the changes that these revisions belong to")
+	c.Flags().BoolVar(&u.selection.Ineffective, "ineffective", false, "also select the revisions in a range that changed nothing, such as repetitions of the mistake")
 	c.Flags().StringVar(&u.selection.Actor, "actor", "", "undo only the revisions of this key or person")
 	c.Flags().StringVar(&u.filter, "filter", "", "undo only changes to matching relationships, such as document:plan or @user:ana")
 	c.Flags().StringArrayVar(&u.selection.ExcludedSubjects, "exclude-subject", nil, "restore no grant and lift no ban of this subject, as TYPE:ID (repeatable)")
-	c.Flags().BoolVar(&u.dryRun, "dry-run", false, "show who would gain or lose access, and write nothing")
-	c.Flags().BoolVar(&u.yes, "yes", false, "undo without comparison or confirmation")
+	c.Flags().BoolVar(&u.flags.yes, "yes", false, "undo without comparison or confirmation")
 	c.Flags().BoolVar(&u.selection.Force, "force", false, "undo even if revocations below cluster version 7 may have left no record")
 	u.store.declare(c)
-	u.comparison.flags(c)
+	u.flags.declare(c)
+	checkFlags := c.PreRunE
+	c.PreRunE = func(c *cobra.Command, args []string) error {
+		err := checkFlags(c, args)
+		if err != nil && !u.flags.reviewed() {
+			return fmt.Errorf("%w; to undo part of a revision, use --filter", err)
+		}
+		return err
+	}
 	cli.SuspendFlag(c)
 	cli.RefuseRepeated(c, "actor", "filter")
 	return c
 }
 
-// checkFlags refuses flags that seem to narrow the undo, but would not.
-func (u *undoRun) checkFlags(c *cobra.Command) (err error) {
-	for _, name := range comparisonFlags {
-		if c.Flags().Changed(name) && !u.dryRun {
-			return cli.Usagef("--%s applies only to the comparison of --dry-run; to undo part of a revision, use --filter", name)
-		}
-	}
-	u.selection.Filter, err = u.store.filter(u.filter)
-	return cmp.Or(err, checkPrefix(u.filter))
-}
-
-func (u *undoRun) run(ctx context.Context, cl *cli.Client, args []string) error {
+func (u *undoRun) start(ctx context.Context, cl *cli.Client, args []string) (err error) {
+	u.client = cl
 	for text := range strings.SplitSeq(strings.Join(args, ","), ",") {
 		r, err := revisionRange(ctx, cl, text)
 		if err != nil {
@@ -91,65 +91,84 @@ func (u *undoRun) run(ctx context.Context, cl *cli.Client, args []string) error 
 		}
 		u.selection.Revisions = append(u.selection.Revisions, r)
 	}
-	id, err := u.store.id(ctx, cl)
+	u.storeID, err = u.store.id(ctx, cl)
 	if err != nil {
 		return err
 	}
-	u.comparison.storeID = id
-	ctx = withEncodedIDs(ctx, u.selection.Filter, id != "")
-	var header metadata.MD
-	plan, err := cl.Changes.PlanUndo(ctx, &pembav1.PlanUndoRequest{Selection: &u.selection, StoreId: id}, grpc.Header(&header))
-	if cli.ExitCode(err) == cli.ExitRefused { // as when nothing matches
-		return errors.Join(err, checkMatchable(ctx, cl, id, "", u.selection.Filter, "@"))
+	u.flags.storeID = u.storeID
+	if u.storeID != "" {
+		u.undoFlags = "--store " + u.storeID
 	}
-	if err := cmp.Or(err, confirmedStore(id, plan), confirmedEncodedIDs(ctx, header)); err != nil {
-		return err
-	}
-	s := plan.GetSummary()
-	if u.ignoredExclusion(s) {
-		return cli.Refusedf("--exclude-subject requires a server of 0.5.0 or later: upgrade it, or revoke the subject's access after the undo")
-	}
-	if u.dryRun || !u.yes && undoUpdates(s) > 0 {
-		err = u.preview(ctx, cl, plan)
-	}
-	u.noteOmittedBans(s)
-	u.noteRevocations(plan) // also if --fail-on applies
-	if err != nil {
-		return err
-	}
-	if undoUpdates(s) > 0 && !plan.GetRequestsRecorded() {
-		if !u.selection.Force {
-			return cli.Refusedf("the undo could reverse a later revocation, because this server does not record writes without effect; upgrade it to 0.4.0, or pass --force")
-		}
-		u.app.Note("warning: the change was made %s ago. Below cluster version 7, a write without effect leaves no record, so repeat the revocations and bans since then after the undo.",
-			max(0, time.Since(plan.GetChangedAt().AsTime())).Round(time.Second))
-	}
-	if u.dryRun {
-		u.app.Note("dry run: nothing was undone")
-		return undoConflicts(s, "would be")
-	}
-	if !u.yes && undoUpdates(s) > 0 {
-		if err := u.confirm(ctx); err != nil {
-			return err
-		}
-	}
-	if err := u.write(ctx, cl, id, s); err != nil {
-		if id == "" {
-			u.app.NoteSuspension(ctx, cl)
-		}
-		return err
-	}
-	return u.app.CheckChange(ctx, cl, cli.Change{StoreID: id, Large: undoUpdates(s) > maxUpdates})
+	return u.run(withEncodedIDs(ctx, u.selection.Filter, u.storeID != ""), u)
 }
 
-// noteOmittedBans explains a conflict with a revision that is itself selected.
-func (u *undoRun) noteOmittedBans(s *pembav1.UndoSummary) {
-	selected := func(c *pembav1.UndoConflict) bool {
-		return slices.ContainsFunc(u.selection.Revisions, func(r *pembav1.RevisionRange) bool { return r.First <= c.Revision && c.Revision <= r.Last })
+func (u *undoRun) plan(ctx context.Context) (*proposal, error) {
+	var header metadata.MD
+	plan, err := u.client.Changes.PlanUndo(ctx, &pembav1.PlanUndoRequest{Selection: &u.selection, StoreId: u.storeID}, grpc.Header(&header))
+	if cli.ExitCode(err) == cli.ExitRefused { // as when nothing matches
+		return nil, errors.Join(err, checkMatchable(ctx, u.client, u.storeID, "", u.selection.Filter, "@"))
 	}
-	if u.filter != "" && slices.ContainsFunc(s.GetConflicts(), selected) {
-		u.app.Note("note: a grant is also skipped if the selected revisions lifted a ban on it that --filter leaves out; restore that ban first, or widen the filter")
+	if err := cmp.Or(err, confirmedStore(u.storeID, plan), confirmedEncodedIDs(ctx, header), u.checkSupport(plan)); err != nil {
+		return nil, err
 	}
+	s := plan.GetSummary()
+	u.planned = s
+	p := &proposal{plan: plan.Plan, show: func() { u.show(plan) }}
+	p.details = planDetails{leaversJSON: leaversData(s), Unsafe: u.unsafeData(s), conflicted: s.GetConflicted(), conflicts: conflictsData(s)}
+	if undoUpdates(s) > 0 {
+		p.question = plural.Count(undoUpdates(s), "relationship") + " would change"
+	}
+	p.access = func() (*pembav1.CompareAccessRequest, error) {
+		return &pembav1.CompareAccessRequest{
+			Consistency: cli.ConsistencyAt(plan.GetReadAt().GetToken()), After: &pembav1.CompareAccessRequest_Undo{Undo: &u.selection},
+		}, nil
+	}
+	p.judge = func(_ *pembav1.AccessSummary, err error) error {
+		u.noteRevocations(plan) // also if --fail-on applies
+		return cmp.Or(err, u.checkRecorded(plan), u.conflictError(s, "would be"))
+	}
+	p.examine = func(ctx context.Context) error { return u.examine(ctx, plan, p) }
+	return p, nil
+}
+
+// checkSupport refuses the flags that the server has ignored.
+func (u *undoRun) checkSupport(plan *pembav1.PlanUndoResponse) error {
+	switch {
+	case u.ignoredExclusion(plan.GetSummary()):
+		return cli.Refusedf("--exclude-subject requires a server of 0.5.0 or later: upgrade it, or revoke the subject's access after the undo")
+	case (u.selection.Whole || u.selection.Ineffective) && plan.GetPlan() == nil:
+		return cli.Refusedf("--whole and --ineffective require a server of 0.7.0 or later: upgrade it, or select the revisions by number")
+	}
+	return nil
+}
+
+// examine compares access if a person will decide.
+func (u *undoRun) examine(ctx context.Context, plan *pembav1.PlanUndoResponse, p *proposal) error {
+	if p.question != "" && !u.flags.yes && !u.flags.reviewed() {
+		began := time.Now()
+		request, _ := p.access() // it cannot fail
+		_, err := u.flags.guard(ctx, u.app, u.client, request, func(*pembav1.AccessSummary) bool { return time.Since(began) > comparisonPatience })
+		if err != nil {
+			return fmt.Errorf("%w; nothing was undone (--yes skips the comparison)", err)
+		}
+	}
+	if u.flags.yes {
+		u.noteOtherRevisions(plan)
+	}
+	u.noteRevocations(plan)
+	return u.checkRecorded(plan)
+}
+
+func (u *undoRun) checkRecorded(plan *pembav1.PlanUndoResponse) error {
+	if undoUpdates(plan.GetSummary()) == 0 || plan.GetRequestsRecorded() {
+		return nil
+	}
+	if !u.selection.Force {
+		return cli.Refusedf("the undo could reverse a later revocation, because this server does not record writes without effect; upgrade it to 0.4.0, or pass --force")
+	}
+	u.app.Note("warning: the change was made %s ago. Below cluster version 7, a write without effect leaves no record, so repeat the revocations and bans since then after the undo.",
+		max(0, time.Since(plan.GetChangedAt().AsTime())).Round(time.Second))
+	return nil
 }
 
 // revisionRange resolves REVISION or FIRST..LAST.
@@ -193,52 +212,22 @@ func undoUpdates(s *pembav1.UndoSummary) uint64 {
 	return s.GetRestored() + s.GetReverted() + s.GetDeleted()
 }
 
-// preview prints the plan and its comparison. Only in a dry run is that the command's output.
-func (u *undoRun) preview(ctx context.Context, cl *cli.Client, plan *pembav1.PlanUndoResponse) error {
-	a := u.app
-	s := plan.GetSummary()
-	a.Note("undo of %s: %s%s%s", plural.Count(int64(s.GetRevisions()), "revision"), undoCounts(s, "to be "), updateLines(plan.GetExamples(), undoUpdates(s)), conflictLines(s))
-	r := &pembav1.CompareAccessRequest{
-		Consistency: cli.ConsistencyAt(plan.GetReadAt().GetToken()), After: &pembav1.CompareAccessRequest_Undo{Undo: &u.selection},
+func (u *undoRun) write(ctx context.Context, digest string, w *written) error {
+	err := u.receive(ctx, digest, w)
+	if err != nil && u.storeID == "" {
+		u.app.NoteSuspension(ctx, u.client)
 	}
-	if u.dryRun {
-		u.comparison.leavers = leaversData(s)
-		_, err := u.comparison.run(ctx, a, cl, r)
-		return err
-	}
-	began := time.Now()
-	_, err := u.comparison.guard(ctx, a, cl, r, func(*pembav1.AccessSummary) bool { return time.Since(began) > comparisonPatience })
-	if err != nil {
-		return fmt.Errorf("%w; nothing was undone (--yes skips the comparison)", err)
-	}
-	return nil
+	return err
 }
 
-func (u *undoRun) confirm(ctx context.Context) error {
-	a := u.app
-	if !cli.IsTerminal(a.Stdin) || !cli.IsTerminal(a.Stderr) {
-		return cli.Usagef("nothing was undone: confirm with --yes")
-	}
-	a.Note("Undo? [y/N]")
-	answer, err := cli.UntilDone(ctx, func() (string, error) { return bufio.NewReader(a.Stdin).ReadString('\n') })
-	if err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	if !strings.EqualFold(strings.TrimSpace(answer), "y") {
-		return errors.New("nothing was undone")
-	}
-	return nil
-}
-
-func (u *undoRun) write(ctx context.Context, cl *cli.Client, storeID string, planned *pembav1.UndoSummary) error {
-	total := undoUpdates(planned)
-	stream, err := cl.Changes.Undo(ctx, &pembav1.UndoRequest{Selection: &u.selection, StoreId: storeID})
+func (u *undoRun) receive(ctx context.Context, digest string, w *written) error {
+	total := undoUpdates(u.planned)
+	stream, err := u.client.Changes.Undo(ctx, &pembav1.UndoRequest{Selection: &u.selection, StoreId: u.storeID, ExpectedDigest: digest})
 	if err != nil {
 		return err
 	}
 	bar := u.app.Progress(int64(total), "undoing")
 	defer bar.Finish()
-	var last *pembav1.UndoResponse
 	for {
 		r, err := stream.Recv()
 		if err == nil {
@@ -249,19 +238,16 @@ func (u *undoRun) write(ctx context.Context, cl *cli.Client, storeID string, pla
 			if u.ignoredExclusion(r.Summary) {
 				return errors.New("a member before 0.5.0 has ignored --exclude-subject: revoke the access of those subjects again, and repeat the command on an upgraded member")
 			}
-			err = confirmedStore(storeID, r)
+			err = confirmedStore(u.storeID, r)
 		}
-		switch {
+		switch last := u.result; {
 		case err == nil:
-			last = r
+			u.result = r
+			w.add(r.LastRevision)
 			bar.Set(int64(undoUpdates(r.Summary)), int64(undoUpdates(r.Summary)+r.Remaining))
 		case last.GetComplete():
-			bar.Finish()
-			if last.Summary.GetPossibleLeaverCount() > planned.GetPossibleLeaverCount() { // someone left meanwhile
-				u.noteLeavers(last.Summary)
-			}
-			return cmp.Or(printUndone(u.app, last), undoConflicts(last.Summary, "were"))
-		case last == nil && cli.ExitCode(err) == cli.ExitRefused:
+			return nil
+		case cli.PlanChanged(err), last == nil && cli.ExitCode(err) == cli.ExitRefused:
 			return err
 		default:
 			if last == nil && cli.IsCode(err, codes.DeadlineExceeded) {
@@ -273,93 +259,16 @@ func (u *undoRun) write(ctx context.Context, cl *cli.Client, storeID string, pla
 	}
 }
 
-func undoConflicts(s *pembav1.UndoSummary, verb string) error {
-	if s.GetConflicted() == 0 {
-		return nil
+func (u *undoRun) finish(ctx context.Context, _ *written) error {
+	s := u.result.Summary
+	if s.GetPossibleLeaverCount() > u.planned.GetPossibleLeaverCount() { // someone left meanwhile
+		u.noteLeavers(s)
 	}
-	count := plural.Count(int64(s.GetConflicted()), "relationship")
-	err := fmt.Errorf("later changes to %s %s kept", count, verb)
-	if slices.ContainsFunc(s.GetConflicts(), func(c *pembav1.UndoConflict) bool { return c.Revision == 0 }) {
-		err = fmt.Errorf("the changes to %s %s not undone", count, verb)
-	}
-	return &cli.CodedError{Code: cli.ExitConflict, Err: err}
-}
-
-func undoCounts(s *pembav1.UndoSummary, tense string) string {
-	var p phrases
-	p.count(s.GetRestored(), tense+"restored")
-	p.count(s.GetReverted(), tense+"reverted")
-	p.count(s.GetDeleted(), tense+"deleted")
-	p.count(s.GetConflicted(), tense+"skipped")
-	p.count(s.GetExcluded(), "excluded")
-	p.count(s.GetUnchanged(), "already undone")
-	p.count(s.GetExpired(), "expired")
-	return p.String()
-}
-
-func conflictLines(s *pembav1.UndoSummary) string {
-	var b strings.Builder
-	for _, c := range s.GetConflicts() {
-		if c.Revision == 0 {
-			fmt.Fprintf(&b, "\n    skip   %s: it could grant too much, given the excluded subjects; if it is a ban, write it yourself", cli.RelationshipFrom(c.Relationship))
-			continue
+	if err := cmp.Or(u.printResult(), u.conflictError(s, "were")); err != nil {
+		if u.storeID == "" {
+			u.app.NoteSuspension(ctx, u.client)
 		}
-		fmt.Fprintf(&b, "\n    skip   %s: changed at revision %d", cli.RelationshipFrom(c.Relationship), c.Revision)
-		if c.Actor != "" {
-			b.WriteString(" by " + c.Actor)
-		}
+		return err
 	}
-	if more := s.GetConflicted() - uint64(len(s.GetConflicts())); more > 0 {
-		fmt.Fprintf(&b, "\n    and %d more; list them with --dry-run and --filter", more)
-	}
-	return b.String()
-}
-
-// undoneJSON is the result of an undo.
-type undoneJSON struct {
-	FirstRevision uint64         `json:"first_revision,omitempty"`
-	Revision      uint64         `json:"revision,omitempty"` // the last one written
-	Restored      uint64         `json:"restored"`
-	Reverted      uint64         `json:"reverted"`
-	Deleted       uint64         `json:"deleted"`
-	Unchanged     uint64         `json:"unchanged"`
-	Expired       uint64         `json:"expired"`
-	Conflicted    uint64         `json:"conflicted"`
-	Conflicts     []conflictJSON `json:"conflicts,omitempty"`
-	Excluded      uint64         `json:"excluded,omitempty"`
-	leaversJSON
-}
-
-type conflictJSON struct {
-	Relationship backup.Relationship `json:"relationship"`
-	Revision     uint64              `json:"revision"` // 0 if the cause is an excluded subject
-	Time         string              `json:"time,omitempty"`
-	Actor        string              `json:"actor,omitempty"`
-}
-
-func printUndone(a *cli.App, r *pembav1.UndoResponse) error {
-	s := r.Summary
-	d := undoneJSON{
-		FirstRevision: r.FirstRevision, Revision: r.LastRevision, Restored: s.Restored, Reverted: s.Reverted, Deleted: s.Deleted,
-		Unchanged: s.Unchanged, Expired: s.Expired, Conflicted: s.Conflicted, Excluded: s.GetExcluded(), leaversJSON: leaversData(s),
-	}
-	for _, c := range s.Conflicts {
-		conflict := conflictJSON{Relationship: backup.RelationshipData(cli.RelationshipFrom(c.Relationship)), Revision: c.Revision, Actor: c.Actor}
-		if c.Time != nil {
-			conflict.Time = moment.Format(c.Time.AsTime())
-		}
-		d.Conflicts = append(d.Conflicts, conflict)
-	}
-	written := "nothing written"
-	if d.Revision > 0 {
-		written = "revision " + rangesText(&pembav1.RevisionRange{First: d.FirstRevision, Last: d.Revision})
-	}
-	if d.Conflicted > 0 && (a.Format == "table" || a.Format == "csv") {
-		a.Note("conflicts:%s", conflictLines(s))
-	}
-	return a.One([]string{"revision", "restored", "reverted", "deleted", "unchanged", "expired", "conflicted"}, cli.Item{
-		Text:  written + ": " + undoCounts(s, "") + conflictLines(s),
-		Cells: strings.Fields(fmt.Sprint(d.Revision, d.Restored, d.Reverted, d.Deleted, d.Unchanged, d.Expired, d.Conflicted)),
-		Value: d,
-	})
+	return u.app.CheckChange(ctx, u.client, cli.Change{StoreID: u.storeID, Large: undoUpdates(u.planned) > maxUpdates})
 }

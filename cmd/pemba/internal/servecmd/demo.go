@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 
@@ -280,8 +279,5 @@ func ownCommand() string {
 	if err != nil {
 		self = os.Args[0]
 	}
-	if regexp.MustCompile(`^[\w/.-]+$`).MatchString(self) {
-		return self
-	}
-	return "'" + strings.ReplaceAll(self, "'", `'\''`) + "'"
+	return cli.ShellWord(self)
 }

@@ -1,0 +1,280 @@
+package datacmd
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+// Every command that changes relationships has one lifecycle: plan, compare access, confirm, write,
+// and report. An operation only makes its calls and prints its own result; changeRun does the rest.
+
+// operation is a change of relationships.
+type operation interface {
+	// plan returns what the change would write now.
+	plan(ctx context.Context) (*proposal, error)
+
+	// write carries out the plan with a digest, or any plan for "". It reports to w as it proceeds.
+	write(ctx context.Context, digest string, w *written) error
+
+	// finish prints the result of a successful write, and returns what sets the exit code.
+	finish(ctx context.Context, w *written) error
+}
+
+// proposal is the plan of an operation.
+type proposal struct {
+	plan *pembav1.ChangePlan // nil if the server is older than 0.7.0
+
+	// access returns the request that compares access before and after the change. deletes does so
+	// for its deletes alone; it is nil if those are not worth a warning.
+	access, deletes func() (*pembav1.CompareAccessRequest, error)
+
+	question string // what a person must confirm; "" for nothing
+	hint     string // how to confirm it without a terminal, besides --yes and --confirm
+	count    uint64 // what --count refers to
+	show     func() // prints what the plan alone does not; may be nil
+	details  planDetails
+
+	// examine, unless it is nil, is the operation's own review before a write, and may refuse it.
+	examine func(ctx context.Context) error
+
+	// judge, unless it is nil, gets the result of a dry run's comparison, and returns the command's.
+	judge func(*pembav1.AccessSummary, error) error
+}
+
+// changeFlags are the flags that all changes have.
+type changeFlags struct {
+	dryRun
+	yes    bool
+	digest string
+}
+
+// declare leaves --yes to the commands that ask.
+func (f *changeFlags) declare(c *cobra.Command) {
+	f.dryRun.declare(c)
+	c.Flags().StringVar(&f.digest, "confirm", "", "write only the plan with this digest, which --dry-run prints")
+	c.Flags().Lookup("fail-on").Usage += "; without --dry-run, nothing is then written"
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
+		if c.Flags().Changed("confirm") && (f.digest == "" || f.yes) { // an unset variable must not confirm everything
+			return cli.Usagef("--confirm needs the digest of a dry run, and cannot be combined with --yes: nothing was written")
+		}
+		for _, name := range comparisonFlags {
+			if !f.enabled && !f.guarded() && c.Flags().Changed(name) {
+				return cli.Usagef("--%s applies only to the comparison of --dry-run or --fail-on: nothing was written", name)
+			}
+		}
+		return nil
+	}
+}
+
+func (f *changeFlags) guarded() bool { return len(f.failOn) > 0 }
+
+// reviewed reports whether any flag needs a plan.
+func (f *changeFlags) reviewed() bool { return f.enabled || f.guarded() || f.digest != "" }
+
+// changeRun is one run of a command.
+type changeRun struct {
+	app    *cli.App
+	client *cli.Client
+	flags  *changeFlags
+	name   string // of the change, such as "delete"
+	done   string // its participle, as in "nothing was deleted"
+
+	plansFirst bool   // the operation needs its plan even if no flag does
+	count      *int64 // of --count; nil without
+	undoFlags  string // that the command to revert it needs; noUndo if there is none
+
+	answers *bufio.Reader // nil before the first question
+}
+
+// errUnconfirmed is the result of a write that has found that its plan needs confirmation.
+var errUnconfirmed = errors.New("the plan needs confirmation")
+
+// maxReplans bounds the attempts that no person paces.
+const maxReplans = 5
+
+func (r *changeRun) run(ctx context.Context, op operation) error {
+	if r.flags.enabled {
+		return r.preview(ctx, op)
+	}
+	w := &written{}
+	err := r.write(ctx, op, w)
+	r.noteUndo(w, err)
+	if err != nil {
+		return err
+	}
+	if w.gains == nil {
+		w.gains = new(r.gains(ctx, w.proposal(ctx)))
+	}
+	if *w.gains != "" {
+		r.app.Note("warning: %s", *w.gains)
+	}
+	return op.finish(ctx, w)
+}
+
+// write plans and confirms as often as the plan changes.
+func (r *changeRun) write(ctx context.Context, op operation, w *written) error {
+	plans := r.plansFirst || r.flags.reviewed()
+	for attempt := 1; ; attempt++ {
+		var digest string
+		if plans {
+			p, err := op.plan(ctx)
+			if err != nil {
+				return err
+			}
+			digest, err = r.confirm(ctx, p, w)
+			if err != nil {
+				return err
+			}
+		}
+		err := op.write(ctx, digest, w)
+		plans = true
+		switch {
+		case errors.Is(err, errUnconfirmed):
+		case cli.PlanChanged(err) && r.flags.digest == "" && (r.answers != nil || attempt < maxReplans):
+			r.app.Note("the plan has changed meanwhile")
+		default:
+			return err
+		}
+	}
+}
+
+// confirm returns the digest that the write must have, or "" if it is unbound.
+func (r *changeRun) confirm(ctx context.Context, p *proposal, w *written) (digest string, _ error) {
+	f := r.flags
+	w.planned(p)
+	if err := r.checkExpected(p); err != nil {
+		return "", err
+	}
+	if f.guarded() {
+		if err := r.guard(ctx, p); err != nil {
+			return "", err
+		}
+	}
+	if p.examine != nil {
+		if err := p.examine(ctx); err != nil {
+			return "", err
+		}
+	}
+	confirmed := f.yes || f.digest != "" || r.count != nil
+	if !confirmed && (p.question != "" || r.answers != nil && !isEmpty(p.plan)) {
+		if err := r.ask(ctx, p, w); err != nil {
+			return "", err
+		}
+	}
+	if f.yes && !f.guarded() && r.count == nil {
+		return "", nil
+	}
+	return p.plan.GetDigest(), nil
+}
+
+func isEmpty(p *pembav1.ChangePlan) bool { return p.GetAdded()+p.GetChanged()+p.GetDeleted() == 0 }
+
+// checkExpected applies --confirm and --count. As on the server, an empty plan has every digest.
+func (r *changeRun) checkExpected(p *proposal) error {
+	conflict := func(format string, args ...any) error {
+		return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf(format+": nothing was "+r.done, args...)}
+	}
+	switch digest := r.flags.digest; {
+	case r.count != nil && int64(p.count) != *r.count:
+		return conflict("%s, but --count is %d", cmp.Or(p.question, "nothing matches"), *r.count)
+	case digest == "":
+	case p.plan == nil:
+		return cli.Refusedf("--confirm requires a server of 0.7.0 or later: nothing was %s", r.done)
+	case digest != p.plan.Digest && !isEmpty(p.plan):
+		r.show(p)
+		return conflict("the plan is not the one that was confirmed, because the input or the stored relationships have changed; review it again")
+	}
+	return nil
+}
+
+// guard applies --fail-on.
+func (r *changeRun) guard(ctx context.Context, p *proposal) error {
+	if p.plan == nil {
+		return cli.Refusedf("--fail-on without --dry-run requires a server of 0.7.0 or later: nothing was %s", r.done)
+	}
+	request, err := p.access()
+	if err == nil {
+		_, err = r.flags.guard(ctx, r.app, r.client, request, nil)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: nothing was %s", err, r.done)
+	}
+	return nil
+}
+
+// ask holds no call open while a person decides.
+func (r *changeRun) ask(ctx context.Context, p *proposal, w *written) error {
+	r.show(p)
+	w.gains = new(r.gains(ctx, p))
+	if *w.gains != "" {
+		r.app.Note("warning: %s", *w.gains)
+	}
+	question := cmp.Or(p.question, "this is the new plan")
+	if !isInteractive(r.app) {
+		var ways phrases
+		ways.add(p.hint != "", p.hint)
+		ways.add(p.plan != nil, "--confirm "+p.plan.GetDigest())
+		ways.add(true, "--yes")
+		return cli.Usagef("%s: confirm with %s", question, strings.Join(ways, " or "))
+	}
+	if r.answers == nil {
+		r.answers = bufio.NewReader(r.app.Stdin)
+	}
+	verb := strings.ToUpper(r.name[:1]) + r.name[1:]
+	if r.name == replacementName {
+		verb = "Replace"
+	}
+	return askYes(ctx, r.app, r.answers, fmt.Sprintf("%s. %s?", question, verb), r.done)
+}
+
+func isInteractive(a *cli.App) bool { return cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stderr) }
+
+func askYes(ctx context.Context, a *cli.App, answers *bufio.Reader, question, done string) error {
+	a.Note("%s [y/N]", question)
+	answer, err := cli.UntilDone(ctx, func() (string, error) { return answers.ReadString('\n') })
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	if word := strings.ToLower(strings.TrimSpace(answer)); word != "y" && word != "yes" {
+		return fmt.Errorf("nothing was %s", done)
+	}
+	return nil
+}
+
+// preview is the dry run. Its comparison is the command's output.
+func (r *changeRun) preview(ctx context.Context, op operation) error {
+	p, err := op.plan(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.checkExpected(p); err != nil {
+		return err
+	}
+	r.show(p)
+	r.flags.details = p.details
+	r.flags.details.Plan = planData(p)
+	var summary *pembav1.AccessSummary
+	request, err := p.access()
+	if err == nil {
+		summary, err = r.flags.run(ctx, r.app, r.client, request)
+	} else {
+		err = errors.Join(err, r.flags.printUncompared(r.app, err))
+	}
+	if p.judge != nil {
+		err = p.judge(summary, err)
+	}
+	if summary.GetComplete() && cli.ExitCode(err) != cli.ExitNegative {
+		r.app.Note("dry run: nothing was %s", r.done)
+	}
+	return err
+}

@@ -1,0 +1,100 @@
+package datacmd
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+// written is what the calls of one command have done.
+type written struct {
+	revisions []*pembav1.RevisionRange // without those that other clients wrote between them
+	linked    bool                     // see pembav1.ChangePlan
+
+	// before returns the proposal of what was written, if it is known. It may be nil.
+	before func(context.Context) *proposal
+	gains  *string // see changeRun.gains; nil until it is known
+}
+
+func (w *written) planned(p *proposal) {
+	w.linked = p.plan.GetLinked()
+	w.before = func(context.Context) *proposal { return p }
+	w.gains = nil
+}
+
+func (w *written) proposal(ctx context.Context) *proposal {
+	if w.before == nil {
+		return nil
+	}
+	return w.before(ctx)
+}
+
+// add takes revisions in ascending order, and ignores 0.
+func (w *written) add(revision uint64) {
+	switch last := len(w.revisions) - 1; {
+	case revision == 0:
+	case last >= 0 && w.revisions[last].Last+1 >= revision:
+		w.revisions[last].Last = max(w.revisions[last].Last, revision)
+	default:
+		w.revisions = append(w.revisions, &pembav1.RevisionRange{First: revision, Last: revision})
+	}
+}
+
+// addToken adds the revision of a token, and returns it as cli.Client.Number does.
+func (w *written) addToken(ctx context.Context, cl *cli.Client, token string) string {
+	number := cl.Number(ctx, token)
+	if revision, err := strconv.ParseUint(number, 10, 64); err == nil {
+		w.add(revision)
+	}
+	return number
+}
+
+// addBulk takes each response of WriteBulk.
+func (w *written) addBulk(r *pembav1.WriteBulkResponse) {
+	w.linked = r.Linked
+	if r.Written > 0 {
+		w.add(r.Revision)
+	}
+}
+
+// first returns 0 if nothing was written.
+func (w *written) first() uint64 {
+	if len(w.revisions) == 0 {
+		return 0
+	}
+	return w.revisions[0].First
+}
+
+// noUndo is the changeRun.undoFlags of a change for which no command is printed.
+const noUndo = "-"
+
+// shownRanges is the number of ranges above which --whole stands for those in the middle.
+const shownRanges = 3
+
+// noteUndo prints the command that reverts the whole change. After a failure, one more transaction
+// may have committed. If that has deleted bans, an undo without it would restore only the grants, so
+// the command needs a cluster that can find it.
+func (r *changeRun) noteUndo(w *written, failure error) {
+	if len(w.revisions) == 0 || r.undoFlags == noUndo {
+		return
+	}
+	name := r.name
+	if failure != nil {
+		name = "unfinished " + name
+	}
+	target := strings.TrimSpace(r.undoFlags + " " + r.app.TargetFlags())
+	switch ranges := w.revisions; {
+	case w.linked:
+		if len(ranges) > shownRanges {
+			ranges = []*pembav1.RevisionRange{ranges[0], ranges[len(ranges)-1]}
+		}
+		r.app.Note("to revert the %s: pemba relationship undo %s --whole %s", name, rangesText(ranges...), target)
+	case failure == nil:
+		r.app.Note("to revert the %s: pemba relationship undo %s %s", name, rangesText(ranges...), target)
+	default:
+		r.app.Note("to revert the %s, undo all its revisions together; this lists them: pemba relationship changes --from %d --limit 0 %s", name, w.first(), target)
+	}
+}

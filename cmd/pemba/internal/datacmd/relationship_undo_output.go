@@ -1,0 +1,189 @@
+package datacmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/moment"
+	"github.com/pemba-authz/pemba/internal/plural"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/backup"
+)
+
+func (u *undoRun) show(plan *pembav1.PlanUndoResponse) {
+	s := plan.GetSummary()
+	var examples string
+	if plan.Plan == nil {
+		examples = updateLines(plan.GetExamples(), undoUpdates(s))
+	}
+	u.app.Note("undo of %s: %s%s%s", plural.Count(int64(s.GetRevisions()), "revision"), undoCounts(s, "to be "), examples, conflictLines(s))
+	u.noteOtherRevisions(plan)
+}
+
+func (u *undoRun) noteOtherRevisions(plan *pembav1.PlanUndoResponse) {
+	if n := plan.GetOtherRevisions(); n > 0 && !u.selection.Whole {
+		u.app.Note("note: this is a part of a change that has %s; --whole undoes all of it", plural.Irregular(n, "more revision", "more revisions"))
+	}
+}
+
+// unsafeJSON describes a part that grants nothing.
+type unsafeJSON struct {
+	Resource    string `json:"resource,omitempty"`
+	Permission  string `json:"permission,omitempty"`
+	Subject     string `json:"subject,omitempty"`
+	SafeCommand string `json:"safe_command,omitempty"`
+}
+
+func (u *undoRun) unsafeData(s *pembav1.UndoSummary) *unsafeJSON {
+	unsafe := s.GetUnsafe()
+	if unsafe == nil {
+		return nil
+	}
+	j := &unsafeJSON{Permission: unsafe.Permission}
+	if unsafe.Resource != nil {
+		j.Resource = cli.ObjectOf(unsafe.Resource).String()
+		j.Subject = cli.ObjectOf(unsafe.Subject).String()
+	}
+	if safe := unsafe.SafeSelection; safe != nil {
+		j.SafeCommand = u.command(safe)
+	}
+	return j
+}
+
+// command returns the command line for a selection without a filter.
+func (u *undoRun) command(s *pembav1.UndoSelection) string {
+	words := phrases{"pemba relationship undo", rangesText(s.Revisions...)}
+	words.add(s.Whole, "--whole")
+	words.add(s.Ineffective, "--ineffective")
+	words.add(s.Actor != "", "--actor "+cli.ShellWord(s.Actor))
+	for _, subject := range s.ExcludedSubjects {
+		words = append(words, "--exclude-subject "+cli.ShellWord(subject))
+	}
+	words.add(s.Force, "--force")
+	words.add(u.undoFlags != "", u.undoFlags)
+	return strings.Join(append(words, u.app.TargetFlags()), " ")
+}
+
+// conflictError returns the error that sets the exit code, if anything is skipped.
+func (u *undoRun) conflictError(s *pembav1.UndoSummary, verb string) error {
+	if s.GetConflicted() == 0 {
+		return nil
+	}
+	if slices.ContainsFunc(s.GetConflicts(), (*pembav1.UndoConflict).GetIneffective) {
+		u.app.Note("note: a revision that changed nothing counts as a decision, even within a range; if those only repeat the mistake, add --ineffective")
+	}
+	count := plural.Count(int64(s.GetConflicted()), "relationship")
+	err := fmt.Errorf("later changes to %s %s kept", count, verb)
+	if slices.ContainsFunc(s.GetConflicts(), func(c *pembav1.UndoConflict) bool { return c.Revision == 0 }) {
+		err = fmt.Errorf("the changes to %s %s not undone", count, verb)
+	}
+	if unsafe := u.unsafeData(s); unsafe != nil {
+		err = unsafe.explain()
+	}
+	return &cli.CodedError{Code: cli.ExitConflict, Err: err}
+}
+
+func (j *unsafeJSON) explain() error {
+	gain := "grant access outside the scope of this key"
+	if j.Resource != "" {
+		gain = fmt.Sprintf("give %s the permission %s on %s", j.Subject, j.Permission, j.Resource)
+	}
+	remedy := "write the skipped relationships that restrict access yourself, and repeat the undo"
+	if j.SafeCommand != "" {
+		remedy = "this selection is safe: " + j.SafeCommand
+	}
+	return fmt.Errorf("this part of the change grants nothing, because it would %s, which neither the present state nor the undo of the whole change does; %s", gain, remedy)
+}
+
+func undoCounts(s *pembav1.UndoSummary, tense string) string {
+	var p phrases
+	p.count(s.GetRestored(), tense+"restored")
+	p.count(s.GetReverted(), tense+"reverted")
+	p.count(s.GetDeleted(), tense+"deleted")
+	p.count(s.GetConflicted(), tense+"skipped")
+	p.count(s.GetExcluded(), "excluded")
+	p.count(s.GetUnchanged(), "already undone")
+	p.count(s.GetExpired(), "expired")
+	return p.String()
+}
+
+func conflictLines(s *pembav1.UndoSummary) string {
+	var b strings.Builder
+	for _, c := range s.GetConflicts() {
+		fmt.Fprintf(&b, "\n    skip   %s: %s", cli.RelationshipFrom(c.Relationship), conflictCause(c))
+	}
+	if more := s.GetConflicted() - uint64(len(s.GetConflicts())); more > 0 {
+		fmt.Fprintf(&b, "\n    and %d more; list them with --dry-run and --filter", more)
+	}
+	return b.String()
+}
+
+func conflictCause(c *pembav1.UndoConflict) string {
+	switch {
+	case c.Unsafe:
+		return "this part of the change is unsafe"
+	case c.Revision == 0:
+		return "it could grant too much, given the excluded subjects; if it is a ban, write it yourself"
+	case c.Actor == "":
+		return fmt.Sprint("changed at revision ", c.Revision)
+	}
+	return fmt.Sprintf("changed at revision %d by %s", c.Revision, c.Actor)
+}
+
+// undoneJSON is the result of an undo.
+type undoneJSON struct {
+	FirstRevision uint64         `json:"first_revision,omitempty"`
+	Revision      uint64         `json:"revision,omitempty"` // the last one written
+	Restored      uint64         `json:"restored"`
+	Reverted      uint64         `json:"reverted"`
+	Deleted       uint64         `json:"deleted"`
+	Unchanged     uint64         `json:"unchanged"`
+	Expired       uint64         `json:"expired"`
+	Conflicted    uint64         `json:"conflicted"`
+	Conflicts     []conflictJSON `json:"conflicts,omitempty"`
+	Excluded      uint64         `json:"excluded,omitempty"`
+	Unsafe        *unsafeJSON    `json:"unsafe,omitempty"`
+	leaversJSON
+}
+
+type conflictJSON struct {
+	Relationship backup.Relationship `json:"relationship"`
+	Revision     uint64              `json:"revision"` // 0 if the cause is an excluded subject
+	Time         string              `json:"time,omitempty"`
+	Actor        string              `json:"actor,omitempty"`
+}
+
+func conflictsData(s *pembav1.UndoSummary) (all []conflictJSON) {
+	for _, c := range s.GetConflicts() {
+		conflict := conflictJSON{Relationship: backup.RelationshipData(cli.RelationshipFrom(c.Relationship)), Revision: c.Revision, Actor: c.Actor}
+		if c.Time != nil {
+			conflict.Time = moment.Format(c.Time.AsTime())
+		}
+		all = append(all, conflict)
+	}
+	return all
+}
+
+func (u *undoRun) printResult() error {
+	a := u.app
+	s := u.result.Summary
+	d := undoneJSON{
+		FirstRevision: u.result.FirstRevision, Revision: u.result.LastRevision, Restored: s.Restored, Reverted: s.Reverted, Deleted: s.Deleted,
+		Unchanged: s.Unchanged, Expired: s.Expired, Conflicted: s.Conflicted, Conflicts: conflictsData(s), Excluded: s.GetExcluded(),
+		Unsafe: u.unsafeData(s), leaversJSON: leaversData(s),
+	}
+	written := "nothing written"
+	if d.Revision > 0 {
+		written = "revision " + rangesText(&pembav1.RevisionRange{First: d.FirstRevision, Last: d.Revision})
+	}
+	if d.Conflicted > 0 && (a.Format == "table" || a.Format == "csv") {
+		a.Note("conflicts:%s", conflictLines(s))
+	}
+	return a.One([]string{"revision", "restored", "reverted", "deleted", "unchanged", "expired", "conflicted"}, cli.Item{
+		Text:  written + ": " + undoCounts(s, "") + conflictLines(s),
+		Cells: strings.Fields(fmt.Sprint(d.Revision, d.Restored, d.Reverted, d.Deleted, d.Unchanged, d.Expired, d.Conflicted)),
+		Value: d,
+	})
+}
