@@ -8,6 +8,9 @@
 // scenarios_test.go, which lists the work, then run_test.go, which performs a step. The
 // portal's work is compared by the resulting access instead: see portal_test.go.
 //
+// The scenarios in work_edits_test.go and work_undo_test.go are scripts of commands, which also
+// compare exit codes and each format of standard output: see edits_test.go.
+//
 // The scenarios in work_bystanders_test.go ask what others see while an operation runs. They
 // have expected answers, so a fault counts even if the release has it too.
 package releases

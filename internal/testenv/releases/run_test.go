@@ -60,6 +60,8 @@ type run struct {
 	builds   builds // for a scenario that starts its own servers
 	scenario scenario
 
+	actorKeys map[string]string // by the names of the scenario's actors
+
 	rounds      int  // how often repeat runs its work
 	round       int  // the current one, from 1; 0 outside repeat
 	verifyState bool // whether to compare the stored relationships after every change
@@ -93,8 +95,15 @@ func (r *run) start(b builds, seed uint64) {
 		version := clusterVersion(r.t, r.startSide(b.old))
 		flags = append([]string{"--max-cluster-version=" + version}, flags...)
 	}
+	token := ""
+	if actors := r.scenario.actors; len(actors) > 0 {
+		flags = append([]string{"--key-file", r.createActors(b.old)}, flags...)
+		token = r.actorKeys[actors[0]]
+	}
 	r.old = r.startSide(b.old, flags...)
 	r.new = r.startSide(b.new, flags...)
+	r.old.token = token
+	r.new.token = token
 	if r.scenario.held && clusterVersion(r.t, r.new) != clusterVersion(r.t, r.old) {
 		r.t.Fatalf("%v did not hold the cluster version", flags)
 	}

@@ -3,6 +3,7 @@ package releases
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,6 +15,8 @@ type scenario struct {
 	family, variant string
 	flags           []string // of both servers
 	held            bool     // whether both stay at the release's cluster version
+	// actors are the names of the servers' keys. The first makes the requests that name no other.
+	actors []string
 	// pooled is for worlds so small that the benchmark takes each as one round.
 	pooled bool
 	// unmeasured is for work that the benchmark omits, because it repeats the operations of
@@ -33,7 +36,7 @@ func unmeasured(s scenario) scenario {
 
 // scenarios lists all the work.
 func scenarios(t testing.TB) []scenario {
-	list := append(worldScenarios(t), bystanderScenarios()...)
+	list := slices.Concat(worldScenarios(t), bystanderScenarios(), editScenarios())
 	return append(list,
 		scenario{family: "stores", variant: "openfga", work: openFGAWork},
 		scenario{family: "limits", variant: "default", work: defaultLimits().work},
@@ -58,6 +61,8 @@ func shortScenarios() []string {
 	return []string{
 		"examples/portal", "random/1", "tenants/conditional", "tenants/held", "stores/openfga", "limits/scaled",
 		"portal/scim", "portal/sharing", "bystanders/import", "bystanders/first-ban", "bystanders/leader-transfer",
+		"edits/import", "edits/replace", "edits/delete", "edits/delete-object", "edits/move",
+		"edits/undo", "edits/undo-conflicts", "edits/undo-commands",
 	}
 }
 

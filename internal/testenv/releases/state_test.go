@@ -21,7 +21,7 @@ func (s *side) state() (state, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, callTimeout)
 	defer cancel()
 	request := &v1.ExportBulkRelationshipsRequest{Consistency: latest(), OptionalLimit: 1000}
-	stream, err := v1.NewPermissionsServiceClient(s.conn).ExportBulkRelationships(ctx, request)
+	stream, err := v1.NewPermissionsServiceClient(s.conn).ExportBulkRelationships(s.authorized(ctx), request)
 	if err != nil {
 		return nil, err
 	}
