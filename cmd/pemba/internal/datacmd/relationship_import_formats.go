@@ -9,21 +9,30 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/textform"
+	"github.com/pemba-authz/pemba/server/suite"
 )
 
 var (
 	csvHeader   = regexp.MustCompile(`(?i)^"?(?:` + strings.Join(relationshipColumns, "|") + `)"? *([,;\t])`)
 	tableHeader = regexp.MustCompile(`^RESOURCE +RELATION +SUBJECT `)
 	tableRow    = regexp.MustCompile(`^(\S+) +(\S+) +(\S+)(?: +([\w/|-]+))?(?: +(\{.*\}))?(?: +(\d\S+))?$`)
+
+	// preamble is what YAML allows before its content: blank lines, comments, directives and "---".
+	preamble      = regexp.MustCompile(`^(?:(?:[ \t\r]*(?:#.*)?|%(?:YAML|TAG)[ \t].*|---(?:[ \t]+#.*|[ \t\r]*))\n)*`)
+	yamlDirective = regexp.MustCompile(`^%(?:YAML|TAG)[ \t]`)
+	yamlList      = regexp.MustCompile(`^-\s`)
+	yamlEnd       = regexp.MustCompile(`^\.\.\.(?:\s+#.*)?$`)
 
 	errStopped = errors.New("the reader stopped")
 )
@@ -33,8 +42,9 @@ type emitRecord func(line int, value any) error
 
 // readRecords is readLines for every format of export: it turns the others into NDJSON.
 func readRecords(in *bufio.Reader) iter.Seq2[cli.InputLine, error] {
-	start, _ := in.Peek(in.Buffered()) // startsValidation has buffered the first line
-	head := strings.TrimSpace(string(start))
+	start, _ := in.Peek(in.Buffered()) // startsValidation has buffered the first line after the preamble
+	skipped := preamble.Find(start)
+	head := strings.TrimLeftFunc(string(start[len(skipped):]), unicode.IsSpace)
 	var read func(emitRecord) error
 	switch m := csvHeader.FindStringSubmatch(head); {
 	case m != nil:
@@ -43,11 +53,12 @@ func readRecords(in *bufio.Reader) iter.Seq2[cli.InputLine, error] {
 		read = func(emit emitRecord) error { return tableRecords(in, emit) }
 	case strings.HasPrefix(head, "["):
 		read = func(emit emitRecord) error { return jsonRecords(in, emit) }
-	case strings.HasPrefix(head, "- resource:"):
+	case yamlList.MatchString(head):
 		read = func(emit emitRecord) error { return yamlRecords(in, emit) }
 	default:
 		return cli.ReadLines(in)
 	}
+	in = withBlankStart(in, skipped)
 	return func(yield func(cli.InputLine, error) bool) {
 		err := read(func(line int, value any) error {
 			text, err := textform.JSON(value)
@@ -66,6 +77,16 @@ func readRecords(in *bufio.Reader) iter.Seq2[cli.InputLine, error] {
 			yield(cli.InputLine{}, cli.Refusedf("%w", err))
 		}
 	}
+}
+
+// withBlankStart replaces the buffered start of an input by blank lines, so that the others keep their numbers.
+func withBlankStart(in *bufio.Reader, start []byte) *bufio.Reader {
+	if len(start) == 0 {
+		return in
+	}
+	blank := strings.Repeat("\n", bytes.Count(start, []byte("\n")))
+	_, _ = in.Discard(len(start)) // cannot fail, as it is buffered
+	return bufio.NewReader(io.MultiReader(strings.NewReader(blank), in))
 }
 
 func (emit emitRecord) row(line int, columns, cells []string) error {
@@ -130,15 +151,18 @@ func tableRecords(in io.Reader, emit emitRecord) error {
 func jsonRecords(in io.Reader, emit emitRecord) error {
 	var uncounted bytes.Buffer
 	dec := json.NewDecoder(io.TeeReader(in, &uncounted))
-	line, offset := 1, int64(0)
+	line := 1
+	offset := int64(0)
 	_, err := dec.Token()
 	for err == nil && dec.More() {
 		var item json.RawMessage
-		if err = dec.Decode(&item); err != nil {
+		err = dec.Decode(&item)
+		if err != nil {
 			break
 		}
 		begin := dec.InputOffset() - int64(len(item))
-		line, offset = line+bytes.Count(uncounted.Next(int(begin-offset)), []byte("\n")), begin
+		line += bytes.Count(uncounted.Next(int(begin-offset)), []byte("\n"))
+		offset = begin
 		if err := emit(line, item); err != nil {
 			return err
 		}
@@ -149,8 +173,10 @@ func jsonRecords(in io.Reader, emit emitRecord) error {
 	if err != nil {
 		return fmt.Errorf("the JSON array is malformed or truncated after line %d: %w", line, err)
 	}
-	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("there is text after the JSON array")
+	for l, err := range cli.ReadLines(io.MultiReader(dec.Buffered(), in)) { // an empty export in YAML is "[]" too
+		if err != nil || !yamlEnd.MatchString(l.Text) {
+			return errors.New("there is text after the JSON array")
+		}
 	}
 	return nil
 }
@@ -158,33 +184,75 @@ func jsonRecords(in io.Reader, emit emitRecord) error {
 // yamlRecords parses one item of the list at a time, so that memory does not grow with the file.
 func yamlRecords(in *bufio.Reader, emit emitRecord) error {
 	var item []byte
-	for first, line := 1, 1; ; line++ {
+	first := 1
+	indent := math.MaxInt // of the dash that began the item
+	for line := 1; ; line++ {
 		text, err := in.ReadBytes('\n')
 		if err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}
-		item = append(item, text...)
-		if next, _ := in.Peek(1); err == nil && string(next) != "-" {
-			continue
-		}
-		var nodes []yaml.Node
-		if err := yaml.Unmarshal(item, &nodes); err != nil {
-			return fmt.Errorf("in the item that begins in line %d: %w", first, err)
-		}
-		for i := range nodes {
-			value, err := yamlValue(&nodes[i])
-			if err != nil {
-				return fmt.Errorf("line %d: %w", first, err)
-			}
-			if err := emit(first, value); err != nil {
+		content := bytes.TrimLeft(text, " ")
+		switch column := len(text) - len(content); {
+		case bytes.HasPrefix(content, []byte("-")) && column <= indent:
+			if err := emit.yamlItem(first, item); err != nil {
 				return err
 			}
+			item = item[:0]
+			first = line
+			indent = column
+			if bytes.HasPrefix(text, []byte("---")) { // the next document has its own indentation
+				indent = math.MaxInt
+			}
+		case bytes.HasPrefix(text, []byte("%")) && yamlDirective.Match(text): // of the next document
+			text = []byte("\n")
 		}
-		if errors.Is(err, io.EOF) {
-			return nil
+		item = append(item, text...)
+		if err != nil {
+			return emit.yamlItem(first, item)
 		}
-		item, first = item[:0], line+1
 	}
+}
+
+func (emit emitRecord) yamlItem(first int, item []byte) error {
+	nodes, err := yamlNodes(item)
+	if err != nil {
+		return yamlItemFault(first, item, err)
+	}
+	for i := range nodes {
+		value, err := yamlValue(&nodes[i])
+		if err != nil {
+			return fmt.Errorf("line %d: %w", first, err)
+		}
+		if err := emit(first, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// yamlNodes parses a list to the end of its text. yaml.Unmarshal would ignore what follows the
+// list, such as an expiration that is indented too little.
+func yamlNodes(text []byte) (all []yaml.Node, _ error) {
+	dec := yaml.NewDecoder(bytes.NewReader(text))
+	for {
+		var nodes []yaml.Node
+		switch err := dec.Decode(&nodes); {
+		case errors.Is(err, io.EOF):
+			return all, nil
+		case err != nil:
+			return nil, err
+		}
+		all = append(all, nodes...)
+	}
+}
+
+// yamlItemFault counts lines from the start of the file, whereas the parser counts from the item.
+func yamlItemFault(first int, item []byte, err error) error {
+	if cli.Is[*yaml.TypeError](err) {
+		return fmt.Errorf(`line %d: expected a list of relationships, each of which begins with "- "`, first)
+	}
+	line, reason := suite.YAMLFault(item, err)
+	return fmt.Errorf("line %d: not YAML: %s", first+max(line, 1)-1, reason)
 }
 
 // yamlValue converts a node to a value for JSON. Numbers and times keep their text.
