@@ -22,6 +22,8 @@ type savedInput struct {
 	name   string
 	size   int64
 	chunks *spool.Spool // the copy of a pipe or terminal; nil for a regular file
+
+	duplicates *duplicateWarning // nil unless the command warns of them
 }
 
 // saveInput reads a pipe to its end. Call it before opening a data directory, which the command
@@ -33,10 +35,10 @@ func saveInput(ctx context.Context, a *cli.App, name string) (*savedInput, error
 	}
 	defer func() { _ = file.Close() }() // it was only read
 	if size >= 0 {
-		return &savedInput{app: a, name: name, size: size}, nil
+		return &savedInput{app: a, name: name, size: size, duplicates: duplicateWarningOf(ctx)}, nil
 	}
 	return cli.UntilDone(ctx, func() (*savedInput, error) {
-		in := &savedInput{app: a, name: name, chunks: &spool.Spool{Config: spool.Config{Dir: os.TempDir()}}}
+		in := &savedInput{app: a, name: name, chunks: &spool.Spool{Config: spool.Config{Dir: os.TempDir()}}, duplicates: duplicateWarningOf(ctx)}
 		if _, err := io.Copy(in, file); err != nil {
 			in.close()
 			return nil, fmt.Errorf("reading %s: %w", cli.DisplayName(name), err)
@@ -64,7 +66,8 @@ func (in *savedInput) open() (io.ReadCloser, error) {
 	return io.NopCloser(&chunkReader{chunks: in.chunks}), nil
 }
 
-// relationships reads any format of import. Only a validation file needs the stored schema.
+// relationships reads any format of import. Only a validation file and the warning of duplicates
+// need the stored schema.
 func (in *savedInput) relationships(stored func() (*schema.Schema, error), check func(engine.Relationship) error) iter.Seq2[engine.Relationship, error] {
 	read := func(yield func(engine.Relationship, error) bool) error {
 		file, err := in.open()
@@ -75,15 +78,19 @@ func (in *savedInput) relationships(stored func() (*schema.Schema, error), check
 		bar := in.app.ByteProgress(in.size, "reading")
 		defer bar.Finish()
 		text := bufio.NewReaderSize(textfile.NewReader(&countedReader{Reader: file, bar: bar}), cli.MaxLine)
-		if !cli.StartsValidation(text) {
-			(&source{in: text, check: check}).relationships()(yield)
+		validation := cli.StartsValidation(text)
+		var s *schema.Schema
+		if validation || in.duplicates != nil {
+			s, err = stored()
+			if err != nil {
+				return err
+			}
+		}
+		if !validation {
+			(&source{in: text, check: check, duplicates: in.duplicates.begin(s, bar)}).relationships()(yield)
 			return nil
 		}
-		s, err := stored()
-		if err != nil {
-			return err
-		}
-		found, err := in.app.RelationshipsOf(in.name, text, s)
+		found, err := in.app.RelationshipsOf(in.name, text, s) // refuses duplicates
 		if err != nil {
 			return err
 		}

@@ -17,6 +17,8 @@ type source struct {
 	in    *bufio.Reader
 	check func(engine.Relationship) error
 	lines int64 // that held a relationship
+
+	duplicates *duplicatePass // may be nil
 }
 
 func (s *source) relationships() iter.Seq2[engine.Relationship, error] {
@@ -38,10 +40,12 @@ func (s *source) relationships() iter.Seq2[engine.Relationship, error] {
 				yield(engine.Relationship{}, cli.Refusedf("%w", l.Fault(err)))
 				return
 			}
+			s.duplicates.add(l.Number, &r)
 			if !yield(r, nil) {
 				return
 			}
 		}
+		s.duplicates.end()
 	}
 }
 
