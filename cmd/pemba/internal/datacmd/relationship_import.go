@@ -58,6 +58,7 @@ requires a "y" on a terminal, --confirm or --yes. OpenFGA stores are not support
 			if err := replace.validate(c, f.change.enabled); err != nil {
 				return err
 			}
+			defer warnOfDuplicates(c, a, f.Create).close()
 			if len(replace.filters) > 0 {
 				return replaceFrom(c.Context(), a, args[0], f, replace)
 			}
@@ -100,6 +101,7 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 	bar := a.ByteProgress(size, "importing")
 	text := bufio.NewReaderSize(textfile.NewReader(&countedReader{Reader: in, bar: bar}), cli.MaxLine)
 	source := &source{in: text, check: func(r engine.Relationship) error { return engine.Validate(s, r) }}
+	source.duplicates = duplicateWarningOf(ctx).begin(s, bar)
 	relationships := source.relationships()
 	if cli.StartsValidation(text) {
 		found, err := cli.UntilDone(ctx, func() ([]engine.Relationship, error) { return a.RelationshipsOf(name, text, s) })
