@@ -29,6 +29,7 @@ type Replacement struct {
 	DryRun       bool
 	AllowEmpty   bool
 	AllowDeletes bool
+	ListDeletes  bool   // of a difference that is written, if they may grant access
 	Digest       string // unless empty, the only difference that may be written
 
 	Receive  func() ([]store.Update, error) // touches; returns io.EOF only after a complete input
@@ -175,6 +176,14 @@ func (w *replacer) review(p *Plan) (write bool, _ error) {
 	w.state.NeedsConfirmation = !w.DryRun && p.Summary.Deleted > 0 && !w.AllowDeletes && w.Digest == ""
 	if w.DryRun || w.state.NeedsConfirmation {
 		return false, p.Updates.EachPart(func(part []store.Update, _ bool) error { return w.List(part) })
+	}
+	if w.ListDeletes && p.DeletesMayGrant {
+		err := p.Updates.EachPart(func(part []store.Update, _ bool) error {
+			return w.List(slices.DeleteFunc(part, func(u store.Update) bool { return u.Op != store.Delete }))
+		})
+		if err != nil {
+			return false, err
+		}
 	}
 	return true, w.Progress(w.state)
 }

@@ -52,6 +52,9 @@ func (s *Backend) DeleteCascade(ctx context.Context, c Cascade, call CascadeCall
 	if err == nil {
 		err = s.removeJournal(ctx, c)
 	}
+	if err == nil && q.labels.open { // only now, because a call that finds the journal continues the change
+		err = q.endChange(ctx)
+	}
 	if err == nil {
 		err = s.completeCascade(ctx, c)
 	}
@@ -112,7 +115,7 @@ func (r *cascadeRound) deletePart(ctx context.Context, part []store.Update, _ bo
 	if err := cmp.Or(r.Access.Recheck(ctx), r.prepare(ctx, part)); err != nil {
 		return err
 	}
-	last := r.plan.Plan.Atomic && !r.incomplete
+	last := r.plan.Plan.Atomic && !r.incomplete && !r.plan.Resumed
 	tx := store.Transaction{Updates: part, PartOf: covers, Label: r.labels.Next(last), Bulk: true, Metadata: map[string]any{cascadeKey: r.plan.Journal}}
 	result, err := r.proposeWithKey(ctx, tx, "")
 	if _, violated := errors.AsType[*store.ConstraintError](err); violated {
@@ -127,16 +130,10 @@ func (r *cascadeRound) finish(ctx context.Context) error {
 	if r.plan.Total == 0 {
 		return r.coverOnly(ctx)
 	}
-	if err := r.prepare(ctx, nil); err != nil {
+	if err := r.prepare(ctx, nil); err != nil || !r.incomplete {
 		return err
 	}
-	switch {
-	case r.incomplete:
-		return ErrOutdated
-	case r.labels.open:
-		return r.endChange(ctx)
-	}
-	return nil
+	return ErrOutdated
 }
 
 // prepare establishes the invariants of the journal and of concurrent writes.

@@ -46,13 +46,13 @@ func (r *cascadeRound) cover(ctx context.Context) (filters []store.Deletion, _ e
 	return filters, r.plan.Err()
 }
 
-// coverOnly ends a cascade that has nothing to delete.
+// coverOnly is for a round that has nothing to delete.
 func (r *cascadeRound) coverOnly(ctx context.Context) error {
 	filters, err := r.cover(ctx)
 	if err != nil || !r.covered {
 		return err
 	}
-	return r.recordFilters(ctx, filters, true)
+	return r.recordFilters(ctx, filters, !r.plan.Resumed)
 }
 
 func (r *cascadeRound) recordFilters(ctx context.Context, filters []store.Deletion, last bool) error {

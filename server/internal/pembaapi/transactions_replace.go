@@ -61,6 +61,7 @@ func (t *transactionService) replace(c *replaceCall) error {
 		DryRun:       c.dryRun,
 		AllowEmpty:   o.AllowEmpty,
 		AllowDeletes: o.AllowDeletes,
+		ListDeletes:  o.ListDeletes,
 		Digest:       o.ExpectedDigest,
 		Receive:      c.receive,
 		Progress:     c.progress,

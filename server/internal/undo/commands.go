@@ -51,7 +51,7 @@ type part struct {
 	actor    string
 	changes  int
 	call     int  // counts the calls of the command
-	sameCall bool // as a revision that was passed to commands.add
+	implied  bool // its call has a revision that was passed to commands.add, or has changed nothing
 }
 
 // commands finds all revisions of the commands to which some revisions belong.
@@ -196,8 +196,12 @@ func (c *commands) collect(command *openCommand) bool {
 	if len(command.parts) == 1 {
 		return true
 	}
+	effective := map[int]bool{}
 	for _, p := range command.parts {
-		p.sameCall = command.added[p.call]
+		effective[p.call] = effective[p.call] || p.changes > 0
+	}
+	for _, p := range command.parts {
+		p.implied = command.added[p.call] || !effective[p.call]
 		c.parts = append(c.parts, p)
 	}
 	return true

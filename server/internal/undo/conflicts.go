@@ -16,7 +16,7 @@ func (p *Plan) isUndo(r *Record) bool { return r.Metadata[metadataKey] == p.revi
 // revocation that the mistake had anticipated.
 func (p *Plan) ignoresRequests(r *Record) bool {
 	part, isPart := p.commands.find(r.Revision)
-	if part.sameCall || p.isUndo(r) {
+	if part.implied || p.isUndo(r) {
 		return true
 	}
 	s := &p.selection

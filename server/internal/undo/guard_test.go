@@ -22,16 +22,19 @@ func TestFilterRestoresNoGrantWithoutItsBan(t *testing.T) {
 	}{
 		{"member of a banned group", "X H M", "leaver", "", resource, "H"},
 		{"ban of a group", "X H M", "-X -H", "", ana, "M"},
-		{"ban in another transaction", "X Y B", "-X -Y; -B", "", viewers, "Y"},
+		{"ban in another transaction", "X Y B", "-X -Y; -B", "", viewers, ""},
 		{"exception to a wildcard", "W B", "-W -B", "", readers, ""},
 		{"grant to a group", "G M B", "-G -B", "", viewers, "M"},
 		{"ban that was restored first", "X B", "-X -B", "B", viewers, "B X"},
 		{"ban that began within the range", "X", "B; -X; -B", "", viewers, "X"},
 		{"group that is not banned", "X M", "leaver", "", resource, "X"},
-		{"member of a banned and a granted group", "G M " + banned + member, "-" + banned + "; leaver", "", ana, "G " + member},
+		{"member of a banned and a granted group", "G M " + banned + member, "-" + banned + "; leaver", "", ana, "G"},
+		{"grant to a group with a mistaken member", "G", "M; -G", "", resource, "M"},
+		{"mistaken ban on a mistaken wildcard", "", "W B", "", store.Filter{ResourceType: "doc", ResourceID: "a", Relation: "banned"}, "B W"},
+		{"revocations of an unsafe part", "X B", "-X -B Y", "", viewers, ""},
 		{"access that exists anyway", "X R B", "-X -B", "", viewers, "R X"},
 	} {
-		for _, bans := range []int{0, 4, 100} { // which decide how far compareReached gets
+		for _, bans := range []int{0, 4, 100} { // which decide what the guard reads, and lists first
 			others := ""
 			for i := range bans {
 				others += " doc:b#banned@user:" + strings.Repeat("u", i+1)

@@ -96,7 +96,7 @@ func TestExcludedSubjects(t *testing.T) {
 		{"its mistaken grant is deleted", "", "X", "", ana, 0, 0},
 		{"its mistaken membership is deleted", "H", "M", "H", ana, 0, 0},
 		{"its usersets count", "G Y", "all", "Y", group, 1, 0},
-		{"it is no longer in a banned group", "H M W Y", "-M -W -Y", "H Y", ana, 0, 2},
+		{"it is no longer in a banned group", "H M W Y", "-M -W -Y", "H", ana, 0, 3},
 		{"a membership that may be a ban is reported", "H M", "-M", "H", ana, 0, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {

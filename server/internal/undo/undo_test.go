@@ -191,19 +191,18 @@ func TestOutcomes(t *testing.T) {
 		{"concurrently repeated ban", "", "B", "", "B", "B", undo.Conflicted},
 		{"repeated delete", "X", "all", "all", "", "", undo.Conflicted},
 		{"revoked within the range of a delete by filter", "X Y", "all; -X", "", "", "Y", undo.Conflicted},
-		{"repeated within the range", "X", "-X; -X", "", "", "X", undo.Restored},
+		{"repeated within the range", "X", "-X; -X", "", "", "", undo.Conflicted},
 		{"next page", "X Y", "page", "page", "", "X", undo.Restored},
 		{"delete after the last page", "X Y", "page", "page; page", "", "", undo.Conflicted},
 		{"replaced role", "X", "-X R", "", "", "X", undo.Restored},
 		{"replaced role, revoked", "X", "-X R", "-R", "", "", undo.Conflicted},
 		{"replaced role, revoked between parts", "X", "-X R", "", "|-R", "", undo.Conflicted},
 		{"mistaken ban, lifted", "X", "-X B", "-B", "", "X", undo.Restored},
-		{"skipped ban", "B X Y", "all", "-B", "", "Y", undo.Restored},
-		{"concurrently skipped ban", "B X Y", "all", "", "-B", "Y", undo.Restored},
-		{"skipped ban and a group", "B G M Y", "all", "-B", "", "Y M", undo.Restored},
+		{"ban that was lifted on purpose", "B X", "all", "-B", "", "X", undo.Restored},
+		{"ban that is lifted concurrently", "B X", "all", "", "-B", "X", undo.Restored},
 		{"skipped ban without effect", "B G", "all", "-B", "", "G", undo.Restored},
-		{"skipped member of a banned group", "H M W Y", "-M -W -Y", "-M", "", "H Y", undo.Restored},
-		{"kept grant", "Y", "B X -Y", "X", "", "B X Y", undo.Restored},
+		{"member who left a banned group", "H M W", "-M -W", "-M", "", "H W", undo.Restored},
+		{"kept grant", "Y", "B X -Y", "X", "", "X Y", undo.Restored},
 		{"unrelated writes", "X", "-X", "", strings.Repeat("Y; -Y|", 50), "X", undo.Restored},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -221,6 +220,26 @@ func TestOutcomes(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A revision without effect may be a decision or a repetition, so the undo must be right for both.
+func TestIneffectiveRevisionInRange(t *testing.T) {
+	w := newWorld(t)
+	w.write("B X")
+	selection := undo.Selection{Ranges: []undo.Range{w.write("-B -X; -B")}}
+	plan, err := w.plan(selection)
+	w.must(err)
+	w.run(plan)
+	if got := w.export(); plan.Unsafe == nil || len(got) > 0 {
+		t.Fatalf("the grant was restored without its ban: %q", got)
+	}
+	safe, differs := plan.SafeSelection()
+	plan, err = w.plan(safe)
+	w.must(err)
+	w.run(plan)
+	if got := strings.Join(w.export(), " "); !differs || got != expand("B X") {
+		t.Errorf("the safe selection %+v leaves %q", safe, got)
 	}
 }
 

@@ -742,7 +742,9 @@ type ReplaceOptions struct {
 	// batch_size is that of WriteBulkOptions.
 	BatchSize uint32 `protobuf:"varint,5,opt,name=batch_size,json=batchSize,proto3" json:"batch_size,omitempty"`
 	// list_limit is the most updates to list of a difference that is not written.
-	ListLimit     uint32 `protobuf:"varint,6,opt,name=list_limit,json=listLimit,proto3" json:"list_limit,omitempty"`
+	ListLimit uint32 `protobuf:"varint,6,opt,name=list_limit,json=listLimit,proto3" json:"list_limit,omitempty"`
+	// list_deletes also lists the deletes of a difference that is written, if they may grant access.
+	ListDeletes   bool `protobuf:"varint,7,opt,name=list_deletes,json=listDeletes,proto3" json:"list_deletes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -817,6 +819,13 @@ func (x *ReplaceOptions) GetListLimit() uint32 {
 		return x.ListLimit
 	}
 	return 0
+}
+
+func (x *ReplaceOptions) GetListDeletes() bool {
+	if x != nil {
+		return x.ListDeletes
+	}
+	return false
 }
 
 type ReplaceResponse struct {
@@ -1730,7 +1739,7 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\x0eReplaceRequest\x122\n" +
 	"\aoptions\x18\x01 \x01(\v2\x18.pemba.v1.ReplaceOptionsR\aoptions\x12B\n" +
 	"\rrelationships\x18\x02 \x03(\v2\x1c.authzed.api.v1.RelationshipR\rrelationships\x12\x10\n" +
-	"\x03end\x18\x03 \x01(\bR\x03end\"\xfb\x01\n" +
+	"\x03end\x18\x03 \x01(\bR\x03end\"\x9e\x02\n" +
 	"\x0eReplaceOptions\x12<\n" +
 	"\afilters\x18\x01 \x03(\v2\".authzed.api.v1.RelationshipFilterR\afilters\x12\x1f\n" +
 	"\vallow_empty\x18\x02 \x01(\bR\n" +
@@ -1740,7 +1749,8 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\n" +
 	"batch_size\x18\x05 \x01(\rR\tbatchSize\x12\x1d\n" +
 	"\n" +
-	"list_limit\x18\x06 \x01(\rR\tlistLimit\"\xf2\x03\n" +
+	"list_limit\x18\x06 \x01(\rR\tlistLimit\x12!\n" +
+	"\flist_deletes\x18\a \x01(\bR\vlistDeletes\"\xf2\x03\n" +
 	"\x0fReplaceResponse\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12-\n" +
 	"\x12needs_confirmation\x18\x02 \x01(\bR\x11needsConfirmation\x12\x1a\n" +

@@ -595,6 +595,13 @@ export declare type ReplaceOptions = Message<"pemba.v1.ReplaceOptions"> & {
    * @generated from field: uint32 list_limit = 6;
    */
   listLimit: number;
+
+  /**
+   * list_deletes also lists the deletes of a difference that is written, if they may grant access.
+   *
+   * @generated from field: bool list_deletes = 7;
+   */
+  listDeletes: boolean;
 };
 
 /**
@@ -644,6 +651,13 @@ export declare type ReplaceOptionsJson = {
    * @generated from field: uint32 list_limit = 6;
    */
   listLimit?: number;
+
+  /**
+   * list_deletes also lists the deletes of a difference that is written, if they may grant access.
+   *
+   * @generated from field: bool list_deletes = 7;
+   */
+  listDeletes?: boolean;
 };
 
 /**
