@@ -27,10 +27,10 @@ var wantedRoles = map[string]string{
 		ExperimentalCountRelationships GetDocument ListDocuments Explain Expand Status GetAutopilot StateHash
 		DiagnoseModel ParseStoreFile DiagnoseSchema ReviewSchema ListSchemas DiffSchemas DescribeRelation ListAssertions RunAssertions ReadHistory ListChanges PlanUndo
 		StartSandbox RunSandbox CheckSandbox ImportSandbox ExportSandbox ReadSeries ReadFollowed ListRows WatchRows
-		DescribeStore ExplainCheck WatchStore ListSuspensions PlanReplacement`,
+		DescribeStore ExplainCheck WatchStore ListSuspensions PlanReplacement PlanWrite`,
 	"write": `WriteRelationships DeleteRelationships ImportBulkRelationships BulkImportRelationships
 		Undo ExperimentalRegisterRelationshipCounter ExperimentalUnregisterRelationshipCounter
-		WriteDocument DeleteDocument WriteTransaction DeleteObject DeleteCascade WriteBulk ReplaceRelationships ImportUpdates SaveAssertions DeleteAssertions DeleteTuples WriteTuples MoveRelationships`,
+		WriteDocument DeleteDocument WriteTransaction DeleteObject DeleteMatching DeleteCascade WriteBulk ReplaceRelationships ImportUpdates SaveAssertions DeleteAssertions DeleteTuples WriteTuples MoveRelationships`,
 	"admin": `WriteFollowed WriteSchema WriteSchemaText RenameRelations Remove Promote Demote TransferLeader Drain Join SetAutopilot
 		ExportDocuments RestoreDocuments ImportTransaction ImportStore ImportModel ImportChanges EndSuspension
 		ListKeys ListBackups TakeBackup VerifyBackup DescribeNode ReadSettings ReadLog Profile Verify Compact`,

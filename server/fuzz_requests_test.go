@@ -93,7 +93,7 @@ func (r *requestMaker) wanted(f protoreflect.FieldDescriptor) bool {
 	switch {
 	case strings.HasPrefix(name, "optional_"), name == "context", name == "with_tracing", name == "with_debug", name == "guards", name == "preconditions":
 		return r.chance(25)
-	case name == "model_id", name == "excluded_subjects", f.FullName() == "pemba.v1.CompareAccessRequest.cursor":
+	case name == "model_id", name == "excluded_subjects", name == "expected_digest", f.FullName() == "pemba.v1.PlanWriteRequest.cascade", f.FullName() == "pemba.v1.CompareAccessRequest.cursor":
 		return r.chance(3)
 	case f.Parent().Name() == "CompareAccessRequest": // all are optional, and few combinations are valid
 		return r.chance(15)
