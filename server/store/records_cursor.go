@@ -101,7 +101,9 @@ type recordIndexes struct {
 	recent []*recordIndex
 }
 
-const maxRecordIndexes = 64
+// maxRecordIndexes covers a change of ten million relationships, which an undo reads several times.
+// An index has one key for each chunk, so it takes about a kilobyte for 10,000 changes.
+const maxRecordIndexes = 1024
 
 func (x *recordIndexes) of(r *RecordReader) *recordIndex {
 	x.mu.Lock()
