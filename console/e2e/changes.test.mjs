@@ -76,8 +76,8 @@ export const planAndRename = flow(async ({ page, server, views }) => {
   assert.ok(await views('ann'))
 })
 
-export const deleteAndUndo = flow(async ({ page, browser, write, views }) => {
-  await write('TOUCH', ...Array.from({ length: 1000 }, (_, i) => `group:eng#member@user:u${i}`)) // for two batches
+export const deleteAndUndo = flow(async ({ page, write, views }) => {
+  await write('TOUCH', ...Array.from({ length: 1000 }, (_, i) => `group:eng#member@user:u${i}`))
   await go(page, '/workbench/relationships?filter=group', 'Relationships')
   await press(page, 'Delete all matching')
   const dialog = page.getByRole('dialog', { name: /^Delete/ })
@@ -99,15 +99,14 @@ export const deleteAndUndo = flow(async ({ page, browser, write, views }) => {
   await undo(page, 'Changes partly undone')
   assert.deepEqual(await Promise.all(['ann', 'u999', 'u7'].map(views)), [true, true, false])
 
-  // If somebody else deleted it first, Undo does not revert their revision.
+  // If somebody else deleted it first, there is nothing to undo.
   await page.getByRole('checkbox', { name: 'Select group:eng#member@user:ann' }).click()
   await press(page, 'Delete 1 selected')
   await example(dialog, 'user:ann loses view').waitFor()
   await write('DELETE', 'group:eng#member@user:ann')
   await press(dialog, 'Delete')
-  browser.expect(/400 .*plan-undo/)
-  await press(page, 'Undo')
-  await page.getByText('no matching changes to undo').waitFor()
+  await page.getByText('0 relationships deleted.').waitFor()
+  assert.equal(await page.getByRole('button', { name: 'Undo' }).count(), 0)
 })
 
 export const previewAndHistory = flow(async ({ page, write, views }) => {

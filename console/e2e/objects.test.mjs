@@ -39,7 +39,6 @@ export const deleteObject = () =>
     await field.press('Enter')
     await dialog.locator('[aria-invalid=true]').waitFor()
     await field.fill('team:hr')
-    await field.press('Enter')
     await dialog.getByText('first delete doc:a').waitFor()
 
     await field.fill('team:eng')

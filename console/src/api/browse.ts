@@ -33,21 +33,6 @@ export const useBrowse = (filter: Filter, full: boolean) =>
     enabled: selects(filter),
   })
 
-const countSize = 1000 // the most that one read may ask for
-
-/** countMatches counts what a filter selects, up to a limit; it tells how far it is. */
-export async function countMatches(filter: Filter, limit: number, onCount: (n: number) => void, signal: AbortSignal): Promise<number> {
-  let n = 0
-  let from: { cursor: string; token: string } | undefined
-  do {
-    const batch = await page(filter, from, false, signal, countSize)
-    n += batch.rows.length
-    onCount(n)
-    from = batch.rows.length === countSize && batch.cursor ? { cursor: batch.cursor, token: batch.token } : undefined
-  } while (from && n < limit)
-  return n
-}
-
 /** exportAll yields everything that a filter selects, in batches at one revision. */
 export async function* exportAll(filter: Filter, signal: AbortSignal): AsyncGenerator<RelationshipJson[]> {
   const body = { consistency: consistency(), optionalLimit: 0, ...(filterText(filter) ? { optionalRelationshipFilter: toRequest(filter) } : {}) }

@@ -99,7 +99,7 @@ test('an id prefix includes encoded ids, or the call fails', async () => {
   const filter = { resourceType: 'document', optionalResourceIdPrefix: 'acme/' }
   const prefixed = [
     { relationshipFilter: filter }, { optionalRelationshipFilter: filter }, { optionalRelationshipFilters: [filter] },
-    { filter }, { selection: { filter } }, { undo: { filter } }, { write: { deletes: [filter] } },
+    { filter }, { selection: { filter } }, { undo: { filter } }, { write: { deletes: [filter] } }, { delete: { relationshipFilter: filter } },
   ]
   for (const body of prefixed) {
     await post(base + '/new', body)

@@ -22,7 +22,7 @@ export function query(values: Query): string {
 const encodedIds = 'Pemba-Encoded-Ids'
 
 /** filterFields lead from a request to the filters that select its relationships. */
-const filterFields = ['relationshipFilter', 'optionalRelationshipFilter', 'optionalRelationshipFilters', 'filter', 'selection', 'undo', 'write', 'deletes']
+const filterFields = ['relationshipFilter', 'optionalRelationshipFilter', 'optionalRelationshipFilters', 'filter', 'selection', 'undo', 'write', 'deletes', 'delete']
 
 /** hasIdPrefix tells whether a request selects by an id prefix. The ids of a store are not encoded. */
 function hasIdPrefix(value: unknown): boolean {

@@ -1,15 +1,16 @@
 import { useState } from 'react'
 import { Alert, Button, Group, Progress, Stack, Text } from '@mantine/core'
-import type { PlanUndoResponseJson, UndoSelectionJson, UndoSummaryJson } from '../api/gen/pemba/v1/change_service_pb'
-import { useUndo, useUndoPlan } from '../api/undo'
+import type { PlanUndoResponseJson, UndoConflictJson, UndoSelectionJson, UndoSummaryJson } from '../api/gen/pemba/v1/change_service_pb'
+import { useUndo } from '../api/undo'
 import { texts } from '../lib/texts'
 import { Comparison } from './Comparison'
 import { Dialog } from './Dialog'
 import { DialogButtons } from './DialogButtons'
 import { Failure } from './Failure'
-import { Loading } from './Loading'
+import { PlanStatus } from './Plan'
 import { Said } from './Said'
 import { ScrollBox } from './ScrollBox'
+import { UndoExtent, UnsafePart } from './UndoExtent'
 import { UndoLeavers } from './UndoLeavers'
 import { Updates } from './Updates'
 import { WriteButton } from './WriteButton'
@@ -20,37 +21,46 @@ const few = 3 // updates that are listed, to leave room for the comparison
 const writes = ['restored', 'reverted', 'deleted'] as const
 const updatesOf = (s: UndoSummaryJson | undefined): number => writes.reduce((n, field) => n + Number(s?.[field] ?? 0), 0)
 
+type Select = (selection: UndoSelectionJson) => void
+
+type Props = {
+  selection: UndoSelectionJson
+  /** indivisible is set if the user has chosen a change, and none of its revisions in particular. */
+  indivisible?: boolean
+  onClose: (undone: boolean) => void
+}
+
 /** Undo shows what undoing some changes would do, asks, and reports the outcome. */
-export function Undo({ selection: whole, onClose }: { selection: UndoSelectionJson; onClose: (undone: boolean) => void }) {
-  const [excludedSubjects, setExcluded] = useState<string[]>([])
-  const selection = excludedSubjects.length > 0 ? { ...whole, excludedSubjects } : whole
-  const exclude = (subject: string) => setExcluded([...excludedSubjects, subject])
-  const plan = useUndoPlan(selection)
+export function Undo({ selection: initial, indivisible = false, onClose }: Props) {
+  const [selection, setSelection] = useState(initial)
   const { undo, progress } = useUndo(selection)
-  const total = updatesOf(plan.data?.summary)
-  const partly = Number(undo.data?.conflicted ?? 0) > 0
-  const close = () => onClose(undo.isSuccess)
+  const select: Select = (next) => {
+    undo.reset()
+    setSelection(next)
+  }
+  const { plan, result } = undo
+  const asking = !undo.writing && !result
+  const total = updatesOf(plan?.summary)
+  const partly = Number(result?.conflicted ?? 0) > 0
+  const close = () => onClose(!!result)
   return (
-    <Dialog opened onClose={undo.isPending ? undefined : close} title={t.title} size="xl">
+    <Dialog opened onClose={undo.writing ? undefined : close} title={t.title} size="xl">
       <Stack gap="sm">
-        {excludedSubjects.length > 0 && undo.isIdle && (
-          <Group justify="space-between">
-            <Text size="sm">{t.excludedSubjects(excludedSubjects)}</Text>
-            <Button variant="default" size="xs" onClick={() => setExcluded([])}>{t.includeAll}</Button>
-          </Group>
-        )}
-        {plan.isPending && <Loading rows={3} label={t.planning} />}
-        {plan.isError && <Failure error={plan.error} what={t.planning} retry={plan.refetch} />}
-        {plan.data && undo.isIdle && <Plan plan={plan.data} selection={selection} onExclude={exclude} />}
-        {undo.isPending && <div><Progress value={(100 * updatesOf(progress?.summary)) / total} aria-label={t.action} /><Text size="sm" mt={4}>{t.remaining(progress?.remaining ?? String(total))}</Text></div>}
-        {undo.isError && <><Failure error={undo.error} what={t.action} /><Text size="sm">{t.resume}</Text></>}
-        {undo.isSuccess && <><Alert color={partly ? 'yellow' : 'green'} variant="light" title={partly ? t.partly : t.done} /><Summary of={undo.data} done /></>}
-        {undo.isSuccess && <UndoLeavers of={undo.data} />}
+        <PlanStatus of={undo} what={t.planning} />
+        {asking && <Choices selection={selection} onSelect={select} />}
+        {asking && plan?.summary?.unsafe && <UnsafePart of={plan.summary.unsafe} onSelect={select} />}
+        {asking && !undo.planning && !indivisible && <UndoExtent plan={plan} selection={selection} initial={initial} onSelect={select} />}
+        {asking && plan && <Plan plan={plan} selection={selection} onSelect={select} />}
+        {undo.writing && <div><Progress value={total && (100 * updatesOf(progress?.summary)) / total} aria-label={t.action} /><Text size="sm" mt={4}>{t.remaining(progress?.remaining ?? String(total))}</Text></div>}
+        {undo.error && <><Failure error={undo.error} what={t.action} /><Text size="sm">{t.resume}</Text></>}
+        {result && <Alert color={partly ? 'yellow' : 'green'} variant="light" title={partly ? t.partly : t.done} />}
+        {result?.unsafe && <UnsafePart of={result.unsafe} />}
+        {result && <><Summary of={result} done /><UndoLeavers of={result} /></>}
         <DialogButtons>
-          {!undo.isSuccess && <Button variant="default" data-autofocus disabled={undo.isPending} onClick={close}>{texts.common.cancel}</Button>}
-          {undo.isSuccess
+          {!result && <Button variant="default" data-autofocus disabled={undo.writing} onClick={close}>{texts.common.cancel}</Button>}
+          {result
             ? <Button ref={focus} onClick={close}>{texts.common.close}</Button>
-            : <WriteButton disabled={total === 0} loading={undo.isPending} onClick={() => undo.mutate()}>{t.action}</WriteButton>}
+            : <WriteButton disabled={total === 0} loading={undo.writing} onClick={() => undo.confirm()}>{t.action}</WriteButton>}
         </DialogButtons>
       </Stack>
     </Dialog>
@@ -60,36 +70,68 @@ export function Undo({ selection: whole, onClose }: { selection: UndoSelectionJs
 /** focus keeps the keyboard in the dialog when its focused button is replaced. */
 const focus = (button: HTMLButtonElement | null) => button?.focus()
 
-function Plan({ plan, selection, onExclude }: { plan: PlanUndoResponseJson; selection: UndoSelectionJson; onExclude: (subject: string) => void }) {
-  const summary = plan.summary ?? {}
-  const total = updatesOf(summary)
-  if (total === 0) return <><Text size="sm" fw={600}>{t.nothing}</Text><Summary of={summary} /></>
+/** Choices lists what the user has added to the selection, with a way back. */
+function Choices({ selection, onSelect }: { selection: UndoSelectionJson; onSelect: Select }) {
+  const { excludedSubjects = [] } = selection
   return (
     <>
-      <Summary of={summary} />
-      <Updates first={plan.examples?.slice(0, few) ?? []} total={total} planned />
-      {selection.filter && <Text size="sm">{t.filtered}</Text>}
-      <Text size="sm">{t.unknown}</Text>
-      <UndoLeavers of={summary} onExclude={onExclude} />
-      <Comparison request={{ undo: selection }} />
+      {excludedSubjects.length > 0 && <Choice text={t.excludedSubjects(excludedSubjects)} action={t.includeAll} onClick={() => onSelect({ ...selection, excludedSubjects: [] })} />}
+      {selection.ineffective && <Choice text={t.ineffectiveIncluded} action={t.keepIneffective} onClick={() => onSelect({ ...selection, ineffective: false })} />}
     </>
   )
+}
+
+const Choice = ({ text, action, onClick }: { text: string; action: string; onClick: () => void }) => (
+  <Group justify="space-between" gap="xs">
+    <Text size="sm">{text}</Text>
+    <Button variant="default" size="xs" onClick={onClick}>{action}</Button>
+  </Group>
+)
+
+function Plan({ plan, selection, onSelect }: { plan: PlanUndoResponseJson; selection: UndoSelectionJson; onSelect: Select }) {
+  const summary = plan.summary ?? {}
+  const total = updatesOf(summary)
+  const exclude = (subject: string) => onSelect({ ...selection, excludedSubjects: [...(selection.excludedSubjects ?? []), subject] })
+  return (
+    <>
+      {total === 0 && !summary.unsafe && <Text size="sm" fw={600}>{t.nothing}</Text>}
+      {summary.conflicts?.some((c) => c.ineffective) && <Choice text={t.ineffective} action={t.selectIneffective} onClick={() => onSelect({ ...selection, ineffective: true })} />}
+      <Summary of={summary} />
+      {total > 0 && (
+        <>
+          <Updates first={plan.examples?.slice(0, few) ?? []} total={total} planned />
+          {selection.filter && <Text size="sm">{t.filtered}</Text>}
+          <Text size="sm">{t.unknown}</Text>
+          <UndoLeavers of={summary} onExclude={exclude} />
+          {/* The token makes a new plan start a new comparison. */}
+          <Comparison request={{ undo: selection, consistency: { atLeastAsFresh: plan.readAt } }} />
+        </>
+      )}
+    </>
+  )
+}
+
+function Cause({ of: c }: { of: UndoConflictJson }) {
+  if (c.unsafe) return t.conflictUnsafe
+  if (c.ineffective) return <>{t.conflictIneffective} <Written of={c} verb={t.requested} /></>
+  return Number(c.revision ?? 0) > 0 ? <Written of={c} verb={t.changed} /> : t.needsExcluded
 }
 
 function Summary({ of: s, done = false }: { of: UndoSummaryJson; done?: boolean }) {
   const words = { ...(done ? t.written : t.planned), unchanged: t.unchanged, expired: t.expired, excluded: t.excluded }
   const { conflicts = [], conflicted = '0' } = s
   const unlisted = Number(conflicted) - conflicts.length
+  const heading = s.unsafe || conflicts.some((c) => c.ineffective) ? t.skipped(conflicted) : t.conflicts(conflicted)
   return (
     <>
       {Number(conflicted) > 0 && (
         <div>
-          <Text size="sm" fw={600}>{t.conflicts(conflicted)}</Text>
-          <ScrollBox label={t.conflicts(conflicted)} low>
+          <Text size="sm" fw={600}>{heading}</Text>
+          <ScrollBox label={heading} low>
             {conflicts.map((c, i) => (
               <div key={i} className="app-change">
                 <Said of={c.relationship ?? {}} />
-                <Text size="xs" c="dimmed">{Number(c.revision ?? 0) > 0 ? <Written of={c} verb={t.changed} /> : t.needsExcluded}</Text>
+                <Text size="xs" c="dimmed"><Cause of={c} /></Text>
               </div>
             ))}
             {unlisted > 0 && <Text size="sm">{texts.changes.moreUpdates(unlisted)}</Text>}

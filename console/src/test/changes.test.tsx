@@ -57,7 +57,7 @@ test('a continued comparison adds its counts, except subjects', async () => {
 test('an interrupted undo is not reported as done', async () => {
   server.use(
     answer('/pemba/v1/changes/list', { changes: [{ revision: '7', deleted: '2000' }] }),
-    answer('/pemba/v1/changes/plan-undo', { summary: { restored: '2000' } }),
+    answer('/pemba/v1/changes/plan-undo', { summary: { restored: '2000' }, plan: { digest: 'd' } }),
     lines('/pemba/v1/changes/undo', [{ summary: { restored: '1000' }, remaining: '1000' }]),
   )
   visit('/workbench/changes')
@@ -79,7 +79,7 @@ test.each([
     answer('/pemba/v1/changes/list', { changes: [{ revision: '7', deleted: '2' }] }),
     http.post<never, { selection: { excludedSubjects?: string[] } }>('*/pemba/v1/changes/plan-undo', async ({ request }) => {
       const { selection } = await request.json()
-      return HttpResponse.json({ summary: selection.excludedSubjects?.includes('user:eve') ? excluded : whole })
+      return HttpResponse.json({ summary: selection.excludedSubjects?.includes('user:eve') ? excluded : whole, plan: { digest: 'd' } })
     }),
   )
   visit('/workbench/changes')

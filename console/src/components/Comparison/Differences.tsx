@@ -88,7 +88,7 @@ function Totals({ result, partial }: { result: Compared; partial: boolean }) {
   )
 }
 
-function Subjects({ label, of }: { label: string; of: Total }) {
+export function Subjects({ label, of }: { label: string; of: Total }) {
   const objects = of.ids.map((id) => `${of.type}:${id}`)
   const names = useNames(objects)
   const suffix = of.relation && `#${of.relation}`

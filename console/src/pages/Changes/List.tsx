@@ -41,7 +41,7 @@ export function List({ shapes, ...props }: Props & { shapes: Shape[] }) {
   const unmatchable = valid && asked.filter && list.isSuccess && rows.length === 0 && neverMatches(parseFilter(asked.filter, storeId), shapes)
   const chosen = rows.filter((r) => selected.has(revisionOf(r)))
   const since = list.data?.pages[0]?.retainedSince
-  const undo = (some: RevisionChangesJson[]) => setUndoing({ ...selectionOf(some.map(revisionOf)), filter: filterOf(asked, storeId) })
+  const undo = (some: RevisionChangesJson[]) => setUndoing({ ...selectionOf(some.map(revisionOf)), filter: filterOf(asked, storeId), whole: true })
   return (
     <Stack gap="sm" className="app-fill">
       <Form card onSubmit={() => submit(list.refetch)}>

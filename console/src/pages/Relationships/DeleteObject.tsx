@@ -1,45 +1,38 @@
 import { useState } from 'react'
 import { Text, TextInput } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
-import { useDeleteObject, type Deletion } from '../../api/relationships'
-import { Comparison } from '../../components/Comparison'
-import { DialogForm } from '../../components/DialogForm'
-import { Failure } from '../../components/Failure'
-import { parseFilter, toRequest } from '../../lib/filter'
+import { deleteObject, useDelete } from '../../api/deletes'
+import type { Outcome } from '../../api/plans'
 import { isObject, parseObject } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
+import { DeleteForm } from './DeleteForm'
 
 const t = texts.relationships.deleteObject
 
-type Props = { onDeleted: (d: Deletion) => void; onDone: () => void }
+type Props = { onOutcome: (o: Outcome) => void; onDone: () => void }
 
 /** DeleteObject previews and deletes all relationships of one object. */
-export function DeleteObject({ onDeleted, onDone }: Props) {
+export function DeleteObject({ onOutcome, onDone }: Props) {
   const [text, setText] = useState('')
   const [fault, setFault] = useState('')
   const object = text.trim()
   const [settled] = useDebouncedValue(object, 400)
-  const remove = useDeleteObject()
-  const change = (value: string) => {
+  const valid = isObject(object)
+  const change = useDelete(valid && settled === object ? deleteObject(object) : undefined, onOutcome)
+  const edit = (value: string) => {
     setText(value)
     setFault('')
-    remove.reset()
+    change.reset()
   }
-  const submit = () => {
+  const explain = () => {
     try {
-      remove.mutate(parseObject(object), {
-        onSuccess: ({ deleted, deletedAt, keptInPortal }) => {
-          const n = Number(deleted ?? 0)
-          onDeleted({ text: keptInPortal ? t.doneOutsidePortal(object, n) : t.done(object, n), tokens: n > 0 && deletedAt ? [deletedAt] : [] })
-          onDone()
-        },
-      })
+      parseObject(object)
     } catch (e) {
       setFault(e instanceof Error ? e.message : String(e))
     }
   }
   return (
-    <DialogForm danger action={texts.relationships.delete} dirty={false} busy={remove.isPending} onSubmit={submit} onCancel={onDone}>
+    <DeleteForm change={change} what={t.what} onInvalid={valid ? undefined : explain} onDone={onDone}>
       <Text size="sm">{t.about}</Text>
       <TextInput
         data-autofocus
@@ -47,19 +40,12 @@ export function DeleteObject({ onDeleted, onDone }: Props) {
         placeholder="user:maria"
         value={text}
         error={fault}
-        readOnly={remove.isPending}
-        onChange={(e) => change(e.currentTarget.value)}
+        readOnly={change.writing}
+        onChange={(e) => edit(e.currentTarget.value)}
         autoComplete="off"
         spellCheck={false}
         classNames={{ input: 'app-mono' }}
       />
-      {remove.isIdle && settled === object && isObject(object) && (
-        <Comparison
-          key={object}
-          request={{ write: { atomic: true, deletes: [object, '@' + object].map((f) => toRequest(parseFilter(f))) } }}
-        />
-      )}
-      {remove.isError && <Failure error={remove.error} what={t.what} />}
-    </DialogForm>
+    </DeleteForm>
   )
 }

@@ -1,13 +1,17 @@
-import { useEffect, useMemo, useRef, useState } from 'react'
+import { useMemo, useState } from 'react'
 import { Alert, Button, FileButton, List, SegmentedControl, Text, Textarea } from '@mantine/core'
-import { importUpdates, update, useForget } from '../../api/relationships'
+import { useDebouncedValue } from '@mantine/hooks'
+import { planImport, runImport, type Input } from '../../api/imports'
+import { comparisonOf, usePlannedChange, type Outcome, type Planned } from '../../api/plans'
 import { announce } from '../../components/Announcer'
 import { Comparison } from '../../components/Comparison'
+import { Gains } from '../../components/Comparison/Gains'
 import { DialogForm } from '../../components/DialogForm'
 import { Failure } from '../../components/Failure'
 import { Partial } from '../../components/Outcome'
+import { PlanStatus, PlanSummary } from '../../components/Plan'
 import { count } from '../../lib/format'
-import { imported, readLines, type Imported } from '../../lib/importer'
+import { readLines } from '../../lib/importer'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
 
@@ -15,50 +19,52 @@ const t = texts.relationships
 const shown = 10
 
 /** Import writes relationships from a file or a text, and keeps what is refused. */
-export function Import({ onDone }: { onDone: () => void }) {
-  const forget = useForget()
+export function Import({ onOutcome, onDone }: { onOutcome: (o: Outcome) => void; onDone: () => void }) {
   const [text, setText] = useState('')
-  const [mode, setMode] = useState<'touch' | 'create'>('touch')
-  const [running, setRunning] = useState(false)
-  const [error, setError] = useState<unknown>()
-  const [result, setResult] = useState<Imported>()
+  const [mode, setMode] = useState<Input['mode']>('touch')
   const [previewing, setPreviewing] = useFollowing(text, false)
-  const stop = useRef<AbortController>(null)
+  const [settled] = useDebouncedValue(text, 400)
   const { lines, faults } = useMemo(() => readLines(text), [text])
-  useEffect(() => () => stop.current?.abort(), []) // nobody looks any more
-  const run = async () => {
-    stop.current = new AbortController()
-    setRunning(true)
-    setPreviewing(false)
-    setResult(undefined)
-    setError(undefined)
-    try {
-      const r = imported(lines.map((l) => l.text), await importUpdates(lines.map((l) => update(mode, l.relationship)), stop.current.signal))
-      setResult({ done: r.done, failed: [...r.failed, ...faults] })
-      announce(t.imported(count(r.done), count(lines.length)))
-    } catch (e) {
-      setError(e)
-    }
-    void forget()
-    setRunning(false)
+  const change = usePlannedChange({
+    key: ['import', mode, text],
+    plan: settled === text && lines.length > 0 ? (signal) => planImport({ lines, mode }, signal) : undefined,
+    write: async (confirmed: Planned, signal) => {
+      const { result, outcome } = await runImport({ lines, mode }, confirmed, signal)
+      if (outcome) onOutcome(outcome)
+      announce(t.imported(count(result.done), count(lines.length)))
+      return { done: result.done, failed: [...result.failed, ...faults] }
+    },
+  })
+  const { plan: planned, writing, result } = change
+  const edit = (value: string) => {
+    setText(value)
+    change.reset()
+  }
+  const chooseMode = (value: string) => {
+    setMode(value as Input['mode'])
+    change.reset()
   }
   return (
-    <DialogForm onSubmit={() => void run()} onCancel={() => (running ? stop.current?.abort(new Error(t.importStopped)) : onDone())} cancel={running ? texts.common.stop : texts.common.close}
-      action={t.importRun(count(lines.length))} dirty={text.trim() !== '' && !result} busy={running} ready={lines.length > 0}
-      aside={<Button variant="subtle" disabled={running || lines.length === 0} onClick={() => setPreviewing(true)}>{texts.comparison.preview}</Button>}>
+    <DialogForm onSubmit={() => change.confirm()} onCancel={writing ? change.stop : onDone} cancel={writing ? texts.common.stop : texts.common.close}
+      action={t.importRun(count(lines.length))} dirty={text.trim() !== '' && !result} busy={writing} ready={change.ready}
+      aside={<Button variant="subtle" disabled={writing || lines.length === 0 || !!result} onClick={() => setPreviewing(true)}>{texts.comparison.preview}</Button>}>
       <Text size="sm" c="dimmed">{t.importHint}</Text>
-      <FileButton onChange={(f) => { if (f) void f.text().then(setText) }} accept=".txt,.zed,text/plain">
-        {(props) => <Button {...props} variant="default" w="fit-content">{t.importFile}</Button>}
+      <FileButton onChange={(f) => { if (f) void f.text().then(edit) }} disabled={writing} accept=".txt,.zed,text/plain">
+        {(props) => <Button {...props} disabled={writing} variant="default" w="fit-content">{t.importFile}</Button>}
       </FileButton>
-      <Textarea label={t.importText} value={text} onChange={(e) => { setText(e.currentTarget.value); setResult(undefined) }} rows={8} classNames={{ input: 'app-mono' }} spellCheck={false} data-autofocus />
-      <SegmentedControl aria-label={t.importMode} value={mode} onChange={(v) => setMode(v as 'touch' | 'create')} data={[{ value: 'touch', label: t.importReplace }, { value: 'create', label: t.importKeep }]} orientation="vertical" fullWidth classNames={{ label: 'app-wrap' }} />
+      <Textarea label={t.importText} value={text} readOnly={writing} onChange={(e) => edit(e.currentTarget.value)} rows={8} classNames={{ input: 'app-mono' }} spellCheck={false} data-autofocus />
+      <SegmentedControl aria-label={t.importMode} value={mode} readOnly={writing} onChange={chooseMode} data={[{ value: 'touch', label: t.importReplace }, { value: 'create', label: t.importKeep }]} orientation="vertical" fullWidth classNames={{ label: 'app-wrap' }} />
       {faults.length > 0 && !result && (
         <Alert color="yellow" title={t.importFaults(count(faults.length))}>
           <List size="sm">{faults.slice(0, shown).map((f) => <List.Item key={f.item}><span className="app-mono">{f.item}</span>: {f.reason}</List.Item>)}</List>
         </Alert>
       )}
-      {previewing && <Comparison request={{ write: { updates: lines.map((l) => update(mode, l.relationship)) } }} />}
-      {error !== undefined && <Failure error={error} what={t.import} />}
+      <PlanStatus of={change} />
+      {planned && <Gains of={planned} stage="planned" />}
+      {planned && <PlanSummary of={planned.plan} />}
+      {Number(planned?.plan.added ?? 0) > 0 && <Text size="sm" c="dimmed">{t.importUnchecked}</Text>}
+      {planned && previewing && <Comparison request={comparisonOf(planned)} />}
+      {change.error && <Failure error={change.error} what={t.import} />}
       {result && (result.failed.length > 0 ? <Partial done={result.done} failed={result.failed} name="refused.tsv" /> : <Alert color="green" title={t.importDone(count(result.done))} role="status" />)}
     </DialogForm>
   )

@@ -5,7 +5,7 @@ import { getRouteApi } from '@tanstack/react-router'
 import { useBrowse } from '../../api/browse'
 import type { RelationshipJson } from '../../api/gen/authzed/api/v1/core_pb'
 import { atLeast, useMe } from '../../api/me'
-import type { Deletion } from '../../api/relationships'
+import type { Outcome } from '../../api/plans'
 import { shapesOf, useOutline } from '../../api/schema'
 import { AsOf } from '../../components/AsOf'
 import { DataTable } from '../../components/DataTable'
@@ -22,9 +22,9 @@ import { isObject, keyText, objectText, relationshipText } from '../../lib/relat
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
 import { Around } from './Around'
-import { Deleted } from './Deleted'
 import { Dialogs, type Open } from './Dialogs'
 import { FilterBar } from './FilterBar'
+import { LastChange } from './LastChange'
 import { columns, usedColumns } from './columns'
 import { useRowActions } from './useRowActions'
 
@@ -52,7 +52,7 @@ export function Relationships() {
   const [full, setFull] = useState(false)
   const [selected, setSelected] = useState<Set<string>>(new Set())
   const [open, setOpen] = useState<Open>()
-  const [deletion, setDeletion] = useState<Deletion>()
+  const [outcome, setOutcome] = useState<Outcome>()
   const browse = useBrowse(filter, full)
   const me = useMe()
   const mayWrite = atLeast(me.workbench, 'write')
@@ -73,6 +73,7 @@ export function Relationships() {
   const draw = (object: string) => void navigate({ search: { ...(text ? { filter: text } : {}), view: 'graph', ...(object ? { around: object } : {}) } })
   const inTable = [`${filter.type}:${filter.id}`, `${filter.subjectType}:${filter.subjectId}`, objectText(rows[0]?.resource)].find(isObject) ?? ''
   const deletesObjects = mayWrite && !view && !noSchema
+  const lastChange = outcome && <LastChange outcome={outcome} onClose={() => setOutcome(undefined)} />
   return (
     <Page title={texts.workbench.pages.relationships} about={narrow ? undefined : t.about} fill={!view}
       actions={
@@ -97,6 +98,7 @@ export function Relationships() {
       {view && (
         <Stack gap="xs">
           <Box maw={420}><ObjectFilter label={graph.object} value={around} onChange={draw} /></Box>
+          {lastChange}
           {!isObject(around) && <Empty kind="nothing" title={graph.choose}>{graph.chooseHint}</Empty>}
           {outline.isError && <Refused error={outline.error} what={t.reading} permission={texts.workbench.permission} retry={outline.refetch} />}
           {isObject(around) && outline.data && <Around key={around} object={around} outline={outline.data} onGo={draw} onList={set} />}
@@ -104,7 +106,7 @@ export function Relationships() {
       )}
       {!view && <Stack gap="sm" className="app-fill">
         <FilterBar filter={filter} text={typed} onText={setTyped} fault={fault || unmatchable} outline={outline.data} onChange={set} />
-        {deletion && <Deleted deletion={deletion} onClose={() => setDeletion(undefined)} />}
+        {lastChange}
         {noSchema && !selects(filter) && <Empty kind="nothing" title={t.noSchemaTitle}>{t.noSchemaHint}</Empty>}
         {!noSchema && !selects(filter) && <Choose types={outline.data?.definitions.filter((d) => d.relations.length > 0).map((d) => d.name) ?? []} onChoose={(type) => set({ ...noFilter, type })} />}
         {selects(filter) && browse.isPending && <Loading rows={8} />}
@@ -130,7 +132,7 @@ export function Relationships() {
           </>
         )}
       </Stack>}
-      <Dialogs open={open} filter={filter} onClose={() => setOpen(undefined)} onDeleted={(d) => { setSelected(new Set()); setDeletion(d) }} />
+      <Dialogs open={open} filter={filter} onClose={() => setOpen(undefined)} onOutcome={(o) => { setSelected(new Set()); setOutcome(o) }} />
     </Page>
   )
 }

@@ -1,0 +1,126 @@
+// A dialog writes the plan that it has shown, or nothing.
+import { useEffect, useRef } from 'react'
+import { skipToken, useMutation, useQuery } from '@tanstack/react-query'
+import { texts } from '../lib/texts'
+import { post } from './client'
+import { once } from './comparison'
+import { ApiError, isApiError, isDeclined } from './errors'
+import type { ConsistencyJson } from './gen/authzed/api/v1/permission_service_pb'
+import type { CompareAccessRequestJson, PlanWriteResponseJson, ProposedWriteJson } from './gen/pemba/v1/access_service_pb'
+import type { ChangePlanJson } from './gen/pemba/v1/change_plan_pb'
+import { useForget } from './relationships'
+
+const planChanged = 'PLAN_CHANGED'
+const doubleClickMillis = 500
+
+/** Planned is a write with its plan. */
+export type Planned = { write: ProposedWriteJson; plan: ChangePlanJson }
+
+/** Outcome is a change that was written. */
+export type Outcome = {
+  text: string
+  planned: Planned
+  /** interrupted is set if only a part of the plan may have been written. */
+  interrupted?: boolean
+  /** revision finds one revision of the change. It is missing if Undo cannot be offered. */
+  revision?: () => Promise<string>
+}
+
+export const sizeOf = (p: ChangePlanJson): number => Number(p.added ?? 0) + Number(p.changed ?? 0) + Number(p.deleted ?? 0)
+
+/** comparisonOf compares access at the revision of a plan, so the result is the same before and after the write. */
+export const comparisonOf = ({ write, plan }: Planned): CompareAccessRequestJson => ({
+  write,
+  consistency: { atExactSnapshot: plan.readAt },
+})
+
+/** lastWritten is the token of the last transaction of a call that failed halfway. */
+export const lastWritten = (e: unknown): string | undefined => (isApiError(e) ? e.metadata['last_written_at'] : undefined)
+
+/** planOf rejects the answer of an older node, which would also ignore the digest. */
+export function planOf(answer: { plan?: ChangePlanJson }): ChangePlanJson {
+  if (!answer.plan?.digest) throw new Error(texts.plan.olderNode)
+  return answer.plan
+}
+
+export async function planWrite(write: ProposedWriteJson, signal?: AbortSignal, consistency?: ConsistencyJson): Promise<Planned> {
+  return { write, plan: planOf(await post<PlanWriteResponseJson>('/pemba/v1/access/plan-write', { write, consistency }, { signal })) }
+}
+
+/**
+ * recheck precedes a write that names its relationships, for which the server takes no digest. Like the server, it
+ * accepts an empty plan, so that a write can be repeated after a lost response.
+ */
+export async function recheck(shown: Planned, signal?: AbortSignal): Promise<Planned> {
+  const now = await planWrite(shown.write, signal)
+  if (now.plan.digest === shown.plan.digest || sizeOf(now.plan) === 0) return now
+  const details = [{ '@type': 'type.googleapis.com/google.rpc.ErrorInfo', reason: planChanged }]
+  throw new ApiError({ code: 'aborted', message: texts.plan.changed, details }, '', 0)
+}
+
+type Options<Plan, Result> = {
+  /** key identifies the input. */
+  key: unknown[]
+  /** plan is undefined while there is no input to plan. */
+  plan: ((signal: AbortSignal) => Promise<Plan>) | undefined
+  /** write must fail with PLAN_CHANGED unless the plan still holds. The signal is that of stop, and of closing the dialog. */
+  write: (shown: Plan, signal: AbortSignal) => Promise<Result>
+}
+
+export type PlannedChange<Plan = unknown, Result = unknown> = {
+  /** plan is what confirm would write. The dialog must show it. */
+  plan: Plan | undefined
+  planning: boolean
+  planError: Error | null
+  replan: () => void
+  /** changed is set if the last confirmation wrote nothing, because its plan was outdated. */
+  changed: boolean
+  ready: boolean
+  confirm: (onWritten?: (result: Result) => void) => void
+  writing: boolean
+  stop: () => void
+  result: Result | undefined
+  error: Error | null
+  /** reset forgets the last confirmation. Call it when the input changes. */
+  reset: () => void
+}
+
+/** usePlannedChange plans a change, and writes it on confirmation. If the plan was outdated, it plans again and waits for another. */
+export function usePlannedChange<Plan, Result>(o: Options<Plan, Result>): PlannedChange<Plan, Result> {
+  const forget = useForget()
+  const running = useRef<AbortController>(null)
+  const stop = () => running.current?.abort(new Error(texts.plan.stopped))
+  useEffect(() => () => running.current?.abort(new Error(texts.plan.stopped)), [])
+  const produce = o.plan
+  const query = useQuery({ queryKey: ['plan', produce && o.key], queryFn: produce ? ({ signal }) => produce(signal) : skipToken, ...once })
+  const mutation = useMutation({
+    mutationFn: (shown: Plan) => {
+      running.current = new AbortController()
+      return o.write(shown, running.current.signal)
+    },
+    onError: async (error) => {
+      if (isDeclined(error) && !lastWritten(error)) return
+      // The write stays pending meanwhile, so that the second half of a double click cannot confirm the new plan.
+      await Promise.all([query.refetch(), new Promise((resolve) => setTimeout(resolve, doubleClickMillis))])
+    },
+    onSettled: forget, // a failed change may have written some parts
+  })
+  const plan = query.isSuccess && !mutation.isSuccess ? query.data : undefined
+  const changed = isApiError(mutation.error) && mutation.error.reason === planChanged && !lastWritten(mutation.error)
+  return {
+    plan,
+    planning: !!produce && query.isPending,
+    planError: query.error,
+    replan: () => void query.refetch(),
+    changed,
+    ready: plan !== undefined,
+    confirm: (onWritten) => {
+      if (plan !== undefined && !mutation.isPending) mutation.mutate(plan, { onSuccess: (result) => onWritten?.(result) })
+    },
+    writing: mutation.isPending,
+    stop,
+    result: mutation.data,
+    error: changed ? null : mutation.error,
+    reset: mutation.reset,
+  }
+}
