@@ -5,7 +5,6 @@ import { texts } from '../lib/texts'
 import { post } from './client'
 import { once } from './comparison'
 import { ApiError, isApiError, isDeclined } from './errors'
-import type { ConsistencyJson } from './gen/authzed/api/v1/permission_service_pb'
 import type { CompareAccessRequestJson, PlanWriteResponseJson, ProposedWriteJson } from './gen/pemba/v1/access_service_pb'
 import type { ChangePlanJson } from './gen/pemba/v1/change_plan_pb'
 import { useForget } from './relationships'
@@ -14,7 +13,7 @@ const planChanged = 'PLAN_CHANGED'
 const doubleClickMillis = 500
 
 /** Planned is a write with its plan. */
-export type Planned = { write: ProposedWriteJson; plan: ChangePlanJson }
+export type Planned = { write: ProposedWriteJson; skipRefused?: boolean; plan: ChangePlanJson }
 
 /** Outcome is a change that was written. */
 export type Outcome = {
@@ -43,8 +42,8 @@ export function planOf(answer: { plan?: ChangePlanJson }): ChangePlanJson {
   return answer.plan
 }
 
-export async function planWrite(write: ProposedWriteJson, signal?: AbortSignal, consistency?: ConsistencyJson): Promise<Planned> {
-  return { write, plan: planOf(await post<PlanWriteResponseJson>('/pemba/v1/access/plan-write', { write, consistency }, { signal })) }
+export async function planWrite(write: ProposedWriteJson, signal?: AbortSignal, skipRefused?: boolean): Promise<Planned> {
+  return { write, skipRefused, plan: planOf(await post<PlanWriteResponseJson>('/pemba/v1/access/plan-write', { write, skipRefused }, { signal })) }
 }
 
 /**
@@ -52,7 +51,7 @@ export async function planWrite(write: ProposedWriteJson, signal?: AbortSignal, 
  * accepts an empty plan, so that a write can be repeated after a lost response.
  */
 export async function recheck(shown: Planned, signal?: AbortSignal): Promise<Planned> {
-  const now = await planWrite(shown.write, signal)
+  const now = await planWrite(shown.write, signal, shown.skipRefused)
   if (now.plan.digest === shown.plan.digest || sizeOf(now.plan) === 0) return now
   const details = [{ '@type': 'type.googleapis.com/google.rpc.ErrorInfo', reason: planChanged }]
   throw new ApiError({ code: 'aborted', message: texts.plan.changed, details }, '', 0)

@@ -108,13 +108,9 @@ test.each([
   expect(comparisons).toMatchObject([{ consistency: { atExactSnapshot: { token: 't2' } } }])
 })
 
-test.each([
-  ['its own revision', [{ revision: '9' }], '1 relationship will be deleted.'],
-  ['no revision if several have made its update', [{ revision: '10' }, { revision: '9' }], /its revisions are uncertain/],
-])('the Undo of an import selects %s', async (_, changes, text) => {
+test('the Undo of an import selects its own revision', async () => {
   inTurn(planWrite, { plan: { added: '1', digest: 'd', linked: true, examples: [{ operation: 'OPERATION_CREATE', relationship }] } })
-  inTurn('/pemba/v1/transactions/import-updates', { written: '1', writtenAt: { token: 'later' } })
-  inTurn('/pemba/v1/changes/list', { nextRevision: '10' }, { changes })
+  inTurn('/pemba/v1/transactions/import-updates', { written: '1', writtenAt: { token: 'later' }, revision: '9' })
   const undos = inTurn(planUndo, { summary: { deleted: '1' }, plan: { digest: 'u' } })
   visitRows()
   await press('Import')
@@ -123,8 +119,8 @@ test.each([
   await screen.findByText('1 relationship would be added.')
   await press('Import 1')
   await press('Undo')
-  await screen.findByText(text)
-  expect(undos).toEqual(changes.length > 1 ? [] : [{ selection: { revisions: [{ first: '9' }], whole: true } }])
+  await screen.findByText('1 relationship will be deleted.')
+  expect(undos).toEqual([{ selection: { revisions: [{ first: '9' }], whole: true } }])
 })
 
 async function undoRow() {

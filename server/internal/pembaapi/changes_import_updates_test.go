@@ -19,8 +19,13 @@ func TestImportUpdatesReportsRefusals(t *testing.T) {
 		u.Operation = v1.RelationshipUpdate_OPERATION_CREATE
 	}
 	for _, want := range [][]uint64{{1, 2}, {0, 1, 2}} {
+		planned, err := pembav1.NewAccessServiceClient(s.Conn).PlanWrite(t.Context(), &pembav1.PlanWriteRequest{Write: &pembav1.ProposedWrite{Updates: r.Updates}, SkipRefused: true})
+		s.Require(err)
 		resp, err := client.ImportUpdates(t.Context(), r)
 		s.Require(err)
+		if planned.Plan.Added != resp.Written || (resp.Revision != 0) != (resp.Written > 0) {
+			t.Errorf("%v was planned as %v", resp, planned)
+		}
 		if int(resp.Written) != 3-len(want) || !slices.EqualFunc(resp.Refused, want, func(item *pembav1.RefusedItem, i uint64) bool { return item.Index == i }) {
 			t.Errorf("got %v, want the refusals %v", resp, want)
 		}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/pemba-authz/pemba/engine"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
@@ -34,6 +36,9 @@ func (s *accessService) PlanWrite(ctx context.Context, r *pembav1.PlanWriteReque
 	if (r.Write == nil) == (r.Cascade == nil) {
 		return nil, wire.Invalid("specify either write or cascade")
 	}
+	if r.SkipRefused && !proto.Equal(r.Write, &pembav1.ProposedWrite{Updates: r.Write.GetUpdates()}) {
+		return nil, wire.Invalid("skip_refused applies only to a write that has nothing but updates")
+	}
 	v, err := s.NewReadView(ctx, cmp.Or(r.Consistency, wire.FullyConsistent), nil)
 	if err != nil {
 		return nil, err
@@ -43,7 +48,13 @@ func (s *accessService) PlanWrite(ctx context.Context, r *pembav1.PlanWriteReque
 		plan, err := describeCascade(ctx, s.Backend, v.Snap, r.Cascade)
 		return &pembav1.PlanWriteResponse{Plan: plan.GetChange(), Cascade: plan}, err
 	}
-	tx, err := s.toProposed(ctx, r.Write)
+	var tx store.Transaction
+	if r.SkipRefused {
+		tx.Bulk = true
+		tx.Updates, _, err = screen(v.Snap, s.Now(), r.Write.Updates)
+	} else {
+		tx, err = s.toProposed(ctx, r.Write)
+	}
 	if err != nil {
 		return nil, err
 	}

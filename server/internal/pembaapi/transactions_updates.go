@@ -3,6 +3,7 @@ package pembaapi
 import (
 	"context"
 	"io"
+	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/status"
@@ -11,37 +12,41 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
 // ImportUpdates implements pemba.v1.
 func (t *transactionService) ImportUpdates(ctx context.Context, r *pembav1.ImportUpdatesRequest) (*pembav1.ImportUpdatesResponse, error) {
-	valid, refused, err := t.screen(ctx, r.Updates)
+	snap, err := t.Snapshot(ctx, wire.FullyConsistent)
+	if err != nil {
+		return nil, err
+	}
+	valid, refused, err := screen(snap, t.Now(), r.Updates)
+	snap.Close()
 	if err != nil {
 		return nil, err
 	}
 	resp := &pembav1.ImportUpdatesResponse{Written: uint64(len(valid)), Refused: refused}
 	receive := func() (all []store.Update, _ error) {
-		if all, valid = valid, nil; all == nil {
+		if valid == nil {
 			return nil, io.EOF
 		}
+		all = valid
+		valid = nil
 		return all, nil
 	}
 	done, err := t.Import(ctx, core.Import{PartSize: min(core.DefaultPartSize, t.Replica.MaxAtomic()), Receive: receive})
 	if err != nil {
 		return nil, done.Stopped(err)
 	}
+	resp.Revision = uint64(done.Revision)
 	resp.WrittenAt = wire.FromToken(t.Replica.Token(t.Replica.Head()))
 	return resp, nil
 }
 
 // screen separates the updates that would be refused regardless of the others.
-func (t *transactionService) screen(ctx context.Context, updates []*v1.RelationshipUpdate) (valid []store.Update, refused []*pembav1.RefusedItem, _ error) {
-	snap, err := t.Snapshot(ctx, wire.FullyConsistent)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer snap.Close()
+func screen(snap *replica.Snapshot, now time.Time, updates []*v1.RelationshipUpdate) (valid []store.Update, refused []*pembav1.RefusedItem, _ error) {
 	current, err := snap.Schema()
 	if err != nil {
 		return nil, nil, err
@@ -58,14 +63,15 @@ func (t *transactionService) screen(ctx context.Context, updates []*v1.Relations
 		if refusal == nil && u.Op == store.Create {
 			if trait, stored, err := snap.Find(r.Resource, r.Relation, r.Subject); err != nil {
 				return nil, nil, err
-			} else if seen[r.Key()] || stored && trait.Alive(t.Now()) {
+			} else if seen[r.Key()] || stored && trait.Alive(now) {
 				refusal = &store.AlreadyExistsError{Relationship: r}
 			}
 		}
 		if refusal != nil {
 			refused = append(refused, &pembav1.RefusedItem{Index: uint64(i), Reason: status.Convert(refusal).Message()})
 		} else {
-			valid, seen[r.Key()] = append(valid, u), true
+			valid = append(valid, u)
+			seen[r.Key()] = true
 		}
 	}
 	return valid, refused, nil

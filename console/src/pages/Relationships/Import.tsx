@@ -62,7 +62,6 @@ export function Import({ onOutcome, onDone }: { onOutcome: (o: Outcome) => void;
       <PlanStatus of={change} />
       {planned && <Gains of={planned} stage="planned" />}
       {planned && <PlanSummary of={planned.plan} />}
-      {Number(planned?.plan.added ?? 0) > 0 && <Text size="sm" c="dimmed">{t.importUnchecked}</Text>}
       {planned && previewing && <Comparison request={comparisonOf(planned)} />}
       {change.error && <Failure error={change.error} what={t.import} />}
       {result && (result.failed.length > 0 ? <Partial done={result.done} failed={result.failed} name="refused.tsv" /> : <Alert color="green" title={t.importDone(count(result.done))} role="status" />)}

@@ -86,7 +86,9 @@ type PlanWriteRequest struct {
 	// write must have only updates, only deletes, or one move.
 	Write *ProposedWrite `protobuf:"bytes,2,opt,name=write,proto3" json:"write,omitempty"`
 	// cascade replaces write. It is the dry run of DeleteCascade, for a key that may only read.
-	Cascade       *Cascade `protobuf:"bytes,3,opt,name=cascade,proto3" json:"cascade,omitempty"`
+	Cascade *Cascade `protobuf:"bytes,3,opt,name=cascade,proto3" json:"cascade,omitempty"`
+	// skip_refused leaves out the updates that TransactionService.ImportUpdates would skip.
+	SkipRefused   bool `protobuf:"varint,4,opt,name=skip_refused,json=skipRefused,proto3" json:"skip_refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -140,6 +142,13 @@ func (x *PlanWriteRequest) GetCascade() *Cascade {
 		return x.Cascade
 	}
 	return nil
+}
+
+func (x *PlanWriteRequest) GetSkipRefused() bool {
+	if x != nil {
+		return x.SkipRefused
+	}
+	return false
 }
 
 type PlanWriteResponse struct {
@@ -1773,11 +1782,12 @@ var File_pemba_v1_access_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1apemba/v1/change_plan.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\xad\x01\n" +
+	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1apemba/v1/change_plan.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\xd0\x01\n" +
 	"\x10PlanWriteRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x12-\n" +
 	"\x05write\x18\x02 \x01(\v2\x17.pemba.v1.ProposedWriteR\x05write\x12+\n" +
-	"\acascade\x18\x03 \x01(\v2\x11.pemba.v1.CascadeR\acascade\"n\n" +
+	"\acascade\x18\x03 \x01(\v2\x11.pemba.v1.CascadeR\acascade\x12!\n" +
+	"\fskip_refused\x18\x04 \x01(\bR\vskipRefused\"n\n" +
 	"\x11PlanWriteResponse\x12(\n" +
 	"\x04plan\x18\x01 \x01(\v2\x14.pemba.v1.ChangePlanR\x04plan\x12/\n" +
 	"\acascade\x18\x02 \x01(\v2\x15.pemba.v1.CascadePlanR\acascade\"\xc5\x06\n" +

@@ -280,6 +280,7 @@ type ImportUpdatesResponse struct {
 	Written       uint64                 `protobuf:"varint,1,opt,name=written,proto3" json:"written,omitempty"`
 	Refused       []*RefusedItem         `protobuf:"bytes,2,rep,name=refused,proto3" json:"refused,omitempty"`
 	WrittenAt     *v1.ZedToken           `protobuf:"bytes,3,opt,name=written_at,json=writtenAt,proto3" json:"written_at,omitempty"`
+	Revision      uint64                 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"` // of the last transaction; 0 for none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -333,6 +334,13 @@ func (x *ImportUpdatesResponse) GetWrittenAt() *v1.ZedToken {
 		return x.WrittenAt
 	}
 	return nil
+}
+
+func (x *ImportUpdatesResponse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
 }
 
 // RefusedItem is an update or a tuple that was skipped.
@@ -1702,12 +1710,13 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\x06delete\x18\x01 \x01(\v2*.authzed.api.v1.DeleteRelationshipsRequestR\x06delete\x12'\n" +
 	"\x0fexpected_digest\x18\x02 \x01(\tR\x0eexpectedDigest\"T\n" +
 	"\x14ImportUpdatesRequest\x12<\n" +
-	"\aupdates\x18\x01 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\"\x9b\x01\n" +
+	"\aupdates\x18\x01 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\"\xb7\x01\n" +
 	"\x15ImportUpdatesResponse\x12\x18\n" +
 	"\awritten\x18\x01 \x01(\x04R\awritten\x12/\n" +
 	"\arefused\x18\x02 \x03(\v2\x15.pemba.v1.RefusedItemR\arefused\x127\n" +
 	"\n" +
-	"written_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\";\n" +
+	"written_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12\x1a\n" +
+	"\brevision\x18\x04 \x01(\x04R\brevision\";\n" +
 	"\vRefusedItem\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x9c\x01\n" +

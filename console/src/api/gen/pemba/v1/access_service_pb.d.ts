@@ -43,6 +43,13 @@ export declare type PlanWriteRequest = Message<"pemba.v1.PlanWriteRequest"> & {
    * @generated from field: pemba.v1.Cascade cascade = 3;
    */
   cascade?: Cascade;
+
+  /**
+   * skip_refused leaves out the updates that TransactionService.ImportUpdates would skip.
+   *
+   * @generated from field: bool skip_refused = 4;
+   */
+  skipRefused: boolean;
 };
 
 /**
@@ -69,6 +76,13 @@ export declare type PlanWriteRequestJson = {
    * @generated from field: pemba.v1.Cascade cascade = 3;
    */
   cascade?: CascadeJson;
+
+  /**
+   * skip_refused leaves out the updates that TransactionService.ImportUpdates would skip.
+   *
+   * @generated from field: bool skip_refused = 4;
+   */
+  skipRefused?: boolean;
 };
 
 /**

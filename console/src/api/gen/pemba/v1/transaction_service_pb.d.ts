@@ -106,6 +106,13 @@ export declare type ImportUpdatesResponse = Message<"pemba.v1.ImportUpdatesRespo
    * @generated from field: authzed.api.v1.ZedToken written_at = 3;
    */
   writtenAt?: ZedToken;
+
+  /**
+   * of the last transaction; 0 for none
+   *
+   * @generated from field: uint64 revision = 4;
+   */
+  revision: bigint;
 };
 
 /**
@@ -126,6 +133,13 @@ export declare type ImportUpdatesResponseJson = {
    * @generated from field: authzed.api.v1.ZedToken written_at = 3;
    */
   writtenAt?: ZedTokenJson;
+
+  /**
+   * of the last transaction; 0 for none
+   *
+   * @generated from field: uint64 revision = 4;
+   */
+  revision?: string;
 };
 
 /**
