@@ -113,7 +113,7 @@ func TestLabelRequiresItsVersion(t *testing.T) {
 		}
 		shut(t, r)
 
-		config.MaxVersion = 0
+		config.MaxVersion = -1
 		r = open(t, config)
 		if err := r.requireVersion(t.Context(), formatLabels); err != nil {
 			t.Fatal(err)

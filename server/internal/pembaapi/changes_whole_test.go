@@ -2,11 +2,9 @@ package pembaapi_test
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"testing"
-	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
@@ -112,30 +110,4 @@ func TestWholeUndoNeedsTheBeginning(t *testing.T) {
 		selection.Whole = false
 		s.Require(runUndo(t.Context(), s, selection))
 	})
-}
-
-// The mistake deleted a grant and shortened a ban. Restoring only the grant is harmless just until
-// that ban expires.
-func TestPartIsSafeAfterAnExpiration(t *testing.T) {
-	s := startWithDeleteLimit(t, 100, nil)
-	s.WriteSchema(`use expiration
-		definition user {}
-		definition document {
-			relation viewer: user
-			relation banned: user | user with expiration
-			permission view = viewer - banned
-		}`)
-	s.Write("document:a#viewer@user:eve", "document:a#banned@user:eve")
-	end := s.Clock.Now().Add(time.Second)
-	selection := listedChanges(s, func() error {
-		shortened := fmt.Sprintf("document:a#banned@user:eve[expiration:%s]", end.Format(time.RFC3339))
-		return writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, "-document:a#viewer@user:eve", shortened)
-	})
-	selection.Filter = &v1.RelationshipFilter{ResourceType: "document", OptionalRelation: "viewer"}
-	s.Require(runUndo(t.Context(), s, selection))
-	s.Clock.Set(end.Add(time.Second))
-	s.Write("document:b#viewer@user:ana") // checks use the time of their revision
-	if s.MayView("document:a", "user:eve") {
-		t.Error("Eve may view, which she could neither without the undo nor after the whole undo")
-	}
 }

@@ -1,0 +1,93 @@
+package pembaapi_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/codes"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/servertest"
+)
+
+// These unsafe parts are too rare for TestUndoEqualsReplay.
+
+const eveViews, eveIsBanned = "document:a#viewer@user:eve", "document:a#banned@user:eve"
+
+func unsafePartOf(s *servertest.Stepper, selection *pembav1.UndoSelection) *pembav1.UnsafeUndo {
+	s.Helper()
+	r, err := pembav1.NewChangeServiceClient(s.Conn).PlanUndo(s.Context(), &pembav1.PlanUndoRequest{Selection: selection})
+	s.Require(err)
+	return r.Summary.Unsafe
+}
+
+// The mistake deleted a grant and its ban, and then the ban again.
+func TestSafeSelectionIncludesIneffectiveRevisions(t *testing.T) {
+	for name, filter := range map[string]*v1.RelationshipFilter{"range": nil, "filter": {ResourceType: "document", OptionalRelation: "viewer"}} {
+		t.Run(name, func(t *testing.T) {
+			s := startWithDeleteLimit(t, 100, nil)
+			s.WriteSchema(confirmedSchema)
+			selection := deleteByMistake(s, eveViews, eveIsBanned)
+			s.Require(writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, "-"+eveIsBanned))
+			selection.Revisions[0].Last = uint64(s.Replica.Head())
+			selection.Filter = filter
+			safe := unsafePartOf(s, selection).GetSafeSelection()
+			if safe == nil {
+				t.Fatal("no safe selection is offered")
+			}
+			s.Require(runUndo(t.Context(), s, safe))
+			if got := readState(s, s.Replica.Head()).lines(); !slices.Equal(got, []string{eveIsBanned, eveViews}) {
+				t.Errorf("the safe selection %v leaves %s", safe, got)
+			}
+		})
+	}
+}
+
+// The first call of the import changes nothing, so it is not listed, but it covers the ban.
+func TestPartIsSafeBesideAnIneffectiveCall(t *testing.T) {
+	s := startWithDeleteLimit(t, 100, nil)
+	s.WriteSchema(confirmedSchema)
+	s.Write("document:z#banned@user:bo")
+	selection := deleteByMistake(s, eveViews, eveIsBanned)
+	options := &pembav1.WriteBulkOptions{BatchSize: 1}
+	lines := []string{"-" + eveIsBanned, "-document:z#banned@user:bo"}
+	s.Fails(writeBulk(interrupted(t.Context(), s, 2), s, options, lines...), codes.Canceled, "")
+	repetition := listedChanges(s, func() error { return writeBulk(t.Context(), s, options, lines...) })
+	if len(repetition.Revisions) != 1 {
+		t.Fatalf("the repetition has the revisions %v, want the only change of the import", repetition.Revisions)
+	}
+	selection.Revisions = append(selection.Revisions, repetition.Revisions...)
+	s.Require(runUndo(t.Context(), s, selection))
+	if s.MayView("document:a", "user:eve") {
+		t.Error("Eve may view, which she could neither without the undo nor without both commands")
+	}
+}
+
+// The mistake deleted a grant and shortened a ban. Restoring only the grant is harmless just until
+// that ban expires.
+func TestPartIsSafeAfterAnExpiration(t *testing.T) {
+	s := startWithDeleteLimit(t, 100, nil)
+	s.WriteSchema(`use expiration
+		definition user {}
+		definition document {
+			relation viewer: user
+			relation banned: user | user with expiration
+			permission view = viewer - banned
+		}`)
+	s.Write("document:a#viewer@user:eve", "document:a#banned@user:eve")
+	end := s.Clock.Now().Add(time.Second)
+	selection := listedChanges(s, func() error {
+		shortened := fmt.Sprintf("document:a#banned@user:eve[expiration:%s]", end.Format(time.RFC3339))
+		return writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, "-document:a#viewer@user:eve", shortened)
+	})
+	selection.Filter = &v1.RelationshipFilter{ResourceType: "document", OptionalRelation: "viewer"}
+	s.Require(runUndo(t.Context(), s, selection))
+	s.Clock.Set(end.Add(time.Second))
+	s.Write("document:b#viewer@user:ana") // checks use the time of their revision
+	if s.MayView("document:a", "user:eve") {
+		t.Error("Eve may view, which she could neither without the undo nor after the whole undo")
+	}
+}
