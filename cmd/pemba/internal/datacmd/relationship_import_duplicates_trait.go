@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/internal/structvalue"
 	"github.com/pemba-authz/pemba/schema"
 )
@@ -75,11 +76,11 @@ func hashText(seed maphash.Seed, item, text string) uint64 {
 	case "int", "uint", "double":
 		return hashValue(seed, item, json.Number(text))
 	case "timestamp":
-		if t, err := time.Parse(time.RFC3339, text); err == nil {
+		if t, err := moment.ParseTime(text); err == nil {
 			return hashTime(seed, t)
 		}
 	case "duration":
-		if d, err := time.ParseDuration(text); err == nil {
+		if d, err := moment.ParseDuration(text); err == nil {
 			return maphash.Comparable(seed, d)
 		}
 	case "ipaddress":
