@@ -70,6 +70,11 @@ func (c *comparison) flags(cmd *cobra.Command) {
 	f.Var(&c.failOn, "fail-on", "exit with 3 on a gain, a loss, or either (gain,loss); unsure differences count as both")
 }
 
+// hasDefaultExtent reports whether no flag changes what is compared.
+func (c *comparison) hasDefaultExtent() bool {
+	return len(c.permissions) == 0 && c.resource+c.subject+c.context+c.modelID == "" && !c.allRelations
+}
+
 // run compares the states that r names, and prints the result. It returns an error if the
 // comparison is incomplete or --fail-on applies.
 func (c *comparison) run(ctx context.Context, a *cli.App, cl *cli.Client, r *pembav1.CompareAccessRequest) (_ *pembav1.AccessSummary, err error) {

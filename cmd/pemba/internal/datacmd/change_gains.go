@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -26,7 +28,11 @@ func (r *changeRun) gains(ctx context.Context, p *proposal) string {
 	switch {
 	case len(totals) > 0:
 		result.total.Totals = totals
-		return fmt.Sprintf("the %s gives access: %s (%s)", r.name, result.sentence(), gainers(totals[0]))
+		warning := fmt.Sprintf("the %s gives access: %s (%s)", r.name, result.sentence(), gainers(totals[0]))
+		if p.plan.Added+p.plan.Changed > 0 { // these may include a ban that takes its place
+			warning += ", counting only its deletes"
+		}
+		return warning
 	case err != nil || !result.total.Complete:
 		return fmt.Sprintf("the %s removes exclusions, so it may give access; the comparison did not finish, but pemba access diff can compare two revisions", r.name)
 	}
@@ -81,4 +87,24 @@ func planBefore(ctx context.Context, cl *cli.Client, w *pembav1.ProposedWrite, f
 		return nil // the delete has succeeded, and nothing suggests a gain
 	}
 	return p
+}
+
+// recordedDeletes reads the deletes of some revisions from the history. It may return only some of them.
+func recordedDeletes(ctx context.Context, cl *cli.Client, revisions []*pembav1.RevisionRange) (deletes []*v1.RelationshipUpdate) {
+	ctx, cancel := context.WithTimeout(ctx, comparisonPatience)
+	defer cancel()
+	for _, r := range revisions {
+		request := &pembav1.ListChangesRequest{FromRevision: r.First, ToRevision: r.Last, Kind: pembav1.ListChangesRequest_KIND_DELETED, Examples: maxUpdates}
+		for request.ToRevision != 0 && len(deletes) <= maxDryImport {
+			page, err := cl.Changes.ListChanges(ctx, request)
+			if err != nil {
+				return deletes
+			}
+			for _, c := range page.Changes {
+				deletes = append(deletes, onlyDeletes(c.Examples)...)
+			}
+			request.ToRevision = page.NextRevision
+		}
+	}
+	return deletes
 }

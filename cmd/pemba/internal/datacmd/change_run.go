@@ -64,8 +64,8 @@ func (f *changeFlags) declare(c *cobra.Command) {
 	c.Flags().StringVar(&f.digest, "confirm", "", "write only the plan with this digest, which --dry-run prints")
 	c.Flags().Lookup("fail-on").Usage += "; without --dry-run, nothing is then written"
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
-		if c.Flags().Changed("confirm") && (f.digest == "" || f.yes) { // an unset variable must not confirm everything
-			return cli.Usagef("--confirm needs the digest of a dry run, and cannot be combined with --yes: nothing was written")
+		if f.digest != "" && f.yes {
+			return cli.Usagef("--confirm and --yes are mutually exclusive, because --yes accepts any plan: nothing was written")
 		}
 		for _, name := range comparisonFlags {
 			if !f.enabled && !f.guarded() && c.Flags().Changed(name) {
@@ -93,7 +93,17 @@ type changeRun struct {
 	count      *int64 // of --count; nil without
 	undoFlags  string // that the command to revert it needs; noUndo if there is none
 
-	answers *bufio.Reader // nil before the first question
+	answers *bufio.Reader          // nil before the first question
+	guarded *pembav1.AccessSummary // the latest comparison for --fail-on, if it has the default extent
+	begun   bool                   // an earlier plan was partly written
+}
+
+// nothing is the outcome of a plan that is not written.
+func (r *changeRun) nothing() string {
+	if r.begun {
+		return "nothing more was " + r.done
+	}
+	return "nothing was " + r.done
 }
 
 // errUnconfirmed is the result of a write that has found that its plan needs confirmation.
@@ -138,6 +148,7 @@ func (r *changeRun) write(ctx context.Context, op operation, w *written) error {
 		}
 		err := op.write(ctx, digest, w)
 		plans = true
+		r.begun = len(w.revisions) > 0
 		switch {
 		case errors.Is(err, errUnconfirmed):
 		case cli.PlanChanged(err) && r.flags.digest == "" && (r.answers != nil || attempt < maxReplans):
@@ -155,6 +166,11 @@ func (r *changeRun) confirm(ctx context.Context, p *proposal, w *written) (diges
 	if err := r.checkExpected(p); err != nil {
 		return "", err
 	}
+	confirmed := f.yes || f.digest != "" || r.count != nil
+	asks := !confirmed && (p.question != "" || r.answers != nil && !isEmpty(p.plan))
+	if asks { // the plan comes first, so that the warnings stand next to the question
+		r.show(p)
+	}
 	if f.guarded() {
 		if err := r.guard(ctx, p); err != nil {
 			return "", err
@@ -165,8 +181,7 @@ func (r *changeRun) confirm(ctx context.Context, p *proposal, w *written) (diges
 			return "", err
 		}
 	}
-	confirmed := f.yes || f.digest != "" || r.count != nil
-	if !confirmed && (p.question != "" || r.answers != nil && !isEmpty(p.plan)) {
+	if asks {
 		if err := r.ask(ctx, p, w); err != nil {
 			return "", err
 		}
@@ -182,17 +197,17 @@ func isEmpty(p *pembav1.ChangePlan) bool { return p.GetAdded()+p.GetChanged()+p.
 // checkExpected applies --confirm and --count. As on the server, an empty plan has every digest.
 func (r *changeRun) checkExpected(p *proposal) error {
 	conflict := func(format string, args ...any) error {
-		return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf(format+": nothing was "+r.done, args...)}
+		return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf(format, args...)}
 	}
 	switch digest := r.flags.digest; {
 	case r.count != nil && int64(p.count) != *r.count:
-		return conflict("%s, but --count is %d", cmp.Or(p.question, "nothing matches"), *r.count)
+		return conflict("%s, but --count is %d: %s", cmp.Or(p.question, "nothing matches"), *r.count, r.nothing())
 	case digest == "":
 	case p.plan == nil:
 		return cli.Refusedf("--confirm requires a server of 0.7.0 or later: nothing was %s", r.done)
 	case digest != p.plan.Digest && !isEmpty(p.plan):
 		r.show(p)
-		return conflict("the plan is not the one that was confirmed, because the input or the stored relationships have changed; review it again")
+		return conflict("%s: the plan is not the one that was confirmed, because the input or the stored relationships have changed; review it again", r.nothing())
 	}
 	return nil
 }
@@ -202,22 +217,31 @@ func (r *changeRun) guard(ctx context.Context, p *proposal) error {
 	if p.plan == nil {
 		return cli.Refusedf("--fail-on without --dry-run requires a server of 0.7.0 or later: nothing was %s", r.done)
 	}
+	var summary *pembav1.AccessSummary
 	request, err := p.access()
 	if err == nil {
-		_, err = r.flags.guard(ctx, r.app, r.client, request, nil)
+		summary, err = r.flags.guard(ctx, r.app, r.client, request, nil)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: nothing was %s", err, r.done)
+		return fmt.Errorf("%w: %s", err, r.nothing())
+	}
+	if r.flags.hasDefaultExtent() {
+		r.guarded = summary
 	}
 	return nil
 }
 
 // ask holds no call open while a person decides.
 func (r *changeRun) ask(ctx context.Context, p *proposal, w *written) error {
-	r.show(p)
-	w.gains = new(r.gains(ctx, p))
-	if *w.gains != "" {
-		r.app.Note("warning: %s", *w.gains)
+	gains := r.gains(ctx, p)
+	if err := ctx.Err(); err != nil {
+		return fmt.Errorf("%s: %w", r.nothing(), err)
+	}
+	if gains != "" {
+		r.app.Note("warning: %s", gains)
+	}
+	if gains != "" || !r.begun { // the result also warns of the part that is written
+		w.gains = &gains
 	}
 	question := cmp.Or(p.question, "this is the new plan")
 	if !isInteractive(r.app) {
@@ -234,19 +258,20 @@ func (r *changeRun) ask(ctx context.Context, p *proposal, w *written) error {
 	if r.name == replacementName {
 		verb = "Replace"
 	}
-	return askYes(ctx, r.app, r.answers, fmt.Sprintf("%s. %s?", question, verb), r.done)
+	return askYes(ctx, r.app, r.answers, fmt.Sprintf("%s. %s?", question, verb), r.nothing())
 }
 
 func isInteractive(a *cli.App) bool { return cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stderr) }
 
-func askYes(ctx context.Context, a *cli.App, answers *bufio.Reader, question, done string) error {
+// askYes fails with the text otherwise, unless the answer is yes.
+func askYes(ctx context.Context, a *cli.App, answers *bufio.Reader, question, otherwise string) error {
 	a.Note("%s [y/N]", question)
 	answer, err := cli.UntilDone(ctx, func() (string, error) { return answers.ReadString('\n') })
 	if err != nil && !errors.Is(err, io.EOF) {
-		return err
+		return fmt.Errorf("%s: %w", otherwise, err)
 	}
 	if word := strings.ToLower(strings.TrimSpace(answer)); word != "y" && word != "yes" {
-		return fmt.Errorf("nothing was %s", done)
+		return errors.New(otherwise)
 	}
 	return nil
 }

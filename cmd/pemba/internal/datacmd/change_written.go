@@ -19,8 +19,12 @@ type written struct {
 	gains  *string // see changeRun.gains; nil until it is known
 }
 
+// planned takes each plan. The one that began the change remains its description.
 func (w *written) planned(p *proposal) {
 	w.linked = p.plan.GetLinked()
+	if w.before != nil && len(w.revisions) > 0 {
+		return
+	}
 	w.before = func(context.Context) *proposal { return p }
 	w.gains = nil
 }

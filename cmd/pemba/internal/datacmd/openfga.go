@@ -245,7 +245,7 @@ func confirmCount(a *cli.App, c *cobra.Command, what string, n, count int64, yes
 		}
 	case yes || n == 0:
 	case isInteractive(a):
-		return askYes(c.Context(), a, bufio.NewReader(a.Stdin), what+". Delete?", "deleted")
+		return askYes(c.Context(), a, bufio.NewReader(a.Stdin), what+". Delete?", "nothing was deleted")
 	default:
 		return cli.Usagef("%s: confirm with --count %d or --yes", what, n)
 	}

@@ -240,14 +240,16 @@ func updatesOf(op v1.RelationshipUpdate_Operation, relationships []engine.Relati
 type revisionJSON struct {
 	Revision string `json:"revision"`
 	Token    string `json:"token"`
+	Warning  string `json:"warning,omitempty"` // that a delete gives access
 }
 
 // printRevision prints the revision that a write made.
 func printRevision(ctx context.Context, a *cli.App, cl *cli.Client, at *v1.ZedToken) error {
-	number := cl.Number(ctx, at.GetToken())
-	return a.One([]string{"revision", "token"}, cli.Item{
-		Text: "revision " + number, Cells: []string{number, at.GetToken()}, Value: revisionJSON{number, at.GetToken()},
-	})
+	return revisionJSON{Revision: cl.Number(ctx, at.GetToken()), Token: at.GetToken()}.print(a)
+}
+
+func (r revisionJSON) print(a *cli.App) error {
+	return a.One([]string{"revision", "token"}, cli.Item{Text: "revision " + r.Revision, Cells: []string{r.Revision, r.Token}, Value: r})
 }
 
 // trait returns what --caveat and --expires-at say, nil for neither.

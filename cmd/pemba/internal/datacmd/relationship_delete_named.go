@@ -20,7 +20,10 @@ import (
 )
 
 // namedDelete reports its count on standard error, because scripts read the revision.
-type namedDelete struct{ *namedWrite }
+type namedDelete struct {
+	*namedWrite
+	result revisionJSON
+}
 
 func (n *namedDelete) write(ctx context.Context, _ string, w *written) error {
 	var header metadata.MD
@@ -29,7 +32,8 @@ func (n *namedDelete) write(ctx context.Context, _ string, w *written) error {
 	if err != nil {
 		return err
 	}
-	n.token = r.GetWrittenAt()
+	token := r.GetWrittenAt().GetToken()
+	n.result = revisionJSON{Revision: w.addToken(ctx, n.client, token), Token: token}
 	for _, value := range header.Get(relproto.DeletedHeader) { // older servers send none
 		deleted, err := strconv.Atoi(value)
 		if err != nil {
@@ -37,13 +41,17 @@ func (n *namedDelete) write(ctx context.Context, _ string, w *written) error {
 		}
 		noteDeleted(n.app, deleted, len(n.request.Updates))
 		if deleted > 0 && w.before == nil {
-			w.addToken(ctx, n.client, n.token.GetToken())
 			w.before = func(ctx context.Context) *proposal {
 				return planBefore(ctx, n.client, &pembav1.ProposedWrite{Updates: n.request.Updates, Atomic: true}, w.first())
 			}
 		}
 	}
 	return nil
+}
+
+func (n *namedDelete) finish(_ context.Context, w *written) error {
+	n.result.Warning = *w.gains
+	return n.result.print(n.app)
 }
 
 func noteDeleted(a *cli.App, deleted, named int) {
@@ -174,11 +182,13 @@ func (d *deleteInParts) before(ctx context.Context, w *written) *proposal {
 	return p
 }
 
-func (d *deleteInParts) finish(ctx context.Context, _ *written) error {
+func (d *deleteInParts) finish(ctx context.Context, w *written) error {
 	if d.result.Deleted != nil {
 		noteDeleted(d.app, int(*d.result.Deleted), int(d.result.Total))
 	}
-	if err := printRevision(ctx, d.app, d.client, d.result.WrittenAt); err != nil {
+	token := d.result.WrittenAt.GetToken()
+	result := revisionJSON{Revision: d.client.Number(ctx, token), Token: token, Warning: *w.gains}
+	if err := result.print(d.app); err != nil {
 		return err
 	}
 	return d.app.CheckChange(ctx, d.client, cli.Change{

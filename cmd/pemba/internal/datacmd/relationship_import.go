@@ -114,8 +114,9 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 	}
 	run := &changeRun{app: a, client: cl, flags: &f.change, name: "import", done: "written"}
 	op := &fileImport{changeRun: run, options: f, name: name, source: source, relationships: relationships, bar: bar}
+	op.rereads = name != cli.StdinName && size > 0 && !f.change.reviewed() && f.streamErr == nil
 	err = run.run(ctx, op)
-	if op.streamErr != nil && name != cli.StdinName && size > 0 && !f.change.reviewed() {
+	if op.streamErr != nil {
 		f.streamErr = op.streamErr
 		return importFrom(ctx, a, cl, name, f)
 	}
@@ -134,10 +135,11 @@ type fileImport struct {
 	source        *source
 	relationships iter.Seq2[engine.Relationship, error]
 	bar           *cli.Progress
+	rereads       bool // the input can be read again, to write it without a stream
 
 	relations map[relationName]bool
 	result    *pembav1.WriteBulkResponse
-	streamErr error // set if the write may succeed without a stream
+	streamErr error // set if the import must be repeated without a stream
 }
 
 func (m *fileImport) plan(ctx context.Context) (*proposal, error) {
@@ -178,7 +180,7 @@ func (m *fileImport) plan(ctx context.Context) (*proposal, error) {
 
 func explainTooLarge(err error) error {
 	if cli.TooLarge(err) {
-		return fmt.Errorf("--dry-run sends the whole import in one request: %w", err)
+		return fmt.Errorf("--dry-run, --confirm and --fail-on send the whole import in one request: %w", err)
 	}
 	return err
 }
@@ -195,21 +197,20 @@ func (m *fileImport) write(ctx context.Context, _ string, w *written) error {
 	if err == nil {
 		return nil
 	}
+	if (cli.TooLarge(err) || cli.StreamReset(err)) && m.rereads && (!f.Create || done.Transactions == 0) {
+		m.streamErr = err
+		w.revisions = nil // their undo would revert only the beginning of the import
+		return err
+	}
 	m.app.NoteSuspension(ctx, m.client)
-	var failure error
 	switch {
 	case cli.OutcomeUnknown(err), cli.StreamReset(f.streamErr):
-		failure = fmt.Errorf("stopped after at least %s: %w (%s)", plural.Count(int(done.Written), "relationship"), err, f.continuation())
+		return fmt.Errorf("stopped after at least %s: %w (%s)", plural.Count(int(done.Written), "relationship"), err, f.continuation())
 	case done.Transactions > 0:
-		failure = fmt.Errorf("stopped after %s in %s: %w (%s)",
+		return fmt.Errorf("stopped after %s in %s: %w (%s)",
 			plural.Count(int(done.Written), "relationship"), plural.Count(int(done.Transactions), "transaction"), err, f.continuation())
-	default:
-		failure = fmt.Errorf("nothing was written: %w", err)
 	}
-	if (cli.TooLarge(err) || cli.StreamReset(err)) && f.streamErr == nil && (!f.Create || done.Transactions == 0) {
-		m.streamErr = err
-	}
-	return failure
+	return fmt.Errorf("nothing was written: %w", err)
 }
 
 func (m *fileImport) finish(ctx context.Context, _ *written) error {

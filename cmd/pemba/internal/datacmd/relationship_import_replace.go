@@ -191,6 +191,13 @@ func totalOf(c *pembav1.ReplaceCounts) int64 {
 func (r *replacement) report(m *pembav1.ReplaceResponse, w *written) {
 	if m.Plan != nil && w.before == nil && !m.NeedsConfirmation {
 		w.planned(r.propose(m))
+		w.before = func(ctx context.Context) *proposal {
+			r.listed = m.Plan.Examples // a write lists nothing
+			if m.Plan.DeletesMayGrant && uint64(len(onlyDeletes(r.listed))) < m.Plan.Deleted {
+				r.listed = recordedDeletes(ctx, r.client, w.revisions)
+			}
+			return r.propose(m)
+		}
 	}
 	w.add(m.Revision)
 }
@@ -199,8 +206,10 @@ func (r *replacement) plan(ctx context.Context) (*proposal, error) {
 	last := r.unconfirmed
 	r.unconfirmed = nil
 	if last == nil {
+		r.options.ExpectedDigest = "" // a dry run would be refused for that of an outdated plan
 		var err error
-		if last, err = r.call(ctx, nil); err != nil {
+		last, err = r.call(ctx, nil)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -213,7 +222,7 @@ func (r *replacement) propose(m *pembav1.ReplaceResponse) *proposal {
 	p := &proposal{plan: m.Plan}
 	if p.plan == nil { // a server of 0.6.0 has all but the examples
 		p.plan = &pembav1.ChangePlan{Added: d.GetAdded(), Changed: d.GetChanged(), Deleted: d.GetDeleted(), Unchanged: m.Unchanged, Digest: m.Digest, ReadAt: m.Token}
-		p.plan.Examples = listed[:min(len(listed), keptExamples)]
+		p.plan.Examples = firstOfEachKind(listed)
 	}
 	if n := p.plan.Deleted; n > 0 {
 		p.question = plural.Count(n, "relationship") + " would be deleted"
@@ -226,9 +235,6 @@ func (r *replacement) propose(m *pembav1.ReplaceResponse) *proposal {
 	}
 	p.deletes = func() (*pembav1.CompareAccessRequest, error) {
 		deletes := onlyDeletes(listed)
-		if len(listed) == 0 { // a write lists nothing
-			deletes = onlyDeletes(p.plan.Examples)
-		}
 		if uint64(len(deletes)) < p.plan.Deleted {
 			return nil, errTooLargeToCompare
 		}
@@ -247,6 +253,17 @@ func (r *replacement) propose(m *pembav1.ReplaceResponse) *proposal {
 }
 
 var errTooLargeToCompare = cli.Refusedf("--dry-run and --fail-on compare access for at most %d updates: narrow the filters, or replace in a restored copy and run pemba access diff there", maxDryImport)
+
+func firstOfEachKind(updates []*v1.RelationshipUpdate) (examples []*v1.RelationshipUpdate) {
+	counts := map[v1.RelationshipUpdate_Operation]int{}
+	for _, u := range updates {
+		counts[u.Operation]++
+		if counts[u.Operation] <= keptExamples {
+			examples = append(examples, u)
+		}
+	}
+	return examples
+}
 
 func onlyDeletes(updates []*v1.RelationshipUpdate) []*v1.RelationshipUpdate {
 	return slices.DeleteFunc(slices.Clone(updates), func(u *v1.RelationshipUpdate) bool { return u.Operation != v1.RelationshipUpdate_OPERATION_DELETE })

@@ -107,6 +107,9 @@ func (m *relationMove) plan(ctx context.Context) (p *proposal, err error) {
 		return m.object(s, nil)
 	}
 	p.examine = func(ctx context.Context) error {
+		if m.guarded != nil { // --fail-on has made and printed the same comparison
+			return m.object(m.guarded, nil)
+		}
 		decides := func(s *pembav1.AccessSummary) bool { return changesAccess(m.move, s) }
 		summary, err := new(comparison).guard(ctx, m.app, m.client, comparedWrite(p.plan, write), decides)
 		if err != nil && (!m.force || ctx.Err() != nil) {

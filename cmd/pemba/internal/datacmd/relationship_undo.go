@@ -156,6 +156,9 @@ func (u *undoRun) examine(ctx context.Context, plan *pembav1.PlanUndoResponse, p
 		u.noteOtherRevisions(plan)
 	}
 	u.noteRevocations(plan)
+	if unsafe := p.details.Unsafe; unsafe != nil && p.question != "" && !u.flags.yes && u.flags.digest == "" { // the result explains it too late
+		u.app.Note("warning: %v", unsafe.explain())
+	}
 	return u.checkRecorded(plan)
 }
 
