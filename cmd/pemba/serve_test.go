@@ -34,12 +34,17 @@ import (
 
 // TestServeScript runs servers in the background, and clients against them.
 func TestServeScript(t *testing.T) {
+	testscript.Run(t, serveParams(t, "../../testdata/script/serve"))
+}
+
+// serveParams is for scripts that start servers.
+func serveParams(t *testing.T, dir string) testscript.Params {
 	portal, err := filepath.Abs("../../testdata/portal")
 	if err != nil {
 		t.Fatal(err)
 	}
-	testscript.Run(t, testscript.Params{
-		Dir:                 "../../testdata/script/serve",
+	return testscript.Params{
+		Dir:                 dir,
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(e *testscript.Env) error {
@@ -58,8 +63,9 @@ func TestServeScript(t *testing.T) {
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"code": code, "made": made, "up": up, "down": down, "get": get, "keep": keep, "ports": ports, "until": until, "field": field, "token": token, "certificates": certificates,
 			"ended": ended, "background": inBackground, "logged": logged, "interrupt": interrupt, "count": count, "records": records, "unzip": unzip, "lacks": lacks, "mode": mode,
+			"plan": expectPlan, "printed": keepPrinted, "paste": paste, "revision": revision,
 		},
-	})
+	}
 }
 
 type serversKey struct{}
@@ -243,18 +249,28 @@ func inBackground(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 3 || args[1] != "pemba" {
 		ts.Fatalf("usage: background NAME pemba ARGS…")
 	}
+	b := newBackground(ts, args[1:])
+	b.start(ts, args[0])
+}
+
+func newBackground(ts *testscript.TestScript, args []string) *background {
 	exe, err := os.Executable()
 	ts.Check(err)
 	b := &background{cmd: exec.Command(exe)}
-	b.cmd.Args = args[1:]
-	b.cmd.Dir, b.cmd.Stderr = ts.MkAbs("."), &b.stderr
+	b.cmd.Args = args
+	b.cmd.Dir = ts.MkAbs(".")
+	b.cmd.Stderr = &b.stderr
 	for _, name := range []string{"PATH", "HOME", "PEMBA_ENDPOINT", "PEMBA_INSECURE", "PEMBA_CACHE_SIZE", raceOptions} {
 		b.cmd.Env = append(b.cmd.Env, name+"="+ts.Getenv(name))
 	}
+	return b
+}
+
+func (b *background) start(ts *testscript.TestScript, name string) {
 	testenv.Bind(b.cmd)
 	ts.Check(b.cmd.Start())
 	ts.Defer(b.kill)
-	ts.Value(serversKey{}).(map[string]*background)[args[0]] = b
+	ts.Value(serversKey{}).(map[string]*background)[name] = b
 }
 
 // logged waits until so many lines of a log match: logged NAME COUNT REGEXP
