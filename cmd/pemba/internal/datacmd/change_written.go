@@ -2,6 +2,7 @@ package datacmd
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 type written struct {
 	revisions []*pembav1.RevisionRange // without those that other clients wrote between them
 	linked    bool                     // see pembav1.ChangePlan
+	resumed   int                      // the leading ranges, of an earlier call that may not have linked them
 
 	// before returns the proposal of what was written, if it is known. It may be nil.
 	before func(context.Context) *proposal
@@ -92,8 +94,8 @@ func (r *changeRun) noteUndo(w *written, failure error) {
 	target := strings.TrimSpace(r.undoFlags + " " + r.app.TargetFlags())
 	switch ranges := w.revisions; {
 	case w.linked:
-		if len(ranges) > shownRanges {
-			ranges = []*pembav1.RevisionRange{ranges[0], ranges[len(ranges)-1]}
+		if len(ranges)-w.resumed > shownRanges {
+			ranges = slices.Concat(ranges[:w.resumed+1], ranges[len(ranges)-1:])
 		}
 		r.app.Note("to revert the %s: pemba relationship undo %s --whole %s", name, rangesText(ranges...), target)
 	case failure == nil:

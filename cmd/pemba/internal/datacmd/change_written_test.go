@@ -15,22 +15,26 @@ func TestPrintedUndo(t *testing.T) {
 	t.Setenv("PEMBA_DATA_DIR", "")
 	for _, c := range []struct {
 		revisions []uint64
+		resumed   int
 		linked    bool
 		failure   error
 		want      string
 	}{
-		{[]uint64{7, 8}, false, nil, "undo 7..8 --endpoint one:1\n"},
-		{[]uint64{7}, false, context.Canceled, "changes --from 7 --limit 0 --endpoint one:1\n"},
-		{[]uint64{7}, true, context.Canceled, "undo 7 --whole --endpoint one:1\n"},
-		{[]uint64{1, 3, 5, 7}, true, nil, "undo 1,7 --whole --endpoint one:1\n"},
-		{[]uint64{1, 3, 5, 7}, false, nil, "undo 1,3,5,7 --endpoint one:1\n"},
+		{[]uint64{7, 8}, 0, false, nil, "undo 7..8 --endpoint one:1\n"},
+		{[]uint64{7}, 0, false, context.Canceled, "changes --from 7 --limit 0 --endpoint one:1\n"},
+		{[]uint64{7}, 0, true, context.Canceled, "undo 7 --whole --endpoint one:1\n"},
+		{[]uint64{1, 3, 5, 7}, 0, true, nil, "undo 1,7 --whole --endpoint one:1\n"},
+		{[]uint64{1, 3, 5, 7}, 0, false, nil, "undo 1,3,5,7 --endpoint one:1\n"},
+		{[]uint64{1, 3, 5, 7, 9, 11, 13}, 3, true, nil, "undo 1,3,5,7,13 --whole --endpoint one:1\n"},
 	} {
-		w := &written{linked: c.linked}
+		w := &written{linked: c.linked, resumed: c.resumed}
 		for _, revision := range c.revisions {
 			w.add(revision)
 		}
 		var notes strings.Builder
-		run := &changeRun{app: &cli.App{Stderr: &notes, Root: &cobra.Command{}}, name: "delete"}
+		a := &cli.App{Stderr: &notes}
+		a.SetRoot(&cobra.Command{})
+		run := &changeRun{app: a, name: "delete"}
 		run.noteUndo(w, c.failure)
 		if !strings.HasSuffix(notes.String(), "pemba relationship "+c.want) {
 			t.Errorf("%+v: %s", c, notes.String())

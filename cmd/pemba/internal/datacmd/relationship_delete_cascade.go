@@ -133,6 +133,7 @@ func (c *cascadeDelete) planned(plan *pembav1.CascadePlan, w *written) {
 	for _, revision := range plan.EarlierRevisions {
 		w.add(revision)
 	}
+	w.resumed = len(w.revisions)
 }
 
 // cascadeJSON is the result of a cascade.

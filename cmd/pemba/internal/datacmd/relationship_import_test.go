@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"github.com/pemba-authz/pemba/internal/testenv"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
@@ -42,6 +44,8 @@ func TestInterruptedImport(t *testing.T) {
 			t.Error(err)
 		}
 	}()
+	a.SetRoot(&cobra.Command{}) // the printed undo names the server of the command line
+	t.Setenv("PEMBA_ENDPOINT", "one:1")
 	cl := cli.NewClient(n.Conn)
 	a.Stdin = &endless{interruptAt: 1000, interrupt: func() {
 		testenv.Eventually(t, "something is written", func() bool { return n.Replica.Status().Store.Relationships > 0 })

@@ -61,12 +61,12 @@ func TestPrefixOnOlderServer(t *testing.T) {
 		return found
 	}
 	acme := tenant("acme")
-	undo := &undoRun{app: a, yes: true}
+	undo := &undoRun{changeRun: quietRun(cl, changeFlags{yes: true})}
 	undo.selection.Filter = acme.RelationshipFilter
 	for name, err := range map[string]error{
-		"bulk-delete": deleteMatching(t.Context(), a, cl, acme, nil, 2),
+		"bulk-delete": bulkDelete(t, quietRun(cl, changeFlags{yes: true}), acme),
 		"changes":     listChanges(t.Context(), a, cl, &pembav1.ListChangesRequest{Filter: acme.RelationshipFilter}, 0),
-		"undo":        undo.run(t.Context(), cl, []string{written}),
+		"undo":        undo.start(t.Context(), cl, []string{written}),
 	} {
 		if err == nil || !strings.Contains(err.Error(), "before 0.5.0") {
 			t.Errorf("%s: got %v, want a refusal", name, err)
@@ -76,7 +76,7 @@ func TestPrefixOnOlderServer(t *testing.T) {
 		t.Errorf("read %d relationships of acme, want 2", found)
 	}
 	beta := tenant("beta")
-	if err := deleteMatching(t.Context(), a, cl, beta, nil, 1); err != nil || count(beta) != 0 {
+	if err := bulkDelete(t, quietRun(cl, changeFlags{yes: true}), beta); err != nil || count(beta) != 0 {
 		t.Errorf("a tenant without encoded ids is not deleted: %v", err)
 	}
 }
