@@ -173,10 +173,10 @@ func TestFirstFormat(t *testing.T) {
 // A directory without an id is from before nodes had ids only if its log says so. Otherwise it has lost the file.
 func TestDirectoryWithoutID(t *testing.T) {
 	r := &Replica{config: Config{Dir: t.TempDir()}}
-	if err := r.config.checkID([]raft.Server{{ID: newID()}}); err == nil {
+	if _, err := r.config.checkID([]raft.Server{{ID: newID()}}); err == nil {
 		t.Error("a member that lost its id was accepted")
 	}
-	if err := r.config.checkID([]raft.Server{{ID: firstID}, {ID: newID()}}); err != nil {
+	if _, err := r.config.checkID([]raft.Server{{ID: firstID}, {ID: newID()}}); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.identify(&files{stable: raft.NewInmemStore()}); err != nil || r.id != firstID {
