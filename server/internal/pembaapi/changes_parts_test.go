@@ -38,6 +38,9 @@ func TestSafeSelectionIncludesIneffectiveRevisions(t *testing.T) {
 			if safe == nil {
 				t.Fatal("no safe selection is offered")
 			}
+			if filter != nil { // --ineffective can reverse a revocation, so only its own conflict suggests it
+				safe = unsafePartOf(s, safe).GetSafeSelection()
+			}
 			s.Require(runUndo(t.Context(), s, safe))
 			if got := readState(s, s.Replica.Head()).lines(); !slices.Equal(got, []string{eveIsBanned, eveViews}) {
 				t.Errorf("the safe selection %v leaves %s", safe, got)

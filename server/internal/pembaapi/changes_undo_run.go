@@ -26,8 +26,10 @@ func (s *changeService) undoUpdates(ctx context.Context, in *openfga.State, plan
 	if in != nil {
 		p.Input += " " + in.ID
 	}
-	for u := range plan.Effects {
-		err = p.Summary.Add(u)
+	for u, visible := range plan.Effects {
+		if visible { // otherwise its removal by the expiration sweep would change the digest
+			err = p.Summary.Add(u)
+		}
 		if u.Op == store.Create { // an expired version may be stored
 			u.Op = store.Touch
 		}

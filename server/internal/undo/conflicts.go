@@ -34,6 +34,9 @@ func (p *Plan) noteCovered(e *entry, was state, by cause) {
 	if p.inRange(by) {
 		p.doubtful = true
 	}
+	if _, isPart := p.commands.find(by.revision); isPart {
+		p.keepsPart = true
+	}
 	// If the mistake replaced one role by another, revoking the new one also revokes the old.
 	revokes := !e.have.stored || was.action(e.have, time.UnixMilli(by.millis))&effect.Remove != 0
 	if e.want.stored || !revokes || !p.grants(&e.key, effect.Add) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/accessdiff"
 )
 
@@ -50,12 +51,13 @@ func (p *Plan) findWrongGain(ctx context.Context, src Source, now time.Time) (*G
 // SafeSelection returns the selection of the whole undo, unless that is the plan's own.
 func (p *Plan) SafeSelection() (_ Selection, differs bool) {
 	s := p.requested
-	differs = len(s.Filters) > 0 || p.OtherRevisions > 0 && !s.Whole || p.doubtful
+	splits := p.OtherRevisions > 0 || p.keepsPart
+	differs = len(s.Filters) > 0 || splits && !s.Whole || p.doubtful
 	if len(s.Filters) > 0 && len(p.actors) == 1 && len(p.selection.single) == 0 {
 		s.Actor = p.head(p.first).Actor // the filter no longer leaves out the others
 	}
 	s.Filters = nil
-	s.Whole = s.Whole || p.OtherRevisions > 0
+	s.Whole = s.Whole || splits
 	s.Ineffective = s.Ineffective || p.doubtful
 	return s, differs
 }
@@ -87,30 +89,75 @@ func (g *guard) run(ctx context.Context) error {
 	for range g.planned.changed {
 		updates++
 	}
-	for i, s := range g.plan.config.Schemas {
-		present := g.plan.config.Engine
-		present.Schema = s
-		present.Reader = engine.Overlay(g.src, nil)
-		present.Now = g.now
-		present.Refuse = nil
-		overPresent := accessdiff.Comparison{Before: present, After: present, Streamed: g.planned.changed, Scratch: g.plan.scratch}
-		overPresent.After.Reader = g.planned
-		overPresent.Indexes = []engine.Enumerator{g.src, g.planned, g.whole}
-		for _, r := range (effect.Model{Schemas: g.plan.config.Schemas[i : i+1]}).Roots() {
-			overPresent.Permissions = append(overPresent.Permissions, accessdiff.Name{Type: r.Type.Name, Relation: r.Name})
-		}
-		overWhole := overPresent
-		overWhole.Before.Reader = g.whole
-		overWhole.Streamed = g.restKeys
-		listed, other := overWhole, overPresent
-		if updates < rest {
-			listed, other = other, listed
-		}
-		if err := g.intersect(ctx, listed, other); err != nil {
-			return err
+	for _, s := range g.plan.config.Schemas {
+		for _, at := range g.times(s) {
+			other, listed := g.comparisons(s, at)
+			if updates < rest {
+				listed, other = other, listed
+			}
+			if err := g.intersect(ctx, listed, other); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+func (g *guard) comparisons(s *schema.Schema, at time.Time) (overPresent, overWhole accessdiff.Comparison) {
+	present := g.plan.config.Engine
+	present.Schema = s
+	present.Reader = engine.Overlay(g.src, nil)
+	present.Now = at
+	present.Refuse = nil
+	overPresent = accessdiff.Comparison{Before: present, After: present, Streamed: g.planned.changed, Scratch: g.plan.scratch}
+	overPresent.After.Reader = g.planned
+	overPresent.Indexes = []engine.Enumerator{g.src, g.planned, g.whole}
+	for _, r := range (effect.Model{Schemas: []*schema.Schema{s}}).Roots() {
+		overPresent.Permissions = append(overPresent.Permissions, accessdiff.Name{Type: r.Type.Name, Relation: r.Name})
+	}
+	overWhole = overPresent
+	overWhole.Before.Reader = g.whole
+	overWhole.Streamed = g.restKeys
+	return overPresent, overWhole
+}
+
+// maxExpirations bounds the times of comparisons, besides the present and endOfTime.
+const maxExpirations = 3
+
+// endOfTime follows every expiration.
+var endOfTime = time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// times returns when to compare. A ban that expires only postpones a wrong gain.
+func (g *guard) times(s *schema.Schema) []time.Time {
+	if !slices.ContainsFunc(s.Relations(), g.isExpiringExclusion) {
+		return []time.Time{g.now}
+	}
+	var ends []time.Time
+	for e := range g.whole.selected {
+		for _, st := range []state{e.have, e.want} {
+			if !st.alive(g.now) || st.expires.IsZero() || !g.plan.excluding[effect.KindOf(&e.key)] {
+				continue
+			}
+			end := st.expires.Add(time.Millisecond)
+			if i, found := slices.BinarySearchFunc(ends, end, time.Time.Compare); !found && i < maxExpirations {
+				ends = slices.Insert(ends, i, end)
+				ends = ends[:min(len(ends), maxExpirations)]
+			}
+		}
+	}
+	return slices.Concat([]time.Time{g.now}, ends, []time.Time{endOfTime})
+}
+
+func (g *guard) isExpiringExclusion(r *schema.Relation) bool {
+	if !slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return a.Expiration }) {
+		return false
+	}
+	for k, excludes := range g.plan.excluding {
+		if excludes && k.Type == r.Type.Name && k.Relation == r.Name {
+			return true
+		}
+	}
+	return false
 }
 
 // rest yields the relationships in which the two results differ, with the action that leads from the

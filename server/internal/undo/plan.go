@@ -82,6 +82,7 @@ type Plan struct {
 
 	unsettled bool // settle has work to do
 	doubtful  bool // a revision in a range is kept because it had no effect, but may be part of the mistake
+	keepsPart bool // an unselected revision of a selected command has covered an entry
 	withholds bool // an update that can restrict access is skipped, although the whole undo has it
 
 	affected   map[engine.Object]bool // the excluded subjects that the undo would have benefited
@@ -340,8 +341,8 @@ func (p *Plan) sizedUpdates(yield func(store.Update, int) bool) {
 }
 
 // Effects yields the remaining updates by their effect: a create for an added relationship, a touch
-// for a changed one, and a delete. The caller checks Err.
-func (p *Plan) Effects(yield func(store.Update) bool) {
+// for a changed one, and a delete. That of an expired relationship is not visible. The caller checks Err.
+func (p *Plan) Effects(yield func(_ store.Update, visible bool) bool) {
 	now := p.config.Now()
 	for e := range p.selected {
 		o := e.next(now)
@@ -352,7 +353,7 @@ func (p *Plan) Effects(yield func(store.Update) bool) {
 		if o == Restored {
 			u.Op = store.Create
 		}
-		if p.err != nil || !yield(u) {
+		if p.err != nil || !yield(u, o != Deleted || e.have.alive(now)) {
 			return
 		}
 	}

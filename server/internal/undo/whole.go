@@ -31,10 +31,13 @@ func (p *Plan) omitsInWhole(r *Record) bool {
 	return s.covers(r) && !renames && (p.actors[r.Actor] || s.single[r.Revision] || s.Ineffective)
 }
 
+// skipsOfWhole reports whether the plan may skip one of its own entries that the whole undo writes.
+func (p *Plan) skipsOfWhole() bool { return p.withholds || p.doubtful || p.keepsPart }
+
 // replayWhole returns nil if the plan is the whole undo, as far as that matters. Otherwise the
 // caller must close the result.
 func (p *Plan) replayWhole(ctx context.Context, src Source, planned *view) (*replay, error) {
-	if len(p.selection.Filters) == 0 && p.OtherRevisions == 0 && !p.withholds && !p.doubtful {
+	if len(p.selection.Filters) == 0 && p.OtherRevisions == 0 && !p.skipsOfWhole() {
 		return nil, nil
 	}
 	w := &wholeUndo{plan: p, src: src, ranges: p.commands.extend(p.selection.Ranges)}
@@ -51,7 +54,7 @@ func (p *Plan) replayWhole(ctx context.Context, src Source, planned *view) (*rep
 		}
 		w.replay.Close()
 	}
-	if !w.exceedsPart && !p.withholds && !p.doubtful {
+	if !w.exceedsPart && !p.skipsOfWhole() {
 		w.replay.Close()
 		return nil, nil
 	}
