@@ -37,7 +37,7 @@ func (s *Backend) DeleteCascade(ctx context.Context, c Cascade, call CascadeCall
 		return q.done, err
 	}
 	if q.earlierStep(ctx) != noStep {
-		return q.done, s.completeCascade(ctx, c) // it fails if the key was used for another request
+		return q.done, q.completeCascade(ctx, c) // it fails if the key was used for another request
 	}
 	var round *cascadeRound
 	err := s.Run(ctx, Job{
@@ -52,22 +52,26 @@ func (s *Backend) DeleteCascade(ctx context.Context, c Cascade, call CascadeCall
 	if err == nil {
 		err = s.removeJournal(ctx, c)
 	}
-	if err == nil && q.labels.open { // only now, because a call that finds the journal continues the change
-		err = q.endChange(ctx)
-	}
-	if err == nil {
-		err = s.completeCascade(ctx, c)
+	if err == nil { // only now, because a call that finds the journal continues the change
+		err = q.completeCascade(ctx, c)
 	}
 	return q.done, err
 }
 
-// completeCascade records the call's idempotency key, if it has one.
-func (s *Backend) completeCascade(ctx context.Context, c Cascade) (err error) {
-	if wire.Header(ctx, wire.IdempotencyKey) != "" {
-		_, err = s.Propose(ctx, store.Transaction{Metadata: map[string]any{"pemba-completes": c.journal()}})
+// completeCascade records the end of the change and the call's idempotency key in one transaction,
+// so that a repeated call either continues the change or does nothing.
+func (q *sequence) completeCascade(ctx context.Context, c Cascade) error {
+	if hasIdempotencyKey(ctx) {
+		_, err := q.Propose(ctx, store.Transaction{Label: q.labels.Next(true), Metadata: map[string]any{"pemba-completes": c.journal()}})
+		return err
 	}
-	return err
+	if q.labels.open {
+		return q.endChange(ctx)
+	}
+	return nil
 }
+
+func hasIdempotencyKey(ctx context.Context) bool { return wire.Header(ctx, wire.IdempotencyKey) != "" }
 
 type cascadeRound struct {
 	*sequence
@@ -115,7 +119,7 @@ func (r *cascadeRound) deletePart(ctx context.Context, part []store.Update, _ bo
 	if err := cmp.Or(r.Access.Recheck(ctx), r.prepare(ctx, part)); err != nil {
 		return err
 	}
-	last := r.plan.Plan.Atomic && !r.incomplete && !r.plan.Resumed
+	last := r.plan.Plan.Atomic && !r.incomplete && !r.plan.Resumed && !hasIdempotencyKey(ctx)
 	tx := store.Transaction{Updates: part, PartOf: covers, Label: r.labels.Next(last), Bulk: true, Metadata: map[string]any{cascadeKey: r.plan.Journal}}
 	result, err := r.proposeWithKey(ctx, tx, "")
 	if _, violated := errors.AsType[*store.ConstraintError](err); violated {

@@ -52,7 +52,7 @@ func (r *cascadeRound) coverOnly(ctx context.Context) error {
 	if err != nil || !r.covered {
 		return err
 	}
-	return r.recordFilters(ctx, filters, !r.plan.Resumed)
+	return r.recordFilters(ctx, filters, !r.plan.Resumed && !hasIdempotencyKey(ctx))
 }
 
 func (r *cascadeRound) recordFilters(ctx context.Context, filters []store.Deletion, last bool) error {

@@ -393,10 +393,8 @@ func (h *history) perform(c *pastCommand) {
 	defer cancel()
 	if h.IntN(2) == 0 {
 		beforeTransaction(h.Stepper, 2+h.IntN(3), func(call context.Context) {
-			if !h.onlyJournalRemains(c) {
-				cancel()
-				<-call.Done()
-			}
+			cancel()
+			<-call.Done()
 		})
 	}
 	err := c.run(ctx)
@@ -409,16 +407,6 @@ func (h *history) perform(c *pastCommand) {
 	}
 	h.Require(err)
 	h.end(c)
-}
-
-// onlyJournalRemains leaves the last interruptions of a cascade to TestWholeUndoAfterRepetition.
-func (h *history) onlyJournalRemains(c *pastCommand) bool {
-	if !strings.HasPrefix(c.name, "cascade") {
-		return false
-	}
-	left := storedState{}
-	left.take(readState(h.Stepper, h.Replica.Head()), c.covers...)
-	return len(left) == 0
 }
 
 func (h *history) interpose() {
