@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
-
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -87,24 +85,4 @@ func planBefore(ctx context.Context, cl *cli.Client, w *pembav1.ProposedWrite, f
 		return nil // the delete has succeeded, and nothing suggests a gain
 	}
 	return p
-}
-
-// recordedDeletes reads the deletes of some revisions from the history. It may return only some of them.
-func recordedDeletes(ctx context.Context, cl *cli.Client, revisions []*pembav1.RevisionRange) (deletes []*v1.RelationshipUpdate) {
-	ctx, cancel := context.WithTimeout(ctx, comparisonPatience)
-	defer cancel()
-	for _, r := range revisions {
-		request := &pembav1.ListChangesRequest{FromRevision: r.First, ToRevision: r.Last, Kind: pembav1.ListChangesRequest_KIND_DELETED, Examples: maxUpdates}
-		for request.ToRevision != 0 && len(deletes) <= maxDryImport {
-			page, err := cl.Changes.ListChanges(ctx, request)
-			if err != nil {
-				return deletes
-			}
-			for _, c := range page.Changes {
-				deletes = append(deletes, onlyDeletes(c.Examples)...)
-			}
-			request.ToRevision = page.NextRevision
-		}
-	}
-	return deletes
 }

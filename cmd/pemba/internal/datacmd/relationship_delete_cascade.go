@@ -49,6 +49,12 @@ func (c *cascadeDelete) plan(ctx context.Context) (*proposal, error) {
 	p := c.propose(plan)
 	p.question = fmt.Sprintf("%s and %s would be deleted", objectCounts(plan.GetObjects()), plural.Count(int(plan.GetRelationships()), "relationship"))
 	p.details.Cascade = cascadePlanData(plan)
+	if c.flags.yes && plan.GetUnlinked() > 0 { // --fail-on sends a digest that nobody has reviewed
+		p.examine = func(context.Context) error {
+			c.noteResumed(plan)
+			return cli.Refusedf("--yes cannot confirm these objects: review the dry run, and pass its digest with --confirm; nothing was deleted")
+		}
+	}
 	p.show = func() {
 		c.noteResumed(plan)
 		c.noteSurvivors(plan)

@@ -70,6 +70,7 @@ func replaceFrom(ctx context.Context, a *cli.App, name string, f ImportFlags, fl
 	run := &changeRun{app: a, flags: &f.change, name: replacementName, done: "written"}
 	r := &replacement{changeRun: run, failOnDrift: flags.failOnDrift, options: &pembav1.ReplaceOptions{
 		AllowEmpty: flags.allowEmpty, AllowDeletes: f.change.yes, BatchSize: uint32(min(f.batch, 1<<30)), ListLimit: maxDryImport + 1,
+		ListDeletes: true,
 	}}
 	for _, text := range flags.filters {
 		parsed, err := parseFilter(text)
@@ -191,13 +192,6 @@ func totalOf(c *pembav1.ReplaceCounts) int64 {
 func (r *replacement) report(m *pembav1.ReplaceResponse, w *written) {
 	if m.Plan != nil && w.before == nil && !m.NeedsConfirmation {
 		w.planned(r.propose(m))
-		w.before = func(ctx context.Context) *proposal {
-			r.listed = m.Plan.Examples // a write lists nothing
-			if m.Plan.DeletesMayGrant && uint64(len(onlyDeletes(r.listed))) < m.Plan.Deleted {
-				r.listed = recordedDeletes(ctx, r.client, w.revisions)
-			}
-			return r.propose(m)
-		}
 	}
 	w.add(m.Revision)
 }

@@ -92,7 +92,7 @@ func (j *unsafeJSON) explain() error {
 	}
 	remedy := "write the skipped relationships that restrict access yourself, and repeat the undo"
 	if j.SafeCommand != "" {
-		remedy = "this selection is safe: " + j.SafeCommand
+		remedy = "undo the whole change instead: " + j.SafeCommand
 	}
 	return fmt.Errorf("this part of the change grants nothing, because it would %s, which neither the present state nor the undo of the whole change does; %s", gain, remedy)
 }
@@ -126,6 +126,8 @@ func conflictCause(c *pembav1.UndoConflict) string {
 		return "this part of the change is unsafe"
 	case c.Revision == 0:
 		return "it could grant too much, given the excluded subjects; if it is a ban, write it yourself"
+	case c.Ineffective:
+		return fmt.Sprintf("revision %d asked for its present state again", c.Revision)
 	case c.Actor == "":
 		return fmt.Sprint("changed at revision ", c.Revision)
 	}
@@ -153,11 +155,15 @@ type conflictJSON struct {
 	Revision     uint64              `json:"revision"` // 0 if the cause is an excluded subject
 	Time         string              `json:"time,omitempty"`
 	Actor        string              `json:"actor,omitempty"`
+	Unsafe       bool                `json:"unsafe,omitempty"`      // the cause is the unsafe part, not the revision
+	Ineffective  bool                `json:"ineffective,omitempty"` // the revision is in a selected range, but changed nothing
 }
 
 func conflictsData(s *pembav1.UndoSummary) (all []conflictJSON) {
 	for _, c := range s.GetConflicts() {
 		conflict := conflictJSON{Relationship: backup.RelationshipData(cli.RelationshipFrom(c.Relationship)), Revision: c.Revision, Actor: c.Actor}
+		conflict.Unsafe = c.Unsafe
+		conflict.Ineffective = c.Ineffective
 		if c.Time != nil {
 			conflict.Time = moment.Format(c.Time.AsTime())
 		}
