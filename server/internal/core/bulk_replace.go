@@ -162,7 +162,7 @@ func (w *replacer) produce(ctx context.Context) (*Plan, error) {
 			return err
 		}
 	}
-	p.DeletesMayGrant, err = w.deletesMayGrant(ctx, snap, d.DeletedKinds, nil)
+	p.DeletesMayGrant, err = w.deletesMayGrant(ctx, snap, spooledDeletes(d.DeletedKinds, &d.Updates))
 	if err != nil {
 		p.Close()
 		return nil, err

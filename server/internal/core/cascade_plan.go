@@ -198,7 +198,7 @@ func (s *Backend) listCascade(ctx context.Context, snap *replica.Snapshot, p *Ca
 	}
 	p.Total = p.Plan.Updates.Len()
 	p.Plan.Atomic = p.Total <= p.Plan.PartSize && p.Plan.Updates.Bytes() <= bulk.PartBytes
-	p.Plan.DeletesMayGrant, err = s.deletesMayGrant(ctx, snap, mayGrant, nil)
+	p.Plan.DeletesMayGrant, err = s.deletesMayGrant(ctx, snap, spooledDeletes(mayGrant, p.Plan.Updates))
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,15 @@ func (s *Backend) PlanWrite(ctx context.Context, snap *replica.Snapshot, tx stor
 	if err != nil {
 		return nil, err
 	}
-	p.DeletesMayGrant, err = s.deletesMayGrant(ctx, snap, p.Summary.DeletedKinds, filters)
+	each := func(visit func(engine.Relationship) error) error {
+		for _, u := range tx.Updates { // a touch with a past expiration deletes too
+			if err := visit(u.Relationship); err != nil {
+				return err
+			}
+		}
+		return eachMatch(ctx, snap, filters, visit)
+	}
+	p.DeletesMayGrant, err = s.deletesMayGrant(ctx, snap, plannedDeletes{kinds: p.Summary.DeletedKinds, filters: filters, each: each})
 	return p, err
 }
 
@@ -143,33 +151,4 @@ func (s *Backend) summarizeMove(ctx context.Context, snap *replica.Snapshot, m s
 		return cmp.Or(summary.Add(store.Update{Op: store.Delete, Relationship: source}),
 			s.summarizeUpdate(snap, store.Update{Op: store.Touch, Relationship: target}, summary))
 	})
-}
-
-// deletesMayGrant reports whether deleting relationships of some kinds can give access. filters
-// are those that select them, if any.
-//
-// Deleting all relationships of a resource leaves it no permission, whatever bans it had. That gives
-// access only on a surviving resource that excludes its members.
-func (s *Backend) deletesMayGrant(ctx context.Context, snap *replica.Snapshot, deleted map[effect.Kind]bool, filters []store.Filter) (bool, error) {
-	model, _, err := s.modelAt(ctx, snap)
-	if err != nil {
-		return false, err
-	}
-	excluding := model.Excluding()
-	empties := len(filters) > 0 && !slices.ContainsFunc(filters, func(f store.Filter) bool { return f.Relation != "" || f.Subject != nil })
-	emptiesType := func(name string) bool {
-		return slices.ContainsFunc(filters, func(f store.Filter) bool { return f == store.Filter{ResourceType: name} })
-	}
-	for k := range deleted {
-		if !excluding[k] {
-			continue
-		}
-		survivingLink := func(link effect.Kind) bool {
-			return link.SubjectType == k.Type && excluding[link] && !emptiesType(link.Type)
-		}
-		if !empties || effect.UsesSelf(model.Schemas[0].Type(k.Type)) || slices.ContainsFunc(model.Links().Kinds, survivingLink) {
-			return true, nil
-		}
-	}
-	return false, nil
 }

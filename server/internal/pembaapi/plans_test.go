@@ -58,6 +58,29 @@ func TestDeletesMayGrant(t *testing.T) {
 	}
 }
 
+// TestOnlyBannedGroupsMayGrant keeps one banned group from costing a comparison for every leaver.
+func TestOnlyBannedGroupsMayGrant(t *testing.T) {
+	s := &sequence{Stepper: startWithDeleteLimit(t, 1000, nil), names: [3]string{"viewer", "banned", "unused"}, rules: []string{"$0 - $1"}}
+	s.WriteSchema(s.schema())
+	s.Write("doc:a#viewer@group:staff#member", "group:staff#member@group:team#member", "group:team#member@group:staff#member", "group:team#member@user:ana",
+		"doc:a#banned@group:outside#member", "group:outside#member@group:agency#member", "group:agency#member@user:eve")
+	for _, r := range storedAtHead(s.Stepper) {
+		if r.Subject.Type != "user" {
+			continue
+		}
+		named, err := planOfWrite(s.Context(), s.Stepper, &pembav1.ProposedWrite{Updates: parseUpdates(s.Stepper, "-"+r.String())})
+		s.Require(err)
+		object, err := planOfWrite(s.Context(), s.Stepper, proposedObjectDelete("user", r.Subject.ID))
+		s.Require(err)
+		replacement := s.planReplacement(slices.DeleteFunc(storedAtHead(s.Stepper), func(other engine.Relationship) bool { return other == r }))
+		for name, plan := range map[string]*pembav1.ChangePlan{"named": named, "object": object, "replacement": replacement} {
+			if want := r.Subject.ID == "eve"; plan.DeletesMayGrant != want {
+				t.Errorf("%s, %s: deletes_may_grant is %t, want %t", r, name, plan.DeletesMayGrant, want)
+			}
+		}
+	}
+}
+
 func (s *sequence) grantedBy(stored []engine.Relationship) (checks []string) {
 	reference, err := enginetest.World{Schema: s.schema(), Relationships: stored, Now: s.Clock.Now()}.Reference()
 	s.Require(err)
