@@ -1,6 +1,7 @@
 package undo_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -50,5 +51,48 @@ func TestFilterRestoresNoGrantWithoutItsBan(t *testing.T) {
 				t.Errorf("%s, with %d other bans: got %q, want %q", c.name, bans, got, expand(c.want))
 			}
 		}
+	}
+}
+
+// The guard reads only the objects and times that can decide a gain, and must miss none of them.
+func TestGuardFindsIndirectGains(t *testing.T) {
+	const schemaText = `use expiration
+		definition user {}
+		definition group { relation member: user }
+		definition doc {
+			relation viewer: user | user with expiration | group#member
+			relation banned: user | user with expiration | user:* | group#member
+			relation reader: user:*
+			permission view = (viewer + reader) - banned
+		}`
+	const everybodyIsBanned = "doc:a#banned@user:*"
+	const outlastsBan = "X[expiration:3000-03-03T00:00:00Z]"
+	viewers := store.Filter{ResourceType: "doc", Relation: "viewer"}
+	for _, c := range []struct {
+		name, before, mistake, later string
+		filter                       store.Filter
+	}{
+		{"ban of everybody", "W " + everybodyIsBanned, "-W -" + everybodyIsBanned, "", store.Filter{ResourceType: "doc", Relation: "reader"}},
+		{"between two expirations", "B " + outlastsBan, "-X BE", "", viewers},
+		{"banned group and its member", "X H M", "-X -H -M", "", viewers},
+		{"ban on a resource of the group", "G M B", "-M -B", "", store.Filter{ResourceType: "group"}},
+		{"other grant that was revoked later", "X G", "-X -G M", "-X", viewers},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := newWorld(t)
+			w.apply(store.Transaction{Schema: new(schemaText)})
+			w.write(c.before)
+			others := "" // the guard reads all objects of a small change
+			for id := 'a'; id <= 'z'; id++ {
+				others += fmt.Sprintf(" doc:b#banned@user:%c", id)
+			}
+			mistake := w.write(c.mistake + others)
+			w.write(c.later)
+			plan, err := w.plan(undo.Selection{Ranges: []undo.Range{mistake}, Filters: []store.Filter{c.filter}})
+			w.must(err)
+			if plan.Unsafe == nil {
+				t.Error("the part is reported as safe")
+			}
+		})
 	}
 }
