@@ -188,7 +188,7 @@ func TestRelatedWriteChangesThePlan(t *testing.T) {
 	eachConfirmedChange(t, func(c *confirmedChange, runAfter func(func()) error) {
 		want := append(c.alive(), lateViewer)
 		slices.Sort(want)
-		err := runAfter(func() { c.Write(lateViewer, "document:a#viewer@user:ana") }) // the second concerns the undo
+		err := runAfter(func() { c.Write(lateViewer, "document:a#viewer@user:ana") })                              // the second concerns the undo
 		stopsAfterPlan := err != nil && strings.Contains(err.Error(), "before that, 4 relationships were deleted") // a cascade
 		if got := c.alive(); c.racing && (err == nil || stopsAfterPlan) {
 			c.wroteOnlyItsPlan(got)

@@ -49,6 +49,60 @@ func TestSafeSelectionIncludesIneffectiveRevisions(t *testing.T) {
 	}
 }
 
+// The selections that an undo suggests must not reverse the revocation of Eve's grant.
+func TestSuggestedSelectionKeepsRevocation(t *testing.T) {
+	const job, otherJob, hr = 0, 1, 2
+	const anaViews, anaIsBanned = "document:b#viewer@user:ana", "document:b#banned@user:ana"
+	const boViews, cyViews = "document:c#viewer@user:bo", "document:b#viewer@user:cy"
+	type deletion struct {
+		actor int
+		lines []string
+	}
+	mistake := deletion{job, []string{anaViews, anaIsBanned, boViews, eveViews}}
+	viewers := &v1.RelationshipFilter{ResourceType: "document", OptionalRelation: "viewer"}
+	viewersOfB := &v1.RelationshipFilter{ResourceType: "document", OptionalResourceId: "b", OptionalRelation: "viewer"}
+	for name, c := range map[string]struct {
+		filter  *v1.RelationshipFilter
+		history []deletion
+	}{
+		"by another actor, beside a retry":   {nil, []deletion{mistake, {job, []string{anaIsBanned}}, {hr, []string{eveViews}}}},
+		"by the same actor":                  {viewers, []deletion{mistake, {job, []string{eveViews}}}},
+		"outside the filter":                 {viewersOfB, []deletion{{job, []string{anaViews, anaIsBanned, boViews}}, {hr, []string{eveViews}}, {otherJob, []string{cyViews}}}},
+		"alone after another actor's change": {viewersOfB, []deletion{mistake, {otherJob, []string{cyViews}}, {hr, []string{eveIsBanned}}, {job, []string{eveViews}}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			callers, withKeys := servertest.TeamKeys(t, "", "", "")
+			s := startWithDeleteLimit(t, 100, withKeys)
+			_, err := s.Schemas.WriteSchema(callers[hr], &v1.WriteSchemaRequest{Schema: confirmedSchema})
+			s.Require(err)
+			s.Require(writeBulk(callers[hr], s, &pembav1.WriteBulkOptions{}, anaViews, anaIsBanned, boViews, cyViews, eveViews, eveIsBanned))
+			revisions := &pembav1.RevisionRange{First: uint64(s.Replica.Head() + 1)}
+			for _, d := range c.history {
+				var lines []string
+				for _, line := range d.lines {
+					lines = append(lines, "-"+line)
+				}
+				s.Require(writeBulk(callers[d.actor], s, &pembav1.WriteBulkOptions{}, lines...))
+			}
+			revisions.Last = uint64(s.Replica.Head())
+			selection := &pembav1.UndoSelection{Revisions: []*pembav1.RevisionRange{revisions}, Filter: c.filter}
+			plan, err := pembav1.NewChangeServiceClient(s.Conn).PlanUndo(callers[hr], &pembav1.PlanUndoRequest{Selection: selection})
+			s.Require(err)
+			for _, conflict := range plan.Summary.Conflicts {
+				if conflict.Ineffective && conflict.Actor != jobActor {
+					t.Errorf("%v is reported as a possible repetition", conflict)
+				}
+			}
+			safe := plan.Summary.Unsafe.GetSafeSelection()
+			s.Require(runUndo(callers[hr], s, safe))
+			got := slices.DeleteFunc(readState(s, s.Replica.Head()).lines(), func(line string) bool { return line == eveIsBanned })
+			if want := []string{anaIsBanned, anaViews, cyViews, boViews}; !slices.Equal(got, want) {
+				t.Errorf("the safe selection %v leaves %s, want %s", safe, got, want)
+			}
+		})
+	}
+}
+
 // The first call of the import changes nothing, so it is not listed, but it covers the ban.
 func TestPartIsSafeBesideAnIneffectiveCall(t *testing.T) {
 	s := startWithDeleteLimit(t, 100, nil)

@@ -134,12 +134,17 @@ func (o *undoOracle) checkSelection() {
 		return
 	}
 	// An excluded subject or a withheld role can leave even the whole changes unsafe.
-	again := o.checkUndo(unsafe.SafeSelection, "")
+	safe := unsafe.SafeSelection
+	again := o.checkUndo(safe, "")
+	if next := again.Unsafe.GetSafeSelection(); next.GetIneffective() && !safe.Ineffective { // it is offered last
+		safe = next
+		again = o.checkUndo(safe, "")
+	}
 	if again.Unsafe.GetSafeSelection() != nil {
 		o.fail("the safe selection is itself an unsafe part")
 	}
 	if again.Unsafe != nil {
-		o.checkUnsafe(unsafe.SafeSelection, again)
+		o.checkUnsafe(safe, again)
 	}
 }
 
@@ -219,7 +224,7 @@ func (o *undoOracle) allowed(state storedState, at time.Time) (checks []string) 
 		reference, err := enginetest.NewReference(o.file, state.relationships(), map[string]any{"n": n}, at)
 		o.Require(err)
 		for _, user := range []string{"0", "1", "2", "stranger"} {
-			for i, permission := range []string{"view", "view", "edit", "edit"} {
+			for i, permission := range []string{"view", "view", "edit", "edit", "viewer", "viewer"} {
 				doc := engine.Object{Type: "doc", ID: fmt.Sprint(i % 2)}
 				if reference.Check(doc, permission, engine.Subject{Object: engine.Object{Type: "user", ID: user}}) == enginetest.Yes {
 					checks = append(checks, fmt.Sprintf("%s#%s@user:%s if n=%s", doc, permission, user, n))

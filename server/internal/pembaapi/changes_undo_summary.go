@@ -73,12 +73,16 @@ func unsafeUndo(ctx context.Context, in *openfga.State, plan *undo.Plan, asked *
 		out.Permission = gain.Permission
 		out.Subject = &v1.ObjectReference{ObjectType: in.PlainType(gain.Subject.Type), ObjectId: gain.Subject.ID}
 	}
-	if safe, differs := plan.SafeSelection(); differs {
+	if safe := plan.Safe; safe != nil && len(safe.Ranges) <= maxChanges {
 		out.SafeSelection = proto.CloneOf(asked)
 		out.SafeSelection.Filter = nil
 		out.SafeSelection.Actor = safe.Actor
 		out.SafeSelection.Whole = safe.Whole
 		out.SafeSelection.Ineffective = safe.Ineffective
+		out.SafeSelection.Revisions = nil
+		for _, r := range safe.Ranges {
+			out.SafeSelection.Revisions = append(out.SafeSelection.Revisions, &pembav1.RevisionRange{First: uint64(r.First), Last: uint64(r.Last)})
+		}
 	}
 	return out
 }

@@ -20,7 +20,7 @@ func (p *Plan) ignoresRequests(r *Record) bool {
 		return true
 	}
 	s := &p.selection
-	return s.covers(r) && (isPart || s.Ineffective || s.single[r.Revision] || s.selects(r))
+	return s.covers(r) && (isPart || s.Ineffective && p.actors[r.Actor] || s.single[r.Revision] || s.selects(r))
 }
 
 // noteCovered is the replay's covered.
@@ -31,7 +31,7 @@ func (p *Plan) noteCovered(e *entry, was state, by cause) {
 	if e.matches && !e.other.exists() && !was.equal(e.want) {
 		p.Revised = true
 	}
-	if p.inRange(by) {
+	if p.mayRepeat(by) {
 		p.doubtful = true
 	}
 	if _, isPart := p.commands.find(by.revision); isPart {
@@ -51,10 +51,11 @@ func (p *Plan) noteCovered(e *entry, was state, by cause) {
 	}
 }
 
-// inRange reports whether the ranges and the actor of the selection include a cause.
-func (p *Plan) inRange(by cause) bool {
+// mayRepeat reports whether a cause may be a repetition of the mistake: it lies in the selection,
+// and its actor has made a selected change. Anybody else's request is a decision.
+func (p *Plan) mayRepeat(by cause) bool {
 	head := p.head(by)
-	return p.selection.includes(head.Revision, head.Actor)
+	return p.actors[head.Actor] && p.selection.includes(head.Revision, head.Actor)
 }
 
 // grants reports whether an action on a relationship can grant access.
@@ -88,11 +89,13 @@ func (p *Plan) settle(ctx context.Context, src Source) error {
 		return err
 	}
 	gain, err := p.findWrongGain(ctx, src, now)
-	if gain != nil {
-		p.Unsafe = gain
-		p.Revised = true
-		p.skipUnsafe(func(e *entry) bool { return p.willGrant(e, now) })
+	if gain == nil {
+		return err
 	}
+	p.Unsafe = gain
+	p.Revised = true
+	p.skipUnsafe(func(e *entry) bool { return p.willGrant(e, now) })
+	p.Safe, err = p.safeSelection(ctx, src)
 	return err
 }
 

@@ -48,18 +48,71 @@ func (p *Plan) findWrongGain(ctx context.Context, src Source, now time.Time) (*G
 	return nil, fmt.Errorf("checking that this part of the change is safe to undo (the whole change needs no such check): %w", err)
 }
 
-// SafeSelection returns the selection of the whole undo, unless that is the plan's own.
-func (p *Plan) SafeSelection() (_ Selection, differs bool) {
+// safeSelection returns the selection of the whole undo, or nil if that is the plan's own. It adds
+// Ineffective only if nothing else is left to add, because that can reverse a real revocation.
+func (p *Plan) safeSelection(ctx context.Context, src Source) (*Selection, error) {
 	s := p.requested
-	splits := p.OtherRevisions > 0 || p.keepsPart
-	differs = len(s.Filters) > 0 || splits && !s.Whole || p.doubtful
-	if len(s.Filters) > 0 && len(p.actors) == 1 && len(p.selection.single) == 0 {
-		s.Actor = p.head(p.first).Actor // the filter no longer leaves out the others
-	}
-	s.Filters = nil
+	splits := !s.Whole && (p.OtherRevisions > 0 || p.keepsPart)
 	s.Whole = s.Whole || splits
-	s.Ineffective = s.Ineffective || p.doubtful
-	return s, differs
+	switch {
+	case len(s.Filters) > 0:
+		return p.withoutFilters(ctx, src, s)
+	case splits:
+		return &s, nil
+	case p.doubtful:
+		s.Ineffective = true
+		return &s, nil
+	}
+	return nil, nil
+}
+
+// withoutFilters widens a selection, but not to other actors' changes, which its filters left out.
+func (p *Plan) withoutFilters(ctx context.Context, src Source, s Selection) (*Selection, error) {
+	s.Filters = nil
+	if len(p.actors) == 1 && len(p.selection.single) == 0 {
+		s.Actor = p.head(p.first).Actor
+	}
+	if s.Actor != "" {
+		return &s, nil
+	}
+	s.Ranges = nil
+	for _, requested := range p.requested.Ranges {
+		pieces, err := p.withoutOthers(ctx, src, requested)
+		if err != nil {
+			return nil, err
+		}
+		s.Ranges = append(s.Ranges, pieces...)
+	}
+	return &s, nil
+}
+
+// withoutOthers divides a range at the changes that the whole undo keeps. It drops the pieces that
+// changed nothing, because one of a single revision would select that revision's requests.
+func (p *Plan) withoutOthers(ctx context.Context, src Source, within Range) (pieces []Range, _ error) {
+	first := within.First
+	wanted := false // the piece that begins at first
+	for reader, err := range (&related{[]Range{within}}).records(ctx, src, p.config, within.First-1, within.Last) {
+		if err != nil {
+			return nil, err
+		}
+		r := NewRecord(reader, p.config.Namespace)
+		switch {
+		case r.Err() != nil:
+			return nil, r.Err()
+		case p.omitsInWhole(r):
+			wanted = wanted || Visible(r) || p.ignoresRequests(r)
+		case Visible(r) && !r.Expiry:
+			if wanted {
+				pieces = append(pieces, Range{first, r.Revision - 1})
+			}
+			first = r.Revision + 1
+			wanted = false
+		}
+	}
+	if wanted {
+		pieces = append(pieces, Range{first, within.Last})
+	}
+	return pieces, nil
 }
 
 type guard struct {

@@ -58,12 +58,13 @@ type Config struct {
 
 // Plan is the inverse of a selection. The caller must call Close. It is not safe for concurrent use.
 type Plan struct {
-	Revisions      int       // the number of selected revisions that changed relationships
-	OtherRevisions int       // those of their commands that are not selected
-	ChangedAt      time.Time // the time of the first one
-	Unrecorded     bool      // it grants access, and ineffective requests since then may be unknown
-	Unsafe         *Gain     // unless it is nil, the plan grants nothing
-	Revised        bool      // a write since New has changed the updates
+	Revisions      int        // the number of selected revisions that changed relationships
+	OtherRevisions int        // those of their commands that are not selected
+	ChangedAt      time.Time  // the time of the first one
+	Unrecorded     bool       // it grants access, and ineffective requests since then may be unknown
+	Unsafe         *Gain      // unless it is nil, the plan grants nothing
+	Safe           *Selection // the wider selection for an unsafe plan; nil if there is none
+	Revised        bool       // a write since New has changed the updates
 
 	*replay
 	requested Selection
@@ -364,11 +365,11 @@ type Conflict struct {
 	Relationship engine.Relationship
 	By           *store.RecordHead // has the revision 0 if the cause is an excluded subject
 	Unsafe       bool              // it is skipped only because of Plan.Unsafe
-	Ineffective  bool              // By lies in a selected range, but had no effect
+	Ineffective  bool              // By had no effect, and Selection.Ineffective would select it
 }
 
 func (p *Plan) conflict(e *entry) Conflict {
-	return Conflict{e.key, p.head(e.other), e.unsafe, !e.unsafe && p.inRange(e.other)}
+	return Conflict{e.key, p.head(e.other), e.unsafe, !e.unsafe && p.mayRepeat(e.other)}
 }
 
 // Summary counts the outcomes, planned or written, and returns up to limit conflicts. The caller

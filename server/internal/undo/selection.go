@@ -21,7 +21,7 @@ type Selection struct {
 	Force   bool           // see Plan.Unrecorded
 
 	Whole       bool // also selects the other revisions of the commands in Ranges
-	Ineffective bool // also selects the revisions in Ranges that changed nothing
+	Ineffective bool // also selects the revisions in Ranges that changed nothing, by the actors of the others
 
 	// Excluded are subjects to which, and to whose usersets, the undo grants nothing.
 	Excluded []engine.Object

@@ -234,11 +234,11 @@ func TestIneffectiveRevisionInRange(t *testing.T) {
 	if got := w.export(); plan.Unsafe == nil || len(got) > 0 {
 		t.Fatalf("the grant was restored without its ban: %q", got)
 	}
-	safe, differs := plan.SafeSelection()
+	safe := *plan.Safe
 	plan, err = w.plan(safe)
 	w.must(err)
 	w.run(plan)
-	if got := strings.Join(w.export(), " "); !differs || got != expand("B X") {
+	if got := strings.Join(w.export(), " "); got != expand("B X") {
 		t.Errorf("the safe selection %+v leaves %q", safe, got)
 	}
 }

@@ -28,7 +28,7 @@ func (p *Plan) omitsInWhole(r *Record) bool {
 	}
 	s := &p.selection
 	renames := r.Schema || r.Metadata[moveKey] != nil
-	return s.covers(r) && !renames && (p.actors[r.Actor] || s.single[r.Revision] || s.Ineffective)
+	return s.covers(r) && !renames && (p.actors[r.Actor] || s.single[r.Revision])
 }
 
 // skipsOfWhole reports whether the plan may skip one of its own entries that the whole undo writes.

@@ -34,6 +34,8 @@ type unsafeJSON struct {
 	Permission  string `json:"permission,omitempty"`
 	Subject     string `json:"subject,omitempty"`
 	SafeCommand string `json:"safe_command,omitempty"`
+
+	addsIneffective bool // SafeCommand would also reverse a revocation that changed nothing
 }
 
 func (u *undoRun) unsafeData(s *pembav1.UndoSummary) *unsafeJSON {
@@ -48,6 +50,7 @@ func (u *undoRun) unsafeData(s *pembav1.UndoSummary) *unsafeJSON {
 	}
 	if safe := unsafe.SafeSelection; safe != nil {
 		j.SafeCommand = u.command(safe)
+		j.addsIneffective = safe.Ineffective && !u.selection.Ineffective
 	}
 	return j
 }
@@ -94,6 +97,9 @@ func (j *unsafeJSON) explain() error {
 	if j.SafeCommand != "" {
 		remedy = "undo the whole change instead: " + j.SafeCommand
 	}
+	if j.addsIneffective {
+		remedy = "if the revisions that changed nothing only repeat the mistake, " + remedy
+	}
 	return fmt.Errorf("this part of the change grants nothing, because it would %s, which neither the present state nor the undo of the whole change does; %s", gain, remedy)
 }
 
@@ -126,6 +132,8 @@ func conflictCause(c *pembav1.UndoConflict) string {
 		return "this part of the change is unsafe"
 	case c.Revision == 0:
 		return "it could grant too much, given the excluded subjects; if it is a ban, write it yourself"
+	case c.Ineffective && c.Actor != "":
+		return fmt.Sprintf("revision %d by %s asked for its present state again", c.Revision, c.Actor)
 	case c.Ineffective:
 		return fmt.Sprintf("revision %d asked for its present state again", c.Revision)
 	case c.Actor == "":
