@@ -115,6 +115,7 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 		actors: map[string]bool{}, remainders: map[string]*remainder{}, affected: map[engine.Object]bool{},
 	}
 	p.covered = p.noteCovered
+	p.widest = requested.isWidest()
 	err = p.build(ctx, src)
 	if err := cmp.Or(p.Err(), err); err != nil {
 		p.Close()

@@ -18,6 +18,7 @@ type replay struct {
 	*tables
 	config  *Config
 	tracked store.Selector // at least the changes of the entries
+	widest  bool           // see Selection.isWidest
 
 	// covered, unless it is nil, is called before an entry is marked as covered. e.have is the state
 	// that the command left, and was the state that it found.
@@ -49,7 +50,7 @@ func (y *replay) omit(r *Record, changes store.Selector) {
 }
 
 // keepChanges follows the changes of any other revision. own is set for a run of the same undo,
-// which has decided nothing where it wrote what is wanted.
+// which has decided nothing where it wrote what is wanted, or if the selection includes its own.
 func (y *replay) keepChanges(r *Record, by cause, own bool) {
 	if own {
 		y.applyDeferred()
@@ -65,7 +66,7 @@ func (y *replay) keepChanges(r *Record, by cause, own bool) {
 		}
 		was := e.have
 		e.have = y.after(c)
-		decided := !r.Expiry && (!own || e.have.action(e.want, r.Time) != 0)
+		decided := !r.Expiry && (!own || !y.widest && e.have.action(e.want, r.Time) != 0)
 		if decided {
 			e.moved = false
 			y.cover(e, was, by)

@@ -40,6 +40,12 @@ func (s *Selection) merge() {
 	s.Ranges = mergeRanges(slices.Clone(s.Ranges))
 }
 
+// isWidest reports whether no other undo of the same revision numbers omits more. What an undo of a
+// part has written is then a state from within the mistake. It must be called before merge.
+func (s *Selection) isWidest() bool {
+	return s.Whole && s.Actor == "" && !slices.ContainsFunc(s.Ranges, func(r Range) bool { return r.First < r.Last })
+}
+
 // mergeRanges sorts ranges in place, and joins those that overlap or touch.
 func mergeRanges(ranges []Range) []Range {
 	slices.SortFunc(ranges, func(a, b Range) int { return cmp.Compare(a.First, b.First) })

@@ -243,6 +243,23 @@ func TestIneffectiveRevisionInRange(t *testing.T) {
 	}
 }
 
+// The part deletes Y, which the unselected second page had deleted. That decides nothing.
+func TestWholeUndoAfterItsPart(t *testing.T) {
+	w := newWorld(t)
+	w.write("X Y")
+	firstPage := w.write("page")
+	w.write("page")
+	ranges := []undo.Range{firstPage, w.write("Y")}
+	for _, whole := range []bool{false, true} {
+		plan, err := w.plan(undo.Selection{Ranges: ranges, Whole: whole})
+		w.must(err)
+		w.run(plan)
+	}
+	if got := strings.Join(w.export(), " "); got != expand("X Y") {
+		t.Errorf("got %q, want both grants", got)
+	}
+}
+
 func TestLegacyCluster(t *testing.T) {
 	w := newWorld(t)
 	w.legacy, w.force = true, true

@@ -94,6 +94,7 @@ func (w *wholeUndo) size() int {
 func (w *wholeUndo) collect(ctx context.Context, objects []store.Filter) error {
 	p := w.plan
 	w.replay = newReplay(p.config, p.pause)
+	w.replay.widest = p.widest
 	w.replay.tracked = store.Select(store.Filter{Namespace: p.config.Namespace})
 	revisions := related{w.ranges}
 	if objects != nil {
