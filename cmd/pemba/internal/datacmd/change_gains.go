@@ -33,6 +33,8 @@ func (r *changeRun) gains(ctx context.Context, p *proposal) string {
 		return warning
 	case err != nil || !result.total.Complete:
 		return fmt.Sprintf("the %s removes exclusions, so it may give access; the comparison did not finish, but pemba access diff can compare two revisions", r.name)
+	case result.total.Coverage.GetScoped():
+		return fmt.Sprintf("the %s may give access outside the scope of this key, which was not compared", r.name)
 	}
 	return ""
 }
