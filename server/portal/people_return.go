@@ -58,11 +58,18 @@ func (v *view) reactivates(ctx context.Context, a *action, id string, c *userCha
 		back.Administrator, err = v.has(v.company(), "administrator", who)
 		return back, err
 	}
+	return v.withhold(ctx, a, b, c, back.reason)
+}
+
+// withhold plans to remove the credentials and administrative roles of an account that may have
+// passed to another person.
+func (v *view) withhold(ctx context.Context, a *action, b *absence, c *userChange, reason string) (comeback, error) {
+	back := comeback{Name: b.user.name(), reason: reason}
 	credentials, err := v.deleteCredentials(ctx, a, b, c)
 	if err != nil {
 		return comeback{}, err
 	}
-	roles, err := v.removeAdministration(a, who)
+	roles, err := v.removeAdministration(a, subject(user(b.id), ""))
 	back.NotRestored = slices.Concat(credentials, roles)
 	if len(back.NotRestored) > 0 {
 		a.after = withField(a.after, "not_restored", back.NotRestored)
@@ -70,7 +77,7 @@ func (v *view) reactivates(ctx context.Context, a *action, id string, c *userCha
 	return back, err
 }
 
-// deleteCredentials plans to delete everything that signs in or acts as a deactivated user, and
+// deleteCredentials plans to delete everything that signs in or acts as a returning user, and
 // returns the names of the sign-in methods that they had.
 func (v *view) deleteCredentials(ctx context.Context, a *action, b *absence, c *userChange) ([]string, error) {
 	of := v.caller.Company
@@ -104,7 +111,7 @@ func (v *view) deleteCredentials(ctx context.Context, a *action, b *absence, c *
 	for _, key := range keys {
 		a.document(drop(key))
 	}
-	// A deactivation by version 0.2.0 revoked nothing.
+	// A deactivation by version 0.2.0 revoked nothing, and a user who has returned may have signed in.
 	_, err = v.revoke(ctx, a, of, b.id, "", allCredentials()...)
 	return lost, err
 }

@@ -138,12 +138,22 @@ func TestAccountBelongsToOnePerson(t *testing.T) {
 		reset           bool
 	}{
 		{"a", "off; !on id=b given=Jane; !on id=b; !id=b; !off id=b given=Jane; off id=b", "John a false", false},
-		{"a", "off; id=; !id=b; on id=; !id=b", "John a true", false},
+		{"a", "off; id=; !id=b; on id=; !id=b", "John a false", false},
 		{"a", "off id=b given=Jane; !on id=b given=Jane", "John a false", false},
 		{"a", "off; on; !id=b given=Jane", "John a false", false},
-		{"a", "off; on; given=Jane; !id=b", "Jane a false", false},
+		{"a", "off; on; given=Jane; !id=b", "Jane a false", true},
+		{"a", "off; on; !id=b; on", "John a true", true},
+		{"a", "off; on; !id=b; activate; id=b", "John b true", false},
+		{"a", "off; !id=b; on; given=Jane", "Jane a true", true},
+		{"", "off; on; given=Jane email=new@acme.example", "Jane  true", true},
+		{"a", "off; wait 169h; on; given=Jane email=new@acme.example", "Jane a true", true},
+		{"a", "off; on; given=JOHN surname=Berg", "JOHN a true", false},
+		{"a", "off; on; activate; given=Jack", "Jack a true", false},
+		{"a", "off; on; wait 169h; given=Jack", "Jack a true", false},
+		{"a", "off; on; wait 1s; token; id=b given=Jack", "Jack b true", false},
+		{"a", "given=Jack", "Jack a true", false},
 		{"a", "off; on; !id=b given=Jane; on", "John a true", true},
-		{"a", "off; " + back + "; !id=b", "John a true", false},
+		{"a", "off; " + back + "; !id=b", "John a false", false},
 		{"a", "off; on; activate; id=b given=Jack", "Jack b true", false},
 		{"a", "off; on; wait 169h; id=b", "John b true", false},
 		{"a", "off; on; wait 1s; token; id=b", "John b true", false},
@@ -190,6 +200,20 @@ func TestAccountBelongsToOnePerson(t *testing.T) {
 			same(t, "what the account holds", r.holds(), want)
 		})
 	}
+}
+
+func TestRenamedReturner_LeavesTheLastAdministrator(t *testing.T) {
+	r := newReuse(t, "a", -1)
+	r.step("off")
+	r.step("on")
+	deactivate(t, r.Portal, "acme", r.ada)
+	if err := r.request([]string{"given=Jack"}); !rejected(err) || !strings.Contains(err.Error(), "pemba user activate") {
+		t.Fatalf("the new name returns %v", err)
+	}
+	_, err := r.people.ActivateUser(as(t, r.id, r.john), &portalv1.ActivateUserRequest{Id: r.john})
+	done(t, err)
+	done(t, r.request([]string{"given=Jack"}))
+	same(t, "what the account holds", r.holds(), johnsEverything)
 }
 
 func TestFutureHireIsNoReturner(t *testing.T) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 )
 
 // A directory that finds a new hire's userName updates the leaver's account. It may do so in any
@@ -47,7 +49,7 @@ func (v *view) guardIdentity(a *action, b *absence, c *userChange, active bool) 
 	}
 	a.requireVersion(b.key, b.version) // conflicts with a concurrent deactivation
 	switch {
-	case active && (!b.justReturned(now) || token.Created.After(b.Returned)): // a later token did not reactivate them
+	case active && !b.mayContinueReturn(now, &token):
 		return nil
 	case *c.externalID == "":
 		c.externalID = &stored
@@ -62,6 +64,34 @@ func (v *view) guardIdentity(a *action, b *absence, c *userChange, active bool) 
 	return &otherPerson{renames: renames, active: active, Refusal: &Refusal{Fault: Rule, Rule: "5", Field: "external_id", Msg: fmt.Sprintf(
 		"external_id: %s %s and has another externalId; %s. If it is the same person, an administrator must activate them (pemba user activate). A new directory needs a token created with --new-directory",
 		b.user.name(), state, freeAddress)}}
+}
+
+// mayContinueReturn reports whether a request with a token may be a later part of a reactivation.
+// A token that was created afterward did not reactivate the user.
+func (b *absence) mayContinueReturn(now time.Time, token *scimTokenDoc) bool {
+	return b.justReturned(now) && !token.Created.After(b.Returned)
+}
+
+// renamesReturner plans that a new given name after a reactivation has the same effect as one in
+// the request that reactivates.
+func (v *view) renamesReturner(ctx context.Context, a *action, b *absence, c *userChange) (comeback, error) {
+	var token scimTokenDoc
+	if _, err := v.document(scimTokenKey(v.caller.Company, v.caller.Scim), &token); err != nil {
+		return comeback{}, err
+	}
+	if !b.mayContinueReturn(v.engine.Now, &token) {
+		return comeback{}, nil
+	}
+	a.requireVersion(b.key, b.version) // conflicts with an administrator's confirmation
+	back, err := v.withhold(ctx, a, b, c, "the given name changed after a reactivation")
+	if err != nil || !slices.Contains(back.NotRestored, "administrator") {
+		return back, err
+	}
+	ok, err := v.another(a, v.company(), "administrator", b.id)
+	if err == nil && !ok {
+		err = ruleViolation("12", "%s was reactivated in the last seven days, so another given name would remove the only active administrator; if it is the same person, confirm that first (pemba user activate)", back.Name)
+	}
+	return back, err
 }
 
 // undoReturn deactivates a user again whose reactivation turned out to be meant for another

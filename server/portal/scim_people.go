@@ -2,6 +2,7 @@ package portal
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -222,7 +223,7 @@ func (r *Roster) ChangeUser(ctx context.Context, id string, change func(*RosterU
 		back, err = v.keeps(ctx, a, id, u)
 		return err
 	})
-	if other := takeover(err); other != nil && other.active {
+	if other, ok := errors.AsType[*otherPerson](err); ok && other.active {
 		return nil, r.undoReturn(ctx, id, other)
 	}
 	if err != nil {
@@ -277,7 +278,8 @@ func (v *view) rosterChange(u *RosterUser) (*userChange, error) {
 	return c, err
 }
 
-// keeps plans to make a user what the directory says. The comeback is that of a reactivation.
+// keeps plans to make a user what the directory says. The comeback is that of a reactivation,
+// or of a new given name that follows one.
 func (v *view) keeps(ctx context.Context, a *action, id string, u *RosterUser) (back comeback, err error) {
 	c, err := v.rosterChange(u)
 	if err != nil {
@@ -317,6 +319,9 @@ func (v *view) keeps(ctx context.Context, a *action, id string, u *RosterUser) (
 	case !u.Active:
 		err = v.leavesCompany(ctx, turn, id)
 		a.addTurn(turn)
+	case b.leftAs(b.user.GivenName) && !b.leftAs(*c.given):
+		back, err = v.renamesReturner(ctx, a, b, c)
+		a.sentence += back.clause()
 	}
 	if err != nil {
 		return back, err
