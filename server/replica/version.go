@@ -103,6 +103,14 @@ func (s *Snapshot) AllowsStableGuards() bool {
 	return since != 0 && s.Revision() >= since
 }
 
+// LastUnlabeled returns the newest revision, up to the snapshot's, that could not have a store.Label.
+func (s *Snapshot) LastUnlabeled() store.Revision {
+	if !s.AllowsStableGuards() { // both came with the same version
+		return s.Revision()
+	}
+	return store.Revision(s.replica.machine.stableGuardsSince.Load()) - 1
+}
+
 // commonFormat returns the newest format that every member supports and allows; 0 unless
 // all members answer.
 func commonFormat(c *Cluster) int {

@@ -325,11 +325,30 @@ func (o *undoOracle) expected(m *selectionMeaning, summary *pembav1.UndoSummary)
 	want := maps.Clone(present)
 	for _, key := range m.matches {
 		skipped := slices.Contains(m.ExcludedSubjects, key.Subject.Object.String()) || len(summary.Conflicts) > 0 && o.replacementWasRevoked(m, key) && isConflict(o, summary, key)
-		if !skipped || !benefitsSubject(key, present, replay) {
+		if (!skipped || !benefitsSubject(key, present, replay)) && !o.isUndecided(m, key) {
 			want.take(replay, key)
 		}
 	}
 	return want, true
+}
+
+// isUndecided reports whether the result for a key depends on whether a command of the range that
+// changed nothing belongs to the mistake.
+func (o *undoOracle) isUndecided(m *selectionMeaning, key engine.Relationship) bool {
+	var changed, undecided bool
+	for _, step := range o.steps {
+		switch {
+		case !slices.Contains(step.covers, key):
+		case m.omits(step):
+			changed = changed || step.revision != 0
+		case m.whole[step.command] && !m.omitted[step.command]:
+			undecided = changed
+		default:
+			changed = false
+			undecided = false
+		}
+	}
+	return undecided
 }
 
 func isConflict(t testing.TB, summary *pembav1.UndoSummary, key engine.Relationship) bool {

@@ -51,6 +51,8 @@ type Config struct {
 	Legacy  bool                        // the cluster does not support store.Transaction.UnnamedSince
 	Scratch spool.Config                // for each of the temporary files
 
+	Unlabeled store.Revision // the last one that was written below cluster version 10
+
 	Namespace store.Namespace // of a store; empty for the main schema
 	Scope     *scope.Scope    // of the caller; nil in a store
 	Caller    string
@@ -115,6 +117,7 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 		actors: map[string]bool{}, remainders: map[string]*remainder{}, affected: map[engine.Object]bool{},
 	}
 	p.covered = p.noteCovered
+	p.undecided = p.mayRepeat
 	p.widest = requested.isWidest()
 	err = p.build(ctx, src)
 	if err := cmp.Or(p.Err(), err); err != nil {
@@ -181,7 +184,7 @@ func (p *Plan) selectWhole(ctx context.Context, src Source) error {
 		return refuse("the change of revision %d began before the retained history, or below cluster version 10; select its revisions without --whole", named.truncated)
 	}
 	s.Ranges = named.extend(s.Ranges)
-	return nil
+	return p.checkUnlinked(ctx, src)
 }
 
 func (p *Plan) findCommands(ctx context.Context, src Source) error {

@@ -24,6 +24,10 @@ type replay struct {
 	// that the command left, and was the state that it found.
 	covered func(e *entry, was state, by cause)
 
+	// undecided, unless it is nil, reports whether a kept revision may belong to the omitted ones.
+	// An entry that only such revisions have covered keeps its present state: both results are guesses.
+	undecided func(cause) bool
+
 	deferred      map[deferredKey]deferredFilter
 	deferredBytes int
 }
@@ -40,7 +44,7 @@ func (y *replay) omit(r *Record, changes store.Selector) {
 		if e == nil {
 			continue
 		}
-		if e.other.exists() {
+		if y.decides(e.other) {
 			e = &entry{key: e.key, since: e.since, matches: e.matches}
 			y.wantBefore(e, c)
 		}
@@ -125,9 +129,17 @@ func (y *replay) cover(e *entry, was state, by cause) {
 	if y.covered != nil {
 		y.covered(e, was, by)
 	}
-	if !e.moved {
+	switch {
+	case e.moved:
+	case y.decides(by) == y.decides(e.other):
 		e.other = later(e.other, by)
+	case y.decides(by):
+		e.other = by
 	}
+}
+
+func (y *replay) decides(c cause) bool {
+	return c.exists() && (y.undecided == nil || !y.undecided(c))
 }
 
 // maxDeferredBytes bounds replay.deferred.

@@ -34,6 +34,7 @@ type world struct {
 	racing        []string // written between planning each part and committing it
 	legacy, force bool
 	scratch       spool.Config
+	unlabeled     store.Revision
 }
 
 func newWorld(t *testing.T) *world {
@@ -133,7 +134,7 @@ func (w *world) plan(selection undo.Selection) (*undo.Plan, error) {
 	w.must(err)
 	plan, err := undo.New(w.Context(), snap, selection, undo.Config{
 		Schemas: []*schema.Schema{s}, Now: func() time.Time { return w.now }, Pause: context.Context.Err, Legacy: w.legacy,
-		Scratch: w.scratch,
+		Scratch: w.scratch, Unlabeled: w.unlabeled,
 	})
 	if err == nil {
 		w.Cleanup(plan.Close)
@@ -192,6 +193,9 @@ func TestOutcomes(t *testing.T) {
 		{"repeated delete", "X", "all", "all", "", "", undo.Conflicted},
 		{"revoked within the range of a delete by filter", "X Y", "all; -X", "", "", "Y", undo.Conflicted},
 		{"repeated within the range", "X", "-X; -X", "", "", "", undo.Conflicted},
+		{"repeated, then written again", "X", "-X; -X; X", "", "", "X", undo.Unchanged},
+		{"repeated, then deleted again", "", "X; X; -X", "", "", "", undo.Unchanged},
+		{"repeated, then changed", "X1", "-X; -X; X2", "", "", "X2", undo.Conflicted},
 		{"next page", "X Y", "page", "page", "", "X", undo.Restored},
 		{"delete after the last page", "X Y", "page", "page; page", "", "", undo.Conflicted},
 		{"replaced role", "X", "-X R", "", "", "X", undo.Restored},

@@ -77,6 +77,9 @@ func (u *undoRun) conflictError(s *pembav1.UndoSummary, verb string) error {
 	if slices.ContainsFunc(s.GetConflicts(), (*pembav1.UndoConflict).GetIneffective) {
 		u.app.Note("note: a revision that changed nothing counts as a decision, even within a range; if those only repeat the mistake, add --ineffective")
 	}
+	if by := overruledBy(s); by != 0 && u.selection.Whole {
+		u.app.Note("note: if revision %d only repeats this change, as a second run of the same command does, add it to the revisions to undo", by)
+	}
 	count := plural.Count(int64(s.GetConflicted()), "relationship")
 	err := fmt.Errorf("later changes to %s %s kept", count, verb)
 	if slices.ContainsFunc(s.GetConflicts(), func(c *pembav1.UndoConflict) bool { return c.Revision == 0 }) {
@@ -86,6 +89,17 @@ func (u *undoRun) conflictError(s *pembav1.UndoSummary, verb string) error {
 		err = unsafe.explain()
 	}
 	return &cli.CodedError{Code: cli.ExitConflict, Err: err}
+}
+
+// overruledBy returns the one revision that leaves an undo nothing to write, or 0.
+func overruledBy(s *pembav1.UndoSummary) (revision uint64) {
+	for i, c := range s.GetConflicts() {
+		if undoUpdates(s) > 0 || c.Unsafe || c.Ineffective || i > 0 && c.Revision != revision {
+			return 0
+		}
+		revision = c.Revision
+	}
+	return revision
 }
 
 func (j *unsafeJSON) explain() error {
