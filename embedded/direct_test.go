@@ -2,6 +2,7 @@ package embedded_test
 
 import (
 	"errors"
+	"runtime"
 	"sync"
 	"testing"
 
@@ -42,7 +43,8 @@ func TestDirectoryOrMemory(t *testing.T) {
 	}
 }
 
-// BenchmarkEmbeddedCheck compares a direct check with one through the gRPC pipe.
+// BenchmarkEmbeddedCheck compares a direct check with one through the gRPC pipe. With -cpu 1,2
+// it also shows how concurrent checks scale.
 func BenchmarkEmbeddedCheck(b *testing.B) {
 	const document, user = "6f1c9a52-3b7e-4d08-9c41-0e5a7d2b8f63", "b2e4d7a9-58c1-4f36-a0d2-91c3e6f74b05"
 	ctx := b.Context()
@@ -64,4 +66,16 @@ func BenchmarkEmbeddedCheck(b *testing.B) {
 			}
 		})
 	}
+	b.Run("64 callers", func(b *testing.B) {
+		b.SetParallelism(max(64/runtime.GOMAXPROCS(0), 1))
+		b.RunParallel(func(pb *testing.PB) {
+			for pb.Next() {
+				ok, err := db.Client().Allowed(ctx, q)
+				if !ok {
+					b.Error(err)
+					return
+				}
+			}
+		})
+	})
 }

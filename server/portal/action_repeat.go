@@ -54,10 +54,10 @@ type repeatDoc struct {
 // valid for one request only. Requests may contain passwords: what is stored is a hash
 // that reveals nothing without the retry key.
 func Asked(ctx context.Context, method string, request proto.Message) (context.Context, error) {
-	c := *CallerOf(ctx)
-	if c.RetryKey == "" {
+	if CallerOf(ctx).RetryKey == "" { // every check passes here, so nothing is allocated yet
 		return ctx, nil
 	}
+	c := *CallerOf(ctx)
 	text, err := proto.MarshalOptions{Deterministic: true}.Marshal(request)
 	if err != nil {
 		return ctx, fmt.Errorf("encoding the request of %s: %w", method, err)

@@ -81,8 +81,7 @@ func (s *Store) pinned(rev Revision) (*Snapshot, error) {
 		d := s.db()
 		err := d.readers.pin(rev, d.newest)
 		if err == nil {
-			s.opened.Add(1)
-			return d.snapshot(rev), nil
+			return newSnapshot(d.newRevisionState(rev)), nil
 		}
 		if s.db() == d { // otherwise the database was replaced meanwhile
 			return nil, err

@@ -1,6 +1,9 @@
 package store
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+)
 
 // readers counts the open snapshots and knows the floor, so that the database keeps
 // every version that may still be read.
@@ -10,9 +13,11 @@ type readers struct {
 	floor  Revision
 	kept   Revision         // the floor at the state from which transactions may be applied again, which need everything after it
 	gone   Revision         // versions below this revision may be gone
-	open   map[Revision]int // number of snapshots by revision
+	open   map[Revision]int // number of registrations by revision
 	total  int
 	closed bool
+
+	published atomic.Pointer[revisionState] // of a recent head, or nil; written under mu
 }
 
 // enter registers a snapshot. Revision 0 means the head.
@@ -42,8 +47,13 @@ func (r *readers) enter(rev Revision, head func() Revision) (Revision, error) {
 func (r *readers) leave(rev Revision, b *backend) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.leaveLocked(rev, b)
+}
+
+func (r *readers) leaveLocked(rev Revision, b *backend) {
 	r.total--
-	if r.open[rev]--; r.open[rev] == 0 {
+	r.open[rev]--
+	if r.open[rev] == 0 {
 		delete(r.open, rev)
 		if rev < r.floor {
 			r.forget(b)
@@ -54,10 +64,31 @@ func (r *readers) leave(rev Revision, b *backend) {
 	}
 }
 
+// publish offers a state to later readers, if it is still that of the head.
+func (r *readers) publish(state *revisionState) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed || state.rev != state.db.newest() {
+		return
+	}
+	r.unpublish()
+	state.references.Add(1)
+	r.published.Store(state)
+}
+
+// unpublish releases the published state, if any. The caller holds mu.
+func (r *readers) unpublish() {
+	state := r.published.Swap(nil)
+	if state != nil && state.references.Add(-1) == 0 {
+		r.leaveLocked(state.rev, state.db.backend)
+	}
+}
+
 // raise raises the floor.
 func (r *readers) raise(floor Revision, b *backend) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.unpublish()
 	r.floor = max(r.floor, floor)
 	r.forget(b)
 }
@@ -136,6 +167,7 @@ func (r *readers) drain() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.closed = true
+	r.unpublish()
 	for r.total > 0 {
 		r.idle.Wait()
 	}

@@ -19,19 +19,18 @@ const pageSize = 512
 // concurrent use, and its answers never change. The caller must call Close after
 // the last read has returned.
 type Snapshot struct {
-	db     *database
-	rev    Revision
-	view   view
+	*revisionState
 	closed atomic.Bool
 	graph  graphindex.Source
 }
 
 var _ engine.Reader = (*Snapshot)(nil)
 
-// snapshot returns the snapshot of a revision that the caller has registered with d.readers.
-func (d *database) snapshot(rev Revision) *Snapshot {
-	sn := &Snapshot{db: d, rev: rev, view: d.backend.view(rev)}
-	sn.graph.Open(d.graph, uint64(rev))
+// newSnapshot takes over a reference to the state.
+func newSnapshot(state *revisionState) *Snapshot {
+	state.db.store.opened.Add(1)
+	sn := &Snapshot{revisionState: state}
+	sn.graph.Open(state.db.graph, uint64(state.rev))
 	return sn
 }
 
@@ -41,10 +40,9 @@ func (d *database) snapshot(rev Revision) *Snapshot {
 func (s *Store) Snapshot(rev Revision) (*Snapshot, error) {
 	for {
 		d := s.db()
-		at, err := d.readers.enter(rev, d.newest)
+		state, err := d.stateAt(rev)
 		if err == nil {
-			s.opened.Add(1)
-			return d.snapshot(at), nil
+			return newSnapshot(state), nil
 		}
 		if s.db() == d { // otherwise the database was replaced meanwhile
 			return nil, err
@@ -56,7 +54,7 @@ func (s *Store) Snapshot(rev Revision) (*Snapshot, error) {
 func (sn *Snapshot) Close() {
 	if !sn.closed.Swap(true) {
 		sn.graph.Close()
-		sn.db.readers.leave(sn.rev, sn.db.backend)
+		sn.release()
 		sn.db.store.opened.Add(-1)
 	}
 }
@@ -84,7 +82,7 @@ func (sn *Snapshot) SchemaRevision() (*schema.Schema, Revision, error) {
 	if err := sn.usable(); err != nil {
 		return nil, 0, err
 	}
-	return sn.db.schemas.at(sn.rev)
+	return sn.schemaInForce()
 }
 
 // find reads one relationship from the database.

@@ -25,7 +25,7 @@ type DirectCalls struct {
 	server  *Server
 	streams grpc.ServiceRegistrar
 	methods map[string]directMethod
-	steps   []grpc.UnaryServerInterceptor
+	steps   grpc.UnaryServerInterceptor
 	codec   envelopeCodec
 	peer    *peer.Peer
 	tracing stats.Handler // nil without traces
@@ -38,14 +38,10 @@ type directMethod struct {
 
 // NewDirectCalls returns a registrar that also registers with streams.
 func (s *Server) NewDirectCalls(streams grpc.ServiceRegistrar, from net.Addr, readOnly bool) *DirectCalls {
-	d := &DirectCalls{
-		server: s, streams: streams, methods: map[string]directMethod{}, steps: s.unaryInterceptors(), tracing: s.config.Tracing,
+	return &DirectCalls{
+		server: s, streams: streams, methods: map[string]directMethod{}, steps: s.unaryInterceptor(readOnly), tracing: s.config.Tracing,
 		codec: envelopeCodec{encoding.GetCodecV2(grpcproto.Name)}, peer: &peer.Peer{Addr: from, LocalAddr: from},
 	}
-	if readOnly {
-		d.steps = append(d.steps, refuseWrites)
-	}
-	return d
 }
 
 // RegisterService implements grpc.ServiceRegistrar.
@@ -71,13 +67,15 @@ func (d *DirectCalls) Invoke(ctx context.Context, method string, req, reply any,
 	if _, err := d.server.tap(ctx, &tap.Info{FullMethodName: method}); err != nil {
 		return err
 	}
-	md, _ := metadata.FromOutgoingContext(ctx)
+	md, hasMetadata := metadata.FromOutgoingContext(ctx)
 	call := &directCall{method: method, ignoresTrailer: !slices.ContainsFunc(options, func(o grpc.CallOption) bool {
 		_, ok := o.(grpc.TrailerCallOption)
 		return ok
 	})}
-	// The caller's credentials must not travel on with calls to other members.
-	ctx = metadata.NewIncomingContext(metadata.NewOutgoingContext(ctx, nil), md)
+	if hasMetadata { // the caller's credentials must not travel on with calls to other members
+		ctx = metadata.NewOutgoingContext(ctx, nil)
+	}
+	ctx = metadata.NewIncomingContext(ctx, md)
 	ctx = grpc.NewContextWithServerTransportStream(peer.NewContext(ctx, d.peer), call)
 	if d.tracing != nil {
 		ctx = d.tracing.TagRPC(ctx, &stats.RPCTagInfo{FullMethodName: method})
@@ -85,7 +83,7 @@ func (d *DirectCalls) Invoke(ctx context.Context, method string, req, reply any,
 			d.tracing.HandleRPC(ctx, &stats.End{BeginTime: began, EndTime: time.Now(), Error: err})
 		}(time.Now())
 	}
-	resp, err := m.handler(m.service, ctx, func(into any) error { return d.passRequest(req, into.(*envelope)) }, d.intercept)
+	resp, err := m.handler(m.service, ctx, func(into any) error { return d.passRequest(req, into.(*envelope)) }, d.steps)
 	for _, option := range options {
 		switch o := option.(type) {
 		case grpc.HeaderCallOption:
@@ -97,21 +95,24 @@ func (d *DirectCalls) Invoke(ctx context.Context, method string, req, reply any,
 	if err != nil {
 		return status.Convert(err).Err()
 	}
-	// The response is copied, because a handler may share it and the gateway may change it.
+	return d.passResponse(resp, reply)
+}
+
+// passResponse copies a response, because a handler may share it and the gateway may change it.
+// The parts of an unconditional answer to a check are never shared.
+func (d *DirectCalls) passResponse(resp, reply any) error {
+	answer, isAnswer := resp.(*v1.CheckPermissionResponse)
+	to, wantsAnswer := reply.(*v1.CheckPermissionResponse)
+	if isAnswer && wantsAnswer && answer.DebugTrace == nil && answer.PartialCaveatInfo == nil {
+		*to = v1.CheckPermissionResponse{CheckedAt: answer.CheckedAt, Permissionship: answer.Permissionship, OptionalExpiresAt: answer.OptionalExpiresAt}
+		return nil
+	}
 	data, err := d.codec.Marshal(resp)
 	if err != nil {
 		return status.Errorf(codes.Internal, "encoding the response: %v", err)
 	}
 	defer data.Free()
 	return d.codec.Unmarshal(data, reply)
-}
-
-func (d *DirectCalls) intercept(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	for i := len(d.steps) - 1; i >= 0; i-- {
-		step, inner := d.steps[i], handler
-		handler = func(ctx context.Context, req any) (any, error) { return step(ctx, req, info, inner) }
-	}
-	return handler(ctx, req)
 }
 
 // passRequest sends a request through the codec, which refuses invalid UTF-8 from a path or

@@ -24,7 +24,7 @@ import (
 // interceptor is a step that every call passes. It can act before and after the
 // handler.
 type interceptor struct {
-	unary  grpc.UnaryServerInterceptor
+	unary  unaryStep
 	stream grpc.StreamServerInterceptor
 }
 
@@ -42,14 +42,39 @@ func (s *Server) interceptors() []interceptor {
 	}
 }
 
-func (s *Server) unaryInterceptors() []grpc.UnaryServerInterceptor {
-	var chain []grpc.UnaryServerInterceptor
+type unaryStep func(ctx context.Context, req any, info *grpc.UnaryServerInfo, next unaryChain) (any, error)
+
+// unaryChain is the rest of a call. It is a value, because gRPC's own chain allocates a closure
+// for each step of each call.
+type unaryChain struct {
+	steps   []unaryStep
+	info    *grpc.UnaryServerInfo
+	handler grpc.UnaryHandler
+}
+
+func (c unaryChain) run(ctx context.Context, req any) (any, error) {
+	if len(c.steps) == 0 {
+		return c.handler(ctx, req)
+	}
+	step := c.steps[0]
+	c.steps = c.steps[1:]
+	return step(ctx, req, c.info, c)
+}
+
+// unaryInterceptor combines the steps of a unary call.
+func (s *Server) unaryInterceptor(readOnly bool) grpc.UnaryServerInterceptor {
+	var steps []unaryStep
 	for _, i := range s.interceptors() {
 		if i.unary != nil {
-			chain = append(chain, i.unary)
+			steps = append(steps, i.unary)
 		}
 	}
-	return chain
+	if readOnly {
+		steps = append(steps, refuseWrites)
+	}
+	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+		return unaryChain{steps: steps, info: info, handler: handler}.run(ctx, req)
+	}
 }
 
 func (s *Server) streamInterceptors() []grpc.StreamServerInterceptor {
@@ -99,14 +124,14 @@ func newRequestID() string {
 	return string(text[:])
 }
 
-func (s *Server) identifyUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+func (s *Server) identifyUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next unaryChain) (any, error) {
 	ctx, c := identify(ctx, info.FullMethod)
 	if version := s.version(ctx); version != nil {
 		if err := grpc.SetHeader(ctx, version); err != nil {
 			return nil, err
 		}
 	}
-	resp, err := next(ctx, req)
+	resp, err := next.run(ctx, req)
 	if err == nil && openfga.Serves(info.FullMethod) {
 		return resp, nil // its header has all that the trailer would say
 	}
@@ -137,8 +162,8 @@ func (s *Server) version(ctx context.Context) metadata.MD {
 	return metadata.Pairs(string(responsemeta.ServerVersion), s.config.Version)
 }
 
-func (s *Server) mapErrorUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-	resp, err := next(ctx, req)
+func (s *Server) mapErrorUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next unaryChain) (any, error) {
+	resp, err := next.run(ctx, req)
 	return resp, s.backend.Status(ctx, info.FullMethod, err)
 }
 
@@ -146,7 +171,7 @@ func (s *Server) mapErrorStream(srv any, ss grpc.ServerStream, info *grpc.Stream
 	return s.backend.Status(ss.Context(), info.FullMethod, next(srv, ss))
 }
 
-func (s *Server) authenticateUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+func (s *Server) authenticateUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next unaryChain) (any, error) {
 	ctx, err := s.callers.Authenticate(ctx, info.FullMethod)
 	if err == nil {
 		err = cmp.Or(s.sound(info.FullMethod), checkSelectorsOf(ctx, info.FullMethod))
@@ -154,7 +179,7 @@ func (s *Server) authenticateUnary(ctx context.Context, req any, info *grpc.Unar
 	if err != nil {
 		return nil, err
 	}
-	return next(ctx, req)
+	return next.run(ctx, req)
 }
 
 func (s *Server) authenticateStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {

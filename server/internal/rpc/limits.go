@@ -27,10 +27,10 @@ func gateOf(g *core.Gates, p Policy) *core.Gate {
 }
 
 // admitUnary applies the limits to a unary call, and sets its deadline.
-func (s *Server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+func (s *Server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next unaryChain) (any, error) {
 	p := PolicyOf(info.FullMethod)
 	if p.Role == RoleNone { // health is always answered
-		return next(ctx, req)
+		return next.run(ctx, req)
 	}
 	who := s.backend.CallerOf(ctx)
 	if err := s.backend.Gates.Calls.EnterFor(who); err != nil {
@@ -43,7 +43,7 @@ func (s *Server) admitUnary(ctx context.Context, req any, info *grpc.UnaryServer
 	}
 	limited := withDeadline(ctx, time.Now().Add(limit))
 	defer limited.end()
-	resp, err := next(limited, req)
+	resp, err := next.run(limited, req)
 	if err == nil {
 		s.deliverUnary(ctx, who.Key, resp)
 	}

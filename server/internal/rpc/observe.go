@@ -15,10 +15,10 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/metrics"
 )
 
-func (s *Server) observeUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+func (s *Server) observeUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next unaryChain) (any, error) {
 	m := s.backend.Metrics.Method(info.FullMethod, "unary")
 	m.Started.Inc()
-	resp, err := next(ctx, req)
+	resp, err := next.run(ctx, req)
 	s.observe(ctx, m, true, resp, err)
 	return resp, err
 }

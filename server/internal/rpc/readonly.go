@@ -11,8 +11,7 @@ import (
 // ReadOnlyOptions returns the options for a gRPC server that refuses all calls that
 // require more than the role read.
 func (s *Server) ReadOnlyOptions() []grpc.ServerOption {
-	return append(s.Options(),
-		grpc.ChainUnaryInterceptor(refuseWrites),
+	return append(s.options(true),
 		grpc.ChainStreamInterceptor(func(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 			if needs(info.FullMethod) > RoleRead {
 				return wire.ErrReadOnly
@@ -22,9 +21,9 @@ func (s *Server) ReadOnlyOptions() []grpc.ServerOption {
 	)
 }
 
-func refuseWrites(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+func refuseWrites(ctx context.Context, req any, info *grpc.UnaryServerInfo, next unaryChain) (any, error) {
 	if needs(info.FullMethod) > RoleRead {
 		return nil, wire.ErrReadOnly
 	}
-	return next(ctx, req)
+	return next.run(ctx, req)
 }

@@ -63,10 +63,12 @@ func New(b *core.Backend, callers Callers, c Config) *Server {
 // Options returns the options for a gRPC server on which Register is called: the
 // limits and the interceptors. It has no credentials, which would replace the host's. Only
 // those of package grpcconn bound the memory of unread responses.
-func (s *Server) Options() []grpc.ServerOption {
+func (s *Server) Options() []grpc.ServerOption { return s.options(false) }
+
+func (s *Server) options(readOnly bool) []grpc.ServerOption {
 	options := append(s.limitOptions(),
 		grpc.ForceServerCodecV2(envelopeCodec{encoding.GetCodecV2(proto.Name)}),
-		grpc.ChainUnaryInterceptor(s.unaryInterceptors()...),
+		grpc.ChainUnaryInterceptor(s.unaryInterceptor(readOnly)),
 		grpc.ChainStreamInterceptor(s.streamInterceptors()...),
 	)
 	if s.config.Tracing != nil {

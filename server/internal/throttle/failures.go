@@ -76,6 +76,9 @@ func PeerAddr(ctx context.Context, trusted []netip.Prefix) netip.Addr {
 	if !InProcess(p) {
 		return Origin(directAddr(p), forwarded, trusted)
 	}
+	if forwarded == "" { // an embedded call
+		return netip.Addr{}
+	}
 	// The HTTP side appends the address that the request came from.
 	before, last := "", forwarded
 	if i := strings.LastIndexByte(forwarded, ','); i >= 0 {

@@ -103,7 +103,8 @@ type Index struct {
 
 	mu       sync.Mutex // changes to versions also need writing
 	versions []*version
-	failure  error // why there is no graph, or why the last refresh failed
+	last     atomic.Pointer[version] // of versions, for readers of the head; nil if there is none
+	failure  error                   // why there is no graph, or why the last refresh failed
 
 	lowPriority atomic.Bool // of the running refresh
 	urgent      atomic.Bool // its backlog takes so much memory that it does not yield
@@ -239,13 +240,8 @@ func (x *Index) Apply(at graph.Stamp, floor uint64, n int, changes func() []grap
 	}
 }
 
-// newest returns nil if there is no graph. The caller holds writing or mu.
-func (x *Index) newest() *version {
-	if len(x.versions) == 0 {
-		return nil
-	}
-	return x.versions[len(x.versions)-1]
-}
+// newest returns nil if there is no graph. Without writing or mu, its file may be released at any time.
+func (x *Index) newest() *version { return x.last.Load() }
 
 // publish appends a version, which owns a reference to its file. The caller holds writing.
 func (x *Index) publish(v *version) {
@@ -254,6 +250,7 @@ func (x *Index) publish(v *version) {
 	}
 	x.mu.Lock()
 	x.versions = append(x.versions, v)
+	x.last.Store(v)
 	x.mu.Unlock()
 	old := max(len(x.versions)-x.config.Thresholds.GraphVersions, 0)
 	for old+1 < len(x.versions) && v.changes-x.versions[old+1].changes > maxVersionChanges {
@@ -267,6 +264,9 @@ func (x *Index) trim(n int) {
 	old := x.versions[:n]
 	x.mu.Lock()
 	x.versions = x.versions[n:]
+	if len(x.versions) == 0 {
+		x.last.Store(nil)
+	}
 	x.mu.Unlock()
 	for _, v := range old {
 		v.file.release()

@@ -70,6 +70,9 @@ func (s *Source) hold(v *version) {
 
 // retainVersion returns the version of a revision, or else the oldest; nil if there is none.
 func (x *Index) retainVersion(revision uint64) *version {
+	if v := x.newest(); v != nil && v.from <= revision && v.file.retain() {
+		return v
+	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for i, v := range slices.Backward(x.versions) {
