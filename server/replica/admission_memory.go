@@ -28,7 +28,7 @@ const (
 // If it is a voter, the cluster slows large writes meanwhile. isLow must not block.
 func (r *Replica) WatchMemory(isLow func() bool) {
 	r.admission.memory.watch(isLow)
-	reporter := shortageReporter{isLow: isLow, send: r.sendShortage, log: r.config.Logger, stop: r.stop}
+	reporter := shortageReporter{isLow: isLow, send: func() { r.requestThrottle(false) }, log: r.config.Logger, stop: r.stop}
 	r.running.Go(func() {
 		for reporter.sleep(memorySampleEvery) {
 			head := r.Head()
@@ -40,9 +40,9 @@ func (r *Replica) WatchMemory(isLow func() bool) {
 	})
 }
 
-// sendShortage ignores errors, because the next report follows shortly.
-func (r *Replica) sendShortage() {
-	request := &peerv1.ThrottleRequest{Id: string(r.id), Name: r.config.Name}
+// requestThrottle reports lag, or else a shortage. It ignores errors, because the next report follows shortly.
+func (r *Replica) requestThrottle(lagging bool) {
+	request := &peerv1.ThrottleRequest{Id: string(r.id), Name: r.config.Name, Lagging: lagging}
 	if r.node.established.Load() {
 		_, _ = service{r: r}.Throttle(r.ctx, request)
 		return
@@ -58,7 +58,13 @@ func (r *Replica) sendShortage() {
 
 // Throttle implements peerv1.PeerServiceServer.
 func (s service) Throttle(_ context.Context, req *peerv1.ThrottleRequest) (*peerv1.ThrottleResponse, error) {
-	if from, member := s.r.node.server(raft.ServerID(req.GetId())); member && from.Suffrage == raft.Voter {
+	from, member := s.r.node.server(raft.ServerID(req.GetId()))
+	switch {
+	case !member || from.Suffrage != raft.Voter:
+	case req.GetLagging():
+		s.r.admission.gate.ReportLag(lagLease)
+		s.r.complain("large changes are slowed to the rate at which a member applies them", "member", req.GetName())
+	default:
 		s.r.admission.gate.ReportShortage(shortageLease)
 		s.r.complain("large writes are throttled, because a member is low on memory (--memory-limit)", "member", req.GetName())
 	}

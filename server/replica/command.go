@@ -42,6 +42,7 @@ const (
 
 	formatStableGuards = 10 // memberships in required unions do not rename derived sets
 	formatLabels       = 10 // store.Label
+	formatLagReports   = 10 // ThrottleRequest.lagging
 )
 
 // maxCommand is the largest encoded command, in bytes.

@@ -80,7 +80,7 @@
 //   - enqueueTimeout and changeTimeout: the wait to enter raft's queue, not to commit. A full
 //     queue pushes back on writers.
 //   - successorWait and hashTimeout: the successor or the hash is reported as unknown.
-//   - shortageLease and maxShortage (admission_memory.go): throttling ends, and writes continue.
+//   - shortageLease, maxShortage, lagLease and stuckApply: throttling ends, and writes continue.
 //   - freshWait: a node that far behind is unready anyway, and asks again every second.
 //   - The lock of the log's file: another process has it open.
 package replica

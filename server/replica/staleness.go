@@ -104,6 +104,8 @@ func (r *Replica) lookUp() {
 	r.running.Go(func() {
 		ctx, cancel := context.WithTimeout(r.ctx, freshWait)
 		defer cancel()
+		late := time.AfterFunc(maxApplyLag, func() { r.reportLag(rev) })
+		defer late.Stop()
 		if _, err := r.WaitFor(ctx, rev); err == nil {
 			r.fresh.reached(asked)
 		}

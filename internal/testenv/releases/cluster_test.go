@@ -14,10 +14,6 @@ import (
 
 const clusterSize = 3
 
-// maxLag replaces the default limits on a follower's lag. The members share a few processors, so on
-// a busy machine the bystander's member falls seconds behind an import, and would refuse reads.
-const maxLag = "30s"
-
 // startCluster starts three members, and returns the leader, whose requests use an administrator's
 // key. The result's other key may write. The caller must call stopCluster.
 func (r *run) startCluster(p programs) (leader *side, otherKey string) {
@@ -35,8 +31,7 @@ func (r *run) startCluster(p programs) (leader *side, otherKey string) {
 	for i, address := range addresses {
 		starting.Go(func() {
 			members[i], errs[i] = startSide(r.t.Context(), p, dir, "--node-name", fmt.Sprint("member", i), "--raft-addr", address,
-				"--bootstrap-expect", fmt.Sprint(clusterSize), "--join", strings.Join(addresses, ","), "--key-file", keyFile,
-				"--max-token-wait", maxLag, "--max-staleness", maxLag)
+				"--bootstrap-expect", fmt.Sprint(clusterSize), "--join", strings.Join(addresses, ","), "--key-file", keyFile)
 		})
 	}
 	starting.Wait()

@@ -24,6 +24,7 @@
 // would take one of raft's few places for batches, and raft stops when they are full.
 //
 // While a voter is low on memory, medium and bulk writes are each limited to one Unit a second.
+// While a voter lags, the next part of a large change waits, for at most maxLagPause.
 //
 // # Order
 //

@@ -20,7 +20,8 @@ type Gate struct {
 	mu       sync.Mutex
 	callers  callers
 	shortage shortage
-	inFlight int // writes
+	lagEnds  time.Time // see ReportLag
+	inFlight int       // writes
 
 	heavy, light, revocations window // shared by flows; see sharedWindow
 
@@ -52,7 +53,7 @@ type Ticket struct {
 
 	element *list.Element // while it waits
 	ready   chan struct{} // closed when it is admitted; nil if it never waited
-	due     time.Time     // after which a shortage no longer holds it back; zero for never
+	due     time.Time     // after which no report of a voter holds it back; zero for never
 
 	admitted    time.Time
 	worked      time.Duration // Gate.worked at that time
@@ -96,7 +97,7 @@ func (g *Gate) arrive(w Write, deadline time.Time) *Ticket {
 	}
 	g.arrivals++
 	t := &Ticket{gate: g, flow: f, weight: w.Kind.weight(w.Bytes), number: g.arrivals, arrived: now}
-	if len(g.queued) == 0 && g.entering == nil && !g.isBehind(now) && g.hasRoom(f) && !now.Before(g.shortage.until(t)) {
+	if len(g.queued) == 0 && g.entering == nil && !g.isBehind(now) && g.hasRoom(f) && !now.Before(g.heldUntil(t)) {
 		g.admit(t, now)
 		return t
 	}
@@ -207,6 +208,7 @@ func (t *Ticket) Done(took time.Duration, retained int) {
 		t.shared.release(m, shared == &g.heavy && (throttled || m.lag > MaxLag), g.waiting, now)
 	}
 	f.served += took
+	f.applied = now
 	f.slow = took > slowWrite && !f.kind.isSized()
 	if f.isHeavy() {
 		g.heavyRest = later(g.heavyRest, now.Add(took))

@@ -25,7 +25,7 @@ func (g *Gate) admitNext(now time.Time) {
 		if !g.hasRoom(f) || t.followsSmall() {
 			continue
 		}
-		at := later(g.shortage.until(t), g.mayOvertakeAt(t))
+		at := later(g.heldUntil(t), g.mayOvertakeAt(t))
 		if f.isHeavy() {
 			at = later(at, heavyWaitsUntil)
 		}
@@ -94,7 +94,7 @@ func (t *Ticket) followsSmall() bool {
 func (g *Gate) mayOvertakeAt(t *Ticket) time.Time {
 	end := t.arrived.Add(Grace)
 	for _, f := range t.flow.caller {
-		if other := f.first(); other != nil && other.number < t.number && g.shortage.until(other).Before(end) {
+		if other := f.first(); other != nil && other.number < t.number && g.heldUntil(other).Before(end) {
 			return end
 		}
 	}

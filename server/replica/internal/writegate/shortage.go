@@ -32,17 +32,11 @@ func (s *shortage) charge(kind Kind, bytes int, now time.Time) {
 }
 
 // until returns the time before which the shortage holds a write back. One Unit may be outstanding.
-//
-// The order of writes depends on this: for a waiting write, the result never falls below Grace from now.
 func (s *shortage) until(t *Ticket) time.Time {
-	limit := earlier(s.repaid[t.flow.kind].Add(-time.Second), s.ends)
-	if t.due.IsZero() {
-		return limit
-	}
-	return earlier(limit, t.due)
+	return earlier(s.repaid[t.flow.kind].Add(-time.Second), s.ends)
 }
 
-// setDue exempts a waiting write from a shortage after half of its time, so that it is only delayed.
+// setDue exempts a waiting write from the reports of voters after half of its time, so that it is only delayed.
 // The writes ahead of it in its flow must then pass too.
 func (t *Ticket) setDue(deadline time.Time) {
 	t.due = t.arrived.Add(deadline.Sub(t.arrived) / 2)

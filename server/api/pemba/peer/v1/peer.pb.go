@@ -81,7 +81,8 @@ func (Fault_Kind) EnumDescriptor() ([]byte, []int) {
 type ThrottleRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // for the leader's log
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`        // for the leader's log
+	Lagging       bool                   `protobuf:"varint,3,opt,name=lagging,proto3" json:"lagging,omitempty"` // it applies entries too slowly, instead of being low on memory; from cluster version 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -128,6 +129,13 @@ func (x *ThrottleRequest) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *ThrottleRequest) GetLagging() bool {
+	if x != nil {
+		return x.Lagging
+	}
+	return false
 }
 
 type ThrottleResponse struct {
@@ -2314,10 +2322,11 @@ var File_pemba_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x18pemba/peer/v1/peer.proto\x12\rpemba.peer.v1\"5\n" +
+	"\x18pemba/peer/v1/peer.proto\x12\rpemba.peer.v1\"O\n" +
 	"\x0fThrottleRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
+	"\alagging\x18\x03 \x01(\bR\alagging\"\x12\n" +
 	"\x10ThrottleResponse\"s\n" +
 	"\fProbeRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
