@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -34,8 +35,11 @@ const scrapeTimeout = time.Minute
 const SeriesInterval = metrics.SeriesInterval
 
 // Sample adds a point to the series at every tick until ctx ends. It also reports
-// the response times of the last minute to the cluster.
+// the response times of the last minute to the cluster, and measures the scheduling delay.
 func (s *Server) Sample(ctx context.Context, ticks <-chan time.Time) {
+	var probing sync.WaitGroup
+	defer probing.Wait()
+	probing.Go(func() { s.backend.Metrics.ProbeScheduling(ctx) })
 	s.backend.Series.Sample(ctx, s.backend.Replica, s.config.Now(), ticks)
 }
 

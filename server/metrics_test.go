@@ -81,6 +81,7 @@ func TestMetrics(t *testing.T) {
 		"pemba_badger_size_bytes", "pemba_badger_tables", "pemba_badger_compaction_score", "pemba_badger_memtables", "pemba_badger_stalled",
 		"pemba_raft_log_seconds", "pemba_raft_log_entries", "pemba_apply_seconds", "pemba_apply_entries", "pemba_cache_answer_hits_total",
 		"pemba_lookup_reads", "pemba_watch_readers", "pemba_snapshot_wait_seconds", "go_goroutines",
+		"pemba_scheduling_delay_seconds", "go_sched_latencies_seconds",
 	} {
 		if families[name] == nil {
 			t.Errorf("%s is missing", name)

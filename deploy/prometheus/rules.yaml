@@ -326,6 +326,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: p99 check latency is {{ $value | humanizeDuration }}"
           description: Slow requests are logged with their evaluation trace.
+      - alert: PembaSchedulingDelay
+        expr: >-
+          histogram_quantile(0.99, sum by (namespace, job, instance, le)
+          (rate(pemba_scheduling_delay_seconds_bucket[5m]))) > 0.025
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the p99 wait for a CPU is {{ $value | humanizeDuration }}"
+          description: Callers see this delay in addition to request latency. Look for saturated cores or an exhausted CPU quota.
       - alert: PembaNoGraph
         expr: pemba_graph_ready == 0
         for: 15m

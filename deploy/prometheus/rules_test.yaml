@@ -672,6 +672,29 @@ tests:
       exp_annotations:
         summary: 'pemba: 24.81% of all calls are unavailable or time out'
         description: Check for a missing leader, replication lag or expensive requests.
+- name: requests wait for a CPU
+  interval: 1m
+  input_series:
+  - series: pemba_scheduling_delay_seconds_bucket{job="pemba",instance="n1:9090",le="0.01"}
+    values: 0+600x20 12000+300x40
+  - series: pemba_scheduling_delay_seconds_bucket{job="pemba",instance="n1:9090",le="0.1"}
+    values: 0+600x60
+  - series: pemba_scheduling_delay_seconds_bucket{job="pemba",instance="n1:9090",le="+Inf"}
+    values: 0+600x60
+  alert_rule_test:
+  - eval_time: 15m
+    alertname: PembaSchedulingDelay
+    exp_alerts: []
+  - eval_time: 50m
+    alertname: PembaSchedulingDelay
+    exp_alerts:
+    - exp_labels:
+        job: pemba
+        instance: n1:9090
+        severity: warning
+      exp_annotations:
+        summary: 'n1:9090: the p99 wait for a CPU is 98.2ms'
+        description: Callers see this delay in addition to request latency. Look for saturated cores or an exhausted CPU quota.
 - name: checks and writes are slow
   interval: 1m
   input_series:

@@ -3,6 +3,7 @@
 package metrics
 
 import (
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -44,10 +45,15 @@ type Set struct {
 	WatchSends prometheus.Counter
 
 	UnansweredSets prometheus.Counter
+
+	scheduling prometheus.Histogram
 }
 
 // latencies are the buckets for histograms of durations, from 50 µs to 30 s.
 var latencies = []float64{.00005, .0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30}
+
+// runQueueLatency selects go_sched_latencies_seconds, the part of the scheduling delay that is Go's own.
+var runQueueLatency = collectors.GoRuntimeMetricsRule{Matcher: regexp.MustCompile(`^/sched/latencies:seconds$`)}
 
 // New returns the metrics of a server. counted reports whether a method's calls belong in the Series.
 func New(counted func(method string) bool) *Set {
@@ -74,6 +80,10 @@ func New(counted func(method string) bool) *Set {
 		Refused: counters("pemba_overload_refused_total", "Requests rejected because of overload.", "kind"),
 		Waited: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "pemba_snapshot_wait_seconds", Help: "Time that reads waited for a sufficiently fresh revision.", Buckets: latencies,
+		}),
+		scheduling: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name: "pemba_scheduling_delay_seconds", Buckets: latencies,
+			Help: "Time that a periodic probe waited for a CPU. A request waits as long before and after its handler, which request latency does not include.",
 		}),
 		LookedUp:         counter("pemba_lookup_results_total", "Lookup results sent."),
 		LookupCandidates: counter("pemba_lookup_candidates_total", "Lookup candidates considered."),
@@ -102,7 +112,8 @@ func New(counted func(method string) bool) *Set {
 	m.Registry.MustRegister(
 		m.started, m.handled, m.seconds, results, answers, m.failed, m.reads, m.depth, m.Denials, m.Refused, m.Waited,
 		m.LookedUp, m.LookupCandidates, m.LookupChecks, m.LookupReads, m.Watchers, m.WatchSends, m.UnansweredSets,
-		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+		m.scheduling, collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(runQueueLatency)),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
 	return m
 }
