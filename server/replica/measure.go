@@ -2,11 +2,13 @@ package replica
 
 import (
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 	"github.com/pemba-authz/pemba/server/replica/internal/writegate"
 )
 
@@ -164,6 +166,9 @@ const publishEvery = 100 * time.Millisecond
 // ApplyBatch implements raft.BatchingFSM. A batch can be minutes of work, so it is applied in pieces.
 func (m *measuredMachine) ApplyBatch(logs []*raft.Log) []any {
 	m.committed()
+	if slices.ContainsFunc(logs, func(l *raft.Log) bool { return len(l.Data) > maxSmallBytes }) {
+		cpushare.KeepSpare()
+	}
 	m.gate.Applying(true)
 	defer m.gate.Applying(false)
 	start := time.Now()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -24,10 +25,6 @@ const (
 	verifyFirst = time.Minute      // after the start, if the last verification is old
 	verifyApart = 5 * time.Minute  // between members that were started together
 	verifyRetry = 10 * time.Minute // after a verification that could not be completed
-
-	// For each unit of work, three units of rest: at most a quarter of one
-	// processor.
-	verifyRests = 3
 )
 
 // Verification is the state of the verification of a node's stored data.
@@ -224,9 +221,9 @@ func verifyTurn(now, since, last time.Time, every time.Duration, rank, members i
 	return now.Sub(last) > passed+every/2
 }
 
-// pace limits the speed of a verification, so that it does not slow down requests:
-// the bytes per second, and its share of a processor.
+// pace limits the bytes that a verification reads per second, and defers it for requests.
 type pace struct {
+	cpu  cpushare.Pacer
 	rate int64
 	at   time.Time     // start of the current piece of work
 	owed time.Duration // the sum of rests that were too short to take
@@ -236,8 +233,8 @@ func newPace(rate int64) *pace { return &pace{rate: rate, at: time.Now()} }
 
 // rest waits after a piece of work.
 func (p *pace) rest(ctx context.Context, read int64) error {
-	worked := time.Since(p.at)
-	p.owed += max(time.Duration(float64(read)/float64(p.rate)*float64(time.Second))-worked, verifyRests*worked)
+	p.cpu.PauseAfter(time.Since(p.at))
+	p.owed += max(time.Duration(float64(read)/float64(p.rate)*float64(time.Second))-time.Since(p.at), 0)
 	if p.owed >= time.Millisecond {
 		timer := time.NewTimer(p.owed)
 		defer timer.Stop()

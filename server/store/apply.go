@@ -10,6 +10,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/keysort"
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 )
 
 // Apply writes a transaction at a revision, which must be greater than the head.
@@ -204,8 +205,12 @@ func (s *Store) finishWriting() error {
 	landed := s.flights
 	s.flights = nil
 	// No reader asks the graph for these revisions before head is set, so it is updated while
-	// Badger writes. For a tiny write, waking a second thread costs more than that saves.
+	// Badger writes. For a tiny write, waking a second thread costs more than that saves, and a
+	// large one must not take the last core from checks.
 	overlap := len(landed) != 1 || len(landed[0].judge.changes) > 8
+	if n := len(landed); n > 0 && len(landed[n-1].judge.changes) >= sectionWorth {
+		overlap = cpushare.Parallelism() > 1
+	}
 	for i := 0; overlap && i < len(landed); i++ {
 		landed[i].judge.applyToGraph(s.db().graph)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v4/options"
 	"github.com/dgraph-io/badger/v4/pb"
 
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 	"github.com/pemba-authz/pemba/server/store/internal/badgerguard"
 	"github.com/pemba-authz/pemba/server/store/internal/fileio"
 )
@@ -36,7 +37,6 @@ type backend struct {
 	wideLevels    bool
 	room          compactionRoom
 	bulk          bulkMode
-	throttle      throttle
 	levelZeroFull atomic.Pointer[time.Time] // since when; see awaitLevelZero
 
 	records   recordIndexes
@@ -135,7 +135,7 @@ func openWith(o badger.Options, c *Config) (*backend, error) {
 		return nil, err
 	}
 	b.watch = badgerguard.NewWatch(o.Dir, c.Failed, b.requireSpace, func(err error) error { return &StorageError{Op: "writing", Err: err} })
-	b.watch.Built = b.throttleCompaction
+	b.watch.Built = (&cpushare.Pacer{Urgent: b.compactionsUrgent}).PauseAfter
 	b.watch.Admit = b.awaitRoom
 	b.watch.Ended = b.room.ended
 	o = o.WithLogger(b.watch).WithNumMemtables(max(o.NumMemtables, len(logs)))

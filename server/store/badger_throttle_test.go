@@ -11,21 +11,6 @@ import (
 	"github.com/pemba-authz/pemba/server/store/internal/badgerguard"
 )
 
-func TestThrottleSpreadsTables(t *testing.T) {
-	var shared throttle
-	const took = 100 * time.Millisecond
-	began := time.Now()
-	for n := time.Duration(1); n <= 5; n++ {
-		if got := shared.reserve(began.Add(took), took).Sub(began); got != n*throttleFactor*took {
-			t.Errorf("table %d of a parallel compaction is written after %s", n, got)
-		}
-	}
-	resumed := began.Add(time.Hour)
-	if got := shared.reserve(resumed, time.Hour).Sub(resumed); got > throttleFactor*maxBuildTime {
-		t.Errorf("a compaction waits for %s after a suspension", got)
-	}
-}
-
 func TestThrottleEndsBesideUrgentWork(t *testing.T) {
 	c := &Config{MinFree: 1, memTable: smallMemTable, Thresholds: thresholds.Default()}
 	var used atomic.Uint64
@@ -61,9 +46,6 @@ func TestThrottleEndsBesideUrgentWork(t *testing.T) {
 	badgerguard.SetLevelZeroTables(b.db, bulkTables)
 	writeUntil(urgentTables)
 	expect("behind the writes", true)
-	for range 1000 {
-		b.throttle.reserve(time.Now(), maxBuildTime)
-	}
 	badgerguard.SetLevelZeroTables(b.db, servingTables)
 	testenv.Eventually(t, "level 0 is compacted without delay", func() bool { return b.topLevels().tables < servingTables })
 	expect("after catching up", false)

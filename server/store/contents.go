@@ -10,6 +10,7 @@ import (
 	"iter"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 	"github.com/pemba-authz/pemba/server/store/internal/badgerguard"
 )
 
@@ -180,9 +181,14 @@ func recoverRead(err *error) {
 func (v view) checkedVersions(floor func() Revision, visit func(*version) error) error {
 	var sum contents
 	var stopped error // not by the read
+	n := 0
 	err := func() (err error) {
 		defer recoverRead(&err)
 		return v.versions(floor, func(next *version) error {
+			n++
+			if n%contextEvery == 0 {
+				cpushare.Yield()
+			}
 			if err := sum.addVersion(next); err != nil {
 				stopped = v.damaged(fmt.Sprintf("the entry %.200q is malformed", next.key))
 			} else {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/graph"
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 	"github.com/pemba-authz/pemba/server/store/internal/graphindex"
 )
 
@@ -74,13 +75,12 @@ func (g *graphStore) pin(rev Revision) (_ view, done func(), _ error) {
 }
 
 func (g *graphStore) Scan(ctx context.Context, rev uint64) (graph.Scan, func(), error) {
-	var yielder graphindex.Yielder
 	for g.store.Head() < Revision(rev) && ctx.Err() == nil { // the graph learns of a revision while it is being written
 		time.Sleep(time.Millisecond)
 	}
 	v, done, err := g.pin(Revision(rev))
 	return v.checkedGraphScan(func(int) error {
-		yielder.Yield()
+		cpushare.Yield() // checks are slow until the graph is built
 		return ctx.Err()
 	}), done, err
 }

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"errors"
 
-	"github.com/pemba-authz/pemba/server/store/internal/graphindex"
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 )
 
 // rebuildRevisions are indexed in one step, during which the database cannot drop old versions.
@@ -39,9 +39,9 @@ func (d *database) indexRequests(after, last Revision) (_ *requestIndex, err err
 	}
 	defer d.readers.leave(head, d.backend)
 	defer recoverRead(&err)
-	var yielder graphindex.Yielder
+	var pacer cpushare.Pacer
 	pause := func() error {
-		yielder.Yield()
+		pacer.Pause()
 		if d.readers.draining() {
 			return ErrClosed
 		}

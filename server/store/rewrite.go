@@ -5,8 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime"
 	"slices"
+
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 )
 
 // Compact rewrites the database without the versions below the floor, as far as Settle allows.
@@ -48,6 +49,7 @@ type rewrite struct {
 	target *backend // the copy, until it is the current database
 	copied Revision
 	unseen int // bytes since the last check for a reason to stop
+	pacer  cpushare.Pacer
 }
 
 func (s *Store) newRewrite(ctx context.Context) (*rewrite, error) {
@@ -113,11 +115,16 @@ func (w *rewrite) run() (err error) {
 
 // step counts bytes of work, and returns an error if the rewrite must stop.
 func (w *rewrite) step(n int) error {
-	if w.unseen += n; w.unseen < stretchBytes/8 {
+	w.unseen += n
+	if w.unseen < stretchBytes/8 {
 		return nil
 	}
 	w.unseen = 0
-	runtime.Gosched()
+	if w.target == nil {
+		w.pacer.Pause()
+	} else { // it must catch up with the writes, which wait for its last round
+		cpushare.Yield()
+	}
 	if w.store.urgent.Load() > 0 {
 		return errors.New("the database is being replaced or closed")
 	}

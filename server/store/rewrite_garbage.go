@@ -5,7 +5,8 @@ import (
 	"cmp"
 	"context"
 	"os"
-	"runtime"
+
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 )
 
 // Garbage is an estimate of what Compact would remove.
@@ -45,12 +46,13 @@ func (s *Store) Garbage(ctx context.Context) (g Garbage, err error) {
 	defer all.close()
 	var hidden []byte // the key whose remaining versions are obsolete
 	var run int64
+	var pacer cpushare.Pacer
 	for all.seek(nil); all.valid(); all.next() {
 		if g.Versions++; g.Versions%stretchKeys == 0 {
 			if err := ctx.Err(); err != nil {
 				return g, err
 			}
-			runtime.Gosched()
+			pacer.Pause()
 		}
 		key := all.key()
 		obsolete := bytes.Equal(key, hidden) || recordBefore(key, records)

@@ -8,7 +8,7 @@
 // waits, for its turn or between Away and Back, never counts as use.
 //
 // The package does not depend on requests or authentication. Start reading with
-// Queue; shares.go decides whose turn it is, and spare.go and yield.go keep Go and the
+// Queue; shares.go decides whose turn it is, and package cpushare keeps Go and the
 // operating system from delaying short calls.
 package turns
 
@@ -19,6 +19,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 )
 
 // Slice is how long a call works before it checks whether it is another call's
@@ -34,9 +36,7 @@ type Config struct {
 
 // Queue decides which calls may work. It is safe for concurrent use.
 type Queue struct {
-	config  Config
-	yielder yielder
-	spare   *spare // nil: Spare was not called before New
+	config Config
 
 	mu          sync.Mutex
 	shares      shares
@@ -60,7 +60,7 @@ func New(c Config) *Queue {
 	if c.MaxWait <= 0 {
 		c.MaxWait = 30 * time.Second
 	}
-	return &Queue{config: c, shares: newShares(), yielder: yielder{yield: yieldCore, made: time.Now()}, spare: spared.Load()}
+	return &Queue{config: c, shares: newShares()}
 }
 
 // FullError refuses a call that would have to wait too long.
@@ -215,10 +215,10 @@ func (q *Queue) begin(t *Turn) {
 	t.away.Store(here)
 	if t.kind == long {
 		q.long = append(q.long, t)
-		q.spare.use()
+		cpushare.KeepSpare()
 	} else {
 		q.short++
-		q.yielder.expectShort(t.since)
+		cpushare.NoteShortRequest(t.since)
 	}
 }
 
@@ -292,17 +292,16 @@ func (t *Turn) Pause(ctx context.Context) error {
 	if t.line == nil {
 		return ctx.Err()
 	}
-	q, now := t.queue, time.Now()
+	q := t.queue
 	if t.kind == long {
-		q.yielder.offer(now)
+		cpushare.Yield()
 	}
-	if now.Sub(t.since) < Slice {
+	if time.Since(t.since) < Slice {
 		return ctx.Err()
 	}
 	q.mu.Lock()
 	if t.kind == long {
 		q.charge(t)
-		q.spare.use()
 		if q.waits[long] == 0 || q.paused >= maxPaused || !q.shares.before(q.next(long).turn.line, t.line) {
 			q.mu.Unlock()
 			return ctx.Err()

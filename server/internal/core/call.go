@@ -37,8 +37,9 @@ type Call struct {
 	usesClock  atomic.Bool // see UseClock
 	copies     copyGate    // see CheckCurrent
 
-	Stream    bool         // the call has more than one message each way
-	Staleness atomic.Int64 // age in milliseconds of the state that was read, plus 1; 0 if no state was read, or one at a revision of the caller's choice
+	Stream    bool          // the call has more than one message each way
+	Timeout   time.Duration // of a stream, which its context does not have; 0 for none
+	Staleness atomic.Int64  // age in milliseconds of the state that was read, plus 1; 0 if no state was read, or one at a revision of the caller's choice
 
 	by     turns.Caller                     // the caller as the scheduler knows it; set by CallerOf
 	Turn   turns.Turn                       // the place of the call in the queue for the processors

@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"hash/maphash"
+	"math"
 	"strconv"
+	"time"
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 	"github.com/pemba-authz/pemba/server/internal/throttle"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -60,6 +63,31 @@ func Pause(ctx context.Context) error {
 		return t.Pause(ctx)
 	}
 	return ctx.Err()
+}
+
+// pacerWithin returns a pacer for a call. It stops pausing after a twentieth of the call's remaining
+// time, because a large job may need nearly all of that.
+func pacerWithin(ctx context.Context) *cpushare.Pacer {
+	began := time.Now()
+	remaining := time.Duration(math.MaxInt64)
+	if c := CallOf(ctx); c != nil && c.Timeout > 0 {
+		remaining = c.Timeout - began.Sub(c.Start)
+	}
+	if deadline, ok := ctx.Deadline(); ok {
+		remaining = min(remaining, deadline.Sub(began))
+	}
+	return &cpushare.Pacer{Urgent: func() bool { return ctx.Err() != nil || time.Since(began) > remaining/20 }}
+}
+
+// Deferrable returns a Pause for a call that may be delayed for other requests, such as a backup.
+func Deferrable(ctx context.Context) (pause func() error) {
+	pacer := pacerWithin(ctx)
+	t := cmp.Or(turnOf(ctx), &turns.Turn{})
+	return func() error {
+		t.Away()
+		pacer.Pause()
+		return t.Back(ctx)
+	}
 }
 
 // whileAway gives up the place of a working call while it waits for a revision.

@@ -9,11 +9,15 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
+
+// backupStep is the number of relationships between two pauses.
+const backupStep = 128
 
 // WriteBackup writes a snapshot as a backup, without revoked credentials and without
 // relationships that have expired at now. It sets the format and the schema of head.
@@ -43,7 +47,13 @@ func WriteBackup(ctx context.Context, w *backup.Writer, snap *store.Snapshot, he
 		return err
 	}
 	return w.Finish(func(yield func(engine.Relationship, error) bool) {
+		var pacer cpushare.Pacer
+		n := 0
 		for r, err := range snap.CheckedRelationships(ctx) {
+			n++
+			if n%backupStep == 0 {
+				pacer.Pause()
+			}
 			if (err != nil || r.Trait.Alive(now)) && !yield(r, err) {
 				return
 			}

@@ -17,6 +17,7 @@ import (
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 )
@@ -105,7 +106,11 @@ func identify(ctx context.Context, method string) (context.Context, *core.Call) 
 		id = newRequestID()
 	}
 	c := &core.CallContext{Context: ctx, Call: core.Call{ID: id[:min(len(id), maxRequestID)], Method: method, Start: time.Now()}}
-	c.Call.ClockAware = PolicyOf(method).Has(ClockAware)
+	p := PolicyOf(method)
+	c.Call.ClockAware = p.Has(ClockAware)
+	if p.Role != RoleNone && !isOperational(method) { // probes and progress reports never cease
+		cpushare.NoteRequest(c.Call.Start)
+	}
 	return c, &c.Call
 }
 
@@ -287,10 +292,6 @@ func (s *Server) sound(method string) error {
 
 // isOperational reports whether a method is about the node or the cluster, rather than their data.
 func isOperational(method string) bool {
-	for _, service := range []string{pembav1.ClusterService_ServiceDesc.ServiceName, consolev1.NodeService_ServiceDesc.ServiceName} {
-		if strings.HasPrefix(method, "/"+service+"/") {
-			return true
-		}
-	}
-	return false
+	service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
+	return service == pembav1.ClusterService_ServiceDesc.ServiceName || service == consolev1.NodeService_ServiceDesc.ServiceName
 }

@@ -75,6 +75,7 @@ func (s *Server) admitStream(srv any, ss grpc.ServerStream, info *grpc.StreamSer
 	} else if p.Has(NoTimeout) {
 		limit = math.MaxInt64
 	}
+	core.CallOf(ss.Context()).Timeout = limit
 	return s.supervise(srv, ss, next, limit)
 }
 

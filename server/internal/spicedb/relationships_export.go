@@ -66,12 +66,16 @@ func (p *permissionsService) ExportBulkRelationships(r *v1.ExportBulkRelationshi
 	var page []*v1.Relationship
 	var last engine.Relationship
 	bytes := 0
+	pause := core.Deferrable(ctx)
 	send := func() error {
 		err := out.Send(&v1.ExportBulkRelationshipsResponse{
 			Relationships: page, AfterResultCursor: cursors.At(last.Key().String()),
 		})
 		page = make([]*v1.Relationship, 0, size)
 		bytes = 0
+		if err == nil && isBackup {
+			err = pause()
+		}
 		return err
 	}
 	add := func(found engine.Relationship) (bool, error) {

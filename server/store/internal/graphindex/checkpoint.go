@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/internal/graph"
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 )
 
 // A start applies the change records that follow its file, so they must be few, and retained. A
@@ -111,7 +112,6 @@ func encodeCheckpoint(out io.Writer, v *version, at graph.Stamp) error {
 	err = encoder.Encode(checkpointHeader{v.file.base.Stamp, at})
 	var batch []graph.Change
 	var traitBytes int
-	var yielder Yielder
 	v.view.EachChange(func(c graph.Change) {
 		batch = append(batch, c)
 		traitBytes += len(c.Trait)
@@ -119,7 +119,7 @@ func encodeCheckpoint(out io.Writer, v *version, at graph.Stamp) error {
 			err = cmp.Or(err, encoder.Encode(batch))
 			batch = batch[:0]
 			traitBytes = 0
-			yielder.Yield()
+			cpushare.Yield() // a merge or a shutdown may be waiting
 		}
 	})
 	return cmp.Or(err, encoder.Encode(batch), compressed.Close(), buffered.Flush())

@@ -106,8 +106,7 @@ type Index struct {
 	last     atomic.Pointer[version] // of versions, for readers of the head; nil if there is none
 	failure  error                   // why there is no graph, or why the last refresh failed
 
-	lowPriority atomic.Bool // of the running refresh
-	urgent      atomic.Bool // its backlog takes so much memory that it does not yield
+	deferrable atomic.Bool // the running refresh; see prioritize
 
 	diagnosing    sync.Mutex
 	nextDiagnosis time.Time // guarded by diagnosing

@@ -12,6 +12,7 @@ import (
 	"github.com/dgraph-io/ristretto/v2/z"
 
 	"github.com/pemba-authz/pemba/internal/graph"
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 )
 
 // syncBytes bounds unsynced data, so that one large flush does not delay the log.
@@ -29,7 +30,7 @@ type output struct {
 	mapping []byte
 	size    int64
 	diskErr error
-	yielder Yielder
+	pacer   cpushare.Pacer
 }
 
 // create returns the base that write produces. If the disk fails, it tries again with the
@@ -74,10 +75,10 @@ func (o *output) fill(write func(graph.Output) error) (f *file, err error) {
 }
 
 func (o *output) Write(p []byte) (int, error) {
-	if o.index.lowPriority.Load() {
-		o.yielder.yield(sleepIfBusy, lowPriorityRatio)
-	} else if !o.index.urgent.Load() {
-		o.yielder.Yield()
+	if o.index.deferrable.Load() {
+		o.pacer.Pause()
+	} else {
+		cpushare.Yield()
 	}
 	o.index.step("writing")
 	if err := o.ctx.Err(); err != nil {

@@ -12,7 +12,6 @@ import (
 )
 
 const (
-	bulkBacklog   = 1 << 20                // bytes of changes during a merge
 	quietPeriod   = 100 * time.Millisecond // without writes, after which a load has probably ended
 	restFactor    = 20                     // optional merges take at most this fraction of the time
 	idlePeriod    = time.Hour              // after which run wakes without a reason
@@ -77,13 +76,12 @@ func (x *Index) maxDelta(base int64) int64 {
 	return min(max(small, base/3), x.config.Budget/4)
 }
 
-// prioritize gives a merge low priority beside bulk writes, until the delta or the backlog is
-// large. Beside reads alone, its pauses would raise their tail latency. The caller holds writing.
+// prioritize lets a merge be deferred until the delta or the backlog is large, because the graph is
+// dropped if either exceeds its budget. A build is never deferred. The caller holds writing.
 func (x *Index) prioritize() {
 	v := x.newest()
 	room := min(x.config.Budget/4, bulkDelta/2)
-	x.lowPriority.Store(v != nil && x.backlog != nil && x.backlog.bytes >= bulkBacklog && v.view.DeltaBytes() < x.config.Budget/2 && x.backlog.bytes < room)
-	x.urgent.Store(v != nil && x.backlog != nil && x.backlog.bytes >= bulkDelta/2)
+	x.deferrable.Store(v != nil && x.backlog != nil && v.view.DeltaBytes() < x.config.Budget/2 && x.backlog.bytes < room)
 }
 
 // checkpointDue returns the time of the next checkpoint, or else alarm. The caller holds writing.

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package turns
+package cpushare
 
 // yieldCore does nothing, because it was only measured to help on Linux.
 func yieldCore() {}
