@@ -324,27 +324,32 @@ func (o *undoOracle) expected(m *selectionMeaning, summary *pembav1.UndoSummary)
 	present := o.present.aliveAt(o.Clock.Now())
 	want := maps.Clone(present)
 	for _, key := range m.matches {
+		if o.isUndecided(m, key) {
+			return nil, false
+		}
 		skipped := slices.Contains(m.ExcludedSubjects, key.Subject.Object.String()) || len(summary.Conflicts) > 0 && o.replacementWasRevoked(m, key) && isConflict(o, summary, key)
-		if (!skipped || !benefitsSubject(key, present, replay)) && !o.isUndecided(m, key) {
+		if !skipped || !benefitsSubject(key, present, replay) {
 			want.take(replay, key)
 		}
 	}
 	return want, true
 }
 
-// isUndecided reports whether the result for a key depends on whether a command of the range that
-// changed nothing belongs to the mistake.
+// isUndecided reports whether a command of the range that changed nothing lies between two selected
+// changes of a key. Only the bounds on access are checked then.
 func (o *undoOracle) isUndecided(m *selectionMeaning, key engine.Relationship) bool {
-	var changed, undecided bool
+	var changed, covered, undecided bool
 	for _, step := range o.steps {
 		switch {
 		case !slices.Contains(step.covers, key):
 		case m.omits(step):
 			changed = changed || step.revision != 0
+			undecided = undecided || covered && step.revision != 0
 		case m.whole[step.command] && !m.omitted[step.command]:
-			undecided = changed
+			covered = changed
 		default:
 			changed = false
+			covered = false
 			undecided = false
 		}
 	}

@@ -118,6 +118,7 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 	}
 	p.covered = p.noteCovered
 	p.undecided = p.mayRepeat
+	p.widens = p.grants
 	p.widest = requested.isWidest()
 	err = p.build(ctx, src)
 	if err := cmp.Or(p.Err(), err); err != nil {

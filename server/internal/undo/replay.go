@@ -2,6 +2,7 @@ package undo
 
 import (
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -25,8 +26,10 @@ type replay struct {
 	covered func(e *entry, was state, by cause)
 
 	// undecided, unless it is nil, reports whether a kept revision may belong to the omitted ones.
-	// An entry that only such revisions have covered keeps its present state: both results are guesses.
+	// It may be a real revocation or a repeated mistake, so it can restrict an entry, but a state that
+	// grants more is never restored for its sake. widens is needed only with it.
 	undecided func(cause) bool
+	widens    func(*engine.Relationship, effect.Action) bool
 
 	deferred      map[deferredKey]deferredFilter
 	deferredBytes int
@@ -44,7 +47,7 @@ func (y *replay) omit(r *Record, changes store.Selector) {
 		if e == nil {
 			continue
 		}
-		if y.decides(e.other) {
+		if y.decides(e.other) || e.other.exists() && !y.widens(&e.key, e.want.action(e.have, r.Time)) {
 			e = &entry{key: e.key, since: e.since, matches: e.matches}
 			y.wantBefore(e, c)
 		}
@@ -158,6 +161,7 @@ type deferredFilter struct {
 type deferredKey struct {
 	filter   string
 	complete bool
+	decides  bool
 }
 
 // deferFilter postpones the scan for a filter, because each page of a delete and each deployment
@@ -167,7 +171,7 @@ func (y *replay) deferFilter(f deferredFilter) {
 	if f.ResourceType != "" && y.kinds[f.ResourceType] == nil {
 		return
 	}
-	key := deferredKey{filterID(f.Filter), f.complete}
+	key := deferredKey{filterID(f.Filter), f.complete, y.decides(f.by)}
 	if _, repeated := y.deferred[key]; !repeated {
 		y.deferredBytes += len(key.filter)
 	}
