@@ -4,6 +4,8 @@ import (
 	"crypto"
 	"io"
 	"runtime"
+
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 )
 
 // queuedSigner limits the concurrent signatures of TLS handshakes, which are most of their cost. When
@@ -15,7 +17,7 @@ type queuedSigner struct {
 }
 
 func newQueuedSigner(key crypto.Signer) queuedSigner {
-	return queuedSigner{Signer: key, slots: make(chan struct{}, runtime.GOMAXPROCS(0))}
+	return queuedSigner{Signer: key, slots: make(chan struct{}, cpushare.Cores())}
 }
 
 // Sign implements crypto.Signer.

@@ -4,7 +4,6 @@ import (
 	"context"
 	_ "embed"
 	"fmt"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/alexedwards/argon2id"
 
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -42,7 +42,7 @@ type hasher struct {
 
 func newHasher() *hasher {
 	return &hasher{
-		slots: make(chan struct{}, runtime.GOMAXPROCS(0)),
+		slots: make(chan struct{}, cpushare.Cores()),
 		dummy: sync.OnceValue(func() string {
 			hash, err := argon2id.CreateHash("nobody has this one", hashCost)
 			if err != nil {

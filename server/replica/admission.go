@@ -2,11 +2,13 @@ package replica
 
 import (
 	"context"
-	"runtime"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 	"github.com/pemba-authz/pemba/server/replica/internal/writegate"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -22,6 +24,7 @@ const (
 type admission struct {
 	gate   *writegate.Gate // used only on the leader
 	memory memoryHealth
+	lagLog rate.Sometimes
 
 	// prechecks limits the guards and filters that are evaluated before the gate. A queue of writes
 	// would otherwise evaluate all of its own at once, and take the processors from raft.
@@ -35,7 +38,8 @@ type admission struct {
 func newAdmission() *admission {
 	return &admission{
 		gate:      writegate.New(),
-		prechecks: semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
+		lagLog:    rate.Sometimes{Interval: time.Minute},
+		prechecks: semaphore.NewWeighted(int64(cpushare.Cores())),
 		staging:   semaphore.NewWeighted(maxStagingBytes),
 	}
 }

@@ -32,6 +32,7 @@ func TestStuckVoterSlowsNothing(t *testing.T) {
 		g.found(3)
 		leader := g.leader()
 		propose(t, leader, Proposal{Tx: schemaOf(testSchema)})
+		slowDown(leader, 200*time.Millisecond)
 		slowDown(g.follower(), 3*stuckApply)
 		w := throttledWrites{t: t}
 		for range 2 {

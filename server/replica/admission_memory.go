@@ -63,7 +63,9 @@ func (s service) Throttle(_ context.Context, req *peerv1.ThrottleRequest) (*peer
 	case !member || from.Suffrage != raft.Voter:
 	case req.GetLagging():
 		s.r.admission.gate.ReportLag(lagLease)
-		s.r.complain("large changes are slowed to the rate at which a member applies them", "member", req.GetName())
+		s.r.admission.lagLog.Do(func() {
+			s.r.config.Logger.Info("large changes are slowed to the rate at which a member applies them", "member", req.GetName())
+		})
 	default:
 		s.r.admission.gate.ReportShortage(shortageLease)
 		s.r.complain("large writes are throttled, because a member is low on memory (--memory-limit)", "member", req.GetName())

@@ -221,7 +221,7 @@ func verifyTurn(now, since, last time.Time, every time.Duration, rank, members i
 	return now.Sub(last) > passed+every/2
 }
 
-// pace limits the bytes that a verification reads per second, and defers it for requests.
+// pace limits the bytes that a verification reads per second, and its share of a core.
 type pace struct {
 	cpu  cpushare.Pacer
 	rate int64
@@ -229,7 +229,9 @@ type pace struct {
 	owed time.Duration // the sum of rests that were too short to take
 }
 
-func newPace(rate int64) *pace { return &pace{rate: rate, at: time.Now()} }
+func newPace(rate int64) *pace {
+	return &pace{cpu: cpushare.Pacer{Capped: true}, rate: rate, at: time.Now()}
+}
 
 // rest waits after a piece of work.
 func (p *pace) rest(ctx context.Context, read int64) error {

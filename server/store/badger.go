@@ -135,7 +135,7 @@ func openWith(o badger.Options, c *Config) (*backend, error) {
 		return nil, err
 	}
 	b.watch = badgerguard.NewWatch(o.Dir, c.Failed, b.requireSpace, func(err error) error { return &StorageError{Op: "writing", Err: err} })
-	b.watch.Built = (&cpushare.Pacer{Urgent: b.compactionsUrgent}).PauseAfter
+	b.watch.Built = (&cpushare.Pacer{Capped: true, Urgent: b.compactionsUrgent}).PauseAfter
 	b.watch.Admit = b.awaitRoom
 	b.watch.Ended = b.room.ended
 	o = o.WithLogger(b.watch).WithNumMemtables(max(o.NumMemtables, len(logs)))

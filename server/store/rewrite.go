@@ -62,8 +62,11 @@ func (s *Store) newRewrite(ctx context.Context) (*rewrite, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &rewrite{store: s, ctx: ctx, source: sn, origin: sn.db.origin, copied: sn.rev}, nil
+	return &rewrite{store: s, ctx: ctx, source: sn, origin: sn.db.origin, copied: sn.rev, pacer: cpushare.Pacer{Urgent: s.lacksSpace}}, nil
 }
+
+// lacksSpace reports whether writes are refused until space is reclaimed.
+func (s *Store) lacksSpace() bool { return s.checkSpace(s.RequiredSpace()) != nil }
 
 // The copy catches up while transactions continue, until a round has few versions to copy.
 const (

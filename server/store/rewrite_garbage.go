@@ -46,7 +46,7 @@ func (s *Store) Garbage(ctx context.Context) (g Garbage, err error) {
 	defer all.close()
 	var hidden []byte // the key whose remaining versions are obsolete
 	var run int64
-	var pacer cpushare.Pacer
+	pacer := cpushare.Pacer{Urgent: sn.db.store.lacksSpace}
 	for all.seek(nil); all.valid(); all.next() {
 		if g.Versions++; g.Versions%stretchKeys == 0 {
 			if err := ctx.Err(); err != nil {

@@ -294,7 +294,7 @@ func (t *Turn) Pause(ctx context.Context) error {
 	}
 	q := t.queue
 	if t.kind == long {
-		cpushare.Yield()
+		cpushare.OfferCore()
 	}
 	if time.Since(t.since) < Slice {
 		return ctx.Err()

@@ -5,7 +5,7 @@
 //
 // Long-running work leaves a core free for the next request. How depends on who waits for it:
 //
-//   - Work that somebody waits for, such as a lookup or a committed write, calls Yield between its
+//   - Work that somebody waits for, such as a graph build or a snapshot, calls Yield between its
 //     steps. That never sleeps. It keeps spare processors in Go's scheduler (spare.go), and offers
 //     the core to other threads (yield.go).
 //   - Work that can be deferred, such as a merge, compaction, backup or verification, calls

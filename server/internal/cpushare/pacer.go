@@ -13,6 +13,9 @@ const (
 	// slice is how long work runs, or sleeps, before it looks for a free core again.
 	slice = time.Millisecond
 
+	// pollsPerSleep bounds the cost of looking during the sleep after a long step.
+	pollsPerSleep = 10
+
 	// maxStep keeps a wait for a client or a disk from counting as work.
 	maxStep = 10 * time.Millisecond
 	// maxReportedStep does the same for a suspension of the process.
@@ -23,6 +26,10 @@ const (
 type Pacer struct {
 	// Urgent, unless it is nil, reports whether the job must not be delayed now.
 	Urgent func() bool
+
+	// Capped keeps a job at the minimum rate even if a core is free. It is for maintenance that nobody
+	// waits for, because Go reports two cores under any smaller CPU quota.
+	Capped bool
 
 	hasCore func() bool // replaces leavesCoreFree in tests
 	resumed time.Time   // from when the work of the current step counts
@@ -58,7 +65,7 @@ func (p *Pacer) PauseAfter(worked time.Duration) {
 	allowance := maxSlowdown * min(worked, maxReportedStep)
 	due := p.reserve(allowance)
 	for time.Now().Before(due) {
-		time.Sleep(slice)
+		time.Sleep(min(max(slice, allowance/pollsPerSleep), time.Until(due)))
 		if p.mayContinue() {
 			p.refund(min(allowance, time.Until(due)))
 			return
@@ -71,7 +78,10 @@ func (p *Pacer) mayContinue() bool {
 	if hasCore == nil {
 		hasCore = leavesCoreFree
 	}
-	return !requests.expected(time.Now()) || hasCore() || p.Urgent != nil && p.Urgent()
+	if !p.Capped && (!requests.expected(time.Now()) || hasCore()) {
+		return true
+	}
+	return p.Urgent != nil && p.Urgent()
 }
 
 // reserve returns when a step continues even without a free core.

@@ -21,7 +21,8 @@ func TestPacerDefersOnlyForRequestsWithoutCore(t *testing.T) {
 		"saturated":   {&Pacer{hasCore: never}, true, maxSlowdown},
 		"no requests": {&Pacer{hasCore: never}, false, 0},
 		"free core":   {&Pacer{hasCore: always}, true, 0},
-		"urgent":      {&Pacer{hasCore: never, Urgent: always}, true, 0},
+		"capped":      {&Pacer{hasCore: always, Capped: true}, false, maxSlowdown},
+		"urgent":      {&Pacer{hasCore: never, Capped: true, Urgent: always}, true, 0},
 	} {
 		simulate(t, func(t *testing.T) {
 			began := time.Now()
@@ -79,7 +80,7 @@ func TestParallelStepsShareOneRate(t *testing.T) {
 			t.Errorf("%d steps of %v slept for %v", steps, step, took)
 		}
 		time.AfterFunc(step, func() { urgent.Store(true) })
-		if took := pauseAll(); took > step+slice {
+		if took := pauseAll(); took > 2*step {
 			t.Errorf("the steps slept for %v, but were urgent after %v", took, step)
 		}
 		urgent.Store(false)

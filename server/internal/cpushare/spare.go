@@ -68,7 +68,11 @@ func (s *spare) keep() {
 	look := time.NewTicker(spareLinger)
 	defer look.Stop()
 	for {
-		s.set(s.cores + spareProcessors)
+		if shortRequests.expected(time.Now()) {
+			s.set(s.cores + spareProcessors)
+		} else { // more would only slow the work, and this one lets the first request in
+			s.set(s.cores + 1)
+		}
 		<-look.C
 		if s.state.Swap(unused) == used {
 			continue

@@ -6,13 +6,11 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/pemba-authz/pemba/server/bubble"
 )
 
 // TestSpare checks that the spare processors are there during long-running work, and only then.
 func TestSpare(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		var mu sync.Mutex
 		set := []int{4}
 		s := &spare{cores: 4, set: func(n int) {
@@ -20,16 +18,17 @@ func TestSpare(t *testing.T) {
 			defer mu.Unlock()
 			set = slices.Compact(append(set, n))
 		}}
+		NoteShortRequest(time.Now())
 		for _, step := range []struct {
 			what  string
 			takes time.Duration
 			rest  time.Duration
 			want  []int
 		}{
-			{"work of many seconds", 5 * spareLinger, spareLinger / 2, []int{4 + spareProcessors}},
+			{"work that outlasts the checks", 5 * spareLinger, spareLinger / 2, []int{4 + spareProcessors, 5}},
 			{"more soon after", slice, spareLinger / 2, nil},
 			{"a rest", 0, 2 * spareLinger, []int{4}},
-			{"brief work", slice, 3 * spareLinger, []int{4 + spareProcessors, 4}},
+			{"brief work", slice, 3 * spareLinger, []int{5, 4}},
 		} {
 			for range step.takes / slice {
 				s.use()

@@ -1,14 +1,23 @@
 package cpushare
 
 import (
+	"runtime"
 	"sync/atomic"
 	"time"
 )
 
 // Yield is called between the steps of long-running work that must not be deferred.
 func Yield() {
+	OfferCore()
+	if spared.Load() == nil { // as in an embedding program
+		goroutines.offer(time.Now())
+	}
+}
+
+// OfferCore is Yield for a long request, which package turns orders among the other requests.
+func OfferCore() {
 	KeepSpare()
-	process.offer(time.Now())
+	threads.offer(time.Now())
 }
 
 // Parallelism returns the number of goroutines among which such work may be divided now.
@@ -27,7 +36,10 @@ type yielder struct {
 	next  atomic.Int64 // since made; no core is offered before then
 }
 
-var process = yielder{yield: yieldCore, made: epoch}
+var (
+	threads    = yielder{yield: yieldCore, made: epoch}
+	goroutines = yielder{yield: runtime.Gosched, made: epoch}
+)
 
 // offer lets another thread have the core, if one waits for it. A busy program beside the
 // server would keep the core each time, and the caller would hardly work at all. So the next

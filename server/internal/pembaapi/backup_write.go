@@ -9,7 +9,6 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/cpushare"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -47,12 +46,12 @@ func WriteBackup(ctx context.Context, w *backup.Writer, snap *store.Snapshot, he
 		return err
 	}
 	return w.Finish(func(yield func(engine.Relationship, error) bool) {
-		var pacer cpushare.Pacer
+		pause := core.Deferrable(ctx)
 		n := 0
 		for r, err := range snap.CheckedRelationships(ctx) {
 			n++
-			if n%backupStep == 0 {
-				pacer.Pause()
+			if err == nil && n%backupStep == 0 {
+				err = pause()
 			}
 			if (err != nil || r.Trait.Alive(now)) && !yield(r, err) {
 				return

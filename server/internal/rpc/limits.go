@@ -3,7 +3,6 @@ package rpc
 import (
 	"context"
 	"math"
-	"runtime"
 	"time"
 
 	"google.golang.org/grpc"
@@ -12,6 +11,7 @@ import (
 	"google.golang.org/grpc/tap"
 
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/cpushare"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
@@ -117,7 +117,7 @@ func (s *Server) limitOptions() []grpc.ServerOption {
 		grpc.StaticStreamWindowSize(callWindow), grpc.StaticConnWindowSize(clientWindow),
 		// A check can need a deep stack. A new goroutine would have to grow its
 		// stack, by copying, for every call; workers keep theirs.
-		grpc.NumStreamWorkers(uint32(workersPerCore * runtime.GOMAXPROCS(0))),
+		grpc.NumStreamWorkers(uint32(workersPerCore * cpushare.Cores())),
 		grpc.ConnectionTimeout(20 * time.Second),
 		grpc.KeepaliveParams(keepalive.ServerParameters{
 			Time: time.Minute, Timeout: 20 * time.Second,

@@ -40,10 +40,10 @@ const slowWrite = MaxLag / 4
 // flow has the writes of one caller and kind.
 type flow struct {
 	window
-	caller  *caller
-	kind    Kind
-	slow    bool      // its last write was
-	applied time.Time // its last write
+	caller    *caller
+	kind      Kind
+	slow      bool      // its last write was
+	pauseEnds time.Time // at the latest, while a voter lags
 
 	tickets list.List // that wait, oldest first
 	waiting int       // their bytes

@@ -208,7 +208,7 @@ func (t *Ticket) Done(took time.Duration, retained int) {
 		t.shared.release(m, shared == &g.heavy && (throttled || m.lag > MaxLag), g.waiting, now)
 	}
 	f.served += took
-	f.applied = now
+	f.pauseEnds = later(f.pauseEnds, now.Add(min(lagPauseFactor*took, maxLagPause)))
 	f.slow = took > slowWrite && !f.kind.isSized()
 	if f.isHeavy() {
 		g.heavyRest = later(g.heavyRest, now.Add(took))

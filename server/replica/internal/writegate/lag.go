@@ -2,9 +2,12 @@ package writegate
 
 import "time"
 
-// maxLagPause is the longest pause between two parts of a large change for a voter that lags. It
-// guarantees progress, and exempts a single large write, which may be a revocation.
-const maxLagPause = 2 * time.Second
+// For a voter that lags, a flow pauses after a bulk write in proportion to its time, up to a maximum.
+// That guarantees progress, and exempts a caller's first write, which may be a revocation.
+const (
+	lagPauseFactor = 8
+	maxLagPause    = 2 * time.Second
+)
 
 // ReportLag says that a voter applies entries too slowly. The report expires after a lease, which
 // must always be the same.
@@ -20,7 +23,7 @@ func (g *Gate) ReportLag(lease time.Duration) {
 func (g *Gate) heldUntil(t *Ticket) time.Time {
 	until := g.shortage.until(t)
 	if t.flow.kind == Bulk {
-		until = later(until, earlier(g.lagEnds, t.flow.applied.Add(maxLagPause)))
+		until = later(until, earlier(g.lagEnds, t.flow.pauseEnds))
 	}
 	if t.due.IsZero() {
 		return until

@@ -15,19 +15,24 @@ func TestLagPausesOnlyBetweenParts(t *testing.T) {
 		}
 		ctx := l.t.Context()
 		part := Write{Kind: Bulk, Bytes: Unit}
-		l.gate.ReportLag(maxLagPause + time.Second)
+		l.gate.ReportLag(10 * time.Second)
 		expect(ctx, "the first part", part, 0)
-		l.writers.Go(func() { expect(ctx, "the second part", part, maxLagPause) })
+		l.write(ctx, part, time.Second)
+		l.writers.Go(func() { expect(ctx, "the part after a slow one", part, maxLagPause) })
 		time.Sleep(time.Millisecond)
-		for _, kind := range []Kind{Small, Medium, Medium, Reading, FilterRevocation, GuardedRevocation} {
+		for _, kind := range []Kind{Small, Medium, Reading, FilterRevocation, GuardedRevocation} {
+			l.write(ctx, Write{Kind: kind}, cheap)
 			expect(ctx, "another kind of write", Write{Kind: kind}, 0)
 		}
 		expect(ctx, "another caller's first part", Write{Caller: "other", Kind: Bulk}, 0)
 		l.drain()
+		l.write(ctx, part, cheap)
+		expect(ctx, "the part after a cheap one", part, lagPauseFactor*cheap)
+		l.write(ctx, part, time.Second)
 		hurried, cancel := context.WithTimeout(ctx, time.Second/2)
 		defer cancel()
 		expect(hurried, "a part with a deadline", part, time.Second/4)
-		expect(ctx, "a part at the end of the lease", part, 3*time.Second/4)
-		expect(ctx, "a later part", part, 0)
+		l.write(ctx, part, 10*time.Second)
+		expect(ctx, "a part after the lease", part, 0)
 	})
 }
