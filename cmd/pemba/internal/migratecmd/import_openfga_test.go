@@ -160,7 +160,9 @@ func TestImportOpenFGADiffers(t *testing.T) {
 	})
 	m.start().ends(cli.ExitNegative, "only in Pemba: page:a#reader@user:ana", "only at the source: page:b#reader@user:ana with open {}",
 		"the source says allow, Pemba says deny", "no relationship page:c#reader@user:ana", "only in Pemba: page:own", "--replace")
-	m.start("--from-tuples").ends(cli.ExitOK, "4 changes applied\nverified: 2 tuples")
+	m.start("--from-tuples").ends(cli.ExitConflict, "would undo", "--replace")
+	m.answers("page:own", "true")
+	m.start("--from-tuples", "--replace").ends(cli.ExitOK, "4 changes applied\nverified: 2 tuples")
 
 	m.change(func() {
 		m.store.generated = 9_500

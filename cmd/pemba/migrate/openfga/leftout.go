@@ -68,7 +68,8 @@ func typed(k *fga.TupleKey) bool { return strings.Contains(k.GetUser(), ":") }
 func (s *store) inspect(ctx context.Context, keys []*fga.TupleKey, findStored bool) (reports []*pembav1.TupleReport, err error) {
 	const most = 1000 // so that the reasons fit into an answer
 	for len(keys) > 0 {
-		request, n := &pembav1.DescribeStoreRequest{StoreId: s.ID, FindStored: findStored}, fitting(keys, most)
+		request := &pembav1.DescribeStoreRequest{StoreId: s.ID, FindStored: findStored}
+		n := fitting(keys, most)
 		for _, k := range keys[:n] {
 			request.Inspect = append(request.Inspect, wireTuple(k))
 		}
@@ -79,7 +80,9 @@ func (s *store) inspect(ctx context.Context, keys []*fga.TupleKey, findStored bo
 		if len(answer.Reports) != n {
 			return nil, errOldServer
 		}
-		reports, keys = append(reports, answer.Reports...), keys[n:]
+		s.mirror = answer.Mirror
+		reports = append(reports, answer.Reports...)
+		keys = keys[n:]
 	}
 	return reports, nil
 }

@@ -6,6 +6,7 @@
 // its tuples equal to the source's. From then on, step.go moves it from one state of the
 // source to the next: window.go reads such a state from the changes, history.go corrects
 // their order, and write.go stores them together with new models and the progress.
+// superseded.go keeps them from undoing what clients have written to Pemba since.
 //
 // run.go schedules the stores, lag.go reports on them, client.go calls the source, verify.go
 // compares answers, and file.go imports a store file.
@@ -104,6 +105,7 @@ type store struct {
 	saved         string // the progress as Pemba has it
 	state         *pembav1.ImportState
 	newest        string // the id of a model
+	mirror        bool   // only imports had written tuples when Pemba was last asked
 
 	models  []*model                  // oldest first
 	pending []*fga.AuthorizationModel // read, but not yet imported; oldest first
@@ -200,13 +202,17 @@ func (s *store) open(ctx context.Context) (err error) {
 	if err == nil {
 		err = s.loadProgress(ctx)
 	}
-	switch first := s.saved == "" || s.progress.File; {
+	first := s.saved == "" || s.progress.File
+	copies := s.progress.Copying || s.FromTuples && s.progress.Since.IsZero()
+	switch {
 	case err != nil:
 	case s.state == nil:
 		err = errOldServer
 	case !s.Replace && s.Tuples > 0 && first:
 		err = migrate.Conflictf("Pemba has this store with tuples of its own; --replace makes it a copy of the source, and deletes all other tuples")
-	case s.Replace && !s.begun, s.progress.Copying, s.FromTuples && s.progress.Since.IsZero():
+	case copies && !s.mirror && !s.Replace && !first && !s.begun:
+		err = migrate.Conflictf("Pemba's store may have writes of its own, which copying the tuples would undo; --replace makes it a copy of the source")
+	case copies, s.Replace && !s.begun:
 		err = s.write(ctx, batch{after: progress{Unchecked: true, Copying: true, Since: time.Now().Add(-maxSkew - s.Settle)}, state: incomplete(), mirror: true})
 	case first:
 		err = s.write(ctx, batch{after: progress{Unchecked: true}, state: incomplete(), mirror: true})

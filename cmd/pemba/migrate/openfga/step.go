@@ -123,7 +123,8 @@ func (s *store) locate(ctx context.Context, w *window) error {
 
 // plan puts the new changes into the batch, and groups them by key.
 func (s *store) plan(ctx context.Context, st *step) error {
-	st.batch, st.histories = batch{}, map[string]*history{}
+	st.batch = batch{}
+	st.histories = map[string]*history{}
 	if s.progress.Copying && s.replaying() {
 		return nil // the history is not wanted
 	}
@@ -137,7 +138,14 @@ func (s *store) plan(ctx context.Context, st *step) error {
 	if err != nil {
 		return err
 	}
+	superseded, err := s.findSuperseded(ctx, &st.window, keys) // after the inspection, which updates s.mirror
+	if err != nil {
+		return err
+	}
 	for i, k := range keys {
+		if superseded[key(k)] {
+			continue
+		}
 		h := &history{key: k}
 		if !s.replaying() {
 			h = cmp.Or(st.histories[key(k)], h)
@@ -235,7 +243,8 @@ func (s *store) apply(ctx context.Context, st *step) error {
 func (s *store) correct(b *batch, h *history, r *reading) {
 	k := key(h.key)
 	tuple, _ := h.outcome(r)
-	if delete(s.recheck, k); h.doubtful && !r.holds(h) {
+	delete(s.recheck, k)
+	if h.doubtful && !r.holds(h) {
 		s.recheck[k] = h.key
 	}
 	if !h.addsUp() {
@@ -254,13 +263,14 @@ func (s *store) correct(b *batch, h *history, r *reading) {
 		b.after.Unchecked = b.after.Unchecked || s.roles.mayBan(tuple)
 		return
 	}
+	at := s.correctionTime(h)
 	switch replayed := h.replayed(); {
 	case tuple != nil && (replayed == nil || text(replayed) != text(tuple)):
-		b.add(tuple, false, nil)
+		b.add(tuple, false, at)
 	case tuple == nil && replayed != nil && h.unstorable[text(replayed)] == "":
-		b.add(replayed, true, nil)
+		b.add(replayed, true, at)
 	case tuple == nil && len(h.changes) == 0 && h.stored:
-		b.add(h.key, true, nil)
+		b.add(h.key, true, at)
 	}
 }
 

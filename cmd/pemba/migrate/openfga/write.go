@@ -70,8 +70,12 @@ func (s *store) loadProgress(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.Tuples, s.saved, s.progress = int(described.GetTuples()), described.GetImportProgress(), progress{}
-	s.newest, s.state = described.GetModelId(), described.GetImportState()
+	s.Tuples = int(described.GetTuples())
+	s.saved = described.GetImportProgress()
+	s.progress = progress{}
+	s.newest = described.GetModelId()
+	s.state = described.GetImportState()
+	s.mirror = described.GetMirror()
 	if s.saved != "" && json.Unmarshal([]byte(s.saved), &s.progress) != nil && !s.Replace {
 		return migrate.Conflictf("another program has imported this store; --replace starts over")
 	}
