@@ -36,11 +36,14 @@ func defaultRetention() retention {
 	return retention{store.DefaultRetention, store.DefaultRetentionRevisions}
 }
 
-// initialRetention is the default of a new cluster. The long one allows an average of six writes
-// a second, so that the number of revisions bounds the disk but rarely shortens the time.
+// longRetention allows an average of six writes a second, so that the number of revisions bounds
+// the disk but rarely shortens the time.
+func longRetention() retention { return retention{90 * 24 * time.Hour, 50_000_000} }
+
+// initialRetention is the default of a new cluster.
 func (c *Config) initialRetention() retention {
 	if c.LongRetention {
-		return retention{90 * 24 * time.Hour, 50_000_000}
+		return longRetention()
 	}
 	return defaultRetention()
 }
@@ -82,10 +85,12 @@ func readRetention(dir string) (k retention, err error) {
 }
 
 // InheritRetention raises the retention to that recorded in dir, for a new directory that
-// replaces it. An unreadable record is ignored, because dir may be damaged.
+// replaces it. An unreadable record is ignored, because dir may be damaged. So is a record of the
+// defaults, which UseLongRetention would otherwise take for a setting.
 func (c *Config) InheritRetention(dir string) {
-	if k, err := readRetention(dir); err == nil {
-		c.Store.Retention, c.Store.RetentionRevisions = max(c.Store.Retention, k.age), max(c.Store.RetentionRevisions, k.revisions)
+	if k, err := readRetention(dir); err == nil && k != defaultRetention() {
+		c.Store.Retention = max(c.Store.Retention, k.age)
+		c.Store.RetentionRevisions = max(c.Store.RetentionRevisions, k.revisions)
 	}
 }
 
@@ -140,6 +145,25 @@ func (r *Replica) foundRetention(ctx context.Context) {
 	defer s.mu.Unlock()
 	s.effective = s.effective.or(initial)
 	r.recordRetention(s.recorded.or(initial))
+}
+
+// UseLongRetention gives a running node the defaults of Config.LongRetention, and records them.
+// A limit that is configured, or recorded with another value than its default, stays. The other
+// members adopt the result.
+func (r *Replica) UseLongRetention() {
+	s := &r.retention
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	current := s.effective.or(defaultRetention())
+	var longer retention
+	if r.config.Store.Retention == 0 && current.age == store.DefaultRetention {
+		longer.age = longRetention().age
+	}
+	if r.config.Store.RetentionRevisions == 0 && current.revisions == store.DefaultRetentionRevisions {
+		longer.revisions = longRetention().revisions
+	}
+	s.effective = longer.or(s.effective)
+	r.recordRetention(longer.or(s.recorded))
 }
 
 // raiseKnown leaves an unknown limit unknown, because it may be higher still.

@@ -72,3 +72,27 @@ func TestLongRetentionInCluster(t *testing.T) {
 		})
 	}
 }
+
+// TestUseLongRetentionInCluster stands for a restore, which reaches only one member.
+func TestUseLongRetentionInCluster(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		var all []*Replica
+		for _, name := range []string{"n1", "n2", "n3"} {
+			all = append(all, g.open(g.config(name, 3, "n1:1", "n2:1", "n3:1")))
+		}
+		leader := g.leader()
+		var follower *Replica
+		for _, r := range all {
+			g.until(r.config.Name+" serves", func() bool { return r.Serving() == nil })
+			if r != leader {
+				follower = r
+			}
+		}
+		time.Sleep(time.Minute) // on the fake clock: the exchanges of the bootstrap have ended
+		follower.UseLongRetention()
+		g.until("the leader has the retention", func() bool {
+			got, err := leader.resolveRetention()
+			return err == nil && got == longRetention()
+		})
+	})
+}

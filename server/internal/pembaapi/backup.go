@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"filippo.io/age"
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -170,7 +172,18 @@ func (b *backupService) RestoreDocuments(ctx context.Context, r *pembav1.Restore
 	if err != nil {
 		return nil, err
 	}
+	// A backup does not have the retention, and the node that restores it runs without the portal.
+	if slices.ContainsFunc(r.Documents, provesPortal) {
+		b.Replica.UseLongRetention()
+	}
 	return &pembav1.RestoreDocumentsResponse{WrittenAt: wire.FromToken(result.Token)}, nil
+}
+
+// provesPortal reports whether a document is a secret or an audit record of the portal. The prefix
+// alone does not show that, because applications may use it where the portal is off.
+func provesPortal(d *pembav1.StoredDocument) bool {
+	sealed := d.GetDocumentClass() == pembav1.DocumentClass_DOCUMENT_CLASS_SEALED
+	return strings.HasPrefix(d.GetKey(), wire.PortalDocuments) && (sealed || d.GetChain() != "")
 }
 
 func restoreDocument(tx *store.Transaction, d *pembav1.StoredDocument) error {

@@ -170,7 +170,7 @@ func (n *daemon) openPortal(f *serveFlags, s *settings) error {
 	return nil
 }
 
-// warnOfShortHistory tells the operator of a portal on an older or restored directory that past
+// warnOfShortHistory tells the operator of a portal on an older directory that past
 // access is limited to a day. Otherwise the first audit finds that out, too late.
 func (n *daemon) warnOfShortHistory(f *serveFlags, s *settings) {
 	age, _ := n.replica.Retention()
