@@ -11,8 +11,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 )
 
@@ -139,12 +141,37 @@ func (r *release) guideFiles(dir string) []entry {
 	}
 }
 
-// archives makes an archive for each platform: the binary, what to read first, and deployment files.
+// examples returns the paths of the examples, which the manual's commands name. It omits what
+// editors and npm leave in a checkout.
+func (r *release) examples() ([]string, error) {
+	var paths []string
+	err := fs.WalkDir(os.DirFS(r.root), "examples", func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		stray := strings.HasPrefix(d.Name(), ".") || d.Name() == "node_modules"
+		if stray && d.IsDir() {
+			return fs.SkipDir
+		}
+		if !stray && d.Type().IsRegular() {
+			paths = append(paths, path)
+		}
+		return nil
+	})
+	return paths, err
+}
+
+// archives makes an archive for each platform: the binary, what to read first, the examples, and
+// deployment files.
 func (r *release) archives(context.Context) error {
+	examples, err := r.examples()
+	if err != nil {
+		return err
+	}
 	for _, p := range r.platforms {
 		name := fmt.Sprintf("pemba_%s_%s_%s", r.version, p.os, p.arch)
 		entries := []entry{{name: name + "/" + p.program(), mode: 0o755, from: r.binary(p)}}
-		for _, file := range []string{"LICENSE", "README.md", "CHANGELOG.md"} {
+		for _, file := range append([]string{"LICENSE", "README.md", "CHANGELOG.md"}, examples...) {
 			entries = append(entries, r.projectFile(name, file, 0o644))
 		}
 		entries = append(entries, entry{name: name + "/" + noticesFile, mode: 0o644, text: r.notices})

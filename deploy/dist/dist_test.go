@@ -187,6 +187,35 @@ func TestClusterGuideFiles(t *testing.T) {
 	output(t, filepath.Join(dir, name, "deploy/compose/peer-certs.sh"), filepath.Join(dir, "certs"), "node-1.example.com")
 }
 
+// TestManualExamples requires the archive to have every example that the manual names.
+func TestManualExamples(t *testing.T) {
+	dir := t.TempDir()
+	name := fmt.Sprintf("pemba_%s_linux_%s", version, runtime.GOARCH)
+	unpack(t, filepath.Join(made, name+".tar.gz"), dir)
+	pages, err := filepath.Glob("../../docs/*/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	example := regexp.MustCompile(`(?:[^/\w]|\./)(examples/[\w./-]*\w)`)
+	named := 0
+	for _, page := range append(pages, "../../README.md") {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range example.FindAllStringSubmatch(string(text), -1) {
+			named++
+			if _, err := os.Stat(filepath.Join(dir, name, m[1])); err != nil {
+				t.Errorf("the archive lacks %s, which %s names", m[1], page)
+			}
+		}
+	}
+	if named == 0 {
+		t.Error("the manual names no example")
+	}
+	output(t, filepath.Join(dir, name, "pemba"), "validate", filepath.Join(dir, name, "examples/models"))
+}
+
 // TestWindows makes a release for Windows alone. Nothing runs here: there is no Windows.
 // So a stub stands in for Pemba, whose code for Windows TestOtherPlatforms checks.
 func TestWindows(t *testing.T) {
@@ -202,7 +231,7 @@ func TestWindows(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = z.Close() }() // it was only read
-	for _, name := range []string{"pemba.exe", "LICENSE", "README.md", "CHANGELOG.md", noticesFile} {
+	for _, name := range []string{"pemba.exe", "LICENSE", "README.md", "CHANGELOG.md", noticesFile, "examples/models/roles.yaml"} {
 		if _, err := fs.Stat(z, "pemba_"+version+"_windows_amd64/"+name); err != nil {
 			t.Error(err)
 		}
