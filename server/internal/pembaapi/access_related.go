@@ -23,7 +23,7 @@ func (s *accessService) related(ctx context.Context, c *accessdiff.Comparison, r
 	}
 	snaps := [2]*replica.Snapshot{older.Snap, newer.Snap}
 	switch {
-	case r.Cursor != "" || r.ModelId != "" || v.proposed != nil:
+	case r.Cursor != "" || r.ModelId != "" || v.proposed != nil || r.GetNoAccess() != nil:
 		return nil, nil
 	case r.StoreId == "":
 		return s.relatedStores(ctx, r, snaps)

@@ -29,8 +29,6 @@ func checkStoreFields(r *pembav1.CompareAccessRequest) error {
 	switch {
 	case r.StoreId == "" && (hasModel || r.ModelId != ""):
 		return wire.Invalid("model and model_id require store_id")
-	case r.StoreId != "" && r.GetNoAccess() != nil:
-		return wire.Invalid("access cannot be listed for an OpenFGA store: omit store_id, or use ListObjects and ListUsers")
 	case r.StoreId != "" && (hasSchema || len(r.GetWrite().GetMoves()) > 0):
 		return wire.Invalid("a store has no schema or moves: specify model, revision, undo, or a write without moves")
 	}

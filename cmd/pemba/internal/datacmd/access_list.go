@@ -3,6 +3,7 @@ package datacmd
 import (
 	"cmp"
 	"context"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,6 +17,7 @@ import (
 
 func accessListCommand(a *cli.App) *cobra.Command {
 	var at, caveatContext string
+	var store storeFlag
 	r := &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_NoAccess{NoAccess: &pembav1.NoAccess{}}}
 	c := &cobra.Command{
 		Use:   "list [--subject SUBJECT] [--resource RESOURCE]",
@@ -27,12 +29,14 @@ Access is "allowed", "conditional" on caveat values that were not given, or "err
 check has no result. TYPE:* stands for every subject of the type except those that the row
 names. -o csv is safe to open in a spreadsheet.
 
-The exit code is 4 if the list is incomplete or has an error row. OpenFGA stores are not supported.`,
+OpenFGA stores are not included: --store lists every relation of one store instead.
+
+The exit code is 4 if the list is incomplete or has an error row.`,
 		Example: "  pemba access list --subject user:ana\n  pemba access list --resource document:plan --at 2h -o csv",
 		Args:    cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) (err error) {
-			if c.Flags().Changed("store") {
-				return cli.Usagef("access list does not support OpenFGA stores: use the store's ListObjects and ListUsers")
+			if r.ModelId != "" && store == "" {
+				return cli.Usagef("--model-id requires --store")
 			}
 			if r.Context, err = contextFlag("--caveat-context", caveatContext); err != nil {
 				return err
@@ -40,6 +44,9 @@ The exit code is 4 if the list is incomplete or has an error row. OpenFGA stores
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
 				token, err := cl.Token(c.Context(), "--at", at)
 				if err != nil {
+					return err
+				}
+				if r.StoreId, err = store.id(c.Context(), cl); err != nil {
 					return err
 				}
 				r.Consistency = cli.ConsistencyAt(token)
@@ -55,8 +62,8 @@ The exit code is 4 if the list is incomplete or has an error row. OpenFGA stores
 	c.MarkFlagsMutuallyExclusive("permission", "all-relations")
 	f.StringVar(&at, "at", "", "list past access: "+cli.RevisionForms)
 	f.StringVar(&caveatContext, "caveat-context", "", "values for caveats, as a JSON object")
-	f.String("store", "", "not supported") // declared so that the refusal can say why
-	f.Lookup("store").Hidden = true
+	store.declare(c)
+	f.StringVar(&r.ModelId, "model-id", "", "list access under this model of the store (default: the newest)")
 	return c
 }
 
@@ -71,11 +78,8 @@ func listAccess(ctx context.Context, a *cli.App, cl *cli.Client, r *pembav1.Comp
 		return accessItem(d)
 	}
 	err := o.compareAll(ctx)
-	if cli.IsCode(err, codes.Unimplemented) || cli.IsCode(err, codes.InvalidArgument) && strings.Contains(err.Error(), "nothing to compare with") {
-		return cli.Refusedf("access list requires a server of 0.6.0 or later: upgrade it")
-	}
 	if err != nil {
-		return err
+		return listAccessError(err, r.StoreId)
 	}
 	if err := o.list.Close(); err != nil {
 		return err
@@ -98,6 +102,20 @@ func listAccess(ctx context.Context, a *cli.App, cl *cli.Client, r *pembav1.Comp
 	return nil
 }
 
+// listAccessError replaces the refusals of older servers, which do not say that an upgrade helps.
+func listAccessError(err error, storeID string) error {
+	says := func(text string) bool { return strings.Contains(err.Error(), text) }
+	unknown := cli.IsCode(err, codes.Unimplemented) && !says("--openfga=false")
+	refused := cli.IsCode(err, codes.InvalidArgument) && (says("nothing to compare with") || says("access cannot be listed for an OpenFGA store"))
+	switch {
+	case !unknown && !refused:
+		return err
+	case storeID != "":
+		return cli.Refusedf("access list --store requires a server of 0.7.0 or later: upgrade it")
+	}
+	return cli.Refusedf("access list requires a server of 0.6.0 or later: upgrade it")
+}
+
 type accessJSON struct {
 	Resource       string   `json:"resource"`
 	Permission     string   `json:"permission"`
@@ -108,8 +126,11 @@ type accessJSON struct {
 	Reason         string   `json:"reason,omitempty"`
 }
 
-// accessItem returns a row. An id may look like a formula, so every cell must begin with a name
-// from the schema or with a fixed word.
+// formulaStart matches where a spreadsheet would begin a formula. Only stores allow such names,
+// and ids with a semicolon.
+var formulaStart = regexp.MustCompile(`(^|;)("*[-=+@＝＋－＠])`)
+
+// accessItem returns a row, in whose cells an apostrophe precedes anything like a formula.
 func accessItem(d *pembav1.AccessDifference) cli.Item {
 	j := differenceData(d)
 	access := j.Before
@@ -122,9 +143,15 @@ func accessItem(d *pembav1.AccessDifference) cli.Item {
 	}
 	// A reason can quote stored context, and some spreadsheets also end a cell at these characters.
 	reason := strings.NewReplacer(";", " ", "\t", " ", "\r", " ", "\n", " ").Replace(j.Reason)
+	cells := []string{j.Resource, j.Permission, j.Subject, j.Before, strings.Join(d.MissingContext, " "), strings.Join(j.Exceptions, " "), reason}
+	for i, cell := range cells {
+		if cell != "" && (cell[0] < 'A' || cell[0] > 'z' || strings.Contains(cell, ";")) { // spares most cells the search
+			cells[i] = formulaStart.ReplaceAllString(cell, "${1}'${2}")
+		}
+	}
 	return cli.Item{
 		Text:  cli.Words(j.Resource, j.Permission, j.Subject, access, except, reason),
-		Cells: []string{j.Resource, j.Permission, j.Subject, j.Before, strings.Join(d.MissingContext, " "), strings.Join(j.Exceptions, " "), reason},
+		Cells: cells,
 		Value: accessJSON{j.Resource, j.Permission, j.Subject, j.Before, d.MissingContext, j.Exceptions, j.Reason},
 	}
 }

@@ -442,7 +442,7 @@ export declare const CompareAccessRequestSchema: GenMessage<CompareAccessRequest
 /**
  * NoAccess is a state in which every check is denied, so the differences list all access: before
  * is the result of each check, and reason says why it has none. All differences are sent, and by
- * default none is an example. It cannot be combined with store_id. Servers before 0.6.0 refuse it.
+ * default none is an example. Servers before 0.6.0 refuse it, and before 0.7.0 with store_id.
  *
  * @generated from message pemba.v1.NoAccess
  */
@@ -452,7 +452,7 @@ export declare type NoAccess = Message<"pemba.v1.NoAccess"> & {
 /**
  * NoAccess is a state in which every check is denied, so the differences list all access: before
  * is the result of each check, and reason says why it has none. All differences are sent, and by
- * default none is an example. It cannot be combined with store_id. Servers before 0.6.0 refuse it.
+ * default none is an example. Servers before 0.6.0 refuse it, and before 0.7.0 with store_id.
  *
  * @generated from message pemba.v1.NoAccess
  */
