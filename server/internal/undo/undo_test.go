@@ -194,7 +194,7 @@ func TestOutcomes(t *testing.T) {
 		{"revoked within the range of a delete by filter", "X Y", "all; -X", "", "", "Y", undo.Conflicted},
 		{"repeated within the range", "X", "-X; -X", "", "", "", undo.Conflicted},
 		{"perhaps revoked, then written again", "X", "-X; -X; X", "", "", "", undo.Deleted},
-		{"perhaps banned, then lifted", "X", "-X B; B; -B", "", "", "B X", undo.Restored},
+		{"perhaps banned, then lifted", "X", "B; B; -B", "", "", "B X", undo.Restored},
 		{"repeated, then deleted again", "", "X; X; -X", "", "", "", undo.Unchanged},
 		{"repeated with a caveat, then deleted", "X1", "X2; X2; -X", "", "", "", undo.Conflicted},
 		{"next page", "X Y", "page", "page", "", "X", undo.Restored},
