@@ -3,7 +3,9 @@ package plural
 
 import "strconv"
 
-type integer interface{ ~int | ~int64 | ~uint32 | ~uint64 }
+type integer interface {
+	~int | ~int64 | ~uint32 | ~uint64
+}
 
 // Count returns "1 file" or "2 files".
 func Count[N integer](n N, noun string) string { return Irregular(n, noun, noun+"s") }

@@ -43,7 +43,11 @@ export function planOf(answer: { plan?: ChangePlanJson }): ChangePlanJson {
 }
 
 export async function planWrite(write: ProposedWriteJson, signal?: AbortSignal, skipRefused?: boolean): Promise<Planned> {
-  return { write, skipRefused, plan: planOf(await post<PlanWriteResponseJson>('/pemba/v1/access/plan-write', { write, skipRefused }, { signal })) }
+  return {
+    write,
+    skipRefused,
+    plan: planOf(await post<PlanWriteResponseJson>('/pemba/v1/access/plan-write', { write, skipRefused }, { signal })),
+  }
 }
 
 /**
