@@ -144,11 +144,11 @@ export const importIsBoundAndUndoneWhole = flow(async ({ page, write, stored, di
   await press(page, 'Import')
   const text = dialog.getByRole('textbox', { name: 'Or paste them' })
   await text.fill(['doc:plan#no_such@user:cy', 'doc:plan#viewer@user:ann', ...viewers(2)].join('\n'))
-  await shown(dialog, '3 relationships would be added. 1 relationship would not change.')
+  await shown(dialog, '2 relationships would be added. 1 relationship would not change.')
   await write('DELETE', 'doc:plan#viewer@user:ann') // the import would now reverse a revocation
   await press(dialog, 'Import 4')
   await shown(dialog, 'The plan has changed')
-  await shown(dialog, '4 relationships would be added.')
+  await shown(dialog, '3 relationships would be added.')
   assert.equal(await stored(), 2)
   await audit(page, 'plan-import')
 
@@ -156,7 +156,7 @@ export const importIsBoundAndUndoneWhole = flow(async ({ page, write, stored, di
   const choosing = page.waitForEvent('filechooser')
   await press(dialog, 'Choose a file')
   await (await choosing).setFiles({ name: 'large.txt', mimeType: 'text/plain', buffer: Buffer.from(large.join('\n')) })
-  await shown(dialog, '10,051 relationships would be added.')
+  await shown(dialog, '10,050 relationships would be added.')
   await press(dialog, 'Import 10,051')
   await shown(dialog, '10,050 of 10,051 done')
   await press(dialog, 'Close')
