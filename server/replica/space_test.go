@@ -228,7 +228,7 @@ func TestAdmittedWriteWaitsForSpace(t *testing.T) {
 
 	ended = writeOnFullDisk("document:b#viewer@user:anne")
 	shut(t, r)
-	<-ended
+	t.Log("the caller of the interrupted write got:", <-ended)
 	// The database cannot be closed on a full disk, so its lock ends only with the process.
 	r = open(t, Config{Dir: dirimage.Read(t, c.Dir).Write(t)})
 	if !readable(t, r, "document:b#viewer@user:anne") {

@@ -139,7 +139,10 @@ func (g *guard) run(ctx context.Context) error {
 		return nil
 	}
 	updates := 0
-	for range g.planned.changed {
+	for _, err := range g.planned.changed {
+		if err != nil {
+			return err
+		}
 		updates++
 	}
 	for _, s := range g.plan.config.Schemas {
