@@ -170,6 +170,11 @@ func (o *undoOracle) checkUndo(sel *pembav1.UndoSelection, digest string) *pemba
 	if wrong := o.allowedOnlyBy(result, now, bounds...); len(wrong) > 0 {
 		o.fail("the undo wrongly allows %s", wrong)
 	}
+	if sel.Filter == nil && len(sel.ExcludedSubjects) == 0 && !m.partial {
+		if wrong := o.allowedOnlyBy(result, now, present, o.replayWithout(m.omitted)); len(wrong) > 0 {
+			o.fail("the undo allows %s against a command that changed nothing", wrong)
+		}
+	}
 	if want, known := o.expected(m, last.Summary); known && last.Summary.Unsafe == nil {
 		o.tally["compared"]++
 		wrong := o.keysWhere(func(key engine.Relationship) bool { return want.line(key) != result.line(key) })

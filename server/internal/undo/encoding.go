@@ -113,6 +113,7 @@ func (e *entry) encode() []byte {
 	w.cause(e.revoked)
 	w.uint64(uint64(e.deletedAt))
 	w.bool(e.moved)
+	w.bool(e.disputed)
 	w.bool(e.benefited)
 	w.bool(e.excluded)
 	w.bool(e.unsafe)
@@ -131,6 +132,7 @@ func decodeEntry(key engine.Relationship, r decoder) *entry {
 		revoked:   r.cause(),
 		deletedAt: store.Revision(r.uint64()),
 		moved:     r.bool(),
+		disputed:  r.bool(),
 		benefited: r.bool(),
 		excluded:  r.bool(),
 		unsafe:    r.bool(),

@@ -93,6 +93,7 @@ type entry struct {
 	revoked   cause          // the last revocation of a mistaken grant between the same objects
 	deletedAt store.Revision // the last unselected revision that deleted it
 	moved     bool           // other moved it to another relation
+	disputed  bool           // other may be a real revocation, which a selected change has reversed
 	written   Outcome        // what Write did
 	benefited bool           // that granted access to its subject
 	excluded  bool           // it would grant access to an excluded subject
@@ -122,7 +123,7 @@ func (o Outcome) skips() bool { return o == Conflicted || o == Excluded }
 // next returns what remains to be done.
 func (e *entry) next(now time.Time) Outcome {
 	switch {
-	case e.moved:
+	case e.moved, e.disputed:
 		return Conflicted
 	case e.have.equal(e.want):
 		return Unchanged

@@ -28,8 +28,16 @@ type Gain struct {
 
 // findWrongGain returns nil if the plan is safe.
 func (p *Plan) findWrongGain(ctx context.Context, src Source, now time.Time) (*Gain, error) {
+	gain, err := p.compareWithWhole(ctx, src, now, asRepetitions)
+	if gain != nil || err != nil || !p.ambiguous {
+		return gain, err
+	}
+	return p.compareWithWhole(ctx, src, now, asDecisions)
+}
+
+func (p *Plan) compareWithWhole(ctx context.Context, src Source, now time.Time, ineffective reading) (*Gain, error) {
 	planned := p.newView(src, now)
-	whole, err := p.replayWhole(ctx, src, planned)
+	whole, err := p.replayWhole(ctx, src, planned, ineffective)
 	if whole == nil {
 		return nil, err
 	}

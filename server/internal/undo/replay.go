@@ -26,10 +26,11 @@ type replay struct {
 	covered func(e *entry, was state, by cause)
 
 	// undecided, unless it is nil, reports whether a kept revision may belong to the omitted ones.
-	// It may be a real revocation or a repeated mistake, so it can restrict an entry, but a state that
-	// grants more is never restored for its sake. widens is needed only with it.
+	// It may be a real revocation or a repeated mistake, so an entry whose state depends on that is
+	// left as it is. widens is needed only with it.
 	undecided func(cause) bool
 	widens    func(*engine.Relationship, effect.Action) bool
+	ambiguous bool // an omitted change has followed such a revision
 
 	deferred      map[deferredKey]deferredFilter
 	deferredBytes int
@@ -47,9 +48,15 @@ func (y *replay) omit(r *Record, changes store.Selector) {
 		if e == nil {
 			continue
 		}
-		if y.decides(e.other) || e.other.exists() && !y.widens(&e.key, e.want.action(e.have, r.Time)) {
+		difference := e.have.action(e.want, r.Time)
+		switch {
+		case !e.other.exists():
+		case y.decides(e.other), difference == 0 && !e.disputed:
 			e = &entry{key: e.key, since: e.since, matches: e.matches}
 			y.wantBefore(e, c)
+		default:
+			y.ambiguous = true
+			e.disputed = e.disputed || y.widens(&e.key, difference)
 		}
 		e.have = y.after(c)
 		y.save(e)
@@ -138,6 +145,7 @@ func (y *replay) cover(e *entry, was state, by cause) {
 		e.other = later(e.other, by)
 	case y.decides(by):
 		e.other = by
+		e.disputed = false
 	}
 }
 

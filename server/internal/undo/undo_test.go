@@ -193,8 +193,11 @@ func TestOutcomes(t *testing.T) {
 		{"repeated delete", "X", "all", "all", "", "", undo.Conflicted},
 		{"revoked within the range of a delete by filter", "X Y", "all; -X", "", "", "Y", undo.Conflicted},
 		{"repeated within the range", "X", "-X; -X", "", "", "", undo.Conflicted},
-		{"perhaps revoked, then written again", "X", "-X; -X; X", "", "", "", undo.Deleted},
-		{"perhaps banned, then lifted", "X", "B; B; -B", "", "", "B X", undo.Restored},
+		{"perhaps revoked, then written again", "X", "-X; -X; X", "", "", "X", undo.Conflicted},
+		{"perhaps revoked, then written on purpose", "X", "-X; -X; X", "X", "", "X", undo.Unchanged},
+		{"perhaps revoked, then written and deleted", "X", "-X; -X; X; -X", "", "", "", undo.Conflicted},
+		{"perhaps banned, then lifted", "X", "B; B; -B", "", "", "X", undo.Conflicted},
+		{"repetition that restores the earlier state", "", "X; -X; -X; X", "", "", "", undo.Deleted},
 		{"repeated, then deleted again", "", "X; X; -X", "", "", "", undo.Unchanged},
 		{"repeated with a caveat, then deleted", "X1", "X2; X2; -X", "", "", "", undo.Conflicted},
 		{"next page", "X Y", "page", "page", "", "X", undo.Restored},
@@ -230,21 +233,28 @@ func TestOutcomes(t *testing.T) {
 
 // A revision without effect may be a decision or a repetition, so the undo must be right for both.
 func TestIneffectiveRevisionInRange(t *testing.T) {
-	w := newWorld(t)
-	w.write("B X")
-	selection := undo.Selection{Ranges: []undo.Range{w.write("-B -X; -B")}}
-	plan, err := w.plan(selection)
-	w.must(err)
-	w.run(plan)
-	if got := w.export(); plan.Unsafe == nil || len(got) > 0 {
-		t.Fatalf("the grant was restored without its ban: %q", got)
-	}
-	safe := *plan.Safe
-	plan, err = w.plan(safe)
-	w.must(err)
-	w.run(plan)
-	if got := strings.Join(w.export(), " "); got != expand("B X") {
-		t.Errorf("the safe selection %+v leaves %q", safe, got)
+	for before, mistake := range map[string]string{
+		"B X": "-B -X; -B",   // the ban belongs there if it is a repetition
+		"X":   "-X B; B; -B", // and here if it is a decision
+	} {
+		t.Run(mistake, func(t *testing.T) {
+			w := newWorld(t)
+			w.write(before)
+			selection := undo.Selection{Ranges: []undo.Range{w.write(mistake)}}
+			plan, err := w.plan(selection)
+			w.must(err)
+			w.run(plan)
+			if got := w.export(); plan.Unsafe == nil || len(got) > 0 {
+				t.Fatalf("got %q, want an unsafe plan that restores nothing", got)
+			}
+			safe := *plan.Safe
+			plan, err = w.plan(safe)
+			w.must(err)
+			w.run(plan)
+			if got := strings.Join(w.export(), " "); got != expand(before) {
+				t.Errorf("the safe selection %+v leaves %q", safe, got)
+			}
+		})
 	}
 }
 

@@ -21,6 +21,15 @@ const (
 	fewRecords  = 1024   // are read without asking which of them are related
 )
 
+// reading is how the whole undo treats the revisions of a range that changed nothing. A plan must
+// be safe under both.
+type reading int
+
+const (
+	asRepetitions reading = iota
+	asDecisions
+)
+
 // omitsInWhole reports whether the whole undo omits a revision.
 func (p *Plan) omitsInWhole(r *Record) bool {
 	if _, isPart := p.commands.find(r.Revision); isPart {
@@ -36,11 +45,11 @@ func (p *Plan) skipsOfWhole() bool { return p.withholds || p.doubtful || p.keeps
 
 // replayWhole returns nil if the plan is the whole undo, as far as that matters. Otherwise the
 // caller must close the result.
-func (p *Plan) replayWhole(ctx context.Context, src Source, planned *view) (*replay, error) {
+func (p *Plan) replayWhole(ctx context.Context, src Source, planned *view, ineffective reading) (*replay, error) {
 	if len(p.selection.Filters) == 0 && p.OtherRevisions == 0 && !p.skipsOfWhole() {
 		return nil, nil
 	}
-	w := &wholeUndo{plan: p, src: src, ranges: p.commands.extend(p.selection.Ranges)}
+	w := &wholeUndo{plan: p, src: src, ranges: p.commands.extend(p.selection.Ranges), ineffective: ineffective}
 	relevant := p.newReach(planned, w.size())
 	relevant.addGranted(p)
 	for {
@@ -66,9 +75,10 @@ func (p *Plan) replayWhole(ctx context.Context, src Source, planned *view) (*rep
 }
 
 type wholeUndo struct {
-	plan   *Plan
-	src    Source
-	ranges []Range // include its revisions
+	plan        *Plan
+	src         Source
+	ranges      []Range // include its revisions
+	ineffective reading
 
 	replay      *replay
 	exceedsPart bool
@@ -143,11 +153,14 @@ func (w *wholeUndo) follow(ctx context.Context) error {
 			return err
 		}
 		r := NewRecord(reader, p.config.Namespace)
+		by := w.replay.newCause(r.Revision, r.Time, r.Actor)
 		if p.omitsInWhole(r) {
 			w.replay.omit(r, w.replay.tracked)
+			if w.ineffective == asDecisions && !p.ignoresRequests(r) {
+				w.replay.keepRequests(r, by)
+			}
 			continue
 		}
-		by := w.replay.newCause(r.Revision, r.Time, r.Actor)
 		w.replay.keepChanges(r, by, p.isUndo(r))
 		if !p.isUndo(r) {
 			w.replay.keepRequests(r, by)
