@@ -52,10 +52,10 @@ func (c *command) asWrite(size int) writegate.Write {
 	scans := slices.ContainsFunc(tx.Deletes, func(d store.FilterDelete) bool { return !namesOne(d.Filter) })
 	switch {
 	case c.kind == kindImport || len(c.stagedOps) > 0:
-		w.Kind = writegate.Bulk
+		w.Kind = c.bulkKind()
 		w.Bytes += c.part * maxCommand // it applies the parts that were staged
-	case size >= writegate.Unit || scans && slices.ContainsFunc(tx.Deletes, isBulkPart):
-		w.Kind = writegate.Bulk
+	case size >= writegate.Unit || size > maxSmallBytes && tx.Label.More || scans && slices.ContainsFunc(tx.Deletes, isBulkPart):
+		w.Kind = c.bulkKind()
 	case tx.Schema != nil || len(tx.Moves)+len(tx.Counters) > 0:
 		w.Kind = writegate.Reading
 	case revokes && hasOpenConditions(tx):
@@ -68,6 +68,19 @@ func (c *command) asWrite(size int) writegate.Write {
 		w.Kind = writegate.Medium
 	}
 	return w
+}
+
+// bulkKind separates the large writes that may pause for a voter from those that complete a
+// revocation. Staging does not show the operations, and costs a voter little, so only its commit pauses.
+func (c *command) bulkKind() writegate.Kind {
+	tx := &c.tx
+	continues := tx.Label.More || slices.ContainsFunc(tx.Deletes, isBulkPart) ||
+		slices.ContainsFunc(tx.PartOf, func(d store.Deletion) bool { return d.More })
+	revokes := mayRevoke(tx) || slices.ContainsFunc(c.stagedOps, func(op byte) bool { return store.Op(op&^stagedLenient) == store.Delete })
+	if c.kind == kindStage || revokes && !continues {
+		return writegate.BulkRevocation
+	}
+	return writegate.Bulk
 }
 
 // mayRevoke reports whether a transaction deletes relationships. It may also add some, as the
@@ -97,9 +110,9 @@ func retainedBytes(kind writegate.Kind, size int, a *applied) int {
 	switch {
 	case a.refusal != nil || a.repeated:
 		return 0
-	case kind == writegate.Bulk && o.More:
+	case kind.IsBulk() && o.More:
 		return size + o.Deleted*bytesPerDelete
-	case kind == writegate.Bulk && size > maxSmallBytes:
+	case kind.IsBulk() && size > maxSmallBytes:
 		return size
 	case kind == writegate.Medium && (o.Deleted == 0 || o.Created+o.Touched > 0):
 		return size

@@ -26,22 +26,42 @@ func TestKindsOfWrites(t *testing.T) {
 		size int
 		want writegate.Kind
 	}{
-		"a grant":                {store.Transaction{Updates: grant}, 100, writegate.Small},
-		"a compare-and-swap":     {store.Transaction{Updates: grant, Preconditions: []store.Precondition{{Filter: one}}}, 100, writegate.Small},
-		"a broad precondition":   {store.Transaction{Updates: grant, Preconditions: []store.Precondition{{Filter: object}}}, 100, writegate.Reading},
-		"a guarded grant":        {store.Transaction{Updates: grant, Guards: guards}, 100, writegate.Reading},
-		"a schema":               {schemaOf(testSchema), 100, writegate.Reading},
-		"a named delete":         {store.Transaction{Updates: revocation}, 100, writegate.Small},
-		"a deleted tuple":        {store.Transaction{Tuples: []store.TupleUpdate{{Op: store.Delete}}}, 100, writegate.Small},
-		"a filter for one":       {store.Transaction{Deletes: []store.FilterDelete{{Filter: one}}}, 100, writegate.Small},
-		"a deleted object":       {store.Transaction{Deletes: []store.FilterDelete{{Filter: object}}}, 100, writegate.FilterRevocation},
-		"a replaced owner":       {store.Transaction{Updates: grant, Deletes: []store.FilterDelete{{Filter: object}}}, 100, writegate.FilterRevocation},
-		"a guarded delete":       {store.Transaction{Updates: revocation, Guards: guards}, 100, writegate.GuardedRevocation},
-		"many named deletes":     {store.Transaction{Updates: revocation}, 50_000, writegate.Medium},
-		"part of an import":      {store.Transaction{Updates: grant}, 500_000, writegate.Bulk},
-		"part of a large delete": {store.Transaction{Deletes: []store.FilterDelete{{Filter: object, Limit: 10_000, Partial: true}}}, 100, writegate.Bulk},
+		"a grant":                 {store.Transaction{Updates: grant}, 100, writegate.Small},
+		"a compare-and-swap":      {store.Transaction{Updates: grant, Preconditions: []store.Precondition{{Filter: one}}}, 100, writegate.Small},
+		"a broad precondition":    {store.Transaction{Updates: grant, Preconditions: []store.Precondition{{Filter: object}}}, 100, writegate.Reading},
+		"a guarded grant":         {store.Transaction{Updates: grant, Guards: guards}, 100, writegate.Reading},
+		"a schema":                {schemaOf(testSchema), 100, writegate.Reading},
+		"a named delete":          {store.Transaction{Updates: revocation}, 100, writegate.Small},
+		"a deleted tuple":         {store.Transaction{Tuples: []store.TupleUpdate{{Op: store.Delete}}}, 100, writegate.Small},
+		"a filter for one":        {store.Transaction{Deletes: []store.FilterDelete{{Filter: one}}}, 100, writegate.Small},
+		"a deleted object":        {store.Transaction{Deletes: []store.FilterDelete{{Filter: object}}}, 100, writegate.FilterRevocation},
+		"a replaced owner":        {store.Transaction{Updates: grant, Deletes: []store.FilterDelete{{Filter: object}}}, 100, writegate.FilterRevocation},
+		"a guarded delete":        {store.Transaction{Updates: revocation, Guards: guards}, 100, writegate.GuardedRevocation},
+		"many named deletes":      {store.Transaction{Updates: revocation}, 50_000, writegate.Medium},
+		"a large revocation":      {store.Transaction{Updates: revocation}, 500_000, writegate.BulkRevocation},
+		"part of a cascade":       {store.Transaction{Updates: revocation, Label: store.Label{ID: 1, More: true}}, 500_000, writegate.Bulk},
+		"part of a listed delete": {store.Transaction{Updates: revocation, PartOf: []store.Deletion{{More: true}}}, 500_000, writegate.Bulk},
+		"small part of an import": {store.Transaction{Updates: grant, Label: store.Label{ID: 1, More: true}}, 50_000, writegate.Bulk},
+		"part of an import":       {store.Transaction{Updates: grant}, 500_000, writegate.Bulk},
+		"part of a large delete":  {store.Transaction{Deletes: []store.FilterDelete{{Filter: object, Limit: 10_000, Partial: true}}}, 100, writegate.Bulk},
 	} {
 		if got := (&command{kind: kindTransaction, tx: c.tx}).asWrite(c.size).Kind; got != c.want {
+			t.Errorf("%s is of kind %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestKindsOfStagedWrites(t *testing.T) {
+	for name, c := range map[string]struct {
+		command command
+		want    writegate.Kind
+	}{
+		"staging":               {command{kind: kindStage}, writegate.BulkRevocation},
+		"the commit of deletes": {command{kind: kindTransaction, stagedOps: []byte{byte(store.Delete) | stagedLenient}}, writegate.BulkRevocation},
+		"the commit of touches": {command{kind: kindTransaction, stagedOps: []byte{byte(store.Touch)}}, writegate.Bulk},
+		"the commit of creates": {command{kind: kindImport}, writegate.Bulk},
+	} {
+		if got := c.command.asWrite(writegate.Unit).Kind; got != c.want {
 			t.Errorf("%s is of kind %d, want %d", name, got, c.want)
 		}
 	}

@@ -18,9 +18,13 @@ const (
 
 	FilterRevocation
 	GuardedRevocation
+	BulkRevocation // as large as Bulk, but it never waits for a voter that lags
 
 	kindCount
 )
+
+// IsBulk reports whether writes of this kind are always heavy.
+func (k Kind) IsBulk() bool { return k == Bulk || k == BulkRevocation }
 
 // isSized reports whether the size of a write limits its work.
 func (k Kind) isSized() bool { return k == Small || k == Medium }
@@ -51,7 +55,7 @@ type flow struct {
 	served time.Duration // spent on its writes, but not less than on others when it was last idle
 }
 
-func (f *flow) isHeavy() bool { return f.kind == Bulk || f.slow }
+func (f *flow) isHeavy() bool { return f.kind.IsBulk() || f.slow }
 
 func (f *flow) isIdle() bool { return f.inFlight == 0 && f.waiting == 0 }
 

@@ -3,7 +3,8 @@ package writegate
 import "time"
 
 // For a voter that lags, a flow pauses after a bulk write in proportion to its time, up to a maximum.
-// That guarantees progress, and exempts a caller's first write, which may be a revocation.
+// That guarantees progress. A large delete pauses between its parts too: that voter would not apply
+// them any sooner. A revocation in one transaction has its own flow, so it follows no paused write.
 const (
 	lagPauseFactor = 8
 	maxLagPause    = 2 * time.Second

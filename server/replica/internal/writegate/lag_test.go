@@ -20,7 +20,7 @@ func TestLagPausesOnlyBetweenParts(t *testing.T) {
 		l.write(ctx, part, time.Second)
 		l.writers.Go(func() { expect(ctx, "the part after a slow one", part, maxLagPause) })
 		time.Sleep(time.Millisecond)
-		for _, kind := range []Kind{Small, Medium, Reading, FilterRevocation, GuardedRevocation} {
+		for _, kind := range []Kind{Small, Medium, Reading, FilterRevocation, GuardedRevocation, BulkRevocation} {
 			l.write(ctx, Write{Kind: kind}, cheap)
 			expect(ctx, "another kind of write", Write{Kind: kind}, 0)
 		}

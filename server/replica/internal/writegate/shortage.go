@@ -23,9 +23,18 @@ func (g *Gate) ReportShortage(lease time.Duration) {
 
 func (s *shortage) lasts(now time.Time) bool { return now.Before(s.ends) }
 
+// budget returns the kind whose rate a write counts toward.
+func (k Kind) budget() Kind {
+	if k.IsBulk() {
+		return Bulk
+	}
+	return k
+}
+
 // charge counts the retained bytes of an applied write. The debt does not accumulate beyond one write
 // and one Unit, or writes that passed because they were due would hold others back long afterward.
 func (s *shortage) charge(kind Kind, bytes int, now time.Time) {
+	kind = kind.budget()
 	cost := time.Duration(bytes) * time.Second / Unit
 	outstanding := earlier(later(s.repaid[kind], now), now.Add(time.Second))
 	s.repaid[kind] = later(s.repaid[kind], outstanding.Add(cost))
@@ -33,7 +42,7 @@ func (s *shortage) charge(kind Kind, bytes int, now time.Time) {
 
 // until returns the time before which the shortage holds a write back. One Unit may be outstanding.
 func (s *shortage) until(t *Ticket) time.Time {
-	return earlier(s.repaid[t.flow.kind].Add(-time.Second), s.ends)
+	return earlier(s.repaid[t.flow.kind.budget()].Add(-time.Second), s.ends)
 }
 
 // setDue exempts a waiting write from the reports of voters after half of its time, so that it is only delayed.
