@@ -3,6 +3,7 @@ package core
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 	"github.com/pemba-authz/pemba/server/internal/scope"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -71,29 +73,72 @@ func (s *Backend) planMove(ctx context.Context, snap *replica.Snapshot, tx store
 	return p, err
 }
 
-// ConfirmMove fails unless the digest is empty, or that of all that remains to be moved.
-func (s *Mover) ConfirmMove(ctx context.Context, m store.Move, digest string) error {
-	if digest == "" {
-		return nil
-	}
-	snap, err := s.snapshotAt(ctx, 0)
-	if err != nil {
-		return err
-	}
-	defer snap.Close()
-	plan, err := s.PlanWrite(ctx, snap, store.Transaction{Moves: []store.Move{m}})
-	if err != nil {
-		return err
-	}
-	return confirm(plan.Summary, digest)
+// MoveBatch asks for the next batch of a move.
+type MoveBatch struct {
+	Move       store.Move
+	Limit      int             // exceeded if only one transaction is safe
+	SchemaSeen *store.Revision // may be nil
+	Digest     string          // unless it is empty, it confirms all that remains to be moved
 }
 
-// Move writes the next batch. It exceeds the limit if only one transaction is safe.
-func (s *Mover) Move(ctx context.Context, m store.Move, limit int, seen *store.Revision) (replica.Result, error) {
-	tx := store.Transaction{Moves: []store.Move{m}, Metadata: map[string]any{"pemba-move": m.String()}}
-	p, err := s.plan(ctx, tx, seen)
+// Move writes a batch.
+func (s *Mover) Move(ctx context.Context, b MoveBatch) (result replica.Result, _ error) {
+	produce := func(ctx context.Context) (*Plan, error) {
+		tx := store.Transaction{Moves: []store.Move{b.Move}, Metadata: map[string]any{"pemba-move": b.Move.String()}}
+		p := &Plan{}
+		if b.Digest != "" {
+			var err error
+			p, err = s.planConfirmed(ctx, &tx, b.Limit)
+			if err != nil {
+				return nil, err
+			}
+		}
+		p.Finish = func(ctx context.Context) (err error) {
+			result, err = s.writeBatch(ctx, tx, b)
+			return err
+		}
+		return p, nil
+	}
+	err := s.Run(ctx, Job{
+		Produce: produce, Digest: b.Digest,
+		Contended: "other clients keep changing the relationships to move; stop them, or repeat the move without confirming its plan",
+	})
+	return result, err
+}
+
+// planConfirmed counts the sources, and binds the transaction to them if it moves them all. A move
+// of several batches must also take those that are written meanwhile, or it would leave bans behind.
+func (s *Mover) planConfirmed(ctx context.Context, tx *store.Transaction, limit int) (*Plan, error) {
+	snap, err := s.snapshotAt(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	p, err := s.PlanWrite(ctx, snap, *tx)
+	if err != nil {
+		return nil, err
+	}
+	if p.Summary.Deleted <= uint64(limit) && s.Replica.KeepsLabels() {
+		tx.UnnamedSince = snap.Revision()
+		tx.UnchangedMatches = moveSources(tx.Moves[0])
+	}
+	return p, nil
+}
+
+func moveSources(m store.Move) []store.Filter {
+	sources := []store.Filter{{ResourceType: m.Type, Relation: m.From}}
+	if m.Subjects {
+		sources = append(sources, store.Filter{Subject: &store.SubjectFilter{Type: m.Type, Relation: &m.From}})
+	}
+	return sources
+}
+
+func (s *Mover) writeBatch(ctx context.Context, tx store.Transaction, b MoveBatch) (replica.Result, error) {
+	m := b.Move
+	p, err := s.plan(ctx, tx, b.SchemaSeen)
 	if err == nil && p.refusal != nil {
-		if err = s.Suspend(ctx, moveOperation(m), p.suspend, p.refusal); err == nil {
+		err = s.Suspend(ctx, moveOperation(m), p.suspend, p.refusal)
+		if err == nil {
 			err = s.confirmSuspended(ctx, m, p)
 		}
 	}
@@ -102,9 +147,16 @@ func (s *Mover) Move(ctx context.Context, m store.Move, limit int, seen *store.R
 	}
 	tx.SchemaSeen = &p.seen
 	if !p.atomic {
-		tx.MoveLimit = limit
+		tx.MoveLimit = b.Limit
 	}
-	result, err := s.Propose(ctx, tx)
+	key := wire.Header(ctx, wire.IdempotencyKey)
+	if tx.UnnamedSince != 0 { // each plan has another transaction, and the digest limits what a retry moves
+		key = ""
+	}
+	result, err := s.ProposeKeyed(ctx, tx, key)
+	if _, overtaken := errors.AsType[*store.OvertakenError](err); overtaken {
+		return result, ErrOutdated
+	}
 	p.used = s.Now()
 	if err == nil && result.More {
 		s.keepPlan(m, *p)

@@ -132,12 +132,8 @@ func (s *Backend) summarizeUpdate(snap *replica.Snapshot, u store.Update, summar
 
 // summarizeMove counts a delete and a touch for each source.
 func (s *Backend) summarizeMove(ctx context.Context, snap *replica.Snapshot, m store.Move, summary *bulk.Summary) error {
-	sources := []store.Filter{{ResourceType: m.Type, Relation: m.From}}
-	if m.Subjects {
-		sources = append(sources, store.Filter{Subject: &store.SubjectFilter{Type: m.Type, Relation: &m.From}})
-	}
 	now := s.Now()
-	return eachMatch(ctx, snap, sources, func(source engine.Relationship) error {
+	return eachMatch(ctx, snap, moveSources(m), func(source engine.Relationship) error {
 		if !source.Trait.Alive(now) {
 			return nil
 		}

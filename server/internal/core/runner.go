@@ -19,10 +19,11 @@ import (
 // Invariants:
 //
 //   - With a digest, each transaction carries out a plan that has this digest, or changes nothing.
-//   - A plan lists its updates, so it never deletes a relationship that was written after it.
+//   - A plan that lists its updates never deletes a relationship that was written after it.
 //   - All transactions of a change have one label (labels.go).
 
-// Plan is what an operation would write at one revision.
+// Plan is what an operation would write at one revision. Updates is nil for a move, whose updates
+// the store finds in Finish.
 type Plan struct {
 	Change
 	Summary         *bulk.Summary // may be nil if the job has no digest
@@ -38,7 +39,9 @@ type Plan struct {
 
 // Close removes the temporary files.
 func (p *Plan) Close() {
-	p.Updates.Close()
+	if p.Updates != nil {
+		p.Updates.Close()
+	}
 	if p.Release != nil {
 		p.Release()
 	}
@@ -70,8 +73,8 @@ func (s *Backend) Run(ctx context.Context, j Job) error {
 		if err != nil {
 			return err
 		}
-		if size := plan.Updates.Len(); size < smallest {
-			smallest = size
+		if plan.Updates != nil && plan.Updates.Len() < smallest {
+			smallest = plan.Updates.Len()
 			idle = 0
 		}
 		err = s.runPlan(ctx, &j, plan)
@@ -120,6 +123,9 @@ func (s *Backend) CheckPlan(ctx context.Context, plan *Plan) error {
 }
 
 func (s *Backend) writeUpdates(ctx context.Context, plan *Plan) error {
+	if plan.Updates == nil {
+		return nil
+	}
 	if !plan.Atomic || plan.Updates.Len() == 0 {
 		return s.WriteChange(ctx, plan.Change)
 	}

@@ -73,8 +73,7 @@ type confirmedChange struct {
 
 // wroteOnlyItsPlan is the other correct outcome of a race: the change counts as the earlier write.
 func (c *confirmedChange) wroteOnlyItsPlan(alive []string) {
-	kept := slices.Contains(alive, lateViewer) || slices.Contains(alive, "document:a#reader@user:late") // a move renames it
-	if !kept || slices.Contains(alive, "document:a#viewer@user:bo") {
+	if !slices.Contains(alive, lateViewer) || slices.Contains(alive, "document:a#viewer@user:bo") {
 		c.Errorf("the confirmed plan leaves %s", alive)
 	}
 }

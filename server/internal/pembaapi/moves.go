@@ -40,9 +40,6 @@ func (s *moveService) MoveRelationships(ctx context.Context, r *pembav1.MoveRela
 		}
 		seen = &revision
 	}
-	if err := s.ConfirmMove(ctx, m, r.ExpectedDigest); err != nil {
-		return nil, err
-	}
-	result, err := s.Move(ctx, m, cmp.Or(int(r.OptionalLimit), moveBatch), seen)
+	result, err := s.Move(ctx, core.MoveBatch{Move: m, Limit: cmp.Or(int(r.OptionalLimit), moveBatch), SchemaSeen: seen, Digest: r.ExpectedDigest})
 	return &pembav1.MoveRelationshipsResponse{MovedAt: wire.FromToken(result.Token), Moved: uint64(result.Deleted), More: result.More, Recorded: true}, err
 }
