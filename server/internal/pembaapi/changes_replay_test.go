@@ -328,9 +328,13 @@ func (o *undoOracle) expected(m *selectionMeaning, summary *pembav1.UndoSummary)
 	replay = replay.aliveAt(o.Clock.Now())
 	present := o.present.aliveAt(o.Clock.Now())
 	want := maps.Clone(present)
+	whole := o.replayWithout(m.whole).aliveAt(o.Clock.Now())
 	for _, key := range m.matches {
 		if o.isUndecided(m, key) {
 			return nil, false
+		}
+		if !m.partial && key.Relation != "member" && !benefitsSubject(key, present, whole) { // a possible repetition protects no access
+			replay.take(whole, key)
 		}
 		skipped := slices.Contains(m.ExcludedSubjects, key.Subject.Object.String()) || len(summary.Conflicts) > 0 && o.replacementWasRevoked(m, key) && isConflict(o, summary, key)
 		if !skipped || !benefitsSubject(key, present, replay) {

@@ -16,7 +16,7 @@ func (p *Plan) isUndo(r *Record) bool { return r.Metadata[metadataKey] == p.revi
 // revocation that the mistake had anticipated.
 func (p *Plan) ignoresRequests(r *Record) bool {
 	part, isPart := p.commands.find(r.Revision)
-	if part.implied || p.isUndo(r) {
+	if part.implied || p.isUndo(r) || p.reverted.has(r.Revision) {
 		return true
 	}
 	s := &p.selection
@@ -25,6 +25,7 @@ func (p *Plan) ignoresRequests(r *Record) bool {
 
 // noteCovered is the replay's covered.
 func (p *Plan) noteCovered(e *entry, was state, by cause) {
+	p.hasCovered = true
 	if !e.other.exists() || !was.equal(e.have) {
 		p.unsettled = true
 	}
@@ -58,6 +59,22 @@ func (p *Plan) mayRepeat(by cause) bool {
 	return p.actors[head.Actor] && p.selection.includes(head.Revision, head.Actor)
 }
 
+// restrictDespiteRepetitions keeps a possible repetition from protecting a mistaken grant. If it was
+// a decision instead, it would have had an effect without the mistake, and the range would select it.
+func (p *Plan) restrictDespiteRepetitions() {
+	if !p.doubtful {
+		return
+	}
+	now := p.config.Now()
+	for e := range p.selected {
+		repeated := e.next(now) == Conflicted && !e.moved && !e.disputed && p.mayRepeat(e.other)
+		if repeated && !p.grants(&e.key, e.have.action(e.want, now)) {
+			e.other = cause{}
+			p.save(e)
+		}
+	}
+}
+
 // grants reports whether an action on a relationship can grant access.
 func (p *Plan) grants(r *engine.Relationship, a effect.Action) bool {
 	k := effect.KindOf(r)
@@ -81,8 +98,8 @@ func (p *Plan) settle(ctx context.Context, src Source) error {
 			e.other = e.revoked
 			p.Revised = true
 			p.save(e)
-			p.withholds = p.withholds || p.grants(&e.key, e.want.action(e.have, now))
 		}
+		p.withholds = p.withholds || p.skipsRestriction(e, now)
 		grants = grants || p.willGrant(e, now)
 	}
 	if err := p.checkRemainders(); err != nil || !grants {

@@ -44,6 +44,9 @@ func (p *Plan) compareWithWhole(ctx context.Context, src Source, now time.Time, 
 	defer whole.Close()
 	g := &guard{plan: p, src: src, now: now, planned: planned, whole: whole.newView(src, now)}
 	err = g.run(ctx)
+	if err == nil {
+		err = g.runWithoutUncertain(ctx, whole)
+	}
 	if err := cmp.Or(p.Err(), whole.Err()); err != nil {
 		return nil, err
 	}
@@ -165,6 +168,16 @@ func (g *guard) run(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// runWithoutUncertain changes the whole undo; see retractions.go.
+func (g *guard) runWithoutUncertain(ctx context.Context, whole *replay) error {
+	dropped, err := g.plan.dropUncertain(ctx, g.src, whole, g.now)
+	if err != nil || !dropped {
+		return err
+	}
+	g.whole = whole.newView(g.src, g.now)
+	return g.run(ctx)
 }
 
 func (g *guard) comparisons(s *schema.Schema, at time.Time) (overPresent, overWhole accessdiff.Comparison) {

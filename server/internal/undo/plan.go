@@ -3,8 +3,9 @@
 //
 // A Plan first collects the relationships that the selection changed, and then replays the change
 // records for them. Nothing outlives the call, so an interrupted undo is planned again. Start with
-// plan.go and replay.go. commands.go finds the revisions of a command, guard.go decides whether a
-// part of it is safe, leavers.go who may have left, and scope.go what a key may undo. run.go writes.
+// plan.go and replay.go. commands.go finds the revisions of a command, and retractions.go the later
+// commands that no longer stand. guard.go decides whether a part is safe, leavers.go who may have
+// left, and scope.go what a key may undo. run.go writes.
 //
 // # Invariants
 //
@@ -81,12 +82,16 @@ type Plan struct {
 	seen    store.Revision // records up to here have been read
 	written Counts
 
+	retractions retractions
+	reverted    related // see retractions.go
+
 	granting, excluding map[effect.Kind]bool
 
-	unsettled bool // settle has work to do
-	doubtful  bool // a revision in a range is kept because it had no effect, but may be part of the mistake
-	keepsPart bool // an unselected revision of a selected command has covered an entry
-	withholds bool // an update that can restrict access is skipped, although the whole undo has it
+	hasCovered bool // any entry may be a conflict
+	unsettled  bool // settle has work to do
+	doubtful   bool // a revision in a range is kept because it had no effect, but may be part of the mistake
+	keepsPart  bool // an unselected revision of a selected command has covered an entry
+	withholds  bool // an update that can restrict access is skipped, although the whole undo may have it
 
 	affected   map[engine.Object]bool // the excluded subjects that the undo would have benefited
 	remainders map[string]*remainder  // by actor
@@ -95,6 +100,31 @@ type Plan struct {
 // New plans an undo. It returns a *RefusedError if the selection cannot be undone. The plan
 // can be used until ctx ends.
 func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) {
+	p, err := replayed(ctx, src, s, c, related{})
+	if err != nil {
+		return nil, err
+	}
+	reverted, err := p.findReverted(ctx, src)
+	if len(reverted.ranges) > 0 { // an entry has only its last cause, so the others need another replay
+		p.Close()
+		p, err = replayed(ctx, src, s, c, reverted)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if err == nil {
+		err = p.decide(ctx, src)
+	}
+	if err := cmp.Or(p.Err(), err); err != nil {
+		p.Close()
+		return nil, err
+	}
+	p.Revised = false
+	return p, nil
+}
+
+// replayed returns a plan that has followed the history, but has not been checked for safety.
+func replayed(ctx context.Context, src Source, s Selection, c Config, reverted related) (*Plan, error) {
 	requested := s
 	s.merge()
 	s.sortExcluded()
@@ -112,7 +142,7 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 	model := effect.Model{Schemas: c.Schemas}
 	p := &Plan{
 		replay:    newReplay(&c, func() error { return c.Pause(ctx) }),
-		requested: requested, selection: s, revisions: s.Revisions(), commands: newCommands(),
+		requested: requested, selection: s, revisions: s.Revisions(), commands: newCommands(), reverted: reverted,
 		granting: model.Granting(), excluding: model.Excluding(), Unrecorded: c.Legacy, unsettled: true,
 		actors: map[string]bool{}, remainders: map[string]*remainder{}, affected: map[engine.Object]bool{},
 	}
@@ -125,7 +155,6 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 		p.Close()
 		return nil, err
 	}
-	p.Revised = false
 	return p, nil
 }
 
@@ -150,9 +179,11 @@ func (p *Plan) build(ctx context.Context, src Source) error {
 		return err
 	}
 	p.related.addRequests(src, p.seen, p.tables)
-	if err := p.follow(ctx, src); err != nil {
-		return err
-	}
+	return p.follow(ctx, src)
+}
+
+func (p *Plan) decide(ctx context.Context, src Source) error {
+	p.restrictDespiteRepetitions()
 	p.exclude(p.selected)
 	if err := p.settle(ctx, src); err != nil {
 		return err

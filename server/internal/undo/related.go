@@ -29,6 +29,8 @@ func (l *related) addAll() { l.ranges = []Range{{0, math.MaxUint64}} }
 
 func (l *related) hasAll() bool { return len(l.ranges) > 0 && l.ranges[0] == Range{0, math.MaxUint64} }
 
+func (l *related) has(rev store.Revision) bool { return l.next(rev) == rev }
+
 // next returns the first related revision that is not before rev.
 func (l *related) next(rev store.Revision) store.Revision {
 	i := sort.Search(len(l.ranges), func(i int) bool { return l.ranges[i].Last >= rev })
@@ -73,6 +75,11 @@ func (l *related) addRequests(src Source, after store.Revision, entries *tables)
 	}
 	revisions, known := src.RequestsFor(after, keys, nil)
 	l.add(revisions, Range{after, known})
+}
+
+func filterFor(in store.Namespace, r engine.Relationship) store.Filter {
+	subject := &store.SubjectFilter{Type: r.Subject.Type, ID: r.Subject.ID, Relation: &r.Subject.Relation}
+	return store.Filter{Namespace: in, ResourceType: r.Resource.Type, ResourceID: r.Resource.ID, Relation: r.Relation, Subject: subject}
 }
 
 // seekDistance is the number of revisions or changes from which a seek is cheaper than skipping

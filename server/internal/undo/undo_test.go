@@ -192,6 +192,8 @@ func TestOutcomes(t *testing.T) {
 		{"concurrently repeated ban", "", "B", "", "B", "B", undo.Conflicted},
 		{"repeated delete", "X", "all", "all", "", "", undo.Conflicted},
 		{"revoked within the range of a delete by filter", "X Y", "all; -X", "", "", "Y", undo.Conflicted},
+		{"grant repeated within the range", "", "X; X", "", "", "", undo.Deleted},
+		{"lifting of a ban repeated within the range", "B", "-B; -B", "", "", "B", undo.Restored},
 		{"repeated within the range", "X", "-X; -X", "", "", "", undo.Conflicted},
 		{"perhaps revoked, then written again", "X", "-X; -X; X", "", "", "X", undo.Conflicted},
 		{"perhaps revoked, then written on purpose", "X", "-X; -X; X", "X", "", "X", undo.Unchanged},
@@ -233,26 +235,33 @@ func TestOutcomes(t *testing.T) {
 
 // A revision without effect may be a decision or a repetition, so the undo must be right for both.
 func TestIneffectiveRevisionInRange(t *testing.T) {
-	for before, mistake := range map[string]string{
-		"B X": "-B -X; -B",   // the ban belongs there if it is a repetition
-		"X":   "-X B; B; -B", // and here if it is a decision
+	for name, c := range map[string]struct {
+		before, mistake string
+		filters         []store.Filter
+	}{
+		"banned if it is a repetition": {"H X M", "-M -X; -M", nil},
+		"banned if it is a decision":   {"X", "-X B; B; -B", nil},
+		"banned outside the filter":    {"H X", "-X M; M; -M", []store.Filter{{ResourceType: "doc"}}},
 	} {
-		t.Run(mistake, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			w.write(before)
-			selection := undo.Selection{Ranges: []undo.Range{w.write(mistake)}}
-			plan, err := w.plan(selection)
-			w.must(err)
-			w.run(plan)
-			if got := w.export(); plan.Unsafe == nil || len(got) > 0 {
-				t.Fatalf("got %q, want an unsafe plan that restores nothing", got)
+			w.write(c.before)
+			selection := &undo.Selection{Ranges: []undo.Range{w.write(c.mistake)}, Filters: c.filters}
+			present := w.export()
+			for !selection.Ineffective {
+				plan, err := w.plan(*selection)
+				w.must(err)
+				w.run(plan)
+				if got := w.export(); plan.Safe == nil || !slices.Equal(got, present) {
+					t.Fatalf("got %q, want an unsafe plan that restores nothing", got)
+				}
+				selection = plan.Safe
 			}
-			safe := *plan.Safe
-			plan, err = w.plan(safe)
+			plan, err := w.plan(*selection)
 			w.must(err)
 			w.run(plan)
-			if got := strings.Join(w.export(), " "); got != expand(before) {
-				t.Errorf("the safe selection %+v leaves %q", safe, got)
+			if got := strings.Join(w.export(), " "); got != expand(c.before) {
+				t.Errorf("the safe selection %+v leaves %q", selection, got)
 			}
 		})
 	}

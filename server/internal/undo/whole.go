@@ -156,13 +156,17 @@ func (w *wholeUndo) follow(ctx context.Context) error {
 		by := w.replay.newCause(r.Revision, r.Time, r.Actor)
 		if p.omitsInWhole(r) {
 			w.replay.omit(r, w.replay.tracked)
-			if w.ineffective == asDecisions && !p.ignoresRequests(r) {
+			if p.ignoresRequests(r) {
+				continue
+			}
+			p.ambiguous = p.ambiguous || r.Len == 0 // it may cover an entry outside the filter
+			if w.ineffective == asDecisions {
 				w.replay.keepRequests(r, by)
 			}
 			continue
 		}
 		w.replay.keepChanges(r, by, p.isUndo(r))
-		if !p.isUndo(r) {
+		if !p.isUndo(r) && !p.reverted.has(r.Revision) {
 			w.replay.keepRequests(r, by)
 		}
 	}
@@ -180,8 +184,7 @@ func (w *wholeUndo) related(ctx context.Context, after store.Revision) (l relate
 			l.addAll()
 			return l, nil
 		}
-		subject := &store.SubjectFilter{Type: e.key.Subject.Type, ID: e.key.Subject.ID, Relation: &e.key.Subject.Relation}
-		keys = append(keys, store.Filter{Namespace: config.Namespace, ResourceType: e.key.Resource.Type, ResourceID: e.key.Resource.ID, Relation: e.key.Relation, Subject: subject})
+		keys = append(keys, filterFor(config.Namespace, e.key))
 	}
 	changed, ok, err := w.src.RevisionsOf(ctx, keys)
 	if !ok {

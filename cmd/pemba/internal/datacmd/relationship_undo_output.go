@@ -147,9 +147,9 @@ func conflictCause(c *pembav1.UndoConflict) string {
 	case c.Revision == 0:
 		return "it could grant too much, given the excluded subjects; if it is a ban, write it yourself"
 	case c.Ineffective && c.Actor != "":
-		return fmt.Sprintf("revision %d by %s asked for its present state again", c.Revision, c.Actor)
+		return fmt.Sprintf("revision %d by %s covered it without a change", c.Revision, c.Actor)
 	case c.Ineffective:
-		return fmt.Sprintf("revision %d asked for its present state again", c.Revision)
+		return fmt.Sprintf("revision %d covered it without a change", c.Revision)
 	case c.Actor == "":
 		return fmt.Sprint("changed at revision ", c.Revision)
 	}

@@ -1,0 +1,203 @@
+package undo
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// A later command decides what it covers only as long as it stands. Suppose that it deleted a
+// document, whose ban the mistake had already removed. If it is then undone, or never finishes, the
+// document keeps its grants, so nobody has decided to lift that ban.
+//
+//   - A command that was undone completely is *reverted*. Its requests without effect are ignored.
+//   - Any other that an undo names, that undo itself, and an unfinished command are *uncertain*. They
+//     remain conflicts, but the plan must also be safe without them.
+//
+// Finding them reads the head of every later record, so retractions_search.go first rules out the
+// usual conflicts.
+
+// retractions has the undos and the commands that follow the beginning of a selection.
+type retractions struct {
+	seen      store.Revision
+	undos     map[string]*laterUndo // by their metadata
+	open      map[uint64][]Range    // the revisions of unfinished commands, by label
+	finished  [][]Range             // and those of each finished command that has several
+	uncertain related               // includes the reverted revisions
+}
+
+type laterUndo struct {
+	named   related
+	own     []Range
+	changes int
+}
+
+// readRetractions brings p.retractions up to date.
+func (p *Plan) readRetractions(ctx context.Context, src Source) error {
+	t := &p.retractions
+	if t.undos == nil {
+		*t = retractions{seen: p.first.revision, undos: map[string]*laterUndo{}, open: map[uint64][]Range{}}
+	}
+	for reader, err := range src.Records(ctx, t.seen, p.config.Pause) {
+		if err != nil {
+			return err
+		}
+		if revisions, _ := reader.Metadata()[metadataKey].(string); revisions != p.revisions {
+			t.add(&Record{RecordReader: reader}, revisions)
+		}
+		if err := reader.Err(); err != nil {
+			return err
+		}
+		t.seen = reader.Revision
+	}
+	uncertain := slices.Concat(slices.Collect(maps.Values(t.open))...)
+	for _, u := range t.undos {
+		uncertain = append(uncertain, slices.Concat(u.named.ranges, u.own, t.partsOf(u).ranges)...)
+	}
+	t.uncertain = related{mergeRanges(uncertain)}
+	return nil
+}
+
+// add takes records in ascending order. undoes is empty unless the record is an undo.
+func (t *retractions) add(r *Record, undoes string) {
+	revision := Range{r.Revision, r.Revision}
+	if named := parseRevisions(undoes); named != nil {
+		u := t.undos[undoes]
+		if u == nil {
+			u = &laterUndo{named: related{named}}
+			t.undos[undoes] = u
+		}
+		u.own = append(u.own, revision)
+		u.changes += r.Len
+	}
+	switch l := r.label(); {
+	case l.More:
+		t.open[l.ID] = append(t.open[l.ID], revision)
+	case t.open[l.ID] != nil:
+		t.finished = append(t.finished, append(t.open[l.ID], revision))
+		delete(t.open, l.ID)
+	}
+}
+
+// partsOf returns the revisions of those commands of several transactions that an undo names.
+func (t *retractions) partsOf(u *laterUndo) related {
+	var parts []Range
+	for _, command := range slices.AppendSeq(slices.Clip(t.finished), maps.Values(t.open)) {
+		if u.namesAny(command) {
+			parts = append(parts, command...)
+		}
+	}
+	return related{mergeRanges(parts)}
+}
+
+func (u *laterUndo) namesAny(revisions []Range) bool {
+	return slices.ContainsFunc(revisions, func(r Range) bool { return u.named.has(r.First) })
+}
+
+func (t *retractions) isUndone(u *laterUndo) bool {
+	for _, other := range t.undos {
+		if other.namesAny(u.own) {
+			return true
+		}
+	}
+	return false
+}
+
+// findReverted returns the reverted revisions, or none if no conflict is due to them.
+func (p *Plan) findReverted(ctx context.Context, src Source) (reverted related, _ error) {
+	if !p.hasCovered {
+		return related{}, nil
+	}
+	now := p.config.Now()
+	causes := p.causesOf(func(e *entry) bool { return e.next(now) == Conflicted })
+	if found, err := p.searchRetractions(ctx, src, causes); !found {
+		return related{}, err
+	}
+	for _, u := range p.retractions.undos {
+		revisions, err := p.revertedBy(ctx, src, u)
+		if err != nil {
+			return related{}, err
+		}
+		reverted.add(revisions)
+	}
+	if !slices.ContainsFunc(causes, reverted.has) {
+		return related{}, nil
+	}
+	return reverted, nil
+}
+
+// revertedBy returns nil unless an undo was complete. Its record has no filter, actor or conflicts.
+// But each of its changes reverses one of the named commands' changes, so their numbers show that.
+func (p *Plan) revertedBy(ctx context.Context, src Source, u *laterUndo) (revisions []store.Revision, _ error) {
+	t := &p.retractions
+	if u.named.ranges[0].First <= p.first.revision || t.isUndone(u) {
+		return nil, nil
+	}
+	parts := t.partsOf(u)
+	all := related{mergeRanges(slices.Concat(u.named.ranges, parts.ranges))}
+	remaining := u.changes
+	for r, err := range all.records(ctx, src, p.config, p.first.revision, u.own[0].First-1) {
+		if err != nil {
+			return nil, err
+		}
+		if r.Expiry || r.Len == 0 && !parts.has(r.Revision) {
+			continue
+		}
+		remaining -= r.Len
+		if remaining < 0 {
+			return nil, nil
+		}
+		revisions = append(revisions, r.Revision)
+	}
+	if remaining > 0 {
+		return nil, nil
+	}
+	return revisions, nil
+}
+
+// skipsRestriction reports whether a conflict prevents an update that can restrict access.
+func (p *Plan) skipsRestriction(e *entry, now time.Time) bool {
+	return e.next(now) == Conflicted && p.grants(&e.key, e.want.action(e.have, now))
+}
+
+// dropUncertain makes a whole undo write the restrictions that only uncertain revisions prevent. It
+// reports whether there are any.
+func (p *Plan) dropUncertain(ctx context.Context, src Source, whole *replay, now time.Time) (dropped bool, _ error) {
+	causes := whole.causesOf(func(e *entry) bool { return p.skipsRestriction(e, now) })
+	if found, err := p.searchRetractions(ctx, src, causes); !found {
+		return false, err
+	}
+	for e := range whole.selected {
+		if p.skipsRestriction(e, now) && p.retractions.uncertain.has(e.other.revision) {
+			e.other = cause{}
+			whole.save(e)
+			dropped = true
+		}
+	}
+	return dropped, whole.Err()
+}
+
+// parseRevisions is the inverse of Selection.Revisions. It returns nil for any other text.
+func parseRevisions(text string) (ranges []Range) {
+	if text == "" {
+		return nil
+	}
+	for item := range strings.SplitSeq(text, ",") {
+		from, to, isRange := strings.Cut(item, "..")
+		if !isRange {
+			to = from
+		}
+		first, errFirst := strconv.ParseUint(from, 10, 64)
+		last, errLast := strconv.ParseUint(to, 10, 64)
+		if errFirst != nil || errLast != nil || first == 0 || last < first {
+			return nil
+		}
+		ranges = append(ranges, Range{store.Revision(first), store.Revision(last)})
+	}
+	return mergeRanges(ranges)
+}
