@@ -75,7 +75,7 @@ func (c *command) asWrite(size int) writegate.Write {
 func (c *command) bulkKind() writegate.Kind {
 	tx := &c.tx
 	continues := tx.Label.More || slices.ContainsFunc(tx.Deletes, isBulkPart) ||
-		slices.ContainsFunc(tx.PartOf, func(d store.Deletion) bool { return d.More })
+		tx.Label.ID == 0 && slices.ContainsFunc(tx.PartOf, func(d store.Deletion) bool { return d.More })
 	revokes := mayRevoke(tx) || slices.ContainsFunc(c.stagedOps, func(op byte) bool { return store.Op(op&^stagedLenient) == store.Delete })
 	if c.kind == kindStage || revokes && !continues {
 		return writegate.BulkRevocation

@@ -39,6 +39,7 @@ func TestKindsOfWrites(t *testing.T) {
 		"a guarded delete":        {store.Transaction{Updates: revocation, Guards: guards}, 100, writegate.GuardedRevocation},
 		"many named deletes":      {store.Transaction{Updates: revocation}, 50_000, writegate.Medium},
 		"a large revocation":      {store.Transaction{Updates: revocation}, 500_000, writegate.BulkRevocation},
+		"a whole cascade":         {store.Transaction{Updates: revocation, Label: store.Label{ID: 1}, PartOf: []store.Deletion{{More: true}}}, 500_000, writegate.BulkRevocation},
 		"part of a cascade":       {store.Transaction{Updates: revocation, Label: store.Label{ID: 1, More: true}}, 500_000, writegate.Bulk},
 		"part of a listed delete": {store.Transaction{Updates: revocation, PartOf: []store.Deletion{{More: true}}}, 500_000, writegate.Bulk},
 		"small part of an import": {store.Transaction{Updates: grant, Label: store.Label{ID: 1, More: true}}, 50_000, writegate.Bulk},
