@@ -138,7 +138,7 @@ func refuseOwnKey(key string) error {
 	if key == "" || strings.HasPrefix(key, retry.AutomaticKeyPrefix) {
 		return nil
 	}
-	return wire.Invalid("a delete with expected_digest takes no idempotency key, because the digest already limits what a retry deletes; omit the key")
+	return wire.Invalid("a delete or move with expected_digest takes no idempotency key, because the digest already limits what a retry writes; omit the key")
 }
 
 func (d *deleter) planConfirmed(ctx context.Context, tx store.Transaction, atomic bool) (*Plan, error) {

@@ -83,18 +83,17 @@ type MoveBatch struct {
 
 // Move writes a batch.
 func (s *Mover) Move(ctx context.Context, b MoveBatch) (result replica.Result, _ error) {
+	if err := refuseOwnKey(wire.Header(ctx, wire.IdempotencyKey)); err != nil && b.Digest != "" {
+		return result, err
+	}
+	tx := store.Transaction{Moves: []store.Move{b.Move}, Metadata: map[string]any{"pemba-move": b.Move.String()}}
 	produce := func(ctx context.Context) (*Plan, error) {
-		tx := store.Transaction{Moves: []store.Move{b.Move}, Metadata: map[string]any{"pemba-move": b.Move.String()}}
-		p := &Plan{}
-		if b.Digest != "" {
-			var err error
-			p, err = s.planConfirmed(ctx, &tx, b.Limit)
-			if err != nil {
-				return nil, err
-			}
+		p, err := s.countIfConfirmed(ctx, tx, b)
+		if err != nil {
+			return nil, err
 		}
 		p.Finish = func(ctx context.Context) (err error) {
-			result, err = s.writeBatch(ctx, tx, b)
+			result, err = s.writeBatch(ctx, tx, b, p)
 			return err
 		}
 		return p, nil
@@ -106,23 +105,16 @@ func (s *Mover) Move(ctx context.Context, b MoveBatch) (result replica.Result, _
 	return result, err
 }
 
-// planConfirmed counts the sources, and binds the transaction to them if it moves them all. A move
-// of several batches must also take those that are written meanwhile, or it would leave bans behind.
-func (s *Mover) planConfirmed(ctx context.Context, tx *store.Transaction, limit int) (*Plan, error) {
+func (s *Mover) countIfConfirmed(ctx context.Context, tx store.Transaction, b MoveBatch) (*Plan, error) {
+	if b.Digest == "" {
+		return &Plan{}, nil
+	}
 	snap, err := s.snapshotAt(ctx, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer snap.Close()
-	p, err := s.PlanWrite(ctx, snap, *tx)
-	if err != nil {
-		return nil, err
-	}
-	if p.Summary.Deleted <= uint64(limit) && s.Replica.KeepsLabels() {
-		tx.UnnamedSince = snap.Revision()
-		tx.UnchangedMatches = moveSources(tx.Moves[0])
-	}
-	return p, nil
+	return s.PlanWrite(ctx, snap, tx)
 }
 
 func moveSources(m store.Move) []store.Filter {
@@ -133,7 +125,7 @@ func moveSources(m store.Move) []store.Filter {
 	return sources
 }
 
-func (s *Mover) writeBatch(ctx context.Context, tx store.Transaction, b MoveBatch) (replica.Result, error) {
+func (s *Mover) writeBatch(ctx context.Context, tx store.Transaction, b MoveBatch, counted *Plan) (replica.Result, error) {
 	m := b.Move
 	p, err := s.plan(ctx, tx, b.SchemaSeen)
 	if err == nil && p.refusal != nil {
@@ -150,8 +142,12 @@ func (s *Mover) writeBatch(ctx context.Context, tx store.Transaction, b MoveBatc
 		tx.MoveLimit = b.Limit
 	}
 	key := wire.Header(ctx, wire.IdempotencyKey)
-	if tx.UnnamedSince != 0 { // each plan has another transaction, and the digest limits what a retry moves
-		key = ""
+	// A move of several batches must also take the sources that are written meanwhile, or it would
+	// leave bans behind. Any other takes only those that were confirmed.
+	if b.Digest != "" && (p.atomic || counted.Summary.Deleted <= uint64(b.Limit)) && s.Replica.KeepsLabels() {
+		tx.UnnamedSince = counted.At
+		tx.UnchangedMatches = moveSources(m)
+		key = "" // each plan has another transaction
 	}
 	result, err := s.ProposeKeyed(ctx, tx, key)
 	if _, overtaken := errors.AsType[*store.OvertakenError](err); overtaken {

@@ -192,7 +192,6 @@ func (m *relationMove) finish(ctx context.Context, _ *written) error {
 	if m.result.Moved > 0 { // an undo would restore what is revoked under the new name
 		var flags phrases
 		flags.add(move.Subjects, "--subjects")
-		flags.add(m.force, "--force")
 		flags.add(true, m.app.TargetFlags())
 		m.app.Note("to move everything in %[1]s#%[2]s back: pemba relationship move %[1]s#%[2]s %[3]s %[4]s", move.Type, move.To, move.From, strings.Join(flags, " "))
 	}
