@@ -32,6 +32,12 @@ func (r *Replica) verifyRaftFiles(ctx context.Context, rest func(context.Context
 	return &store.CorruptError{Dir: r.config.Dir, Msg: fault}
 }
 
+// The work between two rests. Even the shortest sleep takes far longer than reading a small entry.
+const (
+	logStretchEntries = 1000
+	logStretchBytes   = 1 << 20
+)
+
 func (r *Replica) verifyLog(ctx context.Context, rest func(context.Context, int64) error) error {
 	f := r.node.files
 	first, err := f.logs.FirstIndex()
@@ -42,14 +48,18 @@ func (r *Replica) verifyLog(ctx context.Context, rest func(context.Context, int6
 	if r.node.only() && r.Damaged() == nil { // no other node could serve, and nobody needs the earlier entries
 		first = max(first, f.snapshots.newest.Load()+1)
 	}
+	var read int64 // since the last rest
 	for index := max(first, 1); index <= last; index++ {
 		var entry raft.Log
 		err := f.sized.LogStore.GetLog(index, &entry) // past the cache
 		if errors.Is(err, raft.ErrLogNotFound) {      // it was truncated meanwhile
 			continue
 		}
-		if err == nil && rest != nil {
-			err = rest(ctx, int64(len(entry.Data)))
+		read += int64(len(entry.Data))
+		stretchEnds := index%logStretchEntries == 0 || read >= logStretchBytes || index == last
+		if err == nil && rest != nil && stretchEnds {
+			err = rest(ctx, read)
+			read = 0
 		}
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
