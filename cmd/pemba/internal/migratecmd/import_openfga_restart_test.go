@@ -88,3 +88,41 @@ func TestImportOpenFGAAbandonedCopyKeepsRevocations(t *testing.T) {
 	m.start("--from-tuples", "--verify=0").ends(cli.ExitOK)
 	m.answers("page:a", "false")
 }
+
+// TestImportOpenFGACorrectionBeforeSwitch has a revocation begin just before the import corrects its tuple.
+func TestImportOpenFGACorrectionBeforeSwitch(t *testing.T) {
+	m := newOpenFGAMove(t, 0)
+	m.start().ends(cli.ExitOK)
+	m.change(func() {
+		m.store.write(oldChange{number: 1, object: "page:raced", user: "user:ana"})
+		m.store.write(oldChange{number: 3, object: "page:raced", user: "user:ana", remove: true})
+		m.store.write(oldChange{number: 2, object: "page:raced", user: "user:ana"})
+	})
+	m.start("--verify=0").ends(cli.ExitOK)
+	m.answers("page:raced", "true")
+	m.client("writes", "page:own")
+	m.change(func() { m.store.write(oldChange{object: "page:raced", user: "user:ana", remove: true}) })
+	m.start("--verify=0").ends(cli.ExitOK)
+	m.answers("page:raced", "false")
+}
+
+func TestImportOpenFGAFromTuplesWithEqualSides(t *testing.T) {
+	m := newOpenFGAMove(t, 0)
+	m.start().ends(cli.ExitOK)
+	m.change(func() { m.store.write(oldChange{object: "page:both", user: "user:ana"}) })
+	m.client("writes", "page:both")
+	m.start("--from-tuples").ends(cli.ExitOK, "verified: 1 tuple")
+
+	m.client("deletes", "page:both")
+	m.start("--from-tuples", "--verify=0").ends(cli.ExitConflict, "would undo", "--replace")
+	m.answers("page:both", "false")
+}
+
+func TestImportOpenFGASuspendedCopyResumes(t *testing.T) {
+	m := newOpenFGAMove(t, 1)
+	m.interrupt("/read", 1, "--from-tuples")
+	m.change(func() { m.store.write(oldChange{object: "page:both", user: "user:ana"}) })
+	m.client("writes", "page:both")
+	m.start("--from-tuples").ends(cli.ExitOK, "verified: 2 tuples")
+	m.answers("page:both", "true")
+}

@@ -203,16 +203,18 @@ func (s *store) open(ctx context.Context) (err error) {
 		err = s.loadProgress(ctx)
 	}
 	first := s.saved == "" || s.progress.File
-	copies := s.progress.Copying || s.FromTuples && s.progress.Since.IsZero()
+	// A copy whose store has not answered since it began continues as if it had not been interrupted.
+	resumes := s.progress.Copying && s.state.GetSuspended() == incomplete().Suspended
+	mayCopy := s.mirror || s.Replace || first || resumes
 	switch {
 	case err != nil:
 	case s.state == nil:
 		err = errOldServer
 	case !s.Replace && s.Tuples > 0 && first:
 		err = migrate.Conflictf("Pemba has this store with tuples of its own; --replace makes it a copy of the source, and deletes all other tuples")
-	case copies && !s.mirror && !s.Replace && !first && !s.begun:
-		err = migrate.Conflictf("Pemba's store may have writes of its own, which copying the tuples would undo; --replace makes it a copy of the source")
-	case copies, s.Replace && !s.begun:
+	case s.progress.Copying && !mayCopy && !s.begun:
+		err = errOwnWrites
+	case s.progress.Copying, s.awaitsCopy() && mayCopy, s.Replace && !s.begun:
 		err = s.write(ctx, batch{after: progress{Unchecked: true, Copying: true, Since: time.Now().Add(-maxSkew - s.Settle)}, state: incomplete(), mirror: true})
 	case first:
 		err = s.write(ctx, batch{after: progress{Unchecked: true}, state: incomplete(), mirror: true})
@@ -221,6 +223,12 @@ func (s *store) open(ctx context.Context) (err error) {
 	s.begun = s.begun || s.opened
 	return err
 }
+
+// awaitsCopy reports whether --from-tuples asks for a copy that has not begun. If clients have
+// written to the store, open begins none, and the tuples must be equal already.
+func (s *store) awaitsCopy() bool { return s.FromTuples && s.progress.Since.IsZero() }
+
+var errOwnWrites = migrate.Conflictf("Pemba's store may have writes of its own, which copying the tuples would undo; --replace makes it a copy of the source")
 
 var errOldServer = errors.New("this Pemba server cannot suspend a store during its import: upgrade it to the version of this command")
 

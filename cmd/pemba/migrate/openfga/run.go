@@ -83,8 +83,11 @@ func (s *store) copy(ctx context.Context) error {
 	defer func() { <-s.turns }()
 	var c *comparison
 	err := s.advance(ctx)
-	if err == nil && (s.Checks > 0 || s.progress.Unchecked) {
+	if err == nil && (s.Checks > 0 || s.progress.Unchecked || s.awaitsCopy()) {
 		c, err = s.compare(ctx)
+	}
+	if err == nil && s.awaitsCopy() && s.differs {
+		return errOwnWrites
 	}
 	if err == nil {
 		err = s.syncAssertions(ctx)

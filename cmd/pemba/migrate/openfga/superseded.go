@@ -86,13 +86,10 @@ func (w *window) latest() map[string]*fga.TupleChange {
 	return latest
 }
 
-// correctionTime returns the time for a correction of a key, or nil for the present. Once clients
-// write to the store, a correction with the present time would pass for one of their changes.
+// correctionTime returns the time for a correction of a key. With the present time, it would pass
+// for a client's change, even if clients begin to write only afterward.
 func (s *store) correctionTime(h *history) *timestamppb.Timestamp {
-	switch {
-	case s.mirror:
-		return nil
-	case len(h.changes) == 0:
+	if len(h.changes) == 0 {
 		return timestamppb.New(s.steppedAt)
 	}
 	return h.changes[len(h.changes)-1].GetTimestamp()
