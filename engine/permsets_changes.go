@@ -53,7 +53,7 @@ type differ struct {
 	inputs        map[node]*subjects // of derived sets, with who may have come or gone
 	uses          map[rowSet]use
 	relisted      map[Object]bool  // the subjects of noteListing
-	recounted     map[holding]bool // those for which crossesMaxSiblings was true
+	recounted     map[holding]bool // those for which changesSiblings was true
 	blamed        int              // sets that changes went up to since the last search for resolved sets
 	changes       SetChanges
 }

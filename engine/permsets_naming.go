@@ -70,9 +70,12 @@ func (r *SetReader) isNamed(n node) (bool, error) {
 	return named, nil
 }
 
-// isOneOfMany reports whether an expanded union, or one from which it inherits, has many siblings.
+// isOneOfMany reports whether an expanded union has many siblings. Those of the unions from which it
+// inherits multiply them, because six teams of six projects would make 36 copies.
 func (r *SetReader) isOneOfMany(start node) (bool, error) {
 	seen := map[node]bool{start: true}
+	counted := map[holding]bool{}
+	copies := 1
 	for todo := []node{start}; len(todo) > 0; todo = todo[1:] {
 		s, err := r.ownShape(todo[0])
 		if err != nil {
@@ -83,7 +86,16 @@ func (r *SetReader) isOneOfMany(start node) (bool, error) {
 				seen[parent] = true
 				todo = append(todo, parent)
 			}
-			return r.limitSiblings(h)
+			if counted[h] {
+				return nil
+			}
+			counted[h] = true
+			count, err := r.countSiblings(h)
+			copies *= max(count, 1)
+			if copies > maxSiblings {
+				return errTooMany
+			}
+			return err
 		})
 		if err != nil {
 			return errors.Is(err, errTooMany), ignoreTooMany(err)
@@ -115,8 +127,8 @@ func (r *SetReader) eachParent(s *shape, id string, f func(node, holding) error)
 	return nil
 }
 
-// limitSiblings returns errTooMany if more than maxSiblings objects have a holding.
-func (r *SetReader) limitSiblings(h holding) error {
+// countSiblings returns how many objects have a holding, up to one more than maxSiblings.
+func (r *SetReader) countSiblings(h holding) (int, error) {
 	count, known := r.siblings[h]
 	if !known {
 		err := h.eachHolder(r.Engine.Reader, func() error { return r.Engine.pause(r.ctx) }, func(e Entry) error {
@@ -129,15 +141,20 @@ func (r *SetReader) limitSiblings(h holding) error {
 			return nil
 		})
 		if err := ignoreTooMany(err); err != nil {
-			return err
+			return 0, err
 		}
 		r.keep(1)
 		r.siblings[h] = count
 	}
-	if count > maxSiblings {
-		return errTooMany
+	return count, nil
+}
+
+// eachOfFewHolders is eachHolder, except that it omits objects with many siblings.
+func (r *SetReader) eachOfFewHolders(h holding, f func(id string) error) error {
+	if count, err := r.countSiblings(h); err != nil || count > maxSiblings {
+		return err
 	}
-	return nil
+	return r.eachHolder(h, f)
 }
 
 func ignoreTooMany(err error) error {
@@ -167,8 +184,8 @@ func (d *differ) renamed(rel *schema.Relation, c *Relationship) (sets []node, _ 
 		}
 	}
 	h := holding{rel, c.Subject}
-	crossed, err := d.crossesMaxSiblings(h)
-	if crossed {
+	recounted, err := d.changesSiblings(h)
+	if recounted {
 		err = d.after.eachHolder(h, visit(rel))
 	}
 	if err := cmp.Or(err, visit(rel)(c.Resource.ID)); err != nil {
@@ -185,11 +202,22 @@ func (d *differ) renamed(rel *schema.Relation, c *Relationship) (sets []node, _ 
 			sets = append(sets, n)
 			continue
 		}
+		if !recounted {
+			continue
+		}
+		wasMany, errBefore := d.before.isOneOfMany(n)
+		isMany, errAfter := d.after.isOneOfMany(n)
+		if err := cmp.Or(errBefore, errAfter); err != nil {
+			return nil, err
+		}
+		if wasMany && isMany { // so are all that inherit from it
+			continue
+		}
 		for _, u := range d.plan.above[n.relation.Index] {
-			if !crossed || u.kind != schema.Arrow || !d.plan.kinds[u.via.Index].inStable {
+			if u.kind != schema.Arrow || !d.plan.kinds[u.via.Index].inStable {
 				continue
 			}
-			if err := eachUser(n, &u, d.after.eachHolder, visit(u.Relation)); err != nil {
+			if err := eachUser(n, &u, d.after.eachOfFewHolders, visit(u.Relation)); err != nil {
 				return nil, err
 			}
 		}
@@ -197,15 +225,14 @@ func (d *differ) renamed(rel *schema.Relation, c *Relationship) (sets []node, _ 
 	return sets, nil
 }
 
-// crossesMaxSiblings reports whether the objects with a holding have become many or few. It does
-// so only once for each holding.
-func (d *differ) crossesMaxSiblings(h holding) (bool, error) {
+// changesSiblings reports whether countSiblings has changed. It does so only once for each holding.
+func (d *differ) changesSiblings(h holding) (bool, error) {
 	if !d.plan.kinds[h.relation.Index].leads || d.recounted[h] {
 		return false, nil
 	}
-	before := d.before.limitSiblings(h)
-	after := d.after.limitSiblings(h)
-	if err := cmp.Or(ignoreTooMany(before), ignoreTooMany(after)); err != nil || (before == nil) == (after == nil) {
+	before, errBefore := d.before.countSiblings(h)
+	after, errAfter := d.after.countSiblings(h)
+	if err := cmp.Or(errBefore, errAfter); err != nil || before == after {
 		return false, err
 	}
 	d.recounted[h] = true

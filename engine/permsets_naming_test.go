@@ -91,6 +91,36 @@ func TestNamesFollowSiblings(t *testing.T) {
 	}
 }
 
+// Each level has few siblings, but together they have many.
+func TestSiblingsOfAllLevelsCount(t *testing.T) {
+	const tenants, folders = 4, 16
+	all := []string{"group:g#member@user:0", "org:o#admin@user:0"}
+	var links []string
+	for i := range tenants {
+		links = append(links, fmt.Sprintf("tenant:%d#org@org:o", i))
+	}
+	for i := range folders {
+		all = append(all, fmt.Sprintf("doc:%d#parent@folder:%[1]d", i), fmt.Sprintf("doc:%d#viewer@group:g#member", i))
+		links = append(links, fmt.Sprintf("folder:%d#tenant@tenant:%d", i, i%tenants))
+	}
+	b, rows := followGuarded(t, "viewer & parent->open", append(all, links...))
+	if len(rows.Members) >= folders {
+		t.Errorf("one user has %d rows for %d folders", len(rows.Members), folders)
+	}
+	random := rand.New(rand.NewPCG(*seed, 10))
+	toggled := append(links, "tenant:0#guest@user:0", "folder:1#guest@user:0", "folder:1#tenant@tenant:0")
+	for range 150 {
+		var change []string
+		for _, i := range random.Perm(len(toggled))[:1+random.IntN(3)] {
+			change = append(change, toggled[i])
+		}
+		changes, _ := b.toggle(change...)
+		if err := cmp.Or(b.apply(t.Context(), rows, changes, b.at), b.compare(b.at, rows, &setCensus{})); err != nil {
+			t.Fatal(change, err)
+		}
+	}
+}
+
 func TestFirstGuestOfOneOfManyTenantsKeepsNames(t *testing.T) {
 	reads := func(documents int) int {
 		all := tenantWith(documents)
