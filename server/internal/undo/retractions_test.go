@@ -31,7 +31,7 @@ func TestRetractedCommands(t *testing.T) {
 		"pages undone":      {func(w *world) { w.undoMatches(w.write("page; page")) }, nil, "B G Y M"},
 		"partly undone":     {func(w *world) { w.undoMatches(w.write("all"), groupGrant) }, nil, "G"},
 		"undone and redone": {func(w *world) { w.undoMatches(w.undoMatches(w.write("all"))) }, nil, "M"},
-		"unfinished":        {func(w *world) { w.write("R; page") }, nil, "G Y"},
+		"unfinished":        {func(w *world) { w.write("R; of-a") }, nil, "G Y"},
 		"ban undone":        {func(w *world) { w.undoMatches(w.write("B")) }, nil, "G Y"},
 		"outside a filter":  {func(w *world) { w.undoMatches(w.write("all")) }, []store.Filter{{ResourceType: "group"}}, "G Y"},
 		"with a revocation": {func(w *world) { w.undoMatches(w.write("all; -M")) }, nil, "B G Y"},

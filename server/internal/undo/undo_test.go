@@ -85,6 +85,7 @@ var filters = map[string]store.FilterDelete{
 	"leaver":  {Filter: store.Filter{Subject: &store.SubjectFilter{Type: "user", ID: "ana"}}},
 	"all":     {Filter: store.Filter{ResourceType: "doc"}},
 	"page":    {Filter: store.Filter{ResourceType: "doc"}, Limit: 1, Partial: true},
+	"of-a":    {Filter: store.Filter{ResourceType: "doc", ResourceID: "a"}, Limit: 1, Partial: true},
 	"members": {Filter: store.Filter{ResourceType: "group", ResourceID: "g"}, Limit: 1, Partial: true},
 }
 
