@@ -16,7 +16,7 @@ func (p *Plan) isUndo(r *Record) bool { return r.Metadata[metadataKey] == p.revi
 // revocation that the mistake had anticipated.
 func (p *Plan) ignoresRequests(r *Record) bool {
 	part, isPart := p.commands.find(r.Revision)
-	if part.implied || p.isUndo(r) || p.reverted.has(r.Revision) {
+	if part.implied || p.isUndo(r) {
 		return true
 	}
 	s := &p.selection
@@ -59,16 +59,19 @@ func (p *Plan) mayRepeat(by cause) bool {
 	return p.actors[head.Actor] && p.selection.includes(head.Revision, head.Actor)
 }
 
-// restrictDespiteRepetitions keeps a possible repetition from protecting a mistaken grant. If it was
-// a decision instead, it would have had an effect without the mistake, and the range would select it.
-func (p *Plan) restrictDespiteRepetitions() {
-	if !p.doubtful {
+// isUndecided is the replay's undecided.
+func (p *Plan) isUndecided(by cause) bool { return p.mayRepeat(by) || p.reverted.has(by.revision) }
+
+// restrictUndecided keeps an undecided revision from protecting mistaken access. If a possible
+// repetition was a decision, it would have had an effect without the mistake, and the range would select it.
+func (p *Plan) restrictUndecided() {
+	if !p.doubtful && len(p.reverted.ranges) == 0 {
 		return
 	}
 	now := p.config.Now()
 	for e := range p.selected {
-		repeated := e.next(now) == Conflicted && !e.moved && !e.disputed && p.mayRepeat(e.other)
-		if repeated && !p.grants(&e.key, e.have.action(e.want, now)) {
+		undecided := e.next(now) == Conflicted && !e.moved && !e.disputed && p.isUndecided(e.other)
+		if undecided && !p.grants(&e.key, e.have.action(e.want, now)) {
 			e.other = cause{}
 			p.save(e)
 		}

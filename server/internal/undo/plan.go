@@ -147,7 +147,7 @@ func replayed(ctx context.Context, src Source, s Selection, c Config, reverted r
 		actors: map[string]bool{}, remainders: map[string]*remainder{}, affected: map[engine.Object]bool{},
 	}
 	p.covered = p.noteCovered
-	p.undecided = p.mayRepeat
+	p.undecided = p.isUndecided
 	p.widens = p.grants
 	p.widest = requested.isWidest()
 	err = p.build(ctx, src)
@@ -183,7 +183,7 @@ func (p *Plan) build(ctx context.Context, src Source) error {
 }
 
 func (p *Plan) decide(ctx context.Context, src Source) error {
-	p.restrictDespiteRepetitions()
+	p.restrictUndecided()
 	p.exclude(p.selected)
 	if err := p.settle(ctx, src); err != nil {
 		return err

@@ -15,7 +15,8 @@ import (
 // document, whose ban the mistake had already removed. If it is then undone, or never finishes, the
 // document keeps its grants, so nobody has decided to lift that ban.
 //
-//   - A command that was undone completely is *reverted*. Its requests without effect are ignored.
+//   - A command whose changes were all undone is *reverted*. It prevents no update that only restricts
+//     access. It still prevents grants, because a filter of that undo may have spared a revocation.
 //   - Any other that an undo names, that undo itself, and an unfinished command are *uncertain*. They
 //     remain conflicts, but the plan must also be safe without them.
 //
@@ -114,7 +115,7 @@ func (p *Plan) findReverted(ctx context.Context, src Source) (reverted related, 
 		return related{}, nil
 	}
 	now := p.config.Now()
-	causes := p.causesOf(func(e *entry) bool { return e.next(now) == Conflicted })
+	causes := p.causesOf(func(e *entry) bool { return p.skipsRestriction(e, now) })
 	if found, err := p.searchRetractions(ctx, src, causes); !found {
 		return related{}, err
 	}
@@ -131,8 +132,8 @@ func (p *Plan) findReverted(ctx context.Context, src Source) (reverted related, 
 	return reverted, nil
 }
 
-// revertedBy returns nil unless an undo was complete. Its record has no filter, actor or conflicts.
-// But each of its changes reverses one of the named commands' changes, so their numbers show that.
+// revertedBy returns nil unless an undo has reversed all changes of the commands that it names. Each
+// of its own changes reverses one, so their numbers show that.
 func (p *Plan) revertedBy(ctx context.Context, src Source, u *laterUndo) (revisions []store.Revision, _ error) {
 	t := &p.retractions
 	if u.named.ranges[0].First <= p.first.revision || t.isUndone(u) {

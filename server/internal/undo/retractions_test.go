@@ -26,15 +26,17 @@ func TestRetractedCommands(t *testing.T) {
 		filter []store.Filter
 		want   string
 	}{
-		"standing":          {func(w *world) { w.write("all") }, nil, "M"},
-		"undone":            {func(w *world) { w.undoMatches(w.write("all")) }, nil, "B G Y M"},
-		"pages undone":      {func(w *world) { w.undoMatches(w.write("page; page")) }, nil, "B G Y M"},
-		"partly undone":     {func(w *world) { w.undoMatches(w.write("all"), groupGrant) }, nil, "G"},
-		"undone and redone": {func(w *world) { w.undoMatches(w.undoMatches(w.write("all"))) }, nil, "M"},
-		"unfinished":        {func(w *world) { w.write("R; of-a") }, nil, "G Y"},
-		"ban undone":        {func(w *world) { w.undoMatches(w.write("B")) }, nil, "G Y"},
-		"outside a filter":  {func(w *world) { w.undoMatches(w.write("all")) }, []store.Filter{{ResourceType: "group"}}, "G Y"},
-		"with a revocation": {func(w *world) { w.undoMatches(w.write("all; -M")) }, nil, "B G Y"},
+		"standing":                             {func(w *world) { w.write("all") }, nil, "M"},
+		"undone":                               {func(w *world) { w.undoMatches(w.write("all")) }, nil, "B G Y M"},
+		"pages undone":                         {func(w *world) { w.undoMatches(w.write("page; page")) }, nil, "B G Y M"},
+		"partly undone":                        {func(w *world) { w.undoMatches(w.write("all"), groupGrant) }, nil, "G"},
+		"undone and redone":                    {func(w *world) { w.undoMatches(w.undoMatches(w.write("all"))) }, nil, "M"},
+		"unfinished":                           {func(w *world) { w.write("R; of-a") }, nil, "G Y"},
+		"ban undone":                           {func(w *world) { w.undoMatches(w.write("B")) }, nil, "G Y"},
+		"outside a filter":                     {func(w *world) { w.undoMatches(w.write("all")) }, []store.Filter{{ResourceType: "group"}}, "G Y"},
+		"retried and undone":                   {func(w *world) { w.undoMatches(w.write("-B -Y; -B")) }, nil, "G Y"},
+		"revocation outside the undo's filter": {func(w *world) { w.undoMatches(w.write("-G -M"), groupGrant) }, nil, "B G Y"},
+		"with a revocation":                    {func(w *world) { w.undoMatches(w.write("all; -M")) }, nil, "B G Y"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)

@@ -166,7 +166,7 @@ func (w *wholeUndo) follow(ctx context.Context) error {
 			continue
 		}
 		w.replay.keepChanges(r, by, p.isUndo(r))
-		if !p.isUndo(r) && !p.reverted.has(r.Revision) {
+		if !p.isUndo(r) {
 			w.replay.keepRequests(r, by)
 		}
 	}

@@ -79,6 +79,8 @@ func (u *undoRun) conflictError(s *pembav1.UndoSummary, verb string) error {
 	}
 	if by := overruledBy(s); by != 0 && u.selection.Whole {
 		u.app.Note("note: if revision %d only repeats this change, as a second run of the same command does, add it to the revisions to undo", by)
+	} else if slices.ContainsFunc(s.GetConflicts(), isLaterChange) {
+		u.app.Note("note: if a conflicting revision is a mistake too, undo both in one command; its own undo would not restore what is skipped here")
 	}
 	count := plural.Count(int64(s.GetConflicted()), "relationship")
 	err := fmt.Errorf("later changes to %s %s kept", count, verb)
@@ -89,6 +91,10 @@ func (u *undoRun) conflictError(s *pembav1.UndoSummary, verb string) error {
 		err = unsafe.explain()
 	}
 	return &cli.CodedError{Code: cli.ExitConflict, Err: err}
+}
+
+func isLaterChange(c *pembav1.UndoConflict) bool {
+	return c.Revision != 0 && !c.Unsafe && !c.Ineffective
 }
 
 // overruledBy returns the one revision that leaves an undo nothing to write, or 0.
