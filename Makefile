@@ -156,7 +156,7 @@ test-browser: need-chromium build ## the console in Chromium (on PATH, or PEMBA_
 test-browser-short: need-chromium build ## the main pages of the console and the portal in Chromium
 	cd console && npm run --silent e2e -- shell check relationships schema portal
 
-test-node: need-unzip console-test vscode ## lint, types, unit tests and build of the console and the VS Code extension
+test-node: need-unzip console-test build vscode ## lint, types, unit tests and build of the console and the VS Code extension
 	cd console && npm run --silent build
 	cd editors/vscode && npm run --silent test
 
