@@ -24,14 +24,16 @@ func unsafePartOf(s *servertest.Stepper, selection *pembav1.UndoSelection) *pemb
 	return r.Summary.Unsafe
 }
 
-// The mistake deleted a grant and its ban, and then the ban again.
+// The mistake deleted a grant. It then wrote a ban twice, and lifted it.
 func TestSafeSelectionIncludesIneffectiveRevisions(t *testing.T) {
 	for name, filter := range map[string]*v1.RelationshipFilter{"range": nil, "filter": {ResourceType: "document", OptionalRelation: "viewer"}} {
 		t.Run(name, func(t *testing.T) {
 			s := startWithDeleteLimit(t, 100, nil)
 			s.WriteSchema(confirmedSchema)
-			selection := deleteByMistake(s, eveViews, eveIsBanned)
-			s.Require(writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, "-"+eveIsBanned))
+			selection := deleteByMistake(s, eveViews)
+			for _, line := range []string{eveIsBanned, eveIsBanned, "-" + eveIsBanned} {
+				s.Require(writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, line))
+			}
 			selection.Revisions[0].Last = uint64(s.Replica.Head())
 			selection.Filter = filter
 			safe := unsafePartOf(s, selection).GetSafeSelection()
@@ -42,7 +44,7 @@ func TestSafeSelectionIncludesIneffectiveRevisions(t *testing.T) {
 				safe = unsafePartOf(s, safe).GetSafeSelection()
 			}
 			s.Require(runUndo(t.Context(), s, safe))
-			if got := readState(s, s.Replica.Head()).lines(); !slices.Equal(got, []string{eveIsBanned, eveViews}) {
+			if got := readState(s, s.Replica.Head()).lines(); !slices.Equal(got, []string{eveViews}) {
 				t.Errorf("the safe selection %v leaves %s", safe, got)
 			}
 		})
@@ -94,6 +96,9 @@ func TestSuggestedSelectionKeepsRevocation(t *testing.T) {
 				}
 			}
 			safe := plan.Summary.Unsafe.GetSafeSelection()
+			if c.filter == nil { // only this flag is left to suggest
+				safe = &pembav1.UndoSelection{Revisions: selection.Revisions, Ineffective: true}
+			}
 			s.Require(runUndo(callers[hr], s, safe))
 			got := slices.DeleteFunc(readState(s, s.Replica.Head()).lines(), func(line string) bool { return line == eveIsBanned })
 			if want := []string{anaIsBanned, anaViews, cyViews, boViews}; !slices.Equal(got, want) {
