@@ -129,7 +129,7 @@ func TestEveryStateIsRight(t *testing.T) {
 				w.age()
 			} else {
 				for who := range w.indexes.waits { // a slow machine must not make it overdue
-					w.indexes.waits[who] = wait{}
+					w.indexes.waits[who] = wait{since: time.Now().Add(time.Hour)}
 				}
 			}
 			w.fault = noFault
@@ -275,4 +275,23 @@ func TestRejectionWithoutHeartbeat(t *testing.T) {
 	if w.restart(rowsOf("B>u0 d0>B d1>A")) == nil || w.finds("u0", "d1") {
 		t.Error("the step must fail, but not delay a revocation")
 	}
+}
+
+// A member must not leave a set before the wildcard that replaces it can be written.
+func TestUnmappedSubjectLags(t *testing.T) {
+	w := newWorld(t, 1, 2, 2, rowsOf("A>u0 d0>A"))
+	w.beat()
+	w.indexes.checked = time.Time{} // as after any failure
+	w.fault = func(call, index, _ string) int {
+		if call == "PUT _mapping" && index == subjectsIndex {
+			return http.StatusServiceUnavailable
+		}
+		return 0
+	}
+	rows := rowsOf("A>* d0>A")
+	if w.apply(rows) == nil || !w.finds("u0", "d0") {
+		t.Error("the step must fail, and hide nothing")
+	}
+	w.fault = noFault
+	w.must(w.apply(rows))
 }

@@ -120,7 +120,8 @@ func (w *flush) read(ctx context.Context, c *collection, moves []*move) error {
 		}
 	}
 	for _, m := range moves {
-		if err != nil && (!c.direct() || !answered[m.id]) {
+		// A subject that cannot be written lags, and others may depend on its new entries.
+		if err != nil && (!c.direct() || !answered[m.id]) || m.unmapped && c.own {
 			w.markUnread(m)
 		}
 	}
