@@ -197,7 +197,7 @@ export const returning = async ({ d, as, browser }) => {
   await audit(page, 'share-blocked')
   await button(dialog, 'Cancel').click()
 
-  browser.expect(/403 .*\/portal\/v1\/subscriptions\//)
+  browser.expect(/403 .*\/portal\/v1\/(subscriptions|workspaces)\//) // the open model may be read again
   await operator(d)(`POST operator/subscriptions/${sid}/end`, {})
   try {
     await go(page, '/')
