@@ -1,6 +1,8 @@
 package server_test
 
 import (
+	"errors"
+	"io"
 	"net/http"
 	"regexp"
 	"strings"
@@ -265,7 +267,7 @@ func TestUnknownFieldNumbers(t *testing.T) {
 			}
 			field := protowire.AppendTag(nil, 15, protowire.BytesType)
 			messageAt(request.ProtoReflect(), c.path).SetUnknown(protowire.AppendString(field, value))
-			err := firstAnswer(t, w.Conn, c.method, request)
+			err := callToEnd(t, w.Conn, c.method, request)
 			if !c.refused || value == "" {
 				if err != nil {
 					t.Errorf("%s with %q at %q: %v", c.method, value, c.path, err)
@@ -307,8 +309,9 @@ func messageAt(m protoreflect.Message, path string) protoreflect.Message {
 	return m
 }
 
-// firstAnswer sends one message to a method of any kind, and returns the error of the first response.
-func firstAnswer(t *testing.T, conn *grpc.ClientConn, method string, request proto.Message) error {
+// callToEnd sends one message to a method of any kind, and reads all responses, because a stream
+// may write after its first.
+func callToEnd(t *testing.T, conn *grpc.ClientConn, method string, request proto.Message) error {
 	t.Helper()
 	stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method)
 	if err != nil {
@@ -320,5 +323,11 @@ func firstAnswer(t *testing.T, conn *grpc.ClientConn, method string, request pro
 		_ = stream.SendMsg(&pembav1.ReplaceRequest{End: true})
 	}
 	_ = stream.CloseSend()
-	return stream.RecvMsg(new(emptypb.Empty))
+	for err == nil {
+		err = stream.RecvMsg(new(emptypb.Empty))
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
 }
