@@ -153,3 +153,51 @@ func TestPartIsSafeAfterAnExpiration(t *testing.T) {
 		t.Error("Eve may view, which she could neither without the undo nor after the whole undo")
 	}
 }
+
+// A cascade covers Eve's missing grant, and is undone before the mistake that deleted that grant.
+func TestUndoneCascadeDecidesNothing(t *testing.T) {
+	for name, c := range map[string]struct {
+		selection *pembav1.UndoSelection
+		restores  bool
+	}{
+		"by number":         {&pembav1.UndoSelection{}, true},
+		"whole":             {&pembav1.UndoSelection{Whole: true}, true},
+		"with a filter":     {&pembav1.UndoSelection{Filter: &v1.RelationshipFilter{ResourceType: "document", OptionalRelation: "parent"}}, false},
+		"with an exclusion": {&pembav1.UndoSelection{ExcludedSubjects: []string{"user:eve"}}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := startWithDeleteLimit(t, 100, nil)
+			s.WriteSchema(confirmedSchema)
+			s.Write("document:a#parent@document:root")
+			mistake := deleteByMistake(s, eveViews)
+			c.selection.Revisions = listedChanges(s, func() error { return cascadeWithDigest(s, "", "document:root", "document#parent") }).Revisions
+			s.Require(runUndo(t.Context(), s, c.selection))
+			s.Require(runUndo(t.Context(), s, mistake))
+			if got := readState(s, s.Replica.Head()).lines(); slices.Contains(got, eveViews) != c.restores {
+				t.Errorf("the undos leave %s; Eve's grant should be restored: %t", got, c.restores)
+			}
+		})
+	}
+}
+
+func TestDeploymentsAreUndoneNewestFirst(t *testing.T) {
+	const ana, bo = "document:a#viewer@user:ana", "document:a#viewer@user:bo"
+	for _, second := range [][]string{{ana, bo}, {bo, eveViews}, {eveViews}} {
+		s := startWithDeleteLimit(t, 100, nil)
+		s.WriteSchema(confirmedSchema)
+		s.Write(ana)
+		deploy := func(lines ...string) *pembav1.UndoSelection {
+			return listedChanges(s, func() error {
+				options := &pembav1.ReplaceOptions{Filters: []*v1.RelationshipFilter{{ResourceType: "document", OptionalResourceId: "a"}}, AllowDeletes: true}
+				_, err := replaceWith(t.Context(), s.Harness, options, lines...)
+				return err
+			})
+		}
+		first := deploy(bo)
+		s.Require(runUndo(t.Context(), s, deploy(second...)))
+		s.Require(runUndo(t.Context(), s, first))
+		if got := readState(s, s.Replica.Head()).lines(); !slices.Equal(got, []string{ana}) {
+			t.Errorf("with %s as the second deployment, the undos leave %s", second, got)
+		}
+	}
+}

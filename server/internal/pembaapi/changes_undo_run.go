@@ -20,7 +20,7 @@ func (s *changeService) undoUpdates(ctx context.Context, in *openfga.State, plan
 		return nil, err
 	}
 	p := &core.Plan{Summary: bulk.NewSummary(), Change: core.Change{
-		Operation: core.Operation{Name: "undo", Input: plan.String()},
+		Operation: undoOperation(plan.String()),
 		Updates:   s.NewSpool(store.Touch), Models: models, PartSize: min(undoPartSize, s.Replica.MaxAtomic()),
 	}}
 	if in != nil {
@@ -43,6 +43,16 @@ func (s *changeService) undoUpdates(ctx context.Context, in *openfga.State, plan
 	}
 	p.DeletesMayGrant = p.Summary.Deleted > 0
 	return p, nil
+}
+
+func undoOperation(identity string) core.Operation {
+	return core.Operation{Name: "undo", Input: identity}
+}
+
+// undoLabel is for the main schema. Stores have no cascades or replacements, so they need none.
+func undoLabel(identity string) uint64 {
+	labels := core.NewLabeler(undoOperation(identity))
+	return labels.Next(true).ID
 }
 
 // PlanUndo implements pemba.v1.

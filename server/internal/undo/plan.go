@@ -18,7 +18,6 @@ package undo
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"iter"
 	"time"
 
@@ -52,7 +51,8 @@ type Config struct {
 	Legacy  bool                        // the cluster does not support store.Transaction.UnnamedSince
 	Scratch spool.Config                // for each of the temporary files
 
-	Unlabeled store.Revision // the last one that was written below cluster version 10
+	LabelOf   func(identity string) uint64 // the label of the undo with this Plan.String; may be nil
+	Unlabeled store.Revision               // the last one that was written below cluster version 10
 
 	Namespace store.Namespace // of a store; empty for the main schema
 	Scope     *scope.Scope    // of the caller; nil in a store
@@ -83,7 +83,8 @@ type Plan struct {
 	written Counts
 
 	retractions retractions
-	reverted    related // see retractions.go
+	reversals
+	labeled map[store.Revision]bool // only these revisions can be canceled
 
 	granting, excluding map[effect.Kind]bool
 
@@ -100,14 +101,14 @@ type Plan struct {
 // New plans an undo. It returns a *RefusedError if the selection cannot be undone. The plan
 // can be used until ctx ends.
 func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) {
-	p, err := replayed(ctx, src, s, c, related{})
+	p, err := replayed(ctx, src, s, c, reversals{})
 	if err != nil {
 		return nil, err
 	}
-	reverted, err := p.findReverted(ctx, src)
-	if len(reverted.ranges) > 0 { // an entry has only its last cause, so the others need another replay
+	found, err := p.findReversals(ctx, src)
+	if len(found.reverted.ranges)+len(found.canceled.ranges) > 0 { // an entry has only its last cause, so the others need another replay
 		p.Close()
-		p, err = replayed(ctx, src, s, c, reverted)
+		p, err = replayed(ctx, src, s, c, found)
 		if err != nil {
 			return nil, err
 		}
@@ -124,7 +125,7 @@ func New(ctx context.Context, src Source, s Selection, c Config) (*Plan, error) 
 }
 
 // replayed returns a plan that has followed the history, but has not been checked for safety.
-func replayed(ctx context.Context, src Source, s Selection, c Config, reverted related) (*Plan, error) {
+func replayed(ctx context.Context, src Source, s Selection, c Config, known reversals) (*Plan, error) {
 	requested := s
 	s.merge()
 	s.sortExcluded()
@@ -142,7 +143,8 @@ func replayed(ctx context.Context, src Source, s Selection, c Config, reverted r
 	model := effect.Model{Schemas: c.Schemas}
 	p := &Plan{
 		replay:    newReplay(&c, func() error { return c.Pause(ctx) }),
-		requested: requested, selection: s, revisions: s.Revisions(), commands: newCommands(), reverted: reverted,
+		requested: requested, selection: s, revisions: s.Revisions(), commands: newCommands(),
+		reversals: known, labeled: map[store.Revision]bool{},
 		granting: model.Granting(), excluding: model.Excluding(), Unrecorded: c.Legacy, unsettled: true,
 		actors: map[string]bool{}, remainders: map[string]*remainder{}, affected: map[engine.Object]bool{},
 	}
@@ -328,6 +330,10 @@ func (p *Plan) followRecord(src Source, r *Record) error {
 	if err := p.confine(r); err != nil {
 		return err
 	}
+	if p.canceled.has(r.Revision) && !p.selection.covers(r) {
+		p.observe(r)
+		return nil
+	}
 	by := p.newCause(r.Revision, r.Time, r.Actor)
 	if r.Revision > p.first.revision && !r.Expiry && !p.isUndo(r) && !p.selection.selects(r) {
 		p.Unrecorded = p.Unrecorded || !r.HasRequests
@@ -342,6 +348,9 @@ func (p *Plan) followRecord(src Source, r *Record) error {
 	}
 	if !p.ignoresRequests(r) {
 		p.keepRequests(r, by)
+	}
+	if r.Label.ID != 0 {
+		p.labeled[r.Revision] = true
 	}
 	return nil
 }
@@ -437,16 +446,7 @@ func (p *Plan) ConflictOn(resource engine.Object) (Conflict, bool) {
 
 // String identifies the selection.
 func (p *Plan) String() string {
-	id := fmt.Sprint(p.revisions, " ", p.selection.Actor, " ", p.selection.filterText())
-	if len(p.selection.Excluded) > 0 {
-		id += fmt.Sprint(" except ", p.selection.Excluded)
-	}
-	if p.selection.Whole {
-		id += " whole"
-	}
-	if p.selection.Ineffective {
-		id += " ineffective"
-	}
+	id := p.selection.identity(p.revisions)
 	for _, rest := range p.remainders {
 		if rest.hidden != 0 { // another key would undo other revisions
 			return id + " " + p.config.Caller

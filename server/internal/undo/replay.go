@@ -96,6 +96,17 @@ func (y *replay) keepChanges(r *Record, by cause, own bool) {
 	}
 }
 
+// observe follows the changes of a revision that decides nothing.
+func (y *replay) observe(r *Record) {
+	y.applyDeferred()
+	for c := range r.Changes(y.tracked) {
+		if e := y.findAt(c.Relationship, r.Revision); e != nil {
+			e.have = y.after(c)
+			y.save(e)
+		}
+	}
+}
+
 // markMoved marks the deleted entries whose objects the revision connected by a relationship
 // outside the plan. A mistaken grant that was renamed is gone, but must not be reported as undone.
 func (y *replay) markMoved(r *Record) {

@@ -15,8 +15,10 @@ import (
 // document, whose ban the mistake had already removed. If it is then undone, or never finishes, the
 // document keeps its grants, so nobody has decided to lift that ban.
 //
-//   - A command whose changes were all undone is *reverted*. It prevents no update that only restricts
-//     access. It still prevents grants, because a filter of that undo may have spared a revocation.
+//   - A cascade or replacement whose changes were all undone, without a filter, actor or exclusion, is
+//     *canceled*. Neither it nor its undo decides anything, so an earlier deployment is undone whole.
+//   - Another kind of command whose changes were all undone is *reverted*. It prevents no update that
+//     only restricts access. It still prevents grants, because that undo may have spared a revocation.
 //   - Any other that an undo names, that undo itself, and an unfinished command are *uncertain*. They
 //     remain conflicts, but the plan must also be safe without them.
 //
@@ -36,6 +38,7 @@ type laterUndo struct {
 	named   related
 	own     []Range
 	changes int
+	label   uint64 // of its last revision
 }
 
 // readRetractions brings p.retractions up to date.
@@ -75,6 +78,7 @@ func (t *retractions) add(r *Record, undoes string) {
 		}
 		u.own = append(u.own, revision)
 		u.changes += r.Len
+		u.label = r.Label.ID
 	}
 	switch l := r.label(); {
 	case l.More:
@@ -109,56 +113,92 @@ func (t *retractions) isUndone(u *laterUndo) bool {
 	return false
 }
 
-// findReverted returns the reverted revisions, or none if no conflict is due to them.
-func (p *Plan) findReverted(ctx context.Context, src Source) (reverted related, _ error) {
-	if !p.hasCovered {
-		return related{}, nil
-	}
-	now := p.config.Now()
-	causes := p.causesOf(func(e *entry) bool { return p.skipsRestriction(e, now) })
-	if found, err := p.searchRetractions(ctx, src, causes); !found {
-		return related{}, err
-	}
-	for _, u := range p.retractions.undos {
-		revisions, err := p.revertedBy(ctx, src, u)
-		if err != nil {
-			return related{}, err
-		}
-		reverted.add(revisions)
-	}
-	if !slices.ContainsFunc(causes, reverted.has) {
-		return related{}, nil
-	}
-	return reverted, nil
+// reversals are the revisions whose changes have all been undone.
+type reversals struct {
+	reverted related
+	canceled related // with their undos
 }
 
-// revertedBy returns nil unless an undo has reversed all changes of the commands that it names. Each
+func (v *reversals) hasReversed(rev store.Revision) bool {
+	return v.reverted.has(rev) || v.canceled.has(rev)
+}
+
+// reversal is what one undo has reversed.
+type reversal struct {
+	revisions []store.Revision
+	replaces  bool // any is of a cascade or a replacement
+	unlabeled bool // any is a small write or a delete by filter
+}
+
+// findReversals returns none if they would resolve no conflict.
+func (p *Plan) findReversals(ctx context.Context, src Source) (v reversals, _ error) {
+	if !p.hasCovered {
+		return reversals{}, nil
+	}
+	now := p.config.Now()
+	causes := p.causesOf(func(e *entry) bool {
+		return p.skipsRestriction(e, now) || e.next(now) == Conflicted && p.labeled[e.other.revision]
+	})
+	if found, err := p.searchRetractions(ctx, src, causes); !found {
+		return reversals{}, err
+	}
+	for named, u := range p.retractions.undos {
+		r, err := p.reversedBy(ctx, src, u)
+		if err != nil {
+			return reversals{}, err
+		}
+		switch {
+		case !r.replaces:
+			v.reverted.add(r.revisions)
+		case !r.unlabeled && p.isUnrestricted(named, u.label):
+			v.canceled.add(r.revisions, u.own...)
+		}
+	}
+	if !slices.ContainsFunc(causes, v.hasReversed) {
+		return reversals{}, nil
+	}
+	return v, nil
+}
+
+// isUnrestricted relies on the label, because any client can write the metadata of an undo.
+func (p *Plan) isUnrestricted(revisions string, label uint64) bool {
+	return p.config.LabelOf != nil && slices.ContainsFunc([]Selection{{}, {Whole: true}}, func(s Selection) bool {
+		return p.config.LabelOf(s.identity(revisions)) == label
+	})
+}
+
+// reversedBy is empty unless an undo has reversed all changes of the commands that it names. Each
 // of its own changes reverses one, so their numbers show that.
-func (p *Plan) revertedBy(ctx context.Context, src Source, u *laterUndo) (revisions []store.Revision, _ error) {
+func (p *Plan) reversedBy(ctx context.Context, src Source, u *laterUndo) (v reversal, _ error) {
 	t := &p.retractions
 	if u.named.ranges[0].First <= p.first.revision || t.isUndone(u) {
-		return nil, nil
+		return reversal{}, nil
 	}
 	parts := t.partsOf(u)
 	all := related{mergeRanges(slices.Concat(u.named.ranges, parts.ranges))}
 	remaining := u.changes
 	for r, err := range all.records(ctx, src, p.config, p.first.revision, u.own[0].First-1) {
 		if err != nil {
-			return nil, err
+			return reversal{}, err
 		}
 		if r.Expiry || r.Len == 0 && !parts.has(r.Revision) {
 			continue
 		}
 		remaining -= r.Len
 		if remaining < 0 {
-			return nil, nil
+			return reversal{}, nil
 		}
-		revisions = append(revisions, r.Revision)
+		v.revisions = append(v.revisions, r.Revision)
+		v.replaces = v.replaces || r.Label.ID != 0 && len(r.Deletions()) > 0
+		v.unlabeled = v.unlabeled || r.Label.ID == 0
+		if err := r.Err(); err != nil {
+			return reversal{}, err
+		}
 	}
 	if remaining > 0 {
-		return nil, nil
+		return reversal{}, nil
 	}
-	return revisions, nil
+	return v, nil
 }
 
 // skipsRestriction reports whether a conflict prevents an update that can restrict access.

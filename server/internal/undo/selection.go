@@ -112,6 +112,21 @@ func (s *Selection) anyRelation() []store.Filter {
 	return filters
 }
 
+// identity takes the revisions as they were requested.
+func (s *Selection) identity(revisions string) string {
+	id := fmt.Sprint(revisions, " ", s.Actor, " ", s.filterText())
+	if len(s.Excluded) > 0 {
+		id += fmt.Sprint(" except ", s.Excluded)
+	}
+	if s.Whole {
+		id += " whole"
+	}
+	if s.Ineffective {
+		id += " ineffective"
+	}
+	return id
+}
+
 // filterText is part of the identity of an undo, which a suspension stores, so it must not change.
 func (s *Selection) filterText() string {
 	if len(s.Filters) == 0 {

@@ -165,6 +165,10 @@ func (w *wholeUndo) follow(ctx context.Context) error {
 			}
 			continue
 		}
+		if p.canceled.has(r.Revision) {
+			w.replay.observe(r)
+			continue
+		}
 		w.replay.keepChanges(r, by, p.isUndo(r))
 		if !p.isUndo(r) {
 			w.replay.keepRequests(r, by)
