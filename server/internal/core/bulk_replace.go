@@ -159,7 +159,7 @@ func (w *replacer) produce(ctx context.Context) (*Plan, error) {
 	if d.Updates.Len() == 0 && w.Replica.KeepsLabels() { // an undo must know that the matches are as they should be
 		p.Finish = func(ctx context.Context) error {
 			_, err := w.proposeIfUnchanged(ctx, nil, true)
-			return err
+			return w.TolerateFullDisk(op.Name, err)
 		}
 	}
 	p.DeletesMayGrant, err = w.deletesMayGrant(ctx, snap, spooledDeletes(d.DeletedKinds, &d.Updates))

@@ -132,7 +132,7 @@ func (r *cascadeRound) deletePart(ctx context.Context, part []store.Update, _ bo
 
 func (r *cascadeRound) finish(ctx context.Context) error {
 	if r.plan.Total == 0 {
-		return r.coverOnly(ctx)
+		return r.TolerateFullDisk("cascade", r.coverOnly(ctx))
 	}
 	if err := r.prepare(ctx, nil); err != nil || !r.incomplete {
 		return err

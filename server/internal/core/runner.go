@@ -10,6 +10,7 @@ import (
 
 	"github.com/pemba-authz/pemba/server/internal/bulk"
 	"github.com/pemba-authz/pemba/server/internal/reason"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // Every change of relationships that depends on the stored data has one lifecycle. Its operation
@@ -137,4 +138,14 @@ func (s *Backend) writeUpdates(ctx context.Context, plan *Plan) error {
 		return err
 	}
 	return s.EndSuspension(ctx, plan.Operation)
+}
+
+// TolerateFullDisk takes the error of an empty revision that only records what a command covers. The
+// relationships are already as requested, so the command succeeds even if the disk has no room for that.
+func (s *Backend) TolerateFullDisk(command string, err error) error {
+	if _, full := errors.AsType[*store.DiskFullError](err); !full {
+		return err
+	}
+	s.Log.Warn("a command could not record what it left unchanged; repeat it before you undo an earlier change", "command", command, "error", err)
+	return nil
 }
