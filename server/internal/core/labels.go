@@ -17,7 +17,7 @@ type Labeler struct {
 // interrupted one without looking it up.
 func NewLabeler(op Operation) Labeler {
 	sum := sha256.Sum256([]byte(op.Name + "\x00" + op.Input))
-	return Labeler{id: max(binary.BigEndian.Uint64(sum[:]), 1)}
+	return Labeler{id: max(binary.BigEndian.Uint64(sum[:]), 2)} // 0 is no label, and package undo uses 1
 }
 
 // Next returns the label for the next transaction.

@@ -113,7 +113,7 @@ func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pemba
 	plan, err := undo.New(ctx, undoSource{v.Snap.Snapshot, b, v.Store}, selection, undo.Config{
 		Schemas: schemas, Engine: v.Engine, Now: b.Now, Pause: core.Pause, Legacy: !b.Replica.KeepsRevocations(),
 		Namespace: v.Store.Filter().Namespace, Moves: moves, Scope: key, Caller: core.CallerName(ctx), Scratch: undoScratch(b),
-		Unlabeled: v.Snap.LastUnlabeled(), LabelOf: undoLabel,
+		Unlabeled: v.Snap.LastUnlabeled(), LabelOf: undoLabels(v.Store),
 	})
 	if _, refused := errors.AsType[*undo.RefusedError](err); refused {
 		return nil, undoRefusal(v.Store, err)

@@ -20,12 +20,9 @@ func (s *changeService) undoUpdates(ctx context.Context, in *openfga.State, plan
 		return nil, err
 	}
 	p := &core.Plan{Summary: bulk.NewSummary(), Change: core.Change{
-		Operation: undoOperation(plan.String()),
+		Operation: undoOperation(in, plan.String()),
 		Updates:   s.NewSpool(store.Touch), Models: models, PartSize: min(undoPartSize, s.Replica.MaxAtomic()),
 	}}
-	if in != nil {
-		p.Input += " " + in.ID
-	}
 	for u, visible := range plan.Effects {
 		if visible { // otherwise its removal by the expiration sweep would change the digest
 			err = p.Summary.Add(u)
@@ -45,14 +42,19 @@ func (s *changeService) undoUpdates(ctx context.Context, in *openfga.State, plan
 	return p, nil
 }
 
-func undoOperation(identity string) core.Operation {
+func undoOperation(in *openfga.State, identity string) core.Operation {
+	if in != nil {
+		identity += " " + in.ID
+	}
 	return core.Operation{Name: "undo", Input: identity}
 }
 
-// undoLabel is for the main schema. Stores have no cascades or replacements, so they need none.
-func undoLabel(identity string) uint64 {
-	labels := core.NewLabeler(undoOperation(identity))
-	return labels.Next(true).ID
+// undoLabels returns undo.Config.LabelOf.
+func undoLabels(in *openfga.State) func(identity string) uint64 {
+	return func(identity string) uint64 {
+		labels := core.NewLabeler(undoOperation(in, identity))
+		return labels.Next(true).ID
+	}
 }
 
 // PlanUndo implements pemba.v1.
@@ -131,6 +133,9 @@ func (s *changeService) produceUndo(ctx context.Context, req *pembav1.UndoReques
 	p.Write = t.writePart
 	p.Release = t.plan.Close
 	p.Finish = func(ctx context.Context) error {
+		if err := t.plan.RecordSelection(ctx, t); err != nil {
+			return err
+		}
 		summary, err := undoSummary(ctx, t.in, t.plan, req.Selection)
 		if err != nil {
 			return err
@@ -174,6 +179,9 @@ func (t *undoTarget) Write(ctx context.Context, tx store.Transaction) error {
 	if t.confirmed && t.first == 0 && t.plan.Revised {
 		return core.ErrOutdated
 	}
+	if err := t.plan.RecordSelection(ctx, t); err != nil {
+		return err
+	}
 	tx.Label = t.labels.Next(t.lastPart)
 	result, err := t.propose(ctx, tx)
 	if err != nil {
@@ -185,6 +193,14 @@ func (t *undoTarget) Write(ctx context.Context, tx store.Transaction) error {
 	t.done.Add(result, result.Created+result.Touched+result.Deleted)
 	core.CallOf(ctx).Committed.Store(new(t.done))
 	return nil
+}
+
+func (t *undoTarget) Record(ctx context.Context, tx store.Transaction) error {
+	if !t.backend.Replica.KeepsLabels() {
+		return nil
+	}
+	_, err := t.propose(ctx, tx)
+	return t.backend.TolerateFullDisk("undo", err)
 }
 
 func (t *undoTarget) writePart(ctx context.Context, part []store.Update, last bool) error {

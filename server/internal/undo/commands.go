@@ -70,6 +70,20 @@ func newCommands() *commands {
 	return &commands{deleters: map[string]bool{}, wanted: map[uint64]bool{}}
 }
 
+// commands resolves the commands of the selected revisions.
+func (s *Selection) commands(ctx context.Context, src Source, config *Config) (*commands, error) {
+	named := newCommands()
+	for reader, err := range (&related{s.Ranges}).records(ctx, src, config, s.Ranges[0].First-1, src.Revision()) {
+		if err != nil {
+			return nil, err
+		}
+		if r := (&Record{RecordReader: reader}); s.covers(r) {
+			named.add(r)
+		}
+	}
+	return named, named.resolve(ctx, src, config)
+}
+
 // add takes revisions in ascending order.
 func (c *commands) add(r *Record) {
 	l := r.label()

@@ -23,9 +23,12 @@ func (p *Plan) ignoresRequests(r *Record) bool {
 	return s.covers(r) && (isPart || s.Ineffective && p.actors[r.Actor] || s.single[r.Revision] || s.selects(r))
 }
 
+// hasCovered reports whether any entry may be a conflict.
+func (p *Plan) hasCovered() bool { return p.lastCover != 0 }
+
 // noteCovered is the replay's covered.
 func (p *Plan) noteCovered(e *entry, was state, by cause) {
-	p.hasCovered = true
+	p.lastCover = max(p.lastCover, by.revision)
 	if !e.other.exists() || !was.equal(e.have) {
 		p.unsettled = true
 	}
@@ -108,15 +111,12 @@ func (p *Plan) settle(ctx context.Context, src Source) error {
 	if err := p.checkRemainders(); err != nil || !grants {
 		return err
 	}
-	gain, err := p.findWrongGain(ctx, src, now)
-	if gain == nil {
+	if err := p.checkSafety(ctx, src, now); err != nil || p.Unsafe == nil {
 		return err
 	}
-	p.Unsafe = gain
 	p.Revised = true
 	p.skipUnsafe(func(e *entry) bool { return p.willGrant(e, now) })
-	p.Safe, err = p.safeSelection(ctx, src)
-	return err
+	return nil
 }
 
 // SkipAll makes an unsafe plan write nothing, for when its revocations alone violate a constraint.

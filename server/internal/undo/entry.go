@@ -90,7 +90,7 @@ type entry struct {
 
 	have      state
 	other     cause          // the last unselected revision that covered it, unless a selected change follows
-	revoked   cause          // the last revocation of a mistaken grant between the same objects
+	revoked   cause          // the last revocation of a mistaken grant between the same objects; in the joint undo, its standing undo
 	deletedAt store.Revision // the last unselected revision that deleted it
 	moved     bool           // other moved it to another relation
 	disputed  bool           // other may be a real revocation, which a selected change has reversed

@@ -26,6 +26,24 @@ type Gain struct {
 	Subject    engine.Object
 }
 
+// checkSafety sets Unsafe and Safe for an unsafe plan. The joint undo comes first, because it can
+// turn the plan into a part of the whole undo.
+func (p *Plan) checkSafety(ctx context.Context, src Source, now time.Time) error {
+	if p.Unsafe != nil {
+		return nil
+	}
+	if err := p.compareWithJoint(ctx, src, now); err != nil || p.Unsafe != nil {
+		return err
+	}
+	gain, err := p.findWrongGain(ctx, src, now)
+	if gain == nil {
+		return err
+	}
+	p.Unsafe = gain
+	p.Safe, err = p.safeSelection(ctx, src)
+	return err
+}
+
 // findWrongGain returns nil if the plan is safe.
 func (p *Plan) findWrongGain(ctx context.Context, src Source, now time.Time) (*Gain, error) {
 	gain, err := p.compareWithWhole(ctx, src, now, asRepetitions)
@@ -47,7 +65,13 @@ func (p *Plan) compareWithWhole(ctx context.Context, src Source, now time.Time, 
 	if err == nil {
 		err = g.runWithoutUncertain(ctx, whole)
 	}
-	if err := cmp.Or(p.Err(), whole.Err()); err != nil {
+	return g.result(err)
+}
+
+// result takes the error of a run.
+func (g *guard) result(err error) (*Gain, error) {
+	p := g.plan
+	if err := cmp.Or(p.Err(), g.whole.Err()); err != nil {
 		return nil, err
 	}
 	if err == nil || g.found != nil {
@@ -86,15 +110,21 @@ func (p *Plan) withoutFilters(ctx context.Context, src Source, s Selection) (*Se
 	if s.Actor != "" {
 		return &s, nil
 	}
-	s.Ranges = nil
+	own, err := p.ownRanges(ctx, src)
+	s.Ranges = own
+	return &s, err
+}
+
+// ownRanges returns ranges that select the whole undo without a filter or an actor.
+func (p *Plan) ownRanges(ctx context.Context, src Source) (own []Range, _ error) {
 	for _, requested := range p.requested.Ranges {
 		pieces, err := p.withoutOthers(ctx, src, requested)
 		if err != nil {
 			return nil, err
 		}
-		s.Ranges = append(s.Ranges, pieces...)
+		own = append(own, pieces...)
 	}
-	return &s, nil
+	return own, nil
 }
 
 // withoutOthers divides a range at the changes that the whole undo keeps. It drops the pieces that

@@ -4,8 +4,9 @@
 // A Plan first collects the relationships that the selection changed, and then replays the change
 // records for them. Nothing outlives the call, so an interrupted undo is planned again. Start with
 // plan.go and replay.go. commands.go finds the revisions of a command, and retractions.go the later
-// commands that no longer stand. guard.go decides whether a part is safe, leavers.go who may have
-// left, and scope.go what a key may undo. run.go writes.
+// commands that were undone. standing.go finds the undos that this one must not reverse. guard.go
+// decides whether a part is safe, leavers.go who may have left, and scope.go what a key may undo.
+// run.go writes.
 //
 // # Invariants
 //
@@ -86,13 +87,17 @@ type Plan struct {
 	reversals
 	labeled map[store.Revision]bool // only these revisions can be canceled
 
+	standing  standingUndos
+	recorded  bool            // by RecordSelection
+	redoes    map[string]bool // the revisions of the undos that are selected
+	lastCover store.Revision  // the last unselected revision that covered an entry
+
 	granting, excluding map[effect.Kind]bool
 
-	hasCovered bool // any entry may be a conflict
-	unsettled  bool // settle has work to do
-	doubtful   bool // a revision in a range is kept because it had no effect, but may be part of the mistake
-	keepsPart  bool // an unselected revision of a selected command has covered an entry
-	withholds  bool // an update that can restrict access is skipped, although the whole undo may have it
+	unsettled bool // settle has work to do
+	doubtful  bool // a revision in a range is kept because it had no effect, but may be part of the mistake
+	keepsPart bool // an unselected revision of a selected command has covered an entry
+	withholds bool // an update that can restrict access is skipped, although the whole undo may have it
 
 	affected   map[engine.Object]bool // the excluded subjects that the undo would have benefited
 	remainders map[string]*remainder  // by actor
@@ -144,7 +149,7 @@ func replayed(ctx context.Context, src Source, s Selection, c Config, known reve
 	p := &Plan{
 		replay:    newReplay(&c, func() error { return c.Pause(ctx) }),
 		requested: requested, selection: s, revisions: s.Revisions(), commands: newCommands(),
-		reversals: known, labeled: map[store.Revision]bool{},
+		reversals: known, labeled: map[store.Revision]bool{}, redoes: map[string]bool{},
 		granting: model.Granting(), excluding: model.Excluding(), Unrecorded: c.Legacy, unsettled: true,
 		actors: map[string]bool{}, remainders: map[string]*remainder{}, affected: map[engine.Object]bool{},
 	}
@@ -185,6 +190,9 @@ func (p *Plan) build(ctx context.Context, src Source) error {
 }
 
 func (p *Plan) decide(ctx context.Context, src Source) error {
+	if err := p.readStanding(ctx, src); err != nil {
+		return err
+	}
 	p.restrictUndecided()
 	p.exclude(p.selected)
 	if err := p.settle(ctx, src); err != nil {
@@ -202,16 +210,8 @@ func (p *Plan) selectWhole(ctx context.Context, src Source) error {
 	if !s.Whole {
 		return nil
 	}
-	named := newCommands()
-	for reader, err := range (&related{s.Ranges}).records(ctx, src, p.config, s.Ranges[0].First-1, src.Revision()) {
-		if err != nil {
-			return err
-		}
-		if r := (&Record{RecordReader: reader}); s.covers(r) {
-			named.add(r)
-		}
-	}
-	if err := named.resolve(ctx, src, p.config); err != nil {
+	named, err := s.commands(ctx, src, p.config)
+	if err != nil {
 		return err
 	}
 	if named.truncated != 0 {
@@ -308,6 +308,9 @@ func (p *Plan) count(r *Record) {
 	p.Revisions++
 	p.actors[r.Actor] = true
 	p.changes += r.Len
+	if undoes, ok := r.Metadata[metadataKey].(string); ok {
+		p.redoes[undoes] = true
+	}
 }
 
 // follow reads the records that the plan has not seen. The caller must then call settle.

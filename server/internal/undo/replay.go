@@ -32,6 +32,8 @@ type replay struct {
 	widens    func(*engine.Relationship, effect.Action) bool
 	ambiguous bool // an omitted change has followed such a revision
 
+	spared standingUndos // their matches are not covered; see omitFor
+
 	deferred      map[deferredKey]deferredFilter
 	deferredBytes int
 }
@@ -80,7 +82,7 @@ func (y *replay) keepChanges(r *Record, by cause, own bool) {
 		}
 		was := e.have
 		e.have = y.after(c)
-		decided := !r.Expiry && (!own || !y.widest && e.have.action(e.want, r.Time) != 0)
+		decided := !r.Expiry && !y.spared.match(e.key) && (!own || !y.widest && e.have.action(e.want, r.Time) != 0)
 		if decided {
 			e.moved = false
 			y.cover(e, was, by)
@@ -147,6 +149,9 @@ func (y *replay) coverUnchanged(by cause, keys ...engine.Relationship) {
 
 // cover marks an entry, which the caller saves.
 func (y *replay) cover(e *entry, was state, by cause) {
+	if y.spared.match(e.key) {
+		return
+	}
 	if y.covered != nil {
 		y.covered(e, was, by)
 	}

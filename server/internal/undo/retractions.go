@@ -17,8 +17,9 @@ import (
 //
 //   - A cascade or replacement whose changes were all undone, without a filter, actor or exclusion, is
 //     *canceled*. Neither it nor its undo decides anything, so an earlier deployment is undone whole.
-//   - Another kind of command whose changes were all undone is *reverted*. It prevents no update that
-//     only restricts access. It still prevents grants, because that undo may have spared a revocation.
+//   - Another kind of command whose changes were all undone is *reverted*. Neither it nor its undo
+//     prevents an update that only restricts access. They still prevent grants, because that undo may
+//     have spared a revocation.
 //   - Any other that an undo names, that undo itself, and an unfinished command are *uncertain*. They
 //     remain conflicts, but the plan must also be safe without them.
 //
@@ -41,12 +42,12 @@ type laterUndo struct {
 	label   uint64 // of its last revision
 }
 
-// readRetractions brings p.retractions up to date.
-func (p *Plan) readRetractions(ctx context.Context, src Source) error {
-	t := &p.retractions
-	if t.undos == nil {
-		*t = retractions{seen: p.first.revision, undos: map[string]*laterUndo{}, open: map[uint64][]Range{}}
-	}
+func newRetractions(after store.Revision) retractions {
+	return retractions{seen: after, undos: map[string]*laterUndo{}, open: map[uint64][]Range{}}
+}
+
+// readUndos passes the records that t has not seen to add, except those of this undo.
+func (p *Plan) readUndos(ctx context.Context, src Source, t *retractions) error {
 	for reader, err := range src.Records(ctx, t.seen, p.config.Pause) {
 		if err != nil {
 			return err
@@ -58,6 +59,18 @@ func (p *Plan) readRetractions(ctx context.Context, src Source) error {
 			return err
 		}
 		t.seen = reader.Revision
+	}
+	return nil
+}
+
+// readRetractions brings p.retractions up to date.
+func (p *Plan) readRetractions(ctx context.Context, src Source) error {
+	t := &p.retractions
+	if t.undos == nil {
+		*t = newRetractions(p.first.revision)
+	}
+	if err := p.readUndos(ctx, src, t); err != nil {
+		return err
 	}
 	uncertain := slices.Concat(slices.Collect(maps.Values(t.open))...)
 	for _, u := range t.undos {
@@ -113,10 +126,19 @@ func (t *retractions) isUndone(u *laterUndo) bool {
 	return false
 }
 
-// reversals are the revisions whose changes have all been undone.
+func (t *retractions) isRedo(u *laterUndo) bool {
+	for _, other := range t.undos {
+		if u.namesAny(other.own) {
+			return true
+		}
+	}
+	return false
+}
+
+// reversals are the revisions whose changes have all been undone, and their undos.
 type reversals struct {
 	reverted related
-	canceled related // with their undos
+	canceled related
 }
 
 func (v *reversals) hasReversed(rev store.Revision) bool {
@@ -132,7 +154,7 @@ type reversal struct {
 
 // findReversals returns none if they would resolve no conflict.
 func (p *Plan) findReversals(ctx context.Context, src Source) (v reversals, _ error) {
-	if !p.hasCovered {
+	if !p.hasCovered() {
 		return reversals{}, nil
 	}
 	now := p.config.Now()
@@ -148,9 +170,10 @@ func (p *Plan) findReversals(ctx context.Context, src Source) (v reversals, _ er
 			return reversals{}, err
 		}
 		switch {
+		case len(r.revisions) == 0:
 		case !r.replaces:
-			v.reverted.add(r.revisions)
-		case !r.unlabeled && p.isUnrestricted(named, u.label):
+			v.reverted.add(r.revisions, u.own...)
+		case !r.unlabeled && p.unrestricted(named, u) != nil:
 			v.canceled.add(r.revisions, u.own...)
 		}
 	}
@@ -160,11 +183,16 @@ func (p *Plan) findReversals(ctx context.Context, src Source) (v reversals, _ er
 	return v, nil
 }
 
-// isUnrestricted relies on the label, because any client can write the metadata of an undo.
-func (p *Plan) isUnrestricted(revisions string, label uint64) bool {
-	return p.config.LabelOf != nil && slices.ContainsFunc([]Selection{{}, {Whole: true}}, func(s Selection) bool {
-		return p.config.LabelOf(s.identity(revisions)) == label
-	})
+// unrestricted returns the selection of an undo without a filter, actor or exclusion, or else nil. It
+// relies on the label, because any client can write the metadata of an undo.
+func (p *Plan) unrestricted(revisions string, u *laterUndo) *Selection {
+	for _, whole := range []bool{false, true} {
+		s := &Selection{Ranges: u.named.ranges, Whole: whole}
+		if p.config.LabelOf != nil && p.config.LabelOf(s.identity(revisions)) == u.label {
+			return s
+		}
+	}
+	return nil
 }
 
 // reversedBy is empty unless an undo has reversed all changes of the commands that it names. Each

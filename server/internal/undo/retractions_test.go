@@ -32,7 +32,7 @@ func TestRetractedCommands(t *testing.T) {
 		"partly undone":                        {func(w *world) { w.undoMatches(w.write("all"), groupGrant) }, nil, "G"},
 		"undone and redone":                    {func(w *world) { w.undoMatches(w.undoMatches(w.write("all"))) }, nil, "M"},
 		"unfinished":                           {func(w *world) { w.write("R; of-a") }, nil, "G Y"},
-		"ban undone":                           {func(w *world) { w.undoMatches(w.write("B")) }, nil, "G Y"},
+		"ban undone":                           {func(w *world) { w.undoMatches(w.write("B")) }, nil, "B G Y M"},
 		"outside a filter":                     {func(w *world) { w.undoMatches(w.write("all")) }, []store.Filter{{ResourceType: "group"}}, "G Y"},
 		"retried and undone":                   {func(w *world) { w.undoMatches(w.write("-B -Y; -B")) }, nil, "G Y"},
 		"revocation outside the undo's filter": {func(w *world) { w.undoMatches(w.write("-G -M"), groupGrant) }, nil, "B G Y"},

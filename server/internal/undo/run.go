@@ -23,6 +23,9 @@ type Target interface {
 
 	// Write commits a transaction.
 	Write(ctx context.Context, tx store.Transaction) error
+
+	// Record commits a transaction without updates, which does not count as a part of the undo.
+	Record(ctx context.Context, tx store.Transaction) error
 }
 
 // Write commits a part of Updates, without those that have become conflicts, and returns what

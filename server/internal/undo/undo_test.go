@@ -71,6 +71,8 @@ func (w *world) Write(_ context.Context, tx store.Transaction) error {
 	return err
 }
 
+func (w *world) Record(ctx context.Context, tx store.Transaction) error { return w.Write(ctx, tx) }
+
 func (w *world) apply(tx store.Transaction) {
 	w.Helper()
 	w.must(w.Write(w.Context(), tx))

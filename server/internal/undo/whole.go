@@ -49,7 +49,16 @@ func (p *Plan) replayWhole(ctx context.Context, src Source, planned *view, ineff
 	if len(p.selection.Filters) == 0 && p.OtherRevisions == 0 && !p.skipsOfWhole() {
 		return nil, nil
 	}
-	w := &wholeUndo{plan: p, src: src, ranges: p.commands.extend(p.selection.Ranges), ineffective: ineffective}
+	return p.newWholeUndo(src, ineffective).run(ctx, planned)
+}
+
+func (p *Plan) newWholeUndo(src Source, ineffective reading) *wholeUndo {
+	return &wholeUndo{plan: p, src: src, ranges: p.commands.extend(p.selection.Ranges), ineffective: ineffective}
+}
+
+// run returns the result of replayWhole.
+func (w *wholeUndo) run(ctx context.Context, planned *view) (*replay, error) {
+	p := w.plan
 	relevant := p.newReach(planned, w.size())
 	relevant.addGranted(p)
 	for {
@@ -79,6 +88,11 @@ type wholeUndo struct {
 	src         Source
 	ranges      []Range // include its revisions
 	ineffective reading
+
+	// Only the joint undo has these; see standing_guard.go.
+	standing  standingUndos
+	written   related // by those undos
+	hasUndone bool    // they have selected a change of an entry
 
 	replay      *replay
 	exceedsPart bool
@@ -128,10 +142,16 @@ func (w *wholeUndo) collect(ctx context.Context, objects []store.Filter) error {
 			continue
 		}
 		r := NewRecord(reader, p.config.Namespace)
-		if !p.omitsInWhole(r) {
+		own := p.omitsInWhole(r)
+		undos := w.standing.omitting(r)
+		if !own && (len(undos) == 0 || p.canceled.has(r.Revision)) {
 			continue
 		}
 		for c := range r.Changes(w.replay.tracked) {
+			if !own && !undos.match(c.Relationship) {
+				continue
+			}
+			w.hasUndone = w.hasUndone || !own
 			w.replay.insert(c, r.Revision, true)
 			w.exceedsPart = w.exceedsPart || !p.selection.covers(r) || !p.selection.matches(c)
 		}
@@ -165,8 +185,12 @@ func (w *wholeUndo) follow(ctx context.Context) error {
 			}
 			continue
 		}
-		if p.canceled.has(r.Revision) {
+		if p.canceled.has(r.Revision) || w.written.has(r.Revision) {
 			w.replay.observe(r)
+			continue
+		}
+		if undos := w.standing.omitting(r); len(undos) > 0 {
+			w.replay.omitFor(undos, r, by)
 			continue
 		}
 		w.replay.keepChanges(r, by, p.isUndo(r))

@@ -113,7 +113,7 @@ func (j *unsafeJSON) explain() error {
 	if j.Resource != "" {
 		gain = fmt.Sprintf("give %s the permission %s on %s", j.Subject, j.Permission, j.Resource)
 	}
-	remedy := "write the skipped relationships that restrict access yourself, and repeat the undo"
+	remedy := "write the skipped relationships that restrict access yourself, also those of earlier undos, and repeat the undo"
 	if j.SafeCommand != "" {
 		remedy = "undo the whole change instead: " + j.SafeCommand
 	}

@@ -1,0 +1,180 @@
+package undo
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// An undo leaves alone what a later command has decided, so its changes do not show all that it
+// covers. Suppose that one mistake lifts a ban, and another deletes the document. The undo of the
+// first writes nothing. Without the second, it would have restored the ban, so the undo of the second
+// must not restore the grant alone.
+//
+// Such an undo therefore begins with an empty revision that records its selection. For the undo of any
+// earlier revision, it is then a *standing* undo. See standing_guard.go for what that prevents.
+
+// These and the JSON of standingSelection are stored in the history. Clients cannot choose a label.
+const (
+	standingLabel uint64 = 1
+	standingKey          = "pemba-undo"
+)
+
+// standingSelection is the stored form of a Selection.
+type standingSelection struct {
+	Namespace   store.Namespace `json:"namespace,omitempty"`
+	Ranges      []Range         `json:"ranges"`
+	Actor       string          `json:"actor,omitempty"`
+	Filters     []store.Filter  `json:"filters,omitempty"`
+	Whole       bool            `json:"whole,omitempty"`
+	Ineffective bool            `json:"ineffective,omitempty"`
+	Excludes    bool            `json:"excludes,omitempty"` // any subject
+}
+
+type standingUndo struct {
+	Selection
+	revisions string // as requested
+	excludes  bool
+	record    cause // in the tables of the plan; zero if the undo needed none
+}
+
+// RecordSelection makes the undo a standing one, if it overlaps a later command or may continue
+// another standing undo. Call it before each transaction, so that an interruption loses nothing, and
+// at the end.
+func (p *Plan) RecordSelection(ctx context.Context, t Target) error {
+	if p.recorded || !p.hasCovered() && len(p.standing) == 0 {
+		return nil
+	}
+	p.recorded = true
+	s := &p.requested
+	text, err := json.Marshal(standingSelection{
+		Namespace: p.config.Namespace, Ranges: s.Ranges, Actor: s.Actor, Filters: s.Filters,
+		Whole: s.Whole, Ineffective: s.Ineffective, Excludes: len(s.Excluded) > 0,
+	})
+	if err != nil {
+		return err
+	}
+	repeated := false
+	err = t.Read(ctx, func(src Source) error {
+		return p.eachStanding(ctx, src, max(p.lastCover, p.first.revision), func(_ *store.RecordReader, earlier string) error {
+			repeated = repeated || earlier == string(text)
+			return nil
+		})
+	})
+	if err != nil || repeated {
+		return err
+	}
+	return t.Record(ctx, store.Transaction{
+		Metadata: map[string]any{standingKey: string(text)},
+		Label:    store.Label{ID: standingLabel, First: true},
+	})
+}
+
+func (p *Plan) eachStanding(ctx context.Context, src Source, after store.Revision, f func(r *store.RecordReader, text string) error) error {
+	var candidates related
+	revisions, known := src.RevisionsLabeled(after, []uint64{standingLabel})
+	candidates.add(revisions, Range{after, known})
+	for r, err := range candidates.records(ctx, src, p.config, after, src.Revision()) {
+		if err != nil {
+			return err
+		}
+		if r.Label.ID != standingLabel {
+			continue
+		}
+		text, _ := r.Metadata()[standingKey].(string)
+		if err := r.Err(); err != nil {
+			return err
+		}
+		if err := f(r, text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readStanding finds the standing undos. One that begins while the plan is written counts as later.
+func (p *Plan) readStanding(ctx context.Context, src Source) error {
+	return p.eachStanding(ctx, src, p.first.revision, func(r *store.RecordReader, text string) error {
+		var stored standingSelection
+		if err := json.Unmarshal([]byte(text), &stored); err != nil {
+			return fmt.Errorf("reading the undo of revision %d: %w", r.Revision, err)
+		}
+		s := Selection{Ranges: stored.Ranges, Actor: stored.Actor, Filters: stored.Filters, Whole: stored.Whole, Ineffective: stored.Ineffective}
+		s.merge()
+		isOwn := s.Revisions() == p.revisions && s.Actor == p.selection.Actor
+		isUndone := p.selection.single[r.Revision] || p.redoes[s.Revisions()]
+		if stored.Namespace != p.config.Namespace || isOwn || isUndone {
+			return nil
+		}
+		p.standing = append(p.standing, &standingUndo{Selection: s, revisions: s.Revisions(), excludes: stored.Excludes, record: p.newCause(r.Revision, r.Time, r.Actor)})
+		return nil
+	})
+}
+
+// completeUndos returns the undos after a revision that needed no record, because they overlapped
+// nothing. written has their revisions, and those of the standing undos. It reads every record's head.
+func (p *Plan) completeUndos(ctx context.Context, src Source, after store.Revision) (undos standingUndos, written related, _ error) {
+	t := newRetractions(after)
+	if err := p.readUndos(ctx, src, &t); err != nil {
+		return nil, related{}, err
+	}
+	for revisions, u := range t.undos {
+		if p.redoes[revisions] || t.isUndone(u) || t.isRedo(u) {
+			continue
+		}
+		if !slices.ContainsFunc(p.standing, func(s *standingUndo) bool { return s.revisions == revisions }) {
+			s := p.unrestricted(revisions, u)
+			if s == nil {
+				continue
+			}
+			s.merge()
+			undos = append(undos, &standingUndo{Selection: *s, revisions: revisions})
+		}
+		written.ranges = append(written.ranges, u.own...)
+	}
+	return undos, related{mergeRanges(written.ranges)}, nil
+}
+
+// resolve limits the ranges to the retained history, and adds the revisions that Whole selects.
+func (u *standingUndo) resolve(ctx context.Context, src Source, config *Config) error {
+	floor, _, err := src.Retained()
+	if err != nil {
+		return err
+	}
+	u.Ranges = slices.DeleteFunc(u.Ranges, func(r Range) bool { return r.Last <= floor })
+	if len(u.Ranges) == 0 {
+		return nil
+	}
+	u.Ranges[0].First = max(u.Ranges[0].First, floor+1)
+	if !u.Whole {
+		return nil
+	}
+	named, err := u.commands(ctx, src, config)
+	if err != nil {
+		return err
+	}
+	u.Ranges = named.extend(u.Ranges)
+	u.Whole = false // once is enough
+	return nil
+}
+
+// omits reports whether the undo has selected a revision. As in ignoresRequests, a range alone does
+// not select a write without effect.
+func (u *standingUndo) omits(r *Record) bool {
+	if !u.covers(r) {
+		return false
+	}
+	continues := r.Label.ID != 0 && (r.Label.More || !r.Label.First)
+	return u.selects(r) || u.single[r.Revision] || continues || u.Ineffective && r.Len == 0
+}
+
+// changes selects what the undo has undone in the revisions that it omits.
+func (u *standingUndo) changes(in store.Namespace) store.Selector {
+	if len(u.Filters) == 0 {
+		return store.Select(store.Filter{Namespace: in})
+	}
+	return store.Select(u.Filters...)
+}

@@ -1,0 +1,183 @@
+package undo
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// A plan is a part of the *joint* undo, which also omits what the standing undos have selected. That
+// only ever withholds updates:
+//
+//   - An update that would reinstate the access of an undone mistake conflicts with the standing undo.
+//   - If the rest allows what neither the present state nor the joint undo allows, it is unsafe.
+
+type standingUndos []*standingUndo
+
+func (all standingUndos) omitting(r *Record) (found standingUndos) {
+	for _, u := range all {
+		if u.omits(r) {
+			found = append(found, u)
+		}
+	}
+	return found
+}
+
+// match reports whether any of the undos applies to a relationship.
+func (all standingUndos) match(key engine.Relationship) bool {
+	return slices.ContainsFunc(all, func(u *standingUndo) bool { return u.matches(store.Change{Relationship: key}) })
+}
+
+// omitFor follows a revision that is left out only for the relationships that some undos match.
+func (y *replay) omitFor(undos standingUndos, r *Record, by cause) {
+	for _, u := range undos {
+		changes := u.changes(y.config.Namespace)
+		y.omit(r, changes)
+		for c := range r.Changes(changes) {
+			if e := y.findAt(c.Relationship, r.Revision); e != nil {
+				e.revoked = later(e.revoked, u.record)
+				y.save(e)
+			}
+		}
+	}
+	y.spared = undos
+	y.keepChanges(r, by, false)
+	y.keepRequests(r, by)
+	y.applyDeferred()
+	y.spared = nil
+}
+
+// compareWithJoint sets Unsafe and Safe, if the plan is an unsafe part of the joint undo.
+func (p *Plan) compareWithJoint(ctx context.Context, src Source, now time.Time) error {
+	if len(p.standing) == 0 {
+		return nil
+	}
+	w, err := p.replayJoint(ctx, src, now)
+	if w == nil {
+		return err
+	}
+	joint := w.replay
+	defer joint.Close()
+	p.skipReinstated(joint.newView(src, now))
+	g := &guard{plan: p, src: src, now: now, planned: p.newView(src, now), whole: joint.newView(src, now)}
+	p.Unsafe, err = g.result(g.run(ctx))
+	if p.Unsafe == nil {
+		return err
+	}
+	p.Safe, err = w.jointSelection(ctx, now)
+	return cmp.Or(joint.Err(), err)
+}
+
+// replayJoint returns nil if the joint undo adds nothing to the plan. Otherwise the caller must close
+// its replay. It looks for complete undos only if a standing one concerns the plan's objects.
+func (p *Plan) replayJoint(ctx context.Context, src Source, now time.Time) (*wholeUndo, error) {
+	w, err := p.replayWithout(ctx, src, now, p.standing, related{})
+	if w == nil || !w.hasUndone {
+		return w, err
+	}
+	complete, written, err := p.completeUndos(ctx, src, w.ranges[0].First)
+	if err == nil && len(written.ranges) == 0 {
+		return w, nil
+	}
+	w.replay.Close()
+	if err != nil {
+		return nil, err
+	}
+	return p.replayWithout(ctx, src, now, slices.Concat(p.standing, complete), written)
+}
+
+func (p *Plan) replayWithout(ctx context.Context, src Source, now time.Time, undos standingUndos, written related) (*wholeUndo, error) {
+	w := p.newWholeUndo(src, asRepetitions)
+	w.standing = undos
+	w.written = written
+	for _, u := range undos {
+		if err := u.resolve(ctx, src, p.config); err != nil {
+			return nil, err
+		}
+		w.ranges = append(w.ranges, u.Ranges...)
+	}
+	w.ranges = mergeRanges(w.ranges)
+	if joint, err := w.run(ctx, p.newView(src, now)); joint == nil {
+		return nil, err
+	}
+	return w, nil
+}
+
+// skipReinstated does not depend on a present gain: a ban that it protects may matter only later.
+func (p *Plan) skipReinstated(joint *view) {
+	for undone := range joint.selected {
+		if !undone.revoked.exists() {
+			continue
+		}
+		e := p.find(undone.key)
+		if e == nil || !p.willGrant(e, joint.now) || !p.grants(&e.key, joint.stateOf(undone, undone.have).action(e.want, joint.now)) {
+			continue
+		}
+		e.other = undone.revoked
+		p.save(e)
+		p.Revised = true
+		p.withholds = p.withholds || p.skipsRestriction(e, joint.now)
+	}
+}
+
+// jointSelection adds the undone revisions that stand in the way of a restriction. It returns nil if
+// that would undo what a standing undo has left out on purpose.
+func (w *wholeUndo) jointSelection(ctx context.Context, now time.Time) (*Selection, error) {
+	p := w.plan
+	s := p.requested
+	s.Whole = s.Whole || p.OtherRevisions > 0 || p.keepsPart
+	var added []Range
+	for reader, err := range (&related{w.ranges}).records(ctx, w.src, p.config, w.ranges[0].First-1, w.src.Revision()) {
+		if err != nil {
+			return nil, err
+		}
+		r := NewRecord(reader, p.config.Namespace)
+		undos := w.standing.omitting(r)
+		if len(undos) == 0 || p.omitsInWhole(r) || !w.coversRestriction(r, now) {
+			continue
+		}
+		if !slices.ContainsFunc(undos, func(u *standingUndo) bool { return len(u.Filters) == 0 && !u.excludes }) {
+			return nil, nil
+		}
+		added = append(added, Range{r.Revision, r.Revision})
+	}
+	if len(added) == 0 {
+		return p.safeSelection(ctx, w.src)
+	}
+	own, err := p.ownRanges(ctx, w.src)
+	s.Ranges = append(added, own...)
+	slices.SortFunc(s.Ranges, func(a, b Range) int { return cmp.Compare(a.First, b.First) })
+	s.Actor = ""
+	s.Filters = nil
+	return &s, err
+}
+
+// coversRestriction reports whether a revision covers a relationship by which the replay restricts access.
+func (w *wholeUndo) coversRestriction(r *Record, now time.Time) bool {
+	y := w.replay
+	restricts := func(e *entry) bool {
+		return e != nil && e.since <= r.Revision && e.next(now).writes() && w.plan.grants(&e.key, e.want.action(e.have, now))
+	}
+	for c := range r.Changes(y.tracked) {
+		if restricts(y.find(c.Relationship)) {
+			return true
+		}
+	}
+	for key := range r.Unchanged(y.tracked) {
+		if restricts(y.find(key)) {
+			return true
+		}
+	}
+	for _, d := range r.deletions() {
+		for e := range y.matching(d.Filter) {
+			if restricts(e) {
+				return true
+			}
+		}
+	}
+	return false
+}
