@@ -182,7 +182,7 @@ func TestUndoneCascadeDecidesNothing(t *testing.T) {
 
 func TestDeploymentsAreUndoneNewestFirst(t *testing.T) {
 	const ana, bo = "document:a#viewer@user:ana", "document:a#viewer@user:bo"
-	for _, second := range [][]string{{ana, bo}, {bo, eveViews}, {eveViews}} {
+	for i, second := range slices.Repeat([][]string{{ana, bo}, {bo, eveViews}, {eveViews}}, 2) {
 		s := startWithDeleteLimit(t, 100, nil)
 		s.WriteSchema(confirmedSchema)
 		s.Write(ana)
@@ -194,7 +194,11 @@ func TestDeploymentsAreUndoneNewestFirst(t *testing.T) {
 			})
 		}
 		first := deploy(bo)
-		s.Require(runUndo(t.Context(), s, deploy(second...)))
+		newest := deploy(second...)
+		if i%2 == 1 { // an attempt in the wrong order must do no harm
+			s.Require(runUndo(t.Context(), s, first))
+		}
+		s.Require(runUndo(t.Context(), s, newest))
 		s.Require(runUndo(t.Context(), s, first))
 		if got := readState(s, s.Replica.Head()).lines(); !slices.Equal(got, []string{ana}) {
 			t.Errorf("with %s as the second deployment, the undos leave %s", second, got)

@@ -101,11 +101,13 @@ func TestStandingUndo(t *testing.T) {
 			o.undo(o.write("-banned"), o.write("clear"), o.write("banned"))
 			o.expect("banned viewer")
 		},
-		"outlasts a complete undo of its conflict": func(o overlaps) {
-			first := o.write("viewer")
-			second := o.write("viewer banned")
-			o.undo(first, o.write("-viewer"), second)
-			o.expect("banned viewer")
+		"covers its revision for an earlier undo": func(o overlaps) {
+			o.write("viewer reader banned")
+			first := o.write("-viewer -banned")
+			second := o.write("-reader -banned")
+			o.write("-reader")
+			o.undo(second, first)
+			o.expect("")
 		},
 		"follows a complete undo": func(o overlaps) {
 			first := o.write("viewer")
@@ -126,6 +128,23 @@ func TestStandingUndo(t *testing.T) {
 			if unsafe := unsafePartOf(o.Stepper, second); unsafe == nil || unsafe.SafeSelection != nil {
 				o.Errorf("the undo is reported as %v, want unsafe without a suggestion", unsafe)
 			}
+		},
+		"lends its filter to a suggestion": func(o overlaps) {
+			o.write("viewer banned")
+			first := deleteByMistake(o.Stepper, eveIsBanned, "document:b#reader@user:eve")
+			second := o.write("clear")
+			first.Filter = &v1.RelationshipFilter{ResourceType: "document", OptionalResourceId: o.id}
+			second.Filter = first.Filter
+			o.undo(first)
+			o.undo(unsafePartOf(o.Stepper, second).GetSafeSelection())
+			o.expect("banned viewer")
+		},
+		"ends when it is undone": func(o overlaps) {
+			first := o.write("viewer reader")
+			second := o.write("-viewer")
+			o.undo(first)
+			o.undo(o.last(), second)
+			o.expect("reader viewer")
 		},
 		"yields to a later decision": func(o overlaps) {
 			o.write("viewer banned")
@@ -157,6 +176,26 @@ func TestStandingUndo(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { run(startOverlaps(t)) })
 	}
+}
+
+func TestStandingUndoOfAScopedKeySparesOtherTeams(t *testing.T) {
+	const root, team = 0, 1
+	callers, withKeys := servertest.TeamKeys(t, "", "types=group,user")
+	s := startWithDeleteLimit(t, 100, withKeys)
+	_, err := s.Schemas.WriteSchema(callers[root], &v1.WriteSchemaRequest{Schema: confirmedSchema + "\ndefinition group { relation member: user }"})
+	s.Require(err)
+	o := overlaps{s, "a"}
+	write := func(caller int, line string) *pembav1.UndoSelection {
+		s.Require(writeBulk(callers[caller], s, &pembav1.WriteBulkOptions{}, line))
+		return o.last()
+	}
+	teamMistake := write(team, "group:g#member@user:eve")
+	teamMistake.Revisions[0].Last = write(root, eveViews).Revisions[0].First
+	write(team, "-group:g#member@user:eve")
+	mistake := write(root, "-"+eveViews)
+	s.Require(runUndo(callers[team], s, teamMistake))
+	s.Require(runUndo(callers[root], s, mistake))
+	o.expect("viewer")
 }
 
 // relationsAfter is the reference for overlaps.write.

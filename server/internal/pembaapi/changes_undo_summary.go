@@ -75,7 +75,9 @@ func unsafeUndo(ctx context.Context, in *openfga.State, plan *undo.Plan, asked *
 	}
 	if safe := plan.Safe; safe != nil && len(safe.Ranges) <= maxChanges {
 		out.SafeSelection = proto.CloneOf(asked)
-		out.SafeSelection.Filter = nil
+		if len(safe.Filters) == 0 {
+			out.SafeSelection.Filter = nil
+		}
 		out.SafeSelection.Actor = safe.Actor
 		out.SafeSelection.Whole = safe.Whole
 		out.SafeSelection.Ineffective = safe.Ineffective

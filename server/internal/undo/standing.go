@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/pemba-authz/pemba/server/store"
@@ -32,11 +33,17 @@ type standingSelection struct {
 	Whole       bool            `json:"whole,omitempty"`
 	Ineffective bool            `json:"ineffective,omitempty"`
 	Excludes    bool            `json:"excludes,omitempty"` // any subject
+
+	// Of the revisions that it selected. A scoped key's range may span those of other actors.
+	Actors  []string `json:"actors"`
+	Changes int      `json:"changes"`
 }
 
 type standingUndo struct {
 	Selection
-	revisions string // as requested
+	revisions string   // as requested
+	actors    []string // nil for any
+	size      int      // in changes
 	excludes  bool
 	record    cause // in the tables of the plan; zero if the undo needed none
 }
@@ -53,6 +60,7 @@ func (p *Plan) RecordSelection(ctx context.Context, t Target) error {
 	text, err := json.Marshal(standingSelection{
 		Namespace: p.config.Namespace, Ranges: s.Ranges, Actor: s.Actor, Filters: s.Filters,
 		Whole: s.Whole, Ineffective: s.Ineffective, Excludes: len(s.Excluded) > 0,
+		Actors: slices.Sorted(maps.Keys(p.actors)), Changes: p.changes,
 	})
 	if err != nil {
 		return err
@@ -104,23 +112,27 @@ func (p *Plan) readStanding(ctx context.Context, src Source) error {
 		}
 		s := Selection{Ranges: stored.Ranges, Actor: stored.Actor, Filters: stored.Filters, Whole: stored.Whole, Ineffective: stored.Ineffective}
 		s.merge()
-		isOwn := s.Revisions() == p.revisions && s.Actor == p.selection.Actor
+		isOwn := s.Revisions() == p.revisions && !slices.ContainsFunc(stored.Actors, func(a string) bool { return !p.actors[a] })
 		isUndone := p.selection.single[r.Revision] || p.redoes[s.Revisions()]
 		if stored.Namespace != p.config.Namespace || isOwn || isUndone {
 			return nil
 		}
-		p.standing = append(p.standing, &standingUndo{Selection: s, revisions: s.Revisions(), excludes: stored.Excludes, record: p.newCause(r.Revision, r.Time, r.Actor)})
+		p.standing = append(p.standing, &standingUndo{
+			Selection: s, revisions: s.Revisions(), actors: stored.Actors, size: stored.Changes,
+			excludes: stored.Excludes, record: p.newCause(r.Revision, r.Time, r.Actor),
+		})
 		return nil
 	})
 }
 
-// completeUndos returns the undos after a revision that needed no record, because they overlapped
-// nothing. written has their revisions, and those of the standing undos. It reads every record's head.
-func (p *Plan) completeUndos(ctx context.Context, src Source, after store.Revision) (undos standingUndos, written related, _ error) {
+// allUndos returns the standing undos that were not withdrawn, and those after a revision that needed
+// no record because they overlapped nothing. written has their revisions. It reads every record's head.
+func (p *Plan) allUndos(ctx context.Context, src Source, after store.Revision) (undos standingUndos, written related, _ error) {
 	t := newRetractions(after)
 	if err := p.readUndos(ctx, src, &t); err != nil {
 		return nil, related{}, err
 	}
+	undos = slices.DeleteFunc(slices.Clone(p.standing), func(s *standingUndo) bool { return p.isWithdrawn(s, &t) })
 	for revisions, u := range t.undos {
 		if p.redoes[revisions] || t.isUndone(u) || t.isRedo(u) {
 			continue
@@ -131,11 +143,26 @@ func (p *Plan) completeUndos(ctx context.Context, src Source, after store.Revisi
 				continue
 			}
 			s.merge()
-			undos = append(undos, &standingUndo{Selection: *s, revisions: revisions})
+			undos = append(undos, &standingUndo{Selection: *s, revisions: revisions, size: u.changes})
 		}
 		written.ranges = append(written.ranges, u.own...)
 	}
 	return undos, related{mergeRanges(written.ranges)}, nil
+}
+
+// isWithdrawn reports whether all that a standing undo wrote was undone after its record.
+func (p *Plan) isWithdrawn(s *standingUndo, t *retractions) bool {
+	u := t.undos[s.revisions]
+	if u == nil {
+		return false
+	}
+	for revisions, redo := range t.undos {
+		complete := redo.namesAny(u.own) && redo.changes >= u.changes && p.unrestricted(revisions, redo) != nil
+		if complete && redo.own[0].First > s.record.revision && !t.isUndone(redo) {
+			return true
+		}
+	}
+	return false
 }
 
 // resolve limits the ranges to the retained history, and adds the revisions that Whole selects.
@@ -167,8 +194,14 @@ func (u *standingUndo) omits(r *Record) bool {
 	if !u.covers(r) {
 		return false
 	}
+	if u.single[r.Revision] {
+		return true
+	}
+	if u.actors != nil && !slices.Contains(u.actors, r.Actor) {
+		return false
+	}
 	continues := r.Label.ID != 0 && (r.Label.More || !r.Label.First)
-	return u.selects(r) || u.single[r.Revision] || continues || u.Ineffective && r.Len == 0
+	return u.selects(r) || continues || u.Ineffective && r.Len == 0
 }
 
 // changes selects what the undo has undone in the revisions that it omits.

@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"slices"
@@ -13,7 +14,8 @@ import (
 // A plan is a part of the *joint* undo, which also omits what the standing undos have selected. That
 // only ever withholds updates:
 //
-//   - An update that would reinstate the access of an undone mistake conflicts with the standing undo.
+//   - An update that would reinstate the access of an undone mistake conflicts with the standing undo,
+//     unless it rolls back a replacement; see rollsBack.
 //   - If the rest allows what neither the present state nor the joint undo allows, it is unsafe.
 
 type standingUndos []*standingUndo
@@ -30,6 +32,11 @@ func (all standingUndos) omitting(r *Record) (found standingUndos) {
 // match reports whether any of the undos applies to a relationship.
 func (all standingUndos) match(key engine.Relationship) bool {
 	return slices.ContainsFunc(all, func(u *standingUndo) bool { return u.matches(store.Change{Relationship: key}) })
+}
+
+// haveFilters reports whether any of the undos has the filters of a selection, and no exclusion.
+func (all standingUndos) haveFilters(of *Selection) bool {
+	return slices.ContainsFunc(all, func(u *standingUndo) bool { return !u.excludes && u.filterText() == of.filterText() })
 }
 
 // omitFor follows a revision that is left out only for the relationships that some undos match.
@@ -73,21 +80,21 @@ func (p *Plan) compareWithJoint(ctx context.Context, src Source, now time.Time) 
 }
 
 // replayJoint returns nil if the joint undo adds nothing to the plan. Otherwise the caller must close
-// its replay. It looks for complete undos only if a standing one concerns the plan's objects.
+// its replay. It looks for other undos only if a standing one concerns the plan's objects.
 func (p *Plan) replayJoint(ctx context.Context, src Source, now time.Time) (*wholeUndo, error) {
 	w, err := p.replayWithout(ctx, src, now, p.standing, related{})
 	if w == nil || !w.hasUndone {
 		return w, err
 	}
-	complete, written, err := p.completeUndos(ctx, src, w.ranges[0].First)
-	if err == nil && len(written.ranges) == 0 {
+	undos, written, err := p.allUndos(ctx, src, w.ranges[0].First)
+	if err == nil && len(written.ranges) == 0 && slices.Equal(undos, p.standing) {
 		return w, nil
 	}
 	w.replay.Close()
 	if err != nil {
 		return nil, err
 	}
-	return p.replayWithout(ctx, src, now, slices.Concat(p.standing, complete), written)
+	return p.replayWithout(ctx, src, now, undos, written)
 }
 
 func (p *Plan) replayWithout(ctx context.Context, src Source, now time.Time, undos standingUndos, written related) (*wholeUndo, error) {
@@ -109,12 +116,25 @@ func (p *Plan) replayWithout(ctx context.Context, src Source, now time.Time, und
 
 // skipReinstated does not depend on a present gain: a ban that it protects may matter only later.
 func (p *Plan) skipReinstated(joint *view) {
+	var relation []byte // the entries of each are adjacent
+	rollsBack := false
 	for undone := range joint.selected {
 		if !undone.revoked.exists() {
 			continue
 		}
 		e := p.find(undone.key)
 		if e == nil || !p.willGrant(e, joint.now) || !p.grants(&e.key, joint.stateOf(undone, undone.have).action(e.want, joint.now)) {
+			continue
+		}
+		if prefix := join(e.key.Resource.Type, e.key.Resource.ID, e.key.Relation); !bytes.Equal(prefix, relation) {
+			relation = prefix
+			rollsBack = p.rollsBack(joint, relation)
+		}
+		if rollsBack && e.next(joint.now) == Restored { // the joint undo adopts it, so that it is no wrong gain
+			trait, _ := p.earlierTrait(e)
+			undone.other = cause{}
+			joint.wantBefore(undone, store.Change{Op: store.Delete, Before: trait})
+			joint.save(undone)
 			continue
 		}
 		e.other = undone.revoked
@@ -124,12 +144,36 @@ func (p *Plan) skipReinstated(joint *view) {
 	}
 }
 
+// rollsBack reports whether the plan deletes a grant in one relation of a resource, and lacks one that
+// the joint undo has there. Suppose that deployments changed the administrator from Ana to Bo to Cy, and
+// the undo of the first could not restore Ana. Withholding Bo would then leave no administrator.
+func (p *Plan) rollsBack(joint *view, relation []byte) bool {
+	planned := p.newView(nil, joint.now)
+	deletes := false
+	lacks := false
+	for j := range joint.scan(relation, "") {
+		inPlan := j.have
+		if e := p.find(j.key); e != nil {
+			inPlan = planned.stateOf(e, j.have)
+		}
+		if !inPlan.alive(joint.now) {
+			deletes = deletes || j.have.alive(joint.now)
+			lacks = lacks || joint.stateOf(j, j.have).alive(joint.now)
+		}
+	}
+	return deletes && lacks
+}
+
 // jointSelection adds the undone revisions that stand in the way of a restriction. It returns nil if
 // that would undo what a standing undo has left out on purpose.
 func (w *wholeUndo) jointSelection(ctx context.Context, now time.Time) (*Selection, error) {
 	p := w.plan
 	s := p.requested
 	s.Whole = s.Whole || p.OtherRevisions > 0 || p.keepsPart
+	s.Actor = ""
+	if w.restrictsOutsideFilters(now) {
+		s.Filters = nil
+	}
 	var added []Range
 	for reader, err := range (&related{w.ranges}).records(ctx, w.src, p.config, w.ranges[0].First-1, w.src.Revision()) {
 		if err != nil {
@@ -140,7 +184,7 @@ func (w *wholeUndo) jointSelection(ctx context.Context, now time.Time) (*Selecti
 		if len(undos) == 0 || p.omitsInWhole(r) || !w.coversRestriction(r, now) {
 			continue
 		}
-		if !slices.ContainsFunc(undos, func(u *standingUndo) bool { return len(u.Filters) == 0 && !u.excludes }) {
+		if !undos.haveFilters(&Selection{}) && !undos.haveFilters(&s) {
 			return nil, nil
 		}
 		added = append(added, Range{r.Revision, r.Revision})
@@ -151,17 +195,26 @@ func (w *wholeUndo) jointSelection(ctx context.Context, now time.Time) (*Selecti
 	own, err := p.ownRanges(ctx, w.src)
 	s.Ranges = append(added, own...)
 	slices.SortFunc(s.Ranges, func(a, b Range) int { return cmp.Compare(a.First, b.First) })
-	s.Actor = ""
-	s.Filters = nil
 	return &s, err
+}
+
+func (w *wholeUndo) restricts(e *entry, now time.Time) bool {
+	return e.next(now).writes() && w.plan.grants(&e.key, e.want.action(e.have, now))
+}
+
+func (w *wholeUndo) restrictsOutsideFilters(now time.Time) bool {
+	for e := range w.replay.selected {
+		if w.restricts(e, now) && !w.plan.selection.matches(store.Change{Relationship: e.key}) {
+			return true
+		}
+	}
+	return false
 }
 
 // coversRestriction reports whether a revision covers a relationship by which the replay restricts access.
 func (w *wholeUndo) coversRestriction(r *Record, now time.Time) bool {
 	y := w.replay
-	restricts := func(e *entry) bool {
-		return e != nil && e.since <= r.Revision && e.next(now).writes() && w.plan.grants(&e.key, e.want.action(e.have, now))
-	}
+	restricts := func(e *entry) bool { return e != nil && e.since <= r.Revision && w.restricts(e, now) }
 	for c := range r.Changes(y.tracked) {
 		if restricts(y.find(c.Relationship)) {
 			return true

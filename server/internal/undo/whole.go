@@ -111,6 +111,9 @@ func (w *wholeUndo) size() int {
 	for _, part := range w.plan.commands.parts {
 		size += part.changes
 	}
+	for _, u := range w.standing {
+		size += u.size
+	}
 	return size
 }
 

@@ -55,12 +55,13 @@ func (u *undoRun) unsafeData(s *pembav1.UndoSummary) *unsafeJSON {
 	return j
 }
 
-// command returns the command line for a selection without a filter.
+// command returns the command line for a selection whose filter, if any, is that of this command.
 func (u *undoRun) command(s *pembav1.UndoSelection) string {
 	words := phrases{"pemba relationship undo", rangesText(s.Revisions...)}
 	words.add(s.Whole, "--whole")
 	words.add(s.Ineffective, "--ineffective")
 	words.add(s.Actor != "", "--actor "+cli.ShellWord(s.Actor))
+	words.add(s.Filter != nil, "--filter "+cli.ShellWord(u.filter))
 	for _, subject := range s.ExcludedSubjects {
 		words = append(words, "--exclude-subject "+cli.ShellWord(subject))
 	}
