@@ -98,8 +98,14 @@ func TestStandingUndo(t *testing.T) {
 		},
 		"is continued by the next undo": func(o overlaps) {
 			o.write("viewer banned")
-			o.undo(o.write("-banned"), o.write("clear"), o.write("banned"))
+			o.undo(o.write("-banned"), onlyRelation(o.write("clear"), ""), o.write("banned"))
 			o.expect("banned viewer")
+		},
+		"withholds a mistaken grant that had replaced nobody": func(o overlaps) {
+			first := o.write("viewer")
+			o.Require(writeBulk(o.Context(), o.Stepper, &pembav1.WriteBulkOptions{}, "-"+eveViews, lateViewer))
+			o.undo(first, o.last())
+			o.expect("")
 		},
 		"covers its revision for an earlier undo": func(o overlaps) {
 			o.write("viewer reader banned")
