@@ -57,7 +57,7 @@ func TestScript(t *testing.T) {
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"code": code, "make": makeFile, "revision": revision, "cursor": cursor, "serve": serve, "mode": mode, "link": link, "resave": resave, "enrol": enrol,
-			"undated": undated, "now": keepNow, "after": awaitTime,
+			"undated": undated, "now": keepNow, "after": awaitTime, "until": until,
 		},
 	})
 }
