@@ -30,13 +30,17 @@ const fewest = 500
 // TestWorlds compares the engine with the reference evaluator in random worlds. If
 // PEMBA_SOAK is set to a duration, the test runs that long, with a new seed.
 func TestWorlds(t *testing.T) {
-	first, count, until := *seed, testenv.Size(*worlds/20, *worlds), time.Time{}
+	first := *seed
+	count := testenv.Size(*worlds/20, *worlds)
+	var until time.Time
 	if soak := os.Getenv("PEMBA_SOAK"); soak != "" {
 		d, err := time.ParseDuration(soak)
 		if err != nil {
 			t.Fatalf("PEMBA_SOAK: %v", err)
 		}
-		first, until = uint64(time.Now().UnixNano()), time.Now().Add(d)
+		first = uint64(time.Now().UnixNano())
+		count = 1
+		until = time.Now().Add(d)
 		t.Logf("soaking for %s from -seed %d", d, first)
 	}
 	var census census
