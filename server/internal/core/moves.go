@@ -15,6 +15,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
+	"github.com/pemba-authz/pemba/server/internal/reason"
 	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -79,6 +80,9 @@ type MoveBatch struct {
 	Limit      int             // exceeded if only one transaction is safe
 	SchemaSeen *store.Revision // may be nil
 	Digest     string          // unless it is empty, it confirms all that remains to be moved
+
+	// UnchangedSince, unless it is nil, is the previous batch of a confirmed move.
+	UnchangedSince *store.Revision
 }
 
 // Move writes a batch.
@@ -94,6 +98,9 @@ func (s *Mover) Move(ctx context.Context, b MoveBatch) (result replica.Result, _
 		}
 		p.Finish = func(ctx context.Context) (err error) {
 			result, err = s.writeBatch(ctx, tx, b, p)
+			if errors.Is(err, ErrOutdated) && b.UnchangedSince != nil {
+				return reason.PlanChanged.Errorf(codes.Aborted, "the rest of the move is not what was confirmed, because another client has changed its relationships since revision %d; review it again", *b.UnchangedSince)
+			}
 			return err
 		}
 		return p, nil
@@ -142,12 +149,14 @@ func (s *Mover) writeBatch(ctx context.Context, tx store.Transaction, b MoveBatc
 		tx.MoveLimit = b.Limit
 	}
 	key := wire.Header(ctx, wire.IdempotencyKey)
-	// A move of several batches must also take the sources that are written meanwhile, or it would
-	// leave bans behind. Any other takes only those that were confirmed.
-	if b.Digest != "" && (p.atomic || counted.Summary.Deleted <= uint64(b.Limit)) && s.Replica.KeepsLabels() {
-		tx.UnnamedSince = counted.At
-		tx.UnchangedMatches = moveSources(m)
+	confirmedAt := b.UnchangedSince
+	if b.Digest != "" {
+		confirmedAt = &counted.At
 		key = "" // each plan has another transaction
+	}
+	if confirmedAt != nil && s.Replica.KeepsLabels() {
+		tx.UnnamedSince = *confirmedAt
+		tx.UnchangedMatches = moveSources(m)
 	}
 	result, err := s.ProposeKeyed(ctx, tx, key)
 	if _, overtaken := errors.AsType[*store.OvertakenError](err); overtaken {

@@ -224,6 +224,30 @@ func TestRemovalOfExpiredKeepsThePlan(t *testing.T) {
 	})
 }
 
+func TestConfirmedMoveOfSeveralBatches(t *testing.T) {
+	for line, wantReason := range map[string]string{lateViewer: "PLAN_CHANGED", "document:z#reader@user:late": ""} {
+		for batch := 1; batch <= 2; batch++ {
+			c := startConfirmedChange(t, "MoveRelationships", 100)
+			request := &pembav1.MoveRelationshipsRequest{ResourceType: "document", FromRelation: "viewer", ToRelation: "reader", OptionalLimit: 1, ExpectedDigest: c.digest()}
+			beforeTransaction(c.Stepper, batch, func(context.Context) { c.Write(line) })
+			var err error
+			for more := true; more; {
+				var r *pembav1.MoveRelationshipsResponse
+				r, err = pembav1.NewMoveServiceClient(c.Conn).MoveRelationships(t.Context(), request)
+				more = r.GetMore()
+				request.ExpectedDigest = ""
+				request.UnchangedSince = r.GetMovedAt()
+			}
+			if servertest.PembaReason(err) != wantReason || wantReason == "" && err != nil {
+				t.Errorf("with %s before batch %d: got %v, want the reason %q", line, batch, err, wantReason)
+			}
+			if got := c.alive(); !slices.Contains(got, line) || slices.Contains(got, "document:b#reader@user:ana") != (err == nil) {
+				t.Errorf("with %s before batch %d, the move leaves %s", line, batch, got)
+			}
+		}
+	}
+}
+
 func TestConfirmedDeleteKeepsLateMatches(t *testing.T) {
 	for method, wantReason := range map[string]string{"DeleteMatching": "", "WriteBulk": "", "DeleteCascade": "PLAN_CHANGED"} {
 		t.Run(method, func(t *testing.T) {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
@@ -32,14 +34,25 @@ func (s *moveService) MoveRelationships(ctx context.Context, r *pembav1.MoveRela
 		result, err := s.Finish(ctx, m)
 		return &pembav1.MoveRelationshipsResponse{MovedAt: wire.FromToken(result.Token)}, err
 	}
-	var seen *store.Revision
-	if r.OptionalSchemaSeen != nil {
-		revision, err := s.Replica.ParseToken(r.OptionalSchemaSeen.Token)
-		if err != nil {
-			return nil, err
-		}
-		seen = &revision
+	if r.ExpectedDigest != "" && r.UnchangedSince != nil {
+		return nil, wire.Invalid("expected_digest and unchanged_since are mutually exclusive: pass the digest in the first call, and unchanged_since in the others")
 	}
-	result, err := s.Move(ctx, core.MoveBatch{Move: m, Limit: cmp.Or(int(r.OptionalLimit), moveBatch), SchemaSeen: seen, Digest: r.ExpectedDigest})
+	seen, err := s.optionalRevision(r.OptionalSchemaSeen)
+	if err != nil {
+		return nil, err
+	}
+	since, err := s.optionalRevision(r.UnchangedSince)
+	if err != nil {
+		return nil, err
+	}
+	result, err := s.Move(ctx, core.MoveBatch{Move: m, Limit: cmp.Or(int(r.OptionalLimit), moveBatch), SchemaSeen: seen, Digest: r.ExpectedDigest, UnchangedSince: since})
 	return &pembav1.MoveRelationshipsResponse{MovedAt: wire.FromToken(result.Token), Moved: uint64(result.Deleted), More: result.More, Recorded: true}, err
+}
+
+func (s *moveService) optionalRevision(token *v1.ZedToken) (*store.Revision, error) {
+	if token == nil {
+		return nil, nil
+	}
+	revision, err := s.Replica.ParseToken(token.Token)
+	return &revision, err
 }

@@ -159,21 +159,22 @@ type movedJSON struct {
 	Moved    int64  `json:"moved"`
 }
 
-func (m *relationMove) write(ctx context.Context, digest string, _ *written) error {
+func (m *relationMove) write(ctx context.Context, digest string, w *written) error {
 	bar := m.app.Progress(-1, "moving")
 	defer bar.Finish()
 	m.request.ExpectedDigest = digest
+	m.request.UnchangedSince = nil
 	for more := true; more; {
 		r, err := pembav1.NewMoveServiceClient(m.client.Conn).MoveRelationships(ctx, m.request)
 		if err != nil {
-			if m.result.Moved > 0 || cli.ExitCode(err) != cli.ExitRefused && !cli.PlanChanged(err) { // an unanswered batch may have committed
-				bar.Finish()
-				m.app.Note("stopped after moving at least %s; run the command again to continue", plural.Count(int(m.result.Moved), "relationship"))
-				m.app.NoteSuspension(ctx, m.client)
-			}
+			bar.Finish()
+			m.noteStopped(ctx, w, err)
 			return err
 		}
 		m.request.ExpectedDigest = ""
+		if digest != "" {
+			m.request.UnchangedSince = r.GetMovedAt()
+		}
 		m.result = movedJSON{r.GetMovedAt().GetToken(), m.result.Moved + int64(r.GetMoved())}
 		more = r.GetMore()
 		m.recorded = r.GetRecorded()
@@ -181,6 +182,21 @@ func (m *relationMove) write(ctx context.Context, digest string, _ *written) err
 		bar.Add(int64(r.GetMoved()))
 	}
 	return nil
+}
+
+func (m *relationMove) noteStopped(ctx context.Context, w *written, err error) {
+	moved := plural.Count(int(m.result.Moved), "relationship")
+	switch {
+	case cli.PlanChanged(err) && m.result.Moved > 0:
+		w.addToken(ctx, m.client, m.result.Revision) // the next plan is that of the rest
+		m.app.Note("stopped after moving %s; the rest is still in %s#%s", moved, m.move.Type, m.move.From)
+	case cli.PlanChanged(err):
+	case m.result.Moved > 0 || cli.ExitCode(err) != cli.ExitRefused: // an unanswered batch may have committed
+		m.app.Note("stopped after moving at least %s; run the command again to continue", moved)
+	default:
+		return
+	}
+	m.app.NoteSuspension(ctx, m.client)
 }
 
 func (m *relationMove) finish(ctx context.Context, _ *written) error {

@@ -159,6 +159,10 @@ type MoveRelationshipsRequest struct {
 	// expected_digest confirms the plan of AccessService.PlanWrite for all that remains to be moved,
 	// so it belongs only in the first call.
 	ExpectedDigest string `protobuf:"bytes,8,opt,name=expected_digest,json=expectedDigest,proto3" json:"expected_digest,omitempty"`
+	// unchanged_since binds each later call to the same plan. Pass the moved_at of the previous
+	// response. If another client has since changed what remains to be moved, the call moves nothing,
+	// and fails with ABORTED and the reason PLAN_CHANGED.
+	UnchangedSince *v1.ZedToken `protobuf:"bytes,9,opt,name=unchanged_since,json=unchangedSince,proto3" json:"unchanged_since,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -249,6 +253,13 @@ func (x *MoveRelationshipsRequest) GetExpectedDigest() string {
 	return ""
 }
 
+func (x *MoveRelationshipsRequest) GetUnchangedSince() *v1.ZedToken {
+	if x != nil {
+		return x.UnchangedSince
+	}
+	return nil
+}
+
 type MoveRelationshipsResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	MovedAt *v1.ZedToken           `protobuf:"bytes,1,opt,name=moved_at,json=movedAt,proto3" json:"moved_at,omitempty"`
@@ -334,7 +345,7 @@ const file_pemba_v1_move_service_proto_rawDesc = "" +
 	"\x17RenameRelationsResponse\x127\n" +
 	"\n" +
 	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12\x14\n" +
-	"\x05moved\x18\x02 \x01(\x04R\x05moved\"\xd5\x02\n" +
+	"\x05moved\x18\x02 \x01(\x04R\x05moved\"\x98\x03\n" +
 	"\x18MoveRelationshipsRequest\x12#\n" +
 	"\rresource_type\x18\x01 \x01(\tR\fresourceType\x12#\n" +
 	"\rfrom_relation\x18\x02 \x01(\tR\ffromRelation\x12\x1f\n" +
@@ -344,7 +355,8 @@ const file_pemba_v1_move_service_proto_rawDesc = "" +
 	"\x0eoptional_limit\x18\x05 \x01(\rR\roptionalLimit\x12J\n" +
 	"\x14optional_schema_seen\x18\x06 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x12optionalSchemaSeen\x12\x16\n" +
 	"\x06finish\x18\a \x01(\bR\x06finish\x12'\n" +
-	"\x0fexpected_digest\x18\b \x01(\tR\x0eexpectedDigest\"\x96\x01\n" +
+	"\x0fexpected_digest\x18\b \x01(\tR\x0eexpectedDigest\x12A\n" +
+	"\x0funchanged_since\x18\t \x01(\v2\x18.authzed.api.v1.ZedTokenR\x0eunchangedSince\"\x96\x01\n" +
 	"\x19MoveRelationshipsResponse\x123\n" +
 	"\bmoved_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\amovedAt\x12\x14\n" +
 	"\x05moved\x18\x02 \x01(\x04R\x05moved\x12\x12\n" +
@@ -377,16 +389,17 @@ var file_pemba_v1_move_service_proto_goTypes = []any{
 var file_pemba_v1_move_service_proto_depIdxs = []int32{
 	4, // 0: pemba.v1.RenameRelationsResponse.written_at:type_name -> authzed.api.v1.ZedToken
 	4, // 1: pemba.v1.MoveRelationshipsRequest.optional_schema_seen:type_name -> authzed.api.v1.ZedToken
-	4, // 2: pemba.v1.MoveRelationshipsResponse.moved_at:type_name -> authzed.api.v1.ZedToken
-	0, // 3: pemba.v1.MoveService.RenameRelations:input_type -> pemba.v1.RenameRelationsRequest
-	2, // 4: pemba.v1.MoveService.MoveRelationships:input_type -> pemba.v1.MoveRelationshipsRequest
-	1, // 5: pemba.v1.MoveService.RenameRelations:output_type -> pemba.v1.RenameRelationsResponse
-	3, // 6: pemba.v1.MoveService.MoveRelationships:output_type -> pemba.v1.MoveRelationshipsResponse
-	5, // [5:7] is the sub-list for method output_type
-	3, // [3:5] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 2: pemba.v1.MoveRelationshipsRequest.unchanged_since:type_name -> authzed.api.v1.ZedToken
+	4, // 3: pemba.v1.MoveRelationshipsResponse.moved_at:type_name -> authzed.api.v1.ZedToken
+	0, // 4: pemba.v1.MoveService.RenameRelations:input_type -> pemba.v1.RenameRelationsRequest
+	2, // 5: pemba.v1.MoveService.MoveRelationships:input_type -> pemba.v1.MoveRelationshipsRequest
+	1, // 6: pemba.v1.MoveService.RenameRelations:output_type -> pemba.v1.RenameRelationsResponse
+	3, // 7: pemba.v1.MoveService.MoveRelationships:output_type -> pemba.v1.MoveRelationshipsResponse
+	6, // [6:8] is the sub-list for method output_type
+	4, // [4:6] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_move_service_proto_init() }

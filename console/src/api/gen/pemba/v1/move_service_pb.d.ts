@@ -169,6 +169,15 @@ export declare type MoveRelationshipsRequest = Message<"pemba.v1.MoveRelationshi
    * @generated from field: string expected_digest = 8;
    */
   expectedDigest: string;
+
+  /**
+   * unchanged_since binds each later call to the same plan. Pass the moved_at of the previous
+   * response. If another client has since changed what remains to be moved, the call moves nothing,
+   * and fails with ABORTED and the reason PLAN_CHANGED.
+   *
+   * @generated from field: authzed.api.v1.ZedToken unchanged_since = 9;
+   */
+  unchangedSince?: ZedToken;
 };
 
 /**
@@ -225,6 +234,15 @@ export declare type MoveRelationshipsRequestJson = {
    * @generated from field: string expected_digest = 8;
    */
   expectedDigest?: string;
+
+  /**
+   * unchanged_since binds each later call to the same plan. Pass the moved_at of the previous
+   * response. If another client has since changed what remains to be moved, the call moves nothing,
+   * and fails with ABORTED and the reason PLAN_CHANGED.
+   *
+   * @generated from field: authzed.api.v1.ZedToken unchanged_since = 9;
+   */
+  unchangedSince?: ZedTokenJson;
 };
 
 /**
