@@ -139,6 +139,8 @@ function Summary({ of: s, done = false }: { of: UndoSummaryJson; done?: boolean 
         </div>
       )}
       <div>{(['unchanged', 'expired', 'excluded', ...writes] as const).map((field) => Number(s[field] ?? 0) > 0 && <Text key={field} size="sm">{words[field](s[field] ?? '0')}</Text>)}</div>
+      {s.unfinishedUndos?.map((revisions) => <Alert key={revisions} color="yellow" variant="light">{t.unfinishedUndo(revisions)}</Alert>)}
+      {s.expiredUndos?.map((revisions) => <Alert key={revisions} color="yellow" variant="light">{t.expiredUndo(revisions)}</Alert>)}
     </>
   )
 }

@@ -68,6 +68,17 @@ test('an interrupted undo is not reported as done', async () => {
   expect(screen.queryByText('Changes undone')).toBeNull()
 })
 
+test('an undo warns of earlier undos that overlap it', async () => {
+  server.use(
+    answer('/pemba/v1/changes/list', { changes: [{ revision: '7', deleted: '2' }] }),
+    answer('/pemba/v1/changes/plan-undo', { summary: { restored: '2', unfinishedUndos: ['5..6'], expiredUndos: ['3'] }, plan: { digest: 'd' } }),
+  )
+  visit('/workbench/changes')
+  await userEvent.click(await screen.findByRole('button', { name: 'Undo revision 7' }))
+  expect(await screen.findByText(/undo of revision 5\.\.6 overlaps/)).toBeVisible()
+  expect(screen.getByText(/may reinstate changes of revision 3,/)).toBeVisible()
+})
+
 test.each([
   ['honors', { restored: '1', excluded: '1' }, 'Excluded: 1 relationship.'],
   ['ignores', { restored: '2' }, /has ignored the excluded subjects/],

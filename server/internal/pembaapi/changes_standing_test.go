@@ -36,6 +36,10 @@ func (o overlaps) write(command string) *pembav1.UndoSelection {
 		}
 		lines = append(lines, line)
 	}
+	return o.apply(lines...)
+}
+
+func (o overlaps) apply(lines ...string) *pembav1.UndoSelection {
 	o.Require(writeBulk(o.Context(), o.Stepper, &pembav1.WriteBulkOptions{}, lines...))
 	return o.last()
 }
@@ -63,6 +67,14 @@ func (o overlaps) expect(want string) {
 	}
 }
 
+func (o overlaps) expectLines(want ...string) {
+	o.Helper()
+	slices.Sort(want)
+	if got := readState(o.Stepper, o.Replica.Head()).lines(); !slices.Equal(got, want) {
+		o.Fatalf("the relationships are %s, want %s", got, want)
+	}
+}
+
 func startOverlaps(t *testing.T) overlaps {
 	s := startWithDeleteLimit(t, 100, nil)
 	s.WriteSchema(confirmedSchema)
@@ -75,10 +87,10 @@ func onlyRelation(s *pembav1.UndoSelection, relation string) *pembav1.UndoSelect
 
 func TestStandingUndo(t *testing.T) {
 	for name, run := range map[string]func(o overlaps){
-		"keeps a grant from returning without its ban": func(o overlaps) {
+		"keeps a filter from restoring a grant without its ban": func(o overlaps) {
 			o.write("viewer banned")
 			first := o.write("-banned")
-			second := o.write("clear")
+			second := onlyRelation(o.write("clear"), "viewer")
 			o.undo(first, second)
 			o.expect("")
 			o.undo(unsafePartOf(o.Stepper, second).GetSafeSelection())
@@ -113,13 +125,13 @@ func TestStandingUndo(t *testing.T) {
 			second := o.write("-reader -banned")
 			o.write("-reader")
 			o.undo(second, first)
-			o.expect("")
+			o.expect("banned viewer")
 		},
 		"follows a complete undo": func(o overlaps) {
 			first := o.write("viewer")
 			second := o.write("viewer banned")
 			o.undo(o.write("-viewer"), first, second)
-			o.expect("banned viewer")
+			o.expect("")
 		},
 		"applies only to its filter": func(o overlaps) {
 			first := o.write("viewer reader")
@@ -129,21 +141,22 @@ func TestStandingUndo(t *testing.T) {
 		"is not widened by a suggestion": func(o overlaps) {
 			o.write("viewer reader banned")
 			first := o.write("-banned -reader")
-			second := o.write("clear")
+			second := onlyRelation(o.write("clear"), "viewer")
 			o.undo(onlyRelation(first, "banned"))
 			if unsafe := unsafePartOf(o.Stepper, second); unsafe == nil || unsafe.SafeSelection != nil {
 				o.Errorf("the undo is reported as %v, want unsafe without a suggestion", unsafe)
 			}
 		},
 		"lends its filter to a suggestion": func(o overlaps) {
-			o.write("viewer banned")
-			first := deleteByMistake(o.Stepper, eveIsBanned, "document:b#reader@user:eve")
-			second := o.write("clear")
+			const boReads = "document:a#reader@user:bo"
+			o.Write(boReads)
+			first := o.apply(eveViews, "-"+boReads) // a replacement, whose undo is not inherited
+			second := o.apply(eveViews, "-"+boReads, eveIsBanned)
 			first.Filter = &v1.RelationshipFilter{ResourceType: "document", OptionalResourceId: o.id}
 			second.Filter = first.Filter
 			o.undo(first)
 			o.undo(unsafePartOf(o.Stepper, second).GetSafeSelection())
-			o.expect("banned viewer")
+			o.expectLines(boReads)
 		},
 		"ends when it is undone": func(o overlaps) {
 			first := o.write("viewer reader")
@@ -162,12 +175,12 @@ func TestStandingUndo(t *testing.T) {
 			o.expect("viewer")
 		},
 		"is recorded once": func(o overlaps) {
-			first := o.write("viewer")
+			first := o.write("viewer reader")
 			o.write("viewer")
 			head := o.Replica.Head()
 			o.undo(first, first)
-			if n := o.Replica.Head() - head; n != 1 {
-				o.Errorf("two runs wrote %d revisions, want 1", n)
+			if n := o.Replica.Head() - head; n != 2 {
+				o.Errorf("two runs wrote %d revisions, want the record and one delete", n)
 			}
 		},
 		"can be undone": func(o overlaps) {
@@ -221,6 +234,7 @@ func relationsAfter(commands []string) map[string]bool {
 }
 
 // No undo may give access that Eve would lack if the mistakes undone so far had never been made.
+// After the last one, a ban from before the mistakes must be back.
 func TestMistakesAreUndoneInAnyOrder(t *testing.T) {
 	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	draw := func() string {
@@ -261,6 +275,12 @@ func TestMistakesAreUndoneInAnyOrder(t *testing.T) {
 			gains++
 			if has := relationsAfter(remaining); has["banned"] || len(has) == 0 {
 				t.Errorf("after %q, the undos in the order %v let Eve in at mistake %d", history, order, m)
+			}
+		}
+		if relationsAfter(remaining)["banned"] {
+			o.write("viewer")
+			if o.MayView("document:"+o.id, "user:eve") {
+				t.Errorf("after %q, the undos in the order %v leave Eve's ban missing", history, order)
 			}
 		}
 	}

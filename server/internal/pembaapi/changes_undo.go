@@ -110,11 +110,15 @@ func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pemba
 	if err != nil {
 		return nil, err
 	}
-	plan, err := undo.New(ctx, undoSource{v.Snap.Snapshot, b, v.Store}, selection, undo.Config{
+	return validUndo(ctx, b, v, selection, undo.Config{
 		Schemas: schemas, Engine: v.Engine, Now: b.Now, Pause: core.Pause, Legacy: !b.Replica.KeepsRevocations(),
 		Namespace: v.Store.Filter().Namespace, Moves: moves, Scope: key, Caller: core.CallerName(ctx), Scratch: undoScratch(b),
 		Unlabeled: v.Snap.LastUnlabeled(), LabelOf: undoLabels(v.Store),
 	})
+}
+
+func validUndo(ctx context.Context, b *core.Backend, v *core.ReadView, selection undo.Selection, config undo.Config) (*undo.Plan, error) {
+	plan, err := undo.New(ctx, undoSource{v.Snap.Snapshot, b, v.Store}, selection, config)
 	if _, refused := errors.AsType[*undo.RefusedError](err); refused {
 		return nil, undoRefusal(v.Store, err)
 	} else if err != nil {
@@ -122,7 +126,12 @@ func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pemba
 	}
 	err = checkNotRenamed(b, v, plan.FirstRevision(), plan)
 	if err == nil {
-		err = plan.Validate(v.Snap, undoBatchBytes, func(batch []store.Update) error { return judgeUndo(ctx, b, v, schemas, batch) })
+		err = plan.Validate(v.Snap, undoBatchBytes, func(batch []store.Update) error { return judgeUndo(ctx, b, v, config.Schemas, batch) })
+	}
+	if plan.Inherits && isUndoRefusal(err) { // what another undo has skipped must not make this one fail
+		plan.Close()
+		config.NoInheritance = true
+		return validUndo(ctx, b, v, selection, config)
 	}
 	if plan.Unsafe != nil && errors.As(err, new(*store.ConstraintError)) {
 		plan.SkipAll()
@@ -136,6 +145,13 @@ func planUndo(ctx context.Context, b *core.Backend, v *core.ReadView, sel *pemba
 		return nil, err
 	}
 	return plan, nil
+}
+
+// isUndoRefusal reports whether an error is due to the updates of a plan, and is not transient.
+func isUndoRefusal(err error) bool {
+	code := status.Code(err)
+	return code == codes.FailedPrecondition || code == codes.PermissionDenied ||
+		errors.As(err, new(*store.ConstraintError)) || errors.As(err, new(*store.AliasError))
 }
 
 // judgeUndo returns the refusal of some updates, so that an undo does not stop halfway.

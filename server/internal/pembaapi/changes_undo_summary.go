@@ -29,6 +29,8 @@ func undoSummary(ctx context.Context, in *openfga.State, plan *undo.Plan, asked 
 	counts, conflicts := plan.Summary(maxChanges)
 	out := undoCounts(plan, counts)
 	out.Unsafe = unsafeUndo(ctx, in, plan, asked)
+	out.UnfinishedUndos = plan.Unfinished
+	out.ExpiredUndos = plan.Expired
 	for _, c := range conflicts {
 		r, err := wire.FromRelationship(in.Plain(c.Relationship))
 		if err != nil {

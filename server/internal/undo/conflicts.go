@@ -102,6 +102,7 @@ func (p *Plan) settle(ctx context.Context, src Source) error {
 	for e := range p.selected {
 		if e.revoked.exists() && p.willGrant(e, now) {
 			e.other = e.revoked
+			p.trimmed = true
 			p.Revised = true
 			p.save(e)
 		}
@@ -130,6 +131,7 @@ func (p *Plan) skipUnsafe(skips func(*entry) bool) {
 		if skips(e) {
 			e.other = p.first
 			e.unsafe = true
+			p.trimmed = true
 			p.save(e)
 		}
 	}

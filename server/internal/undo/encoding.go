@@ -103,7 +103,7 @@ func (r *decoder) cause() cause {
 }
 
 func (e *entry) encode() []byte {
-	w := make(encoder, 0, 128)
+	w := make(encoder, 0, 144)
 	w.uint64(uint64(e.since))
 	w.bool(e.matches)
 	w.state(e.want)
@@ -117,6 +117,8 @@ func (e *entry) encode() []byte {
 	w.bool(e.benefited)
 	w.bool(e.excluded)
 	w.bool(e.unsafe)
+	w.bool(e.undone)
+	w.bool(e.requested)
 	return append(w, byte(e.written))
 }
 
@@ -136,6 +138,8 @@ func decodeEntry(key engine.Relationship, r decoder) *entry {
 		benefited: r.bool(),
 		excluded:  r.bool(),
 		unsafe:    r.bool(),
+		undone:    r.bool(),
+		requested: r.bool(),
 		written:   Outcome(r.take(1)[0]),
 	}
 }

@@ -80,7 +80,8 @@ func later(a, b cause) cause {
 	return b
 }
 
-// entry is a relationship that the selection changed. It is a copy: tables.save stores its changes.
+// entry is a relationship that the selection changed, or whose update the plan inherits. It is a copy:
+// tables.save stores its changes.
 type entry struct {
 	key     engine.Relationship
 	since   store.Revision // the first selected revision that changed it
@@ -98,6 +99,10 @@ type entry struct {
 	benefited bool           // that granted access to its subject
 	excluded  bool           // it would grant access to an excluded subject
 	unsafe    bool           // other stands for Plan.Unsafe
+
+	// Only the joint undo has these.
+	undone    bool // an undone revision has covered it
+	requested bool // a selected revision has covered it without a change
 }
 
 // Outcome is what an undo does with one relationship.

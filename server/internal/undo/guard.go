@@ -271,11 +271,7 @@ func (g *guard) isExpiringExclusion(r *schema.Relation) bool {
 // whole undo to the part.
 func (g *guard) rest(yield func(engine.Relationship, effect.Action) bool) {
 	for e := range g.whole.selected {
-		inPart := e.have
-		if own := g.planned.find(e.key); own != nil {
-			inPart = g.planned.stateOf(own, e.have)
-		}
-		if action := g.whole.stateOf(e, e.have).action(inPart, g.now); action != 0 && !yield(e.key, action) {
+		if action := g.whole.stateOf(e, e.have).action(g.planned.stateFor(e), g.now); action != 0 && !yield(e.key, action) {
 			return
 		}
 	}

@@ -4,7 +4,7 @@
 // A Plan first collects the relationships that the selection changed, and then replays the change
 // records for them. Nothing outlives the call, so an interrupted undo is planned again. Start with
 // plan.go and replay.go. commands.go finds the revisions of a command, and retractions.go the later
-// commands that were undone. standing.go finds the undos that this one must not reverse. guard.go
+// commands that were undone. standing.go finds the undos that overlap this one. guard.go
 // decides whether a part is safe, leavers.go who may have left, and scope.go what a key may undo.
 // run.go writes.
 //
@@ -55,6 +55,8 @@ type Config struct {
 	LabelOf   func(identity string) uint64 // the label of the undo with this Plan.String; may be nil
 	Unlabeled store.Revision               // the last one that was written below cluster version 10
 
+	NoInheritance bool // see Plan.Inherits
+
 	Namespace store.Namespace // of a store; empty for the main schema
 	Scope     *scope.Scope    // of the caller; nil in a store
 	Caller    string
@@ -69,6 +71,10 @@ type Plan struct {
 	Unsafe         *Gain      // unless it is nil, the plan grants nothing
 	Safe           *Selection // the wider selection for an unsafe plan; nil if there is none
 	Revised        bool       // a write since New has changed the updates
+
+	Inherits   bool     // it has updates of the joint undo; see standing_inherit.go
+	Unfinished []string // the revisions of the standing undos of which it could not inherit all
+	Expired    []string // and of those that it overlaps, but that have left the history
 
 	*replay
 	requested Selection
@@ -97,6 +103,7 @@ type Plan struct {
 	unsettled bool // settle has work to do
 	doubtful  bool // a revision in a range is kept because it had no effect, but may be part of the mistake
 	keepsPart bool // an unselected revision of a selected command has covered an entry
+	trimmed   bool // an update is skipped although no later command has covered it
 	withholds bool // an update that can restrict access is skipped, although the whole undo may have it
 
 	affected   map[engine.Object]bool // the excluded subjects that the undo would have benefited
@@ -185,20 +192,23 @@ func (p *Plan) build(ctx context.Context, src Source) error {
 	if err := p.findCommands(ctx, src); err != nil {
 		return err
 	}
+	if err := p.readStanding(ctx, src); err != nil {
+		return err
+	}
 	p.related.addRequests(src, p.seen, p.tables)
 	return p.follow(ctx, src)
 }
 
 func (p *Plan) decide(ctx context.Context, src Source) error {
-	if err := p.readStanding(ctx, src); err != nil {
+	p.restrictUndecided()
+	if err := p.inherit(ctx, src); err != nil {
 		return err
 	}
-	p.restrictUndecided()
 	p.exclude(p.selected)
 	if err := p.settle(ctx, src); err != nil {
 		return err
 	}
-	return p.checkLegacy()
+	return cmp.Or(p.checkExpired(), p.checkLegacy())
 }
 
 // FirstRevision returns where the selection begins.
@@ -270,12 +280,16 @@ func (p *Plan) collect(ctx context.Context, src Source) error {
 		}
 	}
 	p.entries.Seal(p.pause)
+	p.trackKinds()
+	return p.Err()
+}
+
+func (p *Plan) trackKinds() {
 	var types []store.Filter
 	for name := range p.kinds {
 		types = append(types, store.Filter{Namespace: p.config.Namespace, ResourceType: name})
 	}
 	p.tracked = store.Select(types...)
-	return p.Err()
 }
 
 func (p *Plan) collectRecord(r *Record) error {

@@ -93,7 +93,7 @@ func (y *replay) keepChanges(r *Record, by cause, own bool) {
 		}
 		y.save(e)
 	}
-	if deleted {
+	if deleted && y.decides(by) {
 		y.markMoved(r)
 	}
 }
@@ -150,6 +150,7 @@ func (y *replay) coverUnchanged(by cause, keys ...engine.Relationship) {
 // cover marks an entry, which the caller saves.
 func (y *replay) cover(e *entry, was state, by cause) {
 	if y.spared.match(e.key) {
+		e.undone = true
 		return
 	}
 	if y.covered != nil {

@@ -165,7 +165,7 @@ func (p *Plan) findReversals(ctx context.Context, src Source) (v reversals, _ er
 		return reversals{}, err
 	}
 	for named, u := range p.retractions.undos {
-		r, err := p.reversedBy(ctx, src, u)
+		r, err := p.reversedBy(ctx, src, named, u)
 		if err != nil {
 			return reversals{}, err
 		}
@@ -195,12 +195,16 @@ func (p *Plan) unrestricted(revisions string, u *laterUndo) *Selection {
 	return nil
 }
 
-// reversedBy is empty unless an undo has reversed all changes of the commands that it names. Each
-// of its own changes reverses one, so their numbers show that.
-func (p *Plan) reversedBy(ctx context.Context, src Source, u *laterUndo) (v reversal, _ error) {
+// reversedBy is empty unless an undo has reversed all changes of the commands that it names, except
+// those that later commands had decided. Its record shows that, or else the numbers of their changes.
+func (p *Plan) reversedBy(ctx context.Context, src Source, named string, u *laterUndo) (v reversal, _ error) {
 	t := &p.retractions
 	if u.named.ranges[0].First <= p.first.revision || t.isUndone(u) {
 		return reversal{}, nil
+	}
+	record, err := p.finishedRecord(ctx, src, named, u)
+	if err != nil {
+		return reversal{}, err
 	}
 	parts := t.partsOf(u)
 	all := related{mergeRanges(slices.Concat(u.named.ranges, parts.ranges))}
@@ -212,8 +216,10 @@ func (p *Plan) reversedBy(ctx context.Context, src Source, u *laterUndo) (v reve
 		if r.Expiry || r.Len == 0 && !parts.has(r.Revision) {
 			continue
 		}
-		remaining -= r.Len
-		if remaining < 0 {
+		if record == nil {
+			remaining -= r.Len
+		}
+		if remaining < 0 || record != nil && r.Len > 0 && !record.omits(NewRecord(r, p.config.Namespace)) {
 			return reversal{}, nil
 		}
 		v.revisions = append(v.revisions, r.Revision)
@@ -223,7 +229,7 @@ func (p *Plan) reversedBy(ctx context.Context, src Source, u *laterUndo) (v reve
 			return reversal{}, err
 		}
 	}
-	if remaining > 0 {
+	if record == nil && remaining > 0 {
 		return reversal{}, nil
 	}
 	return v, nil

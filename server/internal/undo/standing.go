@@ -1,6 +1,8 @@
 package undo
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -13,10 +15,11 @@ import (
 // An undo leaves alone what a later command has decided, so its changes do not show all that it
 // covers. Suppose that one mistake lifts a ban, and another deletes the document. The undo of the
 // first writes nothing. Without the second, it would have restored the ban, so the undo of the second
-// must not restore the grant alone.
+// must restore it together with the grant.
 //
 // Such an undo therefore begins with an empty revision that records its selection. For the undo of any
-// earlier revision, it is then a *standing* undo. See standing_guard.go for what that prevents.
+// earlier revision, it is then a *standing* undo. See standing_inherit.go for what that adds to a plan,
+// and standing_guard.go for what it prevents.
 
 // These and the JSON of standingSelection are stored in the history. Clients cannot choose a label.
 const (
@@ -37,6 +40,13 @@ type standingSelection struct {
 	// Of the revisions that it selected. A scoped key's range may span those of other actors.
 	Actors  []string `json:"actors"`
 	Changes int      `json:"changes"`
+
+	// Updates is the size of the plan, if that skips only what later commands have decided.
+	Updates int `json:"updates,omitempty"`
+
+	// See standing_expired.go.
+	Overlaps string `json:"overlaps,omitempty"`
+	Blockers string `json:"blockers,omitempty"` // those that kept it from restoring a ban
 }
 
 type standingUndo struct {
@@ -44,8 +54,12 @@ type standingUndo struct {
 	revisions string   // as requested
 	actors    []string // nil for any
 	size      int      // in changes
+	updates   int
 	excludes  bool
 	record    cause // in the tables of the plan; zero if the undo needed none
+
+	expired            bool // any of its revisions has left the history
+	overlaps, blockers []Range
 }
 
 // RecordSelection makes the undo a standing one, if it overlaps a later command or may continue
@@ -56,20 +70,20 @@ func (p *Plan) RecordSelection(ctx context.Context, t Target) error {
 		return nil
 	}
 	p.recorded = true
-	s := &p.requested
-	text, err := json.Marshal(standingSelection{
-		Namespace: p.config.Namespace, Ranges: s.Ranges, Actor: s.Actor, Filters: s.Filters,
-		Whole: s.Whole, Ineffective: s.Ineffective, Excludes: len(s.Excluded) > 0,
-		Actors: slices.Sorted(maps.Keys(p.actors)), Changes: p.changes,
-	})
-	if err != nil {
+	own := p.storedSelection()
+	text, err := json.Marshal(own)
+	if err := cmp.Or(err, p.Err()); err != nil {
 		return err
 	}
 	repeated := false
 	err = t.Read(ctx, func(src Source) error {
-		return p.eachStanding(ctx, src, max(p.lastCover, p.first.revision), func(_ *store.RecordReader, earlier string) error {
-			repeated = repeated || earlier == string(text)
-			return nil
+		return p.eachStanding(ctx, src, max(p.lastCover, p.first.revision), func(_ *store.RecordReader, earlier *standingSelection) error {
+			if own.Updates == 0 { // the earlier run has written them
+				earlier.Updates = 0
+			}
+			earlierText, err := json.Marshal(earlier)
+			repeated = repeated || bytes.Equal(earlierText, text)
+			return err
 		})
 	})
 	if err != nil || repeated {
@@ -81,7 +95,22 @@ func (p *Plan) RecordSelection(ctx context.Context, t Target) error {
 	})
 }
 
-func (p *Plan) eachStanding(ctx context.Context, src Source, after store.Revision, f func(r *store.RecordReader, text string) error) error {
+func (p *Plan) storedSelection() *standingSelection {
+	s := &p.requested
+	stored := &standingSelection{
+		Namespace: p.config.Namespace, Ranges: s.Ranges, Actor: s.Actor, Filters: s.Filters,
+		Whole: s.Whole, Ineffective: s.Ineffective, Excludes: len(s.Excluded) > 0,
+		Actors: slices.Sorted(maps.Keys(p.actors)), Changes: p.changes,
+		Overlaps: p.overlapsOf(func(*entry) bool { return true }), Blockers: p.overlapsOf(p.skipsBan),
+	}
+	if !p.trimmed {
+		counts, _ := p.Summary(0)
+		stored.Updates = int(counts[Restored] + counts[Reverted] + counts[Deleted])
+	}
+	return stored
+}
+
+func (p *Plan) eachStanding(ctx context.Context, src Source, after store.Revision, f func(*store.RecordReader, *standingSelection) error) error {
 	var candidates related
 	revisions, known := src.RevisionsLabeled(after, []uint64{standingLabel})
 	candidates.add(revisions, Range{after, known})
@@ -96,7 +125,11 @@ func (p *Plan) eachStanding(ctx context.Context, src Source, after store.Revisio
 		if err := r.Err(); err != nil {
 			return err
 		}
-		if err := f(r, text); err != nil {
+		var stored standingSelection
+		if err := json.Unmarshal([]byte(text), &stored); err != nil {
+			return fmt.Errorf("reading the undo of revision %d: %w", r.Revision, err)
+		}
+		if err := f(r, &stored); err != nil {
 			return err
 		}
 	}
@@ -105,11 +138,7 @@ func (p *Plan) eachStanding(ctx context.Context, src Source, after store.Revisio
 
 // readStanding finds the standing undos. One that begins while the plan is written counts as later.
 func (p *Plan) readStanding(ctx context.Context, src Source) error {
-	return p.eachStanding(ctx, src, p.first.revision, func(r *store.RecordReader, text string) error {
-		var stored standingSelection
-		if err := json.Unmarshal([]byte(text), &stored); err != nil {
-			return fmt.Errorf("reading the undo of revision %d: %w", r.Revision, err)
-		}
+	return p.eachStanding(ctx, src, p.first.revision, func(r *store.RecordReader, stored *standingSelection) error {
 		s := Selection{Ranges: stored.Ranges, Actor: stored.Actor, Filters: stored.Filters, Whole: stored.Whole, Ineffective: stored.Ineffective}
 		s.merge()
 		isOwn := s.Revisions() == p.revisions && !slices.ContainsFunc(stored.Actors, func(a string) bool { return !p.actors[a] })
@@ -118,8 +147,9 @@ func (p *Plan) readStanding(ctx context.Context, src Source) error {
 			return nil
 		}
 		p.standing = append(p.standing, &standingUndo{
-			Selection: s, revisions: s.Revisions(), actors: stored.Actors, size: stored.Changes,
+			Selection: s, revisions: s.Revisions(), actors: stored.Actors, size: stored.Changes, updates: stored.Updates,
 			excludes: stored.Excludes, record: p.newCause(r.Revision, r.Time, r.Actor),
+			overlaps: parseRevisions(stored.Overlaps), blockers: parseRevisions(stored.Blockers),
 		})
 		return nil
 	})
@@ -150,6 +180,17 @@ func (p *Plan) allUndos(ctx context.Context, src Source, after store.Revision) (
 	return undos, related{mergeRanges(written.ranges)}, nil
 }
 
+// finishedRecord returns the record of an undo that had no filter or exclusion, and has written its
+// whole plan. It returns nil if there is none.
+func (p *Plan) finishedRecord(ctx context.Context, src Source, revisions string, u *laterUndo) (*standingUndo, error) {
+	for _, s := range p.standing {
+		if s.revisions == revisions && s.updates == u.changes && s.updates > 0 && len(s.Filters) == 0 && !s.excludes {
+			return s, s.resolve(ctx, src, p.config)
+		}
+	}
+	return nil, nil
+}
+
 // isWithdrawn reports whether all that a standing undo wrote was undone after its record.
 func (p *Plan) isWithdrawn(s *standingUndo, t *retractions) bool {
 	u := t.undos[s.revisions]
@@ -171,6 +212,7 @@ func (u *standingUndo) resolve(ctx context.Context, src Source, config *Config) 
 	if err != nil {
 		return err
 	}
+	u.expired = u.expired || u.Ranges[0].First <= floor
 	u.Ranges = slices.DeleteFunc(u.Ranges, func(r Range) bool { return r.Last <= floor })
 	if len(u.Ranges) == 0 {
 		return nil

@@ -11,8 +11,8 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// A plan is a part of the *joint* undo, which also omits what the standing undos have selected. That
-// only ever withholds updates:
+// A plan is a part of the *joint* undo, which also omits what the standing undos have selected. The
+// plan must be safe even where it could not inherit that undo's restrictions:
 //
 //   - An update that would reinstate the access of an undone mistake conflicts with the standing undo,
 //     unless it rolls back a replacement; see rollsBack.
@@ -47,6 +47,7 @@ func (y *replay) omitFor(undos standingUndos, r *Record, by cause) {
 		for c := range r.Changes(changes) {
 			if e := y.findAt(c.Relationship, r.Revision); e != nil {
 				e.revoked = later(e.revoked, u.record)
+				e.undone = true
 				y.save(e)
 			}
 		}
@@ -63,7 +64,7 @@ func (p *Plan) compareWithJoint(ctx context.Context, src Source, now time.Time) 
 	if len(p.standing) == 0 {
 		return nil
 	}
-	w, err := p.replayJoint(ctx, src, now)
+	w, err := p.replayJoint(ctx, src, func(w *wholeUndo) (*replay, error) { return w.run(ctx, p.newView(src, now)) })
 	if w == nil {
 		return err
 	}
@@ -79,10 +80,13 @@ func (p *Plan) compareWithJoint(ctx context.Context, src Source, now time.Time) 
 	return cmp.Or(joint.Err(), err)
 }
 
-// replayJoint returns nil if the joint undo adds nothing to the plan. Otherwise the caller must close
+// jointRun computes the joint undo for the objects of interest. It returns nil if that adds nothing to the plan.
+type jointRun func(*wholeUndo) (*replay, error)
+
+// replayJoint returns nil if run does. Otherwise the caller must close
 // its replay. It looks for other undos only if a standing one concerns the plan's objects.
-func (p *Plan) replayJoint(ctx context.Context, src Source, now time.Time) (*wholeUndo, error) {
-	w, err := p.replayWithout(ctx, src, now, p.standing, related{})
+func (p *Plan) replayJoint(ctx context.Context, src Source, run jointRun) (*wholeUndo, error) {
+	w, err := p.replayWithout(ctx, src, run, p.standing, related{})
 	if w == nil || !w.hasUndone {
 		return w, err
 	}
@@ -94,10 +98,10 @@ func (p *Plan) replayJoint(ctx context.Context, src Source, now time.Time) (*who
 	if err != nil {
 		return nil, err
 	}
-	return p.replayWithout(ctx, src, now, undos, written)
+	return p.replayWithout(ctx, src, run, undos, written)
 }
 
-func (p *Plan) replayWithout(ctx context.Context, src Source, now time.Time, undos standingUndos, written related) (*wholeUndo, error) {
+func (p *Plan) replayWithout(ctx context.Context, src Source, run jointRun, undos standingUndos, written related) (*wholeUndo, error) {
 	w := p.newWholeUndo(src, asRepetitions)
 	w.standing = undos
 	w.written = written
@@ -108,7 +112,7 @@ func (p *Plan) replayWithout(ctx context.Context, src Source, now time.Time, und
 		w.ranges = append(w.ranges, u.Ranges...)
 	}
 	w.ranges = mergeRanges(w.ranges)
-	if joint, err := w.run(ctx, p.newView(src, now)); joint == nil {
+	if joint, err := run(w); joint == nil {
 		return nil, err
 	}
 	return w, nil
@@ -131,15 +135,15 @@ func (p *Plan) skipReinstated(joint *view) {
 			rollsBack = p.rollsBack(joint, relation)
 		}
 		if rollsBack && e.next(joint.now) == Restored { // the joint undo adopts it, so that it is no wrong gain
-			trait, _ := p.earlierTrait(e)
 			undone.other = cause{}
-			joint.wantBefore(undone, store.Change{Op: store.Delete, Before: trait})
+			joint.wantLike(undone, p.tables, e)
 			joint.save(undone)
 			continue
 		}
 		e.other = undone.revoked
 		p.save(e)
 		p.Revised = true
+		p.trimmed = true
 		p.withholds = p.withholds || p.skipsRestriction(e, joint.now)
 	}
 }
@@ -149,19 +153,12 @@ func (p *Plan) skipReinstated(joint *view) {
 // the undo of the first could not restore Ana. Withholding Bo would then leave no administrator.
 func (p *Plan) rollsBack(joint *view, relation []byte) bool {
 	planned := p.newView(nil, joint.now)
-	deletes := false
-	lacks := false
 	for j := range joint.scan(relation, "") {
-		inPlan := j.have
-		if e := p.find(j.key); e != nil {
-			inPlan = planned.stateOf(e, j.have)
-		}
-		if !inPlan.alive(joint.now) {
-			deletes = deletes || j.have.alive(joint.now)
-			lacks = lacks || joint.stateOf(j, j.have).alive(joint.now)
+		if j.have.alive(joint.now) && !planned.stateFor(j).alive(joint.now) {
+			return p.lacksGrant(joint, planned, relation)
 		}
 	}
-	return deletes && lacks
+	return false
 }
 
 // jointSelection adds the undone revisions that stand in the way of a restriction. It returns nil if

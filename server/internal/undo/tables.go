@@ -146,9 +146,40 @@ func (t *tables) insert(c store.Change, rev store.Revision, matches bool) {
 	e := entry{key: c.Relationship.Key(), since: rev, matches: matches}
 	t.wantBefore(&e, c)
 	t.entries.Add(entryKey(e.key), e.encode())
-	k := kind{e.key.Relation, e.key.Subject.Type, e.key.Subject.Relation}
-	if known := t.kinds[e.key.Resource.Type]; !slices.Contains(known, k) {
-		t.kinds[e.key.Resource.Type] = append(known, k)
+	t.addKind(e.key)
+}
+
+func (t *tables) addKind(r engine.Relationship) {
+	k := kind{r.Relation, r.Subject.Type, r.Subject.Relation}
+	if known := t.kinds[r.Resource.Type]; !slices.Contains(known, k) {
+		t.kinds[r.Resource.Type] = append(known, k)
+	}
+}
+
+// extend adds or replaces entries after the seal. It takes them in an unsealed table.
+func (t *tables) extend(entries *spool.Table) {
+	t.copyRows(entries, t.entries)
+	entries.Seal(t.pause)
+	t.entries = entries
+	t.reverse = nil
+	if t.subjects != nil {
+		subjects := t.newTable()
+		t.copyRows(subjects, t.subjects)
+		t.sealSubjects(subjects)
+	}
+}
+
+func (t *tables) copyRows(to, from *spool.Table) {
+	for key, value := range t.rows(from, nil, "") {
+		to.Add(key, value)
+	}
+}
+
+// wantLike gives an entry the earlier state of one in other tables.
+func (t *tables) wantLike(e *entry, in *tables, model *entry) {
+	e.want = model.want
+	if e.want.condition != (digest{}) {
+		e.traitAt = t.addDetail(in.detail(model.traitAt))
 	}
 }
 
@@ -296,14 +327,19 @@ func (t *tables) ranges(resourceType string, f store.Filter) (scans []iter.Seq[*
 
 func (t *tables) subjectTable() *spool.Table {
 	if t.subjects == nil {
-		t.subjects = t.newTable()
-		initial := subjectState{}.encode()
-		for e := range t.selected {
-			t.subjects.Add(objectKey(e.key.Subject.Object), initial)
-		}
-		t.subjects.Seal(t.pause)
+		t.sealSubjects(t.newTable())
 	}
 	return t.subjects
+}
+
+// sealSubjects adds the subjects that an unsealed table lacks, and makes it the table of subjects.
+func (t *tables) sealSubjects(subjects *spool.Table) {
+	initial := subjectState{}.encode()
+	for e := range t.selected {
+		subjects.Add(objectKey(e.key.Subject.Object), initial)
+	}
+	subjects.Seal(t.pause)
+	t.subjects = subjects
 }
 
 func (t *tables) findSubject(o engine.Object) (s subjectState, found bool) {

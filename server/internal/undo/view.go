@@ -53,6 +53,14 @@ func (v *view) stateOf(e *entry, inBase state) state {
 	return inBase
 }
 
+// stateFor returns the state in the view of an entry of another replay.
+func (v *view) stateFor(other *entry) state {
+	if e := v.find(other.key); e != nil {
+		return v.stateOf(e, other.have)
+	}
+	return other.have
+}
+
 // changed yields the keys in which the view differs from its base.
 func (v *view) changed(yield func(engine.Relationship, error) bool) {
 	for e := range v.selected {

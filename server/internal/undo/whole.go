@@ -92,7 +92,7 @@ type wholeUndo struct {
 	// Only the joint undo has these; see standing_guard.go.
 	standing  standingUndos
 	written   related // by those undos
-	hasUndone bool    // they have selected a change of an entry
+	hasUndone bool    // they have selected a revision that concerns an entry
 
 	replay      *replay
 	exceedsPart bool
@@ -117,16 +117,18 @@ func (w *wholeUndo) size() int {
 	return size
 }
 
-// collect makes a replay with the entries of some objects, or of all for nil.
-func (w *wholeUndo) collect(ctx context.Context, objects []store.Filter) error {
-	p := w.plan
-	w.replay = newReplay(p.config, p.pause)
-	w.replay.widest = p.widest
-	w.replay.tracked = store.Select(store.Filter{Namespace: p.config.Namespace})
-	revisions := related{w.ranges}
-	if objects != nil {
-		w.replay.tracked = store.Select(objects...)
+// selector selects the changes of some objects, or of all for nil.
+func (w *wholeUndo) selector(objects []store.Filter) store.Selector {
+	if objects == nil {
+		return store.Select(store.Filter{Namespace: w.plan.config.Namespace})
 	}
+	return store.Select(objects...)
+}
+
+// eachChanging visits at least those of its revisions that have changed some objects.
+func (w *wholeUndo) eachChanging(ctx context.Context, objects []store.Filter, visit func(*Record)) error {
+	config := w.plan.config
+	revisions := related{w.ranges}
 	if objects != nil && w.width() > fewRecords {
 		changed, ok, err := w.src.RevisionsOf(ctx, objects)
 		if err != nil {
@@ -137,30 +139,49 @@ func (w *wholeUndo) collect(ctx context.Context, objects []store.Filter) error {
 			revisions.add(changed)
 		}
 	}
-	for reader, err := range revisions.records(ctx, w.src, p.config, w.ranges[0].First-1, w.ranges[len(w.ranges)-1].Last) {
+	changes := w.selector(objects)
+	for reader, err := range revisions.records(ctx, w.src, config, w.ranges[0].First-1, w.ranges[len(w.ranges)-1].Last) {
 		if err != nil {
 			return err
 		}
-		if !reader.Has(w.replay.tracked) {
-			continue
+		if reader.Has(changes) {
+			visit(NewRecord(reader, config.Namespace))
 		}
-		r := NewRecord(reader, p.config.Namespace)
-		own := p.omitsInWhole(r)
-		undos := w.standing.omitting(r)
-		if !own && (len(undos) == 0 || p.canceled.has(r.Revision)) {
-			continue
+		if err := reader.Err(); err != nil {
+			return err
 		}
-		for c := range r.Changes(w.replay.tracked) {
-			if !own && !undos.match(c.Relationship) {
-				continue
-			}
-			w.hasUndone = w.hasUndone || !own
-			w.replay.insert(c, r.Revision, true)
-			w.exceedsPart = w.exceedsPart || !p.selection.covers(r) || !p.selection.matches(c)
-		}
+	}
+	return nil
+}
+
+// collect makes a replay with the entries of some objects, or of all for nil.
+func (w *wholeUndo) collect(ctx context.Context, objects []store.Filter) error {
+	p := w.plan
+	w.replay = newReplay(p.config, p.pause)
+	w.replay.widest = p.widest
+	w.replay.tracked = w.selector(objects)
+	if err := w.eachChanging(ctx, objects, w.collectRecord); err != nil {
+		return err
 	}
 	w.replay.entries.Seal(p.pause)
 	return w.replay.Err()
+}
+
+func (w *wholeUndo) collectRecord(r *Record) {
+	p := w.plan
+	own := p.omitsInWhole(r)
+	undos := w.standing.omitting(r)
+	if !own && (len(undos) == 0 || p.canceled.has(r.Revision)) {
+		return
+	}
+	for c := range r.Changes(w.replay.tracked) {
+		if !own && !undos.match(c.Relationship) {
+			continue
+		}
+		w.hasUndone = w.hasUndone || !own
+		w.replay.insert(c, r.Revision, true)
+		w.exceedsPart = w.exceedsPart || !p.selection.covers(r) || !p.selection.matches(c)
+	}
 }
 
 // follow replays the history up to the present.

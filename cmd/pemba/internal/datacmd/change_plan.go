@@ -94,6 +94,7 @@ type planDetails struct {
 	Cascade *cascadePlanJSON `json:"cascade,omitempty"`
 	Unsafe  *unsafeJSON      `json:"unsafe,omitempty"`
 	leaversJSON
+	earlierUndosJSON
 
 	conflicted uint64
 	conflicts  []conflictJSON

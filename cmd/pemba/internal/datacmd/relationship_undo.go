@@ -66,7 +66,7 @@ More than 1000 updates take several transactions. If interrupted, repeat the com
 	c.Flags().StringVar(&u.filter, "filter", "", "undo only changes to matching relationships, such as document:plan or @user:ana")
 	c.Flags().StringArrayVar(&u.selection.ExcludedSubjects, "exclude-subject", nil, "restore no grant and lift no ban of this subject, as TYPE:ID (repeatable)")
 	c.Flags().BoolVar(&u.flags.yes, "yes", false, "undo without comparison or confirmation")
-	c.Flags().BoolVar(&u.selection.Force, "force", false, "undo even if revocations below cluster version 7 may have left no record")
+	c.Flags().BoolVar(&u.selection.Force, "force", false, "undo even if the history may lack a revocation or ban, as below cluster version 7")
 	u.store.declare(c)
 	u.flags.declare(c)
 	checkFlags := c.PreRunE
@@ -114,7 +114,10 @@ func (u *undoRun) plan(ctx context.Context) (*proposal, error) {
 	s := plan.GetSummary()
 	u.planned = s
 	p := &proposal{plan: plan.Plan, show: func() { u.show(plan) }}
-	p.details = planDetails{leaversJSON: leaversData(s), Unsafe: u.unsafeData(s), conflicted: s.GetConflicted(), conflicts: conflictsData(s)}
+	p.details = planDetails{
+		leaversJSON: leaversData(s), earlierUndosJSON: earlierUndosData(s), Unsafe: u.unsafeData(s),
+		conflicted: s.GetConflicted(), conflicts: conflictsData(s),
+	}
 	if undoUpdates(s) > 0 {
 		p.question = plural.Count(undoUpdates(s), "relationship") + " would change"
 	}

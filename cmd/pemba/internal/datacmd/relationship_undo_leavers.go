@@ -20,6 +20,7 @@ func (u *undoRun) noteRevocations(plan *pembav1.PlanUndoResponse) {
 	for _, subject := range plan.GetUnaffectedSubjects() {
 		u.app.Note("warning: --exclude-subject %s has no effect, because the undo has nothing to grant to that subject", subject)
 	}
+	u.noteEarlierUndos(s)
 	if undoUpdates(s) == 0 {
 		return
 	}

@@ -28,6 +28,25 @@ func (u *undoRun) noteOtherRevisions(plan *pembav1.PlanUndoResponse) {
 	}
 }
 
+func (u *undoRun) noteEarlierUndos(s *pembav1.UndoSummary) {
+	for _, revisions := range s.GetUnfinishedUndos() {
+		u.app.Note("warning: the earlier undo of revision %s overlaps this one, and remains unfinished; repeat it afterward", revisions)
+	}
+	for _, revisions := range s.GetExpiredUndos() {
+		u.app.Note("warning: this undo may reinstate changes of revision %s, which was undone earlier but is no longer retained; check who gains access", revisions)
+	}
+}
+
+// earlierUndosJSON is part of the result of an undo, and of its dry run.
+type earlierUndosJSON struct {
+	UnfinishedUndos []string `json:"unfinished_undos,omitempty"`
+	ExpiredUndos    []string `json:"expired_undos,omitempty"`
+}
+
+func earlierUndosData(s *pembav1.UndoSummary) earlierUndosJSON {
+	return earlierUndosJSON{UnfinishedUndos: s.GetUnfinishedUndos(), ExpiredUndos: s.GetExpiredUndos()}
+}
+
 // unsafeJSON describes a part that grants nothing.
 type unsafeJSON struct {
 	Resource    string `json:"resource,omitempty"`
@@ -81,7 +100,7 @@ func (u *undoRun) conflictError(s *pembav1.UndoSummary, verb string) error {
 	if by := overruledBy(s); by != 0 && u.selection.Whole {
 		u.app.Note("note: if revision %d only repeats this change, as a second run of the same command does, add it to the revisions to undo", by)
 	} else if slices.ContainsFunc(s.GetConflicts(), isLaterChange) {
-		u.app.Note("note: if a conflicting revision is a mistake too, undo both in one command; its own undo would not restore what is skipped here")
+		u.app.Note("note: if a conflicting revision is a mistake too, undo both in one command; its own undo would not restore the grants that are skipped here")
 	}
 	count := plural.Count(int64(s.GetConflicted()), "relationship")
 	err := fmt.Errorf("later changes to %s %s kept", count, verb)
@@ -177,6 +196,7 @@ type undoneJSON struct {
 	Excluded      uint64         `json:"excluded,omitempty"`
 	Unsafe        *unsafeJSON    `json:"unsafe,omitempty"`
 	leaversJSON
+	earlierUndosJSON
 }
 
 type conflictJSON struct {
@@ -207,7 +227,7 @@ func (u *undoRun) printResult() error {
 	d := undoneJSON{
 		FirstRevision: u.result.FirstRevision, Revision: u.result.LastRevision, Restored: s.Restored, Reverted: s.Reverted, Deleted: s.Deleted,
 		Unchanged: s.Unchanged, Expired: s.Expired, Conflicted: s.Conflicted, Conflicts: conflictsData(s), Excluded: s.GetExcluded(),
-		Unsafe: u.unsafeData(s), leaversJSON: leaversData(s),
+		Unsafe: u.unsafeData(s), leaversJSON: leaversData(s), earlierUndosJSON: earlierUndosData(s),
 	}
 	written := "nothing written"
 	if d.Revision > 0 {

@@ -79,6 +79,8 @@ export const changes = {
     keepIneffective: 'Keep them',
     needsExcluded: 'Skipped because it could grant access to the excluded subjects. If it is a ban, write it manually.',
     unknown: 'Undo cannot detect revocations that were rejected or skipped because the relationship was already missing. Repeat them afterward.',
+    unfinishedUndo: (revisions: string) => `The earlier undo of revision ${revisions} overlaps this one and remains unfinished. Repeat it afterward.`,
+    expiredUndo: (revisions: string) => `This undo may reinstate changes of revision ${revisions}, which was undone earlier but is no longer retained. Check who gains access.`,
     leavers: (n: string) => `${plural(n, 'subject')} may have left`,
     leaversPlanned: 'The undo grants them access, but they have lost other relationships since. Exclude those who should not get it.',
     leaversWritten: 'The undo granted them access, but they have lost other relationships since. Revoke it from those who should not have it.',

@@ -450,7 +450,7 @@ type UndoSelection struct {
 	Filter *v1.RelationshipFilter `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	// force allows an undo that grants access although later revocations may be unknown. Below
 	// cluster version 7, a write without effect, such as the delete of an absent relationship,
-	// leaves no record.
+	// leaves no record. It is also required if one of UndoSummary.expired_undos has skipped a ban.
 	Force bool `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
 	// excluded_subjects are at most 1,000 objects, as TYPE:ID, to which the undo grants nothing:
 	// it restores no grant and lifts no ban that has one of them, or its userset, as the subject.
@@ -460,7 +460,8 @@ type UndoSelection struct {
 	// including those of an interrupted call that was repeated. Servers before 0.7.0 ignore it.
 	Whole bool `protobuf:"varint,6,opt,name=whole,proto3" json:"whole,omitempty"`
 	// ineffective also selects the revisions in the ranges that changed nothing, such as repetitions
-	// of the mistake. Otherwise they are decisions to keep, unless they are specified by themselves.
+	// of the mistake, if their actors have made a selected change. Otherwise they are decisions to
+	// keep, unless they are specified by themselves.
 	Ineffective   bool `protobuf:"varint,7,opt,name=ineffective,proto3" json:"ineffective,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -924,7 +925,8 @@ func (x *UndoResponse) GetStoreId() string {
 	return ""
 }
 
-// UndoSummary counts the relationships that the selected revisions changed, by outcome.
+// UndoSummary counts the relationships that the selected revisions changed, by outcome. It includes
+// the restrictions that an earlier undo had to skip because of these revisions.
 type UndoSummary struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Revisions  uint64                 `protobuf:"varint,1,opt,name=revisions,proto3" json:"revisions,omitempty"` // selected revisions that changed relationships
@@ -944,7 +946,14 @@ type UndoSummary struct {
 	PossibleLeaverCount uint64            `protobuf:"varint,11,opt,name=possible_leaver_count,json=possibleLeaverCount,proto3" json:"possible_leaver_count,omitempty"`
 	// unsafe is set if the selection is an unsafe part. Every update that could grant access is then
 	// skipped, and counted as conflicted.
-	Unsafe        *UnsafeUndo `protobuf:"bytes,12,opt,name=unsafe,proto3" json:"unsafe,omitempty"`
+	Unsafe *UnsafeUndo `protobuf:"bytes,12,opt,name=unsafe,proto3" json:"unsafe,omitempty"`
+	// unfinished_undos are up to 20 earlier undos that overlap this one, each as its revisions, such
+	// as "3,5..8". Some of the relationships that both cover still have the state that such an undo
+	// was to revert, because this one only writes its restrictions.
+	UnfinishedUndos []string `protobuf:"bytes,13,rep,name=unfinished_undos,json=unfinishedUndos,proto3" json:"unfinished_undos,omitempty"`
+	// expired_undos likewise overlap this one, but their revisions have left the history. This undo
+	// may reinstate what they were to revert.
+	ExpiredUndos  []string `protobuf:"bytes,14,rep,name=expired_undos,json=expiredUndos,proto3" json:"expired_undos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1059,6 +1068,20 @@ func (x *UndoSummary) GetPossibleLeaverCount() uint64 {
 func (x *UndoSummary) GetUnsafe() *UnsafeUndo {
 	if x != nil {
 		return x.Unsafe
+	}
+	return nil
+}
+
+func (x *UndoSummary) GetUnfinishedUndos() []string {
+	if x != nil {
+		return x.UnfinishedUndos
+	}
+	return nil
+}
+
+func (x *UndoSummary) GetExpiredUndos() []string {
+	if x != nil {
+		return x.ExpiredUndos
 	}
 	return nil
 }
@@ -1400,7 +1423,7 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"written_at\x18\x04 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12%\n" +
 	"\x0efirst_revision\x18\x05 \x01(\x04R\rfirstRevision\x12#\n" +
 	"\rlast_revision\x18\x06 \x01(\x04R\flastRevision\x12\x19\n" +
-	"\bstore_id\x18\a \x01(\tR\astoreId\"\xe0\x03\n" +
+	"\bstore_id\x18\a \x01(\tR\astoreId\"\xb0\x04\n" +
 	"\vUndoSummary\x12\x1c\n" +
 	"\trevisions\x18\x01 \x01(\x04R\trevisions\x12\x1a\n" +
 	"\brestored\x18\x02 \x01(\x04R\brestored\x12\x1a\n" +
@@ -1416,7 +1439,9 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x10possible_leavers\x18\n" +
 	" \x03(\v2\x18.pemba.v1.PossibleLeaverR\x0fpossibleLeavers\x122\n" +
 	"\x15possible_leaver_count\x18\v \x01(\x04R\x13possibleLeaverCount\x12,\n" +
-	"\x06unsafe\x18\f \x01(\v2\x14.pemba.v1.UnsafeUndoR\x06unsafeB\v\n" +
+	"\x06unsafe\x18\f \x01(\v2\x14.pemba.v1.UnsafeUndoR\x06unsafe\x12)\n" +
+	"\x10unfinished_undos\x18\r \x03(\tR\x0funfinishedUndos\x12#\n" +
+	"\rexpired_undos\x18\x0e \x03(\tR\fexpiredUndosB\v\n" +
 	"\t_excluded\"\xe4\x01\n" +
 	"\n" +
 	"UnsafeUndo\x12;\n" +

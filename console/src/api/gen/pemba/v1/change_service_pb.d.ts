@@ -505,7 +505,7 @@ export declare type UndoSelection = Message<"pemba.v1.UndoSelection"> & {
   /**
    * force allows an undo that grants access although later revocations may be unknown. Below
    * cluster version 7, a write without effect, such as the delete of an absent relationship,
-   * leaves no record.
+   * leaves no record. It is also required if one of UndoSummary.expired_undos has skipped a ban.
    *
    * @generated from field: bool force = 4;
    */
@@ -530,7 +530,8 @@ export declare type UndoSelection = Message<"pemba.v1.UndoSelection"> & {
 
   /**
    * ineffective also selects the revisions in the ranges that changed nothing, such as repetitions
-   * of the mistake. Otherwise they are decisions to keep, unless they are specified by themselves.
+   * of the mistake, if their actors have made a selected change. Otherwise they are decisions to
+   * keep, unless they are specified by themselves.
    *
    * @generated from field: bool ineffective = 7;
    */
@@ -567,7 +568,7 @@ export declare type UndoSelectionJson = {
   /**
    * force allows an undo that grants access although later revocations may be unknown. Below
    * cluster version 7, a write without effect, such as the delete of an absent relationship,
-   * leaves no record.
+   * leaves no record. It is also required if one of UndoSummary.expired_undos has skipped a ban.
    *
    * @generated from field: bool force = 4;
    */
@@ -592,7 +593,8 @@ export declare type UndoSelectionJson = {
 
   /**
    * ineffective also selects the revisions in the ranges that changed nothing, such as repetitions
-   * of the mistake. Otherwise they are decisions to keep, unless they are specified by themselves.
+   * of the mistake, if their actors have made a selected change. Otherwise they are decisions to
+   * keep, unless they are specified by themselves.
    *
    * @generated from field: bool ineffective = 7;
    */
@@ -984,7 +986,8 @@ export declare type UndoResponseJson = {
 export declare const UndoResponseSchema: GenMessage<UndoResponse, {jsonType: UndoResponseJson}>;
 
 /**
- * UndoSummary counts the relationships that the selected revisions changed, by outcome.
+ * UndoSummary counts the relationships that the selected revisions changed, by outcome. It includes
+ * the restrictions that an earlier undo had to skip because of these revisions.
  *
  * @generated from message pemba.v1.UndoSummary
  */
@@ -1070,10 +1073,28 @@ export declare type UndoSummary = Message<"pemba.v1.UndoSummary"> & {
    * @generated from field: pemba.v1.UnsafeUndo unsafe = 12;
    */
   unsafe?: UnsafeUndo;
+
+  /**
+   * unfinished_undos are up to 20 earlier undos that overlap this one, each as its revisions, such
+   * as "3,5..8". Some of the relationships that both cover still have the state that such an undo
+   * was to revert, because this one only writes its restrictions.
+   *
+   * @generated from field: repeated string unfinished_undos = 13;
+   */
+  unfinishedUndos: string[];
+
+  /**
+   * expired_undos likewise overlap this one, but their revisions have left the history. This undo
+   * may reinstate what they were to revert.
+   *
+   * @generated from field: repeated string expired_undos = 14;
+   */
+  expiredUndos: string[];
 };
 
 /**
- * UndoSummary counts the relationships that the selected revisions changed, by outcome.
+ * UndoSummary counts the relationships that the selected revisions changed, by outcome. It includes
+ * the restrictions that an earlier undo had to skip because of these revisions.
  *
  * @generated from message pemba.v1.UndoSummary
  */
@@ -1159,6 +1180,23 @@ export declare type UndoSummaryJson = {
    * @generated from field: pemba.v1.UnsafeUndo unsafe = 12;
    */
   unsafe?: UnsafeUndoJson;
+
+  /**
+   * unfinished_undos are up to 20 earlier undos that overlap this one, each as its revisions, such
+   * as "3,5..8". Some of the relationships that both cover still have the state that such an undo
+   * was to revert, because this one only writes its restrictions.
+   *
+   * @generated from field: repeated string unfinished_undos = 13;
+   */
+  unfinishedUndos?: string[];
+
+  /**
+   * expired_undos likewise overlap this one, but their revisions have left the history. This undo
+   * may reinstate what they were to revert.
+   *
+   * @generated from field: repeated string expired_undos = 14;
+   */
+  expiredUndos?: string[];
 };
 
 /**

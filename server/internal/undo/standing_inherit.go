@@ -1,0 +1,232 @@
+package undo
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// Where a selected command and an undone one cover the same relationship, the plan *inherits* the update
+// of the joint undo (standing_guard.go). It thus restores a ban that a standing undo had to skip.
+//
+// Invariants:
+//
+//   - An inherited update only restricts access. The standing undo may have named the wrong revision
+//     and written nothing, so it must not grant anything later.
+//   - It deletes only if no grant remains to be restored, so that no replacement is half reverted.
+//   - It lies within what the selection covers, within its filter, and within the key's scope.
+
+// inherit must precede settle, which checks the safety of the result.
+func (p *Plan) inherit(ctx context.Context, src Source) error {
+	if len(p.standing) == 0 {
+		return nil
+	}
+	objects, err := p.coveredObjects(ctx, src)
+	if err != nil {
+		return err
+	}
+	w, err := p.replayJoint(ctx, src, func(w *wholeUndo) (*replay, error) { return w.runIfOverlapping(ctx, objects) })
+	if w == nil {
+		return err
+	}
+	joint := w.replay
+	defer joint.Close()
+	if err := p.markRequested(ctx, src, joint); err != nil {
+		return err
+	}
+	now := p.config.Now()
+	p.inheritFrom(joint.newView(src, now), p.newView(src, now))
+	return joint.Err()
+}
+
+// eachSelected visits the revisions whose requests the plan omits.
+func (p *Plan) eachSelected(ctx context.Context, src Source, visit func(*Record)) error {
+	own := related{p.commands.extend(p.selection.Ranges)}
+	for reader, err := range own.records(ctx, src, p.config, own.ranges[0].First-1, src.Revision()) {
+		if err != nil {
+			return err
+		}
+		if r := NewRecord(reader, p.config.Namespace); p.ignoresRequests(r) {
+			visit(r)
+		}
+		if err := reader.Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// coveredObjects returns filters for at least what the selection covers, or nil for all objects.
+func (p *Plan) coveredObjects(ctx context.Context, src Source) (filters []store.Filter, _ error) {
+	if len(p.selection.Filters) > 0 {
+		return p.selection.anyRelation(), nil
+	}
+	in := p.config.Namespace
+	known := map[string]bool{}
+	add := func(f store.Filter) {
+		if id := filterID(f); f.Namespace == in && len(filters) <= maxRelevant && !known[id] {
+			known[id] = true
+			filters = append(filters, f)
+		}
+	}
+	for e := range p.selected {
+		add(store.Filter{Namespace: in, ResourceType: e.key.Resource.Type, ResourceID: e.key.Resource.ID})
+	}
+	err := p.eachSelected(ctx, src, func(r *Record) {
+		for key := range r.Unchanged(store.Select(store.Filter{Namespace: in})) {
+			add(store.Filter{Namespace: in, ResourceType: key.Resource.Type, ResourceID: key.Resource.ID})
+		}
+		for _, d := range r.deletions() {
+			add(d.Filter)
+		}
+	})
+	if len(filters) > maxRelevant {
+		return nil, err
+	}
+	return filters, err
+}
+
+// runIfOverlapping is run for a fixed set of objects. It returns nil unless overlaps holds.
+func (w *wholeUndo) runIfOverlapping(ctx context.Context, objects []store.Filter) (*replay, error) {
+	if found, err := w.overlaps(ctx, objects); !found {
+		return nil, err
+	}
+	err := w.collect(ctx, objects)
+	if err == nil {
+		err = w.follow(ctx)
+	}
+	if err != nil {
+		w.replay.Close()
+		return nil, err
+	}
+	w.hasUndone = true
+	return w.replay, nil
+}
+
+// overlaps reports whether an undone revision has changed any of the objects, or causes a conflict.
+func (w *wholeUndo) overlaps(ctx context.Context, objects []store.Filter) (found bool, _ error) {
+	p := w.plan
+	for e := range p.selected {
+		if !e.other.exists() {
+			continue
+		}
+		by := p.head(e.other)
+		if slices.ContainsFunc(w.standing, func(u *standingUndo) bool { return u.includes(by.Revision, by.Actor) }) {
+			return true, nil
+		}
+	}
+	err := w.eachChanging(ctx, objects, func(r *Record) {
+		found = found || len(w.standing.omitting(r)) > 0
+	})
+	return found && err == nil, err
+}
+
+// markRequested marks the entries of the joint undo that the selection covers without a change.
+func (p *Plan) markRequested(ctx context.Context, src Source, joint *replay) error {
+	mark := func(j *entry) {
+		if j != nil {
+			j.requested = true
+			joint.save(j)
+		}
+	}
+	var previous map[string]bool // each page of a delete repeats its filters
+	err := p.eachSelected(ctx, src, func(r *Record) {
+		for key := range r.Unchanged(joint.tracked) {
+			mark(joint.find(key))
+		}
+		current := map[string]bool{}
+		for _, d := range r.deletions() {
+			id := filterID(d.Filter)
+			current[id] = true
+			if previous[id] {
+				continue
+			}
+			for j := range joint.matching(d.Filter) {
+				mark(j)
+			}
+		}
+		previous = current
+	})
+	return cmp.Or(joint.Err(), err)
+}
+
+func (p *Plan) inheritFrom(joint, planned *view) {
+	inherited := p.newTable()
+	incomplete := p.lacksGrant(joint, planned, nil)
+	for j := range joint.selected {
+		e := p.sharedEntry(j)
+		if e == nil {
+			continue
+		}
+		difference := planned.stateOf(e, j.have).action(joint.stateOf(j, j.have), joint.now)
+		grants := p.grants(&j.key, difference)
+		if difference == 0 || !grants && !joint.applies(j) { // skipReinstated handles the latter
+			continue
+		}
+		if grants || incomplete && difference&effect.Remove != 0 || !p.mayInherit(e) {
+			p.noteUnfinished(j)
+			continue
+		}
+		e.other = cause{}
+		p.wantLike(e, joint.tables, j)
+		inherited.Add(entryKey(e.key), e.encode())
+		p.addKind(e.key)
+		p.Inherits = true
+	}
+	if p.Inherits {
+		p.extend(inherited)
+		p.trackKinds()
+	}
+}
+
+// sharedEntry returns the plan's entry, which may be new, for one of the joint undo. It returns nil
+// unless both the selection and an undone revision cover the relationship.
+func (p *Plan) sharedEntry(j *entry) *entry {
+	if !j.undone || !p.selection.matches(store.Change{Relationship: j.key}) {
+		return nil
+	}
+	e := p.find(j.key)
+	if e == nil && j.requested {
+		return &entry{key: j.key, since: p.first.revision, matches: true, have: j.have, want: j.have}
+	}
+	return e
+}
+
+func (p *Plan) mayInherit(e *entry) bool {
+	key := p.config.Scope
+	inScope := key.Writes(e.key.Resource.Type, e.key.Relation) && key.Type(e.key.Subject.Type)
+	return inScope && !p.config.NoInheritance && !e.moved && !e.disputed
+}
+
+// lacksGrant reports whether the plan lacks a grant that an undone revision has removed, in a range of entryKey.
+func (p *Plan) lacksGrant(joint, planned *view, prefix []byte) bool {
+	for j := range joint.scan(prefix, "") {
+		if j.undone && joint.stateOf(j, j.have).alive(joint.now) && !planned.stateFor(j).alive(joint.now) && p.grants(&j.key, effect.Add) {
+			return true
+		}
+	}
+	return false
+}
+
+// noteUnfinished reports the standing undos of the first change of a joint entry. If that change is
+// selected, the plan has a conflict instead.
+func (p *Plan) noteUnfinished(j *entry) {
+	for _, u := range p.standing {
+		if u.includes(j.since, u.Actor) && u.matches(store.Change{Relationship: j.key}) {
+			p.Unfinished = appendUndo(p.Unfinished, u)
+		}
+	}
+}
+
+// maxReportedUndos bounds Plan.Unfinished and Plan.Expired.
+const maxReportedUndos = 20
+
+func appendUndo(to []string, u *standingUndo) []string {
+	if len(to) == maxReportedUndos || slices.Contains(to, u.revisions) {
+		return to
+	}
+	return append(to, u.revisions)
+}
