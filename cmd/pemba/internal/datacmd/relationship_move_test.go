@@ -5,6 +5,7 @@ import (
 	"io"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
@@ -50,7 +51,7 @@ func TestMoveBesideALateWrite(t *testing.T) {
 		"--fail-on": {failOn: failOn{"gain"}, code: cli.ExitOK}, // it compares the rest again
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := &cli.App{Stdout: io.Discard, Stderr: io.Discard, Format: "auto"}
+			a := &cli.App{Root: &cobra.Command{}, Stdout: io.Discard, Stderr: io.Discard, Format: "auto"}
 			n, _ := clitest.StartNode(t, a, schemaText)
 			t.Cleanup(func() {
 				if err := n.Stop(); err != nil {
