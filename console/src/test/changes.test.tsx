@@ -68,6 +68,18 @@ test('an interrupted undo is not reported as done', async () => {
   expect(screen.queryByText('Changes undone')).toBeNull()
 })
 
+test('an undo that skips everything can be recorded', async () => {
+  const summary = { conflicted: '1', conflicts: [{ revision: '8' }] }
+  server.use(
+    answer('/pemba/v1/changes/list', { changes: [{ revision: '7', deleted: '1' }] }),
+    answer('/pemba/v1/changes/plan-undo', { summary, plan: { digest: 'd', linked: true } }),
+  )
+  visit('/workbench/changes')
+  await userEvent.click(await screen.findByRole('button', { name: 'Undo revision 7' }))
+  expect(await screen.findByText(/to record this undo/)).toBeVisible()
+  expect(screen.getByRole('button', { name: 'Undo' })).toBeEnabled()
+})
+
 test('an undo warns of earlier undos that overlap it', async () => {
   server.use(
     answer('/pemba/v1/changes/list', { changes: [{ revision: '7', deleted: '2' }] }),

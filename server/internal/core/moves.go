@@ -154,7 +154,8 @@ func (s *Mover) writeBatch(ctx context.Context, tx store.Transaction, b MoveBatc
 		confirmedAt = &counted.At
 		key = "" // each plan has another transaction
 	}
-	if confirmedAt != nil && s.Replica.KeepsLabels() {
+	suspends := len(p.suspend) > 0 && !p.atomic && !p.unordered // if such a move stopped, checks would keep failing
+	if confirmedAt != nil && !suspends && s.Replica.KeepsLabels() {
 		tx.UnnamedSince = *confirmedAt
 		tx.UnchangedMatches = moveSources(m)
 	}

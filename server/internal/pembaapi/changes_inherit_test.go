@@ -39,20 +39,11 @@ func (o overlaps) expectNamed(got []string, want *pembav1.UndoSelection) {
 	}
 }
 
-// skipBan returns two mistakes, of which the second has kept the undo of the first from restoring a ban.
-func (o overlaps) skipBan() (first, second *pembav1.UndoSelection) {
-	o.write("viewer banned")
-	first = o.write("-banned")
-	second = o.write("clear")
-	o.undo(first)
-	return first, second
-}
-
 func TestUndoInherits(t *testing.T) {
 	for name, run := range map[string]func(o overlaps){
 		"a ban that a filter covered": func(o overlaps) {
-			_, second := o.skipBan()
-			o.undo(second)
+			o.write("viewer banned")
+			o.undo(o.write("-banned"), o.write("clear"))
 			o.expect("banned viewer")
 			o.undo(o.last())
 			o.expect("")
@@ -69,10 +60,57 @@ func TestUndoInherits(t *testing.T) {
 			o.undo(o.write("-banned"), o.write("clear"))
 			o.expectLines(eveViews, ban)
 		},
-		"the delete of a mistaken grant": func(o overlaps) {
-			o.deploy(anaViewsA)
-			o.undo(o.deploy(anaViewsA, boViewsA), o.deploy(anaViewsA, boViewsA, eveViews))
+		"no delete of what it has not added": func(o overlaps) {
+			first := o.deploy(anaViewsA)
+			second := o.deploy(anaViewsA, eveViews)
+			o.undo(first)
+			o.expectNamed(o.summary(second).UnfinishedUndos, first)
+			o.undo(second)
 			o.expectLines(anaViewsA)
+		},
+		"the delete of its own grant": func(o overlaps) {
+			o.write("reader")
+			first := o.write("viewer")
+			second := o.write("clear")
+			o.write("-reader")
+			o.undo(second, first)
+			o.expect("")
+		},
+		"no delete whose predecessor stays missing": func(o overlaps) {
+			o.deploy(anaViewsA, eveIsBanned)
+			first := o.deploy(boViewsA, eveIsBanned)
+			second := o.write("clear")
+			o.write("-banned")
+			o.undo(second, first)
+			o.expectLines(boViewsA)
+		},
+		"nothing from an undo that was undone": func(o overlaps) {
+			o.write("banned")
+			first := o.write("-banned")
+			second := o.apply("-"+eveIsBanned, "document:b#viewer@user:bo", "document:b#viewer@user:cy")
+			o.apply("-document:b#viewer@user:cy")
+			o.undo(second)
+			o.undo(o.last(), first)
+			o.expectLines("document:b#viewer@user:bo")
+		},
+		"nothing for another page of its own delete": func(o overlaps) {
+			o.apply(eveIsBanned, boViewsA)
+			other := o.apply(anaViewsA)
+			request := &v1.DeleteRelationshipsRequest{
+				RelationshipFilter: &v1.RelationshipFilter{ResourceType: "document"}, OptionalLimit: 1, OptionalAllowPartialDeletions: true,
+			}
+			var pages []*pembav1.UndoSelection
+			for range 3 {
+				_, err := v1.NewPermissionsServiceClient(o.Conn).DeleteRelationships(o.Context(), request)
+				o.Require(err)
+				pages = append(pages, o.last())
+			}
+			o.undo(other)
+			for _, page := range pages {
+				if n := o.summary(page).InheritedBans; n > 0 {
+					o.Errorf("the undo of %v inherits %d bans", page, n)
+				}
+			}
 		},
 		"no grant, and no half of a replacement": func(o overlaps) {
 			o.deploy(anaViewsA, eveIsBanned)
@@ -95,7 +133,11 @@ func TestUndoInherits(t *testing.T) {
 			o.expect("viewer")
 		},
 		"no ban that is lifted meanwhile": func(o overlaps) {
-			_, second := o.skipBan()
+			o.WriteSchema(confirmedSchema + "\ndefinition group { relation member: user }")
+			o.write("viewer banned")
+			first := o.write("-banned")
+			second := o.apply("-"+eveIsBanned, "group:g#member@user:bo") // it changes only another type
+			o.undo(first)
 			beforeTransaction(o.Stepper, 1, func(context.Context) { o.write("-banned") })
 			o.undo(second)
 			o.expect("viewer")
@@ -183,6 +225,19 @@ func TestStandingUndoOutlivesItsRevisions(t *testing.T) {
 		o.undo(second)
 		o.expect("reader viewer")
 	})
+	t.Run("unless the ban is unrelated or back", func(t *testing.T) {
+		const other = "document:b#reader@user:bo"
+		o := startOverlaps(t)
+		o.apply(eveViews, eveIsBanned, other)
+		first := o.write("-banned")
+		second := o.apply("-"+eveViews, "-"+eveIsBanned, "-"+other)
+		o.undo(first)
+		expire(o, first)
+		o.undo(onlyRelation(second, "reader"))
+		o.write("banned")
+		o.undo(second)
+		o.expectLines(eveViews, eveIsBanned, other)
+	})
 	t.Run("any other overlap is reported", func(t *testing.T) {
 		o := startOverlaps(t)
 		first := o.write("viewer")
@@ -203,6 +258,31 @@ func TestDeploymentIsCanceled(t *testing.T) {
 		o.undo(second, first)
 		o.expectLines(anaViewsA, lateViewer)
 	})
+	t.Run("unless its undo is interrupted", func(t *testing.T) {
+		o := startOverlaps(t)
+		var many []string
+		for i := range 1200 {
+			many = append(many, fmt.Sprint("document:a#reader@user:", i))
+		}
+		first := deleteByMistake(o.Stepper, eveViews)
+		second := o.deploy(many...)
+		o.apply(many[0])
+		o.Fails(runUndo(interrupted(t.Context(), o.Stepper, 3), o.Stepper, second), codes.Canceled, "")
+		if s := o.summary(first); s.Conflicted != 1 {
+			t.Errorf("the earlier undo is planned as %v, want a conflict", s)
+		}
+	})
+	t.Run("unless an inherited ban hides a withheld role", func(t *testing.T) {
+		o := startOverlaps(t)
+		o.deploy(eveViews, "document:a#banned@user:bo")
+		first := o.apply(eveViews + "[expiration:2100-01-01T00:00:00Z]")
+		o.apply("document:a#banned@user:cy")
+		lifted := o.apply("-document:a#banned@user:bo", "-document:a#banned@user:cy")
+		second := o.deploy("document:a#reader@user:eve")
+		o.write("-reader")
+		o.undo(lifted, second, first) // the second has two changes, and so has its undo
+		o.expect("banned banned")
+	})
 	t.Run("unless its undo withheld a role", func(t *testing.T) {
 		o := startOverlaps(t)
 		o.deploy(eveViews)
@@ -211,5 +291,39 @@ func TestDeploymentIsCanceled(t *testing.T) {
 		o.write("-reader")
 		o.undo(second, first)
 		o.expect("")
+	})
+}
+
+func TestCascadeThatIsUndoneInPartStillDecides(t *testing.T) {
+	s := startWithDeleteLimit(t, 2, nil)
+	s.WriteSchema(confirmedSchema)
+	o := overlaps{s, "a"}
+	o.apply(anaViewsA, boViewsA, lateViewer, "document:a#parent@document:root")
+	mistake := deleteByMistake(s, eveViews)
+	parts := listedChanges(s, func() error { return cascadeWithDigest(s, "", "document:root", "document#parent") }).Revisions
+	if len(parts) < 2 {
+		t.Fatalf("the cascade has the revisions %v, want several", parts)
+	}
+	o.apply(anaViewsA, "document:a#parent@document:root") // each part's undo then needs a record
+	o.undo(&pembav1.UndoSelection{Revisions: parts[:1]}, mistake)
+	if o.MayView("document:a", "user:eve") {
+		t.Error("Eve's grant is restored, although most of the cascade stands")
+	}
+}
+
+func TestRevertedCommand(t *testing.T) {
+	t.Run("does not halve a rollback", func(t *testing.T) {
+		o := startOverlaps(t)
+		o.deploy(anaViewsA)
+		first := o.deploy(boViewsA)
+		o.undo(o.write("clear"), first)
+		o.expectLines(boViewsA)
+	})
+	t.Run("is no move", func(t *testing.T) {
+		o := startOverlaps(t)
+		o.write("viewer banned")
+		first := o.write("-banned")
+		o.undo(o.write("-viewer banned"), first)
+		o.expect("banned viewer")
 	})
 }

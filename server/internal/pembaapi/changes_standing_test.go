@@ -108,6 +108,11 @@ func TestStandingUndo(t *testing.T) {
 			o.undo(&pembav1.UndoSelection{Revisions: slices.Concat(second.Revisions, standing.Revisions)})
 			o.expect("")
 		},
+		"keeps what a later deployment has repaired": func(o overlaps) {
+			o.deploy(anaViewsA)
+			o.undo(o.deploy(boViewsA), o.deploy(anaViewsA))
+			o.expectLines(anaViewsA)
+		},
 		"is continued by the next undo": func(o overlaps) {
 			o.write("viewer banned")
 			o.undo(o.write("-banned"), onlyRelation(o.write("clear"), ""), o.write("banned"))
@@ -131,7 +136,7 @@ func TestStandingUndo(t *testing.T) {
 			first := o.write("viewer")
 			second := o.write("viewer banned")
 			o.undo(o.write("-viewer"), first, second)
-			o.expect("")
+			o.expect("banned viewer")
 		},
 		"applies only to its filter": func(o overlaps) {
 			first := o.write("viewer reader")

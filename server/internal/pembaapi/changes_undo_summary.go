@@ -29,6 +29,7 @@ func undoSummary(ctx context.Context, in *openfga.State, plan *undo.Plan, asked 
 	counts, conflicts := plan.Summary(maxChanges)
 	out := undoCounts(plan, counts)
 	out.Unsafe = unsafeUndo(ctx, in, plan, asked)
+	out.InheritedBans = uint64(plan.InheritedBans)
 	out.UnfinishedUndos = plan.Unfinished
 	out.ExpiredUndos = plan.Expired
 	for _, c := range conflicts {

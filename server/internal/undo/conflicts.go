@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"bytes"
 	"context"
 	"time"
 
@@ -72,13 +73,33 @@ func (p *Plan) restrictUndecided() {
 		return
 	}
 	now := p.config.Now()
+	var relation []byte // the entries of each are adjacent
+	replaced := false
 	for e := range p.selected {
 		undecided := e.next(now) == Conflicted && !e.moved && !e.disputed && p.isUndecided(e.other)
-		if undecided && !p.grants(&e.key, e.have.action(e.want, now)) {
+		if !undecided || p.grants(&e.key, e.have.action(e.want, now)) {
+			continue
+		}
+		if prefix := relationKey(e.key); !bytes.Equal(prefix, relation) {
+			relation = prefix
+			replaced = p.revertedBlocksGrant(relation, now)
+		}
+		if !replaced {
 			e.other = cause{}
 			p.save(e)
 		}
 	}
+}
+
+// revertedBlocksGrant reports whether a reverted revision keeps a grant from being restored in one
+// relation of a resource. Deleting the administrator who replaced that one could leave none.
+func (p *Plan) revertedBlocksGrant(relation []byte, now time.Time) bool {
+	for e := range p.scan(relation, "") {
+		if p.reverted.has(e.other.revision) && !e.have.alive(now) && e.want.alive(now) && p.grants(&e.key, effect.Add) {
+			return true
+		}
+	}
+	return false
 }
 
 // grants reports whether an action on a relationship can grant access.

@@ -9,8 +9,8 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// These encodings last only as long as a plan. Values have a fixed size, so that a table can
-// overwrite them.
+// These encodings last only as long as a plan, except that a standingSelection stores entryKey. Values
+// have a fixed size, so that a table can overwrite them.
 
 // join returns a key or its prefix. Names and ids contain no zero byte, so keys sort by their fields.
 func join(fields ...string) []byte {
@@ -52,6 +52,11 @@ func splitReverseKey(key []byte) (r engine.Relationship) {
 }
 
 func objectKey(o engine.Object) []byte { return join(o.Type, o.ID) }
+
+// relationKey is the prefix of entryKey for one relation of a resource.
+func relationKey(r engine.Relationship) []byte {
+	return join(r.Resource.Type, r.Resource.ID, r.Relation)
+}
 
 type encoder []byte
 

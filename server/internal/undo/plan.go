@@ -72,9 +72,10 @@ type Plan struct {
 	Safe           *Selection // the wider selection for an unsafe plan; nil if there is none
 	Revised        bool       // a write since New has changed the updates
 
-	Inherits   bool     // it has updates of the joint undo; see standing_inherit.go
-	Unfinished []string // the revisions of the standing undos of which it could not inherit all
-	Expired    []string // and of those that it overlaps, but that have left the history
+	Inherits      bool     // it has updates of the joint undo; see standing_inherit.go
+	InheritedBans int      // those of them that do not revert a selected change
+	Unfinished    []string // the revisions of the standing undos of which it could not inherit all
+	Expired       []string // and of those that it overlaps, but that have left the history
 
 	*replay
 	requested Selection
@@ -208,7 +209,7 @@ func (p *Plan) decide(ctx context.Context, src Source) error {
 	if err := p.settle(ctx, src); err != nil {
 		return err
 	}
-	return cmp.Or(p.checkExpired(), p.checkLegacy())
+	return cmp.Or(p.checkExpired(src), p.checkLegacy())
 }
 
 // FirstRevision returns where the selection begins.

@@ -195,8 +195,9 @@ func (p *Plan) unrestricted(revisions string, u *laterUndo) *Selection {
 	return nil
 }
 
-// reversedBy is empty unless an undo has reversed all changes of the commands that it names, except
-// those that later commands had decided. Its record shows that, or else the numbers of their changes.
+// reversedBy is empty unless an undo has reversed all changes of the commands that it names. Unless it
+// has inherited bans, each of its own changes reverses one, so their numbers show that. For a cascade or
+// replacement, a record may show instead that it has skipped only what later commands had decided.
 func (p *Plan) reversedBy(ctx context.Context, src Source, named string, u *laterUndo) (v reversal, _ error) {
 	t := &p.retractions
 	if u.named.ranges[0].First <= p.first.revision || t.isUndone(u) {
@@ -216,10 +217,8 @@ func (p *Plan) reversedBy(ctx context.Context, src Source, named string, u *late
 		if r.Expiry || r.Len == 0 && !parts.has(r.Revision) {
 			continue
 		}
-		if record == nil {
-			remaining -= r.Len
-		}
-		if remaining < 0 || record != nil && r.Len > 0 && !record.omits(NewRecord(r, p.config.Namespace)) {
+		remaining -= r.Len
+		if record == nil && remaining < 0 || record != nil && r.Len > 0 && !record.omits(NewRecord(r, p.config.Namespace)) {
 			return reversal{}, nil
 		}
 		v.revisions = append(v.revisions, r.Revision)
@@ -229,7 +228,8 @@ func (p *Plan) reversedBy(ctx context.Context, src Source, named string, u *late
 			return reversal{}, err
 		}
 	}
-	if record == nil && remaining > 0 {
+	inherits := slices.ContainsFunc(p.standing, func(s *standingUndo) bool { return s.revisions == named && s.inherits })
+	if (remaining != 0 || inherits) && (record == nil || !v.replaces) {
 		return reversal{}, nil
 	}
 	return v, nil

@@ -42,11 +42,13 @@ type standingSelection struct {
 	Changes int      `json:"changes"`
 
 	// Updates is the size of the plan, if that skips only what later commands have decided.
-	Updates int `json:"updates,omitempty"`
+	Updates  int  `json:"updates,omitempty"`
+	Inherits bool `json:"inherits,omitempty"` // any ban
 
 	// See standing_expired.go.
-	Overlaps string `json:"overlaps,omitempty"`
-	Blockers string `json:"blockers,omitempty"` // those that kept it from restoring a ban
+	Overlaps string   `json:"overlaps,omitempty"`
+	Blockers string   `json:"blockers,omitempty"` // those that kept it from restoring a ban
+	Bans     [][]byte `json:"bans,omitempty"`     // the entryKey of each; none if they are too many
 }
 
 type standingUndo struct {
@@ -55,11 +57,13 @@ type standingUndo struct {
 	actors    []string // nil for any
 	size      int      // in changes
 	updates   int
+	inherits  bool
 	excludes  bool
 	record    cause // in the tables of the plan; zero if the undo needed none
 
 	expired            bool // any of its revisions has left the history
 	overlaps, blockers []Range
+	bans               [][]byte
 }
 
 // RecordSelection makes the undo a standing one, if it overlaps a later command or may continue
@@ -80,6 +84,7 @@ func (p *Plan) RecordSelection(ctx context.Context, t Target) error {
 		return p.eachStanding(ctx, src, max(p.lastCover, p.first.revision), func(_ *store.RecordReader, earlier *standingSelection) error {
 			if own.Updates == 0 { // the earlier run has written them
 				earlier.Updates = 0
+				earlier.Inherits = own.Inherits
 			}
 			earlierText, err := json.Marshal(earlier)
 			repeated = repeated || bytes.Equal(earlierText, text)
@@ -100,8 +105,8 @@ func (p *Plan) storedSelection() *standingSelection {
 	stored := &standingSelection{
 		Namespace: p.config.Namespace, Ranges: s.Ranges, Actor: s.Actor, Filters: s.Filters,
 		Whole: s.Whole, Ineffective: s.Ineffective, Excludes: len(s.Excluded) > 0,
-		Actors: slices.Sorted(maps.Keys(p.actors)), Changes: p.changes,
-		Overlaps: p.overlapsOf(func(*entry) bool { return true }), Blockers: p.overlapsOf(p.skipsBan),
+		Actors: slices.Sorted(maps.Keys(p.actors)), Changes: p.changes, Inherits: p.InheritedBans > 0,
+		Overlaps: p.overlapsOf(func(*entry) bool { return true }), Blockers: p.overlapsOf(p.skipsBan), Bans: p.skippedBans(),
 	}
 	if !p.trimmed {
 		counts, _ := p.Summary(0)
@@ -147,9 +152,9 @@ func (p *Plan) readStanding(ctx context.Context, src Source) error {
 			return nil
 		}
 		p.standing = append(p.standing, &standingUndo{
-			Selection: s, revisions: s.Revisions(), actors: stored.Actors, size: stored.Changes, updates: stored.Updates,
+			Selection: s, revisions: s.Revisions(), actors: stored.Actors, size: stored.Changes, updates: stored.Updates, inherits: stored.Inherits,
 			excludes: stored.Excludes, record: p.newCause(r.Revision, r.Time, r.Actor),
-			overlaps: parseRevisions(stored.Overlaps), blockers: parseRevisions(stored.Blockers),
+			overlaps: parseRevisions(stored.Overlaps), blockers: parseRevisions(stored.Blockers), bans: stored.Bans,
 		})
 		return nil
 	})

@@ -130,8 +130,9 @@ func (p *Plan) skipReinstated(joint *view) {
 		if e == nil || !p.willGrant(e, joint.now) || !p.grants(&e.key, joint.stateOf(undone, undone.have).action(e.want, joint.now)) {
 			continue
 		}
-		if prefix := join(e.key.Resource.Type, e.key.Resource.ID, e.key.Relation); !bytes.Equal(prefix, relation) {
+		if prefix := relationKey(e.key); !bytes.Equal(prefix, relation) {
 			relation = prefix
+			p.keepRepaired(joint, relation)
 			rollsBack = p.rollsBack(joint, relation)
 		}
 		if rollsBack && e.next(joint.now) == Restored { // the joint undo adopts it, so that it is no wrong gain
@@ -140,11 +141,27 @@ func (p *Plan) skipReinstated(joint *view) {
 			joint.save(undone)
 			continue
 		}
-		e.other = undone.revoked
-		p.save(e)
-		p.Revised = true
-		p.trimmed = true
-		p.withholds = p.withholds || p.skipsRestriction(e, joint.now)
+		p.skipFor(undone.revoked, e, joint.now)
+	}
+}
+
+// skipFor makes an update conflict with the record of a standing undo.
+func (p *Plan) skipFor(record cause, e *entry, now time.Time) {
+	e.other = record
+	p.save(e)
+	p.Revised = true
+	p.trimmed = true
+	p.withholds = p.withholds || p.skipsRestriction(e, now)
+}
+
+// keepRepaired keeps, in one relation of a resource, what a standing undo found already restored. If the
+// administrator changed from Ana to Bo and back, Ana then stays, and Bo need not return.
+func (p *Plan) keepRepaired(joint *view, relation []byte) {
+	for j := range joint.scan(relation, "") {
+		e := p.find(j.key)
+		if e != nil && e.matches && e.next(joint.now) == Deleted && j.revoked.exists() && j.next(joint.now) == Unchanged {
+			p.skipFor(j.revoked, e, joint.now)
+		}
 	}
 }
 

@@ -1,10 +1,12 @@
 package undo
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"slices"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -14,9 +16,9 @@ import (
 //
 // Invariants:
 //
-//   - An inherited update only restricts access. The standing undo may have named the wrong revision
-//     and written nothing, so it must not grant anything later.
-//   - It deletes only if no grant remains to be restored, so that no replacement is half reverted.
+//   - An inherited update only restricts access, and removes only what the selection itself has added.
+//     The standing undo may have named the wrong revision, and written nothing.
+//   - It removes nothing from a relation that still lacks a grant, which could leave no administrator.
 //   - It lies within what the selection covers, within its filter, and within the key's scope.
 
 // inherit must precede settle, which checks the safety of the result.
@@ -28,7 +30,7 @@ func (p *Plan) inherit(ctx context.Context, src Source) error {
 	if err != nil {
 		return err
 	}
-	w, err := p.replayJoint(ctx, src, func(w *wholeUndo) (*replay, error) { return w.runIfOverlapping(ctx, objects) })
+	w, err := p.replayJoint(ctx, src, func(w *wholeUndo) (*replay, error) { return w.runForOverlap(ctx, objects) })
 	if w == nil {
 		return err
 	}
@@ -59,42 +61,63 @@ func (p *Plan) eachSelected(ctx context.Context, src Source, visit func(*Record)
 	return nil
 }
 
-// coveredObjects returns filters for at least what the selection covers, or nil for all objects.
-func (p *Plan) coveredObjects(ctx context.Context, src Source) (filters []store.Filter, _ error) {
-	if len(p.selection.Filters) > 0 {
-		return p.selection.anyRelation(), nil
-	}
-	in := p.config.Namespace
-	known := map[string]bool{}
-	add := func(f store.Filter) {
-		if id := filterID(f); f.Namespace == in && len(filters) <= maxRelevant && !known[id] {
-			known[id] = true
-			filters = append(filters, f)
-		}
-	}
-	for e := range p.selected {
-		add(store.Filter{Namespace: in, ResourceType: e.key.Resource.Type, ResourceID: e.key.Resource.ID})
-	}
-	err := p.eachSelected(ctx, src, func(r *Record) {
-		for key := range r.Unchanged(store.Select(store.Filter{Namespace: in})) {
-			add(store.Filter{Namespace: in, ResourceType: key.Resource.Type, ResourceID: key.Resource.ID})
-		}
-		for _, d := range r.deletions() {
-			add(d.Filter)
-		}
-	})
-	if len(filters) > maxRelevant {
-		return nil, err
-	}
-	return filters, err
+// filterSet is a list of distinct filters. Beyond maxRelevant, it stands for all objects.
+type filterSet struct {
+	in      store.Namespace
+	filters []store.Filter
+	known   map[string]bool
 }
 
-// runIfOverlapping is run for a fixed set of objects. It returns nil unless overlaps holds.
-func (w *wholeUndo) runIfOverlapping(ctx context.Context, objects []store.Filter) (*replay, error) {
-	if found, err := w.overlaps(ctx, objects); !found {
+func (p *Plan) newFilterSet() *filterSet {
+	return &filterSet{in: p.config.Namespace, known: map[string]bool{}}
+}
+
+func (s *filterSet) add(f store.Filter) {
+	if id := filterID(f); f.Namespace == s.in && len(s.filters) <= maxRelevant && !s.known[id] {
+		s.known[id] = true
+		s.filters = append(s.filters, f)
+	}
+}
+
+func (s *filterSet) addResource(o engine.Object) {
+	s.add(store.Filter{Namespace: s.in, ResourceType: o.Type, ResourceID: o.ID})
+}
+
+// objects returns nil for all.
+func (s *filterSet) objects() []store.Filter {
+	if len(s.filters) > maxRelevant {
+		return nil
+	}
+	return s.filters
+}
+
+// coveredObjects returns filters for at least what the selection covers, or nil for all objects.
+func (p *Plan) coveredObjects(ctx context.Context, src Source) ([]store.Filter, error) {
+	if len(p.selection.Filters) > 0 {
+		return p.selection.Filters, nil
+	}
+	covered := p.newFilterSet()
+	for e := range p.selected {
+		covered.addResource(e.key.Resource)
+	}
+	err := p.eachSelected(ctx, src, func(r *Record) {
+		for key := range r.Unchanged(store.Select(store.Filter{Namespace: covered.in})) {
+			covered.addResource(key.Resource)
+		}
+		for _, d := range r.deletions() {
+			covered.add(d.Filter)
+		}
+	})
+	return covered.objects(), err
+}
+
+// runForOverlap is run for the resources that overlap returns. It returns nil if there are none.
+func (w *wholeUndo) runForOverlap(ctx context.Context, covered []store.Filter) (*replay, error) {
+	shared, err := w.overlap(ctx, covered)
+	if err != nil || len(shared.filters) == 0 {
 		return nil, err
 	}
-	err := w.collect(ctx, objects)
+	err = w.collect(ctx, shared.objects())
 	if err == nil {
 		err = w.follow(ctx)
 	}
@@ -106,22 +129,31 @@ func (w *wholeUndo) runIfOverlapping(ctx context.Context, objects []store.Filter
 	return w.replay, nil
 }
 
-// overlaps reports whether an undone revision has changed any of the objects, or causes a conflict.
-func (w *wholeUndo) overlaps(ctx context.Context, objects []store.Filter) (found bool, _ error) {
+// overlap returns the resources on which an undone revision precedes the selection, or has covered an entry.
+func (w *wholeUndo) overlap(ctx context.Context, covered []store.Filter) (*filterSet, error) {
 	p := w.plan
+	shared := p.newFilterSet()
 	for e := range p.selected {
 		if !e.other.exists() {
 			continue
 		}
 		by := p.head(e.other)
 		if slices.ContainsFunc(w.standing, func(u *standingUndo) bool { return u.includes(by.Revision, by.Actor) }) {
-			return true, nil
+			shared.addResource(e.key.Resource)
 		}
 	}
-	err := w.eachChanging(ctx, objects, func(r *Record) {
-		found = found || len(w.standing.omitting(r)) > 0
+	last := p.selection.Ranges[len(p.selection.Ranges)-1].Last
+	changes := w.selector(covered)
+	return shared, w.eachChanging(ctx, covered, func(r *Record) {
+		if len(w.standing.omitting(r)) == 0 {
+			return
+		}
+		for c := range r.Changes(changes) {
+			if r.Revision < last || p.find(c.Relationship) != nil {
+				shared.addResource(c.Relationship.Resource)
+			}
+		}
 	})
-	return found && err == nil, err
 }
 
 // markRequested marks the entries of the joint undo that the selection covers without a change.
@@ -155,7 +187,8 @@ func (p *Plan) markRequested(ctx context.Context, src Source, joint *replay) err
 
 func (p *Plan) inheritFrom(joint, planned *view) {
 	inherited := p.newTable()
-	incomplete := p.lacksGrant(joint, planned, nil)
+	var relation []byte // the entries of each are adjacent
+	incomplete := false
 	for j := range joint.selected {
 		e := p.sharedEntry(j)
 		if e == nil {
@@ -166,9 +199,17 @@ func (p *Plan) inheritFrom(joint, planned *view) {
 		if difference == 0 || !grants && !joint.applies(j) { // skipReinstated handles the latter
 			continue
 		}
-		if grants || incomplete && difference&effect.Remove != 0 || !p.mayInherit(e) {
+		if prefix := relationKey(j.key); !bytes.Equal(prefix, relation) {
+			relation = prefix
+			incomplete = p.lacksGrant(joint, planned, relation)
+		}
+		isOwn := e.want.equal(j.want)
+		if grants || difference&effect.Remove != 0 && (incomplete || !isOwn) || !p.mayInherit(e) {
 			p.noteUnfinished(j)
 			continue
+		}
+		if !isOwn {
+			p.InheritedBans++
 		}
 		e.other = cause{}
 		p.wantLike(e, joint.tables, j)

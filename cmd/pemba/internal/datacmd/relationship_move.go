@@ -12,7 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -76,7 +78,14 @@ func (f *moveFlags) run(ctx context.Context, a *cli.App, cl *cli.Client, m store
 	}
 	request.OptionalSchemaSeen = &v1.ZedToken{Token: stored.Written}
 	run := &changeRun{app: a, client: cl, flags: &f.change, name: "move", done: "moved", plansFirst: true, undoFlags: noUndo}
-	return run.run(ctx, &relationMove{changeRun: run, move: m, force: f.force, request: request})
+	bound := f.change.digest != "" || f.change.guarded() && mayChangeAccess(stored.Text, m)
+	return run.run(ctx, &relationMove{changeRun: run, move: m, force: f.force, bound: bound, request: request})
+}
+
+// mayChangeAccess is false if the schema alone shows that no relationships could fail --fail-on.
+func mayChangeAccess(schemaText string, m store.Move) bool {
+	s, err := schema.Compile(schemaText, schema.Options{})
+	return err != nil || m.Subjects || !effect.Interchangeable(s, m.Type, m.From, m.To)
 }
 
 // relationMove is move without --finish.
@@ -84,6 +93,7 @@ type relationMove struct {
 	*changeRun
 	move    store.Move
 	force   bool
+	bound   bool // it stops if others change what remains to be moved
 	request *pembav1.MoveRelationshipsRequest
 
 	result   movedJSON
@@ -172,7 +182,7 @@ func (m *relationMove) write(ctx context.Context, digest string, w *written) err
 			return err
 		}
 		m.request.ExpectedDigest = ""
-		if digest != "" {
+		if m.bound {
 			m.request.UnchangedSince = r.GetMovedAt()
 		}
 		m.result = movedJSON{r.GetMovedAt().GetToken(), m.result.Moved + int64(r.GetMoved())}

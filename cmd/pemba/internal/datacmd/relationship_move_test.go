@@ -37,7 +37,9 @@ func TestMoveBesideALateWrite(t *testing.T) {
 		definition document {
 			relation viewer: user
 			relation reader: user
+			relation approved: user
 			permission view = viewer + reader
+			permission sign = reader & approved
 		}`
 	move := store.Move{Type: "document", From: "viewer", To: "reader"}
 	for name, c := range map[string]struct {
@@ -48,7 +50,7 @@ func TestMoveBesideALateWrite(t *testing.T) {
 	}{
 		"unbound":   {code: cli.ExitOK},
 		"--confirm": {confirm: true, code: cli.ExitConflict, remain: 2},
-		"--fail-on": {failOn: failOn{"gain"}, code: cli.ExitOK}, // it compares the rest again
+		"--fail-on": {failOn: failOn{"gain"}, code: cli.ExitNegative, remain: 2}, // the late viewer would gain sign
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := &cli.App{Root: &cobra.Command{}, Stdout: io.Discard, Stderr: io.Discard, Format: "auto"}
@@ -60,6 +62,7 @@ func TestMoveBesideALateWrite(t *testing.T) {
 			})
 			touch(t, n, "document:plan#viewer@user:ana")
 			touch(t, n, "document:plan#viewer@user:bo")
+			touch(t, n, "document:plan#approved@user:late")
 			cl := cli.NewClient(&singleMoveConn{ClientConnInterface: n.Conn, interfere: func() { touch(t, n, "document:plan#viewer@user:late") }})
 			plan := func() *pembav1.ChangePlan {
 				p, err := planWrite(t.Context(), cl, &pembav1.ProposedWrite{Moves: []*pembav1.ProposedMove{proposedMove(move)}}, "")

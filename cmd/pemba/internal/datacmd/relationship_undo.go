@@ -1,10 +1,12 @@
 package datacmd
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -219,11 +221,33 @@ func undoUpdates(s *pembav1.UndoSummary) uint64 {
 }
 
 func (u *undoRun) write(ctx context.Context, digest string, w *written) error {
+	if w.linked && undoUpdates(u.planned) == 0 && u.planned.GetConflicted() > 0 && !u.confirmRecord(ctx) {
+		u.result = &pembav1.UndoResponse{Summary: u.planned}
+		return ctx.Err()
+	}
 	err := u.receive(ctx, digest, w)
 	if err != nil && u.storeID == "" {
 		u.app.NoteSuspension(ctx, u.client)
 	}
 	return err
+}
+
+// confirmRecord is for an undo that skips all its updates. The server would still record it, which
+// affects later undos, so that needs a confirmation too.
+func (u *undoRun) confirmRecord(ctx context.Context) bool {
+	const effect = "so that the undo of a conflicting revision respects it"
+	switch {
+	case u.flags.yes || u.flags.digest != "":
+		return true
+	case !slices.ContainsFunc(u.planned.Conflicts, isLaterChange):
+		return false
+	case !isInteractive(u.app):
+		u.app.Note("note: pass --yes to record this undo, %s", effect)
+		return false
+	}
+	u.app.Note("nothing can be undone now:%s", conflictLines(u.planned))
+	answers := cmp.Or(u.answers, bufio.NewReader(u.app.Stdin))
+	return askYes(ctx, u.app, answers, "Record this undo, "+effect+"?", u.nothing()) == nil
 }
 
 func (u *undoRun) receive(ctx context.Context, digest string, w *written) error {

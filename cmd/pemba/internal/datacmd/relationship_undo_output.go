@@ -29,8 +29,11 @@ func (u *undoRun) noteOtherRevisions(plan *pembav1.PlanUndoResponse) {
 }
 
 func (u *undoRun) noteEarlierUndos(s *pembav1.UndoSummary) {
+	if n := s.GetInheritedBans(); n > 0 {
+		u.app.Note("note: this undo also restores %s that an earlier undo had to skip", plural.Count(n, "ban"))
+	}
 	for _, revisions := range s.GetUnfinishedUndos() {
-		u.app.Note("warning: the earlier undo of revision %s overlaps this one, and remains unfinished; repeat it afterward", revisions)
+		u.app.Note("warning: the earlier undo of revision %s overlaps this one, and remains unfinished; to finish it, undo both in one command", revisions)
 	}
 	for _, revisions := range s.GetExpiredUndos() {
 		u.app.Note("warning: this undo may reinstate changes of revision %s, which was undone earlier but is no longer retained; check who gains access", revisions)
@@ -39,12 +42,13 @@ func (u *undoRun) noteEarlierUndos(s *pembav1.UndoSummary) {
 
 // earlierUndosJSON is part of the result of an undo, and of its dry run.
 type earlierUndosJSON struct {
+	InheritedBans   uint64   `json:"inherited_bans,omitempty"`
 	UnfinishedUndos []string `json:"unfinished_undos,omitempty"`
 	ExpiredUndos    []string `json:"expired_undos,omitempty"`
 }
 
 func earlierUndosData(s *pembav1.UndoSummary) earlierUndosJSON {
-	return earlierUndosJSON{UnfinishedUndos: s.GetUnfinishedUndos(), ExpiredUndos: s.GetExpiredUndos()}
+	return earlierUndosJSON{InheritedBans: s.GetInheritedBans(), UnfinishedUndos: s.GetUnfinishedUndos(), ExpiredUndos: s.GetExpiredUndos()}
 }
 
 // unsafeJSON describes a part that grants nothing.

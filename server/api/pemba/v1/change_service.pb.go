@@ -926,7 +926,7 @@ func (x *UndoResponse) GetStoreId() string {
 }
 
 // UndoSummary counts the relationships that the selected revisions changed, by outcome. It includes
-// the restrictions that an earlier undo had to skip because of these revisions.
+// the bans that an earlier undo had to skip because of these revisions.
 type UndoSummary struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Revisions  uint64                 `protobuf:"varint,1,opt,name=revisions,proto3" json:"revisions,omitempty"` // selected revisions that changed relationships
@@ -949,11 +949,13 @@ type UndoSummary struct {
 	Unsafe *UnsafeUndo `protobuf:"bytes,12,opt,name=unsafe,proto3" json:"unsafe,omitempty"`
 	// unfinished_undos are up to 20 earlier undos that overlap this one, each as its revisions, such
 	// as "3,5..8". Some of the relationships that both cover still have the state that such an undo
-	// was to revert, because this one only writes its restrictions.
+	// was to revert, because this one only restores its bans. Selecting both finishes it.
 	UnfinishedUndos []string `protobuf:"bytes,13,rep,name=unfinished_undos,json=unfinishedUndos,proto3" json:"unfinished_undos,omitempty"`
 	// expired_undos likewise overlap this one, but their revisions have left the history. This undo
 	// may reinstate what they were to revert.
-	ExpiredUndos  []string `protobuf:"bytes,14,rep,name=expired_undos,json=expiredUndos,proto3" json:"expired_undos,omitempty"`
+	ExpiredUndos []string `protobuf:"bytes,14,rep,name=expired_undos,json=expiredUndos,proto3" json:"expired_undos,omitempty"`
+	// inherited_bans counts the planned updates that restore a ban for an earlier undo.
+	InheritedBans uint64 `protobuf:"varint,15,opt,name=inherited_bans,json=inheritedBans,proto3" json:"inherited_bans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1084,6 +1086,13 @@ func (x *UndoSummary) GetExpiredUndos() []string {
 		return x.ExpiredUndos
 	}
 	return nil
+}
+
+func (x *UndoSummary) GetInheritedBans() uint64 {
+	if x != nil {
+		return x.InheritedBans
+	}
+	return 0
 }
 
 // UnsafeUndo is a check that a part would allow, although neither the present state nor the undo
@@ -1423,7 +1432,7 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"written_at\x18\x04 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12%\n" +
 	"\x0efirst_revision\x18\x05 \x01(\x04R\rfirstRevision\x12#\n" +
 	"\rlast_revision\x18\x06 \x01(\x04R\flastRevision\x12\x19\n" +
-	"\bstore_id\x18\a \x01(\tR\astoreId\"\xb0\x04\n" +
+	"\bstore_id\x18\a \x01(\tR\astoreId\"\xd7\x04\n" +
 	"\vUndoSummary\x12\x1c\n" +
 	"\trevisions\x18\x01 \x01(\x04R\trevisions\x12\x1a\n" +
 	"\brestored\x18\x02 \x01(\x04R\brestored\x12\x1a\n" +
@@ -1441,7 +1450,8 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x15possible_leaver_count\x18\v \x01(\x04R\x13possibleLeaverCount\x12,\n" +
 	"\x06unsafe\x18\f \x01(\v2\x14.pemba.v1.UnsafeUndoR\x06unsafe\x12)\n" +
 	"\x10unfinished_undos\x18\r \x03(\tR\x0funfinishedUndos\x12#\n" +
-	"\rexpired_undos\x18\x0e \x03(\tR\fexpiredUndosB\v\n" +
+	"\rexpired_undos\x18\x0e \x03(\tR\fexpiredUndos\x12%\n" +
+	"\x0einherited_bans\x18\x0f \x01(\x04R\rinheritedBansB\v\n" +
 	"\t_excluded\"\xe4\x01\n" +
 	"\n" +
 	"UnsafeUndo\x12;\n" +

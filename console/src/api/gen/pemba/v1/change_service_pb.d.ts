@@ -987,7 +987,7 @@ export declare const UndoResponseSchema: GenMessage<UndoResponse, {jsonType: Und
 
 /**
  * UndoSummary counts the relationships that the selected revisions changed, by outcome. It includes
- * the restrictions that an earlier undo had to skip because of these revisions.
+ * the bans that an earlier undo had to skip because of these revisions.
  *
  * @generated from message pemba.v1.UndoSummary
  */
@@ -1077,7 +1077,7 @@ export declare type UndoSummary = Message<"pemba.v1.UndoSummary"> & {
   /**
    * unfinished_undos are up to 20 earlier undos that overlap this one, each as its revisions, such
    * as "3,5..8". Some of the relationships that both cover still have the state that such an undo
-   * was to revert, because this one only writes its restrictions.
+   * was to revert, because this one only restores its bans. Selecting both finishes it.
    *
    * @generated from field: repeated string unfinished_undos = 13;
    */
@@ -1090,11 +1090,18 @@ export declare type UndoSummary = Message<"pemba.v1.UndoSummary"> & {
    * @generated from field: repeated string expired_undos = 14;
    */
   expiredUndos: string[];
+
+  /**
+   * inherited_bans counts the planned updates that restore a ban for an earlier undo.
+   *
+   * @generated from field: uint64 inherited_bans = 15;
+   */
+  inheritedBans: bigint;
 };
 
 /**
  * UndoSummary counts the relationships that the selected revisions changed, by outcome. It includes
- * the restrictions that an earlier undo had to skip because of these revisions.
+ * the bans that an earlier undo had to skip because of these revisions.
  *
  * @generated from message pemba.v1.UndoSummary
  */
@@ -1184,7 +1191,7 @@ export declare type UndoSummaryJson = {
   /**
    * unfinished_undos are up to 20 earlier undos that overlap this one, each as its revisions, such
    * as "3,5..8". Some of the relationships that both cover still have the state that such an undo
-   * was to revert, because this one only writes its restrictions.
+   * was to revert, because this one only restores its bans. Selecting both finishes it.
    *
    * @generated from field: repeated string unfinished_undos = 13;
    */
@@ -1197,6 +1204,13 @@ export declare type UndoSummaryJson = {
    * @generated from field: repeated string expired_undos = 14;
    */
   expiredUndos?: string[];
+
+  /**
+   * inherited_bans counts the planned updates that restore a ban for an earlier undo.
+   *
+   * @generated from field: uint64 inherited_bans = 15;
+   */
+  inheritedBans?: string;
 };
 
 /**
