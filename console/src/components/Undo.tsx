@@ -21,12 +21,6 @@ const few = 3 // updates that are listed, to leave room for the comparison
 const writes = ['restored', 'reverted', 'deleted'] as const
 const updatesOf = (s: UndoSummaryJson | undefined): number => writes.reduce((n, field) => n + Number(s?.[field] ?? 0), 0)
 
-const isLaterChange = (c: UndoConflictJson): boolean => Number(c.revision ?? 0) > 0 && !c.unsafe && !c.ineffective
-
-/** onlyRecords reports whether an undo writes no update, but still affects later undos. */
-const onlyRecords = (plan: PlanUndoResponseJson | undefined): boolean =>
-  !!plan?.plan?.linked && updatesOf(plan.summary) === 0 && !!plan.summary?.conflicts?.some(isLaterChange)
-
 type Select = (selection: UndoSelectionJson) => void
 
 type Props = {
@@ -66,7 +60,7 @@ export function Undo({ selection: initial, indivisible = false, onClose }: Props
           {!result && <Button variant="default" data-autofocus disabled={undo.writing} onClick={close}>{texts.common.cancel}</Button>}
           {result
             ? <Button ref={focus} onClick={close}>{texts.common.close}</Button>
-            : <WriteButton disabled={total === 0 && !onlyRecords(plan)} loading={undo.writing} onClick={() => undo.confirm()}>{t.action}</WriteButton>}
+            : <WriteButton disabled={total === 0 && (!plan?.onlyRecords || !!plan.summary?.unsafe)} loading={undo.writing} onClick={() => undo.confirm()}>{t.action}</WriteButton>}
         </DialogButtons>
       </Stack>
     </Dialog>
@@ -103,7 +97,7 @@ function Plan({ plan, selection, onSelect }: { plan: PlanUndoResponseJson; selec
       {total === 0 && !summary.unsafe && <Text size="sm" fw={600}>{t.nothing}</Text>}
       {summary.conflicts?.some((c) => c.ineffective) && <Choice text={t.ineffective} action={t.selectIneffective} onClick={() => onSelect({ ...selection, ineffective: true })} />}
       <Summary of={summary} />
-      {onlyRecords(plan) && <Text size="sm">{t.onlyRecords}</Text>}
+      {plan.onlyRecords && !summary.unsafe && <Text size="sm">{t.onlyRecords}</Text>}
       {total > 0 && (
         <>
           <Updates first={plan.examples?.slice(0, few) ?? []} total={total} planned />

@@ -72,7 +72,7 @@ test('an undo that skips everything can be recorded', async () => {
   const summary = { conflicted: '1', conflicts: [{ revision: '8' }] }
   server.use(
     answer('/pemba/v1/changes/list', { changes: [{ revision: '7', deleted: '1' }] }),
-    answer('/pemba/v1/changes/plan-undo', { summary, plan: { digest: 'd', linked: true } }),
+    answer('/pemba/v1/changes/plan-undo', { summary, plan: { digest: 'd' }, onlyRecords: true }),
   )
   visit('/workbench/changes')
   await userEvent.click(await screen.findByRole('button', { name: 'Undo revision 7' }))

@@ -53,6 +53,18 @@ func TestUndoInherits(t *testing.T) {
 			o.undo(o.write("clear"), o.write("reader -banned"))
 			o.expect("banned viewer")
 		},
+		"a ban whose delete was retried": func(o overlaps) {
+			o.write("viewer banned")
+			first := o.write("-banned")
+			first.Revisions[0].Last = o.write("-banned").Revisions[0].First
+			o.undo(first, o.write("clear"))
+			o.expect("banned viewer")
+		},
+		"nothing outside its filter": func(o overlaps) {
+			o.write("banned")
+			o.undo(o.apply("-"+eveIsBanned, anaViewsA), onlyRelation(o.apply("-"+eveIsBanned, boViewsA), "viewer"))
+			o.expect("")
+		},
 		"the caveat of a ban": func(o overlaps) {
 			const ban = eveIsBanned + `[below:{"limit":3}]`
 			o.WriteSchema(strings.Replace(confirmedSchema, "banned: user", "banned: user | user with below", 1) + "\ncaveat below(n int, limit int) { n < limit }")
@@ -258,6 +270,20 @@ func TestDeploymentIsCanceled(t *testing.T) {
 		o.undo(second, first)
 		o.expectLines(anaViewsA, lateViewer)
 	})
+	t.Run("unless only a part is undone", func(t *testing.T) {
+		o := startOverlaps(t)
+		first := deleteByMistake(o.Stepper, eveViews)
+		second := listedChanges(o.Stepper, func() error {
+			options := &pembav1.ReplaceOptions{Filters: []*v1.RelationshipFilter{{ResourceType: "document"}}, BatchSize: 2}
+			_, err := replaceWith(t.Context(), o.Harness, options, anaViewsA, boViewsA, lateViewer, "document:b#viewer@user:bo")
+			return err
+		})
+		o.apply(anaViewsA, lateViewer) // the undo of either part then needs a record
+		o.undo(&pembav1.UndoSelection{Revisions: second.Revisions[:1]})
+		if s := o.summary(first); s.Conflicted != 1 {
+			t.Errorf("the earlier undo is planned as %v, want a conflict", s)
+		}
+	})
 	t.Run("unless its undo is interrupted", func(t *testing.T) {
 		o := startOverlaps(t)
 		var many []string
@@ -292,23 +318,6 @@ func TestDeploymentIsCanceled(t *testing.T) {
 		o.undo(second, first)
 		o.expect("")
 	})
-}
-
-func TestCascadeThatIsUndoneInPartStillDecides(t *testing.T) {
-	s := startWithDeleteLimit(t, 2, nil)
-	s.WriteSchema(confirmedSchema)
-	o := overlaps{s, "a"}
-	o.apply(anaViewsA, boViewsA, lateViewer, "document:a#parent@document:root")
-	mistake := deleteByMistake(s, eveViews)
-	parts := listedChanges(s, func() error { return cascadeWithDigest(s, "", "document:root", "document#parent") }).Revisions
-	if len(parts) < 2 {
-		t.Fatalf("the cascade has the revisions %v, want several", parts)
-	}
-	o.apply(anaViewsA, "document:a#parent@document:root") // each part's undo then needs a record
-	o.undo(&pembav1.UndoSelection{Revisions: parts[:1]}, mistake)
-	if o.MayView("document:a", "user:eve") {
-		t.Error("Eve's grant is restored, although most of the cascade stands")
-	}
 }
 
 func TestRevertedCommand(t *testing.T) {

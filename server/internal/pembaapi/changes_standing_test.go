@@ -67,6 +67,14 @@ func (o overlaps) expect(want string) {
 	}
 }
 
+func (o overlaps) relations() map[string]bool {
+	has := map[string]bool{}
+	for r := range readState(o.Stepper, o.Replica.Head()) {
+		has[r.Relation] = true
+	}
+	return has
+}
+
 func (o overlaps) expectLines(want ...string) {
 	o.Helper()
 	slices.Sort(want)
@@ -112,6 +120,19 @@ func TestStandingUndo(t *testing.T) {
 			o.deploy(anaViewsA)
 			o.undo(o.deploy(boViewsA), o.deploy(anaViewsA))
 			o.expectLines(anaViewsA)
+		},
+		"is superseded only by an undo of all its revisions": func(o overlaps) {
+			o.write("viewer")
+			first := o.write("-viewer")
+			second := o.write("viewer")
+			third := o.write("reader")
+			both := func(a, b *pembav1.UndoSelection) *pembav1.UndoSelection {
+				return &pembav1.UndoSelection{Revisions: slices.Concat(a.Revisions, b.Revisions)}
+			}
+			o.undo(both(second, third), both(first, second))
+			o.expect("")
+			o.undo(both(first, both(second, third)))
+			o.expect("viewer")
 		},
 		"is continued by the next undo": func(o overlaps) {
 			o.write("viewer banned")
@@ -239,7 +260,7 @@ func relationsAfter(commands []string) map[string]bool {
 }
 
 // No undo may give access that Eve would lack if the mistakes undone so far had never been made.
-// After the last one, a ban from before the mistakes must be back.
+// After the last one, a ban from before the mistakes must be back. The undo of all then restores everything.
 func TestMistakesAreUndoneInAnyOrder(t *testing.T) {
 	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	draw := func() string {
@@ -282,12 +303,14 @@ func TestMistakesAreUndoneInAnyOrder(t *testing.T) {
 				t.Errorf("after %q, the undos in the order %v let Eve in at mistake %d", history, order, m)
 			}
 		}
-		if relationsAfter(remaining)["banned"] {
-			o.write("viewer")
-			if o.MayView("document:"+o.id, "user:eve") {
-				t.Errorf("after %q, the undos in the order %v leave Eve's ban missing", history, order)
-			}
+		if relationsAfter(remaining)["banned"] && !o.relations()["banned"] {
+			t.Errorf("after %q, the undos in the order %v leave Eve's ban missing", history, order)
 		}
+		o.undo(&pembav1.UndoSelection{Revisions: slices.Concat(mistakes[0].Revisions, mistakes[1].Revisions, mistakes[2].Revisions)})
+		if got := o.relations(); !maps.Equal(got, relationsAfter(remaining)) {
+			t.Errorf("after %q and undos in the order %v, the undo of all leaves %v", history, order, got)
+		}
+		o.write("clear")
 	}
 	if gains == 0 {
 		t.Error("no undo restored access")

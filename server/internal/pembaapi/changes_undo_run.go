@@ -87,6 +87,12 @@ func (s *changeService) PlanUndo(ctx context.Context, req *pembav1.PlanUndoReque
 		for _, subject := range plan.Unaffected() {
 			resp.UnaffectedSubjects = append(resp.UnaffectedSubjects, v.Store.PlainType(subject.Type)+":"+subject.ID)
 		}
+		if len(resp.Examples) == 0 && s.Replica.KeepsLabels() {
+			resp.OnlyRecords, err = plan.OnlyRecords(ctx, undoSource{v.Snap.Snapshot, s.Backend, v.Store})
+			if err != nil {
+				return err
+			}
+		}
 		resp.ReadAt = v.Token()
 		resp.ChangedAt = wire.FromTime(plan.ChangedAt)
 		resp.RequestsRecorded = !plan.Unrecorded

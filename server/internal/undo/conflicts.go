@@ -3,6 +3,7 @@ package undo
 import (
 	"bytes"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -11,6 +12,20 @@ import (
 
 // isUndo reports whether a revision was written by any run of this undo.
 func (p *Plan) isUndo(r *Record) bool { return r.Metadata[metadataKey] == p.revisions }
+
+// supersedes reports whether a revision is an earlier undo of only some of the selected revisions.
+// Without these, it would have written nothing. It needs a label, because any client can write metadata.
+func (p *Plan) supersedes(r *Record) bool {
+	if r.Label.ID == 0 || r.Revision > p.plannedAt || p.selection.Actor != "" || p.isUndo(r) {
+		return false
+	}
+	text, _ := r.Metadata[metadataKey].(string)
+	named := parseRevisions(text)
+	return named != nil && slices.Equal(mergeRanges(append(named, p.selection.Ranges...)), p.selection.Ranges)
+}
+
+// decidesNothing reports whether a revision that is not omitted is only observed.
+func (p *Plan) decidesNothing(r *Record) bool { return p.canceled.has(r.Revision) || p.supersedes(r) }
 
 // ignoresRequests reports whether the requests without effect of a revision belong to the mistake.
 // A revision that changed nothing is not listed, so a range alone does not select it: it may be a

@@ -86,9 +86,10 @@ type Plan struct {
 	actors    map[string]bool // of the selected revisions
 	changes   int             // that these made
 
-	related related
-	seen    store.Revision // records up to here have been read
-	written Counts
+	related   related
+	plannedAt store.Revision
+	seen      store.Revision // records up to here have been read
+	written   Counts
 
 	retractions retractions
 	reversals
@@ -157,7 +158,7 @@ func replayed(ctx context.Context, src Source, s Selection, c Config, known reve
 	p := &Plan{
 		replay:    newReplay(&c, func() error { return c.Pause(ctx) }),
 		requested: requested, selection: s, revisions: s.Revisions(), commands: newCommands(),
-		reversals: known, labeled: map[store.Revision]bool{}, redoes: map[string]bool{},
+		plannedAt: src.Revision(), reversals: known, labeled: map[store.Revision]bool{}, redoes: map[string]bool{},
 		granting: model.Granting(), excluding: model.Excluding(), Unrecorded: c.Legacy, unsettled: true,
 		actors: map[string]bool{}, remainders: map[string]*remainder{}, affected: map[engine.Object]bool{},
 	}
@@ -348,7 +349,7 @@ func (p *Plan) followRecord(src Source, r *Record) error {
 	if err := p.confine(r); err != nil {
 		return err
 	}
-	if p.canceled.has(r.Revision) && !p.selection.covers(r) {
+	if p.decidesNothing(r) && !p.selection.covers(r) {
 		p.observe(r)
 		return nil
 	}

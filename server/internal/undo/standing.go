@@ -74,30 +74,51 @@ func (p *Plan) RecordSelection(ctx context.Context, t Target) error {
 		return nil
 	}
 	p.recorded = true
-	own := p.storedSelection()
-	text, err := json.Marshal(own)
-	if err := cmp.Or(err, p.Err()); err != nil {
+	var text []byte
+	err := t.Read(ctx, func(src Source) (err error) {
+		text, err = p.newRecord(ctx, src)
 		return err
-	}
-	repeated := false
-	err = t.Read(ctx, func(src Source) error {
-		return p.eachStanding(ctx, src, max(p.lastCover, p.first.revision), func(_ *store.RecordReader, earlier *standingSelection) error {
-			if own.Updates == 0 { // the earlier run has written them
-				earlier.Updates = 0
-				earlier.Inherits = own.Inherits
-			}
-			earlierText, err := json.Marshal(earlier)
-			repeated = repeated || bytes.Equal(earlierText, text)
-			return err
-		})
 	})
-	if err != nil || repeated {
+	if err != nil || text == nil {
 		return err
 	}
 	return t.Record(ctx, store.Transaction{
 		Metadata: map[string]any{standingKey: string(text)},
 		Label:    store.Label{ID: standingLabel, First: true},
 	})
+}
+
+// OnlyRecords is for a plan without updates. It reports whether RecordSelection would change what
+// later undos write.
+func (p *Plan) OnlyRecords(ctx context.Context, src Source) (bool, error) {
+	if !p.hasCovered() && (!p.trimmed || len(p.standing) == 0) {
+		return false, nil
+	}
+	text, err := p.newRecord(ctx, src)
+	return text != nil, err
+}
+
+// newRecord returns nil if an earlier run has written the same.
+func (p *Plan) newRecord(ctx context.Context, src Source) ([]byte, error) {
+	own := p.storedSelection()
+	text, err := json.Marshal(own)
+	if err := cmp.Or(err, p.Err()); err != nil {
+		return nil, err
+	}
+	repeated := false
+	err = p.eachStanding(ctx, src, max(p.lastCover, p.first.revision), func(_ *store.RecordReader, earlier *standingSelection) error {
+		if own.Updates == 0 { // the earlier run has written them
+			earlier.Updates = 0
+			earlier.Inherits = own.Inherits
+		}
+		earlierText, err := json.Marshal(earlier)
+		repeated = repeated || bytes.Equal(earlierText, text)
+		return err
+	})
+	if err != nil || repeated {
+		return nil, err
+	}
+	return text, nil
 }
 
 func (p *Plan) storedSelection() *standingSelection {
@@ -235,8 +256,8 @@ func (u *standingUndo) resolve(ctx context.Context, src Source, config *Config) 
 	return nil
 }
 
-// omits reports whether the undo has selected a revision. As in ignoresRequests, a range alone does
-// not select a write without effect.
+// omits reports whether the undo has selected a revision. That includes the possible repetitions in a
+// range, which protect no mistaken access; see restrictUndecided. An undo without a record had none.
 func (u *standingUndo) omits(r *Record) bool {
 	if !u.covers(r) {
 		return false
@@ -244,11 +265,11 @@ func (u *standingUndo) omits(r *Record) bool {
 	if u.single[r.Revision] {
 		return true
 	}
-	if u.actors != nil && !slices.Contains(u.actors, r.Actor) {
-		return false
+	if u.actors != nil {
+		return slices.Contains(u.actors, r.Actor)
 	}
 	continues := r.Label.ID != 0 && (r.Label.More || !r.Label.First)
-	return u.selects(r) || continues || u.Ineffective && r.Len == 0
+	return u.selects(r) || continues
 }
 
 // changes selects what the undo has undone in the revisions that it omits.

@@ -132,7 +132,6 @@ func (p *Plan) skipReinstated(joint *view) {
 		}
 		if prefix := relationKey(e.key); !bytes.Equal(prefix, relation) {
 			relation = prefix
-			p.keepRepaired(joint, relation)
 			rollsBack = p.rollsBack(joint, relation)
 		}
 		if rollsBack && e.next(joint.now) == Restored { // the joint undo adopts it, so that it is no wrong gain
@@ -152,17 +151,6 @@ func (p *Plan) skipFor(record cause, e *entry, now time.Time) {
 	p.Revised = true
 	p.trimmed = true
 	p.withholds = p.withholds || p.skipsRestriction(e, now)
-}
-
-// keepRepaired keeps, in one relation of a resource, what a standing undo found already restored. If the
-// administrator changed from Ana to Bo and back, Ana then stays, and Bo need not return.
-func (p *Plan) keepRepaired(joint *view, relation []byte) {
-	for j := range joint.scan(relation, "") {
-		e := p.find(j.key)
-		if e != nil && e.matches && e.next(joint.now) == Deleted && j.revoked.exists() && j.next(joint.now) == Unchanged {
-			p.skipFor(j.revoked, e, joint.now)
-		}
-	}
 }
 
 // rollsBack reports whether the plan deletes a grant in one relation of a resource, and lacks one that

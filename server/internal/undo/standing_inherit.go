@@ -194,6 +194,11 @@ func (p *Plan) inheritFrom(joint, planned *view) {
 		if e == nil {
 			continue
 		}
+		// The selection has written again what an undone mistake had deleted, so that undo found it repaired.
+		if e.next(joint.now) == Deleted && j.revoked.exists() && j.next(joint.now) == Unchanged {
+			p.skipFor(j.revoked, e, joint.now)
+			continue
+		}
 		difference := planned.stateOf(e, j.have).action(joint.stateOf(j, j.have), joint.now)
 		grants := p.grants(&j.key, difference)
 		if difference == 0 || !grants && !joint.applies(j) { // skipReinstated handles the latter

@@ -209,7 +209,7 @@ func (w *wholeUndo) follow(ctx context.Context) error {
 			}
 			continue
 		}
-		if p.canceled.has(r.Revision) || w.written.has(r.Revision) {
+		if p.decidesNothing(r) || w.written.has(r.Revision) {
 			w.replay.observe(r)
 			continue
 		}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -29,8 +28,9 @@ type undoRun struct {
 	store     storeFlag
 	storeID   string
 
-	planned *pembav1.UndoSummary
-	result  *pembav1.UndoResponse
+	planned     *pembav1.UndoSummary
+	onlyRecords bool
+	result      *pembav1.UndoResponse
 }
 
 func relationshipUndoCommand(a *cli.App) *cobra.Command {
@@ -115,6 +115,7 @@ func (u *undoRun) plan(ctx context.Context) (*proposal, error) {
 	}
 	s := plan.GetSummary()
 	u.planned = s
+	u.onlyRecords = plan.GetOnlyRecords()
 	p := &proposal{plan: plan.Plan, show: func() { u.show(plan) }}
 	p.details = planDetails{
 		leaversJSON: leaversData(s), earlierUndosJSON: earlierUndosData(s), Unsafe: u.unsafeData(s),
@@ -221,7 +222,7 @@ func undoUpdates(s *pembav1.UndoSummary) uint64 {
 }
 
 func (u *undoRun) write(ctx context.Context, digest string, w *written) error {
-	if w.linked && undoUpdates(u.planned) == 0 && u.planned.GetConflicted() > 0 && !u.confirmRecord(ctx) {
+	if u.onlyRecords && !u.confirmRecord(ctx, digest) {
 		u.result = &pembav1.UndoResponse{Summary: u.planned}
 		return ctx.Err()
 	}
@@ -232,20 +233,20 @@ func (u *undoRun) write(ctx context.Context, digest string, w *written) error {
 	return err
 }
 
-// confirmRecord is for an undo that skips all its updates. The server would still record it, which
+// confirmRecord is for an undo without updates. The server would still record it, which
 // affects later undos, so that needs a confirmation too.
-func (u *undoRun) confirmRecord(ctx context.Context) bool {
-	const effect = "so that the undo of a conflicting revision respects it"
+func (u *undoRun) confirmRecord(ctx context.Context, digest string) bool {
+	const effect = "so that undoing a later change does not reinstate this one"
 	switch {
-	case u.flags.yes || u.flags.digest != "":
+	case u.flags.yes || u.flags.digest == digest:
 		return true
-	case !slices.ContainsFunc(u.planned.Conflicts, isLaterChange):
+	case u.flags.digest != "" || u.planned.Unsafe != nil:
 		return false
 	case !isInteractive(u.app):
 		u.app.Note("note: pass --yes to record this undo, %s", effect)
 		return false
 	}
-	u.app.Note("nothing can be undone now:%s", conflictLines(u.planned))
+	u.app.Note("later changes leave nothing to write: %s%s", undoCounts(u.planned, ""), conflictLines(u.planned))
 	answers := cmp.Or(u.answers, bufio.NewReader(u.app.Stdin))
 	return askYes(ctx, u.app, answers, "Record this undo, "+effect+"?", u.nothing()) == nil
 }

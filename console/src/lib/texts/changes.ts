@@ -81,7 +81,7 @@ export const changes = {
     unknown: 'Undo cannot detect revocations that were rejected or skipped because the relationship was already missing. Repeat them afterward.',
     unfinishedUndo: (revisions: string) => `The earlier undo of revision ${revisions} overlaps this one and remains unfinished. To finish it, undo both together.`,
     inheritedBans: (n: string) => `This includes ${plural(n, 'ban')} that an earlier undo had to skip.`,
-    onlyRecords: 'Select Undo to record this undo, so that the undo of a conflicting revision respects it.',
+    onlyRecords: 'Select Undo to record this undo, so that undoing a later change does not reinstate this one.',
     expiredUndo: (revisions: string) => `This undo may reinstate changes of revision ${revisions}, which was undone earlier but is no longer retained. Check who gains access.`,
     leavers: (n: string) => `${plural(n, 'subject')} may have left`,
     leaversPlanned: 'The undo grants them access, but they have lost other relationships since. Exclude those who should not get it.',

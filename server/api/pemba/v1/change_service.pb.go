@@ -668,8 +668,11 @@ type PlanUndoResponse struct {
 	// other_revisions counts the revisions that belong to the selected changes, and that only
 	// UndoSelection.whole would select.
 	OtherRevisions uint64 `protobuf:"varint,9,opt,name=other_revisions,json=otherRevisions,proto3" json:"other_revisions,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// only_records is set if Undo would write no update, but record the selection as undone. That
+	// affects the undo of overlapping revisions, so it deserves a confirmation too.
+	OnlyRecords   bool `protobuf:"varint,10,opt,name=only_records,json=onlyRecords,proto3" json:"only_records,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PlanUndoResponse) Reset() {
@@ -763,6 +766,13 @@ func (x *PlanUndoResponse) GetOtherRevisions() uint64 {
 		return x.OtherRevisions
 	}
 	return 0
+}
+
+func (x *PlanUndoResponse) GetOnlyRecords() bool {
+	if x != nil {
+		return x.OnlyRecords
+	}
+	return false
 }
 
 type UndoRequest struct {
@@ -1408,7 +1418,7 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\"c\n" +
 	"\x0fPlanUndoRequest\x125\n" +
 	"\tselection\x18\x01 \x01(\v2\x17.pemba.v1.UndoSelectionR\tselection\x12\x19\n" +
-	"\bstore_id\x18\x02 \x01(\tR\astoreId\"\xbd\x03\n" +
+	"\bstore_id\x18\x02 \x01(\tR\astoreId\"\xe0\x03\n" +
 	"\x10PlanUndoResponse\x121\n" +
 	"\aread_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x12/\n" +
 	"\asummary\x18\x02 \x01(\v2\x15.pemba.v1.UndoSummaryR\asummary\x12>\n" +
@@ -1419,7 +1429,9 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x11requests_recorded\x18\x06 \x01(\bR\x10requestsRecorded\x12/\n" +
 	"\x13unaffected_subjects\x18\a \x03(\tR\x12unaffectedSubjects\x12(\n" +
 	"\x04plan\x18\b \x01(\v2\x14.pemba.v1.ChangePlanR\x04plan\x12'\n" +
-	"\x0fother_revisions\x18\t \x01(\x04R\x0eotherRevisions\"\x88\x01\n" +
+	"\x0fother_revisions\x18\t \x01(\x04R\x0eotherRevisions\x12!\n" +
+	"\fonly_records\x18\n" +
+	" \x01(\bR\vonlyRecords\"\x88\x01\n" +
 	"\vUndoRequest\x125\n" +
 	"\tselection\x18\x01 \x01(\v2\x17.pemba.v1.UndoSelectionR\tselection\x12\x19\n" +
 	"\bstore_id\x18\x02 \x01(\tR\astoreId\x12'\n" +

@@ -748,6 +748,14 @@ export declare type PlanUndoResponse = Message<"pemba.v1.PlanUndoResponse"> & {
    * @generated from field: uint64 other_revisions = 9;
    */
   otherRevisions: bigint;
+
+  /**
+   * only_records is set if Undo would write no update, but record the selection as undone. That
+   * affects the undo of overlapping revisions, so it deserves a confirmation too.
+   *
+   * @generated from field: bool only_records = 10;
+   */
+  onlyRecords: boolean;
 };
 
 /**
@@ -811,6 +819,14 @@ export declare type PlanUndoResponseJson = {
    * @generated from field: uint64 other_revisions = 9;
    */
   otherRevisions?: string;
+
+  /**
+   * only_records is set if Undo would write no update, but record the selection as undone. That
+   * affects the undo of overlapping revisions, so it deserves a confirmation too.
+   *
+   * @generated from field: bool only_records = 10;
+   */
+  onlyRecords?: boolean;
 };
 
 /**
