@@ -145,3 +145,37 @@ export const turnedOff = () => scenario(['--openfga=false'], async ({ page, brow
     assert.equal(await page.getByRole('main').getByRole('button').count(), 0)
   }
 })
+
+export const confirmedDelete = () => scenario([], async ({ page, server }) => {
+  const { id } = await server.api('/stores', { name: 'docs' })
+  const users = { directly_related_user_types: [{ type: 'user' }] }
+  const viewer = { difference: { base: { this: {} }, subtract: { computedUserset: { relation: 'banned' } } } }
+  const doc = { type: 'doc', relations: { banned: { this: {} }, viewer }, metadata: { relations: { banned: users, viewer: users } } }
+  await server.api(`/stores/${id}/authorization-models`, { schema_version: '1.1', type_definitions: [{ type: 'user' }, doc] })
+  const write = (relation, object) => server.api(`/stores/${id}/write`, { writes: { tuple_keys: [{ user: 'user:eve', relation, object }] } })
+  await write('viewer', 'doc:a')
+  await write('banned', 'doc:a')
+  const dialog = page.getByRole('dialog')
+  await go(page, `/workbench/stores/${id}`, 'docs')
+  await tab(page, 'Tuples')
+  await submit(page, { User: 'user:eve', Relation: 'banned', Object: 'doc' })
+  await button(page, 'Delete matching').click()
+  await shown(page, 'This deletes 1 tuple.')
+  await write('banned', 'doc:late')
+  await button(dialog, 'Delete').click()
+  await shown(page, 'This deletes 2 tuples.')
+  await shown(page, '1 user gains doc#viewer')
+  await button(dialog, 'Delete').click({ trial: true })
+  await audit(page, 'store-delete')
+  await button(dialog, 'Delete').click()
+  await dialog.waitFor({ state: 'detached' })
+  await shown(page, 'Deleted 2 tuples.')
+  await shown(page, '1 user gains doc#viewer')
+  await audit(page, 'store-deleted')
+  await button(page, 'Undo').click()
+  await shown(page, '2 relationships will be restored.')
+  await button(dialog, 'Undo').click()
+  await shown(page, 'Changes undone')
+  await button(dialog, 'Close').last().click()
+  await shown(page, '2 rows')
+})

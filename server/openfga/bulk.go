@@ -1,12 +1,12 @@
 package openfga
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/reason"
 	"github.com/pemba-authz/pemba/server/store"
@@ -67,10 +67,12 @@ type bulkWriter struct {
 	distinct  int    // stored models at the start
 
 	// For a delete.
-	dryRun    bool // stop with errWouldWrite
-	filter    *store.Filter
-	remaining int
-	deleted   uint64
+	dryRun      bool // stop with errWouldWrite
+	filter      *store.Filter
+	remaining   int
+	deleted     uint64
+	confirmed   bool // by a digest
+	first, last store.Revision
 }
 
 func (v *view) newBulkWriter(ctx context.Context, what string) (*bulkWriter, error) {
@@ -132,34 +134,14 @@ func (w *bulkWriter) commitPart(ctx context.Context, v *view, part []store.Updat
 		tx.PartOf = []store.Deletion{{Filter: *w.filter, More: w.remaining > len(part)}}
 	}
 	result, err := v.propose(ctx, tx)
-	if err == nil {
-		w.deleted, w.remaining = w.deleted+uint64(result.Deleted), w.remaining-len(part)
-	}
-	return err
-}
-
-// deleteAll records the filter even without a match, so that no undo restores what it selects.
-func (w *bulkWriter) deleteAll(ctx context.Context, f store.Filter) error {
-	w.filter = &f
-	if err := w.deleteListed(ctx, w.view, f); err != nil {
+	if err != nil {
 		return err
 	}
-	// An undo may have restored matches between the listing and the first record of the filter.
-	w.filter, w.suspended = nil, false
-	return w.update(ctx, func(v *view) error { return w.deleteListed(ctx, v, f) })
-}
-
-func (w *bulkWriter) deleteListed(ctx context.Context, v *view, f store.Filter) error {
-	return w.run(ctx, store.Delete, func(add func(...store.Update) error) error {
-		err := forEach(v.snap.Relationships(ctx, f, nil), func(r engine.Relationship) error {
-			w.remaining++
-			return add(store.Update{Op: store.Delete, Relationship: r.Key()})
-		})
-		if err == nil && w.remaining == 0 && w.filter != nil && w.service.config.Replica.KeepsRevocations() {
-			err = w.write(ctx, nil)
-		}
-		return err
-	})
+	w.deleted += uint64(result.Deleted)
+	w.remaining -= len(part)
+	w.first = cmp.Or(w.first, result.Revision)
+	w.last = result.Revision
+	return nil
 }
 
 func asksToSuspend(ctx context.Context) bool { return header(ctx, headerSuspend) == "true" }

@@ -3,8 +3,6 @@ package openfga
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 
@@ -37,42 +35,6 @@ func (s *Service) DescribeStore(ctx context.Context, r *pembav1.DescribeStoreReq
 		resp.ModelText = model.Text(m)
 	}
 	_, err = get(v.snap.Snapshot, v.Space.progress(), &resp.ImportProgress)
-	return resp, err
-}
-
-// DeleteTuples deletes the tuples that match a filter.
-func (s *Service) DeleteTuples(ctx context.Context, r *pembav1.DeleteTuplesRequest) (*pembav1.DeleteTuplesResponse, error) {
-	if r.GetUser()+r.GetRelation()+r.GetObject() == "" {
-		return nil, invalid("the filter is empty: specify a user, a relation or an object")
-	}
-	v, err := s.openStore(ctx, r.GetStoreId())
-	if err != nil {
-		return nil, err
-	}
-	defer v.close(ctx)
-	filter, err := v.filter(r)
-	if err == nil {
-		err = v.checkForgottenRelation(ctx, filter, nil)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if r.GetDryRun() {
-		if n, err := v.snap.Count(ctx, filter); err != nil || n <= deleteBatch { // more may have no safe order
-			return &pembav1.DeleteTuplesResponse{Deleted: uint64(n)}, err
-		}
-	}
-	w, err := v.newBulkWriter(ctx, fmt.Sprintf("delete of %.900s", model.KeyText(r)))
-	if w.dryRun = r.GetDryRun(); err == nil {
-		err = w.deleteAll(ctx, filter)
-	}
-	if errors.Is(err, errWouldWrite) {
-		return &pembav1.DeleteTuplesResponse{Deleted: uint64(w.remaining)}, nil
-	}
-	resp := &pembav1.DeleteTuplesResponse{Deleted: w.deleted}
-	if err != nil && resp.Deleted > 0 {
-		err = fmt.Errorf("stopped after %d tuples; repeat the call for the rest: %w", resp.Deleted, err)
-	}
 	return resp, err
 }
 

@@ -4,8 +4,10 @@ import { useInfiniteQuery, useMutation, useQuery, useQueryClient } from '@tansta
 import { parseMoment } from '../lib/moment'
 import { texts } from '../lib/texts'
 import { get, patch, post, query, send, type Options } from './client'
+import type { ProposedWriteJson } from './gen/pemba/v1/access_service_pb'
 import type { ExplainResponseJson } from './gen/pemba/v1/explain_service_pb'
-import type { DeleteTuplesResponseJson, DescribeStoreResponseJson, TupleJson, WriteTuplesResponseJson } from './gen/pemba/v1/stores_pb'
+import type { DeleteTuplesRequestJson, DeleteTuplesResponseJson, DescribeStoreResponseJson, TupleJson, WriteTuplesResponseJson } from './gen/pemba/v1/stores_pb'
+import { planOf, usePlannedChange, type Outcome, type Planned } from './plans'
 import { kept } from './portal/lists'
 import { resolve } from './revisions'
 
@@ -194,11 +196,33 @@ export async function writeModel(storeId: string, json: string, seen: string): P
   return (await post<{ authorization_model_id: string }>(path(storeId, 'authorization-models'), json)).authorization_model_id
 }
 
-const deleteTuples = async (storeId: string, filter: Key, dryRun: boolean): Promise<number> =>
-  Number((await post<DeleteTuplesResponseJson>('/pemba/v1/stores/delete-tuples', { storeId, ...filter, dryRun })).deleted ?? 0)
+const deleteTuples = (request: DeleteTuplesRequestJson, signal?: AbortSignal) =>
+  post<DeleteTuplesResponseJson>('/pemba/v1/stores/delete-tuples', request, { signal })
 
-export const useDeleteTuples = (storeId: string) => useChange((filter: Key) => deleteTuples(storeId, filter, false))
+/** proposedDelete converts a filter that DeleteTuples has accepted. */
+function proposedDelete({ user, relation, object }: Key): ProposedWriteJson {
+  const [resourceType, ...resourceId] = object.split(':')
+  const [subject = '', subjectRelation = ''] = user.split('#')
+  const [subjectType, ...subjectId] = subject.split(':')
+  const optionalSubjectId = subjectId.join(':')
+  const optionalRelation = optionalSubjectId ? { relation: subjectRelation } : undefined
+  const optionalSubjectFilter = user ? { subjectType, optionalSubjectId, optionalRelation } : undefined
+  return { deletes: [{ resourceType, optionalResourceId: resourceId.join(':'), optionalRelation: relation, optionalSubjectFilter }] }
+}
 
-/** useMatches counts the tuples that a delete would remove. */
-export const useMatches = (storeId: string, filter: Key) =>
-  useQuery({ queryKey: ['store matches', storeId, filter], queryFn: () => deleteTuples(storeId, filter, true), gcTime: 0 })
+/** useDeleteTuples plans a delete, and writes only that plan. */
+export function useDeleteTuples(storeId: string, filter: Key) {
+  const remove = useChange((expectedDigest: string | undefined) => deleteTuples({ storeId, ...filter, expectedDigest }))
+  return usePlannedChange({
+    key: ['delete tuples', storeId, filter],
+    plan: async (signal): Promise<Planned> => ({
+      write: proposedDelete(filter),
+      plan: planOf(await deleteTuples({ storeId, ...filter, dryRun: true }, signal)),
+    }),
+    write: async (planned): Promise<Outcome> => {
+      const { deleted = '0', firstRevision = '0' } = await remove.mutateAsync(planned.plan.digest)
+      const revision = firstRevision === '0' ? undefined : () => Promise.resolve(firstRevision)
+      return { text: texts.stores.deleted(texts.stores.size(deleted)), planned, revision }
+    },
+  })
+}

@@ -5,8 +5,11 @@ import (
 	"encoding/hex"
 	"hash"
 
+	"google.golang.org/grpc/codes"
+
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/server/internal/reason"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -54,6 +57,16 @@ func (s *Summary) Digest() string { return hex.EncodeToString(s.digest.Sum(nil)[
 
 // IsEmpty reports whether no update has an effect.
 func (s *Summary) IsEmpty() bool { return s.Counts == Counts{} }
+
+// Confirm fails unless the plan has a digest. It accepts an empty plan with any, so that a call can be
+// repeated after a lost response. If the digest is empty, s may be nil.
+func (s *Summary) Confirm(digest string) error {
+	if digest == "" || s.IsEmpty() || digest == s.Digest() {
+		return nil
+	}
+	return reason.PlanChanged.Errorf(codes.Aborted, "the plan is not the one that was confirmed, because the input or the stored relationships have changed: "+
+		"it now adds %d, changes %d and deletes %d; review it again", s.Added, s.Changed, s.Deleted)
+}
 
 // Add counts an update as Counts.Count does. A delete should have the stored trait.
 func (s *Summary) Add(u store.Update) (err error) {

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/server/internal/bulk"
-	"github.com/pemba-authz/pemba/server/internal/reason"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -88,7 +87,7 @@ func (s *Backend) Run(ctx context.Context, j Job) error {
 }
 
 func (s *Backend) runPlan(ctx context.Context, j *Job, plan *Plan) error {
-	if err := confirm(plan.Summary, j.Digest); err != nil {
+	if err := plan.Summary.Confirm(j.Digest); err != nil {
 		return err
 	}
 	if j.Review != nil {
@@ -104,15 +103,6 @@ func (s *Backend) runPlan(ctx context.Context, j *Job, plan *Plan) error {
 		return err
 	}
 	return plan.Finish(ctx)
-}
-
-// confirm accepts an empty plan with any digest, so that a call can be repeated after a lost response.
-func confirm(plan *bulk.Summary, digest string) error {
-	if digest == "" || plan.IsEmpty() || digest == plan.Digest() {
-		return nil
-	}
-	return reason.PlanChanged.Errorf(codes.Aborted, "the plan is not the one that was confirmed, because the input or the stored relationships have changed: "+
-		"it now adds %d, changes %d and deletes %d; review it again", plan.Added, plan.Changed, plan.Deleted)
 }
 
 // CheckPlan returns the error with which a plan would fail before its first part, and consumes its updates.

@@ -41,6 +41,10 @@ func (r *changeRun) gains(ctx context.Context, p *proposal) string {
 
 func isLoss(t *pembav1.AccessTotal) bool { return t.Kind == pembav1.AccessDifference_KIND_LOST }
 
+func hasGain(totals []*pembav1.AccessTotal) bool {
+	return slices.ContainsFunc(totals, func(t *pembav1.AccessTotal) bool { return !isLoss(t) })
+}
+
 // compareQuietly stops at the first gain, unless the end is near.
 func (r *changeRun) compareQuietly(ctx context.Context, p *proposal) (*accessResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, gainsTimeout)
@@ -49,14 +53,19 @@ func (r *changeRun) compareQuietly(ctx context.Context, p *proposal) (*accessRes
 	if err != nil {
 		return newAccessResult(&pembav1.RelatedComparison{}), err
 	}
+	request.StoreId = r.flags.storeID
 	quiet := *r.app
 	quiet.Stderr = io.Discard
 	began := time.Now()
 	run := &accessRun{app: &quiet, client: r.client, request: request, decides: func(s *pembav1.AccessSummary) bool {
-		gained := slices.ContainsFunc(s.GetTotals(), func(t *pembav1.AccessTotal) bool { return !isLoss(t) })
-		return gained || time.Since(began) > comparisonPatience
+		return hasGain(s.GetTotals()) || time.Since(began) > comparisonPatience
 	}}
 	err = run.compareAll(ctx)
+	for _, result := range run.results { // a store has one for each model
+		if hasGain(result.total.Totals) || !result.total.Complete {
+			return result, err
+		}
+	}
 	return run.results[0], err
 }
 

@@ -51,6 +51,12 @@ type proposal struct {
 	judge func(*pembav1.AccessSummary, error) error
 }
 
+// dryRun is --dry-run with the flags of its comparison.
+type dryRun struct {
+	comparison
+	enabled bool
+}
+
 // changeFlags are the flags that all changes have.
 type changeFlags struct {
 	dryRun
@@ -60,7 +66,8 @@ type changeFlags struct {
 
 // declare leaves --yes to the commands that ask.
 func (f *changeFlags) declare(c *cobra.Command) {
-	f.dryRun.declare(c)
+	c.Flags().BoolVar(&f.enabled, "dry-run", false, "show who would gain or lose access, and write nothing")
+	f.flags(c)
 	c.Flags().StringVar(&f.digest, "confirm", "", "write only the plan with this digest, which --dry-run prints")
 	c.Flags().Lookup("fail-on").Usage += "; without --dry-run, nothing is then written"
 	c.PreRunE = func(c *cobra.Command, _ []string) error {

@@ -1,7 +1,6 @@
 package datacmd
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"fmt"
@@ -107,77 +106,6 @@ func storeRenameCommand(a *cli.App) *cobra.Command {
 	return c
 }
 
-func tupleDeleteCommand(a *cli.App) *cobra.Command {
-	c := &cobra.Command{
-		Use:   "delete",
-		Short: "Delete all tuples of a user, a relation or an object",
-		Long: `Counts the tuples that match, and deletes them once that is confirmed: by a "y" on a
-terminal, by --count with their number, or by --yes. Up to 1,000 are one transaction.
-More are ordered so that no intermediate state grants additional access under any model.`,
-		Example: "  pemba openfga tuple delete --user user:anne --dry-run\n  pemba openfga tuple delete --object document --relation viewer --yes",
-		Args:    cli.ExactArgs(0, ""),
-	}
-	withStore, r := inStore(a, c), &pembav1.DeleteTuplesRequest{DryRun: true}
-	c.Flags().StringVar(&r.User, "user", "", "a user, or TYPE for all of a type")
-	c.Flags().StringVar(&r.Relation, "relation", "", "a relation")
-	c.Flags().StringVar(&r.Object, "object", "", "an object, or TYPE for all of a type")
-	var yes bool
-	cli.YesOrForceFlag(c, &yes)
-	count := c.Flags().Int64("count", 0, "delete only if exactly this many match")
-	var dry dryRun
-	dry.declare(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		for _, part := range []*string{&r.User, &r.Object} {
-			if typeName, id, ok := strings.Cut(*part, ":"); !ok && typeName != "" {
-				*part += ":"
-			} else if ok && typeName == "" {
-				return cli.Usagef("%q has an empty type: specify TYPE or TYPE:ID", *part)
-			} else if ok && id == "" {
-				a.Note("%q selects all of that type; this form is deprecated, use %q", *part, typeName)
-			}
-		}
-		if r.User+r.Relation+r.Object == "" {
-			return cli.Usagef("specify at least one of --user, --relation and --object")
-		}
-		return withStore(func(cl *cli.Client, id string) error {
-			r.StoreId = id
-			found, err := cl.Stores.DeleteTuples(c.Context(), r)
-			if err != nil {
-				return err
-			}
-			n := int64(found.GetDeleted())
-			if n == 0 {
-				if err := checkMatchable(c.Context(), cl, id, "", proposedTupleDelete(r).Deletes[0], "--user "); err != nil {
-					return err
-				}
-			}
-			if dry.storeID = id; dry.enabled {
-				a.Note("the filter matches %s", plural.Count(n, "tuple"))
-				if err := confirmCount(a, c, "the filter matches "+plural.Count(n, "tuple"), n, *count, true); err != nil {
-					return err
-				}
-				return dry.write(c.Context(), a, cl, proposedTupleDelete(r))
-			}
-			if err := confirmCount(a, c, "the filter matches "+plural.Count(int(n), "tuple"), n, *count, yes); err != nil {
-				return err
-			}
-			r.DryRun = false // even without a match, which still counts against a later undo
-			done, err := cl.Stores.DeleteTuples(c.Context(), r)
-			if err != nil {
-				return err
-			}
-			n = int64(done.GetDeleted())
-			err = a.One([]string{"deleted"}, cli.Item{Text: "deleted " + plural.Count(int(n), "tuple"), Cells: []string{fmt.Sprint(n)}, Value: map[string]int64{"deleted": n}})
-			if err != nil {
-				return err
-			}
-			return a.CheckChange(c.Context(), cl, cli.Change{StoreID: id, Large: n > maxUpdates})
-		})
-	}
-	cli.SuspendStoreFlag(c)
-	return c
-}
-
 func storeExplainCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "explain USER RELATION OBJECT",
@@ -234,20 +162,4 @@ func explainAt(ctx context.Context, cl *cli.Client, r *pembav1.ExplainCheckReque
 		return nil, cli.Refusedf("the server does not support --at for stores: upgrade it")
 	}
 	return explained, err
-}
-
-// confirmCount makes sure that the user means to delete n tuples, which what describes.
-func confirmCount(a *cli.App, c *cobra.Command, what string, n, count int64, yes bool) error {
-	switch {
-	case c.Flags().Changed("count"):
-		if n != count {
-			return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf("%s, but --count is %d: nothing was deleted", what, count)}
-		}
-	case yes || n == 0:
-	case isInteractive(a):
-		return askYes(c.Context(), a, bufio.NewReader(a.Stdin), what+". Delete?", "nothing was deleted")
-	default:
-		return cli.Usagef("%s: confirm with --count %d or --yes", what, n)
-	}
-	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -101,17 +100,4 @@ func (p *modelPlanJSON) text() string {
 		return "the model is unchanged\n"
 	}
 	return b.String() + "\n"
-}
-
-// proposedTupleDelete converts a filter that DeleteTuples has accepted.
-func proposedTupleDelete(r *pembav1.DeleteTuplesRequest) *pembav1.ProposedWrite {
-	f := &v1.RelationshipFilter{OptionalRelation: r.Relation}
-	f.ResourceType, f.OptionalResourceId, _ = strings.Cut(r.Object, ":")
-	if typeName, rest, ok := strings.Cut(r.User, ":"); ok {
-		id, relation, _ := strings.Cut(rest, "#")
-		if f.OptionalSubjectFilter = (&v1.SubjectFilter{SubjectType: typeName, OptionalSubjectId: id}); id != "" {
-			f.OptionalSubjectFilter.OptionalRelation = &v1.SubjectFilter_RelationFilter{Relation: relation}
-		}
-	}
-	return &pembav1.ProposedWrite{Deletes: []*v1.RelationshipFilter{f}}
 }

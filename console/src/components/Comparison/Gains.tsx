@@ -18,7 +18,9 @@ export function Gains(props: Props) {
 
 function Compared({ of, stage }: Props) {
   const { run, running, complete } = useComparison(comparisonOf(of))
-  const gains = run ? totalsOf(run.main).primary.filter((total) => total.kind !== 'KIND_LOST') : []
+  const compared = run ? [run.main, ...run.related] : [] // a store has one comparison for each model
+  const gainsOfEach = compared.map((c) => totalsOf(c).primary.filter((total) => total.kind !== 'KIND_LOST'))
+  const gains = gainsOfEach.find((found) => found.length > 0) ?? []
   if (gains.length === 0 && complete) return null
   if (gains.length === 0 && running) {
     return (

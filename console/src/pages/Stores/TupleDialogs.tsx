@@ -1,17 +1,18 @@
 import { useState } from 'react'
 import { Text } from '@mantine/core'
 import { isApiError } from '../../api/errors'
-import { useAddTuple, useDeleteTuples, useMatches, useModel, type Key, type Scope } from '../../api/stores'
+import { sizeOf, type Outcome } from '../../api/plans'
+import { useAddTuple, useDeleteTuples, useModel, type Key, type Scope } from '../../api/stores'
 import { saved } from '../../components/Announcer'
+import { Gains } from '../../components/Comparison/Gains'
 import { Dialog } from '../../components/Dialog'
 import { DialogForm } from '../../components/DialogForm'
 import { Failure } from '../../components/Failure'
-import { Loading } from '../../components/Loading'
+import { PlanStatus } from '../../components/Plan'
 import { texts } from '../../lib/texts'
 import { faultsOf, isEmpty, keyOf, keyParts, keyText, pick, tupleOf, type Fields } from './fields'
 import { LinesInput, NameInput, PartInput } from './inputs'
 import { conditionsFor } from './model'
-import { Failed } from './states'
 
 const t = texts.stores.tuples
 
@@ -45,22 +46,24 @@ export function AddTuple({ scope, initial, onClose }: { scope: Scope; initial: K
   )
 }
 
+type DeleteProps = { storeId: string; filter: Key; onDeleted: (outcome: Outcome) => void; onClose: () => void }
+
 /** DeleteTuples deletes one tuple or all that match a filter, after it has shown how many they are. */
-export function DeleteTuples({ storeId, filter, onClose }: { storeId: string; filter: Key; onClose: () => void }) {
-  const matches = useMatches(storeId, filter)
-  const remove = useDeleteTuples(storeId)
-  const onSuccess = (n: number) => {
-    saved(texts.stores.deleted(texts.stores.size(String(n))))
+export function DeleteTuples({ storeId, filter, onDeleted, onClose }: DeleteProps) {
+  const remove = useDeleteTuples(storeId, filter)
+  const matches = remove.plan ? sizeOf(remove.plan.plan) : 0
+  const onWritten = (outcome: Outcome) => {
+    onDeleted(outcome)
     onClose()
   }
   return (
     <Dialog opened onClose={onClose} title={t.deleteTitle}>
-      <DialogForm action={texts.common.delete} danger dirty={false} ready={!!matches.data} busy={remove.isPending} onCancel={onClose} onSubmit={() => remove.mutate(filter, { onSuccess })}>
+      <DialogForm action={texts.common.delete} danger dirty={false} ready={matches > 0} busy={remove.writing} onCancel={onClose} onSubmit={() => remove.confirm(onWritten)}>
         <div>{keyParts.map((part) => <Text key={part} size="sm">{texts.stores.fields[part]}: {filter[part] ? <span className="app-mono">{filter[part].replace(/:$/, ':…')}</span> : t.any}</Text>)}</div>
-        {matches.isPending && <Loading rows={1} label={t.counting} />}
-        <Failed query={matches} what={t.counting} />
-        {matches.isSuccess && <Text size="sm" role="status">{matches.data > 0 ? t.deleteEffect(matches.data) : t.noMatch}</Text>}
-        {remove.isError && <Failure error={remove.error} what={texts.common.delete} />}
+        <PlanStatus of={remove} what={t.counting} />
+        {remove.plan && <Gains of={remove.plan} stage="planned" />}
+        {remove.plan && <Text size="sm" role="status">{matches > 0 ? t.deleteEffect(matches) : t.noMatch}</Text>}
+        {remove.error && <Failure error={remove.error} what={texts.common.delete} />}
       </DialogForm>
     </Dialog>
   )

@@ -2,6 +2,7 @@ import { useState } from 'react'
 import { Button, Group, Stack } from '@mantine/core'
 import { getRouteApi } from '@tanstack/react-router'
 import { atLeast, useMe } from '../../api/me'
+import type { Outcome } from '../../api/plans'
 import { useRefresh, useShapes, useTuples, type Key, type Scope, type StoredTuple } from '../../api/stores'
 import { AsOf } from '../../components/AsOf'
 import { Coded } from '../../components/Coded'
@@ -15,6 +16,7 @@ import { optional } from '../../lib/search'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
 import { CaveatCell } from '../Relationships/columns'
+import { LastChange } from '../Relationships/LastChange'
 import { faultsOfFilter, filterOf, isEmpty, keyOf, keyParts, keyText, pick, type Fields } from './fields'
 import { PartInput } from './inputs'
 import { Rows } from './states'
@@ -38,6 +40,7 @@ export function Tuples({ scope, hasModel }: { scope: Scope; hasModel: boolean })
   const writer = atLeast(useMe().workbench, 'write')
   const [adding, setAdding] = useState(false)
   const [deleting, setDeleting] = useState<Key>()
+  const [outcome, setOutcome] = useState<Outcome>()
   const given = pick(search, keyParts)
   const [fields, set] = useFollowing(JSON.stringify(given), given)
   const [faults, setFaults] = useFollowing(JSON.stringify(given), faultsOfFilter(given))
@@ -76,10 +79,11 @@ export function Tuples({ scope, hasModel }: { scope: Scope; hasModel: boolean })
           </Group>
         )}
       </Group>
+      {outcome && <LastChange outcome={outcome} onClose={() => setOutcome(undefined)} />}
       <Rows key={keyText(filter)} list={tuples} what={t.reading} empty={empty} label={texts.stores.tabs.tuples} columns={columns} rows={tuples.rows}
         rowKey={(row) => keyText(row.key)} rowName={(row) => keyText(row.key)} actions={actions} />
       {adding && <AddTuple scope={scope} initial={filter} onClose={() => setAdding(false)} />}
-      {deleting && <DeleteTuples storeId={scope.storeId} filter={deleting} onClose={() => setDeleting(undefined)} />}
+      {deleting && <DeleteTuples storeId={scope.storeId} filter={deleting} onDeleted={setOutcome} onClose={() => setDeleting(undefined)} />}
     </Stack>
   )
 }

@@ -560,14 +560,17 @@ func (x *WatchStoreRequest) GetWatch() *v1.WatchRequest {
 
 // DeleteTuplesRequest must have at least one of user, relation and object.
 type DeleteTuplesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	StoreId       string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
-	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"` // a user, or "type:" for all of a type
-	Relation      string                 `protobuf:"bytes,3,opt,name=relation,proto3" json:"relation,omitempty"`
-	Object        string                 `protobuf:"bytes,4,opt,name=object,proto3" json:"object,omitempty"`                // an object, or "type:" for all of a type
-	DryRun        bool                   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only count the tuples
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	StoreId  string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	User     string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"` // a user, or "type:" for all of a type
+	Relation string                 `protobuf:"bytes,3,opt,name=relation,proto3" json:"relation,omitempty"`
+	Object   string                 `protobuf:"bytes,4,opt,name=object,proto3" json:"object,omitempty"`                // an object, or "type:" for all of a type
+	DryRun   bool                   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only count the tuples, and return the plan
+	// expected_digest confirms the plan of a dry run. Matches that are written during the call then
+	// remain, unless an undo has restored them.
+	ExpectedDigest string `protobuf:"bytes,6,opt,name=expected_digest,json=expectedDigest,proto3" json:"expected_digest,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DeleteTuplesRequest) Reset() {
@@ -635,9 +638,20 @@ func (x *DeleteTuplesRequest) GetDryRun() bool {
 	return false
 }
 
+func (x *DeleteTuplesRequest) GetExpectedDigest() string {
+	if x != nil {
+		return x.ExpectedDigest
+	}
+	return ""
+}
+
 type DeleteTuplesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Deleted       uint64                 `protobuf:"varint,1,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Deleted uint64                 `protobuf:"varint,1,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Plan    *ChangePlan            `protobuf:"bytes,2,opt,name=plan,proto3" json:"plan,omitempty"` // of a dry run
+	// These are 0 if nothing was deleted. With UndoSelection.whole, the two select the delete.
+	FirstRevision uint64 `protobuf:"varint,3,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
+	LastRevision  uint64 `protobuf:"varint,4,opt,name=last_revision,json=lastRevision,proto3" json:"last_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -675,6 +689,27 @@ func (*DeleteTuplesResponse) Descriptor() ([]byte, []int) {
 func (x *DeleteTuplesResponse) GetDeleted() uint64 {
 	if x != nil {
 		return x.Deleted
+	}
+	return 0
+}
+
+func (x *DeleteTuplesResponse) GetPlan() *ChangePlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
+func (x *DeleteTuplesResponse) GetFirstRevision() uint64 {
+	if x != nil {
+		return x.FirstRevision
+	}
+	return 0
+}
+
+func (x *DeleteTuplesResponse) GetLastRevision() uint64 {
+	if x != nil {
+		return x.LastRevision
 	}
 	return 0
 }
@@ -1212,7 +1247,7 @@ var File_pemba_v1_stores_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\n" +
-	"\x15pemba/v1/stores.proto\x12\bpemba.v1\x1a\"authzed/api/v1/watch_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1epemba/v1/explain_service.proto\x1a\"pemba/v1/transaction_service.proto\"\xa0\x01\n" +
+	"\x15pemba/v1/stores.proto\x12\bpemba.v1\x1a\"authzed/api/v1/watch_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1apemba/v1/change_plan.proto\x1a\x1epemba/v1/explain_service.proto\x1a\"pemba/v1/transaction_service.proto\"\xa0\x01\n" +
 	"\x05Tuple\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1a\n" +
 	"\brelation\x18\x02 \x01(\tR\brelation\x12\x16\n" +
@@ -1257,15 +1292,19 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\x02at\x18\t \x01(\tR\x02at\"b\n" +
 	"\x11WatchStoreRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x122\n" +
-	"\x05watch\x18\x02 \x01(\v2\x1c.authzed.api.v1.WatchRequestR\x05watch\"\x91\x01\n" +
+	"\x05watch\x18\x02 \x01(\v2\x1c.authzed.api.v1.WatchRequestR\x05watch\"\xba\x01\n" +
 	"\x13DeleteTuplesRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1a\n" +
 	"\brelation\x18\x03 \x01(\tR\brelation\x12\x16\n" +
 	"\x06object\x18\x04 \x01(\tR\x06object\x12\x17\n" +
-	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"0\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12'\n" +
+	"\x0fexpected_digest\x18\x06 \x01(\tR\x0eexpectedDigest\"\xa6\x01\n" +
 	"\x14DeleteTuplesResponse\x12\x18\n" +
-	"\adeleted\x18\x01 \x01(\x04R\adeleted\"\x91\x01\n" +
+	"\adeleted\x18\x01 \x01(\x04R\adeleted\x12(\n" +
+	"\x04plan\x18\x02 \x01(\v2\x14.pemba.v1.ChangePlanR\x04plan\x12%\n" +
+	"\x0efirst_revision\x18\x03 \x01(\x04R\rfirstRevision\x12#\n" +
+	"\rlast_revision\x18\x04 \x01(\x04R\flastRevision\"\x91\x01\n" +
 	"\x12WriteTuplesRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12'\n" +
 	"\x06tuples\x18\x02 \x03(\v2\x0f.pemba.v1.TupleR\x06tuples\x12\x14\n" +
@@ -1349,9 +1388,10 @@ var file_pemba_v1_stores_proto_goTypes = []any{
 	(*structpb.Struct)(nil),       // 18: google.protobuf.Struct
 	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
 	(*v1.WatchRequest)(nil),       // 20: authzed.api.v1.WatchRequest
-	(*RefusedItem)(nil),           // 21: pemba.v1.RefusedItem
-	(*ExplainResponse)(nil),       // 22: pemba.v1.ExplainResponse
-	(*v1.WatchResponse)(nil),      // 23: authzed.api.v1.WatchResponse
+	(*ChangePlan)(nil),            // 21: pemba.v1.ChangePlan
+	(*RefusedItem)(nil),           // 22: pemba.v1.RefusedItem
+	(*ExplainResponse)(nil),       // 23: pemba.v1.ExplainResponse
+	(*v1.WatchResponse)(nil),      // 24: authzed.api.v1.WatchResponse
 }
 var file_pemba_v1_stores_proto_depIdxs = []int32{
 	18, // 0: pemba.v1.Tuple.context:type_name -> google.protobuf.Struct
@@ -1363,35 +1403,36 @@ var file_pemba_v1_stores_proto_depIdxs = []int32{
 	18, // 6: pemba.v1.ExplainCheckRequest.context:type_name -> google.protobuf.Struct
 	0,  // 7: pemba.v1.ExplainCheckRequest.contextual_tuples:type_name -> pemba.v1.Tuple
 	20, // 8: pemba.v1.WatchStoreRequest.watch:type_name -> authzed.api.v1.WatchRequest
-	0,  // 9: pemba.v1.WriteTuplesRequest.tuples:type_name -> pemba.v1.Tuple
-	21, // 10: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
-	19, // 11: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
-	19, // 12: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
-	0,  // 13: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
-	19, // 14: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
-	15, // 15: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
-	3,  // 16: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
-	1,  // 17: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
-	5,  // 18: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
-	6,  // 19: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
-	7,  // 20: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
-	9,  // 21: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
-	11, // 22: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
-	13, // 23: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
-	16, // 24: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
-	4,  // 25: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
-	22, // 26: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
-	23, // 27: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
-	8,  // 28: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	10, // 29: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
-	12, // 30: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
-	14, // 31: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
-	17, // 32: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
-	25, // [25:33] is the sub-list for method output_type
-	17, // [17:25] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	21, // 9: pemba.v1.DeleteTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
+	0,  // 10: pemba.v1.WriteTuplesRequest.tuples:type_name -> pemba.v1.Tuple
+	22, // 11: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
+	19, // 12: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
+	19, // 13: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
+	0,  // 14: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
+	19, // 15: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
+	15, // 16: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
+	3,  // 17: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
+	1,  // 18: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
+	5,  // 19: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
+	6,  // 20: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
+	7,  // 21: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
+	9,  // 22: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
+	11, // 23: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
+	13, // 24: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
+	16, // 25: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
+	4,  // 26: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
+	23, // 27: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
+	24, // 28: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
+	8,  // 29: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	10, // 30: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
+	12, // 31: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
+	14, // 32: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
+	17, // 33: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
+	26, // [26:34] is the sub-list for method output_type
+	18, // [18:26] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_stores_proto_init() }
@@ -1399,6 +1440,7 @@ func file_pemba_v1_stores_proto_init() {
 	if File_pemba_v1_stores_proto != nil {
 		return
 	}
+	file_pemba_v1_change_plan_proto_init()
 	file_pemba_v1_explain_service_proto_init()
 	file_pemba_v1_transaction_service_proto_init()
 	type x struct{}

@@ -8,6 +8,7 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { StructJson, Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 import type { WatchRequest, WatchRequestJson, WatchResponseSchema } from "../../authzed/api/v1/watch_service_pb";
+import type { ChangePlan, ChangePlanJson } from "./change_plan_pb";
 import type { RefusedItem, RefusedItemJson } from "./transaction_service_pb";
 import type { ExplainResponseSchema } from "./explain_service_pb";
 
@@ -607,11 +608,19 @@ export declare type DeleteTuplesRequest = Message<"pemba.v1.DeleteTuplesRequest"
   object: string;
 
   /**
-   * only count the tuples
+   * only count the tuples, and return the plan
    *
    * @generated from field: bool dry_run = 5;
    */
   dryRun: boolean;
+
+  /**
+   * expected_digest confirms the plan of a dry run. Matches that are written during the call then
+   * remain, unless an undo has restored them.
+   *
+   * @generated from field: string expected_digest = 6;
+   */
+  expectedDigest: string;
 };
 
 /**
@@ -645,11 +654,19 @@ export declare type DeleteTuplesRequestJson = {
   object?: string;
 
   /**
-   * only count the tuples
+   * only count the tuples, and return the plan
    *
    * @generated from field: bool dry_run = 5;
    */
   dryRun?: boolean;
+
+  /**
+   * expected_digest confirms the plan of a dry run. Matches that are written during the call then
+   * remain, unless an undo has restored them.
+   *
+   * @generated from field: string expected_digest = 6;
+   */
+  expectedDigest?: string;
 };
 
 /**
@@ -666,6 +683,25 @@ export declare type DeleteTuplesResponse = Message<"pemba.v1.DeleteTuplesRespons
    * @generated from field: uint64 deleted = 1;
    */
   deleted: bigint;
+
+  /**
+   * of a dry run
+   *
+   * @generated from field: pemba.v1.ChangePlan plan = 2;
+   */
+  plan?: ChangePlan;
+
+  /**
+   * These are 0 if nothing was deleted. With UndoSelection.whole, the two select the delete.
+   *
+   * @generated from field: uint64 first_revision = 3;
+   */
+  firstRevision: bigint;
+
+  /**
+   * @generated from field: uint64 last_revision = 4;
+   */
+  lastRevision: bigint;
 };
 
 /**
@@ -676,6 +712,25 @@ export declare type DeleteTuplesResponseJson = {
    * @generated from field: uint64 deleted = 1;
    */
   deleted?: string;
+
+  /**
+   * of a dry run
+   *
+   * @generated from field: pemba.v1.ChangePlan plan = 2;
+   */
+  plan?: ChangePlanJson;
+
+  /**
+   * These are 0 if nothing was deleted. With UndoSelection.whole, the two select the delete.
+   *
+   * @generated from field: uint64 first_revision = 3;
+   */
+  firstRevision?: string;
+
+  /**
+   * @generated from field: uint64 last_revision = 4;
+   */
+  lastRevision?: string;
 };
 
 /**

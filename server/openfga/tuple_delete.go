@@ -1,0 +1,152 @@
+package openfga
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/internal/relproto"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/bulk"
+	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// DeleteTuples deletes the tuples that match a filter.
+func (s *Service) DeleteTuples(ctx context.Context, r *pembav1.DeleteTuplesRequest) (*pembav1.DeleteTuplesResponse, error) {
+	if r.GetUser()+r.GetRelation()+r.GetObject() == "" {
+		return nil, invalid("the filter is empty: specify a user, a relation or an object")
+	}
+	v, err := s.openStore(ctx, r.GetStoreId())
+	if err != nil {
+		return nil, err
+	}
+	defer v.close(ctx)
+	filter, err := v.filter(r)
+	if err == nil {
+		err = v.checkForgottenRelation(ctx, filter, nil)
+	}
+	if err != nil {
+		return nil, err
+	}
+	w, err := v.newBulkWriter(ctx, fmt.Sprintf("delete of %.900s", model.KeyText(r)))
+	if err != nil {
+		return nil, err
+	}
+	w.filter = &filter
+	if r.GetDryRun() || r.GetExpectedDigest() != "" {
+		plan, err := w.planDelete(ctx, r.GetExpectedDigest())
+		if err != nil {
+			return nil, err
+		}
+		if r.GetDryRun() {
+			return w.previewDelete(ctx, plan)
+		}
+		w.confirmed = true
+	}
+	err = w.deleteAll(ctx)
+	resp := &pembav1.DeleteTuplesResponse{Deleted: w.deleted}
+	if w.deleted > 0 {
+		resp.FirstRevision = uint64(w.first)
+		resp.LastRevision = uint64(w.last)
+	}
+	if err != nil && w.deleted > 0 {
+		err = fmt.Errorf("stopped after %d tuples; repeat the call for the rest: %w", w.deleted, err)
+	}
+	return resp, err
+}
+
+// planDelete also confirms the digest, unless that is empty.
+func (w *bulkWriter) planDelete(ctx context.Context, digest string) (*bulk.Summary, error) {
+	plan := bulk.NewSummary()
+	err := forEach(w.snap.Relationships(ctx, *w.filter, nil), func(r engine.Relationship) error {
+		return plan.Add(store.Update{Op: store.Delete, Relationship: r})
+	})
+	if err != nil {
+		return nil, err
+	}
+	return plan, plan.Confirm(digest)
+}
+
+func (w *bulkWriter) previewDelete(ctx context.Context, summary *bulk.Summary) (*pembav1.DeleteTuplesResponse, error) {
+	if summary.Deleted > deleteBatch { // it may have no safe order
+		w.dryRun = true
+		if err := w.deleteAll(ctx); !errors.Is(err, errWouldWrite) {
+			return nil, err
+		}
+	}
+	plan := &pembav1.ChangePlan{
+		Deleted: summary.Deleted, Digest: summary.Digest(),
+		ReadAt: &v1.ZedToken{Token: w.snap.Token()}, Linked: w.service.config.Replica.KeepsLabels(),
+	}
+	excluding := effect.Model{Schemas: w.models}.Excluding()
+	for kind := range summary.DeletedKinds {
+		plan.DeletesMayGrant = plan.DeletesMayGrant || excluding[kind]
+	}
+	for _, u := range summary.Examples {
+		r := w.prefix.Plain(u.Relationship)
+		plan.Examples = append(plan.Examples, &v1.RelationshipUpdate{
+			Operation:    v1.RelationshipUpdate_OPERATION_DELETE,
+			Relationship: &v1.Relationship{Resource: relproto.Object(r.Resource), Relation: r.Relation, Subject: relproto.Subject(r.Subject)},
+		})
+	}
+	return &pembav1.DeleteTuplesResponse{Deleted: summary.Deleted, Plan: plan}, nil
+}
+
+// deleteAll records the filter even without a match, so that no undo restores what it selects.
+func (w *bulkWriter) deleteAll(ctx context.Context) error {
+	if err := w.deleteListed(ctx, w.snap.Relationships(ctx, *w.filter, nil)); err != nil {
+		return err
+	}
+	// An undo may have restored matches between the listing and the first record of the filter.
+	w.suspended = false
+	return w.update(ctx, func(v *view) error {
+		if w.confirmed { // it counts as earlier than all concurrent writes, so only that undo must yield
+			return w.deleteListed(ctx, w.restoredMeanwhile(ctx, v))
+		}
+		return w.deleteListed(ctx, v.snap.Relationships(ctx, *w.filter, nil))
+	})
+}
+
+// restoredMeanwhile yields the matches that undos have created between the listing and the first transaction.
+func (w *bulkWriter) restoredMeanwhile(ctx context.Context, v *view) iter.Seq2[engine.Relationship, error] {
+	return func(yield func(engine.Relationship, error) bool) {
+		for r, err := range v.snap.Records(ctx, w.snap.Revision(), context.Context.Err) {
+			if err != nil {
+				yield(engine.Relationship{}, err)
+				return
+			}
+			if r.Revision >= w.first {
+				return
+			}
+			isUndo := r.Metadata()["undoes"] != nil
+			for c := range r.Changes(store.Select(*w.filter)) {
+				if isUndo && c.Op == store.Create && !yield(c.Relationship, nil) {
+					return
+				}
+			}
+			if err := r.Err(); err != nil {
+				yield(engine.Relationship{}, err)
+				return
+			}
+		}
+	}
+}
+
+func (w *bulkWriter) deleteListed(ctx context.Context, tuples iter.Seq2[engine.Relationship, error]) error {
+	return w.run(ctx, store.Delete, func(add func(...store.Update) error) error {
+		err := forEach(tuples, func(r engine.Relationship) error {
+			w.remaining++
+			return add(store.Update{Op: store.Delete, Relationship: r.Key()})
+		})
+		if err == nil && w.remaining == 0 && w.first == 0 && w.service.config.Replica.KeepsRevocations() {
+			err = w.write(ctx, nil)
+		}
+		return err
+	})
+}
