@@ -336,3 +336,36 @@ func TestRevertedCommand(t *testing.T) {
 		o.expect("banned viewer")
 	})
 }
+
+// A second mistake writes Eve's grant again, which the undo of the first would not have restored.
+func TestStandingUndoKeepsNoGrantThatItWouldWithhold(t *testing.T) {
+	withoutEve := func(s *pembav1.UndoSelection) *pembav1.UndoSelection {
+		s.ExcludedSubjects = []string{"user:eve"}
+		return s
+	}
+	for name, run := range map[string]func(o overlaps){
+		"excluded from the first":  func(o overlaps) { o.undo(withoutEve(o.write("-viewer")), o.write("viewer")) },
+		"excluded from the second": func(o overlaps) { o.undo(o.write("-viewer"), withoutEve(o.write("viewer"))) },
+		"unsafe filter": func(o overlaps) {
+			o.write("banned")
+			o.undo(onlyRelation(o.write("clear"), "viewer"), o.write("viewer"))
+		},
+		"revoked replacement": func(o overlaps) {
+			first := o.write("-viewer reader")
+			o.write("-reader")
+			o.undo(first, o.write("viewer"))
+		},
+		"possible revocation": func(o overlaps) {
+			first := o.write("-viewer")
+			first.Revisions[0].Last = o.write("-viewer").Revisions[0].First
+			o.undo(first, o.write("viewer"))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := startOverlaps(t)
+			o.write("viewer")
+			run(o)
+			o.expect("")
+		})
+	}
+}

@@ -45,6 +45,8 @@ type standingSelection struct {
 	Updates  int  `json:"updates,omitempty"`
 	Inherits bool `json:"inherits,omitempty"` // any ban
 
+	RestoresAll bool `json:"restores_all,omitempty"` // see Plan.restoresAll
+
 	// See standing_expired.go.
 	Overlaps string   `json:"overlaps,omitempty"`
 	Blockers string   `json:"blockers,omitempty"` // those that kept it from restoring a ban
@@ -53,13 +55,14 @@ type standingSelection struct {
 
 type standingUndo struct {
 	Selection
-	revisions string   // as requested
-	actors    []string // nil for any
-	size      int      // in changes
-	updates   int
-	inherits  bool
-	excludes  bool
-	record    cause // in the tables of the plan; zero if the undo needed none
+	revisions   string   // as requested
+	actors      []string // nil for any
+	size        int      // in changes
+	updates     int
+	inherits    bool
+	restoresAll bool
+	excludes    bool
+	record      cause // in the tables of the plan; zero if the undo needed none
 
 	expired            bool // any of its revisions has left the history
 	overlaps, blockers []Range
@@ -126,7 +129,7 @@ func (p *Plan) storedSelection() *standingSelection {
 	stored := &standingSelection{
 		Namespace: p.config.Namespace, Ranges: s.Ranges, Actor: s.Actor, Filters: s.Filters,
 		Whole: s.Whole, Ineffective: s.Ineffective, Excludes: len(s.Excluded) > 0,
-		Actors: slices.Sorted(maps.Keys(p.actors)), Changes: p.changes, Inherits: p.InheritedBans > 0,
+		Actors: slices.Sorted(maps.Keys(p.actors)), Changes: p.changes, Inherits: p.InheritedBans > 0, RestoresAll: p.restoresAll(),
 		Overlaps: p.overlapsOf(func(*entry) bool { return true }), Blockers: p.overlapsOf(p.skipsBan), Bans: p.skippedBans(),
 	}
 	if !p.trimmed {
@@ -134,6 +137,19 @@ func (p *Plan) storedSelection() *standingSelection {
 		stored.Updates = int(counts[Restored] + counts[Reverted] + counts[Deleted])
 	}
 	return stored
+}
+
+// restoresAll reports whether the plan has no reason to withhold a grant, other than a conflict.
+func (p *Plan) restoresAll() bool {
+	if len(p.selection.Filters) > 0 || p.Excludes() || p.OtherRevisions > 0 || p.doubtful || p.trimmed {
+		return false
+	}
+	for e := range p.selected {
+		if e.revoked.exists() {
+			return false
+		}
+	}
+	return true
 }
 
 func (p *Plan) eachStanding(ctx context.Context, src Source, after store.Revision, f func(*store.RecordReader, *standingSelection) error) error {
@@ -174,7 +190,7 @@ func (p *Plan) readStanding(ctx context.Context, src Source) error {
 		}
 		p.standing = append(p.standing, &standingUndo{
 			Selection: s, revisions: s.Revisions(), actors: stored.Actors, size: stored.Changes, updates: stored.Updates, inherits: stored.Inherits,
-			excludes: stored.Excludes, record: p.newCause(r.Revision, r.Time, r.Actor),
+			restoresAll: stored.RestoresAll, excludes: stored.Excludes, record: p.newCause(r.Revision, r.Time, r.Actor),
 			overlaps: parseRevisions(stored.Overlaps), blockers: parseRevisions(stored.Blockers), bans: stored.Bans,
 		})
 		return nil

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/effect"
@@ -194,8 +195,7 @@ func (p *Plan) inheritFrom(joint, planned *view) {
 		if e == nil {
 			continue
 		}
-		// The selection has written again what an undone mistake had deleted, so that undo found it repaired.
-		if e.next(joint.now) == Deleted && j.revoked.exists() && j.next(joint.now) == Unchanged {
+		if p.isRepaired(e, j, joint.now) {
 			p.skipFor(j.revoked, e, joint.now)
 			continue
 		}
@@ -226,6 +226,15 @@ func (p *Plan) inheritFrom(joint, planned *view) {
 		p.extend(inherited)
 		p.trackKinds()
 	}
+}
+
+// isRepaired reports whether the plan would delete what a standing undo would have restored, had the
+// selection not written it again.
+func (p *Plan) isRepaired(e, j *entry, now time.Time) bool {
+	if e.next(now) != Deleted || j.next(now) != Unchanged || p.selection.excludes(e.key.Subject.Object) {
+		return false
+	}
+	return slices.ContainsFunc(p.standing, func(u *standingUndo) bool { return u.restoresAll && u.record.revision == j.revoked.revision })
 }
 
 // sharedEntry returns the plan's entry, which may be new, for one of the joint undo. It returns nil

@@ -33,7 +33,7 @@ func (u *undoRun) noteEarlierUndos(s *pembav1.UndoSummary) {
 		u.app.Note("note: this undo also restores %s that an earlier undo had to skip", plural.Count(n, "ban"))
 	}
 	for _, revisions := range s.GetUnfinishedUndos() {
-		u.app.Note("warning: the earlier undo of revision %s overlaps this one, and remains unfinished; to finish it, undo both in one command", revisions)
+		u.app.Note("warning: the earlier undo of revision %s overlaps this one, and remains unfinished; to finish it, undo both in one command, excluding the same subjects", revisions)
 	}
 	for _, revisions := range s.GetExpiredUndos() {
 		u.app.Note("warning: this undo may reinstate changes of revision %s, which was undone earlier but is no longer retained; check who gains access", revisions)
