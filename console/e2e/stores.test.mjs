@@ -146,7 +146,8 @@ export const turnedOff = () => scenario(['--openfga=false'], async ({ page, brow
   }
 })
 
-export const confirmedDelete = () => scenario([], async ({ page, server }) => {
+export const confirmedDelete = () => scenario([], async ({ page, server, browser }) => {
+  browser.expect(/409 .*delete-tuples/)
   const { id } = await server.api('/stores', { name: 'docs' })
   const users = { directly_related_user_types: [{ type: 'user' }] }
   const viewer = { difference: { base: { this: {} }, subtract: { computedUserset: { relation: 'banned' } } } }

@@ -189,3 +189,16 @@ func TestEmptyDeleteIsRecorded(t *testing.T) {
 		t.Errorf("recorded %+v", all)
 	}
 }
+
+func TestPlanKnowsWhichDeletesMayGrant(t *testing.T) {
+	n := start(t, server.Config{})
+	id := n.newStore(t, viewModel+"viewer but not blocked", "doc:a#viewer@group:staff#member", "group:staff#member@user:ana",
+		"doc:a#blocked@group:outer#member", "group:outer#member@group:inner#member", "group:inner#member@user:bo", "doc:a#blocked@user:cy")
+	for user, want := range map[string]bool{"user:ana": false, "user:bo": true, "user:cy": true} {
+		r, err := n.DeleteTuples(t.Context(), &pembav1.DeleteTuplesRequest{StoreId: id, User: user, DryRun: true})
+		must(t, err)
+		if r.Plan.DeletesMayGrant != want {
+			t.Errorf("the delete of %s may grant: %t, want %t", user, r.Plan.DeletesMayGrant, want)
+		}
+	}
+}

@@ -80,13 +80,13 @@ func (w *bulkWriter) previewDelete(ctx context.Context, summary *bulk.Summary) (
 			return nil, err
 		}
 	}
-	plan := &pembav1.ChangePlan{
-		Deleted: summary.Deleted, Digest: summary.Digest(),
-		ReadAt: &v1.ZedToken{Token: w.snap.Token()}, Linked: w.service.config.Replica.KeepsLabels(),
+	mayGrant, err := w.mayGrant(ctx, summary)
+	if err != nil {
+		return nil, err
 	}
-	excluding := effect.Model{Schemas: w.models}.Excluding()
-	for kind := range summary.DeletedKinds {
-		plan.DeletesMayGrant = plan.DeletesMayGrant || excluding[kind]
+	plan := &pembav1.ChangePlan{
+		Deleted: summary.Deleted, Digest: summary.Digest(), DeletesMayGrant: mayGrant,
+		ReadAt: &v1.ZedToken{Token: w.snap.Token()}, Linked: w.service.config.Replica.KeepsLabels(),
 	}
 	for _, u := range summary.Examples {
 		r := w.prefix.Plain(u.Relationship)
@@ -96,6 +96,19 @@ func (w *bulkWriter) previewDelete(ctx context.Context, summary *bulk.Summary) (
 		})
 	}
 	return &pembav1.DeleteTuplesResponse{Deleted: summary.Deleted, Plan: plan}, nil
+}
+
+func (w *bulkWriter) mayGrant(ctx context.Context, summary *bulk.Summary) (bool, error) {
+	eachMatch := func(f store.Filter, visit func(engine.Relationship) error) error {
+		return forEach(w.snap.Relationships(ctx, f, nil), visit)
+	}
+	deletes := bulk.Deletes{
+		Kinds: summary.DeletedKinds, Filters: []store.Filter{*w.filter},
+		Model: effect.Model{Schemas: w.models}, Namespace: w.filter.Namespace, EachMatch: eachMatch,
+		Each:    func(visit func(engine.Relationship) error) error { return eachMatch(*w.filter, visit) },
+		Visible: func(string) bool { return true }, // a key has all of a store or nothing
+	}
+	return deletes.MayGrant()
 }
 
 // deleteAll records the filter even without a match, so that no undo restores what it selects.

@@ -64,6 +64,7 @@ access under any model.`,
 type tupleDelete struct {
 	*changeRun
 	request *pembav1.DeleteTuplesRequest
+	matches uint64 // of the latest plan
 	deleted uint64
 }
 
@@ -74,6 +75,7 @@ func (d *tupleDelete) plan(ctx context.Context) (*proposal, error) {
 	if err != nil {
 		return nil, err
 	}
+	d.matches = found.Deleted
 	write := proposedTupleDelete(d.request)
 	p := &proposal{plan: found.Plan, count: found.Deleted, judge: judgeWrite}
 	p.access = func() (*pembav1.CompareAccessRequest, error) { return comparedWrite(p.plan, write), nil }
@@ -96,6 +98,10 @@ func (d *tupleDelete) write(ctx context.Context, digest string, w *written) erro
 	d.request.ExpectedDigest = digest
 	done, err := d.client.Stores.DeleteTuples(ctx, d.request)
 	if err != nil {
+		if d.matches > maxUpdates && !cli.PlanChanged(err) { // a failed call returns no revision
+			d.app.Note("some tuples may have been deleted; repeat the command to finish, or undo any of its revisions with --whole; this lists them: pemba relationship changes %s %s",
+				d.undoFlags, d.app.TargetFlags())
+		}
 		return err
 	}
 	d.deleted = done.Deleted
