@@ -134,30 +134,6 @@ export const previewAndHistory = flow(async ({ page, write, views }) => {
   assert.deepEqual(await Promise.all(['ann', 'cy', 'di'].map(views)), [true, false, true])
 })
 
-export const overlappingMistakes = flow(async ({ page, write, views }) => {
-  const lost = ['document:plan#banned@user:bo', 'document:plan#viewer@user:cy']
-  await write('TOUCH', ...lost)
-  const first = await write('DELETE', ...lost)
-  const second = await write('DELETE', ...lost, 'document:plan#viewer@group:eng#member')
-  const dialog = page.getByRole('dialog', { name: 'Undo changes' })
-  await go(page, '/workbench/changes', 'Changes')
-  await press(page, `Undo revision ${first.revision}`)
-  await dialog.getByText(/to record this undo/).waitFor()
-  await audit(page, 'undo-record')
-  await press(dialog, 'Undo')
-  await dialog.getByRole('button', { name: 'Cancel' }).waitFor({ state: 'detached' })
-  await press(dialog, 'Close')
-  await dialog.waitFor({ state: 'detached' })
-
-  await press(page, `Undo revision ${second.revision}`)
-  await dialog.getByText('This includes 1 ban that an earlier undo had to skip.').waitFor()
-  await dialog.getByText(/remains unfinished/).waitFor()
-  await dialog.getByRole('group', { name: 'What was compared' }).waitFor()
-  await audit(page, 'undo-overlap')
-  await undo(page)
-  assert.deepEqual(await Promise.all(['ann', 'bo', 'cy'].map(views)), [true, false, false])
-})
-
 export const listAndCompare = flow(async ({ page, write, views, first }) => {
   const unbanned = await write('DELETE', 'document:plan#banned@user:bo')
   await write('TOUCH', 'document:plan#viewer@user:cy')

@@ -167,3 +167,27 @@ export const importIsBoundAndUndoneWhole = flow(async ({ page, write, stored, di
   await shown(dialog, 'Changes undone')
   assert.equal(await stored(), 2)
 })
+
+export const overlappingMistakes = flow(async ({ page, write, stored, dialog }) => {
+  const lost = ['doc:plan#banned@user:bo', 'doc:plan#viewer@user:cy']
+  await write('TOUCH', ...lost)
+  const first = await write('DELETE', ...lost)
+  const second = await write('DELETE', ...lost, 'doc:plan#viewer@user:ann')
+  await go(page, '/workbench/changes', 'Changes')
+  await press(page, `Undo revision ${first}`)
+  await dialog.getByText(/to record this undo/).waitFor()
+  await audit(page, 'undo-record')
+  await press(dialog, 'Undo')
+  await dialog.getByRole('button', { name: 'Cancel' }).waitFor({ state: 'detached' })
+  await press(dialog, 'Close')
+  await dialog.waitFor({ state: 'detached' })
+
+  await press(page, `Undo revision ${second}`)
+  await dialog.getByText('This includes 1 ban that an earlier undo had to skip.').waitFor()
+  await dialog.getByText(/remains unfinished/).waitFor()
+  await dialog.getByRole('group', { name: 'What was compared' }).waitFor()
+  await audit(page, 'undo-overlap')
+  await press(dialog, 'Undo')
+  await shown(dialog, 'Changes undone')
+  assert.equal(await stored(), 3) // with bo's ban, and without cy
+})
