@@ -27,6 +27,8 @@ var errDecided = errors.New("stopped early")
 
 // accessRun is a comparison together with its related comparisons.
 type accessRun struct {
+	maxCompared int // results; the others remain incomplete. 0 means all
+
 	app     *cli.App
 	client  *cli.Client
 	request *pembav1.CompareAccessRequest
@@ -56,7 +58,7 @@ func (o *accessRun) compareAll(ctx context.Context) error {
 		return err
 	}
 	o.finish(first, err)
-	for i := 1; i < len(o.results) && first.total.Complete && !o.stopped; i++ {
+	for i := 1; i < len(o.results) && i != o.maxCompared && first.total.Complete && !o.stopped; i++ {
 		r := o.results[i]
 		if o.finish(r, o.compareRelated(ctx, r)); ctx.Err() != nil {
 			break

@@ -15,6 +15,9 @@ import (
 // gainsTimeout bounds the comparison for a warning, including its wait on a busy node.
 const gainsTimeout = 3 * comparisonPatience
 
+// gainsModels bounds the models of a store that are compared for a warning.
+const gainsModels = 2
+
 // gains says whom the deletes of a proposal give access, by lifting a ban for example. It returns ""
 // if they give none. The warning is no guard, so a failed comparison only makes it less precise.
 func (r *changeRun) gains(ctx context.Context, p *proposal) string {
@@ -57,7 +60,7 @@ func (r *changeRun) compareQuietly(ctx context.Context, p *proposal) (*accessRes
 	quiet := *r.app
 	quiet.Stderr = io.Discard
 	began := time.Now()
-	run := &accessRun{app: &quiet, client: r.client, request: request, decides: func(s *pembav1.AccessSummary) bool {
+	run := &accessRun{app: &quiet, client: r.client, request: request, maxCompared: gainsModels, decides: func(s *pembav1.AccessSummary) bool {
 		return hasGain(s.GetTotals()) || time.Since(began) > comparisonPatience
 	}}
 	err = run.compareAll(ctx)
