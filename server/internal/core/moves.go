@@ -31,6 +31,7 @@ type movePlan struct {
 	used    time.Time
 
 	unordered bool // as the caller had asked; the plan does not serve other callers
+	suspends  bool // or has done so; if such a move stopped, checks would keep failing
 }
 
 // movePlanAge is how long a plan is kept between batches, because planning reads every source.
@@ -71,6 +72,7 @@ func (s *Backend) planMove(ctx context.Context, snap *replica.Snapshot, tx store
 		p.refusal = fmt.Errorf("%d relationships must be moved atomically because moving only some could grant access "+
 			"that neither the old nor the new state grants, but the limit is %d", n, limit)
 	}
+	p.suspends = p.refusal != nil || state.Operation == moveOperation(m)
 	return p, err
 }
 
@@ -154,8 +156,7 @@ func (s *Mover) writeBatch(ctx context.Context, tx store.Transaction, b MoveBatc
 		confirmedAt = &counted.At
 		key = "" // each plan has another transaction
 	}
-	suspends := len(p.suspend) > 0 && !p.atomic && !p.unordered // if such a move stopped, checks would keep failing
-	if confirmedAt != nil && !suspends && s.Replica.KeepsLabels() {
+	if confirmedAt != nil && !p.suspends && s.Replica.KeepsLabels() {
 		tx.UnnamedSince = *confirmedAt
 		tx.UnchangedMatches = moveSources(m)
 	}

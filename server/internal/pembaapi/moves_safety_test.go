@@ -217,6 +217,7 @@ func TestMoveSuspends(t *testing.T) {
 		if head := h.Replica.Head(); err != nil || (worldAt(h, head).Schema != text) != suspended || viewersAt(h, head) != 0 {
 			t.Fatalf("%v, with %+v", err, worldAt(h, head))
 		}
+		h.Clock.Set(h.Clock.Now().Add(time.Minute)) // the rest is planned again, and fits in one transaction
 	}
 }
 
