@@ -58,6 +58,9 @@ func PlainStatus(err error, inner StatusError) error {
 	}
 	p := st.Proto()
 	p.Message = strings.Replace(err.Error(), inner.Error(), st.Message(), 1)
+	if e, ok := errors.AsType[detailedError](err); ok {
+		p.Details = withMetadata(p.Details, e.Details())
+	}
 	return status.FromProto(p).Err()
 }
 

@@ -8,7 +8,10 @@ import (
 	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema/syntax"
@@ -36,6 +39,25 @@ func (v *Verdict) addDetails(err error) {
 	}
 	maps.Copy(all, e.Details())
 	v.metadata = all
+}
+
+// withMetadata adds to the ErrorInfo among the details of a status, which it creates if necessary.
+func withMetadata(details []*anypb.Any, metadata map[string]string) []*anypb.Any {
+	info := &errdetails.ErrorInfo{Reason: v1.ErrorReason_ERROR_REASON_UNSPECIFIED.String(), Domain: errorDomain}
+	var others []*anypb.Any
+	for _, d := range details {
+		if !d.MessageIs(info) {
+			others = append(others, d)
+		} else if err := d.UnmarshalTo(info); err != nil {
+			return details
+		}
+	}
+	proto.Merge(info, &errdetails.ErrorInfo{Metadata: metadata})
+	encoded, err := anypb.New(info)
+	if err != nil {
+		return details
+	}
+	return append([]*anypb.Any{encoded}, others...)
 }
 
 // schemaVerdict returns the verdict for a schema that does not compile. If there
