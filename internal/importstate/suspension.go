@@ -3,6 +3,7 @@ package importstate
 import (
 	"encoding/base64"
 	"encoding/json"
+	"strconv"
 	"strings"
 )
 
@@ -12,6 +13,11 @@ const suspensionPrefix = "\n\ndefinition " + WriteInProgress + " {\n\t// "
 type Operation struct {
 	Name  string `json:"name"`
 	Input string `json:"input"`
+}
+
+// MoveOperation identifies the move TYPE#OLD=NEW.
+func MoveOperation(move string, subjects bool) Operation {
+	return Operation{Name: "move", Input: move + " " + strconv.FormatBool(subjects)}
 }
 
 // Suspension is stored as a comment in the definition WriteInProgress.

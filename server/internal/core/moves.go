@@ -14,6 +14,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/internal/importstate"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 	"github.com/pemba-authz/pemba/server/internal/reason"
 	"github.com/pemba-authz/pemba/server/internal/scope"
@@ -31,7 +32,6 @@ type movePlan struct {
 	used    time.Time
 
 	unordered bool // as the caller had asked; the plan does not serve other callers
-	suspends  bool // or has done so; if such a move stopped, checks would keep failing
 }
 
 // movePlanAge is how long a plan is kept between batches, because planning reads every source.
@@ -44,7 +44,7 @@ type Mover struct {
 }
 
 func moveOperation(m store.Move) Operation {
-	return Operation{Name: "move", Input: fmt.Sprint(m, m.Subjects)}
+	return importstate.MoveOperation(m.String(), m.Subjects)
 }
 
 // planMove returns the conflicts of the whole move, or a way to write it safely.
@@ -72,7 +72,6 @@ func (s *Backend) planMove(ctx context.Context, snap *replica.Snapshot, tx store
 		p.refusal = fmt.Errorf("%d relationships must be moved atomically because moving only some could grant access "+
 			"that neither the old nor the new state grants, but the limit is %d", n, limit)
 	}
-	p.suspends = p.refusal != nil || state.Operation == moveOperation(m)
 	return p, err
 }
 
@@ -100,10 +99,13 @@ func (s *Mover) Move(ctx context.Context, b MoveBatch) (result replica.Result, _
 		}
 		p.Finish = func(ctx context.Context) (err error) {
 			result, err = s.writeBatch(ctx, tx, b, p)
-			if errors.Is(err, ErrOutdated) && b.UnchangedSince != nil {
+			if _, overtaken := errors.AsType[*store.OvertakenError](err); !overtaken {
+				return err
+			}
+			if b.UnchangedSince != nil {
 				return reason.PlanChanged.Errorf(codes.Aborted, "the rest of the move is not what was confirmed, because another client has changed its relationships since revision %d; review it again", *b.UnchangedSince)
 			}
-			return err
+			return ErrOutdated
 		}
 		return p, nil
 	}
@@ -134,14 +136,39 @@ func moveSources(m store.Move) []store.Filter {
 	return sources
 }
 
+// bind makes a transaction of a confirmed move fail if another client has changed the sources.
+func (b *MoveBatch) bind(tx *store.Transaction, counted *Plan) {
+	switch {
+	case b.Digest != "":
+		tx.UnnamedSince = counted.At
+	case b.UnchangedSince != nil:
+		tx.UnnamedSince = *b.UnchangedSince
+	default:
+		return
+	}
+	tx.UnchangedMatches = moveSources(b.Move)
+}
+
+// suspend is bound like the batch, so that a move which is already outdated fails no checks.
+func (s *Mover) suspend(ctx context.Context, b MoveBatch, counted *Plan, p *movePlan) error {
+	err := s.writeSuspension(ctx, func() (*store.Transaction, error) {
+		tx, err := s.suspending(ctx, moveOperation(b.Move), p.suspend, p.refusal)
+		if tx != nil {
+			b.bind(tx, counted)
+		}
+		return tx, err
+	})
+	if err != nil {
+		return err
+	}
+	return s.confirmSuspended(ctx, b.Move, p)
+}
+
 func (s *Mover) writeBatch(ctx context.Context, tx store.Transaction, b MoveBatch, counted *Plan) (replica.Result, error) {
 	m := b.Move
 	p, err := s.plan(ctx, tx, b.SchemaSeen)
 	if err == nil && p.refusal != nil {
-		err = s.Suspend(ctx, moveOperation(m), p.suspend, p.refusal)
-		if err == nil {
-			err = s.confirmSuspended(ctx, m, p)
-		}
+		err = s.suspend(ctx, b, counted, p)
 	}
 	if err != nil {
 		return replica.Result{}, err
@@ -150,20 +177,12 @@ func (s *Mover) writeBatch(ctx context.Context, tx store.Transaction, b MoveBatc
 	if !p.atomic {
 		tx.MoveLimit = b.Limit
 	}
+	b.bind(&tx, counted)
 	key := wire.Header(ctx, wire.IdempotencyKey)
-	confirmedAt := b.UnchangedSince
 	if b.Digest != "" {
-		confirmedAt = &counted.At
 		key = "" // each plan has another transaction
 	}
-	if confirmedAt != nil && !p.suspends && s.Replica.KeepsLabels() {
-		tx.UnnamedSince = *confirmedAt
-		tx.UnchangedMatches = moveSources(m)
-	}
 	result, err := s.ProposeKeyed(ctx, tx, key)
-	if _, overtaken := errors.AsType[*store.OvertakenError](err); overtaken {
-		return result, ErrOutdated
-	}
 	p.used = s.Now()
 	if err == nil && result.More {
 		s.keepPlan(m, *p)
@@ -206,7 +225,7 @@ func (s *Mover) plan(ctx context.Context, tx store.Transaction, seen *store.Revi
 	return s.planMove(ctx, snap, tx)
 }
 
-// confirmSuspended adopts the schema that Suspend wrote. After any other, the batch is refused.
+// confirmSuspended adopts the schema that suspend wrote. After any other, the batch is refused.
 func (s *Mover) confirmSuspended(ctx context.Context, m store.Move, p *movePlan) error {
 	snap, err := s.snapshotAt(ctx, 0)
 	if err != nil {

@@ -10,7 +10,9 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 
+	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/servertest"
 )
@@ -228,16 +230,9 @@ func TestConfirmedMoveOfSeveralBatches(t *testing.T) {
 	for line, wantReason := range map[string]string{lateViewer: "PLAN_CHANGED", "document:z#reader@user:late": ""} {
 		for batch := 1; batch <= 2; batch++ {
 			c := startConfirmedChange(t, "MoveRelationships", 100)
-			request := &pembav1.MoveRelationshipsRequest{ResourceType: "document", FromRelation: "viewer", ToRelation: "reader", OptionalLimit: 1, ExpectedDigest: c.digest()}
+			request := &pembav1.MoveRelationshipsRequest{ResourceType: "document", FromRelation: "viewer", ToRelation: "reader", ExpectedDigest: c.digest()}
 			beforeTransaction(c.Stepper, batch, func(context.Context) { c.Write(line) })
-			var err error
-			for more := true; more; {
-				var r *pembav1.MoveRelationshipsResponse
-				r, err = pembav1.NewMoveServiceClient(c.Conn).MoveRelationships(t.Context(), request)
-				more = r.GetMore()
-				request.ExpectedDigest = ""
-				request.UnchangedSince = r.GetMovedAt()
-			}
+			err := moveOneByOne(t.Context(), c.Stepper, request)
 			if servertest.PembaReason(err) != wantReason || wantReason == "" && err != nil {
 				t.Errorf("with %s before batch %d: got %v, want the reason %q", line, batch, err, wantReason)
 			}
@@ -245,6 +240,47 @@ func TestConfirmedMoveOfSeveralBatches(t *testing.T) {
 				t.Errorf("with %s before batch %d, the move leaves %s", line, batch, got)
 			}
 		}
+	}
+}
+
+// The move's first transaction suspends, and the next two are batches.
+func TestConfirmedMoveThatSuspends(t *testing.T) {
+	const late = "doc:0#old@user:late"
+	text := movingSchema("permission view = old & parent->new")
+	for step := 1; step <= 3; step++ {
+		s := servertest.StartStepper(t, 1)
+		resetTo(s.Harness, text, "doc:0#old@user:0", "doc:1#old@user:0", "doc:2#old@user:0")
+		ctx := metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, "true")
+		move := func() error {
+			plan, err := planOfWrite(ctx, s, &pembav1.ProposedWrite{Moves: []*pembav1.ProposedMove{{ResourceType: "doc", From: "old", To: "new"}}})
+			s.Require(err)
+			return moveOneByOne(ctx, s, &pembav1.MoveRelationshipsRequest{ResourceType: "doc", FromRelation: "old", ToRelation: "new", ExpectedDigest: plan.Digest})
+		}
+		beforeTransaction(s, step, func(context.Context) { s.Write(late) })
+		if err := move(); servertest.PembaReason(err) != "PLAN_CHANGED" {
+			t.Errorf("step %d: got %v, want PLAN_CHANGED", step, err)
+		}
+		world := worldAt(s.Harness, s.Replica.Head())
+		if suspended := world.Schema != text; suspended != (step > 1) || !strings.Contains(fmt.Sprint(world.Relationships), late) {
+			t.Errorf("step %d: the outdated plan leaves %+v", step, world)
+		}
+		s.Require(move())
+		world = worldAt(s.Harness, s.Replica.Head())
+		if world.Schema != text || strings.Contains(fmt.Sprint(world.Relationships), "#old") {
+			t.Errorf("step %d: the new plan leaves %+v", step, world)
+		}
+	}
+}
+
+func moveOneByOne(ctx context.Context, s *servertest.Stepper, request *pembav1.MoveRelationshipsRequest) error {
+	request.OptionalLimit = 1
+	for {
+		r, err := pembav1.NewMoveServiceClient(s.Conn).MoveRelationships(ctx, request)
+		if !r.GetMore() {
+			return err
+		}
+		request.ExpectedDigest = ""
+		request.UnchangedSince = r.MovedAt
 	}
 }
 

@@ -209,7 +209,6 @@ func TestMoveSuspends(t *testing.T) {
 	h, text := servertest.StartSmall(t, 1, nil), movingSchema("permission view = old & parent->new")
 	resetTo(h, text, "doc:0#old@user:0", "doc:1#old@user:0", "doc:2#new@user:0", "doc:1#parent@doc:0")
 	request := fmt.Sprintf(moveOld+"optional_limit: 1 optional_schema_seen { token: %q }", h.Head())
-	request += fmt.Sprintf(" unchanged_since { token: %q }", h.Head()) // a change since then must not stop it
 	h.Replies(codes.FailedPrecondition, "--suspend", "MoveRelationships", request)
 	ctx := metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, "true")
 	for _, suspended := range []bool{true, false} {

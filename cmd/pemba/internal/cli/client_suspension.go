@@ -60,6 +60,9 @@ func sendsHeader(ctx context.Context, header, value string) bool {
 // Unordered reports whether the command has --unordered.
 func Unordered(ctx context.Context) bool { return sendsHeader(ctx, server.UnorderedHeader, "true") }
 
+// Suspends reports whether the command has --suspend.
+func Suspends(ctx context.Context) bool { return sendsHeader(ctx, server.SuspendHeader, "true") }
+
 // EndsSuspension reports whether the command has --end-suspension.
 func EndsSuspension(ctx context.Context) bool { return sendsHeader(ctx, server.SuspendHeader, "end") }
 
@@ -77,7 +80,7 @@ type Change struct {
 // change was large or had --suspend, and wrote what the suspended permissions depend on. Any other
 // write is ordinary work beside another client's change, and only warns.
 func (a *App) CheckChange(ctx context.Context, cl *Client, c Change) error {
-	continues := c.Large || sendsHeader(ctx, server.SuspendHeader, "true")
+	continues := c.Large || Suspends(ctx)
 	writes := func(name string) bool {
 		resourceType, relation, _ := strings.Cut(name, "#")
 		return c.Writes(resourceType, relation)
@@ -131,14 +134,14 @@ func (a *App) NoteStoreSuspensions(ctx context.Context, cl *Client) {
 	}
 }
 
-// interruptedPatience is how long an interrupted command waits to learn what it leaves behind.
-const interruptedPatience = 2 * time.Second
+// InterruptedPatience is how long an interrupted command waits to learn what it leaves behind.
+const InterruptedPatience = 2 * time.Second
 
 // Suspensions lists the current suspensions, or those of one store. It works after an interruption.
 func (c *Client) Suspensions(ctx context.Context, storeID string) ([]*pembav1.Suspension, error) {
 	if ctx.Err() != nil {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), interruptedPatience)
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), InterruptedPatience)
 		defer cancel()
 	}
 	request := &pembav1.ListSuspensionsRequest{Consistency: ConsistencyAt(""), StoreId: storeID}

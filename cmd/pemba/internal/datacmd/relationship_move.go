@@ -13,6 +13,7 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/internal/importstate"
 	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -79,7 +80,16 @@ func (f *moveFlags) run(ctx context.Context, a *cli.App, cl *cli.Client, m store
 	request.OptionalSchemaSeen = &v1.ZedToken{Token: stored.Written}
 	run := &changeRun{app: a, client: cl, flags: &f.change, name: "move", done: "moved", plansFirst: true, undoFlags: noUndo}
 	bound := f.change.digest != "" || f.change.guarded() && mayChangeAccess(stored.Text, m)
-	return run.run(ctx, &relationMove{changeRun: run, move: m, force: f.force, bound: bound, request: request})
+	op := &relationMove{changeRun: run, move: m, force: f.force, bound: bound, resumes: suspendedBy(m, stored), request: request}
+	err = run.run(ctx, op)
+	if err != nil && !op.complete {
+		op.noteUnfinished(ctx)
+	}
+	return err
+}
+
+func suspendedBy(m store.Move, s cli.StoredSchema) bool {
+	return importstate.SuspensionOf(s.Text).Operation == importstate.MoveOperation(m.String(), m.Subjects)
 }
 
 // mayChangeAccess is false if the schema alone shows that no relationships could fail --fail-on.
@@ -94,11 +104,13 @@ type relationMove struct {
 	move    store.Move
 	force   bool
 	bound   bool // it stops if others change what remains to be moved
+	resumes bool // an earlier run has suspended permissions
 	request *pembav1.MoveRelationshipsRequest
 
 	result   movedJSON
 	batches  int
 	recorded bool
+	complete bool
 }
 
 func (m *relationMove) plan(ctx context.Context) (p *proposal, err error) {
@@ -119,6 +131,10 @@ func (m *relationMove) plan(ctx context.Context) (p *proposal, err error) {
 	p.examine = func(ctx context.Context) error {
 		if m.guarded != nil { // --fail-on has made and printed the same comparison
 			return m.object(m.guarded, nil)
+		}
+		if m.resumes { // checks fail until it is complete, and so would the comparison
+			m.app.Note("continuing the move that has suspended permissions; access is not compared again")
+			return nil
 		}
 		decides := func(s *pembav1.AccessSummary) bool { return changesAccess(m.move, s) }
 		summary, err := new(comparison).guard(ctx, m.app, m.client, comparedWrite(p.plan, write), decides)
@@ -191,6 +207,7 @@ func (m *relationMove) write(ctx context.Context, digest string, w *written) err
 		m.batches++
 		bar.Add(int64(r.GetMoved()))
 	}
+	m.complete = true
 	return nil
 }
 
@@ -209,18 +226,47 @@ func (m *relationMove) noteStopped(ctx context.Context, w *written, err error) {
 	m.app.NoteSuspension(ctx, m.client)
 }
 
+// noteUnfinished says how to revert a move that has failed. One that has suspended permissions must
+// be completed first, because the reverse move would not end the suspension.
+func (m *relationMove) noteUnfinished(ctx context.Context) {
+	if cli.Suspends(ctx) || m.resumes {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.InterruptedPatience)
+		defer cancel()
+		stored, err := m.client.SchemaText(ctx, "")
+		if err != nil { // either advice could be wrong
+			return
+		}
+		if suspendedBy(m.move, stored) {
+			m.app.Note("to complete the move with everything that is in %s#%s by then, and end its suspension: %s",
+				m.move.Type, m.move.From, m.command(m.move.From, m.move.To, "--suspend"))
+			return
+		}
+	}
+	m.noteReverse()
+}
+
+// noteReverse stands for the undo, which would restore what is revoked under the new name.
+func (m *relationMove) noteReverse() {
+	if m.result.Moved > 0 {
+		m.app.Note("to move everything in %s#%s back: %s", m.move.Type, m.move.To, m.command(m.move.To, m.move.From))
+	}
+}
+
+func (m *relationMove) command(from, to string, flags ...string) string {
+	if m.move.Subjects {
+		flags = append(flags, "--subjects")
+	}
+	flags = append(flags, m.app.TargetFlags())
+	return fmt.Sprintf("pemba relationship move %s#%s %s %s", m.move.Type, from, to, strings.Join(flags, " "))
+}
+
 func (m *relationMove) finish(ctx context.Context, _ *written) error {
 	move := m.move
 	if m.recorded {
 		m.app.Note("checks and reads must use %s#%s; a write under one name applies to both or fails, until you remove %s from the schema or run this command with --finish",
 			move.Type, move.To, move.From)
 	}
-	if m.result.Moved > 0 { // an undo would restore what is revoked under the new name
-		var flags phrases
-		flags.add(move.Subjects, "--subjects")
-		flags.add(true, m.app.TargetFlags())
-		m.app.Note("to move everything in %[1]s#%[2]s back: pemba relationship move %[1]s#%[2]s %[3]s %[4]s", move.Type, move.To, move.From, strings.Join(flags, " "))
-	}
+	m.noteReverse()
 	done := movedJSON{m.client.Number(ctx, m.result.Revision), m.result.Moved}
 	err := m.app.One([]string{"revision", "moved"}, cli.Item{
 		Text: fmt.Sprintf("revision %s: %d moved", done.Revision, done.Moved), Cells: []string{done.Revision, fmt.Sprint(done.Moved)}, Value: done,

@@ -161,8 +161,8 @@ type MoveRelationshipsRequest struct {
 	ExpectedDigest string `protobuf:"bytes,8,opt,name=expected_digest,json=expectedDigest,proto3" json:"expected_digest,omitempty"`
 	// unchanged_since binds each later call to the same plan. Pass the moved_at of the previous
 	// response. If another client has since changed what remains to be moved, the call moves nothing,
-	// and fails with ABORTED and the reason PLAN_CHANGED. A move that has suspended permissions
-	// continues instead, because their checks fail until it is complete.
+	// and fails with ABORTED and the reason PLAN_CHANGED. Permissions that the move has suspended stay
+	// suspended until it is complete. Both fields require cluster version 9.
 	UnchangedSince *v1.ZedToken `protobuf:"bytes,9,opt,name=unchanged_since,json=unchangedSince,proto3" json:"unchanged_since,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
