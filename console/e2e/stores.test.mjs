@@ -179,4 +179,24 @@ export const confirmedDelete = () => scenario([], async ({ page, server, browser
   await shown(page, 'Changes undone')
   await button(dialog, 'Close').last().click()
   await shown(page, '2 rows')
+
+  // The server cannot be made to fail halfway on cue, so a real delete gets the error of one.
+  await page.route('**/delete-tuples', async (route) => {
+    if (route.request().postDataJSON().dryRun) return route.continue()
+    await server.api('/pemba/v1/stores/delete-tuples', { storeId: id, object: 'doc:late' })
+    const { plan } = await server.api('/pemba/v1/stores/delete-tuples', { storeId: id, object: 'doc:late', dryRun: true })
+    const metadata = { last_written_at: plan.readAt.token, relationships_deleted_count: '1' }
+    const details = [{ '@type': 'type.googleapis.com/google.rpc.ErrorInfo', metadata }]
+    return route.fulfill({ status: 409, json: { code: 10, message: 'the store got a different model', details } })
+  })
+  await button(page, 'Delete matching').click()
+  await shown(page, 'This deletes 2 tuples.')
+  await button(dialog, 'Delete').click()
+  await shown(page, 'This deletes 1 tuple.')
+  await button(dialog, 'Cancel').click()
+  await dialog.waitFor({ state: 'detached' })
+  await shown(page, 'Stopped after deleting 1.')
+  await audit(page, 'store-delete-stopped')
+  await button(page, 'Undo').click()
+  await shown(page, '1 relationship will be restored.')
 })

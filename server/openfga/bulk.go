@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/pemba-authz/pemba/schema"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/reason"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -73,6 +74,7 @@ type bulkWriter struct {
 	deleted     uint64
 	confirmed   bool // by a digest
 	first, last store.Revision
+	progress    func(*pembav1.DeleteTuplesResponse) error // may be nil
 }
 
 func (v *view) newBulkWriter(ctx context.Context, what string) (*bulkWriter, error) {
@@ -111,7 +113,11 @@ func (w *bulkWriter) write(ctx context.Context, part []store.Update) error {
 	if w.dryRun {
 		return errWouldWrite
 	}
-	return w.update(ctx, func(v *view) error { return w.commitPart(ctx, v, part, nil) })
+	err := w.update(ctx, func(v *view) error { return w.commitPart(ctx, v, part, nil) })
+	if err != nil || w.progress == nil {
+		return err
+	}
+	return w.progress(w.totals())
 }
 
 func (w *bulkWriter) commitPart(ctx context.Context, v *view, part []store.Update, documents []store.DocumentUpdate) error {

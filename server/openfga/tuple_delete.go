@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"strconv"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/effect"
@@ -19,6 +21,19 @@ import (
 
 // DeleteTuples deletes the tuples that match a filter.
 func (s *Service) DeleteTuples(ctx context.Context, r *pembav1.DeleteTuplesRequest) (*pembav1.DeleteTuplesResponse, error) {
+	return s.deleteTuples(ctx, r, nil)
+}
+
+// StreamDeleteTuples is DeleteTuples with a response after each transaction.
+func (s *Service) StreamDeleteTuples(r *pembav1.DeleteTuplesRequest, stream grpc.ServerStreamingServer[pembav1.DeleteTuplesResponse]) error {
+	resp, err := s.deleteTuples(stream.Context(), r, stream.Send)
+	if err != nil {
+		return err
+	}
+	return stream.Send(resp)
+}
+
+func (s *Service) deleteTuples(ctx context.Context, r *pembav1.DeleteTuplesRequest, progress func(*pembav1.DeleteTuplesResponse) error) (*pembav1.DeleteTuplesResponse, error) {
 	if r.GetUser()+r.GetRelation()+r.GetObject() == "" {
 		return nil, invalid("the filter is empty: specify a user, a relation or an object")
 	}
@@ -39,6 +54,7 @@ func (s *Service) DeleteTuples(ctx context.Context, r *pembav1.DeleteTuplesReque
 		return nil, err
 	}
 	w.filter = &filter
+	w.progress = progress
 	if r.GetDryRun() || r.GetExpectedDigest() != "" {
 		plan, err := w.planDelete(ctx, r.GetExpectedDigest())
 		if err != nil {
@@ -50,15 +66,35 @@ func (s *Service) DeleteTuples(ctx context.Context, r *pembav1.DeleteTuplesReque
 		w.confirmed = true
 	}
 	err = w.deleteAll(ctx)
-	resp := &pembav1.DeleteTuplesResponse{Deleted: w.deleted}
-	if w.deleted > 0 {
-		resp.FirstRevision = uint64(w.first)
-		resp.LastRevision = uint64(w.last)
-	}
 	if err != nil && w.deleted > 0 {
-		err = fmt.Errorf("stopped after %d tuples; repeat the call for the rest: %w", w.deleted, err)
+		err = &stoppedDeleteError{deleted: w.deleted, token: s.config.Replica.Token(w.last), err: err}
 	}
-	return resp, err
+	return w.totals(), err
+}
+
+func (w *bulkWriter) totals() *pembav1.DeleteTuplesResponse {
+	if w.deleted == 0 {
+		return &pembav1.DeleteTuplesResponse{}
+	}
+	return &pembav1.DeleteTuplesResponse{Deleted: w.deleted, FirstRevision: uint64(w.first), LastRevision: uint64(w.last)}
+}
+
+// stoppedDeleteError reports that a delete failed after it had deleted some tuples.
+type stoppedDeleteError struct {
+	deleted uint64
+	token   string // of its last transaction
+	err     error
+}
+
+func (e *stoppedDeleteError) Error() string {
+	return fmt.Sprintf("stopped after %d tuples; repeat the call for the rest: %v", e.deleted, e.err)
+}
+
+func (e *stoppedDeleteError) Unwrap() error { return e.err }
+
+// Details returns the metadata of the error, with the same keys as in the main schema.
+func (e *stoppedDeleteError) Details() map[string]string {
+	return map[string]string{"relationships_deleted_count": strconv.FormatUint(e.deleted, 10), "last_written_at": e.token}
 }
 
 // planDelete also confirms the digest, unless that is empty.

@@ -1,14 +1,12 @@
 // The three ways to delete relationships of the main schema.
 import { parseFilter, toRequest, type Filter } from '../lib/filter'
-import { count } from '../lib/format'
 import { parseObject } from '../lib/relationship'
 import { texts } from '../lib/texts'
 import { post } from './client'
-import { isApiError } from './errors'
 import type { RelationshipJson, ZedTokenJson } from './gen/authzed/api/v1/core_pb'
 import type { ProposedWriteJson } from './gen/pemba/v1/access_service_pb'
 import type { DeleteObjectResponseJson, WriteBulkResponseJson } from './gen/pemba/v1/transaction_service_pb'
-import { lastWritten, planWrite, recheck, usePlannedChange, type Outcome, type Planned } from './plans'
+import { partialDelete, planWrite, recheck, usePlannedChange, type Outcome, type Planned } from './plans'
 import { update, write } from './relationships'
 import { revisionAt } from './revisions'
 
@@ -74,10 +72,9 @@ export function useDelete(d: Delete | undefined, onOutcome: (o: Outcome) => void
       try {
         if (d) onOutcome(await d.run(shown, signal))
       } catch (e) {
-        const token = lastWritten(e)
-        if (token && isApiError(e)) {
-          const text = t.bulkStopped(count(e.metadata['relationships_deleted_count'] ?? '0'))
-          onOutcome({ text, planned: shown, interrupted: true, revision: at({ token }) })
+        const partial = partialDelete(e, shown)
+        if (partial) {
+          onOutcome(partial)
         } else if (e === signal.reason) {
           onOutcome({ text: texts.plan.stopped, planned: shown, interrupted: true })
         }

@@ -1,6 +1,7 @@
 // A dialog writes the plan that it has shown, or nothing.
 import { useEffect, useRef } from 'react'
 import { skipToken, useMutation, useQuery } from '@tanstack/react-query'
+import { count } from '../lib/format'
 import { texts } from '../lib/texts'
 import { post } from './client'
 import { once } from './comparison'
@@ -8,6 +9,7 @@ import { ApiError, isApiError, isDeclined } from './errors'
 import type { CompareAccessRequestJson, PlanWriteResponseJson, ProposedWriteJson } from './gen/pemba/v1/access_service_pb'
 import type { ChangePlanJson } from './gen/pemba/v1/change_plan_pb'
 import { useForget } from './relationships'
+import { revisionAt } from './revisions'
 
 const planChanged = 'PLAN_CHANGED'
 const doubleClickMillis = 500
@@ -34,7 +36,15 @@ export const comparisonOf = ({ write, plan }: Planned): CompareAccessRequestJson
 })
 
 /** lastWritten is the token of the last transaction of a call that failed halfway. */
-export const lastWritten = (e: unknown): string | undefined => (isApiError(e) ? e.metadata['last_written_at'] : undefined)
+const lastWritten = (e: unknown): string | undefined => (isApiError(e) ? e.metadata['last_written_at'] : undefined)
+
+/** partialDelete is the outcome of a delete that failed halfway, or undefined for any other error. */
+export function partialDelete(e: unknown, planned: Planned): Outcome | undefined {
+  const token = lastWritten(e)
+  if (!token || !isApiError(e)) return undefined
+  const text = texts.relationships.bulkStopped(count(e.metadata['relationships_deleted_count'] ?? '0'))
+  return { text, planned, interrupted: true, revision: () => revisionAt({ token }) }
+}
 
 /** planOf rejects the answer of an older node, which would also ignore the digest. */
 export function planOf(answer: { plan?: ChangePlanJson }): ChangePlanJson {

@@ -7,7 +7,7 @@ import { get, patch, post, query, send, type Options } from './client'
 import type { ProposedWriteJson } from './gen/pemba/v1/access_service_pb'
 import type { ExplainResponseJson } from './gen/pemba/v1/explain_service_pb'
 import type { DeleteTuplesRequestJson, DeleteTuplesResponseJson, DescribeStoreResponseJson, TupleJson, WriteTuplesResponseJson } from './gen/pemba/v1/stores_pb'
-import { planOf, usePlannedChange, type Outcome, type Planned } from './plans'
+import { partialDelete, planOf, usePlannedChange, type Outcome, type Planned } from './plans'
 import { kept } from './portal/lists'
 import { resolve } from './revisions'
 
@@ -210,8 +210,8 @@ function proposedDelete({ user, relation, object }: Key): ProposedWriteJson {
   return { deletes: [{ resourceType, optionalResourceId: resourceId.join(':'), optionalRelation: relation, optionalSubjectFilter }] }
 }
 
-/** useDeleteTuples plans a delete, and writes only that plan. */
-export function useDeleteTuples(storeId: string, filter: Key) {
+/** useDeleteTuples plans a delete, and writes only that plan. onOutcome also learns of one that has ended halfway. */
+export function useDeleteTuples(storeId: string, filter: Key, onOutcome: (o: Outcome) => void) {
   const remove = useChange((expectedDigest: string | undefined) => deleteTuples({ storeId, ...filter, expectedDigest }))
   return usePlannedChange({
     key: ['delete tuples', storeId, filter],
@@ -219,10 +219,16 @@ export function useDeleteTuples(storeId: string, filter: Key) {
       write: proposedDelete(filter),
       plan: planOf(await deleteTuples({ storeId, ...filter, dryRun: true }, signal)),
     }),
-    write: async (planned): Promise<Outcome> => {
-      const { deleted = '0', firstRevision = '0' } = await remove.mutateAsync(planned.plan.digest)
-      const revision = firstRevision === '0' ? undefined : () => Promise.resolve(firstRevision)
-      return { text: texts.stores.deleted(texts.stores.size(deleted)), planned, revision }
+    write: async (planned) => {
+      try {
+        const { deleted = '0', firstRevision = '0' } = await remove.mutateAsync(planned.plan.digest)
+        const revision = firstRevision === '0' ? undefined : () => Promise.resolve(firstRevision)
+        onOutcome({ text: texts.stores.deleted(texts.stores.size(deleted)), planned, revision })
+      } catch (e) {
+        const partial = partialDelete(e, planned)
+        if (partial) onOutcome(partial)
+        throw e
+      }
     },
   })
 }

@@ -2,7 +2,9 @@ package pembaapi_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
@@ -23,18 +25,26 @@ func startViewerStore(t *testing.T) viewerStore {
 	client := fga.NewOpenFGAServiceClient(s.Conn)
 	created, err := client.CreateStore(t.Context(), &fga.CreateStoreRequest{Name: "docs"})
 	s.Require(err)
+	viewers := viewerStore{s, client, created.Id}
+	viewers.writeModel()
+	return viewers
+}
+
+func (s viewerStore) writeModel(more ...*fga.TypeDefinition) {
 	doc := &fga.TypeDefinition{
 		Type: "doc", Relations: map[string]*fga.Userset{"viewer": {Userset: &fga.Userset_This{}}},
 		Metadata: &fga.Metadata{Relations: map[string]*fga.RelationMetadata{"viewer": {DirectlyRelatedUserTypes: []*fga.RelationReference{{Type: "user"}}}}},
 	}
-	model := &fga.WriteAuthorizationModelRequest{StoreId: created.Id, SchemaVersion: "1.1", TypeDefinitions: []*fga.TypeDefinition{{Type: "user"}, doc}}
-	_, err = client.WriteAuthorizationModel(t.Context(), model)
+	model := &fga.WriteAuthorizationModelRequest{StoreId: s.id, SchemaVersion: "1.1", TypeDefinitions: append(more, &fga.TypeDefinition{Type: "user"}, doc)}
+	_, err := s.client.WriteAuthorizationModel(s.Context(), model)
 	s.Require(err)
-	return viewerStore{s, client, created.Id}
 }
 
-func (s viewerStore) add(user string) {
-	writes := &fga.WriteRequestWrites{TupleKeys: []*fga.TupleKey{{User: user, Relation: "viewer", Object: "doc:a"}}}
+func (s viewerStore) add(users ...string) {
+	writes := &fga.WriteRequestWrites{}
+	for _, user := range users {
+		writes.TupleKeys = append(writes.TupleKeys, &fga.TupleKey{User: user, Relation: "viewer", Object: "doc:a"})
+	}
 	_, err := s.client.Write(s.Context(), &fga.WriteRequest{StoreId: s.id, Writes: writes})
 	s.Require(err)
 }
@@ -86,4 +96,34 @@ func TestConfirmedTupleDelete(t *testing.T) {
 	s.expect() // an undo does not overtake a revocation
 	s.undo(second)
 	s.expect("ana", "bo", "late")
+}
+
+// The delete has three transactions, and a new model stops it before the last.
+func TestUndoOfStoppedTupleDelete(t *testing.T) {
+	s := startViewerStore(t)
+	var users []string
+	for i := range 2100 {
+		users = append(users, fmt.Sprint("user:", i))
+	}
+	for batch := range slices.Chunk(users, 100) {
+		s.add(batch...)
+	}
+	before := s.plan().Digest
+	beforeTransaction(s.Stepper, 3, func(context.Context) { s.writeModel(&fga.TypeDefinition{Type: "folder"}) })
+	stream, err := pembav1.NewStoreServiceClient(s.Conn).StreamDeleteTuples(t.Context(), &pembav1.DeleteTuplesRequest{StoreId: s.id, Object: "doc:a"})
+	s.Require(err)
+	first, err := stream.Recv()
+	s.Require(err)
+	second, err := stream.Recv()
+	s.Require(err)
+	_, err = stream.Recv()
+	for _, want := range []string{"Aborted", fmt.Sprint("relationships_deleted_count=", second.Deleted), "last_written_at="} {
+		if got := servertest.PrintError(t, err); !strings.Contains(got, want) {
+			t.Errorf("the error lacks %q: %s", want, got)
+		}
+	}
+	s.undo(first) // as if the second response had been lost
+	if after := s.plan(); after.Digest != before {
+		t.Errorf("the undo leaves %d of %d tuples", after.Deleted, len(users))
+	}
 }

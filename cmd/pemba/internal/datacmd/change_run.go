@@ -154,6 +154,7 @@ func (r *changeRun) write(ctx context.Context, op operation, w *written) error {
 			}
 		}
 		err := op.write(ctx, digest, w)
+		w.unanswered = plans && cli.OutcomeUnknown(err)
 		plans = true
 		r.begun = len(w.revisions) > 0
 		switch {

@@ -16,6 +16,8 @@ type written struct {
 	linked    bool                     // see pembav1.ChangePlan
 	resumed   int                      // the leading ranges, of an earlier call that may not have linked them
 
+	unanswered bool // a server that had returned the plan did not answer the write
+
 	// before returns the proposal of what was written, if it is known. It may be nil.
 	before func(context.Context) *proposal
 	gains  *string // see changeRun.gains; nil until it is known
@@ -84,7 +86,7 @@ const shownRanges = 3
 // may have committed. If that has deleted bans, an undo without it would restore only the grants, so
 // the command needs a cluster that can find it.
 func (r *changeRun) noteUndo(w *written, failure error) {
-	if len(w.revisions) == 0 || r.undoFlags == noUndo {
+	if len(w.revisions) == 0 && !w.unanswered || r.undoFlags == noUndo {
 		return
 	}
 	name := r.name
@@ -93,6 +95,8 @@ func (r *changeRun) noteUndo(w *written, failure error) {
 	}
 	target := strings.TrimSpace(r.undoFlags + " " + r.app.TargetFlags())
 	switch ranges := w.revisions; {
+	case len(ranges) == 0:
+		r.app.Note("no revision was reported; to see whether the %s has written one that you can undo: pemba relationship changes %s", r.name, target)
 	case w.linked:
 		if len(ranges)-w.resumed > shownRanges {
 			ranges = slices.Concat(ranges[:w.resumed+1], ranges[len(ranges)-1:])

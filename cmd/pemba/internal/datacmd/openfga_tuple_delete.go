@@ -2,11 +2,14 @@ package datacmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/plural"
@@ -96,20 +99,42 @@ func (d *tupleDelete) plan(ctx context.Context) (*proposal, error) {
 func (d *tupleDelete) write(ctx context.Context, digest string, w *written) error {
 	d.request.DryRun = false
 	d.request.ExpectedDigest = digest
-	done, err := d.client.Stores.DeleteTuples(ctx, d.request)
-	if err != nil {
-		if d.matches > maxUpdates && !cli.PlanChanged(err) { // a failed call returns no revision
-			d.app.Note("some tuples may have been deleted; repeat the command to finish, or undo any of its revisions with --whole; this lists them: pemba relationship changes %s %s",
-				d.undoFlags, d.app.TargetFlags())
-		}
+	err := d.writeStream(ctx, w)
+	if cli.IsCode(err, codes.Unimplemented) { // a server before 0.7.0, which reports no revisions
+		var done *pembav1.DeleteTuplesResponse
+		done, err = d.client.Stores.DeleteTuples(ctx, d.request)
+		d.deleted = done.GetDeleted()
+	}
+	if err == nil || cli.PlanChanged(err) {
 		return err
 	}
-	d.deleted = done.Deleted
-	if w.linked { // otherwise the revisions between them are unknown
-		w.add(done.FirstRevision)
-		w.add(done.LastRevision)
+	d.app.NoteStoreSuspensions(ctx, d.client)
+	if cli.OutcomeUnknown(err) {
+		return fmt.Errorf("stopped after at least %s; run the command again to continue: %w", plural.Count(d.deleted, "deletion"), err)
 	}
-	return nil
+	return err
+}
+
+func (d *tupleDelete) writeStream(ctx context.Context, w *written) error {
+	stream, err := d.client.Stores.StreamDeleteTuples(ctx, d.request)
+	if err != nil {
+		return err
+	}
+	bar := d.app.Progress(int64(d.matches), "deleting")
+	defer bar.Finish()
+	for {
+		r, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		d.deleted = r.Deleted
+		w.add(r.FirstRevision)
+		w.add(r.LastRevision)
+		bar.Set(int64(r.Deleted), int64(max(d.matches, r.Deleted)))
+	}
 }
 
 // deletedTuplesJSON is the result of a delete in a store.

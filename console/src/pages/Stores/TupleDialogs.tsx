@@ -50,15 +50,11 @@ type DeleteProps = { storeId: string; filter: Key; onDeleted: (outcome: Outcome)
 
 /** DeleteTuples deletes one tuple or all that match a filter, after it has shown how many they are. */
 export function DeleteTuples({ storeId, filter, onDeleted, onClose }: DeleteProps) {
-  const remove = useDeleteTuples(storeId, filter)
+  const remove = useDeleteTuples(storeId, filter, onDeleted)
   const matches = remove.plan ? sizeOf(remove.plan.plan) : 0
-  const onWritten = (outcome: Outcome) => {
-    onDeleted(outcome)
-    onClose()
-  }
   return (
     <Dialog opened onClose={onClose} title={t.deleteTitle}>
-      <DialogForm action={texts.common.delete} danger dirty={false} ready={matches > 0} busy={remove.writing} onCancel={onClose} onSubmit={() => remove.confirm(onWritten)}>
+      <DialogForm action={texts.common.delete} danger dirty={false} ready={matches > 0} busy={remove.writing} onCancel={onClose} onSubmit={() => remove.confirm(onClose)}>
         <div>{keyParts.map((part) => <Text key={part} size="sm">{texts.stores.fields[part]}: {filter[part] ? <span className="app-mono">{filter[part].replace(/:$/, ':…')}</span> : t.any}</Text>)}</div>
         <PlanStatus of={remove} what={t.counting} />
         {remove.plan && <Gains of={remove.plan} stage="planned" />}

@@ -1341,13 +1341,14 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\x05state\x18\x06 \x01(\v2\x15.pemba.v1.ImportStateR\x05state\x12\x1f\n" +
 	"\vmark_mirror\x18\a \x01(\bR\n" +
 	"markMirror\"\x17\n" +
-	"\x15ImportChangesResponse2\xba\a\n" +
+	"\x15ImportChangesResponse2\xc4\b\n" +
 	"\fStoreService\x12v\n" +
 	"\rDescribeStore\x12\x1e.pemba.v1.DescribeStoreRequest\x1a\x1f.pemba.v1.DescribeStoreResponse\"$\x82\xd3\xe4\x93\x02\x1e:\x01*\"\x19/pemba/v1/stores/describe\x12m\n" +
 	"\fExplainCheck\x12\x1d.pemba.v1.ExplainCheckRequest\x1a\x19.pemba.v1.ExplainResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/stores/explain\x12m\n" +
 	"\n" +
 	"WatchStore\x12\x1b.pemba.v1.WatchStoreRequest\x1a\x1d.authzed.api.v1.WatchResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/pemba/v1/stores/watch0\x01\x12x\n" +
-	"\fDeleteTuples\x12\x1d.pemba.v1.DeleteTuplesRequest\x1a\x1e.pemba.v1.DeleteTuplesResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/pemba/v1/stores/delete-tuples\x12v\n" +
+	"\fDeleteTuples\x12\x1d.pemba.v1.DeleteTuplesRequest\x1a\x1e.pemba.v1.DeleteTuplesResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/pemba/v1/stores/delete-tuples\x12\x87\x01\n" +
+	"\x12StreamDeleteTuples\x12\x1d.pemba.v1.DeleteTuplesRequest\x1a\x1e.pemba.v1.DeleteTuplesResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/pemba/v1/stores/stream-delete-tuples0\x01\x12v\n" +
 	"\vWriteTuples\x12\x1c.pemba.v1.WriteTuplesRequest\x1a\x1d.pemba.v1.WriteTuplesResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/stores/write-tuples(\x01\x12n\n" +
 	"\vImportStore\x12\x1c.pemba.v1.ImportStoreRequest\x1a\x1d.pemba.v1.ImportStoreResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/pemba/v1/stores/import\x12t\n" +
 	"\vImportModel\x12\x1c.pemba.v1.ImportModelRequest\x1a\x1d.pemba.v1.ImportModelResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/stores/import-model\x12|\n" +
@@ -1416,20 +1417,22 @@ var file_pemba_v1_stores_proto_depIdxs = []int32{
 	5,  // 19: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
 	6,  // 20: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
 	7,  // 21: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
-	9,  // 22: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
-	11, // 23: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
-	13, // 24: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
-	16, // 25: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
-	4,  // 26: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
-	23, // 27: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
-	24, // 28: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
-	8,  // 29: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	10, // 30: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
-	12, // 31: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
-	14, // 32: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
-	17, // 33: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
-	26, // [26:34] is the sub-list for method output_type
-	18, // [18:26] is the sub-list for method input_type
+	7,  // 22: pemba.v1.StoreService.StreamDeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
+	9,  // 23: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
+	11, // 24: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
+	13, // 25: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
+	16, // 26: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
+	4,  // 27: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
+	23, // 28: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
+	24, // 29: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
+	8,  // 30: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	8,  // 31: pemba.v1.StoreService.StreamDeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	10, // 32: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
+	12, // 33: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
+	14, // 34: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
+	17, // 35: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
+	27, // [27:36] is the sub-list for method output_type
+	18, // [18:27] is the sub-list for method input_type
 	18, // [18:18] is the sub-list for extension type_name
 	18, // [18:18] is the sub-list for extension extendee
 	0,  // [0:18] is the sub-list for field type_name

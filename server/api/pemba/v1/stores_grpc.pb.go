@@ -22,14 +22,15 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	StoreService_DescribeStore_FullMethodName = "/pemba.v1.StoreService/DescribeStore"
-	StoreService_ExplainCheck_FullMethodName  = "/pemba.v1.StoreService/ExplainCheck"
-	StoreService_WatchStore_FullMethodName    = "/pemba.v1.StoreService/WatchStore"
-	StoreService_DeleteTuples_FullMethodName  = "/pemba.v1.StoreService/DeleteTuples"
-	StoreService_WriteTuples_FullMethodName   = "/pemba.v1.StoreService/WriteTuples"
-	StoreService_ImportStore_FullMethodName   = "/pemba.v1.StoreService/ImportStore"
-	StoreService_ImportModel_FullMethodName   = "/pemba.v1.StoreService/ImportModel"
-	StoreService_ImportChanges_FullMethodName = "/pemba.v1.StoreService/ImportChanges"
+	StoreService_DescribeStore_FullMethodName      = "/pemba.v1.StoreService/DescribeStore"
+	StoreService_ExplainCheck_FullMethodName       = "/pemba.v1.StoreService/ExplainCheck"
+	StoreService_WatchStore_FullMethodName         = "/pemba.v1.StoreService/WatchStore"
+	StoreService_DeleteTuples_FullMethodName       = "/pemba.v1.StoreService/DeleteTuples"
+	StoreService_StreamDeleteTuples_FullMethodName = "/pemba.v1.StoreService/StreamDeleteTuples"
+	StoreService_WriteTuples_FullMethodName        = "/pemba.v1.StoreService/WriteTuples"
+	StoreService_ImportStore_FullMethodName        = "/pemba.v1.StoreService/ImportStore"
+	StoreService_ImportModel_FullMethodName        = "/pemba.v1.StoreService/ImportModel"
+	StoreService_ImportChanges_FullMethodName      = "/pemba.v1.StoreService/ImportChanges"
 )
 
 // StoreServiceClient is the client API for StoreService service.
@@ -49,8 +50,12 @@ type StoreServiceClient interface {
 	WatchStore(ctx context.Context, in *WatchStoreRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[v1.WatchResponse], error)
 	// DeleteTuples deletes the tuples that match a filter when the call begins. Up to 1,000 are
 	// one transaction. Under every model of the store, no intermediate revision grants what
-	// neither the start nor the end grants. ReadChanges shows the deletes.
+	// neither the start nor the end grants. ReadChanges shows the deletes. If it fails partway, the
+	// error's metadata has relationships_deleted_count and last_written_at.
 	DeleteTuples(ctx context.Context, in *DeleteTuplesRequest, opts ...grpc.CallOption) (*DeleteTuplesResponse, error)
+	// StreamDeleteTuples is DeleteTuples with progress, so that a caller can undo a call that was
+	// interrupted. It sends the totals so far after each transaction, and then the result.
+	StreamDeleteTuples(ctx context.Context, in *DeleteTuplesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteTuplesResponse], error)
 	// WriteTuples adds any number of tuples, with the guarantee of DeleteTuples. It skips those
 	// that exist with the same condition, and writes nothing before the stream ends.
 	WriteTuples(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[WriteTuplesRequest, WriteTuplesResponse], error)
@@ -124,9 +129,28 @@ func (c *storeServiceClient) DeleteTuples(ctx context.Context, in *DeleteTuplesR
 	return out, nil
 }
 
+func (c *storeServiceClient) StreamDeleteTuples(ctx context.Context, in *DeleteTuplesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteTuplesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[1], StoreService_StreamDeleteTuples_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[DeleteTuplesRequest, DeleteTuplesResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StoreService_StreamDeleteTuplesClient = grpc.ServerStreamingClient[DeleteTuplesResponse]
+
 func (c *storeServiceClient) WriteTuples(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[WriteTuplesRequest, WriteTuplesResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[1], StoreService_WriteTuples_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[2], StoreService_WriteTuples_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -184,8 +208,12 @@ type StoreServiceServer interface {
 	WatchStore(*WatchStoreRequest, grpc.ServerStreamingServer[v1.WatchResponse]) error
 	// DeleteTuples deletes the tuples that match a filter when the call begins. Up to 1,000 are
 	// one transaction. Under every model of the store, no intermediate revision grants what
-	// neither the start nor the end grants. ReadChanges shows the deletes.
+	// neither the start nor the end grants. ReadChanges shows the deletes. If it fails partway, the
+	// error's metadata has relationships_deleted_count and last_written_at.
 	DeleteTuples(context.Context, *DeleteTuplesRequest) (*DeleteTuplesResponse, error)
+	// StreamDeleteTuples is DeleteTuples with progress, so that a caller can undo a call that was
+	// interrupted. It sends the totals so far after each transaction, and then the result.
+	StreamDeleteTuples(*DeleteTuplesRequest, grpc.ServerStreamingServer[DeleteTuplesResponse]) error
 	// WriteTuples adds any number of tuples, with the guarantee of DeleteTuples. It skips those
 	// that exist with the same condition, and writes nothing before the stream ends.
 	WriteTuples(grpc.ClientStreamingServer[WriteTuplesRequest, WriteTuplesResponse]) error
@@ -221,6 +249,9 @@ func (UnimplementedStoreServiceServer) WatchStore(*WatchStoreRequest, grpc.Serve
 }
 func (UnimplementedStoreServiceServer) DeleteTuples(context.Context, *DeleteTuplesRequest) (*DeleteTuplesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteTuples not implemented")
+}
+func (UnimplementedStoreServiceServer) StreamDeleteTuples(*DeleteTuplesRequest, grpc.ServerStreamingServer[DeleteTuplesResponse]) error {
+	return status.Error(codes.Unimplemented, "method StreamDeleteTuples not implemented")
 }
 func (UnimplementedStoreServiceServer) WriteTuples(grpc.ClientStreamingServer[WriteTuplesRequest, WriteTuplesResponse]) error {
 	return status.Error(codes.Unimplemented, "method WriteTuples not implemented")
@@ -320,6 +351,17 @@ func _StoreService_DeleteTuples_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _StoreService_StreamDeleteTuples_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(DeleteTuplesRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(StoreServiceServer).StreamDeleteTuples(m, &grpc.GenericServerStream[DeleteTuplesRequest, DeleteTuplesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StoreService_StreamDeleteTuplesServer = grpc.ServerStreamingServer[DeleteTuplesResponse]
+
 func _StoreService_WriteTuples_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(StoreServiceServer).WriteTuples(&grpc.GenericServerStream[WriteTuplesRequest, WriteTuplesResponse]{ServerStream: stream})
 }
@@ -417,6 +459,11 @@ var StoreService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "WatchStore",
 			Handler:       _StoreService_WatchStore_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "StreamDeleteTuples",
+			Handler:       _StoreService_StreamDeleteTuples_Handler,
 			ServerStreams: true,
 		},
 		{

@@ -173,8 +173,8 @@ export declare type MoveRelationshipsRequest = Message<"pemba.v1.MoveRelationshi
   /**
    * unchanged_since binds each later call to the same plan. Pass the moved_at of the previous
    * response. If another client has since changed what remains to be moved, the call moves nothing,
-   * and fails with ABORTED and the reason PLAN_CHANGED. A move that has suspended permissions
-   * continues instead, because their checks fail until it is complete.
+   * and fails with ABORTED and the reason PLAN_CHANGED. Permissions that the move has suspended stay
+   * suspended until it is complete. Both fields require cluster version 9.
    *
    * @generated from field: authzed.api.v1.ZedToken unchanged_since = 9;
    */
@@ -239,8 +239,8 @@ export declare type MoveRelationshipsRequestJson = {
   /**
    * unchanged_since binds each later call to the same plan. Pass the moved_at of the previous
    * response. If another client has since changed what remains to be moved, the call moves nothing,
-   * and fails with ABORTED and the reason PLAN_CHANGED. A move that has suspended permissions
-   * continues instead, because their checks fail until it is complete.
+   * and fails with ABORTED and the reason PLAN_CHANGED. Permissions that the move has suspended stay
+   * suspended until it is complete. Both fields require cluster version 9.
    *
    * @generated from field: authzed.api.v1.ZedToken unchanged_since = 9;
    */

@@ -1257,12 +1257,24 @@ export declare const StoreService: GenService<{
   /**
    * DeleteTuples deletes the tuples that match a filter when the call begins. Up to 1,000 are
    * one transaction. Under every model of the store, no intermediate revision grants what
-   * neither the start nor the end grants. ReadChanges shows the deletes.
+   * neither the start nor the end grants. ReadChanges shows the deletes. If it fails partway, the
+   * error's metadata has relationships_deleted_count and last_written_at.
    *
    * @generated from rpc pemba.v1.StoreService.DeleteTuples
    */
   deleteTuples: {
     methodKind: "unary";
+    input: typeof DeleteTuplesRequestSchema;
+    output: typeof DeleteTuplesResponseSchema;
+  },
+  /**
+   * StreamDeleteTuples is DeleteTuples with progress, so that a caller can undo a call that was
+   * interrupted. It sends the totals so far after each transaction, and then the result.
+   *
+   * @generated from rpc pemba.v1.StoreService.StreamDeleteTuples
+   */
+  streamDeleteTuples: {
+    methodKind: "server_streaming";
     input: typeof DeleteTuplesRequestSchema;
     output: typeof DeleteTuplesResponseSchema;
   },
