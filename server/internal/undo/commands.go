@@ -59,6 +59,10 @@ type commands struct {
 	parts     []part         // ascending; the result of resolve
 	truncated store.Revision // the oldest retained part of a command that began earlier; 0 for none
 
+	// repeated has one revision of each earlier run of the same command, from the last that changed
+	// something. It is empty unless the added commands have one label, and changed nothing.
+	repeated []Range
+
 	added    []store.Revision // ascending
 	deleters map[string]bool
 	wanted   map[uint64]bool // no longer complete once it has maxWantedCommands
@@ -136,6 +140,7 @@ func (c *commands) resolve(ctx context.Context, src Source, config *Config) (err
 	const attempts = 3
 	for i := 0; i < attempts && len(c.added) > 0; i++ {
 		c.parts = nil
+		c.repeated = nil
 		err = c.read(ctx, src, config)
 		if !errors.As(err, new(*store.ExpiredRevisionError)) { // otherwise the floor has just risen
 			break
@@ -201,6 +206,7 @@ func (c *commands) read(ctx context.Context, src Source, config *Config) error {
 
 // collect reports whether a command has an added revision, and then keeps its parts.
 func (c *commands) collect(command *openCommand) bool {
+	c.trackRepeated(command)
 	if command.added == nil {
 		return false
 	}
@@ -219,6 +225,25 @@ func (c *commands) collect(command *openCommand) bool {
 		c.parts = append(c.parts, p)
 	}
 	return true
+}
+
+// maxRepeated bounds commands.repeated. A longer series comes from a periodic job, not from retries.
+const maxRepeated = 10
+
+func (c *commands) trackRepeated(command *openCommand) {
+	first := command.parts[0].revision
+	changed := slices.ContainsFunc(command.parts, func(p part) bool { return p.changes > 0 })
+	switch {
+	case len(c.wanted) > 1 || changed && (command.added != nil || first > c.added[0]):
+		c.repeated = nil
+	case command.added != nil:
+	case changed:
+		c.repeated = []Range{{first, first}}
+	case len(c.repeated) > 0 && len(c.repeated) < maxRepeated:
+		c.repeated = append(c.repeated, Range{first, first})
+	default:
+		c.repeated = nil
+	}
 }
 
 func (c *commands) find(rev store.Revision) (_ part, found bool) {
