@@ -1,6 +1,7 @@
 package openfga
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,10 +74,15 @@ func (s *Service) deleteTuples(ctx context.Context, r *pembav1.DeleteTuplesReque
 }
 
 func (w *bulkWriter) totals() *pembav1.DeleteTuplesResponse {
-	if w.deleted == 0 {
-		return &pembav1.DeleteTuplesResponse{}
+	resp := &pembav1.DeleteTuplesResponse{Deleted: w.deleted}
+	if w.deleted > 0 {
+		resp.FirstRevision = uint64(w.first)
+		resp.LastRevision = uint64(w.last)
 	}
-	return &pembav1.DeleteTuplesResponse{Deleted: w.deleted, FirstRevision: uint64(w.first), LastRevision: uint64(w.last)}
+	if w.progress != nil {
+		resp.DeletedAt = &v1.ZedToken{Token: cmp.Or(w.written, w.snap.Token())}
+	}
+	return resp
 }
 
 // stoppedDeleteError reports that a delete failed after it had deleted some tuples.

@@ -117,7 +117,7 @@ func TestUndoOfStoppedTupleDelete(t *testing.T) {
 	second, err := stream.Recv()
 	s.Require(err)
 	_, err = stream.Recv()
-	for _, want := range []string{"Aborted", fmt.Sprint("relationships_deleted_count=", second.Deleted), "last_written_at="} {
+	for _, want := range []string{"Aborted", fmt.Sprint("relationships_deleted_count=", second.Deleted), "last_written_at=" + second.DeletedAt.Token} {
 		if got := servertest.PrintError(t, err); !strings.Contains(got, want) {
 			t.Errorf("the error lacks %q: %s", want, got)
 		}

@@ -22,6 +22,8 @@ func gateOf(g *core.Gates, p Policy) *core.Gate {
 		return &g.Open
 	case p.Has(Watches):
 		return &g.Watches
+	case p.Has(LongRunning): // exports must not hold back a revocation
+		return &g.Calls
 	}
 	return &g.Streams
 }

@@ -23,7 +23,7 @@ const (
 	Checks                        // only checks, so it usually needs little memory and is the last to be refused
 	ServesSets                    // feeds copies of permissions, so it is UNAVAILABLE on a stale copy
 	Watches                       // counts against Limits.Watches, and lasts until the server drains
-	LongRunning                   // is unary, but has the timeout of streams
+	LongRunning                   // is admitted as a unary call, even if it reports progress, but has the timeout of streams
 	NoTimeout                     // lasts as long as its input
 	Paced                         // waits for the key's rate, because a client cannot repeat one message
 	Anonymous                     // precedes a session
@@ -212,7 +212,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"WatchStore":         {RoleRead, ruleFor(storeRule), Watches | ClockAware},
 		"WriteTuples":        {RoleWrite, ruleFor(storeRule), Writes | NoTimeout | Paced | ClockAware},
 		"DeleteTuples":       {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware | ChangesMatches},
-		"StreamDeleteTuples": {RoleWrite, ruleFor(storeRule), Writes | ClockAware | ChangesMatches},
+		"StreamDeleteTuples": {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware | ChangesMatches},
 		"ImportStore":        {RoleAdmin, nil, Writes | ClockAware},
 		"ImportModel":        {RoleAdmin, nil, Writes | ClockAware},
 		"ImportChanges":      {RoleAdmin, nil, Writes | ClockAware},

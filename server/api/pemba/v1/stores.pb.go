@@ -652,6 +652,8 @@ type DeleteTuplesResponse struct {
 	// These are 0 if nothing was deleted. With UndoSelection.whole, the two select the delete.
 	FirstRevision uint64 `protobuf:"varint,3,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
 	LastRevision  uint64 `protobuf:"varint,4,opt,name=last_revision,json=lastRevision,proto3" json:"last_revision,omitempty"`
+	// deleted_at is set by StreamDeleteTuples, whose headers precede its last transaction.
+	DeletedAt     *v1.ZedToken `protobuf:"bytes,5,opt,name=deleted_at,json=deletedAt,proto3" json:"deleted_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -712,6 +714,13 @@ func (x *DeleteTuplesResponse) GetLastRevision() uint64 {
 		return x.LastRevision
 	}
 	return 0
+}
+
+func (x *DeleteTuplesResponse) GetDeletedAt() *v1.ZedToken {
+	if x != nil {
+		return x.DeletedAt
+	}
+	return nil
 }
 
 // WriteTuplesRequest has model and skip_invalid only in the first message.
@@ -1247,7 +1256,7 @@ var File_pemba_v1_stores_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\n" +
-	"\x15pemba/v1/stores.proto\x12\bpemba.v1\x1a\"authzed/api/v1/watch_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1apemba/v1/change_plan.proto\x1a\x1epemba/v1/explain_service.proto\x1a\"pemba/v1/transaction_service.proto\"\xa0\x01\n" +
+	"\x15pemba/v1/stores.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a\"authzed/api/v1/watch_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1apemba/v1/change_plan.proto\x1a\x1epemba/v1/explain_service.proto\x1a\"pemba/v1/transaction_service.proto\"\xa0\x01\n" +
 	"\x05Tuple\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1a\n" +
 	"\brelation\x18\x02 \x01(\tR\brelation\x12\x16\n" +
@@ -1299,12 +1308,14 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\brelation\x18\x03 \x01(\tR\brelation\x12\x16\n" +
 	"\x06object\x18\x04 \x01(\tR\x06object\x12\x17\n" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12'\n" +
-	"\x0fexpected_digest\x18\x06 \x01(\tR\x0eexpectedDigest\"\xa6\x01\n" +
+	"\x0fexpected_digest\x18\x06 \x01(\tR\x0eexpectedDigest\"\xdf\x01\n" +
 	"\x14DeleteTuplesResponse\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\x04R\adeleted\x12(\n" +
 	"\x04plan\x18\x02 \x01(\v2\x14.pemba.v1.ChangePlanR\x04plan\x12%\n" +
 	"\x0efirst_revision\x18\x03 \x01(\x04R\rfirstRevision\x12#\n" +
-	"\rlast_revision\x18\x04 \x01(\x04R\flastRevision\"\x91\x01\n" +
+	"\rlast_revision\x18\x04 \x01(\x04R\flastRevision\x127\n" +
+	"\n" +
+	"deleted_at\x18\x05 \x01(\v2\x18.authzed.api.v1.ZedTokenR\tdeletedAt\"\x91\x01\n" +
 	"\x12WriteTuplesRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12'\n" +
 	"\x06tuples\x18\x02 \x03(\v2\x0f.pemba.v1.TupleR\x06tuples\x12\x14\n" +
@@ -1390,9 +1401,10 @@ var file_pemba_v1_stores_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
 	(*v1.WatchRequest)(nil),       // 20: authzed.api.v1.WatchRequest
 	(*ChangePlan)(nil),            // 21: pemba.v1.ChangePlan
-	(*RefusedItem)(nil),           // 22: pemba.v1.RefusedItem
-	(*ExplainResponse)(nil),       // 23: pemba.v1.ExplainResponse
-	(*v1.WatchResponse)(nil),      // 24: authzed.api.v1.WatchResponse
+	(*v1.ZedToken)(nil),           // 22: authzed.api.v1.ZedToken
+	(*RefusedItem)(nil),           // 23: pemba.v1.RefusedItem
+	(*ExplainResponse)(nil),       // 24: pemba.v1.ExplainResponse
+	(*v1.WatchResponse)(nil),      // 25: authzed.api.v1.WatchResponse
 }
 var file_pemba_v1_stores_proto_depIdxs = []int32{
 	18, // 0: pemba.v1.Tuple.context:type_name -> google.protobuf.Struct
@@ -1405,37 +1417,38 @@ var file_pemba_v1_stores_proto_depIdxs = []int32{
 	0,  // 7: pemba.v1.ExplainCheckRequest.contextual_tuples:type_name -> pemba.v1.Tuple
 	20, // 8: pemba.v1.WatchStoreRequest.watch:type_name -> authzed.api.v1.WatchRequest
 	21, // 9: pemba.v1.DeleteTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
-	0,  // 10: pemba.v1.WriteTuplesRequest.tuples:type_name -> pemba.v1.Tuple
-	22, // 11: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
-	19, // 12: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
-	19, // 13: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
-	0,  // 14: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
-	19, // 15: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
-	15, // 16: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
-	3,  // 17: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
-	1,  // 18: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
-	5,  // 19: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
-	6,  // 20: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
-	7,  // 21: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
-	7,  // 22: pemba.v1.StoreService.StreamDeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
-	9,  // 23: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
-	11, // 24: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
-	13, // 25: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
-	16, // 26: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
-	4,  // 27: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
-	23, // 28: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
-	24, // 29: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
-	8,  // 30: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	8,  // 31: pemba.v1.StoreService.StreamDeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	10, // 32: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
-	12, // 33: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
-	14, // 34: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
-	17, // 35: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
-	27, // [27:36] is the sub-list for method output_type
-	18, // [18:27] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	22, // 10: pemba.v1.DeleteTuplesResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
+	0,  // 11: pemba.v1.WriteTuplesRequest.tuples:type_name -> pemba.v1.Tuple
+	23, // 12: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
+	19, // 13: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
+	19, // 14: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
+	0,  // 15: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
+	19, // 16: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
+	15, // 17: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
+	3,  // 18: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
+	1,  // 19: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
+	5,  // 20: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
+	6,  // 21: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
+	7,  // 22: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
+	7,  // 23: pemba.v1.StoreService.StreamDeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
+	9,  // 24: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
+	11, // 25: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
+	13, // 26: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
+	16, // 27: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
+	4,  // 28: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
+	24, // 29: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
+	25, // 30: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
+	8,  // 31: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	8,  // 32: pemba.v1.StoreService.StreamDeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	10, // 33: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
+	12, // 34: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
+	14, // 35: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
+	17, // 36: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
+	28, // [28:37] is the sub-list for method output_type
+	19, // [19:28] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_stores_proto_init() }

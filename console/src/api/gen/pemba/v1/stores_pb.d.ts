@@ -9,6 +9,7 @@ import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { StructJson, Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 import type { WatchRequest, WatchRequestJson, WatchResponseSchema } from "../../authzed/api/v1/watch_service_pb";
 import type { ChangePlan, ChangePlanJson } from "./change_plan_pb";
+import type { ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
 import type { RefusedItem, RefusedItemJson } from "./transaction_service_pb";
 import type { ExplainResponseSchema } from "./explain_service_pb";
 
@@ -702,6 +703,13 @@ export declare type DeleteTuplesResponse = Message<"pemba.v1.DeleteTuplesRespons
    * @generated from field: uint64 last_revision = 4;
    */
   lastRevision: bigint;
+
+  /**
+   * deleted_at is set by StreamDeleteTuples, whose headers precede its last transaction.
+   *
+   * @generated from field: authzed.api.v1.ZedToken deleted_at = 5;
+   */
+  deletedAt?: ZedToken;
 };
 
 /**
@@ -731,6 +739,13 @@ export declare type DeleteTuplesResponseJson = {
    * @generated from field: uint64 last_revision = 4;
    */
   lastRevision?: string;
+
+  /**
+   * deleted_at is set by StreamDeleteTuples, whose headers precede its last transaction.
+   *
+   * @generated from field: authzed.api.v1.ZedToken deleted_at = 5;
+   */
+  deletedAt?: ZedTokenJson;
 };
 
 /**
