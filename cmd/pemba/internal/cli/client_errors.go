@@ -90,6 +90,12 @@ func (e *ServerError) tooLargeForProxy() bool {
 	return strings.HasPrefix(e.Status.Message(), "unexpected HTTP status code received from server: 413")
 }
 
+// Suspended reports whether a call was refused because of a suspension.
+func Suspended(err error) bool {
+	e, ok := errors.AsType[*ServerError](err)
+	return ok && e.reason() == "SUSPENDED"
+}
+
 // PlanChanged reports whether a write was refused because it no longer has the confirmed digest.
 func PlanChanged(err error) bool {
 	e, ok := errors.AsType[*ServerError](err)

@@ -134,16 +134,21 @@ func (a *App) NoteStoreSuspensions(ctx context.Context, cl *Client) {
 	}
 }
 
-// InterruptedPatience is how long an interrupted command waits to learn what it leaves behind.
-const InterruptedPatience = 2 * time.Second
+// interruptedPatience is how long an interrupted command waits to learn what it leaves behind.
+const interruptedPatience = 2 * time.Second
+
+// AfterInterruption returns a context that briefly works even if ctx has ended.
+func AfterInterruption(ctx context.Context) (context.Context, context.CancelFunc) {
+	if ctx.Err() == nil {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(context.WithoutCancel(ctx), interruptedPatience)
+}
 
 // Suspensions lists the current suspensions, or those of one store. It works after an interruption.
 func (c *Client) Suspensions(ctx context.Context, storeID string) ([]*pembav1.Suspension, error) {
-	if ctx.Err() != nil {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), InterruptedPatience)
-		defer cancel()
-	}
+	ctx, cancel := AfterInterruption(ctx)
+	defer cancel()
 	request := &pembav1.ListSuspensionsRequest{Consistency: ConsistencyAt(""), StoreId: storeID}
 	r, err := pembav1.NewSuspensionServiceClient(c.Conn).ListSuspensions(ctx, request)
 	if IsCode(err, codes.Unimplemented) {

@@ -125,8 +125,9 @@ func (r *changeRun) run(ctx context.Context, op operation) error {
 	}
 	w := &written{}
 	err := r.write(ctx, op, w)
-	r.noteUndo(w, err)
+	r.noteUndo(ctx, w, err)
 	if err != nil {
+		r.notePartial(ctx, w)
 		return err
 	}
 	if w.gains == nil {
@@ -154,7 +155,7 @@ func (r *changeRun) write(ctx context.Context, op operation, w *written) error {
 			}
 		}
 		err := op.write(ctx, digest, w)
-		w.unanswered = plans && cli.OutcomeUnknown(err)
+		w.unanswered = cli.OutcomeUnknown(err) && (plans || ctx.Err() != nil) // otherwise the server may never have been reached
 		plans = true
 		r.begun = len(w.revisions) > 0
 		switch {
@@ -298,9 +299,12 @@ func (r *changeRun) preview(ctx context.Context, op operation) error {
 	r.flags.details.Plan = planData(p)
 	var summary *pembav1.AccessSummary
 	request, err := p.access()
-	if err == nil {
+	compared := err == nil
+	if compared {
 		summary, err = r.flags.run(ctx, r.app, r.client, request)
-	} else {
+		compared = !cli.Suspended(err)
+	}
+	if !compared {
 		err = errors.Join(err, r.flags.printUncompared(r.app, err))
 	}
 	if p.judge != nil {

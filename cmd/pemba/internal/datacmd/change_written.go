@@ -16,7 +16,7 @@ type written struct {
 	linked    bool                     // see pembav1.ChangePlan
 	resumed   int                      // the leading ranges, of an earlier call that may not have linked them
 
-	unanswered bool // a server that had returned the plan did not answer the write
+	unanswered bool // the write may have committed a transaction without reporting it
 
 	// before returns the proposal of what was written, if it is known. It may be nil.
 	before func(context.Context) *proposal
@@ -85,7 +85,7 @@ const shownRanges = 3
 // noteUndo prints the command that reverts the whole change. After a failure, one more transaction
 // may have committed. If that has deleted bans, an undo without it would restore only the grants, so
 // the command needs a cluster that can find it.
-func (r *changeRun) noteUndo(w *written, failure error) {
+func (r *changeRun) noteUndo(ctx context.Context, w *written, failure error) {
 	if len(w.revisions) == 0 && !w.unanswered || r.undoFlags == noUndo {
 		return
 	}
@@ -94,6 +94,10 @@ func (r *changeRun) noteUndo(w *written, failure error) {
 		name = "unfinished " + name
 	}
 	target := strings.TrimSpace(r.undoFlags + " " + r.app.TargetFlags())
+	options := target
+	if cli.Suspends(ctx) { // the reverse of a change without a safe order has none either
+		options = "--suspend " + target
+	}
 	switch ranges := w.revisions; {
 	case len(ranges) == 0:
 		r.app.Note("no revision was reported; to see whether the %s has written one that you can undo: pemba relationship changes %s", r.name, target)
@@ -101,10 +105,26 @@ func (r *changeRun) noteUndo(w *written, failure error) {
 		if len(ranges)-w.resumed > shownRanges {
 			ranges = slices.Concat(ranges[:w.resumed+1], ranges[len(ranges)-1:])
 		}
-		r.app.Note("to revert the %s: pemba relationship undo %s --whole %s", name, rangesText(ranges...), target)
+		r.app.Note("to revert the %s: pemba relationship undo %s --whole %s", name, rangesText(ranges...), options)
 	case failure == nil:
-		r.app.Note("to revert the %s: pemba relationship undo %s %s", name, rangesText(ranges...), target)
+		r.app.Note("to revert the %s: pemba relationship undo %s %s", name, rangesText(ranges...), options)
 	default:
 		r.app.Note("to revert the %s, undo all its revisions together; this lists them: pemba relationship changes --from %d --limit 0 %s", name, w.first(), target)
+	}
+}
+
+// notePartial describes a change that has failed after it may have written. Its repetition compares
+// only the rest, so it would not warn of a ban that is already gone.
+func (r *changeRun) notePartial(ctx context.Context, w *written) {
+	if len(w.revisions) == 0 && !w.unanswered {
+		return
+	}
+	ctx, cancel := cli.AfterInterruption(ctx)
+	defer cancel()
+	if p := w.proposal(ctx); p != nil && p.deletes != nil && p.plan.GetDeletesMayGrant() {
+		r.app.Note("warning: the unfinished %s removes exclusions, so it may have given access; pemba access diff can compare two revisions", r.name)
+	}
+	if r.flags.digest != "" && len(w.revisions) > 0 {
+		r.app.Note("note: the rest of the %s has a new digest, which --dry-run prints", r.name)
 	}
 }

@@ -6,8 +6,11 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/server"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 func TestPrintedUndo(t *testing.T) {
@@ -36,9 +39,39 @@ func TestPrintedUndo(t *testing.T) {
 		a := &cli.App{Stderr: &notes}
 		a.SetRoot(&cobra.Command{})
 		run := &changeRun{app: a, name: "delete"}
-		run.noteUndo(w, c.failure)
+		run.noteUndo(t.Context(), w, c.failure)
 		if !strings.HasSuffix(notes.String(), "pemba relationship "+c.want) {
 			t.Errorf("%+v: %s", c, notes.String())
+		}
+	}
+}
+
+// interruptedDelete may lift a ban, and is interrupted after one transaction.
+type interruptedDelete struct{ operation }
+
+func (interruptedDelete) plan(context.Context) (*proposal, error) {
+	return &proposal{
+		plan:    &pembav1.ChangePlan{Digest: "0123", Deleted: 2, DeletesMayGrant: true, Linked: true},
+		deletes: func() (*pembav1.CompareAccessRequest, error) { return nil, errTooLargeToCompare },
+	}, nil
+}
+
+func (interruptedDelete) write(_ context.Context, _ string, w *written) error {
+	w.add(7)
+	return context.Canceled
+}
+
+func TestNotesOfInterruptedChange(t *testing.T) {
+	var notes strings.Builder
+	a := &cli.App{Stderr: &notes}
+	a.SetRoot(&cobra.Command{})
+	run := &changeRun{app: a, name: "delete", flags: &changeFlags{digest: "0123"}}
+	if err := run.run(metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, "true"), interruptedDelete{}); err == nil {
+		t.Fatal("the interruption was not reported")
+	}
+	for _, want := range []string{"undo 7 --whole --suspend", "may have given access", "has a new digest"} {
+		if !strings.Contains(notes.String(), want) {
+			t.Errorf("%q is missing in:\n%s", want, notes.String())
 		}
 	}
 }

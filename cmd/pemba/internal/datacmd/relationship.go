@@ -111,6 +111,7 @@ func sendWrite(ctx context.Context, a *cli.App, cl *cli.Client, op v1.Relationsh
 	write := &namedWrite{changeRun: run, request: request}
 	if op == v1.RelationshipUpdate_OPERATION_DELETE {
 		run.name = "delete"
+		run.undoFlags = ""
 		return run.run(ctx, &namedDelete{namedWrite: write})
 	}
 	return run.run(ctx, write)

@@ -212,9 +212,15 @@ func (c *cascadeDelete) noteSurvivors(plan *pembav1.CascadePlan) {
 	for _, links := range plan.GetSevered() {
 		var objects []string
 		for _, r := range links.Examples {
-			objects = append(objects, cli.ObjectOf(r.Resource).String())
+			if object := cli.ObjectOf(r.Resource).String(); !slices.Contains(objects, object) {
+				objects = append(objects, object)
+			}
 		}
-		c.app.Note("  %s: %s, of %s", links.Relation, plural.Count(links.Relationships, "link"), firstOf(objects, int(links.Relationships)))
+		of := "of"
+		if links.Relationships > uint64(len(links.Examples)) {
+			of = "such as those of"
+		}
+		c.app.Note("  %s: %s, %s %s", links.Relation, plural.Count(links.Relationships, "link"), of, firstOf(objects, len(objects)))
 	}
 }
 

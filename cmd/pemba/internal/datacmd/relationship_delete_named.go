@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -34,16 +35,16 @@ func (n *namedDelete) write(ctx context.Context, _ string, w *written) error {
 	}
 	token := r.GetWrittenAt().GetToken()
 	n.result = revisionJSON{Revision: w.addToken(ctx, n.client, token), Token: token}
-	for _, value := range header.Get(relproto.DeletedHeader) { // older servers send none
-		deleted, err := strconv.Atoi(value)
-		if err != nil {
-			continue
-		}
+	w.linked = false // it is one transaction
+	deleted, err := strconv.Atoi(cmp.Or(header.Get(relproto.DeletedHeader)...))
+	if err == nil { // older servers send no count
 		noteDeleted(n.app, deleted, len(n.request.Updates))
-		if deleted > 0 && w.before == nil {
-			w.before = func(ctx context.Context) *proposal {
-				return planBefore(ctx, n.client, &pembav1.ProposedWrite{Updates: n.request.Updates, Atomic: true}, w.first())
-			}
+	}
+	if deleted == 0 {
+		w.revisions = nil
+	} else if w.before == nil {
+		w.before = func(ctx context.Context) *proposal {
+			return planBefore(ctx, n.client, &pembav1.ProposedWrite{Updates: n.request.Updates, Atomic: true}, w.first())
 		}
 	}
 	return nil
@@ -155,8 +156,8 @@ func (d *deleteInParts) write(ctx context.Context, _ string, w *written) error {
 		w.addBulk(r)
 	})
 	bar.Finish()
+	w.before = func(ctx context.Context) *proposal { return d.before(ctx, w) }
 	if err == nil {
-		w.before = func(ctx context.Context) *proposal { return d.before(ctx, w) }
 		return nil
 	}
 	d.app.NoteSuspension(ctx, d.client)

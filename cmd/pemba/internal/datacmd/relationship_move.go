@@ -230,15 +230,15 @@ func (m *relationMove) noteStopped(ctx context.Context, w *written, err error) {
 // be completed first, because the reverse move would not end the suspension.
 func (m *relationMove) noteUnfinished(ctx context.Context) {
 	if cli.Suspends(ctx) || m.resumes {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.InterruptedPatience)
+		ctx, cancel := cli.AfterInterruption(ctx)
 		defer cancel()
 		stored, err := m.client.SchemaText(ctx, "")
 		if err != nil { // either advice could be wrong
 			return
 		}
 		if suspendedBy(m.move, stored) {
-			m.app.Note("to complete the move with everything that is in %s#%s by then, and end its suspension: %s",
-				m.move.Type, m.move.From, m.command(m.move.From, m.move.To, "--suspend"))
+			m.app.Note("access cannot be compared during the suspension, so what others have written to %s#%s is not reviewed; compare afterward with pemba access diff", m.move.Type, m.move.From)
+			m.app.Note("to complete the move, including those writes: %s", m.command(m.move.From, m.move.To, "--suspend"))
 			return
 		}
 	}
@@ -248,7 +248,7 @@ func (m *relationMove) noteUnfinished(ctx context.Context) {
 // noteReverse stands for the undo, which would restore what is revoked under the new name.
 func (m *relationMove) noteReverse() {
 	if m.result.Moved > 0 {
-		m.app.Note("to move everything in %s#%s back: %s", m.move.Type, m.move.To, m.command(m.move.To, m.move.From))
+		m.app.Note("to move everything in %s#%s back, including what it had before: %s", m.move.Type, m.move.To, m.command(m.move.To, m.move.From))
 	}
 }
 

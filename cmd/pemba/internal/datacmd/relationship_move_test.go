@@ -140,6 +140,14 @@ func TestStoppedMoveCanBeCompleted(t *testing.T) {
 			if err := confirmed.run(ctx, a, cl, move); !cli.PlanChanged(err) || !strings.Contains(notes.String(), c.advice) {
 				t.Fatalf("got %v, want PLAN_CHANGED and %q in:\n%s", err, c.advice, notes.String())
 			}
+			var review strings.Builder
+			var dry moveFlags
+			dry.change.enabled = true
+			a.Stdout = &review
+			a.Format = "json"
+			if err := dry.run(ctx, a, cl, move); !strings.Contains(review.String(), planOfMove(t, cl, move).Digest) {
+				t.Errorf("the dry run lacks the new digest: %v\n%s", err, review.String())
+			}
 			if err := plain.run(ctx, a, cl, store.Move{Type: "document", From: "owner", To: "reader"}); cli.ExitCode(err) != cli.ExitRefused {
 				t.Errorf("another move, which changes access, was not refused: %v", err)
 			}
