@@ -60,8 +60,10 @@ type commands struct {
 	truncated store.Revision // the oldest retained part of a command that began earlier; 0 for none
 
 	// repeated has one revision of each earlier run of the same command, from the last that changed
-	// something. It is empty unless the added commands have one label, and changed nothing.
+	// something. It is empty unless the added commands have one label, and changed nothing. All
+	// runs must be by repeater, because another actor's is a decision of its own.
 	repeated []Range
+	repeater string
 
 	added    []store.Revision // ascending
 	deleters map[string]bool
@@ -231,6 +233,10 @@ func (c *commands) collect(command *openCommand) bool {
 const maxRepeated = 10
 
 func (c *commands) trackRepeated(command *openCommand) {
+	if actor := command.parts[0].actor; actor != c.repeater {
+		c.repeater = actor
+		c.repeated = nil
+	}
 	first := command.parts[0].revision
 	changed := slices.ContainsFunc(command.parts, func(p part) bool { return p.changes > 0 })
 	switch {

@@ -209,7 +209,7 @@ func (p *Plan) refuseEmpty() error {
 		return refuse("revision %.200s has no matching changes to undo; \"pemba relationship changes --filter TYPE\" lists revisions and their actors", p.revisions)
 	}
 	earlier := Selection{Ranges: p.repeated}
-	return refuse("revision %.200s has no matching changes to undo, because the same command had already run at revision %d; to revert that run, select %s,%.200[1]s with --whole",
+	return refuse("revision %.200s has no matching changes to undo, because the same command had already run at revision %d; if that run was the mistake and all later ones were only retries, select %s,%.200[1]s with --whole",
 		p.revisions, p.repeated[0].First, earlier.Revisions())
 }
 
