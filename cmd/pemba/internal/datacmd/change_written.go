@@ -95,7 +95,8 @@ func (r *changeRun) noteUndo(ctx context.Context, w *written, failure error) {
 	}
 	target := strings.TrimSpace(r.undoFlags + " " + r.app.TargetFlags())
 	options := target
-	if cli.Suspends(ctx) { // the reverse of a change without a safe order has none either
+	// The reverse of a change without a safe order has none either. An undo cannot suspend a store.
+	if cli.Suspends(ctx) && r.flags.storeID == "" {
 		options = "--suspend " + target
 	}
 	switch ranges := w.revisions; {
@@ -121,7 +122,10 @@ func (r *changeRun) notePartial(ctx context.Context, w *written) {
 	}
 	ctx, cancel := cli.AfterInterruption(ctx)
 	defer cancel()
-	if p := w.proposal(ctx); p != nil && p.deletes != nil && p.plan.GetDeletesMayGrant() {
+	switch p := w.proposal(ctx); {
+	case p == nil && r.name == "delete":
+		r.app.Note("note: if the unfinished delete has removed exclusions, it may have given access; pemba access diff can compare two revisions")
+	case p != nil && p.deletes != nil && p.plan.GetDeletesMayGrant():
 		r.app.Note("warning: the unfinished %s removes exclusions, so it may have given access; pemba access diff can compare two revisions", r.name)
 	}
 	if r.flags.digest != "" && len(w.revisions) > 0 {
