@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 	"github.com/pemba-authz/pemba/server/replica/internal/writegate"
@@ -84,8 +85,13 @@ func (r *Replica) sendToLeader(ctx context.Context, request *peerv1.ProposeReque
 		member := r.forwarding.join(ctx, request)
 		if member == nil {
 			defer r.forwarding.ended()
-		} else if answer, err := member.await(); !wasNotAdmitted(answer) {
-			return answer, err
+		} else {
+			answer, err := member.await()
+			if !wasNotAdmitted(answer) {
+				return answer, err
+			}
+			request = proto.CloneOf(request) // gRPC may still read a message that it has sent
+			request.HoldUs = member.resendHold().Microseconds()
 		}
 	}
 	if err := ctx.Err(); err != nil {

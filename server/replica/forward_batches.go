@@ -21,7 +21,8 @@ import (
 //   - A command whose caller has left is not sent.
 //   - One call cannot carry the cancellations of several commands. So the leader lets none of them
 //     wait beyond maxBatchWait or the first of their deadlines. A command that it has not admitted
-//     by then is sent again in a call of its own, which ends with its caller.
+//     by then is sent again in a call of its own, which ends with its caller. The caller may leave
+//     while that call is in transit, so the leader holds it: see resendHold.
 const (
 	maxForwardCalls = 2 // in progress, above which commands are collected
 	maxBatchDelay   = 10 * time.Millisecond
@@ -57,6 +58,13 @@ type batchMember struct {
 	ctx      context.Context // of its caller
 	request  *peerv1.ProposeRequest
 	response *peerv1.ProposeResponse // nil if it was not sent
+	wait     time.Duration           // that the leader was allowed
+}
+
+// resendHold is writegate.Grace after a full wait. It is always shorter than the wait, because the
+// caller's next batches queue behind a held command, and would otherwise be returned in turn.
+func (m *batchMember) resendHold() time.Duration {
+	return max(m.wait-2*maxBatchDelay, 0)
 }
 
 // join adds a request to the next batch. If it returns nil, the caller sends the request itself,
@@ -131,6 +139,7 @@ func (f *forwardBatches) sendMembers(members []*batchMember) error {
 	responses, err := f.send(request)
 	for i, response := range responses {
 		members[i].response = response
+		members[i].wait = wait
 	}
 	return err
 }

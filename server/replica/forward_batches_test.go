@@ -11,6 +11,7 @@ import (
 	"time"
 
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
+	"github.com/pemba-authz/pemba/server/replica/internal/writegate"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -136,6 +137,39 @@ func TestCancellationReachesTheLeaderFromABatch(t *testing.T) {
 		writers.Wait()
 		if !readable(t, leader, "document:kept#viewer@user:anne") || readable(t, leader, "document:abandoned#viewer@user:anne") {
 			t.Error("want only the write whose caller waited")
+		}
+	})
+}
+
+// The revocation passes while the grant is on its way to the leader for the second time.
+func TestResentWriteAwaitsItsCancellation(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		const grant = "document:a#viewer@user:anne"
+		g.found(3)
+		leader := g.leader()
+		follower := g.follower()
+		propose(t, follower, Proposal{Tx: schemaOf(testSchema)})
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		revocation := touch(t, grant)
+		revocation.Updates[0].Op = store.Delete
+		follower.forwarding.mu.Lock()
+		follower.forwarding.calls += maxForwardCalls // so that every write is batched
+		follower.forwarding.send = func(*peerv1.ProposeBatchRequest) ([]*peerv1.ProposeResponse, error) {
+			time.AfterFunc(writegate.Grace-time.Millisecond, cancel)
+			propose(t, leader, Proposal{Tx: revocation})
+			return []*peerv1.ProposeResponse{{Fault: leader.faultOf(context.DeadlineExceeded)}}, nil
+		}
+		follower.forwarding.mu.Unlock()
+
+		_, err := follower.Propose(ctx, Proposal{Tx: touch(t, grant)})
+		time.Sleep(time.Second)
+		if readable(t, leader, grant) {
+			t.Errorf("the grant was applied after its revocation: %v", err)
+		}
+		propose(t, follower, Proposal{Tx: touch(t, grant)})
+		if !readable(t, leader, grant) {
+			t.Error("a resent write whose caller waited is missing")
 		}
 	})
 }

@@ -81,7 +81,9 @@ func (s service) accept(ctx context.Context, req *peerv1.ProposeRequest) (w writ
 	}
 	release() // its proposer has reserved the space, but does not know that of the other members
 	s.r.config.Logger.DebugContext(ctx, "received a forwarded write", "request_id", req.GetRequestId())
-	return c.asWrite(len(data)), nil
+	w = c.asWrite(len(data))
+	w.Hold = min(time.Duration(req.GetHoldUs())*time.Microsecond, writegate.Grace)
+	return w, nil
 }
 
 // ReadIndex implements peerv1.PeerServiceServer.

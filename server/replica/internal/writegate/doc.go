@@ -34,6 +34,9 @@
 // long to reach the leader. So an abandoned write that arrives before its caller's next one is never
 // applied after it.
 //
+// A small write that was returned from a batch and sent again has lost its place, so its caller's next
+// write may have passed meanwhile. Its Hold gives the cancellation time to arrive.
+//
 // # Bound
 //
 // A revocation waits for Grace and for the writes in flight, however many heavy ones are queued. In each shared

@@ -13,6 +13,9 @@ type Write struct {
 	Caller string
 	Kind   Kind
 	Bytes  int
+
+	// Hold is the minimum time that the write waits in its place. See Order in the package comment.
+	Hold time.Duration
 }
 
 // Gate admits writes. It is safe for concurrent use.
@@ -50,6 +53,7 @@ type Ticket struct {
 	weight  int
 	number  uint64 // in the order of arrival
 	arrived time.Time
+	hold    time.Duration
 
 	element *list.Element // while it waits
 	ready   chan struct{} // closed when it is admitted; nil if it never waited
@@ -96,8 +100,8 @@ func (g *Gate) arrive(w Write, deadline time.Time) *Ticket {
 		shared.expire(now)
 	}
 	g.arrivals++
-	t := &Ticket{gate: g, flow: f, weight: w.Kind.weight(w.Bytes), number: g.arrivals, arrived: now}
-	if len(g.queued) == 0 && g.entering == nil && !g.isBehind(now) && g.hasRoom(f) && !now.Before(g.heldUntil(t)) {
+	t := &Ticket{gate: g, flow: f, weight: w.Kind.weight(w.Bytes), number: g.arrivals, arrived: now, hold: w.Hold}
+	if t.hold == 0 && len(g.queued) == 0 && g.entering == nil && !g.isBehind(now) && g.hasRoom(f) && !now.Before(g.heldUntil(t)) {
 		g.admit(t, now)
 		return t
 	}

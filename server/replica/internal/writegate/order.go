@@ -26,6 +26,7 @@ func (g *Gate) admitNext(now time.Time) {
 			continue
 		}
 		at := later(g.heldUntil(t), g.mayOvertakeAt(t))
+		at = later(at, t.arrived.Add(t.hold))
 		if f.isHeavy() {
 			at = later(at, heavyWaitsUntil)
 		}

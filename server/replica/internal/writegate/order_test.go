@@ -20,6 +20,9 @@ func TestAbandonedWriteNeverFollowsTheNext(t *testing.T) {
 			}
 			draw := func(caller string) (Write, time.Duration) {
 				w := Write{Caller: caller, Kind: Kind(random.IntN(int(kindCount))), Bytes: 100 << random.IntN(12)}
+				if w.Kind == Small && random.IntN(2) == 0 {
+					w.Hold = Grace
+				}
 				if w.Kind.isSized() || random.IntN(4) > 0 {
 					return w, cheap
 				}

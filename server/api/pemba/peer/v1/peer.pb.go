@@ -1867,12 +1867,15 @@ func (x *Fault) GetRefusal() []byte {
 }
 
 type ProposeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Cluster       uint64                 `protobuf:"varint,1,opt,name=cluster,proto3" json:"cluster,omitempty"` // of the proposer
-	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Command       []byte                 `protobuf:"bytes,3,opt,name=command,proto3" json:"command,omitempty"`
-	RequestId     string                 `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	History       *History               `protobuf:"bytes,60,opt,name=history,proto3" json:"history,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Cluster   uint64                 `protobuf:"varint,1,opt,name=cluster,proto3" json:"cluster,omitempty"` // of the proposer
+	Epoch     uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Command   []byte                 `protobuf:"bytes,3,opt,name=command,proto3" json:"command,omitempty"`
+	RequestId string                 `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// The command waits at least this long before it enters the log, so that a cancellation can
+	// arrive. Releases up to 0.6.0 ignore it.
+	HoldUs        int64    `protobuf:"varint,5,opt,name=hold_us,json=holdUs,proto3" json:"hold_us,omitempty"`
+	History       *History `protobuf:"bytes,60,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1933,6 +1936,13 @@ func (x *ProposeRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *ProposeRequest) GetHoldUs() int64 {
+	if x != nil {
+		return x.HoldUs
+	}
+	return 0
 }
 
 func (x *ProposeRequest) GetHistory() *History {
@@ -2505,13 +2515,14 @@ const file_pemba_peer_v1_peer_proto_rawDesc = "" +
 	"NOT_LEADER\x10\x01\x12\x0f\n" +
 	"\vUNAVAILABLE\x10\x02\x12\v\n" +
 	"\aREFUSED\x10\x03\x12\v\n" +
-	"\aREFUSAL\x10\x04\"\xab\x01\n" +
+	"\aREFUSAL\x10\x04\"\xc4\x01\n" +
 	"\x0eProposeRequest\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x04R\acluster\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
 	"\acommand\x18\x03 \x01(\fR\acommand\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tR\trequestId\x120\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\x12\x17\n" +
+	"\ahold_us\x18\x05 \x01(\x03R\x06holdUs\x120\n" +
 	"\ahistory\x18< \x01(\v2\x16.pemba.peer.v1.HistoryR\ahistory\"W\n" +
 	"\x0fProposeResponse\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\fR\aapplied\x12*\n" +
