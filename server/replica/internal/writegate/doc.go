@@ -35,7 +35,8 @@
 // applied after it.
 //
 // A small write that was returned from a batch and sent again has lost its place, so its caller's next
-// write may have passed meanwhile. Its Hold gives the cancellation time to arrive.
+// write may have passed meanwhile. Its Hold gives the cancellation time to arrive: Grace, or less if a
+// deadline had shortened the wait of its batch.
 //
 // # Bound
 //
