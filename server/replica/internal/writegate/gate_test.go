@@ -277,6 +277,7 @@ func TestManyNewCallersShareAWindow(t *testing.T) {
 			for range 20 {
 				time.Sleep(cost * 7 / 10)
 				l.expect(Write{Caller: "other", Kind: Small}, 3*cost)
+				synctest.Wait() // or the two would arrive in either order
 				l.expect(Write{Caller: "other", Kind: unaffected}, 3*cost)
 			}
 		})
