@@ -114,7 +114,7 @@ func stamp(data []byte, now time.Time) {
 // format returns the oldest format that can express the command.
 func (c *command) format() byte {
 	switch {
-	case c.tx.Label.ID != 0:
+	case c.isLabeled():
 		return formatLabels
 	case c.kind == kindExpire:
 		return formatAging
@@ -293,7 +293,7 @@ func decodeCommand(data []byte) (*command, error) {
 	if len(c.tx.UnchangedMatches) > 0 && (format < formatMatches || c.tx.UnnamedSince == 0) {
 		d.Fail("its unchanged matches require format %d and a revision", formatMatches)
 	}
-	if c.tx.Label.ID != 0 && format < formatLabels {
+	if c.isLabeled() && format < formatLabels {
 		d.Fail("its label requires format %d", formatLabels)
 	}
 	early := c.tx // the fields of the options and the extension
@@ -411,10 +411,14 @@ func digest(data []byte) (sum [16]byte) {
 		header += originSize
 	}
 	if data[0] >= formatOptions {
-		if data[header]&optionLabel != 0 {
+		options := data[header]
+		header++
+		if options&optionLabel != 0 {
 			header += labelSize
 		}
-		header++
+		if options&optionChangeID != 0 {
+			header += changeIDSize
+		}
 	}
 	whole := sha256.Sum256(data[header:])
 	copy(sum[:], whole[:])

@@ -26,6 +26,10 @@ func TestLabeledCommandRoundTrip(t *testing.T) {
 			rt.Fatal(err)
 		}
 		c.tx.Label = store.Label{ID: rapid.Uint64Min(1).Draw(rt, "id"), First: rapid.Bool().Draw(rt, "first"), More: rapid.Bool().Draw(rt, "more")}
+		c.tx.Label.ChangeID = rapid.Uint64().Draw(rt, "change ID")
+		if c.tx.Label.ChangeID != 0 && rapid.Bool().Draw(rt, "only that") {
+			c.tx.Label = store.Label{ChangeID: c.tx.Label.ChangeID}
+		}
 		data, err := c.encode()
 		if err != nil {
 			rt.Fatal(err)
@@ -61,7 +65,7 @@ func eachLabeledForm(t *testing.T, test func(*testing.T, store.Transaction)) {
 	forms := map[string]store.Transaction{"plain": touch(t, line), "empty": {}, "extended": part, "import": imported, "staged": staged}
 	for _, name := range slices.Sorted(maps.Keys(forms)) {
 		tx := forms[name]
-		tx.Label = store.Label{ID: 7, First: true, More: true}
+		tx.Label = store.Label{ID: 7, First: true, More: true, ChangeID: 9}
 		t.Run(name, func(t *testing.T) { test(t, tx) })
 	}
 }
@@ -88,7 +92,7 @@ func TestLabelIsNoPartOfARetry(t *testing.T) {
 		if got := labelOf(t, r, first.Revision); got != tx.Label {
 			t.Errorf("the record has %+v, want %+v", got, tx.Label)
 		}
-		for _, label := range []store.Label{{}, {ID: 8}} {
+		for _, label := range []store.Label{{}, {ID: 8}, {ChangeID: 8}} {
 			tx.Label = label
 			if again := propose(t, r, Proposal{Tx: tx, RetryKey: "key"}); !again.Repeated || again.Revision != first.Revision {
 				t.Errorf("with %+v, the retry has the result %+v", label, again)

@@ -13,10 +13,15 @@ const (
 	optionSecret                        // the secret follows, before the extension
 	optionMatches                       // the filters of UnchangedMatches follow, before the extension
 	optionLabel                         // the label follows, before all others
+	optionChangeID                      // the change ID follows, after the rest of the label
 )
 
-// labelSize is that of an ID and two booleans.
-const labelSize = 10
+const (
+	labelSize    = 10 // an ID and two booleans
+	changeIDSize = 8
+)
+
+func (c *command) isLabeled() bool { return c.tx.Label.ID != 0 || c.tx.Label.ChangeID != 0 }
 
 func (c *command) options() (options byte) {
 	if c.isExtended() {
@@ -34,13 +39,16 @@ func (c *command) options() (options byte) {
 	if c.tx.Label.ID != 0 {
 		options |= optionLabel
 	}
+	if c.tx.Label.ChangeID != 0 {
+		options |= optionChangeID
+	}
 	return options
 }
 
 // needsOptions reports whether the command has an option that an older format cannot express, and
 // that applies to its kind.
 func (c *command) needsOptions() bool {
-	labeled := c.tx.Label.ID != 0
+	labeled := c.isLabeled()
 	switch c.kind {
 	case kindTransaction:
 		return (labeled || c.automaticKey || len(c.tx.UnchangedMatches) > 0) && c.secret == secret{}
@@ -62,6 +70,9 @@ func (e *encoder) options(c *command) {
 		e.Bool(c.tx.Label.First)
 		e.Bool(c.tx.Label.More)
 	}
+	if options&optionChangeID != 0 {
+		e.Buf = binary.BigEndian.AppendUint64(e.Buf, c.tx.Label.ChangeID)
+	}
 	if options&optionSecret != 0 {
 		e.Buf = append(e.Buf, c.secret[:]...)
 	}
@@ -82,6 +93,12 @@ func (d *decoder) options(c *command) byte {
 			d.Fail("its label has no id")
 		}
 	}
+	if options&optionChangeID != 0 {
+		c.tx.Label.ChangeID = d.Uint64()
+		if c.tx.Label.ChangeID == 0 {
+			d.Fail("its change ID is 0")
+		}
+	}
 	if options&optionSecret != 0 {
 		copy(c.secret[:], d.Take(uint64(len(c.secret))))
 	}
@@ -91,7 +108,7 @@ func (d *decoder) options(c *command) byte {
 			d.Fail("its options %#x are invalid without filters", options)
 		}
 	}
-	if options >= optionLabel<<1 || options&optionSecret != 0 && c.secret == (secret{}) {
+	if options >= optionChangeID<<1 || options&optionSecret != 0 && c.secret == (secret{}) {
 		d.Fail("its options %#x are invalid", options)
 	}
 	return options

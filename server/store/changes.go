@@ -67,7 +67,7 @@ func encodeRecord(r *Record, changes []*change) ([]byte, error) {
 	for _, c := range changes {
 		size += 8 + len(c.key) + len(c.before) + len(c.after)
 	}
-	set := flags(r.Schema, r.Expiry, r.Requests.Recorded, r.Requests.onlyWrites(changes), r.Label.ID != 0, r.Label.First, r.Label.More)
+	set := flags(r.Schema, r.Expiry, r.Requests.Recorded, r.Requests.onlyWrites(changes), r.Label.ID != 0, r.Label.First, r.Label.More, r.Label.ChangeID != 0)
 	buf := append(make([]byte, 0, size), recordFormat, set)
 	buf = binary.AppendUvarint(buf, uint64(r.Previous))
 	buf = binary.AppendVarint(buf, r.Time.UnixMilli())
@@ -76,6 +76,9 @@ func encodeRecord(r *Record, changes []*change) ([]byte, error) {
 	buf = binary.BigEndian.AppendUint64(buf, r.Hash[1])
 	if r.Label.ID != 0 {
 		buf = binary.BigEndian.AppendUint64(buf, r.Label.ID)
+	}
+	if r.Label.ChangeID != 0 {
+		buf = binary.BigEndian.AppendUint64(buf, r.Label.ChangeID)
 	}
 	buf = appendBytes(appendString(buf, r.Actor), metadata)
 	buf = binary.AppendUvarint(buf, uint64(len(changes)))

@@ -27,7 +27,7 @@ func compareLabels(t *testing.T, s *Store, written map[Revision]Label) (needless
 				t.Fatalf("revision %d has %+v, want %+v", r.Revision, r.Label, written[r.Revision])
 			}
 			read := r.Revision <= known || slices.Contains(revisions, r.Revision)
-			switch needed := slices.Contains(ids, r.Label.ID); {
+			switch needed := slices.Contains(ids, r.Label.ID) || slices.Contains(ids, r.Label.ChangeID); {
 			case needed && !read:
 				t.Fatalf("revision %d would be skipped for %v", r.Revision, ids)
 			case read && !needed:
@@ -39,10 +39,11 @@ func compareLabels(t *testing.T, s *Store, written map[Revision]Label) (needless
 }
 
 func randomLabel(random *rand.Rand) Label {
+	changeID := random.Uint64N(3)
 	if random.IntN(3) == 0 {
-		return Label{}
+		return Label{ChangeID: changeID}
 	}
-	return Label{ID: 1 + random.Uint64N(4), First: random.IntN(2) == 0, More: random.IntN(2) == 0}
+	return Label{ID: 1 + random.Uint64N(4), First: random.IntN(2) == 0, More: random.IntN(2) == 0, ChangeID: changeID}
 }
 
 func TestLabelsAreIndexed(t *testing.T) {

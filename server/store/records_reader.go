@@ -33,7 +33,8 @@ type RecordReader struct {
 	pause     func() error
 	first     []byte // chunk
 	metadata  []byte
-	labelAt   int // the offset of the label's ID, if there is one
+	labelAt   int // the offset of the label's IDs
+	labelEnd  int // equals labelAt if there are none
 	changesAt int // offset
 	tailAt    int // the offset after the changes; 0 if it is not known yet
 	err       error
@@ -186,10 +187,14 @@ func (r *RecordReader) readHead() error {
 		r.Time = fromMillis(c.Varint())
 		r.Floor = Revision(c.Uvarint())
 		r.Hash = c.hash()
+		r.labelAt = c.offset()
 		if f&labeled != 0 {
-			r.labelAt = c.offset()
 			r.Label = Label{ID: c.Uint64(), First: f&labelFirst != 0, More: f&labelMore != 0}
 		}
+		if f&labelChangeID != 0 {
+			r.Label.ChangeID = c.Uint64()
+		}
+		r.labelEnd = c.offset()
 		r.Actor = c.String()
 		r.metadata = c.Bytes()
 	})

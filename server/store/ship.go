@@ -245,17 +245,12 @@ func (w *deltaWriter) bytes(p []byte) {
 	w.write(p)
 }
 
-// record copies the first size bytes of a record, except for the ID of its label.
+// record copies the first size bytes of a record, except for the IDs of its label.
 func (w *deltaWriter) record(r *RecordReader, size int) {
 	w.uvarint(uint64(r.Revision))
-	c := r.cursor(0)
-	if r.Label.ID == 0 {
-		w.uvarint(uint64(size))
-	} else {
-		w.uvarint(uint64(size - labelBytes))
-		w.write(r.first[:r.labelAt])
-		c = r.cursor(r.labelAt + labelBytes)
-	}
+	w.uvarint(uint64(size - (r.labelEnd - r.labelAt)))
+	w.write(r.first[:r.labelAt])
+	c := r.cursor(r.labelEnd)
 	for c.offset() < size && w.err == nil {
 		if !c.more() {
 			r.malformed()
