@@ -25,7 +25,7 @@ var wantedRoles = map[string]string{
 		CompareAccess ReadSchema ReflectSchema ComputablePermissions DependentRelations DiffSchema ReadSchemaText
 		ExperimentalReflectSchema ExperimentalComputablePermissions ExperimentalDependentRelations ExperimentalDiffSchema
 		ExperimentalCountRelationships GetDocument ListDocuments Explain Expand Status GetAutopilot StateHash
-		DiagnoseModel ParseStoreFile DiagnoseSchema ReviewSchema ListSchemas DiffSchemas DescribeRelation ListAssertions RunAssertions ReadHistory ListChanges PlanUndo
+		DiagnoseModel ParseStoreFile DiagnoseSchema ReviewSchema ListSchemas DiffSchemas DescribeRelation ListAssertions RunAssertions ReadHistory ListChanges FindChange PlanUndo
 		StartSandbox RunSandbox CheckSandbox ImportSandbox ExportSandbox ReadSeries ReadFollowed ListRows WatchRows
 		DescribeStore ExplainCheck WatchStore ListSuspensions PlanReplacement PlanWrite`,
 	"write": `WriteRelationships DeleteRelationships ImportBulkRelationships BulkImportRelationships

@@ -12,6 +12,7 @@ import (
 	"github.com/rs/cors"
 
 	"github.com/pemba-authz/pemba/console"
+	"github.com/pemba-authz/pemba/internal/changeid"
 	"github.com/pemba-authz/pemba/internal/idprefix"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
@@ -42,7 +43,7 @@ func CheckOrigin(text string) error {
 
 // corsHeaders are the request headers that pages of other origins may set.
 var corsHeaders = []string{
-	"Accept", "Authorization", "Content-Type", requestIDHeader, wire.IdempotencyKey, wire.SuspendHeader, wire.UnorderedHeader, wire.AtLeastHeader, idprefix.Header, idprefix.EncodedHeader,
+	"Accept", "Authorization", "Content-Type", requestIDHeader, wire.IdempotencyKey, wire.SuspendHeader, wire.UnorderedHeader, changeid.Header, wire.AtLeastHeader, idprefix.Header, idprefix.EncodedHeader,
 	"traceparent", "tracestate",
 }
 

@@ -26,7 +26,7 @@ const DefaultPartSize = 10_000
 // Change is a write that may span transactions.
 type Change struct {
 	Operation
-	Updates  *bulk.Spool // WriteChange closes it
+	Updates  *bulk.Spool // writeChange closes it
 	PartSize int
 	Check    func(u *store.Update, exists, identical bool) error // see bulk.Config
 
@@ -55,10 +55,10 @@ func (s *Backend) NewSpool(op store.Op) *bulk.Spool {
 // maxIdlePlans is how often in a row concurrent writes may invalidate a plan before its first part.
 const maxIdlePlans = 5
 
-// WriteChange writes a change of any size with the guarantees of package bulk. Where no order
+// writeChange writes a change of any size with the guarantees of package bulk. Where no order
 // is safe, it suspends permissions or ignores their order if the caller has asked for that, and
 // otherwise fails before writing.
-func (s *Backend) WriteChange(ctx context.Context, c Change) error {
+func (s *Backend) writeChange(ctx context.Context, c Change) error {
 	defer c.Updates.Close()
 	for idle := 0; c.Updates.Len() > 0; {
 		before := c.Updates.Len()
@@ -133,7 +133,7 @@ func (s *Backend) writePlan(ctx context.Context, c *Change) (repeated bool, _ er
 	return repeated, writing.Wait()
 }
 
-// CheckChange returns the error with which WriteChange would fail before its first part.
+// CheckChange returns the error with which writeChange would fail before its first part.
 func (s *Backend) CheckChange(ctx context.Context, c Change) error {
 	plan, err := s.planChange(ctx, &c)
 	if err != nil {

@@ -52,6 +52,8 @@ type deleter struct {
 	sequence
 	filters []store.Filter
 	next    store.Transaction // what the next transaction has besides its deletes
+
+	exceedsAtomic bool // the store has refused to delete all matches in one transaction
 }
 
 func (s *Backend) newDeleter(tx store.Transaction, progress func(Written) error) *deleter {
@@ -66,28 +68,28 @@ func (s *Backend) newDeleter(tx store.Transaction, progress func(Written) error)
 // preconditions, and the last always has the filters.
 func (s *Backend) DeleteAll(ctx context.Context, tx store.Transaction, progress func(Written) error) (Written, error) {
 	d := s.newDeleter(tx, progress)
-	err := d.deleteAll(ctx)
+	err := s.Run(ctx, Job{Produce: d.planAll, Contended: deleteContended})
 	return d.done, err
 }
 
-// deleteAll needs a plan only if the order matters. Otherwise the store finds the matches.
-func (d *deleter) deleteAll(ctx context.Context) error {
-	more, err := d.deleteMatching(ctx, d.Limits.Delete, false)
-	for more && err == nil {
-		var free bool
-		free, err = d.allowsAnyOrder(ctx)
-		if err != nil {
-			return err
-		}
-		if !free {
-			return d.Run(ctx, Job{Produce: d.planRest, Contended: deleteContended})
-		}
-		more, err = d.deleteMatching(ctx, d.change().PartSize, true)
+// planAll lists the matches only if their order matters. Otherwise the store finds them.
+func (d *deleter) planAll(ctx context.Context) (*Plan, error) {
+	if d.exceedsAtomic {
+		return d.planRest(ctx)
 	}
-	if err != nil {
-		return err
+	return &Plan{Change: Change{Operation: d.operation()}, Batch: d.deleteBatch}, nil
+}
+
+func (d *deleter) deleteBatch(ctx context.Context) (more bool, err error) {
+	if !d.exceedsAtomic {
+		d.exceedsAtomic, err = d.deleteMatching(ctx, d.Limits.Delete, false)
+		return d.exceedsAtomic, err
 	}
-	return d.EndSuspension(ctx, d.operation())
+	free, err := d.allowsAnyOrder(ctx)
+	if !free {
+		return false, cmp.Or(err, ErrOutdated)
+	}
+	return d.deleteMatching(ctx, d.change().PartSize, true)
 }
 
 const deleteContended = "other clients keep writing relationships that match the filter; stop them, and repeat the delete"

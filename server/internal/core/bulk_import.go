@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/changeid"
 	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/bulk"
@@ -22,6 +23,10 @@ import (
 type Import struct {
 	Receive  func() ([]store.Update, error) // ends with io.EOF
 	Progress func(Written) error            // after each transaction; may be nil
+
+	// ChangeID, unless it is nil, is read after the input. Unless it is 0, the remaining transactions
+	// have it instead of the call's.
+	ChangeID *changeid.ID
 
 	Op            store.Op // of all updates; 0 if they may differ
 	PartSize      int
@@ -38,8 +43,9 @@ type importer struct {
 	pending  *bulk.Spool
 	limit    int // of pending
 	last     engine.Object
-	spooling bool // the rest must be reordered
-	begun    bool // see beginChange
+	spooling bool        // the rest must be reordered
+	begun    bool        // see beginChange
+	changeID changeid.ID // 0 for that of the call
 	writing  errgroup.Group
 }
 
@@ -50,10 +56,7 @@ func (s *Backend) Import(ctx context.Context, in Import) (Written, error) {
 		Import:   in, pending: s.NewSpool(store.Touch), limit: cmp.Or(in.Atomic, in.PartSize),
 	}
 	defer w.pending.Close()
-	err := w.receive(ctx)
-	if err = cmp.Or(w.writing.Wait(), err); err == nil {
-		err = w.finish(ctx)
-	}
+	err := s.Run(ctx, Job{Produce: w.produce})
 	return w.done, err
 }
 
@@ -152,7 +155,15 @@ func (w *importer) change() Change {
 	}
 }
 
-func (w *importer) finish(ctx context.Context) error {
+// produce returns what could not be written while it arrived. No concurrent write outdates that.
+func (w *importer) produce(ctx context.Context) (*Plan, error) {
+	err := w.receive(ctx)
+	if err := cmp.Or(w.writing.Wait(), err); err != nil {
+		return nil, err
+	}
+	if w.ChangeID != nil {
+		w.changeID = *w.ChangeID
+	}
 	c := w.change()
 	if w.Document != nil {
 		c.Operation = Operation{Name: "import for " + w.Document.Key}
@@ -161,19 +172,14 @@ func (w *importer) finish(ctx context.Context) error {
 	if w.isOversized() || w.spooling && w.pending.Len() > w.Atomic {
 		w.beginChange()
 		if err := w.anchor(ctx, &c); err != nil {
-			return err
+			return nil, err
 		}
-		return w.WriteChange(ctx, c)
+		return &Plan{Change: c}, nil
 	}
-	part, err := w.pending.Updates()
-	w.pending.Close()
-	if err == nil {
-		err = w.write(ctx, part, true, true)
+	c.Write = func(ctx context.Context, part []store.Update, last bool) error {
+		return w.write(ctx, part, true, last)
 	}
-	if err != nil {
-		return err
-	}
-	return w.EndSuspension(ctx, c.Operation)
+	return &Plan{Change: c, Atomic: true}, nil
 }
 
 func (w *importer) check(u *store.Update, exists, identical bool) error {
@@ -223,6 +229,7 @@ func (w *importer) proposeDistinct(ctx context.Context, part []store.Update, lab
 	defer end()
 	tx := w.transaction(part)
 	tx.Label = label
+	tx.Label.ChangeID = uint64(w.changeID)
 	if w.Document != nil && w.done.Revision != 0 {
 		tx.Documents[0].IfVersion = new(w.done.Revision)
 	}

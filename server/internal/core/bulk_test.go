@@ -96,7 +96,7 @@ func TestChangeStopsWithItsSuspension(t *testing.T) {
 	updates := s.NewSpool(store.Touch)
 	s.must(updates.Add(slices.Concat(touching("one"), touching("other"))...))
 	parts := 0
-	err := s.WriteChange(ctx, Change{
+	err := s.writeChange(ctx, Change{
 		Operation: operation, Updates: updates, PartSize: 1,
 		Write: func(ctx context.Context, part []store.Update, _ bool) error {
 			parts++

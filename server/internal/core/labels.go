@@ -1,9 +1,12 @@
 package core
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/binary"
 
+	"github.com/pemba-authz/pemba/internal/changeid"
+	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -33,4 +36,16 @@ func (l *Labeler) Committed(tx *store.Transaction) {
 	if tx.Label.ID != 0 {
 		l.open = tx.Label.More
 	}
+}
+
+// addChangeID gives a transaction the change ID of its call, unless it has its own. It omits those
+// that an undo must not select, such as a suspension or the journal of a cascade.
+func addChangeID(ctx context.Context, tx *store.Transaction) {
+	header := wire.Header(ctx, changeid.Header)
+	covers := len(tx.Updates)+len(tx.Tuples)+len(tx.Deletes)+len(tx.PartOf)+len(tx.Moves) > 0
+	if header == "" || !covers || tx.Label.ChangeID != 0 {
+		return
+	}
+	id, _ := changeid.Parse(header) // rpc.CheckSelectors has validated it
+	tx.Label.ChangeID = uint64(id)
 }

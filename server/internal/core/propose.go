@@ -135,6 +135,7 @@ func (a *admission) commit(ctx context.Context, key string) (replica.Result, err
 		key = "" // a repetition is no longer a claim, so it would not match; if_version stops it
 	}
 	tx.Actor = cmp.Or(CallerName(ctx), tx.Actor)
+	addChangeID(ctx, tx)
 	result, err := a.Replica.AnyClock().Propose(ctx, replica.Proposal{Tx: *tx, RetryKey: key, Identity: tx.Actor, RequestID: RequestID(ctx)})
 	if err != nil {
 		if len(tx.Updates) > 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// Every change of relationships that depends on the stored data has one lifecycle. Its operation
+// Every change of relationships that can exceed one transaction has one lifecycle. Its operation
 // only produces a Plan. Run compares that with what the caller has confirmed, writes it in a safe
 // order (bulk.go), and asks for a new plan if concurrent writes have made it outdated.
 //
@@ -22,13 +22,16 @@ import (
 //   - A plan that lists its updates never deletes a relationship that was written after it.
 //   - All transactions of a change have one label (labels.go).
 
-// Plan is what an operation would write at one revision. Updates is nil for a move, whose updates
-// the store finds in Finish.
+// Plan is what an operation would write at one revision. Updates is nil if the store finds them
+// itself: in Batch or, for the one batch of a move, in Finish.
 type Plan struct {
 	Change
 	Summary         *bulk.Summary // may be nil if the job has no digest
 	DeletesMayGrant bool
 	Atomic          bool // the updates are one transaction, whatever their size
+
+	// Batch, unless it is nil, commits the next part of a change for which any order is safe.
+	Batch func(context.Context) (more bool, _ error)
 
 	// Finish, unless it is nil, is called after the last part, or instead if there are no updates.
 	Finish func(context.Context) error
@@ -114,13 +117,17 @@ func (s *Backend) CheckPlan(ctx context.Context, plan *Plan) error {
 }
 
 func (s *Backend) writeUpdates(ctx context.Context, plan *Plan) error {
+	if plan.Batch != nil {
+		return s.writeBatches(ctx, plan)
+	}
 	if plan.Updates == nil {
 		return nil
 	}
 	if !plan.Atomic || plan.Updates.Len() == 0 {
-		return s.WriteChange(ctx, plan.Change)
+		return s.writeChange(ctx, plan.Change)
 	}
 	all, err := plan.Updates.Updates()
+	plan.Updates.Close() // the transaction needs its memory
 	if err != nil {
 		return err
 	}
@@ -128,6 +135,18 @@ func (s *Backend) writeUpdates(ctx context.Context, plan *Plan) error {
 		return err
 	}
 	return s.EndSuspension(ctx, plan.Operation)
+}
+
+func (s *Backend) writeBatches(ctx context.Context, plan *Plan) error {
+	for {
+		more, err := plan.Batch(ctx)
+		if err != nil {
+			return err
+		}
+		if !more {
+			return s.EndSuspension(ctx, plan.Operation)
+		}
+	}
 }
 
 // TolerateFullDisk takes the error of an empty revision that only records what a command covers. The

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/changeid"
 	"github.com/pemba-authz/pemba/internal/testenv/cascademodel"
 	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -387,9 +388,14 @@ func (h *history) drawCascade(c *pastCommand) {
 	}
 }
 
-// perform may interrupt a command. It then repeats it, possibly after another write.
+// perform may interrupt a command, or lose its response. It then repeats it, possibly after another write.
 func (h *history) perform(c *pastCommand) {
-	ctx, cancel := context.WithCancel(h.callers[c.actor])
+	caller := h.callers[c.actor]
+	identified := h.IntN(2) == 0
+	if identified {
+		caller = withChangeID(caller, changeid.ID(h.Uint64()|1))
+	}
+	ctx, cancel := context.WithCancel(caller)
 	defer cancel()
 	if h.IntN(2) == 0 {
 		beforeTransaction(h.Stepper, 2+h.IntN(3), func(call context.Context) {
@@ -400,9 +406,11 @@ func (h *history) perform(c *pastCommand) {
 	err := c.run(ctx)
 	beforeTransaction(h.Stepper, 0, nil)
 	h.readSteps(c, 1)
-	if status.Code(err) == codes.Canceled {
-		h.interpose()
-		err = c.run(h.callers[c.actor])
+	if lost := err == nil && identified && h.IntN(3) == 0; lost || status.Code(err) == codes.Canceled {
+		if !lost || !strings.HasPrefix(c.name, "cascade") { // a complete one no longer finds its objects
+			h.interpose()
+		}
+		err = c.run(caller)
 		h.readSteps(c, 2)
 	}
 	h.Require(err)

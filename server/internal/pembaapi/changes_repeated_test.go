@@ -1,46 +1,100 @@
 package pembaapi_test
 
 import (
-	"fmt"
+	"context"
+	"slices"
 	"testing"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 
+	"github.com/pemba-authz/pemba/internal/changeid"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/servertest"
 )
 
-// The first delete stands for one whose last response was lost.
-func TestUndoOfRepetitionNamesTheFirstRun(t *testing.T) {
-	s := servertest.StartStepper(t, 10)
-	s.WriteSchema(confirmedSchema)
-	remove := func(id string) uint64 {
-		s.Require(deleteWithDigest(t.Context(), s, &v1.RelationshipFilter{ResourceType: "document", OptionalResourceId: id}, ""))
-		return uint64(s.Replica.Head())
-	}
-	plan := func(revisions ...uint64) (*pembav1.PlanUndoResponse, error) {
-		selection := &pembav1.UndoSelection{Whole: true}
-		for _, r := range revisions {
-			selection.Revisions = append(selection.Revisions, &pembav1.RevisionRange{First: r})
-		}
-		return pembav1.NewChangeServiceClient(s.Conn).PlanUndo(t.Context(), &pembav1.PlanUndoRequest{Selection: selection})
-	}
-	s.Write("document:a#viewer@user:earlier")
-	remove("a")
-	s.Write("document:a#viewer@user:ana")
-	first := remove("a")
-	unrelated := remove("b")
-	second := remove("a")
-	third := remove("a")
+func withChangeID(ctx context.Context, id changeid.ID) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, changeid.Header, id.String())
+}
 
-	_, err := plan(unrelated)
-	s.Fails(err, codes.FailedPrecondition, "lists revisions")
-	_, err = plan(third)
-	s.Fails(err, codes.FailedPrecondition, fmt.Sprintf("select %d,%d,%d with --whole", first, second, third))
-	r, err := plan(first, second, third)
+func findChange(ctx context.Context, s *servertest.Stepper, id changeid.ID) *pembav1.UndoSelection {
+	found, err := pembav1.NewChangeServiceClient(s.Conn).FindChange(ctx, &pembav1.FindChangeRequest{ChangeId: id.String()})
 	s.Require(err)
-	if r.Summary.Restored != 1 || r.Summary.Conflicted != 0 {
-		t.Errorf("the named selection has the plan %v", r.Summary)
+	return &pembav1.UndoSelection{Revisions: []*pembav1.RevisionRange{{First: found.FirstRevision}}, Whole: true}
+}
+
+// Only a label connects the first two calls, and only a change ID the last two.
+func TestLabelsAndChangeIDsLeadToEachOther(t *testing.T) {
+	eachLargeChange(t, func(t *testing.T, change func(context.Context, *servertest.Stepper) error) {
+		s := startLargeChange(t)
+		want := storedAtHead(s)
+		for i, fromLast := range []bool{false, true} {
+			id := changeid.ID(10 * (i + 1))
+			listed := listedChanges(s, func() error {
+				s.Fails(change(interrupted(withChangeID(t.Context(), id), s, 2), s), codes.Canceled, "")
+				s.Require(change(withChangeID(t.Context(), id+1), s))
+				return change(withChangeID(t.Context(), id+1), s)
+			})
+			named := listed.Revisions[len(listed.Revisions)-1]
+			if fromLast {
+				named = &pembav1.RevisionRange{First: uint64(s.Replica.Head())}
+			}
+			s.Require(runUndo(t.Context(), s, &pembav1.UndoSelection{Revisions: []*pembav1.RevisionRange{named}, Whole: true}))
+			if got := storedAtHead(s); !slices.Equal(got, want) {
+				t.Fatalf("the undo of %v leaves %s, want %s", named, got, want)
+			}
+		}
+	})
+}
+
+func TestChangeIDJoinsOnlyOneActor(t *testing.T) {
+	callers, withKeys := servertest.TeamKeys(t, "", "")
+	o := overlaps{startWithDeleteLimit(t, 100, withKeys), "a"}
+	_, err := o.Schemas.WriteSchema(callers[0], &v1.WriteSchemaRequest{Schema: confirmedSchema})
+	o.Require(err)
+	o.Require(writeBulk(callers[0], o.Stepper, &pembav1.WriteBulkOptions{}, anaViewsA, boViewsA))
+	o.Require(writeBulk(withChangeID(callers[0], 7), o.Stepper, &pembav1.WriteBulkOptions{}, "-"+anaViewsA, "-"+boViewsA))
+	o.Require(writeBulk(withChangeID(callers[1], 7), o.Stepper, &pembav1.WriteBulkOptions{}, "-"+boViewsA))
+	o.Require(runUndo(callers[0], o.Stepper, findChange(callers[0], o.Stepper, 7)))
+	o.expectLines(anaViewsA)
+}
+
+func TestRepeatedDeploymentIsCanceled(t *testing.T) {
+	o := startOverlaps(t)
+	o.deploy(anaViewsA)
+	earlier := o.deploy(boViewsA)
+	for range 2 {
+		_, err := replaceWith(withChangeID(t.Context(), 7), o.Harness, replacing("document"), "document:a#viewer@user:cy")
+		o.Require(err)
+	}
+	o.undo(findChange(t.Context(), o.Stepper, 7))
+	o.expectLines(boViewsA)
+	o.undo(earlier)
+	o.expectLines(anaViewsA)
+}
+
+// The undo of the first run does not cover a run that follows it.
+func TestRepetitionAfterItsUndoStands(t *testing.T) {
+	o := startOverlaps(t)
+	grant := func() {
+		o.Require(writeBulk(withChangeID(t.Context(), 7), o.Stepper, &pembav1.WriteBulkOptions{}, anaViewsA))
+	}
+	grant()
+	o.undo(findChange(t.Context(), o.Stepper, 7))
+	grant()
+	other := o.write("viewer")
+	cleared := o.write("clear")
+	o.undo(other, cleared)
+	o.expectLines(anaViewsA)
+}
+
+func TestMalformedChangeIDIsRefused(t *testing.T) {
+	o := startOverlaps(t)
+	for _, ctx := range []context.Context{
+		metadata.AppendToOutgoingContext(t.Context(), changeid.Header, "deployment-1"),
+		withChangeID(withChangeID(t.Context(), 7), 8),
+	} {
+		o.Fails(deleteWithDigest(ctx, o.Stepper, &v1.RelationshipFilter{ResourceType: "document"}, ""), codes.InvalidArgument, "is not a change ID")
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/pemba-authz/pemba/internal/changeid"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/wire"
@@ -20,7 +21,7 @@ import (
 // WriteBulk implements pemba.v1.
 func (t *transactionService) WriteBulk(stream pembav1.TransactionService_WriteBulkServer) error {
 	first, err := stream.Recv()
-	if errors.Is(err, io.EOF) || err == nil && (first.Options == nil || len(first.Updates) > 0 || first.Abort) {
+	if errors.Is(err, io.EOF) || err == nil && (first.Options == nil || len(first.Updates) > 0 || first.Abort || first.ChangeId != "") {
 		return wire.Invalid("the first message must have options, and nothing else")
 	} else if err != nil {
 		return err
@@ -112,30 +113,48 @@ func (t *transactionService) importBulk(stream pembav1.TransactionService_WriteB
 		}
 		in.Document = &document
 	}
-	received := 0
-	in.Receive = func() ([]store.Update, error) {
-		r, err := stream.Recv()
-		switch {
-		case err != nil:
-			return nil, err
-		case r.Abort:
-			return nil, status.Error(codes.Canceled, "the client aborted the write")
-		case r.Options != nil:
-			return nil, wire.Invalid("only the first message may have options")
-		}
-		updates := make([]store.Update, len(r.Updates))
-		for i, u := range r.Updates {
-			if updates[i], err = wire.ToUpdate(u); err != nil {
-				return nil, fmt.Errorf("update %d: %w", received+i, err)
-			} else if o.Operation != 0 && u.Operation != o.Operation {
-				return nil, wire.Invalid("update %d has %s, but the options specify %s", received+i, u.Operation, o.Operation)
-			}
-		}
-		received += len(updates)
-		return updates, nil
-	}
+	input := &bulkInput{stream: stream, operation: o.Operation}
+	in.Receive = input.receive
+	in.ChangeID = &input.changeID
 	if err := progress(core.Written{}); err != nil {
 		return core.Written{}, err
 	}
 	return t.Import(stream.Context(), in)
+}
+
+// bulkInput reads the messages that follow the options.
+type bulkInput struct {
+	stream    pembav1.TransactionService_WriteBulkServer
+	operation v1.RelationshipUpdate_Operation // 0 for any
+	received  int
+	changeID  changeid.ID
+}
+
+func (in *bulkInput) receive() ([]store.Update, error) {
+	r, err := in.stream.Recv()
+	switch {
+	case err != nil:
+		return nil, err
+	case r.Abort:
+		return nil, status.Error(codes.Canceled, "the client aborted the write")
+	case r.Options != nil:
+		return nil, wire.Invalid("only the first message may have options")
+	case r.ChangeId != "":
+		in.changeID, err = changeid.Parse(r.ChangeId)
+		if err != nil {
+			return nil, wire.Invalid("change_id: %v", err)
+		}
+	}
+	updates := make([]store.Update, len(r.Updates))
+	for i, u := range r.Updates {
+		updates[i], err = wire.ToUpdate(u)
+		if err != nil {
+			return nil, fmt.Errorf("update %d: %w", in.received+i, err)
+		}
+		if in.operation != 0 && u.Operation != in.operation {
+			return nil, wire.Invalid("update %d has %s, but the options specify %s", in.received+i, u.Operation, in.operation)
+		}
+	}
+	in.received += len(updates)
+	return updates, nil
 }

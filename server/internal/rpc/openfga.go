@@ -55,7 +55,8 @@ func (h openFGAHost) WriteChange(ctx context.Context, c openfga.Change) error {
 		}
 		return c.Write(ctx, part)
 	}
-	return h.backend.WriteChange(ctx, core.Change{Updates: updates, Models: c.Models, PartSize: c.PartSize, SuspendStore: c.Suspend, Write: write})
+	plan := &core.Plan{Change: core.Change{Updates: updates, Models: c.Models, PartSize: c.PartSize, SuspendStore: c.Suspend, Write: write}}
+	return h.backend.Run(ctx, core.Job{Produce: func(context.Context) (*core.Plan, error) { return plan, nil }})
 }
 
 func (h openFGAHost) IsAdmin(ctx context.Context) bool { return h.backend.Access.IsAdmin(ctx) }

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/pemba-authz/pemba/internal/changeid"
 	"github.com/pemba-authz/pemba/internal/idprefix"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
@@ -39,7 +41,7 @@ var selectors = []struct {
 }
 
 // CheckSelectors refuses a selector that a policy does not allow. values returns the values of a
-// header; an empty value selects nothing. It also validates Pemba-Unordered.
+// header; an empty value selects nothing. It also validates Pemba-Unordered and Pemba-Change-Id.
 func CheckSelectors(p Policy, values func(header string) []string) error {
 	for _, s := range selectors {
 		if !s.allowed(p) && slices.ContainsFunc(values(s.header), func(value string) bool { return value != "" }) {
@@ -47,7 +49,7 @@ func CheckSelectors(p Policy, values func(header string) []string) error {
 		}
 	}
 	if p.Has(Writes) {
-		if err := refuseDryRun(values); err != nil {
+		if err := cmp.Or(refuseDryRun(values), checkChangeID(values(changeid.Header))); err != nil {
 			return err
 		}
 	}
@@ -59,6 +61,16 @@ func refuseDryRun(values func(header string) []string) error {
 		if slices.ContainsFunc(values(header), func(value string) bool { return !slices.Contains([]string{"", "false", "0"}, strings.ToLower(value)) }) {
 			return wire.Invalid("the header %s asks for a dry run, which no header provides: omit it. Nothing was written", header)
 		}
+	}
+	return nil
+}
+
+func checkChangeID(given []string) error {
+	if len(given) == 0 {
+		return nil
+	}
+	if _, err := changeid.Parse(strings.Join(given, ",")); err != nil {
+		return wire.Invalid("the header %s: %v", changeid.Header, err)
 	}
 	return nil
 }

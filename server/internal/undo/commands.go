@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"hash/maphash"
+	"maps"
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -14,6 +15,7 @@ import (
 // A command is what a user asked for once: a write, or all transactions of a large change,
 // including those of an interrupted call that was repeated. Its transactions have one store.Label.
 // A delete needs none, because its actor and its filters identify it, also across pages.
+// commands_repeated.go adds the repetitions of a call that had already ended.
 
 // maxWantedCommands bounds the commands that are looked up in the store's index. With more, the
 // whole history is read.
@@ -21,7 +23,7 @@ const maxWantedCommands = 1 << 15
 
 var deleteSeed = maphash.MakeSeed()
 
-// label returns the zero value for a revision that is a command by itself.
+// label has no ID for a revision that is a call by itself.
 func (r *Record) label() store.Label {
 	if r.Label.ID != 0 || len(r.deletions()) == 0 {
 		return r.Label
@@ -54,16 +56,14 @@ type part struct {
 	implied  bool // its call has a revision that was passed to commands.add, or has changed nothing
 }
 
+func compareParts(a, b part) int { return cmp.Compare(a.revision, b.revision) }
+
 // commands finds all revisions of the commands to which some revisions belong.
 type commands struct {
 	parts     []part         // ascending; the result of resolve
 	truncated store.Revision // the oldest retained part of a command that began earlier; 0 for none
 
-	// repeated has one revision of each earlier run of the same command, from the last that changed
-	// something. It is empty unless the added commands have one label, and changed nothing. All
-	// runs must be by repeater, because another actor's is a decision of its own.
-	repeated []Range
-	repeater string
+	changeIDs changeIDs // of the added revisions, and of those that share their labels
 
 	added    []store.Revision // ascending
 	deleters map[string]bool
@@ -73,7 +73,7 @@ type commands struct {
 }
 
 func newCommands() *commands {
-	return &commands{deleters: map[string]bool{}, wanted: map[uint64]bool{}}
+	return &commands{changeIDs: changeIDs{}, deleters: map[string]bool{}, wanted: map[uint64]bool{}}
 }
 
 // commands resolves the commands of the selected revisions.
@@ -92,6 +92,7 @@ func (s *Selection) commands(ctx context.Context, src Source, config *Config) (*
 
 // add takes revisions in ascending order.
 func (c *commands) add(r *Record) {
+	c.changeIDs.add(r.RecordReader)
 	l := r.label()
 	if l.ID == 0 {
 		return
@@ -134,24 +135,38 @@ type openCommand struct {
 	parts     []part
 	calls     int
 	added     map[int]bool // the calls that have an added revision
+	changeIDs changeIDs
 	truncated bool
 }
 
 // resolve reads the history from the floor, because an interrupted call may be of any age.
-func (c *commands) resolve(ctx context.Context, src Source, config *Config) (err error) {
-	const attempts = 3
-	for i := 0; i < attempts && len(c.added) > 0; i++ {
+func (c *commands) resolve(ctx context.Context, src Source, config *Config) error {
+	return fromFloor(func() error {
 		c.parts = nil
-		c.repeated = nil
-		err = c.read(ctx, src, config)
-		if !errors.As(err, new(*store.ExpiredRevisionError)) { // otherwise the floor has just risen
+		if err := c.read(ctx, src, config); err != nil {
+			return err
+		}
+		return c.joinRepetitions(ctx, src, config)
+	})
+}
+
+// fromFloor repeats a read of the oldest records if the floor has just risen.
+func fromFloor(read func() error) (err error) {
+	const attempts = 3
+	for range attempts {
+		err = read()
+		if !errors.As(err, new(*store.ExpiredRevisionError)) {
 			break
 		}
 	}
 	return err
 }
 
+// read finds the parts that share a label with an added revision.
 func (c *commands) read(ctx context.Context, src Source, config *Config) error {
+	if len(c.added) == 0 {
+		return nil
+	}
 	floor, _, err := src.Retained()
 	if err != nil {
 		return err
@@ -178,12 +193,13 @@ func (c *commands) read(ctx context.Context, src Source, config *Config) error {
 		}
 		command := open[l.ID]
 		if command == nil {
-			command = &openCommand{truncated: reader.Label.ID != 0 && !l.First}
+			command = &openCommand{changeIDs: changeIDs{}, truncated: reader.Label.ID != 0 && !l.First}
 			open[l.ID] = command
 		}
 		if l.First {
 			command.calls++
 		}
+		command.changeIDs.add(reader)
 		command.parts = append(command.parts, part{revision: reader.Revision, actor: reader.Actor, changes: reader.Len, call: command.calls})
 		if _, added := slices.BinarySearch(c.added, reader.Revision); added {
 			if command.added == nil {
@@ -202,16 +218,16 @@ func (c *commands) read(ctx context.Context, src Source, config *Config) error {
 	for _, command := range open {
 		c.collect(command)
 	}
-	slices.SortFunc(c.parts, func(a, b part) int { return cmp.Compare(a.revision, b.revision) })
+	slices.SortFunc(c.parts, compareParts)
 	return nil
 }
 
 // collect reports whether a command has an added revision, and then keeps its parts.
 func (c *commands) collect(command *openCommand) bool {
-	c.trackRepeated(command)
 	if command.added == nil {
 		return false
 	}
+	maps.Copy(c.changeIDs, command.changeIDs)
 	if command.truncated {
 		c.truncated = command.parts[0].revision
 	}
@@ -227,29 +243,6 @@ func (c *commands) collect(command *openCommand) bool {
 		c.parts = append(c.parts, p)
 	}
 	return true
-}
-
-// maxRepeated bounds commands.repeated. A longer series comes from a periodic job, not from retries.
-const maxRepeated = 10
-
-func (c *commands) trackRepeated(command *openCommand) {
-	if actor := command.parts[0].actor; actor != c.repeater {
-		c.repeater = actor
-		c.repeated = nil
-	}
-	first := command.parts[0].revision
-	changed := slices.ContainsFunc(command.parts, func(p part) bool { return p.changes > 0 })
-	switch {
-	case len(c.wanted) > 1 || changed && (command.added != nil || first > c.added[0]):
-		c.repeated = nil
-	case command.added != nil:
-	case changed:
-		c.repeated = []Range{{first, first}}
-	case len(c.repeated) > 0 && len(c.repeated) < maxRepeated:
-		c.repeated = append(c.repeated, Range{first, first})
-	default:
-		c.repeated = nil
-	}
 }
 
 func (c *commands) find(rev store.Revision) (_ part, found bool) {

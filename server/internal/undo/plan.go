@@ -82,7 +82,6 @@ type Plan struct {
 	selection Selection // with the revisions that Whole adds
 	revisions string    // as requested
 	commands  *commands
-	repeated  []Range         // see commands.repeated
 	first     cause           // the first selected revision
 	actors    map[string]bool // of the selected revisions
 	changes   int             // that these made
@@ -190,7 +189,7 @@ func (p *Plan) build(ctx context.Context, src Source) error {
 		return err
 	}
 	if p.Revisions == 0 {
-		return p.refuseEmpty()
+		return refuse("revision %.200s has no matching changes to undo; \"pemba relationship changes --filter TYPE\" lists revisions and their actors", p.revisions)
 	}
 	if err := p.findCommands(ctx, src); err != nil {
 		return err
@@ -200,17 +199,6 @@ func (p *Plan) build(ctx context.Context, src Source) error {
 	}
 	p.related.addRequests(src, p.seen, p.tables)
 	return p.follow(ctx, src)
-}
-
-// refuseEmpty names the earlier run of a repeated command, which may have been interrupted only after
-// its last transaction. It does not select that run, which may also be yesterday's correct deployment.
-func (p *Plan) refuseEmpty() error {
-	if len(p.repeated) == 0 {
-		return refuse("revision %.200s has no matching changes to undo; \"pemba relationship changes --filter TYPE\" lists revisions and their actors", p.revisions)
-	}
-	earlier := Selection{Ranges: p.repeated}
-	return refuse("revision %.200s has no matching changes to undo, because the same command had already run at revision %d; if that run was the mistake and all later ones were only retries, select %s,%.200[1]s with --whole",
-		p.revisions, p.repeated[0].First, earlier.Revisions())
 }
 
 func (p *Plan) decide(ctx context.Context, src Source) error {
@@ -241,7 +229,6 @@ func (p *Plan) selectWhole(ctx context.Context, src Source) error {
 	if named.truncated != 0 {
 		return refuse("the change of revision %d began before the retained history, or below cluster version 10; select its revisions without --whole", named.truncated)
 	}
-	p.repeated = named.repeated
 	s.Ranges = named.extend(s.Ranges)
 	return p.checkUnlinked(ctx, src)
 }

@@ -31,6 +31,11 @@ func (l *related) hasAll() bool { return len(l.ranges) > 0 && l.ranges[0] == Ran
 
 func (l *related) has(rev store.Revision) bool { return l.next(rev) == rev }
 
+// hasAny takes ranges of one revision each.
+func (l *related) hasAny(revisions []Range) bool {
+	return slices.ContainsFunc(revisions, func(r Range) bool { return l.has(r.First) })
+}
+
 // next returns the first related revision that is not before rev.
 func (l *related) next(rev store.Revision) store.Revision {
 	i := sort.Search(len(l.ranges), func(i int) bool { return l.ranges[i].Last >= rev })

@@ -32,6 +32,8 @@ type retractions struct {
 	undos     map[string]*laterUndo // by their metadata
 	open      map[uint64][]Range    // the revisions of unfinished commands, by label
 	finished  [][]Range             // and those of each finished command that has several
+	firstOf   map[changeKey]store.Revision
+	repeated  map[changeKey][]Range // the revisions of each key that has several
 	uncertain related               // includes the reverted revisions
 }
 
@@ -43,7 +45,10 @@ type laterUndo struct {
 }
 
 func newRetractions(after store.Revision) retractions {
-	return retractions{seen: after, undos: map[string]*laterUndo{}, open: map[uint64][]Range{}}
+	return retractions{
+		seen: after, undos: map[string]*laterUndo{}, open: map[uint64][]Range{},
+		firstOf: map[changeKey]store.Revision{}, repeated: map[changeKey][]Range{},
+	}
 }
 
 // readUndos passes the records that t has not seen to add, except those of this undo.
@@ -93,6 +98,9 @@ func (t *retractions) add(r *Record, undoes string) {
 		u.changes += r.Len
 		u.label = r.Label.ID
 	}
+	if r.Label.ChangeID != 0 {
+		t.addToChange(changeKeyOf(r.RecordReader), revision)
+	}
 	switch l := r.label(); {
 	case l.More:
 		t.open[l.ID] = append(t.open[l.ID], revision)
@@ -102,20 +110,35 @@ func (t *retractions) add(r *Record, undoes string) {
 	}
 }
 
-// partsOf returns the revisions of those commands of several transactions that an undo names.
-func (t *retractions) partsOf(u *laterUndo) related {
-	var parts []Range
-	for _, command := range slices.AppendSeq(slices.Clip(t.finished), maps.Values(t.open)) {
-		if u.namesAny(command) {
-			parts = append(parts, command...)
-		}
+func (t *retractions) addToChange(key changeKey, revision Range) {
+	switch first := t.firstOf[key]; {
+	case first == 0:
+		t.firstOf[key] = revision.First
+	case t.repeated[key] == nil:
+		t.repeated[key] = []Range{{first, first}, revision}
+	default:
+		t.repeated[key] = append(t.repeated[key], revision)
 	}
-	return related{mergeRanges(parts)}
 }
 
-func (u *laterUndo) namesAny(revisions []Range) bool {
-	return slices.ContainsFunc(revisions, func(r Range) bool { return u.named.has(r.First) })
+// partsOf returns the revisions of those commands of several transactions that an undo names.
+func (t *retractions) partsOf(u *laterUndo) (parts related) {
+	groups := slices.Concat(t.finished, slices.Collect(maps.Values(t.open)), slices.Collect(maps.Values(t.repeated)))
+	for found := u.named; len(found.ranges) > 0; { // labels and change IDs lead to each other
+		var next []Range
+		for i, revisions := range groups {
+			if found.hasAny(revisions) {
+				next = append(next, revisions...)
+				groups[i] = nil
+			}
+		}
+		parts.add(nil, next...)
+		found = related{mergeRanges(next)}
+	}
+	return parts
 }
+
+func (u *laterUndo) namesAny(revisions []Range) bool { return u.named.hasAny(revisions) }
 
 func (t *retractions) isUndone(u *laterUndo) bool {
 	for _, other := range t.undos {

@@ -62,7 +62,8 @@ type standingUndo struct {
 	inherits    bool
 	restoresAll bool
 	excludes    bool
-	record      cause // in the tables of the plan; zero if the undo needed none
+	record      cause          // in the tables of the plan; zero if the undo needed none
+	ranAt       store.Revision // that of its record, or else its last
 
 	expired            bool // any of its revisions has left the history
 	overlaps, blockers []Range
@@ -191,7 +192,7 @@ func (p *Plan) readStanding(ctx context.Context, src Source) error {
 		p.standing = append(p.standing, &standingUndo{
 			Selection: s, revisions: s.Revisions(), actors: stored.Actors, size: stored.Changes, updates: stored.Updates, inherits: stored.Inherits,
 			restoresAll: stored.RestoresAll, excludes: stored.Excludes, record: p.newCause(r.Revision, r.Time, r.Actor),
-			overlaps: parseRevisions(stored.Overlaps), blockers: parseRevisions(stored.Blockers), bans: stored.Bans,
+			overlaps: parseRevisions(stored.Overlaps), blockers: parseRevisions(stored.Blockers), bans: stored.Bans, ranAt: r.Revision,
 		})
 		return nil
 	})
@@ -215,7 +216,7 @@ func (p *Plan) allUndos(ctx context.Context, src Source, after store.Revision) (
 				continue
 			}
 			s.merge()
-			undos = append(undos, &standingUndo{Selection: *s, revisions: revisions, size: u.changes})
+			undos = append(undos, &standingUndo{Selection: *s, revisions: revisions, size: u.changes, ranAt: u.own[len(u.own)-1].Last})
 		}
 		written.ranges = append(written.ranges, u.own...)
 	}
@@ -267,6 +268,8 @@ func (u *standingUndo) resolve(ctx context.Context, src Source, config *Config) 
 	if err != nil {
 		return err
 	}
+	// A command that was repeated after its undo stands again.
+	named.parts = slices.DeleteFunc(named.parts, func(p part) bool { return p.revision > u.ranAt })
 	u.Ranges = named.extend(u.Ranges)
 	u.Whole = false // once is enough
 	return nil

@@ -439,6 +439,105 @@ func (x *RevisionChanges) GetUndoRefusal() string {
 	return ""
 }
 
+type FindChangeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ChangeId      string                 `protobuf:"bytes,1,opt,name=change_id,json=changeId,proto3" json:"change_id,omitempty"` // 16 hexadecimal digits
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindChangeRequest) Reset() {
+	*x = FindChangeRequest{}
+	mi := &file_pemba_v1_change_service_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindChangeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindChangeRequest) ProtoMessage() {}
+
+func (x *FindChangeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_change_service_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindChangeRequest.ProtoReflect.Descriptor instead.
+func (*FindChangeRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *FindChangeRequest) GetChangeId() string {
+	if x != nil {
+		return x.ChangeId
+	}
+	return ""
+}
+
+type FindChangeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// first_revision is the oldest retained revision with the ID that changed relationships or
+	// tuples, or 0 for none. UndoSelection.whole selects its actor's others.
+	FirstRevision uint64 `protobuf:"varint,1,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
+	// linked is false below cluster version 10, which records no IDs.
+	Linked        bool `protobuf:"varint,2,opt,name=linked,proto3" json:"linked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindChangeResponse) Reset() {
+	*x = FindChangeResponse{}
+	mi := &file_pemba_v1_change_service_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindChangeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindChangeResponse) ProtoMessage() {}
+
+func (x *FindChangeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_change_service_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindChangeResponse.ProtoReflect.Descriptor instead.
+func (*FindChangeResponse) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *FindChangeResponse) GetFirstRevision() uint64 {
+	if x != nil {
+		return x.FirstRevision
+	}
+	return 0
+}
+
+func (x *FindChangeResponse) GetLinked() bool {
+	if x != nil {
+		return x.Linked
+	}
+	return false
+}
+
 // UndoSelection selects the changes to undo.
 type UndoSelection struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -469,7 +568,7 @@ type UndoSelection struct {
 
 func (x *UndoSelection) Reset() {
 	*x = UndoSelection{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -481,7 +580,7 @@ func (x *UndoSelection) String() string {
 func (*UndoSelection) ProtoMessage() {}
 
 func (x *UndoSelection) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[3]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -494,7 +593,7 @@ func (x *UndoSelection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoSelection.ProtoReflect.Descriptor instead.
 func (*UndoSelection) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{3}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *UndoSelection) GetRevisions() []*RevisionRange {
@@ -556,7 +655,7 @@ type RevisionRange struct {
 
 func (x *RevisionRange) Reset() {
 	*x = RevisionRange{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -568,7 +667,7 @@ func (x *RevisionRange) String() string {
 func (*RevisionRange) ProtoMessage() {}
 
 func (x *RevisionRange) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[4]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -581,7 +680,7 @@ func (x *RevisionRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevisionRange.ProtoReflect.Descriptor instead.
 func (*RevisionRange) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{4}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RevisionRange) GetFirst() uint64 {
@@ -609,7 +708,7 @@ type PlanUndoRequest struct {
 
 func (x *PlanUndoRequest) Reset() {
 	*x = PlanUndoRequest{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -621,7 +720,7 @@ func (x *PlanUndoRequest) String() string {
 func (*PlanUndoRequest) ProtoMessage() {}
 
 func (x *PlanUndoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -634,7 +733,7 @@ func (x *PlanUndoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndoRequest.ProtoReflect.Descriptor instead.
 func (*PlanUndoRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{5}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PlanUndoRequest) GetSelection() *UndoSelection {
@@ -677,7 +776,7 @@ type PlanUndoResponse struct {
 
 func (x *PlanUndoResponse) Reset() {
 	*x = PlanUndoResponse{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -689,7 +788,7 @@ func (x *PlanUndoResponse) String() string {
 func (*PlanUndoResponse) ProtoMessage() {}
 
 func (x *PlanUndoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -702,7 +801,7 @@ func (x *PlanUndoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndoResponse.ProtoReflect.Descriptor instead.
 func (*PlanUndoResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{6}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PlanUndoResponse) GetReadAt() *v1.ZedToken {
@@ -789,7 +888,7 @@ type UndoRequest struct {
 
 func (x *UndoRequest) Reset() {
 	*x = UndoRequest{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -801,7 +900,7 @@ func (x *UndoRequest) String() string {
 func (*UndoRequest) ProtoMessage() {}
 
 func (x *UndoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -814,7 +913,7 @@ func (x *UndoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoRequest.ProtoReflect.Descriptor instead.
 func (*UndoRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{7}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *UndoRequest) GetSelection() *UndoSelection {
@@ -858,7 +957,7 @@ type UndoResponse struct {
 
 func (x *UndoResponse) Reset() {
 	*x = UndoResponse{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -870,7 +969,7 @@ func (x *UndoResponse) String() string {
 func (*UndoResponse) ProtoMessage() {}
 
 func (x *UndoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -883,7 +982,7 @@ func (x *UndoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoResponse.ProtoReflect.Descriptor instead.
 func (*UndoResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{8}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UndoResponse) GetSummary() *UndoSummary {
@@ -972,7 +1071,7 @@ type UndoSummary struct {
 
 func (x *UndoSummary) Reset() {
 	*x = UndoSummary{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -984,7 +1083,7 @@ func (x *UndoSummary) String() string {
 func (*UndoSummary) ProtoMessage() {}
 
 func (x *UndoSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -997,7 +1096,7 @@ func (x *UndoSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoSummary.ProtoReflect.Descriptor instead.
 func (*UndoSummary) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{9}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UndoSummary) GetRevisions() uint64 {
@@ -1122,7 +1221,7 @@ type UnsafeUndo struct {
 
 func (x *UnsafeUndo) Reset() {
 	*x = UnsafeUndo{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1134,7 +1233,7 @@ func (x *UnsafeUndo) String() string {
 func (*UnsafeUndo) ProtoMessage() {}
 
 func (x *UnsafeUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1147,7 +1246,7 @@ func (x *UnsafeUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnsafeUndo.ProtoReflect.Descriptor instead.
 func (*UnsafeUndo) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{10}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UnsafeUndo) GetResource() *v1.ObjectReference {
@@ -1197,7 +1296,7 @@ type PossibleLeaver struct {
 
 func (x *PossibleLeaver) Reset() {
 	*x = PossibleLeaver{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[11]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1209,7 +1308,7 @@ func (x *PossibleLeaver) String() string {
 func (*PossibleLeaver) ProtoMessage() {}
 
 func (x *PossibleLeaver) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[11]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1222,7 +1321,7 @@ func (x *PossibleLeaver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PossibleLeaver.ProtoReflect.Descriptor instead.
 func (*PossibleLeaver) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{11}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PossibleLeaver) GetSubject() *v1.ObjectReference {
@@ -1287,7 +1386,7 @@ type UndoConflict struct {
 
 func (x *UndoConflict) Reset() {
 	*x = UndoConflict{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[12]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1398,7 @@ func (x *UndoConflict) String() string {
 func (*UndoConflict) ProtoMessage() {}
 
 func (x *UndoConflict) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[12]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1411,7 @@ func (x *UndoConflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoConflict.ProtoReflect.Descriptor instead.
 func (*UndoConflict) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{12}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UndoConflict) GetRelationship() *v1.Relationship {
@@ -1404,7 +1503,12 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x06schema\x18\v \x01(\bR\x06schema\x12\x16\n" +
 	"\x06expiry\x18\f \x01(\bR\x06expiry\x12>\n" +
 	"\bexamples\x18\r \x03(\v2\".authzed.api.v1.RelationshipUpdateR\bexamples\x12!\n" +
-	"\fundo_refusal\x18\x0e \x01(\tR\vundoRefusal\"\x93\x02\n" +
+	"\fundo_refusal\x18\x0e \x01(\tR\vundoRefusal\"0\n" +
+	"\x11FindChangeRequest\x12\x1b\n" +
+	"\tchange_id\x18\x01 \x01(\tR\bchangeId\"S\n" +
+	"\x12FindChangeResponse\x12%\n" +
+	"\x0efirst_revision\x18\x01 \x01(\x04R\rfirstRevision\x12\x16\n" +
+	"\x06linked\x18\x02 \x01(\bR\x06linked\"\x93\x02\n" +
 	"\rUndoSelection\x125\n" +
 	"\trevisions\x18\x01 \x03(\v2\x17.pemba.v1.RevisionRangeR\trevisions\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12:\n" +
@@ -1486,9 +1590,11 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12.\n" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
 	"\x06unsafe\x18\x05 \x01(\bR\x06unsafe\x12 \n" +
-	"\vineffective\x18\x06 \x01(\bR\vineffective2\xc5\x02\n" +
+	"\vineffective\x18\x06 \x01(\bR\vineffective2\xb1\x03\n" +
 	"\rChangeService\x12m\n" +
-	"\vListChanges\x12\x1c.pemba.v1.ListChangesRequest\x1a\x1d.pemba.v1.ListChangesResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/pemba/v1/changes/list\x12i\n" +
+	"\vListChanges\x12\x1c.pemba.v1.ListChangesRequest\x1a\x1d.pemba.v1.ListChangesResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/pemba/v1/changes/list\x12j\n" +
+	"\n" +
+	"FindChange\x12\x1b.pemba.v1.FindChangeRequest\x1a\x1c.pemba.v1.FindChangeResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/pemba/v1/changes/find\x12i\n" +
 	"\bPlanUndo\x12\x19.pemba.v1.PlanUndoRequest\x1a\x1a.pemba.v1.PlanUndoResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\"\x1b/pemba/v1/changes/plan-undo\x12Z\n" +
 	"\x04Undo\x12\x15.pemba.v1.UndoRequest\x1a\x16.pemba.v1.UndoResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/pemba/v1/changes/undo0\x01B:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
 
@@ -1505,72 +1611,76 @@ func file_pemba_v1_change_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_change_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_v1_change_service_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_pemba_v1_change_service_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_pemba_v1_change_service_proto_goTypes = []any{
 	(ListChangesRequest_Kind)(0),  // 0: pemba.v1.ListChangesRequest.Kind
 	(*ListChangesRequest)(nil),    // 1: pemba.v1.ListChangesRequest
 	(*ListChangesResponse)(nil),   // 2: pemba.v1.ListChangesResponse
 	(*RevisionChanges)(nil),       // 3: pemba.v1.RevisionChanges
-	(*UndoSelection)(nil),         // 4: pemba.v1.UndoSelection
-	(*RevisionRange)(nil),         // 5: pemba.v1.RevisionRange
-	(*PlanUndoRequest)(nil),       // 6: pemba.v1.PlanUndoRequest
-	(*PlanUndoResponse)(nil),      // 7: pemba.v1.PlanUndoResponse
-	(*UndoRequest)(nil),           // 8: pemba.v1.UndoRequest
-	(*UndoResponse)(nil),          // 9: pemba.v1.UndoResponse
-	(*UndoSummary)(nil),           // 10: pemba.v1.UndoSummary
-	(*UnsafeUndo)(nil),            // 11: pemba.v1.UnsafeUndo
-	(*PossibleLeaver)(nil),        // 12: pemba.v1.PossibleLeaver
-	(*UndoConflict)(nil),          // 13: pemba.v1.UndoConflict
-	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
-	(*v1.RelationshipFilter)(nil), // 15: authzed.api.v1.RelationshipFilter
-	(*v1.ZedToken)(nil),           // 16: authzed.api.v1.ZedToken
-	(*structpb.Struct)(nil),       // 17: google.protobuf.Struct
-	(*v1.RelationshipUpdate)(nil), // 18: authzed.api.v1.RelationshipUpdate
-	(*ChangePlan)(nil),            // 19: pemba.v1.ChangePlan
-	(*v1.ObjectReference)(nil),    // 20: authzed.api.v1.ObjectReference
-	(*v1.Relationship)(nil),       // 21: authzed.api.v1.Relationship
+	(*FindChangeRequest)(nil),     // 4: pemba.v1.FindChangeRequest
+	(*FindChangeResponse)(nil),    // 5: pemba.v1.FindChangeResponse
+	(*UndoSelection)(nil),         // 6: pemba.v1.UndoSelection
+	(*RevisionRange)(nil),         // 7: pemba.v1.RevisionRange
+	(*PlanUndoRequest)(nil),       // 8: pemba.v1.PlanUndoRequest
+	(*PlanUndoResponse)(nil),      // 9: pemba.v1.PlanUndoResponse
+	(*UndoRequest)(nil),           // 10: pemba.v1.UndoRequest
+	(*UndoResponse)(nil),          // 11: pemba.v1.UndoResponse
+	(*UndoSummary)(nil),           // 12: pemba.v1.UndoSummary
+	(*UnsafeUndo)(nil),            // 13: pemba.v1.UnsafeUndo
+	(*PossibleLeaver)(nil),        // 14: pemba.v1.PossibleLeaver
+	(*UndoConflict)(nil),          // 15: pemba.v1.UndoConflict
+	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
+	(*v1.RelationshipFilter)(nil), // 17: authzed.api.v1.RelationshipFilter
+	(*v1.ZedToken)(nil),           // 18: authzed.api.v1.ZedToken
+	(*structpb.Struct)(nil),       // 19: google.protobuf.Struct
+	(*v1.RelationshipUpdate)(nil), // 20: authzed.api.v1.RelationshipUpdate
+	(*ChangePlan)(nil),            // 21: pemba.v1.ChangePlan
+	(*v1.ObjectReference)(nil),    // 22: authzed.api.v1.ObjectReference
+	(*v1.Relationship)(nil),       // 23: authzed.api.v1.Relationship
 }
 var file_pemba_v1_change_service_proto_depIdxs = []int32{
-	14, // 0: pemba.v1.ListChangesRequest.since:type_name -> google.protobuf.Timestamp
-	14, // 1: pemba.v1.ListChangesRequest.until:type_name -> google.protobuf.Timestamp
-	15, // 2: pemba.v1.ListChangesRequest.filter:type_name -> authzed.api.v1.RelationshipFilter
+	16, // 0: pemba.v1.ListChangesRequest.since:type_name -> google.protobuf.Timestamp
+	16, // 1: pemba.v1.ListChangesRequest.until:type_name -> google.protobuf.Timestamp
+	17, // 2: pemba.v1.ListChangesRequest.filter:type_name -> authzed.api.v1.RelationshipFilter
 	0,  // 3: pemba.v1.ListChangesRequest.kind:type_name -> pemba.v1.ListChangesRequest.Kind
 	3,  // 4: pemba.v1.ListChangesResponse.changes:type_name -> pemba.v1.RevisionChanges
-	14, // 5: pemba.v1.ListChangesResponse.retained_since:type_name -> google.protobuf.Timestamp
-	16, // 6: pemba.v1.RevisionChanges.written_at:type_name -> authzed.api.v1.ZedToken
-	14, // 7: pemba.v1.RevisionChanges.time:type_name -> google.protobuf.Timestamp
-	17, // 8: pemba.v1.RevisionChanges.metadata:type_name -> google.protobuf.Struct
-	18, // 9: pemba.v1.RevisionChanges.examples:type_name -> authzed.api.v1.RelationshipUpdate
-	5,  // 10: pemba.v1.UndoSelection.revisions:type_name -> pemba.v1.RevisionRange
-	15, // 11: pemba.v1.UndoSelection.filter:type_name -> authzed.api.v1.RelationshipFilter
-	4,  // 12: pemba.v1.PlanUndoRequest.selection:type_name -> pemba.v1.UndoSelection
-	16, // 13: pemba.v1.PlanUndoResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	10, // 14: pemba.v1.PlanUndoResponse.summary:type_name -> pemba.v1.UndoSummary
-	18, // 15: pemba.v1.PlanUndoResponse.examples:type_name -> authzed.api.v1.RelationshipUpdate
-	14, // 16: pemba.v1.PlanUndoResponse.changed_at:type_name -> google.protobuf.Timestamp
-	19, // 17: pemba.v1.PlanUndoResponse.plan:type_name -> pemba.v1.ChangePlan
-	4,  // 18: pemba.v1.UndoRequest.selection:type_name -> pemba.v1.UndoSelection
-	10, // 19: pemba.v1.UndoResponse.summary:type_name -> pemba.v1.UndoSummary
-	16, // 20: pemba.v1.UndoResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	13, // 21: pemba.v1.UndoSummary.conflicts:type_name -> pemba.v1.UndoConflict
-	12, // 22: pemba.v1.UndoSummary.possible_leavers:type_name -> pemba.v1.PossibleLeaver
-	11, // 23: pemba.v1.UndoSummary.unsafe:type_name -> pemba.v1.UnsafeUndo
-	20, // 24: pemba.v1.UnsafeUndo.resource:type_name -> authzed.api.v1.ObjectReference
-	20, // 25: pemba.v1.UnsafeUndo.subject:type_name -> authzed.api.v1.ObjectReference
-	4,  // 26: pemba.v1.UnsafeUndo.safe_selection:type_name -> pemba.v1.UndoSelection
-	20, // 27: pemba.v1.PossibleLeaver.subject:type_name -> authzed.api.v1.ObjectReference
-	21, // 28: pemba.v1.PossibleLeaver.lost:type_name -> authzed.api.v1.Relationship
-	14, // 29: pemba.v1.PossibleLeaver.time:type_name -> google.protobuf.Timestamp
-	21, // 30: pemba.v1.UndoConflict.relationship:type_name -> authzed.api.v1.Relationship
-	14, // 31: pemba.v1.UndoConflict.time:type_name -> google.protobuf.Timestamp
+	16, // 5: pemba.v1.ListChangesResponse.retained_since:type_name -> google.protobuf.Timestamp
+	18, // 6: pemba.v1.RevisionChanges.written_at:type_name -> authzed.api.v1.ZedToken
+	16, // 7: pemba.v1.RevisionChanges.time:type_name -> google.protobuf.Timestamp
+	19, // 8: pemba.v1.RevisionChanges.metadata:type_name -> google.protobuf.Struct
+	20, // 9: pemba.v1.RevisionChanges.examples:type_name -> authzed.api.v1.RelationshipUpdate
+	7,  // 10: pemba.v1.UndoSelection.revisions:type_name -> pemba.v1.RevisionRange
+	17, // 11: pemba.v1.UndoSelection.filter:type_name -> authzed.api.v1.RelationshipFilter
+	6,  // 12: pemba.v1.PlanUndoRequest.selection:type_name -> pemba.v1.UndoSelection
+	18, // 13: pemba.v1.PlanUndoResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	12, // 14: pemba.v1.PlanUndoResponse.summary:type_name -> pemba.v1.UndoSummary
+	20, // 15: pemba.v1.PlanUndoResponse.examples:type_name -> authzed.api.v1.RelationshipUpdate
+	16, // 16: pemba.v1.PlanUndoResponse.changed_at:type_name -> google.protobuf.Timestamp
+	21, // 17: pemba.v1.PlanUndoResponse.plan:type_name -> pemba.v1.ChangePlan
+	6,  // 18: pemba.v1.UndoRequest.selection:type_name -> pemba.v1.UndoSelection
+	12, // 19: pemba.v1.UndoResponse.summary:type_name -> pemba.v1.UndoSummary
+	18, // 20: pemba.v1.UndoResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	15, // 21: pemba.v1.UndoSummary.conflicts:type_name -> pemba.v1.UndoConflict
+	14, // 22: pemba.v1.UndoSummary.possible_leavers:type_name -> pemba.v1.PossibleLeaver
+	13, // 23: pemba.v1.UndoSummary.unsafe:type_name -> pemba.v1.UnsafeUndo
+	22, // 24: pemba.v1.UnsafeUndo.resource:type_name -> authzed.api.v1.ObjectReference
+	22, // 25: pemba.v1.UnsafeUndo.subject:type_name -> authzed.api.v1.ObjectReference
+	6,  // 26: pemba.v1.UnsafeUndo.safe_selection:type_name -> pemba.v1.UndoSelection
+	22, // 27: pemba.v1.PossibleLeaver.subject:type_name -> authzed.api.v1.ObjectReference
+	23, // 28: pemba.v1.PossibleLeaver.lost:type_name -> authzed.api.v1.Relationship
+	16, // 29: pemba.v1.PossibleLeaver.time:type_name -> google.protobuf.Timestamp
+	23, // 30: pemba.v1.UndoConflict.relationship:type_name -> authzed.api.v1.Relationship
+	16, // 31: pemba.v1.UndoConflict.time:type_name -> google.protobuf.Timestamp
 	1,  // 32: pemba.v1.ChangeService.ListChanges:input_type -> pemba.v1.ListChangesRequest
-	6,  // 33: pemba.v1.ChangeService.PlanUndo:input_type -> pemba.v1.PlanUndoRequest
-	8,  // 34: pemba.v1.ChangeService.Undo:input_type -> pemba.v1.UndoRequest
-	2,  // 35: pemba.v1.ChangeService.ListChanges:output_type -> pemba.v1.ListChangesResponse
-	7,  // 36: pemba.v1.ChangeService.PlanUndo:output_type -> pemba.v1.PlanUndoResponse
-	9,  // 37: pemba.v1.ChangeService.Undo:output_type -> pemba.v1.UndoResponse
-	35, // [35:38] is the sub-list for method output_type
-	32, // [32:35] is the sub-list for method input_type
+	4,  // 33: pemba.v1.ChangeService.FindChange:input_type -> pemba.v1.FindChangeRequest
+	8,  // 34: pemba.v1.ChangeService.PlanUndo:input_type -> pemba.v1.PlanUndoRequest
+	10, // 35: pemba.v1.ChangeService.Undo:input_type -> pemba.v1.UndoRequest
+	2,  // 36: pemba.v1.ChangeService.ListChanges:output_type -> pemba.v1.ListChangesResponse
+	5,  // 37: pemba.v1.ChangeService.FindChange:output_type -> pemba.v1.FindChangeResponse
+	9,  // 38: pemba.v1.ChangeService.PlanUndo:output_type -> pemba.v1.PlanUndoResponse
+	11, // 39: pemba.v1.ChangeService.Undo:output_type -> pemba.v1.UndoResponse
+	36, // [36:40] is the sub-list for method output_type
+	32, // [32:36] is the sub-list for method input_type
 	32, // [32:32] is the sub-list for extension type_name
 	32, // [32:32] is the sub-list for extension extendee
 	0,  // [0:32] is the sub-list for field type_name
@@ -1582,14 +1692,14 @@ func file_pemba_v1_change_service_proto_init() {
 		return
 	}
 	file_pemba_v1_change_plan_proto_init()
-	file_pemba_v1_change_service_proto_msgTypes[9].OneofWrappers = []any{}
+	file_pemba_v1_change_service_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_change_service_proto_rawDesc), len(file_pemba_v1_change_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -22,6 +22,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	ChangeService_ListChanges_FullMethodName = "/pemba.v1.ChangeService/ListChanges"
+	ChangeService_FindChange_FullMethodName  = "/pemba.v1.ChangeService/FindChange"
 	ChangeService_PlanUndo_FullMethodName    = "/pemba.v1.ChangeService/PlanUndo"
 	ChangeService_Undo_FullMethodName        = "/pemba.v1.ChangeService/Undo"
 )
@@ -35,6 +36,9 @@ type ChangeServiceClient interface {
 	// ListChanges lists the revisions that changed relationships, tuples, the schema or open
 	// documents, newest first.
 	ListChanges(ctx context.Context, in *ListChangesRequest, opts ...grpc.CallOption) (*ListChangesResponse, error)
+	// FindChange finds the change of the calls that had an ID in the header pemba-change-id, for a
+	// client that has missed their responses.
+	FindChange(ctx context.Context, in *FindChangeRequest, opts ...grpc.CallOption) (*FindChangeResponse, error)
 	// PlanUndo reports what Undo would write, and fails if Undo would be refused.
 	// AccessService.CompareAccess reports the effect on access.
 	PlanUndo(ctx context.Context, in *PlanUndoRequest, opts ...grpc.CallOption) (*PlanUndoResponse, error)
@@ -58,6 +62,16 @@ func (c *changeServiceClient) ListChanges(ctx context.Context, in *ListChangesRe
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListChangesResponse)
 	err := c.cc.Invoke(ctx, ChangeService_ListChanges_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *changeServiceClient) FindChange(ctx context.Context, in *FindChangeRequest, opts ...grpc.CallOption) (*FindChangeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FindChangeResponse)
+	err := c.cc.Invoke(ctx, ChangeService_FindChange_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -102,6 +116,9 @@ type ChangeServiceServer interface {
 	// ListChanges lists the revisions that changed relationships, tuples, the schema or open
 	// documents, newest first.
 	ListChanges(context.Context, *ListChangesRequest) (*ListChangesResponse, error)
+	// FindChange finds the change of the calls that had an ID in the header pemba-change-id, for a
+	// client that has missed their responses.
+	FindChange(context.Context, *FindChangeRequest) (*FindChangeResponse, error)
 	// PlanUndo reports what Undo would write, and fails if Undo would be refused.
 	// AccessService.CompareAccess reports the effect on access.
 	PlanUndo(context.Context, *PlanUndoRequest) (*PlanUndoResponse, error)
@@ -123,6 +140,9 @@ type UnimplementedChangeServiceServer struct{}
 
 func (UnimplementedChangeServiceServer) ListChanges(context.Context, *ListChangesRequest) (*ListChangesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListChanges not implemented")
+}
+func (UnimplementedChangeServiceServer) FindChange(context.Context, *FindChangeRequest) (*FindChangeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FindChange not implemented")
 }
 func (UnimplementedChangeServiceServer) PlanUndo(context.Context, *PlanUndoRequest) (*PlanUndoResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PlanUndo not implemented")
@@ -169,6 +189,24 @@ func _ChangeService_ListChanges_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ChangeService_FindChange_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FindChangeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ChangeServiceServer).FindChange(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ChangeService_FindChange_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ChangeServiceServer).FindChange(ctx, req.(*FindChangeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ChangeService_PlanUndo_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(PlanUndoRequest)
 	if err := dec(in); err != nil {
@@ -208,6 +246,10 @@ var ChangeService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListChanges",
 			Handler:    _ChangeService_ListChanges_Handler,
+		},
+		{
+			MethodName: "FindChange",
+			Handler:    _ChangeService_FindChange_Handler,
 		},
 		{
 			MethodName: "PlanUndo",

@@ -404,7 +404,10 @@ type WriteBulkRequest struct {
 	// counts. A message without updates keeps an idle stream open.
 	Updates []*v1.RelationshipUpdate `protobuf:"bytes,2,rep,name=updates,proto3" json:"updates,omitempty"`
 	// abort discards what has not been written, and ends the stream with CANCELLED.
-	Abort         bool `protobuf:"varint,3,opt,name=abort,proto3" json:"abort,omitempty"`
+	Abort bool `protobuf:"varint,3,opt,name=abort,proto3" json:"abort,omitempty"`
+	// change_id replaces the header pemba-change-id in the transactions after the end of the input.
+	// It is for a client that recognizes a repetition only when it has read all its input.
+	ChangeId      string `protobuf:"bytes,4,opt,name=change_id,json=changeId,proto3" json:"change_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -458,6 +461,13 @@ func (x *WriteBulkRequest) GetAbort() bool {
 		return x.Abort
 	}
 	return false
+}
+
+func (x *WriteBulkRequest) GetChangeId() string {
+	if x != nil {
+		return x.ChangeId
+	}
+	return ""
 }
 
 type WriteBulkOptions struct {
@@ -1719,11 +1729,12 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\";\n" +
 	"\vRefusedItem\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x9c\x01\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xb9\x01\n" +
 	"\x10WriteBulkRequest\x124\n" +
 	"\aoptions\x18\x01 \x01(\v2\x1a.pemba.v1.WriteBulkOptionsR\aoptions\x12<\n" +
 	"\aupdates\x18\x02 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\x12\x14\n" +
-	"\x05abort\x18\x03 \x01(\bR\x05abort\"\xc7\x02\n" +
+	"\x05abort\x18\x03 \x01(\bR\x05abort\x12\x1b\n" +
+	"\tchange_id\x18\x04 \x01(\tR\bchangeId\"\xc7\x02\n" +
 	"\x10WriteBulkOptions\x12J\n" +
 	"\toperation\x18\x01 \x01(\x0e2,.authzed.api.v1.RelationshipUpdate.OperationR\toperation\x12\x1d\n" +
 	"\n" +

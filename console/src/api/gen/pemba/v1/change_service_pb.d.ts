@@ -476,6 +476,82 @@ export declare type RevisionChangesJson = {
 export declare const RevisionChangesSchema: GenMessage<RevisionChanges, {jsonType: RevisionChangesJson}>;
 
 /**
+ * @generated from message pemba.v1.FindChangeRequest
+ */
+export declare type FindChangeRequest = Message<"pemba.v1.FindChangeRequest"> & {
+  /**
+   * 16 hexadecimal digits
+   *
+   * @generated from field: string change_id = 1;
+   */
+  changeId: string;
+};
+
+/**
+ * @generated from message pemba.v1.FindChangeRequest
+ */
+export declare type FindChangeRequestJson = {
+  /**
+   * 16 hexadecimal digits
+   *
+   * @generated from field: string change_id = 1;
+   */
+  changeId?: string;
+};
+
+/**
+ * Describes the message pemba.v1.FindChangeRequest.
+ * Use `create(FindChangeRequestSchema)` to create a new message.
+ */
+export declare const FindChangeRequestSchema: GenMessage<FindChangeRequest, {jsonType: FindChangeRequestJson}>;
+
+/**
+ * @generated from message pemba.v1.FindChangeResponse
+ */
+export declare type FindChangeResponse = Message<"pemba.v1.FindChangeResponse"> & {
+  /**
+   * first_revision is the oldest retained revision with the ID that changed relationships or
+   * tuples, or 0 for none. UndoSelection.whole selects its actor's others.
+   *
+   * @generated from field: uint64 first_revision = 1;
+   */
+  firstRevision: bigint;
+
+  /**
+   * linked is false below cluster version 10, which records no IDs.
+   *
+   * @generated from field: bool linked = 2;
+   */
+  linked: boolean;
+};
+
+/**
+ * @generated from message pemba.v1.FindChangeResponse
+ */
+export declare type FindChangeResponseJson = {
+  /**
+   * first_revision is the oldest retained revision with the ID that changed relationships or
+   * tuples, or 0 for none. UndoSelection.whole selects its actor's others.
+   *
+   * @generated from field: uint64 first_revision = 1;
+   */
+  firstRevision?: string;
+
+  /**
+   * linked is false below cluster version 10, which records no IDs.
+   *
+   * @generated from field: bool linked = 2;
+   */
+  linked?: boolean;
+};
+
+/**
+ * Describes the message pemba.v1.FindChangeResponse.
+ * Use `create(FindChangeResponseSchema)` to create a new message.
+ */
+export declare const FindChangeResponseSchema: GenMessage<FindChangeResponse, {jsonType: FindChangeResponseJson}>;
+
+/**
  * UndoSelection selects the changes to undo.
  *
  * @generated from message pemba.v1.UndoSelection
@@ -1515,6 +1591,17 @@ export declare const ChangeService: GenService<{
     methodKind: "unary";
     input: typeof ListChangesRequestSchema;
     output: typeof ListChangesResponseSchema;
+  },
+  /**
+   * FindChange finds the change of the calls that had an ID in the header pemba-change-id, for a
+   * client that has missed their responses.
+   *
+   * @generated from rpc pemba.v1.ChangeService.FindChange
+   */
+  findChange: {
+    methodKind: "unary";
+    input: typeof FindChangeRequestSchema;
+    output: typeof FindChangeResponseSchema;
   },
   /**
    * PlanUndo reports what Undo would write, and fails if Undo would be refused.

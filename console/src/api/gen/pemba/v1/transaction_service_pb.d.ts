@@ -217,6 +217,14 @@ export declare type WriteBulkRequest = Message<"pemba.v1.WriteBulkRequest"> & {
    * @generated from field: bool abort = 3;
    */
   abort: boolean;
+
+  /**
+   * change_id replaces the header pemba-change-id in the transactions after the end of the input.
+   * It is for a client that recognizes a repetition only when it has read all its input.
+   *
+   * @generated from field: string change_id = 4;
+   */
+  changeId: string;
 };
 
 /**
@@ -244,6 +252,14 @@ export declare type WriteBulkRequestJson = {
    * @generated from field: bool abort = 3;
    */
   abort?: boolean;
+
+  /**
+   * change_id replaces the header pemba-change-id in the transactions after the end of the input.
+   * It is for a client that recognizes a repetition only when it has read all its input.
+   *
+   * @generated from field: string change_id = 4;
+   */
+  changeId?: string;
 };
 
 /**
