@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/pemba-authz/pemba/internal/changeid"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -25,9 +26,13 @@ type Updates = iter.Seq2[*v1.RelationshipUpdate, error]
 
 // BulkWrite is a stream that the server has accepted. The caller must call Run.
 type BulkWrite struct {
+	// FinalID, unless it is nil, returns the change ID once the whole input has been read.
+	FinalID func() changeid.ID
+
 	stream pembav1.TransactionService_WriteBulkClient
 	cancel context.CancelFunc
 	batch  int
+	linked bool
 }
 
 // StartBulk has no effect if it fails. Servers before 0.4.0 answer UNIMPLEMENTED.
@@ -35,15 +40,16 @@ func (c *Client) StartBulk(ctx context.Context, options *pembav1.WriteBulkOption
 	err = paced(ctx, func() error {
 		call, cancel := context.WithCancel(ctx)
 		stream, err := c.Transactions.WriteBulk(call)
+		var first *pembav1.WriteBulkResponse
 		if err == nil {
 			_ = stream.Send(&pembav1.WriteBulkRequest{Options: options}) // Recv has the reason
-			_, err = stream.Recv()
+			first, err = stream.Recv()
 		}
 		if err != nil {
 			cancel()
 			return err
 		}
-		w = &BulkWrite{stream, cancel, int(options.BatchSize)}
+		w = &BulkWrite{stream: stream, cancel: cancel, batch: int(options.BatchSize), linked: first.Linked}
 		return nil
 	})
 	return w, err
@@ -86,11 +92,14 @@ func (w *BulkWrite) read(updates Updates, messages chan<- *pembav1.WriteBulkRequ
 	if updates == nil {
 		return
 	}
-	next, size, done := &pembav1.WriteBulkRequest{}, 0, w.stream.Context().Done()
+	next := &pembav1.WriteBulkRequest{}
+	size := 0
+	done := w.stream.Context().Done()
 	flush := func() bool {
 		select {
 		case messages <- next:
-			next, size = &pembav1.WriteBulkRequest{}, 0
+			next = &pembav1.WriteBulkRequest{}
+			size = 0
 			return true
 		case <-done:
 			return false
@@ -104,9 +113,16 @@ func (w *BulkWrite) read(updates Updates, messages chan<- *pembav1.WriteBulkRequ
 			next.Abort = true
 			break
 		}
-		next.Updates, size, count = append(next.Updates, u), size+u.SizeVT(), count+1
+		next.Updates = append(next.Updates, u)
+		size += u.SizeVT()
+		count++
 		if (count%bulkMessageUpdates == 0 || w.batch > 0 && count%w.batch == 0 || size >= bulkMessageBytes) && !flush() {
 			return
+		}
+	}
+	if w.FinalID != nil && !next.Abort {
+		if id := w.FinalID(); w.linked { // an older server would refuse the field
+			next.ChangeId = id.String()
 		}
 	}
 	flush()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -106,6 +107,16 @@ func PlanChanged(err error) bool {
 func StreamReset(err error) bool {
 	e, ok := errors.AsType[*ServerError](err)
 	return ok && strings.HasSuffix(e.Status.Message(), "RST_STREAM with error code: INTERNAL_ERROR")
+}
+
+// NeverConnected reports whether a call has failed before a server could receive it.
+func NeverConnected(err error) bool {
+	e, ok := errors.AsType[*ServerError](err)
+	if !ok || e.Status.Code() != codes.Unavailable {
+		return false
+	}
+	signs := []string{"Error while dialing", "handshake failed", "server preface", "resolver error: ", "dns: ", "servers is available"}
+	return slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(e.Status.Message(), sign) })
 }
 
 // transportFault finds out whether it was the connection that failed and not

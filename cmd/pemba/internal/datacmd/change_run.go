@@ -20,6 +20,9 @@ import (
 
 // operation is a change of relationships.
 type operation interface {
+	// identity is equal for two runs if one can repeat the other. If it is "", the calls get no change ID.
+	identity() (string, error)
+
 	// plan returns what the change would write now.
 	plan(ctx context.Context) (*proposal, error)
 
@@ -44,11 +47,22 @@ type proposal struct {
 	show     func() // prints what the plan alone does not; may be nil
 	details  planDetails
 
+	// record, unless it is nil, is what a plan without updates would still write.
+	record *emptyRecord
+
 	// examine, unless it is nil, is the operation's own review before a write, and may refuse it.
 	examine func(ctx context.Context) error
 
 	// judge, unless it is nil, gets the result of a dry run's comparison, and returns the command's.
 	judge func(*pembav1.AccessSummary, error) error
+}
+
+// emptyRecord is a revision that only affects later commands. It needs a confirmation too, but the
+// command succeeds without it.
+type emptyRecord struct {
+	purpose string // completes "record this change,"
+	summary string // precedes the question
+	offered bool   // otherwise only a flag confirms it
 }
 
 // dryRun is --dry-run with the flags of its comparison.
@@ -103,6 +117,8 @@ type changeRun struct {
 	answers *bufio.Reader          // nil before the first question
 	guarded *pembav1.AccessSummary // the latest comparison for --fail-on, if it has the default extent
 	begun   bool                   // an earlier plan was partly written
+	change  changeIdentity
+	unseen  unseenRevisions
 }
 
 // nothing is the outcome of a plan that is not written.
@@ -116,6 +132,9 @@ func (r *changeRun) nothing() string {
 // errUnconfirmed is the result of a write that has found that its plan needs confirmation.
 var errUnconfirmed = errors.New("the plan needs confirmation")
 
+// errMoreBatches is the result of a write whose API takes one call per transaction.
+var errMoreBatches = errors.New("the change has more batches")
+
 // maxReplans bounds the attempts that no person paces.
 const maxReplans = 5
 
@@ -125,11 +144,24 @@ func (r *changeRun) run(ctx context.Context, op operation) error {
 	}
 	w := &written{}
 	err := r.write(ctx, op, w)
+	r.change.seal()
+	if err != nil && !w.mayHaveWritten() {
+		r.release(w, false)
+		return err
+	}
+	r.unseen = r.findUnseen(ctx, w)
 	r.noteUndo(ctx, w, err)
 	if err != nil {
 		r.notePartial(ctx, w)
+		r.release(w, false)
 		return err
 	}
+	err = r.conclude(ctx, op, w)
+	r.release(w, !cli.OutcomeUnknown(err))
+	return err
+}
+
+func (r *changeRun) conclude(ctx context.Context, op operation, w *written) error {
 	if w.gains == nil {
 		w.gains = new(r.gains(ctx, w.proposal(ctx)))
 	}
@@ -153,9 +185,12 @@ func (r *changeRun) write(ctx context.Context, op operation, w *written) error {
 			if err != nil {
 				return err
 			}
+			if p.record != nil && !r.confirmRecord(ctx, p) {
+				return ctx.Err()
+			}
 		}
-		err := op.write(ctx, digest, w)
-		w.unanswered = cli.OutcomeUnknown(err) && (plans || ctx.Err() != nil) // otherwise the server may never have been reached
+		err := r.send(ctx, op, digest, w)
+		w.unanswered = cli.OutcomeUnknown(err) && !cli.NeverConnected(err)
 		plans = true
 		r.begun = len(w.revisions) > 0
 		switch {
@@ -166,6 +201,22 @@ func (r *changeRun) write(ctx context.Context, op operation, w *written) error {
 			return err
 		}
 	}
+}
+
+// send makes the calls that carry out one plan.
+func (r *changeRun) send(ctx context.Context, op operation, digest string, w *written) error {
+	command, err := op.identity()
+	if err != nil {
+		return fmt.Errorf("%s: %w", r.nothing(), err)
+	}
+	if command != "" {
+		ctx = withChangeID(ctx, r.identify(ctx, command))
+	}
+	err = op.write(ctx, digest, w)
+	for errors.Is(err, errMoreBatches) {
+		err = op.write(ctx, "", w)
+	}
+	return err
 }
 
 // confirm returns the digest that the write must have, or "" if it is unbound.
@@ -260,14 +311,32 @@ func (r *changeRun) ask(ctx context.Context, p *proposal, w *written) error {
 		ways.add(true, "--yes")
 		return cli.Usagef("%s: confirm with %s", question, strings.Join(ways, " or "))
 	}
-	if r.answers == nil {
-		r.answers = bufio.NewReader(r.app.Stdin)
-	}
 	verb := strings.ToUpper(r.name[:1]) + r.name[1:]
 	if r.name == replacementName {
 		verb = "Replace"
 	}
-	return askYes(ctx, r.app, r.answers, fmt.Sprintf("%s. %s?", question, verb), r.nothing())
+	return r.askYes(ctx, fmt.Sprintf("%s. %s?", question, verb))
+}
+
+func (r *changeRun) confirmRecord(ctx context.Context, p *proposal) bool {
+	switch f := r.flags; {
+	case f.yes || f.digest == p.plan.GetDigest():
+		return true
+	case f.digest != "" || !p.record.offered:
+		return false
+	case !isInteractive(r.app):
+		r.app.Note("note: pass --yes to record this %s, %s", r.name, p.record.purpose)
+		return false
+	}
+	r.app.Note("%s", p.record.summary)
+	return r.askYes(ctx, fmt.Sprintf("Record this %s, %s?", r.name, p.record.purpose)) == nil
+}
+
+func (r *changeRun) askYes(ctx context.Context, question string) error {
+	if r.answers == nil {
+		r.answers = bufio.NewReader(r.app.Stdin)
+	}
+	return askYes(ctx, r.app, r.answers, question, r.nothing())
 }
 
 func isInteractive(a *cli.App) bool { return cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stderr) }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -16,6 +17,7 @@ import (
 
 func quietRun(cl *cli.Client, flags changeFlags) *changeRun {
 	a := &cli.App{Stdout: io.Discard, Stderr: io.Discard, Format: "auto"}
+	a.SetRoot(&cobra.Command{})
 	return &changeRun{app: a, client: cl, flags: &flags, name: "change", done: "written", plansFirst: true, undoFlags: noUndo}
 }
 

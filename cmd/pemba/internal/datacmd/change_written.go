@@ -2,9 +2,7 @@ package datacmd
 
 import (
 	"context"
-	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -17,6 +15,8 @@ type written struct {
 	resumed   int                      // the leading ranges, of an earlier call that may not have linked them
 
 	unanswered bool // the write may have committed a transaction without reporting it
+	unnumbered bool // it has reported one, but not its number
+	unlinked   bool // a plan has shown that the server records no change IDs
 
 	// before returns the proposal of what was written, if it is known. It may be nil.
 	before func(context.Context) *proposal
@@ -26,6 +26,7 @@ type written struct {
 // planned takes each plan. The one that began the change remains its description.
 func (w *written) planned(p *proposal) {
 	w.linked = p.plan.GetLinked()
+	w.unlinked = !w.linked
 	if w.before != nil && len(w.revisions) > 0 {
 		return
 	}
@@ -56,6 +57,8 @@ func (w *written) addToken(ctx context.Context, cl *cli.Client, token string) st
 	number := cl.Number(ctx, token)
 	if revision, err := strconv.ParseUint(number, 10, 64); err == nil {
 		w.add(revision)
+	} else {
+		w.unnumbered = true
 	}
 	return number
 }
@@ -68,6 +71,8 @@ func (w *written) addBulk(r *pembav1.WriteBulkResponse) {
 	}
 }
 
+func (w *written) mayHaveWritten() bool { return len(w.revisions) > 0 || w.unanswered || w.unnumbered }
+
 // first returns 0 if nothing was written.
 func (w *written) first() uint64 {
 	if len(w.revisions) == 0 {
@@ -76,50 +81,9 @@ func (w *written) first() uint64 {
 	return w.revisions[0].First
 }
 
-// noUndo is the changeRun.undoFlags of a change for which no command is printed.
-const noUndo = "-"
-
-// shownRanges is the number of ranges above which --whole stands for those in the middle.
-const shownRanges = 3
-
-// noteUndo prints the command that reverts the whole change. After a failure, one more transaction
-// may have committed. If that has deleted bans, an undo without it would restore only the grants, so
-// the command needs a cluster that can find it.
-func (r *changeRun) noteUndo(ctx context.Context, w *written, failure error) {
-	if len(w.revisions) == 0 && !w.unanswered || r.undoFlags == noUndo {
-		return
-	}
-	name := r.name
-	if failure != nil {
-		name = "unfinished " + name
-	}
-	target := strings.TrimSpace(r.undoFlags + " " + r.app.TargetFlags())
-	options := target
-	// The reverse of a change without a safe order has none either. An undo cannot suspend a store.
-	if cli.Suspends(ctx) && r.flags.storeID == "" {
-		options = "--suspend " + target
-	}
-	switch ranges := w.revisions; {
-	case len(ranges) == 0:
-		r.app.Note("no revision was reported; to see whether the %s has written one that you can undo: pemba relationship changes %s", r.name, target)
-	case w.linked:
-		if len(ranges)-w.resumed > shownRanges {
-			ranges = slices.Concat(ranges[:w.resumed+1], ranges[len(ranges)-1:])
-		}
-		r.app.Note("to revert the %s: pemba relationship undo %s --whole %s", name, rangesText(ranges...), options)
-	case failure == nil:
-		r.app.Note("to revert the %s: pemba relationship undo %s %s", name, rangesText(ranges...), options)
-	default:
-		r.app.Note("to revert the %s, undo all its revisions together; this lists them: pemba relationship changes --from %d --limit 0 %s", name, w.first(), target)
-	}
-}
-
 // notePartial describes a change that has failed after it may have written. Its repetition compares
 // only the rest, so it would not warn of a ban that is already gone.
 func (r *changeRun) notePartial(ctx context.Context, w *written) {
-	if len(w.revisions) == 0 && !w.unanswered {
-		return
-	}
 	ctx, cancel := cli.AfterInterruption(ctx)
 	defer cancel()
 	switch p := w.proposal(ctx); {

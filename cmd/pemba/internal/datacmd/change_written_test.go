@@ -49,6 +49,10 @@ func TestPrintedUndo(t *testing.T) {
 // interruptedDelete may lift a ban, and is interrupted after one transaction.
 type interruptedDelete struct{ operation }
 
+func (interruptedDelete) identity() (string, error) {
+	return "", nil
+}
+
 func (interruptedDelete) plan(context.Context) (*proposal, error) {
 	return &proposal{
 		plan:    &pembav1.ChangePlan{Digest: "0123", Deleted: 2, DeletesMayGrant: true, Linked: true},

@@ -71,6 +71,11 @@ type tupleDelete struct {
 	deleted uint64
 }
 
+func (d *tupleDelete) identity() (string, error) {
+	r := d.request
+	return requestIdentity("tuple delete", &pembav1.DeleteTuplesRequest{StoreId: r.StoreId, User: r.User, Relation: r.Relation, Object: r.Object})
+}
+
 func (d *tupleDelete) plan(ctx context.Context) (*proposal, error) {
 	d.request.DryRun = true
 	d.request.ExpectedDigest = ""

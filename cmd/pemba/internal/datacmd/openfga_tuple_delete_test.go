@@ -82,7 +82,7 @@ func TestTupleDeleteWhoseStreamFails(t *testing.T) {
 		failure, wantErr error
 		want             string
 	}{
-		{0, context.Canceled, context.Canceled, "pemba relationship changes"},
+		{0, context.Canceled, context.Canceled, "pemba relationship undo --change-id"},
 		{0, cli.CallError("older", status.Error(codes.Unimplemented, "unknown method")), nil, "deleted 1 tuple"},
 		{1, context.Canceled, context.Canceled, "to revert the unfinished delete: pemba relationship undo HEAD --whole"},
 	} {

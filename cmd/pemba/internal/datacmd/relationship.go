@@ -125,6 +125,11 @@ type namedWrite struct {
 	token   *v1.ZedToken
 }
 
+// identity is empty, because no undo is printed.
+func (n *namedWrite) identity() (string, error) {
+	return "", nil
+}
+
 func (n *namedWrite) plan(ctx context.Context) (*proposal, error) {
 	return planWrite(ctx, n.client, &pembav1.ProposedWrite{Updates: n.request.Updates, Preconditions: n.request.OptionalPreconditions, Atomic: true}, "")
 }

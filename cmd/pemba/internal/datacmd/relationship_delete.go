@@ -85,6 +85,10 @@ type filterDelete struct {
 	transactions uint64
 }
 
+func (d *filterDelete) identity() (string, error) {
+	return requestIdentity("bulk-delete", d.filter.RelationshipFilter)
+}
+
 func (d *filterDelete) plan(ctx context.Context) (*proposal, error) {
 	f := d.filter
 	p, err := planWrite(ctx, d.client, &pembav1.ProposedWrite{Deletes: spellings(f.RelationshipFilter, false), Preconditions: d.conditions}, "")

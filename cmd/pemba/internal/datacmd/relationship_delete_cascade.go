@@ -30,6 +30,10 @@ type cascadeDelete struct {
 	transactions  int
 }
 
+func (c *cascadeDelete) identity() (string, error) {
+	return requestIdentity("cascade", c.cascade)
+}
+
 func (c *cascadeDelete) plan(ctx context.Context) (*proposal, error) {
 	var plan *pembav1.CascadePlan
 	err := c.call(ctx, &pembav1.DeleteCascadeRequest{Cascade: c.cascade, DryRun: true}, func(r *pembav1.DeleteCascadeResponse) {

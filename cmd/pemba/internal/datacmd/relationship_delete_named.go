@@ -26,6 +26,10 @@ type namedDelete struct {
 	result revisionJSON
 }
 
+func (n *namedDelete) identity() (string, error) {
+	return requestIdentity("delete", &v1.WriteRelationshipsRequest{Updates: n.request.Updates})
+}
+
 func (n *namedDelete) write(ctx context.Context, _ string, w *written) error {
 	var header metadata.MD
 	counting := metadata.AppendToOutgoingContext(ctx, relproto.DeletedHeader, "true")
@@ -87,7 +91,7 @@ func deleteFromStdin(ctx context.Context, a *cli.App, f *writeFlags, flags *chan
 		case len(keys) > maxDryImport && (conditional || flags.reviewed()):
 			return cli.Refusedf("--dry-run, --confirm, --fail-on and preconditions accept at most %d relationships: split the input", maxDryImport)
 		case len(keys) > maxDryImport:
-			return run.run(ctx, &deleteInParts{changeRun: run, lines: lines})
+			return run.run(ctx, &deleteInParts{changeRun: run, input: in, lines: lines})
 		}
 		request, err := f.request(v1.RelationshipUpdate_OPERATION_DELETE, keys)
 		if err != nil {
@@ -100,7 +104,7 @@ func deleteFromStdin(ctx context.Context, a *cli.App, f *writeFlags, flags *chan
 		case conditional:
 			return fmt.Errorf("a delete with preconditions must fit one transaction: %w", err)
 		}
-		return run.run(ctx, &deleteInParts{changeRun: run, lines: sound(keys), proposed: &pembav1.ProposedWrite{Updates: request.Updates, Import: &pembav1.ProposedImport{}}})
+		return run.run(ctx, &deleteInParts{changeRun: run, input: in, lines: sound(keys), proposed: &pembav1.ProposedWrite{Updates: request.Updates, Import: &pembav1.ProposedImport{}}})
 	})
 }
 
@@ -125,11 +129,16 @@ func firstKeys(lines iter.Seq2[engine.Relationship, error], limit int) (keys []e
 // deleteInParts is a delete of named relationships that exceeds one transaction.
 type deleteInParts struct {
 	*changeRun
+	input    *savedInput
 	lines    iter.Seq2[engine.Relationship, error]
 	proposed *pembav1.ProposedWrite // nil if the lines exceed one request
 
 	relations map[relationName]bool
 	result    *pembav1.WriteBulkResponse
+}
+
+func (d *deleteInParts) identity() (string, error) {
+	return inputIdentity("delete", d.input)
 }
 
 func (d *deleteInParts) plan(ctx context.Context) (*proposal, error) {

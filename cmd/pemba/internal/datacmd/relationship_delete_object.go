@@ -69,6 +69,10 @@ func (d *objectDelete) proposed() *pembav1.ProposedWrite {
 	}}
 }
 
+func (d *objectDelete) identity() (string, error) {
+	return requestIdentity("delete-object", relproto.Object(d.object))
+}
+
 func (d *objectDelete) plan(ctx context.Context) (*proposal, error) {
 	p, err := planWrite(ctx, d.client, d.proposed(), "")
 	if err != nil {

@@ -4,7 +4,11 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"errors"
 	"fmt"
+	"hash"
+	"io"
 	"iter"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -12,6 +16,7 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/changeid"
 	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -25,6 +30,8 @@ type ImportFlags struct {
 	change                changeFlags
 	streamErr             error                            // why an earlier attempt could not send the input as one stream
 	observe               func(*pembav1.WriteBulkResponse) // sees each response; may be nil
+	finalID               func() changeid.ID               // see cli.BulkWrite; may be nil
+	earlierIDs            []changeid.ID                    // of the attempt that has failed with streamErr
 }
 
 // CreateBatch is the default number of relationships per transaction.
@@ -99,7 +106,8 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 		return err
 	}
 	bar := a.ByteProgress(size, "importing")
-	text := bufio.NewReaderSize(textfile.NewReader(&countedReader{Reader: in, bar: bar}), cli.MaxLine)
+	sum := sha256.New()
+	text := bufio.NewReaderSize(textfile.NewReader(&countedReader{Reader: io.TeeReader(in, sum), bar: bar}), cli.MaxLine)
 	source := &source{in: text, check: func(r engine.Relationship) error { return engine.Validate(s, r) }}
 	source.duplicates = duplicateWarningOf(ctx).begin(s, bar)
 	relationships := source.relationships()
@@ -113,11 +121,13 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 		relationships = sound(found)
 	}
 	run := &changeRun{app: a, client: cl, flags: &f.change, name: "import", done: "written"}
-	op := &fileImport{changeRun: run, options: f, name: name, source: source, relationships: relationships, bar: bar}
-	op.rereads = name != cli.StdinName && size > 0 && !f.change.reviewed() && f.streamErr == nil
+	run.change.ids = f.earlierIDs
+	op := &fileImport{changeRun: run, options: f, name: name, source: source, relationships: relationships, bar: bar, sum: sum}
+	op.isFile = size > 0
 	err = run.run(ctx, op)
-	if op.streamErr != nil {
+	if errors.Is(err, errNeedsUnary) {
 		f.streamErr = op.streamErr
+		f.earlierIDs = run.change.ids[:1]
 		return importFrom(ctx, a, cl, name, f)
 	}
 	return err
@@ -135,11 +145,19 @@ type fileImport struct {
 	source        *source
 	relationships iter.Seq2[engine.Relationship, error]
 	bar           *cli.Progress
-	rereads       bool // the input can be read again, to write it without a stream
+	sum           hash.Hash // of the input that has been read
+	isFile        bool      // the input can be read again
 
 	relations map[relationName]bool
 	result    *pembav1.WriteBulkResponse
-	streamErr error // set if the import must be repeated without a stream
+	streamErr error // the cause of errNeedsUnary
+}
+
+var errNeedsUnary = errors.New("the import must be repeated without a stream")
+
+// identity is known only at the end of the input, so write chooses the change ID itself.
+func (m *fileImport) identity() (string, error) {
+	return "", nil
 }
 
 func (m *fileImport) plan(ctx context.Context) (*proposal, error) {
@@ -189,18 +207,24 @@ func (m *fileImport) write(ctx context.Context, _ string, w *written) error {
 	f := m.options
 	f.observe = w.addBulk
 	m.relations = map[relationName]bool{}
-	done, err := Import(ctx, m.app, m.client, f, notingRelations(m.relationships, m.relations), m.bar)
+	f.finalID = func() changeid.ID { return m.identify(ctx, string(m.sum.Sum([]byte("import")))) }
+	done, err := Import(withChangeID(ctx, m.change.provisionalID()), m.app, m.client, f, notingRelations(m.relationships, m.relations), m.bar)
 	m.result = done
 	if err == nil && m.source.lines == 0 {
 		return cli.Refusedf("%s is empty: no relationships to import", cli.DisplayName(m.name))
 	}
+	rereads := m.isFile && !f.change.reviewed() && f.streamErr == nil
+	if (cli.TooLarge(err) || cli.StreamReset(err)) && rereads && (!f.Create || done.Transactions == 0) {
+		m.streamErr = err
+		w.revisions = nil // their undo would revert only the beginning of the import
+		return errNeedsUnary
+	}
+	w.unnumbered = done.Written > 0 && len(w.revisions) == 0 // as without a stream
 	if err == nil {
 		return nil
 	}
-	if (cli.TooLarge(err) || cli.StreamReset(err)) && m.rereads && (!f.Create || done.Transactions == 0) {
-		m.streamErr = err
-		w.revisions = nil // their undo would revert only the beginning of the import
-		return err
+	if m.isFile && cli.OutcomeUnknown(err) {
+		m.identifyFile(ctx)
 	}
 	m.app.NoteSuspension(ctx, m.client)
 	switch {
@@ -211,6 +235,17 @@ func (m *fileImport) write(ctx context.Context, _ string, w *written) error {
 			plural.Count(int(done.Written), "relationship"), plural.Count(int(done.Transactions), "transaction"), err, f.continuation())
 	}
 	return fmt.Errorf("nothing was written: %w", err)
+}
+
+// identifyFile is for a run that has stopped, perhaps before the end of its input. If the file takes
+// too long to read, the server still links the unfinished import with its repetition.
+func (m *fileImport) identifyFile(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
+	defer cancel()
+	command, err := cli.UntilDone(ctx, func() (string, error) { return inputIdentity("import", &savedInput{name: m.name}) })
+	if err == nil {
+		m.identify(ctx, command)
+	}
 }
 
 func (m *fileImport) finish(ctx context.Context, _ *written) error {

@@ -196,6 +196,14 @@ func (r *replacement) report(m *pembav1.ReplaceResponse, w *written) {
 	w.add(m.Revision)
 }
 
+func (r *replacement) identity() (string, error) {
+	name, err := requestIdentity(replacementName, &pembav1.ReplaceOptions{Filters: r.options.Filters})
+	if err != nil {
+		return "", err
+	}
+	return inputIdentity(name, r.input)
+}
+
 func (r *replacement) plan(ctx context.Context) (*proposal, error) {
 	last := r.unconfirmed
 	r.unconfirmed = nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/changeid"
 	"github.com/pemba-authz/pemba/internal/effect"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -26,6 +27,7 @@ type unaryImport struct {
 	operation v1.RelationshipUpdate_Operation
 	streamErr error
 	done      *pembav1.WriteBulkResponse
+	finalID   func() changeid.ID // may be nil
 }
 
 func (w *unaryImport) run(ctx context.Context, in iter.Seq2[engine.Relationship, error]) error {
@@ -37,7 +39,8 @@ func (w *unaryImport) run(ctx context.Context, in iter.Seq2[engine.Relationship,
 		} else if seen && w.operation == v1.RelationshipUpdate_OPERATION_TOUCH {
 			all[at] = r
 		} else {
-			places[r.Key()], all = len(all), append(all, r)
+			places[r.Key()] = len(all)
+			all = append(all, r)
 		}
 	}
 	s, err := w.client.Schema(ctx)
@@ -56,6 +59,9 @@ func (w *unaryImport) run(ctx context.Context, in iter.Seq2[engine.Relationship,
 				"With --unordered it is written in any order: %s", w.streamErr, cli.UnorderedRisk)
 		}
 		fitting = slices.AppendSeq(fitting, slices.Chunk(g, maxUpdates))
+	}
+	if w.finalID != nil {
+		ctx = withChangeID(ctx, w.finalID())
 	}
 	return w.write(ctx, fitting)
 }

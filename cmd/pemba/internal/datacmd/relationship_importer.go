@@ -35,10 +35,11 @@ func Import(ctx context.Context, a *cli.App, cl *cli.Client, f ImportFlags, in i
 	case unary && o.SkipIdentical:
 		return done, fmt.Errorf("--resume requires one stream to a server of 0.4.0 or later, so repeat the command without --create: %w", err)
 	case unary:
-		return done, (&unaryImport{client: cl, operation: o.Operation, streamErr: err, done: done}).run(ctx, in)
+		return done, (&unaryImport{client: cl, operation: o.Operation, streamErr: err, done: done, finalID: f.finalID}).run(ctx, in)
 	case err != nil:
 		return done, err
 	}
+	w.FinalID = f.finalID
 	writing := false
 	return w.Run(bulkUpdates(o.Operation, in), func(r *pembav1.WriteBulkResponse) {
 		if f.observe != nil {

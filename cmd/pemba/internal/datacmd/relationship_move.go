@@ -108,9 +108,14 @@ type relationMove struct {
 	request *pembav1.MoveRelationshipsRequest
 
 	result   movedJSON
+	bar      *cli.Progress
 	batches  int
 	recorded bool
 	complete bool
+}
+
+func (m *relationMove) identity() (string, error) {
+	return requestIdentity("move", proposedMove(m.move))
 }
 
 func (m *relationMove) plan(ctx context.Context) (p *proposal, err error) {
@@ -186,26 +191,28 @@ type movedJSON struct {
 }
 
 func (m *relationMove) write(ctx context.Context, digest string, w *written) error {
-	bar := m.app.Progress(-1, "moving")
-	defer bar.Finish()
+	if m.bar == nil {
+		m.bar = m.app.Progress(-1, "moving")
+	}
 	m.request.ExpectedDigest = digest
-	m.request.UnchangedSince = nil
-	for more := true; more; {
-		r, err := pembav1.NewMoveServiceClient(m.client.Conn).MoveRelationships(ctx, m.request)
-		if err != nil {
-			bar.Finish()
-			m.noteStopped(ctx, w, err)
-			return err
-		}
-		m.request.ExpectedDigest = ""
-		if m.bound {
-			m.request.UnchangedSince = r.GetMovedAt()
-		}
-		m.result = movedJSON{r.GetMovedAt().GetToken(), m.result.Moved + int64(r.GetMoved())}
-		more = r.GetMore()
-		m.recorded = r.GetRecorded()
-		m.batches++
-		bar.Add(int64(r.GetMoved()))
+	r, err := pembav1.NewMoveServiceClient(m.client.Conn).MoveRelationships(ctx, m.request)
+	if m.bound {
+		m.request.UnchangedSince = r.GetMovedAt() // nil after a failure, because a new plan has a digest
+	}
+	m.bar.Add(int64(r.GetMoved()))
+	if !r.GetMore() {
+		m.bar.Finish()
+		m.bar = nil
+	}
+	if err != nil {
+		m.noteStopped(ctx, w, err)
+		return err
+	}
+	m.result = movedJSON{r.GetMovedAt().GetToken(), m.result.Moved + int64(r.Moved)}
+	m.recorded = r.Recorded
+	m.batches++
+	if r.More {
+		return errMoreBatches
 	}
 	m.complete = true
 	return nil
@@ -247,7 +254,7 @@ func (m *relationMove) noteUnfinished(ctx context.Context) {
 
 // noteReverse stands for the undo, which would restore what is revoked under the new name.
 func (m *relationMove) noteReverse() {
-	if m.result.Moved > 0 {
+	if m.result.Moved > 0 || len(m.unseen.found) > 0 {
 		m.app.Note("to move everything in %s#%s back, including what it had before: %s", m.move.Type, m.move.To, m.command(m.move.To, m.move.From))
 	}
 }

@@ -1,12 +1,10 @@
 package datacmd
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,7 +13,6 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/internal/plural"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -24,13 +21,13 @@ import (
 type undoRun struct {
 	*changeRun
 	selection pembav1.UndoSelection
+	changeIDs []string
 	filter    string
 	store     storeFlag
 	storeID   string
 
-	planned     *pembav1.UndoSummary
-	onlyRecords bool
-	result      *pembav1.UndoResponse
+	planned *pembav1.UndoSummary
+	result  *pembav1.UndoResponse
 }
 
 func relationshipUndoCommand(a *cli.App) *cobra.Command {
@@ -53,7 +50,12 @@ missing. It warns of subjects who have lost other relationships since; see --exc
 
 More than 1000 updates take several transactions. If interrupted, repeat the command.`,
 		Example: "  pemba relationship undo 1234 --whole --dry-run\n  pemba relationship undo 1234..1240 --actor shop --yes\n  pemba relationship undo 30m..20m --filter group:eng",
-		Args:    cli.MinArgs(1, "REVISION or FIRST..LAST"),
+		Args: func(c *cobra.Command, args []string) error {
+			if c.Flags().Changed("change-id") {
+				return nil
+			}
+			return cli.MinArgs(1, "REVISION or FIRST..LAST")(c, args)
+		},
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			u.selection.Filter, err = u.store.filter(u.filter)
 			if err := cmp.Or(err, checkPrefix(u.filter)); err != nil {
@@ -63,6 +65,7 @@ More than 1000 updates take several transactions. If interrupted, repeat the com
 		},
 	}
 	c.Flags().BoolVar(&u.selection.Whole, "whole", false, "also undo the other transactions of the changes that these revisions belong to")
+	c.Flags().StringSliceVar(&u.changeIDs, "change-id", nil, "select the change with this `ID`, which an interrupted command prints instead of a revision; implies --whole")
 	c.Flags().BoolVar(&u.selection.Ineffective, "ineffective", false, "also select the same actors' revisions in a range that changed nothing, such as repetitions of the mistake")
 	c.Flags().StringVar(&u.selection.Actor, "actor", "", "undo only the revisions of this key or person")
 	c.Flags().StringVar(&u.filter, "filter", "", "undo only changes to matching relationships, such as document:plan or @user:ana")
@@ -86,12 +89,8 @@ More than 1000 updates take several transactions. If interrupted, repeat the com
 
 func (u *undoRun) start(ctx context.Context, cl *cli.Client, args []string) (err error) {
 	u.client = cl
-	for text := range strings.SplitSeq(strings.Join(args, ","), ",") {
-		r, err := revisionRange(ctx, cl, text)
-		if err != nil {
-			return err
-		}
-		u.selection.Revisions = append(u.selection.Revisions, r)
+	if err := u.selectRevisions(ctx, args); err != nil {
+		return err
 	}
 	u.storeID, err = u.store.id(ctx, cl)
 	if err != nil {
@@ -102,6 +101,10 @@ func (u *undoRun) start(ctx context.Context, cl *cli.Client, args []string) (err
 		u.undoFlags = "--store " + u.storeID
 	}
 	return u.run(withEncodedIDs(ctx, u.selection.Filter, u.storeID != ""), u)
+}
+
+func (u *undoRun) identity() (string, error) {
+	return requestIdentity("undo", &pembav1.UndoRequest{Selection: &u.selection, StoreId: u.storeID})
 }
 
 func (u *undoRun) plan(ctx context.Context) (*proposal, error) {
@@ -115,7 +118,6 @@ func (u *undoRun) plan(ctx context.Context) (*proposal, error) {
 	}
 	s := plan.GetSummary()
 	u.planned = s
-	u.onlyRecords = plan.GetOnlyRecords()
 	p := &proposal{plan: plan.Plan, show: func() { u.show(plan) }}
 	p.details = planDetails{
 		leaversJSON: leaversData(s), earlierUndosJSON: earlierUndosData(s), Unsafe: u.unsafeData(s),
@@ -123,6 +125,13 @@ func (u *undoRun) plan(ctx context.Context) (*proposal, error) {
 	}
 	if undoUpdates(s) > 0 {
 		p.question = plural.Count(undoUpdates(s), "relationship") + " would change"
+	}
+	if plan.GetOnlyRecords() {
+		p.record = &emptyRecord{
+			purpose: "so that undoing a later change does not reinstate this one",
+			summary: "later changes leave nothing to write: " + undoCounts(s, "") + conflictLines(s),
+			offered: s.GetUnsafe() == nil,
+		}
 	}
 	p.access = func() (*pembav1.CompareAccessRequest, error) {
 		return &pembav1.CompareAccessRequest{
@@ -180,75 +189,16 @@ func (u *undoRun) checkRecorded(plan *pembav1.PlanUndoResponse) error {
 	return nil
 }
 
-// revisionRange resolves REVISION or FIRST..LAST.
-func revisionRange(ctx context.Context, cl *cli.Client, text string) (*pembav1.RevisionRange, error) {
-	from, to, isRange := strings.Cut(text, "..")
-	if from == "" || isRange && to == "" {
-		return nil, cli.Usagef("%q: specify a revision such as 1234, or a range such as 1234..1240", text)
-	}
-	if m, err := moment.Parse(from); err == nil && !isRange && m.Revision == 0 && m.Token == "" {
-		return nil, cli.Usagef("%q is a time: specify a range such as 30m..20m, or a revision from \"pemba relationship changes\"", text)
-	}
-	first, err := cl.Resolve(ctx, "revision", from)
-	if err != nil {
-		return nil, err
-	}
-	last, err := cl.Resolve(ctx, "revision", to)
-	if err != nil {
-		return nil, err
-	}
-	r := &pembav1.RevisionRange{First: first.GetRevision(), Last: cmp.Or(last, first).GetRevision()}
-	if isRange && first.GetAsOf() != nil && first.GetTime().AsTime().Before(first.GetAsOf().AsTime()) {
-		r.First++ // it was written before the range
-	}
-	if r.First > r.Last {
-		return nil, cli.Usagef("the range %q contains no revision; the older bound comes first", text)
-	}
-	return r, nil
-}
-
-func rangesText(ranges ...*pembav1.RevisionRange) string {
-	parts := make([]string, len(ranges))
-	for i, r := range ranges {
-		if parts[i] = fmt.Sprint(r.First); r.Last > r.First {
-			parts[i] += fmt.Sprint("..", r.Last)
-		}
-	}
-	return strings.Join(parts, ",")
-}
-
 func undoUpdates(s *pembav1.UndoSummary) uint64 {
 	return s.GetRestored() + s.GetReverted() + s.GetDeleted()
 }
 
 func (u *undoRun) write(ctx context.Context, digest string, w *written) error {
-	if u.onlyRecords && !u.confirmRecord(ctx, digest) {
-		u.result = &pembav1.UndoResponse{Summary: u.planned}
-		return ctx.Err()
-	}
 	err := u.receive(ctx, digest, w)
 	if err != nil && u.storeID == "" {
 		u.app.NoteSuspension(ctx, u.client)
 	}
 	return err
-}
-
-// confirmRecord is for an undo without updates. The server would still record it, which
-// affects later undos, so that needs a confirmation too.
-func (u *undoRun) confirmRecord(ctx context.Context, digest string) bool {
-	const effect = "so that undoing a later change does not reinstate this one"
-	switch {
-	case u.flags.yes || u.flags.digest == digest:
-		return true
-	case u.flags.digest != "" || u.planned.Unsafe != nil:
-		return false
-	case !isInteractive(u.app):
-		u.app.Note("note: pass --yes to record this undo, %s", effect)
-		return false
-	}
-	u.app.Note("later changes leave nothing to write: %s%s", undoCounts(u.planned, ""), conflictLines(u.planned))
-	answers := cmp.Or(u.answers, bufio.NewReader(u.app.Stdin))
-	return askYes(ctx, u.app, answers, "Record this undo, "+effect+"?", u.nothing()) == nil
 }
 
 func (u *undoRun) receive(ctx context.Context, digest string, w *written) error {
@@ -291,6 +241,9 @@ func (u *undoRun) receive(ctx context.Context, digest string, w *written) error 
 }
 
 func (u *undoRun) finish(ctx context.Context, _ *written) error {
+	if u.result == nil { // its record was not confirmed
+		u.result = &pembav1.UndoResponse{Summary: u.planned}
+	}
 	s := u.result.Summary
 	if s.GetPossibleLeaverCount() > u.planned.GetPossibleLeaverCount() { // someone left meanwhile
 		u.noteLeavers(s)

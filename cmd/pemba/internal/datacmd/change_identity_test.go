@@ -1,0 +1,307 @@
+package datacmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/clitest"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+// TestMain keeps interrupted changes out of the user's home directory.
+func TestMain(m *testing.M) {
+	dir, err := os.MkdirTemp("", "state")
+	if err := errors.Join(err, os.Setenv("XDG_STATE_HOME", dir), os.Unsetenv(pipelineVariable)); err != nil {
+		log.Fatal(err)
+	}
+	m.Run()
+	if err := os.RemoveAll(dir); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// lossyServer is a node behind a proxy, which can lose all responses after a write.
+type lossyServer struct {
+	*testing.T
+	node      *cli.Node
+	endpoint  string
+	losesFrom atomic.Uint64 // a revision; 0 for never
+	noStreams atomic.Bool
+}
+
+func startLossyServer(t *testing.T) *lossyServer {
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	s := &lossyServer{T: t}
+	s.node, _ = clitest.StartNode(t, &cli.App{Stderr: io.Discard}, `definition user {}
+		definition tenant {}
+		definition document {
+			relation tenant: tenant
+			relation viewer: user
+			relation reader: user
+		}`)
+	t.Cleanup(func() {
+		if err := s.node.Stop(); err != nil {
+			t.Error(err)
+		}
+	})
+	s.listen()
+	s.must("touch document:a#tenant@tenant:t document:a#viewer@user:ana document:a#viewer@user:bo", "")
+	return s
+}
+
+func (s *lossyServer) listen() {
+	s.endpoint, _ = clitest.ListenAt(s.T, "127.0.0.1:0", func(*grpc.Server) {}, grpc.UnknownServiceHandler(s.relay))
+}
+
+func (s *lossyServer) loses() bool {
+	from := s.losesFrom.Load()
+	return from != 0 && uint64(s.node.Replica.Head()) >= from
+}
+
+// relay relies on an empty message to keep all fields as unknown ones.
+func (s *lossyServer) relay(_ any, client grpc.ServerStream) error {
+	method, _ := grpc.MethodFromServerStream(client)
+	if s.noStreams.Load() && method == pembav1.TransactionService_WriteBulk_FullMethodName {
+		return status.Error(codes.Unimplemented, "no streams")
+	}
+	md, _ := metadata.FromIncomingContext(client.Context())
+	server, err := s.node.Conn.NewStream(metadata.NewOutgoingContext(client.Context(), md), &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method)
+	if err != nil {
+		return err
+	}
+	go func() {
+		for {
+			m := &emptypb.Empty{}
+			if client.RecvMsg(m) != nil || server.SendMsg(m) != nil {
+				_ = server.CloseSend() // RecvMsg has any error
+				return
+			}
+		}
+	}()
+	header, _ := server.Header() // likewise
+	for err = client.SetHeader(header); err == nil; {
+		m := &emptypb.Empty{}
+		err = server.RecvMsg(m)
+		if err == nil && !s.loses() {
+			err = client.SendMsg(m)
+		}
+	}
+	if s.loses() {
+		return status.Error(codes.Unavailable, "the response was lost")
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
+// run replaces the word FILE by a file with the input.
+func (s *lossyServer) run(command, input string) (string, error) {
+	file := filepath.Join(s.TempDir(), "input")
+	if err := os.WriteFile(file, []byte(input), 0o600); err != nil {
+		s.Fatal(err)
+	}
+	var output strings.Builder
+	a := &cli.App{Stdin: strings.NewReader(input), Stdout: &output, Stderr: &output}
+	root := cli.Group("pemba", "", "", RelationshipCommands(a))
+	a.SetRoot(root)
+	args := strings.Fields("relationship " + command + " --insecure --endpoint " + s.endpoint)
+	if i := slices.Index(args, "FILE"); i >= 0 {
+		args[i] = file
+	}
+	root.SetArgs(args)
+	err := root.ExecuteContext(s.Context())
+	a.FlushOutput()
+	return output.String(), err
+}
+
+func (s *lossyServer) must(command, input string) string {
+	s.Helper()
+	output, err := s.run(command, input)
+	if err != nil {
+		s.Fatalf("%s: %v\n%s", command, err, output)
+	}
+	return output
+}
+
+// unanswered runs a command that the server completes.
+func (s *lossyServer) unanswered(command, input string) string {
+	s.Helper()
+	s.losesFrom.Store(uint64(s.node.Replica.Head()) + 1)
+	defer s.losesFrom.Store(0)
+	output, err := s.run(command, input)
+	if !cli.OutcomeUnknown(err) {
+		s.Fatalf("%s: %v\n%s", command, err, output)
+	}
+	return output
+}
+
+func (s *lossyServer) stored() string { return s.must("read document", "") }
+
+var printedUndo = regexp.MustCompile(`pemba relationship ((?:undo|move) .*) --endpoint`)
+
+func (s *lossyServer) expectRevert(output, want string) {
+	s.Helper()
+	commands := printedUndo.FindAllStringSubmatch(output, -1)
+	if len(commands) != 1 || s.stored() == want {
+		s.Fatalf("want a change with one undo:\n%s", output)
+	}
+	confirmation := " --yes"
+	if strings.HasPrefix(commands[0][1], "move") {
+		confirmation = " --force"
+	}
+	s.must(commands[0][1]+confirmation, "")
+	if got := s.stored(); got != want {
+		s.Errorf("after %s:\n%s\nwant:\n%s", commands[0][1], got, want)
+	}
+}
+
+const (
+	newViewers    = "document:a#viewer@user:cy\ndocument:b#viewer@user:cy\ndocument:c#viewer@user:cy\n"
+	deployViewers = "import FILE --replace document#viewer --yes"
+)
+
+func TestUndoAfterLostResponse(t *testing.T) {
+	var many strings.Builder
+	for i := range maxUpdates {
+		fmt.Fprintf(&many, "document:a#viewer@user:u%d\n", i)
+	}
+	for _, c := range []struct{ command, input string }{
+		{"import FILE", newViewers},
+		{"import - --batch 1", newViewers},
+		{"import FILE --create --resume", newViewers},
+		{deployViewers, newViewers},
+		{"import - --replace document#viewer --yes --batch 1", newViewers},
+		{"delete document:a#viewer@user:ana", ""},
+		{"delete -", many.String() + "document:a#viewer@user:ana"},
+		{"bulk-delete document --yes", ""},
+		{"delete-object user:ana --yes", ""},
+		{"delete-object tenant:t --cascade document#tenant --yes", ""},
+		{"undo HEAD --yes", ""},
+	} {
+		t.Run(c.command, func(t *testing.T) {
+			s := startLossyServer(t)
+			before := s.stored()
+			for _, useFirst := range []bool{true, false} {
+				command := strings.Replace(c.command, "HEAD", fmt.Sprint(s.node.Replica.Head()), 1)
+				first := s.unanswered(command, c.input)
+				output := s.must(command, c.input)
+				if useFirst {
+					output = first
+				}
+				s.expectRevert(output, before)
+			}
+		})
+	}
+}
+
+func TestRepetitionContinuesChange(t *testing.T) {
+	for name, between := range map[string]func(s *lossyServer, first, before string){
+		"on another member":  func(s *lossyServer, _, _ string) { s.listen() },
+		"after another loss": func(s *lossyServer, _, _ string) { s.unanswered(deployViewers, newViewers) },
+		"after its undo":     (*lossyServer).expectRevert,
+		"after a refusal": func(s *lossyServer, _, _ string) {
+			s.must("touch document:z#viewer@user:late", "")
+			if _, err := s.run("import FILE --replace document#viewer", newViewers); cli.ExitCode(err) != cli.ExitUsage {
+				s.Fatal(err)
+			}
+			s.must("delete document:z#viewer@user:late", "")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := startLossyServer(t)
+			before := s.stored()
+			between(s, s.unanswered(deployViewers, newViewers), before)
+			s.expectRevert(s.must(deployViewers, newViewers), before)
+		})
+	}
+}
+
+func TestRepeatedMovePrintsItsReverse(t *testing.T) {
+	s := startLossyServer(t)
+	before := s.stored()
+	s.unanswered("move document#viewer reader --force", "")
+	s.expectRevert(s.must("move document#viewer reader --force", ""), before)
+}
+
+func TestImportWithoutStreamPrintsItsUndo(t *testing.T) {
+	s := startLossyServer(t)
+	before := s.stored()
+	s.noStreams.Store(true)
+	s.expectRevert(s.must("import FILE", newViewers), before)
+	s.unanswered("import FILE", newViewers)
+	s.expectRevert(s.must("import FILE", newViewers), before)
+}
+
+// Otherwise the undo of an unchanged deployment would revert the previous one.
+func TestReportedChangeIsNotContinued(t *testing.T) {
+	s := startLossyServer(t)
+	s.unanswered(deployViewers, newViewers)
+	s.must(deployViewers, newViewers)
+	if output := s.must(deployViewers, newViewers); printedUndo.MatchString(output) {
+		t.Error(output)
+	}
+}
+
+func TestOtherInputIsAnotherChange(t *testing.T) {
+	for _, command := range []string{"import -", deployViewers} {
+		s := startLossyServer(t)
+		s.unanswered(command, newViewers)
+		before := s.stored()
+		s.expectRevert(s.must(command, newViewers+"document:d#viewer@user:di\n"), before)
+	}
+}
+
+func TestPipelineIsRetriedOnAnotherMachine(t *testing.T) {
+	s := startLossyServer(t)
+	before := s.stored()
+	t.Setenv(pipelineVariable, "41")
+	s.unanswered(deployViewers, newViewers)
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	s.expectRevert(s.must(deployViewers, newViewers), before)
+
+	s.must(deployViewers, newViewers)
+	t.Setenv(pipelineVariable, "42")
+	if output := s.must(deployViewers, newViewers); printedUndo.MatchString(output) {
+		t.Error(output)
+	}
+}
+
+func TestChangeWithoutStateDirectory(t *testing.T) {
+	s := startLossyServer(t)
+	t.Setenv("XDG_STATE_HOME", os.DevNull)
+	if output := s.must("delete-object user:bo --yes", ""); strings.Contains(output, "warning") {
+		t.Error(output)
+	}
+	before := s.stored()
+	output := s.unanswered(deployViewers, newViewers)
+	if !strings.Contains(output, pipelineVariable) {
+		t.Error(output)
+	}
+	s.expectRevert(output, before)
+}
+
+func TestUndoRefusesUnknownChangeID(t *testing.T) {
+	s := startLossyServer(t)
+	for id, want := range map[string]int{"0123456789abcdef": cli.ExitRefused, "4711": cli.ExitUsage} {
+		if _, err := s.run("undo --yes --change-id "+id, ""); cli.ExitCode(err) != want {
+			t.Errorf("%s: got %v, want exit code %d", id, err, want)
+		}
+	}
+}
