@@ -9,7 +9,6 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/pemba-authz/pemba/internal/changeid"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/undo"
@@ -44,26 +43,6 @@ func (s *changeService) withLatest(ctx context.Context, storeID string, f func(*
 	}
 	defer done()
 	return f(v)
-}
-
-// FindChange implements pemba.v1.
-func (s *changeService) FindChange(ctx context.Context, req *pembav1.FindChangeRequest) (*pembav1.FindChangeResponse, error) {
-	id, err := changeid.Parse(req.ChangeId)
-	if err != nil {
-		return nil, wire.Invalid("change_id: %v", err)
-	}
-	snap, err := s.Snapshot(ctx, wire.FullyConsistent)
-	if err != nil {
-		return nil, err
-	}
-	defer snap.Close()
-	done, err := s.Work(ctx, core.LongWork)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	first, err := undo.FirstChange(ctx, snap.Snapshot, uint64(id), core.Pause)
-	return &pembav1.FindChangeResponse{FirstRevision: uint64(first), Linked: s.Replica.KeepsLabels()}, err
 }
 
 // ListChanges implements pemba.v1.

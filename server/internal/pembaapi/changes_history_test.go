@@ -407,7 +407,7 @@ func (h *history) perform(c *pastCommand) {
 	beforeTransaction(h.Stepper, 0, nil)
 	h.readSteps(c, 1)
 	if lost := err == nil && identified && h.IntN(3) == 0; lost || status.Code(err) == codes.Canceled {
-		if !lost || !strings.HasPrefix(c.name, "cascade") { // a complete one no longer finds its objects
+		if !lost { // otherwise the repetition could be a new command
 			h.interpose()
 		}
 		err = c.run(caller)

@@ -14,14 +14,16 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/servertest"
 )
 
+const cyViewsA = "document:a#viewer@user:cy"
+
 func withChangeID(ctx context.Context, id changeid.ID) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, changeid.Header, id.String())
 }
 
 func findChange(ctx context.Context, s *servertest.Stepper, id changeid.ID) *pembav1.UndoSelection {
-	found, err := pembav1.NewChangeServiceClient(s.Conn).FindChange(ctx, &pembav1.FindChangeRequest{ChangeId: id.String()})
+	found, err := pembav1.NewChangeServiceClient(s.Conn).FindChange(ctx, &pembav1.FindChangeRequest{ChangeIds: []string{id.String()}, Own: true})
 	s.Require(err)
-	return &pembav1.UndoSelection{Revisions: []*pembav1.RevisionRange{{First: found.FirstRevision}}, Whole: true}
+	return &pembav1.UndoSelection{Revisions: []*pembav1.RevisionRange{{First: found.Runs[len(found.Runs)-1].FirstRevision}}, Whole: true}
 }
 
 // Only a label connects the first two calls, and only a change ID the last two.
@@ -56,8 +58,9 @@ func TestChangeIDJoinsOnlyOneActor(t *testing.T) {
 	o.Require(writeBulk(callers[0], o.Stepper, &pembav1.WriteBulkOptions{}, anaViewsA, boViewsA))
 	o.Require(writeBulk(withChangeID(callers[0], 7), o.Stepper, &pembav1.WriteBulkOptions{}, "-"+anaViewsA, "-"+boViewsA))
 	o.Require(writeBulk(withChangeID(callers[1], 7), o.Stepper, &pembav1.WriteBulkOptions{}, "-"+boViewsA))
+	o.Require(writeBulk(withChangeID(callers[1], 7), o.Stepper, &pembav1.WriteBulkOptions{}, cyViewsA))
 	o.Require(runUndo(callers[0], o.Stepper, findChange(callers[0], o.Stepper, 7)))
-	o.expectLines(anaViewsA)
+	o.expectLines(anaViewsA, cyViewsA)
 }
 
 func TestRepeatedDeploymentIsCanceled(t *testing.T) {
@@ -65,7 +68,7 @@ func TestRepeatedDeploymentIsCanceled(t *testing.T) {
 	o.deploy(anaViewsA)
 	earlier := o.deploy(boViewsA)
 	for range 2 {
-		_, err := replaceWith(withChangeID(t.Context(), 7), o.Harness, replacing("document"), "document:a#viewer@user:cy")
+		_, err := replaceWith(withChangeID(t.Context(), 7), o.Harness, replacing("document"), cyViewsA)
 		o.Require(err)
 	}
 	o.undo(findChange(t.Context(), o.Stepper, 7))
@@ -77,16 +80,30 @@ func TestRepeatedDeploymentIsCanceled(t *testing.T) {
 // The undo of the first run does not cover a run that follows it.
 func TestRepetitionAfterItsUndoStands(t *testing.T) {
 	o := startOverlaps(t)
-	grant := func() {
-		o.Require(writeBulk(withChangeID(t.Context(), 7), o.Stepper, &pembav1.WriteBulkOptions{}, anaViewsA))
+	grant := func(ctx context.Context) error {
+		return writeBulk(withChangeID(ctx, 7), o.Stepper, &pembav1.WriteBulkOptions{BatchSize: 1}, anaViewsA, boViewsA)
 	}
-	grant()
+	o.Fails(grant(interrupted(t.Context(), o.Stepper, 2)), codes.Canceled, "")
+	o.write("clear") // so the undo is recorded
 	o.undo(findChange(t.Context(), o.Stepper, 7))
-	grant()
+	o.Require(grant(t.Context()))
 	other := o.write("viewer")
 	cleared := o.write("clear")
 	o.undo(other, cleared)
-	o.expectLines(anaViewsA)
+	o.expectLines(anaViewsA, boViewsA)
+}
+
+func TestRetryOvertakesItsFirstCall(t *testing.T) {
+	o := startOverlaps(t)
+	grant := func() error {
+		return writeBulk(t.Context(), o.Stepper, &pembav1.WriteBulkOptions{BatchSize: 1}, anaViewsA, boViewsA, cyViewsA)
+	}
+	retried := make(chan error, 1)
+	beforeTransaction(o.Stepper, 2, func(context.Context) { retried <- grant() })
+	o.Require(grant())
+	o.Require(<-retried)
+	o.undo(lastOfChange(o.last()))
+	o.expectLines()
 }
 
 func TestMalformedChangeIDIsRefused(t *testing.T) {

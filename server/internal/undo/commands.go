@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"hash/maphash"
-	"maps"
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -63,7 +62,9 @@ type commands struct {
 	parts     []part         // ascending; the result of resolve
 	truncated store.Revision // the oldest retained part of a command that began earlier; 0 for none
 
-	changeIDs changeIDs // of the added revisions, and of those that share their labels
+	// The runs that have an added revision and a change ID.
+	identified []*labeledRun // the result of read
+	unlabeled  []*labeledRun
 
 	added    []store.Revision // ascending
 	deleters map[string]bool
@@ -73,7 +74,7 @@ type commands struct {
 }
 
 func newCommands() *commands {
-	return &commands{changeIDs: changeIDs{}, deleters: map[string]bool{}, wanted: map[uint64]bool{}}
+	return &commands{deleters: map[string]bool{}, wanted: map[uint64]bool{}}
 }
 
 // commands resolves the commands of the selected revisions.
@@ -92,8 +93,12 @@ func (s *Selection) commands(ctx context.Context, src Source, config *Config) (*
 
 // add takes revisions in ascending order.
 func (c *commands) add(r *Record) {
-	c.changeIDs.add(r.RecordReader)
 	l := r.label()
+	if l.ID == 0 && l.ChangeID != 0 {
+		run := &labeledRun{}
+		run.append(r.RecordReader, l)
+		c.unlabeled = append(c.unlabeled, run)
+	}
 	if l.ID == 0 {
 		return
 	}
@@ -130,19 +135,43 @@ func (c *commands) candidates(src Source, floor store.Revision) (l related) {
 	return l
 }
 
-// openCommand is a command whose last transaction has not been read.
-type openCommand struct {
+// labeledRun has the revisions of one label up to its end, or one revision without a label.
+type labeledRun struct {
 	parts     []part
 	calls     int
 	added     map[int]bool // the calls that have an added revision
-	changeIDs changeIDs
 	truncated bool
+	more      bool // its last transaction has not been read
+	changed   bool
+
+	changeID uint64    // the last of its revisions; 0 for none
+	key      changeKey // likewise
+}
+
+func (run *labeledRun) append(r *store.RecordReader, l store.Label) {
+	if l.First {
+		run.calls++
+	}
+	run.parts = append(run.parts, part{revision: r.Revision, actor: r.Actor, changes: r.Len, call: run.calls})
+	run.more = l.More
+	run.changed = run.changed || r.Len > 0
+	run.changeID = cmp.Or(r.Label.ChangeID, run.changeID)
+	run.key = cmp.Or(changeKeyOf(r), run.key)
+}
+
+func (run *labeledRun) revisions() []Range {
+	all := make([]Range, len(run.parts))
+	for i, p := range run.parts {
+		all[i] = Range{p.revision, p.revision}
+	}
+	return all
 }
 
 // resolve reads the history from the floor, because an interrupted call may be of any age.
 func (c *commands) resolve(ctx context.Context, src Source, config *Config) error {
 	return fromFloor(func() error {
 		c.parts = nil
+		c.identified = nil
 		if err := c.read(ctx, src, config); err != nil {
 			return err
 		}
@@ -171,8 +200,14 @@ func (c *commands) read(ctx context.Context, src Source, config *Config) error {
 	if err != nil {
 		return err
 	}
-	open := map[uint64]*openCommand{}
+	open := map[uint64]*labeledRun{}
 	unfinished := 0 // open commands that have an added revision
+	end := func(id uint64) {
+		if c.collect(open[id]) {
+			unfinished--
+		}
+		delete(open, id)
+	}
 	candidates := c.candidates(src, floor)
 	for reader, err := range candidates.records(ctx, src, config, floor, src.Revision()) {
 		if err != nil {
@@ -191,16 +226,15 @@ func (c *commands) read(ctx context.Context, src Source, config *Config) error {
 		if l.ID == 0 || !c.wanted[l.ID] && !c.wantsAll() {
 			continue
 		}
+		if ended := open[l.ID]; ended != nil && !ended.more && l.First {
+			end(l.ID)
+		}
 		command := open[l.ID]
 		if command == nil {
-			command = &openCommand{changeIDs: changeIDs{}, truncated: reader.Label.ID != 0 && !l.First}
+			command = &labeledRun{truncated: reader.Label.ID != 0 && !l.First}
 			open[l.ID] = command
 		}
-		if l.First {
-			command.calls++
-		}
-		command.changeIDs.add(reader)
-		command.parts = append(command.parts, part{revision: reader.Revision, actor: reader.Actor, changes: reader.Len, call: command.calls})
+		command.append(reader, l)
 		if _, added := slices.BinarySearch(c.added, reader.Revision); added {
 			if command.added == nil {
 				command.added = map[int]bool{}
@@ -208,11 +242,8 @@ func (c *commands) read(ctx context.Context, src Source, config *Config) error {
 			}
 			command.added[command.calls] = true
 		}
-		if !l.More {
-			delete(open, l.ID)
-			if c.collect(command) {
-				unfinished--
-			}
+		if !l.More && command.calls <= 1 { // otherwise a retry may have overtaken a call that is still running
+			end(l.ID)
 		}
 	}
 	for _, command := range open {
@@ -223,11 +254,13 @@ func (c *commands) read(ctx context.Context, src Source, config *Config) error {
 }
 
 // collect reports whether a command has an added revision, and then keeps its parts.
-func (c *commands) collect(command *openCommand) bool {
+func (c *commands) collect(command *labeledRun) bool {
 	if command.added == nil {
 		return false
 	}
-	maps.Copy(c.changeIDs, command.changeIDs)
+	if command.changeID != 0 {
+		c.identified = append(c.identified, command)
+	}
 	if command.truncated {
 		c.truncated = command.parts[0].revision
 	}

@@ -3,141 +3,129 @@ package undo
 import (
 	"context"
 	"hash/maphash"
+	"maps"
 	"slices"
 
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// A label ends a command with its last transaction. If the client never learned of that one, it
-// repeats the command, and only the client knows that this is no new decision. It says so with a
-// change ID. All revisions that labels or change IDs connect are one command.
+// A label ends a run with its last transaction. If the client never learned of that one, it repeats
+// the command, and only the client knows that this is no new decision. It says so with a change ID.
+//
+// A run that changes nothing therefore belongs to its actor's previous run with that ID. One that
+// changes anything has found other data, and begins a new command: the earlier one may have been a
+// rightful revocation, which the undo of this one must keep.
 
-// changeKey identifies the calls of one actor with one change ID, because another actor's call is a
-// decision of its own.
+// changeKey identifies an actor and a change ID. The zero value means none.
 type changeKey uint64
 
 var changeSeed = maphash.MakeSeed()
 
 func changeKeyOf(r *store.RecordReader) changeKey {
+	if r.Label.ChangeID == 0 {
+		return 0
+	}
 	return changeKey(maphash.String(changeSeed, r.Actor) ^ r.Label.ChangeID)
 }
 
-// changeIDs maps keys to their change IDs.
-type changeIDs map[changeKey]uint64
-
-func (ids changeIDs) add(r *store.RecordReader) {
-	if r.Label.ChangeID != 0 {
-		ids[changeKeyOf(r)] = r.Label.ChangeID
-	}
-}
-
-// withChangeIDs returns the revisions after floor that may have one of some change IDs.
-func withChangeIDs(src Source, floor store.Revision, ids []uint64) (l related) {
-	if len(ids) > maxWantedCommands {
-		l.addAll()
-		return l
-	}
-	revisions, known := src.RevisionsLabeled(floor, ids)
-	l.add(revisions, Range{floor, known})
-	return l
-}
-
-// joinRepetitions extends the parts that read has found. The labels of each repetition can lead to
-// further change IDs.
-func (c *commands) joinRepetitions(ctx context.Context, src Source, config *Config) error {
-	searched := map[changeKey]bool{}
-	for found := c.changeIDs; ; {
-		var ids []uint64
-		for key, id := range found {
-			if !searched[key] {
-				searched[key] = true
-				ids = append(ids, id)
-			}
-		}
-		if len(ids) == 0 {
-			return nil
-		}
-		others, err := c.findRepetitions(ctx, src, config, ids, found)
-		if err != nil {
-			return err
-		}
-		if err := others.read(ctx, src, config); err != nil {
-			return err
-		}
-		c.join(others.parts)
-		c.truncated = max(c.truncated, others.truncated)
-		found = others.changeIDs
-	}
-}
-
-// findRepetitions joins the revisions that share a wanted key. It returns those whose labels have
-// not been followed.
-func (c *commands) findRepetitions(ctx context.Context, src Source, config *Config, ids []uint64, wanted changeIDs) (*commands, error) {
+// runsWith returns the runs that have a revision with one of some change IDs, oldest first. Unless
+// actor is nil, that revision must be by it.
+func runsWith(ctx context.Context, src Source, config *Config, ids map[uint64]bool, actor *string) ([]*labeledRun, error) {
 	floor, _, err := src.Retained()
 	if err != nil {
 		return nil, err
 	}
-	others := newCommands()
-	byKey := map[changeKey][]part{}
-	candidates := withChangeIDs(src, floor, ids)
+	var candidates related
+	if len(ids) > maxWantedCommands {
+		candidates.addAll()
+	} else {
+		revisions, known := src.RevisionsLabeled(floor, slices.Collect(maps.Keys(ids)))
+		candidates.add(revisions, Range{floor, known})
+	}
+	found := newCommands()
 	for r, err := range candidates.records(ctx, src, config, floor, src.Revision()) {
 		if err != nil {
 			return nil, err
 		}
-		key := changeKeyOf(r)
-		if r.Label.ChangeID == 0 || wanted[key] != r.Label.ChangeID {
-			continue
-		}
-		byKey[key] = append(byKey[key], part{revision: r.Revision, actor: r.Actor, changes: r.Len})
-		_, isPart := c.find(r.Revision)
-		if _, added := slices.BinarySearch(c.added, r.Revision); !isPart && !added {
-			others.add(&Record{RecordReader: r})
+		if ids[r.Label.ChangeID] && (actor == nil || *actor == r.Actor) {
+			found.add(&Record{RecordReader: r})
 		}
 		if err := r.Err(); err != nil {
 			return nil, err
 		}
 	}
-	var shared []part
-	for _, parts := range byKey {
-		if len(parts) > 1 {
-			shared = append(shared, parts...)
-		}
+	if err := found.read(ctx, src, config); err != nil {
+		return nil, err
 	}
-	c.join(shared)
-	return others, nil
+	runs := slices.Concat(found.identified, found.unlabeled)
+	slices.SortFunc(runs, func(a, b *labeledRun) int { return compareParts(a.parts[0], b.parts[0]) })
+	return runs, nil
 }
 
-// join adds parts that no revision implies, so that only a wider selection includes them.
-func (c *commands) join(parts []part) {
-	var joined []part
-	for _, p := range parts {
-		if _, known := c.find(p.revision); !known {
-			p.implied = false
-			joined = append(joined, p)
+// joinRepetitions extends the parts that read has found.
+func (c *commands) joinRepetitions(ctx context.Context, src Source, config *Config) error {
+	ids := map[uint64]bool{}
+	named := map[store.Revision]bool{} // the first revision of each run
+	for _, run := range slices.Concat(c.identified, c.unlabeled) {
+		ids[run.changeID] = true
+		named[run.parts[0].revision] = true
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	runs, err := runsWith(ctx, src, config, ids, nil)
+	if err != nil {
+		return err
+	}
+	var joined []part // none is implied, so only a wider selection includes them
+	for _, series := range seriesOf(runs) {
+		if len(series) == 1 || !slices.ContainsFunc(series, func(run *labeledRun) bool { return named[run.parts[0].revision] }) {
+			continue
+		}
+		for _, run := range series {
+			if run.truncated {
+				c.truncated = run.parts[0].revision
+			}
+			if _, known := c.find(run.parts[0].revision); !known {
+				joined = append(joined, run.parts...)
+			}
 		}
 	}
 	c.parts = append(c.parts, joined...)
 	slices.SortFunc(c.parts, compareParts)
+	return nil
 }
 
-// FirstChange returns the oldest retained revision with a change ID that changed anything, or 0.
-func FirstChange(ctx context.Context, src Source, id uint64, pause func(context.Context) error) (first store.Revision, _ error) {
+// seriesOf groups each run with its repetitions.
+func seriesOf(runs []*labeledRun) (all [][]*labeledRun) {
+	latest := map[changeKey]int{}
+	for _, run := range runs {
+		if i, found := latest[run.key]; found && !run.changed {
+			all[i] = append(all[i], run)
+		} else {
+			latest[run.key] = len(all)
+			all = append(all, []*labeledRun{run})
+		}
+	}
+	return all
+}
+
+// Run is a run of a command that has changed something.
+type Run struct {
+	Range
+	Unfinished bool
+}
+
+// FindRuns returns the retained runs with some change IDs, oldest first. actor is nil for any.
+func FindRuns(ctx context.Context, src Source, ids map[uint64]bool, actor *string, pause func(context.Context) error) (found []Run, _ error) {
 	err := fromFloor(func() error {
-		floor, _, err := src.Retained()
-		if err != nil {
-			return err
-		}
-		candidates := withChangeIDs(src, floor, []uint64{id})
-		for r, err := range candidates.records(ctx, src, &Config{Pause: pause}, floor, src.Revision()) {
-			if err != nil {
-				return err
-			}
-			if r.Label.ChangeID == id && r.Len > 0 {
-				first = r.Revision
-				break
+		runs, err := runsWith(ctx, src, &Config{Pause: pause}, ids, actor)
+		for _, run := range runs {
+			if run.changed {
+				found = append(found, Run{Range{run.parts[0].revision, run.parts[len(run.parts)-1].revision}, run.more})
 			}
 		}
-		return nil
+		return err
 	})
-	return first, err
+	return found, err
 }

@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -29,12 +30,12 @@ import (
 // retractions has the undos and the commands that follow the beginning of a selection.
 type retractions struct {
 	seen      store.Revision
-	undos     map[string]*laterUndo // by their metadata
-	open      map[uint64][]Range    // the revisions of unfinished commands, by label
-	finished  [][]Range             // and those of each finished command that has several
-	firstOf   map[changeKey]store.Revision
-	repeated  map[changeKey][]Range // the revisions of each key that has several
-	uncertain related               // includes the reverted revisions
+	undos     map[string]*laterUndo        // by their metadata
+	open      map[uint64]*labeledRun       // unfinished commands, by label
+	finished  [][]Range                    // the revisions of each finished one that has several
+	original  map[changeKey]store.Revision // the end of the last run that changed something
+	repeated  map[store.Revision][]Range   // such a revision and the ends of its repetitions
+	uncertain related                      // includes the reverted revisions
 }
 
 type laterUndo struct {
@@ -46,8 +47,8 @@ type laterUndo struct {
 
 func newRetractions(after store.Revision) retractions {
 	return retractions{
-		seen: after, undos: map[string]*laterUndo{}, open: map[uint64][]Range{},
-		firstOf: map[changeKey]store.Revision{}, repeated: map[changeKey][]Range{},
+		seen: after, undos: map[string]*laterUndo{}, open: map[uint64]*labeledRun{},
+		original: map[changeKey]store.Revision{}, repeated: map[store.Revision][]Range{},
 	}
 }
 
@@ -77,7 +78,7 @@ func (p *Plan) readRetractions(ctx context.Context, src Source) error {
 	if err := p.readUndos(ctx, src, t); err != nil {
 		return err
 	}
-	uncertain := slices.Concat(slices.Collect(maps.Values(t.open))...)
+	uncertain := slices.Concat(t.unfinished()...)
 	for _, u := range t.undos {
 		uncertain = append(uncertain, slices.Concat(u.named.ranges, u.own, t.partsOf(u).ranges)...)
 	}
@@ -98,32 +99,42 @@ func (t *retractions) add(r *Record, undoes string) {
 		u.changes += r.Len
 		u.label = r.Label.ID
 	}
-	if r.Label.ChangeID != 0 {
-		t.addToChange(changeKeyOf(r.RecordReader), revision)
+	l := r.label()
+	if l.ID == 0 && l.ChangeID == 0 {
+		return
 	}
-	switch l := r.label(); {
-	case l.More:
-		t.open[l.ID] = append(t.open[l.ID], revision)
-	case t.open[l.ID] != nil:
-		t.finished = append(t.finished, append(t.open[l.ID], revision))
-		delete(t.open, l.ID)
+	run := cmp.Or(t.open[l.ID], &labeledRun{})
+	run.append(r.RecordReader, l)
+	if l.More {
+		t.open[l.ID] = run
+		return
+	}
+	delete(t.open, l.ID)
+	t.finish(run, r.Revision)
+}
+
+// finish follows the rule of commands_repeated.go.
+func (t *retractions) finish(run *labeledRun, end store.Revision) {
+	if len(run.parts) > 1 {
+		t.finished = append(t.finished, run.revisions())
+	}
+	if run.key != 0 && run.changed {
+		t.original[run.key] = end
+	} else if original := t.original[run.key]; original != 0 {
+		t.repeated[original] = append(t.repeated[original], Range{original, original}, Range{end, end})
 	}
 }
 
-func (t *retractions) addToChange(key changeKey, revision Range) {
-	switch first := t.firstOf[key]; {
-	case first == 0:
-		t.firstOf[key] = revision.First
-	case t.repeated[key] == nil:
-		t.repeated[key] = []Range{{first, first}, revision}
-	default:
-		t.repeated[key] = append(t.repeated[key], revision)
+func (t *retractions) unfinished() (all [][]Range) {
+	for _, run := range t.open {
+		all = append(all, run.revisions())
 	}
+	return all
 }
 
 // partsOf returns the revisions of those commands of several transactions that an undo names.
 func (t *retractions) partsOf(u *laterUndo) (parts related) {
-	groups := slices.Concat(t.finished, slices.Collect(maps.Values(t.open)), slices.Collect(maps.Values(t.repeated)))
+	groups := slices.Concat(t.finished, t.unfinished(), slices.Collect(maps.Values(t.repeated)))
 	for found := u.named; len(found.ranges) > 0; { // labels and change IDs lead to each other
 		var next []Range
 		for i, revisions := range groups {

@@ -18,7 +18,7 @@ import (
 )
 
 // All runs of a command have one change ID until one of them has reported its result. The server
-// records the ID, so one undo finds them all, even those whose revisions nobody has seen.
+// records the ID, so an undo finds even the runs whose revisions nobody has seen.
 
 // pipelineVariable takes the place of package unreported where a retry runs on another machine.
 const pipelineVariable = "PEMBA_PIPELINE_ID"
@@ -62,8 +62,8 @@ func (r *changeRun) identify(ctx context.Context, command string) changeid.ID {
 		id = changeid.ID(max(binary.BigEndian.Uint64(sum[:]), 1))
 	} else {
 		c.record, c.err = unreported.Begin(unreported.Run{Command: command, Target: r.app.TargetFlags(), ID: own, Knows: func(id changeid.ID) bool {
-			found, _ := r.findChange(ctx, id) // the write reports an unavailable server
-			return found.GetFirstRevision() != 0
+			found, _ := r.findOwnRuns(ctx, id.String()) // the write reports an unavailable server
+			return len(found.GetRuns()) > 0
 		}})
 	}
 	if c.record != nil {
@@ -98,8 +98,8 @@ func (r *changeRun) release(w *written, reported bool) {
 	}
 }
 
-func (r *changeRun) findChange(ctx context.Context, id changeid.ID) (*pembav1.FindChangeResponse, error) {
-	return r.client.Changes.FindChange(ctx, &pembav1.FindChangeRequest{ChangeId: id.String()})
+func (r *changeRun) findOwnRuns(ctx context.Context, ids ...string) (*pembav1.FindChangeResponse, error) {
+	return r.client.Changes.FindChange(ctx, &pembav1.FindChangeRequest{ChangeIds: ids, Own: true})
 }
 
 // withChangeID replaces the ID that ctx may have.

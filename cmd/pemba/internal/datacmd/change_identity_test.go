@@ -177,11 +177,15 @@ const (
 	deployViewers = "import FILE --replace document#viewer --yes"
 )
 
-func TestUndoAfterLostResponse(t *testing.T) {
+func manyViewers() string {
 	var many strings.Builder
 	for i := range maxUpdates {
 		fmt.Fprintf(&many, "document:a#viewer@user:u%d\n", i)
 	}
+	return many.String()
+}
+
+func TestUndoAfterLostResponse(t *testing.T) {
 	for _, c := range []struct{ command, input string }{
 		{"import FILE", newViewers},
 		{"import - --batch 1", newViewers},
@@ -189,7 +193,7 @@ func TestUndoAfterLostResponse(t *testing.T) {
 		{deployViewers, newViewers},
 		{"import - --replace document#viewer --yes --batch 1", newViewers},
 		{"delete document:a#viewer@user:ana", ""},
-		{"delete -", many.String() + "document:a#viewer@user:ana"},
+		{"delete -", manyViewers() + "document:a#viewer@user:ana"},
 		{"bulk-delete document --yes", ""},
 		{"delete-object user:ana --yes", ""},
 		{"delete-object tenant:t --cascade document#tenant --yes", ""},
@@ -244,9 +248,10 @@ func TestImportWithoutStreamPrintsItsUndo(t *testing.T) {
 	s := startLossyServer(t)
 	before := s.stored()
 	s.noStreams.Store(true)
-	s.expectRevert(s.must("import FILE", newViewers), before)
-	s.unanswered("import FILE", newViewers)
-	s.expectRevert(s.must("import FILE", newViewers), before)
+	input := newViewers + manyViewers()
+	s.expectRevert(s.must("import FILE", input), before)
+	s.unanswered("import FILE", input)
+	s.expectRevert(s.must("import FILE", input), before)
 }
 
 // Otherwise the undo of an unchanged deployment would revert the previous one.
@@ -257,6 +262,30 @@ func TestReportedChangeIsNotContinued(t *testing.T) {
 	if output := s.must(deployViewers, newViewers); printedUndo.MatchString(output) {
 		t.Error(output)
 	}
+}
+
+func TestRunWithNewEffectIsAnotherChange(t *testing.T) {
+	for _, command := range []string{"bulk-delete document:a viewer --yes", deployViewers} {
+		s := startLossyServer(t)
+		first := s.unanswered(command, newViewers)
+		s.must("touch document:a#viewer@user:hired", "")
+		before := s.stored()
+		second := s.must(command, newViewers)
+		if _, err := s.run(printedUndo.FindStringSubmatch(first)[1]+" --yes", ""); !strings.Contains(fmt.Sprint(err), "several runs") {
+			t.Errorf("the ambiguous change ID has the result %v", err)
+		}
+		s.expectRevert(second, before)
+	}
+}
+
+func TestImportIsRepeatedWithAnotherBatch(t *testing.T) {
+	s := startLossyServer(t)
+	before := s.stored()
+	input := newViewers + "document:a#viewer@user:ana\n"
+	if _, err := s.run("import FILE --create --batch 2", input); cli.ExitCode(err) != cli.ExitConflict || s.stored() == before {
+		t.Fatalf("the import was to stop halfway: %v", err)
+	}
+	s.expectRevert(s.must("import FILE --batch 3", input), before)
 }
 
 func TestOtherInputIsAnotherChange(t *testing.T) {

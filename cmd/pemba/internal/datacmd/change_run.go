@@ -145,26 +145,21 @@ func (r *changeRun) run(ctx context.Context, op operation) error {
 	w := &written{}
 	err := r.write(ctx, op, w)
 	r.change.seal()
-	if err != nil && !w.mayHaveWritten() {
+	if err != nil {
+		if w.mayHaveWritten() {
+			r.unseen = r.findUnseen(ctx, w)
+			r.noteUndo(ctx, w, err)
+			r.notePartial(ctx, w)
+		}
 		r.release(w, false)
 		return err
 	}
 	r.unseen = r.findUnseen(ctx, w)
-	r.noteUndo(ctx, w, err)
-	if err != nil {
-		r.notePartial(ctx, w)
-		r.release(w, false)
-		return err
-	}
-	err = r.conclude(ctx, op, w)
-	r.release(w, !cli.OutcomeUnknown(err))
-	return err
-}
-
-func (r *changeRun) conclude(ctx context.Context, op operation, w *written) error {
 	if w.gains == nil {
 		w.gains = new(r.gains(ctx, w.proposal(ctx)))
 	}
+	r.release(w, true) // after all that takes time, but before a closed pipe can end the process
+	r.noteUndo(ctx, w, nil)
 	if *w.gains != "" {
 		r.app.Note("warning: %s", *w.gains)
 	}

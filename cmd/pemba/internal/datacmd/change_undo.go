@@ -23,8 +23,9 @@ const lookupTimeout = 2 * time.Second
 
 // unseenRevisions are those of a change that the responses to this run have not reported.
 type unseenRevisions struct {
-	found   []*pembav1.RevisionRange // from which --whole finds the others
-	pending []string                 // the change IDs whose revisions may yet appear
+	found    []*pembav1.RevisionRange // from which --whole finds the others
+	pending  []string                 // the change IDs whose revisions may yet appear
+	separate uint64                   // of an earlier run that is a change of its own; 0 for none
 }
 
 func (u *unseenRevisions) mayExist() bool { return len(u.found)+len(u.pending) > 0 }
@@ -32,30 +33,57 @@ func (u *unseenRevisions) mayExist() bool { return len(u.found)+len(u.pending) >
 // findUnseen makes no call for a first run whose revisions are known.
 func (r *changeRun) findUnseen(ctx context.Context, w *written) (u unseenRevisions) {
 	known := len(w.revisions) > 0
-	if !r.change.repeats && (known || !w.mayHaveWritten()) {
+	if len(r.change.ids) == 0 || !r.change.repeats && (known || !w.mayHaveWritten()) {
 		return u
+	}
+	var ids []string
+	for _, id := range r.change.ids {
+		ids = append(ids, id.String())
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 	defer cancel()
-	for _, id := range slices.Backward(r.change.ids) {
-		found, err := r.findChange(ctx, id)
-		switch first := found.GetFirstRevision(); {
-		case cli.IsCode(err, codes.Unimplemented), err == nil && !found.Linked, err != nil && w.unlinked:
-			return unseenRevisions{}
-		case err != nil, first == 0 && !known && w.unanswered:
-			u.pending = append(u.pending, id.String())
-		case first != 0 && (!known || first < w.first()):
-			u.found = append(u.found, &pembav1.RevisionRange{First: first, Last: first})
+	found, err := r.findOwnRuns(ctx, ids...)
+	runs := found.GetRuns()
+	switch {
+	case cli.IsCode(err, codes.Unimplemented), err == nil && !found.Linked, err != nil && w.unlinked:
+	case w.piecemeal:
+		if !w.unanswered && !found.GetTruncated() { // otherwise the undo could miss a call
+			u.found = firstRevisions(runs)
 		}
+	case !known && (err != nil || w.unanswered && (r.change.repeats || len(runs) == 0)):
+		u.pending = ids
+	default:
+		earlier, latest := splitLatestChange(runs)
+		if len(earlier) > 0 {
+			u.separate = earlier[len(earlier)-1].FirstRevision
+		}
+		u.found = firstRevisions(slices.DeleteFunc(latest, func(run *pembav1.ChangeRun) bool { return known && run.LastRevision >= w.first() }))
 	}
 	return u
+}
+
+// splitLatestChange returns as latest the last run, and the unfinished ones that it has completed. The
+// server does not link those of an import with another --batch.
+func splitLatestChange(runs []*pembav1.ChangeRun) (earlier, latest []*pembav1.ChangeRun) {
+	i := max(len(runs)-1, 0)
+	for i > 0 && runs[i-1].Unfinished {
+		i--
+	}
+	return runs[:i], runs[i:]
+}
+
+func firstRevisions(runs []*pembav1.ChangeRun) (all []*pembav1.RevisionRange) {
+	for _, run := range runs {
+		all = append(all, &pembav1.RevisionRange{First: run.FirstRevision, Last: run.FirstRevision})
+	}
+	return all
 }
 
 // noteUndo prints the command that reverts the whole change. After a failure, one more transaction
 // may have committed. If that has deleted bans, an undo without it would restore only the grants, so
 // the command needs a cluster that can find it.
 func (r *changeRun) noteUndo(ctx context.Context, w *written, failure error) {
-	if len(w.revisions) == 0 && !w.unanswered && !r.unseen.mayExist() || r.undoFlags == noUndo {
+	if !w.mayHaveWritten() && !r.unseen.mayExist() || r.undoFlags == noUndo {
 		return
 	}
 	name := r.name
@@ -64,6 +92,9 @@ func (r *changeRun) noteUndo(ctx context.Context, w *written, failure error) {
 	} else if r.change.repeats && len(r.unseen.found) > 0 && !w.unnumbered {
 		r.app.Note("note: this %s repeats the run of revision %d, so one undo reverts both", name, r.unseen.found[0].First)
 	}
+	if r.unseen.separate != 0 {
+		r.app.Note("note: the same command had completed at revision %d, but the relationships have changed since, so the undo leaves that run out", r.unseen.separate)
+	}
 	target := strings.TrimSpace(r.undoFlags + " " + r.app.TargetFlags())
 	options := target
 	// The reverse of a change without a safe order has none either. An undo cannot suspend a store.
@@ -71,8 +102,16 @@ func (r *changeRun) noteUndo(ctx context.Context, w *written, failure error) {
 		options = "--suspend " + target
 	}
 	switch {
-	case r.unseen.mayExist(), w.linked && len(w.revisions) > 0:
-		r.app.Note("to revert the %s: pemba relationship undo %s %s", name, wholeSelection(w, r.unseen), options)
+	case len(r.unseen.pending) > 0:
+		r.app.Note("to revert the %s: pemba relationship undo --change-id %s %s", name, strings.Join(r.unseen.pending, ","), options)
+	case len(r.unseen.found) > 0, w.linked && len(w.revisions) > 0:
+		ranges := w.revisions
+		if len(ranges)-w.resumed > shownRanges {
+			ranges = slices.Concat(ranges[:w.resumed+1], ranges[len(ranges)-1:])
+		}
+		r.app.Note("to revert the %s: pemba relationship undo %s --whole %s", name, rangesText(slices.Concat(r.unseen.found, ranges)...), options)
+	case w.piecemeal:
+		r.app.Note("to revert the %s, undo all its revisions together; this lists them: pemba relationship changes --limit 0 %s", name, target)
 	case len(w.revisions) == 0:
 		r.app.Note("no revision was reported; to see whether the %s has written one that you can undo: pemba relationship changes %s", r.name, target)
 	case failure == nil:
@@ -80,16 +119,4 @@ func (r *changeRun) noteUndo(ctx context.Context, w *written, failure error) {
 	default:
 		r.app.Note("to revert the %s, undo all its revisions together; this lists them: pemba relationship changes --from %d --limit 0 %s", name, w.first(), target)
 	}
-}
-
-func wholeSelection(w *written, unseen unseenRevisions) string {
-	ranges := w.revisions
-	if len(ranges)-w.resumed > shownRanges {
-		ranges = slices.Concat(ranges[:w.resumed+1], ranges[len(ranges)-1:])
-	}
-	ranges = slices.Concat(unseen.found, ranges)
-	var words phrases
-	words.add(len(ranges) > 0, rangesText(ranges...)+" --whole")
-	words.add(len(unseen.pending) > 0, "--change-id "+strings.Join(unseen.pending, ","))
-	return strings.Join(words, " ")
 }

@@ -25,42 +25,35 @@ func (u *undoRun) selectRevisions(ctx context.Context, args []string) error {
 			u.selection.Revisions = append(u.selection.Revisions, r)
 		}
 	}
-	var missing []string
-	for _, text := range u.changeIDs {
-		first, err := u.firstRevisionOf(ctx, text)
-		if err != nil {
-			return err
-		}
-		u.selection.Whole = true
-		if first == 0 {
-			missing = append(missing, text)
-		} else {
-			u.selection.Revisions = append(u.selection.Revisions, &pembav1.RevisionRange{First: first, Last: first})
-		}
-	}
-	if len(missing) == 0 {
+	if len(u.changeIDs) == 0 {
 		return nil
 	}
-	absence := "no retained revision with the change ID " + strings.Join(missing, " or ") + " has changed anything"
-	if len(u.selection.Revisions) == 0 {
-		return cli.Refusedf("%s, so nothing was undone; %s", absence, listRevisionsHint)
-	}
-	u.app.Note("warning: %s", absence) // the command that printed it could not know
-	return nil
+	runs, err := u.identifiedRuns(ctx)
+	u.selection.Revisions = append(u.selection.Revisions, firstRevisions(runs)...)
+	u.selection.Whole = true
+	return err
 }
 
-const listRevisionsHint = `"pemba relationship changes" lists the revisions`
-
-func (u *undoRun) firstRevisionOf(ctx context.Context, changeID string) (uint64, error) {
-	id, err := changeid.Parse(changeID)
-	if err != nil {
-		return 0, cli.Usagef("--change-id: %w", err)
+func (u *undoRun) identifiedRuns(ctx context.Context) ([]*pembav1.ChangeRun, error) {
+	const hint = `"pemba relationship changes" lists the revisions`
+	for _, text := range u.changeIDs {
+		if _, err := changeid.Parse(text); err != nil {
+			return nil, cli.Usagef("--change-id: %w", err)
+		}
 	}
-	found, err := u.findChange(ctx, id)
-	if cli.IsCode(err, codes.Unimplemented) || err == nil && !found.Linked {
-		return 0, cli.Refusedf("--change-id requires cluster version 10, so select the change by number; %s", listRevisionsHint)
+	found, err := u.client.Changes.FindChange(ctx, &pembav1.FindChangeRequest{ChangeIds: u.changeIDs})
+	earlier, latest := splitLatestChange(found.GetRuns())
+	switch {
+	case cli.IsCode(err, codes.Unimplemented), err == nil && !found.Linked:
+		return nil, cli.Refusedf("--change-id requires cluster version 10, so select the change by number; %s", hint)
+	case err != nil:
+		return nil, err
+	case len(latest) == 0:
+		return nil, cli.Refusedf("no retained revision with this change ID has changed anything, so nothing was undone; %s", hint)
+	case len(earlier) > 0:
+		return nil, cli.Refusedf("several runs with this change ID have changed relationships, at the revisions %s; select those to undo by number, with --whole", rangesText(firstRevisions(found.Runs)...))
 	}
-	return found.GetFirstRevision(), err
+	return latest, nil
 }
 
 // revisionRange resolves REVISION or FIRST..LAST.

@@ -441,7 +441,8 @@ func (x *RevisionChanges) GetUndoRefusal() string {
 
 type FindChangeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	ChangeId      string                 `protobuf:"bytes,1,opt,name=change_id,json=changeId,proto3" json:"change_id,omitempty"` // 16 hexadecimal digits
+	ChangeIds     []string               `protobuf:"bytes,1,rep,name=change_ids,json=changeIds,proto3" json:"change_ids,omitempty"` // 1 to 1,000, each of 16 hexadecimal digits
+	Own           bool                   `protobuf:"varint,2,opt,name=own,proto3" json:"own,omitempty"`                             // only the runs of the caller
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -476,20 +477,28 @@ func (*FindChangeRequest) Descriptor() ([]byte, []int) {
 	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{3}
 }
 
-func (x *FindChangeRequest) GetChangeId() string {
+func (x *FindChangeRequest) GetChangeIds() []string {
 	if x != nil {
-		return x.ChangeId
+		return x.ChangeIds
 	}
-	return ""
+	return nil
+}
+
+func (x *FindChangeRequest) GetOwn() bool {
+	if x != nil {
+		return x.Own
+	}
+	return false
 }
 
 type FindChangeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// first_revision is the oldest retained revision with the ID that changed relationships or
-	// tuples, or 0 for none. UndoSelection.whole selects its actor's others.
-	FirstRevision uint64 `protobuf:"varint,1,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
+	// runs are the retained ones that changed relationships or tuples, oldest first.
+	Runs []*ChangeRun `protobuf:"bytes,1,rep,name=runs,proto3" json:"runs,omitempty"`
+	// truncated is set if there are more than 1,000, of which runs has the newest.
+	Truncated bool `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	// linked is false below cluster version 10, which records no IDs.
-	Linked        bool `protobuf:"varint,2,opt,name=linked,proto3" json:"linked,omitempty"`
+	Linked        bool `protobuf:"varint,3,opt,name=linked,proto3" json:"linked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -524,16 +533,85 @@ func (*FindChangeResponse) Descriptor() ([]byte, []int) {
 	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{4}
 }
 
-func (x *FindChangeResponse) GetFirstRevision() uint64 {
+func (x *FindChangeResponse) GetRuns() []*ChangeRun {
+	if x != nil {
+		return x.Runs
+	}
+	return nil
+}
+
+func (x *FindChangeResponse) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+func (x *FindChangeResponse) GetLinked() bool {
+	if x != nil {
+		return x.Linked
+	}
+	return false
+}
+
+// ChangeRun is a call, with those that continued it. UndoSelection.whole selects it by either
+// revision, together with the repetitions that had its change ID and changed nothing.
+type ChangeRun struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	FirstRevision uint64                 `protobuf:"varint,1,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
+	LastRevision  uint64                 `protobuf:"varint,2,opt,name=last_revision,json=lastRevision,proto3" json:"last_revision,omitempty"`
+	Unfinished    bool                   `protobuf:"varint,3,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeRun) Reset() {
+	*x = ChangeRun{}
+	mi := &file_pemba_v1_change_service_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeRun) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeRun) ProtoMessage() {}
+
+func (x *ChangeRun) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_change_service_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeRun.ProtoReflect.Descriptor instead.
+func (*ChangeRun) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ChangeRun) GetFirstRevision() uint64 {
 	if x != nil {
 		return x.FirstRevision
 	}
 	return 0
 }
 
-func (x *FindChangeResponse) GetLinked() bool {
+func (x *ChangeRun) GetLastRevision() uint64 {
 	if x != nil {
-		return x.Linked
+		return x.LastRevision
+	}
+	return 0
+}
+
+func (x *ChangeRun) GetUnfinished() bool {
+	if x != nil {
+		return x.Unfinished
 	}
 	return false
 }
@@ -568,7 +646,7 @@ type UndoSelection struct {
 
 func (x *UndoSelection) Reset() {
 	*x = UndoSelection{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -580,7 +658,7 @@ func (x *UndoSelection) String() string {
 func (*UndoSelection) ProtoMessage() {}
 
 func (x *UndoSelection) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[5]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -593,7 +671,7 @@ func (x *UndoSelection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoSelection.ProtoReflect.Descriptor instead.
 func (*UndoSelection) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{5}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *UndoSelection) GetRevisions() []*RevisionRange {
@@ -655,7 +733,7 @@ type RevisionRange struct {
 
 func (x *RevisionRange) Reset() {
 	*x = RevisionRange{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -667,7 +745,7 @@ func (x *RevisionRange) String() string {
 func (*RevisionRange) ProtoMessage() {}
 
 func (x *RevisionRange) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -680,7 +758,7 @@ func (x *RevisionRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevisionRange.ProtoReflect.Descriptor instead.
 func (*RevisionRange) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{6}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RevisionRange) GetFirst() uint64 {
@@ -708,7 +786,7 @@ type PlanUndoRequest struct {
 
 func (x *PlanUndoRequest) Reset() {
 	*x = PlanUndoRequest{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -720,7 +798,7 @@ func (x *PlanUndoRequest) String() string {
 func (*PlanUndoRequest) ProtoMessage() {}
 
 func (x *PlanUndoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -733,7 +811,7 @@ func (x *PlanUndoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndoRequest.ProtoReflect.Descriptor instead.
 func (*PlanUndoRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{7}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PlanUndoRequest) GetSelection() *UndoSelection {
@@ -776,7 +854,7 @@ type PlanUndoResponse struct {
 
 func (x *PlanUndoResponse) Reset() {
 	*x = PlanUndoResponse{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -788,7 +866,7 @@ func (x *PlanUndoResponse) String() string {
 func (*PlanUndoResponse) ProtoMessage() {}
 
 func (x *PlanUndoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -801,7 +879,7 @@ func (x *PlanUndoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndoResponse.ProtoReflect.Descriptor instead.
 func (*PlanUndoResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{8}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PlanUndoResponse) GetReadAt() *v1.ZedToken {
@@ -888,7 +966,7 @@ type UndoRequest struct {
 
 func (x *UndoRequest) Reset() {
 	*x = UndoRequest{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -900,7 +978,7 @@ func (x *UndoRequest) String() string {
 func (*UndoRequest) ProtoMessage() {}
 
 func (x *UndoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -913,7 +991,7 @@ func (x *UndoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoRequest.ProtoReflect.Descriptor instead.
 func (*UndoRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{9}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UndoRequest) GetSelection() *UndoSelection {
@@ -957,7 +1035,7 @@ type UndoResponse struct {
 
 func (x *UndoResponse) Reset() {
 	*x = UndoResponse{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -969,7 +1047,7 @@ func (x *UndoResponse) String() string {
 func (*UndoResponse) ProtoMessage() {}
 
 func (x *UndoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -982,7 +1060,7 @@ func (x *UndoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoResponse.ProtoReflect.Descriptor instead.
 func (*UndoResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{10}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UndoResponse) GetSummary() *UndoSummary {
@@ -1071,7 +1149,7 @@ type UndoSummary struct {
 
 func (x *UndoSummary) Reset() {
 	*x = UndoSummary{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[11]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1083,7 +1161,7 @@ func (x *UndoSummary) String() string {
 func (*UndoSummary) ProtoMessage() {}
 
 func (x *UndoSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[11]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1096,7 +1174,7 @@ func (x *UndoSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoSummary.ProtoReflect.Descriptor instead.
 func (*UndoSummary) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{11}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UndoSummary) GetRevisions() uint64 {
@@ -1221,7 +1299,7 @@ type UnsafeUndo struct {
 
 func (x *UnsafeUndo) Reset() {
 	*x = UnsafeUndo{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[12]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1233,7 +1311,7 @@ func (x *UnsafeUndo) String() string {
 func (*UnsafeUndo) ProtoMessage() {}
 
 func (x *UnsafeUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[12]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1246,7 +1324,7 @@ func (x *UnsafeUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnsafeUndo.ProtoReflect.Descriptor instead.
 func (*UnsafeUndo) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{12}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UnsafeUndo) GetResource() *v1.ObjectReference {
@@ -1296,7 +1374,7 @@ type PossibleLeaver struct {
 
 func (x *PossibleLeaver) Reset() {
 	*x = PossibleLeaver{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[13]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1308,7 +1386,7 @@ func (x *PossibleLeaver) String() string {
 func (*PossibleLeaver) ProtoMessage() {}
 
 func (x *PossibleLeaver) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[13]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1321,7 +1399,7 @@ func (x *PossibleLeaver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PossibleLeaver.ProtoReflect.Descriptor instead.
 func (*PossibleLeaver) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{13}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PossibleLeaver) GetSubject() *v1.ObjectReference {
@@ -1386,7 +1464,7 @@ type UndoConflict struct {
 
 func (x *UndoConflict) Reset() {
 	*x = UndoConflict{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[14]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1398,7 +1476,7 @@ func (x *UndoConflict) String() string {
 func (*UndoConflict) ProtoMessage() {}
 
 func (x *UndoConflict) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[14]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1411,7 +1489,7 @@ func (x *UndoConflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoConflict.ProtoReflect.Descriptor instead.
 func (*UndoConflict) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{14}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UndoConflict) GetRelationship() *v1.Relationship {
@@ -1503,12 +1581,21 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x06schema\x18\v \x01(\bR\x06schema\x12\x16\n" +
 	"\x06expiry\x18\f \x01(\bR\x06expiry\x12>\n" +
 	"\bexamples\x18\r \x03(\v2\".authzed.api.v1.RelationshipUpdateR\bexamples\x12!\n" +
-	"\fundo_refusal\x18\x0e \x01(\tR\vundoRefusal\"0\n" +
-	"\x11FindChangeRequest\x12\x1b\n" +
-	"\tchange_id\x18\x01 \x01(\tR\bchangeId\"S\n" +
-	"\x12FindChangeResponse\x12%\n" +
-	"\x0efirst_revision\x18\x01 \x01(\x04R\rfirstRevision\x12\x16\n" +
-	"\x06linked\x18\x02 \x01(\bR\x06linked\"\x93\x02\n" +
+	"\fundo_refusal\x18\x0e \x01(\tR\vundoRefusal\"D\n" +
+	"\x11FindChangeRequest\x12\x1d\n" +
+	"\n" +
+	"change_ids\x18\x01 \x03(\tR\tchangeIds\x12\x10\n" +
+	"\x03own\x18\x02 \x01(\bR\x03own\"s\n" +
+	"\x12FindChangeResponse\x12'\n" +
+	"\x04runs\x18\x01 \x03(\v2\x13.pemba.v1.ChangeRunR\x04runs\x12\x1c\n" +
+	"\ttruncated\x18\x02 \x01(\bR\ttruncated\x12\x16\n" +
+	"\x06linked\x18\x03 \x01(\bR\x06linked\"w\n" +
+	"\tChangeRun\x12%\n" +
+	"\x0efirst_revision\x18\x01 \x01(\x04R\rfirstRevision\x12#\n" +
+	"\rlast_revision\x18\x02 \x01(\x04R\flastRevision\x12\x1e\n" +
+	"\n" +
+	"unfinished\x18\x03 \x01(\bR\n" +
+	"unfinished\"\x93\x02\n" +
 	"\rUndoSelection\x125\n" +
 	"\trevisions\x18\x01 \x03(\v2\x17.pemba.v1.RevisionRangeR\trevisions\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12:\n" +
@@ -1611,7 +1698,7 @@ func file_pemba_v1_change_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_change_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_v1_change_service_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_pemba_v1_change_service_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_pemba_v1_change_service_proto_goTypes = []any{
 	(ListChangesRequest_Kind)(0),  // 0: pemba.v1.ListChangesRequest.Kind
 	(*ListChangesRequest)(nil),    // 1: pemba.v1.ListChangesRequest
@@ -1619,71 +1706,73 @@ var file_pemba_v1_change_service_proto_goTypes = []any{
 	(*RevisionChanges)(nil),       // 3: pemba.v1.RevisionChanges
 	(*FindChangeRequest)(nil),     // 4: pemba.v1.FindChangeRequest
 	(*FindChangeResponse)(nil),    // 5: pemba.v1.FindChangeResponse
-	(*UndoSelection)(nil),         // 6: pemba.v1.UndoSelection
-	(*RevisionRange)(nil),         // 7: pemba.v1.RevisionRange
-	(*PlanUndoRequest)(nil),       // 8: pemba.v1.PlanUndoRequest
-	(*PlanUndoResponse)(nil),      // 9: pemba.v1.PlanUndoResponse
-	(*UndoRequest)(nil),           // 10: pemba.v1.UndoRequest
-	(*UndoResponse)(nil),          // 11: pemba.v1.UndoResponse
-	(*UndoSummary)(nil),           // 12: pemba.v1.UndoSummary
-	(*UnsafeUndo)(nil),            // 13: pemba.v1.UnsafeUndo
-	(*PossibleLeaver)(nil),        // 14: pemba.v1.PossibleLeaver
-	(*UndoConflict)(nil),          // 15: pemba.v1.UndoConflict
-	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
-	(*v1.RelationshipFilter)(nil), // 17: authzed.api.v1.RelationshipFilter
-	(*v1.ZedToken)(nil),           // 18: authzed.api.v1.ZedToken
-	(*structpb.Struct)(nil),       // 19: google.protobuf.Struct
-	(*v1.RelationshipUpdate)(nil), // 20: authzed.api.v1.RelationshipUpdate
-	(*ChangePlan)(nil),            // 21: pemba.v1.ChangePlan
-	(*v1.ObjectReference)(nil),    // 22: authzed.api.v1.ObjectReference
-	(*v1.Relationship)(nil),       // 23: authzed.api.v1.Relationship
+	(*ChangeRun)(nil),             // 6: pemba.v1.ChangeRun
+	(*UndoSelection)(nil),         // 7: pemba.v1.UndoSelection
+	(*RevisionRange)(nil),         // 8: pemba.v1.RevisionRange
+	(*PlanUndoRequest)(nil),       // 9: pemba.v1.PlanUndoRequest
+	(*PlanUndoResponse)(nil),      // 10: pemba.v1.PlanUndoResponse
+	(*UndoRequest)(nil),           // 11: pemba.v1.UndoRequest
+	(*UndoResponse)(nil),          // 12: pemba.v1.UndoResponse
+	(*UndoSummary)(nil),           // 13: pemba.v1.UndoSummary
+	(*UnsafeUndo)(nil),            // 14: pemba.v1.UnsafeUndo
+	(*PossibleLeaver)(nil),        // 15: pemba.v1.PossibleLeaver
+	(*UndoConflict)(nil),          // 16: pemba.v1.UndoConflict
+	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
+	(*v1.RelationshipFilter)(nil), // 18: authzed.api.v1.RelationshipFilter
+	(*v1.ZedToken)(nil),           // 19: authzed.api.v1.ZedToken
+	(*structpb.Struct)(nil),       // 20: google.protobuf.Struct
+	(*v1.RelationshipUpdate)(nil), // 21: authzed.api.v1.RelationshipUpdate
+	(*ChangePlan)(nil),            // 22: pemba.v1.ChangePlan
+	(*v1.ObjectReference)(nil),    // 23: authzed.api.v1.ObjectReference
+	(*v1.Relationship)(nil),       // 24: authzed.api.v1.Relationship
 }
 var file_pemba_v1_change_service_proto_depIdxs = []int32{
-	16, // 0: pemba.v1.ListChangesRequest.since:type_name -> google.protobuf.Timestamp
-	16, // 1: pemba.v1.ListChangesRequest.until:type_name -> google.protobuf.Timestamp
-	17, // 2: pemba.v1.ListChangesRequest.filter:type_name -> authzed.api.v1.RelationshipFilter
+	17, // 0: pemba.v1.ListChangesRequest.since:type_name -> google.protobuf.Timestamp
+	17, // 1: pemba.v1.ListChangesRequest.until:type_name -> google.protobuf.Timestamp
+	18, // 2: pemba.v1.ListChangesRequest.filter:type_name -> authzed.api.v1.RelationshipFilter
 	0,  // 3: pemba.v1.ListChangesRequest.kind:type_name -> pemba.v1.ListChangesRequest.Kind
 	3,  // 4: pemba.v1.ListChangesResponse.changes:type_name -> pemba.v1.RevisionChanges
-	16, // 5: pemba.v1.ListChangesResponse.retained_since:type_name -> google.protobuf.Timestamp
-	18, // 6: pemba.v1.RevisionChanges.written_at:type_name -> authzed.api.v1.ZedToken
-	16, // 7: pemba.v1.RevisionChanges.time:type_name -> google.protobuf.Timestamp
-	19, // 8: pemba.v1.RevisionChanges.metadata:type_name -> google.protobuf.Struct
-	20, // 9: pemba.v1.RevisionChanges.examples:type_name -> authzed.api.v1.RelationshipUpdate
-	7,  // 10: pemba.v1.UndoSelection.revisions:type_name -> pemba.v1.RevisionRange
-	17, // 11: pemba.v1.UndoSelection.filter:type_name -> authzed.api.v1.RelationshipFilter
-	6,  // 12: pemba.v1.PlanUndoRequest.selection:type_name -> pemba.v1.UndoSelection
-	18, // 13: pemba.v1.PlanUndoResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	12, // 14: pemba.v1.PlanUndoResponse.summary:type_name -> pemba.v1.UndoSummary
-	20, // 15: pemba.v1.PlanUndoResponse.examples:type_name -> authzed.api.v1.RelationshipUpdate
-	16, // 16: pemba.v1.PlanUndoResponse.changed_at:type_name -> google.protobuf.Timestamp
-	21, // 17: pemba.v1.PlanUndoResponse.plan:type_name -> pemba.v1.ChangePlan
-	6,  // 18: pemba.v1.UndoRequest.selection:type_name -> pemba.v1.UndoSelection
-	12, // 19: pemba.v1.UndoResponse.summary:type_name -> pemba.v1.UndoSummary
-	18, // 20: pemba.v1.UndoResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	15, // 21: pemba.v1.UndoSummary.conflicts:type_name -> pemba.v1.UndoConflict
-	14, // 22: pemba.v1.UndoSummary.possible_leavers:type_name -> pemba.v1.PossibleLeaver
-	13, // 23: pemba.v1.UndoSummary.unsafe:type_name -> pemba.v1.UnsafeUndo
-	22, // 24: pemba.v1.UnsafeUndo.resource:type_name -> authzed.api.v1.ObjectReference
-	22, // 25: pemba.v1.UnsafeUndo.subject:type_name -> authzed.api.v1.ObjectReference
-	6,  // 26: pemba.v1.UnsafeUndo.safe_selection:type_name -> pemba.v1.UndoSelection
-	22, // 27: pemba.v1.PossibleLeaver.subject:type_name -> authzed.api.v1.ObjectReference
-	23, // 28: pemba.v1.PossibleLeaver.lost:type_name -> authzed.api.v1.Relationship
-	16, // 29: pemba.v1.PossibleLeaver.time:type_name -> google.protobuf.Timestamp
-	23, // 30: pemba.v1.UndoConflict.relationship:type_name -> authzed.api.v1.Relationship
-	16, // 31: pemba.v1.UndoConflict.time:type_name -> google.protobuf.Timestamp
-	1,  // 32: pemba.v1.ChangeService.ListChanges:input_type -> pemba.v1.ListChangesRequest
-	4,  // 33: pemba.v1.ChangeService.FindChange:input_type -> pemba.v1.FindChangeRequest
-	8,  // 34: pemba.v1.ChangeService.PlanUndo:input_type -> pemba.v1.PlanUndoRequest
-	10, // 35: pemba.v1.ChangeService.Undo:input_type -> pemba.v1.UndoRequest
-	2,  // 36: pemba.v1.ChangeService.ListChanges:output_type -> pemba.v1.ListChangesResponse
-	5,  // 37: pemba.v1.ChangeService.FindChange:output_type -> pemba.v1.FindChangeResponse
-	9,  // 38: pemba.v1.ChangeService.PlanUndo:output_type -> pemba.v1.PlanUndoResponse
-	11, // 39: pemba.v1.ChangeService.Undo:output_type -> pemba.v1.UndoResponse
-	36, // [36:40] is the sub-list for method output_type
-	32, // [32:36] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	17, // 5: pemba.v1.ListChangesResponse.retained_since:type_name -> google.protobuf.Timestamp
+	19, // 6: pemba.v1.RevisionChanges.written_at:type_name -> authzed.api.v1.ZedToken
+	17, // 7: pemba.v1.RevisionChanges.time:type_name -> google.protobuf.Timestamp
+	20, // 8: pemba.v1.RevisionChanges.metadata:type_name -> google.protobuf.Struct
+	21, // 9: pemba.v1.RevisionChanges.examples:type_name -> authzed.api.v1.RelationshipUpdate
+	6,  // 10: pemba.v1.FindChangeResponse.runs:type_name -> pemba.v1.ChangeRun
+	8,  // 11: pemba.v1.UndoSelection.revisions:type_name -> pemba.v1.RevisionRange
+	18, // 12: pemba.v1.UndoSelection.filter:type_name -> authzed.api.v1.RelationshipFilter
+	7,  // 13: pemba.v1.PlanUndoRequest.selection:type_name -> pemba.v1.UndoSelection
+	19, // 14: pemba.v1.PlanUndoResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	13, // 15: pemba.v1.PlanUndoResponse.summary:type_name -> pemba.v1.UndoSummary
+	21, // 16: pemba.v1.PlanUndoResponse.examples:type_name -> authzed.api.v1.RelationshipUpdate
+	17, // 17: pemba.v1.PlanUndoResponse.changed_at:type_name -> google.protobuf.Timestamp
+	22, // 18: pemba.v1.PlanUndoResponse.plan:type_name -> pemba.v1.ChangePlan
+	7,  // 19: pemba.v1.UndoRequest.selection:type_name -> pemba.v1.UndoSelection
+	13, // 20: pemba.v1.UndoResponse.summary:type_name -> pemba.v1.UndoSummary
+	19, // 21: pemba.v1.UndoResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	16, // 22: pemba.v1.UndoSummary.conflicts:type_name -> pemba.v1.UndoConflict
+	15, // 23: pemba.v1.UndoSummary.possible_leavers:type_name -> pemba.v1.PossibleLeaver
+	14, // 24: pemba.v1.UndoSummary.unsafe:type_name -> pemba.v1.UnsafeUndo
+	23, // 25: pemba.v1.UnsafeUndo.resource:type_name -> authzed.api.v1.ObjectReference
+	23, // 26: pemba.v1.UnsafeUndo.subject:type_name -> authzed.api.v1.ObjectReference
+	7,  // 27: pemba.v1.UnsafeUndo.safe_selection:type_name -> pemba.v1.UndoSelection
+	23, // 28: pemba.v1.PossibleLeaver.subject:type_name -> authzed.api.v1.ObjectReference
+	24, // 29: pemba.v1.PossibleLeaver.lost:type_name -> authzed.api.v1.Relationship
+	17, // 30: pemba.v1.PossibleLeaver.time:type_name -> google.protobuf.Timestamp
+	24, // 31: pemba.v1.UndoConflict.relationship:type_name -> authzed.api.v1.Relationship
+	17, // 32: pemba.v1.UndoConflict.time:type_name -> google.protobuf.Timestamp
+	1,  // 33: pemba.v1.ChangeService.ListChanges:input_type -> pemba.v1.ListChangesRequest
+	4,  // 34: pemba.v1.ChangeService.FindChange:input_type -> pemba.v1.FindChangeRequest
+	9,  // 35: pemba.v1.ChangeService.PlanUndo:input_type -> pemba.v1.PlanUndoRequest
+	11, // 36: pemba.v1.ChangeService.Undo:input_type -> pemba.v1.UndoRequest
+	2,  // 37: pemba.v1.ChangeService.ListChanges:output_type -> pemba.v1.ListChangesResponse
+	5,  // 38: pemba.v1.ChangeService.FindChange:output_type -> pemba.v1.FindChangeResponse
+	10, // 39: pemba.v1.ChangeService.PlanUndo:output_type -> pemba.v1.PlanUndoResponse
+	12, // 40: pemba.v1.ChangeService.Undo:output_type -> pemba.v1.UndoResponse
+	37, // [37:41] is the sub-list for method output_type
+	33, // [33:37] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_change_service_proto_init() }
@@ -1692,14 +1781,14 @@ func file_pemba_v1_change_service_proto_init() {
 		return
 	}
 	file_pemba_v1_change_plan_proto_init()
-	file_pemba_v1_change_service_proto_msgTypes[11].OneofWrappers = []any{}
+	file_pemba_v1_change_service_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_change_service_proto_rawDesc), len(file_pemba_v1_change_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

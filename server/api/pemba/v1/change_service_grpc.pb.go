@@ -36,7 +36,7 @@ type ChangeServiceClient interface {
 	// ListChanges lists the revisions that changed relationships, tuples, the schema or open
 	// documents, newest first.
 	ListChanges(ctx context.Context, in *ListChangesRequest, opts ...grpc.CallOption) (*ListChangesResponse, error)
-	// FindChange finds the change of the calls that had an ID in the header pemba-change-id, for a
+	// FindChange finds the revisions of the calls that had an ID in the header pemba-change-id, for a
 	// client that has missed their responses.
 	FindChange(ctx context.Context, in *FindChangeRequest, opts ...grpc.CallOption) (*FindChangeResponse, error)
 	// PlanUndo reports what Undo would write, and fails if Undo would be refused.
@@ -116,7 +116,7 @@ type ChangeServiceServer interface {
 	// ListChanges lists the revisions that changed relationships, tuples, the schema or open
 	// documents, newest first.
 	ListChanges(context.Context, *ListChangesRequest) (*ListChangesResponse, error)
-	// FindChange finds the change of the calls that had an ID in the header pemba-change-id, for a
+	// FindChange finds the revisions of the calls that had an ID in the header pemba-change-id, for a
 	// client that has missed their responses.
 	FindChange(context.Context, *FindChangeRequest) (*FindChangeResponse, error)
 	// PlanUndo reports what Undo would write, and fails if Undo would be refused.

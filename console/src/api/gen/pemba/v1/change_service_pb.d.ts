@@ -480,11 +480,18 @@ export declare const RevisionChangesSchema: GenMessage<RevisionChanges, {jsonTyp
  */
 export declare type FindChangeRequest = Message<"pemba.v1.FindChangeRequest"> & {
   /**
-   * 16 hexadecimal digits
+   * 1 to 1,000, each of 16 hexadecimal digits
    *
-   * @generated from field: string change_id = 1;
+   * @generated from field: repeated string change_ids = 1;
    */
-  changeId: string;
+  changeIds: string[];
+
+  /**
+   * only the runs of the caller
+   *
+   * @generated from field: bool own = 2;
+   */
+  own: boolean;
 };
 
 /**
@@ -492,11 +499,18 @@ export declare type FindChangeRequest = Message<"pemba.v1.FindChangeRequest"> & 
  */
 export declare type FindChangeRequestJson = {
   /**
-   * 16 hexadecimal digits
+   * 1 to 1,000, each of 16 hexadecimal digits
    *
-   * @generated from field: string change_id = 1;
+   * @generated from field: repeated string change_ids = 1;
    */
-  changeId?: string;
+  changeIds?: string[];
+
+  /**
+   * only the runs of the caller
+   *
+   * @generated from field: bool own = 2;
+   */
+  own?: boolean;
 };
 
 /**
@@ -510,17 +524,23 @@ export declare const FindChangeRequestSchema: GenMessage<FindChangeRequest, {jso
  */
 export declare type FindChangeResponse = Message<"pemba.v1.FindChangeResponse"> & {
   /**
-   * first_revision is the oldest retained revision with the ID that changed relationships or
-   * tuples, or 0 for none. UndoSelection.whole selects its actor's others.
+   * runs are the retained ones that changed relationships or tuples, oldest first.
    *
-   * @generated from field: uint64 first_revision = 1;
+   * @generated from field: repeated pemba.v1.ChangeRun runs = 1;
    */
-  firstRevision: bigint;
+  runs: ChangeRun[];
+
+  /**
+   * truncated is set if there are more than 1,000, of which runs has the newest.
+   *
+   * @generated from field: bool truncated = 2;
+   */
+  truncated: boolean;
 
   /**
    * linked is false below cluster version 10, which records no IDs.
    *
-   * @generated from field: bool linked = 2;
+   * @generated from field: bool linked = 3;
    */
   linked: boolean;
 };
@@ -530,17 +550,23 @@ export declare type FindChangeResponse = Message<"pemba.v1.FindChangeResponse"> 
  */
 export declare type FindChangeResponseJson = {
   /**
-   * first_revision is the oldest retained revision with the ID that changed relationships or
-   * tuples, or 0 for none. UndoSelection.whole selects its actor's others.
+   * runs are the retained ones that changed relationships or tuples, oldest first.
    *
-   * @generated from field: uint64 first_revision = 1;
+   * @generated from field: repeated pemba.v1.ChangeRun runs = 1;
    */
-  firstRevision?: string;
+  runs?: ChangeRunJson[];
+
+  /**
+   * truncated is set if there are more than 1,000, of which runs has the newest.
+   *
+   * @generated from field: bool truncated = 2;
+   */
+  truncated?: boolean;
 
   /**
    * linked is false below cluster version 10, which records no IDs.
    *
-   * @generated from field: bool linked = 2;
+   * @generated from field: bool linked = 3;
    */
   linked?: boolean;
 };
@@ -550,6 +576,58 @@ export declare type FindChangeResponseJson = {
  * Use `create(FindChangeResponseSchema)` to create a new message.
  */
 export declare const FindChangeResponseSchema: GenMessage<FindChangeResponse, {jsonType: FindChangeResponseJson}>;
+
+/**
+ * ChangeRun is a call, with those that continued it. UndoSelection.whole selects it by either
+ * revision, together with the repetitions that had its change ID and changed nothing.
+ *
+ * @generated from message pemba.v1.ChangeRun
+ */
+export declare type ChangeRun = Message<"pemba.v1.ChangeRun"> & {
+  /**
+   * @generated from field: uint64 first_revision = 1;
+   */
+  firstRevision: bigint;
+
+  /**
+   * @generated from field: uint64 last_revision = 2;
+   */
+  lastRevision: bigint;
+
+  /**
+   * @generated from field: bool unfinished = 3;
+   */
+  unfinished: boolean;
+};
+
+/**
+ * ChangeRun is a call, with those that continued it. UndoSelection.whole selects it by either
+ * revision, together with the repetitions that had its change ID and changed nothing.
+ *
+ * @generated from message pemba.v1.ChangeRun
+ */
+export declare type ChangeRunJson = {
+  /**
+   * @generated from field: uint64 first_revision = 1;
+   */
+  firstRevision?: string;
+
+  /**
+   * @generated from field: uint64 last_revision = 2;
+   */
+  lastRevision?: string;
+
+  /**
+   * @generated from field: bool unfinished = 3;
+   */
+  unfinished?: boolean;
+};
+
+/**
+ * Describes the message pemba.v1.ChangeRun.
+ * Use `create(ChangeRunSchema)` to create a new message.
+ */
+export declare const ChangeRunSchema: GenMessage<ChangeRun, {jsonType: ChangeRunJson}>;
 
 /**
  * UndoSelection selects the changes to undo.
@@ -1593,7 +1671,7 @@ export declare const ChangeService: GenService<{
     output: typeof ListChangesResponseSchema;
   },
   /**
-   * FindChange finds the change of the calls that had an ID in the header pemba-change-id, for a
+   * FindChange finds the revisions of the calls that had an ID in the header pemba-change-id, for a
    * client that has missed their responses.
    *
    * @generated from rpc pemba.v1.ChangeService.FindChange

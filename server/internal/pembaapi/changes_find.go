@@ -1,0 +1,57 @@
+package pembaapi
+
+import (
+	"context"
+
+	"github.com/pemba-authz/pemba/internal/changeid"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/undo"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+)
+
+// FindChange implements pemba.v1.
+func (s *changeService) FindChange(ctx context.Context, req *pembav1.FindChangeRequest) (*pembav1.FindChangeResponse, error) {
+	ids, err := toChangeIDs(req.ChangeIds)
+	if err != nil {
+		return nil, err
+	}
+	snap, err := s.Snapshot(ctx, wire.FullyConsistent)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	done, err := s.Work(ctx, core.LongWork)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	var actor *string
+	if req.Own {
+		actor = new(core.CallerName(ctx))
+	}
+	runs, err := undo.FindRuns(ctx, snap.Snapshot, ids, actor, core.Pause)
+	if err != nil {
+		return nil, err
+	}
+	resp := &pembav1.FindChangeResponse{Truncated: len(runs) > maxChanges, Linked: s.Replica.KeepsLabels()}
+	for _, run := range runs[max(len(runs)-maxChanges, 0):] {
+		resp.Runs = append(resp.Runs, &pembav1.ChangeRun{FirstRevision: uint64(run.First), LastRevision: uint64(run.Last), Unfinished: run.Unfinished})
+	}
+	return resp, nil
+}
+
+func toChangeIDs(texts []string) (map[uint64]bool, error) {
+	if len(texts) == 0 || len(texts) > maxChanges {
+		return nil, wire.Invalid("change_ids has %d IDs; specify 1 to %d", len(texts), maxChanges)
+	}
+	ids := map[uint64]bool{}
+	for _, text := range texts {
+		id, err := changeid.Parse(text)
+		if err != nil {
+			return nil, wire.Invalid("change_ids: %v", err)
+		}
+		ids[uint64(id)] = true
+	}
+	return ids, nil
+}
