@@ -196,6 +196,7 @@ func TestVariablesExist(t *testing.T) {
 		"PEMBA_BENCH_OPENFGA": true,
 		"PEMBA_BENCH_PEMBA":   true,
 		"PEMBA_BINARY":        true, // of the npm package
+		"PEMBA_PIPELINE_ID":   true, // of changes
 	}
 	for flag := range allWords().commands["serve"].flags {
 		known["PEMBA_"+strings.ToUpper(strings.ReplaceAll(strings.TrimPrefix(flag, "--"), "-", "_"))] = true

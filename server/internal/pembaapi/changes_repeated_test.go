@@ -84,12 +84,11 @@ func TestRepetitionAfterItsUndoStands(t *testing.T) {
 		return writeBulk(withChangeID(ctx, 7), o.Stepper, &pembav1.WriteBulkOptions{BatchSize: 1}, anaViewsA, boViewsA)
 	}
 	o.Fails(grant(interrupted(t.Context(), o.Stepper, 2)), codes.Canceled, "")
-	o.write("clear") // so the undo is recorded
+	cleared := o.write("clear") // so the undo is recorded
 	o.undo(findChange(t.Context(), o.Stepper, 7))
 	o.Require(grant(t.Context()))
-	other := o.write("viewer")
-	cleared := o.write("clear")
-	o.undo(other, cleared)
+	cleared.Revisions = append(cleared.Revisions, o.write("clear").Revisions...)
+	o.undo(cleared)
 	o.expectLines(anaViewsA, boViewsA)
 }
 

@@ -110,7 +110,7 @@ func seriesOf(runs []*labeledRun) (all [][]*labeledRun) {
 	return all
 }
 
-// Run is a run of a command that has changed something.
+// Run is a run of a command that has changed something, with its repetitions.
 type Run struct {
 	Range
 	Unfinished bool
@@ -120,9 +120,11 @@ type Run struct {
 func FindRuns(ctx context.Context, src Source, ids map[uint64]bool, actor *string, pause func(context.Context) error) (found []Run, _ error) {
 	err := fromFloor(func() error {
 		runs, err := runsWith(ctx, src, &Config{Pause: pause}, ids, actor)
-		for _, run := range runs {
+		for _, series := range seriesOf(runs) {
+			run := series[0]
+			last := series[len(series)-1].parts
 			if run.changed {
-				found = append(found, Run{Range{run.parts[0].revision, run.parts[len(run.parts)-1].revision}, run.more})
+				found = append(found, Run{Range{run.parts[0].revision, last[len(last)-1].revision}, run.more})
 			}
 		}
 		return err

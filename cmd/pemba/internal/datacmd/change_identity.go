@@ -31,6 +31,11 @@ type changeIdentity struct {
 	repeats bool          // an earlier run may have had the current ID
 	record  *unreported.Change
 	err     error // why there is no record
+
+	// completed is the last revision of the earlier runs that had completed before this one wrote, or 0.
+	// Until this one has written, nothing shows that it only repeats them.
+	completed    uint64
+	completedErr error
 }
 
 // provisionalID is for a command that writes before it has read all its input.
@@ -70,8 +75,21 @@ func (r *changeRun) identify(ctx context.Context, command string) changeid.ID {
 		id = c.record.ID
 	}
 	c.repeats = id != own
+	if c.repeats {
+		c.completed, c.completedErr = r.lastCompleted(ctx, id)
+	}
 	c.ids = slices.Compact(append(c.ids, id))
 	return id
+}
+
+func (r *changeRun) lastCompleted(ctx context.Context, id changeid.ID) (last uint64, _ error) {
+	found, err := r.findOwnRuns(ctx, id.String())
+	for _, run := range found.GetRuns() {
+		if !run.Unfinished {
+			last = run.LastRevision
+		}
+	}
+	return last, err
 }
 
 // seal ends the changes to c, whose fields can then be read without the lock.
@@ -98,7 +116,10 @@ func (r *changeRun) release(w *written, reported bool) {
 	}
 }
 
+// findOwnRuns works after an interruption.
 func (r *changeRun) findOwnRuns(ctx context.Context, ids ...string) (*pembav1.FindChangeResponse, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
+	defer cancel()
 	return r.client.Changes.FindChange(ctx, &pembav1.FindChangeRequest{ChangeIds: ids, Own: true})
 }
 

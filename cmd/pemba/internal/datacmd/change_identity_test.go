@@ -39,10 +39,10 @@ func TestMain(m *testing.M) {
 // lossyServer is a node behind a proxy, which can lose all responses after a write.
 type lossyServer struct {
 	*testing.T
-	node      *cli.Node
-	endpoint  string
-	losesFrom atomic.Uint64 // a revision; 0 for never
-	noStreams atomic.Bool
+	node        *cli.Node
+	endpoint    string
+	losesFrom   atomic.Uint64 // a revision; 0 for never
+	refusesBulk atomic.Uint32 // the code with which WriteBulk fails
 }
 
 func startLossyServer(t *testing.T) *lossyServer {
@@ -77,8 +77,8 @@ func (s *lossyServer) loses() bool {
 // relay relies on an empty message to keep all fields as unknown ones.
 func (s *lossyServer) relay(_ any, client grpc.ServerStream) error {
 	method, _ := grpc.MethodFromServerStream(client)
-	if s.noStreams.Load() && method == pembav1.TransactionService_WriteBulk_FullMethodName {
-		return status.Error(codes.Unimplemented, "no streams")
+	if code := codes.Code(s.refusesBulk.Load()); code != codes.OK && method == pembav1.TransactionService_WriteBulk_FullMethodName {
+		return status.Error(code, "no streams")
 	}
 	md, _ := metadata.FromIncomingContext(client.Context())
 	server, err := s.node.Conn.NewStream(metadata.NewOutgoingContext(client.Context(), md), &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method)
@@ -140,7 +140,7 @@ func (s *lossyServer) must(command, input string) string {
 	return output
 }
 
-// unanswered runs a command that the server completes.
+// unanswered runs a command that loses all responses from its first write on.
 func (s *lossyServer) unanswered(command, input string) string {
 	s.Helper()
 	s.losesFrom.Store(uint64(s.node.Replica.Head()) + 1)
@@ -247,7 +247,7 @@ func TestRepeatedMovePrintsItsReverse(t *testing.T) {
 func TestImportWithoutStreamPrintsItsUndo(t *testing.T) {
 	s := startLossyServer(t)
 	before := s.stored()
-	s.noStreams.Store(true)
+	s.refusesBulk.Store(uint32(codes.Unimplemented))
 	input := newViewers + manyViewers()
 	s.expectRevert(s.must("import FILE", input), before)
 	s.unanswered("import FILE", input)
@@ -276,6 +276,25 @@ func TestRunWithNewEffectIsAnotherChange(t *testing.T) {
 		}
 		s.expectRevert(second, before)
 	}
+}
+
+func TestInterruptedRepetitionSparesCompletedRun(t *testing.T) {
+	const command = "bulk-delete document:a viewer --yes"
+	s := startLossyServer(t)
+	before := s.stored()
+	s.unanswered(command, "")
+	s.expectRevert(s.unanswered(command, ""), before) // it has shown that it only repeats the first
+
+	s.unanswered(command, "")
+	s.must("touch document:a#viewer@user:hired", "")
+	before = s.stored()
+	s.refusesBulk.Store(uint32(codes.Unavailable))
+	output := s.unanswered(command, "")
+	if _, err := s.run(printedUndo.FindStringSubmatch(output)[1]+" --yes", ""); !strings.Contains(fmt.Sprint(err), "has written nothing") {
+		t.Fatalf("the undo of a run that wrote nothing has the result %v", err)
+	}
+	s.refusesBulk.Store(0)
+	s.expectRevert(s.unanswered(command, ""), before)
 }
 
 func TestImportIsRepeatedWithAnotherBatch(t *testing.T) {
@@ -328,7 +347,7 @@ func TestChangeWithoutStateDirectory(t *testing.T) {
 
 func TestUndoRefusesUnknownChangeID(t *testing.T) {
 	s := startLossyServer(t)
-	for id, want := range map[string]int{"0123456789abcdef": cli.ExitRefused, "4711": cli.ExitUsage} {
+	for id, want := range map[string]int{"0123456789abcdef": cli.ExitRefused, "4711": cli.ExitUsage, "0123456789abcdef@": cli.ExitUsage} {
 		if _, err := s.run("undo --yes --change-id "+id, ""); cli.ExitCode(err) != want {
 			t.Errorf("%s: got %v, want exit code %d", id, err, want)
 		}

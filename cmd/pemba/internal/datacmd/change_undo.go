@@ -2,6 +2,7 @@ package datacmd
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +26,7 @@ const lookupTimeout = 2 * time.Second
 type unseenRevisions struct {
 	found    []*pembav1.RevisionRange // from which --whole finds the others
 	pending  []string                 // the change IDs whose revisions may yet appear
+	changed  bool                     // any run is known to have changed something
 	separate uint64                   // of an earlier run that is a change of its own; 0 for none
 }
 
@@ -40,24 +42,27 @@ func (r *changeRun) findUnseen(ctx context.Context, w *written) (u unseenRevisio
 	for _, id := range r.change.ids {
 		ids = append(ids, id.String())
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
-	defer cancel()
 	found, err := r.findOwnRuns(ctx, ids...)
 	runs := found.GetRuns()
+	u.changed = len(runs) > 0
 	switch {
 	case cli.IsCode(err, codes.Unimplemented), err == nil && !found.Linked, err != nil && w.unlinked:
 	case w.piecemeal:
 		if !w.unanswered && !found.GetTruncated() { // otherwise the undo could miss a call
 			u.found = firstRevisions(runs)
 		}
+	case !known && w.unanswered && r.change.completedErr != nil: // the ID could select an earlier change
 	case !known && (err != nil || w.unanswered && (r.change.repeats || len(runs) == 0)):
 		u.pending = ids
+		if w.unanswered && r.change.completed != 0 {
+			u.pending[len(ids)-1] += fmt.Sprint("@", r.change.completed)
+		}
 	default:
 		earlier, latest := splitLatestChange(runs)
 		if len(earlier) > 0 {
 			u.separate = earlier[len(earlier)-1].FirstRevision
 		}
-		u.found = firstRevisions(slices.DeleteFunc(latest, func(run *pembav1.ChangeRun) bool { return known && run.LastRevision >= w.first() }))
+		u.found = firstRevisions(slices.DeleteFunc(latest, func(run *pembav1.ChangeRun) bool { return known && run.FirstRevision >= w.first() }))
 	}
 	return u
 }

@@ -254,7 +254,7 @@ func (m *relationMove) noteUnfinished(ctx context.Context) {
 
 // noteReverse stands for the undo, which would restore what is revoked under the new name.
 func (m *relationMove) noteReverse() {
-	if m.result.Moved > 0 || len(m.unseen.found) > 0 {
+	if m.result.Moved > 0 || m.unseen.changed {
 		m.app.Note("to move everything in %s#%s back, including what it had before: %s", m.move.Type, m.move.To, m.command(m.move.To, m.move.From))
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -36,24 +38,44 @@ func (u *undoRun) selectRevisions(ctx context.Context, args []string) error {
 
 func (u *undoRun) identifiedRuns(ctx context.Context) ([]*pembav1.ChangeRun, error) {
 	const hint = `"pemba relationship changes" lists the revisions`
-	for _, text := range u.changeIDs {
-		if _, err := changeid.Parse(text); err != nil {
-			return nil, cli.Usagef("--change-id: %w", err)
-		}
+	ids, after, err := parseChangeIDs(u.changeIDs)
+	if err != nil {
+		return nil, err
 	}
-	found, err := u.client.Changes.FindChange(ctx, &pembav1.FindChangeRequest{ChangeIds: u.changeIDs})
-	earlier, latest := splitLatestChange(found.GetRuns())
+	found, err := u.client.Changes.FindChange(ctx, &pembav1.FindChangeRequest{ChangeIds: ids})
+	all := found.GetRuns()
+	runs := slices.DeleteFunc(slices.Clone(all), func(run *pembav1.ChangeRun) bool { return run.LastRevision <= after })
+	earlier, latest := splitLatestChange(runs)
 	switch {
 	case cli.IsCode(err, codes.Unimplemented), err == nil && !found.Linked:
 		return nil, cli.Refusedf("--change-id requires cluster version 10, so select the change by number; %s", hint)
 	case err != nil:
 		return nil, err
+	case len(latest) == 0 && len(all) > 0:
+		return nil, cli.Refusedf("this run has written nothing, so nothing was undone; to revert the earlier run of the same command, which had completed, select %d with --whole", all[len(all)-1].FirstRevision)
 	case len(latest) == 0:
 		return nil, cli.Refusedf("no retained revision with this change ID has changed anything, so nothing was undone; %s", hint)
 	case len(earlier) > 0:
-		return nil, cli.Refusedf("several runs with this change ID have changed relationships, at the revisions %s; select those to undo by number, with --whole", rangesText(firstRevisions(found.Runs)...))
+		return nil, cli.Refusedf("several runs with this change ID have changed relationships, at the revisions %s; select those to undo by number, with --whole", rangesText(firstRevisions(runs)...))
 	}
 	return latest, nil
+}
+
+// parseChangeIDs takes ID or ID@REVISION, and also returns the highest revision.
+func parseChangeIDs(texts []string) (ids []string, after uint64, _ error) {
+	for _, text := range texts {
+		id, bound, bounded := strings.Cut(text, "@")
+		if _, err := changeid.Parse(id); err != nil {
+			return nil, 0, cli.Usagef("--change-id: %w", err)
+		}
+		revision, err := strconv.ParseUint(bound, 10, 64)
+		if bounded && err != nil {
+			return nil, 0, cli.Usagef("--change-id %q: a revision number must follow the @", text)
+		}
+		ids = append(ids, id)
+		after = max(after, revision)
+	}
+	return ids, after, nil
 }
 
 // revisionRange resolves REVISION or FIRST..LAST.

@@ -554,8 +554,8 @@ func (x *FindChangeResponse) GetLinked() bool {
 	return false
 }
 
-// ChangeRun is a call, with those that continued it. UndoSelection.whole selects it by either
-// revision, together with the repetitions that had its change ID and changed nothing.
+// ChangeRun is a call, with those that continued it, and the repetitions that had its change ID and
+// changed nothing. UndoSelection.whole selects all of them by either revision.
 type ChangeRun struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	FirstRevision uint64                 `protobuf:"varint,1,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
