@@ -92,6 +92,34 @@ func TestRepetitionAfterItsUndoStands(t *testing.T) {
 	o.expectLines(anaViewsA, boViewsA)
 }
 
+func TestRepetitionAfterPartialUndo(t *testing.T) {
+	eachLargeChange(t, func(t *testing.T, change func(context.Context, *servertest.Stepper) error) {
+		for _, filtered := range []bool{false, true} {
+			s := startLargeChange(t)
+			stored := func() []string { return readState(s, s.Replica.Head()).lines() }
+			want := stored()
+			first := lastOfChange(listedChanges(s, func() error {
+				for stop := 2; slices.Equal(stored(), want); stop++ { // a cascade begins with its journal
+					s.Fails(change(interrupted(t.Context(), s, stop), s), codes.Canceled, "")
+				}
+				return nil
+			}))
+			first.ExcludedSubjects = []string{"user:a", "user:ana", "user:bo", "user:eve"}
+			if filtered { // the undo may be a part, so the change continues
+				first.Filter = &v1.RelationshipFilter{ResourceType: "document"}
+			}
+			s.Require(runUndo(t.Context(), s, first))
+			if !filtered {
+				want = stored()
+			}
+			s.Require(runUndo(t.Context(), s, lastOfChange(listedChanges(s, func() error { return change(t.Context(), s) }))))
+			if got := stored(); !slices.Equal(got, want) {
+				t.Errorf("after the undo of %v, that of the next run leaves %s, want %s", first, got, want)
+			}
+		}
+	})
+}
+
 func TestRetryOvertakesItsFirstCall(t *testing.T) {
 	o := startOverlaps(t)
 	grant := func() error {

@@ -142,6 +142,9 @@ func (s *changeService) produceUndo(ctx context.Context, req *pembav1.UndoReques
 		if err := t.plan.RecordSelection(ctx, t); err != nil {
 			return err
 		}
+		if err := t.plan.EndUnfinished(ctx, t); err != nil {
+			return err
+		}
 		summary, err := undoSummary(ctx, t.in, t.plan, req.Selection)
 		if err != nil {
 			return err

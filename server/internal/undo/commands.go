@@ -3,8 +3,9 @@ package undo
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
-	"hash/maphash"
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -20,8 +21,6 @@ import (
 // whole history is read.
 const maxWantedCommands = 1 << 15
 
-var deleteSeed = maphash.MakeSeed()
-
 // label has no ID for a revision that is a call by itself.
 func (r *Record) label() store.Label {
 	if r.Label.ID != 0 || len(r.deletions()) == 0 {
@@ -33,7 +32,8 @@ func (r *Record) label() store.Label {
 		identity = append(identity, filterID(d.Filter)+"\n"...)
 		l.More = l.More || d.More
 	}
-	l.ID = maphash.Bytes(deleteSeed, identity)
+	sum := sha256.Sum256(identity) // Plan.EndUnfinished stores it, so it must not change
+	l.ID = max(binary.BigEndian.Uint64(sum[:]), standingLabel+1)
 	return l
 }
 
@@ -59,8 +59,9 @@ func compareParts(a, b part) int { return cmp.Compare(a.revision, b.revision) }
 
 // commands finds all revisions of the commands to which some revisions belong.
 type commands struct {
-	parts     []part         // ascending; the result of resolve
-	truncated store.Revision // the oldest retained part of a command that began earlier; 0 for none
+	parts      []part         // ascending; the result of resolve
+	truncated  store.Revision // the oldest retained part of a command that began earlier; 0 for none
+	unfinished []uint64       // the labels that a repetition would continue
 
 	// The runs that have an added revision and a change ID.
 	identified []*labeledRun // the result of read
@@ -110,9 +111,8 @@ func (c *commands) add(r *Record) {
 		return
 	}
 	c.wanted[l.ID] = true
-	if r.Label.ID != 0 {
-		c.labels = append(c.labels, l.ID)
-	} else {
+	c.labels = append(c.labels, l.ID)
+	if r.Label.ID == 0 {
 		c.filters = append(c.filters, r.deletions()[0].Filter)
 	}
 }
@@ -172,6 +172,7 @@ func (c *commands) resolve(ctx context.Context, src Source, config *Config) erro
 	return fromFloor(func() error {
 		c.parts = nil
 		c.identified = nil
+		c.unfinished = nil
 		if err := c.read(ctx, src, config); err != nil {
 			return err
 		}
@@ -246,8 +247,10 @@ func (c *commands) read(ctx context.Context, src Source, config *Config) error {
 			end(l.ID)
 		}
 	}
-	for _, command := range open {
-		c.collect(command)
+	for id, command := range open {
+		if c.collect(command) && command.more {
+			c.unfinished = append(c.unfinished, id)
+		}
 	}
 	slices.SortFunc(c.parts, compareParts)
 	return nil

@@ -110,6 +110,21 @@ func seriesOf(runs []*labeledRun) (all [][]*labeledRun) {
 	return all
 }
 
+// EndUnfinished ends the interrupted commands that the plan has undone except for excluded subjects.
+// Otherwise their next run would continue them, and its undo would restore those subjects too. Call
+// it after the last update.
+func (p *Plan) EndUnfinished(ctx context.Context, t Target) error {
+	if !p.Excludes() || len(p.selection.Filters) > 0 || p.OtherRevisions > 0 || p.Unsafe != nil {
+		return nil
+	}
+	for _, id := range p.commands.unfinished {
+		if err := t.Record(ctx, store.Transaction{Label: store.Label{ID: id, First: true}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Run is a run of a command that has changed something, with its repetitions.
 type Run struct {
 	Range
