@@ -237,6 +237,17 @@ func TestRepetitionContinuesChange(t *testing.T) {
 	}
 }
 
+func TestRepetitionThatItsCountRefuses(t *testing.T) {
+	s := startLossyServer(t)
+	before := s.stored()
+	s.unanswered("bulk-delete document --count 3", "")
+	output, err := s.run("bulk-delete document --count 3", "")
+	if cli.ExitCode(err) != cli.ExitConflict {
+		t.Fatal(err)
+	}
+	s.expectRevert(output, before)
+}
+
 func TestRepeatedMovePrintsItsReverse(t *testing.T) {
 	s := startLossyServer(t)
 	before := s.stored()

@@ -177,6 +177,9 @@ func (r *changeRun) write(ctx context.Context, op operation, w *written) error {
 				return err
 			}
 			digest, err = r.confirm(ctx, p, w)
+			if err != nil && r.count != nil && p.count == 0 {
+				r.noteEarlierRun(ctx, op)
+			}
 			if err != nil {
 				return err
 			}

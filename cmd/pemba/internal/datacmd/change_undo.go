@@ -94,11 +94,12 @@ func (r *changeRun) noteUndo(ctx context.Context, w *written, failure error) {
 	name := r.name
 	if failure != nil {
 		name = "unfinished " + name
-	} else if r.change.repeats && len(r.unseen.found) > 0 && !w.unnumbered {
+	}
+	if r.change.repeats && len(r.unseen.found) > 0 && !w.unnumbered {
 		r.app.Note("note: this %s repeats the run of revision %d, so one undo reverts both", name, r.unseen.found[0].First)
 	}
 	if r.unseen.separate != 0 {
-		r.app.Note("note: the same command had completed at revision %d, but the relationships have changed since, so the undo leaves that run out", r.unseen.separate)
+		r.app.Note("note: the same command had run at revision %d, but the relationships have changed since, so the undo leaves that run out", r.unseen.separate)
 	}
 	target := strings.TrimSpace(r.undoFlags + " " + r.app.TargetFlags())
 	options := target
@@ -124,4 +125,17 @@ func (r *changeRun) noteUndo(ctx context.Context, w *written, failure error) {
 	default:
 		r.app.Note("to revert the %s, undo all its revisions together; this lists them: pemba relationship changes --from %d --limit 0 %s", name, w.first(), target)
 	}
+}
+
+// noteEarlierRun is for a run that --count refuses because nothing is left. If an unreported run has
+// deleted the matches, this is the only chance to print its undo.
+func (r *changeRun) noteEarlierRun(ctx context.Context, op operation) {
+	command, err := op.identity()
+	if err != nil {
+		return
+	}
+	r.identify(ctx, command)
+	nothing := &written{}
+	r.unseen = r.findUnseen(ctx, nothing)
+	r.noteUndo(ctx, nothing, nil)
 }
