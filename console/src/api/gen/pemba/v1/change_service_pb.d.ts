@@ -578,8 +578,8 @@ export declare type FindChangeResponseJson = {
 export declare const FindChangeResponseSchema: GenMessage<FindChangeResponse, {jsonType: FindChangeResponseJson}>;
 
 /**
- * ChangeRun is a call, with those that continued it. UndoSelection.whole selects it by either
- * revision, together with the repetitions that had its change ID and changed nothing.
+ * ChangeRun is a call, with those that continued it, and the repetitions that had its change ID and
+ * changed nothing. UndoSelection.whole selects all of them by either revision.
  *
  * @generated from message pemba.v1.ChangeRun
  */
@@ -601,8 +601,8 @@ export declare type ChangeRun = Message<"pemba.v1.ChangeRun"> & {
 };
 
 /**
- * ChangeRun is a call, with those that continued it. UndoSelection.whole selects it by either
- * revision, together with the repetitions that had its change ID and changed nothing.
+ * ChangeRun is a call, with those that continued it, and the repetitions that had its change ID and
+ * changed nothing. UndoSelection.whole selects all of them by either revision.
  *
  * @generated from message pemba.v1.ChangeRun
  */
