@@ -48,7 +48,9 @@ func (r *changeRun) findUnseen(ctx context.Context, w *written) (u unseenRevisio
 	switch {
 	case cli.IsCode(err, codes.Unimplemented), err == nil && !found.Linked, err != nil && w.unlinked:
 	case w.piecemeal:
-		if !w.unanswered && !found.GetTruncated() { // otherwise the undo could miss a call
+		// Each call counts as a run, so nothing shows whether an earlier import had completed.
+		ambiguous := r.change.completedErr != nil || r.change.completed != 0 && u.changed && runs[len(runs)-1].FirstRevision > r.change.completed
+		if !ambiguous && !w.unanswered && !found.GetTruncated() {
 			u.found = firstRevisions(runs)
 		}
 	case !known && w.unanswered && r.change.completedErr != nil: // the ID could select an earlier change
