@@ -10,6 +10,16 @@ import (
 // Header has the ID of a call.
 const Header = "pemba-change-id"
 
+// PartHeader gives the position of a write in a change that the client has split itself.
+const PartHeader = "pemba-change-part"
+
+// The values of PartHeader.
+const (
+	FirstPart  = "first"
+	MiddlePart = "middle"
+	LastPart   = "last"
+)
+
 // ID identifies a change. The zero value means none.
 type ID uint64
 

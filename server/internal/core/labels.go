@@ -47,5 +47,12 @@ func addChangeID(ctx context.Context, tx *store.Transaction) {
 		return
 	}
 	id, _ := changeid.Parse(header) // rpc.CheckSelectors has validated it
+	// An undo trusts the metadata and the filters of a labeled transaction, so it must have none.
+	plain := tx.Label.ID == 0 && len(tx.Metadata)+len(tx.Deletes)+len(tx.PartOf) == 0
+	if part := wire.Header(ctx, changeid.PartHeader); part != "" && plain {
+		labels := NewLabeler(Operation{Name: "writes", Input: id.String() + tx.Actor})
+		labels.open = part != changeid.FirstPart
+		tx.Label = labels.Next(part == changeid.LastPart)
+	}
 	tx.Label.ChangeID = uint64(id)
 }

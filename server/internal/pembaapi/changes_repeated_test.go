@@ -8,6 +8,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/internal/changeid"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -131,6 +132,23 @@ func TestRetryOvertakesItsFirstCall(t *testing.T) {
 	o.Require(<-retried)
 	o.undo(lastOfChange(o.last()))
 	o.expectLines()
+}
+
+// A label would let any write pass for an undo.
+func TestPartWithMetadataHasNoLabel(t *testing.T) {
+	o := startOverlaps(t)
+	ctx := metadata.AppendToOutgoingContext(withChangeID(t.Context(), 7), changeid.PartHeader, changeid.FirstPart)
+	undoes, err := structpb.NewStruct(map[string]any{"undoes": "1"})
+	o.Require(err)
+	for _, request := range []*v1.WriteRelationshipsRequest{
+		{Updates: parseUpdates(o.Stepper, anaViewsA), OptionalTransactionMetadata: undoes},
+		{Updates: parseUpdates(o.Stepper, boViewsA)},
+	} {
+		_, err := v1.NewPermissionsServiceClient(o.Conn).WriteRelationships(ctx, request)
+		o.Require(err)
+	}
+	o.undo(lastOfChange(o.last()))
+	o.expectLines(anaViewsA)
 }
 
 func TestMalformedChangeIDIsRefused(t *testing.T) {

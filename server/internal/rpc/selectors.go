@@ -49,7 +49,7 @@ func CheckSelectors(p Policy, values func(header string) []string) error {
 		}
 	}
 	if p.Has(Writes) {
-		if err := cmp.Or(refuseDryRun(values), checkChangeID(values(changeid.Header))); err != nil {
+		if err := cmp.Or(refuseDryRun(values), checkChangeID(values)); err != nil {
 			return err
 		}
 	}
@@ -65,9 +65,14 @@ func refuseDryRun(values func(header string) []string) error {
 	return nil
 }
 
-func checkChangeID(given []string) error {
-	if len(given) == 0 {
+func checkChangeID(values func(header string) []string) error {
+	given := values(changeid.Header)
+	part := strings.Join(values(changeid.PartHeader), ",")
+	if len(given) == 0 && part == "" {
 		return nil
+	}
+	if !slices.Contains([]string{"", changeid.FirstPart, changeid.MiddlePart, changeid.LastPart}, part) {
+		return wire.Invalid("the header %s has the value %.80q; send first, middle or last, or omit it", changeid.PartHeader, part)
 	}
 	if _, err := changeid.Parse(strings.Join(given, ",")); err != nil {
 		return wire.Invalid("the header %s: %v", changeid.Header, err)

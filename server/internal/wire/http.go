@@ -53,7 +53,7 @@ func PassHeader(key string) (string, bool) {
 	}
 	switch name := strings.ToLower(textproto.CanonicalMIMEHeaderKey(key)); {
 	case name == IdempotencyKey, name == SuspendHeader, name == UnorderedHeader, name == "x-request-id", strings.HasPrefix(name, "io.spicedb."),
-		name == "traceparent", name == "tracestate", name == AtLeastHeader, name == changeid.Header:
+		name == "traceparent", name == "tracestate", name == AtLeastHeader, name == changeid.Header, name == changeid.PartHeader:
 		return name, true
 	case name == AtHeader, name == idprefix.Header, name == idprefix.EncodedHeader, name == LimitHeader, slices.Contains(DryRunHeaders(), name):
 		return name, true // on every route, because a call can refuse only a selector that reaches it

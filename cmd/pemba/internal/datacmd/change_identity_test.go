@@ -262,9 +262,8 @@ func TestImportWithoutStreamPrintsItsUndo(t *testing.T) {
 	input := newViewers + manyViewers()
 	s.expectRevert(s.must("import FILE", input), before)
 	s.unanswered("import FILE", input)
-	if output := s.must("import FILE", input); printedUndo.MatchString(output) || !strings.Contains(output, "undo all its revisions together") {
-		t.Errorf("both runs have written, and nothing links them:\n%s", output)
-	}
+	s.expectRevert(s.must("import FILE", input), before)
+	s.expectRevert(s.unanswered("import FILE", input), before)
 }
 
 // Otherwise the undo of an unchanged deployment would revert the previous one.

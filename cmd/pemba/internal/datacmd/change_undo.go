@@ -47,12 +47,6 @@ func (r *changeRun) findUnseen(ctx context.Context, w *written) (u unseenRevisio
 	u.changed = len(runs) > 0
 	switch {
 	case cli.IsCode(err, codes.Unimplemented), err == nil && !found.Linked, err != nil && w.unlinked:
-	case w.piecemeal:
-		// Each call counts as a run, so nothing shows whether an earlier import had completed.
-		ambiguous := r.change.completedErr != nil || r.change.completed != 0 && u.changed && runs[len(runs)-1].FirstRevision > r.change.completed
-		if !ambiguous && !w.unanswered && !found.GetTruncated() {
-			u.found = firstRevisions(runs)
-		}
 	case !known && w.unanswered && r.change.completedErr != nil: // the ID could select an earlier change
 	case !known && (err != nil || w.unanswered && (r.change.repeats || len(runs) == 0)):
 		u.pending = ids
@@ -118,8 +112,6 @@ func (r *changeRun) noteUndo(ctx context.Context, w *written, failure error) {
 			ranges = slices.Concat(ranges[:w.resumed+1], ranges[len(ranges)-1:])
 		}
 		r.app.Note("to revert the %s: pemba relationship undo %s --whole %s", name, rangesText(slices.Concat(r.unseen.found, ranges)...), options)
-	case w.piecemeal:
-		r.app.Note("to revert the %s, undo all its revisions together; this lists them: pemba relationship changes --limit 0 %s", name, target)
 	case len(w.revisions) == 0:
 		r.app.Note("no revision was reported; to see whether the %s has written one that you can undo: pemba relationship changes %s", r.name, target)
 	case failure == nil:

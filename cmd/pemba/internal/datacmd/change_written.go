@@ -16,7 +16,6 @@ type written struct {
 
 	unanswered bool // the write may have committed a transaction without reporting it
 	unnumbered bool // it has reported one, but not its number
-	piecemeal  bool // it has made a separate call for each transaction
 	unlinked   bool // a plan has shown that the server records no change IDs
 
 	// before returns the proposal of what was written, if it is known. It may be nil.

@@ -31,7 +31,6 @@ type ImportFlags struct {
 	streamErr             error                            // why an earlier attempt could not send the input as one stream
 	observe               func(*pembav1.WriteBulkResponse) // sees each response; may be nil
 	finalID               func() changeid.ID               // see cli.BulkWrite; may be nil
-	piecemeal             *bool                            // unless it is nil, it is set if the import has no stream
 	earlierIDs            []changeid.ID                    // of the attempt that has failed with streamErr
 }
 
@@ -207,7 +206,6 @@ func explainTooLarge(err error) error {
 func (m *fileImport) write(ctx context.Context, _ string, w *written) error {
 	f := m.options
 	f.observe = w.addBulk
-	f.piecemeal = &w.piecemeal
 	m.relations = map[relationName]bool{}
 	f.finalID = func() changeid.ID { return m.identify(ctx, string(m.sum.Sum([]byte("import")))) }
 	done, err := Import(withChangeID(ctx, m.change.provisionalID()), m.app, m.client, f, notingRelations(m.relationships, m.relations), m.bar)
@@ -221,7 +219,7 @@ func (m *fileImport) write(ctx context.Context, _ string, w *written) error {
 		w.revisions = nil // their undo would revert only the beginning of the import
 		return errNeedsUnary
 	}
-	w.unnumbered = w.piecemeal && done.Transactions > 0
+	w.unnumbered = done.Written > 0 && len(w.revisions) == 0 // as without a stream
 	if err == nil {
 		return nil
 	}

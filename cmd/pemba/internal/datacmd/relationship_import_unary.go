@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
@@ -28,6 +29,7 @@ type unaryImport struct {
 	streamErr error
 	done      *pembav1.WriteBulkResponse
 	finalID   func() changeid.ID // may be nil
+	total     int
 }
 
 func (w *unaryImport) run(ctx context.Context, in iter.Seq2[engine.Relationship, error]) error {
@@ -60,6 +62,7 @@ func (w *unaryImport) run(ctx context.Context, in iter.Seq2[engine.Relationship,
 		}
 		fitting = slices.AppendSeq(fitting, slices.Chunk(g, maxUpdates))
 	}
+	w.total = len(all)
 	if w.finalID != nil {
 		ctx = withChangeID(ctx, w.finalID())
 	}
@@ -106,9 +109,11 @@ func (w *unaryImport) write(ctx context.Context, groups [][]engine.Relationship)
 		if err != nil {
 			return err
 		}
-		r, err := w.client.Permissions.WriteRelationships(ctx, &v1.WriteRelationshipsRequest{Updates: updates})
+		r, err := w.client.Permissions.WriteRelationships(w.withPosition(ctx, len(part)), &v1.WriteRelationshipsRequest{Updates: updates})
 		if err == nil {
-			w.done.WrittenAt, w.done.Transactions, w.done.Written = r.WrittenAt, w.done.Transactions+1, w.done.Written+uint64(len(part))
+			w.done.WrittenAt = r.WrittenAt
+			w.done.Transactions++
+			w.done.Written += uint64(len(part))
 		}
 		if !cli.TooLarge(err) || len(groups) == 1 {
 			return err
@@ -118,4 +123,18 @@ func (w *unaryImport) write(ctx context.Context, groups [][]engine.Relationship)
 		return err
 	}
 	return w.write(ctx, groups[len(groups)/2:])
+}
+
+// withPosition lets the server link the next write with the others.
+func (w *unaryImport) withPosition(ctx context.Context, size int) context.Context {
+	position := changeid.MiddlePart
+	switch {
+	case w.finalID == nil || size == w.total:
+		return ctx
+	case w.done.Written == 0:
+		position = changeid.FirstPart
+	case int(w.done.Written)+size == w.total:
+		position = changeid.LastPart
+	}
+	return metadata.AppendToOutgoingContext(ctx, changeid.PartHeader, position)
 }

@@ -31,9 +31,6 @@ func Import(ctx context.Context, a *cli.App, cl *cli.Client, f ImportFlags, in i
 		})
 	}
 	unary := f.streamErr != nil || cli.IsCode(err, codes.Unimplemented)
-	if f.piecemeal != nil {
-		*f.piecemeal = unary
-	}
 	switch {
 	case unary && o.SkipIdentical:
 		return done, fmt.Errorf("--resume requires one stream to a server of 0.4.0 or later, so repeat the command without --create: %w", err)
