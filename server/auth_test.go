@@ -29,7 +29,7 @@ var wantedRoles = map[string]string{
 		StartSandbox RunSandbox CheckSandbox ImportSandbox ExportSandbox ReadSeries ReadFollowed ListRows WatchRows
 		DescribeStore ExplainCheck WatchStore ListSuspensions PlanReplacement PlanWrite`,
 	"write": `WriteRelationships DeleteRelationships ImportBulkRelationships BulkImportRelationships
-		Undo ExperimentalRegisterRelationshipCounter ExperimentalUnregisterRelationshipCounter
+		Undo EndChange ExperimentalRegisterRelationshipCounter ExperimentalUnregisterRelationshipCounter
 		WriteDocument DeleteDocument WriteTransaction DeleteObject DeleteMatching DeleteCascade WriteBulk ReplaceRelationships ImportUpdates SaveAssertions DeleteAssertions DeleteTuples StreamDeleteTuples WriteTuples MoveRelationships`,
 	"admin": `WriteFollowed WriteSchema WriteSchemaText RenameRelations Remove Promote Demote TransferLeader Drain Join SetAutopilot
 		ExportDocuments RestoreDocuments ImportTransaction ImportStore ImportModel ImportChanges EndSuspension

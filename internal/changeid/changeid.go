@@ -10,10 +10,11 @@ import (
 // Header has the ID of a call.
 const Header = "pemba-change-id"
 
-// PartHeader gives the position of a write in a change that the client has split itself.
+// PartHeader marks a write as part of a change that the client has split itself. It has a position,
+// a space, and a name for the whole input, by which a repetition continues an unfinished change.
 const PartHeader = "pemba-change-part"
 
-// The values of PartHeader.
+// The positions in PartHeader.
 const (
 	FirstPart  = "first"
 	MiddlePart = "middle"

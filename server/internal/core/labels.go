@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"strings"
 
 	"github.com/pemba-authz/pemba/internal/changeid"
 	"github.com/pemba-authz/pemba/server/internal/wire"
@@ -49,10 +50,10 @@ func addChangeID(ctx context.Context, tx *store.Transaction) {
 	id, _ := changeid.Parse(header) // rpc.CheckSelectors has validated it
 	// An undo trusts the metadata and the filters of a labeled transaction, so it must have none.
 	plain := tx.Label.ID == 0 && len(tx.Metadata)+len(tx.Deletes)+len(tx.PartOf) == 0
-	if part := wire.Header(ctx, changeid.PartHeader); part != "" && plain {
-		labels := NewLabeler(Operation{Name: "writes", Input: id.String() + tx.Actor})
-		labels.open = part != changeid.FirstPart
-		tx.Label = labels.Next(part == changeid.LastPart)
+	if position, input, isPart := strings.Cut(wire.Header(ctx, changeid.PartHeader), " "); isPart && plain {
+		labels := NewLabeler(Operation{Name: "writes by " + tx.Actor, Input: input})
+		labels.open = position != changeid.FirstPart
+		tx.Label = labels.Next(position == changeid.LastPart)
 	}
 	tx.Label.ChangeID = uint64(id)
 }

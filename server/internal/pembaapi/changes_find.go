@@ -12,7 +12,35 @@ import (
 
 // FindChange implements pemba.v1.
 func (s *changeService) FindChange(ctx context.Context, req *pembav1.FindChangeRequest) (*pembav1.FindChangeResponse, error) {
-	ids, err := toChangeIDs(req.ChangeIds)
+	runs, err := s.findRuns(ctx, req.ChangeIds, req.Own)
+	if err != nil {
+		return nil, err
+	}
+	resp := &pembav1.FindChangeResponse{Truncated: len(runs) > maxChanges, Linked: s.Replica.KeepsLabels()}
+	for _, run := range runs[max(len(runs)-maxChanges, 0):] {
+		resp.Runs = append(resp.Runs, &pembav1.ChangeRun{FirstRevision: uint64(run.First), LastRevision: uint64(run.Last), Unfinished: run.Unfinished})
+	}
+	return resp, nil
+}
+
+// EndChange implements pemba.v1.
+func (s *changeService) EndChange(ctx context.Context, req *pembav1.EndChangeRequest) (*pembav1.EndChangeResponse, error) {
+	runs, err := s.findRuns(ctx, req.ChangeIds, true)
+	if err != nil {
+		return nil, err
+	}
+	for _, run := range runs {
+		if tx, open := run.End(); open {
+			if _, err := s.ProposeKeyed(ctx, tx, ""); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return &pembav1.EndChangeResponse{}, nil
+}
+
+func (s *changeService) findRuns(ctx context.Context, changeIDs []string, own bool) ([]undo.Run, error) {
+	ids, err := toChangeIDs(changeIDs)
 	if err != nil {
 		return nil, err
 	}
@@ -27,18 +55,10 @@ func (s *changeService) FindChange(ctx context.Context, req *pembav1.FindChangeR
 	}
 	defer done()
 	var actor *string
-	if req.Own {
+	if own {
 		actor = new(core.CallerName(ctx))
 	}
-	runs, err := undo.FindRuns(ctx, snap.Snapshot, ids, actor, core.Pause)
-	if err != nil {
-		return nil, err
-	}
-	resp := &pembav1.FindChangeResponse{Truncated: len(runs) > maxChanges, Linked: s.Replica.KeepsLabels()}
-	for _, run := range runs[max(len(runs)-maxChanges, 0):] {
-		resp.Runs = append(resp.Runs, &pembav1.ChangeRun{FirstRevision: uint64(run.First), LastRevision: uint64(run.Last), Unfinished: run.Unfinished})
-	}
-	return resp, nil
+	return undo.FindRuns(ctx, snap.Snapshot, ids, actor, core.Pause)
 }
 
 func toChangeIDs(texts []string) (map[uint64]bool, error) {

@@ -137,7 +137,7 @@ func TestRetryOvertakesItsFirstCall(t *testing.T) {
 // A label would let any write pass for an undo.
 func TestPartWithMetadataHasNoLabel(t *testing.T) {
 	o := startOverlaps(t)
-	ctx := metadata.AppendToOutgoingContext(withChangeID(t.Context(), 7), changeid.PartHeader, changeid.FirstPart)
+	ctx := metadata.AppendToOutgoingContext(withChangeID(t.Context(), 7), changeid.PartHeader, "first viewers")
 	undoes, err := structpb.NewStruct(map[string]any{"undoes": "1"})
 	o.Require(err)
 	for _, request := range []*v1.WriteRelationshipsRequest{

@@ -71,8 +71,9 @@ func checkChangeID(values func(header string) []string) error {
 	if len(given) == 0 && part == "" {
 		return nil
 	}
-	if !slices.Contains([]string{"", changeid.FirstPart, changeid.MiddlePart, changeid.LastPart}, part) {
-		return wire.Invalid("the header %s has the value %.80q; send first, middle or last, or omit it", changeid.PartHeader, part)
+	position, input, _ := strings.Cut(part, " ")
+	if part != "" && (input == "" || !slices.Contains([]string{changeid.FirstPart, changeid.MiddlePart, changeid.LastPart}, position)) {
+		return wire.Invalid("the header %s has the value %.80q; send first, middle or last, followed by a space and a name for the input", changeid.PartHeader, part)
 	}
 	if _, err := changeid.Parse(strings.Join(given, ",")); err != nil {
 		return wire.Invalid("the header %s: %v", changeid.Header, err)

@@ -141,7 +141,8 @@ type labeledRun struct {
 	calls     int
 	added     map[int]bool // the calls that have an added revision
 	truncated bool
-	more      bool // its last transaction has not been read
+	label     store.Label // of the last revision that has been read
+	continued bool        // see Run.End
 	changed   bool
 
 	changeID uint64    // the last of its revisions; 0 for none
@@ -153,7 +154,8 @@ func (run *labeledRun) append(r *store.RecordReader, l store.Label) {
 		run.calls++
 	}
 	run.parts = append(run.parts, part{revision: r.Revision, actor: r.Actor, changes: r.Len, call: run.calls})
-	run.more = l.More
+	run.label = l
+	run.continued = r.Label.First && r.Len == 0 && r.Metadata()[continuedKey] != nil
 	run.changed = run.changed || r.Len > 0
 	run.changeID = cmp.Or(r.Label.ChangeID, run.changeID)
 	run.key = cmp.Or(changeKeyOf(r), run.key)
@@ -227,7 +229,7 @@ func (c *commands) read(ctx context.Context, src Source, config *Config) error {
 		if l.ID == 0 || !c.wanted[l.ID] && !c.wantsAll() {
 			continue
 		}
-		if ended := open[l.ID]; ended != nil && !ended.more && l.First {
+		if ended := open[l.ID]; ended != nil && !ended.label.More && l.First {
 			end(l.ID)
 		}
 		command := open[l.ID]
@@ -248,7 +250,7 @@ func (c *commands) read(ctx context.Context, src Source, config *Config) error {
 		}
 	}
 	for id, command := range open {
-		if c.collect(command) && command.more {
+		if c.collect(command) && command.label.More {
 			c.unfinished = append(c.unfinished, id)
 		}
 	}

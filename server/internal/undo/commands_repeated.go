@@ -129,6 +129,15 @@ func (p *Plan) EndUnfinished(ctx context.Context, t Target) error {
 type Run struct {
 	Range
 	Unfinished bool
+	label      store.Label // of its last revision
+}
+
+// continuedKey is in the metadata of the empty revision that Run.End returns.
+const continuedKey = "pemba-continued"
+
+// End returns the transaction that ends a run which another has completed, unless it has ended.
+func (r Run) End() (_ store.Transaction, open bool) {
+	return store.Transaction{Label: store.Label{ID: r.label.ID, First: true}, Metadata: map[string]any{continuedKey: true}}, r.label.More
 }
 
 // FindRuns returns the retained runs with some change IDs, oldest first. actor is nil for any.
@@ -139,7 +148,7 @@ func FindRuns(ctx context.Context, src Source, ids map[uint64]bool, actor *strin
 			run := series[0]
 			last := series[len(series)-1].parts
 			if run.changed {
-				found = append(found, Run{Range{run.parts[0].revision, last[len(last)-1].revision}, run.more})
+				found = append(found, Run{Range{run.parts[0].revision, last[len(last)-1].revision}, run.label.More || run.continued, run.label})
 			}
 		}
 		return err

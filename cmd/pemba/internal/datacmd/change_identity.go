@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/unreported"
 	"github.com/pemba-authz/pemba/internal/changeid"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -97,6 +98,22 @@ func (c *changeIdentity) seal() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.final = true
+}
+
+func (c *changeIdentity) texts() (ids []string) {
+	for _, id := range c.ids {
+		ids = append(ids, id.String())
+	}
+	return ids
+}
+
+// endEarlierRuns is for a run that has completed others without continuing their label.
+func (r *changeRun) endEarlierRuns(ctx context.Context) {
+	ctx, cancel := cli.AfterInterruption(ctx)
+	defer cancel()
+	if _, err := r.client.Changes.EndChange(ctx, &pembav1.EndChangeRequest{ChangeIds: r.change.texts()}); err != nil {
+		r.app.Note("warning: the undo of the next %s of this input may report conflicts with this one: %v", r.name, err)
+	}
 }
 
 // release decides whether the next run of the command continues this change.

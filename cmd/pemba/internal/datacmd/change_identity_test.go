@@ -264,6 +264,9 @@ func TestImportWithoutStreamPrintsItsUndo(t *testing.T) {
 	s.unanswered("import FILE", input)
 	s.expectRevert(s.must("import FILE", input), before)
 	s.expectRevert(s.unanswered("import FILE", input), before)
+	s.unanswered("import FILE", input)
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	s.expectRevert(s.must("import FILE", input), before)
 }
 
 // Otherwise the undo of an unchanged deployment would revert the previous one.
@@ -317,6 +320,14 @@ func TestImportIsRepeatedWithAnotherBatch(t *testing.T) {
 		t.Fatalf("the import was to stop halfway: %v", err)
 	}
 	s.expectRevert(s.must("import FILE --batch 3", input), before)
+
+	// The first run has ended, so one that begins like it does not continue it.
+	if _, err := s.run("import FILE --create --batch 2", input); cli.ExitCode(err) != cli.ExitConflict {
+		t.Fatal(err)
+	}
+	s.must("import FILE --batch 3", input)
+	before = s.stored()
+	s.expectRevert(s.must("import FILE --create --resume --batch 2", input+"document:d#viewer@user:di\n"), before)
 }
 
 func TestOtherInputIsAnotherChange(t *testing.T) {

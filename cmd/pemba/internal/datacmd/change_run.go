@@ -155,6 +155,9 @@ func (r *changeRun) run(ctx context.Context, op operation) error {
 		return err
 	}
 	r.unseen = r.findUnseen(ctx, w)
+	if r.unseen.unfinished && w.mayHaveWritten() {
+		r.endEarlierRuns(ctx)
+	}
 	if w.gains == nil {
 		w.gains = new(r.gains(ctx, w.proposal(ctx)))
 	}

@@ -24,10 +24,11 @@ const lookupTimeout = 2 * time.Second
 
 // unseenRevisions are those of a change that the responses to this run have not reported.
 type unseenRevisions struct {
-	found    []*pembav1.RevisionRange // from which --whole finds the others
-	pending  []string                 // the change IDs whose revisions may yet appear
-	changed  bool                     // any run is known to have changed something
-	separate uint64                   // of an earlier run that is a change of its own; 0 for none
+	found      []*pembav1.RevisionRange // from which --whole finds the others
+	pending    []string                 // the change IDs whose revisions may yet appear
+	changed    bool                     // any run is known to have changed something
+	unfinished bool                     // any has stopped before its last transaction
+	separate   uint64                   // of an earlier run that is a change of its own; 0 for none
 }
 
 func (u *unseenRevisions) mayExist() bool { return len(u.found)+len(u.pending) > 0 }
@@ -38,12 +39,10 @@ func (r *changeRun) findUnseen(ctx context.Context, w *written) (u unseenRevisio
 	if len(r.change.ids) == 0 || !r.change.repeats && (known || !w.mayHaveWritten()) {
 		return u
 	}
-	var ids []string
-	for _, id := range r.change.ids {
-		ids = append(ids, id.String())
-	}
+	ids := r.change.texts()
 	found, err := r.findOwnRuns(ctx, ids...)
 	runs := found.GetRuns()
+	u.unfinished = slices.ContainsFunc(runs, (*pembav1.ChangeRun).GetUnfinished)
 	u.changed = len(runs) > 0
 	switch {
 	case cli.IsCode(err, codes.Unimplemented), err == nil && !found.Linked, err != nil && w.unlinked:

@@ -3,6 +3,7 @@ package datacmd
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"iter"
 	"slices"
@@ -29,6 +30,7 @@ type unaryImport struct {
 	streamErr error
 	done      *pembav1.WriteBulkResponse
 	finalID   func() changeid.ID // may be nil
+	name      string             // a digest of the input
 	total     int
 }
 
@@ -64,6 +66,7 @@ func (w *unaryImport) run(ctx context.Context, in iter.Seq2[engine.Relationship,
 	}
 	w.total = len(all)
 	if w.finalID != nil {
+		w.name = digestOf(all)
 		ctx = withChangeID(ctx, w.finalID())
 	}
 	return w.write(ctx, fitting)
@@ -136,5 +139,13 @@ func (w *unaryImport) withPosition(ctx context.Context, size int) context.Contex
 	case int(w.done.Written)+size == w.total:
 		position = changeid.LastPart
 	}
-	return metadata.AppendToOutgoingContext(ctx, changeid.PartHeader, position)
+	return metadata.AppendToOutgoingContext(ctx, changeid.PartHeader, position+" "+w.name)
+}
+
+func digestOf(all []engine.Relationship) string {
+	sum := sha256.New()
+	for _, r := range all {
+		sum.Write([]byte(r.String() + "\n"))
+	}
+	return fmt.Sprintf("%.16x", sum.Sum(nil))
 }

@@ -560,7 +560,7 @@ type ChangeRun struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	FirstRevision uint64                 `protobuf:"varint,1,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
 	LastRevision  uint64                 `protobuf:"varint,2,opt,name=last_revision,json=lastRevision,proto3" json:"last_revision,omitempty"`
-	Unfinished    bool                   `protobuf:"varint,3,opt,name=unfinished,proto3" json:"unfinished,omitempty"`
+	Unfinished    bool                   `protobuf:"varint,3,opt,name=unfinished,proto3" json:"unfinished,omitempty"` // also after EndChange, because the next run has the rest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -616,6 +616,86 @@ func (x *ChangeRun) GetUnfinished() bool {
 	return false
 }
 
+type EndChangeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ChangeIds     []string               `protobuf:"bytes,1,rep,name=change_ids,json=changeIds,proto3" json:"change_ids,omitempty"` // as in FindChangeRequest
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndChangeRequest) Reset() {
+	*x = EndChangeRequest{}
+	mi := &file_pemba_v1_change_service_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndChangeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndChangeRequest) ProtoMessage() {}
+
+func (x *EndChangeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_change_service_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndChangeRequest.ProtoReflect.Descriptor instead.
+func (*EndChangeRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *EndChangeRequest) GetChangeIds() []string {
+	if x != nil {
+		return x.ChangeIds
+	}
+	return nil
+}
+
+type EndChangeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndChangeResponse) Reset() {
+	*x = EndChangeResponse{}
+	mi := &file_pemba_v1_change_service_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndChangeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndChangeResponse) ProtoMessage() {}
+
+func (x *EndChangeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_change_service_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndChangeResponse.ProtoReflect.Descriptor instead.
+func (*EndChangeResponse) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{7}
+}
+
 // UndoSelection selects the changes to undo.
 type UndoSelection struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -646,7 +726,7 @@ type UndoSelection struct {
 
 func (x *UndoSelection) Reset() {
 	*x = UndoSelection{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -658,7 +738,7 @@ func (x *UndoSelection) String() string {
 func (*UndoSelection) ProtoMessage() {}
 
 func (x *UndoSelection) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[6]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -671,7 +751,7 @@ func (x *UndoSelection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoSelection.ProtoReflect.Descriptor instead.
 func (*UndoSelection) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{6}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *UndoSelection) GetRevisions() []*RevisionRange {
@@ -733,7 +813,7 @@ type RevisionRange struct {
 
 func (x *RevisionRange) Reset() {
 	*x = RevisionRange{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -745,7 +825,7 @@ func (x *RevisionRange) String() string {
 func (*RevisionRange) ProtoMessage() {}
 
 func (x *RevisionRange) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[7]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -758,7 +838,7 @@ func (x *RevisionRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevisionRange.ProtoReflect.Descriptor instead.
 func (*RevisionRange) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{7}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RevisionRange) GetFirst() uint64 {
@@ -786,7 +866,7 @@ type PlanUndoRequest struct {
 
 func (x *PlanUndoRequest) Reset() {
 	*x = PlanUndoRequest{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -798,7 +878,7 @@ func (x *PlanUndoRequest) String() string {
 func (*PlanUndoRequest) ProtoMessage() {}
 
 func (x *PlanUndoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[8]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -811,7 +891,7 @@ func (x *PlanUndoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndoRequest.ProtoReflect.Descriptor instead.
 func (*PlanUndoRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{8}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PlanUndoRequest) GetSelection() *UndoSelection {
@@ -854,7 +934,7 @@ type PlanUndoResponse struct {
 
 func (x *PlanUndoResponse) Reset() {
 	*x = PlanUndoResponse{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +946,7 @@ func (x *PlanUndoResponse) String() string {
 func (*PlanUndoResponse) ProtoMessage() {}
 
 func (x *PlanUndoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[9]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +959,7 @@ func (x *PlanUndoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanUndoResponse.ProtoReflect.Descriptor instead.
 func (*PlanUndoResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{9}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PlanUndoResponse) GetReadAt() *v1.ZedToken {
@@ -966,7 +1046,7 @@ type UndoRequest struct {
 
 func (x *UndoRequest) Reset() {
 	*x = UndoRequest{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1058,7 @@ func (x *UndoRequest) String() string {
 func (*UndoRequest) ProtoMessage() {}
 
 func (x *UndoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[10]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1071,7 @@ func (x *UndoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoRequest.ProtoReflect.Descriptor instead.
 func (*UndoRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{10}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UndoRequest) GetSelection() *UndoSelection {
@@ -1035,7 +1115,7 @@ type UndoResponse struct {
 
 func (x *UndoResponse) Reset() {
 	*x = UndoResponse{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[11]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1047,7 +1127,7 @@ func (x *UndoResponse) String() string {
 func (*UndoResponse) ProtoMessage() {}
 
 func (x *UndoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[11]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1060,7 +1140,7 @@ func (x *UndoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoResponse.ProtoReflect.Descriptor instead.
 func (*UndoResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{11}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UndoResponse) GetSummary() *UndoSummary {
@@ -1149,7 +1229,7 @@ type UndoSummary struct {
 
 func (x *UndoSummary) Reset() {
 	*x = UndoSummary{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[12]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1161,7 +1241,7 @@ func (x *UndoSummary) String() string {
 func (*UndoSummary) ProtoMessage() {}
 
 func (x *UndoSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[12]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1174,7 +1254,7 @@ func (x *UndoSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoSummary.ProtoReflect.Descriptor instead.
 func (*UndoSummary) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{12}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UndoSummary) GetRevisions() uint64 {
@@ -1299,7 +1379,7 @@ type UnsafeUndo struct {
 
 func (x *UnsafeUndo) Reset() {
 	*x = UnsafeUndo{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[13]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1311,7 +1391,7 @@ func (x *UnsafeUndo) String() string {
 func (*UnsafeUndo) ProtoMessage() {}
 
 func (x *UnsafeUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[13]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1324,7 +1404,7 @@ func (x *UnsafeUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnsafeUndo.ProtoReflect.Descriptor instead.
 func (*UnsafeUndo) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{13}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UnsafeUndo) GetResource() *v1.ObjectReference {
@@ -1374,7 +1454,7 @@ type PossibleLeaver struct {
 
 func (x *PossibleLeaver) Reset() {
 	*x = PossibleLeaver{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[14]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1386,7 +1466,7 @@ func (x *PossibleLeaver) String() string {
 func (*PossibleLeaver) ProtoMessage() {}
 
 func (x *PossibleLeaver) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[14]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1399,7 +1479,7 @@ func (x *PossibleLeaver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PossibleLeaver.ProtoReflect.Descriptor instead.
 func (*PossibleLeaver) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{14}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PossibleLeaver) GetSubject() *v1.ObjectReference {
@@ -1464,7 +1544,7 @@ type UndoConflict struct {
 
 func (x *UndoConflict) Reset() {
 	*x = UndoConflict{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[15]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1476,7 +1556,7 @@ func (x *UndoConflict) String() string {
 func (*UndoConflict) ProtoMessage() {}
 
 func (x *UndoConflict) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[15]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1489,7 +1569,7 @@ func (x *UndoConflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoConflict.ProtoReflect.Descriptor instead.
 func (*UndoConflict) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{15}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UndoConflict) GetRelationship() *v1.Relationship {
@@ -1595,7 +1675,11 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\rlast_revision\x18\x02 \x01(\x04R\flastRevision\x12\x1e\n" +
 	"\n" +
 	"unfinished\x18\x03 \x01(\bR\n" +
-	"unfinished\"\x93\x02\n" +
+	"unfinished\"1\n" +
+	"\x10EndChangeRequest\x12\x1d\n" +
+	"\n" +
+	"change_ids\x18\x01 \x03(\tR\tchangeIds\"\x13\n" +
+	"\x11EndChangeResponse\"\x93\x02\n" +
 	"\rUndoSelection\x125\n" +
 	"\trevisions\x18\x01 \x03(\v2\x17.pemba.v1.RevisionRangeR\trevisions\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12:\n" +
@@ -1677,11 +1761,12 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12.\n" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
 	"\x06unsafe\x18\x05 \x01(\bR\x06unsafe\x12 \n" +
-	"\vineffective\x18\x06 \x01(\bR\vineffective2\xb1\x03\n" +
+	"\vineffective\x18\x06 \x01(\bR\vineffective2\x99\x04\n" +
 	"\rChangeService\x12m\n" +
 	"\vListChanges\x12\x1c.pemba.v1.ListChangesRequest\x1a\x1d.pemba.v1.ListChangesResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/pemba/v1/changes/list\x12j\n" +
 	"\n" +
-	"FindChange\x12\x1b.pemba.v1.FindChangeRequest\x1a\x1c.pemba.v1.FindChangeResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/pemba/v1/changes/find\x12i\n" +
+	"FindChange\x12\x1b.pemba.v1.FindChangeRequest\x1a\x1c.pemba.v1.FindChangeResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/pemba/v1/changes/find\x12f\n" +
+	"\tEndChange\x12\x1a.pemba.v1.EndChangeRequest\x1a\x1b.pemba.v1.EndChangeResponse\" \x82\xd3\xe4\x93\x02\x1a:\x01*\"\x15/pemba/v1/changes/end\x12i\n" +
 	"\bPlanUndo\x12\x19.pemba.v1.PlanUndoRequest\x1a\x1a.pemba.v1.PlanUndoResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\"\x1b/pemba/v1/changes/plan-undo\x12Z\n" +
 	"\x04Undo\x12\x15.pemba.v1.UndoRequest\x1a\x16.pemba.v1.UndoResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/pemba/v1/changes/undo0\x01B:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
 
@@ -1698,7 +1783,7 @@ func file_pemba_v1_change_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_change_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_v1_change_service_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_pemba_v1_change_service_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_pemba_v1_change_service_proto_goTypes = []any{
 	(ListChangesRequest_Kind)(0),  // 0: pemba.v1.ListChangesRequest.Kind
 	(*ListChangesRequest)(nil),    // 1: pemba.v1.ListChangesRequest
@@ -1707,69 +1792,73 @@ var file_pemba_v1_change_service_proto_goTypes = []any{
 	(*FindChangeRequest)(nil),     // 4: pemba.v1.FindChangeRequest
 	(*FindChangeResponse)(nil),    // 5: pemba.v1.FindChangeResponse
 	(*ChangeRun)(nil),             // 6: pemba.v1.ChangeRun
-	(*UndoSelection)(nil),         // 7: pemba.v1.UndoSelection
-	(*RevisionRange)(nil),         // 8: pemba.v1.RevisionRange
-	(*PlanUndoRequest)(nil),       // 9: pemba.v1.PlanUndoRequest
-	(*PlanUndoResponse)(nil),      // 10: pemba.v1.PlanUndoResponse
-	(*UndoRequest)(nil),           // 11: pemba.v1.UndoRequest
-	(*UndoResponse)(nil),          // 12: pemba.v1.UndoResponse
-	(*UndoSummary)(nil),           // 13: pemba.v1.UndoSummary
-	(*UnsafeUndo)(nil),            // 14: pemba.v1.UnsafeUndo
-	(*PossibleLeaver)(nil),        // 15: pemba.v1.PossibleLeaver
-	(*UndoConflict)(nil),          // 16: pemba.v1.UndoConflict
-	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
-	(*v1.RelationshipFilter)(nil), // 18: authzed.api.v1.RelationshipFilter
-	(*v1.ZedToken)(nil),           // 19: authzed.api.v1.ZedToken
-	(*structpb.Struct)(nil),       // 20: google.protobuf.Struct
-	(*v1.RelationshipUpdate)(nil), // 21: authzed.api.v1.RelationshipUpdate
-	(*ChangePlan)(nil),            // 22: pemba.v1.ChangePlan
-	(*v1.ObjectReference)(nil),    // 23: authzed.api.v1.ObjectReference
-	(*v1.Relationship)(nil),       // 24: authzed.api.v1.Relationship
+	(*EndChangeRequest)(nil),      // 7: pemba.v1.EndChangeRequest
+	(*EndChangeResponse)(nil),     // 8: pemba.v1.EndChangeResponse
+	(*UndoSelection)(nil),         // 9: pemba.v1.UndoSelection
+	(*RevisionRange)(nil),         // 10: pemba.v1.RevisionRange
+	(*PlanUndoRequest)(nil),       // 11: pemba.v1.PlanUndoRequest
+	(*PlanUndoResponse)(nil),      // 12: pemba.v1.PlanUndoResponse
+	(*UndoRequest)(nil),           // 13: pemba.v1.UndoRequest
+	(*UndoResponse)(nil),          // 14: pemba.v1.UndoResponse
+	(*UndoSummary)(nil),           // 15: pemba.v1.UndoSummary
+	(*UnsafeUndo)(nil),            // 16: pemba.v1.UnsafeUndo
+	(*PossibleLeaver)(nil),        // 17: pemba.v1.PossibleLeaver
+	(*UndoConflict)(nil),          // 18: pemba.v1.UndoConflict
+	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
+	(*v1.RelationshipFilter)(nil), // 20: authzed.api.v1.RelationshipFilter
+	(*v1.ZedToken)(nil),           // 21: authzed.api.v1.ZedToken
+	(*structpb.Struct)(nil),       // 22: google.protobuf.Struct
+	(*v1.RelationshipUpdate)(nil), // 23: authzed.api.v1.RelationshipUpdate
+	(*ChangePlan)(nil),            // 24: pemba.v1.ChangePlan
+	(*v1.ObjectReference)(nil),    // 25: authzed.api.v1.ObjectReference
+	(*v1.Relationship)(nil),       // 26: authzed.api.v1.Relationship
 }
 var file_pemba_v1_change_service_proto_depIdxs = []int32{
-	17, // 0: pemba.v1.ListChangesRequest.since:type_name -> google.protobuf.Timestamp
-	17, // 1: pemba.v1.ListChangesRequest.until:type_name -> google.protobuf.Timestamp
-	18, // 2: pemba.v1.ListChangesRequest.filter:type_name -> authzed.api.v1.RelationshipFilter
+	19, // 0: pemba.v1.ListChangesRequest.since:type_name -> google.protobuf.Timestamp
+	19, // 1: pemba.v1.ListChangesRequest.until:type_name -> google.protobuf.Timestamp
+	20, // 2: pemba.v1.ListChangesRequest.filter:type_name -> authzed.api.v1.RelationshipFilter
 	0,  // 3: pemba.v1.ListChangesRequest.kind:type_name -> pemba.v1.ListChangesRequest.Kind
 	3,  // 4: pemba.v1.ListChangesResponse.changes:type_name -> pemba.v1.RevisionChanges
-	17, // 5: pemba.v1.ListChangesResponse.retained_since:type_name -> google.protobuf.Timestamp
-	19, // 6: pemba.v1.RevisionChanges.written_at:type_name -> authzed.api.v1.ZedToken
-	17, // 7: pemba.v1.RevisionChanges.time:type_name -> google.protobuf.Timestamp
-	20, // 8: pemba.v1.RevisionChanges.metadata:type_name -> google.protobuf.Struct
-	21, // 9: pemba.v1.RevisionChanges.examples:type_name -> authzed.api.v1.RelationshipUpdate
+	19, // 5: pemba.v1.ListChangesResponse.retained_since:type_name -> google.protobuf.Timestamp
+	21, // 6: pemba.v1.RevisionChanges.written_at:type_name -> authzed.api.v1.ZedToken
+	19, // 7: pemba.v1.RevisionChanges.time:type_name -> google.protobuf.Timestamp
+	22, // 8: pemba.v1.RevisionChanges.metadata:type_name -> google.protobuf.Struct
+	23, // 9: pemba.v1.RevisionChanges.examples:type_name -> authzed.api.v1.RelationshipUpdate
 	6,  // 10: pemba.v1.FindChangeResponse.runs:type_name -> pemba.v1.ChangeRun
-	8,  // 11: pemba.v1.UndoSelection.revisions:type_name -> pemba.v1.RevisionRange
-	18, // 12: pemba.v1.UndoSelection.filter:type_name -> authzed.api.v1.RelationshipFilter
-	7,  // 13: pemba.v1.PlanUndoRequest.selection:type_name -> pemba.v1.UndoSelection
-	19, // 14: pemba.v1.PlanUndoResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	13, // 15: pemba.v1.PlanUndoResponse.summary:type_name -> pemba.v1.UndoSummary
-	21, // 16: pemba.v1.PlanUndoResponse.examples:type_name -> authzed.api.v1.RelationshipUpdate
-	17, // 17: pemba.v1.PlanUndoResponse.changed_at:type_name -> google.protobuf.Timestamp
-	22, // 18: pemba.v1.PlanUndoResponse.plan:type_name -> pemba.v1.ChangePlan
-	7,  // 19: pemba.v1.UndoRequest.selection:type_name -> pemba.v1.UndoSelection
-	13, // 20: pemba.v1.UndoResponse.summary:type_name -> pemba.v1.UndoSummary
-	19, // 21: pemba.v1.UndoResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	16, // 22: pemba.v1.UndoSummary.conflicts:type_name -> pemba.v1.UndoConflict
-	15, // 23: pemba.v1.UndoSummary.possible_leavers:type_name -> pemba.v1.PossibleLeaver
-	14, // 24: pemba.v1.UndoSummary.unsafe:type_name -> pemba.v1.UnsafeUndo
-	23, // 25: pemba.v1.UnsafeUndo.resource:type_name -> authzed.api.v1.ObjectReference
-	23, // 26: pemba.v1.UnsafeUndo.subject:type_name -> authzed.api.v1.ObjectReference
-	7,  // 27: pemba.v1.UnsafeUndo.safe_selection:type_name -> pemba.v1.UndoSelection
-	23, // 28: pemba.v1.PossibleLeaver.subject:type_name -> authzed.api.v1.ObjectReference
-	24, // 29: pemba.v1.PossibleLeaver.lost:type_name -> authzed.api.v1.Relationship
-	17, // 30: pemba.v1.PossibleLeaver.time:type_name -> google.protobuf.Timestamp
-	24, // 31: pemba.v1.UndoConflict.relationship:type_name -> authzed.api.v1.Relationship
-	17, // 32: pemba.v1.UndoConflict.time:type_name -> google.protobuf.Timestamp
+	10, // 11: pemba.v1.UndoSelection.revisions:type_name -> pemba.v1.RevisionRange
+	20, // 12: pemba.v1.UndoSelection.filter:type_name -> authzed.api.v1.RelationshipFilter
+	9,  // 13: pemba.v1.PlanUndoRequest.selection:type_name -> pemba.v1.UndoSelection
+	21, // 14: pemba.v1.PlanUndoResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	15, // 15: pemba.v1.PlanUndoResponse.summary:type_name -> pemba.v1.UndoSummary
+	23, // 16: pemba.v1.PlanUndoResponse.examples:type_name -> authzed.api.v1.RelationshipUpdate
+	19, // 17: pemba.v1.PlanUndoResponse.changed_at:type_name -> google.protobuf.Timestamp
+	24, // 18: pemba.v1.PlanUndoResponse.plan:type_name -> pemba.v1.ChangePlan
+	9,  // 19: pemba.v1.UndoRequest.selection:type_name -> pemba.v1.UndoSelection
+	15, // 20: pemba.v1.UndoResponse.summary:type_name -> pemba.v1.UndoSummary
+	21, // 21: pemba.v1.UndoResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	18, // 22: pemba.v1.UndoSummary.conflicts:type_name -> pemba.v1.UndoConflict
+	17, // 23: pemba.v1.UndoSummary.possible_leavers:type_name -> pemba.v1.PossibleLeaver
+	16, // 24: pemba.v1.UndoSummary.unsafe:type_name -> pemba.v1.UnsafeUndo
+	25, // 25: pemba.v1.UnsafeUndo.resource:type_name -> authzed.api.v1.ObjectReference
+	25, // 26: pemba.v1.UnsafeUndo.subject:type_name -> authzed.api.v1.ObjectReference
+	9,  // 27: pemba.v1.UnsafeUndo.safe_selection:type_name -> pemba.v1.UndoSelection
+	25, // 28: pemba.v1.PossibleLeaver.subject:type_name -> authzed.api.v1.ObjectReference
+	26, // 29: pemba.v1.PossibleLeaver.lost:type_name -> authzed.api.v1.Relationship
+	19, // 30: pemba.v1.PossibleLeaver.time:type_name -> google.protobuf.Timestamp
+	26, // 31: pemba.v1.UndoConflict.relationship:type_name -> authzed.api.v1.Relationship
+	19, // 32: pemba.v1.UndoConflict.time:type_name -> google.protobuf.Timestamp
 	1,  // 33: pemba.v1.ChangeService.ListChanges:input_type -> pemba.v1.ListChangesRequest
 	4,  // 34: pemba.v1.ChangeService.FindChange:input_type -> pemba.v1.FindChangeRequest
-	9,  // 35: pemba.v1.ChangeService.PlanUndo:input_type -> pemba.v1.PlanUndoRequest
-	11, // 36: pemba.v1.ChangeService.Undo:input_type -> pemba.v1.UndoRequest
-	2,  // 37: pemba.v1.ChangeService.ListChanges:output_type -> pemba.v1.ListChangesResponse
-	5,  // 38: pemba.v1.ChangeService.FindChange:output_type -> pemba.v1.FindChangeResponse
-	10, // 39: pemba.v1.ChangeService.PlanUndo:output_type -> pemba.v1.PlanUndoResponse
-	12, // 40: pemba.v1.ChangeService.Undo:output_type -> pemba.v1.UndoResponse
-	37, // [37:41] is the sub-list for method output_type
-	33, // [33:37] is the sub-list for method input_type
+	7,  // 35: pemba.v1.ChangeService.EndChange:input_type -> pemba.v1.EndChangeRequest
+	11, // 36: pemba.v1.ChangeService.PlanUndo:input_type -> pemba.v1.PlanUndoRequest
+	13, // 37: pemba.v1.ChangeService.Undo:input_type -> pemba.v1.UndoRequest
+	2,  // 38: pemba.v1.ChangeService.ListChanges:output_type -> pemba.v1.ListChangesResponse
+	5,  // 39: pemba.v1.ChangeService.FindChange:output_type -> pemba.v1.FindChangeResponse
+	8,  // 40: pemba.v1.ChangeService.EndChange:output_type -> pemba.v1.EndChangeResponse
+	12, // 41: pemba.v1.ChangeService.PlanUndo:output_type -> pemba.v1.PlanUndoResponse
+	14, // 42: pemba.v1.ChangeService.Undo:output_type -> pemba.v1.UndoResponse
+	38, // [38:43] is the sub-list for method output_type
+	33, // [33:38] is the sub-list for method input_type
 	33, // [33:33] is the sub-list for extension type_name
 	33, // [33:33] is the sub-list for extension extendee
 	0,  // [0:33] is the sub-list for field type_name
@@ -1781,14 +1870,14 @@ func file_pemba_v1_change_service_proto_init() {
 		return
 	}
 	file_pemba_v1_change_plan_proto_init()
-	file_pemba_v1_change_service_proto_msgTypes[12].OneofWrappers = []any{}
+	file_pemba_v1_change_service_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_change_service_proto_rawDesc), len(file_pemba_v1_change_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	ChangeService_ListChanges_FullMethodName = "/pemba.v1.ChangeService/ListChanges"
 	ChangeService_FindChange_FullMethodName  = "/pemba.v1.ChangeService/FindChange"
+	ChangeService_EndChange_FullMethodName   = "/pemba.v1.ChangeService/EndChange"
 	ChangeService_PlanUndo_FullMethodName    = "/pemba.v1.ChangeService/PlanUndo"
 	ChangeService_Undo_FullMethodName        = "/pemba.v1.ChangeService/Undo"
 )
@@ -39,6 +40,9 @@ type ChangeServiceClient interface {
 	// FindChange finds the revisions of the calls that had an ID in the header pemba-change-id, for a
 	// client that has missed their responses.
 	FindChange(ctx context.Context, in *FindChangeRequest, opts ...grpc.CallOption) (*FindChangeResponse, error)
+	// EndChange records that the caller has completed its unfinished runs in another way, such as with
+	// another batch size. The next call with their input is then a new change.
+	EndChange(ctx context.Context, in *EndChangeRequest, opts ...grpc.CallOption) (*EndChangeResponse, error)
 	// PlanUndo reports what Undo would write, and fails if Undo would be refused.
 	// AccessService.CompareAccess reports the effect on access.
 	PlanUndo(ctx context.Context, in *PlanUndoRequest, opts ...grpc.CallOption) (*PlanUndoResponse, error)
@@ -72,6 +76,16 @@ func (c *changeServiceClient) FindChange(ctx context.Context, in *FindChangeRequ
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(FindChangeResponse)
 	err := c.cc.Invoke(ctx, ChangeService_FindChange_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *changeServiceClient) EndChange(ctx context.Context, in *EndChangeRequest, opts ...grpc.CallOption) (*EndChangeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EndChangeResponse)
+	err := c.cc.Invoke(ctx, ChangeService_EndChange_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -119,6 +133,9 @@ type ChangeServiceServer interface {
 	// FindChange finds the revisions of the calls that had an ID in the header pemba-change-id, for a
 	// client that has missed their responses.
 	FindChange(context.Context, *FindChangeRequest) (*FindChangeResponse, error)
+	// EndChange records that the caller has completed its unfinished runs in another way, such as with
+	// another batch size. The next call with their input is then a new change.
+	EndChange(context.Context, *EndChangeRequest) (*EndChangeResponse, error)
 	// PlanUndo reports what Undo would write, and fails if Undo would be refused.
 	// AccessService.CompareAccess reports the effect on access.
 	PlanUndo(context.Context, *PlanUndoRequest) (*PlanUndoResponse, error)
@@ -143,6 +160,9 @@ func (UnimplementedChangeServiceServer) ListChanges(context.Context, *ListChange
 }
 func (UnimplementedChangeServiceServer) FindChange(context.Context, *FindChangeRequest) (*FindChangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FindChange not implemented")
+}
+func (UnimplementedChangeServiceServer) EndChange(context.Context, *EndChangeRequest) (*EndChangeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method EndChange not implemented")
 }
 func (UnimplementedChangeServiceServer) PlanUndo(context.Context, *PlanUndoRequest) (*PlanUndoResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PlanUndo not implemented")
@@ -207,6 +227,24 @@ func _ChangeService_FindChange_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ChangeService_EndChange_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EndChangeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ChangeServiceServer).EndChange(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ChangeService_EndChange_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ChangeServiceServer).EndChange(ctx, req.(*EndChangeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _ChangeService_PlanUndo_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(PlanUndoRequest)
 	if err := dec(in); err != nil {
@@ -250,6 +288,10 @@ var ChangeService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "FindChange",
 			Handler:    _ChangeService_FindChange_Handler,
+		},
+		{
+			MethodName: "EndChange",
+			Handler:    _ChangeService_EndChange_Handler,
 		},
 		{
 			MethodName: "PlanUndo",
