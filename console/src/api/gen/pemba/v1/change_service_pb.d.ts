@@ -595,6 +595,8 @@ export declare type ChangeRun = Message<"pemba.v1.ChangeRun"> & {
   lastRevision: bigint;
 
   /**
+   * also after EndChange, because the next run has the rest
+   *
    * @generated from field: bool unfinished = 3;
    */
   unfinished: boolean;
@@ -618,6 +620,8 @@ export declare type ChangeRunJson = {
   lastRevision?: string;
 
   /**
+   * also after EndChange, because the next run has the rest
+   *
    * @generated from field: bool unfinished = 3;
    */
   unfinished?: boolean;
@@ -628,6 +632,54 @@ export declare type ChangeRunJson = {
  * Use `create(ChangeRunSchema)` to create a new message.
  */
 export declare const ChangeRunSchema: GenMessage<ChangeRun, {jsonType: ChangeRunJson}>;
+
+/**
+ * @generated from message pemba.v1.EndChangeRequest
+ */
+export declare type EndChangeRequest = Message<"pemba.v1.EndChangeRequest"> & {
+  /**
+   * as in FindChangeRequest
+   *
+   * @generated from field: repeated string change_ids = 1;
+   */
+  changeIds: string[];
+};
+
+/**
+ * @generated from message pemba.v1.EndChangeRequest
+ */
+export declare type EndChangeRequestJson = {
+  /**
+   * as in FindChangeRequest
+   *
+   * @generated from field: repeated string change_ids = 1;
+   */
+  changeIds?: string[];
+};
+
+/**
+ * Describes the message pemba.v1.EndChangeRequest.
+ * Use `create(EndChangeRequestSchema)` to create a new message.
+ */
+export declare const EndChangeRequestSchema: GenMessage<EndChangeRequest, {jsonType: EndChangeRequestJson}>;
+
+/**
+ * @generated from message pemba.v1.EndChangeResponse
+ */
+export declare type EndChangeResponse = Message<"pemba.v1.EndChangeResponse"> & {
+};
+
+/**
+ * @generated from message pemba.v1.EndChangeResponse
+ */
+export declare type EndChangeResponseJson = {
+};
+
+/**
+ * Describes the message pemba.v1.EndChangeResponse.
+ * Use `create(EndChangeResponseSchema)` to create a new message.
+ */
+export declare const EndChangeResponseSchema: GenMessage<EndChangeResponse, {jsonType: EndChangeResponseJson}>;
 
 /**
  * UndoSelection selects the changes to undo.
@@ -1680,6 +1732,17 @@ export declare const ChangeService: GenService<{
     methodKind: "unary";
     input: typeof FindChangeRequestSchema;
     output: typeof FindChangeResponseSchema;
+  },
+  /**
+   * EndChange records that the caller has completed its unfinished runs in another way, such as with
+   * another batch size. The next call with their input is then a new change.
+   *
+   * @generated from rpc pemba.v1.ChangeService.EndChange
+   */
+  endChange: {
+    methodKind: "unary";
+    input: typeof EndChangeRequestSchema;
+    output: typeof EndChangeResponseSchema;
   },
   /**
    * PlanUndo reports what Undo would write, and fails if Undo would be refused.
