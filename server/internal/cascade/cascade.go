@@ -47,8 +47,8 @@ type Set struct {
 	// Unlinked counts the deleted objects that only the journal leads to. Each sets it.
 	Unlinked uint64
 
-	journal  spool.Dictionary // until Find
-	released []bool           // by number in the journal
+	journal spool.Dictionary // until Find
+	editors []Editor         // who has last decided the parents of each object, by number in the journal
 
 	reached   spool.Dictionary // the root, those of the journal, and then the others
 	journaled int

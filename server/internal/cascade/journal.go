@@ -38,27 +38,50 @@ func (s *Set) Resume(page []byte) error {
 		return fmt.Errorf("reading the journal of an interrupted cascade: %w", err)
 	}
 	for _, o := range objects {
-		if int(s.journal.Add(o)) == len(s.released) {
-			s.released = append(s.released, false)
+		if int(s.journal.Add(o)) == len(s.editors) {
+			s.editors = append(s.editors, ByCascade)
 		}
 	}
 	return s.Err()
 }
 
+// Editor is the origin of a change since the journal began.
+type Editor uint8
+
+// The origins of a change.
+const (
+	ByCascade Editor = iota
+	ByUndo           // an undo has restored what was deleted since then
+	ByRedo           // an undo has deleted what was created since then
+	ByOther
+)
+
+// then gives an object back to the cascade if only an undo and its reversal have changed its parents.
+// No link leads to it any longer, so its remaining grants would otherwise survive.
+func (e Editor) then(next Editor) Editor {
+	switch {
+	case next == ByCascade, next == ByRedo && e != ByOther:
+		return ByCascade
+	case next == ByUndo && e != ByOther:
+		return ByUndo
+	}
+	return ByOther
+}
+
 // Changed takes the changes since the journal began, in order. It reports whether one concerns
 // an object of the journal.
-func (s *Set) Changed(r *engine.Relationship, byCascade bool) bool {
+func (s *Set) Changed(r *engine.Relationship, by Editor) bool {
 	n, listed := s.journal.Find(r.Resource.String())
 	if listed && s.namesParent(r) {
-		s.released[n] = !byCascade
+		s.editors[n] = s.editors[n].then(by)
 	}
 	return listed || r.Resource == s.Root
 }
 
 // reachJournal adds the objects for which the journal still speaks.
 func (s *Set) reachJournal() {
-	for n, released := range s.released {
-		if !released {
+	for n, editor := range s.editors {
+		if editor == ByCascade {
 			s.reached.Add(s.journal.At(uint32(n)))
 		}
 	}

@@ -60,8 +60,9 @@ func (p *CascadePlan) replay(ctx context.Context, snap *replica.Snapshot, after 
 		if own {
 			p.Earlier = append(p.Earlier, uint64(record.Revision))
 		}
+		undoesRecent := !p.Stale && firstUndone(metadata) > after
 		for change := range record.Changes(store.AllRelationships) {
-			if p.Changed(&change.Relationship, own) && metadata[undoKey] != nil {
+			if p.Changed(&change.Relationship, editorOf(change.Op, own, undoesRecent)) && metadata[undoKey] != nil {
 				p.Earlier = nil
 			}
 		}
@@ -70,6 +71,27 @@ func (p *CascadePlan) replay(ctx context.Context, snap *replica.Snapshot, after 
 		}
 	}
 	return nil
+}
+
+// firstUndone returns the lowest revision that an undo has selected, or 0 for another transaction.
+func firstUndone(metadata map[string]any) (first store.Revision) {
+	revisions, _ := metadata[undoKey].(string)
+	if _, err := fmt.Sscanf(revisions, "%d", &first); err != nil {
+		return 0
+	}
+	return first
+}
+
+func editorOf(op store.Op, own, undoesRecent bool) cascade.Editor {
+	switch {
+	case own:
+		return cascade.ByCascade
+	case !undoesRecent:
+		return cascade.ByOther
+	case op == store.Delete:
+		return cascade.ByRedo
+	}
+	return cascade.ByUndo
 }
 
 func (r *cascadeRound) writeJournal(ctx context.Context) error {

@@ -107,6 +107,24 @@ func TestCascadeIsFinishedAndUndone(t *testing.T) {
 	}
 }
 
+func TestCascadeIsFinishedAfterItsUndoWasUndone(t *testing.T) {
+	for stop := 4; stop <= 8; stop++ {
+		s, others := startTree(t)
+		part := listedChanges(s, func() error {
+			_, err := deleteCascade(interrupted(t.Context(), s, stop), s, "document:new0", "document#parent")
+			s.Fails(err, codes.Canceled, "")
+			return nil
+		})
+		undone := listedChanges(s, func() error { return runUndo(t.Context(), s, part) })
+		s.Require(runUndo(t.Context(), s, undone))
+		_, err := deleteCascade(t.Context(), s, "document:new0", "document#parent")
+		s.Require(err)
+		if left := storedAtHead(s); !slices.Equal(left, others) {
+			t.Fatalf("stopped before transaction %d, the repetition leaves %s", stop, left)
+		}
+	}
+}
+
 func TestCascadeDeletesLateGrantsBeforeBans(t *testing.T) {
 	for _, late := range []string{"document:new1#viewer@user:cy", "document:new1#viewer@user:bo", "document:late#parent@document:new3"} {
 		s, others := startTree(t)
