@@ -83,7 +83,7 @@ func firstRevisions(runs []*pembav1.ChangeRun) (all []*pembav1.RevisionRange) {
 // may have committed. If that has deleted bans, an undo without it would restore only the grants, so
 // the command needs a cluster that can find it.
 func (r *changeRun) noteUndo(ctx context.Context, w *written, failure error) {
-	if !w.mayHaveWritten() && !r.unseen.mayExist() || r.undoFlags == noUndo {
+	if len(w.revisions) == 0 && !w.unanswered && !r.unseen.mayExist() || r.undoFlags == noUndo {
 		return
 	}
 	name := r.name
