@@ -145,8 +145,8 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 	},
 	"pemba.v1.ChangeService": {
 		"ListChanges": {RoleRead, storeOr(ruleFor(filteredRule[*pembav1.ListChangesRequest])), 0},
-		"FindChange":  {RoleRead, anyScope, LongRunning | ClockAware},           // it returns only revision numbers
-		"EndChange":   {RoleWrite, anyScope, Writes | LongRunning | ClockAware}, // it affects only the caller's runs
+		"FindChange":  {RoleRead, anyScope, LongRunning | ClockAware},                      // it returns only revision numbers
+		"EndChange":   {RoleWrite, ruleFor(schemaRule), Writes | LongRunning | ClockAware}, // it affects only the caller's runs
 		"PlanUndo":    {RoleRead, storeOr(ruleFor(selectionRule)), LongRunning},
 		"Undo":        {RoleWrite, storeOr(ruleFor(selectionRule)), Writes | ChangesMatches},
 	},
