@@ -1,16 +1,21 @@
 package releases
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/engine"
+	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
 // portalRun is a run in the portal. Each side draws its own ids, so neither responses nor
@@ -27,7 +32,24 @@ func portalScenario(variant string, work func(*portalRun)) scenario {
 		family:  "portal",
 		variant: variant,
 		flags:   []string{"--portal", "--dns-server=127.0.0.1:9", "--grpc-preshared-key=" + operatorKey},
-		work:    func(r *run) { work(&portalRun{run: r}) },
+		work: func(r *run) {
+			must(r.t, r.old.awaitPortal())
+			must(r.t, r.new.awaitPortal())
+			work(&portalRun{run: r})
+		},
+	}
+}
+
+// awaitPortal is needed because a new server is ready before its portal has written its schema.
+func (s *side) awaitPortal() error {
+	ctx, cancel := context.WithTimeout(s.ctx, callTimeout)
+	defer cancel()
+	for {
+		_, err := portalv1.NewSessionServiceClient(s.conn).GetFirstRun(ctx, &portalv1.GetFirstRunRequest{})
+		if status.Code(err) != codes.Unavailable {
+			return err
+		}
+		time.Sleep(5 * time.Millisecond)
 	}
 }
 
