@@ -57,6 +57,10 @@ func TestUndoBesideLaterRuns(t *testing.T) {
 		_, err := pembav1.NewTransactionServiceClient(s.Conn).DeleteObject(s.Context(), request)
 		return err
 	}
+	replaceTenant := func(s *servertest.Stepper) error {
+		_, err := replaceWith(s.Context(), s.Harness, replacing("tenant"), cy)
+		return err
+	}
 	original := []string{link, grant, ana, ban}
 	wrongFile := replace(bo)
 	wrongTenant := cascade("doc#tenant")
@@ -73,6 +77,10 @@ func TestUndoBesideLaterRuns(t *testing.T) {
 		{"a repeated cascade", []step{wrongTenant, wrongTenant}, []int{0}, original},
 		{"a wider cascade", []step{wrongTenant, cascade("doc#tenant", "group#tenant")}, []int{0}, nil},
 		{"a delete of the root", []step{wrongTenant, deleteTenant}, []int{0}, nil},
+		{"a delete of the root that finds more", []step{wrongTenant, write(cy), deleteTenant}, []int{0}, nil},
+		{"both, selected together", []step{wrongTenant, write(cy), deleteTenant}, []int{0, 2}, []string{link, grant, ana, cy, ban}},
+		{"a wider cascade that finds more", []step{wrongTenant, write(cy), cascade("doc#tenant", "group#tenant")}, []int{0}, nil},
+		{"a replacement that lifts the ban", []step{wrongTenant, replaceTenant}, []int{0}, []string{link, grant, cy}},
 		{"a cascade that finds more", []step{wrongTenant, write(cy), wrongTenant}, []int{0}, nil},
 		{"a ban lifted by name", []step{wrongTenant, write("-" + ban)}, []int{0}, []string{link, grant, ana}},
 	} {

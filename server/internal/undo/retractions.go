@@ -23,8 +23,8 @@ import (
 //     have spared a revocation.
 //   - Any other that an undo names, that undo itself, and an unfinished command are *uncertain*. They
 //     remain conflicts, but the plan must also be safe without them.
-//   - So is the delete of a resource that was already gone. Had the resource still had its links, a
-//     cascade would have deleted the grants that its bans restrict.
+//   - So is the delete of a resource that was already gone, or had lost its links. Had it still had
+//     them, a cascade would have deleted the grants that its bans restrict.
 //
 // Finding them reads the head of every later record, so retractions_search.go first rules out the
 // usual conflicts.
@@ -76,16 +76,22 @@ func (p *Plan) readUndos(ctx context.Context, src Source, t *retractions) error 
 	return nil
 }
 
-// deletesMissingResource reports whether a revision covers whole resources that were already gone: it
-// has changed nothing, or repeats the mistake. A ban that is lifted by its name, relation or subject is
-// a decision even then.
+// deletesMissingResource reports whether a revision covers whole resources that may have been gone: it
+// has changed nothing, repeats the mistake, or deletes an object whose links the mistake may have
+// removed. A ban that is lifted by its name, relation or subject is a decision even then.
 func (p *Plan) deletesMissingResource(r *Record) bool {
-	if r.Len > 0 && !p.hasSelectedInput(r) {
-		return false
+	ineffective := r.Len == 0 || p.hasSelectedInput(r)
+	var resources, links bool
+	for _, d := range r.deletions() {
+		switch f := d.Filter; {
+		case f.Relation != "":
+		case f.Subject == nil:
+			resources = resources || p.kinds[f.ResourceType] != nil
+		case f.ResourceType == "":
+			links = links || p.hasSubjectType(f.Subject.Type)
+		}
 	}
-	return slices.ContainsFunc(r.deletions(), func(d store.Deletion) bool {
-		return d.Filter.Relation == "" && d.Filter.Subject == nil && p.kinds[d.Filter.ResourceType] != nil
-	})
+	return resources && (ineffective || links)
 }
 
 // readRetractions brings p.retractions up to date.

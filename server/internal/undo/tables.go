@@ -156,6 +156,16 @@ func (t *tables) addKind(r engine.Relationship) {
 	}
 }
 
+// hasSubjectType reports whether any entry has a subject of a type.
+func (t *tables) hasSubjectType(name string) bool {
+	for _, kinds := range t.kinds {
+		if slices.ContainsFunc(kinds, func(k kind) bool { return k.subjectType == name }) {
+			return true
+		}
+	}
+	return false
+}
+
 // extend adds or replaces entries after the seal. It takes them in an unsealed table.
 func (t *tables) extend(entries *spool.Table) {
 	t.copyRows(entries, t.entries)
