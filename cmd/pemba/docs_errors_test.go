@@ -67,6 +67,9 @@ func pembaReasons(t *testing.T, source string) map[string]string {
 		"OUT_OF_SCOPE":      "PermissionDenied",
 		"STORES_DISABLED":   "Unimplemented",
 		"IMPORT_DIVERGED":   "FailedPrecondition",
+
+		"CONDITION_FAILED":        "InvalidArgument",
+		"CONDITION_COST_EXCEEDED": "InvalidArgument",
 	}
 	cells := map[string]string{}
 	for _, m := range regexp.MustCompile(` Reason = "([A-Z_]+)"`).FindAllStringSubmatch(source, -1) {
@@ -134,7 +137,7 @@ var statusDescriptions = map[codes.Code]string{
 var reasonDescriptions = map[string]string{
 	"ATTEMPT_TO_RECREATE_RELATIONSHIP":                "The relationship already exists. Use TOUCH instead of CREATE.",
 	"CANNOT_UPDATE_PERMISSION":                        "A write names a permission instead of a relation.",
-	"CAVEAT_EVALUATION_ERROR":                         "A caveat could not be evaluated.",
+	"CAVEAT_EVALUATION_ERROR":                         "A caveat could not be evaluated. In a query, the metadata `exceeds_cost_limit` marks one that reached its [cost limit](limits.md).",
 	"CAVEAT_PARAMETER_TYPE_ERROR":                     "A context value does not match the caveat's parameters.",
 	"COUNTER_ALREADY_REGISTERED":                      "The counter already exists.",
 	"COUNTER_NOT_REGISTERED":                          "The counter does not exist.",
@@ -171,6 +174,9 @@ var reasonDescriptions = map[string]string{
 	"OUT_OF_SCOPE":      "The key is valid, but the request lies outside its [scope](../operate/keys.md#scopes).",
 	"STORES_DISABLED":   "The request names a store, but the server runs with `--openfga=false`.",
 	"IMPORT_DIVERGED":   "An import from SpiceDB could undo another client's revocations.",
+
+	"CONDITION_FAILED":        "In a store, the answer depends on a condition whose values are missing or invalid. OpenFGA's API has the code `validation_error`.",
+	"CONDITION_COST_EXCEEDED": "In a store, a condition exceeded `--openfga-max-condition-cost`. OpenFGA's API has the code `validation_error`.",
 
 	"NOT_SIGNED_IN": "Credentials are missing or invalid.",
 	"NOT_ALLOWED":   "The caller lacks a required permission.",

@@ -40,14 +40,27 @@ func (e *EvalError) Error() string {
 // Unwrap returns the cause.
 func (e *EvalError) Unwrap() error { return e.Err }
 
+// ExceedsCost reports whether the evaluation was stopped at its cost limit.
+func (e *EvalError) ExceedsCost() bool {
+	_, ok := errors.AsType[costError](e.Err)
+	return ok
+}
+
+// costError is the limit that an evaluation has exceeded.
+type costError uint64
+
+// Error must keep "costs more than", which the command line matches before 0.8.0.
+func (e costError) Error() string {
+	return fmt.Sprintf("it costs more than %d units under this context", uint64(e))
+}
+
 // evalError explains which limit was reached when CEL cancels an evaluation.
 func (p *program) evalError(with plan, err error) error {
 	var cancelled interpreter.EvalCancelledError
 	if errors.As(err, &cancelled) {
 		switch cancelled.Cause {
 		case interpreter.CostLimitExceeded:
-			// `pemba import spicedb` matches "costs more than".
-			err = fmt.Errorf("it costs more than %d units under this context", with.cost)
+			err = costError(with.cost)
 			if with.setting != "" {
 				err = fmt.Errorf("%w (set by %s)", err, with.setting)
 			}

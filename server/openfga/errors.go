@@ -107,18 +107,25 @@ func unknownName(err error) error {
 
 // missingValues is the error for an answer that depends on a condition which lacks values.
 func missingValues(about string, names []string) error {
-	return invalid("the answer for '%s' depends on a condition that is missing context parameters '%v'", about, names)
+	return failedCondition(reason.Condition, "the answer for '%s' depends on a condition that is missing context parameters '%v'", about, names)
+}
+
+func failedCondition(r reason.Reason, format string, args ...any) error {
+	return &refusal{code: code(fga.ErrorCode_validation_error), message: messagef(format, args...), reason: r}
 }
 
 // unanswered converts an error of the engine.
 func (v *view) unanswered(err error) error {
+	evaluation, failed := errors.AsType[*caveat.EvalError](err)
 	switch {
 	case errtype.Is[*engine.DepthError](err):
 		return refuse(fga.ErrorCode_authorization_model_resolution_too_complex, "Authorization Model resolution required too many rewrite rules to be resolved: %s", v.prefix.Reword(err.Error()))
 	case errtype.Is[*engine.LimitError](err):
 		return refuse(fga.InternalErrorCode_resource_exhausted, "%s", v.prefix.Reword(err.Error()))
-	case errtype.Is[*caveat.ParamError](err), errtype.Is[*caveat.EvalError](err):
-		return invalid("%s", v.prefix.Reword(err.Error()))
+	case failed && evaluation.ExceedsCost():
+		return failedCondition(reason.ConditionCost, "%s", v.prefix.Reword(err.Error()))
+	case failed, errtype.Is[*caveat.ParamError](err):
+		return failedCondition(reason.Condition, "%s", v.prefix.Reword(err.Error()))
 	}
 	return err
 }

@@ -29,6 +29,8 @@ const (
 	OutOfScope     Reason = "OUT_OF_SCOPE"
 	StoresDisabled Reason = "STORES_DISABLED"
 	ImportDiverged Reason = "IMPORT_DIVERGED"
+	Condition      Reason = "CONDITION_FAILED"
+	ConditionCost  Reason = "CONDITION_COST_EXCEEDED"
 )
 
 func (r Reason) String() string { return string(r) }

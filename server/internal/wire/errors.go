@@ -225,8 +225,11 @@ var rules = []rule{
 			map[string]string{"caveat_name": e.Caveat, "parameter_name": e.Param, "expected_type": e.Want}, nil}
 	}),
 	as(func(e *caveat.EvalError) Verdict {
-		return Verdict{codes.InvalidArgument, v1.ErrorReason_ERROR_REASON_CAVEAT_EVALUATION_ERROR,
-			map[string]string{"caveat_name": e.Caveat}, nil}
+		metadata := map[string]string{"caveat_name": e.Caveat}
+		if e.ExceedsCost() {
+			metadata["exceeds_cost_limit"] = "true"
+		}
+		return Verdict{codes.InvalidArgument, v1.ErrorReason_ERROR_REASON_CAVEAT_EVALUATION_ERROR, metadata, nil}
 	}),
 
 	// Refused writes.

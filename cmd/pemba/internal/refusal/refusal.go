@@ -29,6 +29,8 @@ var (
 	StoresDisabled = Kind{reason: "STORES_DISABLED", fragment: "--openfga=false"}
 	ImportDiverged = Kind{reason: "IMPORT_DIVERGED", fragment: importstate.Diverged}
 	UndefinedName  = Kind{metadata: "has_undefined_name", fragment: "is not defined"}
+	Condition      = Kind{reason: "CONDITION_FAILED", fragment: "condition "}
+	CostLimit      = Kind{reason: "CONDITION_COST_EXCEEDED", metadata: "exceeds_cost_limit", fragment: "costs more than"}
 )
 
 // Only older servers refuse these requests.

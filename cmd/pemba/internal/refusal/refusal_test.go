@@ -7,10 +7,13 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"github.com/openfga/language/pkg/go/transformer"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
@@ -27,8 +30,8 @@ import (
 	"github.com/pemba-authz/pemba/server/replica"
 )
 
-// startRefusingNode serves no stores. Each token is the name of its key.
-func startRefusingNode(t *testing.T) *grpc.ClientConn {
+// startRefusingNode accepts the name of each key as its token.
+func startRefusingNode(t *testing.T, stores server.OpenFGAConfig) *grpc.ClientConn {
 	var keys []byte
 	for name, words := range map[string]string{"admin": "", "scoped": "types=doc", "slow": "rate=1"} {
 		keys = fmt.Appendf(keys, "%s admin sha256:%x %s\n", name, sha256.Sum256([]byte(name)), words)
@@ -46,7 +49,9 @@ func startRefusingNode(t *testing.T) *grpc.ClientConn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := cli.ServeInProcess("node", server.Config{Replica: r, Auth: auth, Logger: log, OpenFGA: server.OpenFGAConfig{Off: true}})
+	config := server.Config{Replica: r, Auth: auth, Logger: log, OpenFGA: stores}
+	config.Limits.Engine.CaveatCost = 1000
+	n, err := cli.ServeInProcess("node", config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,31 +70,32 @@ func startRefusingNode(t *testing.T) *grpc.ClientConn {
 	return conn
 }
 
-// Released clients match these fragments, so they must not be changed here either.
+// expectRefusal requires the fragment that released clients match, so it must not be changed here either.
+func expectRefusal(t *testing.T, err error, kind refusal.Kind, fragment string) {
+	t.Helper()
+	s := status.Convert(err)
+	if !strings.Contains(s.Message(), fragment) {
+		t.Fatalf("released clients need %q in: %v", fragment, err)
+	}
+	if !kind.Matches(status.Error(s.Code(), s.Message())) {
+		t.Errorf("not recognized without details, as from an older server: %v", err)
+	}
+	reworded := s.Proto()
+	reworded.Message = "other words"
+	if !kind.Matches(status.ErrorProto(reworded)) || refusal.NoAccessList.Matches(err) {
+		t.Errorf("not identified by its details: %v", err)
+	}
+}
+
 func TestRefusalsHaveReasonAndReleasedMessage(t *testing.T) {
-	conn := startRefusingNode(t)
+	conn := startRefusingNode(t, server.OpenFGAConfig{Off: true})
 	as := func(token string) context.Context {
 		return metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+token)
-	}
-	expect := func(err error, kind refusal.Kind, fragment string) {
-		t.Helper()
-		s := status.Convert(err)
-		if !strings.Contains(s.Message(), fragment) {
-			t.Fatalf("released clients need %q in: %v", fragment, err)
-		}
-		if !kind.Matches(status.Error(s.Code(), s.Message())) {
-			t.Errorf("not recognized without details, as from an older server: %v", err)
-		}
-		reworded := s.Proto()
-		reworded.Message = "other words"
-		if !kind.Matches(status.ErrorProto(reworded)) || refusal.NoAccessList.Matches(err) {
-			t.Errorf("not identified by its details: %v", err)
-		}
 	}
 	schemas := v1.NewSchemaServiceClient(conn)
 	write := &v1.WriteSchemaRequest{Schema: "definition doc {}\ndefinition user {}"}
 	_, err := schemas.WriteSchema(as("wrong"), write)
-	expect(err, refusal.InvalidToken, "is not valid here")
+	expectRefusal(t, err, refusal.InvalidToken, "is not valid here")
 
 	state := &structpb.Struct{Fields: map[string]*structpb.Value{}}
 	progress := &pembav1.DocumentUpdate{
@@ -107,19 +113,19 @@ func TestRefusalsHaveReasonAndReleasedMessage(t *testing.T) {
 	progress.IfVersion = new(begun.GetDocumentVersion())
 	state.Fields["sole_writer_since"] = structpb.NewStringValue(fmt.Sprint(begun.GetDocumentVersion()))
 	_, err = transactions.ImportTransaction(as("admin"), &pembav1.ImportTransactionRequest{Progress: progress})
-	expect(err, refusal.ImportDiverged, "the import could undo revocations made in Pemba")
+	expectRefusal(t, err, refusal.ImportDiverged, "the import could undo revocations made in Pemba")
 
 	users := &v1.DeleteRelationshipsRequest{RelationshipFilter: &v1.RelationshipFilter{ResourceType: "user"}}
 	_, err = v1.NewPermissionsServiceClient(conn).DeleteRelationships(as("scoped"), users)
-	expect(err, refusal.OutOfScope, `the key "`)
+	expectRefusal(t, err, refusal.OutOfScope, `the key "`)
 
 	part := &consolev1.ReviewSchemaRequest{SchemaText: "definition doc { relation viewer: user }"}
 	_, err = consolev1.NewSchemaToolsServiceClient(conn).ReviewSchema(as("admin"), part)
-	expect(err, refusal.UndefinedName, "is not defined")
+	expectRefusal(t, err, refusal.UndefinedName, "is not defined")
 
 	inStore := &pembav1.ListChangesRequest{StoreId: "01ARZ3NDEKTSV4RRFFQ69G5FAV"}
 	_, err = pembav1.NewChangeServiceClient(conn).ListChanges(as("admin"), inStore)
-	expect(err, refusal.StoresDisabled, "--openfga=false")
+	expectRefusal(t, err, refusal.StoresDisabled, "--openfga=false")
 
 	for range 1000 {
 		_, err = schemas.ReadSchema(as("slow"), &v1.ReadSchemaRequest{})
@@ -127,5 +133,81 @@ func TestRefusalsHaveReasonAndReleasedMessage(t *testing.T) {
 			break
 		}
 	}
-	expect(err, refusal.KeyRate, " exceeded its rate of ")
+	expectRefusal(t, err, refusal.KeyRate, " exceeded its rate of ")
+}
+
+// costlyBody takes quadratic time, and fails for a zero.
+const costlyBody = "items.all(a, items.all(b, b / a >= 0))"
+
+func numbers(t *testing.T, count int, value any) *structpb.Struct {
+	values, err := structpb.NewStruct(map[string]any{"items": slices.Repeat([]any{value}, count)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return values
+}
+
+func TestCostLimitOfCaveat(t *testing.T) {
+	conn := startRefusingNode(t, server.OpenFGAConfig{Off: true})
+	ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer admin")
+	text := "caveat costly(items list<int>) { " + costlyBody + " }\ndefinition user {}\ndefinition doc { relation viewer: user with costly }"
+	if _, err := v1.NewSchemaServiceClient(conn).WriteSchema(ctx, &v1.WriteSchemaRequest{Schema: text}); err != nil {
+		t.Fatal(err)
+	}
+	grant := &v1.Relationship{
+		Resource:       &v1.ObjectReference{ObjectType: "doc", ObjectId: "a"},
+		Relation:       "viewer",
+		Subject:        &v1.SubjectReference{Object: &v1.ObjectReference{ObjectType: "user", ObjectId: "ana"}},
+		OptionalCaveat: &v1.ContextualizedCaveat{CaveatName: "costly"},
+	}
+	permissions := v1.NewPermissionsServiceClient(conn)
+	updates := []*v1.RelationshipUpdate{{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: grant}}
+	if _, err := permissions.WriteRelationships(ctx, &v1.WriteRelationshipsRequest{Updates: updates}); err != nil {
+		t.Fatal(err)
+	}
+	check := func(values *structpb.Struct) error {
+		request := &v1.CheckPermissionRequest{Resource: grant.Resource, Permission: "viewer", Subject: grant.Subject, Context: values}
+		_, err := permissions.CheckPermission(ctx, request)
+		return err
+	}
+	expectRefusal(t, check(numbers(t, 100, 1)), refusal.CostLimit, "costs more than")
+	if err := check(numbers(t, 1, 0)); err == nil || refusal.CostLimit.Matches(err) {
+		t.Errorf("a division by zero returns: %v", err)
+	}
+}
+
+func TestFailuresOfCondition(t *testing.T) {
+	stores := fga.NewOpenFGAServiceClient(startRefusingNode(t, server.OpenFGAConfig{}))
+	ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer admin")
+	created, err := stores.CreateStore(ctx, &fga.CreateStoreRequest{Name: "docs"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	model := transformer.MustTransformDSLToProto("model\n schema 1.1\ntype user\ntype doc\n relations\n  define viewer: [user with costly]\n" +
+		"condition costly(items: list<int>) { " + costlyBody + " }")
+	_, err = stores.WriteAuthorizationModel(ctx, &fga.WriteAuthorizationModelRequest{
+		StoreId: created.Id, SchemaVersion: "1.1", TypeDefinitions: model.TypeDefinitions, Conditions: model.Conditions,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	check := func(values *structpb.Struct) error {
+		grant := &fga.TupleKey{Object: "doc:a", Relation: "viewer", User: "user:ana", Condition: &fga.RelationshipCondition{Name: "costly"}}
+		_, err := stores.Check(ctx, &fga.CheckRequest{
+			StoreId:          created.Id,
+			TupleKey:         &fga.CheckRequestTupleKey{Object: grant.Object, Relation: grant.Relation, User: grant.User},
+			ContextualTuples: &fga.ContextualTupleKeys{TupleKeys: []*fga.TupleKey{grant}},
+			Context:          values,
+		})
+		return err
+	}
+	costly := check(numbers(t, 100, 1))
+	expectRefusal(t, costly, refusal.CostLimit, "--openfga-max-condition-cost")
+	for _, values := range []*structpb.Struct{nil, numbers(t, 1, 0), numbers(t, 1, "text")} {
+		err := check(values)
+		expectRefusal(t, err, refusal.Condition, "condition ")
+		if refusal.CostLimit.Matches(err) {
+			t.Errorf("mistaken for the cost limit: %v", err)
+		}
+	}
 }

@@ -129,7 +129,7 @@ func (s *Source) Invoke(ctx context.Context, _ string, request, reply any, _ ...
 	}
 	answer, err := s.client.Do(r)
 	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		return refusal("the token issuer", refused.Response, refused.Body)
+		return sourceError("the token issuer", refused.Response, refused.Body)
 	}
 	if err == nil {
 		body, err = io.ReadAll(http.MaxBytesReader(nil, answer.Body, maxAnswer))
@@ -140,7 +140,7 @@ func (s *Source) Invoke(ctx context.Context, _ string, request, reply any, _ ...
 	}
 	where, _, _ := strings.Cut(s.url+path, "?")
 	if answer.StatusCode != http.StatusOK {
-		return refusal(where, answer, body)
+		return sourceError(where, answer, body)
 	}
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(body, reply.(proto.Message)); err != nil {
 		return fmt.Errorf("%s did not return an OpenFGA HTTP API response, but %.60q: %w", where, body, err)
@@ -182,7 +182,7 @@ func unreachable(where string, err error) error {
 	return &SourceError{code: codes.Unavailable, msg: msg}
 }
 
-func refusal(where string, answer *http.Response, body []byte) error {
+func sourceError(where string, answer *http.Response, body []byte) error {
 	var said struct{ Code, Message string }
 	if json.Unmarshal(body, &said) != nil || said.Message == "" {
 		said.Message = string(bytes.TrimSpace(body))

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/refusal"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -194,7 +195,7 @@ func (s *store) compareCheck(model string, a *fga.Assertion, drawn bool) migrate
 
 // unsuitable reports whether a condition failed because of its values, and not of a limit.
 func unsuitable(err error) bool {
-	return strings.Contains(err.Error(), "condition ") && !strings.Contains(err.Error(), "--openfga-max-condition-cost")
+	return refusal.Condition.Matches(err) && !refusal.CostLimit.Matches(err)
 }
 
 func (s *store) explain(ctx context.Context, r *fga.CheckRequest) (*pembav1.ExplainResponse, error) {

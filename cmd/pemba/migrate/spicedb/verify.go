@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/refusal"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/importstate"
@@ -134,7 +135,7 @@ func (m *Import) check(a Assertion, from *v1.Relationship) migrate.Check {
 					return "", "", err
 				}
 				// A made-up value can fail in an operand that only one side evaluates.
-				if s.word != "" && s.word != t.word && (t.failure == "" || strings.Contains(t.failure, "costs more than")) {
+				if s.word != "" && s.word != t.word && (t.failure == "" || t.tooCostly) {
 					shown, err := json.Marshal(values.AsMap())
 					return fmt.Sprintf("%s with the context %.200s", s.word, shown), t.word, err
 				}
@@ -149,6 +150,8 @@ type reply struct {
 	word    string
 	missing []string // parameters, if the answer is conditional
 	failure string   // why there is no answer
+
+	tooCostly bool // a caveat has exceeded Pemba's cost limit
 }
 
 func (m *Import) askBoth(ctx context.Context, q *v1.CheckPermissionRequest, want string) (source, target reply, err error) {
@@ -184,6 +187,7 @@ func (m *Import) ask(ctx context.Context, conn grpc.ClientConnInterface, at *v1.
 		if slices.Contains([]codes.Code{codes.InvalidArgument, codes.FailedPrecondition, codes.Unknown}, status.Code(err)) ||
 			hasReason(err, v1.ErrorReason_ERROR_REASON_MAXIMUM_DEPTH_EXCEEDED) { // RESOURCE_EXHAUSTED in older versions
 			answer.failure = err.Error()
+			answer.tooCostly = refusal.CostLimit.Matches(err)
 			return nil
 		}
 		return err
