@@ -175,7 +175,7 @@ func (u *undoRun) examine(ctx context.Context, plan *pembav1.PlanUndoResponse, p
 	}
 	u.noteRevocations(plan)
 	if unsafe := p.details.Unsafe; unsafe != nil && p.question != "" && !u.flags.yes && u.flags.digest == "" { // the result explains it too late
-		u.app.Note("warning: %s%s", unsafe.explain(), u.nextStep(ctx, plan.GetSummary(), false))
+		u.app.Note("warning: %s%s", unsafe.explain(), u.nextStep(ctx, plan.GetSummary()))
 	}
 	return u.checkRecorded(plan)
 }

@@ -100,7 +100,7 @@ func (u *undoRun) conflictError(ctx context.Context, s *pembav1.UndoSummary, ver
 	if unsafe := u.unsafeData(s); unsafe != nil {
 		problem = unsafe.explain()
 	}
-	return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf("%s%s", problem, u.nextStep(ctx, s, !u.flags.enabled))}
+	return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf("%s%s", problem, u.nextStep(ctx, s))}
 }
 
 func (j *unsafeJSON) explain() string {
@@ -118,8 +118,8 @@ func (j *unsafeJSON) explain() string {
 }
 
 // nextStep returns lines that each begin with a line break.
-func (u *undoRun) nextStep(ctx context.Context, s *pembav1.UndoSummary, written bool) string {
-	wider, err := u.widen(ctx, s, written)
+func (u *undoRun) nextStep(ctx context.Context, s *pembav1.UndoSummary) string {
+	wider, err := u.widen(ctx, s)
 	switch {
 	case err != nil:
 		return fmt.Sprintf("\na wider undo could not be planned: %v", err)
@@ -135,8 +135,12 @@ func (u *undoRun) nextStep(ctx context.Context, s *pembav1.UndoSummary, written 
 		text += "; it overrides these, including any revocation:" + overrideLines(wider.overrides)
 		advice = "if those are mistakes too, run"
 	}
-	if n := wider.unrelated(); n > 0 && len(wider.added) > 0 {
-		text += fmt.Sprintf("\nwarning: it also restores %s that those revisions deleted", plural.Count(n, "other relationship"))
+	if n := wider.unrelated(s); n > 0 && len(wider.added) > 0 {
+		text += fmt.Sprintf("\nwarning: it also undoes their changes to %s, including any revocation or ban", plural.Count(n, "other relationship"))
+		if wider.isRange { // its revisions are not listed, so nobody has seen what it reverses
+			advice = "preview it, and keep those changes with a --filter"
+			command = append(command, "--dry-run")
+		}
 	}
 	return fmt.Sprintf("%s\n%s: %s", text, advice, strings.Join(command, " "))
 }

@@ -41,7 +41,11 @@ func TestNextUndoCoversEveryRunOfJob(t *testing.T) {
 				for i := range runs {
 					s.must(job, fmt.Sprintf("document:a#viewer@user:new%d\n", i/2))
 				}
-				s.expectRevert(s.conflict(mistake, 15), before)
+				next, previews := strings.CutSuffix(s.conflict(mistake, 15), " --dry-run")
+				if previews != (name == "replace" && runs > maxAddedRevisions) { // only this job writes other relationships
+					t.Errorf("wrong choice of --dry-run: %s", next)
+				}
+				s.expectRevert(next, before)
 			})
 		}
 	}
@@ -69,15 +73,40 @@ func TestNextUndoNamesHiddenRevocation(t *testing.T) {
 }
 
 func TestNextUndoDoesNotHideOtherRevocations(t *testing.T) {
-	for runs, want := range map[int]string{1: "also restores 1 other relationship", maxAddedRevisions + 2: "too many revisions"} {
-		s := startLossyServer(t)
-		s.must("touch document:a#viewer@user:eve document:z#viewer@user:eve", "")
-		mistake := s.must("bulk-delete document:a --yes", "")
-		for range runs {
-			s.must("delete-object user:eve --yes", "")
-		}
-		if next := s.conflict(mistake, 15); !strings.Contains(next, want) {
-			t.Errorf("after %d runs, the advice lacks %q", runs, want)
-		}
+	const (
+		deletes = "delete document:a viewer user:ana"
+		grants  = "touch document:a viewer user:new"
+	)
+	for _, c := range []struct{ name, job, revocation string }{
+		{"deletes and a departure", deletes, "delete document:z viewer user:eve"},
+		{"deletes and a new relationship, which may be a ban", deletes, "touch document:z reader user:eve"},
+		{"grants and a departure", grants, "delete document:z viewer user:eve"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := startLossyServer(t)
+			s.must("touch document:z viewer user:eve", "")
+			mistake := s.must("delete-object user:ana --yes", "")
+			if c.job == grants {
+				mistake = s.must("import FILE", "document:a#viewer@user:new\n")
+			}
+			s.must(c.revocation, "")
+			for range maxAddedRevisions + 2 {
+				s.must(c.job, "")
+			}
+			next := s.conflict(mistake, 15)
+			if !strings.Contains(next, "their changes to 1 other relationship") || !strings.HasSuffix(next, " --dry-run") {
+				t.Error("the range is suggested without a warning and a preview")
+			}
+		})
+	}
+}
+
+func TestNextUndoWarnsOfOtherChanges(t *testing.T) {
+	s := startLossyServer(t)
+	s.must("touch document:a#viewer@user:eve document:z#viewer@user:eve", "")
+	mistake := s.must("bulk-delete document:a --yes", "")
+	s.must("delete-object user:eve --yes", "")
+	if !strings.Contains(s.conflict(mistake, 15), "their changes to 1 other relationship") {
+		t.Error("the advice does not warn of the revocation on the other document")
 	}
 }

@@ -35,7 +35,7 @@ type widerUndo struct {
 	selection *pembav1.UndoSelection
 	summary   *pembav1.UndoSummary // of its plan
 	overrides []override
-	pending   uint64 // relationships that the original selection has skipped, or has yet to restore
+	isRange   bool // it has all revisions of an actor, also those without a conflict
 
 	actors    []string // whose conflicting revisions are added
 	added     []uint64
@@ -50,11 +50,8 @@ type override struct {
 
 // widen returns nil if no wider selection helps. It overrides as few actors as it can, so that
 // undoing a job keeps the revocations of others.
-func (u *undoRun) widen(ctx context.Context, s *pembav1.UndoSummary, written bool) (_ *widerUndo, err error) {
-	w := &widerUndo{selection: proto.CloneOf(&u.selection), summary: s, pending: s.GetConflicted()}
-	if !written {
-		w.pending += s.GetRestored()
-	}
+func (u *undoRun) widen(ctx context.Context, s *pembav1.UndoSummary) (_ *widerUndo, err error) {
+	w := &widerUndo{selection: proto.CloneOf(&u.selection), summary: s}
 	began := time.Now()
 	for w.takeSafeSelection() || w.addConflicts() || !w.improves(s) && w.addActor() {
 		if len(w.added) > maxAddedRevisions || len(w.added) > 0 && time.Since(began) > wideningPatience {
@@ -87,8 +84,17 @@ func (w *widerUndo) improves(original *pembav1.UndoSummary) bool {
 	return w.summary.GetConflicted() < original.GetConflicted() || original.GetUnsafe() != nil && undoUpdates(w.summary) > 0
 }
 
-// unrelated is a lower bound for the restored relationships that the original selection did not delete.
-func (w *widerUndo) unrelated() uint64 { return max(w.summary.GetRestored(), w.pending) - w.pending }
+// unrelated counts the relationships that only the added revisions have changed.
+func (w *widerUndo) unrelated(original *pembav1.UndoSummary) uint64 {
+	before := selectedRelationships(original)
+	return max(selectedRelationships(w.summary), before) - before
+}
+
+// selectedRelationships counts those that the selected revisions have changed, whatever their outcome.
+func selectedRelationships(s *pembav1.UndoSummary) uint64 {
+	all := undoUpdates(s) + s.GetUnchanged() + s.GetExpired() + s.GetConflicted() + s.GetExcluded()
+	return all - min(all, s.GetInheritedBans())
+}
 
 // takeSafeSelection, like the methods that add, reports whether the selection has changed.
 func (w *widerUndo) takeSafeSelection() bool {
@@ -181,9 +187,10 @@ func (u *undoRun) widenToRange(ctx context.Context, s *pembav1.UndoSummary, w *w
 	w.selection.Revisions = []*pembav1.RevisionRange{all}
 	w.selection.Actor = actor
 	w.selection.Ineffective = true
+	w.isRange = true
 	w.overrides = []override{{text: fmt.Sprintf("every revision from %d to %d%s, related or not", all.First, all.Last, byActor(actor))}}
 	w.summary, err = u.summaryOf(ctx, w.selection)
-	if err != nil || !w.improves(s) || w.unrelated() > 0 { // nobody could review which revocations it reverses
+	if err != nil || !w.improves(s) {
 		return nil, cmp.Or(err, errTooManyConflicts)
 	}
 	return w, nil
