@@ -81,7 +81,7 @@ func code(ts *testscript.TestScript, neg bool, args []string) {
 }
 
 // revisions finds what commands print of revisions.
-var revisions = regexp.MustCompile(`(?m)(?:^|")revision"?:? "?(\d+)`)
+var revisions = regexp.MustCompile(`(?m)(?:^|")revision"?:? ?"?(\d+)`)
 
 // revision keeps the revision that was printed last: revision VARIABLE.
 func revision(ts *testscript.TestScript, neg bool, args []string) {

@@ -10,6 +10,7 @@ import (
 	"github.com/oklog/ulid/v2"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/fgafile"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
+	"github.com/pemba-authz/pemba/internal/changeid"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -28,6 +30,9 @@ const (
 	maxAssertionBytes  = 64_000
 	maxAssertionTuples = 20
 )
+
+// maxAtomicTuples is the number that WriteTuples commits in one transaction.
+const maxAtomicTuples = 1000
 
 // File adds the content of a store file to a store, and runs its tests. People write these
 // files, so everything goes through the calls that validate it.
@@ -113,6 +118,11 @@ func (s *store) writeServed(ctx context.Context, file *fgafile.Store, withModel 
 			return "", err
 		}
 		r.Model = string(text)
+	}
+	// With a change ID, a job that repeats this import does not block its undo. The transactions of a
+	// larger file are not linked, so a part of another file could be mistaken for a repetition.
+	if len(file.Tuples) <= maxAtomicTuples {
+		ctx = metadata.AppendToOutgoingContext(ctx, changeid.Header, changeid.New().String())
 	}
 	stream, err := pembav1.NewStoreServiceClient(s.Pemba).WriteTuples(ctx)
 	if err != nil {
