@@ -22,7 +22,7 @@ COPY --from=build /out/pemba /usr/local/bin/
 COPY --from=build /out/root /
 # A new volume takes the owner of the directory that it covers.
 COPY --from=build --chown=65532:65532 /out/data /var/lib/pemba
-# The user has no home, so `serve` without --data-dir uses /var/lib/pemba/data.
+# The user has no home, so `serve` on loopback without --data-dir uses /var/lib/pemba/data.
 ENV PATH=/usr/local/bin XDG_DATA_HOME=/var/lib
 USER 65532:65532
 VOLUME /var/lib/pemba

@@ -117,8 +117,10 @@ func (a *Auth) authenticate(ctx context.Context, backend *core.Backend, authoriz
 	if session.IsPassive(ctx) { // the token was valid, so this is no guess
 		return a.identify(ctx, token)
 	}
-	record := a.peers.Record(backend.From(ctx))
-	if record.Blocked() {
+	from := backend.From(ctx)
+	record := a.peers.Record(from)
+	// All clients of a TCP proxy have its address, so one with a revoked key would lock out the others.
+	if record.Blocked() && !throttle.IsProxy(from, backend.TrustedProxies) {
 		return Identity{}, errTooManyFailures
 	}
 	id, err := a.identify(ctx, token)

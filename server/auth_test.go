@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -197,15 +198,26 @@ func TestKeyFileFaults(t *testing.T) {
 }
 
 // TestFailuresAreLimited sends wrong tokens until the address is refused without a
-// check. An address that has sent a valid token must always be checked.
+// check. An address that has sent a valid token must always be checked, and so must a proxy's.
 func TestFailuresAreLimited(t *testing.T) {
-	for _, known := range []bool{false, true} {
-		client := v1.NewSchemaServiceClient(servertest.Listen(t, servertest.WithKeys(t, "the-right-key-of-it")).Dial(t))
+	for _, c := range []struct {
+		proxies       string
+		known, passes bool
+	}{
+		{"192.0.2.0/24", false, false},
+		{"192.0.2.0/24", true, true},
+		{"127.0.0.1/32", false, true},
+	} {
+		withProxies := func(config *server.Config) {
+			servertest.WithKeys(t, "the-right-key-of-it")(config)
+			config.TrustedProxies = []netip.Prefix{netip.MustParsePrefix(c.proxies)}
+		}
+		client := v1.NewSchemaServiceClient(servertest.Listen(t, withProxies).Dial(t))
 		ask := func(key string) error {
 			_, err := client.ReadSchema(servertest.As(t.Context(), key), &v1.ReadSchemaRequest{})
 			return err
 		}
-		if known && status.Code(ask("the-right-key-of-it")) != codes.NotFound {
+		if c.known && status.Code(ask("the-right-key-of-it")) != codes.NotFound {
 			t.Fatal("the right key is refused")
 		}
 		var err error
@@ -218,11 +230,11 @@ func TestFailuresAreLimited(t *testing.T) {
 			t.Errorf("after many wrong tokens: %v (retry in %v)", err, servertest.RetryDelay(err))
 		}
 		want := codes.ResourceExhausted
-		if known {
+		if c.passes {
 			want = codes.NotFound
 		}
 		if err := ask("the-right-key-of-it"); status.Code(err) != want {
-			t.Errorf("the right key, known %t: %v, want %v", known, err, want)
+			t.Errorf("the right key, with %+v: %v, want %v", c, err, want)
 		}
 	}
 }

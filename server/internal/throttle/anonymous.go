@@ -63,7 +63,7 @@ func (v *AnonymousLimits) Admit(from netip.Addr, now time.Time) error {
 func Origin(direct netip.Addr, forwarded string, trusted []netip.Prefix) netip.Addr {
 	from := direct
 	for _, text := range slices.Backward(strings.Split(forwarded, ",")) {
-		if !slices.ContainsFunc(trusted, func(p netip.Prefix) bool { return p.Contains(from) }) {
+		if !IsProxy(from, trusted) {
 			break
 		}
 		addr, err := netip.ParseAddr(strings.TrimSpace(text))
@@ -73,4 +73,9 @@ func Origin(direct netip.Addr, forwarded string, trusted []netip.Prefix) netip.A
 		from = addr.Unmap()
 	}
 	return from
+}
+
+// IsProxy reports whether an address is that of a trusted proxy.
+func IsProxy(addr netip.Addr, trusted []netip.Prefix) bool {
+	return slices.ContainsFunc(trusted, func(p netip.Prefix) bool { return p.Contains(addr) })
 }
