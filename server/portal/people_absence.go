@@ -40,6 +40,9 @@ type formerIdentity struct {
 	ExternalID string `json:"external_id,omitempty"`
 	Address    string `json:"address,omitempty"`
 	UserName   string `json:"user_name,omitempty"`
+
+	// Uncertain means that an administrator may have freed an earlier address for another person.
+	Uncertain bool `json:"uncertain,omitempty"`
 }
 
 // absence is an absenceDoc as it was read.
@@ -55,10 +58,10 @@ type absence struct {
 
 func (v *view) absenceOf(id string) (*absence, error) {
 	b := &absence{id: id, key: absenceKey(v.caller.Company, id)}
-	if _, err := v.document(userKey(v.caller.Company, id), &b.user); err != nil {
+	edited, err := v.document(userKey(v.caller.Company, id), &b.user)
+	if err != nil {
 		return nil, err
 	}
-	var err error
 	b.version, err = v.document(b.key, &b.absenceDoc)
 	if b.version == 0 {
 		b.absenceDoc = b.currentIdentity()
@@ -68,6 +71,9 @@ func (v *view) absenceOf(id string) (*absence, error) {
 		b.formerIdentity = b.currentIdentity().formerIdentity
 		b.Name = name
 		b.completed = true
+	}
+	if b.version == 0 || b.completed {
+		b.Uncertain = edited > b.version
 	}
 	return b, err
 }
@@ -107,6 +113,9 @@ func (v *view) beginAbsence(a *action, id string) error {
 	d := b.currentIdentity()
 	d.Since = v.engine.Now
 	d.Confirmed = v.portal.ConfirmedTime(v.engine.Now)
+	if b.justReturned(d.Since) && d.ExternalID == b.ExternalID { // the return may have been meant for another person
+		d.Uncertain = b.Uncertain || d.Address != b.Address
+	}
 	a.document(put(b.key, d))
 	return nil
 }

@@ -123,6 +123,13 @@ func (r *reuse) step(text string) (refused bool) {
 		done(r.t, err)
 		b.formerIdentity = formerIdentity{Name: b.Name}
 		propose(r.t, r.Portal, store.Transaction{Documents: []store.DocumentUpdate{put(b.key, b.absenceDoc)}})
+	case "old-readdress": // 0.7.0 did not record the former address
+		b, err := r.state().absenceOf(r.john)
+		done(r.t, err)
+		b.user.Email = rest
+		propose(r.t, r.Portal, store.Transaction{Documents: []store.DocumentUpdate{
+			put(userKey("acme", r.john), b.user), drop(emailKey(johnsAddress)),
+		}})
 	case "unlink":
 		_, err := r.people.UnlinkUser(as(r.t, r.id, r.ada), &portalv1.UnlinkUserRequest{Id: r.john})
 		done(r.t, err)
@@ -217,6 +224,13 @@ func TestAccountBelongsToOnePerson(t *testing.T) {
 		{"a", "off; as-0.7.0; login=old; !on id=b login=js", "John a false", false},
 		{"a", "old-deactivate; readdress old@acme.example; !on id=b login=js", "John a false", false},
 		{"a", "off; !on id=b; readdress old@acme.example; !on id=b login=js", "John a false", false},
+		{"a", "unlink; off; as-0.7.0; old-readdress old@acme.example; !on id=b login=js", "John a false", false},
+		{"a", "unlink; old-deactivate; old-readdress old@acme.example; surname=Berg; !on id=b login=js", "John a false", false},
+		{"a", "unlink; off; as-0.7.0; old-readdress old@acme.example; on; !id=b login=js", "John a true", false},
+		{"a", "unlink; off; readdress old@acme.example; on; deactivate; !on id=b login=js", "John a false", false},
+		{"js", "unlink; off; as-0.7.0; on id=jb login=jb", "John jb true", false},
+		{"js", "unlink; old-deactivate; id=old login=old", "John old false", false},
+		{"js", "old-deactivate; on id=jb login=jb", "John jb true", true},
 	} {
 		t.Run(c.story, func(t *testing.T) {
 			r := newReuse(t, c.id, -1)

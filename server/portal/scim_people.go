@@ -295,7 +295,7 @@ func (v *view) keeps(ctx context.Context, a *action, id string, u *RosterUser) (
 	if err != nil {
 		return back, err
 	}
-	if err := v.guardIdentity(a, b, c, was); err != nil {
+	if err := v.guardIdentity(ctx, a, b, c, was, u.Active); err != nil {
 		return back, err
 	}
 	t := v.titles(a)
