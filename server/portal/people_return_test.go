@@ -82,6 +82,8 @@ func (r *reuse) request(fields []string) error {
 				u.Surname = value
 			case "email":
 				u.Email = value
+			case "user":
+				u.UserName = value
 			case "login": // the address and the userName
 				u.Email = value + "@acme.example"
 				u.UserName = u.Email
@@ -228,6 +230,9 @@ func TestAccountBelongsToOnePerson(t *testing.T) {
 		{"a", "unlink; old-deactivate; old-readdress old@acme.example; surname=Berg; !on id=b login=js", "John a false", false},
 		{"a", "unlink; off; as-0.7.0; old-readdress old@acme.example; on; !id=b login=js", "John a true", false},
 		{"a", "unlink; off; readdress old@acme.example; on; deactivate; !on id=b login=js", "John a false", false},
+		{"a", "unlink; user=E1; off; on; !id=b user=E2", "John a false", false},
+		{"a", "user=E1; off; on; id=b user=E2", "John b true", false},
+		{"js", "unlink; off; on; id=jb user=jb@acme.example", "John jb true", false},
 		{"js", "unlink; off; as-0.7.0; on id=jb login=jb", "John jb true", false},
 		{"js", "unlink; old-deactivate; id=old login=old", "John old false", false},
 		{"js", "old-deactivate; on id=jb login=jb", "John jb true", true},
