@@ -57,6 +57,11 @@ func TestUndoBesideLaterRuns(t *testing.T) {
 		_, err := pembav1.NewTransactionServiceClient(s.Conn).DeleteObject(s.Context(), request)
 		return err
 	}
+	deleteByFilter := func(s *servertest.Stepper) error {
+		filter := &v1.RelationshipFilter{ResourceType: "tenant", OptionalResourceId: "acme"}
+		_, err := v1.NewPermissionsServiceClient(s.Conn).DeleteRelationships(s.Context(), &v1.DeleteRelationshipsRequest{RelationshipFilter: filter})
+		return err
+	}
 	replaceTenant := func(s *servertest.Stepper) error {
 		_, err := replaceWith(s.Context(), s.Harness, replacing("tenant"), cy)
 		return err
@@ -78,6 +83,7 @@ func TestUndoBesideLaterRuns(t *testing.T) {
 		{"a wider cascade", []step{wrongTenant, cascade("doc#tenant", "group#tenant")}, []int{0}, nil},
 		{"a delete of the root", []step{wrongTenant, deleteTenant}, []int{0}, nil},
 		{"a delete of the root that finds more", []step{wrongTenant, write(cy), deleteTenant}, []int{0}, nil},
+		{"a delete by filter that finds more", []step{wrongTenant, write(cy), deleteByFilter}, []int{0}, nil},
 		{"both, selected together", []step{wrongTenant, write(cy), deleteTenant}, []int{0, 2}, []string{link, grant, ana, cy, ban}},
 		{"a wider cascade that finds more", []step{wrongTenant, write(cy), cascade("doc#tenant", "group#tenant")}, []int{0}, nil},
 		{"a replacement that lifts the ban", []step{wrongTenant, replaceTenant}, []int{0}, []string{link, grant, cy}},

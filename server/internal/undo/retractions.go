@@ -77,21 +77,19 @@ func (p *Plan) readUndos(ctx context.Context, src Source, t *retractions) error 
 }
 
 // deletesMissingResource reports whether a revision covers whole resources that may have been gone: it
-// has changed nothing, repeats the mistake, or deletes an object whose links the mistake may have
-// removed. A ban that is lifted by its name, relation or subject is a decision even then.
+// has changed nothing, repeats the mistake, or deletes a parent whose links the mistake may have
+// removed. A ban that is lifted by its name, relation or subject, or by a new list, is a decision.
 func (p *Plan) deletesMissingResource(r *Record) bool {
-	ineffective := r.Len == 0 || p.hasSelectedInput(r)
-	var resources, links bool
+	var resources, parents, subjects bool
 	for _, d := range r.deletions() {
-		switch f := d.Filter; {
-		case f.Relation != "":
-		case f.Subject == nil:
-			resources = resources || p.kinds[f.ResourceType] != nil
-		case f.ResourceType == "":
-			links = links || p.hasSubjectType(f.Subject.Type)
+		if f := d.Filter; f.Relation == "" && f.Subject == nil && p.kinds[f.ResourceType] != nil {
+			resources = true
+			parents = parents || p.hasSubjectType(f.ResourceType)
 		}
+		subjects = subjects || d.Filter.Subject != nil
 	}
-	return resources && (ineffective || links)
+	replaces := r.Label.ID != 0 && !subjects // a cascade has a label too
+	return resources && (r.Len == 0 || p.hasSelectedInput(r)) || parents && !replaces
 }
 
 // readRetractions brings p.retractions up to date.
