@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // conflict runs the undo that a command has printed, and returns the error, which has the next command.
@@ -108,5 +109,17 @@ func TestNextUndoWarnsOfOtherChanges(t *testing.T) {
 	s.must("delete-object user:eve --yes", "")
 	if !strings.Contains(s.conflict(mistake, 15), "their changes to 1 other relationship") {
 		t.Error("the advice does not warn of the revocation on the other document")
+	}
+}
+
+func TestUnsafePlanIsNotSuggested(t *testing.T) {
+	original := &pembav1.UndoSummary{Conflicted: 5}
+	wider := &widerUndo{summary: &pembav1.UndoSummary{Deleted: 4, Conflicted: 1}}
+	if !wider.improves(original) {
+		t.Error("a plan with fewer conflicts is not suggested")
+	}
+	wider.summary.Unsafe = &pembav1.UnsafeUndo{}
+	if wider.improves(original) {
+		t.Error("a plan that withholds its grants is suggested")
 	}
 }
