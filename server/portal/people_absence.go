@@ -73,7 +73,8 @@ func (v *view) absenceOf(id string) (*absence, error) {
 		b.completed = true
 	}
 	if b.version == 0 || b.completed {
-		b.Uncertain = edited > b.version
+		// A restore writes documents in key order and in batches, so it never puts the user first.
+		b.Uncertain = edited >= b.version
 	}
 	return b, err
 }

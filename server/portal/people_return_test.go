@@ -132,6 +132,13 @@ func (r *reuse) step(text string) (refused bool) {
 		propose(r.t, r.Portal, store.Transaction{Documents: []store.DocumentUpdate{
 			put(userKey("acme", r.john), b.user), drop(emailKey(johnsAddress)),
 		}})
+	case "restore-0.7.0": // a restore may give both documents one revision
+		b, err := r.state().absenceOf(r.john)
+		done(r.t, err)
+		b.formerIdentity = formerIdentity{Name: b.Name}
+		propose(r.t, r.Portal, store.Transaction{Documents: []store.DocumentUpdate{
+			put(b.key, b.absenceDoc), put(userKey("acme", r.john), b.user),
+		}})
 	case "unlink":
 		_, err := r.people.UnlinkUser(as(r.t, r.id, r.ada), &portalv1.UnlinkUserRequest{Id: r.john})
 		done(r.t, err)
@@ -144,7 +151,7 @@ func (r *reuse) step(text string) (refused bool) {
 	case "import":
 		csv := strings.NewReplacer(" / ", "\n", "ID", r.john, "JS", johnsAddress).Replace(rest)
 		got, _ := r.previewsAndImports(&portalv1.ImportUsersRequest{Csv: csv, Update: true})
-		return strings.Contains(got, "error given_name")
+		return strings.Contains(got, "error given_name") || strings.Contains(got, "error external_id")
 	default:
 		err := r.request(strings.Fields(text))
 		if !rejected(err) || !strings.Contains(err.Error(), freeAddress) {
@@ -231,6 +238,10 @@ func TestAccountBelongsToOnePerson(t *testing.T) {
 		{"a", "unlink; off; as-0.7.0; old-readdress old@acme.example; on; !id=b login=js", "John a true", false},
 		{"a", "unlink; off; readdress old@acme.example; on; deactivate; !on id=b login=js", "John a false", false},
 		{"a", "unlink; off; as-0.7.0; old-readdress old@acme.example; id=b login=js; !on; activate", "John b true", false},
+		{"a", "unlink; off; as-0.7.0; old-readdress old@acme.example; id=b login=js; !" + back, "John b false", false},
+		{"a", "unlink; off; as-0.7.0; old-readdress old@acme.example; restore-0.7.0; !on id=b login=js", "John a false", false},
+		{"a", "unlink; off; restore-0.7.0; on", "John a true", false},
+		{"a", "unlink; off; id=b login=jb; import email,active / jb@acme.example,true", "John b true", false},
 		{"a", "old-deactivate; id=b login=jb; on", "John b true", true},
 		{"a", "unlink; old-deactivate; token new; id=b; on", "John b true", true},
 		{"a", "unlink; user=E1; off; on; !id=b user=E2", "John a false", false},

@@ -313,9 +313,6 @@ func (v *view) keeps(ctx context.Context, a *action, id string, u *RosterUser) (
 	case !was && !u.Active:
 		b.keepIdentity(a)
 	case !was:
-		if err := v.guardRenamedLeaver(ctx, b); err != nil {
-			return back, err
-		}
 		back, err = v.reactivates(ctx, turn, id, c)
 		turn.sentence += back.clause()
 		a.addTurn(turn)
