@@ -73,7 +73,8 @@ func (v *view) absenceOf(id string) (*absence, error) {
 		b.completed = true
 	}
 	if b.version == 0 || b.completed {
-		// A restore writes documents in key order and in batches, so it never puts the user first.
+		// Equal revisions count as an edit, because a restore renumbers the documents. It writes
+		// them in key order, so the user gets the revision of this record or a later one.
 		b.Uncertain = edited >= b.version
 	}
 	return b, err
