@@ -1,4 +1,4 @@
-package openfga_test
+package e2e
 
 import (
 	"errors"
