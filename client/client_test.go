@@ -295,7 +295,7 @@ func TestWatchReportsItsPosition(t *testing.T) {
 func TestLinksNoServer(t *testing.T) {
 	packages, err := exec.CommandContext(t.Context(), "go", "list", "-deps", ".").Output()
 	must(t, err)
-	forbidden := regexp.MustCompile(`badger|raft|pemba/(console|server)`)
+	forbidden := regexp.MustCompile(`badger|raft|cel-go|pemba/(console|server)`)
 	for name := range strings.Lines(string(packages)) {
 		if forbidden.MatchString(name) && !strings.Contains(name, "/server/api/") {
 			t.Errorf("the client links %s", name)

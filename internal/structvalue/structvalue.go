@@ -6,11 +6,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"reflect"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/types/known/structpb"
-
-	"github.com/pemba-authz/pemba/engine/caveat"
 )
 
 // exactNumber is the extra field of google.protobuf.Value with the text of its
@@ -57,8 +56,6 @@ func Convert(v any, number func(json.Number) (*structpb.Value, error)) (*structp
 	switch v := v.(type) {
 	case json.Number:
 		return number(v)
-	case caveat.Rounded:
-		return structpb.NewNumberValue(float64(v)), nil
 	case map[string]any:
 		fields := make(map[string]*structpb.Value, len(v))
 		for name, item := range v {
@@ -77,6 +74,10 @@ func Convert(v any, number func(json.Number) (*structpb.Value, error)) (*structp
 			}
 		}
 		return structpb.NewListValue(&structpb.ListValue{Values: values}), nil
+	}
+	// Naming caveat.Rounded would link CEL into every program that uses the client.
+	if r := reflect.ValueOf(v); r.Kind() == reflect.Float64 {
+		return structpb.NewNumberValue(r.Float()), nil
 	}
 	return structpb.NewValue(v)
 }
