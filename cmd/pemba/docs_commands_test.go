@@ -97,6 +97,11 @@ func documents(t *testing.T) map[string]string {
 		if name == "README.md" || name == "SECURITY.md" || strings.HasPrefix(name, "docs/") {
 			all[name] = text
 		}
+		// Only the upgrade steps: a list of changes also names the flags of other servers.
+		if strings.HasPrefix(name, "changelog/") {
+			_, steps, _ := strings.Cut(text, "\n## Upgrading from ")
+			all[name], _, _ = strings.Cut(steps, "\n## ")
+		}
 	}
 	err := filepath.WalkDir("../../deploy", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || strings.HasSuffix(path, ".go") || strings.HasPrefix(d.Name(), "go.") || d.Type()&fs.ModeSymlink != 0 {

@@ -36,8 +36,8 @@ var (
 
 // writtenPages matches the pages that are not generated.
 var writtenPages = []string{
-	"*.md", "docs/*.md", "docs/[^r]*/*.md", "deploy/*.md", "console/*.md",
-	"docs/reference/cli.md", "docs/reference/earlier-releases.md", "docs/reference/limits.md",
+	"*.md", "changelog/*.md", "docs/*.md", "docs/[^r]*/*.md", "deploy/*.md", "console/*.md",
+	"docs/reference/cli.md", "docs/reference/cluster-versions.md", "docs/reference/limits.md",
 	"docs/reference/query-costs.md", "docs/reference/storage.md", "docs/reference/timelines.md",
 	"docs/reference/sign-in.md", "docs/reference/undo.md", "docs/reference/writes.md",
 }
@@ -152,6 +152,20 @@ func TestDocsIndex(t *testing.T) {
 		}
 		if n := strings.Count("\n"+codeFence.ReplaceAllString(page, ""), "\n# "); n != 1 {
 			t.Errorf("%s has %d top-level headings, want 1", name, n)
+		}
+	}
+}
+
+// TestDocsChangelog requires CHANGELOG.md to describe one release, and to link to all others.
+func TestDocsChangelog(t *testing.T) {
+	all := pages(t)
+	changelog := all["CHANGELOG.md"]
+	if n := strings.Count(changelog, "\n## ["); n != 1 {
+		t.Errorf("CHANGELOG.md describes %d releases, want 1: earlier ones belong in changelog/", n)
+	}
+	for name := range all {
+		if strings.HasPrefix(name, "changelog/") && !strings.Contains(changelog, "]("+name+")") {
+			t.Errorf("CHANGELOG.md does not link to %s", name)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
@@ -162,6 +163,12 @@ func (r *release) examples() ([]string, error) {
 	return paths, err
 }
 
+// changelog returns the paths of CHANGELOG.md and of the earlier releases' pages, to which it links.
+func (r *release) changelog() ([]string, error) {
+	earlier, err := fs.Glob(os.DirFS(r.root), "changelog/[0-9]*.md")
+	return append([]string{"CHANGELOG.md"}, earlier...), err
+}
+
 // archives makes an archive for each platform: the binary, what to read first, the examples, and
 // deployment files.
 func (r *release) archives(context.Context) error {
@@ -169,10 +176,14 @@ func (r *release) archives(context.Context) error {
 	if err != nil {
 		return err
 	}
+	changelog, err := r.changelog()
+	if err != nil {
+		return err
+	}
 	for _, p := range r.platforms {
 		name := fmt.Sprintf("pemba_%s_%s_%s", r.version, p.os, p.arch)
 		entries := []entry{{name: name + "/" + p.program(), mode: 0o755, from: r.binary(p)}}
-		for _, file := range append([]string{"LICENSE", "README.md", "CHANGELOG.md"}, examples...) {
+		for _, file := range slices.Concat([]string{"LICENSE", "README.md"}, changelog, examples) {
 			entries = append(entries, r.projectFile(name, file, 0o644))
 		}
 		entries = append(entries, entry{name: name + "/" + noticesFile, mode: 0o644, text: r.notices})

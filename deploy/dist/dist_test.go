@@ -231,7 +231,7 @@ func TestWindows(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = z.Close() }() // it was only read
-	for _, name := range []string{"pemba.exe", "LICENSE", "README.md", "CHANGELOG.md", noticesFile, "examples/models/roles.yaml"} {
+	for _, name := range []string{"pemba.exe", "LICENSE", "README.md", "CHANGELOG.md", "changelog/0.1.0.md", noticesFile, "examples/models/roles.yaml"} {
 		if _, err := fs.Stat(z, "pemba_"+version+"_windows_amd64/"+name); err != nil {
 			t.Error(err)
 		}
@@ -453,7 +453,12 @@ func TestRPM(t *testing.T) {
 			t.Errorf("%s has the flags %b", file.Name(), file.Flags())
 		}
 	}
-	for _, name := range []string{"/usr/bin/pemba", "/usr/lib/systemd/system/pemba.service", "/usr/lib/systemd/system/pemba-sync@.service", "/usr/lib/systemd/system/pemba-source@.service", "/etc/pemba/pemba.env", "/usr/share/pemba/deploy/compose/peer-certs.sh", "/usr/share/pemba/deploy/haproxy/haproxy.cfg", "/usr/share/zsh/site-functions/_pemba"} {
+	for _, name := range []string{
+		"/usr/bin/pemba", "/usr/lib/systemd/system/pemba.service", "/usr/lib/systemd/system/pemba-sync@.service",
+		"/usr/lib/systemd/system/pemba-source@.service", "/etc/pemba/pemba.env", "/usr/share/pemba/deploy/compose/peer-certs.sh",
+		"/usr/share/pemba/deploy/haproxy/haproxy.cfg", "/usr/share/zsh/site-functions/_pemba",
+		"/usr/share/doc/pemba/CHANGELOG.md", "/usr/share/doc/pemba/changelog/0.1.0.md",
+	} {
 		if !found[name] {
 			t.Errorf("%s is missing", name)
 		}

@@ -122,11 +122,17 @@ func (r *release) packageFiles(ctx context.Context) (files.Contents, error) {
 		all = append(all, packaged(e.from, e.name, os.FileMode(e.mode)))
 	}
 	project := func(path ...string) string { return filepath.Join(append([]string{r.root}, path...)...) }
+	changelog, err := r.changelog()
+	if err != nil {
+		return nil, err
+	}
+	for _, page := range changelog {
+		all = append(all, packaged(project(page), docs+page, 0o644))
+	}
 	settings := packaged(project("deploy", "package", "pemba.env"), "/etc/pemba/pemba.env", 0o640)
 	settings.Type = files.TypeConfigNoReplace
 	return append(all, settings,
 		packaged(project("LICENSE"), docs+"copyright", 0o644),
-		packaged(project("CHANGELOG.md"), docs+"CHANGELOG.md", 0o644),
 		packaged(project("deploy", "systemd", "pemba.env"), docs+"examples/cluster.env", 0o644),
 	), nil
 }
