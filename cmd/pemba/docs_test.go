@@ -41,7 +41,7 @@ var writtenPages = []string{
 	"docs/reference/query-costs.md", "docs/reference/storage.md", "docs/reference/timelines.md",
 	"docs/reference/sign-in.md", "docs/reference/undo.md", "docs/reference/writes.md",
 	"docs/reference/migration-settings.md", "docs/reference/permission-sets.md",
-	"docs/reference/plans.md", "docs/reference/sources.md",
+	"docs/reference/plans.md", "docs/reference/sources.md", "docs/reference/users.md",
 }
 
 // pages returns the documentation by path from the top of the repository.
