@@ -69,7 +69,7 @@ func NewAuth(c AuthConfig) (*Auth, error) {
 	if !c.Enabled() {
 		faults = append(faults, errors.New("authentication requires keys, an issuer or client certificates"))
 	}
-	a := &Auth{tokens: c.tokens(), keys: c.Keys, peers: throttle.NewFailures(), now: c.Now}
+	a := &Auth{tokens: c.tokens(), keys: c.Keys, peers: throttle.NewFailures(c.Now), now: c.Now}
 	var err error
 	if c.KeyFile != "" {
 		load := func() (*keyFile, error) { return a.loadKeys(&c) }
@@ -119,8 +119,7 @@ func (a *Auth) authenticate(ctx context.Context, backend *core.Backend, authoriz
 	}
 	from := backend.From(ctx)
 	record := a.peers.Record(from)
-	// All clients of a TCP proxy have its address, so one with a revoked key would lock out the others.
-	if record.Blocked() && !throttle.IsProxy(from, backend.TrustedProxies) {
+	if record.Refuses(token, from, backend.TrustedProxies) {
 		return Identity{}, errTooManyFailures
 	}
 	id, err := a.identify(ctx, token)
@@ -128,7 +127,7 @@ func (a *Auth) authenticate(ctx context.Context, backend *core.Backend, authoriz
 	case err == nil:
 		record.Succeeded()
 	case backend.CheckClock(ctx) != nil: // the token may be valid, and the client is told to retry
-	case denied && d.Code == codes.PermissionDenied && record.Failed():
+	case denied && d.Code == codes.PermissionDenied && record.CountWrong(token):
 		return Identity{}, errTooManyFailures
 	}
 	return id, err

@@ -13,6 +13,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/scope"
+	"github.com/pemba-authz/pemba/server/internal/throttle"
 )
 
 // Key is a preshared key. The server keeps only its hash.
@@ -55,17 +56,20 @@ func (k *Key) proof() string {
 	return hex.EncodeToString(sum[:])
 }
 
-// shortKey is the length in characters below which a plain key can be guessed.
-const shortKey = 16
+// cutRole splits ROLE=KEY. Any other text is a key with the role admin.
+func cutRole(text string) (Role, string) {
+	if word, key, ok := strings.Cut(text, "="); ok {
+		if role, err := ParseRole(word); err == nil {
+			return role, key
+		}
+	}
+	return RoleAdmin, text
+}
 
 // PlainKey parses a plain key: KEY has the role admin, ROLE=KEY has the given role.
 func PlainKey(text string) (Key, error) {
-	k := Key{Name: core.PresharedName, Role: RoleAdmin}
-	if word, rest, ok := strings.Cut(text, "="); ok {
-		if role, err := ParseRole(word); err == nil {
-			k.Role, text = role, rest
-		}
-	}
+	role, text := cutRole(text)
+	k := Key{Name: core.PresharedName, Role: role}
 	if err := checkKey(text); err != nil {
 		return Key{}, err
 	}
@@ -88,7 +92,10 @@ func checkKey(key string) error {
 
 // GuessableKey reports whether a plain key is so short that it should be replaced
 // by one from NewKey. text has the form that PlainKey parses.
-func GuessableKey(text string) bool { return len(text) < shortKey }
+func GuessableKey(text string) bool {
+	_, key := cutRole(text)
+	return len(key) < throttle.ShortToken
+}
 
 // NewKey makes a key of 160 random bits. It returns the key, which is shown only
 // once, and the line for the key file.

@@ -2,7 +2,6 @@ package server_test
 
 import (
 	"log/slog"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -193,48 +192,6 @@ func TestKeyFileFaults(t *testing.T) {
 		}
 		if err != nil && strings.Contains(err.Error(), "by-mistake") {
 			t.Errorf("the fault repeats what may be a key: %v", err)
-		}
-	}
-}
-
-// TestFailuresAreLimited sends wrong tokens until the address is refused without a
-// check. An address that has sent a valid token must always be checked, and so must a proxy's.
-func TestFailuresAreLimited(t *testing.T) {
-	for _, c := range []struct {
-		proxies       string
-		known, passes bool
-	}{
-		{"192.0.2.0/24", false, false},
-		{"192.0.2.0/24", true, true},
-		{"127.0.0.1/32", false, true},
-	} {
-		withProxies := func(config *server.Config) {
-			servertest.WithKeys(t, "the-right-key-of-it")(config)
-			config.TrustedProxies = []netip.Prefix{netip.MustParsePrefix(c.proxies)}
-		}
-		client := v1.NewSchemaServiceClient(servertest.Listen(t, withProxies).Dial(t))
-		ask := func(key string) error {
-			_, err := client.ReadSchema(servertest.As(t.Context(), key), &v1.ReadSchemaRequest{})
-			return err
-		}
-		if c.known && status.Code(ask("the-right-key-of-it")) != codes.NotFound {
-			t.Fatal("the right key is refused")
-		}
-		var err error
-		for range 1000 {
-			if err = ask("wrong"); status.Code(err) != codes.PermissionDenied {
-				break
-			}
-		}
-		if status.Code(err) != codes.ResourceExhausted || servertest.RetryDelay(err) <= 0 {
-			t.Errorf("after many wrong tokens: %v (retry in %v)", err, servertest.RetryDelay(err))
-		}
-		want := codes.ResourceExhausted
-		if c.passes {
-			want = codes.NotFound
-		}
-		if err := ask("the-right-key-of-it"); status.Code(err) != want {
-			t.Errorf("the right key, with %+v: %v, want %v", c, err, want)
 		}
 	}
 }

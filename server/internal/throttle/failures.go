@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc/metadata"
@@ -23,34 +24,57 @@ const (
 	FailureSecond = 1      // wrong tokens a second after that
 )
 
-// Failures counts the wrong tokens from each address. An address that sends too
-// many is refused before its token is checked, so that guessing is slow and costs
-// the server little. This does not apply to an address that has sent a valid token
-// before: it can be a proxy that many clients share with a broken one.
+// Failures counts the wrong tokens from each address. Many clients can share an address, so
+// failures alone only change the error for wrong tokens. A valid token is refused only if that is
+// needed to keep guessing slow.
 type Failures struct {
 	known bounded.Cache[netip.Addr, *PeerRecord]
+	now   func() time.Time
 }
 
 type PeerRecord struct {
 	failures *rate.Limiter
+	guesses  guesses
 	right    atomic.Bool // the address has sent a valid token
+	now      func() time.Time
 }
 
-func NewFailures() *Failures {
-	return &Failures{bounded.New[netip.Addr, *PeerRecord](maxPeers)}
+func NewFailures(now func() time.Time) *Failures {
+	return &Failures{bounded.New[netip.Addr, *PeerRecord](maxPeers), now}
 }
 
 // Record returns the record of an address, and creates it if necessary.
 func (p *Failures) Record(addr netip.Addr) *PeerRecord {
-	return p.known.GetOrMake(addr, func() *PeerRecord { return &PeerRecord{failures: rate.NewLimiter(FailureSecond, failureBurst)} })
+	return p.known.GetOrMake(addr, func() *PeerRecord {
+		return &PeerRecord{failures: rate.NewLimiter(FailureSecond, failureBurst), now: p.now}
+	})
 }
 
-// Blocked reports whether to refuse the address without checking its token.
-func (r *PeerRecord) Blocked() bool { return !r.right.Load() && r.failures.Tokens() < 1 }
+// Refuses reports whether to refuse a token without checking it, because the answer would confirm
+// a guess. from is the address of the record.
+func (r *PeerRecord) Refuses(token string, from netip.Addr, proxies []netip.Prefix) bool {
+	if len(token) >= longToken || !r.guesses.exhausted(r.now) {
+		return false
+	}
+	// Where valid clients are likely to share the address, only a short key justifies refusing them.
+	shared := r.right.Load() || IsProxy(from, proxies)
+	return len(token) < ShortToken || !shared
+}
 
-// Failed counts a wrong token, and reports whether the address has now sent too
-// many.
-func (r *PeerRecord) Failed() bool { return !r.failures.Allow() }
+// CountWrong counts a wrong token, and reports whether the address has now sent too many.
+func (r *PeerRecord) CountWrong(token string) bool {
+	now := r.now()
+	if len(token) < longToken {
+		r.guesses.add(token, now)
+	}
+	return !r.failures.AllowN(now, 1)
+}
+
+// Blocked reports whether to refuse a sign-in without checking its key.
+func (r *PeerRecord) Blocked() bool { return !r.right.Load() && r.failures.TokensAt(r.now()) < 1 }
+
+// Failed counts a failed sign-in, and reports whether the address has now had too many.
+func (r *PeerRecord) Failed() bool { return !r.failures.AllowN(r.now(), 1) }
 
 // Succeeded notes that the address has sent a valid token.
 func (r *PeerRecord) Succeeded() {
