@@ -25,7 +25,10 @@ In an empty directory the result is a copy, which never stops the original clust
 serving if it contacts it. Pass --new-cluster for a drill, and --supersede to replace the
 cluster. --replace deletes the data in the directory once the new data is complete, and
 supersedes the history that the directory had. It keeps the directory's version hold, unless
-PEMBA_MAX_CLUSTER_VERSION sets another, or 0 for none.`
+PEMBA_MAX_CLUSTER_VERSION sets another, or 0 for none.
+
+If the directory belongs to another cluster than the backup, it stays in that cluster. With
+--supersede it moves to the backup's cluster, or is refused if its own has other members.`
 
 // maxVersionVariable is the variable of `pemba serve --max-cluster-version`.
 const maxVersionVariable = "PEMBA_MAX_CLUSTER_VERSION"
@@ -95,19 +98,51 @@ func restoreConfig(a *cli.App, dir string, s *swap, head backup.Head, flags rest
 			return c, fmt.Errorf("the backup has an invalid cluster ID %q", head.Cluster)
 		}
 	}
+	if flags.supersede {
+		if found, err = supersededState(dir, found, saved); err != nil {
+			return c, err
+		}
+	}
+	if !flags.newCluster && saved != 0 && found.Cluster != 0 && saved != found.Cluster {
+		a.Note("%s stays in cluster %016x, so this restore does not supersede the backup's cluster, %016x: that requires --supersede", dir, found.Cluster, saved)
+	}
+	return withNewHistory(c, found, saved, head.Epoch, flags)
+}
+
+// supersededState returns what a restore with --supersede continues of a directory's state. A
+// history supersedes only those of its own cluster, so that must be saved, the backup's cluster.
+func supersededState(dir string, found *replica.Inspection, saved uint64) (*replica.Inspection, error) {
+	others := found.Others()
+	switch {
+	case saved == 0:
+		return nil, cli.Refusedf("nothing was changed: the backup does not name its cluster, so --supersede cannot replace it. Stop all nodes of that cluster, and restore without --supersede")
+	case found.Cluster == 0 || found.Cluster == saved:
+		return found, nil
+	case len(others) == 0: // such as the cluster of one that a package starts on a new machine
+		return &replica.Inspection{}, nil
+	}
+	return nil, cli.Refusedf("nothing was changed: the backup is of cluster %016x, but %s belongs to cluster %016x, which has had other members (%s), and --supersede cannot replace both. "+
+		"Stop those members. Then, to replace the backup's cluster, move this directory aside and repeat the command; to load the data into the directory's cluster, omit --supersede",
+		saved, dir, found.Cluster, strings.Join(others, ", "))
+}
+
+// withNewHistory gives c the history that follows those of a directory, and of a backup of the
+// cluster saved.
+func withNewHistory(c replica.Config, found *replica.Inspection, saved, savedEpoch uint64, flags restoreFlags) (replica.Config, error) {
 	last := uint64(0) // epoch of the cluster so far
 	if found.Cluster != 0 {
 		last = max(found.Epoch, found.Newest, found.Rival)
 	}
 	if saved != 0 && (saved == found.Cluster || found.Cluster == 0) {
-		last = max(last, head.Epoch)
+		last = max(last, savedEpoch)
 	}
 	c.Cluster = cmp.Or(found.Cluster, saved)
 	switch {
 	case flags.newCluster && flags.epoch > 0:
 		return c, cli.Usagef("--epoch and --new-cluster are mutually exclusive")
 	case flags.newCluster || c.Cluster == 0:
-		c.Cluster, c.Epoch = max(rand.Uint64(), 1), 1
+		c.Cluster = max(rand.Uint64(), 1)
+		c.Epoch = 1
 		return c, nil
 	case flags.epoch > 0 && flags.epoch <= last:
 		return c, cli.Usagef("--epoch %d: the cluster has had epoch %d; a new history needs a greater number", flags.epoch, last)
@@ -115,12 +150,17 @@ func restoreConfig(a *cli.App, dir string, s *swap, head backup.Head, flags rest
 		last = flags.epoch - 1
 	}
 	c.Epoch, c.Lineage = found.Successor(last, flags.supersede)
-	if c.Former = found.Others(); flags.supersede || c.Lineage.Copy != 0 && len(found.Members) < 2 {
+	c.Former = found.Others()
+	if flags.supersede || (c.Lineage.Copy != 0 && len(found.Members) < 2) {
 		return c, nil
 	}
 	if running := whoAnswers(context.Background(), c.Former); len(running) > 0 {
+		advice := "stop all nodes first"
+		if c.Cluster == saved { // otherwise --supersede is refused
+			advice += ", or pass --supersede"
+		}
 		return c, cli.Refusedf("nothing was changed: the cluster may still be running, because a process is listening at %s, and a restore would discard all its writes since the backup. "+
-			"To repair only this node, move its directory aside and let it join. To restore the whole cluster, stop all nodes first, or pass --supersede", strings.Join(running, ", "))
+			"To repair only this node, move its directory aside and let it join. To restore the whole cluster, %s", strings.Join(running, ", "), advice)
 	}
 	return c, nil
 }

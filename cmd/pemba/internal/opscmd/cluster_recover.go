@@ -49,7 +49,7 @@ remains a copy, which yields to the original cluster, unless you pass --supersed
 
 --new-cluster is for a copy of a directory that you want to inspect or experiment with. It
 becomes a cluster of its own, independent of the original.`,
-		Example: "  pemba cluster recover --data-dir /var/lib/pemba\n  pemba cluster recover --data-dir /var/lib/pemba --yes",
+		Example: "  pemba cluster recover --data-dir /var/lib/pemba/data\n  pemba cluster recover --data-dir /var/lib/pemba/data --yes",
 		Args:    cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if supersede && newCluster {
@@ -180,7 +180,7 @@ func recoverWarning(dir string, found *replica.Inspection) string {
 		last += ", of " + found.LastTime.UTC().Format(time.RFC3339)
 	}
 	if found.Rival > 0 {
-		line("%s, but a newer entry does not include the writes of another history: compare exports of the directories (docs/operate/runbook.md), and repeat the missing writes and deletions.", last)
+		line("%s, but a newer entry does not include the writes of another history: compare exports of the directories (docs/operate/disaster-recovery.md#resolve-a-conflict), and repeat the missing writes and deletions.", last)
 	} else {
 		line("%s: compare the others, and recover the newest (by term, then by entry).", last)
 	}
