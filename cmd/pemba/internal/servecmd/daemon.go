@@ -106,7 +106,7 @@ func (n *daemon) start(ctx context.Context, f *serveFlags, s *settings) error {
 	if err != nil {
 		return err
 	}
-	n.serve(n.server, http, s.tls)
+	n.serve(n.server, http, s.tls, n.log)
 	n.sample(ctx)
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/pprof"
@@ -66,7 +67,7 @@ func (l *listeners) listen(ctx context.Context, grpcAddr, httpAddr, metricsAddr 
 }
 
 // serve begins to answer.
-func (l *listeners) serve(s *server.Server, inner *server.HTTP, tlsConfig *tls.Config) {
+func (l *listeners) serve(s *server.Server, inner *server.HTTP, tlsConfig *tls.Config, log *slog.Logger) {
 	creds := insecure.NewCredentials()
 	l.secure = tlsConfig != nil
 	if l.secure {
@@ -75,16 +76,18 @@ func (l *listeners) serve(s *server.Server, inner *server.HTTP, tlsConfig *tls.C
 	l.inner = inner
 	l.httpServer = &http.Server{
 		Handler: inner, ReadHeaderTimeout: readTimeout, IdleTimeout: idleTimeout, TLSConfig: tlsConfig,
+		ErrorLog: httpErrorLog(log),
 		// As with gRPC: what there is too much of is refused, and does not wait.
 		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: httpStreams},
 	}
 	l.grpcServer = grpc.NewServer(append(s.Options(), s.ReconnectWhenUnready(l.httpServer, creds))...)
 	s.Register(l.grpcServer)
-	l.metricsServer = &http.Server{Handler: withDeltaProfiles(s.MetricsHandler()), ReadHeaderTimeout: readTimeout}
+	l.metricsServer = &http.Server{Handler: withDeltaProfiles(s.MetricsHandler()), ReadHeaderTimeout: readTimeout, ErrorLog: httpErrorLog(log)}
 	l.failed = make(chan error, 3)
 	// Metrics and health stay reachable when there are too many clients.
 	connections := s.NewConnections(openFiles())
-	l.grpc, l.http = connections.Listener(l.grpc), connections.Listener(l.http)
+	l.grpc = connections.Listener(l.grpc)
+	l.http = connections.Listener(l.http)
 	l.run("gRPC", func() error { return l.grpcServer.Serve(l.grpc) })
 	l.run("HTTP", func() error {
 		if l.secure {
