@@ -75,7 +75,7 @@ func (s site) client(t *testing.T, onlyHTTP2 bool) *http.Client {
 }
 
 // runProxy runs a program until the test ends, and waits until the server answers through it.
-func (s site) runProxy(t *testing.T, program string, args ...string) {
+func (s site) runProxy(t *testing.T, program string, args ...string) *os.Process {
 	t.Helper()
 	if _, err := exec.LookPath(program); err != nil {
 		t.Skipf("%s is not on PATH: install it", program)
@@ -88,6 +88,7 @@ func (s site) runProxy(t *testing.T, program string, args ...string) {
 	}
 	t.Cleanup(func() { _ = c.Wait() }) // the context kills it
 	s.awaitStatus(t, "/readyz", http.StatusOK)
+	return c.Process
 }
 
 func (s site) awaitStatus(t *testing.T, path string, want int) {
@@ -117,11 +118,16 @@ func startNginxWithLimit(t *testing.T, s site, bodyLimit string) {
 }
 
 func startHAProxy(t *testing.T, s site) {
+	s.runProxy(t, "haproxy", "-dW", "-f", s.haproxyFile(t)) // -dW refuses warnings
+}
+
+// haproxyFile writes the shipped file for the site, with further replacements.
+func (s site) haproxyFile(t *testing.T, replace ...string) string {
 	pem := tempFile(t, "tls.pem", must(t, "cat", s.certs+"/tls.crt", s.certs+"/tls.key"))
-	config := s.config(t, "deploy/haproxy/haproxy.cfg", "bind :443", "bind "+s.address,
+	replace = append(replace, "bind :443", "bind "+s.address,
 		"/etc/haproxy/pemba/tls.pem", pem, "/etc/haproxy/pemba", s.certs,
 		"/dev/log", "stderr", "user haproxy", "", "group haproxy", "")
-	s.runProxy(t, "haproxy", "-dW", "-f", tempFile(t, "haproxy.cfg", config)) // -dW refuses warnings
+	return tempFile(t, "haproxy.cfg", s.config(t, "deploy/haproxy/haproxy.cfg", replace...))
 }
 
 func forEachProxy(t *testing.T, test func(t *testing.T, startProxy func(*testing.T, site))) {
