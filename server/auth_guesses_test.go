@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/server"
+	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/internal/servertest"
 )
 
@@ -121,15 +122,35 @@ func TestGuessesAreLimited(t *testing.T) {
 	t.Run("address with a valid key", func(t *testing.T) {
 		s := newSharedAddress(t)
 		s.fail("guess-%d", 100)
-		s.accepts(keyOf32, s.generated, s.jwt, keyOf16)
-		s.conceals(keyOf15)
+		s.accepts(keyOf32, s.generated, s.jwt, keyOf16, keyOf15)
 	})
 	t.Run("trusted proxy", func(t *testing.T) {
 		s := newSharedAddress(t, netip.MustParsePrefix("127.0.0.1/32"))
 		s.fail("guess-%d", 100)
-		s.conceals(keyOf15)
-		s.accepts(keyOf16)
+		s.accepts(keyOf15)
 	})
+}
+
+func TestGuessesAtSignIn(t *testing.T) {
+	s := newSharedAddress(t)
+	signIn := func(key string) codes.Code {
+		_, err := portalv1.NewSessionServiceClient(s.conn).SignInWithKey(t.Context(), &portalv1.SignInWithKeyRequest{Key: key})
+		return status.Code(err)
+	}
+	s.fail("revoked-%d", 1)
+	if code := signIn(keyOf15); code != codes.OK {
+		t.Errorf("beside a revoked key: %v", code)
+	}
+	s = newSharedAddress(t)
+	for i := range 20 {
+		signIn(fmt.Sprint("guess-", i))
+	}
+	if code := signIn(keyOf15); code != codes.ResourceExhausted {
+		t.Errorf("a short key after guesses: %v", code)
+	}
+	if code := signIn(s.generated); code != codes.OK {
+		t.Errorf("a generated key after guesses: %v", code)
+	}
 }
 
 func TestGuessableKeyIgnoresRole(t *testing.T) {

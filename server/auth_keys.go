@@ -13,7 +13,6 @@ import (
 	"github.com/pemba-authz/pemba/internal/moment"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/scope"
-	"github.com/pemba-authz/pemba/server/internal/throttle"
 )
 
 // Key is a preshared key. The server keeps only its hash.
@@ -56,6 +55,9 @@ func (k *Key) proof() string {
 	return hex.EncodeToString(sum[:])
 }
 
+// shortKey is the length in characters below which a plain key can be guessed.
+const shortKey = 16
+
 // cutRole splits ROLE=KEY. Any other text is a key with the role admin.
 func cutRole(text string) (Role, string) {
 	if word, key, ok := strings.Cut(text, "="); ok {
@@ -94,7 +96,7 @@ func checkKey(key string) error {
 // by one from NewKey. text has the form that PlainKey parses.
 func GuessableKey(text string) bool {
 	_, key := cutRole(text)
-	return len(key) < throttle.ShortToken
+	return len(key) < shortKey
 }
 
 // NewKey makes a key of 160 random bits. It returns the key, which is shown only

@@ -66,8 +66,9 @@ func (s *Server) checkKey(ctx context.Context, text string) (*Key, error) {
 	if s.config.Auth == nil {
 		return nil, errNoKeys
 	}
-	record := s.config.Auth.peers.Record(s.backend.From(ctx))
-	if record.Blocked() {
+	from := s.backend.From(ctx)
+	record := s.config.Auth.peers.Record(from)
+	if record.Refuses(text, from, s.backend.TrustedProxies) {
 		return nil, errTooManyFailures
 	}
 	key := s.config.Auth.key(text)
@@ -80,7 +81,7 @@ func (s *Server) checkKey(ctx context.Context, text string) (*Key, error) {
 		}
 		record.Succeeded()
 		return key, nil
-	case record.Failed():
+	case record.CountWrong(text):
 		return nil, errTooManyFailures
 	}
 	return nil, errWrongKey

@@ -51,14 +51,13 @@ func (p *Failures) Record(addr netip.Addr) *PeerRecord {
 }
 
 // Refuses reports whether to refuse a token without checking it, because the answer would confirm
-// a guess. from is the address of the record.
+// a guess. from is the address of the record. An address that valid clients share is never refused,
+// or anybody behind their proxy could lock them out.
 func (r *PeerRecord) Refuses(token string, from netip.Addr, proxies []netip.Prefix) bool {
-	if len(token) >= longToken || !r.guesses.exhausted(r.now) {
+	if len(token) >= longToken || r.right.Load() || IsProxy(from, proxies) {
 		return false
 	}
-	// Where valid clients are likely to share the address, only a short key justifies refusing them.
-	shared := r.right.Load() || IsProxy(from, proxies)
-	return len(token) < ShortToken || !shared
+	return r.guesses.exhausted(r.now())
 }
 
 // CountWrong counts a wrong token, and reports whether the address has now sent too many.
@@ -69,12 +68,6 @@ func (r *PeerRecord) CountWrong(token string) bool {
 	}
 	return !r.failures.AllowN(now, 1)
 }
-
-// Blocked reports whether to refuse a sign-in without checking its key.
-func (r *PeerRecord) Blocked() bool { return !r.right.Load() && r.failures.TokensAt(r.now()) < 1 }
-
-// Failed counts a failed sign-in, and reports whether the address has now had too many.
-func (r *PeerRecord) Failed() bool { return !r.failures.AllowN(r.now(), 1) }
 
 // Succeeded notes that the address has sent a valid token.
 func (r *PeerRecord) Succeeded() {
