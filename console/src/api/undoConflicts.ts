@@ -24,11 +24,45 @@ export function groupConflicts({ conflicts = [] }: UndoSummaryJson): ConflictGro
 /** isLaterChange reports whether selecting the revision of a conflict can resolve it. */
 export const isLaterChange = (c: UndoConflictJson): boolean => !c.unsafe && Number(c.revision ?? 0) > 0
 
-export type WiderUndo = { selection: UndoSelectionJson; overrides: ConflictGroup[] }
+function conflictKey({ relationship }: UndoConflictJson): string {
+  const { resource, relation, subject } = relationship ?? {}
+  const { object, optionalRelation } = subject ?? {}
+  return [resource?.objectType, resource?.objectId, relation, object?.objectType, object?.objectId, optionalRelation].join(' ')
+}
 
-/** widen adds the conflicting revisions of as few actors as it can, so that undoing a job keeps the revocations of others. */
+/** selectedRelationships counts those that the selected revisions have changed, whatever their outcome. */
+function selectedRelationships(s: UndoSummaryJson): number {
+  const counts = [s.restored, s.reverted, s.deleted, s.unchanged, s.expired, s.conflicted, s.excluded]
+  return counts.reduce((sum, count) => sum + Number(count ?? 0), 0) - Number(s.inheritedBans ?? 0)
+}
+
+/**
+ * blockingConflicts returns the conflicts of a wider plan that are known to concern the original one.
+ * A revision that conflicts only with an added one, as an offboarding may, has no part in the mistake.
+ */
+export function blockingConflicts(wider: UndoSummaryJson, original: UndoSummaryJson): UndoConflictJson[] {
+  const { conflicts = [] } = wider
+  const skipped = new Set(original.conflicts?.map(conflictKey))
+  const hasUnlisted = Number(original.conflicted ?? 0) > skipped.size
+  if (hasUnlisted && selectedRelationships(wider) <= selectedRelationships(original)) return conflicts
+  return conflicts.filter((c) => skipped.has(conflictKey(c)))
+}
+
+/** remainingConflicts is an upper bound for the blocking conflicts, including those that are not listed. */
+function remainingConflicts(wider: UndoSummaryJson, original: UndoSummaryJson): number {
+  const unlisted = Number(wider.conflicted ?? 0) - (wider.conflicts?.length ?? 0)
+  return unlisted + blockingConflicts(wider, original).length
+}
+
+export type WiderUndo = { selection: UndoSelectionJson; overrides: ConflictGroup[]; original: UndoSummaryJson }
+
+/**
+ * widen adds the conflicting revisions of as few actors as it can, so that undoing a job keeps the revocations of others.
+ * current is the plan of the initial selection, and original the plan before any revision was added.
+ */
 export async function widen(
   initial: UndoSelectionJson,
+  current: UndoSummaryJson,
   original: UndoSummaryJson,
   storeId: string | undefined,
   signal: AbortSignal,
@@ -36,13 +70,17 @@ export async function widen(
   const actors = new Set<string | undefined>()
   const overrides: ConflictGroup[] = []
   let selection = initial
-  let summary = original
+  let summary = current
   for (;;) {
-    const improved = !summary.unsafe && Number(summary.conflicted ?? 0) < Number(original.conflicted)
-    const open = groupConflicts(summary).filter(([c]) => isLaterChange(c) && !overrides.some(([o]) => o.revision === c.revision))
+    const improved = !summary.unsafe && remainingConflicts(summary, original) < remainingConflicts(current, original)
+    const groups = groupConflicts({ conflicts: blockingConflicts(summary, original) })
+    const open = groups.filter(([c]) => isLaterChange(c) && !overrides.some(([o]) => o.revision === c.revision))
     if (!improved && open[0] && !open.some(([c]) => actors.has(c.actor))) actors.add(open[0][0].actor)
     const added = open.filter(([c]) => actors.has(c.actor))
-    if (added.length === 0) return { selection, overrides }
+    if (added.length === 0) {
+      if (!improved && !summary.unsafe?.safeSelection) throw new Error(texts.changes.undo.noWider)
+      return { selection, overrides, original }
+    }
     overrides.push(...added)
     // A range would not select a revision that changed nothing.
     const revisions = [...(selection.revisions ?? []), ...added.map(([c]) => ({ first: c.revision, last: c.revision }))]

@@ -37,9 +37,10 @@ export function Undo({ selection: initial, indivisible = false, onClose }: Props
     undo.reset()
     setSelection(next)
   }
-  const [later, setLater] = useState<{ before: UndoSelectionJson['revisions']; overrides: ConflictGroup[] }>()
+  const [later, setLater] = useState<{ before: UndoSelectionJson['revisions']; overrides: ConflictGroup[]; original: UndoSummaryJson }>()
   const includeLater = (wider: WiderUndo) => {
-    setLater({ before: later?.before ?? selection.revisions, overrides: [...(later?.overrides ?? []), ...wider.overrides] })
+    const overrides = [...(later?.overrides ?? []), ...wider.overrides]
+    setLater({ before: later?.before ?? selection.revisions, overrides, original: wider.original })
     select(wider.selection)
   }
   const keepLater = () => {
@@ -69,7 +70,7 @@ export function Undo({ selection: initial, indivisible = false, onClose }: Props
         {result && <Alert color={partly ? 'yellow' : 'green'} variant="light" title={partly ? skippedOutcome : t.done} />}
         {result?.unsafe && <UnsafePart of={result.unsafe} onSelect={select} />}
         {result && <><Summary of={result} done /><UndoLeavers of={result} /></>}
-        {summary && !offersOther && <IncludeLater summary={summary} selection={selection} onFound={includeLater} />}
+        {summary && !offersOther && <IncludeLater summary={summary} original={later?.original ?? summary} selection={selection} onFound={includeLater} />}
         <DialogButtons>
           {!result && <Button variant="default" data-autofocus disabled={undo.writing} onClick={close}>{texts.common.cancel}</Button>}
           {result

@@ -3,7 +3,7 @@ import { Alert, Button, Group, Text } from '@mantine/core'
 import { useMutation } from '@tanstack/react-query'
 import type { UndoConflictJson, UndoSelectionJson, UndoSummaryJson } from '../api/gen/pemba/v1/change_service_pb'
 import { InStore } from '../api/inStore'
-import { groupConflicts, isLaterChange, widen, type ConflictGroup, type WiderUndo } from '../api/undoConflicts'
+import { blockingConflicts, groupConflicts, isLaterChange, widen, type ConflictGroup, type WiderUndo } from '../api/undoConflicts'
 import { texts } from '../lib/texts'
 import { Failure } from './Failure'
 import { Said } from './Said'
@@ -52,20 +52,20 @@ export function UndoConflicts({ of: s }: { of: UndoSummaryJson }) {
   )
 }
 
-type Props = { summary: UndoSummaryJson; selection: UndoSelectionJson; onFound: (wider: WiderUndo) => void }
+type Props = { summary: UndoSummaryJson; original: UndoSummaryJson; selection: UndoSelectionJson; onFound: (wider: WiderUndo) => void }
 
 /** IncludeLater offers to select the conflicting revisions too. It writes nothing. */
-export function IncludeLater({ summary, selection, onFound }: Props) {
+export function IncludeLater({ summary, original, selection, onFound }: Props) {
   const storeId = use(InStore)
   const running = useRef<AbortController>(null)
   useEffect(() => () => running.current?.abort(), [])
   const search = useMutation({
     mutationFn: () => {
       running.current = new AbortController()
-      return widen(selection, summary, storeId, running.current.signal)
+      return widen(selection, summary, original, storeId, running.current.signal)
     },
   })
-  if (!summary.conflicts?.some(isLaterChange)) return null
+  if (!blockingConflicts(summary, original).some(isLaterChange)) return null
   return (
     <>
       <Group justify="space-between" gap="xs">

@@ -135,12 +135,8 @@ func (u *undoRun) nextStep(ctx context.Context, s *pembav1.UndoSummary) string {
 		text += "; it overrides these, including any revocation:" + overrideLines(wider.overrides)
 		advice = "if those are mistakes too, run"
 	}
-	if n := wider.unrelated(s); n > 0 && len(wider.added) > 0 {
+	if n := wider.unrelated(); n > 0 && len(wider.added) > 0 {
 		text += fmt.Sprintf("\nwarning: it also undoes their changes to %s, including any revocation or ban", plural.Count(n, "other relationship"))
-		if wider.isRange { // its revisions are not listed, so nobody has seen what it reverses
-			advice = "preview it, and keep those changes with a --filter"
-			command = append(command, "--dry-run")
-		}
 	}
 	return fmt.Sprintf("%s\n%s: %s", text, advice, strings.Join(command, " "))
 }

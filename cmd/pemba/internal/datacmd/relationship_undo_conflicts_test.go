@@ -24,6 +24,31 @@ func (s *lossyServer) conflict(mistake string, maxLines int) string {
 	return err.Error()
 }
 
+func (s *lossyServer) expectNoCommand(advice string) {
+	s.Helper()
+	if printedUndo.MatchString(advice) || !strings.Contains(advice, "--filter") {
+		s.Errorf("want the advice to filter, and no command: %s", advice)
+	}
+}
+
+func TestNextUndoKeepsUnrelatedLeaver(t *testing.T) {
+	for _, unlisted := range []bool{false, true} {
+		s := startLossyServer(t)
+		if unlisted {
+			s.must("import FILE", manyViewers())
+		}
+		want := s.stored()
+		s.must("touch document:a#reader@user:eve document:z#reader@user:eve", "")
+		mistake := s.must("bulk-delete document viewer --yes", "")
+		s.must("delete-object document:a --yes", "")
+		s.must("delete-object user:eve --yes", "")
+		s.conflict(s.conflict(mistake, 15), 20)
+		if got := s.stored(); got != want {
+			t.Errorf("want all but Eve's relationships, got:\n%.500s", got)
+		}
+	}
+}
+
 func TestNextUndoCoversEveryRunOfJob(t *testing.T) {
 	jobs := map[string]string{
 		"replace": deployViewers,
@@ -42,9 +67,10 @@ func TestNextUndoCoversEveryRunOfJob(t *testing.T) {
 				for i := range runs {
 					s.must(job, fmt.Sprintf("document:a#viewer@user:new%d\n", i/2))
 				}
-				next, previews := strings.CutSuffix(s.conflict(mistake, 15), " --dry-run")
-				if previews != (name == "replace" && runs > maxAddedRevisions) { // only this job writes other relationships
-					t.Errorf("wrong choice of --dry-run: %s", next)
+				next := s.conflict(mistake, 15)
+				if name == "replace" && runs > maxAddedRevisions { // only this job writes other relationships
+					s.expectNoCommand(next)
+					return
 				}
 				s.expectRevert(next, before)
 			})
@@ -94,10 +120,7 @@ func TestNextUndoDoesNotHideOtherRevocations(t *testing.T) {
 			for range maxAddedRevisions + 2 {
 				s.must(c.job, "")
 			}
-			next := s.conflict(mistake, 15)
-			if !strings.Contains(next, "their changes to 1 other relationship") || !strings.HasSuffix(next, " --dry-run") {
-				t.Error("the range is suggested without a warning and a preview")
-			}
+			s.expectNoCommand(s.conflict(mistake, 15))
 		})
 	}
 }
@@ -113,13 +136,12 @@ func TestNextUndoWarnsOfOtherChanges(t *testing.T) {
 }
 
 func TestUnsafePlanIsNotSuggested(t *testing.T) {
-	original := &pembav1.UndoSummary{Conflicted: 5}
-	wider := &widerUndo{summary: &pembav1.UndoSummary{Deleted: 4, Conflicted: 1}}
-	if !wider.improves(original) {
+	wider := &widerUndo{original: &pembav1.UndoSummary{Conflicted: 5}, summary: &pembav1.UndoSummary{Deleted: 4, Conflicted: 1}}
+	if !wider.improves() {
 		t.Error("a plan with fewer conflicts is not suggested")
 	}
 	wider.summary.Unsafe = &pembav1.UnsafeUndo{}
-	if wider.improves(original) {
+	if wider.improves() {
 		t.Error("a plan that withholds its grants is suggested")
 	}
 }

@@ -35,7 +35,9 @@ type widerUndo struct {
 	selection *pembav1.UndoSelection
 	summary   *pembav1.UndoSummary // of its plan
 	overrides []override
-	isRange   bool // it has all revisions of an actor, also those without a conflict
+
+	original *pembav1.UndoSummary // of the plan that is being widened
+	skipped  map[string]bool      // the conflicts that it lists, by conflictKey
 
 	actors    []string // whose conflicting revisions are added
 	added     []uint64
@@ -51,10 +53,13 @@ type override struct {
 // widen returns nil if no wider selection helps. It overrides as few actors as it can, so that
 // undoing a job keeps the revocations of others.
 func (u *undoRun) widen(ctx context.Context, s *pembav1.UndoSummary) (_ *widerUndo, err error) {
-	w := &widerUndo{selection: proto.CloneOf(&u.selection), summary: s}
+	w := &widerUndo{selection: proto.CloneOf(&u.selection), summary: s, original: s, skipped: map[string]bool{}}
+	for _, c := range s.GetConflicts() {
+		w.skipped[conflictKey(c)] = true
+	}
 	began := time.Now()
-	for w.takeSafeSelection() || w.addConflicts() || !w.improves(s) && w.addActor() {
-		if len(w.added) > maxAddedRevisions || len(w.added) > 0 && time.Since(began) > wideningPatience {
+	for w.takeSafeSelection() || w.addConflicts() || (!w.improves() && w.addActor()) {
+		if len(w.added) > maxAddedRevisions || (len(w.added) > 0 && time.Since(began) > wideningPatience) {
 			return u.widenToRange(ctx, s, w)
 		}
 		w.summary, err = u.summaryOf(ctx, w.selection)
@@ -62,7 +67,7 @@ func (u *undoRun) widen(ctx context.Context, s *pembav1.UndoSummary) (_ *widerUn
 			return nil, err
 		}
 	}
-	if !w.improves(s) {
+	if !w.improves() {
 		return nil, nil
 	}
 	slices.SortFunc(w.selection.Revisions, compareRanges)
@@ -77,16 +82,33 @@ func (u *undoRun) summaryOf(ctx context.Context, s *pembav1.UndoSelection) (*pem
 }
 
 // improves reports whether the plan is safe, and undoes something that the original one skips.
-func (w *widerUndo) improves(original *pembav1.UndoSummary) bool {
+func (w *widerUndo) improves() bool {
 	if w.summary.GetUnsafe() != nil {
 		return false
 	}
-	return w.summary.GetConflicted() < original.GetConflicted() || original.GetUnsafe() != nil && undoUpdates(w.summary) > 0
+	remaining := w.summary.GetConflicted()
+	for _, c := range w.summary.GetConflicts() {
+		if !w.blocksOriginal(c) {
+			remaining--
+		}
+	}
+	return remaining < w.original.GetConflicted() || (w.original.GetUnsafe() != nil && undoUpdates(w.summary) > 0)
+}
+
+// blocksOriginal reports whether a conflict is known to concern the original selection. A revision that
+// conflicts only with an added one, as an offboarding may, has no part in the mistake.
+func (w *widerUndo) blocksOriginal(c *pembav1.UndoConflict) bool {
+	hasUnlisted := w.original.GetConflicted() > uint64(len(w.original.GetConflicts()))
+	return w.skipped[conflictKey(c)] || (hasUnlisted && w.unrelated() == 0)
+}
+
+func conflictKey(c *pembav1.UndoConflict) string {
+	return cli.RelationshipFrom(c.Relationship).Key().String()
 }
 
 // unrelated counts the relationships that only the added revisions have changed.
-func (w *widerUndo) unrelated(original *pembav1.UndoSummary) uint64 {
-	before := selectedRelationships(original)
+func (w *widerUndo) unrelated() uint64 {
+	before := selectedRelationships(w.original)
 	return max(selectedRelationships(w.summary), before) - before
 }
 
@@ -122,7 +144,7 @@ func (w *widerUndo) selectable() []conflictGroup {
 	return slices.DeleteFunc(groupConflicts(w.summary), func(g conflictGroup) bool {
 		c := g[0]
 		otherActor := w.selection.Actor != "" && c.Actor != w.selection.Actor
-		return c.Unsafe || c.Revision == 0 || otherActor || slices.Contains(w.added, c.Revision)
+		return c.Unsafe || c.Revision == 0 || otherActor || slices.Contains(w.added, c.Revision) || !slices.ContainsFunc(g, w.blocksOriginal)
 	})
 }
 
@@ -167,7 +189,8 @@ func (w *widerUndo) addRevision(g conflictGroup) {
 	w.overrides[i].revisions = append(w.overrides[i].revisions, c.Revision)
 }
 
-// widenToRange selects all that one actor wrote from the mistake to the last conflict.
+// widenToRange selects all that one actor wrote from the mistake to the last conflict. It fails if that
+// includes changes to other relationships, which may be rightful revocations.
 func (u *undoRun) widenToRange(ctx context.Context, s *pembav1.UndoSummary, w *widerUndo) (*widerUndo, error) {
 	actor := w.actors[0]
 	own := proto.CloneOf(&u.selection)
@@ -187,10 +210,9 @@ func (u *undoRun) widenToRange(ctx context.Context, s *pembav1.UndoSummary, w *w
 	w.selection.Revisions = []*pembav1.RevisionRange{all}
 	w.selection.Actor = actor
 	w.selection.Ineffective = true
-	w.isRange = true
-	w.overrides = []override{{text: fmt.Sprintf("every revision from %d to %d%s, related or not", all.First, all.Last, byActor(actor))}}
+	w.overrides = []override{{text: fmt.Sprintf("every revision from %d to %d%s", all.First, all.Last, byActor(actor))}}
 	w.summary, err = u.summaryOf(ctx, w.selection)
-	if err != nil || !w.improves(s) {
+	if err != nil || !w.improves() || w.unrelated() > 0 {
 		return nil, cmp.Or(err, errTooManyConflicts)
 	}
 	return w, nil
