@@ -39,14 +39,15 @@ func (p *Plan) benefits(e *entry, now time.Time) bool {
 }
 
 // trackLosses records the grants that an unselected revision deleted, unless they have been written again or
-// the caller's key cannot see them.
+// the caller's key cannot see them. A grant that was deleted with its resource says nothing about its subject.
 func (p *Plan) trackLosses(src Source, r *Record, by cause) error {
 	_, isPart := p.commands.find(r.Revision)
-	renames := r.Schema && p.config.Namespace == "" || r.Metadata[moveKey] != nil
+	renames := (r.Schema && p.config.Namespace == "") || r.Metadata[moveKey] != nil
 	all := store.Select(store.Filter{Namespace: p.config.Namespace})
 	if isPart || renames || r.Count(all)[store.Delete] == 0 { // counting is much cheaper than decoding
 		return nil
 	}
+	covered := coveredResources(r)
 	for c := range r.Changes(all) {
 		lost := c.Relationship.Key()
 		if lost.Subject.IsWildcard() || c.Op != store.Delete || !c.Before.Alive(r.Time) {
@@ -56,8 +57,17 @@ func (p *Plan) trackLosses(src Source, r *Record, by cause) error {
 			continue
 		}
 		subject, found := p.findSubject(lost.Subject.Object)
-		if !found {
+		if !found || p.isStructural(&lost) {
 			continue
+		}
+		if covered[lost.Resource] {
+			remains, err := p.hasGrants(src, lost.Resource) // as after a replacement of its members
+			if err != nil {
+				return err
+			}
+			if !remains {
+				continue
+			}
 		}
 		_, stored, err := src.Find(lost.Resource, lost.Relation, lost.Subject)
 		if err != nil {
@@ -70,6 +80,55 @@ func (p *Plan) trackLosses(src Source, r *Record, by cause) error {
 		}
 	}
 	return nil
+}
+
+// coveredResources returns those that a revision has deleted or replaced as a whole.
+func coveredResources(r *Record) map[engine.Object]bool {
+	covered := map[engine.Object]bool{}
+	for _, d := range r.deletions() {
+		if f := d.Filter; f.ResourceID != "" && f.Relation == "" && f.Subject == nil {
+			covered[engine.Object{Type: f.ResourceType, ID: f.ResourceID}] = true
+		}
+	}
+	return covered
+}
+
+func (p *Plan) hasGrants(src Source, resource engine.Object) (bool, error) {
+	for k := range p.granting {
+		if k.Type != resource.Type {
+			continue
+		}
+		page, _, err := src.Subjects(resource, k.Relation, k.SubjectType, k.SubjectRelation, "")
+		if err != nil || len(page) > 0 {
+			return len(page) > 0, err
+		}
+	}
+	return false, nil
+}
+
+// isStructural reports whether the subject of a relationship is a group or a parent, which cannot leave.
+func (p *Plan) isStructural(r *engine.Relationship) bool {
+	if r.Subject.Relation != "" {
+		return true
+	}
+	followed := false
+	for _, s := range p.config.Schemas {
+		relation := s.Relation(r.Resource.Type, r.Relation)
+		if relation == nil {
+			continue
+		}
+		for _, member := range relation.Type.Members {
+			for _, leaf := range engine.Leaves(member) {
+				if arrow, ok := leaf.(*schema.ArrowExpr); ok && arrow.Left == relation {
+					if member.Reaches(r.Subject.Type, "") { // a user, as in owner->manager
+						return false
+					}
+					followed = true
+				}
+			}
+		}
+	}
+	return followed
 }
 
 // Leavers counts the leavers of the updates, planned or written, and returns the first in order.
