@@ -47,6 +47,7 @@ type Item struct {
 type Printer struct {
 	format string
 	Out    *bufio.Writer
+	item   bytes.Buffer // the one that is being formatted
 	table  *tabwriter.Writer
 	csv    *csv.Writer
 	Items  int
@@ -61,8 +62,9 @@ func (a *App) List(columns ...string) *Printer {
 		p.table = tabwriter.NewWriter(&spaceTrimmer{out: p.Out}, 0, 0, 2, ' ', 0)
 		p.cells(strings.Split(strings.ToUpper(strings.Join(columns, "\x00")), "\x00"))
 	case "csv":
-		p.csv = csv.NewWriter(p.Out)
+		p.csv = csv.NewWriter(&p.item)
 		p.cells(columns)
+		_ = p.writeItem() // Out keeps its first error
 	}
 	return p
 }
@@ -81,6 +83,7 @@ func (p *Printer) cells(cells []string) {
 	if p.csv != nil {
 		// A csv.Writer keeps its first error; close returns it.
 		_ = p.csv.Write(cells)
+		p.csv.Flush()
 		return
 	}
 	_, _ = io.WriteString(p.table, strings.Join(cells, "\t")+"\n")
@@ -118,6 +121,25 @@ func (t *spaceTrimmer) Write(text []byte) (int, error) {
 // with close.
 func (p *Printer) Add(it Item) error {
 	p.Items++
+	if err := p.formatItem(it); err != nil {
+		return err
+	}
+	return p.writeItem()
+}
+
+// writeItem lets Out flush only between items. Otherwise the output of a command that fails could
+// end in a valid but wrong relationship: with a part of its id, or without its expiration.
+func (p *Printer) writeItem() error {
+	if p.item.Len() > p.Out.Available() {
+		if err := p.Out.Flush(); err != nil {
+			return err
+		}
+	}
+	_, err := p.item.WriteTo(p.Out)
+	return err
+}
+
+func (p *Printer) formatItem(it Item) error {
 	switch p.format {
 	case "table", "csv":
 		p.cells(it.Cells)
@@ -127,10 +149,8 @@ func (p *Printer) Add(it Item) error {
 	case "yaml":
 		return p.addYAML(it.Value)
 	}
-	if _, err := p.Out.WriteString(it.Text); err != nil {
-		return err
-	}
-	return p.Out.WriteByte('\n')
+	p.item.WriteString(it.Text)
+	return p.item.WriteByte('\n')
 }
 
 func (p *Printer) addJSON(value any) error {
@@ -146,15 +166,15 @@ func (p *Printer) addJSON(value any) error {
 		}
 		data = b.Bytes()
 	case p.format == "json" && p.Items == 1:
-		_, _ = p.Out.WriteString("[\n")
+		p.item.WriteString("[\n")
 	case p.format == "json":
-		_, _ = p.Out.WriteString(",\n")
+		p.item.WriteString(",\n")
 	}
-	_, err = p.Out.Write(data)
-	if err == nil && (p.single || p.format == "jsonl") {
-		err = p.Out.WriteByte('\n')
+	p.item.Write(data)
+	if p.single || p.format == "jsonl" {
+		p.item.WriteByte('\n')
 	}
-	return err
+	return nil
 }
 
 // addYAML goes by way of JSON, which is YAML in flow style, so that one set of
@@ -172,7 +192,7 @@ func (p *Printer) addYAML(value any) error {
 		return err
 	}
 	blockStyle(&node)
-	enc := yaml.NewEncoder(p.Out)
+	enc := yaml.NewEncoder(&p.item)
 	enc.SetIndent(2)
 	if err := enc.Encode(&node); err != nil {
 		return err
@@ -195,7 +215,6 @@ func (p *Printer) Close() error {
 			return err
 		}
 	case p.csv != nil:
-		p.csv.Flush()
 		if err := p.csv.Error(); err != nil {
 			return err
 		}
