@@ -48,7 +48,7 @@ func mixed(x syntax.Expr) *syntax.Binary {
 
 // warnTargets warns of an arrow whose right side does not exist in some of the
 // types on its left.
-func (c *compiler) warnTargets(at place, left *Relation, right string, targets []*Relation) {
+func (c *compiler) warnTargets(at place, left *Relation, right string, targets []*Relation, all bool) {
 	var without []string
 	for i, t := range targets {
 		if t != nil || len(without) > maxListed {
@@ -61,8 +61,11 @@ func (c *compiler) warnTargets(at place, left *Relation, right string, targets [
 	switch {
 	case len(without) == 0:
 	case slices.ContainsFunc(targets, func(t *Relation) bool { return t != nil }):
-		c.warn(at, "partial-arrow", "%s of relation %s has no %s: it contributes no subjects to this arrow and makes all(…) false",
-			and(without), syntax.Quote(left.Name), syntax.Quote(right))
+		effect := "it contributes no subjects to this arrow"
+		if all {
+			effect += " and makes all(…) false"
+		}
+		c.warn(at, "partial-arrow", "%s of relation %s has no %s: %s", and(without), syntax.Quote(left.Name), syntax.Quote(right), effect)
 	default:
 		c.warn(at, "empty-arrow", "no type of relation %s has %s: this arrow is always empty", syntax.Quote(left.Name), syntax.Quote(right))
 	}

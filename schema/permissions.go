@@ -124,7 +124,7 @@ func (c *compiler) arrow(m *member, x *syntax.Arrow) Expr {
 			syntax.Quote(left.Name), c.wildcards[left])
 	default:
 		a := &ArrowExpr{Left: left, Right: x.Right.Name, All: x.Op == syntax.ArrowAll, Function: x.Op != syntax.ArrowPlain}
-		a.Targets = c.arrowTargets(m.place(x.Right.Pos), left, x.Right.Name)
+		a.Targets = c.arrowTargets(m.place(x.Right.Pos), left, x.Right.Name, a.All)
 		return a
 	}
 	c.broken[m.rel] = true
@@ -132,9 +132,10 @@ func (c *compiler) arrow(m *member, x *syntax.Arrow) Expr {
 }
 
 // arrowTargets finds the sets on the right of an arrow.
-func (c *compiler) arrowTargets(at place, left *Relation, right string) []*Relation {
+func (c *compiler) arrowTargets(at place, left *Relation, right string, all bool) []*Relation {
 	over := c.targetSum > maxTargets
-	if c.targetSum += len(left.Allowed); c.targetSum > maxTargets {
+	c.targetSum += len(left.Allowed)
+	if c.targetSum > maxTargets {
 		if !over {
 			c.typeFault(at, "the schema's arrows target more than %d types in total", maxTargets)
 		}
@@ -149,6 +150,6 @@ func (c *compiler) arrowTargets(at place, left *Relation, right string) []*Relat
 		}
 		c.targets[key] = targets
 	}
-	c.warnTargets(at, left, right, targets)
+	c.warnTargets(at, left, right, targets, all)
 	return targets
 }
