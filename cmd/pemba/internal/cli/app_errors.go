@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"regexp"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
@@ -63,8 +64,16 @@ func Message(err error) string {
 	case errors.Is(err, fs.ErrPermission):
 		return err.Error() + " (check the permissions of the file or directory)"
 	}
-	return namecode.WithHint(err).Error()
+	text := namecode.WithHint(err).Error()
+	if m := refusedID.FindStringSubmatch(err.Error()); m != nil {
+		text += fmt.Sprintf("; the id for %q is %s", m[1], namecode.ID.Encode(m[1]))
+	}
+	return text
 }
+
+// refusedID finds an address or a name in the error of engine.CheckObjectID, which shortens
+// ids to 80 characters. Other punctuation suggests a mistake of syntax, which encoding would hide.
+var refusedID = regexp.MustCompile(`the object id "([\pL\w@.'/|=+-]{1,79})" contains .* are allowed$`)
 
 // Is returns whether err is, or wraps, an error of type E.
 func Is[E error](err error) bool { return errtype.Is[E](err) }

@@ -84,12 +84,12 @@ func CheckCommand(a *cli.App) *cobra.Command {
 		Long: `Answers allow, deny or conditional (the answer depends on caveat values that were not
 given). With --explain it shows every step with its relationship, who wrote that and when,
 and for a denial the changes to relationships that would allow it, least access first.`,
-		Example: "  pemba check document:plan view user:ana --explain\n  pemba check document:plan view user:ana --at 20m\n  pemba check document:plan view user:ana --contextual group:eng#member@user:ana",
-		Args:    cli.ExactArgs(3, "RESOURCE PERMISSION SUBJECT"),
+		Example: "  pemba check document:plan view user:ana --explain\n  pemba check document:plan#view@user:ana --at 20m\n  pemba check document:plan view user:ana --contextual group:eng#member@user:ana",
+		Args:    cli.RangeArgs(1, 3, checkArgs),
 		RunE: func(c *cobra.Command, args []string) error {
-			resource, subject, err := ParseQuestion(args[0], args[1], args[2])
+			q, err := questionOfArgs(c, args)
 			if err != nil {
-				return cli.Usagef("%w", err)
+				return err
 			}
 			values, err := f.values()
 			if err != nil {
@@ -99,7 +99,6 @@ and for a denial the changes to relationships that would allow it, least access 
 			if err != nil {
 				return err
 			}
-			q := Question{resource, args[1], subject}
 			return a.WithClientAt(c.Context(), f.at, func(cl *cli.Client, at string) error {
 				r, err := answer(c.Context(), withContextual(cl, contextual), q, at, values, explain)
 				if err != nil {
@@ -120,6 +119,29 @@ and for a denial the changes to relationships that would allow it, least access 
 	c.Flags().BoolVar(&explain, "explain", false, "show the evaluation trace")
 	c.Flags().BoolVar(&status, "exit-status", false, "exit with 3 unless the answer is allow")
 	return c
+}
+
+const checkArgs = "RESOURCE PERMISSION SUBJECT, or type:id#permission@type:id"
+
+func questionOfArgs(c *cobra.Command, args []string) (Question, error) {
+	if len(args) == 3 {
+		resource, subject, err := ParseQuestion(args[0], args[1], args[2])
+		if err != nil {
+			return Question{}, cli.Usagef("%w", err)
+		}
+		return Question{resource, args[1], subject}, nil
+	}
+	if len(args) != 1 || !strings.Contains(args[0], "@") {
+		return Question{}, cli.Needs(c, checkArgs)
+	}
+	r, err := engine.ParseRelationship(args[0])
+	if err != nil {
+		return Question{}, cli.Usagef("%w", err)
+	}
+	if r.Trait != nil {
+		return Question{}, cli.Usagef("a check has no caveat or expiration: omit the brackets, and pass any values with --caveat-context")
+	}
+	return Question{r.Resource, r.Relation, r.Subject}, nil
 }
 
 // NearestShown is how many changes an explanation of a denial offers.
