@@ -47,11 +47,13 @@ func Parse(text string) (Moment, error) {
 	return Moment{}, errors.New("expected a revision number (4711), a ZedToken, " + TimeForms)
 }
 
+var timeSpellings = strings.NewReplacer(" +0000 UTC", "Z", " UTC", "Z", " Z", "Z", " +", "+", " -", "-", " ", "T")
+
 // ParseTime parses an RFC 3339 timestamp. The seconds are optional, and a space may replace the T.
-// The zone may be written as in logs: " UTC" or " +0100".
+// The zone may be written as in logs and databases: " UTC", " +0100" or "+01".
 func ParseTime(text string) (time.Time, error) {
-	stamp := strings.NewReplacer(" UTC", "Z", " +", "+", " -", "-", " ", "T").Replace(strings.ToUpper(text))
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05Z0700"} {
+	stamp := timeSpellings.Replace(strings.ToUpper(text))
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07"} {
 		if at, err := time.Parse(layout, stamp); err == nil && at.After(time.Time{}) && at.UTC().Year() <= 9999 {
 			return at, nil
 		}

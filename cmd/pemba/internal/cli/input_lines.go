@@ -20,6 +20,7 @@ const MaxLine = 1 << 20
 // InputLine is a line that holds something.
 type InputLine struct {
 	Number int // from 1
+	Item   int // its position in a list, from 1, if it shares the line with the previous item
 	Text   string
 	cut    bool // the input ends here without a newline
 }
@@ -27,6 +28,9 @@ type InputLine struct {
 // Fault names the line in an error of its content. A line that ends with the
 // input and without a newline was probably cut off.
 func (l InputLine) Fault(err error) error {
+	if l.Item > 0 {
+		return fmt.Errorf("line %d, item %d: %w", l.Number, l.Item, err)
+	}
 	if l.cut {
 		return fmt.Errorf("line %d: %w (the input ends inside this line: it may be truncated)", l.Number, err)
 	}

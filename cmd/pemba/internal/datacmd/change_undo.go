@@ -81,11 +81,17 @@ func firstRevisions(runs []*pembav1.ChangeRun) (all []*pembav1.RevisionRange) {
 	return all
 }
 
+// onlyRepeats reports whether all that the command has changed was changed by an earlier, completed run.
+func (r *changeRun) onlyRepeats() bool {
+	found := r.unseen.found
+	return r.change.repeats && len(found) > 0 && found[len(found)-1].First <= r.change.completed
+}
+
 // noteUndo prints the command that reverts the whole change. After a failure, one more transaction
 // may have committed. If that has deleted bans, an undo without it would restore only the grants, so
 // the command needs a cluster that can find it.
 func (r *changeRun) noteUndo(ctx context.Context, w *written, failure error) {
-	if len(w.revisions) == 0 && !w.unanswered && !r.unseen.mayExist() || r.undoFlags == noUndo {
+	if (len(w.revisions) == 0 && !w.unanswered && !r.unseen.mayExist()) || r.undoFlags == noUndo {
 		return
 	}
 	if failure == nil && r.unseen.unchanged {
@@ -97,7 +103,7 @@ func (r *changeRun) noteUndo(ctx context.Context, w *written, failure error) {
 	}
 	switch found := r.unseen.found; {
 	case !r.change.repeats || len(found) == 0:
-	case failure == nil && found[len(found)-1].First <= r.change.completed:
+	case failure == nil && r.onlyRepeats():
 		r.app.Note("note: this %s changed nothing; it repeats the run of revision %d", name, found[0].First)
 		name = "earlier " + name
 	case !w.unnumbered:

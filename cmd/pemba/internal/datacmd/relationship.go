@@ -63,7 +63,7 @@ func writeCommand(a *cli.App, op v1.RelationshipUpdate_Operation, name, short st
 		Long: short + `.
 
 Specify one relationship as three arguments, or any number in the text form, or "-" to read
-them from stdin (one per line, text or NDJSON). They are applied in one atomic transaction.`,
+them from stdin (one per line, in either form or as JSON). They are applied in one atomic transaction.`,
 		Example: "  pemba relationship " + name + " document:plan viewer user:ana\n" +
 			"  pemba relationship " + name + " 'document:plan#viewer@user:ana' 'document:plan#viewer@group:staff#member'",
 		Args: cli.MinArgs(1, "RESOURCE RELATION SUBJECT, or relationships, or -"),
@@ -182,16 +182,16 @@ func relationshipOf(resource, relation, subject string) (engine.Relationship, er
 	return engine.Relationship{Resource: o, Relation: relation, Subject: s}, err
 }
 
-// readAllRelationships reads relationships as text or NDJSON, all of them or
-// none.
+// readAllRelationships reads relationships from lines, all of them or none.
 func readAllRelationships(r io.Reader) ([]engine.Relationship, error) {
 	var relationships []engine.Relationship
 	var faults []error
+	var parser lineParser
 	for l, err := range cli.ReadLines(r) {
 		if err != nil {
 			return nil, cli.Usagef("%w", errors.Join(append(faults, err)...))
 		}
-		rel, err := backup.ParseLine(l.Text)
+		rel, err := parser.parse(l.Text)
 		if err != nil {
 			faults = append(faults, l.Fault(err))
 			continue

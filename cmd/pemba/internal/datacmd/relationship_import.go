@@ -43,8 +43,19 @@ func importCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "import FILE|-",
 		Short: "Bulk import relationships from an export or a validation file",
-		Long: fmt.Sprintf(`Reads relationships in the text form, in any other format of export, or from a validation
-file (YAML), and writes them in transactions of %d. The server orders them so that a partial
+		Long: fmt.Sprintf(`Reads relationships in one of these formats, which it detects, or from a validation file:
+
+  text    document:plan#viewer@user:bo[on_site:{"floor":2}][expiration:2030-01-31T12:00:00Z]
+  spaced  document:plan viewer user:bo
+  CSV     resource,relation,subject,caveat,context,expires
+          document:plan,viewer,user:bo,,,2030-01-31 12:00:00+00
+  JSON    {"resource":"document:plan","relation":"viewer","subject":"user:bo"}
+  YAML    - {resource: "document:plan", relation: viewer, subject: "user:bo"}
+
+The caveat, its context and the expiration are optional. JSON is an array, or one object per line.
+Columns and fields can also have OpenFGA's or SpiceDB's names, such as user,relation,object.
+
+The import is written in transactions of %d. The server orders them so that a partial
 import grants nothing that the complete one would not. If it stops early, it prints how much was
 written. To continue, repeat the command; with --create, add --resume.
 If the server is overloaded or short of memory, the import waits for up to two minutes.
@@ -250,9 +261,18 @@ func (m *fileImport) identifyFile(ctx context.Context) {
 
 func (m *fileImport) finish(ctx context.Context, _ *written) error {
 	done := m.result
-	err := printImported(m.app, importedJSON{m.client.Number(ctx, done.WrittenAt.GetToken()), int(done.Transactions), int64(done.Written), int64(done.Unchanged)})
+	err := printImported(m.app, importedJSON{
+		Revision:      m.client.Number(ctx, done.WrittenAt.GetToken()),
+		Transactions:  int(done.Transactions),
+		Relationships: int64(done.Written),
+		Unchanged:     int64(done.Unchanged),
+		NoEffect:      done.Written == 0 || m.unseen.unchanged || m.onlyRepeats(),
+	})
 	if err != nil {
 		return err
+	}
+	if m.unseen.unchanged {
+		m.app.Note("note: this import changed nothing; its relationships were already stored")
 	}
 	return m.app.CheckChange(ctx, m.client, cli.Change{
 		Large:  m.options.resume || done.Transactions > 1 || m.source.lines > int64(cmp.Or(m.options.batch, CreateBatch)),
@@ -295,6 +315,9 @@ type importedJSON struct {
 	Transactions  int    `json:"transactions"`
 	Relationships int64  `json:"relationships"`
 	Unchanged     int64  `json:"unchanged"` // that --create --resume found stored
+
+	// NoEffect is set if the import is known to have changed nothing. The server does not count touches without effect.
+	NoEffect bool `json:"no_effect,omitempty"`
 }
 
 func printImported(a *cli.App, done importedJSON) error {

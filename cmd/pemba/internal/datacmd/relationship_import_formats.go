@@ -3,7 +3,6 @@ package datacmd
 import (
 	"bufio"
 	"bytes"
-	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"iter"
 	"math"
 	"regexp"
-	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -24,10 +22,6 @@ import (
 )
 
 var (
-	csvHeader   = regexp.MustCompile(`(?i)^"?(?:` + strings.Join(relationshipColumns, "|") + `)"? *([,;\t])`)
-	tableHeader = regexp.MustCompile(`^RESOURCE +RELATION +SUBJECT `)
-	tableRow    = regexp.MustCompile(`^(\S+) +(\S+) +(\S+)(?: +([\w/|-]+))?(?: +(\{.*\}))?(?: +(\d\S+))?$`)
-
 	// preamble is what YAML allows before its content: blank lines, comments, directives and "---".
 	preamble      = regexp.MustCompile(`^(?:(?:[ \t\r]*(?:#.*)?|%(?:YAML|TAG)[ \t].*|---(?:[ \t]+#.*|[ \t\r]*))\n)*`)
 	yamlDirective = regexp.MustCompile(`^%(?:YAML|TAG)[ \t]`)
@@ -40,26 +34,30 @@ var (
 // emitRecord takes a relationship, as a value for JSON, and the line that it begins in.
 type emitRecord func(line int, value any) error
 
-// readRecords is readLines for every format of export: it turns the others into NDJSON.
+// readRecords is cli.ReadLines for every format of import: it turns tables and lists into NDJSON.
 func readRecords(in *bufio.Reader) iter.Seq2[cli.InputLine, error] {
 	start, _ := in.Peek(in.Buffered()) // startsValidation has buffered the first line after the preamble
 	skipped := preamble.Find(start)
 	head := strings.TrimLeftFunc(string(start[len(skipped):]), unicode.IsSpace)
+	firstLine, _, _ := strings.Cut(head, "\n")
 	var read func(emitRecord) error
-	switch m := csvHeader.FindStringSubmatch(head); {
-	case m != nil:
-		read = func(emit emitRecord) error { return csvRecords(in, rune(m[1][0]), emit) }
+	switch separator := headerSeparator(firstLine); {
 	case tableHeader.MatchString(head):
 		read = func(emit emitRecord) error { return tableRecords(in, emit) }
 	case strings.HasPrefix(head, "["):
 		read = func(emit emitRecord) error { return jsonRecords(in, emit) }
 	case yamlList.MatchString(head):
 		read = func(emit emitRecord) error { return yamlRecords(in, emit) }
+	case separator == ' ':
+		read = func(emit emitRecord) error { return spacedRecords(in, emit) }
+	case separator != 0:
+		read = func(emit emitRecord) error { return csvRecords(in, separator, emit) }
 	default:
 		return cli.ReadLines(in)
 	}
 	in = withBlankStart(in, skipped)
 	return func(yield func(cli.InputLine, error) bool) {
+		var items, lastLine int
 		err := read(func(line int, value any) error {
 			text, err := textform.JSON(value)
 			if err == nil && !utf8.Valid(text) {
@@ -68,7 +66,13 @@ func readRecords(in *bufio.Reader) iter.Seq2[cli.InputLine, error] {
 			if err != nil {
 				return fmt.Errorf("line %d: %w", line, err)
 			}
-			if !yield(cli.InputLine{Number: line, Text: string(text)}, nil) {
+			l := cli.InputLine{Number: line, Text: string(text)}
+			items++
+			if line == lastLine {
+				l.Item = items
+			}
+			lastLine = line
+			if !yield(l, nil) {
 				return errStopped
 			}
 			return nil
@@ -89,69 +93,11 @@ func withBlankStart(in *bufio.Reader, start []byte) *bufio.Reader {
 	return bufio.NewReader(io.MultiReader(strings.NewReader(blank), in))
 }
 
-func (emit emitRecord) row(line int, columns, cells []string) error {
-	fields := map[string]any{}
-	for i, cell := range cells {
-		switch cell = strings.TrimSpace(cell); {
-		case cell == "":
-		case columns[i] != "context":
-			fields[columns[i]] = cell
-		case json.Valid([]byte(cell)):
-			fields[columns[i]] = json.RawMessage(cell)
-		default:
-			return fmt.Errorf(`line %d: the context is not a JSON object, such as {"hour":9}`, line)
-		}
-	}
-	if len(fields) == 0 {
-		return nil
-	}
-	return emit(line, fields)
-}
-
-func csvRecords(in io.Reader, separator rune, emit emitRecord) error {
-	r := csv.NewReader(in)
-	r.Comma = separator
-	columns, err := r.Read()
-	for i, name := range columns {
-		columns[i] = strings.ToLower(strings.TrimSpace(name))
-		if columns[i] != "" && (!slices.Contains(relationshipColumns, columns[i]) || slices.Contains(columns[:i], columns[i])) {
-			return fmt.Errorf("the CSV header has an unknown or repeated column %q: the columns are %s", name, strings.Join(relationshipColumns, ", "))
-		}
-	}
-	for err == nil {
-		var cells []string
-		if cells, err = r.Read(); errors.Is(err, io.EOF) {
-			return nil
-		} else if errors.Is(err, csv.ErrFieldCount) && strings.TrimSpace(strings.Join(cells, "")) == "" {
-			err = nil // a line of spaces
-		} else if err == nil {
-			line, _ := r.FieldPos(0)
-			err = emit.row(line, columns, cells)
-		}
-	}
-	return err
-}
-
-func tableRecords(in io.Reader, emit emitRecord) error {
-	for l, err := range cli.ReadLines(in) {
-		switch m := tableRow.FindStringSubmatch(l.Text); {
-		case err != nil, tableHeader.MatchString(l.Text):
-		case m == nil:
-			err = l.Fault(fmt.Errorf("not a row with the columns %s", strings.Join(relationshipColumns, ", ")))
-		default:
-			err = emit.row(l.Number, relationshipColumns, m[1:])
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func jsonRecords(in io.Reader, emit emitRecord) error {
 	var uncounted bytes.Buffer
 	dec := json.NewDecoder(io.TeeReader(in, &uncounted))
 	line := 1
+	items := 0
 	offset := int64(0)
 	_, err := dec.Token()
 	for err == nil && dec.More() {
@@ -163,6 +109,7 @@ func jsonRecords(in io.Reader, emit emitRecord) error {
 		begin := dec.InputOffset() - int64(len(item))
 		line += bytes.Count(uncounted.Next(int(begin-offset)), []byte("\n"))
 		offset = begin
+		items++
 		if err := emit(line, item); err != nil {
 			return err
 		}
@@ -171,7 +118,7 @@ func jsonRecords(in io.Reader, emit emitRecord) error {
 		_, err = dec.Token()
 	}
 	if err != nil {
-		return fmt.Errorf("the JSON array is malformed or truncated after line %d: %w", line, err)
+		return fmt.Errorf("the JSON array is malformed or truncated after line %d, item %d: %w", line, items, err)
 	}
 	for l, err := range cli.ReadLines(io.MultiReader(dec.Buffered(), in)) { // an empty export in YAML is "[]" too
 		if err != nil || !yamlEnd.MatchString(l.Text) {

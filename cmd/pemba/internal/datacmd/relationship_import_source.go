@@ -8,7 +8,6 @@ import (
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/server/backup"
 )
 
 // source gives the relationships of an input, each checked, so that a fault
@@ -23,6 +22,7 @@ type source struct {
 
 func (s *source) relationships() iter.Seq2[engine.Relationship, error] {
 	return func(yield func(engine.Relationship, error) bool) {
+		var parser lineParser
 		for l, err := range readRecords(s.in) {
 			if err != nil {
 				yield(engine.Relationship{}, err)
@@ -32,7 +32,7 @@ func (s *source) relationships() iter.Seq2[engine.Relationship, error] {
 			if strings.HasPrefix(l.Text, "{") { // which may have been cut out of an array
 				l.Text = strings.TrimSuffix(l.Text, ",")
 			}
-			r, err := backup.ParseLine(l.Text)
+			r, err := parser.parse(l.Text)
 			if err == nil {
 				err = s.check(r)
 			}
