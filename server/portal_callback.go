@@ -1,10 +1,11 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
-	"time"
 
+	"github.com/pemba-authz/pemba/server/internal/errorpage"
 	"github.com/pemba-authz/pemba/server/portal"
 )
 
@@ -13,20 +14,19 @@ import (
 // that says that it failed.
 func (s *Server) callback(w http.ResponseWriter, r *http.Request) {
 	if err := s.visitors.Admit(s.fromHTTP(r), s.config.Now()); err != nil {
-		http.Error(w, err.Error(), http.StatusTooManyRequests)
+		errorpage.Write(w, http.StatusTooManyRequests, err.Error())
 		return
 	}
 	q := r.URL.Query()
 	answer := portal.Answer{State: q.Get("state"), Code: q.Get("code"), Issuer: q.Get("iss"), Error: q.Get("error")}
-	if c, err := r.Cookie(stateCookie); err == nil {
-		answer.Cookie = c.Value
-	}
-	setCookie(w, stateCookie, "", time.Time{})
+	answer.Cookie = takeAttempt(w, r, answer.State)
 	w.Header().Set("Referrer-Policy", "no-referrer") // the address holds the code
-	ctx := portal.WithCaller(r.Context(), &portal.Caller{
-		Address: s.fromHTTP(r).String(), Agent: r.UserAgent(), RequestID: r.Header.Get(requestIDHeader),
-	})
-	session, to, err := s.config.Portal.FinishSignIn(ctx, answer)
+	caller := &portal.Caller{Address: s.fromHTTP(r).String(), Agent: r.UserAgent(), RequestID: r.Header.Get(requestIDHeader)}
+	token := sessionToken(r)
+	if present, err := s.signedIn(r.Context(), token); err == nil {
+		caller.Session = present.Session
+	}
+	session, to, err := s.config.Portal.FinishSignIn(portal.WithCaller(r.Context(), caller), answer)
 	if err != nil {
 		if _, refused := errors.AsType[*portal.Refusal](err); !refused {
 			s.backend.Log.Error("sign-in through an external identity provider failed", "request_id", r.Header.Get(requestIDHeader), "error", err)
@@ -35,6 +35,6 @@ func (s *Server) callback(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, to, http.StatusFound)
 		return
 	}
-	setCookie(w, sessionCookie, session.Token, session.ExpiresAt.AsTime())
+	setCookie(w, sessionCookie, cmp.Or(session.Token, token), session.ExpiresAt.AsTime())
 	http.Redirect(w, r, to, http.StatusFound)
 }

@@ -19,7 +19,7 @@ import (
 // from its own machine, and no neighbour can set them.
 const (
 	sessionCookie = "__Host-session" // the token of the session
-	stateCookie   = "__Host-sign-in" // which sign-in by an outside authenticator is under way
+	stateCookie   = "__Host-sign-in" // the latest sign-in at an identity provider; see portal_attempts.go
 )
 
 // setCookie sets a cookie that scripts cannot read; an empty value deletes it.
@@ -34,7 +34,7 @@ func setCookie(w http.ResponseWriter, name, value string, until time.Time) {
 
 // keepSession moves the token of a session that begins from an answer into the
 // cookie, where scripts cannot read it, and deletes the cookie of one that ended.
-func keepSession(_ context.Context, w http.ResponseWriter, m proto.Message) error {
+func keepSession(ctx context.Context, w http.ResponseWriter, m proto.Message) error {
 	switch m := m.(type) {
 	case *portalv1.SignInResponse:
 		if m.SecondFactor != nil { // there is no session yet
@@ -47,19 +47,20 @@ func keepSession(_ context.Context, w http.ResponseWriter, m proto.Message) erro
 		setCookie(w, sessionCookie, "", time.Time{})
 	case *portalv1.BeginSignInResponse:
 		if u, err := url.Parse(m.Redirect); err == nil && m.Redirect != "" {
-			setCookie(w, stateCookie, u.Query().Get("state"), time.Time{})
+			rememberAttempt(ctx, w, u.Query().Get("state"))
 		}
 	}
 	return nil
 }
 
 // withCookies makes the cookie of a session the token of the calls that are made
-// for a request. Nothing else of cookies goes further.
+// for a request. No other cookie reaches those calls.
 func withCookies(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if token := sessionToken(r); token != "" && r.Header.Get("Authorization") == "" {
 			r.Header.Set("Authorization", "Bearer "+token)
 		}
+		r = withAttempts(r)
 		r.Header.Del("Cookie")
 		next.ServeHTTP(w, r)
 	})

@@ -125,7 +125,7 @@ func (s *settingsService) ListAuthenticators(ctx context.Context, _ *portalv1.Li
 	slices.SortStableFunc(resp.Authenticators, func(a, b *portalv1.Authenticator) int {
 		return strings.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name))
 	})
-	return resp, nil
+	return resp, v.addHealth(ctx, resp.Authenticators)
 }
 
 var domainName = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z0-9-]{2,63}$`)
@@ -188,7 +188,7 @@ func (s *settingsService) SaveAuthenticator(ctx context.Context, r *portalv1.Sav
 	written, err := s.answer(ctx, &made, func(v *view, a *action) error {
 		a.called = d.Name
 		a.after = d
-		a.sentence = fmt.Sprintf("saved the authenticator “%s” (%s)", d.Name, d.Issuer)
+		a.sentence = fmt.Sprintf("saved the identity provider “%s” (%s)", d.Name, d.Issuer)
 		if err := v.begin(ctx, a, "authenticator.save", v.company(), "manage_identity_providers"); err != nil {
 			return err
 		}
@@ -440,7 +440,7 @@ func (s *settingsService) DeleteAuthenticator(ctx context.Context, r *portalv1.D
 			return notFound("authenticator", r.Id)
 		}
 		a.called, a.before = old.Name, old
-		a.sentence = fmt.Sprintf("deleted the authenticator “%s”", old.Name)
+		a.sentence = fmt.Sprintf("deleted the identity provider “%s”", old.Name)
 		if err := v.planClaims(ctx, a, r.Id, &old, &authenticatorDoc{}); err != nil {
 			return err
 		}

@@ -90,16 +90,20 @@ func (v *view) empty(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// GetFirstRun reports whether the installation still has no company.
-func (s *sessionService) GetFirstRun(ctx context.Context, _ *portalv1.GetFirstRunRequest) (*portalv1.GetFirstRunResponse, error) {
+// GetFirstRun reports whether the installation still has no company, and otherwise what the
+// sign-in page is for.
+func (s *sessionService) GetFirstRun(ctx context.Context, r *portalv1.GetFirstRunRequest) (*portalv1.GetFirstRunResponse, error) {
 	v, err := s.newest(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer v.close()
 	waiting, err := v.empty(ctx)
-	if err != nil || !waiting {
-		return &portalv1.GetFirstRunResponse{}, err
+	if err != nil {
+		return nil, err
+	}
+	if !waiting {
+		return v.signInContext(ctx, r.GetReturnTo())
 	}
 	return &portalv1.GetFirstRunResponse{Waiting: true, RedirectUrl: s.publicURL() + CallbackPath}, nil
 }

@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"strings"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	"github.com/pemba-authz/pemba/server/portal/outside"
 )
 
 // UnlinkUser removes the links to a user's external accounts, so that a recreated account
@@ -62,4 +65,64 @@ func (v *view) identityLinks(ctx context.Context, of, userID string) ([]string, 
 		}
 	}
 	return keys, nil
+}
+
+// describeLinks says to which providers a user is linked, and since when.
+func (v *view) describeLinks(ctx context.Context, userID string) ([]*portalv1.IdentityLink, error) {
+	var links []*portalv1.IdentityLink
+	prefix := authenticatorKey(v.caller.Company, "")
+	for doc, err := range v.snap.Documents(ctx, prefix, "") {
+		if err != nil {
+			return nil, err
+		}
+		by := &authenticator{company: v.caller.Company, id: strings.TrimPrefix(doc.Key, prefix)}
+		if err := decode(doc, &by.authenticatorDoc); err != nil {
+			return nil, err
+		}
+		var link identityDoc
+		if _, err := v.document(userIdentityKey(by, userID), &link); err != nil {
+			return nil, err
+		}
+		if link.Subject == "" {
+			continue
+		}
+		since, err := v.linkedAt(by, link.Subject, userID)
+		if err != nil {
+			return nil, err
+		}
+		links = append(links, &portalv1.IdentityLink{AuthenticatorId: by.id, AuthenticatorName: by.Name, LinkedAt: since})
+	}
+	return links, nil
+}
+
+// linkedAt returns the time of the audit record that was written with a link; nil: there is none.
+func (v *view) linkedAt(by *authenticator, subject, userID string) (*timestamppb.Timestamp, error) {
+	version, err := v.document(identityKey(by, subject), &identityDoc{})
+	if err != nil {
+		return nil, err
+	}
+	e, err := v.firstRecord(by.company, func(e *auditEntry) bool { return e.Revision >= version })
+	if err != nil || e == nil || e.Revision != version {
+		return nil, err
+	}
+	// After a restore, the version may be that of an unrelated record.
+	if e.doc.Actor != userID || (e.doc.Action != "identity.link" && e.doc.Action != "company.create") {
+		return nil, nil
+	}
+	return timestamppb.New(e.Time), nil
+}
+
+// hasSecondUser reports whether a person is linked to a deactivated user, while another user has
+// their present address. A directory or file that does not know of a rename causes that.
+func (v *view) hasSecondUser(ctx context.Context, person *outside.Person, who *identified) (bool, error) {
+	address, err := email("email", person.Email)
+	if err != nil { // a linked person needs no valid address
+		return false, nil
+	}
+	var holder emailDoc
+	if _, err := v.document(emailKey(address), &holder); err != nil || holder.Company != who.Company || holder.User == who.User {
+		return false, err
+	}
+	may, err := v.can(ctx, who.User, company(who.Company), "sign_in")
+	return !may, err
 }

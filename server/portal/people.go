@@ -329,11 +329,11 @@ func (s *peopleService) GetUser(ctx context.Context, r *portalv1.GetUserRequest)
 		return nil, err
 	}
 	u := show.user(row)
-	links, err := l.identityLinks(ctx, l.caller.Company, r.Id)
+	u.IdentityLinks, err = l.describeLinks(ctx, r.Id)
 	if err != nil {
 		return nil, err
 	}
-	u.Linked = len(links) > 0
+	u.Linked = len(u.IdentityLinks) > 0
 	if r.Indirect {
 		if err := l.addInclusions(u); err != nil {
 			return nil, err

@@ -180,7 +180,8 @@ func (v *view) routeText(r route, about engine.Object) string {
 func (v *view) routeRemedy(r route) string {
 	member, innermost := r.entry()
 	if member != r[0] {
-		return fmt.Sprintf("change their job title or remove %s from %s", v.called(member.Object), v.called(innermost.Object))
+		const caution = "a job title has no exceptions, so first add its other holders to that group by name"
+		return fmt.Sprintf("change their job title or remove %s from %s (%s)", v.called(member.Object), v.called(innermost.Object), caution)
 	}
 	return "remove them from " + v.called(innermost.Object)
 }

@@ -131,6 +131,7 @@ func TestRemaining_Subscription(t *testing.T) {
 
 	_, err = s.RemoveSubscriptionUser(o.as("ada"), &portalv1.RemoveSubscriptionUserRequest{Id: sub, Member: o.member("otto")})
 	wantRefusal(t, err, "8", "the job title “Analyst”")
+	wantRefusal(t, err, "8", "first add its other holders to that group by name")
 	o.deactivate("uli")
 	written, err = s.RemoveSubscriptionUser(o.as("ada"), &portalv1.RemoveSubscriptionUserRequest{Id: sub, Member: theGroup(team)})
 	done(t, err)

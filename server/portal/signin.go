@@ -122,7 +122,7 @@ func (s *sessionService) SignIn(ctx context.Context, r *portalv1.SignInRequest) 
 	if err := s.fail(ctx, who.email, who.policies); err != nil {
 		return nil, err
 	}
-	s.noteAttempt(ctx, &who.emailDoc, "failed to sign in with a password", why)
+	s.noteAttempt(ctx, who, "failed to sign in with a password", why)
 	return nil, errSignIn
 }
 
@@ -176,7 +176,7 @@ func (p *Portal) enterBy(ctx context.Context, who *account, by, sentence string,
 	if err != nil {
 		return nil, err
 	}
-	p.noteSignIn(ctx, &who.emailDoc, resultAllowed, sentence)
+	p.noteAttempt(ctx, who, sentence, "")
 	return &portalv1.SignInResponse{Token: session.token, ExpiresAt: timestamppb.New(session.expires), WrittenAt: written.WrittenAt}, nil
 }
 
@@ -212,12 +212,12 @@ func (p *Portal) noteSignIn(ctx context.Context, who *emailDoc, result, sentence
 	if result != resultAllowed {
 		why = whyWrongProof
 	}
-	p.noteAttempt(ctx, who, sentence, why)
+	p.noteAttempt(ctx, &account{emailDoc: *who}, sentence, why)
 }
 
 // noteAttempt is noteSignIn with the reason for a refusal; "": the sign-in succeeded.
-func (p *Portal) noteAttempt(ctx context.Context, who *emailDoc, sentence, why string) {
-	v, err := p.newest(p.actingAs(ctx, who)) // for every address alike, so that the time reveals nothing
+func (p *Portal) noteAttempt(ctx context.Context, who *account, sentence, why string) {
+	v, err := p.newest(p.actingAs(ctx, &who.emailDoc)) // for every address alike, so that the time reveals nothing
 	if err != nil {
 		p.log.Warn("an audit record could not be written", "error", err)
 		return
@@ -229,6 +229,9 @@ func (p *Portal) noteAttempt(ctx context.Context, who *emailDoc, sentence, why s
 	e := v.entry(actionSignIn, user(who.User).String(), v.person(who.User))
 	e.Result = resultAllowed
 	e.Sentence = sentence
+	if who.authenticator != "" {
+		e.After = signInDetails{Authenticator: who.authenticator}.encode()
+	}
 	if why != "" {
 		e.Result = resultRefused
 		e.Reason = why

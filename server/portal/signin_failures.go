@@ -9,22 +9,24 @@ const actionSignIn = "session.begin"
 const (
 	whyWrongProof    = "the proof was wrong, or the user is not active"
 	whyNoPassword    = "the user must use single sign-on; in its domains, only administrators can use a password"
-	whyRefused       = "the authenticator refused the sign-in" // oautherror adds the remedy
+	whyRefused       = "the identity provider refused the sign-in" // oautherror adds the remedy
 	whyOtherProvider = "the answer came from another provider; check the issuer"
-	whySilent        = "the authenticator does not answer; check for an outage, and that the server can reach the issuer"
-	whyChanged       = "the authenticator was changed meanwhile; try again"
+	whySilent        = "the identity provider does not answer; check for an outage, and that the server can reach the issuer"
+	whyChanged       = "the identity provider was changed meanwhile; try again"
 	whyLate          = "the user took more than ten minutes at the provider; try again"
-	whyOtherBrowser  = "the browser returned without this sign-in's cookie; try again in one tab, at the public URL"
-	whyNoAddress     = "the authenticator gave no email address; set one for the user at the provider"
-	whyUnverified    = "the authenticator has not verified the email address; " +
-		"verify it at the provider, or change the authenticator's trusted addresses"
+	whyOtherBrowser  = "the browser returned without this sign-in's cookie; try again in one browser, at the public URL"
+	whyNoAddress     = "the identity provider gave no email address; set one for the user at the provider"
+	whyUnverified    = "the identity provider has not verified the email address; " +
+		"verify it at the provider, or change its trusted addresses in the sign-in settings"
 	whyUnmanaged = "the Google account belongs to no organization (no hd claim); use a Google Workspace account"
 	whyNoUser    = "nobody in the company has the email address; add the user, or correct their address"
 	whyUserGone  = "the linked user is gone; add the user again"
 	whyInactive  = "the user is not active; activate them if they should have access"
-	whyDomain    = "the authenticator does not have the domain of the user's address; add the domain to it"
+	whyDomain    = "the identity provider does not have the domain of the user's address; add the domain to it"
 	whyLinked    = "the user is linked to another account at the identity provider; " + unlinkRemedy
 	whyLinkHeld  = "the user was deactivated, so they remain linked to an account at the previous issuer; " + unlinkRemedy
+	whyTwoUsers  = "the account at the identity provider is linked to this deactivated user, but another user has its address; " +
+		"if both are the same person, deactivate and erase the other user, then give this user the address and activate them"
 	whyNotRecent = "a service demanded reauthentication, but the provider reported an older sign-in; " +
 		"sign out at the provider, and try again"
 
@@ -33,7 +35,7 @@ const (
 )
 
 // outsideFailure begins the sentence of a refused sign-in through an authenticator.
-const outsideFailure = "failed to sign in with an outside authenticator"
+const outsideFailure = "failed to sign in with the identity provider"
 
 // noteOutside records a refused sign-in in the audit log of the company. It names the person
 // whom the provider identified, or else the user whose address was entered. Only the provider
@@ -51,6 +53,7 @@ func (p *Portal) noteOutside(ctx context.Context, d *attemptDoc, who *identified
 	e.Result = resultRefused
 	e.Sentence = outsideFailure
 	e.Reason = why
+	e.After = signInDetails{Authenticator: d.Authenticator, ProviderFault: d.providerFault}.encode()
 	key := noteKey{company: d.Company, address: e.Address, action: e.Action, reason: why}
 	switch {
 	case who != nil && who.User != "":
@@ -86,7 +89,7 @@ func (p *Portal) noteOtherBrowser(ctx context.Context, state string) {
 		return
 	}
 	why := whyOtherBrowser
-	if v.engine.Now.Sub(d.Begun) > attemptTime { // the cookie has expired too
+	if v.engine.Now.Sub(d.Begun) > attemptTime {
 		why = whyLate
 	}
 	p.noteOutside(ctx, &d, nil, why)

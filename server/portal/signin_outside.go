@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/errtype"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/portal/internal/oautherror"
 	"github.com/pemba-authz/pemba/server/portal/outside"
@@ -39,6 +40,8 @@ type attemptDoc struct {
 	Entered  string           `json:"entered,omitempty"` // id of the user whose address was entered
 	Demand   *serviceDemand   `json:"demand,omitempty"`
 	Founding *outsideFounding `json:"founding,omitempty"` // the first run that it is part of
+
+	providerFault bool // it failed because of the provider or its settings
 }
 
 // home is where people land who wanted to go nowhere in particular.
@@ -105,6 +108,7 @@ func (p *Portal) beginOutside(ctx context.Context, by *authenticator, address, t
 	redirect, err := p.sendOutside(ctx, provider, address, d)
 	if _, ok := errors.AsType[*outside.UnreachableError](err); ok {
 		p.log.Warn("an outside authenticator is unreachable", "company", by.company, "authenticator", by.id, "error", err)
+		d.providerFault = true
 		p.noteOutside(ctx, &d, nil, whySilent)
 		return "", &replica.UnavailableError{Msg: "“" + by.Name + "” is temporarily unreachable: try again", RetryAfter: 5 * time.Second}
 	}
@@ -145,22 +149,26 @@ type Answer struct {
 // FinishSignIn begins a session for the person that an authenticator names: an
 // active user of its company whose address it may speak for, or the first person of an
 // installation. It returns where the browser goes, to a page that says so if it failed.
-// A state is used up, whatever follows.
+// A state is used up, whatever follows. If the caller has a valid session that serves this
+// sign-in too, the result has no token.
 func (p *Portal) FinishSignIn(ctx context.Context, answer Answer) (session *portalv1.SignInResponse, goTo string, err error) {
 	if answer.State == "" || subtle.ConstantTimeCompare([]byte(answer.State), []byte(answer.Cookie)) != 1 {
 		p.noteOtherBrowser(ctx, answer.State)
 		return nil, failedSignIn(home), errOutside
 	}
 	d, err := p.takeAttempt(ctx, answer.State)
-	if err != nil {
+	if d == nil {
 		return nil, failedSignIn(home), err
+	}
+	if err != nil {
+		return nil, failedSignIn(cmp.Or(d.ReturnTo, home)), err
 	}
 	if d.Founding != nil {
 		return p.finishFirstRun(ctx, d, answer)
 	}
 	by, who, why, err := p.identify(ctx, d, answer)
 	if err == nil && why == "" {
-		session, err = p.enterOutside(ctx, by, who, d.Demand)
+		session, err = p.enterOutside(ctx, by, who, d)
 		if errors.Is(err, errSignIn) {
 			err = nil
 			why = whyInactive
@@ -261,6 +269,7 @@ func (p *Portal) ask(ctx context.Context, provider outside.Provider, d *attemptD
 	}
 	person, err = p.outside.Finish(ctx, provider, outside.Attempt{Nonce: d.Nonce, Verifier: d.Verifier}, answer.Code)
 	_, unreachable := errors.AsType[*outside.UnreachableError](err)
+	d.providerFault = unreachable || errtype.Is[*oautherror.ProviderFault](err)
 	switch {
 	case errors.Is(err, outside.ErrRefused):
 		p.log.Warn("a sign-in through an outside authenticator failed",
@@ -327,6 +336,9 @@ func (p *Portal) recognise(ctx context.Context, by *authenticator, person *outsi
 		return who, whyUserGone, nil
 	}
 	who.email = u.Email
+	if two, err := v.hasSecondUser(ctx, person, who); err != nil || two {
+		return who, whyTwoUsers, err
+	}
 	speaks, err := p.authenticatorOf(ctx, domainOf(u.Email))
 	if err != nil {
 		return nil, "", err
@@ -380,13 +392,21 @@ func (v *view) byAddress(by *authenticator, person *outside.Person, who *identif
 }
 
 // enterOutside begins the session, and links the user at their first sign-in.
-func (p *Portal) enterOutside(ctx context.Context, by *authenticator, who *identified, demand *serviceDemand) (*portalv1.SignInResponse, error) {
+func (p *Portal) enterOutside(ctx context.Context, by *authenticator, who *identified, d *attemptDoc) (*portalv1.SignInResponse, error) {
 	if err := p.link(ctx, by, who); err != nil {
 		return nil, err
 	}
-	sentence := fmt.Sprintf("signed in by “%s”", by.Name)
+	sentence := signedInBy(by.Name)
+	shared, err := p.sharedSession(ctx, who, d)
+	if err != nil {
+		return nil, err
+	}
+	if shared != nil {
+		p.noteAttempt(ctx, &who.account, sentence, "")
+		return shared, nil
+	}
 	return p.enterBy(ctx, &who.account, by.Name, sentence, func(v *view, a *action) ([]string, error) {
-		return nil, v.answerDemand(a, demand, who.authTime)
+		return nil, v.answerDemand(a, d.Demand, who.authTime)
 	})
 }
 
@@ -439,7 +459,11 @@ func (v *view) planLinked(a *action, by *authenticator, who *identified) error {
 		a.sentence += " after its issuer changed"
 		a.document(drop(identityKey(by, old.Subject)))
 	}
-	a.document(at(holderVersion, putSealed(identityKey(by, who.subject), identityDoc{User: who.User})))
+	if holderVersion == 0 {
+		a.document(at(0, putSealed(identityKey(by, who.subject), identityDoc{User: who.User})))
+	} else { // its version dates the link
+		a.requireVersion(identityKey(by, who.subject), holderVersion)
+	}
 	a.document(at(version, putSealed(userIdentityKey(by, who.User), link)))
 	return nil
 }

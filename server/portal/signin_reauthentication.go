@@ -2,7 +2,6 @@ package portal
 
 import (
 	"context"
-	"net/url"
 	"time"
 
 	"github.com/pemba-authz/pemba/server/portal/session"
@@ -31,12 +30,11 @@ type serviceDemand struct {
 
 // demandOf returns the demand of the request to which a sign-in returns; nil: there is none.
 func (v *view) demandOf(returnTo string) (*serviceDemand, error) {
-	u, err := url.Parse(returnTo)
-	if err != nil || u.Path != continuePath {
-		return nil, err
+	d := &serviceDemand{Key: serviceRequestKey(returnTo)}
+	if d.Key == "" {
+		return nil, nil
 	}
-	d := &serviceDemand{Key: vaultPrefix + "request/" + hashSecret(u.Query().Get("request"))}
-	if _, err := v.document(d.Key, d); err != nil || d.MaxAge == nil && !d.Fresh {
+	if _, err := v.document(d.Key, d); err != nil || (d.MaxAge == nil && !d.Fresh) {
 		return nil, err
 	}
 	return d, nil

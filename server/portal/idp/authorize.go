@@ -12,6 +12,7 @@ import (
 	"github.com/zitadel/oidc/v3/pkg/op"
 
 	"github.com/pemba-authz/pemba/internal/hostname"
+	"github.com/pemba-authz/pemba/server/internal/errorpage"
 	"github.com/pemba-authz/pemba/server/portal"
 )
 
@@ -21,20 +22,20 @@ func (p *Provider) authorize(w http.ResponseWriter, r *http.Request) {
 	ctx := r.Context()
 	asked, err := op.ParseAuthorizeRequest(r, p.provider.Decoder())
 	if err != nil {
-		p.fail(w, http.StatusBadRequest, "The request of the service is not valid: a parameter has a value of the wrong type.")
+		errorpage.Write(w, http.StatusBadRequest, "The request of the service is not valid: a parameter has a value of the wrong type.")
 		return
 	}
 	known, err := p.config.Portal.ServiceClient(ctx, asked.ClientID)
 	refusal, refused := errors.AsType[*portal.Refusal](err)
 	switch {
 	case refused:
-		p.fail(w, http.StatusBadRequest, "The service is not registered (client_id): "+refusal.Msg+".")
+		errorpage.Write(w, http.StatusBadRequest, "The service is not registered (client_id): "+refusal.Msg+".")
 		return
 	case err != nil:
 		p.unavailable(w, err)
 		return
 	case !registered(known.RedirectURLs, asked.RedirectURI):
-		p.fail(w, http.StatusBadRequest, "The redirect URI (redirect_uri) is not registered for the service. It must match a registered URI exactly.")
+		errorpage.Write(w, http.StatusBadRequest, "The redirect URI (redirect_uri) is not registered for the service. It must match a registered URI exactly.")
 		return
 	}
 	to := &authRequest{Redirect: asked.RedirectURI, State: asked.State, Mode: asked.ResponseMode}

@@ -15,11 +15,16 @@ import (
 	"github.com/zitadel/oidc/v3/pkg/oidc"
 	"github.com/zitadel/oidc/v3/pkg/op"
 
+	"github.com/pemba-authz/pemba/server/internal/errorpage"
 	"github.com/pemba-authz/pemba/server/portal"
 )
 
 // Path is the path of the provider below the server's public URL.
 const Path = "/oidc"
+
+// expiredPage is for a request that has expired or is complete. Only the service can make a new
+// one, and the console's Home links to the user's services.
+const expiredPage = "/console/?expired=sign-in"
 
 // Lifetimes.
 const (
@@ -128,8 +133,12 @@ func (p *Provider) proceed(w http.ResponseWriter, r *http.Request) {
 	id := r.URL.Query().Get("request")
 	ctx := r.Context()
 	request, err := p.store.request(ctx, id)
+	if errors.Is(err, errGone) {
+		http.Redirect(w, r, expiredPage, http.StatusFound)
+		return
+	}
 	if err != nil {
-		p.fail(w, http.StatusBadRequest, "This sign-in has expired or is already complete. Go back to the service and start again.")
+		p.unavailable(w, err)
 		return
 	}
 	caller, since, err := p.config.Session(r)
@@ -191,14 +200,5 @@ func (p *Provider) deny(w http.ResponseWriter, r *http.Request, request *authReq
 // unavailable tells a browser that signing in is not possible now.
 func (p *Provider) unavailable(w http.ResponseWriter, err error) {
 	p.config.Logger.Error("a sign-in to a service failed", "error", err)
-	p.fail(w, http.StatusServiceUnavailable, "Sign-in is temporarily unavailable. Try again.")
-}
-
-// fail shows an error page to a browser that cannot be sent back to a service.
-func (p *Provider) fail(w http.ResponseWriter, code int, text string) {
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.Header().Set("Cache-Control", "no-store")
-	w.WriteHeader(code)
-	// An error means that the browser is gone.
-	_, _ = w.Write([]byte(text + "\n"))
+	errorpage.Write(w, http.StatusServiceUnavailable, "Sign-in is temporarily unavailable. Try again.")
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/zitadel/oidc/v3/pkg/oidc"
 	"github.com/zitadel/oidc/v3/pkg/op"
 
+	"github.com/pemba-authz/pemba/server/internal/errorpage"
 	"github.com/pemba-authz/pemba/server/portal"
 )
 
@@ -16,7 +17,7 @@ import (
 // for confirmation, because users who sign out of a service want to be signed out.
 func (p *Provider) endSession(w http.ResponseWriter, r *http.Request) {
 	if err := r.ParseForm(); err != nil {
-		p.fail(w, http.StatusBadRequest, "The sign-out request is not valid.")
+		errorpage.Write(w, http.StatusBadRequest, "The sign-out request is not valid.")
 		return
 	}
 	w.Header().Set("Cache-Control", "no-store")
@@ -50,7 +51,7 @@ func (p *Provider) endSession(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if strange != nil {
-		p.fail(w, http.StatusBadRequest, "You are signed out. The id_token_hint of the service is not valid here, so you are not sent back to it.")
+		errorpage.Write(w, http.StatusBadRequest, "You are signed out. The id_token_hint of the service is not valid here, so you are not sent back to it.")
 		return
 	}
 	p.leave(w, r, hint.client)
@@ -105,7 +106,7 @@ func (p *Provider) leave(w http.ResponseWriter, r *http.Request, clientID string
 	}
 	address, fault := url.Parse(to)
 	if err != nil || fault != nil || !registered(known.LogoutURLs, to) {
-		p.fail(w, http.StatusBadRequest, "You are signed out. The redirect URI (post_logout_redirect_uri) is not registered for the service.")
+		errorpage.Write(w, http.StatusBadRequest, "You are signed out. The redirect URI (post_logout_redirect_uri) is not registered for the service.")
 		return
 	}
 	if state := r.Form.Get("state"); state != "" {

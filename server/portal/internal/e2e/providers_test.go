@@ -59,7 +59,7 @@ func habits() []habit {
 		return out
 	}
 	entraInfo := claims{"email": "ADDRESS", "name": "P"}
-	const unverified, invalid = "the authenticator has not verified the email address", "the id token is not valid"
+	const unverified, invalid = "the identity provider has not verified the email address", "the id token is not valid"
 	return []habit{
 		{name: "entra", enter: "/" + tenant + "/v2.0", token: entra, info: entraInfo},
 		{name: "entra-by-name", enter: "/acme.onmicrosoft.example/v2.0", issuer: "/" + tenant + "/v2.0", token: entra, info: entraInfo},

@@ -70,8 +70,10 @@ func (b *browser) arrive(back *url.URL) string {
 	if a.status != http.StatusFound || header.Get("Referrer-Policy") != "no-referrer" {
 		b.Errorf("the answer of the provider: %d %v %s", a.status, header, a.body)
 	}
-	if b.cookies[signInCookie] != "" {
-		b.Error("the cookie of the sign-in stays")
+	for name, value := range b.cookies {
+		if value == back.Query().Get("state") {
+			b.Errorf("the cookie %s of the sign-in stays", name)
+		}
 	}
 	return header.Get("Location")
 }
@@ -160,11 +162,11 @@ func TestRule17Claims(t *testing.T) {
 		{"no id token", token, func(m map[string]any) { delete(m, "id_token") }, "there is no id token"},
 		{"no subject", token, i.resigned(i.own(), map[string]any{"sub": ""}), "the id token does not say whose it is"},
 		{"of somebody else", info, func(m map[string]any) { m["sub"] = "p-ada" }, "it does not say whose the id token is"},
-		{"unverified", info, func(m map[string]any) { m["email_verified"] = false }, "the authenticator has not verified the email address"},
-		{"not said to be verified", info, func(m map[string]any) { delete(m, "email_verified") }, "the authenticator has not verified the email address"},
-		{"unverified in the token", token, i.resigned(i.own(), map[string]any{"email": "eli@acme.example", "email_verified": false}), "the authenticator has not verified the email address"},
-		{"no address", info, func(m map[string]any) { delete(m, "email") }, "the authenticator gave no email address"},
-		{"two addresses", info, func(m map[string]any) { m["email"] = "eli@acme.example, ada@acme.example" }, "the authenticator gave no email address"},
+		{"unverified", info, func(m map[string]any) { m["email_verified"] = false }, "the identity provider has not verified the email address"},
+		{"not said to be verified", info, func(m map[string]any) { delete(m, "email_verified") }, "the identity provider has not verified the email address"},
+		{"unverified in the token", token, i.resigned(i.own(), map[string]any{"email": "eli@acme.example", "email_verified": false}), "the identity provider has not verified the email address"},
+		{"no address", info, func(m map[string]any) { delete(m, "email") }, "the identity provider gave no email address"},
+		{"two addresses", info, func(m map[string]any) { m["email"] = "eli@acme.example, ada@acme.example" }, "the identity provider gave no email address"},
 	} {
 		i.on(c.path, c.change)
 		b := a.browser()
@@ -214,7 +216,7 @@ func TestRule17People(t *testing.T) {
 	b, back = enter("p-gone")
 	a.refused("deactivated", b, back, "the user is not active")
 	b, back = enter("p-far")
-	a.refused("of another domain", b, back, "the authenticator does not have the domain of the user's address")
+	a.refused("of another domain", b, back, "the identity provider does not have the domain of the user's address")
 	b, back = enter("p-nobody")
 	a.refused("nobody", b, back, "nobody in the company has the email address")
 	b, back = enter("p-eli")
@@ -283,7 +285,7 @@ func TestRule17Replay(t *testing.T) {
 	_, theirs := begin()
 	a.refused("the code of another", b, with(back, "code", theirs.Query().Get("code")), "the code was not taken")
 	b, back = begin()
-	a.refused("no code", b, with(back, "code", ""), "the authenticator refused the sign-in")
+	a.refused("no code", b, with(back, "code", ""), "the identity provider refused the sign-in")
 	b, back = begin()
 	a.refused("an error", b, with(back, "code", "", "error", "access_denied"), "")
 	b, back = begin()
@@ -318,7 +320,7 @@ func TestRule17Replay(t *testing.T) {
 	a.save(asValue(t, map[string]any{
 		"id": found.Authenticators[0].ID, "name": "Elsewhere", "issuer": i.url, "clientId": clientID, "domains": []string{"acme.example"}, "enabled": false,
 	}))
-	a.refused("turned off", b, back, "the authenticator was changed meanwhile")
+	a.refused("turned off", b, back, "the identity provider was changed meanwhile")
 }
 
 // TestRule17Down refuses sign-ins while the provider does not answer, whatever was known
@@ -332,7 +334,7 @@ func TestRule17Down(t *testing.T) {
 	a.issuer.server.Close()
 	a.refused("down at the end", b, back, "the code was not taken")
 	a.pass(6 * time.Minute)
-	a.refused("down, and not known any more", late, lately, "the authenticator does not answer")
+	a.refused("down, and not known any more", late, lately, "the identity provider does not answer")
 	got := a.browser().post("/portal/v1/session/begin", asJSON(t, "email", "eli@acme.example"))
 	if got.status != http.StatusServiceUnavailable || !strings.Contains(got.field("message"), "“Elsewhere” is temporarily unreachable") {
 		t.Errorf("down at the beginning: %v", got)

@@ -2,6 +2,7 @@ package e2e_test
 
 import (
 	"encoding/json"
+	"net/http"
 	"net/url"
 	"strings"
 	"testing"
@@ -130,7 +131,7 @@ func TestFailedSignInIsExplained(t *testing.T) {
 		t.Errorf("an expired secret is recorded as %+v", last)
 	}
 	back := a.issuer.signIn(a.browser().begin("eli@acme.example", ""), "p-eli")
-	a.refused("another browser", a.browser(), back, "in one tab")
+	a.refused("another browser", a.browser(), back, "in one browser")
 	a.browser().signIn("eli@acme.example", "Eli-counts-27-sheep")
 	a.audited("must use single sign-on")
 }
@@ -207,5 +208,75 @@ func TestReauthentication(t *testing.T) {
 		if err := signed.UnsafeClaimsWithoutVerification(&said); err != nil || said["auth_time"] != c.authTime {
 			t.Errorf("%+v: auth_time is %v (%v)", c, said["auth_time"], err)
 		}
+	}
+}
+
+// wantFailure checks the reason for which the provider is shown as failing; "": it is not.
+func (a *abroad) wantFailure(when, want string) {
+	a.Helper()
+	a.portal.FlushAudit(a.Context())
+	var list struct {
+		Authenticators []struct{ Failure struct{ Reason string } }
+	}
+	if err := json.Unmarshal([]byte(a.ada.get("/portal/v1/authenticators").body), &list); err != nil {
+		a.Fatal(err)
+	}
+	if got := list.Authenticators[0].Failure.Reason; !strings.Contains(got, want) || (want == "" && got != "") {
+		a.Errorf("%s: the failure is %q, want %q", when, got, want)
+	}
+}
+
+func TestProviderHealth(t *testing.T) {
+	a := goAbroad(t)
+	invent := func(answer string) {
+		b := a.browser()
+		b.begin("eli@acme.example", "")
+		a.refused(answer, b, &url.URL{Path: portal.CallbackPath, RawQuery: answer + "&state=" + b.cookies[signInCookie]}, "")
+	}
+	for _, answer := range []string{"error=invalid_client", "error=server_error", "code=invented", "code=x&iss=other"} {
+		invent(answer)
+		a.wantFailure(answer, "")
+	}
+	a.admits("stranger", "stranger", false)
+	a.wantFailure("an unknown user", "")
+
+	a.moveTo(a.issuer, "expired", 0)
+	a.admits("p-eli", "eli", false)
+	invent("error=access_denied")
+	a.ada = a.front.ada() // a sign-in with a password says nothing about the provider
+	a.wantFailure("a wrong secret", "invalid_client")
+	a.moveTo(a.issuer, clientSecret, 0)
+	a.admits("p-eli", "eli", true)
+	a.wantFailure("after the repair", "")
+
+	a.issuer.server.Close()
+	invent("code=any")
+	a.wantFailure("an outage", "does not answer")
+}
+
+func TestRenameWithSecondUser(t *testing.T) {
+	a := goAbroad(t)
+	since := a.clock.Now().Format(`"linkedAt":"2006-01-02T15:04:05`)
+	a.admits("p-eli", "eli", true)
+	former := "/portal/v1/users/" + a.eli
+	second := "/portal/v1/users/" + a.person(a.ada, "smith", "")
+	a.issuer.person("p-eli", "smith@acme.example", true)
+	b := a.browser()
+	b.arrive(a.issuer.signIn(b.begin("smith@acme.example", ""), "p-eli"))
+	if got := b.signedIn(); got != "eli@acme.example" {
+		t.Errorf("while the linked user is active, %q is signed in", got)
+	}
+	a.ada.must(former+"/deactivate", "{}")
+	a.admits("p-eli", "smith", false)
+	a.audited("another user has its address")
+
+	// The remedy that the reason gives.
+	a.ada.must(second+"/deactivate", "{}")
+	a.ada.must(second+"/erase", "{}")
+	a.ada.send(http.MethodPatch, former, `{"email": "smith@acme.example"}`)
+	a.ada.must(former+"/activate", "{}")
+	a.admits("p-eli", "smith", true)
+	if got := a.ada.get(former).body; !strings.Contains(got, `"Elsewhere"`) || !strings.Contains(got, since) {
+		t.Errorf("want a link with %s: %s", since, got)
 	}
 }

@@ -34,3 +34,10 @@ func Explain(step, code string) string {
 	}
 	return step + " (" + code + "): " + remedy
 }
+
+// ProviderFault marks an error as caused by the provider or its settings, whatever the
+// browser sent. Such an error affects every user.
+type ProviderFault struct{ Err error }
+
+func (e *ProviderFault) Error() string { return e.Err.Error() }
+func (e *ProviderFault) Unwrap() error { return e.Err }

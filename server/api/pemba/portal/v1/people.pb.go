@@ -131,7 +131,7 @@ func (x ImportRow_Result) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportRow_Result.Descriptor instead.
 func (ImportRow_Result) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{22, 0}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{23, 0}
 }
 
 type UnlinkUserRequest struct {
@@ -257,7 +257,9 @@ type User struct {
 	Linked bool `protobuf:"varint,18,opt,name=linked,proto3" json:"linked,omitempty"`
 	// inclusions say how the user is included in each of services. They are set if the
 	// request counts groups.
-	Inclusions    []*Inclusion `protobuf:"bytes,39,rep,name=inclusions,proto3" json:"inclusions,omitempty"`
+	Inclusions []*Inclusion `protobuf:"bytes,39,rep,name=inclusions,proto3" json:"inclusions,omitempty"`
+	// identity_links say to which providers the user is linked. Only GetUser returns them.
+	IdentityLinks []*IdentityLink `protobuf:"bytes,19,rep,name=identity_links,json=identityLinks,proto3" json:"identity_links,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -425,6 +427,74 @@ func (x *User) GetInclusions() []*Inclusion {
 	return nil
 }
 
+func (x *User) GetIdentityLinks() []*IdentityLink {
+	if x != nil {
+		return x.IdentityLinks
+	}
+	return nil
+}
+
+// IdentityLink ties a user to their account at an external identity provider.
+type IdentityLink struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	AuthenticatorId   string                 `protobuf:"bytes,1,opt,name=authenticator_id,json=authenticatorId,proto3" json:"authenticator_id,omitempty"`
+	AuthenticatorName string                 `protobuf:"bytes,2,opt,name=authenticator_name,json=authenticatorName,proto3" json:"authenticator_name,omitempty"`
+	LinkedAt          *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=linked_at,json=linkedAt,proto3" json:"linked_at,omitempty"` // not set if the audit record cannot be found
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *IdentityLink) Reset() {
+	*x = IdentityLink{}
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IdentityLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IdentityLink) ProtoMessage() {}
+
+func (x *IdentityLink) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IdentityLink.ProtoReflect.Descriptor instead.
+func (*IdentityLink) Descriptor() ([]byte, []int) {
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *IdentityLink) GetAuthenticatorId() string {
+	if x != nil {
+		return x.AuthenticatorId
+	}
+	return ""
+}
+
+func (x *IdentityLink) GetAuthenticatorName() string {
+	if x != nil {
+		return x.AuthenticatorName
+	}
+	return ""
+}
+
+func (x *IdentityLink) GetLinkedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LinkedAt
+	}
+	return nil
+}
+
 // Inclusion is how a user is included in a service.
 type Inclusion struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -442,7 +512,7 @@ type Inclusion struct {
 
 func (x *Inclusion) Reset() {
 	*x = Inclusion{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[3]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -454,7 +524,7 @@ func (x *Inclusion) String() string {
 func (*Inclusion) ProtoMessage() {}
 
 func (x *Inclusion) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[3]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -467,7 +537,7 @@ func (x *Inclusion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Inclusion.ProtoReflect.Descriptor instead.
 func (*Inclusion) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{3}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Inclusion) GetService() Service {
@@ -521,7 +591,7 @@ type ListUsersRequest struct {
 
 func (x *ListUsersRequest) Reset() {
 	*x = ListUsersRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[4]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -533,7 +603,7 @@ func (x *ListUsersRequest) String() string {
 func (*ListUsersRequest) ProtoMessage() {}
 
 func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[4]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -546,7 +616,7 @@ func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{4}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListUsersRequest) GetPaging() *Paging {
@@ -615,7 +685,7 @@ type ListUsersResponse struct {
 
 func (x *ListUsersResponse) Reset() {
 	*x = ListUsersResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[5]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -627,7 +697,7 @@ func (x *ListUsersResponse) String() string {
 func (*ListUsersResponse) ProtoMessage() {}
 
 func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[5]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -640,7 +710,7 @@ func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{5}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListUsersResponse) GetUsers() []*User {
@@ -667,7 +737,7 @@ type GetUserRequest struct {
 
 func (x *GetUserRequest) Reset() {
 	*x = GetUserRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[6]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -679,7 +749,7 @@ func (x *GetUserRequest) String() string {
 func (*GetUserRequest) ProtoMessage() {}
 
 func (x *GetUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[6]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -692,7 +762,7 @@ func (x *GetUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserRequest.ProtoReflect.Descriptor instead.
 func (*GetUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{6}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetUserRequest) GetId() string {
@@ -719,7 +789,7 @@ type GetUserResponse struct {
 
 func (x *GetUserResponse) Reset() {
 	*x = GetUserResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[7]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -731,7 +801,7 @@ func (x *GetUserResponse) String() string {
 func (*GetUserResponse) ProtoMessage() {}
 
 func (x *GetUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[7]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -744,7 +814,7 @@ func (x *GetUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserResponse.ProtoReflect.Descriptor instead.
 func (*GetUserResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{7}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetUserResponse) GetUser() *User {
@@ -782,7 +852,7 @@ type CreateUserRequest struct {
 
 func (x *CreateUserRequest) Reset() {
 	*x = CreateUserRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[8]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -794,7 +864,7 @@ func (x *CreateUserRequest) String() string {
 func (*CreateUserRequest) ProtoMessage() {}
 
 func (x *CreateUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[8]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -807,7 +877,7 @@ func (x *CreateUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUserRequest.ProtoReflect.Descriptor instead.
 func (*CreateUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{8}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CreateUserRequest) GetEmail() string {
@@ -887,7 +957,7 @@ type CreateUserResponse struct {
 
 func (x *CreateUserResponse) Reset() {
 	*x = CreateUserResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[9]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -899,7 +969,7 @@ func (x *CreateUserResponse) String() string {
 func (*CreateUserResponse) ProtoMessage() {}
 
 func (x *CreateUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[9]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -912,7 +982,7 @@ func (x *CreateUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUserResponse.ProtoReflect.Descriptor instead.
 func (*CreateUserResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{9}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CreateUserResponse) GetUser() *User {
@@ -963,7 +1033,7 @@ type UpdateUserRequest struct {
 
 func (x *UpdateUserRequest) Reset() {
 	*x = UpdateUserRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[10]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -975,7 +1045,7 @@ func (x *UpdateUserRequest) String() string {
 func (*UpdateUserRequest) ProtoMessage() {}
 
 func (x *UpdateUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[10]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -988,7 +1058,7 @@ func (x *UpdateUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateUserRequest.ProtoReflect.Descriptor instead.
 func (*UpdateUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{10}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UpdateUserRequest) GetId() string {
@@ -1063,7 +1133,7 @@ type ActivateUserRequest struct {
 
 func (x *ActivateUserRequest) Reset() {
 	*x = ActivateUserRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[11]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1075,7 +1145,7 @@ func (x *ActivateUserRequest) String() string {
 func (*ActivateUserRequest) ProtoMessage() {}
 
 func (x *ActivateUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[11]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1088,7 +1158,7 @@ func (x *ActivateUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivateUserRequest.ProtoReflect.Descriptor instead.
 func (*ActivateUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{11}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ActivateUserRequest) GetId() string {
@@ -1114,7 +1184,7 @@ type DeactivateUserRequest struct {
 
 func (x *DeactivateUserRequest) Reset() {
 	*x = DeactivateUserRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[12]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1126,7 +1196,7 @@ func (x *DeactivateUserRequest) String() string {
 func (*DeactivateUserRequest) ProtoMessage() {}
 
 func (x *DeactivateUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[12]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1139,7 +1209,7 @@ func (x *DeactivateUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeactivateUserRequest.ProtoReflect.Descriptor instead.
 func (*DeactivateUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{12}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DeactivateUserRequest) GetId() string {
@@ -1172,7 +1242,7 @@ type EraseUserRequest struct {
 
 func (x *EraseUserRequest) Reset() {
 	*x = EraseUserRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[13]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1184,7 +1254,7 @@ func (x *EraseUserRequest) String() string {
 func (*EraseUserRequest) ProtoMessage() {}
 
 func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[13]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1197,7 +1267,7 @@ func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserRequest.ProtoReflect.Descriptor instead.
 func (*EraseUserRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{13}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *EraseUserRequest) GetId() string {
@@ -1218,7 +1288,7 @@ type PreviewDeactivationRequest struct {
 
 func (x *PreviewDeactivationRequest) Reset() {
 	*x = PreviewDeactivationRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[14]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1230,7 +1300,7 @@ func (x *PreviewDeactivationRequest) String() string {
 func (*PreviewDeactivationRequest) ProtoMessage() {}
 
 func (x *PreviewDeactivationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[14]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1243,7 +1313,7 @@ func (x *PreviewDeactivationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewDeactivationRequest.ProtoReflect.Descriptor instead.
 func (*PreviewDeactivationRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{14}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PreviewDeactivationRequest) GetId() string {
@@ -1281,7 +1351,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[15]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1293,7 +1363,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[15]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1306,7 +1376,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{15}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PreviewResponse) GetEffects() []*Effect {
@@ -1346,7 +1416,7 @@ type ResendInvitationRequest struct {
 
 func (x *ResendInvitationRequest) Reset() {
 	*x = ResendInvitationRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[16]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1358,7 +1428,7 @@ func (x *ResendInvitationRequest) String() string {
 func (*ResendInvitationRequest) ProtoMessage() {}
 
 func (x *ResendInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[16]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1371,7 +1441,7 @@ func (x *ResendInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResendInvitationRequest.ProtoReflect.Descriptor instead.
 func (*ResendInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{16}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ResendInvitationRequest) GetId() string {
@@ -1427,7 +1497,7 @@ type ImportUsersRequest struct {
 
 func (x *ImportUsersRequest) Reset() {
 	*x = ImportUsersRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[17]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1439,7 +1509,7 @@ func (x *ImportUsersRequest) String() string {
 func (*ImportUsersRequest) ProtoMessage() {}
 
 func (x *ImportUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[17]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1452,7 +1522,7 @@ func (x *ImportUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUsersRequest.ProtoReflect.Descriptor instead.
 func (*ImportUsersRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{17}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ImportUsersRequest) GetCsv() string {
@@ -1541,7 +1611,7 @@ type ReadUserFileRequest struct {
 
 func (x *ReadUserFileRequest) Reset() {
 	*x = ReadUserFileRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[18]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1553,7 +1623,7 @@ func (x *ReadUserFileRequest) String() string {
 func (*ReadUserFileRequest) ProtoMessage() {}
 
 func (x *ReadUserFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[18]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1566,7 +1636,7 @@ func (x *ReadUserFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadUserFileRequest.ProtoReflect.Descriptor instead.
 func (*ReadUserFileRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{18}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReadUserFileRequest) GetFile() []byte {
@@ -1592,7 +1662,7 @@ type ReadUserFileResponse struct {
 
 func (x *ReadUserFileResponse) Reset() {
 	*x = ReadUserFileResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[19]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1604,7 +1674,7 @@ func (x *ReadUserFileResponse) String() string {
 func (*ReadUserFileResponse) ProtoMessage() {}
 
 func (x *ReadUserFileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[19]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1617,7 +1687,7 @@ func (x *ReadUserFileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadUserFileResponse.ProtoReflect.Descriptor instead.
 func (*ReadUserFileResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{19}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReadUserFileResponse) GetEncoding() string {
@@ -1684,7 +1754,7 @@ type UserFileColumn struct {
 
 func (x *UserFileColumn) Reset() {
 	*x = UserFileColumn{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[20]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1696,7 +1766,7 @@ func (x *UserFileColumn) String() string {
 func (*UserFileColumn) ProtoMessage() {}
 
 func (x *UserFileColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[20]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1709,7 +1779,7 @@ func (x *UserFileColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserFileColumn.ProtoReflect.Descriptor instead.
 func (*UserFileColumn) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{20}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UserFileColumn) GetName() string {
@@ -1765,7 +1835,7 @@ type ImportUsersResponse struct {
 
 func (x *ImportUsersResponse) Reset() {
 	*x = ImportUsersResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[21]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1777,7 +1847,7 @@ func (x *ImportUsersResponse) String() string {
 func (*ImportUsersResponse) ProtoMessage() {}
 
 func (x *ImportUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[21]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1790,7 +1860,7 @@ func (x *ImportUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUsersResponse.ProtoReflect.Descriptor instead.
 func (*ImportUsersResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{21}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ImportUsersResponse) GetRows() []*ImportRow {
@@ -1904,7 +1974,7 @@ type ImportRow struct {
 
 func (x *ImportRow) Reset() {
 	*x = ImportRow{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[22]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1916,7 +1986,7 @@ func (x *ImportRow) String() string {
 func (*ImportRow) ProtoMessage() {}
 
 func (x *ImportRow) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[22]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1929,7 +1999,7 @@ func (x *ImportRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportRow.ProtoReflect.Descriptor instead.
 func (*ImportRow) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{22}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ImportRow) GetLine() uint32 {
@@ -2079,7 +2149,7 @@ type ExportUsersRequest struct {
 
 func (x *ExportUsersRequest) Reset() {
 	*x = ExportUsersRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[23]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2091,7 +2161,7 @@ func (x *ExportUsersRequest) String() string {
 func (*ExportUsersRequest) ProtoMessage() {}
 
 func (x *ExportUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[23]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2104,7 +2174,7 @@ func (x *ExportUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportUsersRequest.ProtoReflect.Descriptor instead.
 func (*ExportUsersRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{23}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ExportUsersRequest) GetSearch() string {
@@ -2158,7 +2228,7 @@ type ExportUsersResponse struct {
 
 func (x *ExportUsersResponse) Reset() {
 	*x = ExportUsersResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[24]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2170,7 +2240,7 @@ func (x *ExportUsersResponse) String() string {
 func (*ExportUsersResponse) ProtoMessage() {}
 
 func (x *ExportUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[24]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2183,7 +2253,7 @@ func (x *ExportUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportUsersResponse.ProtoReflect.Descriptor instead.
 func (*ExportUsersResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{24}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ExportUsersResponse) GetCsv() string {
@@ -2207,7 +2277,7 @@ type ListUsersByRoleRequest struct {
 
 func (x *ListUsersByRoleRequest) Reset() {
 	*x = ListUsersByRoleRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[25]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2219,7 +2289,7 @@ func (x *ListUsersByRoleRequest) String() string {
 func (*ListUsersByRoleRequest) ProtoMessage() {}
 
 func (x *ListUsersByRoleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[25]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2232,7 +2302,7 @@ func (x *ListUsersByRoleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersByRoleRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersByRoleRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{25}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListUsersByRoleRequest) GetPaging() *Paging {
@@ -2276,7 +2346,7 @@ type RoleHolder struct {
 
 func (x *RoleHolder) Reset() {
 	*x = RoleHolder{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[26]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2288,7 +2358,7 @@ func (x *RoleHolder) String() string {
 func (*RoleHolder) ProtoMessage() {}
 
 func (x *RoleHolder) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[26]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2301,7 +2371,7 @@ func (x *RoleHolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleHolder.ProtoReflect.Descriptor instead.
 func (*RoleHolder) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{26}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RoleHolder) GetPerson() *Person {
@@ -2349,7 +2419,7 @@ type ListUsersByRoleResponse struct {
 
 func (x *ListUsersByRoleResponse) Reset() {
 	*x = ListUsersByRoleResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[27]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2361,7 +2431,7 @@ func (x *ListUsersByRoleResponse) String() string {
 func (*ListUsersByRoleResponse) ProtoMessage() {}
 
 func (x *ListUsersByRoleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[27]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2374,7 +2444,7 @@ func (x *ListUsersByRoleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersByRoleResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersByRoleResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{27}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListUsersByRoleResponse) GetHolders() []*RoleHolder {
@@ -2400,7 +2470,7 @@ type GetUserAccessRequest struct {
 
 func (x *GetUserAccessRequest) Reset() {
 	*x = GetUserAccessRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[28]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2412,7 +2482,7 @@ func (x *GetUserAccessRequest) String() string {
 func (*GetUserAccessRequest) ProtoMessage() {}
 
 func (x *GetUserAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[28]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2425,7 +2495,7 @@ func (x *GetUserAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserAccessRequest.ProtoReflect.Descriptor instead.
 func (*GetUserAccessRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{28}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *GetUserAccessRequest) GetId() string {
@@ -2455,7 +2525,7 @@ type AccessLine struct {
 
 func (x *AccessLine) Reset() {
 	*x = AccessLine{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[29]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2467,7 +2537,7 @@ func (x *AccessLine) String() string {
 func (*AccessLine) ProtoMessage() {}
 
 func (x *AccessLine) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[29]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2480,7 +2550,7 @@ func (x *AccessLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessLine.ProtoReflect.Descriptor instead.
 func (*AccessLine) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{29}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AccessLine) GetResource() string {
@@ -2571,7 +2641,7 @@ type GetUserAccessResponse struct {
 
 func (x *GetUserAccessResponse) Reset() {
 	*x = GetUserAccessResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[30]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2583,7 +2653,7 @@ func (x *GetUserAccessResponse) String() string {
 func (*GetUserAccessResponse) ProtoMessage() {}
 
 func (x *GetUserAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[30]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2596,7 +2666,7 @@ func (x *GetUserAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserAccessResponse.ProtoReflect.Descriptor instead.
 func (*GetUserAccessResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{30}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetUserAccessResponse) GetLines() []*AccessLine {
@@ -2629,7 +2699,7 @@ type ListUserSessionsRequest struct {
 
 func (x *ListUserSessionsRequest) Reset() {
 	*x = ListUserSessionsRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[31]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2641,7 +2711,7 @@ func (x *ListUserSessionsRequest) String() string {
 func (*ListUserSessionsRequest) ProtoMessage() {}
 
 func (x *ListUserSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[31]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2654,7 +2724,7 @@ func (x *ListUserSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUserSessionsRequest.ProtoReflect.Descriptor instead.
 func (*ListUserSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{31}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListUserSessionsRequest) GetId() string {
@@ -2674,7 +2744,7 @@ type EndUserSessionsRequest struct {
 
 func (x *EndUserSessionsRequest) Reset() {
 	*x = EndUserSessionsRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[32]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2686,7 +2756,7 @@ func (x *EndUserSessionsRequest) String() string {
 func (*EndUserSessionsRequest) ProtoMessage() {}
 
 func (x *EndUserSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[32]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2699,7 +2769,7 @@ func (x *EndUserSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndUserSessionsRequest.ProtoReflect.Descriptor instead.
 func (*EndUserSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{32}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *EndUserSessionsRequest) GetId() string {
@@ -2724,7 +2794,7 @@ type ListAdministratorsRequest struct {
 
 func (x *ListAdministratorsRequest) Reset() {
 	*x = ListAdministratorsRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[33]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2736,7 +2806,7 @@ func (x *ListAdministratorsRequest) String() string {
 func (*ListAdministratorsRequest) ProtoMessage() {}
 
 func (x *ListAdministratorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[33]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2749,7 +2819,7 @@ func (x *ListAdministratorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAdministratorsRequest.ProtoReflect.Descriptor instead.
 func (*ListAdministratorsRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{33}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{34}
 }
 
 type ListAdministratorsResponse struct {
@@ -2764,7 +2834,7 @@ type ListAdministratorsResponse struct {
 
 func (x *ListAdministratorsResponse) Reset() {
 	*x = ListAdministratorsResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[34]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2776,7 +2846,7 @@ func (x *ListAdministratorsResponse) String() string {
 func (*ListAdministratorsResponse) ProtoMessage() {}
 
 func (x *ListAdministratorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[34]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2789,7 +2859,7 @@ func (x *ListAdministratorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAdministratorsResponse.ProtoReflect.Descriptor instead.
 func (*ListAdministratorsResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{34}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListAdministratorsResponse) GetAdministrators() []*User {
@@ -2822,7 +2892,7 @@ type IncludeAdministratorRequest struct {
 
 func (x *IncludeAdministratorRequest) Reset() {
 	*x = IncludeAdministratorRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[35]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2834,7 +2904,7 @@ func (x *IncludeAdministratorRequest) String() string {
 func (*IncludeAdministratorRequest) ProtoMessage() {}
 
 func (x *IncludeAdministratorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[35]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2847,7 +2917,7 @@ func (x *IncludeAdministratorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncludeAdministratorRequest.ProtoReflect.Descriptor instead.
 func (*IncludeAdministratorRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{35}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *IncludeAdministratorRequest) GetUserId() string {
@@ -2866,7 +2936,7 @@ type RemoveAdministratorRequest struct {
 
 func (x *RemoveAdministratorRequest) Reset() {
 	*x = RemoveAdministratorRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[36]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2878,7 +2948,7 @@ func (x *RemoveAdministratorRequest) String() string {
 func (*RemoveAdministratorRequest) ProtoMessage() {}
 
 func (x *RemoveAdministratorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[36]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2891,7 +2961,7 @@ func (x *RemoveAdministratorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAdministratorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveAdministratorRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{36}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RemoveAdministratorRequest) GetUserId() string {
@@ -2909,7 +2979,7 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\x11UnlinkUserRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\")\n" +
 	"\x17ResetUserFactorsRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"\xb9\x05\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\xff\x05\n" +
 	"\x04User\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05email\x18\x02 \x01(\tR\x05email\x12\x1d\n" +
@@ -2934,7 +3004,12 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\x06linked\x18\x12 \x01(\bR\x06linked\x12:\n" +
 	"\n" +
 	"inclusions\x18' \x03(\v2\x1a.pemba.portal.v1.InclusionR\n" +
-	"inclusions\"\xaa\x01\n" +
+	"inclusions\x12D\n" +
+	"\x0eidentity_links\x18\x13 \x03(\v2\x1d.pemba.portal.v1.IdentityLinkR\ridentityLinks\"\xa1\x01\n" +
+	"\fIdentityLink\x12)\n" +
+	"\x10authenticator_id\x18\x01 \x01(\tR\x0fauthenticatorId\x12-\n" +
+	"\x12authenticator_name\x18\x02 \x01(\tR\x11authenticatorName\x127\n" +
+	"\tlinked_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\blinkedAt\"\xaa\x01\n" +
 	"\tInclusion\x122\n" +
 	"\aservice\x18\x01 \x01(\x0e2\x18.pemba.portal.v1.ServiceR\aservice\x12\x16\n" +
 	"\x06direct\x18\x02 \x01(\bR\x06direct\x12/\n" +
@@ -3201,156 +3276,159 @@ func file_pemba_portal_v1_people_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_portal_v1_people_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_pemba_portal_v1_people_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_pemba_portal_v1_people_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_pemba_portal_v1_people_proto_goTypes = []any{
 	(UserState)(0),                      // 0: pemba.portal.v1.UserState
 	(ImportRow_Result)(0),               // 1: pemba.portal.v1.ImportRow.Result
 	(*UnlinkUserRequest)(nil),           // 2: pemba.portal.v1.UnlinkUserRequest
 	(*ResetUserFactorsRequest)(nil),     // 3: pemba.portal.v1.ResetUserFactorsRequest
 	(*User)(nil),                        // 4: pemba.portal.v1.User
-	(*Inclusion)(nil),                   // 5: pemba.portal.v1.Inclusion
-	(*ListUsersRequest)(nil),            // 6: pemba.portal.v1.ListUsersRequest
-	(*ListUsersResponse)(nil),           // 7: pemba.portal.v1.ListUsersResponse
-	(*GetUserRequest)(nil),              // 8: pemba.portal.v1.GetUserRequest
-	(*GetUserResponse)(nil),             // 9: pemba.portal.v1.GetUserResponse
-	(*CreateUserRequest)(nil),           // 10: pemba.portal.v1.CreateUserRequest
-	(*CreateUserResponse)(nil),          // 11: pemba.portal.v1.CreateUserResponse
-	(*UpdateUserRequest)(nil),           // 12: pemba.portal.v1.UpdateUserRequest
-	(*ActivateUserRequest)(nil),         // 13: pemba.portal.v1.ActivateUserRequest
-	(*DeactivateUserRequest)(nil),       // 14: pemba.portal.v1.DeactivateUserRequest
-	(*EraseUserRequest)(nil),            // 15: pemba.portal.v1.EraseUserRequest
-	(*PreviewDeactivationRequest)(nil),  // 16: pemba.portal.v1.PreviewDeactivationRequest
-	(*PreviewResponse)(nil),             // 17: pemba.portal.v1.PreviewResponse
-	(*ResendInvitationRequest)(nil),     // 18: pemba.portal.v1.ResendInvitationRequest
-	(*ImportUsersRequest)(nil),          // 19: pemba.portal.v1.ImportUsersRequest
-	(*ReadUserFileRequest)(nil),         // 20: pemba.portal.v1.ReadUserFileRequest
-	(*ReadUserFileResponse)(nil),        // 21: pemba.portal.v1.ReadUserFileResponse
-	(*UserFileColumn)(nil),              // 22: pemba.portal.v1.UserFileColumn
-	(*ImportUsersResponse)(nil),         // 23: pemba.portal.v1.ImportUsersResponse
-	(*ImportRow)(nil),                   // 24: pemba.portal.v1.ImportRow
-	(*ExportUsersRequest)(nil),          // 25: pemba.portal.v1.ExportUsersRequest
-	(*ExportUsersResponse)(nil),         // 26: pemba.portal.v1.ExportUsersResponse
-	(*ListUsersByRoleRequest)(nil),      // 27: pemba.portal.v1.ListUsersByRoleRequest
-	(*RoleHolder)(nil),                  // 28: pemba.portal.v1.RoleHolder
-	(*ListUsersByRoleResponse)(nil),     // 29: pemba.portal.v1.ListUsersByRoleResponse
-	(*GetUserAccessRequest)(nil),        // 30: pemba.portal.v1.GetUserAccessRequest
-	(*AccessLine)(nil),                  // 31: pemba.portal.v1.AccessLine
-	(*GetUserAccessResponse)(nil),       // 32: pemba.portal.v1.GetUserAccessResponse
-	(*ListUserSessionsRequest)(nil),     // 33: pemba.portal.v1.ListUserSessionsRequest
-	(*EndUserSessionsRequest)(nil),      // 34: pemba.portal.v1.EndUserSessionsRequest
-	(*ListAdministratorsRequest)(nil),   // 35: pemba.portal.v1.ListAdministratorsRequest
-	(*ListAdministratorsResponse)(nil),  // 36: pemba.portal.v1.ListAdministratorsResponse
-	(*IncludeAdministratorRequest)(nil), // 37: pemba.portal.v1.IncludeAdministratorRequest
-	(*RemoveAdministratorRequest)(nil),  // 38: pemba.portal.v1.RemoveAdministratorRequest
-	nil,                                 // 39: pemba.portal.v1.ImportUsersRequest.ColumnsEntry
-	nil,                                 // 40: pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntry
-	nil,                                 // 41: pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntry
-	(*timestamppb.Timestamp)(nil),       // 42: google.protobuf.Timestamp
-	(Service)(0),                        // 43: pemba.portal.v1.Service
-	(*Person)(nil),                      // 44: pemba.portal.v1.Person
-	(*Member)(nil),                      // 45: pemba.portal.v1.Member
-	(*Paging)(nil),                      // 46: pemba.portal.v1.Paging
-	(*Page)(nil),                        // 47: pemba.portal.v1.Page
-	(*v1.ZedToken)(nil),                 // 48: authzed.api.v1.ZedToken
-	(*Effect)(nil),                      // 49: pemba.portal.v1.Effect
-	(*Succession)(nil),                  // 50: pemba.portal.v1.Succession
-	(*Step)(nil),                        // 51: pemba.portal.v1.Step
-	(*Written)(nil),                     // 52: pemba.portal.v1.Written
-	(*ListSessionsResponse)(nil),        // 53: pemba.portal.v1.ListSessionsResponse
+	(*IdentityLink)(nil),                // 5: pemba.portal.v1.IdentityLink
+	(*Inclusion)(nil),                   // 6: pemba.portal.v1.Inclusion
+	(*ListUsersRequest)(nil),            // 7: pemba.portal.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),           // 8: pemba.portal.v1.ListUsersResponse
+	(*GetUserRequest)(nil),              // 9: pemba.portal.v1.GetUserRequest
+	(*GetUserResponse)(nil),             // 10: pemba.portal.v1.GetUserResponse
+	(*CreateUserRequest)(nil),           // 11: pemba.portal.v1.CreateUserRequest
+	(*CreateUserResponse)(nil),          // 12: pemba.portal.v1.CreateUserResponse
+	(*UpdateUserRequest)(nil),           // 13: pemba.portal.v1.UpdateUserRequest
+	(*ActivateUserRequest)(nil),         // 14: pemba.portal.v1.ActivateUserRequest
+	(*DeactivateUserRequest)(nil),       // 15: pemba.portal.v1.DeactivateUserRequest
+	(*EraseUserRequest)(nil),            // 16: pemba.portal.v1.EraseUserRequest
+	(*PreviewDeactivationRequest)(nil),  // 17: pemba.portal.v1.PreviewDeactivationRequest
+	(*PreviewResponse)(nil),             // 18: pemba.portal.v1.PreviewResponse
+	(*ResendInvitationRequest)(nil),     // 19: pemba.portal.v1.ResendInvitationRequest
+	(*ImportUsersRequest)(nil),          // 20: pemba.portal.v1.ImportUsersRequest
+	(*ReadUserFileRequest)(nil),         // 21: pemba.portal.v1.ReadUserFileRequest
+	(*ReadUserFileResponse)(nil),        // 22: pemba.portal.v1.ReadUserFileResponse
+	(*UserFileColumn)(nil),              // 23: pemba.portal.v1.UserFileColumn
+	(*ImportUsersResponse)(nil),         // 24: pemba.portal.v1.ImportUsersResponse
+	(*ImportRow)(nil),                   // 25: pemba.portal.v1.ImportRow
+	(*ExportUsersRequest)(nil),          // 26: pemba.portal.v1.ExportUsersRequest
+	(*ExportUsersResponse)(nil),         // 27: pemba.portal.v1.ExportUsersResponse
+	(*ListUsersByRoleRequest)(nil),      // 28: pemba.portal.v1.ListUsersByRoleRequest
+	(*RoleHolder)(nil),                  // 29: pemba.portal.v1.RoleHolder
+	(*ListUsersByRoleResponse)(nil),     // 30: pemba.portal.v1.ListUsersByRoleResponse
+	(*GetUserAccessRequest)(nil),        // 31: pemba.portal.v1.GetUserAccessRequest
+	(*AccessLine)(nil),                  // 32: pemba.portal.v1.AccessLine
+	(*GetUserAccessResponse)(nil),       // 33: pemba.portal.v1.GetUserAccessResponse
+	(*ListUserSessionsRequest)(nil),     // 34: pemba.portal.v1.ListUserSessionsRequest
+	(*EndUserSessionsRequest)(nil),      // 35: pemba.portal.v1.EndUserSessionsRequest
+	(*ListAdministratorsRequest)(nil),   // 36: pemba.portal.v1.ListAdministratorsRequest
+	(*ListAdministratorsResponse)(nil),  // 37: pemba.portal.v1.ListAdministratorsResponse
+	(*IncludeAdministratorRequest)(nil), // 38: pemba.portal.v1.IncludeAdministratorRequest
+	(*RemoveAdministratorRequest)(nil),  // 39: pemba.portal.v1.RemoveAdministratorRequest
+	nil,                                 // 40: pemba.portal.v1.ImportUsersRequest.ColumnsEntry
+	nil,                                 // 41: pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntry
+	nil,                                 // 42: pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntry
+	(*timestamppb.Timestamp)(nil),       // 43: google.protobuf.Timestamp
+	(Service)(0),                        // 44: pemba.portal.v1.Service
+	(*Person)(nil),                      // 45: pemba.portal.v1.Person
+	(*Member)(nil),                      // 46: pemba.portal.v1.Member
+	(*Paging)(nil),                      // 47: pemba.portal.v1.Paging
+	(*Page)(nil),                        // 48: pemba.portal.v1.Page
+	(*v1.ZedToken)(nil),                 // 49: authzed.api.v1.ZedToken
+	(*Effect)(nil),                      // 50: pemba.portal.v1.Effect
+	(*Succession)(nil),                  // 51: pemba.portal.v1.Succession
+	(*Step)(nil),                        // 52: pemba.portal.v1.Step
+	(*Written)(nil),                     // 53: pemba.portal.v1.Written
+	(*ListSessionsResponse)(nil),        // 54: pemba.portal.v1.ListSessionsResponse
 }
 var file_pemba_portal_v1_people_proto_depIdxs = []int32{
 	0,  // 0: pemba.portal.v1.User.state:type_name -> pemba.portal.v1.UserState
-	42, // 1: pemba.portal.v1.User.created_at:type_name -> google.protobuf.Timestamp
-	42, // 2: pemba.portal.v1.User.seen_at:type_name -> google.protobuf.Timestamp
-	43, // 3: pemba.portal.v1.User.services:type_name -> pemba.portal.v1.Service
-	44, // 4: pemba.portal.v1.User.manager:type_name -> pemba.portal.v1.Person
-	5,  // 5: pemba.portal.v1.User.inclusions:type_name -> pemba.portal.v1.Inclusion
-	43, // 6: pemba.portal.v1.Inclusion.service:type_name -> pemba.portal.v1.Service
-	45, // 7: pemba.portal.v1.Inclusion.groups:type_name -> pemba.portal.v1.Member
-	46, // 8: pemba.portal.v1.ListUsersRequest.paging:type_name -> pemba.portal.v1.Paging
-	0,  // 9: pemba.portal.v1.ListUsersRequest.state:type_name -> pemba.portal.v1.UserState
-	43, // 10: pemba.portal.v1.ListUsersRequest.service:type_name -> pemba.portal.v1.Service
-	4,  // 11: pemba.portal.v1.ListUsersResponse.users:type_name -> pemba.portal.v1.User
-	47, // 12: pemba.portal.v1.ListUsersResponse.page:type_name -> pemba.portal.v1.Page
-	4,  // 13: pemba.portal.v1.GetUserResponse.user:type_name -> pemba.portal.v1.User
-	48, // 14: pemba.portal.v1.GetUserResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	4,  // 15: pemba.portal.v1.CreateUserResponse.user:type_name -> pemba.portal.v1.User
-	48, // 16: pemba.portal.v1.CreateUserResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	49, // 17: pemba.portal.v1.PreviewResponse.effects:type_name -> pemba.portal.v1.Effect
-	48, // 18: pemba.portal.v1.PreviewResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	50, // 19: pemba.portal.v1.PreviewResponse.successions:type_name -> pemba.portal.v1.Succession
-	39, // 20: pemba.portal.v1.ImportUsersRequest.columns:type_name -> pemba.portal.v1.ImportUsersRequest.ColumnsEntry
-	40, // 21: pemba.portal.v1.ImportUsersRequest.guessed_columns:type_name -> pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntry
-	22, // 22: pemba.portal.v1.ReadUserFileResponse.columns:type_name -> pemba.portal.v1.UserFileColumn
-	24, // 23: pemba.portal.v1.ImportUsersResponse.rows:type_name -> pemba.portal.v1.ImportRow
-	48, // 24: pemba.portal.v1.ImportUsersResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	49, // 25: pemba.portal.v1.ImportUsersResponse.effects:type_name -> pemba.portal.v1.Effect
-	41, // 26: pemba.portal.v1.ImportUsersResponse.reactivating_columns:type_name -> pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntry
-	1,  // 27: pemba.portal.v1.ImportRow.result:type_name -> pemba.portal.v1.ImportRow.Result
-	0,  // 28: pemba.portal.v1.ExportUsersRequest.state:type_name -> pemba.portal.v1.UserState
-	43, // 29: pemba.portal.v1.ExportUsersRequest.service:type_name -> pemba.portal.v1.Service
-	46, // 30: pemba.portal.v1.ListUsersByRoleRequest.paging:type_name -> pemba.portal.v1.Paging
-	43, // 31: pemba.portal.v1.ListUsersByRoleRequest.service:type_name -> pemba.portal.v1.Service
-	44, // 32: pemba.portal.v1.RoleHolder.person:type_name -> pemba.portal.v1.Person
-	45, // 33: pemba.portal.v1.RoleHolder.through:type_name -> pemba.portal.v1.Member
-	28, // 34: pemba.portal.v1.ListUsersByRoleResponse.holders:type_name -> pemba.portal.v1.RoleHolder
-	47, // 35: pemba.portal.v1.ListUsersByRoleResponse.page:type_name -> pemba.portal.v1.Page
-	43, // 36: pemba.portal.v1.AccessLine.service:type_name -> pemba.portal.v1.Service
-	45, // 37: pemba.portal.v1.AccessLine.through:type_name -> pemba.portal.v1.Member
-	51, // 38: pemba.portal.v1.AccessLine.why:type_name -> pemba.portal.v1.Step
-	31, // 39: pemba.portal.v1.GetUserAccessResponse.lines:type_name -> pemba.portal.v1.AccessLine
-	48, // 40: pemba.portal.v1.GetUserAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	4,  // 41: pemba.portal.v1.ListAdministratorsResponse.administrators:type_name -> pemba.portal.v1.User
-	48, // 42: pemba.portal.v1.ListAdministratorsResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	6,  // 43: pemba.portal.v1.PeopleService.ListUsers:input_type -> pemba.portal.v1.ListUsersRequest
-	8,  // 44: pemba.portal.v1.PeopleService.GetUser:input_type -> pemba.portal.v1.GetUserRequest
-	10, // 45: pemba.portal.v1.PeopleService.CreateUser:input_type -> pemba.portal.v1.CreateUserRequest
-	12, // 46: pemba.portal.v1.PeopleService.UpdateUser:input_type -> pemba.portal.v1.UpdateUserRequest
-	12, // 47: pemba.portal.v1.PeopleService.PreviewUpdate:input_type -> pemba.portal.v1.UpdateUserRequest
-	13, // 48: pemba.portal.v1.PeopleService.ActivateUser:input_type -> pemba.portal.v1.ActivateUserRequest
-	14, // 49: pemba.portal.v1.PeopleService.DeactivateUser:input_type -> pemba.portal.v1.DeactivateUserRequest
-	16, // 50: pemba.portal.v1.PeopleService.PreviewDeactivation:input_type -> pemba.portal.v1.PreviewDeactivationRequest
-	15, // 51: pemba.portal.v1.PeopleService.EraseUser:input_type -> pemba.portal.v1.EraseUserRequest
-	18, // 52: pemba.portal.v1.PeopleService.ResendInvitation:input_type -> pemba.portal.v1.ResendInvitationRequest
-	19, // 53: pemba.portal.v1.PeopleService.ImportUsers:input_type -> pemba.portal.v1.ImportUsersRequest
-	20, // 54: pemba.portal.v1.PeopleService.ReadUserFile:input_type -> pemba.portal.v1.ReadUserFileRequest
-	25, // 55: pemba.portal.v1.PeopleService.ExportUsers:input_type -> pemba.portal.v1.ExportUsersRequest
-	27, // 56: pemba.portal.v1.PeopleService.ListUsersByRole:input_type -> pemba.portal.v1.ListUsersByRoleRequest
-	30, // 57: pemba.portal.v1.PeopleService.GetUserAccess:input_type -> pemba.portal.v1.GetUserAccessRequest
-	33, // 58: pemba.portal.v1.PeopleService.ListUserSessions:input_type -> pemba.portal.v1.ListUserSessionsRequest
-	34, // 59: pemba.portal.v1.PeopleService.EndUserSessions:input_type -> pemba.portal.v1.EndUserSessionsRequest
-	35, // 60: pemba.portal.v1.PeopleService.ListAdministrators:input_type -> pemba.portal.v1.ListAdministratorsRequest
-	37, // 61: pemba.portal.v1.PeopleService.IncludeAdministrator:input_type -> pemba.portal.v1.IncludeAdministratorRequest
-	38, // 62: pemba.portal.v1.PeopleService.RemoveAdministrator:input_type -> pemba.portal.v1.RemoveAdministratorRequest
-	3,  // 63: pemba.portal.v1.PeopleService.ResetUserFactors:input_type -> pemba.portal.v1.ResetUserFactorsRequest
-	2,  // 64: pemba.portal.v1.PeopleService.UnlinkUser:input_type -> pemba.portal.v1.UnlinkUserRequest
-	7,  // 65: pemba.portal.v1.PeopleService.ListUsers:output_type -> pemba.portal.v1.ListUsersResponse
-	9,  // 66: pemba.portal.v1.PeopleService.GetUser:output_type -> pemba.portal.v1.GetUserResponse
-	11, // 67: pemba.portal.v1.PeopleService.CreateUser:output_type -> pemba.portal.v1.CreateUserResponse
-	52, // 68: pemba.portal.v1.PeopleService.UpdateUser:output_type -> pemba.portal.v1.Written
-	17, // 69: pemba.portal.v1.PeopleService.PreviewUpdate:output_type -> pemba.portal.v1.PreviewResponse
-	52, // 70: pemba.portal.v1.PeopleService.ActivateUser:output_type -> pemba.portal.v1.Written
-	52, // 71: pemba.portal.v1.PeopleService.DeactivateUser:output_type -> pemba.portal.v1.Written
-	17, // 72: pemba.portal.v1.PeopleService.PreviewDeactivation:output_type -> pemba.portal.v1.PreviewResponse
-	52, // 73: pemba.portal.v1.PeopleService.EraseUser:output_type -> pemba.portal.v1.Written
-	52, // 74: pemba.portal.v1.PeopleService.ResendInvitation:output_type -> pemba.portal.v1.Written
-	23, // 75: pemba.portal.v1.PeopleService.ImportUsers:output_type -> pemba.portal.v1.ImportUsersResponse
-	21, // 76: pemba.portal.v1.PeopleService.ReadUserFile:output_type -> pemba.portal.v1.ReadUserFileResponse
-	26, // 77: pemba.portal.v1.PeopleService.ExportUsers:output_type -> pemba.portal.v1.ExportUsersResponse
-	29, // 78: pemba.portal.v1.PeopleService.ListUsersByRole:output_type -> pemba.portal.v1.ListUsersByRoleResponse
-	32, // 79: pemba.portal.v1.PeopleService.GetUserAccess:output_type -> pemba.portal.v1.GetUserAccessResponse
-	53, // 80: pemba.portal.v1.PeopleService.ListUserSessions:output_type -> pemba.portal.v1.ListSessionsResponse
-	52, // 81: pemba.portal.v1.PeopleService.EndUserSessions:output_type -> pemba.portal.v1.Written
-	36, // 82: pemba.portal.v1.PeopleService.ListAdministrators:output_type -> pemba.portal.v1.ListAdministratorsResponse
-	52, // 83: pemba.portal.v1.PeopleService.IncludeAdministrator:output_type -> pemba.portal.v1.Written
-	52, // 84: pemba.portal.v1.PeopleService.RemoveAdministrator:output_type -> pemba.portal.v1.Written
-	52, // 85: pemba.portal.v1.PeopleService.ResetUserFactors:output_type -> pemba.portal.v1.Written
-	52, // 86: pemba.portal.v1.PeopleService.UnlinkUser:output_type -> pemba.portal.v1.Written
-	65, // [65:87] is the sub-list for method output_type
-	43, // [43:65] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	43, // 1: pemba.portal.v1.User.created_at:type_name -> google.protobuf.Timestamp
+	43, // 2: pemba.portal.v1.User.seen_at:type_name -> google.protobuf.Timestamp
+	44, // 3: pemba.portal.v1.User.services:type_name -> pemba.portal.v1.Service
+	45, // 4: pemba.portal.v1.User.manager:type_name -> pemba.portal.v1.Person
+	6,  // 5: pemba.portal.v1.User.inclusions:type_name -> pemba.portal.v1.Inclusion
+	5,  // 6: pemba.portal.v1.User.identity_links:type_name -> pemba.portal.v1.IdentityLink
+	43, // 7: pemba.portal.v1.IdentityLink.linked_at:type_name -> google.protobuf.Timestamp
+	44, // 8: pemba.portal.v1.Inclusion.service:type_name -> pemba.portal.v1.Service
+	46, // 9: pemba.portal.v1.Inclusion.groups:type_name -> pemba.portal.v1.Member
+	47, // 10: pemba.portal.v1.ListUsersRequest.paging:type_name -> pemba.portal.v1.Paging
+	0,  // 11: pemba.portal.v1.ListUsersRequest.state:type_name -> pemba.portal.v1.UserState
+	44, // 12: pemba.portal.v1.ListUsersRequest.service:type_name -> pemba.portal.v1.Service
+	4,  // 13: pemba.portal.v1.ListUsersResponse.users:type_name -> pemba.portal.v1.User
+	48, // 14: pemba.portal.v1.ListUsersResponse.page:type_name -> pemba.portal.v1.Page
+	4,  // 15: pemba.portal.v1.GetUserResponse.user:type_name -> pemba.portal.v1.User
+	49, // 16: pemba.portal.v1.GetUserResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	4,  // 17: pemba.portal.v1.CreateUserResponse.user:type_name -> pemba.portal.v1.User
+	49, // 18: pemba.portal.v1.CreateUserResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	50, // 19: pemba.portal.v1.PreviewResponse.effects:type_name -> pemba.portal.v1.Effect
+	49, // 20: pemba.portal.v1.PreviewResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	51, // 21: pemba.portal.v1.PreviewResponse.successions:type_name -> pemba.portal.v1.Succession
+	40, // 22: pemba.portal.v1.ImportUsersRequest.columns:type_name -> pemba.portal.v1.ImportUsersRequest.ColumnsEntry
+	41, // 23: pemba.portal.v1.ImportUsersRequest.guessed_columns:type_name -> pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntry
+	23, // 24: pemba.portal.v1.ReadUserFileResponse.columns:type_name -> pemba.portal.v1.UserFileColumn
+	25, // 25: pemba.portal.v1.ImportUsersResponse.rows:type_name -> pemba.portal.v1.ImportRow
+	49, // 26: pemba.portal.v1.ImportUsersResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	50, // 27: pemba.portal.v1.ImportUsersResponse.effects:type_name -> pemba.portal.v1.Effect
+	42, // 28: pemba.portal.v1.ImportUsersResponse.reactivating_columns:type_name -> pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntry
+	1,  // 29: pemba.portal.v1.ImportRow.result:type_name -> pemba.portal.v1.ImportRow.Result
+	0,  // 30: pemba.portal.v1.ExportUsersRequest.state:type_name -> pemba.portal.v1.UserState
+	44, // 31: pemba.portal.v1.ExportUsersRequest.service:type_name -> pemba.portal.v1.Service
+	47, // 32: pemba.portal.v1.ListUsersByRoleRequest.paging:type_name -> pemba.portal.v1.Paging
+	44, // 33: pemba.portal.v1.ListUsersByRoleRequest.service:type_name -> pemba.portal.v1.Service
+	45, // 34: pemba.portal.v1.RoleHolder.person:type_name -> pemba.portal.v1.Person
+	46, // 35: pemba.portal.v1.RoleHolder.through:type_name -> pemba.portal.v1.Member
+	29, // 36: pemba.portal.v1.ListUsersByRoleResponse.holders:type_name -> pemba.portal.v1.RoleHolder
+	48, // 37: pemba.portal.v1.ListUsersByRoleResponse.page:type_name -> pemba.portal.v1.Page
+	44, // 38: pemba.portal.v1.AccessLine.service:type_name -> pemba.portal.v1.Service
+	46, // 39: pemba.portal.v1.AccessLine.through:type_name -> pemba.portal.v1.Member
+	52, // 40: pemba.portal.v1.AccessLine.why:type_name -> pemba.portal.v1.Step
+	32, // 41: pemba.portal.v1.GetUserAccessResponse.lines:type_name -> pemba.portal.v1.AccessLine
+	49, // 42: pemba.portal.v1.GetUserAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	4,  // 43: pemba.portal.v1.ListAdministratorsResponse.administrators:type_name -> pemba.portal.v1.User
+	49, // 44: pemba.portal.v1.ListAdministratorsResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	7,  // 45: pemba.portal.v1.PeopleService.ListUsers:input_type -> pemba.portal.v1.ListUsersRequest
+	9,  // 46: pemba.portal.v1.PeopleService.GetUser:input_type -> pemba.portal.v1.GetUserRequest
+	11, // 47: pemba.portal.v1.PeopleService.CreateUser:input_type -> pemba.portal.v1.CreateUserRequest
+	13, // 48: pemba.portal.v1.PeopleService.UpdateUser:input_type -> pemba.portal.v1.UpdateUserRequest
+	13, // 49: pemba.portal.v1.PeopleService.PreviewUpdate:input_type -> pemba.portal.v1.UpdateUserRequest
+	14, // 50: pemba.portal.v1.PeopleService.ActivateUser:input_type -> pemba.portal.v1.ActivateUserRequest
+	15, // 51: pemba.portal.v1.PeopleService.DeactivateUser:input_type -> pemba.portal.v1.DeactivateUserRequest
+	17, // 52: pemba.portal.v1.PeopleService.PreviewDeactivation:input_type -> pemba.portal.v1.PreviewDeactivationRequest
+	16, // 53: pemba.portal.v1.PeopleService.EraseUser:input_type -> pemba.portal.v1.EraseUserRequest
+	19, // 54: pemba.portal.v1.PeopleService.ResendInvitation:input_type -> pemba.portal.v1.ResendInvitationRequest
+	20, // 55: pemba.portal.v1.PeopleService.ImportUsers:input_type -> pemba.portal.v1.ImportUsersRequest
+	21, // 56: pemba.portal.v1.PeopleService.ReadUserFile:input_type -> pemba.portal.v1.ReadUserFileRequest
+	26, // 57: pemba.portal.v1.PeopleService.ExportUsers:input_type -> pemba.portal.v1.ExportUsersRequest
+	28, // 58: pemba.portal.v1.PeopleService.ListUsersByRole:input_type -> pemba.portal.v1.ListUsersByRoleRequest
+	31, // 59: pemba.portal.v1.PeopleService.GetUserAccess:input_type -> pemba.portal.v1.GetUserAccessRequest
+	34, // 60: pemba.portal.v1.PeopleService.ListUserSessions:input_type -> pemba.portal.v1.ListUserSessionsRequest
+	35, // 61: pemba.portal.v1.PeopleService.EndUserSessions:input_type -> pemba.portal.v1.EndUserSessionsRequest
+	36, // 62: pemba.portal.v1.PeopleService.ListAdministrators:input_type -> pemba.portal.v1.ListAdministratorsRequest
+	38, // 63: pemba.portal.v1.PeopleService.IncludeAdministrator:input_type -> pemba.portal.v1.IncludeAdministratorRequest
+	39, // 64: pemba.portal.v1.PeopleService.RemoveAdministrator:input_type -> pemba.portal.v1.RemoveAdministratorRequest
+	3,  // 65: pemba.portal.v1.PeopleService.ResetUserFactors:input_type -> pemba.portal.v1.ResetUserFactorsRequest
+	2,  // 66: pemba.portal.v1.PeopleService.UnlinkUser:input_type -> pemba.portal.v1.UnlinkUserRequest
+	8,  // 67: pemba.portal.v1.PeopleService.ListUsers:output_type -> pemba.portal.v1.ListUsersResponse
+	10, // 68: pemba.portal.v1.PeopleService.GetUser:output_type -> pemba.portal.v1.GetUserResponse
+	12, // 69: pemba.portal.v1.PeopleService.CreateUser:output_type -> pemba.portal.v1.CreateUserResponse
+	53, // 70: pemba.portal.v1.PeopleService.UpdateUser:output_type -> pemba.portal.v1.Written
+	18, // 71: pemba.portal.v1.PeopleService.PreviewUpdate:output_type -> pemba.portal.v1.PreviewResponse
+	53, // 72: pemba.portal.v1.PeopleService.ActivateUser:output_type -> pemba.portal.v1.Written
+	53, // 73: pemba.portal.v1.PeopleService.DeactivateUser:output_type -> pemba.portal.v1.Written
+	18, // 74: pemba.portal.v1.PeopleService.PreviewDeactivation:output_type -> pemba.portal.v1.PreviewResponse
+	53, // 75: pemba.portal.v1.PeopleService.EraseUser:output_type -> pemba.portal.v1.Written
+	53, // 76: pemba.portal.v1.PeopleService.ResendInvitation:output_type -> pemba.portal.v1.Written
+	24, // 77: pemba.portal.v1.PeopleService.ImportUsers:output_type -> pemba.portal.v1.ImportUsersResponse
+	22, // 78: pemba.portal.v1.PeopleService.ReadUserFile:output_type -> pemba.portal.v1.ReadUserFileResponse
+	27, // 79: pemba.portal.v1.PeopleService.ExportUsers:output_type -> pemba.portal.v1.ExportUsersResponse
+	30, // 80: pemba.portal.v1.PeopleService.ListUsersByRole:output_type -> pemba.portal.v1.ListUsersByRoleResponse
+	33, // 81: pemba.portal.v1.PeopleService.GetUserAccess:output_type -> pemba.portal.v1.GetUserAccessResponse
+	54, // 82: pemba.portal.v1.PeopleService.ListUserSessions:output_type -> pemba.portal.v1.ListSessionsResponse
+	53, // 83: pemba.portal.v1.PeopleService.EndUserSessions:output_type -> pemba.portal.v1.Written
+	37, // 84: pemba.portal.v1.PeopleService.ListAdministrators:output_type -> pemba.portal.v1.ListAdministratorsResponse
+	53, // 85: pemba.portal.v1.PeopleService.IncludeAdministrator:output_type -> pemba.portal.v1.Written
+	53, // 86: pemba.portal.v1.PeopleService.RemoveAdministrator:output_type -> pemba.portal.v1.Written
+	53, // 87: pemba.portal.v1.PeopleService.ResetUserFactors:output_type -> pemba.portal.v1.Written
+	53, // 88: pemba.portal.v1.PeopleService.UnlinkUser:output_type -> pemba.portal.v1.Written
+	67, // [67:89] is the sub-list for method output_type
+	45, // [45:67] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_pemba_portal_v1_people_proto_init() }
@@ -3360,14 +3438,14 @@ func file_pemba_portal_v1_people_proto_init() {
 	}
 	file_pemba_portal_v1_common_proto_init()
 	file_pemba_portal_v1_session_proto_init()
-	file_pemba_portal_v1_people_proto_msgTypes[10].OneofWrappers = []any{}
+	file_pemba_portal_v1_people_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_portal_v1_people_proto_rawDesc), len(file_pemba_portal_v1_people_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   40,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -82,7 +82,9 @@ func (GetMeResponse_Access) EnumDescriptor() ([]byte, []int) {
 }
 
 type GetFirstRunRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// return_to is as in BeginSignInRequest.
+	ReturnTo      string `protobuf:"bytes,1,opt,name=return_to,json=returnTo,proto3" json:"return_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -117,11 +119,22 @@ func (*GetFirstRunRequest) Descriptor() ([]byte, []int) {
 	return file_pemba_portal_v1_session_proto_rawDescGZIP(), []int{0}
 }
 
+func (x *GetFirstRunRequest) GetReturnTo() string {
+	if x != nil {
+		return x.ReturnTo
+	}
+	return ""
+}
+
 type GetFirstRunResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// waiting is true if there is no company yet.
-	Waiting       bool   `protobuf:"varint,1,opt,name=waiting,proto3" json:"waiting,omitempty"`
-	RedirectUrl   string `protobuf:"bytes,2,opt,name=redirect_url,json=redirectUrl,proto3" json:"redirect_url,omitempty"` // to register with an OpenID Connect provider; only if waiting
+	Waiting     bool   `protobuf:"varint,1,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	RedirectUrl string `protobuf:"bytes,2,opt,name=redirect_url,json=redirectUrl,proto3" json:"redirect_url,omitempty"` // to register with an OpenID Connect provider; only if waiting
+	// client_name names the service whose authorization request return_to resumes, if any.
+	ClientName string `protobuf:"bytes,3,opt,name=client_name,json=clientName,proto3" json:"client_name,omitempty"`
+	// company_name names that service's company, or else the installation's only company.
+	CompanyName   string `protobuf:"bytes,4,opt,name=company_name,json=companyName,proto3" json:"company_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -166,6 +179,20 @@ func (x *GetFirstRunResponse) GetWaiting() bool {
 func (x *GetFirstRunResponse) GetRedirectUrl() string {
 	if x != nil {
 		return x.RedirectUrl
+	}
+	return ""
+}
+
+func (x *GetFirstRunResponse) GetClientName() string {
+	if x != nil {
+		return x.ClientName
+	}
+	return ""
+}
+
+func (x *GetFirstRunResponse) GetCompanyName() string {
+	if x != nil {
+		return x.CompanyName
 	}
 	return ""
 }
@@ -2248,11 +2275,15 @@ var File_pemba_portal_v1_session_proto protoreflect.FileDescriptor
 
 const file_pemba_portal_v1_session_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpemba/portal/v1/session.proto\x12\x0fpemba.portal.v1\x1a\x19authzed/api/v1/core.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cpemba/portal/v1/common.proto\x1a\x1epemba/portal/v1/settings.proto\"\x14\n" +
-	"\x12GetFirstRunRequest\"R\n" +
+	"\x1dpemba/portal/v1/session.proto\x12\x0fpemba.portal.v1\x1a\x19authzed/api/v1/core.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cpemba/portal/v1/common.proto\x1a\x1epemba/portal/v1/settings.proto\"1\n" +
+	"\x12GetFirstRunRequest\x12\x1b\n" +
+	"\treturn_to\x18\x01 \x01(\tR\breturnTo\"\x96\x01\n" +
 	"\x13GetFirstRunResponse\x12\x18\n" +
 	"\awaiting\x18\x01 \x01(\bR\awaiting\x12!\n" +
-	"\fredirect_url\x18\x02 \x01(\tR\vredirectUrl\"\x93\x02\n" +
+	"\fredirect_url\x18\x02 \x01(\tR\vredirectUrl\x12\x1f\n" +
+	"\vclient_name\x18\x03 \x01(\tR\n" +
+	"clientName\x12!\n" +
+	"\fcompany_name\x18\x04 \x01(\tR\vcompanyName\"\x93\x02\n" +
 	"\x17CompleteFirstRunRequest\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x1d\n" +
 	"\n" +

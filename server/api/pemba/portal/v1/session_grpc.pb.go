@@ -49,7 +49,8 @@ const (
 // SessionService starts and ends sessions. Over HTTP, a session is the cookie
 // __Host-session, which these methods set and delete. Over gRPC it is a bearer token.
 type SessionServiceClient interface {
-	// GetFirstRun says whether this installation still has to be set up.
+	// GetFirstRun says whether this installation still has to be set up, and otherwise
+	// what the sign-in page is for.
 	GetFirstRun(ctx context.Context, in *GetFirstRunRequest, opts ...grpc.CallOption) (*GetFirstRunResponse, error)
 	// CompleteFirstRun creates the first company and its administrator, who is then signed
 	// in. It needs the one-time code that the server printed.
@@ -317,7 +318,8 @@ func (c *sessionServiceClient) RedeemLink(ctx context.Context, in *RedeemLinkReq
 // SessionService starts and ends sessions. Over HTTP, a session is the cookie
 // __Host-session, which these methods set and delete. Over gRPC it is a bearer token.
 type SessionServiceServer interface {
-	// GetFirstRun says whether this installation still has to be set up.
+	// GetFirstRun says whether this installation still has to be set up, and otherwise
+	// what the sign-in page is for.
 	GetFirstRun(context.Context, *GetFirstRunRequest) (*GetFirstRunResponse, error)
 	// CompleteFirstRun creates the first company and its administrator, who is then signed
 	// in. It needs the one-time code that the server printed.

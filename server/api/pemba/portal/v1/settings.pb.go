@@ -390,18 +390,24 @@ func (x *SetPoliciesRequest) GetIfVersion() uint64 {
 }
 
 type Authenticator struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Issuer        string                 `protobuf:"bytes,3,opt,name=issuer,proto3" json:"issuer,omitempty"`
-	ClientId      string                 `protobuf:"bytes,4,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
-	HasSecret     bool                   `protobuf:"varint,5,opt,name=has_secret,json=hasSecret,proto3" json:"has_secret,omitempty"`
-	Domains       []string               `protobuf:"bytes,6,rep,name=domains,proto3" json:"domains,omitempty"` // of e-mail addresses
-	AllOthers     bool                   `protobuf:"varint,7,opt,name=all_others,json=allOthers,proto3" json:"all_others,omitempty"`
-	Enabled       bool                   `protobuf:"varint,8,opt,name=enabled,proto3" json:"enabled,omitempty"`
-	Version       uint64                 `protobuf:"varint,9,opt,name=version,proto3" json:"version,omitempty"`
-	RedirectUrl   string                 `protobuf:"bytes,10,opt,name=redirect_url,json=redirectUrl,proto3" json:"redirect_url,omitempty"` // to register with the provider
-	AddressTrust  AddressTrust           `protobuf:"varint,11,opt,name=address_trust,json=addressTrust,proto3,enum=pemba.portal.v1.AddressTrust" json:"address_trust,omitempty"`
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Id           string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name         string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Issuer       string                 `protobuf:"bytes,3,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	ClientId     string                 `protobuf:"bytes,4,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	HasSecret    bool                   `protobuf:"varint,5,opt,name=has_secret,json=hasSecret,proto3" json:"has_secret,omitempty"`
+	Domains      []string               `protobuf:"bytes,6,rep,name=domains,proto3" json:"domains,omitempty"` // of e-mail addresses
+	AllOthers    bool                   `protobuf:"varint,7,opt,name=all_others,json=allOthers,proto3" json:"all_others,omitempty"`
+	Enabled      bool                   `protobuf:"varint,8,opt,name=enabled,proto3" json:"enabled,omitempty"`
+	Version      uint64                 `protobuf:"varint,9,opt,name=version,proto3" json:"version,omitempty"`
+	RedirectUrl  string                 `protobuf:"bytes,10,opt,name=redirect_url,json=redirectUrl,proto3" json:"redirect_url,omitempty"` // to register with the provider
+	AddressTrust AddressTrust           `protobuf:"varint,11,opt,name=address_trust,json=addressTrust,proto3,enum=pemba.portal.v1.AddressTrust" json:"address_trust,omitempty"`
+	// failure is set if a sign-in failed because of the provider or these settings, and none
+	// has succeeded since. Only ListAuthenticators returns it, for an enabled authenticator.
+	Failure *AuthenticatorFailure `protobuf:"bytes,12,opt,name=failure,proto3" json:"failure,omitempty"`
+	// signed_in_at is the time of the latest sign-in, if the recent audit log has one and
+	// failure is not set. It is returned like failure.
+	SignedInAt    *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=signed_in_at,json=signedInAt,proto3" json:"signed_in_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -513,6 +519,72 @@ func (x *Authenticator) GetAddressTrust() AddressTrust {
 	return AddressTrust_ADDRESS_TRUST_UNSPECIFIED
 }
 
+func (x *Authenticator) GetFailure() *AuthenticatorFailure {
+	if x != nil {
+		return x.Failure
+	}
+	return nil
+}
+
+func (x *Authenticator) GetSignedInAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.SignedInAt
+	}
+	return nil
+}
+
+type AuthenticatorFailure struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	FailedAt      *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=failed_at,json=failedAt,proto3" json:"failed_at,omitempty"`
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"` // with the remedy, as in the audit log
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuthenticatorFailure) Reset() {
+	*x = AuthenticatorFailure{}
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuthenticatorFailure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuthenticatorFailure) ProtoMessage() {}
+
+func (x *AuthenticatorFailure) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuthenticatorFailure.ProtoReflect.Descriptor instead.
+func (*AuthenticatorFailure) Descriptor() ([]byte, []int) {
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *AuthenticatorFailure) GetFailedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.FailedAt
+	}
+	return nil
+}
+
+func (x *AuthenticatorFailure) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type ListAuthenticatorsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -521,7 +593,7 @@ type ListAuthenticatorsRequest struct {
 
 func (x *ListAuthenticatorsRequest) Reset() {
 	*x = ListAuthenticatorsRequest{}
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[5]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -533,7 +605,7 @@ func (x *ListAuthenticatorsRequest) String() string {
 func (*ListAuthenticatorsRequest) ProtoMessage() {}
 
 func (x *ListAuthenticatorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[5]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -546,7 +618,7 @@ func (x *ListAuthenticatorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuthenticatorsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuthenticatorsRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{5}
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{6}
 }
 
 type ListAuthenticatorsResponse struct {
@@ -560,7 +632,7 @@ type ListAuthenticatorsResponse struct {
 
 func (x *ListAuthenticatorsResponse) Reset() {
 	*x = ListAuthenticatorsResponse{}
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[6]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -572,7 +644,7 @@ func (x *ListAuthenticatorsResponse) String() string {
 func (*ListAuthenticatorsResponse) ProtoMessage() {}
 
 func (x *ListAuthenticatorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[6]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -585,7 +657,7 @@ func (x *ListAuthenticatorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuthenticatorsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuthenticatorsResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{6}
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListAuthenticatorsResponse) GetAuthenticators() []*Authenticator {
@@ -627,7 +699,7 @@ type SaveAuthenticatorRequest struct {
 
 func (x *SaveAuthenticatorRequest) Reset() {
 	*x = SaveAuthenticatorRequest{}
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[7]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -639,7 +711,7 @@ func (x *SaveAuthenticatorRequest) String() string {
 func (*SaveAuthenticatorRequest) ProtoMessage() {}
 
 func (x *SaveAuthenticatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[7]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -652,7 +724,7 @@ func (x *SaveAuthenticatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveAuthenticatorRequest.ProtoReflect.Descriptor instead.
 func (*SaveAuthenticatorRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{7}
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SaveAuthenticatorRequest) GetId() string {
@@ -738,7 +810,7 @@ type SaveAuthenticatorResponse struct {
 
 func (x *SaveAuthenticatorResponse) Reset() {
 	*x = SaveAuthenticatorResponse{}
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[8]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -750,7 +822,7 @@ func (x *SaveAuthenticatorResponse) String() string {
 func (*SaveAuthenticatorResponse) ProtoMessage() {}
 
 func (x *SaveAuthenticatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[8]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -763,7 +835,7 @@ func (x *SaveAuthenticatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveAuthenticatorResponse.ProtoReflect.Descriptor instead.
 func (*SaveAuthenticatorResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{8}
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SaveAuthenticatorResponse) GetAuthenticator() *Authenticator {
@@ -796,7 +868,7 @@ type DeleteAuthenticatorRequest struct {
 
 func (x *DeleteAuthenticatorRequest) Reset() {
 	*x = DeleteAuthenticatorRequest{}
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[9]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -808,7 +880,7 @@ func (x *DeleteAuthenticatorRequest) String() string {
 func (*DeleteAuthenticatorRequest) ProtoMessage() {}
 
 func (x *DeleteAuthenticatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[9]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -821,7 +893,7 @@ func (x *DeleteAuthenticatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAuthenticatorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteAuthenticatorRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{9}
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DeleteAuthenticatorRequest) GetId() string {
@@ -847,7 +919,7 @@ type Domain struct {
 
 func (x *Domain) Reset() {
 	*x = Domain{}
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[10]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -859,7 +931,7 @@ func (x *Domain) String() string {
 func (*Domain) ProtoMessage() {}
 
 func (x *Domain) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[10]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -872,7 +944,7 @@ func (x *Domain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Domain.ProtoReflect.Descriptor instead.
 func (*Domain) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{10}
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Domain) GetDomain() string {
@@ -932,7 +1004,7 @@ type ListDomainsRequest struct {
 
 func (x *ListDomainsRequest) Reset() {
 	*x = ListDomainsRequest{}
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[11]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -944,7 +1016,7 @@ func (x *ListDomainsRequest) String() string {
 func (*ListDomainsRequest) ProtoMessage() {}
 
 func (x *ListDomainsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[11]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -957,7 +1029,7 @@ func (x *ListDomainsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDomainsRequest.ProtoReflect.Descriptor instead.
 func (*ListDomainsRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{11}
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{12}
 }
 
 type ListDomainsResponse struct {
@@ -970,7 +1042,7 @@ type ListDomainsResponse struct {
 
 func (x *ListDomainsResponse) Reset() {
 	*x = ListDomainsResponse{}
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[12]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1054,7 @@ func (x *ListDomainsResponse) String() string {
 func (*ListDomainsResponse) ProtoMessage() {}
 
 func (x *ListDomainsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[12]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1067,7 @@ func (x *ListDomainsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDomainsResponse.ProtoReflect.Descriptor instead.
 func (*ListDomainsResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{12}
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListDomainsResponse) GetDomains() []*Domain {
@@ -1021,7 +1093,7 @@ type ProveDomainRequest struct {
 
 func (x *ProveDomainRequest) Reset() {
 	*x = ProveDomainRequest{}
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[13]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1033,7 +1105,7 @@ func (x *ProveDomainRequest) String() string {
 func (*ProveDomainRequest) ProtoMessage() {}
 
 func (x *ProveDomainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[13]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1046,7 +1118,7 @@ func (x *ProveDomainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveDomainRequest.ProtoReflect.Descriptor instead.
 func (*ProveDomainRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{13}
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ProveDomainRequest) GetDomain() string {
@@ -1065,7 +1137,7 @@ type ReleaseDomainRequest struct {
 
 func (x *ReleaseDomainRequest) Reset() {
 	*x = ReleaseDomainRequest{}
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[14]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1077,7 +1149,7 @@ func (x *ReleaseDomainRequest) String() string {
 func (*ReleaseDomainRequest) ProtoMessage() {}
 
 func (x *ReleaseDomainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[14]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1090,7 +1162,7 @@ func (x *ReleaseDomainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDomainRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseDomainRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{14}
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReleaseDomainRequest) GetDomain() string {
@@ -1126,7 +1198,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[15]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1138,7 +1210,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[15]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1151,7 +1223,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{15}
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Client) GetId() string {
@@ -1253,7 +1325,7 @@ type ListClientsRequest struct {
 
 func (x *ListClientsRequest) Reset() {
 	*x = ListClientsRequest{}
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[16]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1265,7 +1337,7 @@ func (x *ListClientsRequest) String() string {
 func (*ListClientsRequest) ProtoMessage() {}
 
 func (x *ListClientsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[16]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1278,7 +1350,7 @@ func (x *ListClientsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsRequest.ProtoReflect.Descriptor instead.
 func (*ListClientsRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{16}
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{17}
 }
 
 type ListClientsResponse struct {
@@ -1292,7 +1364,7 @@ type ListClientsResponse struct {
 
 func (x *ListClientsResponse) Reset() {
 	*x = ListClientsResponse{}
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[17]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1304,7 +1376,7 @@ func (x *ListClientsResponse) String() string {
 func (*ListClientsResponse) ProtoMessage() {}
 
 func (x *ListClientsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[17]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1317,7 +1389,7 @@ func (x *ListClientsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsResponse.ProtoReflect.Descriptor instead.
 func (*ListClientsResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{17}
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListClientsResponse) GetClients() []*Client {
@@ -1362,7 +1434,7 @@ type SaveClientRequest struct {
 
 func (x *SaveClientRequest) Reset() {
 	*x = SaveClientRequest{}
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[18]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1374,7 +1446,7 @@ func (x *SaveClientRequest) String() string {
 func (*SaveClientRequest) ProtoMessage() {}
 
 func (x *SaveClientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[18]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1387,7 +1459,7 @@ func (x *SaveClientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveClientRequest.ProtoReflect.Descriptor instead.
 func (*SaveClientRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{18}
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SaveClientRequest) GetId() string {
@@ -1492,7 +1564,7 @@ type SaveClientResponse struct {
 
 func (x *SaveClientResponse) Reset() {
 	*x = SaveClientResponse{}
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[19]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1504,7 +1576,7 @@ func (x *SaveClientResponse) String() string {
 func (*SaveClientResponse) ProtoMessage() {}
 
 func (x *SaveClientResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[19]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1517,7 +1589,7 @@ func (x *SaveClientResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveClientResponse.ProtoReflect.Descriptor instead.
 func (*SaveClientResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{19}
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SaveClientResponse) GetClient() *Client {
@@ -1550,7 +1622,7 @@ type DeleteClientRequest struct {
 
 func (x *DeleteClientRequest) Reset() {
 	*x = DeleteClientRequest{}
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[20]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1562,7 +1634,7 @@ func (x *DeleteClientRequest) String() string {
 func (*DeleteClientRequest) ProtoMessage() {}
 
 func (x *DeleteClientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_settings_proto_msgTypes[20]
+	mi := &file_pemba_portal_v1_settings_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1575,7 +1647,7 @@ func (x *DeleteClientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteClientRequest.ProtoReflect.Descriptor instead.
 func (*DeleteClientRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{20}
+	return file_pemba_portal_v1_settings_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DeleteClientRequest) GetId() string {
@@ -1611,7 +1683,7 @@ const file_pemba_portal_v1_settings_proto_rawDesc = "" +
 	"\bpolicies\x18\x01 \x01(\v2\x19.pemba.portal.v1.PoliciesR\bpolicies\x12\"\n" +
 	"\n" +
 	"if_version\x18\x02 \x01(\x04H\x00R\tifVersion\x88\x01\x01B\r\n" +
-	"\v_if_version\"\xdb\x02\n" +
+	"\v_if_version\"\xda\x03\n" +
 	"\rAuthenticator\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -1626,7 +1698,13 @@ const file_pemba_portal_v1_settings_proto_rawDesc = "" +
 	"\aversion\x18\t \x01(\x04R\aversion\x12!\n" +
 	"\fredirect_url\x18\n" +
 	" \x01(\tR\vredirectUrl\x12B\n" +
-	"\raddress_trust\x18\v \x01(\x0e2\x1d.pemba.portal.v1.AddressTrustR\faddressTrust\"\x1b\n" +
+	"\raddress_trust\x18\v \x01(\x0e2\x1d.pemba.portal.v1.AddressTrustR\faddressTrust\x12?\n" +
+	"\afailure\x18\f \x01(\v2%.pemba.portal.v1.AuthenticatorFailureR\afailure\x12<\n" +
+	"\fsigned_in_at\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"signedInAt\"g\n" +
+	"\x14AuthenticatorFailure\x127\n" +
+	"\tfailed_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\bfailedAt\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x1b\n" +
 	"\x19ListAuthenticatorsRequest\"\xba\x01\n" +
 	"\x1aListAuthenticatorsResponse\x12F\n" +
 	"\x0eauthenticators\x18\x01 \x03(\v2\x1e.pemba.portal.v1.AuthenticatorR\x0eauthenticators\x121\n" +
@@ -1758,7 +1836,7 @@ func file_pemba_portal_v1_settings_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_portal_v1_settings_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_pemba_portal_v1_settings_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_pemba_portal_v1_settings_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_pemba_portal_v1_settings_proto_goTypes = []any{
 	(AddressTrust)(0),                  // 0: pemba.portal.v1.AddressTrust
 	(SigningAlgorithm)(0),              // 1: pemba.portal.v1.SigningAlgorithm
@@ -1767,76 +1845,80 @@ var file_pemba_portal_v1_settings_proto_goTypes = []any{
 	(*GetPoliciesResponse)(nil),        // 4: pemba.portal.v1.GetPoliciesResponse
 	(*SetPoliciesRequest)(nil),         // 5: pemba.portal.v1.SetPoliciesRequest
 	(*Authenticator)(nil),              // 6: pemba.portal.v1.Authenticator
-	(*ListAuthenticatorsRequest)(nil),  // 7: pemba.portal.v1.ListAuthenticatorsRequest
-	(*ListAuthenticatorsResponse)(nil), // 8: pemba.portal.v1.ListAuthenticatorsResponse
-	(*SaveAuthenticatorRequest)(nil),   // 9: pemba.portal.v1.SaveAuthenticatorRequest
-	(*SaveAuthenticatorResponse)(nil),  // 10: pemba.portal.v1.SaveAuthenticatorResponse
-	(*DeleteAuthenticatorRequest)(nil), // 11: pemba.portal.v1.DeleteAuthenticatorRequest
-	(*Domain)(nil),                     // 12: pemba.portal.v1.Domain
-	(*ListDomainsRequest)(nil),         // 13: pemba.portal.v1.ListDomainsRequest
-	(*ListDomainsResponse)(nil),        // 14: pemba.portal.v1.ListDomainsResponse
-	(*ProveDomainRequest)(nil),         // 15: pemba.portal.v1.ProveDomainRequest
-	(*ReleaseDomainRequest)(nil),       // 16: pemba.portal.v1.ReleaseDomainRequest
-	(*Client)(nil),                     // 17: pemba.portal.v1.Client
-	(*ListClientsRequest)(nil),         // 18: pemba.portal.v1.ListClientsRequest
-	(*ListClientsResponse)(nil),        // 19: pemba.portal.v1.ListClientsResponse
-	(*SaveClientRequest)(nil),          // 20: pemba.portal.v1.SaveClientRequest
-	(*SaveClientResponse)(nil),         // 21: pemba.portal.v1.SaveClientResponse
-	(*DeleteClientRequest)(nil),        // 22: pemba.portal.v1.DeleteClientRequest
-	(*v1.ZedToken)(nil),                // 23: authzed.api.v1.ZedToken
-	(*timestamppb.Timestamp)(nil),      // 24: google.protobuf.Timestamp
-	(Service)(0),                       // 25: pemba.portal.v1.Service
-	(*Written)(nil),                    // 26: pemba.portal.v1.Written
+	(*AuthenticatorFailure)(nil),       // 7: pemba.portal.v1.AuthenticatorFailure
+	(*ListAuthenticatorsRequest)(nil),  // 8: pemba.portal.v1.ListAuthenticatorsRequest
+	(*ListAuthenticatorsResponse)(nil), // 9: pemba.portal.v1.ListAuthenticatorsResponse
+	(*SaveAuthenticatorRequest)(nil),   // 10: pemba.portal.v1.SaveAuthenticatorRequest
+	(*SaveAuthenticatorResponse)(nil),  // 11: pemba.portal.v1.SaveAuthenticatorResponse
+	(*DeleteAuthenticatorRequest)(nil), // 12: pemba.portal.v1.DeleteAuthenticatorRequest
+	(*Domain)(nil),                     // 13: pemba.portal.v1.Domain
+	(*ListDomainsRequest)(nil),         // 14: pemba.portal.v1.ListDomainsRequest
+	(*ListDomainsResponse)(nil),        // 15: pemba.portal.v1.ListDomainsResponse
+	(*ProveDomainRequest)(nil),         // 16: pemba.portal.v1.ProveDomainRequest
+	(*ReleaseDomainRequest)(nil),       // 17: pemba.portal.v1.ReleaseDomainRequest
+	(*Client)(nil),                     // 18: pemba.portal.v1.Client
+	(*ListClientsRequest)(nil),         // 19: pemba.portal.v1.ListClientsRequest
+	(*ListClientsResponse)(nil),        // 20: pemba.portal.v1.ListClientsResponse
+	(*SaveClientRequest)(nil),          // 21: pemba.portal.v1.SaveClientRequest
+	(*SaveClientResponse)(nil),         // 22: pemba.portal.v1.SaveClientResponse
+	(*DeleteClientRequest)(nil),        // 23: pemba.portal.v1.DeleteClientRequest
+	(*v1.ZedToken)(nil),                // 24: authzed.api.v1.ZedToken
+	(*timestamppb.Timestamp)(nil),      // 25: google.protobuf.Timestamp
+	(Service)(0),                       // 26: pemba.portal.v1.Service
+	(*Written)(nil),                    // 27: pemba.portal.v1.Written
 }
 var file_pemba_portal_v1_settings_proto_depIdxs = []int32{
 	2,  // 0: pemba.portal.v1.GetPoliciesResponse.policies:type_name -> pemba.portal.v1.Policies
-	23, // 1: pemba.portal.v1.GetPoliciesResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	24, // 1: pemba.portal.v1.GetPoliciesResponse.read_at:type_name -> authzed.api.v1.ZedToken
 	2,  // 2: pemba.portal.v1.SetPoliciesRequest.policies:type_name -> pemba.portal.v1.Policies
 	0,  // 3: pemba.portal.v1.Authenticator.address_trust:type_name -> pemba.portal.v1.AddressTrust
-	6,  // 4: pemba.portal.v1.ListAuthenticatorsResponse.authenticators:type_name -> pemba.portal.v1.Authenticator
-	23, // 5: pemba.portal.v1.ListAuthenticatorsResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	0,  // 6: pemba.portal.v1.SaveAuthenticatorRequest.address_trust:type_name -> pemba.portal.v1.AddressTrust
-	6,  // 7: pemba.portal.v1.SaveAuthenticatorResponse.authenticator:type_name -> pemba.portal.v1.Authenticator
-	23, // 8: pemba.portal.v1.SaveAuthenticatorResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	24, // 9: pemba.portal.v1.Domain.proved_at:type_name -> google.protobuf.Timestamp
-	12, // 10: pemba.portal.v1.ListDomainsResponse.domains:type_name -> pemba.portal.v1.Domain
-	23, // 11: pemba.portal.v1.ListDomainsResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	25, // 12: pemba.portal.v1.Client.service:type_name -> pemba.portal.v1.Service
-	24, // 13: pemba.portal.v1.Client.created_at:type_name -> google.protobuf.Timestamp
-	1,  // 14: pemba.portal.v1.Client.signing_algorithm:type_name -> pemba.portal.v1.SigningAlgorithm
-	17, // 15: pemba.portal.v1.ListClientsResponse.clients:type_name -> pemba.portal.v1.Client
-	23, // 16: pemba.portal.v1.ListClientsResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	25, // 17: pemba.portal.v1.SaveClientRequest.service:type_name -> pemba.portal.v1.Service
-	1,  // 18: pemba.portal.v1.SaveClientRequest.signing_algorithm:type_name -> pemba.portal.v1.SigningAlgorithm
-	17, // 19: pemba.portal.v1.SaveClientResponse.client:type_name -> pemba.portal.v1.Client
-	23, // 20: pemba.portal.v1.SaveClientResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	3,  // 21: pemba.portal.v1.SettingsService.GetPolicies:input_type -> pemba.portal.v1.GetPoliciesRequest
-	5,  // 22: pemba.portal.v1.SettingsService.SetPolicies:input_type -> pemba.portal.v1.SetPoliciesRequest
-	7,  // 23: pemba.portal.v1.SettingsService.ListAuthenticators:input_type -> pemba.portal.v1.ListAuthenticatorsRequest
-	9,  // 24: pemba.portal.v1.SettingsService.SaveAuthenticator:input_type -> pemba.portal.v1.SaveAuthenticatorRequest
-	11, // 25: pemba.portal.v1.SettingsService.DeleteAuthenticator:input_type -> pemba.portal.v1.DeleteAuthenticatorRequest
-	13, // 26: pemba.portal.v1.SettingsService.ListDomains:input_type -> pemba.portal.v1.ListDomainsRequest
-	15, // 27: pemba.portal.v1.SettingsService.ProveDomain:input_type -> pemba.portal.v1.ProveDomainRequest
-	16, // 28: pemba.portal.v1.SettingsService.ReleaseDomain:input_type -> pemba.portal.v1.ReleaseDomainRequest
-	18, // 29: pemba.portal.v1.SettingsService.ListClients:input_type -> pemba.portal.v1.ListClientsRequest
-	20, // 30: pemba.portal.v1.SettingsService.SaveClient:input_type -> pemba.portal.v1.SaveClientRequest
-	22, // 31: pemba.portal.v1.SettingsService.DeleteClient:input_type -> pemba.portal.v1.DeleteClientRequest
-	4,  // 32: pemba.portal.v1.SettingsService.GetPolicies:output_type -> pemba.portal.v1.GetPoliciesResponse
-	26, // 33: pemba.portal.v1.SettingsService.SetPolicies:output_type -> pemba.portal.v1.Written
-	8,  // 34: pemba.portal.v1.SettingsService.ListAuthenticators:output_type -> pemba.portal.v1.ListAuthenticatorsResponse
-	10, // 35: pemba.portal.v1.SettingsService.SaveAuthenticator:output_type -> pemba.portal.v1.SaveAuthenticatorResponse
-	26, // 36: pemba.portal.v1.SettingsService.DeleteAuthenticator:output_type -> pemba.portal.v1.Written
-	14, // 37: pemba.portal.v1.SettingsService.ListDomains:output_type -> pemba.portal.v1.ListDomainsResponse
-	26, // 38: pemba.portal.v1.SettingsService.ProveDomain:output_type -> pemba.portal.v1.Written
-	26, // 39: pemba.portal.v1.SettingsService.ReleaseDomain:output_type -> pemba.portal.v1.Written
-	19, // 40: pemba.portal.v1.SettingsService.ListClients:output_type -> pemba.portal.v1.ListClientsResponse
-	21, // 41: pemba.portal.v1.SettingsService.SaveClient:output_type -> pemba.portal.v1.SaveClientResponse
-	26, // 42: pemba.portal.v1.SettingsService.DeleteClient:output_type -> pemba.portal.v1.Written
-	32, // [32:43] is the sub-list for method output_type
-	21, // [21:32] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	7,  // 4: pemba.portal.v1.Authenticator.failure:type_name -> pemba.portal.v1.AuthenticatorFailure
+	25, // 5: pemba.portal.v1.Authenticator.signed_in_at:type_name -> google.protobuf.Timestamp
+	25, // 6: pemba.portal.v1.AuthenticatorFailure.failed_at:type_name -> google.protobuf.Timestamp
+	6,  // 7: pemba.portal.v1.ListAuthenticatorsResponse.authenticators:type_name -> pemba.portal.v1.Authenticator
+	24, // 8: pemba.portal.v1.ListAuthenticatorsResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	0,  // 9: pemba.portal.v1.SaveAuthenticatorRequest.address_trust:type_name -> pemba.portal.v1.AddressTrust
+	6,  // 10: pemba.portal.v1.SaveAuthenticatorResponse.authenticator:type_name -> pemba.portal.v1.Authenticator
+	24, // 11: pemba.portal.v1.SaveAuthenticatorResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	25, // 12: pemba.portal.v1.Domain.proved_at:type_name -> google.protobuf.Timestamp
+	13, // 13: pemba.portal.v1.ListDomainsResponse.domains:type_name -> pemba.portal.v1.Domain
+	24, // 14: pemba.portal.v1.ListDomainsResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	26, // 15: pemba.portal.v1.Client.service:type_name -> pemba.portal.v1.Service
+	25, // 16: pemba.portal.v1.Client.created_at:type_name -> google.protobuf.Timestamp
+	1,  // 17: pemba.portal.v1.Client.signing_algorithm:type_name -> pemba.portal.v1.SigningAlgorithm
+	18, // 18: pemba.portal.v1.ListClientsResponse.clients:type_name -> pemba.portal.v1.Client
+	24, // 19: pemba.portal.v1.ListClientsResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	26, // 20: pemba.portal.v1.SaveClientRequest.service:type_name -> pemba.portal.v1.Service
+	1,  // 21: pemba.portal.v1.SaveClientRequest.signing_algorithm:type_name -> pemba.portal.v1.SigningAlgorithm
+	18, // 22: pemba.portal.v1.SaveClientResponse.client:type_name -> pemba.portal.v1.Client
+	24, // 23: pemba.portal.v1.SaveClientResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	3,  // 24: pemba.portal.v1.SettingsService.GetPolicies:input_type -> pemba.portal.v1.GetPoliciesRequest
+	5,  // 25: pemba.portal.v1.SettingsService.SetPolicies:input_type -> pemba.portal.v1.SetPoliciesRequest
+	8,  // 26: pemba.portal.v1.SettingsService.ListAuthenticators:input_type -> pemba.portal.v1.ListAuthenticatorsRequest
+	10, // 27: pemba.portal.v1.SettingsService.SaveAuthenticator:input_type -> pemba.portal.v1.SaveAuthenticatorRequest
+	12, // 28: pemba.portal.v1.SettingsService.DeleteAuthenticator:input_type -> pemba.portal.v1.DeleteAuthenticatorRequest
+	14, // 29: pemba.portal.v1.SettingsService.ListDomains:input_type -> pemba.portal.v1.ListDomainsRequest
+	16, // 30: pemba.portal.v1.SettingsService.ProveDomain:input_type -> pemba.portal.v1.ProveDomainRequest
+	17, // 31: pemba.portal.v1.SettingsService.ReleaseDomain:input_type -> pemba.portal.v1.ReleaseDomainRequest
+	19, // 32: pemba.portal.v1.SettingsService.ListClients:input_type -> pemba.portal.v1.ListClientsRequest
+	21, // 33: pemba.portal.v1.SettingsService.SaveClient:input_type -> pemba.portal.v1.SaveClientRequest
+	23, // 34: pemba.portal.v1.SettingsService.DeleteClient:input_type -> pemba.portal.v1.DeleteClientRequest
+	4,  // 35: pemba.portal.v1.SettingsService.GetPolicies:output_type -> pemba.portal.v1.GetPoliciesResponse
+	27, // 36: pemba.portal.v1.SettingsService.SetPolicies:output_type -> pemba.portal.v1.Written
+	9,  // 37: pemba.portal.v1.SettingsService.ListAuthenticators:output_type -> pemba.portal.v1.ListAuthenticatorsResponse
+	11, // 38: pemba.portal.v1.SettingsService.SaveAuthenticator:output_type -> pemba.portal.v1.SaveAuthenticatorResponse
+	27, // 39: pemba.portal.v1.SettingsService.DeleteAuthenticator:output_type -> pemba.portal.v1.Written
+	15, // 40: pemba.portal.v1.SettingsService.ListDomains:output_type -> pemba.portal.v1.ListDomainsResponse
+	27, // 41: pemba.portal.v1.SettingsService.ProveDomain:output_type -> pemba.portal.v1.Written
+	27, // 42: pemba.portal.v1.SettingsService.ReleaseDomain:output_type -> pemba.portal.v1.Written
+	20, // 43: pemba.portal.v1.SettingsService.ListClients:output_type -> pemba.portal.v1.ListClientsResponse
+	22, // 44: pemba.portal.v1.SettingsService.SaveClient:output_type -> pemba.portal.v1.SaveClientResponse
+	27, // 45: pemba.portal.v1.SettingsService.DeleteClient:output_type -> pemba.portal.v1.Written
+	35, // [35:46] is the sub-list for method output_type
+	24, // [24:35] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_pemba_portal_v1_settings_proto_init() }
@@ -1852,7 +1934,7 @@ func file_pemba_portal_v1_settings_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_portal_v1_settings_proto_rawDesc), len(file_pemba_portal_v1_settings_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -190,6 +190,13 @@ export declare type User = Message<"pemba.portal.v1.User"> & {
    * @generated from field: repeated pemba.portal.v1.Inclusion inclusions = 39;
    */
   inclusions: Inclusion[];
+
+  /**
+   * identity_links say to which providers the user is linked. Only GetUser returns them.
+   *
+   * @generated from field: repeated pemba.portal.v1.IdentityLink identity_links = 19;
+   */
+  identityLinks: IdentityLink[];
 };
 
 /**
@@ -314,6 +321,13 @@ export declare type UserJson = {
    * @generated from field: repeated pemba.portal.v1.Inclusion inclusions = 39;
    */
   inclusions?: InclusionJson[];
+
+  /**
+   * identity_links say to which providers the user is linked. Only GetUser returns them.
+   *
+   * @generated from field: repeated pemba.portal.v1.IdentityLink identity_links = 19;
+   */
+  identityLinks?: IdentityLinkJson[];
 };
 
 /**
@@ -321,6 +335,60 @@ export declare type UserJson = {
  * Use `create(UserSchema)` to create a new message.
  */
 export declare const UserSchema: GenMessage<User, {jsonType: UserJson}>;
+
+/**
+ * IdentityLink ties a user to their account at an external identity provider.
+ *
+ * @generated from message pemba.portal.v1.IdentityLink
+ */
+export declare type IdentityLink = Message<"pemba.portal.v1.IdentityLink"> & {
+  /**
+   * @generated from field: string authenticator_id = 1;
+   */
+  authenticatorId: string;
+
+  /**
+   * @generated from field: string authenticator_name = 2;
+   */
+  authenticatorName: string;
+
+  /**
+   * not set if the audit record cannot be found
+   *
+   * @generated from field: google.protobuf.Timestamp linked_at = 3;
+   */
+  linkedAt?: Timestamp;
+};
+
+/**
+ * IdentityLink ties a user to their account at an external identity provider.
+ *
+ * @generated from message pemba.portal.v1.IdentityLink
+ */
+export declare type IdentityLinkJson = {
+  /**
+   * @generated from field: string authenticator_id = 1;
+   */
+  authenticatorId?: string;
+
+  /**
+   * @generated from field: string authenticator_name = 2;
+   */
+  authenticatorName?: string;
+
+  /**
+   * not set if the audit record cannot be found
+   *
+   * @generated from field: google.protobuf.Timestamp linked_at = 3;
+   */
+  linkedAt?: TimestampJson;
+};
+
+/**
+ * Describes the message pemba.portal.v1.IdentityLink.
+ * Use `create(IdentityLinkSchema)` to create a new message.
+ */
+export declare const IdentityLinkSchema: GenMessage<IdentityLink, {jsonType: IdentityLinkJson}>;
 
 /**
  * Inclusion is how a user is included in a service.

@@ -20,12 +20,24 @@ export declare const file_pemba_portal_v1_session: GenFile;
  * @generated from message pemba.portal.v1.GetFirstRunRequest
  */
 export declare type GetFirstRunRequest = Message<"pemba.portal.v1.GetFirstRunRequest"> & {
+  /**
+   * return_to is as in BeginSignInRequest.
+   *
+   * @generated from field: string return_to = 1;
+   */
+  returnTo: string;
 };
 
 /**
  * @generated from message pemba.portal.v1.GetFirstRunRequest
  */
 export declare type GetFirstRunRequestJson = {
+  /**
+   * return_to is as in BeginSignInRequest.
+   *
+   * @generated from field: string return_to = 1;
+   */
+  returnTo?: string;
 };
 
 /**
@@ -51,6 +63,20 @@ export declare type GetFirstRunResponse = Message<"pemba.portal.v1.GetFirstRunRe
    * @generated from field: string redirect_url = 2;
    */
   redirectUrl: string;
+
+  /**
+   * client_name names the service whose authorization request return_to resumes, if any.
+   *
+   * @generated from field: string client_name = 3;
+   */
+  clientName: string;
+
+  /**
+   * company_name names that service's company, or else the installation's only company.
+   *
+   * @generated from field: string company_name = 4;
+   */
+  companyName: string;
 };
 
 /**
@@ -70,6 +96,20 @@ export declare type GetFirstRunResponseJson = {
    * @generated from field: string redirect_url = 2;
    */
   redirectUrl?: string;
+
+  /**
+   * client_name names the service whose authorization request return_to resumes, if any.
+   *
+   * @generated from field: string client_name = 3;
+   */
+  clientName?: string;
+
+  /**
+   * company_name names that service's company, or else the installation's only company.
+   *
+   * @generated from field: string company_name = 4;
+   */
+  companyName?: string;
 };
 
 /**
@@ -1882,7 +1922,8 @@ export declare const RedeemLinkRequestSchema: GenMessage<RedeemLinkRequest, {jso
  */
 export declare const SessionService: GenService<{
   /**
-   * GetFirstRun says whether this installation still has to be set up.
+   * GetFirstRun says whether this installation still has to be set up, and otherwise
+   * what the sign-in page is for.
    *
    * @generated from rpc pemba.portal.v1.SessionService.GetFirstRun
    */

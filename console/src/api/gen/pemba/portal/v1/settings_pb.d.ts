@@ -324,6 +324,22 @@ export declare type Authenticator = Message<"pemba.portal.v1.Authenticator"> & {
    * @generated from field: pemba.portal.v1.AddressTrust address_trust = 11;
    */
   addressTrust: AddressTrust;
+
+  /**
+   * failure is set if a sign-in failed because of the provider or these settings, and none
+   * has succeeded since. Only ListAuthenticators returns it, for an enabled authenticator.
+   *
+   * @generated from field: pemba.portal.v1.AuthenticatorFailure failure = 12;
+   */
+  failure?: AuthenticatorFailure;
+
+  /**
+   * signed_in_at is the time of the latest sign-in, if the recent audit log has one and
+   * failure is not set. It is returned like failure.
+   *
+   * @generated from field: google.protobuf.Timestamp signed_in_at = 13;
+   */
+  signedInAt?: Timestamp;
 };
 
 /**
@@ -388,6 +404,22 @@ export declare type AuthenticatorJson = {
    * @generated from field: pemba.portal.v1.AddressTrust address_trust = 11;
    */
   addressTrust?: AddressTrustJson;
+
+  /**
+   * failure is set if a sign-in failed because of the provider or these settings, and none
+   * has succeeded since. Only ListAuthenticators returns it, for an enabled authenticator.
+   *
+   * @generated from field: pemba.portal.v1.AuthenticatorFailure failure = 12;
+   */
+  failure?: AuthenticatorFailureJson;
+
+  /**
+   * signed_in_at is the time of the latest sign-in, if the recent audit log has one and
+   * failure is not set. It is returned like failure.
+   *
+   * @generated from field: google.protobuf.Timestamp signed_in_at = 13;
+   */
+  signedInAt?: TimestampJson;
 };
 
 /**
@@ -395,6 +427,46 @@ export declare type AuthenticatorJson = {
  * Use `create(AuthenticatorSchema)` to create a new message.
  */
 export declare const AuthenticatorSchema: GenMessage<Authenticator, {jsonType: AuthenticatorJson}>;
+
+/**
+ * @generated from message pemba.portal.v1.AuthenticatorFailure
+ */
+export declare type AuthenticatorFailure = Message<"pemba.portal.v1.AuthenticatorFailure"> & {
+  /**
+   * @generated from field: google.protobuf.Timestamp failed_at = 1;
+   */
+  failedAt?: Timestamp;
+
+  /**
+   * with the remedy, as in the audit log
+   *
+   * @generated from field: string reason = 2;
+   */
+  reason: string;
+};
+
+/**
+ * @generated from message pemba.portal.v1.AuthenticatorFailure
+ */
+export declare type AuthenticatorFailureJson = {
+  /**
+   * @generated from field: google.protobuf.Timestamp failed_at = 1;
+   */
+  failedAt?: TimestampJson;
+
+  /**
+   * with the remedy, as in the audit log
+   *
+   * @generated from field: string reason = 2;
+   */
+  reason?: string;
+};
+
+/**
+ * Describes the message pemba.portal.v1.AuthenticatorFailure.
+ * Use `create(AuthenticatorFailureSchema)` to create a new message.
+ */
+export declare const AuthenticatorFailureSchema: GenMessage<AuthenticatorFailure, {jsonType: AuthenticatorFailureJson}>;
 
 /**
  * @generated from message pemba.portal.v1.ListAuthenticatorsRequest

@@ -1,0 +1,34 @@
+package portal
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	"github.com/pemba-authz/pemba/server/portal/session"
+)
+
+// sharedSession returns the browser's session, without its token, if another tab has signed the
+// same user in meanwhile; nil: a new session is needed. A browser holds only one session, so with a
+// second one, signing out would leave the first tab's service signed in.
+func (p *Portal) sharedSession(ctx context.Context, who *identified, d *attemptDoc) (*portalv1.SignInResponse, error) {
+	id := CallerOf(ctx).Session
+	if id == "" || d.Demand != nil {
+		return nil, nil
+	}
+	v, err := p.newest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer v.close()
+	s, err := session.Get(v.snap, id)
+	if err != nil || s == nil || s.User != who.User || s.Authenticator != who.authenticator {
+		return nil, err
+	}
+	// A service sends only signed-out users here. Others who were signed in want a new session.
+	if serviceRequestKey(d.ReturnTo) == "" && s.Begun.Before(d.Begun) {
+		return nil, nil
+	}
+	return &portalv1.SignInResponse{ExpiresAt: timestamppb.New(s.Expires)}, nil
+}
