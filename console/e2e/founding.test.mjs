@@ -101,8 +101,7 @@ export const recovery = async () => {
       await page.getByRole('alert').getByText('Sign-in failed').waitFor()
       await audit(page, 'sso-failed')
       await press('Sign in with a password')
-      await page.keyboard.type(ada.email)
-      await page.getByLabel('Password').first().fill(ada.password)
+      await page.keyboard.type(ada.password) // the address was kept
       await press('Forgot your password?')
       await page.getByRole('status').getByText('we have sent it a link').waitFor()
       await audit(page, 'sso-password')

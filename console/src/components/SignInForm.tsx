@@ -4,6 +4,7 @@ import { post } from '../api/client'
 import { isApiError } from '../api/errors'
 import type { BeginSignInResponseJson, SecondFactorJson, SignInResponseJson } from '../api/gen/pemba/portal/v1/session_pb'
 import { span } from '../lib/format'
+import { rememberAttempt } from '../lib/signInAttempt'
 import { texts } from '../lib/texts'
 import { SecondStep } from './factor/SecondStep'
 import { ForgotPassword } from './ForgotPassword'
@@ -14,6 +15,8 @@ type Props = {
   /** singleSignOn starts at the email step although the address is known. */
   singleSignOn?: boolean
   withKey?: boolean
+  /** offerKey shows the way in for operators. A key cannot enter a service or resume a user's work. */
+  offerKey?: boolean
   /** keyOnly is for a server without the portal, which has no user accounts. */
   keyOnly?: boolean
   /** returnTo is where an outside identity provider brings people back to. */
@@ -35,7 +38,7 @@ function here() {
 }
 
 /** SignInForm asks for the e-mail address, and then for what that address signs in with. */
-export function SignInForm({ onDone, email: first = '', singleSignOn = false, withKey = false, keyOnly = false, returnTo }: Props) {
+export function SignInForm({ onDone, email: first = '', singleSignOn = false, withKey = false, offerKey = withKey, keyOnly = false, returnTo }: Props) {
   const [key, setKey] = useState(withKey || keyOnly)
   const [email, setEmail] = useState(first)
   const [step, setStep] = useState<Step>(first && !singleSignOn ? 'password' : 'email')
@@ -58,9 +61,14 @@ export function SignInForm({ onDone, email: first = '', singleSignOn = false, wi
     try {
       if (key) await post<SignInResponseJson>('/portal/v1/session/key', { key: secret })
       else if (step === 'email') {
-        const begin = await post<BeginSignInResponseJson>('/portal/v1/session/begin', { email, returnTo: returnTo ?? here() })
-        if (begin.redirect) window.location.assign(begin.redirect)
-        else setStep('password')
+        const attempt = { email, returnTo: returnTo ?? here() }
+        const begin = await post<BeginSignInResponseJson>('/portal/v1/session/begin', attempt)
+        if (begin.redirect) {
+          rememberAttempt(attempt)
+          window.location.assign(begin.redirect)
+        } else {
+          setStep('password')
+        }
         return
       } else {
         const answer = await post<SignInResponseJson>('/portal/v1/session', { email, password: secret })
@@ -114,7 +122,8 @@ export function SignInForm({ onDone, email: first = '', singleSignOn = false, wi
               {step === 'email' ? t.usePassword : t.useProvider}
             </Anchor>
           )}
-          {!keyOnly && <Anchor component="button" type="button" size="sm" mih={24} onClick={() => change(!key)}>{key ? t.withPassword : t.withKey}</Anchor>}
+          {key && !keyOnly && <Anchor component="button" type="button" size="sm" mih={24} onClick={() => change(false)}>{t.withPassword}</Anchor>}
+          {!key && offerKey && <Anchor component="button" type="button" size="xs" c="dimmed" mih={24} mt="sm" onClick={() => change(true)}>{t.withKey}</Anchor>}
         </Stack>
       </Stack>
     </form>

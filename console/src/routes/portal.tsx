@@ -4,7 +4,12 @@ import { readService } from '../pages/Service/filter'
 import { shell } from './frame'
 
 export const portalRoutes = [
-  createRoute({ getParentRoute: () => shell, path: '/', component: lazyRouteComponent(() => import('../pages/Home'), 'Home') }),
+  createRoute({
+    getParentRoute: () => shell,
+    path: '/',
+    validateSearch: (s: Search) => optional({ expired: oneOf(s, 'expired', ['sign-in']) }),
+    component: lazyRouteComponent(() => import('../pages/Home'), 'Home'),
+  }),
   createRoute({
     getParentRoute: () => shell,
     path: 'services/$sid',

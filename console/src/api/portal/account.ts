@@ -1,3 +1,4 @@
+import { query } from '../client'
 import type { ListMyFactorsResponseJson } from '../gen/pemba/portal/v1/factors_pb'
 import type { GetFirstRunResponseJson, GetMeResponseJson, ListMyTokensResponseJson, ListSessionsResponseJson } from '../gen/pemba/portal/v1/session_pb'
 import { path, useRead } from './lists'
@@ -14,5 +15,5 @@ export const useMyFactors = () =>
 export const useMyTokens = () =>
   useRead<ListMyTokensResponseJson>(['my-tokens'], path('me', 'tokens'))
 
-/** useFirstRun tells whether the installation waits for its first company. */
-export const useFirstRun = () => useRead<GetFirstRunResponseJson>(['first-run'], path('first-run'))
+/** useFirstRun tells whether the installation waits for its first company, and otherwise what a sign-in is for. */
+export const useFirstRun = (returnTo?: string) => useRead<GetFirstRunResponseJson>(['first-run', returnTo], path('first-run') + query({ returnTo }))

@@ -6,8 +6,8 @@ import { path, useRead } from './lists'
 export const usePolicies = () =>
   useRead<GetPoliciesResponseJson>(['policies'], path('policies'))
 
-export const useAuthenticators = () =>
-  useRead<ListAuthenticatorsResponseJson>(['authenticators'], path('authenticators'))
+export const useAuthenticators = (enabled = true) =>
+  useRead<ListAuthenticatorsResponseJson>(['authenticators'], path('authenticators'), enabled)
 
 export const useScimTokens = () =>
   useRead<ListScimTokensResponseJson>(['scim-tokens'], path('scim-tokens'))

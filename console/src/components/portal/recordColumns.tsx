@@ -13,7 +13,7 @@ export const Result = ({ of }: { of: string | undefined }) =>
   <Badge variant="light" color={of === 'refused' ? 'red' : 'green'}>{of === 'refused' ? t.refused : t.allowed}</Badge>
 
 /** who did it: the person as they were called then. */
-export const actorOf = (r: AuditRecordJson): string => personName(r.actor) || r.actor?.id || t.nobody
+export const actorOf = (r: AuditRecordJson): string => personName(r.actor) || r.actor?.id || (r.action === 'session.begin' ? texts.signIn.visitor : t.nobody)
 
 const Actor = ({ of: r }: { of: AuditRecordJson }) => (
   <span className="app-named">

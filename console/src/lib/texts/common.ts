@@ -93,7 +93,7 @@ export const common = {
     email: 'Email',
     password: 'Password',
     key: 'API key',
-    withKey: 'Sign in with an API key',
+    withKey: 'Operator sign-in',
     noPortal: 'This server has no portal. Sign in with an API key.',
     withPassword: 'Sign in with email and password',
     usePassword: 'Sign in with a password',

@@ -7,9 +7,11 @@ import type { SubscriptionJson } from '../../api/gen/pemba/portal/v1/subscriptio
 import type { ListWorkspacesResponseJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
 import { atLeast, may, useMe } from '../../api/me'
 import { path, usePaged } from '../../api/portal/lists'
+import { useAuthenticators } from '../../api/portal/settings'
 import { useSubscriptions } from '../../api/portal/subscriptions'
 import { can, serviceName, workspaceNoun } from '../../api/portal/words'
 import { ButtonLink, TextLink } from '../../components/links'
+import { ProviderFailure } from '../../components/portal/ProviderHealth'
 import { count, plural } from '../../lib/format'
 import { texts } from '../../lib/texts'
 import { judge } from '../Cluster/health'
@@ -49,6 +51,9 @@ export function Attention() {
   const leaderless = subscriptions.filter((s) => s.noActiveOwner && can(s.allowed, 'set_owner'))
   const full = subscriptions.filter((s) => (s.licences ?? 0) > 0 && (s.licencesUsed ?? 0) >= scarce * (s.licences ?? 0))
   const orphans = useOrphans(subscriptions)
+  const managesProviders = may(me, 'manage_identity_providers')
+  const providers = useAuthenticators(managesProviders)
+  const failing = providers.data?.authenticators?.filter((a) => a.failure) ?? []
   const look = { size: 'xs', variant: 'default' } as const
   const rows = [
     ...leaderless.map((s) => ({ key: 'owner' + s.id, text: t.orphan(serviceName(s.service)), button: <ButtonLink {...look} to="/services/$sid" params={{ sid: s.id ?? '' }} search={{ tab: 'users' }}>{t.chooseOwner}</ButtonLink> })),
@@ -57,14 +62,21 @@ export function Attention() {
     ...full.map((s) => ({ key: 'licences' + s.id, text: licenseText(s), button: <ButtonLink {...look} to="/services/$sid" params={{ sid: s.id ?? '' }} search={{ tab: 'users' }}>{t.seeUsers}</ButtonLink> })),
   ]
   const operates = atLeast(me.operations, 'read')
-  const read = orphans.read && (services.isSuccess || !me.company) && (invited.isSuccess || !may(me, 'list_users'))
-  if (rows.length === 0 && !operates) return null
+  const read = orphans.read && (services.isSuccess || !me.company) && (invited.isSuccess || !may(me, 'list_users')) && (providers.isSuccess || !managesProviders)
+  const nothing = rows.length === 0 && failing.length === 0
+  if (nothing && !operates) return null
   return (
     <section aria-labelledby="home-attention">
       <Title order={2} size="h4" mb="sm" id="home-attention">{t.attention}</Title>
       <Paper withBorder component="ul" className="app-rows">
+        {failing.map((a) => (
+          <li key={a.id}>
+            <ProviderFailure of={a} />
+            <ButtonLink {...look} to="/settings" search={{ tab: 'authenticators' }}>{texts.signIn.health.review}</ButtonLink>
+          </li>
+        ))}
         {rows.map((r) => <li key={r.key}><Text size="sm">{r.text}</Text>{r.button}</li>)}
-        {operates && <Cluster alone={rows.length === 0 && read} />}
+        {operates && <Cluster alone={nothing && read} />}
       </Paper>
     </section>
   )

@@ -1,4 +1,5 @@
-import { Stack } from '@mantine/core'
+import { Alert, Stack } from '@mantine/core'
+import { getRouteApi } from '@tanstack/react-router'
 import { atLeast, may, useMe } from '../../api/me'
 import { Page } from '../../components/Page'
 import { texts } from '../../lib/texts'
@@ -10,15 +11,20 @@ import { Mine } from './Mine'
 import { Published } from './Published'
 import { Services } from './Services'
 
+const route = getRouteApi('/shell/')
+
 /** Home says what to do, and what somebody may open. Operators without a company go to their pages. */
 export function Home() {
   const me = useMe()
+  const { expired } = route.useSearch()
   if (!me.person) return <Start />
   const main = (
     <Stack gap="xl" miw={0}>
+      {expired && <Alert color="sea" role="status">{texts.signIn.expired}</Alert>}
+      {expired && <Services />}
       <Checklist />
       <Attention />
-      <Services />
+      {!expired && <Services />}
       <Mine />
       <Published />
       {atLeast(me.operations, 'read') && <ClusterLine />}

@@ -1,5 +1,5 @@
 import { useState } from 'react'
-import { Badge, Group, Stack, Text } from '@mantine/core'
+import { Alert, Group, Stack, Text } from '@mantine/core'
 import { del } from '../../api/client'
 import type { AuthenticatorJson } from '../../api/gen/pemba/portal/v1/settings_pb'
 import { path, useChange } from '../../api/portal/lists'
@@ -10,6 +10,7 @@ import { DataTable, type Column } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Refused } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
+import { ProviderFailure, ProviderState } from '../../components/portal/ProviderHealth'
 import { WriteButton } from '../../components/WriteButton'
 import { texts } from '../../lib/texts'
 import { AuthenticatorForm } from './AuthenticatorForm'
@@ -23,7 +24,7 @@ const columns: Column<AuthenticatorJson>[] = [
   { id: 'name', header: t.fields.name, width: 'minmax(140px, 1fr)', cell: (a) => a.name },
   { id: 'issuer', header: t.fields.issuer, width: 'minmax(200px, 2fr)', cell: (a) => <span className="app-wrap">{a.issuer}</span> },
   { id: 'domains', header: t.fields.domains, width: 'minmax(160px, 2fr)', cell: (a) => <span className="app-wrap">{domains(a)}</span> },
-  { id: 'state', header: t.state, width: '120px', cell: (a) => <Badge variant="light" color={a.enabled ? 'green' : 'gray'}>{a.enabled ? t.on : t.off}</Badge> },
+  { id: 'state', header: t.state, width: '200px', cell: (a) => <ProviderState of={a} /> },
 ]
 
 type Open = { what: 'add' } | { what: 'edit' | 'remove'; id: string }
@@ -51,6 +52,7 @@ export function Authenticators() {
         <Text size="sm" maw={640}>{t.about}</Text>
         {rows.length > 0 && add}
       </Group>
+      {rows.filter((a) => a.failure).map((a) => <Alert key={a.id} color="red" role="status"><ProviderFailure of={a} /></Alert>)}
       {rows.length === 0
         ? <Empty kind="nothing" title={t.none} action={add}>{t.noneHint}</Empty>
         : <DataTable label={texts.settings.tabs.authenticators} columns={columns} rows={rows} rowKey={(a) => a.id ?? ''} rowName={(a) => a.name ?? ''} onOpen={edit} actions={actions} />}
