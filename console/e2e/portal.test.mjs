@@ -85,10 +85,6 @@ export const sharing = async ({ d, as }) => {
   await page.keyboard.type('diego')
   await page.getByRole('option', { name: /Diego/ }).first().waitFor()
   await page.keyboard.press('Enter') // the first who fits
-  await dialog.getByText('Pending changes').waitFor() // also of a person who is picked alone
-  await page.keyboard.press('Tab') // the role
-  await page.keyboard.press('Tab') // add
-  await page.keyboard.press('Enter')
   await dialog.getByText('Pending changes').waitFor()
   await shot(page, 'share-pending')
   await dialog.getByRole('button', { name: 'Save changes' }).focus()

@@ -62,7 +62,6 @@ export const kept = async ({ d, browser, as }) => {
   const share = page.getByRole('dialog', { name: 'Share Half a model' })
   await share.getByRole('textbox', { name: 'Users or groups' }).fill('lena')
   await page.getByRole('option', { name: /Lena/ }).click()
-  await share.getByRole('button', { name: 'Add', exact: true }).click()
   await share.getByText('Pending changes').waitFor()
   await end()
   await again(page, d.owner)

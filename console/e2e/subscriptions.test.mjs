@@ -123,7 +123,6 @@ export const usersText = async ({ d, as }) => {
   await button(page, 'Share').click()
   await dialog.getByLabel('Users or groups').first().fill(d.editor.email)
   await page.getByRole('option', { name: d.editor.email }).click()
-  await button(dialog, 'Add').click()
   const message = dialog.getByLabel('Notification message')
   await message.pressSequentially(`${hebrew}\nBye`)
   assert.equal(await message.inputValue(), `${hebrew}\nBye`)

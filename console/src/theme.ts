@@ -1,4 +1,5 @@
 import { createTheme, defaultVariantColorsResolver, type CSSVariablesResolver, type MantineColorsTuple, type VariantColorsResolver } from '@mantine/core'
+import { scrollTabs } from './lib/scrollTabs'
 
 const sea: MantineColorsTuple = ['#e6f6f5', '#cdeae8', '#9fd8d5', '#6cc5c0', '#45b5af', '#2aa7a0', '#16978f', '#0c827b', '#0b6e69', '#075652']
 const dark: MantineColorsTuple = ['#dde1e6', '#bac1ca', '#9aa3ae', '#747e8a', '#454e5a', '#343c47', '#272d36', '#1b2028', '#151920', '#0f1217']
@@ -63,6 +64,7 @@ export const theme = createTheme({
   components: {
     Anchor: { defaultProps: { underline: 'always' } },
     Badge: { defaultProps: { tt: 'none', fw: 600 } },
+    TabsList: { defaultProps: { ref: scrollTabs } },
     // The prop dir would go to the wrapper, which does not see the text.
     Textarea: { defaultProps: { attributes: { input: { dir: 'auto' } } } },
     // What floats stands inside of the main landmark, and its list scrolls itself.

@@ -30,7 +30,7 @@ export function Page({ title, trail, about, actions, fill, children }: { title: 
         <Title order={1} size="h2" ref={heading} tabIndex={-1} className="app-heading"><bdi>{title}</bdi></Title>
           {about && <Text c="dimmed" size="sm" mt={2} maw={760} component="div">{about}</Text>}
         </Box>
-        {actions && <Group gap="xs">{actions}</Group>}
+        {actions && <Group gap="xs" className="app-page-actions">{actions}</Group>}
       </Group>
       {children}
     </Box>

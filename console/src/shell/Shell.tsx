@@ -11,6 +11,7 @@ import { OfPage } from '../components/Empty'
 import { Failure } from '../components/Failure'
 import { Icon } from '../components/Icon'
 import { Loading } from '../components/Loading'
+import { NoticeBar } from '../components/NoticeBar'
 import { Visits } from '../components/Page'
 import { HandOver } from '../components/portal/HandOver'
 import { ReadOnlyBanner } from '../components/ReadOnly'
@@ -90,7 +91,7 @@ function Frame() {
       <main className="app-main" id="content" tabIndex={-1}>
         <ReadOnlyBanner />
         <SuspensionBanner />
-        <HandOver />
+        <NoticeBar><HandOver /></NoticeBar>
         <OfPage value={icon}><Suspense fallback={<div className="app-page"><Loading /></div>}><Outlet /></Suspense></OfPage>
       </main>
       <Suspense fallback={null}>

@@ -4,6 +4,7 @@ import { Fragment, useMemo, useRef, useState, type MouseEvent } from 'react'
 import { texts } from '../../lib/texts'
 import { Icon } from '../Icon'
 import type { ModelRow } from './model'
+import { canUnfold, phonePlace } from './phone'
 import type { Props, RowAction } from './types'
 
 type RowProps<T extends RowData> = {
@@ -20,22 +21,37 @@ type RowProps<T extends RowData> = {
 }
 
 export function Row<T extends RowData>({ row, table, grid, index, narrow, place, active, selected, onFocus }: RowProps<T>) {
+  const [unfolded, setUnfolded] = useState(false)
   // Scrolling and measuring draw every row again, but change no cell.
   const cells = useMemo(() => {
     const name = table.rowName(row.original)
+    const folded = narrow && !unfolded
+    const unfolds = narrow && canUnfold(table.columns)
+    const firstColumn = table.onSelect ? 2 : 1 // a folded row omits cells, so each states its column
     return (
       <>
         {table.onSelect && <div role="cell"><Checkbox size="sm" aria-label={texts.common.select(name)} checked={selected} onChange={row.getToggleSelectedHandler()} /></div>}
-        {table.columns.map((c) => (
-          <div role="cell" key={c.id} className="dt-cell" data-sticky={c.sticky}>
-            {narrow && <span className="dt-label">{c.header}</span>}
-            <div className="dt-value">{c.cell(row.original)}</div>
+        <div className="dt-cells" data-folded={folded || undefined}>
+          {table.columns.map((c, i) => (!folded || phonePlace(c, i) !== 'folded') && (
+            <div role="cell" key={c.id} aria-colindex={firstColumn + i} className="dt-cell" data-sticky={c.sticky} data-place={phonePlace(c, i)}>
+              {narrow && (unfolded || c.phone === 'labeled') && <span className="dt-label">{c.header}</span>}
+              <div className="dt-value">{c.cell(row.original)}</div>
+            </div>
+          ))}
+        </div>
+        {(table.actions || unfolds) && (
+          <div role="cell" aria-colindex={firstColumn + table.columns.length} className="dt-actions">
+            {unfolds && (
+              <ActionIcon variant="subtle" color="gray" size={30} className="dt-unfold" aria-label={texts.common.allFields(name)} aria-expanded={unfolded} onClick={() => setUnfolded(!unfolded)}>
+                <Icon name="down" size={16} />
+              </ActionIcon>
+            )}
+            {table.actions && <Actions name={name} actions={table.actions(row.original)} />}
           </div>
-        ))}
-        {table.actions && <div role="cell" className="dt-actions"><Actions name={name} actions={table.actions(row.original)} /></div>}
+        )}
       </>
     )
-  }, [row, table, narrow, selected])
+  }, [row, table, narrow, selected, unfolded])
   return (
     // The table around it hears the keys.
     // eslint-disable-next-line jsx-a11y-x/click-events-have-key-events

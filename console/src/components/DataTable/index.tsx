@@ -1,14 +1,15 @@
 import { useCallback, useDeferredValue, useRef } from 'react'
 import { Button, Checkbox, Group, Paper, Switch, Text } from '@mantine/core'
-import { useMediaQuery } from '@mantine/hooks'
 import type { RowData } from '@tanstack/react-table'
 import { defaultRangeExtractor, useVirtualizer } from '@tanstack/react-virtual'
 import { count } from '../../lib/format'
 import { prefer, usePreferences } from '../../lib/preferences'
 import { texts } from '../../lib/texts'
+import { useNarrow } from '../../lib/useNarrow'
 import { Row } from './Row'
 import { useRowKeys } from './keys'
 import { useModel, type ModelColumn } from './model'
+import { canUnfold } from './phone'
 import type { Props } from './types'
 import './table.css'
 
@@ -20,11 +21,11 @@ const t = texts.common
 /**
  * DataTable shows rows of which there may be very many: only those in view are
  * drawn, more are asked for near the end. j and k, or the arrows, move; Enter
- * opens; x selects; "." opens the menu. On narrow screens a row is a card.
+ * opens; x selects; "." opens the menu. On narrow screens a row has two lines, and unfolds.
  */
 export function DataTable<T extends RowData>(p: Props<T>) {
   const { pages } = usePreferences()
-  const narrow = useMediaQuery('(max-width: 48em)', false, { getInitialValueInEffect: false })
+  const narrow = useNarrow()
   const overscan = useDeferredValue(15, 0) // the rows in view are shown before the others are drawn
   const scroller = useRef<HTMLDivElement>(null)
   const table = useModel(p, pages)
@@ -45,7 +46,7 @@ export function DataTable<T extends RowData>(p: Props<T>) {
     count: shown.length,
     getItemKey,
     getScrollElement: () => scroller.current,
-    estimateSize: () => (narrow ? 40 * p.columns.length : 52),
+    estimateSize: () => (narrow ? 60 : 52),
     overscan,
     // The row that has the focus stays, wherever one scrolls: with it the focus would be lost, and the keys with that.
     rangeExtractor: (r) => [...new Set([...defaultRangeExtractor(r), Math.min(keys.active, r.count - 1)])].sort((a, b) => a - b),
@@ -86,7 +87,7 @@ export function DataTable<T extends RowData>(p: Props<T>) {
                 </div>
               )}
               {p.columns.map((c) => <Header key={c.id} header={c.header} sticky={c.sticky} column={table.getColumn(c.id)} />)}
-              {p.actions && <div role="columnheader"><span className="dt-hidden">{t.actions}</span></div>}
+              {(p.actions || (narrow && canUnfold(p.columns))) && <div role="columnheader"><span className="dt-hidden">{t.actions}</span></div>}
             </div>
           </div>
           <div role="rowgroup" className="dt-body" style={pages ? undefined : { height: virtual.getTotalSize(), position: 'relative' }}>

@@ -1,5 +1,11 @@
 import type { ReactNode } from 'react'
 
+/**
+ * PhonePlace is where a cell stands on a phone: in the first line (title), in the second (summary), in the
+ * second after its header (labeled, for a number or a date), or only in the unfolded row (folded).
+ */
+export type PhonePlace = 'title' | 'summary' | 'labeled' | 'folded'
+
 /** Column is one column; its cells are drawn from the row alone. */
 export type Column<T> = {
   id: string
@@ -11,6 +17,8 @@ export type Column<T> = {
   sort?: true
   /** sticky keeps it in view where the columns are wider than the window. */
   sticky?: true
+  /** phone overrides the default of phonePlace. */
+  phone?: PhonePlace
 }
 
 /** RowAction is one entry of the menu of a row; reason says why it is not possible. */

@@ -15,9 +15,9 @@ const places: Record<Compared, string> = { both: 'gray', first: 'blue', second: 
 export function columns(header: string, show: { how: boolean; compared: boolean }): Column<Row>[] {
   return [
     { id: 'id', header, width: 'minmax(200px, 3fr)', cell: (r) => <Named of={r.id} /> },
-    { id: 'answer', header: t.columns.answer, width: 'minmax(140px, 1fr)', cell: (r) => <Answer row={r} /> },
-    ...(show.how ? [{ id: 'how', header: t.columns.how, width: 'minmax(140px, 1fr)', cell: (r: Row) => (r.how ? <Badge variant="light" color={hues[r.how]}>{t.how[r.how]}</Badge> : '') }] : []),
-    ...(show.compared ? [{ id: 'in', header: t.columns.in, width: 'minmax(110px, 1fr)', cell: (r: Row) => (r.compared ? <Badge variant="light" color={places[r.compared]}>{t.in[r.compared]}</Badge> : '') }] : []),
+    { id: 'answer', phone: 'title', header: t.columns.answer, width: 'minmax(140px, 1fr)', cell: (r) => <Answer row={r} /> },
+    ...(show.how ? [{ id: 'how', phone: 'summary' as const, header: t.columns.how, width: 'minmax(140px, 1fr)', cell: (r: Row) => (r.how ? <Badge variant="light" color={hues[r.how]}>{t.how[r.how]}</Badge> : '') }] : []),
+    ...(show.compared ? [{ id: 'in', phone: 'summary' as const, header: t.columns.in, width: 'minmax(110px, 1fr)', cell: (r: Row) => (r.compared ? <Badge variant="light" color={places[r.compared]}>{t.in[r.compared]}</Badge> : '') }] : []),
   ]
 }
 

@@ -4,8 +4,10 @@ import type { EffectJson, WrittenJson } from '../../api/gen/pemba/portal/v1/comm
 import { texts } from '../../lib/texts'
 import { announce, saved } from '../Announcer'
 import { CopyButton } from '../CopyButton'
+import { revealNotice } from '../NoticeBar'
 import { Visits } from '../Page'
 import { EffectList, isLoss } from './Effects'
+import { remainingTitle } from './remaining'
 
 type Given = { id: number; kind: 'oneTimeLink' | 'result' | 'grant'; title: string; link?: string; effects?: EffectJson[] }
 const t = texts.portal.handOver
@@ -40,7 +42,7 @@ export function savedWith(text: string, { effects = [] }: WrittenJson): void {
     return
   }
   const remains = effects.some((e) => e.kind === 'role_kept') && !effects.some(isLoss)
-  const title = remains ? texts.removals.remains : effects.every((e) => e.kind === 'unchanged') ? texts.removals.unchanged : text
+  const title = remains ? remainingTitle(effects) : effects.every((e) => e.kind === 'unchanged') ? texts.removals.unchanged : text
   const lines = effects.map((e) => e.sentence ?? '')
   set([{ id: ++last, kind: 'result', title, effects }, ...given.filter(needsAttention)])
   announce([title, ...lines].join(' '))
@@ -52,7 +54,7 @@ const oneTimeLinks = () => given.filter((g) => g.kind === 'oneTimeLink')
 export function granted(text: string, { effects = [], link = '' }: WrittenJson): void {
   const remains = effects.some((e) => e.kind === 'role_kept')
   const unchanged = effects.length > 0 && effects.every((e) => e.kind === 'unchanged')
-  const title = remains ? texts.removals.remains : unchanged ? texts.removals.unchanged : text
+  const title = remains ? remainingTitle(effects) : unchanged ? texts.removals.unchanged : text
   set([{ id: ++last, kind: 'grant', title, link, effects }, ...oneTimeLinks()])
   announce([title, ...effects.filter(isWarning).map((e) => e.sentence), ...(link ? [t.unsent] : [])].join(' '))
 }
@@ -60,11 +62,7 @@ export function granted(text: string, { effects = [], link = '' }: WrittenJson):
 /** isWarning tells whether an effect must be seen even by a user who saved before the preview arrived. */
 const isWarning = (e: EffectJson): boolean => ['report_missing', 'licences_exceeded', 'role_lost', 'workspace_handed_over'].includes(e.kind ?? '')
 
-function reveal(notices: HTMLElement | null): void {
-  notices?.scrollIntoView({ block: 'nearest' })
-}
-
-/** HandOver shows notices above the page, where they cover nothing. Only one-time links outlast the page, because they cannot be shown again. */
+/** HandOver shows the portal's notices. Only one-time links outlast the page, because they cannot be shown again. */
 export function HandOver() {
   const all = useSyncExternalStore(subscribe, () => given)
   const visits = use(Visits)
@@ -72,7 +70,7 @@ export function HandOver() {
   if (all.length === 0) return null
   return (
     // The key reveals each new notice.
-    <section key={all[0]?.id} ref={reveal} className="app-hand-over" aria-label={all.some((g) => g.link) ? t.label : texts.removals.result}>
+    <section key={all[0]?.id} ref={revealNotice} className="app-hand-over" aria-label={all.some((g) => g.link) ? t.label : texts.removals.result}>
       {all.map((g) => <Notice key={g.id} {...g} />)}
     </section>
   )

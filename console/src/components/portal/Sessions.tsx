@@ -14,7 +14,7 @@ const t = texts.company.sessions
 const columns: Column<SessionJson>[] = [
   { id: 'seen', header: t.seen, width: '164px', cell: (s) => <Group gap={6}><When at={s.seenAt} />{s.current && <Badge size="sm" variant="light">{t.current}</Badge>}</Group> },
   { id: 'address', header: t.address, width: '116px', cell: (s) => <span style={{ overflowWrap: 'anywhere' }}>{s.address}</span> },
-  { id: 'agent', header: t.agent, width: 'minmax(140px, 2fr)', cell: (s) => <span title={s.agent}>{agentName(s.agent)}</span> },
+  { id: 'agent', phone: 'summary', header: t.agent, width: 'minmax(140px, 2fr)', cell: (s) => <span title={s.agent}>{agentName(s.agent)}</span> },
   { id: 'by', header: t.by, width: '100px', cell: (s) => t.ways[s.by ?? ''] ?? s.by },
   { id: 'begun', header: t.begun, width: '164px', cell: (s) => <When at={s.begunAt} /> },
   { id: 'expires', header: t.expires, width: '164px', cell: (s) => <When at={s.expiresAt} /> },

@@ -11,8 +11,8 @@ const t = texts.company.tokens
 
 const columns: Column<MachineTokenJson>[] = [
   { id: 'name', header: texts.company.name, width: 'minmax(140px, 2fr)', cell: (k) => k.name },
-  { id: 'created', header: texts.company.created, width: '170px', cell: (k) => <When at={k.createdAt} /> },
-  { id: 'expires', header: t.expires, width: '170px', cell: (k) => <When at={k.expiresAt} /> },
+  { id: 'created', phone: 'folded', header: texts.company.created, width: '170px', cell: (k) => <When at={k.createdAt} /> },
+  { id: 'expires', phone: 'labeled', header: t.expires, width: '170px', cell: (k) => <When at={k.expiresAt} /> },
   { id: 'seen', header: texts.company.sessions.seen, width: '170px', cell: (k) => <When at={k.seenAt} /> },
 ]
 

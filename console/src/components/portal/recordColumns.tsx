@@ -23,8 +23,8 @@ const Actor = ({ of: r }: { of: AuditRecordJson }) => (
 )
 
 export const recordColumns: Column<AuditRecordJson>[] = [
-  { id: 'who', header: t.who, width: 'minmax(190px, 1fr)', cell: (r) => <Actor of={r} /> },
-  { id: 'what', header: t.what, width: 'minmax(220px, 3fr)', cell: (r) => <>{r.sentence}{r.reason && <Text size="xs" c="dimmed">{r.reason}</Text>}{!!r.repeated && <Text size="xs" c="dimmed">{t.repeated(r.repeated)}</Text>}</> },
-  { id: 'time', header: t.time, width: '150px', cell: (r) => <><AgoOrNever at={r.time} /><Text size="xs" c="dimmed"><When at={r.time} /></Text></> },
-  { id: 'result', header: t.result, width: '84px', cell: (r) => <Result of={r.result} /> },
+  { id: 'who', phone: 'summary', header: t.who, width: 'minmax(190px, 1fr)', cell: (r) => <Actor of={r} /> },
+  { id: 'what', phone: 'title', header: t.what, width: 'minmax(220px, 3fr)', cell: (r) => <>{r.sentence}{r.reason && <Text size="xs" c="dimmed">{r.reason}</Text>}{!!r.repeated && <Text size="xs" c="dimmed">{t.repeated(r.repeated)}</Text>}</> },
+  { id: 'time', phone: 'summary', header: t.time, width: '150px', cell: (r) => <><AgoOrNever at={r.time} /><Text size="xs" c="dimmed"><When at={r.time} /></Text></> },
+  { id: 'result', phone: 'summary', header: t.result, width: '84px', cell: (r) => <Result of={r.result} /> },
 ]

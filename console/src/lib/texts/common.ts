@@ -21,6 +21,8 @@ export const common = {
   copy: 'Copy',
   copied: 'Copied',
   byName: (example: string) => `A name, or ${example}`,
+  filter: (applied: number) => (applied > 0 ? `Filter (${applied})` : 'Filter'),
+  allFields: (name: string) => `All fields of ${name}`,
   clear: 'Clear filter',
   reload: 'Reload',
   otherTab: 'Opens in a new tab',

@@ -1,6 +1,9 @@
 /** Removals and what remains after them, exceeded licenses, pasted addresses and external accounts. */
 export const removals = {
   result: 'Result', remains: 'Saved, but access remains', unchanged: 'Nothing changed',
+  saved: 'Saved.', moreRemains: 'More access remains.',
+  keeps: (names: string, verb: string) => `${names} ${verb} access.`,
+  keepsPublished: (names: string, verb: string) => `${names} ${verb} access to the published diagrams.`,
   foldedKept: ', including what is kept',
   notLowered: (names: string, n: number) => `${names} already ${n === 1 ? 'has' : 'have'} this role or a higher one. To lower a role, change it in the list below.`,
   publishedReaders: 'All users of the service can also view the model’s published diagrams, if it has any. The export lists them.',

@@ -15,8 +15,8 @@ export const isEveryone = (r: { subject: string }): boolean => r.subject.endsWit
 
 export const columns: Column<AccessPair>[] = [
   { id: 'resource', header: c.resource, width: 'minmax(160px, 2fr)', cell: (p) => <Named of={p.resource} /> },
-  { id: 'subject', header: c.subject, width: 'minmax(160px, 2fr)', cell: (p) => <Named of={p.subject} /> },
-  { id: 'access', header: t.access, width: 'minmax(240px, 4fr)', cell: (p) => <Access pair={p} /> },
+  { id: 'subject', phone: 'title', header: c.subject, width: 'minmax(160px, 2fr)', cell: (p) => <Named of={p.subject} /> },
+  { id: 'access', phone: 'summary', header: t.access, width: 'minmax(240px, 4fr)', cell: (p) => <Access pair={p} /> },
 ]
 
 function Access({ pair }: { pair: AccessPair }) {

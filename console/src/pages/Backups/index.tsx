@@ -24,7 +24,7 @@ const columns = (now: Date): Column<BackupJson>[] => [
   { id: 'time', header: t.columns.time, width: 'minmax(140px, 1fr)', cell: (b) => (b.time ? <Ago at={b.time} now={now} /> : '') },
   { id: 'size', header: t.columns.size, cell: (b) => bytes(b.bytes ?? 0) },
   { id: 'revision', header: t.columns.revision, cell: (b) => b.revision },
-  { id: 'state', header: t.columns.state, width: 'minmax(120px, 1fr)', cell: (b) => <Badge variant="light" color={b.fault || b.suspect ? 'red' : 'green'} title={b.fault ?? ''}>{b.fault || (b.suspect ? t.suspect : t.whole)}</Badge> },
+  { id: 'state', phone: 'summary', header: t.columns.state, width: 'minmax(120px, 1fr)', cell: (b) => <Badge variant="light" color={b.fault || b.suspect ? 'red' : 'green'} title={b.fault ?? ''}>{b.fault || (b.suspect ? t.suspect : t.whole)}</Badge> },
 ]
 
 /** Backups lists, takes and verifies backups on the node that serves the page. */

@@ -8,6 +8,7 @@ import { selectionOf } from '../../api/undo'
 import { DataTable } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Refused } from '../../components/Failure'
+import { FoldedFilters } from '../../components/FoldedFilters'
 import { Form } from '../../components/Form'
 import { Loading } from '../../components/Loading'
 import { MomentInput } from '../../components/MomentInput'
@@ -44,16 +45,18 @@ export function List({ shapes, ...props }: Props & { shapes: Shape[] }) {
   const undo = (some: RevisionChangesJson[]) => setUndoing({ ...selectionOf(some.map(revisionOf)), filter: filterOf(asked, storeId), whole: true })
   return (
     <Stack gap="sm" className="app-fill">
-      <Form card onSubmit={() => submit(list.refetch)}>
-        <Grid align="flex-start">
-          <Grid.Col span={{ base: 12, sm: 6 }}><MomentInput label={t.from} {...field('from')} /></Grid.Col>
-          <Grid.Col span={{ base: 12, sm: 6 }}><MomentInput label={t.to} {...field('to')} /></Grid.Col>
-          <Grid.Col span={{ base: 12, sm: 5 }}><TextInput label={storeId ? t.inStore.filter : t.filter} placeholder={texts.relationships.filterHint} classNames={{ input: 'app-mono' }} {...field('filter')} {...(unmatchable ? { error: unmatchable } : {})} /></Grid.Col>
-          <Grid.Col span={{ base: 6, sm: 3 }}><PortalNames value><AuthorInput listed={rows.map((r) => r.actor ?? '')} {...field('actor')} /></PortalNames></Grid.Col>
-          <Grid.Col span={{ base: 6, sm: 2 }}><NativeSelect label={t.kind} data={storeId ? storeKinds : kinds} {...field('kind')} /></Grid.Col>
-          <Grid.Col span={{ base: 12, sm: 2 }} className="app-beside-label"><Button type="submit" fullWidth>{texts.relationships.apply}</Button></Grid.Col>
-        </Grid>
-      </Form>
+      <FoldedFilters values={[asked.from, asked.to, asked.filter, asked.actor, asked.kind]} invalid={!valid || !!unmatchable}>
+        <Form card onSubmit={() => submit(list.refetch)}>
+          <Grid align="flex-start">
+            <Grid.Col span={{ base: 12, sm: 6 }}><MomentInput label={t.from} {...field('from')} /></Grid.Col>
+            <Grid.Col span={{ base: 12, sm: 6 }}><MomentInput label={t.to} {...field('to')} /></Grid.Col>
+            <Grid.Col span={{ base: 12, sm: 5 }}><TextInput label={storeId ? t.inStore.filter : t.filter} placeholder={texts.relationships.filterHint} classNames={{ input: 'app-mono' }} {...field('filter')} {...(unmatchable ? { error: unmatchable } : {})} /></Grid.Col>
+            <Grid.Col span={{ base: 6, sm: 3 }}><PortalNames value><AuthorInput listed={rows.map((r) => r.actor ?? '')} {...field('actor')} /></PortalNames></Grid.Col>
+            <Grid.Col span={{ base: 6, sm: 2 }}><NativeSelect label={t.kind} data={storeId ? storeKinds : kinds} {...field('kind')} /></Grid.Col>
+            <Grid.Col span={{ base: 12, sm: 2 }} className="app-beside-label"><Button type="submit" fullWidth>{texts.relationships.apply}</Button></Grid.Col>
+          </Grid>
+        </Form>
+      </FoldedFilters>
       {list.isLoading && <Loading rows={6} />}
       {list.isError && <Refused error={list.error} what={t.reading} permission={texts.workbench.permission} retry={list.refetch} />}
       {list.isSuccess && !unmatchable && (

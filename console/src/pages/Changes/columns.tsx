@@ -28,11 +28,11 @@ export function Summary({ of: c }: { of: RevisionChangesJson }) {
 }
 
 export const columns: Column<RevisionChangesJson>[] = [
-  { id: 'revision', header: t.columns.revision, width: '90px', cell: revisionOf },
-  { id: 'time', header: t.columns.time, width: 'minmax(130px, 1fr)', cell: (c) => c.time && <Instant at={c.time} /> },
-  { id: 'actor', header: t.columns.actor, width: 'minmax(160px, 1fr)', cell: (c) => (c.actor ? <PortalNames value><Named of={c.actor} /></PortalNames> : <span className="app-step-kind">{texts.workbench.history.nobody}</span>) },
-  { id: 'counts', header: t.columns.counts, width: 'minmax(120px, 1fr)', cell: (c) => <Summary of={c} /> },
-  { id: 'example', header: t.columns.example, width: 'minmax(240px, 2.5fr)', cell: (c) => c.examples?.[0]?.relationship && <Said brief of={c.examples[0].relationship} deleted={c.examples[0].operation === 'OPERATION_DELETE'} /> },
+  { id: 'revision', phone: 'folded', header: t.columns.revision, width: '90px', cell: revisionOf },
+  { id: 'time', phone: 'summary', header: t.columns.time, width: 'minmax(130px, 1fr)', cell: (c) => c.time && <Instant at={c.time} /> },
+  { id: 'actor', phone: 'summary', header: t.columns.actor, width: 'minmax(160px, 1fr)', cell: (c) => (c.actor ? <PortalNames value><Named of={c.actor} /></PortalNames> : <span className="app-step-kind">{texts.workbench.history.nobody}</span>) },
+  { id: 'counts', phone: 'title', header: t.columns.counts, width: 'minmax(120px, 1fr)', cell: (c) => <Summary of={c} /> },
+  { id: 'example', phone: 'title', header: t.columns.example, width: 'minmax(240px, 2.5fr)', cell: (c) => c.examples?.[0]?.relationship && <Said brief of={c.examples[0].relationship} deleted={c.examples[0].operation === 'OPERATION_DELETE'} /> },
 ]
 
 export const undoColumn = (onUndo: (c: RevisionChangesJson) => void): Column<RevisionChangesJson> => ({

@@ -23,7 +23,7 @@ function Licences({ of: { subscriptions = [] } }: { of: CompanyJson }) {
 
 export const columns: Column<CompanyJson>[] = [
   { id: 'name', header: texts.company.name, width: 'minmax(160px, 1fr)', cell: (c) => <><bdi className="app-named-name">{c.name}</bdi><Text size="xs" c="dimmed">{c.id}</Text></> },
-  { id: 'users', header: t.users, width: '100px', cell: (c) => count(c.users ?? 0) },
+  { id: 'users', phone: 'labeled', header: t.users, width: '100px', cell: (c) => count(c.users ?? 0) },
   { id: 'licences', header: t.subscriptions, width: 'minmax(260px, 1.4fr)', cell: (c) => <Licences of={c} /> },
   { id: 'created', header: texts.company.created, width: '140px', cell: (c) => <AgoOrNever at={c.createdAt} /> },
 ]

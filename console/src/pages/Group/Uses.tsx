@@ -13,7 +13,7 @@ const t = texts.company.group
 const columns: Column<GroupUseJson>[] = [
   { id: 'place', header: t.place, width: 'minmax(180px, 2fr)', cell: (u) => (u.resource?.startsWith('diagram:') ? <DiagramLinkById id={u.resource.slice('diagram:'.length)} name={u.resourceName || u.resource} /> : u.resourceName || u.resource) },
   { id: 'service', header: texts.company.service, width: 'minmax(120px, 1fr)', cell: (u) => (u.service && u.service !== 'SERVICE_UNSPECIFIED' ? serviceName(u.service) : t.company) },
-  { id: 'role', header: texts.company.role, width: '160px', cell: (u) => roleLabel(u.role) },
+  { id: 'role', phone: 'title', header: texts.company.role, width: '160px', cell: (u) => roleLabel(u.role) },
 ]
 
 /** Uses is which roles the group gives, and where. */

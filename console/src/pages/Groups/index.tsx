@@ -36,7 +36,7 @@ export function Groups() {
   const columns: Column<GroupJson>[] = [
     { id: 'name', header: texts.company.name, width: 'minmax(160px, 2fr)', cell: (g) => <TextLink to="/groups/$id" params={{ id: g.id ?? '' }} className="app-quiet" size="sm">{g.name}</TextLink> },
     { id: 'of', header: t.belongs, width: '180px', cell: belongs },
-    { id: 'members', header: t.direct, width: '140px', cell: (g) => count(g.members ?? 0) },
+    { id: 'members', phone: 'labeled', header: t.direct, width: '140px', cell: (g) => count(g.members ?? 0) },
     { id: 'about', header: texts.portal.description, width: 'minmax(160px, 3fr)', cell: (g) => <div dir="auto">{g.description}</div> },
   ]
   const close = () => setOpen(undefined)

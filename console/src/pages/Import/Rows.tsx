@@ -34,10 +34,10 @@ function details(r: ImportRowJson): string {
 }
 
 const columns = (words: Record<Kind, string>): Column<ImportRowJson>[] => [
-  { id: 'line', header: t.line, width: '80px', cell: (r) => count(r.line ?? 0) },
-  { id: 'result', header: t.result, width: '120px', cell: (r) => <Badge variant="light" color={colors[kindOf(r)]}>{words[kindOf(r)]}</Badge> },
-  { id: 'email', header: texts.company.fields.email, width: 'minmax(180px, 1fr)', cell: (r) => r.email },
-  { id: 'why', header: t.details, width: 'minmax(220px, 2fr)', cell: (r) => <Text size="sm" style={{ whiteSpace: 'normal' }}>{details(r)}</Text> },
+  { id: 'line', phone: 'labeled', header: t.line, width: '80px', cell: (r) => count(r.line ?? 0) },
+  { id: 'result', phone: 'title', header: t.result, width: '120px', cell: (r) => <Badge variant="light" color={colors[kindOf(r)]}>{words[kindOf(r)]}</Badge> },
+  { id: 'email', phone: 'title', header: texts.company.fields.email, width: 'minmax(180px, 1fr)', cell: (r) => r.email },
+  { id: 'why', phone: 'summary', header: t.details, width: 'minmax(220px, 2fr)', cell: (r) => <Text size="sm" style={{ whiteSpace: 'normal' }}>{details(r)}</Text> },
 ]
 
 /** Rows is what becomes, or became, of each row of the file. */

@@ -29,7 +29,7 @@ export const PersonLink = ({ user }: { user: UserJson }) => (
 
 export const columns: Column<UserJson>[] = [
   { id: 'name', header: t.name, width: 'minmax(228px, 2.6fr)', sort: true, cell: (u) => <PersonLink user={u} /> },
-  { id: 'title', header: t.fields.jobTitle, width: 'minmax(100px, 1.4fr)', cell: (u) => <span className="app-wrap">{u.jobTitle}</span> },
+  { id: 'title', phone: 'folded', header: t.fields.jobTitle, width: 'minmax(100px, 1.4fr)', cell: (u) => <span className="app-wrap">{u.jobTitle}</span> },
   { id: 'manager', header: t.manager, width: 'minmax(90px, 1.1fr)', cell: (u) => <span className="app-wrap" title={u.managerEmail}>{personName(u.manager) || u.managerEmail}</span> },
   { id: 'services', header: t.services, width: '132px', cell: (u) => <Services of={u.services ?? []} /> },
   { id: 'state', header: t.state, width: '100px', cell: (u) => (u.deleted ? <Badge variant="light" color="gray">{t.deleted}</Badge> : <State of={u.state} />) },
@@ -41,7 +41,7 @@ export const columns: Column<UserJson>[] = [
 export function columnsFor(service: string | undefined): Column<UserJson>[] {
   if (!service) return columns
   const included: Column<UserJson> = {
-    id: 'included', header: t.howIncluded, width: 'minmax(132px, 1.6fr)',
+    id: 'included', phone: 'summary', header: t.howIncluded, width: 'minmax(132px, 1.6fr)',
     cell: (u) => <span className="app-wrap">{u.inclusions?.find((i) => i.service === service)?.description}</span>,
   }
   return columns.map((c) => (c.id === 'services' ? included : c))

@@ -1,6 +1,7 @@
 import { Button, CloseButton, Group, Select, Stack, TextInput } from '@mantine/core'
 import { definitionOf, type Outline } from '../../api/schema'
 import { useNames } from '../../api/portal/names'
+import { FoldedFilters } from '../../components/FoldedFilters'
 import { Icon } from '../../components/Icon'
 import { filterText, parseFilter, type Filter } from '../../lib/filter'
 import { decodeId } from '../../lib/ids'
@@ -26,7 +27,7 @@ export function FilterBar({ filter, text, onText, fault: wrong, outline, onChang
   const definition = definitionOf(outline, filter.type)
   const subjects = [...new Set(definition?.relations.filter((r) => !filter.relation || r.name === filter.relation).flatMap((r) => r.subjects.map((s) => s.type)) ?? outline?.definitions.map((d) => d.name) ?? [])]
   const pick = (part: 'type' | 'relation' | 'subjectType', data: string[], clears: Partial<Filter>) => (
-    <Select size="sm" w={{ base: 0, sm: 170 }} flex={{ base: '1 1 40%', sm: 'none' }} aria-label={t.parts[part]} placeholder={t.parts[part]} data={data} value={filter[part] || null} onChange={(v) => onChange({ ...filter, ...clears, [part]: v ?? '' })} clearable searchable />
+    <Select size="sm" w={170} aria-label={t.parts[part]} placeholder={t.parts[part]} data={data} value={filter[part] || null} onChange={(v) => onChange({ ...filter, ...clears, [part]: v ?? '' })} clearable searchable />
   )
   return (
     <Stack gap={8}>
@@ -37,9 +38,11 @@ export function FilterBar({ filter, text, onText, fault: wrong, outline, onChang
             <Button type="submit" variant="default" className="app-no-shrink">{t.apply}</Button>
           </Group>
         </form>
-        {pick('type', outline?.definitions.map((d) => d.name) ?? [], { id: '', relation: '' })}
-        {pick('relation', definition?.relations.map((r) => r.name) ?? [], {})}
-        {pick('subjectType', subjects, { subjectId: '', subjectRelation: '' })}
+        <FoldedFilters values={[filter.type, filter.relation, filter.subjectType]}>
+          {pick('type', outline?.definitions.map((d) => d.name) ?? [], { id: '', relation: '' })}
+          {pick('relation', definition?.relations.map((r) => r.name) ?? [], {})}
+          {pick('subjectType', subjects, { subjectId: '', subjectRelation: '' })}
+        </FoldedFilters>
       </Group>
       {filterText(filter) && (
         <Group gap={6} visibleFrom="sm">

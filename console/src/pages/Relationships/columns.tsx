@@ -12,10 +12,10 @@ const t = texts.relationships
 export function columns(now: number): Column<RelationshipJson>[] {
   return [
     { id: 'resource', header: t.columns.resource, width: 'minmax(160px, 2fr)', cell: (r) => <Named of={objectText(r.resource)} /> },
-    { id: 'relation', header: t.columns.relation, width: 'minmax(110px, 1fr)', cell: (r) => <span className="app-mono">{r.relation}</span> },
-    { id: 'subject', header: t.columns.subject, width: 'minmax(160px, 2fr)', cell: (r) => <Named of={subjectText(r.subject)} /> },
-    { id: 'caveat', header: t.columns.caveat, width: 'minmax(100px, 1fr)', cell: (r) => (r.optionalCaveat ? <CaveatCell caveat={r.optionalCaveat} /> : '') },
-    { id: 'expires', header: t.columns.expires, width: 'minmax(150px, 1fr)', cell: (r) => <Expires at={r.optionalExpiresAt} now={now} /> },
+    { id: 'relation', phone: 'title', header: t.columns.relation, width: 'minmax(110px, 1fr)', cell: (r) => <span className="app-mono">{r.relation}</span> },
+    { id: 'subject', phone: 'summary', header: t.columns.subject, width: 'minmax(160px, 2fr)', cell: (r) => <Named of={subjectText(r.subject)} /> },
+    { id: 'caveat', phone: 'labeled', header: t.columns.caveat, width: 'minmax(100px, 1fr)', cell: (r) => (r.optionalCaveat ? <CaveatCell caveat={r.optionalCaveat} /> : '') },
+    { id: 'expires', phone: 'labeled', header: t.columns.expires, width: 'minmax(150px, 1fr)', cell: (r) => <Expires at={r.optionalExpiresAt} now={now} /> },
   ]
 }
 

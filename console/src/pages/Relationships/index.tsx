@@ -1,6 +1,5 @@
 import { useState } from 'react'
 import { Box, Button, Group, Menu, Stack } from '@mantine/core'
-import { useMediaQuery } from '@mantine/hooks'
 import { getRouteApi } from '@tanstack/react-router'
 import { useBrowse } from '../../api/browse'
 import type { RelationshipJson } from '../../api/gen/authzed/api/v1/core_pb'
@@ -12,6 +11,7 @@ import { DataTable } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Refused } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
+import { InNoticeBar } from '../../components/NoticeBar'
 import { ObjectFilter } from '../../components/ObjectFilter'
 import { Page } from '../../components/Page'
 import { Views } from '../../components/Views'
@@ -21,6 +21,7 @@ import { count } from '../../lib/format'
 import { isObject, keyText, objectText, relationshipText } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
+import { useNarrow } from '../../lib/useNarrow'
 import { Around } from './Around'
 import { Dialogs, type Open } from './Dialogs'
 import { FilterBar } from './FilterBar'
@@ -47,7 +48,7 @@ export function Relationships() {
   const { filter, fault } = understand(text)
   const applied = fault ? text : filterText(filter)
   const [typed, setTyped] = useFollowing(applied, applied)
-  const narrow = useMediaQuery('(max-width: 48em)', false, { getInitialValueInEffect: false })
+  const narrow = useNarrow()
   const outline = useOutline()
   const [full, setFull] = useState(false)
   const [selected, setSelected] = useState<Set<string>>(new Set())
@@ -73,7 +74,7 @@ export function Relationships() {
   const draw = (object: string) => void navigate({ search: { ...(text ? { filter: text } : {}), view: 'graph', ...(object ? { around: object } : {}) } })
   const inTable = [`${filter.type}:${filter.id}`, `${filter.subjectType}:${filter.subjectId}`, objectText(rows[0]?.resource)].find(isObject) ?? ''
   const deletesObjects = mayWrite && !view && !noSchema
-  const lastChange = outcome && <LastChange outcome={outcome} onClose={() => setOutcome(undefined)} />
+  const lastChange = outcome && <InNoticeBar><LastChange outcome={outcome} onClose={() => setOutcome(undefined)} /></InNoticeBar>
   return (
     <Page title={texts.workbench.pages.relationships} about={narrow ? undefined : t.about} fill={!view}
       actions={

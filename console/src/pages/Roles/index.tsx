@@ -7,6 +7,7 @@ import { allServices, memberName, personName, serviceName } from '../../api/port
 import { DataTable, type Column } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Refused } from '../../components/Failure'
+import { FoldedFilters } from '../../components/FoldedFilters'
 import { TextLink } from '../../components/links'
 import { Loading } from '../../components/Loading'
 import { Page } from '../../components/Page'
@@ -36,8 +37,10 @@ export function Roles() {
       <Stack gap="sm">
         {!isRefused(holders.error) && <Group gap="xs" role="search" aria-label={texts.company.people.filters}>
           <Select aria-label={texts.company.role} allowDeselect={false} value={role} onChange={(r) => set({ role: r })} data={roles.map((r) => ({ value: r, label: t.names[r] }))} w={220} />
-          <Select aria-label={texts.company.service} placeholder={texts.company.people.anyService} clearable value={search.service ?? null} onChange={(s) => set({ service: s })} data={allServices.map((s) => ({ value: s, label: serviceName(s) }))} w={200} />
-          <SearchField label={t.search} value={search.search} onChange={(s) => set({ search: s })} w={{ base: '100%', xs: 260 }} />
+          <FoldedFilters values={[search.service, search.search]}>
+            <Select aria-label={texts.company.service} placeholder={texts.company.people.anyService} clearable value={search.service ?? null} onChange={(s) => set({ service: s })} data={allServices.map((s) => ({ value: s, label: serviceName(s) }))} w={200} />
+            <SearchField label={t.search} value={search.search} onChange={(s) => set({ search: s })} w={{ base: '100%', xs: 260 }} />
+          </FoldedFilters>
         </Group>}
         {holders.isPending && <Loading />}
         {holders.isError && <Refused error={holders.error} what={t.reading} permission="view_users_by_role" retry={holders.refetch} />}

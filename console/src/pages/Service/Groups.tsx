@@ -19,7 +19,7 @@ type Row = NonNullable<ListGroupsResponseJson['groups']>[number]
 
 const columns: Column<Row>[] = [
   { id: 'name', header: t.name, width: 'minmax(160px, 2fr)', cell: (g) => <TextLink to="/groups/$id" params={{ id: g.id ?? '' }} size="sm" className="app-quiet" underline="hover">{g.name}</TextLink> },
-  { id: 'members', header: texts.company.group.direct, width: '140px', cell: (g) => count(g.members ?? 0) },
+  { id: 'members', phone: 'labeled', header: texts.company.group.direct, width: '140px', cell: (g) => count(g.members ?? 0) },
   { id: 'about', header: t.description, width: 'minmax(160px, 3fr)', cell: (g) => <div dir="auto">{g.description}</div> },
 ]
 

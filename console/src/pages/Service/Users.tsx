@@ -7,6 +7,7 @@ import { can, memberKey, memberName, roleLabel } from '../../api/portal/words'
 import { DataTable, type Column, type RowAction } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Refused } from '../../components/Failure'
+import { FoldedFilters } from '../../components/FoldedFilters'
 import { Loading } from '../../components/Loading'
 import { Who } from '../../components/portal/Who'
 import { SearchField } from '../../components/SearchField'
@@ -31,7 +32,7 @@ const highestRole = (u: SubscriptionUserJson) => (u.role === 'user' && u.groupRo
 
 const columns: Column<SubscriptionUserJson>[] = [
   { id: 'who', header: texts.portal.name, width: 'minmax(180px, 2fr)', cell: (u) => <Who member={u.member} strong /> },
-  { id: 'role', header: texts.portal.role, width: '140px', cell: (u) => roleLabel(highestRole(u)) },
+  { id: 'role', phone: 'title', header: texts.portal.role, width: '140px', cell: (u) => roleLabel(highestRole(u)) },
   { id: 'how', header: t.included, width: 'minmax(140px, 1.5fr)', cell: (u) => <span className="app-wrap">{includedHow(u)}</span> },
   { id: 'workspaces', header: t.workspaces, width: '170px', cell: (u) => count(u.effectiveWorkspaces ?? u.workspaces ?? 0) },
 ]
@@ -67,8 +68,10 @@ export function Users({ of: s }: { of: SubscriptionJson }) {
       <Group mb="sm" justify="space-between">
         <Group gap="xs">
           <SearchField label={texts.common.search} value={search} onChange={(s) => set({ search: s })} />
-          <Select aria-label={t.onlyRole} placeholder={t.onlyRole} clearable value={role ?? null} onChange={(r) => set({ role: r })} data={['owner', 'viewer', 'user'].map((r) => ({ value: r, label: roleLabel(r) }))} w={150} />
-          <Select aria-label={texts.company.state} placeholder={texts.company.people.anyState} clearable value={state ?? null} onChange={(v) => set({ state: v })} data={states.map((v) => ({ value: v, label: texts.company.states[v] }))} w={150} />
+          <FoldedFilters values={[role, state]}>
+            <Select aria-label={t.onlyRole} placeholder={t.onlyRole} clearable value={role ?? null} onChange={(r) => set({ role: r })} data={['owner', 'viewer', 'user'].map((r) => ({ value: r, label: roleLabel(r) }))} w={150} />
+            <Select aria-label={texts.company.state} placeholder={texts.company.people.anyState} clearable value={state ?? null} onChange={(v) => set({ state: v })} data={states.map((v) => ({ value: v, label: texts.company.states[v] }))} w={150} />
+          </FoldedFilters>
         </Group>
         <Group gap="xs">
           {can(s.allowed, 'create_new_user') && <WriteButton variant="default" onClick={() => setOpen({ what: 'create' })}>{t.create}</WriteButton>}

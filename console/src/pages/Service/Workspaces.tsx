@@ -8,6 +8,7 @@ import { can, memberName, personName, roleLabel, serviceName, workspaceNoun } fr
 import { DataTable, type Column, type RowAction } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Refused } from '../../components/Failure'
+import { FoldedFilters } from '../../components/FoldedFilters'
 import { TextLink } from '../../components/links'
 import { Loading } from '../../components/Loading'
 import { SearchField } from '../../components/SearchField'
@@ -28,7 +29,7 @@ const columns: Column<WorkspaceJson>[] = [
   { id: 'name', header: texts.portal.name, width: 'minmax(170px, 2fr)', sort: true, cell: (w) => <><TextLink to="/services/$sid/workspaces/$wid" params={{ sid: w.subscriptionId ?? '', wid: w.id ?? '' }} className="app-quiet" size="sm">{w.name}</TextLink>{w.effectiveRole && <Text size="xs" c="dimmed">{roleLabel(w.effectiveRole)}{w.through && ` ${texts.company.person.through(memberName(w.through))}`}</Text>}</> },
   { id: 'owner', header: texts.portal.owner, width: 'minmax(140px, 1.5fr)', cell: (w) => <>{list((w.owners ?? []).filter((o) => o.active || w.onlyInactiveOwners).map(personName))}{w.onlyInactiveOwners && <Text size="xs">{t.inactive}</Text>}</> },
   { id: 'people', header: texts.portal.people, width: '90px', cell: (w) => count(w.users ?? 0) },
-  { id: 'changed', header: texts.portal.changed, width: '130px', sort: true, cell: (w) => (w.changedAt ? <Ago at={w.changedAt} now={new Date()} /> : '') },
+  { id: 'changed', phone: 'summary', header: texts.portal.changed, width: '130px', sort: true, cell: (w) => (w.changedAt ? <Ago at={w.changedAt} now={new Date()} /> : '') },
 ]
 
 type Open = { what: 'create' | 'owner' } | { what: 'edit' | 'share' | 'delete'; workspace: WorkspaceJson }
@@ -61,7 +62,9 @@ export function Workspaces({ of: s }: { of: SubscriptionJson }) {
       <Group mb="sm" justify="space-between">
         <Group gap="xs">
           <SearchField label={t.search} value={search} onChange={(s) => set({ search: s })} />
-          <SegmentedControl aria-label={noun.many} value={show} onChange={(to) => set({ show: to })} data={[{ value: 'all', label: t.all }, { value: 'mine', label: t.mine }, ...(can(s.allowed, 'include_user') ? [{ value: 'inactive', label: t.inactive }] : [])]} />
+          <FoldedFilters values={[show !== 'all']}>
+            <SegmentedControl aria-label={noun.many} value={show} onChange={(to) => set({ show: to })} data={[{ value: 'all', label: t.all }, { value: 'mine', label: t.mine }, ...(can(s.allowed, 'include_user') ? [{ value: 'inactive', label: t.inactive }] : [])]} />
+          </FoldedFilters>
         </Group>
         <Group gap="xs">
           {manages && (chosen.length > 0 || (show === 'inactive' && all.rows.length > 0)) && (

@@ -28,10 +28,10 @@ const called = (p: ScimTokenJson['creator']) => `${p?.givenName ?? ''} ${p?.surn
 
 const columns: Column<ScimTokenJson>[] = [
   { id: 'name', header: texts.company.name, width: 'minmax(140px, 2fr)', cell: (k) => k.name },
-  { id: 'successor', header: t.successor, width: 'minmax(140px, 2fr)', cell: (k) => called(k.successor) },
+  { id: 'successor', phone: 'folded', header: t.successor, width: 'minmax(140px, 2fr)', cell: (k) => called(k.successor) },
   { id: 'creator', header: t.creator, width: 'minmax(140px, 2fr)', cell: (k) => called(k.creator) },
   { id: 'created', header: texts.company.created, width: '170px', cell: (k) => <When at={k.createdAt} /> },
-  { id: 'seen', header: texts.company.sessions.seen, width: '170px', cell: (k) => <When at={k.seenAt} /> },
+  { id: 'seen', phone: 'labeled', header: texts.company.sessions.seen, width: '170px', cell: (k) => <When at={k.seenAt} /> },
 ]
 
 /** Directory has the tokens by which the company's own directory keeps its people and groups. */

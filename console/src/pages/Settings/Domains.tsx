@@ -26,8 +26,8 @@ const state = (d: DomainJson): string => (!d.proved ? t.open : d.provedBy === 'o
 const columns: Column<DomainJson>[] = [
   { id: 'domain', header: t.fields.domain, width: 'minmax(140px, 1fr)', cell: (d) => <span className="app-wrap">{d.domain}</span> },
   { id: 'state', header: t.fields.state, width: '170px', cell: (d) => <Badge variant="light" color={d.proved ? 'green' : 'gray'}>{state(d)}</Badge> },
-  { id: 'record', header: t.fields.record, width: 'minmax(180px, 1fr)', cell: (d) => <Code className="app-wrap">{d.recordName}</Code> },
-  { id: 'value', header: t.fields.value, width: 'minmax(220px, 2fr)', cell: (d) => <Code className="app-wrap">{d.recordValue}</Code> },
+  { id: 'record', phone: 'labeled', header: t.fields.record, width: 'minmax(180px, 1fr)', cell: (d) => <Code className="app-wrap">{d.recordName}</Code> },
+  { id: 'value', phone: 'labeled', header: t.fields.value, width: 'minmax(220px, 2fr)', cell: (d) => <Code className="app-wrap">{d.recordValue}</Code> },
 ]
 
 /** Domains are those of the company's addresses, and whether they are known to be its own. */

@@ -86,7 +86,7 @@ function Sections({ storeId, newest, text, onExample }: { storeId: string; newes
   }
   return (
     <Tabs value={tab} onChange={go} keepMounted={false}>
-      <Tabs.List mb="md">{tabs.map((x) => <Tabs.Tab key={x} value={x} fz={{ base: 'xs', xs: 'sm' }} px={{ base: 5, xs: 'md' }}>{t.tabs[x]}</Tabs.Tab>)}</Tabs.List>
+      <Tabs.List mb="md">{tabs.map((x) => <Tabs.Tab key={x} value={x}>{t.tabs[x]}</Tabs.Tab>)}</Tabs.List>
       {model && model !== newest && (
         <Alert color="yellow" variant="light" role="status" mb="md" py="xs">
           <Group justify="space-between" gap="xs">

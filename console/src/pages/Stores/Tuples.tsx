@@ -8,13 +8,16 @@ import { AsOf } from '../../components/AsOf'
 import { Coded } from '../../components/Coded'
 import type { Column } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
+import { FoldedFilters } from '../../components/FoldedFilters'
 import { Form } from '../../components/Form'
+import { InNoticeBar } from '../../components/NoticeBar'
 import { When } from '../../components/When'
 import { WriteButton } from '../../components/WriteButton'
 import { neverMatches, noFilter } from '../../lib/filter'
 import { optional } from '../../lib/search'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
+import { useNarrow } from '../../lib/useNarrow'
 import { CaveatCell } from '../Relationships/columns'
 import { LastChange } from '../Relationships/LastChange'
 import { faultsOfFilter, filterOf, isEmpty, keyOf, keyParts, keyText, pick, type Fields } from './fields'
@@ -27,9 +30,9 @@ const route = getRouteApi('/shell/workbench/stores/$id')
 
 const columns: Column<StoredTuple>[] = [
   ...keyParts.map((part): Column<StoredTuple> => ({
-    id: part, header: texts.stores.fields[part], width: part === 'relation' ? 'minmax(110px, 1fr)' : 'minmax(160px, 2fr)', cell: ({ key }) => <span className="app-mono">{key[part]}</span>,
+    id: part, phone: part === 'object' ? 'summary' : 'title', header: texts.stores.fields[part], width: part === 'relation' ? 'minmax(110px, 1fr)' : 'minmax(160px, 2fr)', cell: ({ key }) => <span className="app-mono">{key[part]}</span>,
   })),
-  { id: 'condition', header: t.condition, cell: ({ key: { condition } }) => condition && <CaveatCell caveat={{ caveatName: condition.name, context: condition.context }} /> },
+  { id: 'condition', phone: 'labeled', header: t.condition, cell: ({ key: { condition } }) => condition && <CaveatCell caveat={{ caveatName: condition.name, context: condition.context }} /> },
   { id: 'written', header: t.written, width: '190px', cell: (row) => <When at={row.timestamp} /> },
 ]
 
@@ -38,6 +41,7 @@ export function Tuples({ scope, hasModel }: { scope: Scope; hasModel: boolean })
   const search = route.useSearch()
   const navigate = route.useNavigate()
   const writer = atLeast(useMe().workbench, 'write')
+  const narrow = useNarrow()
   const [adding, setAdding] = useState(false)
   const [deleting, setDeleting] = useState<Key>()
   const [outcome, setOutcome] = useState<Outcome>()
@@ -64,12 +68,14 @@ export function Tuples({ scope, hasModel }: { scope: Scope; hasModel: boolean })
     : <Empty kind="noMatch" title={t.noMatch} action={<Button variant="default" onClick={() => go('tuples', {})}>{texts.common.clear}</Button>}>{unmatchable}</Empty>
   return (
     <Stack gap="sm">
-      <Form card onSubmit={submit}>
-        <div className="stores-form">
-          {keyParts.map((part) => <PartInput key={part} part={part} scope={scope} draft={{ fields, faults, set }} direct placeholder={part === 'object' ? t.anyOfType : t.any} />)}
-          <Button type="submit" variant="default">{t.filter}</Button>
-        </div>
-      </Form>
+      <FoldedFilters values={Object.values(given)} invalid={!isEmpty(faults)}>
+        <Form card onSubmit={submit}>
+          <div className="stores-form">
+            {keyParts.map((part) => <PartInput key={part} part={part} scope={scope} draft={{ fields, faults, set }} direct placeholder={part === 'object' ? t.anyOfType : t.any} />)}
+            <Button type="submit" variant="default">{narrow ? texts.relationships.apply : t.filter}</Button>
+          </div>
+        </Form>
+      </FoldedFilters>
       <Group justify="space-between" gap="sm">
         <div>{!tuples.isLoadingError && <AsOf token={undefined} time={tuples.dataUpdatedAt} busy={tuples.isRefetching} onRefresh={refresh} />}</div>
         {writer && (
@@ -79,7 +85,7 @@ export function Tuples({ scope, hasModel }: { scope: Scope; hasModel: boolean })
           </Group>
         )}
       </Group>
-      {outcome && <LastChange outcome={outcome} onClose={() => setOutcome(undefined)} />}
+      {outcome && <InNoticeBar><LastChange outcome={outcome} onClose={() => setOutcome(undefined)} /></InNoticeBar>}
       <Rows key={keyText(filter)} list={tuples} what={t.reading} empty={empty} label={texts.stores.tabs.tuples} columns={columns} rows={tuples.rows}
         rowKey={(row) => keyText(row.key)} rowName={(row) => keyText(row.key)} actions={actions} />
       {adding && <AddTuple scope={scope} initial={filter} onClose={() => setAdding(false)} />}

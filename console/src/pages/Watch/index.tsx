@@ -33,9 +33,9 @@ function read(text: string, shapes: Shape[]): { filter: Filter | undefined; faul
 const textOf = (c: Change): string => (c.update?.relationship ? relationshipText(c.update.relationship) : t.schema)
 
 const columns: Column<Change>[] = [
-  { id: 'time', header: t.columns.time, width: '120px', cell: (c) => <time dateTime={new Date(c.time).toISOString()}>{clock(new Date(c.time))}</time> },
+  { id: 'time', phone: 'summary', header: t.columns.time, width: '120px', cell: (c) => <time dateTime={new Date(c.time).toISOString()}>{clock(new Date(c.time))}</time> },
   { id: 'operation', header: t.columns.operation, width: '110px', cell: (c) => (c.schema ? <Badge variant="light" color="violet">{t.columns.schema}</Badge> : <Operation of={c.update?.operation} />) },
-  { id: 'relationship', header: t.columns.relationship, width: 'minmax(240px, 1fr)', cell: (c) => (c.update?.relationship ? <Said of={c.update.relationship} /> : textOf(c)) },
+  { id: 'relationship', phone: 'title', header: t.columns.relationship, width: 'minmax(240px, 1fr)', cell: (c) => (c.update?.relationship ? <Said of={c.update.relationship} /> : textOf(c)) },
 ]
 
 /** Watch shows changes as they happen. */

@@ -10,6 +10,7 @@ import { Confirm } from '../../components/Confirm'
 import { DataTable, type Column, type RowAction } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Failure, Refused } from '../../components/Failure'
+import { FoldedFilters } from '../../components/FoldedFilters'
 import { Loading } from '../../components/Loading'
 import { SearchField } from '../../components/SearchField'
 import { AgoOrNever } from '../../components/When'
@@ -25,10 +26,10 @@ const t = texts.portal.diagram
 
 const columns: Column<DiagramJson>[] = [
   nameColumn,
-  { id: 'state', header: texts.portal.state, width: 'minmax(150px, 1.5fr)', cell: (d) => (
+  { id: 'state', phone: 'summary', header: texts.portal.state, width: 'minmax(150px, 1.5fr)', cell: (d) => (
     <Group gap={6}><Badge variant="light" color={d.published ? 'sea' : 'gray'}>{d.published ? t.published : t.draft}</Badge>{d.checkedOutBy && <Text size="xs">{t.lock(personName(d.checkedOutBy))}</Text>}</Group>
   ) },
-  { id: 'changed', header: texts.portal.changed, width: '170px', cell: (d) => <AgoOrNever at={d.changedAt} /> },
+  { id: 'changed', phone: 'summary', header: texts.portal.changed, width: '170px', cell: (d) => <AgoOrNever at={d.changedAt} /> },
 ]
 
 // Steps that need no question, each with the permission that allows it.
@@ -77,7 +78,9 @@ export function Diagrams({ of: w }: { of: WorkspaceJson }) {
       <Group mb="sm" justify="space-between">
         <Group gap="xs">
           <SearchField label={texts.common.search} value={search} onChange={setSearch} />
-          <SegmentedControl aria-label={texts.portal.state} value={state} onChange={setState} data={[{ value: '', label: t.all }, { value: 'draft', label: t.drafts }, { value: 'published', label: t.publishedOnly }]} />
+          <FoldedFilters values={[state]}>
+            <SegmentedControl aria-label={texts.portal.state} value={state} onChange={setState} data={[{ value: '', label: t.all }, { value: 'draft', label: t.drafts }, { value: 'published', label: t.publishedOnly }]} />
+          </FoldedFilters>
         </Group>
         <Group gap="xs">
           {can(w.allowed, 'share') && <Button variant="default" onClick={() => setOpen({ what: 'matrix' })}>{t.matrix}</Button>}

@@ -1,4 +1,4 @@
-import { ActionIcon, Group, Select, Stack, Text } from '@mantine/core'
+import { Button, Group, Select, Stack, Text } from '@mantine/core'
 import { useState } from 'react'
 import type { MemberJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import type { AccessEntryJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
@@ -19,9 +19,9 @@ export function Present({ entries, pending, roles, onSet }: Props) {
   const fresh = [...pending.values()].filter((p) => !known.has(memberKey(p.member)))
   return (
     <section aria-labelledby="share-present">
-      <Text fw={600} size="sm" mb={4} id="share-present">{t.present}</Text>
-      {/* A long list scrolls, so that the pending changes below it stay in view. On a phone, it would look complete. */}
-      <Stack gap={4} role="list" aria-labelledby="share-present" mah={{ sm: 220 }} style={{ overflowY: 'auto' }} tabIndex={0}>
+      {/* The count shows that the list continues beneath the pending changes. */}
+      <Text fw={600} size="sm" mb={4} id="share-present">{t.present} ({fresh.length + entries.length})</Text>
+      <Stack gap={4} role="list" aria-labelledby="share-present">
         {alphabetical(fresh).map((p) => <Line key={memberKey(p.member)} member={p.member} role={p.role} was={undefined} roles={roles} allowed={['change_user_role', 'remove_user']} onSet={onSet} />)}
         {alphabetical(entries).map((e) => {
           const member = e.member ?? {}
@@ -47,18 +47,18 @@ type LineProps = { note?: string; member: MemberJson; role: string; was: string 
 
 function Line({ note, member, role, was, roles, allowed, onSet }: LineProps) {
   const name = memberName(member)
-  const choices = [...new Set([...roles, ...(was ? [was] : [])])].filter((r) => !member.group || r !== 'owner')
+  const choices = [...new Set([...roles, ...(was ? [was] : [])])].filter((r) => !member.group || r !== 'owner' || r === role)
+  const removed = role === ''
   return (
-    <Group role="listitem" justify="space-between" gap="xs" py={4}>
-      <div style={{ minWidth: 0, flex: '1 1 auto', ...(role ? {} : { textDecoration: 'line-through' }) }}><Who member={member} />{note && <Text size="xs" c="dimmed">{note}</Text>}</div>
-      <Group gap={6} wrap="nowrap" ml="auto">
-        {can(allowed, 'change_user_role') && role
-          ? <Select renderOption={roleOption} comboboxProps={{ width: 280, position: 'bottom-end' }} aria-label={t.roleOf(name)} size="xs" w={138} allowDeselect={false} value={role} onChange={(r) => { if (r) onSet(member, r) }} data={choices.map((r) => ({ value: r, label: roleLabel(r) }))} />
-          : <Text size="sm">{role ? roleLabel(role) : texts.common.remove}</Text>}
-        {role === '' && was
-          ? <ActionIcon variant="default" aria-label={`${t.undo} ${name}`} onClick={() => onSet(member, was)}><Icon name="left" /></ActionIcon>
-          : can(allowed, 'remove_user') && <ActionIcon variant="subtle" color="gray" aria-label={t.removeOf(name)} onClick={() => onSet(member, '')}><Icon name="close" /></ActionIcon>}
-      </Group>
+    <Group role="listitem" gap={6} py={4} wrap="nowrap" className="app-share-line" data-removed={removed || undefined}>
+      <div className="app-grow"><Who member={member} />{note && <Text size="xs" c="dimmed">{note}</Text>}</div>
+      {can(allowed, 'change_user_role') && !removed
+        ? <Select renderOption={roleOption} comboboxProps={{ width: 280, position: 'bottom-end' }} aria-label={t.roleOf(name)} size="xs" w={110} flex="none" allowDeselect={false} value={role} onChange={(r) => { if (r) onSet(member, r) }} data={choices.map((r) => ({ value: r, label: roleLabel(r) }))} />
+        : <Text size="xs" c="dimmed" flex="none">{removed ? t.toBeRemoved : roleLabel(role)}</Text>}
+      {/* Both are the same element, so that it keeps the focus. */}
+      {removed && was
+        ? <Button size="compact-xs" h={28} variant="default" aria-label={t.undoRemoval(name)} onClick={() => onSet(member, was)}>{t.undo}</Button>
+        : can(allowed, 'remove_user') && <Button size="compact-xs" h={28} px={4} variant="subtle" color="gray" aria-label={t.removeOf(name)} onClick={() => onSet(member, '')}><Icon name="close" /></Button>}
     </Group>
   )
 }

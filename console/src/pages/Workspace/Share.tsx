@@ -1,5 +1,5 @@
 import { useState } from 'react'
-import { Alert, Button, Group, Select, Text, Textarea } from '@mantine/core'
+import { Alert, Select, SimpleGrid, Text, Textarea } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { post } from '../../api/client'
 import { isConflict } from '../../api/errors'
@@ -76,19 +76,12 @@ function Form({ workspace, access, begin, outside: first, onReload, onClose }: F
   const [outsiders, setOutsiders] = useState<ReadonlySet<string>>(new Set(first))
   const [added, setAdded] = useState<ReadonlySet<string>>(new Set(first))
   const joining = new Set([...added, ...picked.map(memberKey).filter((key) => outsiders.has(key))])
-  const entriesBut = (keys: ReadonlySet<string>) => (access.entries ?? []).filter((e) => !keys.has(memberKey(e.member)))
-  const listed = entriesBut(added)
-  const entries = entriesBut(joining)
+  const entries = (access.entries ?? []).filter((e) => !joining.has(memberKey(e.member)))
   const [pending, setPending] = useState<Pending>(() => (begin && roles.includes(begin.role) ? plan(new Map(), entries, begin.member, begin.role) : new Map()))
   const save = useChange((all: Pending) => post<WrittenJson>(path('workspaces', id, 'access'), { changes: changes(all, entries, joining), message, restoreRoles }))
-  // A person who is picked is saved, too, so what becomes of them is shown as well.
+  // A person who is picked is saved, too, so the list shows them at once, and can give them a role of their own.
   const all = grant(pending, entries, picked, role)
   const unchanged = picked.filter((m) => hasAtLeast(pending, entries, m, role)).map(memberName)
-  const add = () => {
-    setPending(all)
-    setAdded(joining)
-    setPicked([])
-  }
   const find = async (search: string, signal: AbortSignal) => {
     const found = await searchCandidates(id, search, signal)
     const outside = found.outside ?? []
@@ -100,8 +93,9 @@ function Form({ workspace, access, begin, outside: first, onReload, onClose }: F
     onClose()
   }
   const set = (m: MemberJson, to: string) => {
-    setPending(plan(pending, listed, m, to))
+    setPending(plan(pending, entries, m, to))
     if (!to) setAdded(new Set([...added].filter((key) => key !== memberKey(m))))
+    else if (joining.has(memberKey(m))) setAdded(new Set([...added, memberKey(m)]))
     setPicked(picked.filter((p) => memberKey(p) !== memberKey(m))) // or the picker's role would override this choice
   }
   const summary = all.size > 0 && <SharePreview workspace={workspace} changes={changes(all, entries, joining)} described={roleChanges(all, entries)} restore={restoreRoles} onRestore={setRestoreRoles} />
@@ -111,16 +105,15 @@ function Form({ workspace, access, begin, outside: first, onReload, onClose }: F
       {shares && (
         <>
           <MemberPicker label={t.who} value={picked} onChange={setPicked} of={`candidates ${id}`} search={find} description={texts.removals.paste.hint} first note={(m) => (outsiders.has(memberKey(m)) ? t.outside : '')} />
-          <Group align="flex-end" wrap="nowrap">
-            <Select renderOption={roleOption} label={t.role} value={role} onChange={(r) => setRole(r ?? role)} allowDeselect={false} data={roles.map((r) => ({ value: r, label: roleLabel(r) }))} description={<RoleAbout role={role} />} flex={1} />
-            <Button variant="default" disabled={picked.length === 0} onClick={add}>{t.add}</Button>
-          </Group>
+          <SimpleGrid cols={{ base: 1, xs: 2 }} verticalSpacing="xs">
+            <Select renderOption={roleOption} label={t.role} value={role} onChange={(r) => setRole(r ?? role)} allowDeselect={false} data={roles.map((r) => ({ value: r, label: roleLabel(r) }))} description={<RoleAbout role={role} />} inputWrapperOrder={['label', 'input', 'description']} />
+            <Textarea autosize minRows={1} maxRows={6} label={t.notify} value={message} maxLength={500} onChange={(e) => setMessage(e.currentTarget.value)} />
+          </SimpleGrid>
           {unchanged.length > 0 && <Text size="sm" role="status">{texts.removals.notLowered(someNames(unchanged), unchanged.length)}</Text>}
         </>
       )}
-      <Present entries={listed} pending={pending} roles={roles} onSet={set} />
+      <Present entries={entries} pending={all} roles={roles} onSet={set} />
       <Inherited entries={access.inherited ?? []} />
-      {all.size > 0 && shares && <Textarea autosize minRows={2} maxRows={6} label={t.notify} value={message} maxLength={500} onChange={(e) => setMessage(e.currentTarget.value)} />}
       {isConflict(save.error) && <Conflict onReload={() => { setPending(new Map()); setAdded(new Set()); save.reset(); onReload() }}>{save.error instanceof Error ? save.error.message : ''}</Conflict>}
       {save.isError && !isConflict(save.error) && <Failure error={save.error} what={t.save} />}
     </DialogForm>

@@ -3,6 +3,7 @@
 import type { EffectJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import type { WorkspaceJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
 import { memberName } from '../../api/portal/words'
+import { parseKept } from '../../components/portal/remaining'
 import { texts } from '../../lib/texts'
 import type { RoleChange } from './access'
 
@@ -42,8 +43,8 @@ function assign(e: EffectJson, lines: PreviewLine[], workspace: WorkspaceJson): 
       return groups.length === 0 || named(lowered, names).length > 0 || put(onlyGroup, shorten(text, workspace))
     }
     case 'role_kept': {
-      const [, names, verb, access = ''] = /^(.*?) (keeps?|would, if reactivated, regain) (.*)$/.exec(text) ?? []
-      const lead = verb?.startsWith('keep') ? texts.portal.share.keeps : texts.portal.share.regains
+      const { names, verb, access } = parseKept(e)
+      const lead = verb.startsWith('keep') ? texts.portal.share.keeps : texts.portal.share.regains
       return put(named(lowered, names), `${lead} ${shorten(access, workspace)}`) || put(onlyGroup, shorten(text, workspace))
     }
     case 'role_through_group': {
