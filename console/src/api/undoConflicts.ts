@@ -54,6 +54,18 @@ function remainingConflicts(wider: UndoSummaryJson, original: UndoSummaryJson): 
   return unlisted + blockingConflicts(wider, original).length
 }
 
+/** hasOneSubject reports whether all conflicts have the same subject, which is not a set. An offboarding's do. */
+function hasOneSubject(group: ConflictGroup): boolean {
+  const subjects = new Set(group.map((c) => conflictKey({ relationship: { subject: c.relationship?.subject } })))
+  return subjects.size === 1 && !group[0].relationship?.subject?.optionalRelation
+}
+
+/** mayRestoreLeaver reports whether a wider plan could give a leaver access that the mistake did not remove. */
+function mayRestoreLeaver(overrides: ConflictGroup[], wider: UndoSummaryJson, original: UndoSummaryJson): boolean {
+  const restoresMore = Number(wider.restored ?? 0) > Number(original.restored ?? 0)
+  return restoresMore && selectedRelationships(wider) > selectedRelationships(original) && overrides.some(hasOneSubject)
+}
+
 export type WiderUndo = { selection: UndoSelectionJson; overrides: ConflictGroup[]; original: UndoSummaryJson }
 
 /**
@@ -79,6 +91,7 @@ export async function widen(
     const added = open.filter(([c]) => actors.has(c.actor))
     if (added.length === 0) {
       if (!improved && !summary.unsafe?.safeSelection) throw new Error(texts.changes.undo.noWider)
+      if (mayRestoreLeaver(overrides, summary, original)) throw new Error(texts.changes.undo.mayOffboard)
       return { selection, overrides, original }
     }
     overrides.push(...added)

@@ -31,18 +31,27 @@ func (s *lossyServer) expectNoCommand(advice string) {
 	}
 }
 
+func TestNextUndoKeepsConflictingLeaver(t *testing.T) {
+	s := startLossyServer(t)
+	s.must("touch document:a#viewer@user:eve document:z#reader@user:eve", "")
+	mistake := s.must("bulk-delete document viewer --yes", "")
+	s.must("delete-object user:eve --yes", "")
+	s.expectNoCommand(s.conflict(mistake, 15))
+}
+
 func TestNextUndoKeepsUnrelatedLeaver(t *testing.T) {
 	for _, unlisted := range []bool{false, true} {
 		s := startLossyServer(t)
 		if unlisted {
 			s.must("import FILE", manyViewers())
 		}
+		s.must("touch document:a#viewer@user:fay document:a#viewer@user:gus", "")
 		want := s.stored()
 		s.must("touch document:a#reader@user:eve document:z#reader@user:eve", "")
 		mistake := s.must("bulk-delete document viewer --yes", "")
 		s.must("delete-object document:a --yes", "")
 		s.must("delete-object user:eve --yes", "")
-		s.conflict(s.conflict(mistake, 15), 20)
+		s.expectNoCommand(s.conflict(s.conflict(mistake, 15), 20))
 		if got := s.stored(); got != want {
 			t.Errorf("want all but Eve's relationships, got:\n%.500s", got)
 		}

@@ -39,6 +39,8 @@ type widerUndo struct {
 	original *pembav1.UndoSummary // of the plan that is being widened
 	skipped  map[string]bool      // the conflicts that it lists, by conflictKey
 
+	mayOffboard bool // an added revision conflicts for a single subject, as an offboarding does
+
 	actors    []string // whose conflicting revisions are added
 	added     []uint64
 	safeSteps int
@@ -104,6 +106,11 @@ func (w *widerUndo) blocksOriginal(c *pembav1.UndoConflict) bool {
 
 func conflictKey(c *pembav1.UndoConflict) string {
 	return cli.RelationshipFrom(c.Relationship).Key().String()
+}
+
+// mayRestoreLeaver reports whether the plan could give a leaver access that the mistake did not remove.
+func (w *widerUndo) mayRestoreLeaver() bool {
+	return w.mayOffboard && w.unrelated() > 0 && w.summary.GetRestored() > w.original.GetRestored()
 }
 
 // unrelated counts the relationships that only the added revisions have changed.
@@ -176,6 +183,7 @@ func (w *widerUndo) addConflicts() (changed bool) {
 func (w *widerUndo) addRevision(g conflictGroup) {
 	c := g[0]
 	w.added = append(w.added, c.Revision)
+	w.mayOffboard = w.mayOffboard || g.hasOneSubject()
 	w.selection.Revisions = append(w.selection.Revisions, &pembav1.RevisionRange{First: c.Revision, Last: c.Revision})
 	text := fmt.Sprintf("%s, for %s: %s", byActor(c.Actor), g.count(w.summary), cli.RelationshipFrom(c.Relationship))
 	if len(g) > 1 {
