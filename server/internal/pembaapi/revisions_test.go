@@ -1,4 +1,4 @@
-package pembaapi
+package pembaapi_test
 
 import (
 	"errors"
@@ -8,15 +8,26 @@ import (
 	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc"
 
 	"github.com/pemba-authz/pemba/engine"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/metrics"
+	"github.com/pemba-authz/pemba/server/internal/pembaapi"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
+
+// revisionRegistrar keeps the implementation of RevisionService.
+type revisionRegistrar struct{ revisions pembav1.RevisionServiceServer }
+
+func (r *revisionRegistrar) RegisterService(_ *grpc.ServiceDesc, service any) {
+	if revisions, ok := service.(pembav1.RevisionServiceServer); ok {
+		r.revisions = revisions
+	}
+}
 
 func TestPastTimeGovernsExpirations(t *testing.T) {
 	must := func(err error) {
@@ -28,7 +39,8 @@ func TestPastTimeGovernsExpirations(t *testing.T) {
 	minute := func(n int64) time.Time { return time.Date(2030, 1, 1, 0, int(n), 0, 0, time.UTC) }
 	var elapsed atomic.Int64
 	now := func() time.Time { return minute(elapsed.Load()) }
-	ctx, log := t.Context(), slog.New(slog.DiscardHandler)
+	ctx := t.Context()
+	log := slog.New(slog.DiscardHandler)
 	r, err := replica.Open(ctx, replica.Config{InMemory: true, Logger: log, Now: now, MaxClockSkew: -1})
 	must(err)
 	b := core.New(core.Config{Replica: r, Log: log, Clock: now}, metrics.New(func(string) bool { return true }))
@@ -41,6 +53,8 @@ func TestPastTimeGovernsExpirations(t *testing.T) {
 	}})
 	must(err)
 	elapsed.Store(30)
+	var services revisionRegistrar
+	pembaapi.Register(&services, b, nil, nil)
 
 	allowed := func(c *v1.Consistency) bool {
 		a, err := b.NewReadView(ctx, c, nil)
@@ -51,7 +65,7 @@ func TestPastTimeGovernsExpirations(t *testing.T) {
 		return answer.State == engine.Yes
 	}
 	for _, n := range []int64{20, 0, 9, 11, 5} {
-		got, err := (&revisionService{Backend: b}).ResolveRevision(ctx, &pembav1.ResolveRevisionRequest{Of: &pembav1.ResolveRevisionRequest_Time{Time: wire.FromTime(minute(n))}})
+		got, err := services.revisions.ResolveRevision(ctx, &pembav1.ResolveRevisionRequest{Of: &pembav1.ResolveRevisionRequest_Time{Time: wire.FromTime(minute(n))}})
 		must(err)
 		if !got.AsOf.AsTime().Equal(minute(n)) || !got.Time.AsTime().Equal(minute(0)) || !got.RetainedSince.AsTime().Equal(minute(0)) {
 			t.Errorf("minute %d: %v", n, got)

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -28,6 +27,7 @@ import (
 	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/decisions"
+	"github.com/pemba-authz/pemba/server/internal/servertest"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/openfga/model"
 )
@@ -288,17 +288,18 @@ func TestChangesByTime(t *testing.T) {
 }
 
 func TestDecisionLog(t *testing.T) {
-	var out bytes.Buffer
+	var out servertest.LogBuffer
 	log, err := decisions.Open(decisions.Config{To: decisions.ToWriter(&out), Sample: 1, Paths: true})
 	must(t, err)
 	n := start(t, server.Config{Decisions: log})
 	id := n.newStore(t, pages, manyPages(2)...)
 	n.wantHTTP(t, 200, "true", "/stores/"+id+"/check", checkBody)
 	n.wantHTTP(t, 200, "page:1", "/stores/"+id+"/list-objects", listBody)
+	testenv.Eventually(t, "the check is logged", func() bool { return out.Has(`"call":"check"`) }) // Close omits paths
 	must(t, log.Close())
 	for _, want := range []string{`"store":"` + id, `"resource":"page:1","permission":"reader","subject":"user:jo"`, `"path":["page:1#reader@user:jo"]`, `"results":2`} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("no %s in %s", want, &out)
+		if !out.Has(want) {
+			t.Errorf("no %s in %s", want, out.Text())
 		}
 	}
 }
