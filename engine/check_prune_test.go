@@ -57,7 +57,7 @@ func shapeEngine(t *testing.T, relationships []engine.Relationship) *engine.Engi
 
 // TestShapesCost: with ten times the data, checks and explanations take at most twice the reads.
 func TestShapesCost(t *testing.T) {
-	questions := testenv.Size(10, 40)
+	questions := testenv.Size(5, 40)
 	for _, name := range shapes.Names() {
 		cost := func(n int) (reads int) {
 			shape, random := shapes.New(name, n), rand.New(rand.NewPCG(*seed, 0))

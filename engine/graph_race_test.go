@@ -122,7 +122,7 @@ func (s *skewed) reads(t *testing.T, large, unrelated int) int {
 
 func TestIntersectionCostsItsSmallestOperand(t *testing.T) {
 	const size = 400 // ten times as much exceeds what is cheaper to read than to check
-	for n := range uint64(testenv.Size(12, 100)) {
+	for n := range uint64(testenv.Size(6, 100)) {
 		s := drawSkewed(rand.New(rand.NewPCG(*seed+n, 0)))
 		base := s.reads(t, size, size)
 		if enlarged := s.reads(t, 10*size, 10*size); enlarged > 2*base {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
 // The first and the last member of a required union change as many rows, in as many reads, whatever
@@ -27,9 +29,10 @@ func TestMembershipsKeepNames(t *testing.T) {
 			}
 			return changed, reads
 		}
+		documents := testenv.Size(8, 20)
 		for _, membership := range memberships {
-			fewChanged, fewReads := measure(20, membership)
-			changed, reads := measure(200, membership)
+			fewChanged, fewReads := measure(documents, membership)
+			changed, reads := measure(10*documents, membership)
 			if changed > fewChanged || reads > 2*fewReads {
 				t.Errorf("%s: %s changes %d rows in %d reads, and %d in %d with ten times the documents", view, membership, fewChanged, fewReads, changed, reads)
 			}

@@ -116,7 +116,7 @@ func TestResolvedSetsFollowChanges(t *testing.T) {
 		"document:d%d#folder@folder:f%d", "document:d%d#viewer@group:g%d#member",
 		"document:d%d#banned@group:g%d#member", "document:d%d#banned@user:u%d",
 	}
-	for world := range uint64(40) {
+	for world := range testenv.Size[uint64](13, 40) {
 		random, b := rand.New(rand.NewPCG(*seed, world)), newBanning(t, nil)
 		if world%4 == 0 {
 			b.maxResolved = new(int(world / 4))

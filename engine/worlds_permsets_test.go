@@ -14,6 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/engine/enginetest"
+	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/schema"
 )
 
@@ -25,7 +26,7 @@ var setWorlds = flag.Int("setworlds", 400, "how many random worlds TestPermissio
 func TestPermissionSets(t *testing.T) {
 	caveats := &cachedCaveats{compiler: caveat.New()}
 	var seen setCensus
-	for i := range *setWorlds {
+	for i := range testenv.Size(*setWorlds/4, *setWorlds) {
 		w := enginetest.NewWorld(*seed + uint64(i))
 		if err := followWorld(t.Context(), w, caveats, &seen); err != nil {
 			small := enginetest.Shrink(w, func(w enginetest.World) bool {

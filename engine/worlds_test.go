@@ -31,7 +31,7 @@ const fewest = 500
 // PEMBA_SOAK is set to a duration, the test runs that long, with a new seed.
 func TestWorlds(t *testing.T) {
 	first := *seed
-	count := testenv.Size(*worlds/20, *worlds)
+	count := testenv.Size(*worlds/40, *worlds)
 	var until time.Time
 	if soak := os.Getenv("PEMBA_SOAK"); soak != "" {
 		d, err := time.ParseDuration(soak)

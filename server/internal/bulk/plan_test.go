@@ -252,7 +252,7 @@ func TestDenseWorlds(t *testing.T) {
 		}
 	}
 	all = append(all, parse(t, "doc:a#viewer@user:*")[0].Relationship)
-	for seed := range testenv.Size[uint64](1000, 12_000) {
+	for seed := range testenv.Size[uint64](400, 12_000) {
 		start, updates := randomChange(rand.New(rand.NewPCG(seed, 1)), all)
 		text := fmt.Sprintf(documents, "permission view = "+rules[seed%uint64(len(rules))])
 		verify(t, enginetest.World{Seed: seed, Schema: text, Now: time.Unix(2e9, 0), Questions: questions, Relationships: all}, start, updates)

@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,6 +19,7 @@ import (
 	"golang.org/x/tools/txtar"
 
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/schema"
 )
 
@@ -107,7 +110,8 @@ func TestEverySchemaCompiles(t *testing.T) {
 	delete(schemas, "testdata/script/schema_generate.txtar/collision.zed") // must be refused
 	schemas["keywords"] = compile(t, keywords)
 	schemas["comments"] = compile(t, commented(strings.Join(hazards, "\n")))
-	files, seen := map[string]string{}, map[string]bool{}
+	files := map[string]string{}
+	seen := map[string]bool{}
 	for name, s := range schemas {
 		code, err := Go(s, "authz")
 		if err != nil {
@@ -124,6 +128,12 @@ func TestEverySchemaCompiles(t *testing.T) {
 	t.Logf("%d schemas, %d distinct packages", len(schemas), len(files))
 	if len(files) < 50 {
 		t.Error("expected at least 50 packages")
+	}
+	stride := testenv.Size(8, 1)
+	for i, name := range slices.Sorted(maps.Keys(files)) {
+		if i%stride != 0 && name != "keywords/authz.go" && name != "comments/authz.go" {
+			delete(files, name)
+		}
 	}
 	if out, err := goTool(t, "build", files); err != nil || strings.Contains(out, "matched no packages") {
 		t.Fatalf("%v:\n%s", err, out)

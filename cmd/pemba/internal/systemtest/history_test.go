@@ -15,7 +15,7 @@ import (
 
 func TestEveryCopyEqualsTheModel(t *testing.T) {
 	first := testenv.Seed(t)
-	histories := uint64(testenv.Size(3, 8))
+	histories := uint64(testenv.Size(2, 8))
 	var until time.Time
 	if text := os.Getenv("PEMBA_SOAK"); text != "" {
 		duration, err := time.ParseDuration(text)
