@@ -1,5 +1,5 @@
 // Package setrows has what `pemba sync` keeps in other databases: rows of permission sets,
-// and what they are of. docs/build/lists.md says what they mean.
+// and what they are of. docs/reference/permission-sets.md says what they mean.
 package setrows
 
 import (

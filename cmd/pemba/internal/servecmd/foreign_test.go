@@ -8,21 +8,22 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 )
 
-// TestForeignGuide checks that each guide has every row of its table, and that no row is
+// TestForeignGuide checks that the manual has every row of each table, and that no row is
 // hidden by an earlier one. TestCommandsExist then checks the flags that they advise.
 func TestForeignGuide(t *testing.T) {
 	a := &cli.App{}
 	serving, mock := Command(a), TestingCommand(a)
 	a.SetRoot(cli.Group("pemba", "", "", serving, mock))
 	for _, p := range []foreignServer{spiceDBServer, openFGAServer} {
-		page, err := os.ReadFile("../../../../" + p.guide)
+		page, err := os.ReadFile("../../../../docs/reference/migration-settings.md")
 		if err != nil {
 			t.Fatal(err)
 		}
-		guide := strings.ReplaceAll(string(page), "`", "")
+		_, table, _ := strings.Cut(strings.ReplaceAll(string(page), "`", ""), "flag or "+p.prefix)
+		table, _, _ = strings.Cut(table, "\n## ")
 		for _, s := range append([]foreignSetting{{p.same, "the same flag"}}, p.settings...) {
-			if row := "| " + strings.ReplaceAll(s.names, " ", ", ") + " | " + s.advice + " |"; !strings.Contains(guide, row) {
-				t.Errorf("%s lacks %s", p.guide, row)
+			if row := "| " + strings.ReplaceAll(s.names, " ", ", ") + " | " + s.advice + " |"; !strings.Contains(table, row) {
+				t.Errorf("migration-settings.md: the table for %s lacks %s", p.prefix, row)
 			}
 		}
 		for _, s := range p.settings {
