@@ -35,6 +35,9 @@ func TestPermissionSets(t *testing.T) {
 			t.Fatalf("world %d: %v\n\nsmaller: %v\n%s", w.Seed, err, followWorld(t.Context(), small, caveats, &seen), small)
 		}
 	}
+	if testing.Short() { // some of the following are too rare for so few worlds
+		return
+	}
 	if seen.changes == 0 || seen.links == 0 || seen.conditional == 0 || seen.wildcards == 0 || seen.exceptions == 0 {
 		t.Errorf("these worlds show too little: %+v", seen)
 	}

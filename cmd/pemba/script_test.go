@@ -49,7 +49,7 @@ func TestScript(t *testing.T) {
 			e.Setenv("PORTAL", portal)
 			e.Setenv("PEMBA_DATA_DIR", filepath.Join(e.WorkDir, "data"))
 			e.Setenv("PEMBA_CACHE_SIZE", "16MiB")
-			e.Setenv("GOGC", "1000") // a short command then ends before its first collection
+			e.Setenv("GOGC", "400") // a short command then ends before its first collection
 			e.Setenv(raceOptions, raceAtOnce)
 			e.Setenv("XDG_CONFIG_HOME", filepath.Join(e.WorkDir, "config"))
 			e.Values[runningServer{}] = new(func())

@@ -147,6 +147,17 @@ export const undoKeepsUnrelatedLeaver = flow(async ({ page, write, views }) => {
   assert.deepEqual(await Promise.all(['ann', 'cy'].map(views)), [true, false])
 })
 
+export const undoKeepsConflictingLeaver = flow(async ({ page, write }) => {
+  const grants = ['document:plan#viewer@user:cy', 'group:eng#member@user:cy']
+  await write('TOUCH', ...grants)
+  const { revision } = await write('DELETE', grants[0])
+  await write('DELETE', ...grants)
+  await go(page, '/workbench/changes', 'Changes')
+  await press(page, `Undo revision ${revision}`)
+  await press(page, 'Include the later changes')
+  await page.getByText('A later change may be an offboarding.').first().waitFor()
+})
+
 export const previewAndHistory = flow(async ({ page, write, views }) => {
   const { revision } = await write('TOUCH', 'document:plan#viewer@user:cy', 'document:plan#viewer@user:di')
   await go(page, '/workbench/relationships?filter=document%3Aplan%23viewer', 'Relationships')

@@ -54,16 +54,18 @@ function remainingConflicts(wider: UndoSummaryJson, original: UndoSummaryJson): 
   return unlisted + blockingConflicts(wider, original).length
 }
 
-/** hasOneSubject reports whether all conflicts have the same subject, which is not a set. An offboarding's do. */
-function hasOneSubject(group: ConflictGroup): boolean {
-  const subjects = new Set(group.map((c) => conflictKey({ relationship: { subject: c.relationship?.subject } })))
-  return subjects.size === 1 && !group[0].relationship?.subject?.optionalRelation
-}
+type Planner = (selection: UndoSelectionJson) => Promise<UndoSummaryJson>
 
-/** mayRestoreLeaver reports whether a wider plan could give a leaver access that the mistake did not remove. */
-function mayRestoreLeaver(overrides: ConflictGroup[], wider: UndoSummaryJson, original: UndoSummaryJson): boolean {
-  const restoresMore = Number(wider.restored ?? 0) > Number(original.restored ?? 0)
-  return restoresMore && selectedRelationships(wider) > selectedRelationships(original) && overrides.some(hasOneSubject)
+/**
+ * mayRestoreLeaver reports whether a wider plan could give a leaver access that the mistake did not remove.
+ * It cannot if the added revisions have removed nothing themselves, as when a job only repeated the mistake.
+ */
+async function mayRestoreLeaver({ selection, overrides, original }: WiderUndo, summary: UndoSummaryJson, plan: Planner): Promise<boolean> {
+  const mayOffboard = overrides.flat().some((c) => !c.relationship?.subject?.optionalRelation)
+  if (!mayOffboard || selectedRelationships(summary) <= selectedRelationships(original)) return false
+  const revisions = overrides.map(([c]) => ({ first: c.revision, last: c.revision }))
+  const added = await plan({ revisions, filter: selection.filter, whole: selection.whole })
+  return [added.restored, added.reverted, added.conflicted].some((count) => Number(count ?? 0) > 0)
 }
 
 export type WiderUndo = { selection: UndoSelectionJson; overrides: ConflictGroup[]; original: UndoSummaryJson }
@@ -79,6 +81,8 @@ export async function widen(
   storeId: string | undefined,
   signal: AbortSignal,
 ): Promise<WiderUndo> {
+  const plan: Planner = async (selection) =>
+    (await post<PlanUndoResponseJson>('/pemba/v1/changes/plan-undo', { selection, storeId }, { signal })).summary ?? {}
   const actors = new Set<string | undefined>()
   const overrides: ConflictGroup[] = []
   let selection = initial
@@ -91,14 +95,15 @@ export async function widen(
     const added = open.filter(([c]) => actors.has(c.actor))
     if (added.length === 0) {
       if (!improved && !summary.unsafe?.safeSelection) throw new Error(texts.changes.undo.noWider)
-      if (mayRestoreLeaver(overrides, summary, original)) throw new Error(texts.changes.undo.mayOffboard)
-      return { selection, overrides, original }
+      const wider = { selection, overrides, original }
+      if (await mayRestoreLeaver(wider, summary, plan)) throw new Error(texts.changes.undo.mayOffboard)
+      return wider
     }
     overrides.push(...added)
     // A range would not select a revision that changed nothing.
     const revisions = [...(selection.revisions ?? []), ...added.map(([c]) => ({ first: c.revision, last: c.revision }))]
     if (revisions.length > maxRanges) throw new Error(texts.changes.undo.tooManyLater)
     selection = { ...selection, revisions }
-    summary = (await post<PlanUndoResponseJson>('/pemba/v1/changes/plan-undo', { selection, storeId }, { signal })).summary ?? {}
+    summary = await plan(selection)
   }
 }

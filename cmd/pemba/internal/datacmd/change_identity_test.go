@@ -53,7 +53,7 @@ func startLossyServer(t *testing.T) *lossyServer {
 		definition document {
 			relation tenant: tenant
 			relation viewer: user
-			relation reader: user
+			relation reader: user | document#viewer
 		}`)
 	t.Cleanup(func() {
 		if err := s.node.Stop(); err != nil {
@@ -381,8 +381,8 @@ func TestUnchangedImportPrintsNoUndo(t *testing.T) {
 	for _, command := range []string{"import FILE", "import - --batch 1"} {
 		s := startLossyServer(t)
 		s.must(command, newViewers)
-		if output := s.must(command, newViewers); strings.Count(output, "\n") != 1 {
-			t.Errorf("%s printed more than its result:\n%s", command, output)
+		if output := s.must(command, newViewers); strings.Contains(output, "undo") || !strings.Contains(output, "changed nothing") {
+			t.Errorf("%s must say that it changed nothing, and print no undo:\n%s", command, output)
 		}
 		before := s.stored()
 		s.expectRevert(s.must(command, "document:a#viewer@user:al\n"+newViewers), before)

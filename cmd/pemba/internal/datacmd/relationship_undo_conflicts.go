@@ -36,11 +36,9 @@ func groupConflicts(s *pembav1.UndoSummary) (groups []conflictGroup) {
 	return groups
 }
 
-// hasOneSubject reports whether all conflicts have the same subject, which is not a set.
-func (g conflictGroup) hasOneSubject() bool {
-	first := cli.RelationshipFrom(g[0].Relationship).Subject
-	differs := func(c *pembav1.UndoConflict) bool { return cli.RelationshipFrom(c.Relationship).Subject != first }
-	return first.Relation == "" && !slices.ContainsFunc(g, differs)
+// hasDirectSubject reports whether the subject is an object, such as a user, and not a set.
+func hasDirectSubject(c *pembav1.UndoConflict) bool {
+	return cli.RelationshipFrom(c.Relationship).Subject.Relation == ""
 }
 
 // count is a lower bound if the server has not listed all conflicts of s.
@@ -132,7 +130,7 @@ func (u *undoRun) nextStep(ctx context.Context, s *pembav1.UndoSummary) string {
 		return fmt.Sprintf("\na wider undo could not be planned: %v", err)
 	case wider == nil:
 		return ""
-	case wider.mayRestoreLeaver():
+	case u.mayRestoreLeaver(ctx, wider):
 		return "\nno wider undo is suggested, because one of these may be an offboarding, and they changed other relationships too:" +
 			overrideLines(wider.overrides) + "\nadd only the mistakes among them to your selection, or limit it with a --filter"
 	}

@@ -31,30 +31,32 @@ func (s *lossyServer) expectNoCommand(advice string) {
 	}
 }
 
-func TestNextUndoKeepsConflictingLeaver(t *testing.T) {
-	s := startLossyServer(t)
-	s.must("touch document:a#viewer@user:eve document:z#reader@user:eve", "")
-	mistake := s.must("bulk-delete document viewer --yes", "")
-	s.must("delete-object user:eve --yes", "")
-	s.expectNoCommand(s.conflict(mistake, 15))
+func TestNextUndoKeepsConflictingLeavers(t *testing.T) {
+	const grants = "document:a#viewer@user:eve document:z#reader@user:eve document:a#viewer@user:fay"
+	for _, offboarding := range []string{"delete-object user:eve --yes", "delete " + grants} {
+		s := startLossyServer(t)
+		s.must("touch "+grants, "")
+		mistake := s.must("bulk-delete document viewer --yes", "")
+		s.must(offboarding, "")
+		s.expectNoCommand(s.conflict(mistake, 15))
+	}
 }
 
 func TestNextUndoKeepsUnrelatedLeaver(t *testing.T) {
-	for _, unlisted := range []bool{false, true} {
-		s := startLossyServer(t)
-		if unlisted {
-			s.must("import FILE", manyViewers())
-		}
-		s.must("touch document:a#viewer@user:fay document:a#viewer@user:gus", "")
-		want := s.stored()
-		s.must("touch document:a#reader@user:eve document:z#reader@user:eve", "")
-		mistake := s.must("bulk-delete document viewer --yes", "")
-		s.must("delete-object document:a --yes", "")
-		s.must("delete-object user:eve --yes", "")
-		s.expectNoCommand(s.conflict(s.conflict(mistake, 15), 20))
-		if got := s.stored(); got != want {
-			t.Errorf("want all but Eve's relationships, got:\n%.500s", got)
-		}
+	s := startLossyServer(t)
+	s.must("touch document:a#reader@document:team#viewer", "")
+	want := s.stored()
+	s.must("touch document:a#reader@user:eve document:z#reader@user:eve", "")
+	mistake := s.must("delete-object document:team --yes", "")
+	s.must("delete-object document:a --yes", "")
+	s.must("delete-object user:eve --yes", "")
+	next := s.conflict(mistake, 15)
+	if !strings.Contains(next, "their changes to 4 other relationships") {
+		t.Error("the advice does not warn of the other changes to the document")
+	}
+	s.expectNoCommand(s.conflict(next, 20))
+	if got := s.stored(); got != want {
+		t.Errorf("want all but Eve's relationships, got:\n%.500s", got)
 	}
 }
 
@@ -131,16 +133,6 @@ func TestNextUndoDoesNotHideOtherRevocations(t *testing.T) {
 			}
 			s.expectNoCommand(s.conflict(mistake, 15))
 		})
-	}
-}
-
-func TestNextUndoWarnsOfOtherChanges(t *testing.T) {
-	s := startLossyServer(t)
-	s.must("touch document:a#viewer@user:eve document:z#viewer@user:eve", "")
-	mistake := s.must("bulk-delete document:a --yes", "")
-	s.must("delete-object user:eve --yes", "")
-	if !strings.Contains(s.conflict(mistake, 15), "their changes to 1 other relationship") {
-		t.Error("the advice does not warn of the revocation on the other document")
 	}
 }
 

@@ -39,7 +39,7 @@ type widerUndo struct {
 	original *pembav1.UndoSummary // of the plan that is being widened
 	skipped  map[string]bool      // the conflicts that it lists, by conflictKey
 
-	mayOffboard bool // an added revision conflicts for a single subject, as an offboarding does
+	mayOffboard bool // an added revision conflicts for a direct subject, as an offboarding does
 
 	actors    []string // whose conflicting revisions are added
 	added     []uint64
@@ -109,8 +109,17 @@ func conflictKey(c *pembav1.UndoConflict) string {
 }
 
 // mayRestoreLeaver reports whether the plan could give a leaver access that the mistake did not remove.
-func (w *widerUndo) mayRestoreLeaver() bool {
-	return w.mayOffboard && w.unrelated() > 0 && w.summary.GetRestored() > w.original.GetRestored()
+// It cannot if the added revisions have removed nothing themselves, as when a job only repeated the mistake.
+func (u *undoRun) mayRestoreLeaver(ctx context.Context, w *widerUndo) bool {
+	if !w.mayOffboard || w.unrelated() == 0 {
+		return false
+	}
+	added := &pembav1.UndoSelection{Filter: w.selection.Filter, Whole: w.selection.Whole}
+	for _, revision := range slices.Sorted(slices.Values(w.added)) {
+		added.Revisions = append(added.Revisions, &pembav1.RevisionRange{First: revision, Last: revision})
+	}
+	s, err := u.summaryOf(ctx, added)
+	return err != nil || s.GetRestored()+s.GetReverted()+s.GetConflicted() > 0
 }
 
 // unrelated counts the relationships that only the added revisions have changed.
@@ -183,7 +192,7 @@ func (w *widerUndo) addConflicts() (changed bool) {
 func (w *widerUndo) addRevision(g conflictGroup) {
 	c := g[0]
 	w.added = append(w.added, c.Revision)
-	w.mayOffboard = w.mayOffboard || g.hasOneSubject()
+	w.mayOffboard = w.mayOffboard || slices.ContainsFunc(g, hasDirectSubject)
 	w.selection.Revisions = append(w.selection.Revisions, &pembav1.RevisionRange{First: c.Revision, Last: c.Revision})
 	text := fmt.Sprintf("%s, for %s: %s", byActor(c.Actor), g.count(w.summary), cli.RelationshipFrom(c.Relationship))
 	if len(g) > 1 {

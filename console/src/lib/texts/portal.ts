@@ -62,7 +62,7 @@ export const portal = {
     may: { read: 'read it', edit: 'edit diagrams', edit_info: 'change its name and description', share: 'share it', change_user_role: 'change roles', remove_user: 'remove users', delete: 'delete it', create_diagram: 'create diagrams', comment: 'comment', publish: 'publish diagrams', force_check_in: 'force a check-in' } as Record<string, string>, noRole: 'No role', activityNone: 'No activity yet',
   },
   share: {
-    title: (n: string) => `Share ${n}`, who: 'Users or groups', role: 'Role', present: 'Users with access', also: (n: number) => `Also have access (${n})`,
+    title: (n: string) => `Share ${n}`, who: 'Users or groups', role: 'Role', roleOfAll: 'Role for everyone selected', present: 'Users with access', also: (n: number) => `Also have access (${n})`,
     outside: 'not in this service yet', save: 'Save changes', saved: 'Access updated',
     replaces: (was: string, is: string) => `${was} → ${is}`, gets: (is: string) => `${is} (new)`, removed: 'Removed',
     keeps: 'Keeps', regains: 'If reactivated, regains',

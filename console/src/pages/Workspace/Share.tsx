@@ -106,7 +106,7 @@ function Form({ workspace, access, begin, outside: first, onReload, onClose }: F
         <>
           <MemberPicker label={t.who} value={picked} onChange={setPicked} of={`candidates ${id}`} search={find} description={texts.removals.paste.hint} first note={(m) => (outsiders.has(memberKey(m)) ? t.outside : '')} />
           <SimpleGrid cols={{ base: 1, xs: 2 }} verticalSpacing="xs">
-            <Select renderOption={roleOption} label={t.role} value={role} onChange={(r) => setRole(r ?? role)} allowDeselect={false} data={roles.map((r) => ({ value: r, label: roleLabel(r) }))} description={<RoleAbout role={role} />} inputWrapperOrder={['label', 'input', 'description']} />
+            <Select renderOption={roleOption} label={picked.length > 0 ? t.roleOfAll : t.role} value={role} onChange={(r) => setRole(r ?? role)} allowDeselect={false} data={roles.map((r) => ({ value: r, label: roleLabel(r) }))} description={<RoleAbout role={role} />} inputWrapperOrder={['label', 'input', 'description']} />
             <Textarea autosize minRows={1} maxRows={6} label={t.notify} value={message} maxLength={500} onChange={(e) => setMessage(e.currentTarget.value)} />
           </SimpleGrid>
           {unchanged.length > 0 && <Text size="sm" role="status">{texts.removals.notLowered(someNames(unchanged), unchanged.length)}</Text>}
