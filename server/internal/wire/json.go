@@ -11,11 +11,12 @@ import (
 	"slices"
 	"strings"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/pemba-authz/pemba/server/internal/checkjson"
 )
 
 // requestJSON reads and writes the JSON of a gateway. It refuses unknown names of enum
@@ -48,15 +49,12 @@ func (j *requestJSON) NewDecoder(r io.Reader) runtime.Decoder {
 	})
 }
 
-// Marshal implements runtime.Marshaler. It writes the usual answer to a check without
-// reflection. Tokens are base64, so they need no escaping.
+// Marshal implements runtime.Marshaler.
 func (j *requestJSON) Marshal(v any) ([]byte, error) {
-	r, ok := v.(*v1.CheckPermissionResponse)
-	if !ok || r.CheckedAt == nil || r.PartialCaveatInfo != nil || r.DebugTrace != nil || r.OptionalExpiresAt != nil {
-		return j.Marshaler.Marshal(v)
+	if text, ok := checkjson.Marshal(v); ok {
+		return text, nil
 	}
-	return []byte(`{"checkedAt":{"token":"` + r.CheckedAt.Token + `"},"permissionship":"` + r.Permissionship.String() +
-		`","partialCaveatInfo":null,"debugTrace":null,"optionalExpiresAt":null}`), nil
+	return j.Marshaler.Marshal(v)
 }
 
 // jsonBody is the body of one request.
@@ -79,7 +77,7 @@ func (b *jsonBody) decode(v any) error {
 			if err == nil && name == replaceTuplesRequest {
 				err = refuseNullFilters(text)
 			}
-			if err != nil || protojson.Unmarshal(text, m) == nil {
+			if err != nil || checkjson.Unmarshal(text, m) || protojson.Unmarshal(text, m) == nil {
 				return err
 			}
 			b.reader = bytes.NewReader(text)
