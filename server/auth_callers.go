@@ -199,7 +199,7 @@ func (s *Server) authenticatePortal(ctx context.Context, method string) (context
 
 // agent returns the name of the caller's program, as the program reports it.
 func agent(ctx context.Context) string {
-	if browser := wire.Header(ctx, "grpcgateway-user-agent"); browser != "" {
+	if browser := wire.Header(ctx, wire.HTTPUserAgent); browser != "" {
 		return browser
 	}
 	return wire.Header(ctx, "user-agent")

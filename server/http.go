@@ -16,6 +16,7 @@ import (
 	"github.com/pemba-authz/pemba/console"
 	"github.com/pemba-authz/pemba/internal/pipe"
 	"github.com/pemba-authz/pemba/server/internal/authzen"
+	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/grpcconn"
 	"github.com/pemba-authz/pemba/server/internal/openapi"
 	"github.com/pemba-authz/pemba/server/internal/rpc"
@@ -108,7 +109,7 @@ func (s *Server) NewHTTP(c HTTPConfig) (*HTTP, error) {
 	}
 	h := &HTTP{pipe: p}
 	s.inside.conn.Store(p.Conn)
-	if h.handler, err = s.routes(c, p.Conn); err != nil {
+	if h.handler, err = s.routes(c, p.Conn, direct); err != nil {
 		return nil, errors.Join(fmt.Errorf("creating the HTTP handler: %w", err), h.Close())
 	}
 	return h, nil
@@ -121,7 +122,7 @@ func (h *HTTP) Close() error {
 }
 
 // routes returns the handler for all paths.
-func (s *Server) routes(c HTTPConfig, conn *grpc.ClientConn) (http.Handler, error) {
+func (s *Server) routes(c HTTPConfig, conn *grpc.ClientConn, direct *rpc.DirectCalls) (http.Handler, error) {
 	gateway, err := s.newGateway(conn)
 	if err != nil {
 		return nil, err
@@ -131,7 +132,7 @@ func (s *Server) routes(c HTTPConfig, conn *grpc.ClientConn) (http.Handler, erro
 		return nil, err
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/", withCookies(wire.LimitBody(c.MaxBody, gateway)))
+	mux.Handle("/", withCookies(wire.LimitBody(c.MaxBody, s.withUnaryRoutes(direct, gateway, wire.PassHeader))))
 	mux.Handle("GET /{$}", http.RedirectHandler(console.Path, http.StatusFound))
 	mux.Handle(console.Path, pages)
 	if s.provider != nil {
@@ -145,14 +146,14 @@ func (s *Server) routes(c HTTPConfig, conn *grpc.ClientConn) (http.Handler, erro
 	}
 	mux.HandleFunc("GET /openapi.json", described(func() ([]byte, error) { return openapi.V2(c.PublicURL) }))
 	mux.HandleFunc("GET /openapi/v3.1.json", described(func() ([]byte, error) { return openapi.V3(c.PublicURL) }))
-	if err := s.routeOpenFGA(mux, c, conn); err != nil {
+	if err := s.routeOpenFGA(mux, c, conn, direct); err != nil {
 		return nil, err
 	}
 	s.registerHealth(mux)
 	authzen.New(s.backend, authzen.Config{
 		Actions: c.AuthZEN.Actions, Relations: c.AuthZEN.Relations, Capabilities: c.AuthZEN.Capabilities,
 		PublicURL: c.PublicURL, MaxBody: c.MaxBody,
-	}, conn).Register(mux)
+	}, authZENConn{core.TellingConn{ClientConnInterface: conn}, s, direct}).Register(mux)
 	return withRequestID(s.withWriters(withOrigins(c.Origins, mux, s.withServicePages(mux, sameOrigin(mux))))), nil
 }
 

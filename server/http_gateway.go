@@ -78,31 +78,33 @@ func (s *Server) newGateway(conn *grpc.ClientConn) (*runtime.ServeMux, error) {
 	return mux, nil
 }
 
-// checkMessages refuses query parameters that a call must not ignore, and messages that are
-// too large. For those, gRPC would answer with RESOURCE_EXHAUSTED, which tells clients to retry.
-func (s *Server) checkMessages() []grpc.DialOption {
+// checkSize refuses a message that is too large. gRPC would answer with RESOURCE_EXHAUSTED, which
+// tells clients to retry.
+func (s *Server) checkSize(m any) error {
 	most := s.backend.Limits.Message
-	check := func(m any) error {
-		if m, ok := m.(interface{ SizeVT() int }); ok && m.SizeVT() < most/4 { // faster, but not exact for numbers in contexts
-			return nil
-		}
-		if m, ok := m.(proto.Message); ok {
-			if size := proto.Size(m); size > most {
-				return &wire.TooLargeError{What: fmt.Sprintf("the request is too large: it has %d bytes as a gRPC message, and at most %d are allowed", size, most), Flag: " (--max-message-bytes)"}
-			}
-		}
+	if m, ok := m.(interface{ SizeVT() int }); ok && m.SizeVT() < most/4 { // faster, but not exact for numbers in contexts
 		return nil
 	}
+	if m, ok := m.(proto.Message); ok {
+		if size := proto.Size(m); size > most {
+			return &wire.TooLargeError{What: fmt.Sprintf("the request is too large: it has %d bytes as a gRPC message, and at most %d are allowed", size, most), Flag: " (--max-message-bytes)"}
+		}
+	}
+	return nil
+}
+
+// checkMessages refuses query parameters that a call must not ignore, and messages that are too large.
+func (s *Server) checkMessages() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithUnaryInterceptor(func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, next grpc.UnaryInvoker, options ...grpc.CallOption) error {
-			if err := cmp.Or(check(req), s.checkQuery(ctx, req)); err != nil {
+			if err := cmp.Or(s.checkSize(req), s.checkQuery(ctx, req)); err != nil {
 				return err
 			}
 			return next(ctx, method, req, reply, conn, options...)
 		}),
 		grpc.WithStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, next grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
 			stream, err := next(ctx, d, conn, method, options...)
-			return &checkedStream{ClientStream: stream, check: check, checkFirst: func(m any) error { return s.checkQuery(ctx, m) }}, err
+			return &checkedStream{ClientStream: stream, check: s.checkSize, checkFirst: func(m any) error { return s.checkQuery(ctx, m) }}, err
 		}),
 	}
 }

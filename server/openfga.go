@@ -6,10 +6,12 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc"
 
 	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 )
@@ -20,8 +22,13 @@ type OpenFGAConfig struct {
 	Limits openfga.Limits
 }
 
-func (s *Server) routeOpenFGA(mux *http.ServeMux, c HTTPConfig, conn *grpc.ClientConn) error {
-	gateway, err := openfga.Gateway{PassHeader: wire.PassHeader, Succeeded: core.TellStaleness, RetryAfter: wire.SetRetryAfter, JSON: wire.NewRequestJSON(s.unknown, true)}.Handler(conn)
+func (s *Server) routeOpenFGA(mux *http.ServeMux, c HTTPConfig, conn *grpc.ClientConn, direct *rpc.DirectCalls) error {
+	gateway, err := openfga.Gateway{
+		PassHeader: wire.PassHeader, Succeeded: core.TellStaleness, RetryAfter: wire.SetRetryAfter, JSON: wire.NewRequestJSON(s.unknown, true),
+		Wrap: func(gateway *runtime.ServeMux, passHeader runtime.HeaderMatcherFunc) http.Handler {
+			return s.withUnaryRoutes(direct, gateway, passHeader)
+		},
+	}.Handler(conn)
 	for _, path := range []string{openfga.Path, openfga.Path + "/"} {
 		mux.Handle(path, withCookies(wire.LimitBody(c.MaxBody, gateway)))
 	}

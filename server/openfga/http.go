@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"slices"
-	"strings"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	fga "github.com/openfga/api/proto/openfga/v1"
@@ -38,20 +36,34 @@ type Gateway struct {
 	Succeeded  func(context.Context, http.ResponseWriter, proto.Message) error // adds headers to a response
 	RetryAfter func(http.Header, error)                                        // sets Retry-After, if a retry helps
 	JSON       runtime.Marshaler                                               // nil: the default of grpc-gateway
+
+	// Wrap, unless it is nil, returns a handler to use instead of the gateway.
+	Wrap func(gateway *runtime.ServeMux, passHeader runtime.HeaderMatcherFunc) http.Handler
 }
 
 // Handler serves the API over HTTP, by calls on a connection. Requests must have an
 // X-Request-Id.
 func (g Gateway) Handler(conn *grpc.ClientConn) (http.Handler, error) {
-	requests, responses := RequestHeaders(), ResponseHeaders()
+	requests := map[string]string{} // by canonical name, because converting one allocates
+	for _, name := range RequestHeaders() {
+		requests[http.CanonicalHeaderKey(name)] = name
+	}
+	responses := map[string]string{}
+	for _, name := range ResponseHeaders() {
+		responses[name] = http.CanonicalHeaderKey(name)
+	}
+	passHeader := func(key string) (string, bool) {
+		if name, ok := requests[key]; ok {
+			return name, true
+		}
+		return g.PassHeader(key)
+	}
 	options := []runtime.ServeMuxOption{
-		runtime.WithIncomingHeaderMatcher(func(key string) (string, bool) {
-			if name := strings.ToLower(key); slices.Contains(requests, name) {
-				return name, true
-			}
-			return g.PassHeader(key)
+		runtime.WithIncomingHeaderMatcher(passHeader),
+		runtime.WithOutgoingHeaderMatcher(func(name string) (string, bool) {
+			key, ok := responses[name]
+			return key, ok
 		}),
-		runtime.WithOutgoingHeaderMatcher(func(key string) (string, bool) { return key, slices.Contains(responses, key) }),
 		runtime.WithForwardResponseOption(g.Succeeded), runtime.WithForwardResponseOption(setStatus),
 		runtime.WithErrorHandler(g.answerError), runtime.WithStreamErrorHandler(streamError),
 		runtime.WithDisablePathLengthFallback(), // otherwise a POST with curl's default Content-Type may count as a GET
@@ -61,9 +73,14 @@ func (g Gateway) Handler(conn *grpc.ClientConn) (http.Handler, error) {
 	}
 	mux := runtime.NewServeMux(options...)
 	err := fga.RegisterOpenFGAServiceHandler(context.Background(), mux, conn)
+	var handler http.Handler = mux
+	if g.Wrap != nil {
+		handler = g.Wrap(mux, passHeader)
+	}
+	requestID := http.CanonicalHeaderKey(headerRequest)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set(sdkRequest, r.Header.Get(headerRequest))
-		mux.ServeHTTP(w, r)
+		w.Header()[responses[sdkRequest]] = []string{r.Header.Get(requestID)}
+		handler.ServeHTTP(w, r)
 	}), err
 }
 

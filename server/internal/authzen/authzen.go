@@ -11,13 +11,13 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
-	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/internal/idprefix"
 	"github.com/pemba-authz/pemba/internal/namecode"
@@ -42,6 +42,7 @@ type API struct {
 	config      Config
 	actions     actionTable
 	ids         namecode.Code
+	conn        Conn
 	permissions permissionsClient
 	queries     pembav1.StoreQueryServiceClient
 	store       *storeClient  // nil for the main schema
@@ -57,12 +58,20 @@ type Config struct {
 	MaxBody      int64
 }
 
-// New returns the API. conn leads to the gRPC side of the same server.
-func New(b *core.Backend, c Config, conn *grpc.ClientConn) *API {
+// Conn leads to the gRPC side of the same server. It copies the freshness of each answer to the
+// HTTP header in the context (core.HeaderKey).
+type Conn interface {
+	grpc.ClientConnInterface // for streams
+
+	// Check runs a unary check. It takes ownership of the request, which must be valid UTF-8.
+	Check(ctx context.Context, method string, request proto.Message) (proto.Message, error)
+}
+
+// New returns the API.
+func New(b *core.Backend, c Config, conn Conn) *API {
 	return &API{
-		config: c, actions: newActionTable(c.Actions), ids: namecode.ID,
-		queries:     pembav1.NewStoreQueryServiceClient(core.TellingConn{ClientConnInterface: conn}),
-		permissions: v1.NewPermissionsServiceClient(core.TellingConn{ClientConnInterface: conn}), backend: b,
+		config: c, actions: newActionTable(c.Actions), ids: namecode.ID, backend: b, conn: conn,
+		queries: pembav1.NewStoreQueryServiceClient(conn), permissions: v1.NewPermissionsServiceClient(conn),
 	}
 }
 
@@ -168,18 +177,26 @@ func (z *API) refuse(ctx context.Context, err error) error {
 
 // read reads the body of a request. It ignores unknown fields, unless they name a store.
 func (z *API) read(w http.ResponseWriter, r *http.Request) (*authZENRequest, error) {
-	if media, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || media != "application/json" {
+	if !isJSON(r.Header.Get("Content-Type")) {
 		return nil, fmt.Errorf("the content type is %q; it must be application/json", r.Header.Get("Content-Type"))
 	}
 	body, err := io.ReadAll(wire.BoundBody(w, r, z.config.MaxBody))
 	if err != nil {
 		return nil, fmt.Errorf("reading the request: %w", err)
 	}
-	request := &authZENRequest{}
-	if err := unmarshal("the request", body, request); err != nil {
+	request, err := decode("the request", body)
+	if err != nil {
 		return nil, err
 	}
 	return request, checkSelectors(r, body)
+}
+
+func isJSON(contentType string) bool {
+	if contentType == "application/json" {
+		return true
+	}
+	media, _, err := mime.ParseMediaType(contentType)
+	return err == nil && media == "application/json"
 }
 
 // unmarshal parses JSON, and explains errors with the field names of the API.
@@ -206,16 +223,8 @@ func unmarshal(what string, text []byte, v any) error {
 
 // passHeaders returns the metadata for the gRPC calls that a request leads to.
 func passHeaders(r *http.Request) metadata.MD {
-	md := metadata.MD{}
-	for key, values := range r.Header {
-		if name, ok := wire.PassHeader(key); ok && !strings.HasPrefix(name, "grpcgateway-") {
-			md.Append(name, values...)
-		}
-	}
-	if values := r.Header.Values("Authorization"); len(values) > 0 {
-		md.Set("authorization", values...)
-	}
-	md.Append(wire.ForwardedFor, append(r.Header.Values("X-Forwarded-For"), remoteHost(r))...)
+	md, _ := wire.Metadata(r, wire.PassHeader)
+	delete(md, wire.HTTPUserAgent) // no query needs it, and gRPC refuses one that is not ASCII
 	return md
 }
 
@@ -311,8 +320,8 @@ func (z *API) evaluations(ctx context.Context, r *authZENRequest) (any, error) {
 // itemOf parses one of several evaluations. Fields that it does not have are taken
 // from the request around it.
 func (z *API) itemOf(r *authZENRequest, raw json.RawMessage) (*v1.CheckBulkPermissionsRequestItem, error) {
-	item := authZENRequest{}
-	if err := unmarshal("the evaluation", raw, &item); err != nil {
+	item, err := decode("the evaluation", raw)
+	if err != nil {
 		return nil, err
 	}
 	if item.Subject == nil {
@@ -333,15 +342,27 @@ func (z *API) itemOf(r *authZENRequest, raw json.RawMessage) (*v1.CheckBulkPermi
 // decide asks the server for decisions. The server also authenticates the caller,
 // so decide is useful even without items.
 func (z *API) decide(ctx context.Context, items []*v1.CheckBulkPermissionsRequestItem) ([]decision, error) {
-	resp, err := z.permissions.CheckBulkPermissions(ctx, &v1.CheckBulkPermissionsRequest{Consistency: z.backend.DefaultConsistency(), Items: items})
+	pairs, err := z.check(ctx, items)
 	if err != nil {
 		return nil, err
 	}
-	out := make([]decision, len(resp.Pairs))
-	for i, pair := range resp.Pairs {
+	out := make([]decision, len(pairs))
+	for i, pair := range pairs {
 		out[i] = toDecision(pair)
 	}
 	return out, nil
+}
+
+func (z *API) check(ctx context.Context, items []*v1.CheckBulkPermissionsRequestItem) ([]*v1.CheckBulkPermissionsPair, error) {
+	if z.store != nil {
+		return z.checkInStore(ctx, items)
+	}
+	request := &v1.CheckBulkPermissionsRequest{Consistency: z.backend.DefaultConsistency(), Items: items}
+	resp, err := z.conn.Check(ctx, v1.PermissionsService_CheckBulkPermissions_FullMethodName, request)
+	if err != nil {
+		return nil, err
+	}
+	return resp.(*v1.CheckBulkPermissionsResponse).Pairs, nil
 }
 
 const missingContext = "missing_context"

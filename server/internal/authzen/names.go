@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -16,15 +14,6 @@ import (
 	"github.com/pemba-authz/pemba/internal/namecode"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
-
-// remoteHost returns the address that a request came from, without its port.
-func remoteHost(r *http.Request) string {
-	host, _, err := net.SplitHostPort(r.RemoteAddr)
-	if err != nil {
-		return r.RemoteAddr
-	}
-	return host
-}
 
 // actionTable maps actions to permissions and back.
 type actionTable struct {

@@ -23,9 +23,8 @@ const (
 	headerModel = "Openfga-Authorization-Model-Id"
 )
 
-// permissionsClient is the part of authzed.api.v1.PermissionsService that the endpoints use.
+// permissionsClient is the part of authzed.api.v1.PermissionsService that the searches use.
 type permissionsClient interface {
-	CheckBulkPermissions(context.Context, *v1.CheckBulkPermissionsRequest, ...grpc.CallOption) (*v1.CheckBulkPermissionsResponse, error)
 	LookupResources(context.Context, *v1.LookupResourcesRequest, ...grpc.CallOption) (grpc.ServerStreamingClient[v1.LookupResourcesResponse], error)
 	LookupSubjects(context.Context, *v1.LookupSubjectsRequest, ...grpc.CallOption) (grpc.ServerStreamingClient[v1.LookupSubjectsResponse], error)
 }
@@ -111,16 +110,20 @@ type storeClient struct {
 	id, model string
 }
 
-func (c *storeClient) CheckBulkPermissions(ctx context.Context, r *v1.CheckBulkPermissionsRequest, _ ...grpc.CallOption) (*v1.CheckBulkPermissionsResponse, error) {
-	request := &pembav1.EvaluateRequest{StoreId: c.id, ModelId: c.model}
-	for _, item := range r.Items {
+func (z *API) checkInStore(ctx context.Context, items []*v1.CheckBulkPermissionsRequestItem) ([]*v1.CheckBulkPermissionsPair, error) {
+	// These come from the path and a header. With a replaced byte, they remain invalid ids.
+	request := &pembav1.EvaluateRequest{StoreId: strings.ToValidUTF8(z.store.id, "?"), ModelId: strings.ToValidUTF8(z.store.model, "?")}
+	for _, item := range items {
 		request.Checks = append(request.Checks, &pembav1.StoreQuery{
 			ObjectType: item.Resource.ObjectType, ObjectId: item.Resource.ObjectId, Relation: item.Permission,
 			UserType: item.Subject.Object.ObjectType, UserId: item.Subject.Object.ObjectId, Context: item.Context,
 		})
 	}
-	resp, err := c.queries.Evaluate(ctx, request)
-	return &v1.CheckBulkPermissionsResponse{Pairs: resp.GetResults()}, err
+	resp, err := z.conn.Check(ctx, pembav1.StoreQueryService_Evaluate_FullMethodName, request)
+	if err != nil {
+		return nil, err
+	}
+	return resp.(*pembav1.EvaluateResponse).Results, nil
 }
 
 func permissionshipOf(m *pembav1.SearchResponse) v1.LookupPermissionship {

@@ -23,6 +23,9 @@ import (
 // that the caller chose does not have it.
 const StalenessKey = "pemba-staleness-ms"
 
+// stalenessHeader is the canonical form of StalenessKey in HTTP.
+const stalenessHeader = "Pemba-Staleness-Ms"
+
 var _ replica.Reader = (*Call)(nil)
 
 // Reads implements replica.Reader. If a call reads several states, the oldest
@@ -48,20 +51,31 @@ func (c *Call) Reads(ctx context.Context, age time.Duration) {
 // TellStaleness copies the staleness to the HTTP header.
 func TellStaleness(ctx context.Context, w http.ResponseWriter, _ proto.Message) error {
 	if md, ok := runtime.ServerMetadataFromContext(ctx); ok {
-		copyFreshness(w.Header(), md.HeaderMD, md.TrailerMD)
+		CopyFreshness(w.Header(), md.HeaderMD, md.TrailerMD)
 	}
 	return nil
 }
 
-// copyFreshness copies the metadata that tell how old an answer is: its staleness, and the earlier
+// CopyFreshness copies the metadata that tell how old an answer is: its staleness, and the earlier
 // revision that the request selected.
-func copyFreshness(to http.Header, from ...metadata.MD) {
+func CopyFreshness(to http.Header, from ...metadata.MD) {
 	for _, md := range from {
-		for _, key := range [...]string{StalenessKey, wire.AtHeader} {
-			if values := md.Get(key); len(values) > 0 {
-				to.Set(key, values[0])
-			}
+		if values := md[StalenessKey]; len(values) > 0 {
+			to[stalenessHeader] = values[:1:1]
 		}
+		if values := md[wire.AtHeader]; len(values) > 0 {
+			to.Set(wire.AtHeader, values[0])
+		}
+	}
+}
+
+// SetStaleness writes the staleness of a finished unary call to an HTTP header. c may be nil.
+func (c *Call) SetStaleness(to http.Header) {
+	if c == nil {
+		return
+	}
+	if age := c.Staleness.Load(); age != 0 {
+		to[stalenessHeader] = []string{strconv.FormatInt(age-1, 10)}
 	}
 }
 
@@ -76,19 +90,9 @@ func PassOut(key string) (string, bool) {
 // HeaderKey is the context key for the header of the HTTP response.
 type HeaderKey struct{}
 
-// TellingConn is a connection that copies the freshness of each call to the HTTP
+// TellingConn is a connection that copies the freshness of each stream to the HTTP
 // header in its context.
 type TellingConn struct{ grpc.ClientConnInterface }
-
-// Invoke implements grpc.ClientConnInterface.
-func (c TellingConn) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
-	var header, trailer metadata.MD
-	err := c.ClientConnInterface.Invoke(ctx, method, args, reply, append(opts, grpc.Header(&header), grpc.Trailer(&trailer))...)
-	if to, ok := ctx.Value(HeaderKey{}).(http.Header); ok && err == nil {
-		copyFreshness(to, header, trailer)
-	}
-	return err
-}
 
 // NewStream implements grpc.ClientConnInterface.
 func (c TellingConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
@@ -108,7 +112,7 @@ type tellingStream struct {
 func (s *tellingStream) RecvMsg(m any) error {
 	err := s.ClientStream.RecvMsg(m)
 	if md, fault := s.Header(); fault == nil { // the header is available after the first message
-		copyFreshness(s.to, md)
+		CopyFreshness(s.to, md)
 	}
 	return err
 }

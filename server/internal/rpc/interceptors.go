@@ -140,7 +140,9 @@ func (s *Server) identifyUnary(ctx context.Context, req any, info *grpc.UnarySer
 	if err == nil && openfga.Serves(info.FullMethod) {
 		return resp, nil // its header has all that the trailer would say
 	}
-	if direct, ok := grpc.ServerTransportStreamFromContext(ctx).(*directCall); !ok || !direct.ignoresTrailer {
+	if direct, ok := grpc.ServerTransportStreamFromContext(ctx).(*directCall); ok {
+		direct.ended = c
+	} else {
 		_ = grpc.SetTrailer(ctx, c.Trailer()) // it fails only outside of a call
 	}
 	return resp, s.withOpenFGACode(ctx, info.FullMethod, err)

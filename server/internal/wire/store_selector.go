@@ -37,6 +37,9 @@ func refuseStoreField(m protoreflect.MessageDescriptor, at, name string, value a
 // CheckStoreInQuery refuses a query string that names another store than the one on which its
 // request acts; "" is the main schema. Routes that have a body do not read their query.
 func CheckStoreInQuery(rawQuery, storeID string) error {
+	if rawQuery == "" {
+		return nil
+	}
 	query, _ := url.ParseQuery(rawQuery) // the well-formed parameters count even if others are malformed
 	for _, path := range slices.Sorted(maps.Keys(query)) {
 		name := path[strings.LastIndex(path, ".")+1:]
