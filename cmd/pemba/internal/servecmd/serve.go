@@ -87,6 +87,7 @@ func serve(ctx context.Context, a *cli.App, f *serveFlags) error {
 	if err != nil {
 		return err
 	}
+	keepHeadroom(ctx, f.limits.Memory)
 	s.server.Log = ring
 	s.server.DroppedLogLines = droppedLines
 	s.server.Settings = f.inForce
