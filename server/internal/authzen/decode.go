@@ -20,7 +20,7 @@ var (
 		checkjson.Named("context", func(r *checkjson.Reader, m *authZENRequest) { m.Context = r.Properties() }),
 		checkjson.Named("options", func(r *checkjson.Reader, m *authZENRequest) { optionFields.ReadInto(r, m) }),
 		checkjson.Named("evaluations", func(r *checkjson.Reader, m *authZENRequest) {
-			m.Evaluations = checkjson.List(r, (*checkjson.Reader).RawObject)
+			m.Evaluations = checkjson.List(r, (*checkjson.Reader).Raw)
 		}),
 	}
 	optionFields = checkjson.Object[authZENRequest]{

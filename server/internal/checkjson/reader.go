@@ -11,7 +11,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"strconv"
-	"sync"
 
 	"github.com/go-json-experiment/json/jsontext"
 	"google.golang.org/protobuf/types/known/structpb"
@@ -21,117 +20,167 @@ import (
 // the general parsers.
 const maxDepth = 64
 
-// Reader reads one JSON text. Once it has declined, all methods return at once, with zero values.
+// Reader reads one JSON text. It scans punctuation, ASCII strings and unsigned integers itself, and
+// has package jsontext validate all other strings and numbers. Declining discards the rest of the
+// text, so every later read declines too, and returns a zero value.
 type Reader struct {
-	input    bytes.Buffer
-	tokens   jsontext.Decoder
+	rest     []byte
+	depth    int
 	declined bool
 }
 
-var readers = sync.Pool{New: func() any { return new(Reader) }}
-
 // Parse calls read, and reports whether that understood the whole text.
 func Parse(text []byte, read func(*Reader)) bool {
-	r := readers.Get().(*Reader)
-	r.reset(text)
+	r := &Reader{rest: text}
 	read(r)
-	understood := !r.declined && len(bytes.TrimLeft(text[r.tokens.InputOffset():], " \t\r\n")) == 0
-	r.reset(nil)
-	readers.Put(r)
-	return understood
-}
-
-func (r *Reader) reset(text []byte) {
-	r.input = *bytes.NewBuffer(text)
-	r.declined = false
-	// The tokenizer would miss a field that is repeated in its other spelling, so Object checks that.
-	r.tokens.Reset(&r.input, jsontext.AllowDuplicateNames(true))
+	r.peek()
+	return !r.declined && len(r.rest) == 0
 }
 
 // require declines the text unless a condition holds.
 func (r *Reader) require(condition bool) {
 	if !condition {
 		r.declined = true
+		r.rest = nil
 	}
 }
 
-// peek returns the kind of the next token, or 0.
-func (r *Reader) peek() jsontext.Kind {
-	if r.declined {
-		return 0
+// peek skips white space, and returns the next byte, or 0 at the end.
+func (r *Reader) peek() byte {
+	for len(r.rest) > 0 {
+		c := r.rest[0]
+		if c > ' ' || (c != ' ' && c != '\n' && c != '\r' && c != '\t') {
+			return c
+		}
+		r.rest = r.rest[1:]
 	}
-	return r.tokens.PeekKind()
+	return 0
 }
 
-// expect consumes a token of a kind.
-func (r *Reader) expect(kind jsontext.Kind) {
-	if !r.declined {
-		token, err := r.tokens.ReadToken()
-		r.require(err == nil && token.Kind() == kind)
-	}
+func (r *Reader) take(n int) []byte {
+	taken := r.rest[:n]
+	r.rest = r.rest[n:]
+	return taken
 }
 
-// accept consumes the next token if it is of a kind.
-func (r *Reader) accept(kind jsontext.Kind) bool {
-	if r.peek() != kind {
+// accept consumes punctuation or a literal, if it is next.
+func (r *Reader) accept(token string) bool {
+	if r.peek() != token[0] || (len(token) > 1 && !bytes.HasPrefix(r.rest, []byte(token))) {
 		return false
 	}
-	r.expect(kind)
+	r.take(len(token))
 	return true
 }
 
-// raw returns the text of a value of a kind. It is valid until the next read.
-func (r *Reader) raw(kind jsontext.Kind) []byte {
-	r.require(r.peek() == kind)
-	if r.declined {
-		return nil
+func (r *Reader) expect(token string) { r.require(r.accept(token)) }
+
+// unquoted returns the content of a string. It may refer to the text.
+func (r *Reader) unquoted() []byte {
+	r.require(r.peek() == '"')
+	plain := true
+	for i := 1; i < len(r.rest); i++ {
+		switch c := r.rest[i]; {
+		case c == '"' && plain:
+			return r.take(i + 1)[1:i]
+		case c == '"':
+			text, err := jsontext.AppendUnquote(nil, r.take(i+1))
+			r.require(err == nil)
+			return text
+		case c == '\\':
+			plain = false
+			i++
+		case c < ' ' || c > '~':
+			plain = false
+		}
 	}
-	value, err := r.tokens.ReadValue()
-	r.require(err == nil)
-	return value
+	r.require(false)
+	return nil
 }
 
-// unquoted returns the content of a string. It is valid until the next read.
-func (r *Reader) unquoted() []byte {
-	quoted := r.raw('"')
-	if r.declined {
-		return nil
+// number returns the text of a number.
+func (r *Reader) number() []byte {
+	plain := r.peek() != '0' // JSON allows no leading zero
+	n := 0
+	for _, c := range r.rest {
+		if c == '-' || c == '+' || c == '.' || c == 'e' || c == 'E' {
+			plain = false
+		} else if c < '0' || c > '9' {
+			break
+		}
+		n++
 	}
-	if bytes.IndexByte(quoted, '\\') < 0 {
-		return quoted[1 : len(quoted)-1]
-	}
-	text, err := jsontext.AppendUnquote(nil, quoted)
-	r.require(err == nil)
+	text := r.take(n)
+	r.require(n > 0 && (plain || jsontext.Value(text).IsValid()))
 	return text
 }
 
 // Text reads a string.
 func (r *Reader) Text() string { return string(r.unquoted()) }
 
-// RawObject returns a copy of the text of an object.
-func (r *Reader) RawObject() json.RawMessage { return bytes.Clone(r.raw('{')) }
+// name reads the name of a member, and its colon.
+func (r *Reader) name() []byte {
+	name := r.unquoted()
+	r.expect(":")
+	return name
+}
+
+// Raw returns the part of the text that has the next value.
+func (r *Reader) Raw() json.RawMessage {
+	r.peek()
+	start := r.rest
+	r.skip()
+	return start[:len(start)-len(r.rest)]
+}
+
+func (r *Reader) skip() {
+	switch r.peek() {
+	case '{':
+		for more := r.begin("{", "}"); more; more = r.next("}") {
+			r.name()
+			r.skip()
+		}
+	case '"':
+		r.unquoted()
+	default:
+		r.property()
+	}
+}
 
 func (r *Reader) boolean() bool {
-	if r.accept('t') {
+	if r.accept("true") {
 		return true
 	}
-	r.expect('f')
+	r.expect("false")
 	return false
 }
 
-// each calls read for each member of an object or array.
-func (r *Reader) each(begin, end jsontext.Kind, read func()) {
-	r.expect(begin)
-	r.require(r.tokens.StackDepth() <= maxDepth)
-	for !r.declined && !r.accept(end) {
-		read()
+// begin enters an object or array, and reports whether it has a member.
+func (r *Reader) begin(start, end string) bool {
+	r.require(r.depth < maxDepth)
+	r.expect(start)
+	if r.declined || r.accept(end) {
+		return false
 	}
+	r.depth++
+	return true
+}
+
+// next follows each member, and reports whether there is another.
+func (r *Reader) next(end string) bool {
+	if r.accept(",") {
+		return true
+	}
+	r.expect(end)
+	r.depth--
+	return false
 }
 
 // List reads an array.
 func List[T any](r *Reader, read func(*Reader) T) []T {
 	items := []T{}
-	r.each('[', ']', func() { items = append(items, read(r)) })
+	for more := r.begin("[", "]"); more; more = r.next("]") {
+		items = append(items, read(r))
+	}
 	return items
 }
 
@@ -157,17 +206,17 @@ func (o Object[T]) Read(r *Reader) *T {
 // ReadInto fills a zero value. A null leaves its field unset, as in the general parsers.
 func (o Object[T]) ReadInto(r *Reader, value *T) {
 	var seen uint64
-	r.each('{', '}', func() {
-		i := o.index(r.unquoted())
+	for more := r.begin("{", "}"); more; more = r.next("}") {
+		i := o.index(r.name())
 		r.require(i >= 0 && seen&(1<<i) == 0)
 		if r.declined {
 			return
 		}
 		seen |= 1 << i
-		if !r.accept('n') {
+		if !r.accept("null") {
 			o[i].read(r, value)
 		}
-	})
+	}
 }
 
 func (o Object[T]) index(name []byte) int {
@@ -182,12 +231,12 @@ func (o Object[T]) index(name []byte) int {
 // readMap reads an object whose names are the application's.
 func readMap[T any](r *Reader, read func(*Reader) T) map[string]T {
 	values := map[string]T{}
-	r.each('{', '}', func() {
-		name := r.Text()
+	for more := r.begin("{", "}"); more; more = r.next("}") {
+		name := string(r.name())
 		_, repeated := values[name]
 		r.require(!repeated)
 		values[name] = read(r)
-	})
+	}
 	return values
 }
 
@@ -204,15 +253,15 @@ func (r *Reader) contextValue() *structpb.Value {
 		return structpb.NewListValue(&structpb.ListValue{Values: List(r, (*Reader).contextValue)})
 	case '"':
 		return structpb.NewStringValue(r.Text())
-	case '0':
-		number, err := strconv.ParseFloat(string(r.raw('0')), 64)
-		r.require(err == nil)
-		return structpb.NewNumberValue(number)
+	case 't', 'f':
+		return structpb.NewBoolValue(r.boolean())
 	case 'n':
-		r.expect('n')
+		r.expect("null")
 		return structpb.NewNullValue()
 	}
-	return structpb.NewBoolValue(r.boolean())
+	number, err := strconv.ParseFloat(string(r.number()), 64)
+	r.require(err == nil)
+	return structpb.NewNumberValue(number)
 }
 
 // Properties reads an object as encoding/json does with UseNumber.
@@ -226,11 +275,11 @@ func (r *Reader) property() any {
 		return List(r, (*Reader).property)
 	case '"':
 		return r.Text()
-	case '0':
-		return json.Number(r.raw('0'))
+	case 't', 'f':
+		return r.boolean()
 	case 'n':
-		r.expect('n')
+		r.expect("null")
 		return nil
 	}
-	return r.boolean()
+	return json.Number(r.number())
 }
