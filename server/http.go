@@ -2,7 +2,6 @@ package server
 
 import (
 	"cmp"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"math"
@@ -22,6 +21,7 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/internal/unread"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/portal"
 	"github.com/pemba-authz/pemba/server/portal/idp"
 	"github.com/pemba-authz/pemba/server/portal/scim"
@@ -132,7 +132,9 @@ func (s *Server) routes(c HTTPConfig, conn *grpc.ClientConn, direct *rpc.DirectC
 		return nil, err
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/", withCookies(wire.LimitBody(c.MaxBody, s.withUnaryRoutes(direct, gateway, wire.PassHeader))))
+	unary := s.newUnaryRoutes(direct)
+	api := withCookies(wire.LimitBody(c.MaxBody, unary.wrap(gateway, wire.PassHeader)))
+	mux.Handle("/", api)
 	mux.Handle("GET /{$}", http.RedirectHandler(console.Path, http.StatusFound))
 	mux.Handle(console.Path, pages)
 	if s.provider != nil {
@@ -146,15 +148,19 @@ func (s *Server) routes(c HTTPConfig, conn *grpc.ClientConn, direct *rpc.DirectC
 	}
 	mux.HandleFunc("GET /openapi.json", described(func() ([]byte, error) { return openapi.V2(c.PublicURL) }))
 	mux.HandleFunc("GET /openapi/v3.1.json", described(func() ([]byte, error) { return openapi.V3(c.PublicURL) }))
-	if err := s.routeOpenFGA(mux, c, conn, direct); err != nil {
+	stores, err := s.openFGAHandler(c, conn, unary)
+	if err != nil {
 		return nil, err
 	}
+	mux.Handle(openfga.Path, stores)
+	mux.Handle(openfga.Path+"/", stores)
 	s.registerHealth(mux)
 	authzen.New(s.backend, authzen.Config{
 		Actions: c.AuthZEN.Actions, Relations: c.AuthZEN.Relations, Capabilities: c.AuthZEN.Capabilities,
 		PublicURL: c.PublicURL, MaxBody: c.MaxBody,
 	}, authZENConn{core.TellingConn{ClientConnInterface: conn}, s, direct}).Register(mux)
-	return withRequestID(s.withWriters(withOrigins(c.Origins, mux, s.withServicePages(mux, sameOrigin(mux))))), nil
+	all := unary.before(mux, api, stores)
+	return withRequestID(s.withWriters(withOrigins(c.Origins, all, s.withServicePages(all, sameOrigin(all))))), nil
 }
 
 // withWriters records every response in the ledger of unread ones, and adds challenges.
@@ -212,12 +218,12 @@ const requestIDHeader = "X-Request-Id"
 // new one. The gRPC calls for the request have the same ID.
 func withRequestID(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		id := r.Header.Get(requestIDHeader)
-		if id == "" {
-			id = rand.Text()
-			r.Header.Set(requestIDHeader, id)
+		id := r.Header[requestIDHeader]
+		if len(id) == 0 || id[0] == "" {
+			id = []string{rpc.NewRequestID()}
+			r.Header[requestIDHeader] = id
 		}
-		w.Header().Set(requestIDHeader, id)
+		w.Header()[requestIDHeader] = id[:1:1]
 		next.ServeHTTP(w, r)
 	})
 }

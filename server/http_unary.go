@@ -1,13 +1,15 @@
 package server
 
 import (
-	"cmp"
 	"errors"
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/genproto/googleapis/api/annotations"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -16,6 +18,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"github.com/pemba-authz/pemba/server/internal/checkjson"
 	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
@@ -25,12 +28,10 @@ import (
 // routing and the gRPC client of a gateway, which cost more than a check. The gateway's own code
 // still decodes requests and writes responses and errors, and it gets every unusual request.
 type unaryRoutes struct {
-	server     *Server
-	direct     *rpc.DirectCalls
-	gateway    *runtime.ServeMux
-	passHeader runtime.HeaderMatcherFunc
-	json       runtime.Marshaler
-	routes     map[unaryPath]unaryRoute
+	server *Server
+	direct *rpc.DirectCalls
+	routes map[unaryPath]unaryRoute
+	date   dateCache
 }
 
 type unaryPath struct {
@@ -44,10 +45,19 @@ type unaryRoute struct {
 	storeID protoreflect.FieldDescriptor // nil unless the path has it
 }
 
-// withUnaryRoutes returns a handler that answers as the gateway does. passHeader is the gateway's.
-func (s *Server) withUnaryRoutes(direct *rpc.DirectCalls, gateway *runtime.ServeMux, passHeader runtime.HeaderMatcherFunc) http.Handler {
-	u := &unaryRoutes{server: s, direct: direct, gateway: gateway, passHeader: passHeader, routes: map[unaryPath]unaryRoute{}}
-	u.json, _ = runtime.MarshalerForRequest(gateway, &http.Request{}) // it has one for all content types
+// newRequest avoids reflection for single checks, which are so cheap that it would show.
+func (r unaryRoute) newRequest() proto.Message {
+	switch r.method {
+	case v1.PermissionsService_CheckPermission_FullMethodName:
+		return &v1.CheckPermissionRequest{}
+	case fga.OpenFGAService_Check_FullMethodName:
+		return &fga.CheckRequest{}
+	}
+	return r.request.New().Interface()
+}
+
+func (s *Server) newUnaryRoutes(direct *rpc.DirectCalls) *unaryRoutes {
+	u := &unaryRoutes{server: s, direct: direct, routes: map[unaryPath]unaryRoute{}}
 	for method := range direct.Methods() {
 		u.add(method)
 	}
@@ -75,7 +85,7 @@ func (u *unaryRoutes) add(method string) {
 }
 
 func (u *unaryRoutes) find(r *http.Request) (route unaryRoute, storeID string, found bool) {
-	if r.Method != http.MethodPost || r.URL.RawPath != "" {
+	if r.Method != http.MethodPost || r.URL.RawPath != "" || r.URL.RawQuery != "" {
 		return route, "", false
 	}
 	path, inStore := strings.CutPrefix(r.URL.Path, openfga.Path+"/")
@@ -86,8 +96,36 @@ func (u *unaryRoutes) find(r *http.Request) (route unaryRoute, storeID string, f
 	return route, storeID, found && (!inStore || openfga.IsID(storeID))
 }
 
+// before passes these routes to the handlers that mux would choose after a much longer search.
+func (u *unaryRoutes) before(mux, api, stores http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch _, storeID, found := u.find(r); {
+		case !found:
+			mux.ServeHTTP(w, r)
+		case storeID == "":
+			api.ServeHTTP(w, r)
+		default:
+			stores.ServeHTTP(w, r)
+		}
+	})
+}
+
+// unaryHandler serves the routes of one gateway.
+type unaryHandler struct {
+	*unaryRoutes
+	gateway    *runtime.ServeMux
+	passHeader runtime.HeaderMatcherFunc
+	json       runtime.Marshaler
+}
+
+// wrap returns a handler that answers as the gateway does. passHeader is the gateway's.
+func (u *unaryRoutes) wrap(gateway *runtime.ServeMux, passHeader runtime.HeaderMatcherFunc) http.Handler {
+	json, _ := runtime.MarshalerForRequest(gateway, &http.Request{}) // it has one for all content types
+	return &unaryHandler{unaryRoutes: u, gateway: gateway, passHeader: passHeader, json: json}
+}
+
 // ServeHTTP implements http.Handler.
-func (u *unaryRoutes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (u *unaryHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	route, storeID, found := u.find(r)
 	if !found {
 		u.gateway.ServeHTTP(w, r)
@@ -99,25 +137,37 @@ func (u *unaryRoutes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	result, err := u.call(r, route, storeID, md)
-	ctx := runtime.NewServerMetadataContext(r.Context(), runtime.ServerMetadata{HeaderMD: result.Header})
+	ctx := r.Context()
+	if err != nil || result.Header != nil {
+		ctx = runtime.NewServerMetadataContext(ctx, runtime.ServerMetadata{HeaderMD: result.Header})
+	}
 	if err != nil {
 		runtime.HTTPError(ctx, u.gateway, u.json, w, r, err)
 		return
 	}
+	w.Header()["Date"] = u.date.header(time.Now())
 	result.Call.SetStaleness(w.Header())
+	if result.Header == nil { // then the gateway would add nothing to the response of a check
+		if text, ok := checkjson.Marshal(result.Response); ok {
+			w.Header()["Content-Type"] = []string{"application/json"}
+			_, _ = w.Write(text) // an error means that the client is gone
+			return
+		}
+	}
 	runtime.ForwardResponseMessage(ctx, u.gateway, u.json, w, r, result.Response, u.gateway.GetForwardResponseOptions()...)
 }
 
-func (u *unaryRoutes) call(r *http.Request, route unaryRoute, storeID string, md metadata.MD) (rpc.Result, error) {
-	message := route.request.New()
-	request := message.Interface()
+func (u *unaryHandler) call(r *http.Request, route unaryRoute, storeID string, md metadata.MD) (rpc.Result, error) {
+	request := route.newRequest()
 	if err := u.json.NewDecoder(r.Body).Decode(request); err != nil && !errors.Is(err, io.EOF) {
 		return rpc.Result{}, status.Error(codes.InvalidArgument, err.Error())
 	}
-	if route.storeID != nil {
-		message.Set(route.storeID, protoreflect.ValueOfString(storeID))
+	if check, ok := request.(*fga.CheckRequest); ok {
+		check.StoreId = storeID
+	} else if route.storeID != nil {
+		request.ProtoReflect().Set(route.storeID, protoreflect.ValueOfString(storeID))
 	}
-	if err := cmp.Or(u.checkSize(r, request), u.server.checkQuery(r.Context(), request)); err != nil {
+	if err := u.checkSize(r, request); err != nil {
 		return rpc.Result{}, err
 	}
 	return u.direct.Call(r.Context(), route.method, md, request)

@@ -6,12 +6,10 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc"
 
 	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 )
@@ -22,17 +20,12 @@ type OpenFGAConfig struct {
 	Limits openfga.Limits
 }
 
-func (s *Server) routeOpenFGA(mux *http.ServeMux, c HTTPConfig, conn *grpc.ClientConn, direct *rpc.DirectCalls) error {
+func (s *Server) openFGAHandler(c HTTPConfig, conn *grpc.ClientConn, unary *unaryRoutes) (http.Handler, error) {
 	gateway, err := openfga.Gateway{
-		PassHeader: wire.PassHeader, Succeeded: core.TellStaleness, RetryAfter: wire.SetRetryAfter, JSON: wire.NewRequestJSON(s.unknown, true),
-		Wrap: func(gateway *runtime.ServeMux, passHeader runtime.HeaderMatcherFunc) http.Handler {
-			return s.withUnaryRoutes(direct, gateway, passHeader)
-		},
+		PassHeader: wire.PassHeader, Succeeded: core.TellStaleness, RetryAfter: wire.SetRetryAfter,
+		JSON: wire.NewRequestJSON(s.unknown, true), Wrap: unary.wrap,
 	}.Handler(conn)
-	for _, path := range []string{openfga.Path, openfga.Path + "/"} {
-		mux.Handle(path, withCookies(wire.LimitBody(c.MaxBody, gateway)))
-	}
-	return err
+	return withCookies(wire.LimitBody(c.MaxBody, gateway)), err
 }
 
 func (s callers) OpenFGACode(ctx context.Context, err error) fga.AuthErrorCode {

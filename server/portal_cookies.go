@@ -57,6 +57,10 @@ func keepSession(ctx context.Context, w http.ResponseWriter, m proto.Message) er
 // for a request. No other cookie reaches those calls.
 func withCookies(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header["Cookie"] == nil {
+			next.ServeHTTP(w, r)
+			return
+		}
 		if token := sessionToken(r); token != "" && r.Header.Get("Authorization") == "" {
 			r.Header.Set("Authorization", "Bearer "+token)
 		}

@@ -117,9 +117,21 @@ func isWord(text string, most int) bool {
 	return text != "" && len(text) <= most
 }
 
+var idAlphabet = func() (has [256]bool) {
+	for _, c := range "0123456789ABCDEFGHJKMNPQRSTVWXYZ" {
+		has[c] = true
+	}
+	return has
+}()
+
 // IsID reports whether a text is a ULID, as the ids of stores and models are.
 func IsID(text string) bool {
-	return len(text) == 26 && strings.Trim(text, "0123456789ABCDEFGHJKMNPQRSTVWXYZ") == ""
+	for i := range len(text) {
+		if !idAlphabet[text[i]] {
+			return false
+		}
+	}
+	return len(text) == 26
 }
 
 // brokenRule returns the code and the message that an error of Validate has over HTTP. It

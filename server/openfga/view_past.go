@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
-	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/internal/moment"
+	"github.com/pemba-authz/pemba/server/internal/incoming"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -19,7 +19,7 @@ const HeaderAt = "pemba-at"
 // openAt opens the state that HeaderAt or a field of the request names. If there is none, it
 // calls current.
 func (s *Service) openAt(ctx context.Context, want scope, field string, current func(context.Context, scope) (*view, error)) (*view, error) {
-	at := metadata.ValueFromIncomingContext(ctx, HeaderAt)
+	at := incoming.Values(ctx, HeaderAt)
 	if field != "" {
 		at = append(slices.Clip(at), field)
 	}

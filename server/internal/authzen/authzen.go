@@ -7,10 +7,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"mime"
 	"net/http"
 	"net/url"
+	"strconv"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
@@ -159,6 +159,10 @@ func (z *API) handle(answer func(*API, context.Context, *authZENRequest) (any, e
 			wire.WriteJSON(w, code, st.Message())
 			return
 		}
+		if d, ok := resp.(decision); ok && d.Context == nil {
+			wire.WriteText(w, http.StatusOK, []byte(`{"decision":`+strconv.FormatBool(d.Decision)+`}`))
+			return
+		}
 		wire.WriteJSON(w, http.StatusOK, resp)
 	}
 }
@@ -180,7 +184,7 @@ func (z *API) read(w http.ResponseWriter, r *http.Request) (*authZENRequest, err
 	if !isJSON(r.Header.Get("Content-Type")) {
 		return nil, fmt.Errorf("the content type is %q; it must be application/json", r.Header.Get("Content-Type"))
 	}
-	body, err := io.ReadAll(wire.BoundBody(w, r, z.config.MaxBody))
+	body, err := wire.ReadAll(wire.BoundBody(w, r, z.config.MaxBody))
 	if err != nil {
 		return nil, fmt.Errorf("reading the request: %w", err)
 	}

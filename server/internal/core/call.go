@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -23,9 +24,10 @@ type Call struct {
 	ID     string // request ID
 	Method string
 	Start  time.Time
-	Caller string // set by authentication
-	Role   uint8  // the server.Role of the caller
-	Trace  string // of the check's walk through the graph, for the log of slow checks
+	From   netip.Addr // see Backend.From
+	Caller string     // set by authentication
+	Role   uint8      // the server.Role of the caller
+	Trace  string     // of the check's walk through the graph, for the log of slow checks
 
 	Key   any          // the caller's *server.Key, if it is from the key file
 	Scope *scope.Scope // of the caller's key; nil if it has none

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
 
@@ -203,6 +204,8 @@ func encodedSize(m any) int {
 	switch m := m.(type) {
 	case generated:
 		return m.SizeVT()
+	case *fga.CheckResponse: // close enough, and needs no reflection
+		return len(m.Resolution)
 	case proto.Message:
 		return proto.Size(m)
 	}

@@ -18,6 +18,7 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/cpushare"
+	"github.com/pemba-authz/pemba/server/internal/throttle"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 )
@@ -100,12 +101,13 @@ func (s *stream) Context() context.Context { return s.ctx }
 const maxRequestID = 128
 
 // identify uses the request ID of the caller, or makes one.
-func identify(ctx context.Context, method string) (context.Context, *core.Call) {
+func (s *Server) identify(ctx context.Context, method string) (context.Context, *core.Call) {
 	id := wire.Header(ctx, string(requestmeta.RequestIDKey))
 	if id == "" {
-		id = newRequestID()
+		id = NewRequestID()
 	}
 	c := &core.CallContext{Context: ctx, Call: core.Call{ID: id[:min(len(id), maxRequestID)], Method: method, Start: time.Now()}}
+	c.Call.From = throttle.PeerAddr(ctx, s.backend.TrustedProxies)
 	p := PolicyOf(method)
 	c.Call.ClockAware = p.Has(ClockAware)
 	if p.Role != RoleNone && !isOperational(method) { // probes and progress reports never cease
@@ -114,9 +116,9 @@ func identify(ctx context.Context, method string) (context.Context, *core.Call) 
 	return c, &c.Call
 }
 
-// newRequestID returns 26 random letters and digits, that is 130 bits. The ID only
+// NewRequestID returns 26 random letters and digits, that is 130 bits. The ID only
 // has to be unique, not hard to guess.
-func newRequestID() string {
+func NewRequestID() string {
 	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
 	var text [26]byte
 	var bits uint64
@@ -130,7 +132,7 @@ func newRequestID() string {
 }
 
 func (s *Server) identifyUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next unaryChain) (any, error) {
-	ctx, c := identify(ctx, info.FullMethod)
+	ctx, c := s.identify(ctx, info.FullMethod)
 	if version := s.version(ctx); version != nil {
 		if err := grpc.SetHeader(ctx, version); err != nil {
 			return nil, err
@@ -149,7 +151,7 @@ func (s *Server) identifyUnary(ctx context.Context, req any, info *grpc.UnarySer
 }
 
 func (s *Server) identifyStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	ctx, c := identify(ss.Context(), info.FullMethod)
+	ctx, c := s.identify(ss.Context(), info.FullMethod)
 	c.Stream = true
 	defer func() { ss.SetTrailer(c.Trailer()) }()
 	if version := s.version(ctx); version != nil {

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
-	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/internal/changeid"
 	"github.com/pemba-authz/pemba/internal/idprefix"
+	"github.com/pemba-authz/pemba/server/internal/incoming"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
 )
@@ -102,7 +102,7 @@ func checkSelectorsOf(ctx context.Context, method string) error {
 	if p.Role == RoleNone {
 		return nil
 	}
-	return CheckSelectors(p, func(header string) []string { return metadata.ValueFromIncomingContext(ctx, header) })
+	return CheckSelectors(p, func(header string) []string { return incoming.Values(ctx, header) })
 }
 
 // awaitAtLeast honors Pemba-At-Least for reads: once this node has the revision, every snapshot of

@@ -61,6 +61,9 @@ func (v *AnonymousLimits) Admit(from netip.Addr, now time.Time) error {
 // from its end, and returns the first address that is not a trusted proxy: the
 // entries before it can be forged.
 func Origin(direct netip.Addr, forwarded string, trusted []netip.Prefix) netip.Addr {
+	if forwarded == "" {
+		return direct
+	}
 	from := direct
 	for _, text := range slices.Backward(strings.Split(forwarded, ",")) {
 		if !IsProxy(from, trusted) {

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
 	"github.com/pemba-authz/pemba/server/bounded"
+	"github.com/pemba-authz/pemba/server/internal/incoming"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
@@ -30,9 +30,14 @@ const (
 type Failures struct {
 	known bounded.Cache[netip.Addr, *PeerRecord]
 	now   func() time.Time
+
+	// valid has records with a valid token, by the last byte of their address. It spares most calls
+	// the bookkeeping of known.
+	valid [256]atomic.Pointer[PeerRecord]
 }
 
 type PeerRecord struct {
+	addr     netip.Addr
 	failures *rate.Limiter
 	guesses  guesses
 	right    atomic.Bool // the address has sent a valid token
@@ -40,14 +45,22 @@ type PeerRecord struct {
 }
 
 func NewFailures(now func() time.Time) *Failures {
-	return &Failures{bounded.New[netip.Addr, *PeerRecord](maxPeers), now}
+	return &Failures{known: bounded.New[netip.Addr, *PeerRecord](maxPeers), now: now}
 }
 
 // Record returns the record of an address, and creates it if necessary.
 func (p *Failures) Record(addr netip.Addr) *PeerRecord {
-	return p.known.GetOrMake(addr, func() *PeerRecord {
-		return &PeerRecord{failures: rate.NewLimiter(FailureSecond, failureBurst), now: p.now}
+	slot := &p.valid[addr.As16()[15]]
+	if r := slot.Load(); r != nil && r.addr == addr {
+		return r
+	}
+	r := p.known.GetOrMake(addr, func() *PeerRecord {
+		return &PeerRecord{addr: addr, failures: rate.NewLimiter(FailureSecond, failureBurst), now: p.now}
 	})
+	if r.right.Load() {
+		slot.Store(r)
+	}
+	return r
 }
 
 // Refuses reports whether to refuse a token without checking it, because the answer would confirm
@@ -86,7 +99,7 @@ func PeerAddr(ctx context.Context, trusted []netip.Prefix) netip.Addr {
 	}
 	forwarded := ""
 	if InProcess(p) || len(trusted) > 0 {
-		if values := metadata.ValueFromIncomingContext(ctx, wire.ForwardedFor); len(values) > 0 {
+		if values := incoming.Values(ctx, wire.ForwardedFor); len(values) > 0 {
 			forwarded = values[len(values)-1]
 		}
 	}

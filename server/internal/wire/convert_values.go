@@ -16,14 +16,41 @@ func ToContext(s *structpb.Struct, limit int) (map[string]any, error) {
 	if s == nil {
 		return nil, nil
 	}
-	if size := proto.Size(s); size > limit {
-		return nil, Oversized("the request's caveat context has %d bytes; at most %d are allowed (--max-caveat-context-size of the server)", size, limit)
+	if maxStructSize(s) > limit && proto.Size(s) > limit {
+		return nil, Oversized("the request's caveat context has %d bytes; at most %d are allowed (--max-caveat-context-size of the server)", proto.Size(s), limit)
 	}
 	m, err := ToMap(s)
 	if err != nil {
 		return nil, fmt.Errorf("context: %w", err)
 	}
 	return m, nil
+}
+
+// maxValueOverhead bounds the bytes that a value needs besides its name and contents: four tags with
+// their lengths, or a number.
+const maxValueOverhead = 32
+
+// maxStructSize returns an upper bound of proto.Size, which would need reflection.
+func maxStructSize(s *structpb.Struct) int {
+	size := len(s.ProtoReflect().GetUnknown())
+	for name, v := range s.GetFields() {
+		size += len(name) + maxValueSize(v)
+	}
+	return size
+}
+
+func maxValueSize(v *structpb.Value) int {
+	size := maxValueOverhead + len(v.GetStringValue()) + len(v.ProtoReflect().GetUnknown())
+	if s := v.GetStructValue(); s != nil {
+		size += maxStructSize(s)
+	}
+	if list := v.GetListValue(); list != nil {
+		size += len(list.ProtoReflect().GetUnknown())
+		for _, item := range list.Values {
+			size += maxValueSize(item)
+		}
+	}
+	return size
 }
 
 // ToMap converts a struct, and returns nil if it has no fields. It refuses numbers

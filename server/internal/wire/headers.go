@@ -9,6 +9,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/idprefix"
 	"github.com/pemba-authz/pemba/internal/relproto"
+	"github.com/pemba-authz/pemba/server/internal/incoming"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -33,7 +34,7 @@ const BackupHeader = "pemba-backup"
 
 // Header returns the first value of a request header, or "" if it is missing.
 func Header(ctx context.Context, key string) string {
-	if values := metadata.ValueFromIncomingContext(ctx, key); len(values) > 0 {
+	if values := incoming.Values(ctx, key); len(values) > 0 {
 		return values[0]
 	}
 	return ""
@@ -54,7 +55,7 @@ const UnorderedHeader = "pemba-unordered"
 
 // IDPrefix returns the prefix to which a request restricts its lookup, or "".
 func IDPrefix(ctx context.Context) (idprefix.Prefix, error) {
-	if n := len(metadata.ValueFromIncomingContext(ctx, idprefix.Header)); n > 1 {
+	if n := len(incoming.Values(ctx, idprefix.Header)); n > 1 {
 		return "", Invalid("the header %s has %d values; send one", idprefix.Header, n)
 	}
 	prefix := idprefix.Prefix(Header(ctx, idprefix.Header))
@@ -68,7 +69,7 @@ func IDPrefix(ctx context.Context) (idprefix.Prefix, error) {
 // idprefix.EncodedHeader, one for the encoded form of its id prefix. It confirms that header, so
 // a stream must call it before the first response.
 func Spellings(ctx context.Context, f store.Filter) ([]store.Filter, error) {
-	values := metadata.ValueFromIncomingContext(ctx, idprefix.EncodedHeader)
+	values := incoming.Values(ctx, idprefix.EncodedHeader)
 	if len(values) == 0 {
 		return []store.Filter{f}, nil
 	}

@@ -28,13 +28,14 @@ func (e *TooLargeError) GRPCStatus() *status.Status {
 // BoundedBody is the body of a request. Reading fails when it is too large.
 type BoundedBody struct {
 	io.ReadCloser
-	Fault error // a *TooLargeError as soon as the body is known to be too large
-	most  int64
+	Fault    error // a *TooLargeError as soon as the body is known to be too large
+	most     int64
+	declared int64 // Content-Length, or -1
 }
 
 // BoundBody limits the size of the body of a request.
 func BoundBody(w http.ResponseWriter, r *http.Request, most int64) *BoundedBody {
-	b := &BoundedBody{ReadCloser: http.MaxBytesReader(w, r.Body, most), most: most}
+	b := &BoundedBody{ReadCloser: http.MaxBytesReader(w, r.Body, most), most: most, declared: r.ContentLength}
 	if r.ContentLength > most { // refuse it before reading any of it
 		b.Fault = b.tooLarge()
 	}
@@ -56,6 +57,27 @@ func (b *BoundedBody) Read(p []byte) (int, error) {
 		err = b.Fault
 	}
 	return n, err
+}
+
+// maxPreallocated is how many bytes a client can have allocated by only declaring them.
+const maxPreallocated = 16 << 10
+
+// ReadAll is io.ReadAll, but gives a small BoundedBody one buffer of its size.
+func ReadAll(r io.Reader) ([]byte, error) {
+	b, ok := r.(*BoundedBody)
+	if !ok || b.declared <= 0 || b.declared > maxPreallocated {
+		return io.ReadAll(r)
+	}
+	text := make([]byte, b.declared)
+	n, err := b.Read(text)
+	if err == io.EOF {
+		return text[:n], nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	rest, err := io.ReadAll(b)
+	return append(text[:n], rest...), err
 }
 
 // importPaths are the paths whose body is a stream of messages.

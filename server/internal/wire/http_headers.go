@@ -57,6 +57,10 @@ func Metadata(r *http.Request, pass runtime.HeaderMatcherFunc) (md metadata.MD, 
 	md = metadata.MD{}
 	ordinary = true
 	for key, values := range r.Header {
+		switch key {
+		case "Accept", "Accept-Encoding", "Authorization", "Connection", "Content-Length", "Content-Type":
+			continue // nearly every request has these, and pass selects none
+		}
 		key = textproto.CanonicalMIMEHeaderKey(key)
 		if key == "Te" || key == "X-Http-Method-Override" || strings.HasPrefix(key, "Grpc-") || strings.HasPrefix(key, "Io.") {
 			ordinary = false

@@ -36,17 +36,7 @@ func NewRequestJSON(unknown *UnknownFields, openFGA bool) runtime.Marshaler {
 
 // NewDecoder implements runtime.Marshaler.
 func (j *requestJSON) NewDecoder(r io.Reader) runtime.Decoder {
-	body := &jsonBody{requestJSON: j, reader: r}
-	return runtime.DecoderFunc(func(v any) error {
-		err := body.decode(v)
-		if err == nil || errors.Is(err, io.EOF) || j.openFGA {
-			return err
-		}
-		if large, ok := errors.AsType[*TooLargeError](err); ok {
-			return large
-		}
-		return fmt.Errorf("the body is not valid JSON for this request: %w", err)
-	})
+	return &jsonBody{requestJSON: j, reader: r}
 }
 
 // Marshal implements runtime.Marshaler.
@@ -64,6 +54,18 @@ type jsonBody struct {
 	messages *json.Decoder // splits the body into messages; nil until that is needed
 }
 
+// Decode implements runtime.Decoder.
+func (b *jsonBody) Decode(v any) error {
+	err := b.decode(v)
+	if err == nil || errors.Is(err, io.EOF) || b.openFGA {
+		return err
+	}
+	if large, ok := errors.AsType[*TooLargeError](err); ok {
+		return large
+	}
+	return fmt.Errorf("the body is not valid JSON for this request: %w", err)
+}
+
 // decode parses the usual body, one message with known fields, in a single pass.
 func (b *jsonBody) decode(v any) error {
 	m, ok := v.(proto.Message)
@@ -73,7 +75,7 @@ func (b *jsonBody) decode(v any) error {
 	name := m.ProtoReflect().Descriptor().FullName()
 	if b.messages == nil {
 		if !streamedRequests()[name] {
-			text, err := io.ReadAll(b.reader)
+			text, err := ReadAll(b.reader)
 			if err == nil && name == replaceTuplesRequest {
 				err = refuseNullFilters(text)
 			}

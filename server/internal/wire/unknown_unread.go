@@ -26,7 +26,7 @@ type deleteBodyKey struct{}
 
 // keepDeleteBody records the body of a DELETE while the gateway discards it, which precedes the call.
 func keepDeleteBody(ctx context.Context, r *http.Request, body *BoundedBody) context.Context {
-	overridden := strings.EqualFold(r.Header.Get("X-HTTP-Method-Override"), http.MethodDelete) && r.Header.Get("Content-Type") == "application/x-www-form-urlencoded"
+	overridden := strings.EqualFold(r.Header.Get("X-Http-Method-Override"), http.MethodDelete) && r.Header.Get("Content-Type") == "application/x-www-form-urlencoded"
 	if r.Method != http.MethodDelete && !overridden {
 		return ctx
 	}
