@@ -68,7 +68,7 @@ func (c HTTPConfig) validate() error {
 // HTTP is the HTTP side of a server: every RPC as JSON, AuthZEN, the OpenAPI
 // description and health checks. It turns each request into a gRPC call, so that
 // authentication, limits, logs and metrics are the same for both. Unary calls are direct
-// (rpc.DirectCalls); streams use a connection inside the process.
+// (unaryRoutes, rpc.DirectCalls); streams use a connection inside the process.
 type HTTP struct {
 	handler http.Handler
 	pipe    *pipe.Pipe

@@ -26,7 +26,8 @@ import (
 
 // unaryRoutes serves the unary RPCs whose request is the body of a POST. It replaces only the
 // routing and the gRPC client of a gateway, which cost more than a check. The gateway's own code
-// still decodes requests and writes responses and errors, and it gets every unusual request.
+// still decodes requests and writes errors and metadata, and it gets every unusual request, such as
+// one with a query.
 type unaryRoutes struct {
 	server *Server
 	direct *rpc.DirectCalls

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"os"
 	"path"
 	"path/filepath"
@@ -61,6 +62,7 @@ func startBothRoutes(t *testing.T) bothRoutes {
 	log := &routeLog{Handler: slog.DiscardHandler}
 	return bothRoutes{t: t, log: log, ScopeServer: servertest.StartScopeServer(t, func(c *server.Config) {
 		c.Logger = slog.New(log)
+		c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}
 		c.Limits.Message = 64 << 10
 	})}
 }
@@ -125,6 +127,16 @@ func TestUnaryRoutesRefuseAsTheGateway(t *testing.T) {
 	header.Set("TE", "trailers")
 	if resp, _ := b.Web.Do(t, http.MethodPost, "/v1/permissions/checkbulk", `{}`, header); len(resp.Trailer) == 0 {
 		t.Error("a client that asks for trailers gets none")
+	}
+}
+
+func TestEveryRouteSeesTheProxiedAddress(t *testing.T) {
+	b := startBothRoutes(t)
+	header := http.Header{"Content-Type": {"application/json"}, "X-Forwarded-For": {"192.0.2.1", "192.0.2.2"}}
+	for _, route := range []string{"/v1/permissions/check", "/stores/" + someStore + "/check", "/access/v1/evaluation"} {
+		if outcome, _ := b.compare(route, `{}`, header.Clone()); !strings.Contains(outcome, "peer=192.0.2.2") {
+			t.Errorf("%s: %s", route, outcome)
+		}
 	}
 }
 
