@@ -78,6 +78,9 @@ func (u *unaryRoutes) add(method string) {
 	if err != nil || path == "" || strings.Contains(path, "{") || rule.GetBody() != "*" || rule.GetResponseBody() != "" {
 		return
 	}
+	if strings.HasPrefix(path, openfga.Path) { // without a store id, before would choose the other gateway
+		return
+	}
 	route := unaryRoute{method: method, request: request}
 	if inStore {
 		route.storeID = definition.Input().Fields().ByName("store_id")

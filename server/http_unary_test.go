@@ -87,8 +87,8 @@ func (b bothRoutes) compare(target, body string, header http.Header) (outcome st
 	header.Set("X-Request-Id", "same")
 	outcome = b.outcome(target, body, header)
 	direct = !b.log.byGateway.Load()
-	header.Set("Grpc-Timeout", "1H")
-	if want := b.outcome(target, body, header); outcome != want {
+	escaped := fmt.Sprintf("/%%%X%s", target[1], target[2:]) // no unary route matches an escaped path
+	if want := b.outcome(escaped, body, header); outcome != want {
 		b.t.Errorf("%s %.200s\n got %s\nwant %s", target, body, outcome, want)
 	}
 	return outcome, direct
@@ -118,7 +118,7 @@ func TestUnaryRoutesRefuseAsTheGateway(t *testing.T) {
 	}
 	// The JSON is within the limit of messages, but the message is not.
 	expanding := `{"context":{"a":[` + strings.Repeat("1,", 8<<10) + `1]}}`
-	for _, route := range []string{"/v1/permissions/check", "/stores/" + someStore + "/check", "/stores/%FF/check", "/stores//check"} {
+	for _, route := range []string{"/v1/permissions/check", "/stores/" + someStore + "/check", "/stores/%FF/check"} {
 		for _, body := range []string{`{}`, `{"store_id":"other"}`, expanding} {
 			b.compare(route, body, rootHeader())
 		}
