@@ -108,7 +108,10 @@ func (s *Store) awaitInFlight(tx *Transaction) error {
 	return s.finishWriting()
 }
 
-// plain reports whether a transaction only writes relationships.
+// plain reports whether a transaction only writes relationships. Only such a transaction may be
+// validated while earlier ones are being written, because only the reads of updates and constraints
+// include the changes in flight. Nor is another kind left in flight, so the schema and the documents
+// that a judge reads are current. TestEveryTransactionFieldIsClassified lists the fields.
 func (tx *Transaction) plain() bool {
 	return tx.Schema == nil && tx.UnnamedSince == 0 && len(tx.Preconditions)+len(tx.DocumentPreconditions)+len(tx.Guards)+len(tx.Deletes)+len(tx.Expired)+
 		len(tx.Documents)+len(tx.Records)+len(tx.Forget)+len(tx.Counters)+len(tx.Tuples)+len(tx.Moves) == 0
@@ -146,6 +149,26 @@ func (s *Store) judge(rev Revision, tx *Transaction) (*judge, error) {
 }
 
 // validate runs the steps that need only a snapshot.
+//
+// Their order is part of the meaning of the log. It decides what a transaction changes, and which
+// of several refusals it gets, so changing it requires a cluster version.
+//
+//  1. readSchema is first. Guards use the schema before the transaction, and updates the one after it.
+//  2. unnamed, preconditions, documentPreconditions and guards read only the prior state. They precede
+//     the changes, so that a caller whose condition fails gets that refusal, and not one about the data.
+//  3. filterAliases loads the recorded moves, which updateAliases and recordMoves need.
+//  4. filterDeletes, moves, expired and updates collect the changes, each on top of the earlier ones.
+//     So a deleted relationship is not moved, and an update can write what a filter has deleted, as a
+//     replacement does. updates also sorts them by key.
+//  5. updateAliases searches that sorted list, and tuples requires it to be empty.
+//  6. settle drops the changes without effect. No later step may change a relationship.
+//  7. schemaChange and constraints check the resulting state. So one transaction can delete a
+//     relation with its relationships, or replace an only owner.
+//  8. documents and recordMoves write documents. They depend on no change of a relationship.
+//
+// Store.judge continues with the steps that need the store's lock, or matter only for a write.
+// counters and recordRequests need the settled changes. finish is last, because it encodes the
+// change record with the final state hash.
 func (j *judge) validate(ctx context.Context) error {
 	return runSteps(ctx,
 		j.readSchema, j.unnamed, j.preconditions, j.documentPreconditions, j.guards, j.filterAliases, j.filterDeletes, j.moves, j.expired, j.updates,

@@ -1,0 +1,49 @@
+package store
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+)
+
+// TestEveryTransactionFieldIsClassified keeps a new field from taking the pipelined path unnoticed.
+func TestEveryTransactionFieldIsClassified(t *testing.T) {
+	// These read or write more than the relationships that the transaction names.
+	serial := []string{
+		"Schema", "Preconditions", "DocumentPreconditions", "Guards", "UnnamedSince", "Deletes", "Moves", "Expired",
+		"Tuples", "Documents", "Records", "Forget", "Counters",
+	}
+	pipelined := []string{
+		"Updates",
+		// These depend only on the state in memory, which includes the transactions in flight.
+		"Time", "ResetTime", "Floor",
+		// These depend on writes of the schema, which are never in flight.
+		"SchemaSeen", "NamesChecked",
+		// These read stored data only together with a serial field.
+		"Judged", "MoveLimit", "TupleLog", "UnchangedMatches",
+		// These select rules.
+		"OldRules", "OldGuards", "SmallContexts", "DeleteExpired", "KeepRevocations", "Bulk",
+		// These describe the transaction.
+		"PartOf", "Label", "Actor", "Metadata",
+	}
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[Transaction]()) {
+		want := slices.Contains(pipelined, field.Name)
+		if want == slices.Contains(serial, field.Name) {
+			t.Errorf("add %s to exactly one list: see Transaction.plain", field.Name)
+			continue
+		}
+		var tx Transaction
+		value := reflect.ValueOf(&tx).Elem().FieldByIndex(field.Index)
+		switch value.Kind() { // serial fields have no other kinds
+		case reflect.Slice:
+			value.Set(reflect.MakeSlice(field.Type, 1, 1))
+		case reflect.Pointer:
+			value.Set(reflect.New(field.Type.Elem()))
+		case reflect.Uint64:
+			value.SetUint(1)
+		}
+		if tx.plain() != want {
+			t.Errorf("with %s, plain must be %t", field.Name, want)
+		}
+	}
+}
