@@ -1,47 +1,7 @@
 // Changing access safely: comparisons, renames, undo and earlier points in time.
 import assert from 'node:assert/strict'
-import { audit, go, scenario, show, until } from './harness.mjs'
-
-const schema = `definition user {}
-definition group {
-  relation member: user
-}
-definition document {
-  relation viewer: user | user:* | group#member
-  relation banned: user
-  permission view = viewer - banned
-}`
-
-const object = (text) => ({ objectType: text.split(':')[0], objectId: text.split(':')[1] })
-const press = (where, name) => where.getByRole('button', { name, exact: true }).last().click()
-const example = (where, name) => where.getByRole('list', { name: 'Examples' }).getByRole('button', { name })
-
-/** flow starts with a document that ann may view through her group; bo and eve are banned. */
-const flow = (run) => () => scenario([], async ({ page, server, browser }) => {
-  const write = async (operation, ...lines) => {
-    const updates = lines.map((line) => {
-      const [resource, relation, subject, optionalRelation] = line.split(/[#@]/)
-      return { operation: `OPERATION_${operation}`, relationship: { resource: object(resource), relation, subject: { object: object(subject), optionalRelation } } }
-    })
-    return server.api('/pemba/v1/revisions/resolve', { token: (await server.api('/v1/relationships/write', { updates })).writtenAt })
-  }
-  const views = async (user) => {
-    const answer = await server.api('/v1/permissions/check', { consistency: { fullyConsistent: true }, resource: object('document:plan'), permission: 'view', subject: { object: object(`user:${user}`) } })
-    return answer.permissionship === 'PERMISSIONSHIP_HAS_PERMISSION'
-  }
-  await server.api('/v1/schema/write', { schema })
-  const first = await write('TOUCH', 'group:eng#member@user:ann', 'group:eng#member@user:bo', 'document:plan#viewer@group:eng#member', 'document:plan#banned@user:bo', 'document:plan#banned@user:eve')
-  await run({ page, server, browser, write, views, first })
-})
-
-async function undo(page, outcome = 'Changes undone') {
-  const dialog = page.getByRole('dialog', { name: 'Undo changes' })
-  await dialog.getByRole('group', { name: 'What was compared' }).waitFor()
-  await press(dialog, 'Undo')
-  await dialog.getByText(outcome).waitFor()
-  await press(dialog, 'Close')
-  await dialog.waitFor({ state: 'detached' })
-}
+import { example, flow, press, schema, undo } from './changesFlow.mjs'
+import { audit, go, show, until } from './harness.mjs'
 
 export const planAndRename = flow(async ({ page, server, views }) => {
   const draft = async (text) => {

@@ -54,18 +54,23 @@ function remainingConflicts(wider: UndoSummaryJson, original: UndoSummaryJson): 
   return unlisted + blockingConflicts(wider, original).length
 }
 
-type Planner = (selection: UndoSelectionJson) => Promise<UndoSummaryJson>
+type Planner = (selection: UndoSelectionJson) => Promise<PlanUndoResponseJson>
+
+const relationOf = ({ relationship }: Pick<UndoConflictJson, 'relationship'>): string =>
+  [relationship?.resource?.objectType, relationship?.relation].join('#')
 
 /**
  * mayRestoreLeaver reports whether a wider plan could give a leaver access that the mistake did not remove.
- * It cannot if the added revisions have removed nothing themselves, as when a job only repeated the mistake.
+ * It cannot if the added revisions have neither removed nor banned anyone, as when a job only repeated the mistake.
  */
 async function mayRestoreLeaver({ selection, overrides, original }: WiderUndo, summary: UndoSummaryJson, plan: Planner): Promise<boolean> {
   const mayOffboard = overrides.flat().some((c) => !c.relationship?.subject?.optionalRelation)
   if (!mayOffboard || selectedRelationships(summary) <= selectedRelationships(original)) return false
   const revisions = overrides.map(([c]) => ({ first: c.revision, last: c.revision }))
-  const added = await plan({ revisions, filter: selection.filter, whole: selection.whole })
-  return [added.restored, added.reverted, added.conflicted].some((count) => Number(count ?? 0) > 0)
+  const { summary: added = {}, examples = [] } = await plan({ revisions, filter: selection.filter, whole: selection.whole })
+  const conflicting = new Set(original.conflicts?.map(relationOf))
+  const mayLiftBan = examples.some((update) => !conflicting.has(relationOf(update)))
+  return mayLiftBan || [added.restored, added.reverted, added.conflicted].some((count) => Number(count ?? 0) > 0)
 }
 
 export type WiderUndo = { selection: UndoSelectionJson; overrides: ConflictGroup[]; original: UndoSummaryJson }
@@ -81,8 +86,7 @@ export async function widen(
   storeId: string | undefined,
   signal: AbortSignal,
 ): Promise<WiderUndo> {
-  const plan: Planner = async (selection) =>
-    (await post<PlanUndoResponseJson>('/pemba/v1/changes/plan-undo', { selection, storeId }, { signal })).summary ?? {}
+  const plan: Planner = (selection) => post<PlanUndoResponseJson>('/pemba/v1/changes/plan-undo', { selection, storeId }, { signal })
   const actors = new Set<string | undefined>()
   const overrides: ConflictGroup[] = []
   let selection = initial
@@ -104,6 +108,6 @@ export async function widen(
     const revisions = [...(selection.revisions ?? []), ...added.map(([c]) => ({ first: c.revision, last: c.revision }))]
     if (revisions.length > maxRanges) throw new Error(texts.changes.undo.tooManyLater)
     selection = { ...selection, revisions }
-    summary = await plan(selection)
+    summary = (await plan(selection)).summary ?? {}
   }
 }

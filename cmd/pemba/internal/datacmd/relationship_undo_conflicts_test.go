@@ -42,6 +42,13 @@ func TestNextUndoKeepsConflictingLeavers(t *testing.T) {
 	}
 }
 
+func TestNextUndoKeepsPossibleBan(t *testing.T) {
+	s := startLossyServer(t)
+	mistake := s.must("bulk-delete document viewer --yes", "")
+	s.must("import FILE --replace document --yes", "document:a#tenant@tenant:t\ndocument:z#reader@user:ana\n")
+	s.expectNoCommand(s.conflict(mistake, 15))
+}
+
 func TestNextUndoKeepsUnrelatedLeaver(t *testing.T) {
 	s := startLossyServer(t)
 	s.must("touch document:a#reader@document:team#viewer", "")

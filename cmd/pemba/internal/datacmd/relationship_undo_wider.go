@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
@@ -109,7 +110,7 @@ func conflictKey(c *pembav1.UndoConflict) string {
 }
 
 // mayRestoreLeaver reports whether the plan could give a leaver access that the mistake did not remove.
-// It cannot if the added revisions have removed nothing themselves, as when a job only repeated the mistake.
+// It cannot if the added revisions have neither removed nor banned anyone, as when a job only repeated the mistake.
 func (u *undoRun) mayRestoreLeaver(ctx context.Context, w *widerUndo) bool {
 	if !w.mayOffboard || w.unrelated() == 0 {
 		return false
@@ -118,8 +119,18 @@ func (u *undoRun) mayRestoreLeaver(ctx context.Context, w *widerUndo) bool {
 	for _, revision := range slices.Sorted(slices.Values(w.added)) {
 		added.Revisions = append(added.Revisions, &pembav1.RevisionRange{First: revision, Last: revision})
 	}
-	s, err := u.summaryOf(ctx, added)
-	return err != nil || s.GetRestored()+s.GetReverted()+s.GetConflicted() > 0
+	plan, err := u.client.Changes.PlanUndo(ctx, &pembav1.PlanUndoRequest{Selection: added, StoreId: u.storeID})
+	s := plan.GetSummary()
+	return err != nil || s.GetRestored()+s.GetReverted()+s.GetConflicted() > 0 || slices.ContainsFunc(plan.Examples, w.mayLiftBan)
+}
+
+// mayLiftBan reports whether an update is in another relation than all conflicts of the mistake.
+func (w *widerUndo) mayLiftBan(update *v1.RelationshipUpdate) bool {
+	updated := cli.RelationshipFrom(update.Relationship)
+	return !slices.ContainsFunc(w.original.GetConflicts(), func(c *pembav1.UndoConflict) bool {
+		skipped := cli.RelationshipFrom(c.Relationship)
+		return skipped.Resource.Type == updated.Resource.Type && skipped.Relation == updated.Relation
+	})
 }
 
 // unrelated counts the relationships that only the added revisions have changed.
