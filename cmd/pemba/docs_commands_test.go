@@ -200,6 +200,8 @@ func TestVariablesExist(t *testing.T) {
 		"PEMBA_BENCH_ETCD":    true,
 		"PEMBA_BENCH_OPENFGA": true,
 		"PEMBA_BENCH_PEMBA":   true,
+		"PEMBA_BENCH_OLD":     true,
+		"PEMBA_BENCH_NEW":     true,
 		"PEMBA_BINARY":        true, // of the npm package
 		"PEMBA_PIPELINE_ID":   true, // of changes
 
