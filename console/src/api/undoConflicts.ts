@@ -64,12 +64,12 @@ const relationOf = ({ relationship }: Pick<UndoConflictJson, 'relationship'>): s
  * It cannot if the added revisions have neither removed nor banned anyone, as when a job only repeated the mistake.
  */
 async function mayRestoreLeaver({ selection, overrides, original }: WiderUndo, summary: UndoSummaryJson, plan: Planner): Promise<boolean> {
-  const mayOffboard = overrides.flat().some((c) => !c.relationship?.subject?.optionalRelation)
-  if (!mayOffboard || selectedRelationships(summary) <= selectedRelationships(original)) return false
+  if (overrides.length === 0 || selectedRelationships(summary) <= selectedRelationships(original)) return false
   const revisions = overrides.map(([c]) => ({ first: c.revision, last: c.revision }))
   const { summary: added = {}, examples = [] } = await plan({ revisions, filter: selection.filter, whole: selection.whole })
   const conflicting = new Set(original.conflicts?.map(relationOf))
-  const mayLiftBan = examples.some((update) => !conflicting.has(relationOf(update)))
+  const hasUnlisted = Number(added.deleted ?? 0) > examples.length
+  const mayLiftBan = hasUnlisted || examples.some((update) => !conflicting.has(relationOf(update)))
   return mayLiftBan || [added.restored, added.reverted, added.conflicted].some((count) => Number(count ?? 0) > 0)
 }
 

@@ -36,11 +36,6 @@ func groupConflicts(s *pembav1.UndoSummary) (groups []conflictGroup) {
 	return groups
 }
 
-// hasDirectSubject reports whether the subject is an object, such as a user, and not a set.
-func hasDirectSubject(c *pembav1.UndoConflict) bool {
-	return cli.RelationshipFrom(c.Relationship).Subject.Relation == ""
-}
-
 // count is a lower bound if the server has not listed all conflicts of s.
 func (g conflictGroup) count(s *pembav1.UndoSummary) string {
 	count := plural.Count(len(g), "relationship")

@@ -2,6 +2,7 @@ package datacmd
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -49,6 +50,22 @@ func TestNextUndoKeepsPossibleBan(t *testing.T) {
 	s.expectNoCommand(s.conflict(mistake, 15))
 }
 
+func TestNextUndoKeepsBanBeyondExamples(t *testing.T) {
+	s := startLossyServer(t)
+	mistake := s.must("bulk-delete document viewer --yes", "")
+	s.must("import FILE --replace document --yes", manyViewers()+"document:a#tenant@tenant:t\ndocument:z#reader@user:ana\n")
+	s.expectNoCommand(s.conflict(mistake, 15))
+}
+
+func TestNextUndoKeepsLeaverOfMixedWrite(t *testing.T) {
+	const grants = "document:a#reader@document:team#viewer document:z#reader@user:eve"
+	s := startLossyServer(t)
+	s.must("touch "+grants, "")
+	mistake := s.must("delete-object document:team --yes", "")
+	s.must("delete "+grants, "")
+	s.expectNoCommand(s.conflict(mistake, 15))
+}
+
 func TestNextUndoKeepsUnrelatedLeaver(t *testing.T) {
 	s := startLossyServer(t)
 	s.must("touch document:a#reader@document:team#viewer", "")
@@ -58,10 +75,13 @@ func TestNextUndoKeepsUnrelatedLeaver(t *testing.T) {
 	s.must("delete-object document:a --yes", "")
 	s.must("delete-object user:eve --yes", "")
 	next := s.conflict(mistake, 15)
-	if !strings.Contains(next, "their changes to 4 other relationships") {
-		t.Error("the advice does not warn of the other changes to the document")
+	s.expectNoCommand(next)
+	listed := regexp.MustCompile(`revision (\d+)`).FindAllStringSubmatch(next, -1)
+	if len(listed) != 1 {
+		t.Fatalf("want only the delete of the document listed: %s", next)
 	}
-	s.expectNoCommand(s.conflict(next, 20))
+	both := strings.Replace(mistake, " --whole", ","+listed[0][1]+" --whole", 1)
+	s.expectNoCommand(s.conflict(both, 20))
 	if got := s.stored(); got != want {
 		t.Errorf("want all but Eve's relationships, got:\n%.500s", got)
 	}

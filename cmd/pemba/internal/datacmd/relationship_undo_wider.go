@@ -40,8 +40,6 @@ type widerUndo struct {
 	original *pembav1.UndoSummary // of the plan that is being widened
 	skipped  map[string]bool      // the conflicts that it lists, by conflictKey
 
-	mayOffboard bool // an added revision conflicts for a direct subject, as an offboarding does
-
 	actors    []string // whose conflicting revisions are added
 	added     []uint64
 	safeSteps int
@@ -112,7 +110,7 @@ func conflictKey(c *pembav1.UndoConflict) string {
 // mayRestoreLeaver reports whether the plan could give a leaver access that the mistake did not remove.
 // It cannot if the added revisions have neither removed nor banned anyone, as when a job only repeated the mistake.
 func (u *undoRun) mayRestoreLeaver(ctx context.Context, w *widerUndo) bool {
-	if !w.mayOffboard || w.unrelated() == 0 {
+	if len(w.added) == 0 || w.unrelated() == 0 {
 		return false
 	}
 	added := &pembav1.UndoSelection{Filter: w.selection.Filter, Whole: w.selection.Whole}
@@ -121,7 +119,11 @@ func (u *undoRun) mayRestoreLeaver(ctx context.Context, w *widerUndo) bool {
 	}
 	plan, err := u.client.Changes.PlanUndo(ctx, &pembav1.PlanUndoRequest{Selection: added, StoreId: u.storeID})
 	s := plan.GetSummary()
-	return err != nil || s.GetRestored()+s.GetReverted()+s.GetConflicted() > 0 || slices.ContainsFunc(plan.Examples, w.mayLiftBan)
+	if err != nil || s.GetRestored()+s.GetReverted()+s.GetConflicted() > 0 {
+		return true
+	}
+	hasUnlisted := s.GetDeleted() > uint64(len(plan.Examples))
+	return hasUnlisted || slices.ContainsFunc(plan.Examples, w.mayLiftBan)
 }
 
 // mayLiftBan reports whether an update is in another relation than all conflicts of the mistake.
@@ -203,7 +205,6 @@ func (w *widerUndo) addConflicts() (changed bool) {
 func (w *widerUndo) addRevision(g conflictGroup) {
 	c := g[0]
 	w.added = append(w.added, c.Revision)
-	w.mayOffboard = w.mayOffboard || slices.ContainsFunc(g, hasDirectSubject)
 	w.selection.Revisions = append(w.selection.Revisions, &pembav1.RevisionRange{First: c.Revision, Last: c.Revision})
 	text := fmt.Sprintf("%s, for %s: %s", byActor(c.Actor), g.count(w.summary), cli.RelationshipFrom(c.Relationship))
 	if len(g) > 1 {
