@@ -56,23 +56,6 @@ function remainingConflicts(wider: UndoSummaryJson, original: UndoSummaryJson): 
 
 type Planner = (selection: UndoSelectionJson) => Promise<PlanUndoResponseJson>
 
-const relationOf = ({ relationship }: Pick<UndoConflictJson, 'relationship'>): string =>
-  [relationship?.resource?.objectType, relationship?.relation].join('#')
-
-/**
- * mayRestoreLeaver reports whether a wider plan could give a leaver access that the mistake did not remove.
- * It cannot if the added revisions have neither removed nor banned anyone, as when a job only repeated the mistake.
- */
-async function mayRestoreLeaver({ selection, overrides, original }: WiderUndo, summary: UndoSummaryJson, plan: Planner): Promise<boolean> {
-  if (overrides.length === 0 || selectedRelationships(summary) <= selectedRelationships(original)) return false
-  const revisions = overrides.map(([c]) => ({ first: c.revision, last: c.revision }))
-  const { summary: added = {}, examples = [] } = await plan({ revisions, filter: selection.filter, whole: selection.whole })
-  const conflicting = new Set(original.conflicts?.map(relationOf))
-  const hasUnlisted = Number(added.deleted ?? 0) > examples.length
-  const mayLiftBan = hasUnlisted || examples.some((update) => !conflicting.has(relationOf(update)))
-  return mayLiftBan || [added.restored, added.reverted, added.conflicted].some((count) => Number(count ?? 0) > 0)
-}
-
 export type WiderUndo = { selection: UndoSelectionJson; overrides: ConflictGroup[]; original: UndoSummaryJson }
 
 /**
@@ -99,9 +82,10 @@ export async function widen(
     const added = open.filter(([c]) => actors.has(c.actor))
     if (added.length === 0) {
       if (!improved && !summary.unsafe?.safeSelection) throw new Error(texts.changes.undo.noWider)
-      const wider = { selection, overrides, original }
-      if (await mayRestoreLeaver(wider, summary, plan)) throw new Error(texts.changes.undo.mayOffboard)
-      return wider
+      // Any change to another relationship may be an offboarding: a new membership can be a ban.
+      const exceedsMistake = overrides.length > 0 && selectedRelationships(summary) > selectedRelationships(original)
+      if (exceedsMistake) throw new Error(texts.changes.undo.mayOffboard)
+      return { selection, overrides, original }
     }
     overrides.push(...added)
     // A range would not select a revision that changed nothing.

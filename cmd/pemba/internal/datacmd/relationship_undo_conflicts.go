@@ -125,7 +125,7 @@ func (u *undoRun) nextStep(ctx context.Context, s *pembav1.UndoSummary) string {
 		return fmt.Sprintf("\na wider undo could not be planned: %v", err)
 	case wider == nil:
 		return ""
-	case u.mayRestoreLeaver(ctx, wider):
+	case wider.exceedsMistake():
 		return "\nno wider undo is suggested, because one of these may be an offboarding, and they changed other relationships too:" +
 			overrideLines(wider.overrides) + "\nadd only the mistakes among them to your selection, or limit it with a --filter"
 	}
@@ -137,9 +137,6 @@ func (u *undoRun) nextStep(ctx context.Context, s *pembav1.UndoSummary) string {
 	if len(wider.overrides) > 0 {
 		text += "; it overrides these, including any revocation:" + overrideLines(wider.overrides)
 		advice = "if those are mistakes too, run"
-	}
-	if n := wider.unrelated(); n > 0 && len(wider.added) > 0 {
-		text += fmt.Sprintf("\nwarning: it also undoes their changes to %s, including any revocation or ban", plural.Count(n, "other relationship"))
 	}
 	return fmt.Sprintf("%s\n%s: %s", text, advice, strings.Join(command, " "))
 }

@@ -50,11 +50,16 @@ func TestNextUndoKeepsPossibleBan(t *testing.T) {
 	s.expectNoCommand(s.conflict(mistake, 15))
 }
 
-func TestNextUndoKeepsBanBeyondExamples(t *testing.T) {
+func TestNextUndoCoversRepeatedReplacement(t *testing.T) {
+	const wrongList = "document:a#viewer@user:new\n"
 	s := startLossyServer(t)
-	mistake := s.must("bulk-delete document viewer --yes", "")
-	s.must("import FILE --replace document --yes", manyViewers()+"document:a#tenant@tenant:t\ndocument:z#reader@user:ana\n")
-	s.expectNoCommand(s.conflict(mistake, 15))
+	before := s.stored()
+	mistake := s.must(deployViewers, wrongList)
+	for range 3 {
+		s.must("bulk-delete document viewer --yes", "")
+		s.must(deployViewers, wrongList)
+	}
+	s.expectRevert(s.conflict(mistake, 15), before)
 }
 
 func TestNextUndoKeepsLeaverOfMixedWrite(t *testing.T) {
@@ -106,7 +111,7 @@ func TestNextUndoCoversEveryRunOfJob(t *testing.T) {
 					s.must(job, fmt.Sprintf("document:a#viewer@user:new%d\n", i/2))
 				}
 				next := s.conflict(mistake, 15)
-				if name == "replace" && runs > maxAddedRevisions { // only this job writes other relationships
+				if name == "replace" { // only this job writes other relationships
 					s.expectNoCommand(next)
 					return
 				}

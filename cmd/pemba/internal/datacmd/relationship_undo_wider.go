@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
@@ -107,33 +106,9 @@ func conflictKey(c *pembav1.UndoConflict) string {
 	return cli.RelationshipFrom(c.Relationship).Key().String()
 }
 
-// mayRestoreLeaver reports whether the plan could give a leaver access that the mistake did not remove.
-// It cannot if the added revisions have neither removed nor banned anyone, as when a job only repeated the mistake.
-func (u *undoRun) mayRestoreLeaver(ctx context.Context, w *widerUndo) bool {
-	if len(w.added) == 0 || w.unrelated() == 0 {
-		return false
-	}
-	added := &pembav1.UndoSelection{Filter: w.selection.Filter, Whole: w.selection.Whole}
-	for _, revision := range slices.Sorted(slices.Values(w.added)) {
-		added.Revisions = append(added.Revisions, &pembav1.RevisionRange{First: revision, Last: revision})
-	}
-	plan, err := u.client.Changes.PlanUndo(ctx, &pembav1.PlanUndoRequest{Selection: added, StoreId: u.storeID})
-	s := plan.GetSummary()
-	if err != nil || s.GetRestored()+s.GetReverted()+s.GetConflicted() > 0 {
-		return true
-	}
-	hasUnlisted := s.GetDeleted() > uint64(len(plan.Examples))
-	return hasUnlisted || slices.ContainsFunc(plan.Examples, w.mayLiftBan)
-}
-
-// mayLiftBan reports whether an update is in another relation than all conflicts of the mistake.
-func (w *widerUndo) mayLiftBan(update *v1.RelationshipUpdate) bool {
-	updated := cli.RelationshipFrom(update.Relationship)
-	return !slices.ContainsFunc(w.original.GetConflicts(), func(c *pembav1.UndoConflict) bool {
-		skipped := cli.RelationshipFrom(c.Relationship)
-		return skipped.Resource.Type == updated.Resource.Type && skipped.Relation == updated.Relation
-	})
-}
+// exceedsMistake reports whether the added revisions have changed other relationships too. Any of those
+// changes may be an offboarding: a new membership can be a ban.
+func (w *widerUndo) exceedsMistake() bool { return len(w.added) > 0 && w.unrelated() > 0 }
 
 // unrelated counts the relationships that only the added revisions have changed.
 func (w *widerUndo) unrelated() uint64 {
