@@ -55,20 +55,27 @@ func (v *View) apply(changes []Change, private bool) *View {
 		return v
 	}
 	next := *v
-	next.identity = new(byte)
 	if private {
-		next.ids.borrowed, next.kinds.borrowed, next.traits.borrowed = true, true, true
+		next.ids.borrowed = true
+		next.kinds.borrowed = true
+		next.traits.borrowed = true
 	}
 	batch := next.entries(changes)
 	if next.ids.table != v.ids.table {
 		next.order = &order{parent: v}
 	}
-	batch = slices.CompactFunc(next.sorted(batch), func(a, b entry) bool { return a.row == b.row && a.to == b.to })
+	next.addEntries(batch)
+	return &next
+}
+
+// addEntries turns the copy of a view into a new one. It does not change its argument.
+func (v *View) addEntries(batch []entry) {
+	v.identity = new(byte)
+	batch = slices.CompactFunc(v.sorted(batch), func(a, b entry) bool { return a.row == b.row && a.to == b.to })
 	for i := range batch {
 		batch[i].effect %= effects
 	}
-	next.delta = v.delta.update(&next, batch)
-	return &next
+	v.delta = v.delta.update(v, batch)
 }
 
 // sorted orders a batch, with the last change to an edge first. Sorting integers by node leaves

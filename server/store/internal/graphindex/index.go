@@ -6,7 +6,7 @@
 //
 //   - The graph is disposable. No failure here reaches a write or a read: readers that get no
 //     view use the database.
-//   - Apply is called for every revision, in order, before readers can see it.
+//   - Apply or ApplySeries is called for every revision, in order, before readers can see it.
 //   - The versions are contiguous and end at the head. If a revision cannot be applied, all
 //     are dropped.
 //   - A file is used only if its checksum is right, and the store's record of its revision has its
@@ -119,8 +119,9 @@ type version struct {
 	from    uint64
 	view    *graph.View
 	file    *file
-	rewound bool // it was derived from a later one
-	changes int  // once published, including those of all earlier versions
+	series  *series // may be nil; has the revisions before from that were applied with it
+	rewound bool    // it was derived from a later one
+	changes int     // once published, including those of all earlier versions
 }
 
 // New returns an index without a graph. The caller must call Close.
@@ -199,14 +200,25 @@ func (x *Index) Apply(at graph.Stamp, floor uint64, n int, changes func() []grap
 	x.writing.Lock()
 	defer x.writing.Unlock()
 	defer x.reschedule()
+	x.apply([]Step{{At: at, Floor: floor, Changes: n}}, changes)
+}
+
+// apply makes at most one version. The caller holds writing.
+func (x *Index) apply(steps []Step, changes func() []graph.Change) {
+	last := steps[len(steps)-1]
+	at := last.At
+	n := 0
+	for _, step := range steps {
+		n += step.Changes
+	}
 	if x.backlog != nil {
 		changes = sync.OnceValue(changes)
 	}
 	before := x.head
 	newest := x.newest()
 	x.head = at
-	x.replay.floor = floor
-	x.replay.bytes += int64(1+n) * changeBytes
+	x.replay.floor = last.Floor
+	x.replay.bytes += int64(len(steps)+n) * changeBytes
 	if n > 0 {
 		x.schedule.written = time.Now()
 		x.backlog.add(n, changes, x.config.Budget/2)
@@ -226,8 +238,8 @@ func (x *Index) Apply(at graph.Stamp, floor uint64, n int, changes func() []grap
 	case newest.view.DeltaBytes()+int64(n)*applyBytes > x.config.Budget:
 		x.drop(errBacklog)
 	default:
-		next := &version{from: at.Revision, file: newest.file, changes: n}
-		if err := graph.Guard(func() { next.view = newest.view.Apply(changes()) }); err != nil {
+		var next *version
+		if err := graph.Guard(func() { next = newest.successor(steps, changes()) }); err != nil {
 			x.discardAll(err)
 			return
 		}

@@ -47,6 +47,10 @@ func (s *Source) View() *graph.View {
 func (s *Source) acquire() {
 	v := s.index.retainVersion(s.revision)
 	if v != nil && v.from > s.revision {
+		if v.first() <= s.revision {
+			s.holdWithin(v)
+			return
+		}
 		v.file.release()
 		v = s.index.views.get(s.revision)
 		if v != nil && !v.file.retain() {
@@ -76,7 +80,7 @@ func (x *Index) retainVersion(revision uint64) *version {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for i, v := range slices.Backward(x.versions) {
-		if v.from <= revision || i == 0 {
+		if v.first() <= revision || i == 0 {
 			v.file.retain()
 			return v
 		}
