@@ -43,8 +43,8 @@ func (s *Store) Apply(rev Revision, tx *Transaction) (*Outcome, error) {
 }
 
 // Take is Apply for a series of transactions: the next one is judged while this one
-// is being written. Readers see them when Land returns, and only if it succeeds are
-// the results of Take valid.
+// is being written, and small ones are written together (apply_group.go). Readers see
+// them when Land returns, and only if it succeeds are the results of Take valid.
 func (s *Store) Take(rev Revision, tx *Transaction) (*Outcome, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -52,7 +52,17 @@ func (s *Store) Take(rev Revision, tx *Transaction) (*Outcome, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.startWriting(j)
+	switch {
+	case s.joinsGroup(j):
+		s.addFlight(j, nil)
+	case s.hasGroup():
+		if err := s.finishWriting(); err != nil {
+			return nil, err
+		}
+		s.startWriting(j)
+	default:
+		s.startWriting(j)
+	}
 	if !tx.plain() || len(j.entries) >= s.config.Thresholds.LoaderEntries || len(s.flights) >= maxFlights {
 		err = s.finishWriting()
 	}
@@ -61,7 +71,7 @@ func (s *Store) Take(rev Revision, tx *Transaction) (*Outcome, error) {
 
 // maxFlights is how many transactions may be in flight while the next one is
 // judged, which has to look through the changes of each.
-const maxFlights = 32
+const maxFlights = 64
 
 // Land waits until all transactions of Take are written, and shows them to readers.
 func (s *Store) Land() error {
@@ -95,6 +105,9 @@ func (s *Store) checkApplicable(rev Revision, tx *Transaction) error {
 func (s *Store) CheckSpace(tx *Transaction) error {
 	if tx.OnlyDeletes() {
 		return s.checkSpace(s.RequiredSpaceForDeletes())
+	}
+	if s.hasAmpleSpace() {
+		return nil
 	}
 	return s.checkSpace(s.RequiredSpace())
 }
@@ -198,25 +211,32 @@ func (s *Store) commit(j *judge) error {
 // readers do not see it yet.
 type flight struct {
 	judge *judge
-	ended <-chan error
+	ended <-chan error // nil in a group
 }
 
 // startWriting starts to write a judged transaction. The caller holds mu, and calls
 // finishWriting.
 func (s *Store) startWriting(j *judge) {
-	j.in = nil // otherwise each transaction of an import would keep the one before it in memory
 	start := s.db().backend.start
 	if s.logged {
 		start = s.db().backend.startParts
 	}
-	s.flights = append(s.flights, &flight{j, start(j.record.Revision, j.entries)})
+	s.addFlight(j, start(j.record.Revision, j.entries))
+}
+
+// addFlight makes a judged transaction part of the state. The caller holds mu.
+func (s *Store) addFlight(j *judge, ended <-chan error) {
+	j.in = nil // otherwise each transaction of an import would keep the one before it in memory
+	s.flights = append(s.flights, &flight{j, ended})
 	s.sweeps.follow(j)
 	j.filter.addAll(j.changes)
 	s.state.countChanges(j.changes)
 	s.state.updateCounters(j.registered)
 	maps.Copy(s.state.chains, j.heads)
-	s.state.head, s.state.floor, s.state.time, s.state.hash =
-		j.record.Revision, j.record.Floor, j.record.Time.UnixMilli(), j.record.Hash
+	s.state.head = j.record.Revision
+	s.state.floor = j.record.Floor
+	s.state.time = j.record.Time.UnixMilli()
+	s.state.hash = j.record.Hash
 }
 
 // finishWriting waits for the transactions in flight, and makes the newest one the
@@ -226,6 +246,10 @@ func (s *Store) finishWriting() error {
 		return fmt.Errorf("the store no longer accepts writes and must be reopened: %w", &StorageError{Op: "writing", Err: s.failed})
 	}
 	landed := s.flights
+	writes := landed
+	if s.hasGroup() {
+		writes = []*flight{{judge: landed[0].judge, ended: s.db().backend.startGroup(landed)}}
+	}
 	s.flights = nil
 	// No reader asks the graph for these revisions before head is set, so it is updated while
 	// Badger writes. For a tiny write, waking a second thread costs more than that saves, and a
@@ -234,10 +258,10 @@ func (s *Store) finishWriting() error {
 	if n := len(landed); n > 0 && len(landed[n-1].judge.changes) >= sectionWorth {
 		overlap = cpushare.Parallelism() > 1
 	}
-	for i := 0; overlap && i < len(landed); i++ {
-		landed[i].judge.applyToGraph(s.db().graph)
+	if overlap {
+		s.applyFlightsToGraph(landed)
 	}
-	for _, f := range landed {
+	for _, f := range writes {
 		if err := s.db().backend.await(f.ended); err != nil {
 			s.failed = err
 			return fmt.Errorf("revision %d: %w", f.judge.record.Revision, &StorageError{Op: "writing", Err: err})

@@ -52,6 +52,33 @@ func (j *judge) applyToGraph(x *graphindex.Index) {
 	})
 }
 
+// applyFlightsToGraph makes one version of the graph for several small transactions. Large ones gain
+// nothing from that, and the graph recognizes an import by their size.
+func (s *Store) applyFlightsToGraph(flights []*flight) {
+	x := s.db().graph
+	n := 0
+	for _, f := range flights {
+		n += len(f.judge.changes)
+	}
+	if len(flights) < 2 || n >= s.config.Thresholds.LoaderEntries || !x.Enabled() {
+		for _, f := range flights {
+			f.judge.applyToGraph(x)
+		}
+		return
+	}
+	steps := make([]graphindex.Step, len(flights))
+	changes := make([]graph.Change, 0, n)
+	for i, f := range flights {
+		j := f.judge
+		at := graph.Stamp{Revision: uint64(j.record.Revision), Hash: j.record.Hash}
+		steps[i] = graphindex.Step{At: at, Floor: uint64(j.record.Floor), Changes: len(j.changes)}
+		for _, c := range j.changes {
+			changes = append(changes, graphChange(&c.Relationship, c.after, !c.has))
+		}
+	}
+	x.ApplySeries(steps, changes)
+}
+
 // graphStore implements graphindex.Store.
 type graphStore struct {
 	store *Store

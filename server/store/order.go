@@ -12,7 +12,10 @@ const sectionWorth = 2000
 // sections splits n items into sections, at most one per available core, and calls do
 // for all of them in parallel. It returns the results in order.
 func sections[T any](n int, do func(from, to int) T) []T {
-	results := make([]T, min(max(n/sectionWorth, 1), cpushare.Parallelism()))
+	if n < 2*sectionWorth {
+		return []T{do(0, n)}
+	}
+	results := make([]T, min(n/sectionWorth, cpushare.Parallelism()))
 	var wg sync.WaitGroup
 	for i := range results[1:] {
 		wg.Go(func() { results[i+1] = do(n*(i+1)/len(results), n*(i+2)/len(results)) })

@@ -13,7 +13,7 @@ import (
 
 // Salvaged describes the result of Salvage.
 type Salvaged struct {
-	Revision Revision // of the newest change record
+	Revision Revision // of the newest change record, or of the last complete one after a crash
 	Schema   string   // "" if none was found
 
 	// Matches means that the relationships and the schema are exactly those of Revision: with the
@@ -47,13 +47,18 @@ func Salvage(ctx context.Context, dir string, w io.Writer) (_ *Salvaged, err err
 	if lock != nil {
 		defer func() { _ = lock.Close() }() // only read
 	}
-	s := &salvage{ctx: ctx, versions: newSorter("")}
+	s := &salvage{ctx: ctx, versions: newSorter(""), recent: map[Revision]Hash{}, limit: ^Revision(0)}
 	defer func() { err = errors.Join(err, s.versions.Close()) }()
 	if err := s.readFiles(dir); err != nil {
 		return nil, err
 	}
 	if err := s.compare(); err != nil {
 		return nil, err
+	}
+	if !s.Matches {
+		if err := s.omitIncomplete(); err != nil {
+			return nil, err
+		}
 	}
 	out := bufio.NewWriter(w)
 	if s.Disputed > 0 {
@@ -119,6 +124,7 @@ func (s *salvage) compare() error {
 	s.Schema = string(rest.schema)
 	for i, hash := range hashes {
 		hash.join(rest.stateHash())
+		s.found[i] = hash
 		if hash == s.recorded && !s.Matches {
 			s.Matches = true
 			s.index = i

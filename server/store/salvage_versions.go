@@ -20,6 +20,11 @@ type salvage struct {
 	recorded Hash // the state hash of Revision
 	index    int  // the one that is written
 
+	found   [len(indexes)]Hash // the state hash by each index
+	recent  map[Revision]Hash  // of the newest records
+	durable Revision           // by the checkpoint
+	limit   Revision           // later versions are ignored
+
 	// versions has both indexes by their forward keys, the documents and the schemas. The value
 	// of each record follows its index, whether it is present, its mark and its revision.
 	versions           *spool.Sorter
@@ -56,6 +61,7 @@ func (s *salvage) readFiles(path string) error {
 	if err != nil {
 		s.fault(checkpointFile + " cannot be read")
 	}
+	s.durable = durable
 	if s.Revision < durable {
 		s.fault(fmt.Sprintf("revision %d was written, but the newest found is %d", durable, s.Revision))
 	}
@@ -122,15 +128,19 @@ func (s *salvage) add(v badgerguard.Version) error {
 	return nil
 }
 
-// noteRecord keeps the state hash of the newest record. A damaged key differs from its version.
+// noteRecord keeps the state hashes of the newest records. A damaged key differs from its version.
 func (s *salvage) noteRecord(v badgerguard.Version) {
 	rev := Revision(v.Revision)
-	if v.Deleted || rev <= s.Revision || !bytes.Equal(v.Key, chunkKey(tableChanges, rev, 0)) {
+	if v.Deleted || !bytes.Equal(v.Key, chunkKey(tableChanges, rev, 0)) {
 		return
 	}
 	d := newDecoder(v.Value)
 	point, _, _ := d.recordStart(rev)
-	if d.Err == nil {
+	if d.Err != nil {
+		return
+	}
+	s.noteRecent(rev, point.Hash)
+	if rev > s.Revision {
 		s.Revision = rev
 		s.recorded = point.Hash
 	}
@@ -149,10 +159,10 @@ func (s *salvage) eachKey(visit func(*salvagedKey) error) error {
 			clear(k.copies[:])
 		}
 		k.key = append(k.key[:0], e.key...)
-		c := &k.copies[e.value[0]]
-		if rev := Revision(binary.BigEndian.Uint64(e.value[3:])); rev >= c.version {
-			c.stored = stored{value: append(c.value[:0], e.value[salvagedHeader:]...), mark: e.value[2], version: rev}
-			c.present = e.value[1] != 0
+		index, c := decodeSalvaged(e.value)
+		if newest := &k.copies[index]; c.version >= newest.version && c.version <= s.limit {
+			c.value = append(newest.value[:0], c.value...)
+			*newest = c
 		}
 		return s.ctx.Err()
 	})
@@ -160,4 +170,10 @@ func (s *salvage) eachKey(visit func(*salvagedKey) error) error {
 		return err
 	}
 	return visit(&k)
+}
+
+// decodeSalvaged decodes a value of salvage.versions, and shares its memory.
+func decodeSalvaged(value []byte) (index byte, _ salvagedCopy) {
+	version := stored{value: value[salvagedHeader:], mark: value[2], version: Revision(binary.BigEndian.Uint64(value[3:]))}
+	return value[0], salvagedCopy{stored: version, present: value[1] != 0}
 }

@@ -80,6 +80,24 @@ func (r *roomyDisks) space(dir string) (free, total uint64, err error) {
 	return free, total, err
 }
 
+// hasAmpleSpace reports whether the free space far exceeded RequiredSpace a moment ago. It saves most
+// writes a walk over Badger's levels.
+func (s *Store) hasAmpleSpace() bool {
+	known := s.recentNeed.Load()
+	if known == nil || time.Since(known.at) >= roomyFor {
+		known = &measuredNeed{bytes: s.RequiredSpace(), at: time.Now()}
+		s.recentNeed.Store(known)
+	}
+	free, _, err := s.Space()
+	need := max(known.bytes, s.config.MinFree)
+	return err == nil && free > need && free-need > plenty
+}
+
+type measuredNeed struct {
+	bytes uint64
+	at    time.Time
+}
+
 // checkSpace returns a *DiskFullError if less than need is free.
 func (s *Store) checkSpace(need uint64) error {
 	free, total, err := s.Space()

@@ -161,6 +161,8 @@ type Store struct {
 	opened  atomic.Int64 // number of open snapshots
 	recent  recentStats
 
+	recentNeed atomic.Pointer[measuredNeed] // see hasAmpleSpace
+
 	step     func(string)   // called with each step of Load in tests; else nil
 	loading  sync.Mutex     // held by Load and Compact
 	urgent   atomic.Int32   // callers of lockLoading that wait

@@ -1,0 +1,81 @@
+package store
+
+import "github.com/dgraph-io/badger/v4"
+
+// Consecutive small transactions of a log are written to Badger as one group when they land, which
+// saves each a Badger transaction and a goroutine. Every key keeps its own revision.
+//
+// Invariants:
+//   - Either all flights are grouped, or none is. So Badger receives the versions of a key in order,
+//     or in one write.
+//   - Readers see no revision of a group before all of it is written.
+//   - A group is not atomic: a crash can leave any subset of its keys. Like the parts of a large
+//     revision, they lie above the state at which the store is opened, until the log is applied
+//     again. Salvage, which has no log, returns to a complete revision (salvage_incomplete.go).
+
+// maxGroupedEntries bounds a grouped transaction. A larger one gains more from being written while
+// the next is validated.
+const maxGroupedEntries = 32
+
+// hasGroup reports whether there are flights that Badger has yet to receive. The caller holds mu.
+func (s *Store) hasGroup() bool { return len(s.flights) > 0 && s.flights[0].ended == nil }
+
+// joinsGroup reports whether the write of a transaction is postponed until it lands. The caller holds mu.
+func (s *Store) joinsGroup(j *judge) bool {
+	small := j.tx.plain() && len(j.entries) <= maxGroupedEntries
+	return s.logged && small && (len(s.flights) == 0 || s.hasGroup())
+}
+
+// startGroup starts to write grouped flights, and sends the result of all.
+func (b *backend) startGroup(flights []*flight) <-chan error {
+	if len(flights) == 1 {
+		j := flights[0].judge
+		return b.startParts(j.record.Revision, j.entries)
+	}
+	prepared := make([][]entry, len(flights))
+	count := 0
+	for i, f := range flights {
+		var err error
+		prepared[i], err = b.prepare(f.judge.record.Revision, f.judge.entries)
+		if err != nil {
+			return failedWrite(err)
+		}
+		count += len(prepared[i])
+	}
+	if count > 0 { // a replay on a full disk must succeed if everything is stored
+		if err := b.awaitSpace(); err != nil {
+			return failedWrite(err)
+		}
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- b.writeGroup(flights, prepared) }()
+	return ended
+}
+
+func (b *backend) writeGroup(flights []*flight, prepared [][]entry) error {
+	batch := b.db.NewManagedWriteBatch()
+	for i, f := range flights {
+		if err := addToBatch(batch, f.judge.record.Revision, prepared[i]); err != nil {
+			batch.Cancel()
+			return err
+		}
+	}
+	return batch.Flush()
+}
+
+func addToBatch(batch *badger.WriteBatch, rev Revision, entries []entry) error {
+	converted := make([]badger.Entry, len(entries))
+	for i, e := range entries {
+		var err error
+		if e.remove {
+			err = batch.DeleteAt(e.key, uint64(rev))
+		} else {
+			converted[i] = badger.Entry{Key: e.key, Value: e.value, UserMeta: e.mark}
+			err = batch.SetEntryAt(&converted[i], uint64(rev))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
