@@ -112,9 +112,8 @@ func (b *Bolt) StoreLogs(all []*raft.Log) error {
 		entries.FillPercent = 1 // keys only ascend, so no page needs room for later ones
 		encoder := codec.NewEncoderBytes(new([]byte), &b.encoding)
 		for _, entry := range all {
-			value := make([]byte, 0, entryOverhead+len(entry.Data)+len(entry.Extensions))
-			encoder.ResetBytes(&value)
-			if err := encoder.Encode(entry); err != nil {
+			value, err := encodeEntry(encoder, entry)
+			if err != nil {
 				return err
 			}
 			if err := entries.Put(encodeNumber(entry.Index), value); err != nil {
