@@ -114,7 +114,7 @@ func (r *Replica) startNode(f *files) error {
 	if err == nil {
 		f.snapshots.flushTerm = votes.Flush
 		machine := l.loop.Machine(&measuredMachine{machine: r.machine, meters: r.meters, gate: r.admission.gate, committed: l.pipelines.Committed})
-		logs := l.loop.Log(votes.Log(&measuredLog{&watchedLog{f.logs, r.disk}, r.meters}))
+		logs := l.loop.Log(votes.Log(l.pipelines.Log(&measuredLog{&watchedLog{f.logs, r.disk}, r.meters})))
 		n.raft, err = raft.NewRaft(config, machine, logs, votes, f.snapshots, n.transfers)
 		l.loop.Started(n.raft)
 	}

@@ -5,6 +5,7 @@
 //   - commit.go keeps a follower from committing entries that the leader does not have.
 //   - pipeline.go keeps replication going after a refusal.
 //   - push.go sends commits and backlogs without waiting for raft's timer.
+//   - early.go sends entries while the leader syncs them.
 //   - future.go ends waits that raft would never answer.
 //   - snapshot.go retries a snapshot that a change of the membership has overtaken.
 //   - votes.go stores a term and a vote with one write.

@@ -2,6 +2,7 @@ package raftfix
 
 import (
 	"reflect"
+	"sync"
 
 	"github.com/hashicorp/raft"
 )
@@ -15,10 +16,26 @@ func EndWith(f raft.Future, stop chan struct{}) bool {
 	if v.Kind() != reflect.Pointer {
 		return false // the future has its result
 	}
-	field := v.Elem().FieldByName("ShutdownCh")
+	field := shutdownField(v.Elem())
 	if !field.IsValid() || !field.CanSet() || field.Type() != reflect.TypeOf(stop) {
 		return false
 	}
 	field.Set(reflect.ValueOf(stop))
 	return true
+}
+
+// shutdownIndexes caches the position of the field by type, because the search for it allocates.
+var shutdownIndexes sync.Map
+
+// shutdownField returns the zero Value if the future has no such field.
+func shutdownField(future reflect.Value) reflect.Value {
+	if index, ok := shutdownIndexes.Load(future.Type()); ok {
+		return future.FieldByIndex(index.([]int))
+	}
+	field, ok := future.Type().FieldByName("ShutdownCh")
+	if !ok {
+		return reflect.Value{}
+	}
+	shutdownIndexes.Store(future.Type(), field.Index)
+	return future.FieldByIndex(field.Index)
 }

@@ -24,12 +24,14 @@ type pipeline struct {
 
 	all       *Pipelines
 	committed chan struct{}
+	appended  chan struct{}
 	refused   atomic.Bool // a request has failed, so all later ones will
 
 	// sending admits one sender, as raft's pipeline requires. It is held while the network
 	// blocks, and waiting for a mutex would stop the fake clock of testing/synctest.
 	sending   chan struct{}
 	following raft.AppendEntriesRequest // continues the last request; zero if that is unknown
+	sentEarly uint64                    // the last index that pushEarly has sent
 }
 
 // Open returns a pipeline that always reads the answers of p, and pushes commits and backlogs. wrap
@@ -37,7 +39,7 @@ type pipeline struct {
 func (ps *Pipelines) Open(p raft.AppendPipeline, to raft.ServerID, wrap func(raft.RPCHeader) raft.RPCHeader) raft.AppendPipeline {
 	out := &pipeline{
 		AppendPipeline: p, wrap: wrap, answers: make(chan raft.AppendFuture), stop: make(chan struct{}),
-		all: ps, committed: make(chan struct{}, 1), sending: make(chan struct{}, 1),
+		all: ps, committed: make(chan struct{}, 1), appended: make(chan struct{}, 1), sending: make(chan struct{}, 1),
 	}
 	ps.add(out, to)
 	out.running.Go(out.collect)
@@ -53,11 +55,16 @@ func (p *pipeline) collect() {
 	for {
 		var out chan raft.AppendFuture
 		var first raft.AppendFuture
+		var stored <-chan struct{}
 		if len(waiting) > 0 {
-			out = p.answers
 			first = waiting[0]
+			stored = p.all.withheldUntil(first)
+			if stored == nil {
+				out = p.answers
+			}
 		}
 		select {
+		case <-stored:
 		case answer := <-in:
 			if !answer.Response().Success {
 				p.refused.Store(true)
@@ -78,7 +85,7 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	if s := p.all.source.Load(); s != nil && len(args.Entries) == MaxAppendEntries {
 		return p.pushBacklog(s, args, resp)
 	}
-	return p.send(args, resp)
+	return p.sendRest(args, resp)
 }
 
 // send requires sending.

@@ -40,7 +40,8 @@ type source struct {
 
 // Pipelines are the open pipelines of a member. The zero value pushes nothing until Started.
 type Pipelines struct {
-	source atomic.Pointer[source]
+	source    atomic.Pointer[source]
+	appending atomic.Pointer[pendingAppend] // nil if there is none; a failed one remains
 
 	mu       sync.Mutex
 	open     map[*pipeline]bool
@@ -63,7 +64,7 @@ func (ps *Pipelines) Committed() {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	for p := range ps.open {
-		p.wake()
+		signal(p.committed)
 	}
 }
 
@@ -89,7 +90,7 @@ func (ps *Pipelines) add(p *pipeline, id raft.ServerID) {
 	ps.open[p] = true
 	p.following = ps.accepted[id]
 	delete(ps.accepted, id)
-	p.wake()
+	signal(p.committed)
 }
 
 func (ps *Pipelines) remove(p *pipeline) {
@@ -98,28 +99,34 @@ func (ps *Pipelines) remove(p *pipeline) {
 	delete(ps.open, p)
 }
 
-func (p *pipeline) wake() {
+func signal(c chan<- struct{}) {
 	select {
-	case p.committed <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
 
-// announce pushes commits until the pipeline is closed.
+// announce pushes commits and early entries until the pipeline is closed.
 func (p *pipeline) announce() {
 	for {
 		select {
 		case <-p.committed:
+			p.sending <- struct{}{}
+			p.pushEarly()
 			p.pushCommit()
+			<-p.sending
+		case <-p.appended:
+			p.sending <- struct{}{}
+			p.pushEarly()
+			<-p.sending
 		case <-p.stop:
 			return
 		}
 	}
 }
 
+// pushCommit requires sending.
 func (p *pipeline) pushCommit() {
-	p.sending <- struct{}{}
-	defer func() { <-p.sending }()
 	next := p.nextRequest(p.following.PrevLogEntry)
 	if next != nil && next.LeaderCommitIndex > p.following.LeaderCommitIndex {
 		_, _ = p.send(next, &raft.AppendEntriesResponse{}) // raft's next request meets the same error
@@ -134,7 +141,7 @@ func (p *pipeline) pushCommit() {
 // pushBacklog puts the last ones sent there. If raft ignored that, it would only send duplicates.
 func (p *pipeline) pushBacklog(leader Leader, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	last := leader.LastIndex()
-	future, err := p.send(request, response)
+	future, err := p.sendRest(request, response)
 	for err == nil && p.following.PrevLogEntry < last && leader.LastIndex() == last {
 		next := p.nextRequest(min(last, p.following.PrevLogEntry+MaxAppendEntries))
 		if next == nil {
