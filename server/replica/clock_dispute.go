@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/replica/internal/writegate"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -35,7 +36,7 @@ func (a AnyClock) SnapshotAt(rev store.Revision) (*Snapshot, error) {
 // Propose is like Replica.Propose. It still refuses a transaction whose result an expiration
 // could change.
 func (a AnyClock) Propose(ctx context.Context, p Proposal) (Result, error) {
-	return a.r.proposeTransaction(ctx, p)
+	return a.r.proposeTransaction(ctx, &p)
 }
 
 // RequireClock is ClockFault for work that is refused because of it, which affects readiness.
@@ -123,7 +124,7 @@ func (r *Replica) headSchema() (*schema.Schema, error) {
 }
 
 // appendDisputed is appendStamped for a leader whose clock is disputed.
-func (r *Replica) appendDisputed(ctx context.Context, data []byte, appended func(), fault error) (*applied, error) {
+func (r *Replica) appendDisputed(ctx context.Context, data []byte, kind writegate.Kind, appended func(), fault error) (*applied, error) {
 	c, err := decodeCommand(data)
 	if err != nil {
 		return nil, err
@@ -139,7 +140,7 @@ func (r *Replica) appendDisputed(ctx context.Context, data []byte, appended func
 		return nil, err
 	}
 	stamp(data, w.peers.Load().fallbackTime(w.read()))
-	return r.appendToLog(ctx, data, appended)
+	return r.appendToLog(ctx, data, kind, appended)
 }
 
 // clockUnready returns an error if this node refuses requests that a majority would answer.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/replica/internal/writegate"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -21,7 +22,7 @@ func (r *Replica) logAhead() time.Duration {
 }
 
 // appendStamped sets the time of an encoded command and appends it on the leader.
-func (r *Replica) appendStamped(ctx context.Context, data []byte, appended func()) (*applied, error) {
+func (r *Replica) appendStamped(ctx context.Context, data []byte, kind writegate.Kind, appended func()) (*applied, error) {
 	if err := r.awaitClockSample(ctx); err != nil {
 		return nil, err
 	}
@@ -30,10 +31,20 @@ func (r *Replica) appendStamped(ctx context.Context, data []byte, appended func(
 	}
 	at := r.wall.read()
 	if fault := r.wall.fault(at); fault != nil {
-		return r.appendDisputed(ctx, data, appended, fault)
+		return r.appendDisputed(ctx, data, kind, appended, fault)
 	}
 	stamp(data, at.wall)
-	return r.appendToLog(ctx, data, appended)
+	return r.appendToLog(ctx, data, kind, appended)
+}
+
+// undisputedTime returns the time for a command. It reports false if appendStamped has more to do
+// than to stamp it.
+func (r *Replica) undisputedTime() (time.Time, bool) {
+	if r.wall.needsSample() || r.logAhead() > r.wall.tolerance() {
+		return time.Time{}, false
+	}
+	at := r.wall.read()
+	return at.wall, r.wall.fault(at) == nil
 }
 
 // resetLogTime sets the log's time back if it is ahead of an undisputed clock.
@@ -57,7 +68,7 @@ func (r *Replica) resetLogTime(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a, err := r.appendToLog(ctx, data, func() {})
+	a, err := r.appendToLog(ctx, data, writegate.Small, func() {})
 	if err != nil {
 		return &UnavailableError{Msg: "the log's time is ahead of the clock and could not be reset", RetryAfter: 100 * time.Millisecond, Err: err}
 	}

@@ -116,7 +116,7 @@ func (r *Replica) ClockFault() error {
 // Without a leader there may be nobody to ask, and Config.MaxStaleness decides.
 func (r *Replica) awaitClockSample(ctx context.Context) error {
 	w := r.wall
-	if w.limit < 0 || w.peers.Load().alone || isClosed(w.sampled) {
+	if !w.needsSample() {
 		return nil
 	}
 	w.resample()
@@ -133,6 +133,11 @@ func (r *Replica) awaitClockSample(ctx context.Context) error {
 	case <-time.After(max(r.config.MaxTokenWait, findTimeout)):
 		return &UnavailableError{Msg: "this node has not compared its clock with another voter's yet", RetryAfter: time.Second}
 	}
+}
+
+// needsSample reports whether the clock has yet to be compared with another voter's.
+func (w *wallClock) needsSample() bool {
+	return w.limit >= 0 && !w.peers.Load().alone && !isClosed(w.sampled)
 }
 
 // ClockStatus describes a node's wall clock.

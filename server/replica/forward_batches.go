@@ -205,24 +205,3 @@ func (r *Replica) forwardBatch(batch *peerv1.ProposeBatchRequest) ([]*peerv1.Pro
 	}
 	return answer.GetResponses(), nil
 }
-
-// ProposeBatch implements peerv1.PeerServiceServer.
-func (s service) ProposeBatch(ctx context.Context, batch *peerv1.ProposeBatchRequest) (*peerv1.ProposeBatchResponse, error) {
-	if wait := batch.GetMaxWaitUs(); wait > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Duration(wait)*time.Microsecond)
-		defer cancel()
-	}
-	responses := make([]*peerv1.ProposeResponse, len(batch.GetRequests()))
-	var running sync.WaitGroup
-	for i, request := range batch.GetRequests() {
-		w, err := s.accept(ctx, request)
-		if err != nil {
-			responses[i] = s.response(nil, err)
-			continue
-		}
-		running.Go(func() { responses[i] = s.response(s.r.appendAdmitted(ctx, request.GetCommand(), w)) })
-	}
-	running.Wait()
-	return &peerv1.ProposeBatchResponse{Responses: responses}, nil
-}

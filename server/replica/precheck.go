@@ -15,9 +15,15 @@ func setRules(tx *store.Transaction, version int) {
 
 // asApplied returns a transaction with the rules and the time that the log would give it.
 func (r *Replica) asApplied(tx store.Transaction) store.Transaction {
-	setRules(&tx, versionFor(&tx, r.version()))
-	tx.Time, tx.ResetTime = r.config.Now(), r.logAhead() > r.wall.tolerance()
+	r.setRulesAndTime(&tx)
 	return tx
+}
+
+// setRulesAndTime is asApplied without the copies.
+func (r *Replica) setRulesAndTime(tx *store.Transaction) {
+	setRules(tx, versionFor(tx, r.version()))
+	tx.Time = r.config.Now()
+	tx.ResetTime = r.logAhead() > r.wall.tolerance()
 }
 
 // Judge returns the changes that Propose would make if snap were the newest state, or its
@@ -78,7 +84,8 @@ func (r *Replica) precheck(ctx context.Context, c *command) error {
 		}
 		defer r.admission.prechecks.Release(1)
 	}
-	tx := r.asApplied(c.tx)
+	tx := c.tx
+	r.setRulesAndTime(&tx)
 	refusal, _ := r.refused(ctx, func() error { return r.store.Precheck(&tx) })
 	return refusal
 }

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/pemba-authz/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/server/replica/internal/writegate"
 	"github.com/pemba-authz/pemba/server/store"
@@ -37,9 +35,6 @@ type Result struct {
 	Repeated bool   // the result is that of an earlier proposal
 }
 
-// enqueueTimeout is how long an admitted proposal may wait to be accepted by the log.
-const enqueueTimeout = 5 * time.Second
-
 // Propose has a transaction judged and applied, and returns when this node can read
 // the result. The transaction must not be changed meanwhile.
 //
@@ -52,10 +47,11 @@ func (r *Replica) Propose(ctx context.Context, p Proposal) (Result, error) {
 	if err := r.RequireClock(); err != nil {
 		return Result{}, err
 	}
-	return r.proposeTransaction(ctx, p)
+	return r.proposeTransaction(ctx, &p)
 }
 
-func (r *Replica) proposeTransaction(ctx context.Context, p Proposal) (result Result, err error) {
+// proposeTransaction takes a pointer, because copies of a transaction would make each write grow its stack.
+func (r *Replica) proposeTransaction(ctx context.Context, p *Proposal) (result Result, err error) {
 	if !p.Tx.OnlyDeletes() {
 		return r.tryTransaction(ctx, p)
 	}
@@ -66,7 +62,7 @@ func (r *Replica) proposeTransaction(ctx context.Context, p Proposal) (result Re
 	return result, err
 }
 
-func (r *Replica) tryTransaction(ctx context.Context, p Proposal) (Result, error) {
+func (r *Replica) tryTransaction(ctx context.Context, p *Proposal) (Result, error) {
 	ctx = withRequestID(ctx, p.RequestID)
 	c := &command{kind: kindTransaction, tx: p.Tx, key: newRetryKey(p.Identity, p.RetryKey)}
 	c.automaticKey = strings.HasPrefix(p.RetryKey, retry.AutomaticKeyPrefix) && r.version() >= formatRetries
@@ -191,50 +187,11 @@ func inDoubt(err error) error {
 	return &UnavailableError{Msg: "the write was not confirmed in time", MayApply: true, RetryAfter: 100 * time.Millisecond, Err: err}
 }
 
-// proposeOnce proposes a command once, to the leader.
-func (r *Replica) proposeOnce(ctx context.Context, data []byte, w writegate.Write) (*applied, error) {
+// appendOrForward makes one attempt to get a command into the leader's log.
+func (r *Replica) appendOrForward(ctx context.Context, data []byte, w writegate.Write) (*applied, error) {
 	if r.node.established.Load() {
 		data = bytes.Clone(data) // the log may still hold the data of an earlier try
 		return r.appendAdmitted(ctx, data, w)
 	}
 	return r.forward(ctx, data, w)
-}
-
-// appendToLog appends a command to the log of this node, which leads, and waits
-// until it is applied, even if ctx ends. Giving up would leave the result unknown,
-// and raft limits the wait. It calls appended once later commands can only follow this one.
-func (r *Replica) appendToLog(ctx context.Context, data []byte, appended func()) (*applied, error) {
-	if err := r.stuck(); err != nil {
-		return nil, err
-	}
-	wait := enqueueTimeout
-	if deadline, ok := ctx.Deadline(); ok {
-		wait = max(min(wait, time.Until(deadline)), time.Millisecond)
-	}
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	f := r.node.raft.Apply(data, wait)
-	appended()
-	if err := r.node.answerSoon(context.Background(), f); err != nil {
-		return nil, refusedByLog(err)
-	}
-	a := f.Response().(*applied)
-	if a.broken != nil {
-		return nil, &UnavailableError{Msg: "the node stopped", MayApply: true, Err: a.broken}
-	}
-	return a, nil
-}
-
-// refusedByLog converts an error of raft for the proposer.
-func refusedByLog(err error) error {
-	switch {
-	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return &UnavailableError{Msg: "this node is not the leader", RetryAfter: 100 * time.Millisecond, Err: err}
-	case errors.Is(err, raft.ErrEnqueueTimeout):
-		return &UnavailableError{Msg: "too many writes are waiting", RetryAfter: time.Second, Err: err}
-	case errors.Is(err, errDiskHangs):
-		return &UnavailableError{Msg: "the leader's disk is stalled", MayApply: true, RetryAfter: time.Second}
-	}
-	return &UnavailableError{Msg: "the write was not confirmed by the log", MayApply: true, RetryAfter: 100 * time.Millisecond, Err: err}
 }

@@ -26,7 +26,7 @@ func (r *Replica) retryUntilKnown(ctx context.Context, data []byte, w writegate.
 	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
 		began := time.Now()
 		term := r.node.raft.CurrentTerm()
-		a, err := r.proposeOnce(ctx, data, w)
+		a, err := r.appendOrForward(ctx, data, w)
 		if err == nil {
 			return a, nil
 		}

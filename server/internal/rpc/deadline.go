@@ -38,7 +38,11 @@ func (d *deadline) start() context.Context {
 	defer d.mu.Unlock()
 	if d.timed == nil {
 		d.touched.Store(true)
-		d.timed, d.cancel = context.WithDeadline(d.parent, d.at)
+		if inherited, ok := d.parent.Deadline(); ok && inherited.Equal(d.at) && time.Until(d.at) > 0 {
+			d.timed, d.cancel = context.WithCancel(d.parent) // the parent has the timer
+		} else {
+			d.timed, d.cancel = context.WithDeadline(d.parent, d.at)
+		}
 		if d.ended {
 			d.cancel()
 		}

@@ -38,6 +38,16 @@
 // write may have passed meanwhile. Its Hold gives the cancellation time to arrive: Grace, or less if a
 // deadline had shortened the wait of its batch.
 //
+// # Rounds
+//
+// An append costs each member a sync and several messages, however few entries it has. So while earlier
+// entries are unfinished, admitted small writes are held, and handed to the log together.
+//
+//   - An idle leader holds nothing, and no write is held for longer than roundInterval.
+//   - All writes pass through one queue, and enter the log in its order. One that must not be held
+//     begins a round at once, behind those that are held.
+//   - A write whose context ends before its turn is never appended.
+//
 // # Bound
 //
 // A revocation waits for Grace and for the writes in flight, however many heavy ones are queued. In each shared

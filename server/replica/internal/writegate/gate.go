@@ -20,6 +20,8 @@ type Write struct {
 
 // Gate admits writes. It is safe for concurrent use.
 type Gate struct {
+	rounds rounds
+
 	mu       sync.Mutex
 	callers  callers
 	shortage shortage
@@ -65,7 +67,7 @@ type Ticket struct {
 }
 
 // Admit waits for the turn of a write, and fails only if ctx ends. The caller must then call Appended
-// if it hands the write to the log, and Done in any case.
+// after Append has given the write its place, and Done in any case.
 //
 // The wait needs no limit of its own: writes in flight end when they are applied, and fail when
 // leadership is lost or the disk stalls.
@@ -91,17 +93,8 @@ func (g *Gate) arrive(w Write, deadline time.Time) *Ticket {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := time.Now()
-	f := g.callers.flowOf(w, now)
-	if f.isIdle() { // being idle earns no credit
-		f.served = max(f.served, g.served)
-	}
-	f.expire(now)
-	if shared := g.sharedWindow(f); shared != nil {
-		shared.expire(now)
-	}
-	g.arrivals++
-	t := &Ticket{gate: g, flow: f, weight: w.Kind.weight(w.Bytes), number: g.arrivals, arrived: now, hold: w.Hold}
-	if t.hold == 0 && len(g.queued) == 0 && g.entering == nil && !g.isBehind(now) && g.hasRoom(f) && !now.Before(g.heldUntil(t)) {
+	t := g.newTicket(w, now)
+	if g.admitsAtOnce(t, now) {
 		g.admit(t, now)
 		return t
 	}
@@ -111,6 +104,36 @@ func (g *Gate) arrive(w Write, deadline time.Time) *Ticket {
 	}
 	g.admitNext(now)
 	return t
+}
+
+// TryAdmit is Admit without waiting. If the write would have to wait, it returns nil and keeps no place.
+func (g *Gate) TryAdmit(w Write) *Ticket {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := time.Now()
+	t := g.newTicket(w, now)
+	if !g.admitsAtOnce(t, now) {
+		return nil
+	}
+	g.admit(t, now)
+	return t
+}
+
+func (g *Gate) newTicket(w Write, now time.Time) *Ticket {
+	f := g.callers.flowOf(w, now)
+	if f.isIdle() { // being idle earns no credit
+		f.served = max(f.served, g.served)
+	}
+	f.expire(now)
+	if shared := g.sharedWindow(f); shared != nil {
+		shared.expire(now)
+	}
+	g.arrivals++
+	return &Ticket{gate: g, flow: f, weight: w.Kind.weight(w.Bytes), number: g.arrivals, arrived: now, hold: w.Hold}
+}
+
+func (g *Gate) admitsAtOnce(t *Ticket, now time.Time) bool {
+	return t.hold == 0 && len(g.queued) == 0 && g.entering == nil && !g.isBehind(now) && g.hasRoom(t.flow) && !now.Before(g.heldUntil(t))
 }
 
 func (g *Gate) enqueue(t *Ticket) {
