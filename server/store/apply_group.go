@@ -7,7 +7,7 @@ import "github.com/dgraph-io/badger/v4"
 //
 // Invariants:
 //   - Either all flights are grouped, or none is. So Badger receives the versions of a key in order,
-//     or in one write.
+//     or in one write. Only the marker of an overflow goes ahead, which no compaction drops.
 //   - Readers see no revision of a group before all of it is written.
 //   - A group is not atomic: a crash can leave any subset of its keys. Like the parts of a large
 //     revision, they lie above the state at which the store is opened, until the log is applied

@@ -54,6 +54,9 @@ func (l *groupedLog) take(s *Store, last Revision, batch int) {
 		if got := fmt.Sprint(s.Take(rev, new(l.log[rev]))); got != l.results[rev] {
 			l.t.Fatalf("revision %d: %s, want %s", rev, got, l.results[rev])
 		}
+		if slices.ContainsFunc(s.flights, func(f *flight) bool { return (f.ended == nil) != s.hasGroup() }) {
+			l.t.Fatalf("revision %d: only some flights are grouped", rev)
+		}
 		if l.random.IntN(batch) == 0 {
 			must(l.t, s.Land())
 		}
@@ -103,6 +106,7 @@ func TestGroupsKeepEachRevision(t *testing.T) {
 	l := newGroupedLog(t, 600, true)
 	config := overflowConfig(t, 256)
 	config.CacheBytes = 1 << 26
+	config.Thresholds.GraphFileBytes = 1
 	s := openAt(t, config, nil)
 	s.AllowNewFormat()
 	l.take(s, 100, 20)
@@ -116,6 +120,9 @@ func TestGroupsKeepEachRevision(t *testing.T) {
 	s = openAt(t, config, base) // a replay, whose batches pass the revision of the graph's file
 	l.take(s, 300, 1000)
 	l.compare(s, 100, 200)
+	if stats := s.db().graph.Stats(uint64(s.Head())); stats.Builds > 0 || !stats.Mapped {
+		t.Errorf("the replay has discarded the graph's file: %+v", stats)
+	}
 	base = s.State()
 	must(t, s.Close())
 
@@ -190,5 +197,20 @@ func TestSalvageKeepsDurableRevisions(t *testing.T) {
 	found, _, _ := salvageWith(t, dir, "db/*.mem", replacing(t, "anne\xff", "annx\xff", "anne\x00\x00document", "annx\x00\x00document"))
 	if found.Matches {
 		t.Errorf("revision %d matches", found.Revision)
+	}
+}
+
+func TestReplayRewritesRemovalsAfterAGap(t *testing.T) {
+	nearlyFull := func(string) (free, total uint64, _ error) { return 1 << 29, 1 << 40, nil }
+	b := openAt(t, Config{Dir: t.TempDir(), MinFree: 1 << 30, Disk: nearlyFull, memTable: smallMemTable, CacheBytes: -1}, nil).db().backend
+	key := forwardKey(nil, new(drawn(0, "viewer", 0)))
+	removal := []entry{{key: key, remove: true}}
+	must(t, b.apply(2, removal))
+	b.recovered = 2
+	if len(b.withoutStored(2, removal)) != 0 {
+		t.Error("a stored removal is written again without a gap")
+	}
+	if len(b.withoutStored(1, []entry{{key: key}})) != 1 || len(b.withoutStored(2, removal)) != 1 {
+		t.Error("want the lost grant written, and then its removal")
 	}
 }

@@ -26,7 +26,8 @@ type backend struct {
 
 	config *Config // of the store
 
-	recovered Revision // the newest version that the start found; see withoutStored
+	recovered    Revision    // the newest version that the start found; see withoutStored
+	replayHasGap atomic.Bool // withoutStored has found an entry missing
 
 	retired atomic.Bool // another database has replaced it
 

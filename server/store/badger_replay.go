@@ -9,6 +9,9 @@ import (
 // withoutStored omits the entries that the database already has at their revision. A start applies
 // the log again, and the duplicates take space until a compaction, which a full disk prevents.
 // Looking for them costs more than writing them, so it is done only when space is short.
+//
+// After a missing entry, every removal is written again. A crash may have kept a removal but lost an
+// earlier version from the same group, which a compaction would uncover if it were in a newer table.
 func (b *backend) withoutStored(rev Revision, entries []entry) []entry {
 	if rev > b.recovered || b.dir == "" || b.roomFor(b.config.MinFree) == nil {
 		return entries
@@ -21,6 +24,9 @@ func (b *backend) withoutStored(rev Revision, entries []entry) []entry {
 	for _, e := range entries {
 		versions.Seek(e.key)
 		if !versions.Valid() || !e.storedAs(versions.Item(), rev) {
+			b.replayHasGap.Store(true)
+			missing = append(missing, e)
+		} else if e.remove && b.replayHasGap.Load() {
 			missing = append(missing, e)
 		}
 	}
