@@ -66,7 +66,12 @@ func (ps *Pipelines) beginAppend(entries []*raft.Log) *pendingAppend {
 // pushEarly sends the pending append if it continues the pipeline. It requires sending.
 func (p *pipeline) pushEarly() {
 	pending := p.all.appending.Load()
-	if pending == nil || pending.entries[0].Index != p.following.PrevLogEntry+1 {
+	if pending == nil {
+		return
+	}
+	// A failed append remains pending until the next one succeeds, which may be in a later term.
+	first := pending.entries[0]
+	if first.Term != p.following.Term || first.Index != p.following.PrevLogEntry+1 {
 		return
 	}
 	next := p.nextRequest(p.following.PrevLogEntry)

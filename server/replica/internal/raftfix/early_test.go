@@ -91,3 +91,36 @@ func TestEarlySend(t *testing.T) {
 		})
 	}
 }
+
+// The leader's append fails, and it is elected again. A member catches up while the leader stores
+// the new term's first entry, which has the index of the failed one.
+func TestFailedAppendStaysInItsTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var all Pipelines
+		open := func(term uint64) (*acceptingMember, raft.AppendPipeline) {
+			all.Started(fixedLeader{last: 5, term: term}, nil)
+			all.Accepted("follower", &raft.AppendEntriesRequest{Term: term, Entries: []*raft.Log{{Index: 5, Term: 3}}})
+			member := &acceptingMember{answeringPipeline{answers: make(chan raft.AppendFuture)}}
+			return member, all.Open(member, "follower", func(h raft.RPCHeader) raft.RPCHeader { return h })
+		}
+		_, p := open(3)
+		disk := slowLog{results: make(chan error, 1)}
+		disk.results <- errors.New("disk error")
+		if err := all.Log(disk).StoreLog(&raft.Log{Index: 6, Term: 3}); err == nil {
+			t.Fatal("the append succeeded")
+		}
+		synctest.Wait()
+		if err := p.Close(); err != nil {
+			t.Fatal(err)
+		}
+
+		member, p := open(4)
+		synctest.Wait()
+		if slices.Contains(member.sent, "1 entries after 5") {
+			t.Errorf("the failed entry was sent in the next term: %q", member.sent)
+		}
+		if err := p.Close(); err != nil {
+			t.Fatal(err)
+		}
+	})
+}
