@@ -7,17 +7,26 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
 const (
 	raftTimeout = 10 * time.Second // for a small request; conn_raft.go extends it. For a snapshot, for each 256 KiB
 	raftPool    = 3                // connections to each member that are kept open
+
+	// Requests without a response on a pipeline: the news of a commit, the first write after it, and
+	// the round that follows. With raft's default of 2, that round would wait for a distant member.
+	// More would queue fsyncs at a slow one, instead of batching them.
+	raftInFlight = 3
 )
 
 // newTransport returns raft's transport.
 func newTransport(n *Network) *raft.NetworkTransport {
-	return raft.NewNetworkTransport(streams{n.log}, raftPool, raftTimeout, &logWriter{log: n.config.Logger, closing: n.ctx})
+	logger := hclog.New(&hclog.LoggerOptions{Name: "raft-net", Output: &logWriter{log: n.config.Logger, closing: n.ctx}})
+	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: streams{n.log}, MaxPool: raftPool, MaxRPCsInFlight: raftInFlight, Timeout: raftTimeout, Logger: logger,
+	})
 }
 
 // streams are raft's connections.
