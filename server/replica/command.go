@@ -17,7 +17,7 @@ import (
 // no command is proposed that is newer than the version of the cluster.
 const (
 	minFormat = 1
-	maxFormat = 10
+	maxFormat = 11
 )
 
 // What each format added.
@@ -43,6 +43,8 @@ const (
 	formatStableGuards = 10 // memberships in required unions do not rename derived sets
 	formatLabels       = 10 // store.Label
 	formatLagReports   = 10 // ThrottleRequest.lagging
+
+	formatStoreSources = 11 // NamesChecked in a transaction of tuples; the encoding is unchanged
 )
 
 // maxCommand is the largest encoded command, in bytes.

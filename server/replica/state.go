@@ -41,6 +41,8 @@ func newState() *state {
 // format returns the oldest format that can express the state.
 func (s *state) format() byte {
 	switch {
+	case s.version >= formatStoreSources: // an older program would write tuples that a source owns
+		return formatStoreSources
 	case s.version >= formatStableGuards: // an older program would send other rows of permission sets
 		return formatStableGuards
 	case s.version >= formatAging: // an older program would keep state that the others free

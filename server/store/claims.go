@@ -7,6 +7,7 @@ import "slices"
 //
 // A transaction that writes this document and a schema counts as a schema write even if the
 // text is unchanged. SchemaSeen and NamesChecked thus cover it, without a read for each write.
+// A claim in a namespace writes no schema, so a transaction of tuples with NamesChecked reads it.
 const ClaimsKey = "pemba-sources"
 
 // claims reports whether the transaction changes ownership, which needs cluster version 6.
@@ -21,7 +22,7 @@ func (tx *Transaction) MatchesNames() bool {
 	return len(tx.Preconditions)+len(tx.Deletes) > 0 || slices.ContainsFunc(tx.Updates, deletesUserset)
 }
 
-// overtaken judges a transaction that was validated before the current schema was written.
+// overtaken judges a transaction of tuples, or one that was validated before the current schema was written.
 func (j *judge) overtaken() error {
 	guarded := j.tx.KeepRevocations && len(j.tx.Guards) > 0 // the new schema may suspend their permissions
 	if j.tx.Schema != nil || !j.tx.MatchesNames() && !guarded {

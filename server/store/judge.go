@@ -82,7 +82,7 @@ func (j *judge) readSchema() error {
 	if seen := j.tx.SchemaSeen; seen != nil && written > *seen {
 		return &SchemaVersionError{Have: written, Seen: *seen}
 	}
-	if at := j.tx.NamesChecked; at > 0 && written > at {
+	if at := j.tx.NamesChecked; at > 0 && (written > at || len(j.tx.Tuples) > 0) {
 		if err := j.overtaken(); err != nil {
 			return err
 		}

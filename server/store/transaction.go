@@ -246,7 +246,7 @@ type Transaction struct {
 	// NamesChecked, unless 0, is the revision at which the caller validated the names in its
 	// deletes and filters. If a schema was written later, the result is a *SchemaMovedError:
 	// after a rename they would match nothing. With Schema, or unless MatchesNames is true,
-	// only a schema that came with ClaimsKey counts.
+	// only a schema that came with ClaimsKey counts. With Tuples, any write of ClaimsKey does.
 	NamesChecked Revision
 
 	Moves     []Move // applied after Deletes and before Updates; the outcome counts their sources as Deleted
