@@ -24,8 +24,11 @@ const (
 
 var (
 	namePattern  = regexp.MustCompile(`^[a-z][a-z0-9_]{0,39}$`)
-	givesPattern = regexp.MustCompile(`^([\w/]+)#(\w+)@([\w/]+)(?:#(\w+)|(:\*))?$`)
+	givesPattern = regexp.MustCompile(`^` + typeOrRelation + `#` + typeOrRelation + `@` + typeOrRelation + `(?:#` + typeOrRelation + `|(:\*))?$`)
 )
+
+// typeOrRelation also matches the names of OpenFGA's models, such as Asset-Category.
+const typeOrRelation = `([\pL\pN_][\pL\pN_/.-]*)`
 
 // Key returns the key of a source's document.
 func Key(name string) string { return Prefix + name }
@@ -53,6 +56,8 @@ type State struct {
 	Done     int64    `json:"done"`
 	Position Position `json:"position,omitzero"` // of round Done
 
+	Store string `json:"store,omitempty"` // the id of the OpenFGA store that has Owns; "" for the main schema
+
 	Created time.Time `json:"created,omitzero"`  // the lag counts from here until a round is done
 	Problem string    `json:"problem,omitempty"` // why no round completes
 
@@ -74,6 +79,9 @@ func Parse(value []byte) (State, error) {
 	}
 	return s, nil
 }
+
+// Operation names a round of the source in a suspension.
+func Operation(name string) string { return "import for " + Key(name) }
 
 // AsOf returns the time of the last complete round, or of the source's creation if it has none.
 func (s *State) AsOf() time.Time {

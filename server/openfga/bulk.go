@@ -10,6 +10,7 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/reason"
+	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -121,26 +122,35 @@ func (w *bulkWriter) write(ctx context.Context, part []store.Update) error {
 	return w.progress(w.totals())
 }
 
-func (w *bulkWriter) commitPart(ctx context.Context, v *view, part []store.Update, documents []store.DocumentUpdate) error {
+// proposePart commits a transaction whose updates are tuples, unless its order is no longer safe.
+func (w *bulkWriter) proposePart(ctx context.Context, v *view, tx store.Transaction) (replica.Result, error) {
 	if w.suspended && v.Suspended != w.reason {
-		return reason.OrderRefusal("the suspension that this change requires has been ended; repeat the change with --suspend")
+		return replica.Result{}, reason.OrderRefusal("the suspension that this change requires has been ended; repeat the change with --suspend")
 	}
 	if v.Newest != w.newest {
-		if models, err := v.models(ctx); err != nil {
-			return err
-		} else if len(models) != w.distinct || documents != nil {
-			return errNewModel
+		models, err := v.models(ctx)
+		if err != nil {
+			return replica.Result{}, err
+		}
+		if len(models) != w.distinct || tx.Documents != nil {
+			return replica.Result{}, errNewModel
 		}
 		w.newest = v.Newest
 	}
-	tx := store.Transaction{Bulk: true, Documents: documents, DocumentPreconditions: []store.DocumentPrecondition{{Key: v.key, Version: v.version}}}
-	for _, u := range part {
+	tx.DocumentPreconditions = []store.DocumentPrecondition{{Key: v.key, Version: v.version}}
+	for _, u := range tx.Updates {
 		tx.Tuples = append(tx.Tuples, store.TupleUpdate{Op: u.Op, Relationship: u.Relationship, Lenient: true})
 	}
+	tx.Updates = nil
+	return v.propose(ctx, tx)
+}
+
+func (w *bulkWriter) commitPart(ctx context.Context, v *view, part []store.Update, documents []store.DocumentUpdate) error {
+	tx := store.Transaction{Bulk: true, Updates: part, Documents: documents}
 	if w.filter != nil {
 		tx.PartOf = []store.Deletion{{Filter: *w.filter, More: w.remaining > len(part)}}
 	}
-	result, err := v.propose(ctx, tx)
+	result, err := w.proposePart(ctx, v, tx)
 	if err != nil {
 		return err
 	}

@@ -128,10 +128,15 @@ func (in *tupleImporter) add(t *pembav1.Tuple, add func(...store.Update) error) 
 	} else if err != nil {
 		return err
 	}
+	if err := in.checkOwner(&r); err != nil {
+		return err
+	}
 	u := store.Update{Op: store.Create, Relationship: r}
-	if in.resp.Written++; in.excluding[effect.KindOf(&r)] && !in.overflow {
+	in.resp.Written++
+	if in.excluding[effect.KindOf(&r)] && !in.overflow {
 		in.heldBytes += proto.Size(t)
-		if in.overflow = in.heldBytes > maxHeldBytes || len(in.held) >= in.service.config.Replica.MaxAtomic(); !in.overflow {
+		in.overflow = in.heldBytes > maxHeldBytes || len(in.held) >= in.service.config.Replica.MaxAtomic()
+		if !in.overflow {
 			in.held = append(in.held, u)
 			return nil
 		}
@@ -164,6 +169,9 @@ func (in *tupleImporter) writeModel(ctx context.Context) error {
 		return err
 	}
 	return in.update(ctx, func(v *view) error {
+		if err := v.checkKeepsOwned(ctx, in.source); err != nil {
+			return err
+		}
 		doc := v.storeDocument
 		doc.Newest = in.source.Id
 		update, err := put(v.key, doc, v.version)
@@ -171,7 +179,8 @@ func (in *tupleImporter) writeModel(ctx context.Context) error {
 			err = in.commitPart(ctx, v, in.held, append(parts, update))
 		}
 		if err == nil {
-			in.newest, in.held = doc.Newest, nil
+			in.newest = doc.Newest
+			in.held = nil
 		}
 		return err
 	})

@@ -81,6 +81,7 @@ func (v *view) engine(q *question) *engine.Engine {
 	e.Schema = v.model.Schema
 	e.Reader = v.snap
 	e.Context = q.values
+	e.Refuse = v.refuseStale
 	if q.contextual != nil {
 		e.Reader = engine.Overlay(v.snap, slices.Concat(q.overriding, q.contextual))
 	}

@@ -30,6 +30,11 @@ func (s *Service) Expand(ctx context.Context, r *fga.ExpandRequest) (*fga.Expand
 	if q.object, err = v.model.Object(key.GetObject(), q.relation); err != nil {
 		return nil, invalid("%v", err)
 	}
+	if v.refuseStale != nil {
+		if err := v.refuseStale(v.model.Schema.Relation(q.object.Type, q.relation)); err != nil {
+			return nil, err
+		}
+	}
 	done, err := s.host.Work(ctx, false)
 	if err != nil {
 		return nil, err

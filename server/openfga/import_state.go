@@ -30,6 +30,7 @@ func (s *Service) openAnswering(ctx context.Context, want scope) (*view, error) 
 		v.snap.Close()
 		return nil, err
 	}
+	v.guardStale(ctx)
 	return v, nil
 }
 
@@ -90,7 +91,8 @@ func (v *view) importedDocuments(ctx context.Context, r *pembav1.ImportChangesRe
 	doc := v.storeDocument
 	doc.Mirror = doc.Mirror || r.GetMarkMirror() && v.snap.ClusterVersion() >= mirrorVersion
 	if state := r.GetState(); state != nil {
-		if doc.Suspended = state.GetSuspended(); len(doc.Suspended) > maxSuspension {
+		doc.Suspended = state.GetSuspended()
+		if len(doc.Suspended) > maxSuspension {
 			return nil, invalid("state.suspended has %d bytes; at most %d are allowed", len(doc.Suspended), maxSuspension)
 		}
 		if doc.AsOf, err = timeOr(state.GetCurrentAsOf(), time.Time{}); err != nil {
@@ -115,11 +117,15 @@ func (v *view) importedDocuments(ctx context.Context, r *pembav1.ImportChangesRe
 		} else if has {
 			continue
 		}
+		if err := v.checkKeepsOwned(ctx, m); err != nil {
+			return nil, err
+		}
 		parts, err := putParts(v.Space.model(m.Id), m)
 		if err != nil {
 			return nil, err
 		}
-		updates, doc.Newest = append(updates, parts...), max(doc.Newest, m.Id)
+		updates = append(updates, parts...)
+		doc.Newest = max(doc.Newest, m.Id)
 	}
 	if doc == v.storeDocument && updates == nil {
 		return nil, nil

@@ -85,6 +85,9 @@ func idAfter(newest string) (string, error) {
 }
 
 func (v *view) addModel(ctx context.Context, m *fga.AuthorizationModel) error {
+	if err := v.checkKeepsOwned(ctx, m); err != nil {
+		return err
+	}
 	parts, err := putParts(v.Space.model(m.Id), m)
 	if err != nil {
 		return err

@@ -40,7 +40,9 @@ func (s *Service) OpenQueries(ctx context.Context, storeID, modelID, token strin
 		snap.Close()
 		return Queries{}, err
 	}
-	return Queries{&view{knownStore: t.known, service: s, snap: snap, model: t.Model}}, nil
+	v := &view{knownStore: t.known, service: s, snap: snap, model: t.Model}
+	v.guardStale(ctx)
+	return Queries{v}, nil
 }
 
 // Close releases the snapshot.

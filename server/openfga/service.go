@@ -7,7 +7,7 @@
 // Start with view.go, which finds the revision, the store and the model of a call. Each group
 // of calls has a file. errors.go has OpenFGA's codes, and http.go their form over HTTP.
 // tools.go, import.go, bulk*.go and tuple_*.go answer pemba.v1.StoreService. state*.go open a store to
-// the features that it shares with the main schema.
+// the features that it shares with the main schema, and source_*.go to PostgreSQL sources.
 package openfga
 
 import (

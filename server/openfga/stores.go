@@ -66,8 +66,11 @@ func (s *Service) UpdateStore(ctx context.Context, r *fga.UpdateStoreRequest) (*
 // DeleteStore deletes a store, if it exists. Its data is removed in the background.
 func (s *Service) DeleteStore(ctx context.Context, r *fga.DeleteStoreRequest) (*fga.DeleteStoreResponse, error) {
 	err := s.update(ctx, r.GetStoreId(), func(v *view) error {
+		if err := v.checkDeletable(); err != nil {
+			return err
+		}
 		// It writes nothing, so that it works when the disk is nearly full.
-		_, err := v.propose(ctx, store.Transaction{Documents: []store.DocumentUpdate{{Key: v.key}, {Key: v.Space.alive()}}})
+		_, err := v.propose(ctx, store.Transaction{Documents: []store.DocumentUpdate{{Key: v.key, IfVersion: &v.version}, {Key: v.Space.alive()}}})
 		return err
 	})
 	if err != nil && !isNotFound(err) {

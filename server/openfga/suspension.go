@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/pemba-authz/pemba/internal/sourcestate"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -27,6 +28,9 @@ func (k *knownStore) describeSuspension() *pembav1.Suspension {
 		d.Cause = pembav1.Suspension_CAUSE_IMPORT
 		why = "`pemba import openfga` has not brought it up to date: " + why
 		repeat = "run it again"
+	} else if name, ok := strings.CutPrefix(why, unfinished+sourcestate.Operation("")); ok {
+		d.Operation = sourcestate.Operation(name)
+		repeat = fmt.Sprintf("run `pemba source follow %s --once --suspend`", name)
 	}
 	d.Description = fmt.Sprintf("store '%s' is suspended because %s", k.id, why)
 	d.Remedy = fmt.Sprintf("wait for it, or %s if it has stopped; to serve the incomplete data, run `pemba schema end-suspension --store %s`", repeat, k.id)

@@ -108,6 +108,9 @@ func (e *stoppedDeleteError) Details() map[string]string {
 func (w *bulkWriter) planDelete(ctx context.Context, digest string) (*bulk.Summary, error) {
 	plan := bulk.NewSummary()
 	err := forEach(w.snap.Relationships(ctx, *w.filter, nil), func(r engine.Relationship) error {
+		if err := w.checkOwner(&r); err != nil {
+			return err
+		}
 		return plan.Add(store.Update{Op: store.Delete, Relationship: r})
 	})
 	if err != nil {
@@ -176,6 +179,9 @@ func (w *bulkWriter) restoredMeanwhile(ctx context.Context, v *view) iter.Seq2[e
 func (w *bulkWriter) deleteListed(ctx context.Context, tuples iter.Seq2[engine.Relationship, error]) error {
 	return w.run(ctx, store.Delete, func(add func(...store.Update) error) error {
 		err := forEach(tuples, func(r engine.Relationship) error {
+			if err := w.checkOwner(&r); err != nil {
+				return err
+			}
 			w.remaining++
 			return add(store.Update{Op: store.Delete, Relationship: r.Key()})
 		})

@@ -138,6 +138,9 @@ func (p *replacement) readDesired(ctx context.Context, tuples []*pembav1.Desired
 		if err != nil {
 			return nil, err
 		}
+		if err := p.checkOwner(&r); err != nil {
+			return nil, err
+		}
 		switch earlier, duplicate := wanted[r.Key()]; {
 		case !matchesAny(p.filters, &r):
 			return nil, invalid("tuples[%d], '%s', matches no filter: remove it, or add a filter for it", i, model.KeyText(key))
@@ -214,6 +217,9 @@ func (p *replacement) compareStored(r engine.Relationship, wanted conditions) er
 }
 
 func (p *replacement) add(op store.Op, r engine.Relationship) error {
+	if err := p.checkOwner(&r); err != nil {
+		return err
+	}
 	if err := p.summary.Add(store.Update{Op: op, Relationship: r}); err != nil {
 		return err
 	}

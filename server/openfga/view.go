@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/incoming"
 	"github.com/pemba-authz/pemba/server/openfga/model"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -52,6 +53,8 @@ type view struct {
 	model   *model.Model
 	written string // the token of what the call wrote
 	exact   bool   // the request named the revision
+
+	refuseStale func(*schema.Relation) error // see guardStale; usually nil
 }
 
 // scope says what to open.

@@ -45,7 +45,9 @@ func (s *Service) openAt(ctx context.Context, want scope, field string, current 
 		snap.Close()
 		return nil, err
 	}
-	return &view{knownStore: t.known, service: s, snap: snap, model: t.Model, exact: true}, nil
+	v := &view{knownStore: t.known, service: s, snap: snap, model: t.Model, exact: true}
+	v.guardStale(ctx)
+	return v, nil
 }
 
 // tokenAt resolves a revision number, a token, a time or a duration.

@@ -73,7 +73,7 @@ func (a *admission) checkRecordedMoves(context.Context) error {
 		}
 		claim, _ := sourcestate.Parse(u.Value) // other documents own nothing
 		for _, m := range recorded {
-			if (&Sources{owned: claim.Owns}).checkMove(m) != nil {
+			if claim.Store == "" && (&Sources{owned: claim.Owns}).checkMove(m) != nil {
 				return FailedPrecondition("a source cannot own a relation of a recorded move; run `pemba relationship move %s#%s %s --finish` first", m.Type, m.From, m.To)
 			}
 		}

@@ -46,7 +46,7 @@ func (s *Backend) ReadViewIn(ctx context.Context, storeID, modelID string, consi
 		snap.Close()
 		return nil, err
 	}
-	return s.storeView(snap, state, values), nil
+	return s.storeView(ctx, snap, state, values), nil
 }
 
 // ReadViewsIn is ReadViewIn for the two sides of a comparison; see openfga.Service.StatesAt.
@@ -74,12 +74,14 @@ func (s *Backend) ReadViewsIn(ctx context.Context, storeID, modelID string, at [
 	if err != nil {
 		return views, err
 	}
-	return [2]*ReadView{s.storeView(snaps[0], states[0], values), s.storeView(snaps[1], states[1], values)}, nil
+	return [2]*ReadView{s.storeView(ctx, snaps[0], states[0], values), s.storeView(ctx, snaps[1], states[1], values)}, nil
 }
 
-func (s *Backend) storeView(snap *replica.Snapshot, state *openfga.State, values *structpb.Struct) *ReadView {
+func (s *Backend) storeView(ctx context.Context, snap *replica.Snapshot, state *openfga.State, values *structpb.Struct) *ReadView {
 	a := &ReadView{Snap: snap, Engine: state.Engine(snap), Store: state}
-	a.Engine.Now, a.Engine.Context = s.Now(), model.Values(values)
+	a.Engine.Now = s.Now()
+	a.Engine.Context = model.Values(values)
+	guardCopies(ctx, a)
 	return a
 }
 

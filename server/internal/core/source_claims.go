@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,16 +12,17 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/internal/sourcestate"
-	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/internal/scope"
 	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/server/openfga/model"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
 const (
-	sourcesVersion = 6   // the first cluster version whose members all enforce ownership
-	maxSources     = 100 // bounds the labels of the lag metric
+	sourcesVersion      = 6   // the first cluster version whose members all enforce ownership
+	storeSourcesVersion = 11  // likewise in stores
+	maxSources          = 100 // bounds the labels of the lag metric
 )
 
 // sourceWrite is an update of a source's document.
@@ -40,7 +42,7 @@ func (o *Sources) writeOf(tx *store.Transaction) (*sourceWrite, error) {
 	for _, u := range tx.Documents {
 		name, ok := strings.CutPrefix(u.Key, sourcestate.Prefix)
 		switch {
-		case u.Key == store.ClaimsKey && (o.listed || listedSources(u.Value) != nil):
+		case u.Key == store.ClaimsKey && (o.listed || listedSources(u.Value).Names != nil):
 			return nil, status.Errorf(codes.PermissionDenied, "the key %q is reserved for the list of sources: choose another", u.Key)
 		case !ok || o.byName[name] == nil && !sourcestate.IsDocument(u.Key, u.Value):
 			continue
@@ -69,11 +71,10 @@ func (o *Sources) changedBy(w *sourceWrite) bool {
 		return false
 	}
 	old := o.byName[w.name]
-	return old == nil || w.state == nil || old.id != w.state.ID || !slices.Equal(old.owns, w.state.Owns)
+	return old == nil || w.state == nil || old.id != w.state.ID || old.store != w.state.Store || !slices.Equal(old.owns, w.state.Owns)
 }
 
-// claim validates a change of ownership, and adds the list of sources and the unchanged
-// schema to tx: see store.ClaimsKey.
+// claim validates a change of ownership, and adds the list of sources to tx.
 func (s *Backend) claim(ctx context.Context, snap *replica.Snapshot, all *Sources, tx *store.Transaction, w *sourceWrite) error {
 	u := tx.Documents[0]
 	switch doc, _, err := snap.Document(u.Key); {
@@ -83,7 +84,7 @@ func (s *Backend) claim(ctx context.Context, snap *replica.Snapshot, all *Source
 		return &store.DocumentVersionError{Key: u.Key, Have: doc.Version, Want: *u.IfVersion}
 	case !s.Access.IsAdmin(ctx):
 		return status.Errorf(codes.PermissionDenied, "adding, removing or redefining source %.60q needs the role admin", w.name)
-	case changesRelationships(tx):
+	case changesRelationships(tx) || len(tx.Tuples) > 0:
 		return wire.Invalid("a transaction that adds, removes or redefines source %.60q cannot also change relationships", w.name)
 	case snap.ClusterVersion() < sourcesVersion:
 		return status.Errorf(codes.FailedPrecondition, "sources need version %d of the cluster; upgrade all members first", sourcesVersion)
@@ -92,28 +93,92 @@ func (s *Backend) claim(ctx context.Context, snap *replica.Snapshot, all *Source
 	case doc.Version > 0 && all.byName[w.name] == nil && !sourcestate.IsDocument(u.Key, doc.Value):
 		return keyTaken(u.Key)
 	}
-	current, err := snap.Schema()
+	storeID, err := all.storeOf(w)
 	if err != nil {
 		return err
 	}
-	if err := s.checkClaim(scope.Of(ctx), current, all, w); err != nil {
+	if err := checkSourceScope(scope.Of(ctx), w.name, storeID, all.kindsOf(w)); err != nil {
 		return err
 	}
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(all.byName)), func(name string) bool { return name == w.name })
-	reason := "remove source "
-	if w.state != nil {
-		names, reason = append(names, w.name), "set up source "
+	tx.Documents = []store.DocumentUpdate{u} // the caller's slice must not grow
+	var prefix model.Prefix
+	if storeID == "" {
+		err = s.claimInSchema(snap, all, tx, w)
+	} else if w.state != nil {
+		prefix, err = s.claimInStore(ctx, snap, all, tx, w)
 	}
-	if len(names) > maxSources {
+	if err != nil {
+		return err
+	}
+	next := all.listAfter(w, prefix)
+	if len(next.Names) > maxSources {
 		return status.Errorf(codes.FailedPrecondition, "a cluster can have at most %d sources", maxSources)
 	}
-	list, err := json.Marshal(sourceList{names})
-	tx.Documents = []store.DocumentUpdate{u, {Key: store.ClaimsKey, Class: store.ClassOpen, Value: list, IfVersion: new(all.version)}}
-	tx.Schema, tx.SchemaSeen = new(current.Source()), new(snap.Revision())
+	list, err := json.Marshal(next)
+	tx.Documents = append(tx.Documents, store.DocumentUpdate{Key: store.ClaimsKey, Class: store.ClassOpen, Value: list, IfVersion: new(all.version)})
 	if tx.Metadata == nil {
-		tx.Metadata = map[string]any{ReasonKey: reason + w.name}
+		tx.Metadata = map[string]any{ReasonKey: w.reason()}
 	}
 	return err
+}
+
+func (w *sourceWrite) reason() string {
+	if w.state == nil {
+		return "remove source " + w.name
+	}
+	return "set up source " + w.name
+}
+
+// storeOf returns the store of a source, or "". It never changes, so that a connector of an earlier
+// release, which drops that field, cannot write a store's rows to the main schema.
+func (o *Sources) storeOf(w *sourceWrite) (string, error) {
+	old := o.byName[w.name]
+	switch {
+	case old == nil && w.state == nil:
+		return "", nil
+	case old == nil:
+		return w.state.Store, nil
+	case w.state != nil && w.state.Store != old.store:
+		return "", FailedPrecondition("source %q feeds %s, not %s: remove it first, or use another name. A source for a store needs version 0.9.0 or newer of pemba source",
+			w.name, describeStore(old.store), describeStore(w.state.Store))
+	}
+	return old.store, nil
+}
+
+func describeStore(id string) string {
+	if id == "" {
+		return "the main schema"
+	}
+	return fmt.Sprintf("the store %.40s", id)
+}
+
+// kindsOf returns what a source owns before and after a write.
+func (o *Sources) kindsOf(w *sourceWrite) (kinds []sourcestate.Gives) {
+	if old := o.byName[w.name]; old != nil {
+		kinds = append(kinds, old.owns...)
+	}
+	if w.state != nil {
+		kinds = append(kinds, w.state.Owns...)
+	}
+	return kinds
+}
+
+// listAfter returns the list of sources after a write. prefix is that of its store, if any.
+func (o *Sources) listAfter(w *sourceWrite, prefix model.Prefix) sourceList {
+	list := sourceList{Prefixes: map[string]model.Prefix{}}
+	list.Names = slices.DeleteFunc(slices.Sorted(maps.Keys(o.byName)), func(name string) bool { return name == w.name })
+	for _, name := range list.Names {
+		if other := o.byName[name].prefix; other != "" {
+			list.Prefixes[name] = other
+		}
+	}
+	if w.state != nil {
+		list.Names = append(list.Names, w.name)
+	}
+	if prefix != "" {
+		list.Prefixes[w.name] = prefix
+	}
+	return list
 }
 
 func keyTaken(key string) error {
@@ -121,7 +186,13 @@ func keyTaken(key string) error {
 }
 
 // checkSourceScope refuses a key that may not write everything that a source owns.
-func checkSourceScope(key *scope.Scope, name string, owns []sourcestate.Gives) error {
+func checkSourceScope(key *scope.Scope, name, storeID string, owns []sourcestate.Gives) error {
+	if storeID != "" {
+		if !key.Store(storeID) {
+			return key.Refuse("may not access the store of source %q; stores= lists the ids of its stores", name)
+		}
+		return nil
+	}
 	for _, g := range owns {
 		if !key.Writes(g.Type, g.Relation) || !key.Type(g.SubjectType) {
 			return key.RefuseWrite("source %q has rules outside this scope", name)
@@ -130,23 +201,23 @@ func checkSourceScope(key *scope.Scope, name string, owns []sourcestate.Gives) e
 	return nil
 }
 
-func (s *Backend) checkClaim(key *scope.Scope, current *schema.Schema, all *Sources, w *sourceWrite) error {
-	var before, after []sourcestate.Gives
-	if old := all.byName[w.name]; old != nil {
-		before = old.owns
-	}
-	if w.state != nil {
-		after = w.state.Owns
-	}
-	if err := checkSourceScope(key, w.name, slices.Concat(before, after)); err != nil {
+// claimInSchema adds the unchanged schema to tx: see store.ClaimsKey.
+func (s *Backend) claimInSchema(snap *replica.Snapshot, all *Sources, tx *store.Transaction, w *sourceWrite) error {
+	current, err := snap.Schema()
+	if err != nil {
 		return err
 	}
-	for _, g := range after {
+	tx.Schema = new(current.Source())
+	tx.SchemaSeen = new(snap.Revision())
+	if w.state == nil {
+		return nil
+	}
+	for _, g := range w.state.Owns {
 		switch owner := all.owner[g]; {
 		case s.Reserved != nil && s.Reserved.schema.Type(g.Type) != nil:
 			return reservedType(g.Type)
 		case owner != "" && owner != w.name:
-			return status.Errorf(codes.FailedPrecondition, "%s is already owned by source %q", g, owner)
+			return alreadyOwned(g, owner)
 		case !slices.Contains(allowedGives(current, g.Type, g.Relation), g):
 			return status.Errorf(codes.FailedPrecondition, "the schema does not allow %.400s; write the schema first", g)
 		case constraintOn(current, g) != nil:
@@ -154,4 +225,30 @@ func (s *Backend) checkClaim(key *scope.Scope, current *schema.Schema, all *Sour
 		}
 	}
 	return nil
+}
+
+// claimInStore adds the unchanged document of the store to tx, and returns the prefix of its types.
+func (s *Backend) claimInStore(ctx context.Context, snap *replica.Snapshot, all *Sources, tx *store.Transaction, w *sourceWrite) (model.Prefix, error) {
+	if err := s.Replica.RequireVersion(ctx, storeSourcesVersion); err != nil {
+		return "", fmt.Errorf("a source for a store: %w", err)
+	}
+	state, rewrite, err := s.Stores.PrepareClaim(ctx, snap, w.state.Store)
+	if err != nil {
+		return "", err
+	}
+	for _, g := range w.state.Owns {
+		stored := storedKind(state.Prefix, g)
+		if owner := all.owner[stored]; owner != "" && owner != w.name {
+			return "", alreadyOwned(g, owner)
+		}
+		if !slices.Contains(allowedGives(state.Schema(), stored.Type, stored.Relation), stored) {
+			return "", FailedPrecondition("the newest model does not allow %.400s; write the model first", g)
+		}
+	}
+	tx.Documents = append(tx.Documents, rewrite)
+	return state.Prefix, nil
+}
+
+func alreadyOwned(g sourcestate.Gives, owner string) error {
+	return status.Errorf(codes.FailedPrecondition, "%s is already owned by source %q", g, owner)
 }

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"sync/atomic"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
+	"github.com/pemba-authz/pemba/server/openfga/model"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -17,14 +19,41 @@ type Sources struct {
 	version store.Revision // of the list
 	listed  bool           // the list exists, and is not an application's document
 	byName  map[string]*source
-	owner   map[sourcestate.Gives]string
-	owned   []sourcestate.Gives // in a stable order
+	owner   map[sourcestate.Gives]string // by stored names, which differ between stores
+	owned   []sourcestate.Gives          // of the main schema, in a stable order
 }
 
 type source struct {
 	id     string
-	owns   []sourcestate.Gives
+	owns   []sourcestate.Gives // as its rules name them
+	store  string              // "" for the main schema
+	prefix model.Prefix        // of the store
 	latest atomic.Pointer[sourceAt]
+}
+
+// storedKind returns the stored names of a kind in a store, or in the main schema if prefix is "".
+func storedKind(prefix model.Prefix, g sourcestate.Gives) sourcestate.Gives {
+	if prefix == "" {
+		return g
+	}
+	stored := prefix.StoredKey(engine.Relationship{
+		Resource: engine.Object{Type: g.Type}, Relation: g.Relation, Subject: engine.Subject{Object: engine.Object{Type: g.SubjectType}},
+	})
+	g.Type = stored.Resource.Type
+	g.Relation = stored.Relation
+	g.SubjectType = stored.Subject.Type
+	return g
+}
+
+// InStore returns the source of each owned kind of a store's tuples, by its stored names.
+func (o *Sources) InStore(id string) map[sourcestate.Gives]string {
+	owners := map[sourcestate.Gives]string{}
+	for g, name := range o.owner {
+		if o.byName[name].store == id {
+			owners[g] = name
+		}
+	}
+	return owners
 }
 
 // sourceAt is the document of a source at a revision.
@@ -71,33 +100,37 @@ func (s *Backend) sourcesAt(snap *replica.Snapshot) (*Sources, error) {
 
 // sourceList is the value of the document store.ClaimsKey.
 type sourceList struct {
-	Names []string `json:"pemba_sources"`
+	Names    []string                `json:"pemba_sources"`
+	Prefixes map[string]model.Prefix `json:"store_prefixes,omitempty"` // by source, if it feeds a store
 }
 
-// listedSources returns nil if the value is missing or an application's own.
-func listedSources(value []byte) []string {
+// listedSources has nil for Names if the value is missing or an application's own.
+func listedSources(value []byte) sourceList {
 	var list sourceList
 	if json.Unmarshal(value, &list) != nil {
-		return nil
+		return sourceList{}
 	}
-	return list.Names
+	return list
 }
 
 func readSources(snap *replica.Snapshot, list store.Document) (*Sources, error) {
 	all := &Sources{version: list.Version, byName: map[string]*source{}, owner: map[sourcestate.Gives]string{}}
-	names := listedSources(list.Value)
-	all.listed = names != nil
-	for _, name := range names {
+	listed := listedSources(list.Value)
+	all.listed = listed.Names != nil
+	for _, name := range listed.Names {
 		state, err := readSource(snap, name)
 		if err != nil {
 			return nil, err
 		} else if state == nil {
 			continue
 		}
-		all.byName[name] = &source{id: state.ID, owns: state.Owns}
-		all.owned = append(all.owned, state.Owns...)
+		prefix := listed.Prefixes[name]
+		all.byName[name] = &source{id: state.ID, owns: state.Owns, store: state.Store, prefix: prefix}
+		if state.Store == "" {
+			all.owned = append(all.owned, state.Owns...)
+		}
 		for _, g := range state.Owns {
-			all.owner[g] = name
+			all.owner[storedKind(prefix, g)] = name
 		}
 	}
 	return all, nil

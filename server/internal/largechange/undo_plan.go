@@ -121,6 +121,11 @@ func judgeUndo(ctx context.Context, b *core.Backend, v *core.ReadView, models []
 		}
 	}
 	for _, u := range updates {
+		if v.Store != nil {
+			if owned := b.CheckOwner(&u.Relationship); owned != nil {
+				return owned
+			}
+		}
 		allows := func(m *schema.Schema) bool {
 			r := m.Relation(u.Relationship.Resource.Type, u.Relationship.Relation)
 			return r != nil && engine.Conforms(r, &u.Relationship.Subject, u.Relationship.Trait)

@@ -50,6 +50,16 @@ func (r Reason) Errorf(code codes.Code, format string, args ...any) error {
 	return r.Status(code, fmt.Sprintf(format, args...)).Err()
 }
 
+// Matches reports whether an error has the reason.
+func (r Reason) Matches(err error) bool {
+	for _, detail := range status.Convert(err).Details() {
+		if info, ok := detail.(*errdetails.ErrorInfo); ok && info.Domain == Domain && info.Reason == string(r) {
+			return true
+		}
+	}
+	return false
+}
+
 // OrderRefusal refuses a change that has no safe order. It ends the message with the way to
 // proceed without one, which every such change has.
 func OrderRefusal(format string, args ...any) error {

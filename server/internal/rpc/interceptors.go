@@ -241,17 +241,25 @@ func (s *Server) checkMessage(ctx context.Context, c *core.Call, req any) error 
 // refuseStaleCopy keeps a request from deciding access on a stale import or source. It precedes the
 // handler's snapshot, which could otherwise be older than the state that was found current.
 func (s *Server) refuseStaleCopy(ctx context.Context, c *core.Call, req any) error {
-	if r, ok := req.(storeRequest); c == nil || ok && r.GetStoreId() != "" { // a store is checked when it is opened
+	if c == nil {
+		return nil
+	}
+	p := PolicyOf(c.Method)
+	if !p.Has(Decides | ServesSets) {
 		return nil
 	}
 	var consistency *v1.Consistency
 	if r, ok := req.(interface{ GetConsistency() *v1.Consistency }); ok {
 		consistency = r.GetConsistency()
 	}
-	if p := PolicyOf(c.Method); p.Has(Decides) || p.Has(ServesSets) {
-		return s.backend.CheckCurrent(ctx, consistency, !p.Has(Decides))
+	var storeID string
+	if r, ok := req.(storeRequest); ok { // an import into a store is checked when the store is opened
+		storeID = r.GetStoreId()
 	}
-	return nil
+	if storeID != "" && consistency == nil {
+		consistency = s.storeConsistency(ctx, req)
+	}
+	return s.backend.CheckCurrent(ctx, storeID, consistency, !p.Has(Decides))
 }
 
 func (s *Server) validateStream(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {

@@ -216,6 +216,8 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"ReplaceTuples":      {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware | ChangesMatches},
 		"DeleteTuples":       {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware | ChangesMatches},
 		"StreamDeleteTuples": {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware | ChangesMatches},
+		"WriteSourceRound":   {RoleWrite, ruleFor(sourceRoundRule), Writes | ClockAware | ChangesMatches},
+		"WriteSourceBulk":    {RoleWrite, ruleFor(sourceBulkRule), Writes | NoTimeout | Paced | ClockAware},
 		"ImportStore":        {RoleAdmin, nil, Writes | ClockAware},
 		"ImportModel":        {RoleAdmin, nil, Writes | ClockAware},
 		"ImportChanges":      {RoleAdmin, nil, Writes | ClockAware},

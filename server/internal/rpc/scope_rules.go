@@ -317,6 +317,17 @@ func writeFollowedRule(s *scope.Scope, _ place, r *pembav1.WriteFollowedRequest)
 	return cmp.Or(eachInScope(s, "follow", r.Follow, owned), eachInScope(s, "unfollow", r.Unfollow, owned))
 }
 
+func sourceRoundRule(s *scope.Scope, at place, r *pembav1.WriteSourceRoundRequest) error {
+	return cmp.Or(storeRule(s, at, r), documentRule(s, at, r.GetDocument()))
+}
+
+func sourceBulkRule(s *scope.Scope, at place, r *pembav1.WriteSourceBulkRequest) error {
+	if d := r.GetRequest().GetOptions().GetProgress(); d != nil {
+		return cmp.Or(storeRule(s, at, r), documentRule(s, at, d))
+	}
+	return storeRule(s, at, r)
+}
+
 func storeRule(s *scope.Scope, _ place, r storeRequest) error {
 	if !s.Store(r.GetStoreId()) {
 		return s.Refuse("may not access the store %.40q; stores= lists the ids of its stores", r.GetStoreId())

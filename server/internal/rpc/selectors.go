@@ -112,10 +112,14 @@ func (s *Server) awaitAtLeast(ctx context.Context, method string) error {
 	if token == "" || needs(method) == RoleNone || needs(method) > RoleRead || openfga.Serves(method) || isOperational(method) {
 		return nil
 	}
-	snap, err := s.backend.Snapshot(ctx, &v1.Consistency{Requirement: &v1.Consistency_AtLeastAsFresh{AtLeastAsFresh: wire.FromToken(token)}})
+	snap, err := s.backend.Snapshot(ctx, atLeastAsFresh(token))
 	if err != nil {
 		return err
 	}
 	snap.Close()
 	return nil
+}
+
+func atLeastAsFresh(token string) *v1.Consistency {
+	return &v1.Consistency{Requirement: &v1.Consistency_AtLeastAsFresh{AtLeastAsFresh: wire.FromToken(token)}}
 }

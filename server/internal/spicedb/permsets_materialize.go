@@ -146,7 +146,7 @@ func (s *materializeService) listedAt(ctx context.Context, r *materialize.Lookup
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(requireList(view), s.CheckSetsCurrent(ctx, view.Schema, relationsOf(view.Schema, view.List))); err != nil {
+	if err := cmp.Or(requireList(view), s.CheckSetsCurrent(ctx, "", view.Schema, relationsOf(view.Schema, view.List))); err != nil {
 		view.Close()
 		return nil, err
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/upstream"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/openfga/model"
 	"github.com/pemba-authz/pemba/server/permsets"
@@ -71,10 +70,12 @@ func (o *setsOwner) writeList(ctx context.Context, value []byte, version store.R
 
 // recheck fails if the owner has become stale during a stream, or its store was deleted or suspended.
 func (o *setsOwner) recheck(ctx context.Context, view *permsets.View) error {
-	if o.state == nil {
-		return o.CheckSetsCurrent(ctx, view.Schema, relationsOf(view.Schema, view.List))
+	if o.state != nil {
+		if err := o.state.Recheck(ctx); err != nil {
+			return err
+		}
 	}
-	return o.state.Recheck(ctx)
+	return o.CheckSetsCurrent(ctx, o.storeID, view.Schema, relationsOf(view.Schema, view.List))
 }
 
 // relationsOf has nil for a permission that the schema lacks.
@@ -92,20 +93,23 @@ func (o *setsOwner) oldestUpstream(ctx context.Context, a *core.ReadView, permis
 	if err != nil || len(list) == 0 {
 		return nil, err
 	}
-	var all []*upstream.Copy
-	if o.state != nil {
-		all = append(all, o.state.Upstream())
-	} else {
-		copies, err := o.CopiesAt(a.Snap)
-		if err != nil {
-			return nil, err
-		}
-		all, list = copies.All, visibleSets(ctx, list)
+	copies, err := o.CopiesAt(a.Snap)
+	if err != nil {
+		return nil, err
 	}
-	relations := relationsOf(a.Engine.Schema, list)
+	all := copies.All[o.storeID]
+	current := a.Engine.Schema
+	if o.state != nil {
+		all = append(slices.Clip(all), o.state.Upstream())
+		current = o.state.Schema()
+		list = list.In(o.state.Namespace)
+	} else {
+		list = visibleSets(ctx, list)
+	}
+	relations := relationsOf(current, list)
 	for _, c := range all {
 		older := !c.AsOf.IsZero() && (oldest == nil || c.AsOf.Before(oldest.CurrentAsOf.AsTime()))
-		if older && slices.ContainsFunc(relations, func(r *schema.Relation) bool { return c.Feeds(a.Engine.Schema, r) }) {
+		if older && slices.ContainsFunc(relations, func(r *schema.Relation) bool { return c.Feeds(current, r) }) {
 			oldest = &pembav1.Upstream{Name: c.Name, CurrentAsOf: timestamppb.New(c.AsOf), Remedy: c.Remedy}
 		}
 	}

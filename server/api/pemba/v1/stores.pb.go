@@ -1262,6 +1262,129 @@ func (x *WriteTuplesResponse) GetModelId() string {
 	return ""
 }
 
+// WriteSourceRoundRequest has tuples in the form of relationships, with OpenFGA's names and ids.
+type WriteSourceRoundRequest struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	StoreId  string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	Document *DocumentUpdate        `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"` // the source's, with if_version
+	// deletes remove their matches, except those in updates. Each names a resource type, a relation, a
+	// subject type and its relation. One without a subject id does not match the wildcard.
+	Deletes       []*v1.RelationshipFilter `protobuf:"bytes,3,rep,name=deletes,proto3" json:"deletes,omitempty"`
+	Updates       []*v1.RelationshipUpdate `protobuf:"bytes,4,rep,name=updates,proto3" json:"updates,omitempty"` // touches and deletes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WriteSourceRoundRequest) Reset() {
+	*x = WriteSourceRoundRequest{}
+	mi := &file_pemba_v1_stores_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WriteSourceRoundRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WriteSourceRoundRequest) ProtoMessage() {}
+
+func (x *WriteSourceRoundRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_stores_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WriteSourceRoundRequest.ProtoReflect.Descriptor instead.
+func (*WriteSourceRoundRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *WriteSourceRoundRequest) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
+func (x *WriteSourceRoundRequest) GetDocument() *DocumentUpdate {
+	if x != nil {
+		return x.Document
+	}
+	return nil
+}
+
+func (x *WriteSourceRoundRequest) GetDeletes() []*v1.RelationshipFilter {
+	if x != nil {
+		return x.Deletes
+	}
+	return nil
+}
+
+func (x *WriteSourceRoundRequest) GetUpdates() []*v1.RelationshipUpdate {
+	if x != nil {
+		return x.Updates
+	}
+	return nil
+}
+
+type WriteSourceBulkRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	StoreId       string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // the same in every message
+	Request       *WriteBulkRequest      `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`                // its options must have the source's document as progress
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WriteSourceBulkRequest) Reset() {
+	*x = WriteSourceBulkRequest{}
+	mi := &file_pemba_v1_stores_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WriteSourceBulkRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WriteSourceBulkRequest) ProtoMessage() {}
+
+func (x *WriteSourceBulkRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_stores_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WriteSourceBulkRequest.ProtoReflect.Descriptor instead.
+func (*WriteSourceBulkRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *WriteSourceBulkRequest) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
+func (x *WriteSourceBulkRequest) GetRequest() *WriteBulkRequest {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
 type ImportStoreRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	StoreId       string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // a ULID
@@ -1274,7 +1397,7 @@ type ImportStoreRequest struct {
 
 func (x *ImportStoreRequest) Reset() {
 	*x = ImportStoreRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[16]
+	mi := &file_pemba_v1_stores_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1286,7 +1409,7 @@ func (x *ImportStoreRequest) String() string {
 func (*ImportStoreRequest) ProtoMessage() {}
 
 func (x *ImportStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[16]
+	mi := &file_pemba_v1_stores_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1299,7 +1422,7 @@ func (x *ImportStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportStoreRequest.ProtoReflect.Descriptor instead.
 func (*ImportStoreRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{16}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ImportStoreRequest) GetStoreId() string {
@@ -1339,7 +1462,7 @@ type ImportStoreResponse struct {
 
 func (x *ImportStoreResponse) Reset() {
 	*x = ImportStoreResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[17]
+	mi := &file_pemba_v1_stores_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1351,7 +1474,7 @@ func (x *ImportStoreResponse) String() string {
 func (*ImportStoreResponse) ProtoMessage() {}
 
 func (x *ImportStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[17]
+	mi := &file_pemba_v1_stores_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1364,7 +1487,7 @@ func (x *ImportStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportStoreResponse.ProtoReflect.Descriptor instead.
 func (*ImportStoreResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{17}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ImportStoreResponse) GetCreated() bool {
@@ -1384,7 +1507,7 @@ type ImportModelRequest struct {
 
 func (x *ImportModelRequest) Reset() {
 	*x = ImportModelRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[18]
+	mi := &file_pemba_v1_stores_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1396,7 +1519,7 @@ func (x *ImportModelRequest) String() string {
 func (*ImportModelRequest) ProtoMessage() {}
 
 func (x *ImportModelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[18]
+	mi := &file_pemba_v1_stores_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1409,7 +1532,7 @@ func (x *ImportModelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportModelRequest.ProtoReflect.Descriptor instead.
 func (*ImportModelRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{18}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ImportModelRequest) GetStoreId() string {
@@ -1435,7 +1558,7 @@ type ImportModelResponse struct {
 
 func (x *ImportModelResponse) Reset() {
 	*x = ImportModelResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[19]
+	mi := &file_pemba_v1_stores_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1447,7 +1570,7 @@ func (x *ImportModelResponse) String() string {
 func (*ImportModelResponse) ProtoMessage() {}
 
 func (x *ImportModelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[19]
+	mi := &file_pemba_v1_stores_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1460,7 +1583,7 @@ func (x *ImportModelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportModelResponse.ProtoReflect.Descriptor instead.
 func (*ImportModelResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{19}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ImportModelResponse) GetInvalid() string {
@@ -1481,7 +1604,7 @@ type TupleChange struct {
 
 func (x *TupleChange) Reset() {
 	*x = TupleChange{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[20]
+	mi := &file_pemba_v1_stores_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1493,7 +1616,7 @@ func (x *TupleChange) String() string {
 func (*TupleChange) ProtoMessage() {}
 
 func (x *TupleChange) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[20]
+	mi := &file_pemba_v1_stores_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1506,7 +1629,7 @@ func (x *TupleChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TupleChange.ProtoReflect.Descriptor instead.
 func (*TupleChange) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{20}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TupleChange) GetTuple() *Tuple {
@@ -1549,7 +1672,7 @@ type ImportChangesRequest struct {
 
 func (x *ImportChangesRequest) Reset() {
 	*x = ImportChangesRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[21]
+	mi := &file_pemba_v1_stores_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1561,7 +1684,7 @@ func (x *ImportChangesRequest) String() string {
 func (*ImportChangesRequest) ProtoMessage() {}
 
 func (x *ImportChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[21]
+	mi := &file_pemba_v1_stores_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1574,7 +1697,7 @@ func (x *ImportChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportChangesRequest.ProtoReflect.Descriptor instead.
 func (*ImportChangesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{21}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ImportChangesRequest) GetStoreId() string {
@@ -1634,7 +1757,7 @@ type ImportChangesResponse struct {
 
 func (x *ImportChangesResponse) Reset() {
 	*x = ImportChangesResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[22]
+	mi := &file_pemba_v1_stores_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1646,7 +1769,7 @@ func (x *ImportChangesResponse) String() string {
 func (*ImportChangesResponse) ProtoMessage() {}
 
 func (x *ImportChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[22]
+	mi := &file_pemba_v1_stores_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,14 +1782,14 @@ func (x *ImportChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportChangesResponse.ProtoReflect.Descriptor instead.
 func (*ImportChangesResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{22}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{24}
 }
 
 var File_pemba_v1_stores_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\n" +
-	"\x15pemba/v1/stores.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a\"authzed/api/v1/watch_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1apemba/v1/change_plan.proto\x1a\x1epemba/v1/explain_service.proto\x1a\"pemba/v1/transaction_service.proto\"\xa0\x01\n" +
+	"\x15pemba/v1/stores.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\"authzed/api/v1/watch_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1apemba/v1/change_plan.proto\x1a\x1epemba/v1/explain_service.proto\x1a\"pemba/v1/transaction_service.proto\"\xa0\x01\n" +
 	"\x05Tuple\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1a\n" +
 	"\brelation\x18\x02 \x01(\tR\brelation\x12\x16\n" +
@@ -1779,7 +1902,15 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\x13WriteTuplesResponse\x12\x18\n" +
 	"\awritten\x18\x01 \x01(\x04R\awritten\x12/\n" +
 	"\arefused\x18\x02 \x03(\v2\x15.pemba.v1.RefusedItemR\arefused\x12\x19\n" +
-	"\bmodel_id\x18\x03 \x01(\tR\amodelId\"\xb9\x01\n" +
+	"\bmodel_id\x18\x03 \x01(\tR\amodelId\"\xe6\x01\n" +
+	"\x17WriteSourceRoundRequest\x12\x19\n" +
+	"\bstore_id\x18\x01 \x01(\tR\astoreId\x124\n" +
+	"\bdocument\x18\x02 \x01(\v2\x18.pemba.v1.DocumentUpdateR\bdocument\x12<\n" +
+	"\adeletes\x18\x03 \x03(\v2\".authzed.api.v1.RelationshipFilterR\adeletes\x12<\n" +
+	"\aupdates\x18\x04 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\"i\n" +
+	"\x16WriteSourceBulkRequest\x12\x19\n" +
+	"\bstore_id\x18\x01 \x01(\tR\astoreId\x124\n" +
+	"\arequest\x18\x02 \x01(\v2\x1a.pemba.v1.WriteBulkRequestR\arequest\"\xb9\x01\n" +
 	"\x12ImportStoreRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x129\n" +
@@ -1807,7 +1938,8 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\x05state\x18\x06 \x01(\v2\x15.pemba.v1.ImportStateR\x05state\x12\x1f\n" +
 	"\vmark_mirror\x18\a \x01(\bR\n" +
 	"markMirror\"\x17\n" +
-	"\x15ImportChangesResponse2\xc2\t\n" +
+	"\x15ImportChangesResponse2\xf3\n" +
+	"\n" +
 	"\fStoreService\x12v\n" +
 	"\rDescribeStore\x12\x1e.pemba.v1.DescribeStoreRequest\x1a\x1f.pemba.v1.DescribeStoreResponse\"$\x82\xd3\xe4\x93\x02\x1e:\x01*\"\x19/pemba/v1/stores/describe\x12m\n" +
 	"\fExplainCheck\x12\x1d.pemba.v1.ExplainCheckRequest\x1a\x19.pemba.v1.ExplainResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/stores/explain\x12m\n" +
@@ -1816,7 +1948,9 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\rReplaceTuples\x12\x1e.pemba.v1.ReplaceTuplesRequest\x1a\x1f.pemba.v1.ReplaceTuplesResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/pemba/v1/stores/replace-tuples\x12x\n" +
 	"\fDeleteTuples\x12\x1d.pemba.v1.DeleteTuplesRequest\x1a\x1e.pemba.v1.DeleteTuplesResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/pemba/v1/stores/delete-tuples\x12\x87\x01\n" +
 	"\x12StreamDeleteTuples\x12\x1d.pemba.v1.DeleteTuplesRequest\x1a\x1e.pemba.v1.DeleteTuplesResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/pemba/v1/stores/stream-delete-tuples0\x01\x12v\n" +
-	"\vWriteTuples\x12\x1c.pemba.v1.WriteTuplesRequest\x1a\x1d.pemba.v1.WriteTuplesResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/stores/write-tuples(\x01\x12n\n" +
+	"\vWriteTuples\x12\x1c.pemba.v1.WriteTuplesRequest\x1a\x1d.pemba.v1.WriteTuplesResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/stores/write-tuples(\x01\x12Y\n" +
+	"\x10WriteSourceRound\x12!.pemba.v1.WriteSourceRoundRequest\x1a\".pemba.v1.WriteTransactionResponse\x12T\n" +
+	"\x0fWriteSourceBulk\x12 .pemba.v1.WriteSourceBulkRequest\x1a\x1b.pemba.v1.WriteBulkResponse(\x010\x01\x12n\n" +
 	"\vImportStore\x12\x1c.pemba.v1.ImportStoreRequest\x1a\x1d.pemba.v1.ImportStoreResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/pemba/v1/stores/import\x12t\n" +
 	"\vImportModel\x12\x1c.pemba.v1.ImportModelRequest\x1a\x1d.pemba.v1.ImportModelResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/stores/import-model\x12|\n" +
 	"\rImportChanges\x12\x1e.pemba.v1.ImportChangesRequest\x1a\x1f.pemba.v1.ImportChangesResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/pemba/v1/stores/import-changesB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
@@ -1833,93 +1967,108 @@ func file_pemba_v1_stores_proto_rawDescGZIP() []byte {
 	return file_pemba_v1_stores_proto_rawDescData
 }
 
-var file_pemba_v1_stores_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_pemba_v1_stores_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_pemba_v1_stores_proto_goTypes = []any{
-	(*Tuple)(nil),                 // 0: pemba.v1.Tuple
-	(*DescribeStoreRequest)(nil),  // 1: pemba.v1.DescribeStoreRequest
-	(*TupleReport)(nil),           // 2: pemba.v1.TupleReport
-	(*ImportState)(nil),           // 3: pemba.v1.ImportState
-	(*DescribeStoreResponse)(nil), // 4: pemba.v1.DescribeStoreResponse
-	(*ExplainCheckRequest)(nil),   // 5: pemba.v1.ExplainCheckRequest
-	(*WatchStoreRequest)(nil),     // 6: pemba.v1.WatchStoreRequest
-	(*TupleFilter)(nil),           // 7: pemba.v1.TupleFilter
-	(*DesiredTuple)(nil),          // 8: pemba.v1.DesiredTuple
-	(*TupleCondition)(nil),        // 9: pemba.v1.TupleCondition
-	(*ReplaceTuplesRequest)(nil),  // 10: pemba.v1.ReplaceTuplesRequest
-	(*ReplaceTuplesResponse)(nil), // 11: pemba.v1.ReplaceTuplesResponse
-	(*DeleteTuplesRequest)(nil),   // 12: pemba.v1.DeleteTuplesRequest
-	(*DeleteTuplesResponse)(nil),  // 13: pemba.v1.DeleteTuplesResponse
-	(*WriteTuplesRequest)(nil),    // 14: pemba.v1.WriteTuplesRequest
-	(*WriteTuplesResponse)(nil),   // 15: pemba.v1.WriteTuplesResponse
-	(*ImportStoreRequest)(nil),    // 16: pemba.v1.ImportStoreRequest
-	(*ImportStoreResponse)(nil),   // 17: pemba.v1.ImportStoreResponse
-	(*ImportModelRequest)(nil),    // 18: pemba.v1.ImportModelRequest
-	(*ImportModelResponse)(nil),   // 19: pemba.v1.ImportModelResponse
-	(*TupleChange)(nil),           // 20: pemba.v1.TupleChange
-	(*ImportChangesRequest)(nil),  // 21: pemba.v1.ImportChangesRequest
-	(*ImportChangesResponse)(nil), // 22: pemba.v1.ImportChangesResponse
-	(*structpb.Struct)(nil),       // 23: google.protobuf.Struct
-	(*timestamppb.Timestamp)(nil), // 24: google.protobuf.Timestamp
-	(*v1.WatchRequest)(nil),       // 25: authzed.api.v1.WatchRequest
-	(*v1.ZedToken)(nil),           // 26: authzed.api.v1.ZedToken
-	(*ChangePlan)(nil),            // 27: pemba.v1.ChangePlan
-	(*v1.RelationshipUpdate)(nil), // 28: authzed.api.v1.RelationshipUpdate
-	(*RefusedItem)(nil),           // 29: pemba.v1.RefusedItem
-	(*ExplainResponse)(nil),       // 30: pemba.v1.ExplainResponse
-	(*v1.WatchResponse)(nil),      // 31: authzed.api.v1.WatchResponse
+	(*Tuple)(nil),                    // 0: pemba.v1.Tuple
+	(*DescribeStoreRequest)(nil),     // 1: pemba.v1.DescribeStoreRequest
+	(*TupleReport)(nil),              // 2: pemba.v1.TupleReport
+	(*ImportState)(nil),              // 3: pemba.v1.ImportState
+	(*DescribeStoreResponse)(nil),    // 4: pemba.v1.DescribeStoreResponse
+	(*ExplainCheckRequest)(nil),      // 5: pemba.v1.ExplainCheckRequest
+	(*WatchStoreRequest)(nil),        // 6: pemba.v1.WatchStoreRequest
+	(*TupleFilter)(nil),              // 7: pemba.v1.TupleFilter
+	(*DesiredTuple)(nil),             // 8: pemba.v1.DesiredTuple
+	(*TupleCondition)(nil),           // 9: pemba.v1.TupleCondition
+	(*ReplaceTuplesRequest)(nil),     // 10: pemba.v1.ReplaceTuplesRequest
+	(*ReplaceTuplesResponse)(nil),    // 11: pemba.v1.ReplaceTuplesResponse
+	(*DeleteTuplesRequest)(nil),      // 12: pemba.v1.DeleteTuplesRequest
+	(*DeleteTuplesResponse)(nil),     // 13: pemba.v1.DeleteTuplesResponse
+	(*WriteTuplesRequest)(nil),       // 14: pemba.v1.WriteTuplesRequest
+	(*WriteTuplesResponse)(nil),      // 15: pemba.v1.WriteTuplesResponse
+	(*WriteSourceRoundRequest)(nil),  // 16: pemba.v1.WriteSourceRoundRequest
+	(*WriteSourceBulkRequest)(nil),   // 17: pemba.v1.WriteSourceBulkRequest
+	(*ImportStoreRequest)(nil),       // 18: pemba.v1.ImportStoreRequest
+	(*ImportStoreResponse)(nil),      // 19: pemba.v1.ImportStoreResponse
+	(*ImportModelRequest)(nil),       // 20: pemba.v1.ImportModelRequest
+	(*ImportModelResponse)(nil),      // 21: pemba.v1.ImportModelResponse
+	(*TupleChange)(nil),              // 22: pemba.v1.TupleChange
+	(*ImportChangesRequest)(nil),     // 23: pemba.v1.ImportChangesRequest
+	(*ImportChangesResponse)(nil),    // 24: pemba.v1.ImportChangesResponse
+	(*structpb.Struct)(nil),          // 25: google.protobuf.Struct
+	(*timestamppb.Timestamp)(nil),    // 26: google.protobuf.Timestamp
+	(*v1.WatchRequest)(nil),          // 27: authzed.api.v1.WatchRequest
+	(*v1.ZedToken)(nil),              // 28: authzed.api.v1.ZedToken
+	(*ChangePlan)(nil),               // 29: pemba.v1.ChangePlan
+	(*v1.RelationshipUpdate)(nil),    // 30: authzed.api.v1.RelationshipUpdate
+	(*RefusedItem)(nil),              // 31: pemba.v1.RefusedItem
+	(*DocumentUpdate)(nil),           // 32: pemba.v1.DocumentUpdate
+	(*v1.RelationshipFilter)(nil),    // 33: authzed.api.v1.RelationshipFilter
+	(*WriteBulkRequest)(nil),         // 34: pemba.v1.WriteBulkRequest
+	(*ExplainResponse)(nil),          // 35: pemba.v1.ExplainResponse
+	(*v1.WatchResponse)(nil),         // 36: authzed.api.v1.WatchResponse
+	(*WriteTransactionResponse)(nil), // 37: pemba.v1.WriteTransactionResponse
+	(*WriteBulkResponse)(nil),        // 38: pemba.v1.WriteBulkResponse
 }
 var file_pemba_v1_stores_proto_depIdxs = []int32{
-	23, // 0: pemba.v1.Tuple.context:type_name -> google.protobuf.Struct
+	25, // 0: pemba.v1.Tuple.context:type_name -> google.protobuf.Struct
 	0,  // 1: pemba.v1.DescribeStoreRequest.inspect:type_name -> pemba.v1.Tuple
-	24, // 2: pemba.v1.ImportState.stale_at:type_name -> google.protobuf.Timestamp
-	24, // 3: pemba.v1.ImportState.current_as_of:type_name -> google.protobuf.Timestamp
+	26, // 2: pemba.v1.ImportState.stale_at:type_name -> google.protobuf.Timestamp
+	26, // 3: pemba.v1.ImportState.current_as_of:type_name -> google.protobuf.Timestamp
 	2,  // 4: pemba.v1.DescribeStoreResponse.reports:type_name -> pemba.v1.TupleReport
 	3,  // 5: pemba.v1.DescribeStoreResponse.import_state:type_name -> pemba.v1.ImportState
-	23, // 6: pemba.v1.ExplainCheckRequest.context:type_name -> google.protobuf.Struct
+	25, // 6: pemba.v1.ExplainCheckRequest.context:type_name -> google.protobuf.Struct
 	0,  // 7: pemba.v1.ExplainCheckRequest.contextual_tuples:type_name -> pemba.v1.Tuple
-	25, // 8: pemba.v1.WatchStoreRequest.watch:type_name -> authzed.api.v1.WatchRequest
+	27, // 8: pemba.v1.WatchStoreRequest.watch:type_name -> authzed.api.v1.WatchRequest
 	9,  // 9: pemba.v1.DesiredTuple.condition:type_name -> pemba.v1.TupleCondition
-	23, // 10: pemba.v1.TupleCondition.context:type_name -> google.protobuf.Struct
+	25, // 10: pemba.v1.TupleCondition.context:type_name -> google.protobuf.Struct
 	7,  // 11: pemba.v1.ReplaceTuplesRequest.filters:type_name -> pemba.v1.TupleFilter
 	8,  // 12: pemba.v1.ReplaceTuplesRequest.tuples:type_name -> pemba.v1.DesiredTuple
-	26, // 13: pemba.v1.ReplaceTuplesResponse.replaced_at:type_name -> authzed.api.v1.ZedToken
-	27, // 14: pemba.v1.ReplaceTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
-	28, // 15: pemba.v1.ReplaceTuplesResponse.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	27, // 16: pemba.v1.DeleteTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
-	26, // 17: pemba.v1.DeleteTuplesResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
+	28, // 13: pemba.v1.ReplaceTuplesResponse.replaced_at:type_name -> authzed.api.v1.ZedToken
+	29, // 14: pemba.v1.ReplaceTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
+	30, // 15: pemba.v1.ReplaceTuplesResponse.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	29, // 16: pemba.v1.DeleteTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
+	28, // 17: pemba.v1.DeleteTuplesResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
 	0,  // 18: pemba.v1.WriteTuplesRequest.tuples:type_name -> pemba.v1.Tuple
-	29, // 19: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
-	24, // 20: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
-	24, // 21: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
-	0,  // 22: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
-	24, // 23: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
-	20, // 24: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
-	3,  // 25: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
-	1,  // 26: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
-	5,  // 27: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
-	6,  // 28: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
-	10, // 29: pemba.v1.StoreService.ReplaceTuples:input_type -> pemba.v1.ReplaceTuplesRequest
-	12, // 30: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
-	12, // 31: pemba.v1.StoreService.StreamDeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
-	14, // 32: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
-	16, // 33: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
-	18, // 34: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
-	21, // 35: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
-	4,  // 36: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
-	30, // 37: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
-	31, // 38: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
-	11, // 39: pemba.v1.StoreService.ReplaceTuples:output_type -> pemba.v1.ReplaceTuplesResponse
-	13, // 40: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	13, // 41: pemba.v1.StoreService.StreamDeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	15, // 42: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
-	17, // 43: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
-	19, // 44: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
-	22, // 45: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
-	36, // [36:46] is the sub-list for method output_type
-	26, // [26:36] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	31, // 19: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
+	32, // 20: pemba.v1.WriteSourceRoundRequest.document:type_name -> pemba.v1.DocumentUpdate
+	33, // 21: pemba.v1.WriteSourceRoundRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	30, // 22: pemba.v1.WriteSourceRoundRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	34, // 23: pemba.v1.WriteSourceBulkRequest.request:type_name -> pemba.v1.WriteBulkRequest
+	26, // 24: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
+	26, // 25: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
+	0,  // 26: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
+	26, // 27: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
+	22, // 28: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
+	3,  // 29: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
+	1,  // 30: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
+	5,  // 31: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
+	6,  // 32: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
+	10, // 33: pemba.v1.StoreService.ReplaceTuples:input_type -> pemba.v1.ReplaceTuplesRequest
+	12, // 34: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
+	12, // 35: pemba.v1.StoreService.StreamDeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
+	14, // 36: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
+	16, // 37: pemba.v1.StoreService.WriteSourceRound:input_type -> pemba.v1.WriteSourceRoundRequest
+	17, // 38: pemba.v1.StoreService.WriteSourceBulk:input_type -> pemba.v1.WriteSourceBulkRequest
+	18, // 39: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
+	20, // 40: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
+	23, // 41: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
+	4,  // 42: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
+	35, // 43: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
+	36, // 44: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
+	11, // 45: pemba.v1.StoreService.ReplaceTuples:output_type -> pemba.v1.ReplaceTuplesResponse
+	13, // 46: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	13, // 47: pemba.v1.StoreService.StreamDeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	15, // 48: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
+	37, // 49: pemba.v1.StoreService.WriteSourceRound:output_type -> pemba.v1.WriteTransactionResponse
+	38, // 50: pemba.v1.StoreService.WriteSourceBulk:output_type -> pemba.v1.WriteBulkResponse
+	19, // 51: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
+	21, // 52: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
+	24, // 53: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
+	42, // [42:54] is the sub-list for method output_type
+	30, // [30:42] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_stores_proto_init() }
@@ -1937,7 +2086,7 @@ func file_pemba_v1_stores_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_stores_proto_rawDesc), len(file_pemba_v1_stores_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

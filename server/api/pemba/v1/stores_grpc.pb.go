@@ -29,6 +29,8 @@ const (
 	StoreService_DeleteTuples_FullMethodName       = "/pemba.v1.StoreService/DeleteTuples"
 	StoreService_StreamDeleteTuples_FullMethodName = "/pemba.v1.StoreService/StreamDeleteTuples"
 	StoreService_WriteTuples_FullMethodName        = "/pemba.v1.StoreService/WriteTuples"
+	StoreService_WriteSourceRound_FullMethodName   = "/pemba.v1.StoreService/WriteSourceRound"
+	StoreService_WriteSourceBulk_FullMethodName    = "/pemba.v1.StoreService/WriteSourceBulk"
 	StoreService_ImportStore_FullMethodName        = "/pemba.v1.StoreService/ImportStore"
 	StoreService_ImportModel_FullMethodName        = "/pemba.v1.StoreService/ImportModel"
 	StoreService_ImportChanges_FullMethodName      = "/pemba.v1.StoreService/ImportChanges"
@@ -65,6 +67,11 @@ type StoreServiceClient interface {
 	// WriteTuples adds any number of tuples, with the guarantee of DeleteTuples. It skips those
 	// that exist with the same condition, and writes nothing before the stream ends.
 	WriteTuples(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[WriteTuplesRequest, WriteTuplesResponse], error)
+	// WriteSourceRound is TransactionService.WriteTransaction for `pemba source`, if its rules name a
+	// store. It writes only real differences. It requires cluster version 11, and has no HTTP route.
+	WriteSourceRound(ctx context.Context, in *WriteSourceRoundRequest, opts ...grpc.CallOption) (*WriteTransactionResponse, error)
+	// WriteSourceBulk is TransactionService.WriteBulk for such a source, with the guarantee of DeleteTuples.
+	WriteSourceBulk(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteSourceBulkRequest, WriteBulkResponse], error)
 	// ImportStore creates a store with a given id and times. It changes nothing if the store
 	// exists.
 	ImportStore(ctx context.Context, in *ImportStoreRequest, opts ...grpc.CallOption) (*ImportStoreResponse, error)
@@ -177,6 +184,29 @@ func (c *storeServiceClient) WriteTuples(ctx context.Context, opts ...grpc.CallO
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type StoreService_WriteTuplesClient = grpc.ClientStreamingClient[WriteTuplesRequest, WriteTuplesResponse]
 
+func (c *storeServiceClient) WriteSourceRound(ctx context.Context, in *WriteSourceRoundRequest, opts ...grpc.CallOption) (*WriteTransactionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(WriteTransactionResponse)
+	err := c.cc.Invoke(ctx, StoreService_WriteSourceRound_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *storeServiceClient) WriteSourceBulk(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteSourceBulkRequest, WriteBulkResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[3], StoreService_WriteSourceBulk_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[WriteSourceBulkRequest, WriteBulkResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StoreService_WriteSourceBulkClient = grpc.BidiStreamingClient[WriteSourceBulkRequest, WriteBulkResponse]
+
 func (c *storeServiceClient) ImportStore(ctx context.Context, in *ImportStoreRequest, opts ...grpc.CallOption) (*ImportStoreResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ImportStoreResponse)
@@ -238,6 +268,11 @@ type StoreServiceServer interface {
 	// WriteTuples adds any number of tuples, with the guarantee of DeleteTuples. It skips those
 	// that exist with the same condition, and writes nothing before the stream ends.
 	WriteTuples(grpc.ClientStreamingServer[WriteTuplesRequest, WriteTuplesResponse]) error
+	// WriteSourceRound is TransactionService.WriteTransaction for `pemba source`, if its rules name a
+	// store. It writes only real differences. It requires cluster version 11, and has no HTTP route.
+	WriteSourceRound(context.Context, *WriteSourceRoundRequest) (*WriteTransactionResponse, error)
+	// WriteSourceBulk is TransactionService.WriteBulk for such a source, with the guarantee of DeleteTuples.
+	WriteSourceBulk(grpc.BidiStreamingServer[WriteSourceBulkRequest, WriteBulkResponse]) error
 	// ImportStore creates a store with a given id and times. It changes nothing if the store
 	// exists.
 	ImportStore(context.Context, *ImportStoreRequest) (*ImportStoreResponse, error)
@@ -279,6 +314,12 @@ func (UnimplementedStoreServiceServer) StreamDeleteTuples(*DeleteTuplesRequest, 
 }
 func (UnimplementedStoreServiceServer) WriteTuples(grpc.ClientStreamingServer[WriteTuplesRequest, WriteTuplesResponse]) error {
 	return status.Error(codes.Unimplemented, "method WriteTuples not implemented")
+}
+func (UnimplementedStoreServiceServer) WriteSourceRound(context.Context, *WriteSourceRoundRequest) (*WriteTransactionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method WriteSourceRound not implemented")
+}
+func (UnimplementedStoreServiceServer) WriteSourceBulk(grpc.BidiStreamingServer[WriteSourceBulkRequest, WriteBulkResponse]) error {
+	return status.Error(codes.Unimplemented, "method WriteSourceBulk not implemented")
 }
 func (UnimplementedStoreServiceServer) ImportStore(context.Context, *ImportStoreRequest) (*ImportStoreResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportStore not implemented")
@@ -411,6 +452,31 @@ func _StoreService_WriteTuples_Handler(srv interface{}, stream grpc.ServerStream
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type StoreService_WriteTuplesServer = grpc.ClientStreamingServer[WriteTuplesRequest, WriteTuplesResponse]
 
+func _StoreService_WriteSourceRound_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(WriteSourceRoundRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StoreServiceServer).WriteSourceRound(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: StoreService_WriteSourceRound_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StoreServiceServer).WriteSourceRound(ctx, req.(*WriteSourceRoundRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _StoreService_WriteSourceBulk_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(StoreServiceServer).WriteSourceBulk(&grpc.GenericServerStream[WriteSourceBulkRequest, WriteBulkResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StoreService_WriteSourceBulkServer = grpc.BidiStreamingServer[WriteSourceBulkRequest, WriteBulkResponse]
+
 func _StoreService_ImportStore_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ImportStoreRequest)
 	if err := dec(in); err != nil {
@@ -489,6 +555,10 @@ var StoreService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _StoreService_DeleteTuples_Handler,
 		},
 		{
+			MethodName: "WriteSourceRound",
+			Handler:    _StoreService_WriteSourceRound_Handler,
+		},
+		{
 			MethodName: "ImportStore",
 			Handler:    _StoreService_ImportStore_Handler,
 		},
@@ -515,6 +585,12 @@ var StoreService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "WriteTuples",
 			Handler:       _StoreService_WriteTuples_Handler,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "WriteSourceBulk",
+			Handler:       _StoreService_WriteSourceBulk_Handler,
+			ServerStreams: true,
 			ClientStreams: true,
 		},
 	},
