@@ -8,22 +8,39 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc/metadata"
 )
 
 // BenchmarkSource measures the first load, the follower's peak memory, and the time from a
 // commit to an answer with its token, at up to 500 commits a second.
 func BenchmarkSource(b *testing.B) {
+	b.Run("schema", func(b *testing.B) { benchmarkSource(b, false) })
+	b.Run("store", func(b *testing.B) { benchmarkSource(b, true) })
+}
+
+func benchmarkSource(b *testing.B, inStore bool) {
 	pg := &pgWorld{synced: newSynced(b, startPostgres(b))}
 	pg.serve("--data-dir", b.TempDir(), "--raft-addr", "127.0.0.1:0")
 	pg.connect()
 	pg.dial()
-	w, size := newAppWorld(pg), 200_000**benchScale
+	w := newAppWorld(pg)
+	size := 200_000 * *benchScale
+	rules := grantRules
+	viewAt := w.viewAt
+	if inStore {
+		w.createFedStore("type doc", "type document")
+		rules += "store: docs\n"
+		viewAt = w.viewInStoreAt
+	}
 	w.exec(fmt.Sprintf("CREATE TABLE grants AS SELECT n / 10 AS doc, 'u' || n %% 9973 AS login FROM generate_series(1, %d) n; CREATE INDEX ON grants (doc); ANALYZE", size))
-	w.run(w.command("setup", w.file(grantRules))...)
+	w.run(w.command("setup", w.file(rules))...)
 	began := time.Now()
 	loader := w.start(w.command("follow", "app")...)
 	w.awaitNote(loader, "up to date")
-	load, loadMB := time.Since(began), w.peakMB(loader)
+	load := time.Since(began)
+	loadMB := w.peakMB(loader)
 	loader.kill()
 
 	w.exec("UPDATE pemba_app.state SET compared = '2000-01-01'") // a full comparison is due
@@ -33,7 +50,7 @@ func BenchmarkSource(b *testing.B) {
 	comparison := time.Since(began)
 	var delays []time.Duration
 	for b.Loop() {
-		delays = append(delays, w.commitDelays(len(delays))...)
+		delays = append(delays, w.commitDelays(len(delays), viewAt)...)
 	}
 	slices.Sort(delays)
 	b.ReportMetric(float64(size)/load.Seconds(), "loaded/s")
@@ -91,8 +108,16 @@ func (w *appWorld) peakMB(b *background) float64 {
 	return kilobytes / 1000
 }
 
-func (w *appWorld) commitDelays(first int) []time.Duration {
-	delays, tick := make([]time.Duration, 1000), time.Tick(2*time.Millisecond)
+func (w *appWorld) viewInStoreAt(document, user, token string) (bool, error) {
+	ctx := metadata.AppendToOutgoingContext(w.Context(), "pemba-at-least", token)
+	key := &fga.CheckRequestTupleKey{Object: "document:" + document, Relation: "view", User: "user:" + user}
+	r, err := w.cl.OpenFGA.Check(ctx, &fga.CheckRequest{StoreId: fedStore, TupleKey: key})
+	return r.GetAllowed(), err
+}
+
+func (w *appWorld) commitDelays(first int, viewAt func(document, user, token string) (bool, error)) []time.Duration {
+	delays := make([]time.Duration, 1000)
+	tick := time.Tick(2 * time.Millisecond)
 	var checks sync.WaitGroup
 	defer checks.Wait()
 	for i := range delays {
@@ -101,7 +126,7 @@ func (w *appWorld) commitDelays(first int) []time.Duration {
 		w.ok(w.db.QueryRow(w.Context(), "INSERT INTO grants VALUES ($1, 'new') RETURNING pemba_app.token()", first+i).Scan(&token))
 		committed := time.Now()
 		checks.Go(func() {
-			if allowed, err := w.viewAt(fmt.Sprint(first+i), "new", token); !allowed {
+			if allowed, err := viewAt(fmt.Sprint(first+i), "new", token); !allowed {
 				w.Errorf("the grant is not visible with its token: %v", err)
 			}
 			delays[i] = time.Since(committed)

@@ -29,17 +29,41 @@ type BulkWrite struct {
 	// FinalID, unless it is nil, returns the change ID once the whole input has been read.
 	FinalID func() changeid.ID
 
-	stream pembav1.TransactionService_WriteBulkClient
+	stream bulkStream
 	cancel context.CancelFunc
 	batch  int
 	linked bool
 }
 
+type bulkStream = pembav1.TransactionService_WriteBulkClient
+
 // StartBulk has no effect if it fails. Servers before 0.4.0 answer UNIMPLEMENTED.
-func (c *Client) StartBulk(ctx context.Context, options *pembav1.WriteBulkOptions) (w *BulkWrite, err error) {
+func (c *Client) StartBulk(ctx context.Context, options *pembav1.WriteBulkOptions) (*BulkWrite, error) {
+	return startBulk(ctx, options, func(ctx context.Context) (bulkStream, error) { return c.Transactions.WriteBulk(ctx) })
+}
+
+// StartSourceBulk is StartBulk for a round of a source that feeds a store.
+func (c *Client) StartSourceBulk(ctx context.Context, storeID string, options *pembav1.WriteBulkOptions) (*BulkWrite, error) {
+	return startBulk(ctx, options, func(ctx context.Context) (bulkStream, error) {
+		stream, err := pembav1.NewStoreServiceClient(c.Conn).WriteSourceBulk(ctx)
+		return sourceBulkStream{stream, storeID}, err
+	})
+}
+
+// sourceBulkStream names the store in each message.
+type sourceBulkStream struct {
+	pembav1.StoreService_WriteSourceBulkClient
+	storeID string
+}
+
+func (s sourceBulkStream) Send(r *pembav1.WriteBulkRequest) error {
+	return s.StoreService_WriteSourceBulkClient.Send(&pembav1.WriteSourceBulkRequest{StoreId: s.storeID, Request: r})
+}
+
+func startBulk(ctx context.Context, options *pembav1.WriteBulkOptions, open func(context.Context) (bulkStream, error)) (w *BulkWrite, err error) {
 	err = paced(ctx, func() error {
 		call, cancel := context.WithCancel(ctx)
-		stream, err := c.Transactions.WriteBulk(call)
+		stream, err := open(call)
 		var first *pembav1.WriteBulkResponse
 		if err == nil {
 			_ = stream.Send(&pembav1.WriteBulkRequest{Options: options}) // Recv has the reason

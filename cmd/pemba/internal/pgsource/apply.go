@@ -34,14 +34,14 @@ func (f *Follower) apply(ctx context.Context, rd *round) error {
 func (f *Follower) filters(rd *round) (filters []*v1.RelationshipFilter, ok bool) {
 	for _, r := range rd.rules {
 		g := r.Gives
-		reachesWildcard := !g.Wildcard && g.SubjectRelation == "" && slices.ContainsFunc(f.schema.Relation(g.Type, g.Relation).Allowed,
+		reachesWildcard := !f.feedsStore() && !g.Wildcard && g.SubjectRelation == "" && slices.ContainsFunc(f.relation(g).Allowed,
 			func(a *schema.Allowed) bool { return a.Wildcard && a.Type.Name == g.SubjectType })
 		for k := range rd.scope(r) {
-			if k == (key{}) || k.subject == "" && reachesWildcard || len(filters) == sourcestate.MaxUpdates {
+			if k == (key{}) || (k.subject == "" && reachesWildcard) || len(filters) == sourcestate.MaxUpdates {
 				return nil, false
 			}
-			if k.check() == nil {
-				filters = append(filters, k.filter(g))
+			if f.checkKey(g, k) == nil {
+				filters = append(filters, f.plainKey(k).filter(g))
 			}
 		}
 	}

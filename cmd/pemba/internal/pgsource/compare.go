@@ -58,13 +58,14 @@ func (rd *round) explains(d difference) bool {
 // export visits the stored relationships of a rule at a key.
 func (s *Source) export(ctx context.Context, at string, g sourcestate.Gives, k key, visit func(engine.Relationship) error) error {
 	return s.watched(ctx, "Pemba", func(ctx context.Context) error {
+		if s.feedsStore() {
+			return s.exportTuples(ctx, at, g, k, visit)
+		}
 		stream, err := s.Client.Permissions.ExportBulkRelationships(ctx, &v1.ExportBulkRelationshipsRequest{
 			Consistency: cli.ConsistencyAt(at), OptionalRelationshipFilter: k.filter(g),
 		})
 		for err == nil {
-			if s.allow(1); k == (key{}) { // the server may have to skip many of other relations
-				s.allow(longStep)
-			}
+			s.allowExport(k)
 			var page *v1.ExportBulkRelationshipsResponse
 			page, err = stream.Recv()
 			for _, wire := range page.GetRelationships() {
@@ -80,6 +81,15 @@ func (s *Source) export(ctx context.Context, at string, g sourcestate.Gives, k k
 	})
 }
 
+// allowExport sets the time limit for the next page of an export.
+func (s *Source) allowExport(k key) {
+	if k == (key{}) { // the server may have to skip many of other relations
+		s.allow(longStep)
+	} else {
+		s.allow(1)
+	}
+}
+
 // stored visits each stored relationship in a scope once. Its cost must depend on the scope
 // rather than the rule's size, or each round after a backlog would cause the next backlog.
 func (s *Source) stored(ctx context.Context, at string, g sourcestate.Gives, sc scope, visit func(line string) error) error {
@@ -92,7 +102,7 @@ func (s *Source) stored(ctx context.Context, at string, g sourcestate.Gives, sc 
 		}
 	}
 	for k := range sc {
-		if k.check() != nil {
+		if s.checkKey(g, k) != nil {
 			continue
 		}
 		err := s.export(ctx, at, g, k, func(r engine.Relationship) error {
@@ -157,15 +167,23 @@ func keyOf(line string) string {
 
 // parse reads a spooled relationship, which needs no second validation.
 func parse(line string) (r engine.Relationship, err error) {
-	if strings.HasSuffix(line, "]") {
+	if strings.HasSuffix(line, "Z]") && strings.Contains(line, "[expiration:") {
 		return engine.ParseRelationship(line)
+	}
+	line, caveat, hasCaveat := strings.Cut(line, "[") // the engine's parser would refuse the names of a store
+	if hasCaveat {
+		name, context, hasContext := strings.Cut(strings.TrimSuffix(caveat, "]"), ":")
+		r.Trait = &engine.Trait{Caveat: name}
+		if hasContext {
+			r.Trait.Context, err = engine.ParseContext(context)
+		}
 	}
 	r.Resource.Type, line, _ = strings.Cut(line, ":")
 	r.Resource.ID, line, _ = strings.Cut(line, "#")
 	r.Relation, line, _ = strings.Cut(line, "@")
 	r.Subject.Type, line, _ = strings.Cut(line, ":")
 	r.Subject.ID, r.Subject.Relation, _ = strings.Cut(line, "#")
-	return r, nil
+	return r, err
 }
 
 // differences is a hash join that holds one bucket in memory at a time.

@@ -33,6 +33,8 @@ type Document struct {
 	BadRow  string `json:"bad_row,omitempty"` // an example
 	Warning string `json:"warning,omitempty"`
 
+	StoreName string `json:"store_name,omitempty"` // what the rules call Store
+
 	// Nonce identifies round Begun, whose number a copy of the database may also use.
 	Nonce        string    `json:"nonce,omitempty"`
 	CloneRefused time.Time `json:"clone_refused,omitzero"`
@@ -92,6 +94,9 @@ func (s *Source) readDocument(ctx context.Context) (at string, err error) {
 }
 
 func (s *Source) readSchema(ctx context.Context) error {
+	if s.feedsStore() {
+		return s.readModels(ctx)
+	}
 	var stored cli.StoredSchema
 	err := s.watched(ctx, "Pemba", func(ctx context.Context) (err error) {
 		stored, err = s.Client.SchemaText(ctx, "")
@@ -100,15 +105,16 @@ func (s *Source) readSchema(ctx context.Context) error {
 		}
 		return err
 	})
-	if err != nil || s.schema != nil && stored.Text == s.schemaText {
+	if err != nil || (s.schema != nil && stored.Text == s.schemaText) {
 		return err
 	}
 	compiled, err := stored.Compile()
 	if err != nil {
 		return err
 	}
-	s.schema, s.usage = compiled, usageOf(compiled)
-	s.schemaText, s.schemaHash = stored.Text, fmt.Sprintf("%x", sha256.Sum256([]byte(stored.Text)))
+	s.usage = usageOf(compiled)
+	s.schemaText = stored.Text
+	s.schemaHash = fmt.Sprintf("%x", sha256.Sum256([]byte(stored.Text)))
 	return nil
 }
 
@@ -120,10 +126,15 @@ func (s *Source) checkScope(ctx context.Context) error {
 	return nil
 }
 
-func (s *Source) transact(ctx context.Context, request *pembav1.WriteTransactionRequest) (version uint64, err error) {
+// transact writes to a store, or to the main schema if storeID is "".
+func (s *Source) transact(ctx context.Context, storeID string, request *pembav1.WriteTransactionRequest) (version uint64, err error) {
 	var r *pembav1.WriteTransactionResponse
 	err = s.watched(ctx, "Pemba", func(ctx context.Context) (err error) {
-		r, err = pembav1.NewTransactionServiceClient(s.Client.Conn).WriteTransaction(ctx, request)
+		if storeID != "" {
+			r, err = s.writeToStore(ctx, storeID, request)
+		} else {
+			r, err = pembav1.NewTransactionServiceClient(s.Client.Conn).WriteTransaction(ctx, request)
+		}
 		return err
 	})
 	if err == nil && !r.DeletesApplied {
@@ -148,9 +159,10 @@ func (s *Source) write(ctx context.Context, doc Document, deletes []*v1.Relation
 	if err != nil {
 		return err
 	}
-	version, err := s.transact(ctx, &pembav1.WriteTransactionRequest{Deletes: deletes, Updates: updates, DocumentUpdates: []*pembav1.DocumentUpdate{u}})
+	version, err := s.transact(ctx, doc.Store, &pembav1.WriteTransactionRequest{Deletes: deletes, Updates: updates, DocumentUpdates: []*pembav1.DocumentUpdate{u}})
 	if err == nil {
-		s.doc, s.version = doc, version
+		s.doc = doc
+		s.version = version
 	}
 	return err
 }
@@ -171,7 +183,7 @@ func (s *Source) amend(ctx context.Context, f func() error) (failed error) {
 
 // claim makes the source own what its rules give.
 func (s *Source) claim(ctx context.Context) error {
-	if _, err := s.transact(ctx, &pembav1.WriteTransactionRequest{}); err != nil { // detects an old server
+	if _, err := s.transact(ctx, "", &pembav1.WriteTransactionRequest{}); err != nil { // detects an old server
 		return err
 	}
 	var owns []sourcestate.Gives
@@ -184,12 +196,16 @@ func (s *Source) claim(ctx context.Context) error {
 // own records a changed id or ownership, which makes the next round a full comparison.
 func (s *Source) own(ctx context.Context, owns []sourcestate.Gives) error {
 	return s.amend(ctx, func() error {
-		if err := s.checkID(); err != nil || s.isFollowed() && slices.Equal(owns, s.doc.Owns) {
+		if err := cmp.Or(s.checkID(), s.findStore(ctx)); err != nil {
 			return err
+		}
+		if s.isFollowed() && slices.Equal(owns, s.doc.Owns) && s.doc.Store == s.storeID && s.doc.StoreName == s.Store {
+			return nil
 		}
 		before := s.doc
 		claimed := sourcestate.State{ID: s.id, Owns: owns, Begun: before.Begun, Created: cmp.Or(before.Position.Time, before.Created, time.Now().UTC())}
-		doc := Document{State: claimed}
+		claimed.Store = s.storeID
+		doc := Document{State: claimed, StoreName: s.Store}
 		doc.MaxStaleness = before.MaxStaleness
 		if s.database.Table != 0 {
 			doc.Database = s.database
@@ -218,7 +234,7 @@ func (s *Source) Release(ctx context.Context) error {
 		if s.version == 0 {
 			return fmt.Errorf("the server has no source %s; pemba source status lists them", s.Name)
 		}
-		_, err := s.transact(ctx, &pembav1.WriteTransactionRequest{DocumentUpdates: []*pembav1.DocumentUpdate{{
+		_, err := s.transact(ctx, "", &pembav1.WriteTransactionRequest{DocumentUpdates: []*pembav1.DocumentUpdate{{
 			Operation: pembav1.DocumentUpdate_OPERATION_DELETE, Key: sourcestate.Key(s.Name), IfVersion: new(s.version),
 		}}})
 		return err

@@ -14,14 +14,15 @@ import (
 )
 
 // updateOf touches a relationship, or deletes it after a minus sign.
-func updateOf(line string) (*v1.RelationshipUpdate, error) {
+func (s *Source) updateOf(line string) (*v1.RelationshipUpdate, error) {
 	u := &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH}
 	if line[0] == '-' {
-		u.Operation, line = v1.RelationshipUpdate_OPERATION_DELETE, line[1:]
+		u.Operation = v1.RelationshipUpdate_OPERATION_DELETE
+		line = line[1:]
 	}
 	r, err := parse(line)
 	if err == nil {
-		u.Relationship, err = cli.WireRelationship(r)
+		u.Relationship, err = cli.WireRelationship(s.plain(r))
 	}
 	return u, err
 }
@@ -35,7 +36,7 @@ func (f *Follower) fitsTransaction(lines *spool) bool {
 func (f *Follower) writeRound(ctx context.Context, rd *round, deletes []*v1.RelationshipFilter, lines *spool) error {
 	var updates []*v1.RelationshipUpdate
 	err := lines.each(func(line string) error {
-		u, err := updateOf(line)
+		u, err := f.updateOf(line)
 		updates = append(updates, u)
 		return err
 	})
@@ -78,13 +79,18 @@ func (f *Follower) writeBulk(ctx context.Context, begun Document, lines *spool, 
 	if onlyTouches {
 		o.Operation = v1.RelationshipUpdate_OPERATION_TOUCH
 	}
-	w, err := f.Client.StartBulk(ctx, o)
+	var w *cli.BulkWrite
+	if f.feedsStore() {
+		w, err = f.Client.StartSourceBulk(ctx, f.storeID, o)
+	} else {
+		w, err = f.Client.StartBulk(ctx, o)
+	}
 	if err != nil {
 		return err
 	}
 	updates := func(yield func(*v1.RelationshipUpdate, error) bool) {
 		err := lines.each(func(line string) error {
-			if !yield(updateOf(line)) {
+			if !yield(f.updateOf(line)) {
 				return io.ErrClosedPipe
 			}
 			return nil
@@ -93,12 +99,16 @@ func (f *Follower) writeBulk(ctx context.Context, begun Document, lines *spool, 
 			yield(nil, err)
 		}
 	}
-	patience, written := min(1+lines.lines/maxMarks, longStep), uint64(0)
+	patience := min(1+lines.lines/maxMarks, longStep)
+	var written uint64
 	f.allow(patience)
 	_, err = w.Run(updates, func(r *pembav1.WriteBulkResponse) {
-		if f.allow(patience); r.Written > written {
+		f.allow(patience)
+		if r.Written > written {
 			f.Reporter.Progress("updates written", int(r.Written-written))
-			f.doc, f.version, written = begun, r.Revision, r.Written
+			f.doc = begun
+			f.version = r.Revision
+			written = r.Written
 		}
 	})
 	return err

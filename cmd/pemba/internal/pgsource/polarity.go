@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -11,6 +12,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/scc"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 	"github.com/pemba-authz/pemba/schema"
+	"github.com/pemba-authz/pemba/server/openfga/model"
 )
 
 // use is a way in which a relation or permission depends on another.
@@ -37,6 +39,7 @@ func (r role) invertedIf(inverted bool) role {
 
 // usage describes how a schema uses its relations.
 type usage struct {
+	schema    *schema.Schema
 	uses      map[*schema.Relation][]use
 	roles     map[*schema.Relation]role
 	links     map[effect.Kind]bool // kinds that lead to other sets
@@ -45,14 +48,45 @@ type usage struct {
 	// For bans with exceptions (polarity_exceptions.go); nil without any.
 	cautious   *usage
 	exceptions map[*schema.Relation]bool
+
+	others []usage // of the other models of a store, whose links and excluding are included above
+}
+
+// relation returns the relation that stores a kind, or nil.
+func (u usage) relation(g sourcestate.Gives) *schema.Relation {
+	stored, _ := model.ParseRelation(g.Relation) // "" if no model can have the name
+	if direct := u.schema.Relation(g.Type, stored); direct != nil {
+		return direct
+	}
+	if r := u.schema.Relation(g.Type, g.Relation); r != nil && !r.IsPermission() {
+		return r
+	}
+	return nil
+}
+
+// ruleKind returns a kind of a schema or a compiled model as a rule names it.
+func ruleKind(k effect.Kind) effect.Kind {
+	k.Relation = model.Prefix("").Plain(engine.Relationship{Relation: k.Relation}).Relation
+	return k
+}
+
+// include adds another model of the same store.
+func (u *usage) include(other usage) {
+	maps.Copy(u.links, other.links)
+	maps.Copy(u.excluding, other.excluding)
+	u.others = append(u.others, other)
 }
 
 func usageOf(s *schema.Schema) usage {
 	u := usage{
+		schema:    s,
 		uses:      map[*schema.Relation][]use{},
 		roles:     map[*schema.Relation]role{},
 		links:     map[effect.Kind]bool{},
-		excluding: effect.Model{Schemas: []*schema.Schema{s}}.Excluding(),
+		excluding: map[effect.Kind]bool{},
+	}
+	for k := range (effect.Model{Schemas: []*schema.Schema{s}}).Excluding() {
+		u.excluding[ruleKind(k)] = true
 	}
 	for _, r := range s.Relations() {
 		for _, a := range r.Allowed {
@@ -109,7 +143,9 @@ func (u usage) inheritedRole(r *schema.Relation) (inherited role) {
 }
 
 func (u usage) add(of *schema.Relation, x use) {
-	if u.links[x.via] = true; !slices.Contains(u.uses[of], x) {
+	x.via = ruleKind(x.via)
+	u.links[x.via] = true
+	if !slices.Contains(u.uses[of], x) {
 		u.uses[of] = append(u.uses[of], x)
 	}
 }
@@ -146,6 +182,8 @@ type polarity struct {
 
 	second  *polarity // decides by usage.cautious; may be nil
 	settled *bool     // whether the exceptions have no pending changes; nil before it is needed
+
+	byModel []*polarity // one for each of usage.others
 }
 
 type signedSet struct {
@@ -160,14 +198,34 @@ const maxSets = 10_000
 var errReached = errors.New("a permission may be reached")
 
 func newPolarity(v *revoker) *polarity {
-	p := &polarity{revoker: v, usage: v.usage, known: map[signedSet]bool{}}
+	p := polarityOf(v, v.usage)
+	for _, other := range v.others {
+		p.byModel = append(p.byModel, polarityOf(v, other))
+	}
+	return p
+}
+
+func polarityOf(v *revoker, u usage) *polarity {
+	p := &polarity{revoker: v, usage: u, known: map[signedSet]bool{}}
 	if p.cautious != nil {
 		p.second = &polarity{revoker: v, usage: *p.cautious, known: map[signedSet]bool{}}
 	}
 	return p
 }
 
+// revokes reports whether a difference grants nothing, under any model that counts its relation.
 func (p *polarity) revokes(ctx context.Context, d difference) bool {
+	g := sourcestate.GivesOf(new(d.relationship()))
+	for _, other := range p.byModel {
+		if other.relation(g) != nil && !other.revokesInSchema(ctx, d) {
+			p.err = cmp.Or(p.err, other.err)
+			return false
+		}
+	}
+	return p.revokesInSchema(ctx, d)
+}
+
+func (p *polarity) revokesInSchema(ctx context.Context, d difference) bool {
 	if !p.revokesByRoles(ctx, d) {
 		return false
 	}
@@ -186,7 +244,7 @@ func (p *polarity) revokesByRoles(ctx context.Context, d difference) bool {
 	} else if d.stored != nil {
 		action = effect.Replacing(d.stored.Trait, d.wanted.Trait)
 	}
-	switch role := p.roles[p.schema.Relation(r.Resource.Type, r.Relation)]; {
+	switch role := p.roles[p.relation(sourcestate.GivesOf(&r))]; {
 	case role&bans == 0:
 		return action == effect.Remove
 	case role&grants == 0:
@@ -203,7 +261,7 @@ func (p *polarity) revokesByRoles(ctx context.Context, d difference) bool {
 
 // reaches reports whether a relationship may exclude from some permission, or else may grant one.
 func (p *polarity) reaches(ctx context.Context, r engine.Relationship, inverted bool) bool {
-	start := signedSet{p.schema.Relation(r.Resource.Type, r.Relation), r.Resource.ID, inverted}
+	start := signedSet{p.relation(sourcestate.GivesOf(&r)), r.Resource.ID, inverted}
 	found, known := p.known[start]
 	if !known {
 		found = p.err != nil || p.search(ctx, start)

@@ -88,7 +88,7 @@ func (p *polarity) exceptionsAreSettled(ctx context.Context) bool {
 func (p *polarity) findPending(ctx context.Context) error {
 	rd := &round{}
 	for _, r := range p.Rules {
-		if p.exceptions[p.schema.Relation(r.Gives.Type, r.Gives.Relation)] {
+		if p.exceptions[p.relation(r.Gives)] {
 			rd.rules = append(rd.rules, r)
 		}
 	}

@@ -164,11 +164,13 @@ func (v *revoker) revoke(ctx context.Context, rd *round, guarded bool) (err erro
 
 // writeAhead is not canceled, because an unknown outcome would fail the slow round.
 func (v *revoker) writeAhead(ctx context.Context, lines []string) (err error) {
-	updates, doc := make([]*v1.RelationshipUpdate, len(lines)), v.doc
+	updates := make([]*v1.RelationshipUpdate, len(lines))
 	for i := 0; i < len(lines) && err == nil; i++ {
-		updates[i], err = updateOf(lines[i])
+		updates[i], err = v.updateOf(lines[i])
 	}
-	if doc.Ahead = true; err == nil {
+	doc := v.doc
+	doc.Ahead = true
+	if err == nil {
 		err = v.write(context.WithoutCancel(ctx), doc, nil, updates)
 	}
 	for i := 0; i < len(lines) && err == nil && v.slow != nil; i++ {

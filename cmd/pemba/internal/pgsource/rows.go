@@ -37,7 +37,17 @@ type badRow struct {
 }
 
 // plain reports whether the rule's rows are only keys, which need no aggregation.
-func (r *rule) plain() bool { return r.Columns["expires"] == "" && r.Columns["caveat"] == "" }
+func (r *rule) plain() bool { return r.Columns["expires"] == "" && r.caveatColumn() == "" }
+
+// caveatColumn returns the column that names the caveat, or "". OpenFGA calls that a condition.
+func (r *rule) caveatColumn() string {
+	for _, name := range []string{"caveat", "condition"} {
+		if r.Columns[name] != "" {
+			return name
+		}
+	}
+	return ""
+}
 
 // rowsSQL selects the fields of row, ordered by key. Expirations beyond the API's range count as never.
 func (s *Source) rowsSQL(r *rule, conditions []string) string {
@@ -53,7 +63,7 @@ func (s *Source) rowsSQL(r *rule, conditions []string) string {
 	}
 	selection := fmt.Sprintf(`SELECT coalesce(resource::text, '') COLLATE "C", coalesce(%s::text, '') COLLATE "C", coalesce(%s::timestamptz, 'infinity'),
 		coalesce(%s::text, '') COLLATE "C", coalesce(nullif(nullif(%s::jsonb, 'null'), '{}')::text, '') COLLATE "C" FROM %s WHERE `,
-		column("subject"), column("expires"), column("caveat"), column("context"), s.view(r))
+		column("subject"), column("expires"), column(r.caveatColumn()), column("context"), s.view(r))
 	return fmt.Sprintf(`SELECT r, s, CASE WHEN max(e) < '10000-01-01Z' THEN (extract(epoch FROM max(e)) * 1000000)::bigint END,
 		min(c), min(x), min(c) <> max(c) OR min(x) <> max(x)
 		FROM (%s) v (r, s, e, c, x) WHERE e > now() GROUP BY r, s ORDER BY r, s`,
@@ -75,7 +85,8 @@ func (s *Source) readRule(ctx context.Context, tx pgx.Tx, rd *round, r *rule) er
 	if conditions == nil {
 		return nil
 	}
-	if s.allow(1); rd.scope(r).whole() {
+	s.allow(1)
+	if rd.scope(r).whole() {
 		s.allow(longStep)
 	}
 	rows, err := tx.Query(ctx, s.rowsSQL(r, conditions), args...)
@@ -90,7 +101,7 @@ func (s *Source) readRule(ctx context.Context, tx pgx.Tx, rd *round, r *rule) er
 		fields = fields[:2]
 	}
 	_, err = pgx.ForEachRow(rows, fields, func() error {
-		if v.key == last || v.resource == "" || v.subject == "" && !r.Gives.Wildcard {
+		if v.key == last || v.resource == "" || (v.subject == "" && !r.Gives.Wildcard) {
 			return nil
 		}
 		last = v.key
@@ -98,11 +109,12 @@ func (s *Source) readRule(ctx context.Context, tx pgx.Tx, rd *round, r *rule) er
 		if _, ok := sc.match(relationship); !ok { // SQL may equate different texts
 			return nil
 		} else if err == nil {
-			err = engine.Validate(s.schema, relationship)
+			err = s.validate(relationship)
 		}
 		switch {
 		case err == nil:
-			if rd.rows.add(relationship.String()); rd.rows.lines%sourcestate.MaxUpdates == 0 {
+			rd.rows.add(relationship.String())
+			if rd.rows.lines%sourcestate.MaxUpdates == 0 {
 				s.allow(1)
 				s.Reporter.Progress("rows read", sourcestate.MaxUpdates)
 			}
@@ -116,15 +128,34 @@ func (s *Source) readRule(ctx context.Context, tx pgx.Tx, rd *round, r *rule) er
 	return err
 }
 
+// validate fails if a row cannot be stored.
+func (s *Source) validate(r engine.Relationship) error {
+	k := key{resource: r.Resource.ID}
+	if !r.Subject.IsWildcard() {
+		k.subject = r.Subject.ID
+	}
+	if err := s.checkKey(sourcestate.GivesOf(&r), k); err != nil {
+		return err
+	}
+	if s.feedsStore() {
+		return s.validateTuple(r)
+	}
+	return engine.Validate(s.schema, r)
+}
+
 // unreachable reports whether a relationship only concerns an id that no check can name.
 func (s *Source) unreachable(r engine.Relationship) bool {
-	return key{resource: r.Resource.ID}.check() != nil ||
-		!r.Subject.IsWildcard() && !s.links[effect.KindOf(&r)] && key{subject: r.Subject.ID}.check() != nil
+	// In a store, an id can be too long for a resource, but not for the subject of a link to it.
+	unnamed := func(o engine.Object) bool {
+		return s.checkKey(sourcestate.Gives{SubjectType: o.Type}, key{subject: o.ID}) != nil
+	}
+	return unnamed(r.Resource) || (!r.Subject.IsWildcard() && !s.links[effect.KindOf(&r)] && unnamed(r.Subject.Object))
 }
 
 func (v *row) relationship(g sourcestate.Gives) (r engine.Relationship, err error) {
 	k := key{encodeID(v.resource), encodeID(v.subject)}
-	r.Resource, r.Relation = engine.Object{Type: g.Type, ID: k.resource}, g.Relation
+	r.Resource = engine.Object{Type: g.Type, ID: k.resource}
+	r.Relation = g.Relation
 	r.Subject = engine.Subject{Object: engine.Object{Type: g.SubjectType, ID: k.subject}, Relation: g.SubjectRelation}
 	if g.Wildcard {
 		r.Subject.ID = engine.Wildcard
@@ -135,7 +166,7 @@ func (v *row) relationship(g sourcestate.Gives) (r engine.Relationship, err erro
 	case v.context != "" && v.caveat == "":
 		return r, errors.New("it has a context but no caveat")
 	case v.caveat == "" && !v.expires.Valid:
-		return r, k.check()
+		return r, nil
 	}
 	r.Trait = &engine.Trait{Caveat: v.caveat}
 	if v.expires.Valid {
@@ -151,7 +182,7 @@ func (v *row) relationship(g sourcestate.Gives) (r engine.Relationship, err erro
 	}
 	// The round trip spells numbers as the server returns them.
 	wire, err := cli.WireRelationship(r)
-	return cli.RelationshipFrom(wire), cmp.Or(err, k.check())
+	return cli.RelationshipFrom(wire), err
 }
 
 func (s *Source) badRowsSQL() string {

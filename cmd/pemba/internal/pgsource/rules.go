@@ -18,6 +18,7 @@ import (
 // Rules is a parsed rules file.
 type Rules struct {
 	Name  string
+	store string
 	rules []*rule
 }
 
@@ -59,8 +60,8 @@ func ParseRules(file, text string) (*Rules, error) {
 		return nil, syntaxError(file, text, err)
 	}
 	top := root.Content[0]
-	fields := p.fields(top, "name", "rules")
-	out := &Rules{Name: p.required(top, fields, "name")}
+	fields := p.fields(top, "name", "store", "rules")
+	out := &Rules{Name: p.required(top, fields, "name"), store: p.text(fields["store"])}
 	if err := sourcestate.CheckName(out.Name); err != nil {
 		p.fail(fields["name"], "%v", err)
 	}
@@ -74,7 +75,8 @@ func ParseRules(file, text string) (*Rules, error) {
 		if slices.ContainsFunc(out.rules, func(o *rule) bool { return o.Gives == r.Gives }) {
 			p.fail(n, "an earlier rule also gives %s; combine their queries with UNION", r.Gives)
 		}
-		r.Number, out.rules = i+1, append(out.rules, r)
+		r.Number = i + 1
+		out.rules = append(out.rules, r)
 	}
 	return out, p.err
 }

@@ -88,8 +88,11 @@ func fits(text, family string) bool {
 	return family != "uuid" || uuidText.MatchString(text)
 }
 
-// check fails if an encoded id is too long to be stored.
-func (k key) check() error {
+// checkKey fails if no relationship of a kind can have the ids. In the main schema, they are then too long.
+func (s *Source) checkKey(g sourcestate.Gives, k key) error {
+	if s.feedsStore() {
+		return k.checkTupleKey(g)
+	}
 	for _, id := range [...]string{k.resource, k.subject} {
 		if id == "" {
 			continue
@@ -101,7 +104,7 @@ func (k key) check() error {
 	return nil
 }
 
-// filter also matches the wildcard if the key has no subject.
+// filter also matches the wildcard of the main schema if the key has no subject.
 func (k key) filter(g sourcestate.Gives) *v1.RelationshipFilter {
 	if g.Wildcard {
 		k.subject = engine.Wildcard

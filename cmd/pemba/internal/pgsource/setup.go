@@ -39,7 +39,7 @@ func (s *Source) Setup(ctx context.Context, rules *Rules, dryRun bool) (script s
 	if err != nil {
 		return "", err
 	}
-	s.installation = installation{Rules: rules.rules, Format: currentFormat}
+	s.installation = installation{Rules: rules.rules, Format: currentFormat, Store: rules.store}
 	if err := s.readSchema(ctx); err != nil {
 		return "", err
 	}

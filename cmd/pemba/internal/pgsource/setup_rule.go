@@ -48,6 +48,9 @@ func (in *installer) warn(place, format string, args ...any) {
 
 // checkGives verifies that the schema can store what a rule gives.
 func (s *Source) checkGives(r *rule) error {
+	if s.feedsStore() {
+		return s.checkTupleKind(r)
+	}
 	g := r.Gives
 	relation, err := engine.Resolve(s.schema, g.Type, g.Relation)
 	if err != nil {
@@ -72,6 +75,9 @@ func (r *rule) givesSubject(a *schema.Allowed) bool {
 
 // checkRequired refuses a query of which every row would lack a required expiration or caveat.
 func (s *Source) checkRequired(r *rule) error {
+	if s.feedsStore() {
+		return s.checkTupleColumns(r)
+	}
 	relation, err := engine.Resolve(s.schema, r.Gives.Type, r.Gives.Relation)
 	if err != nil {
 		return err
@@ -82,7 +88,7 @@ func (s *Source) checkRequired(r *rule) error {
 		case !r.givesSubject(a):
 		case a.Expiration && r.Columns["expires"] == "":
 			missing = "expires"
-		case a.Caveat != nil && r.Columns["caveat"] == "":
+		case a.Caveat != nil && r.caveatColumn() == "":
 			missing = "caveat"
 		default:
 			return nil
@@ -107,6 +113,9 @@ func (in *installer) addView(ctx context.Context, r *rule) (tables []dependency,
 		return nil, err
 	}
 	if name := cmp.Or(r.Unstable, frozenTime.FindString(r.Query)); name != "" {
+		if in.feedsStore() {
+			return nil, fmt.Errorf("the result of %s changes without a write, which no trigger notices: %s", name, conditionAdvice)
+		}
 		return nil, errors.New(unstableAdvice(name))
 	}
 	var zone string
@@ -143,11 +152,11 @@ func columnOrExpression(text string, columns map[string]string) string {
 
 // checkColumns has a counterpart in resumeSQL.
 func (r *rule) checkColumns() error {
-	allowed := map[string]string{"resource": "text", "subject": "text", "expires": "timestamptz", "caveat": "text", "context": "jsonb"}
+	allowed := map[string]string{"resource": "text", "subject": "text", "expires": "timestamptz", "caveat": "text", "condition": "text", "context": "jsonb"}
 	for _, name := range slices.Sorted(maps.Keys(r.Columns)) {
 		switch have, want := r.Columns[name], allowed[name]; {
 		case want == "":
-			return fmt.Errorf("the query has a column %q; expected resource, subject, expires, caveat or context", name)
+			return fmt.Errorf("the query has a column %q; expected resource, subject, expires, caveat (or condition) or context", name)
 		case name == "expires" && (have == "timestamp" || have == "date"):
 			return fmt.Errorf("the column expires has type %s; %s", have, zoneAdvice)
 		case have != want && (want != "text" || !isIDType(have)):
@@ -161,8 +170,10 @@ func (r *rule) checkColumns() error {
 		return errors.New("a rule for a wildcard has no subject")
 	case !r.Gives.Wildcard && r.Columns["subject"] == "":
 		return errors.New("the query needs a column subject")
-	case r.Columns["context"] != "" && r.Columns["caveat"] == "":
-		return errors.New("the column context needs a column caveat")
+	case r.Columns["caveat"] != "" && r.Columns["condition"] != "":
+		return errors.New("the columns caveat and condition mean the same; keep one")
+	case r.Columns["context"] != "" && r.caveatColumn() == "":
+		return errors.New("the column context needs a column caveat or condition")
 	}
 	return nil
 }

@@ -133,6 +133,10 @@ const definer = "LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog,
 // functionsSQL creates the functions that do not depend on the rules.
 func (s *Source) functionsSQL() []string {
 	const unknown = "(anyelement) RETURNS anyelement LANGUAGE plpgsql STABLE AS 'BEGIN RETURN $1; END'"
+	storedID := namecode.EncodeSQL
+	if s.feedsStore() {
+		storedID = "$1"
+	}
 	return []string{
 		s.sql(`CREATE OR REPLACE FUNCTION @.token() RETURNS text %s AS $$
 DECLARE here text; followed text;
@@ -144,7 +148,7 @@ BEGIN
     (extract(epoch FROM clock_timestamp()) * 1000000)::bigint, pg_current_xact_id(),
     CASE WHEN followed <> here THEN here END);
 END $$`, definer, markToken, currentXID, s.Name),
-		s.sql("CREATE OR REPLACE FUNCTION @.id(text) RETURNS text LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE\nRETURN %s", namecode.EncodeSQL),
+		s.sql("CREATE OR REPLACE FUNCTION @.id(text) RETURNS text LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE\nRETURN %s", storedID),
 		s.suspendSQL(), s.resumeSQL(),
 		s.sql("CREATE OR REPLACE FUNCTION @.any_resource" + unknown), s.sql("CREATE OR REPLACE FUNCTION @.any_subject" + unknown),
 		// A function keeps its plan, which takes longer to make than to run.
@@ -196,7 +200,7 @@ func (s *Source) resumeSQL() string {
     PERFORM pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true);
     SELECT 'its column ' || key || ' has type ' || value INTO fault FROM json_each_text((`+columnTypesOf+`to_regclass('@.resumed')))
       WHERE NOT CASE key WHEN 'expires' THEN value = 'timestamptz' WHEN 'context' THEN value = 'jsonb'
-        ELSE key IN ('resource', 'subject', 'caveat') AND (value = ANY ('{%s}') OR right(value, 7) = '.citext') END;
+        ELSE key IN ('resource', 'subject', 'caveat', 'condition') AND (value = ANY ('{%s}') OR right(value, 7) = '.citext') END;
     DROP VIEW @.resumed;
     IF fault IS NULL THEN
       SELECT concat(i.table, '.', i.column, ' has changed from ', i.type, ' to ', family, ', which can shift its expirations') INTO fault

@@ -4,7 +4,7 @@
 // proves which of its relationships a changed row can affect (keys.go) or else takes that from the file
 // (keys_declared.go), and installs triggers that mark these keys (triggers.go). In each round the follower
 // (follow.go) reads the views at the marked keys in one snapshot (round.go), and replaces what Pemba
-// stores there (apply.go).
+// stores there (apply.go). That is the main schema, or an OpenFGA store (store.go).
 //
 // # Invariants
 //
@@ -36,7 +36,6 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgwriter"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
-	"github.com/pemba-authz/pemba/schema"
 )
 
 // Source connects one database to Pemba. It is not safe for concurrent use.
@@ -65,9 +64,11 @@ type Source struct {
 	version uint64 // of doc; 0 if it does not exist
 
 	schemaText, schemaHash string
-	schema                 *schema.Schema
 	scopeChecked           time.Time
 	usage
+
+	storeID string       // "" for the main schema
+	models  *storeModels // of that store
 }
 
 func (s *Source) namespace() string { return "pemba_" + s.Name }

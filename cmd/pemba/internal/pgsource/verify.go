@@ -72,13 +72,14 @@ func (s *Source) verify(ctx context.Context, v *Verification) error {
 			return
 		}
 		if d.wanted != nil {
-			verdict.AddMissing(d.wanted.String())
+			verdict.AddMissing(s.plain(*d.wanted).String())
 		}
 		if d.stored != nil {
-			verdict.AddSurplus(d.stored.String())
+			verdict.AddSurplus(s.plain(*d.stored).String())
 		}
 		if g := sourcestate.GivesOf(new(d.relationship())); rd.unbound == nil && !rd.altered[g] {
-			differs[g], v.unexplained = true, v.unexplained+1
+			differs[g] = true
+			v.unexplained++
 		}
 	})
 	for _, r := range rd.rules {
@@ -86,7 +87,11 @@ func (s *Source) verify(ctx context.Context, v *Verification) error {
 			v.differing = append(v.differing, r)
 		}
 	}
-	v.Relationships, v.Missing, v.Surplus, v.BadRows, v.Examples = rd.rows.lines, verdict.Missing, verdict.Surplus, len(rd.bad), verdict.Examples
+	v.Relationships = rd.rows.lines
+	v.Missing = verdict.Missing
+	v.Surplus = verdict.Surplus
+	v.BadRows = len(rd.bad)
+	v.Examples = verdict.Examples
 	return err
 }
 

@@ -16,8 +16,9 @@ import (
 // Commands returns `pemba source`.
 func Commands(a *cli.App) *cobra.Command {
 	return cli.Group("source", "Derive relationships from PostgreSQL tables", `Keeps relationships equal to SQL queries on an application's tables, so that the application
-writes only to PostgreSQL. Without --url, these commands use the environment variables of
-PostgreSQL's own tools: PGHOST, PGUSER, PGSERVICE and the others.`,
+writes only to PostgreSQL. If the rules file names an OpenFGA store, they are its tuples.
+Without --url, these commands use the environment variables of PostgreSQL's own tools: PGHOST,
+PGUSER, PGSERVICE and the others.`,
 		setupCommand(a), followCommand(a), verifyCommand(a), statusCommand(a), removeCommand(a))
 }
 
@@ -108,7 +109,8 @@ moment. If several processes follow a source, one writes and the others wait to 
 		if f.VerifyEvery < 0 {
 			return cli.Usagef("--verify-every is %v, but must not be negative", f.VerifyEvery)
 		}
-		if f.Metrics = pgsource.NewMetrics(); *address != "" {
+		f.Metrics = pgsource.NewMetrics()
+		if *address != "" {
 			stop, err := a.ServeMetrics(f.Metrics.Registry, *address)
 			if err != nil {
 				return err
@@ -121,8 +123,8 @@ moment. If several processes follow a source, one writes and the others wait to 
 				return err
 			}
 			// Ctrl-C is the normal end of a follower, also in the middle of a round.
-			return a.CheckSuspensions(c.Context(), f.Client, "", func(s *pembav1.Suspension) bool {
-				return s.GetOperation() == "import for "+sourcestate.Key(f.Name)
+			return a.CheckSuspensions(c.Context(), f.Client, f.StoreID(), func(s *pembav1.Suspension) bool {
+				return s.GetOperation() == sourcestate.Operation(f.Name)
 			})
 		})
 	}

@@ -69,7 +69,8 @@ func noteSuspensions(ctx context.Context, a *cli.App, cl *cli.Client) (verdict e
 }
 
 func statusItem(name string, d pgsource.Document) (_ cli.Item, healthy bool) {
-	state, lag := "current", d.Lag(time.Now()).Round(time.Millisecond)
+	state := "current"
+	lag := d.Lag(time.Now()).Round(time.Millisecond)
 	switch {
 	case d.Problem != "":
 		state = "blocked"
@@ -81,6 +82,9 @@ func statusItem(name string, d pgsource.Document) (_ cli.Item, healthy bool) {
 		state = "applying"
 	}
 	lines := []string{fmt.Sprintf("%s: %s, lag %v, round %d", name, state, lag, d.Done)}
+	if d.Store != "" {
+		lines = append(lines, "feeds the store "+d.Store)
+	}
 	for _, g := range d.Owns {
 		lines = append(lines, "owns "+g.String())
 	}
