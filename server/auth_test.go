@@ -30,7 +30,8 @@ var wantedRoles = map[string]string{
 		DescribeStore ExplainCheck WatchStore ListSuspensions PlanReplacement PlanWrite`,
 	"write": `WriteRelationships DeleteRelationships ImportBulkRelationships BulkImportRelationships
 		Undo EndChange ExperimentalRegisterRelationshipCounter ExperimentalUnregisterRelationshipCounter
-		WriteDocument DeleteDocument WriteTransaction DeleteObject DeleteMatching DeleteCascade WriteBulk ReplaceRelationships ImportUpdates SaveAssertions DeleteAssertions ReplaceTuples DeleteTuples StreamDeleteTuples WriteTuples MoveRelationships`,
+		WriteDocument DeleteDocument WriteTransaction DeleteObject DeleteMatching DeleteCascade WriteBulk ReplaceRelationships ImportUpdates SaveAssertions DeleteAssertions ReplaceTuples DeleteTuples StreamDeleteTuples WriteTuples MoveRelationships
+		WriteSourceRound WriteSourceBulk`,
 	"admin": `WriteFollowed WriteSchema WriteSchemaText RenameRelations Remove Promote Demote TransferLeader Drain Join SetAutopilot
 		ExportDocuments RestoreDocuments ImportTransaction ImportStore ImportModel ImportChanges EndSuspension
 		ListKeys ListBackups TakeBackup VerifyBackup DescribeNode ReadSettings ReadLog Profile Verify Compact`,

@@ -20,7 +20,7 @@ type block struct {
 
 // blockKinds are the blocks that a page may have: docs/internals/writing-tests.md explains them.
 var blockKinds = []string{
-	"sh", "text output", // run, and compared
+	"sh", "sh postgres", "text output", // run, and compared
 	"sh root", "sh docker", "sh kubernetes", "sh hosts", "sh checkout", "console", // TestCommandsExist knows their commands
 	"text", "go", "js", "ts", "yaml", "mermaid",
 }

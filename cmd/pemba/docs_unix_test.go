@@ -80,22 +80,28 @@ func TestDocs(t *testing.T) {
 			}
 			dir := repositoryCopy(t)
 			runPage(t, dir, script)
-			for i, b := range blocks {
-				if b.kind != "text output" {
-					continue
-				}
-				printed, err := os.ReadFile(printedBy(dir, i-1))
-				if err != nil {
-					t.Fatalf("%s:%d: the block before it does not run: %v", b.page, b.line, err)
-				}
-				if !strings.Contains(string(printed), strings.TrimSpace(b.text)) {
-					t.Errorf("%s:%d: it prints\n%s\nand not\n%s", b.page, b.line, printed, b.text)
-				}
-			}
+			comparePrinted(t, dir, blocks)
 		})
 	}
 	if commands < 50 {
 		t.Errorf("only %d commands were found: are the pages still read right?", commands)
+	}
+}
+
+// comparePrinted requires each block of output in what the block before it has printed.
+func comparePrinted(t *testing.T, dir string, blocks []block) {
+	t.Helper()
+	for i, b := range blocks {
+		if b.kind != "text output" {
+			continue
+		}
+		printed, err := os.ReadFile(printedBy(dir, i-1))
+		if err != nil {
+			t.Fatalf("%s:%d: the block before it does not run: %v", b.page, b.line, err)
+		}
+		if !strings.Contains(string(printed), strings.TrimSpace(b.text)) {
+			t.Errorf("%s:%d: it prints\n%s\nand not\n%s", b.page, b.line, printed, b.text)
+		}
 	}
 }
 

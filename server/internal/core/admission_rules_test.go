@@ -92,7 +92,7 @@ func ruleCases() []ruleCase {
 			reserveDocs(s)
 			return store.Transaction{Updates: coretest.Touching("viewer")}
 		}},
-		{"sources", []core.Writer{core.ByClient, core.ByImport}, "is owned by source", func(s *admissionTest, _ *core.Call) store.Transaction {
+		{"sources", []core.Writer{core.ByClient, core.ByImport, core.ByStore}, "is owned by source", func(s *admissionTest, _ *core.Call) store.Transaction {
 			s.claimViewers()
 			return store.Transaction{Updates: coretest.Touching("viewer")}
 		}},
