@@ -39,7 +39,7 @@ func TestWrongInputs(t *testing.T) {
 	})
 	for _, m := range servertest.Methods() {
 		switch m.Name() {
-		case "WriteBulk", "WriteTuples", "ImportUpdates", "ReplaceRelationships", "PlanReplacement":
+		case "WriteBulk", "WriteSourceBulk", "WriteTuples", "ImportUpdates", "ReplaceRelationships", "PlanReplacement":
 			continue // these have their own tests, as ClusterService does
 		}
 		if m.Parent().Name() != "ClusterService" && given[m.FullName()] < wrongInputs {
