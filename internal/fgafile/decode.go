@@ -18,8 +18,8 @@ import (
 // The messages of the YAML library, which name Go's types.
 var (
 	unknownKey = regexp.MustCompile(`^line (\d+): field (.*) not found in type .*`)
-	wrongKind  = regexp.MustCompile(`^line (\d+): cannot unmarshal .* into (\[\]|bool|string)?`)
-	kinds      = map[string]string{"[]": "a list", "bool": "true or false", "string": "a text", "": "keys with values"}
+	wrongKind  = regexp.MustCompile(`^line (\d+): cannot unmarshal .* into (\[\]|bool|string|fgafile\.field)?`)
+	kinds      = map[string]string{"[]": "a list", "bool": "true or false", "string": "a text", "fgafile.field": "a text", "": "keys with values"}
 )
 
 // decodeYAML decodes a file. An unknown key is an error: to pass over a misspelt

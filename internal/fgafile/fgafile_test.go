@@ -58,6 +58,22 @@ func TestTuples(t *testing.T) {
 	}
 }
 
+func TestAbsentCondition(t *testing.T) {
+	for name, text := range map[string]string{
+		"t.yaml":  "- {user: 'u:a', relation: r, object: 'o:1', condition: null}",
+		"t.jsonl": `{"user":"u:a","relation":"r","object":"o:1","condition":null}`,
+		"t.csv":   header + "u,a,,r,o,1,,\nu,b,,r,o,1,,{}",
+	} {
+		s, err := read(t, withTuples(name, text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if last := s.Tuples[len(s.Tuples)-1]; last.Condition != nil {
+			t.Errorf("%s: got %v", name, last)
+		}
+	}
+}
+
 func TestModules(t *testing.T) {
 	s, err := read(t, mod+"module b\nextend type user\n  relations\n    define friend: [user]")
 	if err != nil {
@@ -86,6 +102,13 @@ func TestFaults(t *testing.T) {
 		{withTuples("t.csv", header+"u,a b,,r,o,1"), "must not contain white space"},
 		{withTuples("t.txt", "x"), "extension .yaml"},
 		{withTuples("t.jsonl", "{}\n{\"usr\":1}"), `t.jsonl:2: json: unknown field "usr"`},
+		{withTuples("t.json", `[{"user":"u:a","relation":"r","object":"o:1","user":"u:b","relation":"r","object":"o:1"}]`), `both "u:a" and "u:b"`},
+		{withTuples("t.jsonl", `{"user":"u:a","relation":"r","object":"o:1","Object":"o:2"}`), `t.jsonl:1: a tuple has both "o:1" and "o:2"`},
+		{withTuples("t.jsonl", `{"user":7}`), "unexpected number"},
+		{withTuples("t.jsonl", `{"user":"u:a","relation":"r","object":"o:1","condition":{"name":""}}`), "a condition without a name"},
+		{withTuples("t.yaml", "- {user: 'u:a', relation: r, object: 'o:1', condition: {name: , context: {}}}"), "a condition without a name"},
+		{model + "tuples:\n- {user: 'u:a', relation: r, object: 'o:1', condition: {}}", "a condition without a name"},
+		{model + "tuples:\n- user: [a]", "s.yaml:6: expected a text"},
 		{withTuples("t.json", "[{}"), "unexpected EOF"},
 		{withTuples("t.csv", header+"u,\xe9,,r,o,1"), "UTF-8"},
 		{withTuples("t.csv", header+"\nu,a,,r,o"), "t.csv:3: object_id is missing"},

@@ -20,12 +20,25 @@ import (
 
 // tuple is a tuple in YAML or JSON.
 type tuple struct {
-	User, Relation, Object string
+	User, Relation, Object field
 
-	Condition struct {
-		Name    string
-		Context values
+	Condition *tupleCondition // nil if there is none
+}
+
+type tupleCondition struct {
+	Name    field
+	Context values
+}
+
+// field is a text whose key must not be repeated. encoding/json would keep only the last value.
+type field string
+
+// UnmarshalJSON is called once for each occurrence of the key.
+func (f *field) UnmarshalJSON(data []byte) error {
+	if *f != "" {
+		return fmt.Errorf("a tuple has both %.300q and %.300s under one key: give each tuple its own braces", *f, data)
 	}
+	return json.Unmarshal(data, (*string)(f))
 }
 
 // ReadTuples reads tuples from YAML, JSON, JSON lines or CSV, as the name of the file says.
@@ -71,16 +84,19 @@ func parseTuples(path string, data []byte) (_ []*fga.TupleKey, err error) {
 func tupleKeys(where string, tuples []tuple) ([]*fga.TupleKey, error) {
 	keys := make([]*fga.TupleKey, len(tuples))
 	for i, t := range tuples {
-		keys[i] = &fga.TupleKey{User: t.User, Relation: t.Relation, Object: t.Object}
+		keys[i] = &fga.TupleKey{User: string(t.User), Relation: string(t.Relation), Object: string(t.Object)}
 		switch c := t.Condition; {
 		case t.User == "" || t.Relation == "" || t.Object == "":
 			return nil, fmt.Errorf("%s: tuple %d needs a user, a relation and an object", where, i+1)
-		case strings.ContainsAny(t.User+t.Relation+t.Object, " \t\r\n"):
+		case strings.ContainsAny(string(t.User+t.Relation+t.Object), " \t\r\n"):
 			return nil, fmt.Errorf("%s: tuple %d, %q, must not contain white space", where, i+1, t.Object+"#"+t.Relation+"@"+t.User)
+		case c == nil:
 		case c.Name != "":
-			keys[i].Condition = &fga.RelationshipCondition{Name: c.Name, Context: c.Context.fields}
+			keys[i].Condition = &fga.RelationshipCondition{Name: string(c.Name), Context: c.Context.fields}
 		case len(c.Context.fields.GetFields()) > 0:
 			return nil, fmt.Errorf("%s: tuple %d has a context, but its condition has no name", where, i+1)
+		default:
+			return nil, fmt.Errorf("%s: tuple %d has a condition without a name: name it, or omit the key condition", where, i+1)
 		}
 	}
 	return keys, nil
@@ -150,7 +166,8 @@ func csvTuples(path string, data []byte) (tuples []tuple, err error) {
 func csvTuple(head, row []string) (t tuple, err error) {
 	cells := map[string]string{}
 	for i, cell := range row {
-		if cell = strings.TrimSpace(cell); cell == "" {
+		cell = strings.TrimSpace(cell)
+		if cell == "" {
 			continue
 		}
 		if i >= len(head) || column(head[i]) < 0 || cells[strings.ToLower(head[i])] != "" {
@@ -163,12 +180,18 @@ func csvTuple(head, row []string) (t tuple, err error) {
 			return t, fmt.Errorf("%s is missing", name)
 		}
 	}
-	t.User, t.Relation, t.Object = cells["user_type"]+":"+cells["user_id"], cells["relation"], cells["object_type"]+":"+cells["object_id"]
+	t.User = field(cells["user_type"] + ":" + cells["user_id"])
+	t.Relation = field(cells["relation"])
+	t.Object = field(cells["object_type"] + ":" + cells["object_id"])
 	if cells["user_relation"] != "" {
-		t.User += "#" + cells["user_relation"]
+		t.User += field("#" + cells["user_relation"])
 	}
-	if t.Condition.Name = cells["condition_name"]; cells["condition_context"] != "" {
-		err = t.Condition.Context.UnmarshalJSON([]byte(cells["condition_context"]))
+	c := &tupleCondition{Name: field(cells["condition_name"])}
+	if cells["condition_context"] != "" {
+		err = c.Context.UnmarshalJSON([]byte(cells["condition_context"]))
+	}
+	if c.Name != "" || len(c.Context.fields.GetFields()) > 0 { // a table cannot omit the cells of a condition
+		t.Condition = c
 	}
 	return t, err
 }
