@@ -22,6 +22,7 @@ func TestOpenFGANodeSDK(t *testing.T) {
 	url := servertest.StartHTTP(t, server.HTTPConfig{}, nil).URL
 	run("node", "client.mjs", url)
 	run("node", "roundtrip.mjs", url)
+	run("node", "headers.mjs", url)
 	run("node", "guide.mjs", url, servertest.RepositoryPath(t, "docs/build/openfga.md"))
 }
 

@@ -25,6 +25,7 @@ import (
 var acceptsSelector = map[string]func(path string) bool{
 	"pemba-at":        regexp.MustCompile(`^/openfga.*/(Check|BatchCheck|Expand|(Streamed)?ListObjects|ListUsers|Read|ReadAuthorizationModels?|ReadAssertions)$|/ExplainCheck$|StoreQueryService`).MatchString,
 	"pemba-id-prefix": regexp.MustCompile(`Lookup(Resources|ResourcesWhere|Subjects)$|/ResolveRevision$`).MatchString,
+	"pemba-where":     regexp.MustCompile(`^/openfga.*/(Streamed)?ListObjects$`).MatchString,
 	"pemba-limit": func(path string) bool {
 		return !regexp.MustCompile(`/(Delete(Relationships|Tuples|Object|Cascade)|WriteTransaction|WriteBulk|ReplaceRelationships|MoveRelationships|Undo)$`).MatchString(path)
 	},
@@ -152,7 +153,7 @@ func TestHarmlessHeaders(t *testing.T) {
 		if p.Form != "first page" {
 			continue
 		}
-		p.Header = []string{"pemba-at-least", s.Head(), "pemba-suspend", "true", "pemba-page-size", "2", "pemba-next", "", "pemba-id-prefix", "", "pemba-future", "1"}
+		p.Header = []string{"pemba-at-least", s.Head(), "pemba-suspend", "true", "pemba-page-size", "2", "pemba-next", "", "pemba-id-prefix", "", "pemba-where", "", "pemba-future", "1"}
 		if acceptsSelector["pemba-limit"](p.Path) {
 			p.Header = append(p.Header, "pemba-limit", "10")
 		}
@@ -187,6 +188,9 @@ func TestSelectorsOverHTTP(t *testing.T) {
 		{store + "/access/v1/search/resource", inStore, at, 200, `"id":"1"`},
 		{store + "/access/v1/search/action", inStore, at, 200, `"viewer"`},
 		{store + "/access/v1/search/subject", inStore, prefix, 400, headerRefusal},
+		{store + "/access/v1/search/resource", inStore, "Pemba-Where: viewer@user:ana", 400, headerRefusal},
+		{"/access/v1/search/resource", inMain, "Pemba-Where: view@user:cy", 400, headerRefusal},
+		{"/access/v1/search/resource", unknown, "Pemba-Where: view@user:cy", 400, headerRefusal},
 		{store + "/access/v1/evaluation", inStore + `,"store_id":"` + s.StoreID + `"`, "", 200, "decision"},
 		{store + "/access/v1/evaluation", inStore + `,"store_id":"other"`, "", 400, "cannot select a store"},
 		{store + "/read?store_id=" + s.StoreID, `{"storeId":"` + s.StoreID + `"`, "", 200, "tuples"},

@@ -33,6 +33,7 @@ type question struct {
 	contextual []engine.Relationship
 	overriding []engine.Relationship // see hiddenExclusions
 	values     map[string]any
+	where      *engine.ResourceFilter // of a list of objects; usually nil
 }
 
 // checkRequest is a check by itself or in a batch.

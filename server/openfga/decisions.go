@@ -19,6 +19,10 @@ func (v *view) decided(ctx context.Context, q *question, r decisions.Record, err
 	r.Resource = plain.Resource
 	r.Permission = q.relation
 	r.Subject = plain.Subject
+	if q.where != nil {
+		r.Where = new(*q.where)
+		r.Where.Subject.Type = v.prefix.Type(q.where.Subject.Type)
+	}
 	r.Store = v.id
 	r.Model = v.model.ID
 	r.Revision = uint64(v.snap.Revision())

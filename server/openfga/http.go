@@ -22,12 +22,12 @@ const sdkRequest = "fga-request-id"
 
 // RequestHeaders returns the headers that clients of this API send, besides the usual ones.
 func RequestHeaders() []string {
-	return []string{HeaderAt, headerLimit, headerNext, "x-openfga-client-method", "x-openfga-client-bulk-request-id"}
+	return []string{HeaderAt, headerWhere, headerLimit, headerNext, "x-openfga-client-method", "x-openfga-client-bulk-request-id"}
 }
 
 // ResponseHeaders returns the headers that this API adds to its responses.
 func ResponseHeaders() []string {
-	return []string{headerStore, headerModel, headerToken, headerNext, sdkRequest, HeaderAt}
+	return []string{headerStore, headerModel, headerToken, headerNext, sdkRequest, HeaderAt, headerWhere}
 }
 
 // Gateway is what the HTTP side shares with the other APIs of the server.

@@ -8,6 +8,7 @@ import (
 
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/reason"
+	"github.com/pemba-authz/pemba/server/internal/retrykey"
 	"github.com/pemba-authz/pemba/server/internal/upstream"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -70,6 +71,7 @@ func (v *view) importState() *pembav1.ImportState {
 // endMirror records that a store is about to get writes of its own, which an import must
 // not undo.
 func (s *Service) endMirror(ctx context.Context, id string) error {
+	ctx = retrykey.With(ctx, "") // the key belongs to the write that follows
 	for {
 		v, err := s.openStore(ctx, id)
 		if err != nil {

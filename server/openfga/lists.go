@@ -57,14 +57,26 @@ func (s *Service) listObjects(ctx context.Context, r objectsRequest, p page, fou
 	if err != nil {
 		return err
 	}
-	if q.object.Type, err = v.model.Type(r.GetType(), q.relation); err != nil {
+	q.object.Type, err = v.model.Type(r.GetType(), q.relation)
+	if err != nil {
 		return unknownName(err)
 	}
-	if q.user, err = v.model.User(r.GetUser()); err != nil {
+	q.user, err = v.model.User(r.GetUser())
+	if err != nil {
 		return invalid("%v", err)
 	}
+	q.where, err = v.where(ctx, r.GetType())
+	if err != nil {
+		return err
+	}
 	return v.list(ctx, &q, "lookup_resources", p, found, func(yield func(result, error) bool) {
-		for o, err := range p.engine(v, &q).LookupResources(ctx, q.object.Type, q.relation, q.user, p.after) {
+		e := p.engine(v, &q)
+		candidates, err := q.objectCandidates(ctx, e)
+		if err != nil {
+			yield(result{}, err)
+			return
+		}
+		for o, err := range candidates.Results(ctx, e, p.after) {
 			if !yield(result{r.GetType(), o.ID, o.Place(), o.State, o.Missing}, err) {
 				return
 			}
@@ -170,7 +182,7 @@ func (s *Service) pageOf(ctx context.Context) (p page, err error) {
 // list calls found for the certain results of a page. If the answer for one is unknown, the
 // list fails, but only after all the others.
 func (v *view) list(ctx context.Context, q *question, call string, p page, found func(id string) error, results iter.Seq2[result, error]) (err error) {
-	asked := engine.Relationship{Resource: q.object, Relation: q.relation, Subject: q.user}.String()
+	asked := q.listName()
 	if p.after != "" && p.of != asked {
 		return errToken
 	}
@@ -193,7 +205,8 @@ func (v *view) list(ctx context.Context, q *question, call string, p page, found
 			if err := found(r.id); err != nil {
 				return err
 			}
-			record.Results, last = record.Results+1, r
+			record.Results++
+			last = r
 		case unknown == nil:
 			unknown = missingValues(r.typeName+":"+r.id, r.missing)
 		}

@@ -23,6 +23,7 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/bulk"
 	"github.com/pemba-authz/pemba/server/internal/oversize"
 	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -47,9 +48,11 @@ func (s *Service) ReplaceTuples(ctx context.Context, r *pembav1.ReplaceTuplesReq
 	if len(r.Tuples) == 0 && !r.AllowEmpty {
 		return nil, invalid("the list of tuples is empty, which would delete every match; set allow_empty if that is intended")
 	}
+	key := replaceKey(ctx, r)
 	for attempt := 1; attempt <= replaceAttempts; attempt++ {
-		resp, err := s.tryReplace(ctx, r)
-		if !errtype.Is[*store.OvertakenError](err) {
+		resp, err := s.tryReplace(ctx, r, key)
+		// A mismatch means that another copy of the request has used the attempt's key, and was refused.
+		if !errtype.Is[*store.OvertakenError](err) && !errtype.Is[*replica.RetryMismatchError](err) {
 			return resp, err
 		}
 		if err := retry.Sleep(ctx, rand.N(time.Duration(attempt)*time.Millisecond)); err != nil {
@@ -67,25 +70,24 @@ type replacement struct {
 
 	summary *bulk.Summary
 	updates []store.Update // as bulk.Counts takes them
+
+	usersets []string // that keep their tuples
 }
 
-func (s *Service) tryReplace(ctx context.Context, r *pembav1.ReplaceTuplesRequest) (*pembav1.ReplaceTuplesResponse, error) {
+func (s *Service) tryReplace(ctx context.Context, r *pembav1.ReplaceTuplesRequest, key string) (*pembav1.ReplaceTuplesResponse, error) {
 	v, err := s.openModel(ctx, r.StoreId, r.ModelId)
 	if err != nil {
 		return nil, err
 	}
 	defer v.snap.Close()
-	p := &replacement{view: v, summary: bulk.NewSummary()}
-	if err := p.plan(ctx, r); err != nil {
-		return nil, err
-	}
-	resp := &pembav1.ReplaceTuplesResponse{
-		Added: p.summary.Added, Changed: p.summary.Changed, Deleted: p.summary.Deleted, Unchanged: p.summary.Unchanged,
-	}
-	if r.DryRun {
-		err = p.preview(ctx, resp)
-	} else {
-		err = p.write(ctx, resp)
+	var resp *pembav1.ReplaceTuplesResponse
+	first, err := v.once(ctx, s.attemptKey(ctx, key), func(ctx context.Context) (err error) {
+		p := &replacement{view: v, summary: bulk.NewSummary()}
+		resp, err = p.run(ctx, r)
+		return err
+	})
+	if first != nil {
+		resp, err = v.committedResponse(ctx, r, first)
 	}
 	if err != nil {
 		return nil, err
@@ -94,13 +96,28 @@ func (s *Service) tryReplace(ctx context.Context, r *pembav1.ReplaceTuplesReques
 	return resp, nil
 }
 
+func (p *replacement) run(ctx context.Context, r *pembav1.ReplaceTuplesRequest) (*pembav1.ReplaceTuplesResponse, error) {
+	if err := p.plan(ctx, r); err != nil {
+		return nil, err
+	}
+	resp := &pembav1.ReplaceTuplesResponse{
+		Added: p.summary.Added, Changed: p.summary.Changed, Deleted: p.summary.Deleted, Unchanged: p.summary.Unchanged,
+		RemainingUsersets: p.usersets,
+	}
+	if r.DryRun {
+		return resp, p.preview(ctx, resp)
+	}
+	return resp, p.write(ctx, resp)
+}
+
 func (p *replacement) plan(ctx context.Context, r *pembav1.ReplaceTuplesRequest) error {
 	done, err := p.service.host.Work(ctx, false)
 	if err != nil {
 		return err
 	}
 	defer done()
-	if p.filters, err = p.replaceFilters(ctx, r.Filters); err != nil {
+	p.filters, err = p.replaceFilters(ctx, r.Filters)
+	if err != nil {
 		return err
 	}
 	if len(r.Tuples) == 0 && len(p.filters) == 1 {
@@ -113,6 +130,10 @@ func (p *replacement) plan(ctx context.Context, r *pembav1.ReplaceTuplesRequest)
 		return err
 	}
 	if err := p.compare(ctx, wanted); err != nil {
+		return err
+	}
+	p.usersets, err = p.unselectedUsersets(ctx, p.filters)
+	if err != nil {
 		return err
 	}
 	return p.summary.Confirm(r.ExpectedDigest)

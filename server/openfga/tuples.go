@@ -11,8 +11,10 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/errtype"
+	"github.com/pemba-authz/pemba/internal/retry"
 	"github.com/pemba-authz/pemba/server/internal/oversize"
 	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -27,31 +29,39 @@ func (s *Service) Write(ctx context.Context, r *fga.WriteRequest) (*fga.WriteRes
 		return nil, err
 	}
 	defer v.close(ctx)
+	_, err = v.once(ctx, writeKey(ctx, r), func(ctx context.Context) error { return v.writeTuples(ctx, r) })
+	if errtype.Is[*replica.RetryMismatchError](err) { // the refused attempt had the same tuples in another order
+		err = refuse(fga.ErrorCode_write_failed_due_to_invalid_input, "%v", retry.ErrNoDetails)
+	}
+	return &fga.WriteResponse{}, err
+}
+
+func (v *view) writeTuples(ctx context.Context, r *fga.WriteRequest) error {
 	writes, badWrite := v.writes(r.GetWrites())
 	deletes, badDelete := v.deletes(r.GetDeletes())
 	if err := cmp.Or(badWrite, badDelete); err != nil {
-		return nil, err
+		return err
 	}
 	updates := append(deletes, writes...)
 	seen := make(map[engine.Relationship]bool, len(updates))
 	for i := range updates {
 		key := updates[i].Relationship.Key()
 		if seen[key] {
-			return nil, refuse(fga.ErrorCode_cannot_allow_duplicate_tuples_in_one_request, "duplicate tuple in write: %s", tupleFields(v.keyOf(key)))
+			return refuse(fga.ErrorCode_cannot_allow_duplicate_tuples_in_one_request, "duplicate tuple in write: %s", tupleFields(v.keyOf(key)))
 		}
 		seen[key] = true
 	}
 	switch n := len(writes) + len(r.GetDeletes().GetTupleKeys()); {
 	case n == 0:
-		return nil, refuse(fga.ErrorCode_invalid_write_input, "Invalid input. Make sure you provide at least one write, or at least one delete")
-	case n > s.limits.TuplesPerWrite:
-		return nil, oversize.Mark(refuse(fga.ErrorCode_exceeded_entity_limit, "The number of write operations exceeds the allowed limit of %d: the request has %d tuples (--openfga-max-tuples-per-write)", s.limits.TuplesPerWrite, n))
+		return refuse(fga.ErrorCode_invalid_write_input, "Invalid input. Make sure you provide at least one write, or at least one delete")
+	case n > v.service.limits.TuplesPerWrite:
+		return oversize.Mark(refuse(fga.ErrorCode_exceeded_entity_limit, "The number of write operations exceeds the allowed limit of %d: the request has %d tuples (--openfga-max-tuples-per-write)", v.service.limits.TuplesPerWrite, n))
 	}
 	if err := v.checkLenientDeletes(ctx, deletes); err != nil {
-		return nil, err
+		return err
 	}
-	_, err = v.propose(ctx, store.Transaction{Tuples: updates})
-	return &fga.WriteResponse{}, err
+	_, err := v.propose(ctx, store.Transaction{Tuples: updates})
+	return err
 }
 
 // ignores reads on_duplicate or on_missing.

@@ -44,22 +44,51 @@ func (v *view) checkForgottenRelation(ctx context.Context, f store.Filter, delet
 
 // remainingUsersets returns the usersets of a filter's user, such as team:hr#member for team:hr, that
 // have tuples which the filter would otherwise match. A new team of that name would inherit them.
-func (v *view) remainingUsersets(ctx context.Context, f store.Filter, models []*schema.Schema) (usersets []string, _ error) {
-	user := f.Subject
-	if user == nil || user.Relation == nil || *user.Relation != "" {
+// Tuples that match one of the other filters do not count.
+func (v *view) remainingUsersets(ctx context.Context, f store.Filter, models []*schema.Schema, others ...store.Filter) (usersets []string, _ error) {
+	if !omitsUsersets(f) {
 		return nil, nil
 	}
+	user := f.Subject
 	for _, relation := range usersetRelations(models, user.Type) {
 		f.Subject = &store.SubjectFilter{Type: user.Type, ID: user.ID, Relation: &relation}
 		for r, err := range v.snap.Relationships(ctx, f, nil) {
 			if err != nil {
 				return nil, err
 			}
-			usersets = append(usersets, v.prefix.Plain(r).Subject.String())
-			break
+			if !matchesAny(others, &r) {
+				usersets = append(usersets, v.prefix.Plain(r).Subject.String())
+				break
+			}
 		}
 	}
 	return usersets, nil
+}
+
+// omitsUsersets reports whether a filter selects a user, but not its usersets.
+func omitsUsersets(f store.Filter) bool {
+	return f.Subject != nil && f.Subject.Relation != nil && *f.Subject.Relation == ""
+}
+
+// unselectedUsersets is remainingUsersets for all filters of a replacement.
+func (v *view) unselectedUsersets(ctx context.Context, filters []store.Filter) ([]string, error) {
+	if !slices.ContainsFunc(filters, omitsUsersets) {
+		return nil, nil // without reading the models
+	}
+	models, err := v.models(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var all []string
+	for _, f := range filters {
+		usersets, err := v.remainingUsersets(ctx, f, models, filters...)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, usersets...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all), nil
 }
 
 // usersetRelations returns the relations of a type that any model allows in a userset.

@@ -37,6 +37,7 @@ const (
 
 	TakesAt        // honors Pemba-At
 	TakesIDPrefix  // honors Pemba-Id-Prefix
+	TakesWhere     // honors Pemba-Where
 	ChangesMatches // can change all that match a filter, so it must not ignore Pemba-Limit
 )
 
@@ -49,7 +50,7 @@ func PolicyOf(method string) Policy {
 	if p, ok := Policies[method]; ok {
 		return p
 	}
-	return Policy{RoleAdmin, nil, Writes | TakesAt | TakesIDPrefix}
+	return Policy{RoleAdmin, nil, Writes | TakesAt | TakesIDPrefix | TakesWhere}
 }
 
 func byFullMethod(services map[string]map[string]Policy) map[string]Policy {
@@ -131,8 +132,8 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"DeleteStore":             {RoleAdmin, ruleFor(storeRule), Writes | ClockAware},
 		"GetStore":                {RoleRead, ruleFor(storeRule), ClockAware},
 		"ListStores":              {RoleRead, anyScope, ClockAware},
-		"StreamedListObjects":     {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt},
-		"ListObjects":             {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt},
+		"StreamedListObjects":     {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt | TakesWhere},
+		"ListObjects":             {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt | TakesWhere},
 		"ListUsers":               {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt},
 	},
 	"pemba.v1.AccessService": {

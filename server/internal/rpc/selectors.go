@@ -34,6 +34,10 @@ var selectors = []struct {
 		"lookups and AuthZEN's subject and resource searches on the main schema",
 	},
 	{
+		wire.WhereHeader, func(p Policy) bool { return p.Has(TakesWhere) },
+		"a store's ListObjects and StreamedListObjects; on the main schema, call LookupResourcesWhere",
+	},
+	{
 		// Elsewhere it is a page size without effect, which an SDK may send with every call.
 		wire.LimitHeader, func(p Policy) bool { return !p.Has(ChangesMatches) },
 		"ListObjects and ListUsers, and would not limit this change",

@@ -19,6 +19,9 @@ const AtLeastHeader = "pemba-at-least"
 // AtHeader selects an earlier state of a store. The response confirms it with the revision number.
 const AtHeader = "pemba-at"
 
+// WhereHeader is the filter of a store's list of objects. The response confirms it.
+const WhereHeader = "pemba-where"
+
 // LimitHeader is the size of a page of a store's list.
 const LimitHeader = "pemba-limit"
 

@@ -29,7 +29,7 @@ var passedHeaders = func() map[string]string {
 		changeid.Header, changeid.PartHeader, liveness.Header, PassiveHeader,
 	}
 	// These pass on every route, because a call can refuse only a selector that reaches it.
-	selectors := append(DryRunHeaders(), AtHeader, idprefix.Header, idprefix.EncodedHeader, LimitHeader)
+	selectors := append(DryRunHeaders(), AtHeader, WhereHeader, idprefix.Header, idprefix.EncodedHeader, LimitHeader)
 	names := map[string]string{"User-Agent": HTTPUserAgent}
 	for _, name := range slices.Concat(ordinary, selectors) {
 		names[textproto.CanonicalMIMEHeaderKey(name)] = name

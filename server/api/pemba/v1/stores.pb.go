@@ -859,17 +859,20 @@ func (x *ReplaceTuplesRequest) GetExpectedDigest() string {
 }
 
 type ReplaceTuplesResponse struct {
-	state         protoimpl.MessageState   `protogen:"open.v1"`
-	Added         uint64                   `protobuf:"varint,1,opt,name=added,proto3" json:"added,omitempty"`
-	Changed       uint64                   `protobuf:"varint,2,opt,name=changed,proto3" json:"changed,omitempty"` // in condition or context
-	Deleted       uint64                   `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	Unchanged     uint64                   `protobuf:"varint,4,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
-	Revision      uint64                   `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`                      // to undo; 0 if nothing was changed
-	ReplacedAt    *v1.ZedToken             `protobuf:"bytes,6,opt,name=replaced_at,json=replacedAt,proto3" json:"replaced_at,omitempty"` // for Pemba-At-Least; not set in a dry run
-	Plan          *ChangePlan              `protobuf:"bytes,7,opt,name=plan,proto3" json:"plan,omitempty"`                               // of a dry run
-	Updates       []*v1.RelationshipUpdate `protobuf:"bytes,8,rep,name=updates,proto3" json:"updates,omitempty"`                         // of a dry run, unless there are more than 50,000
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state      protoimpl.MessageState   `protogen:"open.v1"`
+	Added      uint64                   `protobuf:"varint,1,opt,name=added,proto3" json:"added,omitempty"`
+	Changed    uint64                   `protobuf:"varint,2,opt,name=changed,proto3" json:"changed,omitempty"` // in condition or context
+	Deleted    uint64                   `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Unchanged  uint64                   `protobuf:"varint,4,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	Revision   uint64                   `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`                      // to undo; 0 if nothing was changed
+	ReplacedAt *v1.ZedToken             `protobuf:"bytes,6,opt,name=replaced_at,json=replacedAt,proto3" json:"replaced_at,omitempty"` // for Pemba-At-Least; not set in a dry run
+	Plan       *ChangePlan              `protobuf:"bytes,7,opt,name=plan,proto3" json:"plan,omitempty"`                               // of a dry run
+	Updates    []*v1.RelationshipUpdate `protobuf:"bytes,8,rep,name=updates,proto3" json:"updates,omitempty"`                         // of a dry run, unless there are more than 50,000
+	// remaining_usersets are the usersets of the filters' users that keep tuples which no filter selects,
+	// such as team:ops#member for team:ops. TupleFilter.everywhere selects those too.
+	RemainingUsersets []string `protobuf:"bytes,9,rep,name=remaining_usersets,json=remainingUsersets,proto3" json:"remaining_usersets,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ReplaceTuplesResponse) Reset() {
@@ -954,6 +957,13 @@ func (x *ReplaceTuplesResponse) GetPlan() *ChangePlan {
 func (x *ReplaceTuplesResponse) GetUpdates() []*v1.RelationshipUpdate {
 	if x != nil {
 		return x.Updates
+	}
+	return nil
+}
+
+func (x *ReplaceTuplesResponse) GetRemainingUsersets() []string {
+	if x != nil {
+		return x.RemainingUsersets
 	}
 	return nil
 }
@@ -1868,7 +1878,7 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"allowEmpty\x12\x19\n" +
 	"\bmodel_id\x18\x05 \x01(\tR\amodelId\x12\x17\n" +
 	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12'\n" +
-	"\x0fexpected_digest\x18\a \x01(\tR\x0eexpectedDigest\"\xbe\x02\n" +
+	"\x0fexpected_digest\x18\a \x01(\tR\x0eexpectedDigest\"\xed\x02\n" +
 	"\x15ReplaceTuplesResponse\x12\x14\n" +
 	"\x05added\x18\x01 \x01(\x04R\x05added\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\x04R\achanged\x12\x18\n" +
@@ -1878,7 +1888,8 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\vreplaced_at\x18\x06 \x01(\v2\x18.authzed.api.v1.ZedTokenR\n" +
 	"replacedAt\x12(\n" +
 	"\x04plan\x18\a \x01(\v2\x14.pemba.v1.ChangePlanR\x04plan\x12<\n" +
-	"\aupdates\x18\b \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\"\xba\x01\n" +
+	"\aupdates\x18\b \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\x12-\n" +
+	"\x12remaining_usersets\x18\t \x03(\tR\x11remainingUsersets\"\xba\x01\n" +
 	"\x13DeleteTuplesRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1a\n" +

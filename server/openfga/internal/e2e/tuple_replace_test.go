@@ -198,3 +198,37 @@ func TestConcurrentReplacementsDoNotMix(t *testing.T) {
 		}
 	}
 }
+
+func TestReplacementNamesRemainingUsersets(t *testing.T) {
+	n := start(t, server.Config{})
+	const team = "team:a"
+	user := &pembav1.TupleFilter{User: new(team)}
+	for _, c := range []struct {
+		filters []*pembav1.TupleFilter
+		remain  bool
+	}{
+		{[]*pembav1.TupleFilter{user}, true},
+		{[]*pembav1.TupleFilter{{Object: new(team)}, user, user}, true},
+		{[]*pembav1.TupleFilter{user, {Object: new("doc:a")}}, true},
+		{[]*pembav1.TupleFilter{user, {ObjectType: new("doc")}}, false},
+		{[]*pembav1.TupleFilter{user, {User: new(team + "#member")}}, false},
+		{[]*pembav1.TupleFilter{{User: new(team), Relation: new("home")}}, false},
+		{[]*pembav1.TupleFilter{{Everywhere: new(team)}}, false},
+	} {
+		var want []string
+		if c.remain {
+			want = []string{team + "#member"}
+		}
+		for _, key := range []string{"", "key"} {
+			id := n.newStore(t, teamModel, "doc:a#home@team:a", "doc:a#viewer@team:a#member", "doc:b#viewer@team:a#member")
+			for _, dryRun := range []bool{true, false} {
+				r := replaceRequest(t, id, nil, c.filters...)
+				r.DryRun = dryRun
+				resp, err := n.ReplaceTuples(withKey(t.Context(), key), r)
+				if err != nil || !slices.Equal(resp.RemainingUsersets, want) {
+					t.Errorf("%v with the key %q: got %v, %v; want %s", r, key, resp, err, want)
+				}
+			}
+		}
+	}
+}

@@ -939,6 +939,14 @@ export declare type ReplaceTuplesResponse = Message<"pemba.v1.ReplaceTuplesRespo
    * @generated from field: repeated authzed.api.v1.RelationshipUpdate updates = 8;
    */
   updates: RelationshipUpdate[];
+
+  /**
+   * remaining_usersets are the usersets of the filters' users that keep tuples which no filter selects,
+   * such as team:ops#member for team:ops. TupleFilter.everywhere selects those too.
+   *
+   * @generated from field: repeated string remaining_usersets = 9;
+   */
+  remainingUsersets: string[];
 };
 
 /**
@@ -994,6 +1002,14 @@ export declare type ReplaceTuplesResponseJson = {
    * @generated from field: repeated authzed.api.v1.RelationshipUpdate updates = 8;
    */
   updates?: RelationshipUpdateJson[];
+
+  /**
+   * remaining_usersets are the usersets of the filters' users that keep tuples which no filter selects,
+   * such as team:ops#member for team:ops. TupleFilter.everywhere selects those too.
+   *
+   * @generated from field: repeated string remaining_usersets = 9;
+   */
+  remainingUsersets?: string[];
 };
 
 /**
