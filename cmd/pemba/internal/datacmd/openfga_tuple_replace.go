@@ -3,6 +3,7 @@ package datacmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -92,7 +93,10 @@ func readDesiredTuples(path string) (tuples []*pembav1.DesiredTuple, _ error) {
 		return nil, cli.Usagef("specify a file instead of standard input, because its extension gives the format")
 	}
 	keys, err := fgafile.ReadTuples(path)
-	for _, key := range keys {
+	for i, key := range keys {
+		if err := refuseRoundedIDs(idOf(key.Object), idOf(key.User)); err != nil {
+			return nil, cli.Refusedf("%s: tuple %d: %w", path, i+1, err)
+		}
 		t := &pembav1.DesiredTuple{User: key.User, Relation: key.Relation, Object: key.Object}
 		if c := key.Condition; c != nil {
 			t.Condition = &pembav1.TupleCondition{Name: c.Name, Context: c.Context}
@@ -102,11 +106,20 @@ func readDesiredTuples(path string) (tuples []*pembav1.DesiredTuple, _ error) {
 	return tuples, err
 }
 
+// idOf returns the id in an object, a user or a userset.
+func idOf(text string) string {
+	_, rest, _ := strings.Cut(text, ":")
+	id, _, _ := strings.Cut(rest, "#")
+	return id
+}
+
 // tupleReplacement is "openfga tuple replace".
 type tupleReplacement struct {
 	*changeRun
 	request *pembav1.ReplaceTuplesRequest
 	result  *pembav1.ReplaceTuplesResponse
+
+	usersets []string // that keep their tuples, as last noted
 }
 
 func newTupleReplacement(run *changeRun, storeID string, r *pembav1.ReplaceTuplesRequest) *tupleReplacement {
@@ -134,6 +147,7 @@ func (t *tupleReplacement) plan(ctx context.Context) (*proposal, error) {
 	case err != nil:
 		return nil, err
 	}
+	t.noteUsersets(r.RemainingUsersets)
 	compare := func(updates []*v1.RelationshipUpdate) (*pembav1.CompareAccessRequest, error) {
 		if len(r.Updates) == 0 && !isEmpty(r.Plan) {
 			return nil, errTooLargeToCompare
@@ -155,6 +169,13 @@ func (t *tupleReplacement) plan(ctx context.Context) (*proposal, error) {
 	return p, nil
 }
 
+func (t *tupleReplacement) noteUsersets(usersets []string) {
+	if len(usersets) > 0 && !slices.Equal(usersets, t.usersets) {
+		t.app.Note("note: the tuples of %s remain; --everywhere selects an object's usersets too", strings.Join(usersets, ", "))
+	}
+	t.usersets = usersets
+}
+
 func (t *tupleReplacement) write(ctx context.Context, digest string, w *written) (err error) {
 	t.request.DryRun = false
 	t.request.ExpectedDigest = digest
@@ -165,10 +186,12 @@ func (t *tupleReplacement) write(ctx context.Context, digest string, w *written)
 
 func (t *tupleReplacement) finish(ctx context.Context, w *written) error {
 	r := t.result
+	t.noteUsersets(r.RemainingUsersets)
 	token := r.ReplacedAt.GetToken()
 	result := replacedJSON{
 		Revision: t.client.Number(ctx, token), Token: token, Transactions: len(w.revisions),
 		Added: r.Added, Changed: r.Changed, Deleted: r.Deleted, Unchanged: r.Unchanged, Warning: *w.gains,
+		RemainingUsersets: r.RemainingUsersets,
 	}
 	return result.print(t.app)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/idprefix"
+	"github.com/pemba-authz/pemba/internal/namecode"
 	"github.com/pemba-authz/pemba/internal/plural"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -121,6 +122,9 @@ func (r *replacement) readSchema(ctx context.Context) error {
 }
 
 func (r *replacement) check(line engine.Relationship) error {
+	if err := refuseRoundedIDs(namecode.ID.Decode(line.Resource.ID), namecode.ID.Decode(line.Subject.ID)); err != nil {
+		return err
+	}
 	if !slices.ContainsFunc(r.filters, func(f store.Filter) bool { return f.Matches(&line) }) {
 		return fmt.Errorf("%s matches no filter of --replace: remove it, or add a filter for it", line.Key())
 	}
@@ -328,6 +332,8 @@ type replacedJSON struct {
 	Deleted      uint64 `json:"deleted"`
 	Unchanged    uint64 `json:"unchanged"`
 	Warning      string `json:"warning,omitempty"` // that its deletes give access
+
+	RemainingUsersets []string `json:"remaining_usersets,omitempty"` // in a store
 }
 
 func (d *replacedJSON) add(last *pembav1.ReplaceResponse) {
