@@ -7,17 +7,17 @@ import { OpenFgaClient } from "@openfga/sdk";
 const [apiUrl, page] = process.argv.slice(2);
 const example = Array.from(readFileSync(page, "utf8").matchAll(/^```js$(.*?)^```$/gms), (m) => m[1]).join("");
 
-const userTypes = [{ type: "user" }, { type: "team" }, { type: "team", relation: "member" }];
-const define = (type, relation) => ({
+const userTypes = [{ type: "user" }, { type: "folder" }, { type: "team" }, { type: "team", relation: "member" }];
+const define = (type, ...relations) => ({
   type,
-  relations: { [relation]: { this: {} } },
-  metadata: { relations: { [relation]: { directly_related_user_types: userTypes } } },
+  relations: Object.fromEntries(relations.map((name) => [name, { this: {} }])),
+  metadata: { relations: Object.fromEntries(relations.map((name) => [name, { directly_related_user_types: userTypes }])) },
 });
 const fga = new OpenFgaClient({ apiUrl });
 fga.storeId = (await fga.createStore({ name: "guide" })).id;
 await fga.writeAuthorizationModel({
   schema_version: "1.1",
-  type_definitions: [{ type: "user" }, define("team", "member"), define("document", "owner")],
+  type_definitions: [{ type: "user" }, { type: "folder" }, define("team", "member"), define("document", "owner", "viewer", "parent")],
 });
 
 const owner = (user, id) => ({ user, relation: "owner", object: `document:${id}` });
