@@ -159,9 +159,12 @@ func TestWhereHeader(t *testing.T) {
 	for i, team := range teams {
 		for _, where := range []string{"home@team:" + team, url.QueryEscape("home@team:" + team)} {
 			want := fmt.Sprintf(`["doc:%dx","doc:%[1]dy"]`, i)
-			n.wantHTTP(t, http.StatusOK, want, list, body, "Grpc-Metadata-Pemba-Where", where)
-			if h := n.wantHTTP(t, http.StatusOK, want, list, body, "Pemba-Where", where); h.Get("Pemba-Where") == "" {
-				t.Errorf("%s is not confirmed: %v", where, h)
+			for _, name := range []string{"Pemba-Where", "Grpc-Metadata-Pemba-Where"} {
+				resp, text := n.request(t, http.MethodPost, list, body, name, where)
+				compact := strings.ReplaceAll(text, " ", "") // protojson varies its spaces
+				if !strings.Contains(compact, want) || resp.Header.Get("Pemba-Where") == "" {
+					t.Errorf("%s: %s: got %s with %v, want %s", name, where, text, resp.Header, want)
+				}
 			}
 		}
 	}
