@@ -31,7 +31,7 @@ var wantedRoles = map[string]string{
 	"write": `WriteRelationships DeleteRelationships ImportBulkRelationships BulkImportRelationships
 		Undo EndChange ExperimentalRegisterRelationshipCounter ExperimentalUnregisterRelationshipCounter
 		WriteDocument DeleteDocument WriteTransaction DeleteObject DeleteMatching DeleteCascade WriteBulk ReplaceRelationships ImportUpdates SaveAssertions DeleteAssertions ReplaceTuples DeleteTuples StreamDeleteTuples WriteTuples MoveRelationships
-		WriteSourceRound WriteSourceBulk`,
+		DeleteTuplesCascade StreamDeleteTuplesCascade WriteSourceRound WriteSourceBulk`,
 	"admin": `WriteFollowed WriteSchema WriteSchemaText RenameRelations Remove Promote Demote TransferLeader Drain Join SetAutopilot
 		ExportDocuments RestoreDocuments ImportTransaction ImportStore ImportModel ImportChanges EndSuspension
 		ListKeys ListBackups TakeBackup VerifyBackup DescribeNode ReadSettings ReadLog Profile Verify Compact`,

@@ -29,6 +29,7 @@ import (
 //	fga/data/SPACE/sets               the permissions that it materializes
 //	fga/spaces/SPACE                  exists until all data of the store has been removed
 //	fga/tuples/PAGE                   only in backups: the tuples of all stores
+//	pemba/cascades/SPACE/HASH/PAGE    the journal of an unfinished cascade; a client may delete it
 const (
 	dataPrefix   = "fga/data/"
 	StoresPrefix = "fga/stores/"

@@ -83,11 +83,13 @@ func (s *Service) purge(ctx context.Context, snap *replica.Snapshot, dead space)
 		return err
 	}
 	removal := func(doc store.Document) store.DocumentUpdate { return store.DocumentUpdate{Key: doc.Key} }
-	err = inBatches(snap.Documents(ctx, dead.key(""), ""), removal, func(batch []store.DocumentUpdate) error {
-		return propose(store.Transaction{Documents: batch})
-	})
-	if err != nil {
-		return err
+	for _, prefix := range []string{dead.journals(), dead.key("")} {
+		err = inBatches(snap.Documents(ctx, prefix, ""), removal, func(batch []store.DocumentUpdate) error {
+			return propose(store.Transaction{Documents: batch})
+		})
+		if err != nil {
+			return err
+		}
 	}
 	return propose(store.Transaction{Documents: []store.DocumentUpdate{{Key: dead.listed()}}})
 }

@@ -24,7 +24,7 @@ const maxExamples = 100
 
 // Config describes a cascade at one revision.
 type Config struct {
-	Schema  *schema.Schema
+	Schemas []*schema.Schema // the main schema, or all models of a store
 	Reader  engine.Reader
 	Now     time.Time
 	Root    engine.Object
@@ -32,6 +32,10 @@ type Config struct {
 
 	// Spares reports whether a relationship of the root belongs to another owner, and stays.
 	Spares func(*engine.Relationship) bool
+
+	// Scan, unless it is nil, yields the relationships that have an object as their resource or subject.
+	// Otherwise the schemas must allow all that is stored, which the models of a store need not.
+	Scan func(o engine.Object, asSubject bool) iter.Seq2[engine.Relationship, error]
 
 	Scratch spool.Config
 	Pause   func() error
@@ -78,7 +82,11 @@ func kindsOf(relations []*schema.Relation) kinds {
 
 // New returns a set with only the root. Call Resume and Changed if there is a journal, then Find, and Close.
 func New(c Config) *Set {
-	s := &Set{Config: c, Kept: map[string]uint64{}, all: kindsOf(c.Schema.Relations()), parents: kindsOf(c.Parents)}
+	var relations []*schema.Relation
+	for _, one := range c.Schemas {
+		relations = append(relations, one.Relations()...)
+	}
+	s := &Set{Config: c, Kept: map[string]uint64{}, all: kindsOf(relations), parents: kindsOf(c.Parents)}
 	s.journal.Config = c.Scratch
 	s.reached.Config = c.Scratch
 	s.reached.Add(c.Root.String())
@@ -93,9 +101,14 @@ func (s *Set) Close() {
 	_ = errors.Join(s.journal.Close(), s.reached.Close()) // their content is no longer needed
 }
 
-func (s *Set) object(n int) (o engine.Object) {
-	o.Type, o.ID, _ = strings.Cut(s.reached.At(uint32(n)), ":")
-	return o
+// object splits at the last colon, because the stored types of a store have one, and no id does.
+func (s *Set) object(n int) engine.Object {
+	text := s.reached.At(uint32(n))
+	colon := strings.LastIndexByte(text, ':')
+	if colon < 0 { // the set has failed
+		return engine.Object{}
+	}
+	return engine.Object{Type: text[:colon], ID: text[colon+1:]}
 }
 
 // Find reaches all objects, and decides which are kept.
@@ -180,14 +193,13 @@ func (s *Set) Each(visit func(r engine.Relationship, own bool) error) (map[strin
 		o := s.object(n)
 		exists := false
 		linked := n == 0
-		for side, relationships := range []iter.Seq[engine.Relationship]{s.fromObject(s.all, o), s.toObject(s.all, o)} {
-			own := side == 0
-			for r := range relationships {
+		for _, own := range []bool{true, false} {
+			for r := range s.ofObject(o, !own) {
 				if s.spares(&r) {
 					continue
 				}
 				exists = true
-				linked = linked || own && s.namesParent(&r) && r.Trait.Alive(s.Now)
+				linked = linked || (own && s.namesParent(&r) && r.Trait.Alive(s.Now))
 				if !own && s.Has(r.Resource) {
 					continue
 				}
@@ -227,6 +239,32 @@ func (s *Set) Relationships(yield func(engine.Relationship, error) bool) {
 	})
 	if err != nil && err != errStopped {
 		yield(engine.Relationship{}, err)
+	}
+}
+
+// ofObject yields all relationships that have an object as their resource or subject.
+func (s *Set) ofObject(o engine.Object, asSubject bool) iter.Seq[engine.Relationship] {
+	switch {
+	case s.Scan != nil:
+		return s.scan(o, asSubject)
+	case asSubject:
+		return s.toObject(s.all, o)
+	}
+	return s.fromObject(s.all, o)
+}
+
+func (s *Set) scan(o engine.Object, asSubject bool) iter.Seq[engine.Relationship] {
+	return func(yield func(engine.Relationship) bool) {
+		s.err = cmp.Or(s.err, s.Pause())
+		if s.Err() != nil {
+			return
+		}
+		for r, err := range s.Scan(o, asSubject) {
+			s.err = cmp.Or(s.err, err)
+			if s.err != nil || !yield(r) {
+				return
+			}
+		}
 	}
 }
 

@@ -25,10 +25,10 @@ const JournalPrefix = "pemba/cascades/"
 // pageBytes leaves room for one more id in a document.
 const pageBytes = 40 << 10
 
-// Journal returns the prefix of the keys of one cascade's journal.
-func Journal(identity string) string {
+// Journal returns the prefix of the keys of one cascade's journal. within begins with JournalPrefix.
+func Journal(within, identity string) string {
 	sum := sha256.Sum256([]byte(identity))
-	return fmt.Sprintf("%s%x/", JournalPrefix, sum[:16])
+	return fmt.Sprintf("%s%x/", within, sum[:16])
 }
 
 // Resume adds the objects of a page. Those that have got a surviving parent since are kept.
@@ -94,12 +94,13 @@ func (s *Set) reachJournal() {
 func (s *Set) NewPages() iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		for s.journaled < len(s.kept) {
-			var objects []string
+			var objects []json.RawMessage
 			for size := 0; size < pageBytes && s.journaled < len(s.kept); s.journaled++ {
 				if !s.kept[s.journaled] {
-					o := s.reached.At(uint32(s.journaled))
+					// The ids of a store can need escapes, which take up to six times the space.
+					o, _ := json.Marshal(s.reached.At(uint32(s.journaled))) // every string has an encoding
 					objects = append(objects, o)
-					size += len(o) + len(`"",`)
+					size += len(o) + len(",")
 				}
 			}
 			if len(objects) > 0 && !yield(json.Marshal(objects)) {

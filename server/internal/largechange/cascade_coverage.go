@@ -13,7 +13,7 @@ import (
 // coverageBytes bounds the filters of one transaction, which may also have a part of the deletes.
 const coverageBytes = 512 << 10
 
-// filterBytes is the size of a filter without its type and id.
+// filterBytes is the size of a filter without its namespace, type and id.
 const filterBytes = 16
 
 // cover records the objects of the round once. It returns the last filters, for the next transaction.
@@ -23,7 +23,7 @@ func (r *cascadeRound) cover(ctx context.Context) (filters []store.Deletion, _ e
 	}
 	r.covered = true
 	add := func(f store.Filter) { filters = append(filters, store.Deletion{Filter: f, More: true}) }
-	for _, f := range r.plan.root {
+	for _, f := range r.plan.rootFilters {
 		add(f)
 	}
 	size := 0
@@ -35,11 +35,11 @@ func (r *cascadeRound) cover(ctx context.Context) (filters []store.Deletion, _ e
 			filters = nil
 			size = 0
 		}
-		bytes := filterBytes + len(o.Type) + len(o.ID)
-		add(store.Filter{ResourceType: o.Type, ResourceID: o.ID})
+		bytes := filterBytes + len(r.plan.Store.Filter().Namespace) + len(o.Type) + len(o.ID)
+		add(r.plan.filter(o, false))
 		size += bytes
 		if isSubject {
-			add(store.Filter{Subject: &store.SubjectFilter{Type: o.Type, ID: o.ID}})
+			add(r.plan.filter(o, true))
 			size += bytes
 		}
 	}
@@ -59,6 +59,6 @@ func (r *cascadeRound) recordFilters(ctx context.Context, filters []store.Deleti
 	if err := r.plan.Err(); err != nil {
 		return err
 	}
-	_, err := r.proposeWithKey(ctx, store.Transaction{PartOf: filters, Label: r.labels.Next(last), Bulk: true}, "")
+	_, err := r.commit(ctx, store.Transaction{PartOf: filters, Label: r.labels.Next(last), Bulk: true})
 	return err
 }

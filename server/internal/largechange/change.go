@@ -35,6 +35,8 @@ type Change struct {
 	Models []*schema.Schema
 	// SuspendStore replaces Suspend for a store. If it is nil, an indivisible change fails.
 	SuspendStore func(ctx context.Context, refusal error) error
+	// CheckSuspendStore returns the error of SuspendStore without writing, for CheckChange.
+	CheckSuspendStore func(ctx context.Context, refusal error) error
 
 	// At is the revision to plan at, or 0 for the newest.
 	At store.Revision
@@ -134,6 +136,9 @@ func (s *Runner) CheckChange(ctx context.Context, c Change) error {
 		return err
 	}
 	defer plan.Close()
+	if plan.refusal != nil && plan.ofStore {
+		return c.CheckSuspendStore(ctx, plan.refusal)
+	}
 	if plan.refusal != nil {
 		_, err = s.Suspending(ctx, c.Operation, plan.Suspended, plan.refusal)
 	}

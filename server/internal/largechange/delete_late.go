@@ -30,10 +30,11 @@ type lateMatches struct {
 
 const lateObjectBytes = 32
 
-func newLateMatches(s *schema.Schema) *lateMatches {
-	m := effect.Model{Schemas: []*schema.Schema{s}}
+// newLateMatches takes the main schema, or all models of a store.
+func newLateMatches(schemas ...*schema.Schema) *lateMatches {
+	m := effect.Model{Schemas: schemas}
 	return &lateMatches{
-		schema: s, granting: m.Granting(), excluding: m.Excluding(), links: m.Links(),
+		schema: schemas[0], granting: m.Granting(), excluding: m.Excluding(), links: m.Links(),
 		seed: maphash.MakeSeed(), subjects: map[uint64]bool{}, resources: map[uint64]bool{},
 	}
 }

@@ -56,10 +56,7 @@ func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *
 		}
 		return err
 	case *pembav1.CompareAccessRequest_Cascade:
-		if v.before.Store != nil {
-			return wire.Invalid("a cascade applies only to the main schema, not to a store")
-		}
-		v.cascade, err = s.proposeCascade(ctx, v.before.Snap, after.Cascade, c)
+		v.cascade, err = s.proposeCascade(ctx, v.before.Snap, r.StoreId, after.Cascade, c)
 		return err
 	case *pembav1.CompareAccessRequest_NoAccess:
 		c.After = accessdiff.NoAccess(c.Before.Now)

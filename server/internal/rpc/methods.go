@@ -222,6 +222,9 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"ImportStore":        {RoleAdmin, nil, Writes | ClockAware},
 		"ImportModel":        {RoleAdmin, nil, Writes | ClockAware},
 		"ImportChanges":      {RoleAdmin, nil, Writes | ClockAware},
+
+		"DeleteTuplesCascade":       {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware | ChangesMatches},
+		"StreamDeleteTuplesCascade": {RoleWrite, ruleFor(storeRule), Writes | NoTimeout | ClockAware | ChangesMatches},
 	},
 	"pemba.v1.SuspensionService": {
 		"ListSuspensions": {RoleRead, storeOr(ruleFor(schemaRule)), ClockAware},

@@ -10,12 +10,15 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/internal/relproto"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/openfga/model"
 )
 
 // cascadeDelete is delete-object with --cascade.
@@ -30,7 +33,36 @@ type cascadeDelete struct {
 	transactions  int
 }
 
+func deleteStoreCascade(ctx context.Context, a *cli.App, flags *changeFlags, in storeFlag, object string, relations []string) error {
+	root, err := model.ParseObject(object)
+	if err != nil {
+		return cli.Usagef("%w", err)
+	}
+	return a.WithClient(ctx, func(cl *cli.Client) error {
+		id, err := in.id(ctx, cl)
+		if err != nil {
+			return err
+		}
+		flags.storeID = id
+		run := &changeRun{app: a, client: cl, flags: flags, name: "delete", done: "deleted", plansFirst: !flags.yes, undoFlags: "--store " + id}
+		return run.run(ctx, &cascadeDelete{changeRun: run, root: root, cascade: &pembav1.Cascade{Object: relproto.Object(root), Relations: relations}})
+	})
+}
+
+func (c *cascadeDelete) inStore() bool { return c.flags.storeID != "" }
+
+// noun is what the cascade deletes.
+func (c *cascadeDelete) noun() string {
+	if c.inStore() {
+		return "tuple"
+	}
+	return "relationship"
+}
+
 func (c *cascadeDelete) identity() (string, error) {
+	if c.inStore() {
+		return requestIdentity("cascade in "+c.flags.storeID, c.cascade)
+	}
 	return requestIdentity("cascade", c.cascade)
 }
 
@@ -39,7 +71,7 @@ func (c *cascadeDelete) plan(ctx context.Context) (*proposal, error) {
 	err := c.call(ctx, &pembav1.DeleteCascadeRequest{Cascade: c.cascade, DryRun: true}, func(r *pembav1.DeleteCascadeResponse) {
 		plan = cmp.Or(r.Plan, plan)
 	})
-	if c.flags.enabled && cli.IsCode(err, codes.PermissionDenied) { // a key that may only read can still preview
+	if c.flags.enabled && !c.inStore() && cli.IsCode(err, codes.PermissionDenied) { // a key that may only read can still preview
 		var r *pembav1.PlanWriteResponse
 		r, err = pembav1.NewAccessServiceClient(c.client.Conn).PlanWrite(ctx, &pembav1.PlanWriteRequest{Cascade: c.cascade})
 		plan = r.GetCascade()
@@ -51,7 +83,7 @@ func (c *cascadeDelete) plan(ctx context.Context) (*proposal, error) {
 		return nil, err
 	}
 	p := c.propose(plan)
-	p.question = fmt.Sprintf("%s and %s would be deleted", objectCounts(plan.GetObjects()), plural.Count(int(plan.GetRelationships()), "relationship"))
+	p.question = fmt.Sprintf("%s and %s would be deleted", objectCounts(plan.GetObjects()), plural.Count(int(plan.GetRelationships()), c.noun()))
 	p.details.Cascade = cascadePlanData(plan)
 	if c.flags.yes && plan.GetUnlinked() > 0 { // --fail-on sends a digest that nobody has reviewed
 		p.examine = func(context.Context) error {
@@ -78,13 +110,23 @@ func (c *cascadeDelete) propose(plan *pembav1.CascadePlan) *proposal {
 	return p
 }
 
+func (c *cascadeDelete) open(ctx context.Context, r *pembav1.DeleteCascadeRequest) (grpc.ServerStreamingClient[pembav1.DeleteCascadeResponse], error) {
+	if !c.inStore() {
+		return c.client.Transactions.DeleteCascade(ctx, r)
+	}
+	return c.client.Stores.StreamDeleteTuplesCascade(ctx, &pembav1.DeleteTuplesCascadeRequest{
+		StoreId: c.flags.storeID, Object: c.root.String(), Relations: c.cascade.Relations, DryRun: r.DryRun, ExpectedDigest: r.ExpectedDigest,
+	})
+}
+
 // call returns nil only after the last response.
 func (c *cascadeDelete) call(ctx context.Context, request *pembav1.DeleteCascadeRequest, visit func(*pembav1.DeleteCascadeResponse)) error {
-	stream, err := c.client.Transactions.DeleteCascade(ctx, request)
+	stream, err := c.open(ctx, request)
 	complete := false
 	for err == nil {
 		var r *pembav1.DeleteCascadeResponse
-		if r, err = stream.Recv(); err == nil {
+		r, err = stream.Recv()
+		if err == nil {
 			visit(r)
 			complete = r.Complete
 		}
@@ -92,6 +134,8 @@ func (c *cascadeDelete) call(ctx context.Context, request *pembav1.DeleteCascade
 	switch {
 	case complete:
 		return nil
+	case cli.IsCode(err, codes.Unimplemented) && c.inStore():
+		return cli.Refusedf("--cascade with --store needs a server of 0.9.0 or later: nothing was deleted")
 	case cli.IsCode(err, codes.Unimplemented):
 		return cli.Refusedf("--cascade needs a server of 0.6.0 or later: nothing was deleted")
 	case errors.Is(err, io.EOF):
@@ -122,7 +166,11 @@ func (c *cascadeDelete) write(ctx context.Context, digest string, w *written) er
 	if err == nil {
 		return nil
 	}
-	c.app.NoteSuspension(ctx, c.client)
+	if c.inStore() {
+		c.app.NoteStoreSuspensions(ctx, c.client)
+	} else {
+		c.app.NoteSuspension(ctx, c.client)
+	}
 	if last != nil && cli.OutcomeUnknown(err) {
 		return fmt.Errorf("stopped after at least %s; run the command again to continue: %w", plural.Count(c.deleted, "deletion"), err)
 	}
@@ -178,21 +226,25 @@ func (c *cascadeDelete) finish(ctx context.Context, w *written) error {
 	}
 	d := deletedJSON{Revision: c.client.Number(ctx, c.deletedAt), Deleted: int64(c.deleted), Warning: *w.gains}
 	err := c.app.One([]string{"revision", "deleted"}, cli.Item{
-		Text:  fmt.Sprintf("revision %s: %s and %s deleted", d.Revision, objectCounts(c.first.GetObjects()), plural.Count(int(d.Deleted), "relationship")),
+		Text:  fmt.Sprintf("revision %s: %s and %s deleted", d.Revision, objectCounts(c.first.GetObjects()), plural.Count(int(d.Deleted), c.noun())),
 		Cells: []string{d.Revision, fmt.Sprint(d.Deleted)},
 		Value: cascadeJSON{d, *cascadePlanData(c.first)},
 	})
 	if err != nil {
 		return err
 	}
-	return c.app.CheckChange(ctx, c.client, cli.Change{Large: c.transactions > 1, Writes: func(resourceType, _ string) bool { return c.first.GetObjects()[resourceType] > 0 }})
+	change := cli.Change{StoreID: c.flags.storeID, Large: c.transactions > 1}
+	if !c.inStore() { // a store is suspended as a whole
+		change.Writes = func(resourceType, _ string) bool { return c.first.GetObjects()[resourceType] > 0 }
+	}
+	return c.app.CheckChange(ctx, c.client, change)
 }
 
 func (c *cascadeDelete) noteResumed(plan *pembav1.CascadePlan) {
 	if journal := plan.GetResumedJournal(); journal != "" {
 		c.app.Note("this continues an interrupted cascade, whose objects are listed in the documents under %s", journal)
 	} else if plan.GetRelationships() == 0 {
-		c.app.Note("warning: %s has no relationships", c.root)
+		c.app.Note("warning: %s has no %ss", c.root, c.noun())
 	}
 	if n := plan.GetUnlinked(); n > 0 {
 		c.app.Note("warning: that cascade is older than the history, and only its list connects %s to %s; they may have left it since", plural.Count(n, "object"), c.root)

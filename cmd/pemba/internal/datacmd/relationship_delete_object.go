@@ -32,11 +32,15 @@ size. An object that has a surviving parent is kept. A large cascade takes sever
 in a safe order; repeat the command to finish an interrupted one.
 
 With --store, it deletes the object's tuples in an OpenFGA store: as object, as user and in its
-usersets. The server's --max-import-relationships limits that transaction.`, store.MaxDelete),
+usersets. Without --cascade, the server's --max-import-relationships limits that transaction.`, store.MaxDelete),
 		Example: "  pemba relationship delete-object user:bo --dry-run\n  pemba relationship delete-object group:staff --yes\n" +
-			"  pemba relationship delete-object tenant:acme --cascade folder#tenant --cascade document#folder",
+			"  pemba relationship delete-object tenant:acme --cascade folder#tenant --cascade document#folder\n" +
+			"  pemba relationship delete-object folder:plans --store docs --cascade document#parent",
 		Args: cli.ExactArgs(1, "TYPE:ID"),
 		RunE: func(c *cobra.Command, args []string) error {
+			if in != "" && c.Flags().Changed("cascade") {
+				return deleteStoreCascade(c.Context(), a, &flags, in, args[0], relations)
+			}
 			if in != "" {
 				return deleteStoreObject(c.Context(), a, &flags, in, args[0])
 			}
@@ -58,7 +62,6 @@ usersets. The server's --max-import-relationships limits that transaction.`, sto
 	c.Flags().BoolVar(&flags.yes, "yes", false, "delete without confirmation")
 	c.Flags().StringSliceVar(&relations, "cascade", nil, "also delete the objects that belong to it through `TYPE#RELATION`; repeatable")
 	in.declare(c)
-	c.MarkFlagsMutuallyExclusive("store", "cascade")
 	flags.declare(c)
 	cli.SuspendFlag(c)
 	return c

@@ -1143,6 +1143,85 @@ func (x *DeleteTuplesResponse) GetRemainingUsersets() []string {
 	return nil
 }
 
+type DeleteTuplesCascadeRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	StoreId string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	Object  string                 `protobuf:"bytes,2,opt,name=object,proto3" json:"object,omitempty"` // such as tenant:acme
+	// relations lead from an object to its parent, as TYPE#RELATION; at least one. Any model of the
+	// store may define them.
+	Relations []string `protobuf:"bytes,3,rep,name=relations,proto3" json:"relations,omitempty"`
+	// These are as in DeleteCascadeRequest.
+	DryRun         bool   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	ExpectedDigest string `protobuf:"bytes,5,opt,name=expected_digest,json=expectedDigest,proto3" json:"expected_digest,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *DeleteTuplesCascadeRequest) Reset() {
+	*x = DeleteTuplesCascadeRequest{}
+	mi := &file_pemba_v1_stores_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteTuplesCascadeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteTuplesCascadeRequest) ProtoMessage() {}
+
+func (x *DeleteTuplesCascadeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_stores_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteTuplesCascadeRequest.ProtoReflect.Descriptor instead.
+func (*DeleteTuplesCascadeRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *DeleteTuplesCascadeRequest) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
+func (x *DeleteTuplesCascadeRequest) GetObject() string {
+	if x != nil {
+		return x.Object
+	}
+	return ""
+}
+
+func (x *DeleteTuplesCascadeRequest) GetRelations() []string {
+	if x != nil {
+		return x.Relations
+	}
+	return nil
+}
+
+func (x *DeleteTuplesCascadeRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *DeleteTuplesCascadeRequest) GetExpectedDigest() string {
+	if x != nil {
+		return x.ExpectedDigest
+	}
+	return ""
+}
+
 // WriteTuplesRequest has model and skip_invalid only in the first message.
 type WriteTuplesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1156,7 +1235,7 @@ type WriteTuplesRequest struct {
 
 func (x *WriteTuplesRequest) Reset() {
 	*x = WriteTuplesRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[14]
+	mi := &file_pemba_v1_stores_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1168,7 +1247,7 @@ func (x *WriteTuplesRequest) String() string {
 func (*WriteTuplesRequest) ProtoMessage() {}
 
 func (x *WriteTuplesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[14]
+	mi := &file_pemba_v1_stores_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1181,7 +1260,7 @@ func (x *WriteTuplesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteTuplesRequest.ProtoReflect.Descriptor instead.
 func (*WriteTuplesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{14}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WriteTuplesRequest) GetStoreId() string {
@@ -1223,7 +1302,7 @@ type WriteTuplesResponse struct {
 
 func (x *WriteTuplesResponse) Reset() {
 	*x = WriteTuplesResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[15]
+	mi := &file_pemba_v1_stores_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1235,7 +1314,7 @@ func (x *WriteTuplesResponse) String() string {
 func (*WriteTuplesResponse) ProtoMessage() {}
 
 func (x *WriteTuplesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[15]
+	mi := &file_pemba_v1_stores_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1248,7 +1327,7 @@ func (x *WriteTuplesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteTuplesResponse.ProtoReflect.Descriptor instead.
 func (*WriteTuplesResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{15}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WriteTuplesResponse) GetWritten() uint64 {
@@ -1287,7 +1366,7 @@ type WriteSourceRoundRequest struct {
 
 func (x *WriteSourceRoundRequest) Reset() {
 	*x = WriteSourceRoundRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[16]
+	mi := &file_pemba_v1_stores_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1378,7 @@ func (x *WriteSourceRoundRequest) String() string {
 func (*WriteSourceRoundRequest) ProtoMessage() {}
 
 func (x *WriteSourceRoundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[16]
+	mi := &file_pemba_v1_stores_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1391,7 @@ func (x *WriteSourceRoundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteSourceRoundRequest.ProtoReflect.Descriptor instead.
 func (*WriteSourceRoundRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{16}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WriteSourceRoundRequest) GetStoreId() string {
@@ -1353,7 +1432,7 @@ type WriteSourceBulkRequest struct {
 
 func (x *WriteSourceBulkRequest) Reset() {
 	*x = WriteSourceBulkRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[17]
+	mi := &file_pemba_v1_stores_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1365,7 +1444,7 @@ func (x *WriteSourceBulkRequest) String() string {
 func (*WriteSourceBulkRequest) ProtoMessage() {}
 
 func (x *WriteSourceBulkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[17]
+	mi := &file_pemba_v1_stores_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1378,7 +1457,7 @@ func (x *WriteSourceBulkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteSourceBulkRequest.ProtoReflect.Descriptor instead.
 func (*WriteSourceBulkRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{17}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *WriteSourceBulkRequest) GetStoreId() string {
@@ -1407,7 +1486,7 @@ type ImportStoreRequest struct {
 
 func (x *ImportStoreRequest) Reset() {
 	*x = ImportStoreRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[18]
+	mi := &file_pemba_v1_stores_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1419,7 +1498,7 @@ func (x *ImportStoreRequest) String() string {
 func (*ImportStoreRequest) ProtoMessage() {}
 
 func (x *ImportStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[18]
+	mi := &file_pemba_v1_stores_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1432,7 +1511,7 @@ func (x *ImportStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportStoreRequest.ProtoReflect.Descriptor instead.
 func (*ImportStoreRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{18}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ImportStoreRequest) GetStoreId() string {
@@ -1472,7 +1551,7 @@ type ImportStoreResponse struct {
 
 func (x *ImportStoreResponse) Reset() {
 	*x = ImportStoreResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[19]
+	mi := &file_pemba_v1_stores_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1484,7 +1563,7 @@ func (x *ImportStoreResponse) String() string {
 func (*ImportStoreResponse) ProtoMessage() {}
 
 func (x *ImportStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[19]
+	mi := &file_pemba_v1_stores_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1497,7 +1576,7 @@ func (x *ImportStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportStoreResponse.ProtoReflect.Descriptor instead.
 func (*ImportStoreResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{19}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ImportStoreResponse) GetCreated() bool {
@@ -1517,7 +1596,7 @@ type ImportModelRequest struct {
 
 func (x *ImportModelRequest) Reset() {
 	*x = ImportModelRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[20]
+	mi := &file_pemba_v1_stores_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +1608,7 @@ func (x *ImportModelRequest) String() string {
 func (*ImportModelRequest) ProtoMessage() {}
 
 func (x *ImportModelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[20]
+	mi := &file_pemba_v1_stores_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +1621,7 @@ func (x *ImportModelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportModelRequest.ProtoReflect.Descriptor instead.
 func (*ImportModelRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{20}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ImportModelRequest) GetStoreId() string {
@@ -1568,7 +1647,7 @@ type ImportModelResponse struct {
 
 func (x *ImportModelResponse) Reset() {
 	*x = ImportModelResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[21]
+	mi := &file_pemba_v1_stores_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1580,7 +1659,7 @@ func (x *ImportModelResponse) String() string {
 func (*ImportModelResponse) ProtoMessage() {}
 
 func (x *ImportModelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[21]
+	mi := &file_pemba_v1_stores_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1593,7 +1672,7 @@ func (x *ImportModelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportModelResponse.ProtoReflect.Descriptor instead.
 func (*ImportModelResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{21}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ImportModelResponse) GetInvalid() string {
@@ -1614,7 +1693,7 @@ type TupleChange struct {
 
 func (x *TupleChange) Reset() {
 	*x = TupleChange{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[22]
+	mi := &file_pemba_v1_stores_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1626,7 +1705,7 @@ func (x *TupleChange) String() string {
 func (*TupleChange) ProtoMessage() {}
 
 func (x *TupleChange) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[22]
+	mi := &file_pemba_v1_stores_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1639,7 +1718,7 @@ func (x *TupleChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TupleChange.ProtoReflect.Descriptor instead.
 func (*TupleChange) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{22}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TupleChange) GetTuple() *Tuple {
@@ -1682,7 +1761,7 @@ type ImportChangesRequest struct {
 
 func (x *ImportChangesRequest) Reset() {
 	*x = ImportChangesRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[23]
+	mi := &file_pemba_v1_stores_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1694,7 +1773,7 @@ func (x *ImportChangesRequest) String() string {
 func (*ImportChangesRequest) ProtoMessage() {}
 
 func (x *ImportChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[23]
+	mi := &file_pemba_v1_stores_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1707,7 +1786,7 @@ func (x *ImportChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportChangesRequest.ProtoReflect.Descriptor instead.
 func (*ImportChangesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{23}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ImportChangesRequest) GetStoreId() string {
@@ -1767,7 +1846,7 @@ type ImportChangesResponse struct {
 
 func (x *ImportChangesResponse) Reset() {
 	*x = ImportChangesResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[24]
+	mi := &file_pemba_v1_stores_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1779,7 +1858,7 @@ func (x *ImportChangesResponse) String() string {
 func (*ImportChangesResponse) ProtoMessage() {}
 
 func (x *ImportChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[24]
+	mi := &file_pemba_v1_stores_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1792,14 +1871,14 @@ func (x *ImportChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportChangesResponse.ProtoReflect.Descriptor instead.
 func (*ImportChangesResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{24}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{25}
 }
 
 var File_pemba_v1_stores_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\n" +
-	"\x15pemba/v1/stores.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\"authzed/api/v1/watch_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1apemba/v1/change_plan.proto\x1a\x1epemba/v1/explain_service.proto\x1a\"pemba/v1/transaction_service.proto\"\xa0\x01\n" +
+	"\x15pemba/v1/stores.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\"authzed/api/v1/watch_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1apemba/v1/change_plan.proto\x1a\x1epemba/v1/explain_service.proto\x1a\"pemba/v1/transaction_service.proto\"\xa0\x01\n" +
 	"\x05Tuple\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1a\n" +
 	"\brelation\x18\x02 \x01(\tR\brelation\x12\x16\n" +
@@ -1904,7 +1983,13 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\rlast_revision\x18\x04 \x01(\x04R\flastRevision\x127\n" +
 	"\n" +
 	"deleted_at\x18\x05 \x01(\v2\x18.authzed.api.v1.ZedTokenR\tdeletedAt\x12-\n" +
-	"\x12remaining_usersets\x18\x06 \x03(\tR\x11remainingUsersets\"\x91\x01\n" +
+	"\x12remaining_usersets\x18\x06 \x03(\tR\x11remainingUsersets\"\xaf\x01\n" +
+	"\x1aDeleteTuplesCascadeRequest\x12\x19\n" +
+	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12\x16\n" +
+	"\x06object\x18\x02 \x01(\tR\x06object\x12\x1c\n" +
+	"\trelations\x18\x03 \x03(\tR\trelations\x12\x17\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12'\n" +
+	"\x0fexpected_digest\x18\x05 \x01(\tR\x0eexpectedDigest\"\x91\x01\n" +
 	"\x12WriteTuplesRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12'\n" +
 	"\x06tuples\x18\x02 \x03(\v2\x0f.pemba.v1.TupleR\x06tuples\x12\x14\n" +
@@ -1949,8 +2034,7 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\x05state\x18\x06 \x01(\v2\x15.pemba.v1.ImportStateR\x05state\x12\x1f\n" +
 	"\vmark_mirror\x18\a \x01(\bR\n" +
 	"markMirror\"\x17\n" +
-	"\x15ImportChangesResponse2\xf3\n" +
-	"\n" +
+	"\x15ImportChangesResponse2\xc3\r\n" +
 	"\fStoreService\x12v\n" +
 	"\rDescribeStore\x12\x1e.pemba.v1.DescribeStoreRequest\x1a\x1f.pemba.v1.DescribeStoreResponse\"$\x82\xd3\xe4\x93\x02\x1e:\x01*\"\x19/pemba/v1/stores/describe\x12m\n" +
 	"\fExplainCheck\x12\x1d.pemba.v1.ExplainCheckRequest\x1a\x19.pemba.v1.ExplainResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/stores/explain\x12m\n" +
@@ -1958,9 +2042,11 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"WatchStore\x12\x1b.pemba.v1.WatchStoreRequest\x1a\x1d.authzed.api.v1.WatchResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/pemba/v1/stores/watch0\x01\x12|\n" +
 	"\rReplaceTuples\x12\x1e.pemba.v1.ReplaceTuplesRequest\x1a\x1f.pemba.v1.ReplaceTuplesResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/pemba/v1/stores/replace-tuples\x12x\n" +
 	"\fDeleteTuples\x12\x1d.pemba.v1.DeleteTuplesRequest\x1a\x1e.pemba.v1.DeleteTuplesResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/pemba/v1/stores/delete-tuples\x12\x87\x01\n" +
-	"\x12StreamDeleteTuples\x12\x1d.pemba.v1.DeleteTuplesRequest\x1a\x1e.pemba.v1.DeleteTuplesResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/pemba/v1/stores/stream-delete-tuples0\x01\x12v\n" +
-	"\vWriteTuples\x12\x1c.pemba.v1.WriteTuplesRequest\x1a\x1d.pemba.v1.WriteTuplesResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/stores/write-tuples(\x01\x12Y\n" +
-	"\x10WriteSourceRound\x12!.pemba.v1.WriteSourceRoundRequest\x1a\".pemba.v1.WriteTransactionResponse\x12T\n" +
+	"\x12StreamDeleteTuples\x12\x1d.pemba.v1.DeleteTuplesRequest\x1a\x1e.pemba.v1.DeleteTuplesResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/pemba/v1/stores/stream-delete-tuples0\x01\x12\x88\x01\n" +
+	"\x13DeleteTuplesCascade\x12$.pemba.v1.DeleteTuplesCascadeRequest\x1a\x1f.pemba.v1.DeleteCascadeResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/pemba/v1/stores/delete-cascade\x12\x97\x01\n" +
+	"\x19StreamDeleteTuplesCascade\x12$.pemba.v1.DeleteTuplesCascadeRequest\x1a\x1f.pemba.v1.DeleteCascadeResponse\"1\x82\xd3\xe4\x93\x02+:\x01*\"&/pemba/v1/stores/stream-delete-cascade0\x01\x12v\n" +
+	"\vWriteTuples\x12\x1c.pemba.v1.WriteTuplesRequest\x1a\x1d.pemba.v1.WriteTuplesResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/stores/write-tuples(\x01\x12\x83\x01\n" +
+	"\x10WriteSourceRound\x12!.pemba.v1.WriteSourceRoundRequest\x1a\".pemba.v1.WriteTransactionResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/stores/source-round\x12T\n" +
 	"\x0fWriteSourceBulk\x12 .pemba.v1.WriteSourceBulkRequest\x1a\x1b.pemba.v1.WriteBulkResponse(\x010\x01\x12n\n" +
 	"\vImportStore\x12\x1c.pemba.v1.ImportStoreRequest\x1a\x1d.pemba.v1.ImportStoreResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/pemba/v1/stores/import\x12t\n" +
 	"\vImportModel\x12\x1c.pemba.v1.ImportModelRequest\x1a\x1d.pemba.v1.ImportModelResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/stores/import-model\x12|\n" +
@@ -1978,78 +2064,80 @@ func file_pemba_v1_stores_proto_rawDescGZIP() []byte {
 	return file_pemba_v1_stores_proto_rawDescData
 }
 
-var file_pemba_v1_stores_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_pemba_v1_stores_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_pemba_v1_stores_proto_goTypes = []any{
-	(*Tuple)(nil),                    // 0: pemba.v1.Tuple
-	(*DescribeStoreRequest)(nil),     // 1: pemba.v1.DescribeStoreRequest
-	(*TupleReport)(nil),              // 2: pemba.v1.TupleReport
-	(*ImportState)(nil),              // 3: pemba.v1.ImportState
-	(*DescribeStoreResponse)(nil),    // 4: pemba.v1.DescribeStoreResponse
-	(*ExplainCheckRequest)(nil),      // 5: pemba.v1.ExplainCheckRequest
-	(*WatchStoreRequest)(nil),        // 6: pemba.v1.WatchStoreRequest
-	(*TupleFilter)(nil),              // 7: pemba.v1.TupleFilter
-	(*DesiredTuple)(nil),             // 8: pemba.v1.DesiredTuple
-	(*TupleCondition)(nil),           // 9: pemba.v1.TupleCondition
-	(*ReplaceTuplesRequest)(nil),     // 10: pemba.v1.ReplaceTuplesRequest
-	(*ReplaceTuplesResponse)(nil),    // 11: pemba.v1.ReplaceTuplesResponse
-	(*DeleteTuplesRequest)(nil),      // 12: pemba.v1.DeleteTuplesRequest
-	(*DeleteTuplesResponse)(nil),     // 13: pemba.v1.DeleteTuplesResponse
-	(*WriteTuplesRequest)(nil),       // 14: pemba.v1.WriteTuplesRequest
-	(*WriteTuplesResponse)(nil),      // 15: pemba.v1.WriteTuplesResponse
-	(*WriteSourceRoundRequest)(nil),  // 16: pemba.v1.WriteSourceRoundRequest
-	(*WriteSourceBulkRequest)(nil),   // 17: pemba.v1.WriteSourceBulkRequest
-	(*ImportStoreRequest)(nil),       // 18: pemba.v1.ImportStoreRequest
-	(*ImportStoreResponse)(nil),      // 19: pemba.v1.ImportStoreResponse
-	(*ImportModelRequest)(nil),       // 20: pemba.v1.ImportModelRequest
-	(*ImportModelResponse)(nil),      // 21: pemba.v1.ImportModelResponse
-	(*TupleChange)(nil),              // 22: pemba.v1.TupleChange
-	(*ImportChangesRequest)(nil),     // 23: pemba.v1.ImportChangesRequest
-	(*ImportChangesResponse)(nil),    // 24: pemba.v1.ImportChangesResponse
-	(*structpb.Struct)(nil),          // 25: google.protobuf.Struct
-	(*timestamppb.Timestamp)(nil),    // 26: google.protobuf.Timestamp
-	(*v1.WatchRequest)(nil),          // 27: authzed.api.v1.WatchRequest
-	(*v1.ZedToken)(nil),              // 28: authzed.api.v1.ZedToken
-	(*ChangePlan)(nil),               // 29: pemba.v1.ChangePlan
-	(*v1.RelationshipUpdate)(nil),    // 30: authzed.api.v1.RelationshipUpdate
-	(*RefusedItem)(nil),              // 31: pemba.v1.RefusedItem
-	(*DocumentUpdate)(nil),           // 32: pemba.v1.DocumentUpdate
-	(*v1.RelationshipFilter)(nil),    // 33: authzed.api.v1.RelationshipFilter
-	(*WriteBulkRequest)(nil),         // 34: pemba.v1.WriteBulkRequest
-	(*ExplainResponse)(nil),          // 35: pemba.v1.ExplainResponse
-	(*v1.WatchResponse)(nil),         // 36: authzed.api.v1.WatchResponse
-	(*WriteTransactionResponse)(nil), // 37: pemba.v1.WriteTransactionResponse
-	(*WriteBulkResponse)(nil),        // 38: pemba.v1.WriteBulkResponse
+	(*Tuple)(nil),                      // 0: pemba.v1.Tuple
+	(*DescribeStoreRequest)(nil),       // 1: pemba.v1.DescribeStoreRequest
+	(*TupleReport)(nil),                // 2: pemba.v1.TupleReport
+	(*ImportState)(nil),                // 3: pemba.v1.ImportState
+	(*DescribeStoreResponse)(nil),      // 4: pemba.v1.DescribeStoreResponse
+	(*ExplainCheckRequest)(nil),        // 5: pemba.v1.ExplainCheckRequest
+	(*WatchStoreRequest)(nil),          // 6: pemba.v1.WatchStoreRequest
+	(*TupleFilter)(nil),                // 7: pemba.v1.TupleFilter
+	(*DesiredTuple)(nil),               // 8: pemba.v1.DesiredTuple
+	(*TupleCondition)(nil),             // 9: pemba.v1.TupleCondition
+	(*ReplaceTuplesRequest)(nil),       // 10: pemba.v1.ReplaceTuplesRequest
+	(*ReplaceTuplesResponse)(nil),      // 11: pemba.v1.ReplaceTuplesResponse
+	(*DeleteTuplesRequest)(nil),        // 12: pemba.v1.DeleteTuplesRequest
+	(*DeleteTuplesResponse)(nil),       // 13: pemba.v1.DeleteTuplesResponse
+	(*DeleteTuplesCascadeRequest)(nil), // 14: pemba.v1.DeleteTuplesCascadeRequest
+	(*WriteTuplesRequest)(nil),         // 15: pemba.v1.WriteTuplesRequest
+	(*WriteTuplesResponse)(nil),        // 16: pemba.v1.WriteTuplesResponse
+	(*WriteSourceRoundRequest)(nil),    // 17: pemba.v1.WriteSourceRoundRequest
+	(*WriteSourceBulkRequest)(nil),     // 18: pemba.v1.WriteSourceBulkRequest
+	(*ImportStoreRequest)(nil),         // 19: pemba.v1.ImportStoreRequest
+	(*ImportStoreResponse)(nil),        // 20: pemba.v1.ImportStoreResponse
+	(*ImportModelRequest)(nil),         // 21: pemba.v1.ImportModelRequest
+	(*ImportModelResponse)(nil),        // 22: pemba.v1.ImportModelResponse
+	(*TupleChange)(nil),                // 23: pemba.v1.TupleChange
+	(*ImportChangesRequest)(nil),       // 24: pemba.v1.ImportChangesRequest
+	(*ImportChangesResponse)(nil),      // 25: pemba.v1.ImportChangesResponse
+	(*structpb.Struct)(nil),            // 26: google.protobuf.Struct
+	(*timestamppb.Timestamp)(nil),      // 27: google.protobuf.Timestamp
+	(*v1.WatchRequest)(nil),            // 28: authzed.api.v1.WatchRequest
+	(*v1.ZedToken)(nil),                // 29: authzed.api.v1.ZedToken
+	(*ChangePlan)(nil),                 // 30: pemba.v1.ChangePlan
+	(*v1.RelationshipUpdate)(nil),      // 31: authzed.api.v1.RelationshipUpdate
+	(*RefusedItem)(nil),                // 32: pemba.v1.RefusedItem
+	(*DocumentUpdate)(nil),             // 33: pemba.v1.DocumentUpdate
+	(*v1.RelationshipFilter)(nil),      // 34: authzed.api.v1.RelationshipFilter
+	(*WriteBulkRequest)(nil),           // 35: pemba.v1.WriteBulkRequest
+	(*ExplainResponse)(nil),            // 36: pemba.v1.ExplainResponse
+	(*v1.WatchResponse)(nil),           // 37: authzed.api.v1.WatchResponse
+	(*DeleteCascadeResponse)(nil),      // 38: pemba.v1.DeleteCascadeResponse
+	(*WriteTransactionResponse)(nil),   // 39: pemba.v1.WriteTransactionResponse
+	(*WriteBulkResponse)(nil),          // 40: pemba.v1.WriteBulkResponse
 }
 var file_pemba_v1_stores_proto_depIdxs = []int32{
-	25, // 0: pemba.v1.Tuple.context:type_name -> google.protobuf.Struct
+	26, // 0: pemba.v1.Tuple.context:type_name -> google.protobuf.Struct
 	0,  // 1: pemba.v1.DescribeStoreRequest.inspect:type_name -> pemba.v1.Tuple
-	26, // 2: pemba.v1.ImportState.stale_at:type_name -> google.protobuf.Timestamp
-	26, // 3: pemba.v1.ImportState.current_as_of:type_name -> google.protobuf.Timestamp
+	27, // 2: pemba.v1.ImportState.stale_at:type_name -> google.protobuf.Timestamp
+	27, // 3: pemba.v1.ImportState.current_as_of:type_name -> google.protobuf.Timestamp
 	2,  // 4: pemba.v1.DescribeStoreResponse.reports:type_name -> pemba.v1.TupleReport
 	3,  // 5: pemba.v1.DescribeStoreResponse.import_state:type_name -> pemba.v1.ImportState
-	25, // 6: pemba.v1.ExplainCheckRequest.context:type_name -> google.protobuf.Struct
+	26, // 6: pemba.v1.ExplainCheckRequest.context:type_name -> google.protobuf.Struct
 	0,  // 7: pemba.v1.ExplainCheckRequest.contextual_tuples:type_name -> pemba.v1.Tuple
-	27, // 8: pemba.v1.WatchStoreRequest.watch:type_name -> authzed.api.v1.WatchRequest
+	28, // 8: pemba.v1.WatchStoreRequest.watch:type_name -> authzed.api.v1.WatchRequest
 	9,  // 9: pemba.v1.DesiredTuple.condition:type_name -> pemba.v1.TupleCondition
-	25, // 10: pemba.v1.TupleCondition.context:type_name -> google.protobuf.Struct
+	26, // 10: pemba.v1.TupleCondition.context:type_name -> google.protobuf.Struct
 	7,  // 11: pemba.v1.ReplaceTuplesRequest.filters:type_name -> pemba.v1.TupleFilter
 	8,  // 12: pemba.v1.ReplaceTuplesRequest.tuples:type_name -> pemba.v1.DesiredTuple
-	28, // 13: pemba.v1.ReplaceTuplesResponse.replaced_at:type_name -> authzed.api.v1.ZedToken
-	29, // 14: pemba.v1.ReplaceTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
-	30, // 15: pemba.v1.ReplaceTuplesResponse.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	29, // 16: pemba.v1.DeleteTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
-	28, // 17: pemba.v1.DeleteTuplesResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
+	29, // 13: pemba.v1.ReplaceTuplesResponse.replaced_at:type_name -> authzed.api.v1.ZedToken
+	30, // 14: pemba.v1.ReplaceTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
+	31, // 15: pemba.v1.ReplaceTuplesResponse.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	30, // 16: pemba.v1.DeleteTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
+	29, // 17: pemba.v1.DeleteTuplesResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
 	0,  // 18: pemba.v1.WriteTuplesRequest.tuples:type_name -> pemba.v1.Tuple
-	31, // 19: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
-	32, // 20: pemba.v1.WriteSourceRoundRequest.document:type_name -> pemba.v1.DocumentUpdate
-	33, // 21: pemba.v1.WriteSourceRoundRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	30, // 22: pemba.v1.WriteSourceRoundRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	34, // 23: pemba.v1.WriteSourceBulkRequest.request:type_name -> pemba.v1.WriteBulkRequest
-	26, // 24: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
-	26, // 25: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
+	32, // 19: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
+	33, // 20: pemba.v1.WriteSourceRoundRequest.document:type_name -> pemba.v1.DocumentUpdate
+	34, // 21: pemba.v1.WriteSourceRoundRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	31, // 22: pemba.v1.WriteSourceRoundRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	35, // 23: pemba.v1.WriteSourceBulkRequest.request:type_name -> pemba.v1.WriteBulkRequest
+	27, // 24: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
+	27, // 25: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
 	0,  // 26: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
-	26, // 27: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
-	22, // 28: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
+	27, // 27: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
+	23, // 28: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
 	3,  // 29: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
 	1,  // 30: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
 	5,  // 31: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
@@ -2057,26 +2145,30 @@ var file_pemba_v1_stores_proto_depIdxs = []int32{
 	10, // 33: pemba.v1.StoreService.ReplaceTuples:input_type -> pemba.v1.ReplaceTuplesRequest
 	12, // 34: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
 	12, // 35: pemba.v1.StoreService.StreamDeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
-	14, // 36: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
-	16, // 37: pemba.v1.StoreService.WriteSourceRound:input_type -> pemba.v1.WriteSourceRoundRequest
-	17, // 38: pemba.v1.StoreService.WriteSourceBulk:input_type -> pemba.v1.WriteSourceBulkRequest
-	18, // 39: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
-	20, // 40: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
-	23, // 41: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
-	4,  // 42: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
-	35, // 43: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
-	36, // 44: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
-	11, // 45: pemba.v1.StoreService.ReplaceTuples:output_type -> pemba.v1.ReplaceTuplesResponse
-	13, // 46: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	13, // 47: pemba.v1.StoreService.StreamDeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	15, // 48: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
-	37, // 49: pemba.v1.StoreService.WriteSourceRound:output_type -> pemba.v1.WriteTransactionResponse
-	38, // 50: pemba.v1.StoreService.WriteSourceBulk:output_type -> pemba.v1.WriteBulkResponse
-	19, // 51: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
-	21, // 52: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
-	24, // 53: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
-	42, // [42:54] is the sub-list for method output_type
-	30, // [30:42] is the sub-list for method input_type
+	14, // 36: pemba.v1.StoreService.DeleteTuplesCascade:input_type -> pemba.v1.DeleteTuplesCascadeRequest
+	14, // 37: pemba.v1.StoreService.StreamDeleteTuplesCascade:input_type -> pemba.v1.DeleteTuplesCascadeRequest
+	15, // 38: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
+	17, // 39: pemba.v1.StoreService.WriteSourceRound:input_type -> pemba.v1.WriteSourceRoundRequest
+	18, // 40: pemba.v1.StoreService.WriteSourceBulk:input_type -> pemba.v1.WriteSourceBulkRequest
+	19, // 41: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
+	21, // 42: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
+	24, // 43: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
+	4,  // 44: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
+	36, // 45: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
+	37, // 46: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
+	11, // 47: pemba.v1.StoreService.ReplaceTuples:output_type -> pemba.v1.ReplaceTuplesResponse
+	13, // 48: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	13, // 49: pemba.v1.StoreService.StreamDeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	38, // 50: pemba.v1.StoreService.DeleteTuplesCascade:output_type -> pemba.v1.DeleteCascadeResponse
+	38, // 51: pemba.v1.StoreService.StreamDeleteTuplesCascade:output_type -> pemba.v1.DeleteCascadeResponse
+	16, // 52: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
+	39, // 53: pemba.v1.StoreService.WriteSourceRound:output_type -> pemba.v1.WriteTransactionResponse
+	40, // 54: pemba.v1.StoreService.WriteSourceBulk:output_type -> pemba.v1.WriteBulkResponse
+	20, // 55: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
+	22, // 56: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
+	25, // 57: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
+	44, // [44:58] is the sub-list for method output_type
+	30, // [30:44] is the sub-list for method input_type
 	30, // [30:30] is the sub-list for extension type_name
 	30, // [30:30] is the sub-list for extension extendee
 	0,  // [0:30] is the sub-list for field type_name
@@ -2087,6 +2179,7 @@ func file_pemba_v1_stores_proto_init() {
 	if File_pemba_v1_stores_proto != nil {
 		return
 	}
+	file_pemba_v1_cascade_proto_init()
 	file_pemba_v1_change_plan_proto_init()
 	file_pemba_v1_explain_service_proto_init()
 	file_pemba_v1_transaction_service_proto_init()
@@ -2097,7 +2190,7 @@ func file_pemba_v1_stores_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_stores_proto_rawDesc), len(file_pemba_v1_stores_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

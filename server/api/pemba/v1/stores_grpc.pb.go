@@ -22,18 +22,20 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	StoreService_DescribeStore_FullMethodName      = "/pemba.v1.StoreService/DescribeStore"
-	StoreService_ExplainCheck_FullMethodName       = "/pemba.v1.StoreService/ExplainCheck"
-	StoreService_WatchStore_FullMethodName         = "/pemba.v1.StoreService/WatchStore"
-	StoreService_ReplaceTuples_FullMethodName      = "/pemba.v1.StoreService/ReplaceTuples"
-	StoreService_DeleteTuples_FullMethodName       = "/pemba.v1.StoreService/DeleteTuples"
-	StoreService_StreamDeleteTuples_FullMethodName = "/pemba.v1.StoreService/StreamDeleteTuples"
-	StoreService_WriteTuples_FullMethodName        = "/pemba.v1.StoreService/WriteTuples"
-	StoreService_WriteSourceRound_FullMethodName   = "/pemba.v1.StoreService/WriteSourceRound"
-	StoreService_WriteSourceBulk_FullMethodName    = "/pemba.v1.StoreService/WriteSourceBulk"
-	StoreService_ImportStore_FullMethodName        = "/pemba.v1.StoreService/ImportStore"
-	StoreService_ImportModel_FullMethodName        = "/pemba.v1.StoreService/ImportModel"
-	StoreService_ImportChanges_FullMethodName      = "/pemba.v1.StoreService/ImportChanges"
+	StoreService_DescribeStore_FullMethodName             = "/pemba.v1.StoreService/DescribeStore"
+	StoreService_ExplainCheck_FullMethodName              = "/pemba.v1.StoreService/ExplainCheck"
+	StoreService_WatchStore_FullMethodName                = "/pemba.v1.StoreService/WatchStore"
+	StoreService_ReplaceTuples_FullMethodName             = "/pemba.v1.StoreService/ReplaceTuples"
+	StoreService_DeleteTuples_FullMethodName              = "/pemba.v1.StoreService/DeleteTuples"
+	StoreService_StreamDeleteTuples_FullMethodName        = "/pemba.v1.StoreService/StreamDeleteTuples"
+	StoreService_DeleteTuplesCascade_FullMethodName       = "/pemba.v1.StoreService/DeleteTuplesCascade"
+	StoreService_StreamDeleteTuplesCascade_FullMethodName = "/pemba.v1.StoreService/StreamDeleteTuplesCascade"
+	StoreService_WriteTuples_FullMethodName               = "/pemba.v1.StoreService/WriteTuples"
+	StoreService_WriteSourceRound_FullMethodName          = "/pemba.v1.StoreService/WriteSourceRound"
+	StoreService_WriteSourceBulk_FullMethodName           = "/pemba.v1.StoreService/WriteSourceBulk"
+	StoreService_ImportStore_FullMethodName               = "/pemba.v1.StoreService/ImportStore"
+	StoreService_ImportModel_FullMethodName               = "/pemba.v1.StoreService/ImportModel"
+	StoreService_ImportChanges_FullMethodName             = "/pemba.v1.StoreService/ImportChanges"
 )
 
 // StoreServiceClient is the client API for StoreService service.
@@ -64,11 +66,18 @@ type StoreServiceClient interface {
 	// StreamDeleteTuples is DeleteTuples with progress, so that a caller can undo a call that was
 	// interrupted. It sends the totals so far after each transaction, and then the result.
 	StreamDeleteTuples(ctx context.Context, in *DeleteTuplesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteTuplesResponse], error)
+	// DeleteTuplesCascade is TransactionService.DeleteCascade for a store, with one response. That has
+	// the plan at the first delete, and the last revision, which UndoSelection.whole extends to the
+	// whole cascade. The order is safe under every model of the store.
+	DeleteTuplesCascade(ctx context.Context, in *DeleteTuplesCascadeRequest, opts ...grpc.CallOption) (*DeleteCascadeResponse, error)
+	// StreamDeleteTuplesCascade is DeleteTuplesCascade with the responses of DeleteCascade, and
+	// without a timeout.
+	StreamDeleteTuplesCascade(ctx context.Context, in *DeleteTuplesCascadeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteCascadeResponse], error)
 	// WriteTuples adds any number of tuples, with the guarantee of DeleteTuples. It skips those
 	// that exist with the same condition, and writes nothing before the stream ends.
 	WriteTuples(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[WriteTuplesRequest, WriteTuplesResponse], error)
 	// WriteSourceRound is TransactionService.WriteTransaction for `pemba source`, if its rules name a
-	// store. It writes only real differences. It requires cluster version 11, and has no HTTP route.
+	// store. It writes only real differences. It requires cluster version 11.
 	WriteSourceRound(ctx context.Context, in *WriteSourceRoundRequest, opts ...grpc.CallOption) (*WriteTransactionResponse, error)
 	// WriteSourceBulk is TransactionService.WriteBulk for such a source, with the guarantee of DeleteTuples.
 	WriteSourceBulk(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteSourceBulkRequest, WriteBulkResponse], error)
@@ -171,9 +180,38 @@ func (c *storeServiceClient) StreamDeleteTuples(ctx context.Context, in *DeleteT
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type StoreService_StreamDeleteTuplesClient = grpc.ServerStreamingClient[DeleteTuplesResponse]
 
+func (c *storeServiceClient) DeleteTuplesCascade(ctx context.Context, in *DeleteTuplesCascadeRequest, opts ...grpc.CallOption) (*DeleteCascadeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteCascadeResponse)
+	err := c.cc.Invoke(ctx, StoreService_DeleteTuplesCascade_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *storeServiceClient) StreamDeleteTuplesCascade(ctx context.Context, in *DeleteTuplesCascadeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteCascadeResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[2], StoreService_StreamDeleteTuplesCascade_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[DeleteTuplesCascadeRequest, DeleteCascadeResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StoreService_StreamDeleteTuplesCascadeClient = grpc.ServerStreamingClient[DeleteCascadeResponse]
+
 func (c *storeServiceClient) WriteTuples(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[WriteTuplesRequest, WriteTuplesResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[2], StoreService_WriteTuples_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[3], StoreService_WriteTuples_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -196,7 +234,7 @@ func (c *storeServiceClient) WriteSourceRound(ctx context.Context, in *WriteSour
 
 func (c *storeServiceClient) WriteSourceBulk(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteSourceBulkRequest, WriteBulkResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[3], StoreService_WriteSourceBulk_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[4], StoreService_WriteSourceBulk_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -265,11 +303,18 @@ type StoreServiceServer interface {
 	// StreamDeleteTuples is DeleteTuples with progress, so that a caller can undo a call that was
 	// interrupted. It sends the totals so far after each transaction, and then the result.
 	StreamDeleteTuples(*DeleteTuplesRequest, grpc.ServerStreamingServer[DeleteTuplesResponse]) error
+	// DeleteTuplesCascade is TransactionService.DeleteCascade for a store, with one response. That has
+	// the plan at the first delete, and the last revision, which UndoSelection.whole extends to the
+	// whole cascade. The order is safe under every model of the store.
+	DeleteTuplesCascade(context.Context, *DeleteTuplesCascadeRequest) (*DeleteCascadeResponse, error)
+	// StreamDeleteTuplesCascade is DeleteTuplesCascade with the responses of DeleteCascade, and
+	// without a timeout.
+	StreamDeleteTuplesCascade(*DeleteTuplesCascadeRequest, grpc.ServerStreamingServer[DeleteCascadeResponse]) error
 	// WriteTuples adds any number of tuples, with the guarantee of DeleteTuples. It skips those
 	// that exist with the same condition, and writes nothing before the stream ends.
 	WriteTuples(grpc.ClientStreamingServer[WriteTuplesRequest, WriteTuplesResponse]) error
 	// WriteSourceRound is TransactionService.WriteTransaction for `pemba source`, if its rules name a
-	// store. It writes only real differences. It requires cluster version 11, and has no HTTP route.
+	// store. It writes only real differences. It requires cluster version 11.
 	WriteSourceRound(context.Context, *WriteSourceRoundRequest) (*WriteTransactionResponse, error)
 	// WriteSourceBulk is TransactionService.WriteBulk for such a source, with the guarantee of DeleteTuples.
 	WriteSourceBulk(grpc.BidiStreamingServer[WriteSourceBulkRequest, WriteBulkResponse]) error
@@ -311,6 +356,12 @@ func (UnimplementedStoreServiceServer) DeleteTuples(context.Context, *DeleteTupl
 }
 func (UnimplementedStoreServiceServer) StreamDeleteTuples(*DeleteTuplesRequest, grpc.ServerStreamingServer[DeleteTuplesResponse]) error {
 	return status.Error(codes.Unimplemented, "method StreamDeleteTuples not implemented")
+}
+func (UnimplementedStoreServiceServer) DeleteTuplesCascade(context.Context, *DeleteTuplesCascadeRequest) (*DeleteCascadeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteTuplesCascade not implemented")
+}
+func (UnimplementedStoreServiceServer) StreamDeleteTuplesCascade(*DeleteTuplesCascadeRequest, grpc.ServerStreamingServer[DeleteCascadeResponse]) error {
+	return status.Error(codes.Unimplemented, "method StreamDeleteTuplesCascade not implemented")
 }
 func (UnimplementedStoreServiceServer) WriteTuples(grpc.ClientStreamingServer[WriteTuplesRequest, WriteTuplesResponse]) error {
 	return status.Error(codes.Unimplemented, "method WriteTuples not implemented")
@@ -445,6 +496,35 @@ func _StoreService_StreamDeleteTuples_Handler(srv interface{}, stream grpc.Serve
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type StoreService_StreamDeleteTuplesServer = grpc.ServerStreamingServer[DeleteTuplesResponse]
 
+func _StoreService_DeleteTuplesCascade_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteTuplesCascadeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StoreServiceServer).DeleteTuplesCascade(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: StoreService_DeleteTuplesCascade_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StoreServiceServer).DeleteTuplesCascade(ctx, req.(*DeleteTuplesCascadeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _StoreService_StreamDeleteTuplesCascade_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(DeleteTuplesCascadeRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(StoreServiceServer).StreamDeleteTuplesCascade(m, &grpc.GenericServerStream[DeleteTuplesCascadeRequest, DeleteCascadeResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StoreService_StreamDeleteTuplesCascadeServer = grpc.ServerStreamingServer[DeleteCascadeResponse]
+
 func _StoreService_WriteTuples_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(StoreServiceServer).WriteTuples(&grpc.GenericServerStream[WriteTuplesRequest, WriteTuplesResponse]{ServerStream: stream})
 }
@@ -555,6 +635,10 @@ var StoreService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _StoreService_DeleteTuples_Handler,
 		},
 		{
+			MethodName: "DeleteTuplesCascade",
+			Handler:    _StoreService_DeleteTuplesCascade_Handler,
+		},
+		{
 			MethodName: "WriteSourceRound",
 			Handler:    _StoreService_WriteSourceRound_Handler,
 		},
@@ -580,6 +664,11 @@ var StoreService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "StreamDeleteTuples",
 			Handler:       _StoreService_StreamDeleteTuples_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "StreamDeleteTuplesCascade",
+			Handler:       _StoreService_StreamDeleteTuplesCascade_Handler,
 			ServerStreams: true,
 		},
 		{
