@@ -30,6 +30,9 @@ var isolationVariants = map[protoreflect.Name][]string{
 	"PlanUndo":      {`"selection": {"revisions": [{"first": FIRST, "last": LAST}]}`},
 	"Undo":          {`"selection": {"revisions": [{"first": FIRST, "last": LAST}]}`},
 	"DeleteCascade": {`"cascade": {"object": $R, "relations": ["TYPE#VIEWER"]}`},
+
+	"DeleteTuplesCascade":       {`"store_id": "STORE", "object": "user:cy", "relations": ["doc#viewer"]`},
+	"StreamDeleteTuplesCascade": {`"store_id": "STORE", "object": "user:cy", "relations": ["doc#viewer"]`},
 	"CompareAccess": {
 		`"cascade": {"object": $R, "relations": ["TYPE#VIEWER"]}`,
 		`"noAccess": {}`, `"noAccess": {}, "resource": "TYPE:1"`, `"noAccess": {}, "subject": "TYPE:1"`,

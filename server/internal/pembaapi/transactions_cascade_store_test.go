@@ -32,7 +32,7 @@ type org
 type team
   relations
     define org: [org]
-    define member: [user]
+    define member: [user, team#member]
 type doc
   relations
     define viewer: [user, user:*, team#member, user with flag]
@@ -163,6 +163,16 @@ func (s *treeStore) undo(ctx context.Context, revision uint64) error {
 	return awaitUndo(pembav1.NewChangeServiceClient(s.Conn).Undo(ctx, &pembav1.UndoRequest{StoreId: s.id, Selection: selection}))
 }
 
+// changeAfter returns a revision that has changed the store since start, or 0.
+func (s *treeStore) changeAfter(start store.Revision) uint64 {
+	list, err := pembav1.NewChangeServiceClient(s.Conn).ListChanges(s.Context(), &pembav1.ListChangesRequest{StoreId: s.id, FromRevision: uint64(start + 1)})
+	s.Require(err)
+	if len(list.Changes) == 0 {
+		return 0
+	}
+	return list.Changes[0].Revision
+}
+
 var treeUsers = []string{"user:eve", "user:auth0|b@example.com"}
 
 // accessAt lists who may view what under each model. A suspended store grants nothing.
@@ -211,7 +221,7 @@ func randomTree(rng *rand.Rand) []string {
 			doc()+" org "+org(), doc()+" parent "+pick(doc(), org()), team()+" org "+org(),
 			doc()+" viewer "+pick(user, "user:*", team()+"#member"), doc()+" viewer "+user,
 			doc()+" denied "+user, doc()+" blocked "+pick(user, team()+"#member"),
-			pick(org()+" barred "+user, team()+" member "+user),
+			pick(org()+" barred "+user, team()+" member "+user, "team:a+b member team:acme#member"),
 		)] = pick("", " flag")
 	}
 	var all []string
@@ -296,7 +306,11 @@ func TestStoreCascadeEqualsReference(t *testing.T) {
 				t.Fatal("the journal or the suspension remains")
 			}
 
-			if revision := slices.Max(append(done.Plan.EarlierRevisions, done.Revision)); revision != 0 {
+			revision := slices.Max(append(done.Plan.EarlierRevisions, done.Revision))
+			if revision == 0 { // the interrupted call had already removed its journal
+				revision = s.changeAfter(start)
+			}
+			if revision != 0 {
 				s.Require(s.undo(metadata.AppendToOutgoingContext(t.Context(), server.UnorderedHeader, "true"), revision))
 			}
 			s.expect(tuples...)
@@ -403,10 +417,10 @@ func TestStoreCascadeDeletesWhatNoModelAllows(t *testing.T) {
 
 func TestStoreCascadeAndSuspensions(t *testing.T) {
 	s := newTreeStore(servertest.StartStepper(t, 2), newerTree)
-	s.add("doc:1 viewer team:a#member", "doc:1 blocked team:b#member", "doc:2 viewer team:b#member", "doc:2 blocked team:a#member")
-	s.add("team:a org org:acme", "team:b org org:acme", "team:a member user:eve", "team:b member user:eve")
-	s.add("team:a member "+treeUsers[1], "doc:1 viewer user:*", "doc:1 parent org:acme", "doc:2 parent doc:1", "doc:1 blocked user:eve")
-	s.add("doc:1 parent doc:2", "doc:2 blocked user:eve", "doc:2 viewer user:eve")
+	s.add("doc:1 viewer team:x#member", "doc:1 blocked team:y#member", "doc:2 viewer team:y#member", "doc:2 blocked team:x#member")
+	for _, team := range []string{"team:a", "team:b"} { // their memberships both grant and exclude
+		s.add(team+" org org:acme", team+" member user:eve", "team:x member "+team+"#member", "team:y member "+team+"#member")
+	}
 	request := s.request()
 	request.Relations = []string{"team#org"}
 	start := s.Replica.Head()
