@@ -12,6 +12,7 @@ import type { RelationshipUpdate, RelationshipUpdateJson, ZedToken, ZedTokenJson
 import type { ChangePlan, ChangePlanJson } from "./change_plan_pb";
 import type { RefusedItem, RefusedItemJson } from "./transaction_service_pb";
 import type { ExplainResponseSchema } from "./explain_service_pb";
+import type { DeleteCascadeResponseSchema } from "./cascade_pb";
 
 /**
  * Describes the file pemba/v1/stores.proto.
@@ -1211,6 +1212,86 @@ export declare type DeleteTuplesResponseJson = {
 export declare const DeleteTuplesResponseSchema: GenMessage<DeleteTuplesResponse, {jsonType: DeleteTuplesResponseJson}>;
 
 /**
+ * @generated from message pemba.v1.DeleteTuplesCascadeRequest
+ */
+export declare type DeleteTuplesCascadeRequest = Message<"pemba.v1.DeleteTuplesCascadeRequest"> & {
+  /**
+   * @generated from field: string store_id = 1;
+   */
+  storeId: string;
+
+  /**
+   * such as tenant:acme
+   *
+   * @generated from field: string object = 2;
+   */
+  object: string;
+
+  /**
+   * relations lead from an object to its parent, as TYPE#RELATION; at least one. Any model of the
+   * store may define them.
+   *
+   * @generated from field: repeated string relations = 3;
+   */
+  relations: string[];
+
+  /**
+   * These are as in DeleteCascadeRequest.
+   *
+   * @generated from field: bool dry_run = 4;
+   */
+  dryRun: boolean;
+
+  /**
+   * @generated from field: string expected_digest = 5;
+   */
+  expectedDigest: string;
+};
+
+/**
+ * @generated from message pemba.v1.DeleteTuplesCascadeRequest
+ */
+export declare type DeleteTuplesCascadeRequestJson = {
+  /**
+   * @generated from field: string store_id = 1;
+   */
+  storeId?: string;
+
+  /**
+   * such as tenant:acme
+   *
+   * @generated from field: string object = 2;
+   */
+  object?: string;
+
+  /**
+   * relations lead from an object to its parent, as TYPE#RELATION; at least one. Any model of the
+   * store may define them.
+   *
+   * @generated from field: repeated string relations = 3;
+   */
+  relations?: string[];
+
+  /**
+   * These are as in DeleteCascadeRequest.
+   *
+   * @generated from field: bool dry_run = 4;
+   */
+  dryRun?: boolean;
+
+  /**
+   * @generated from field: string expected_digest = 5;
+   */
+  expectedDigest?: string;
+};
+
+/**
+ * Describes the message pemba.v1.DeleteTuplesCascadeRequest.
+ * Use `create(DeleteTuplesCascadeRequestSchema)` to create a new message.
+ */
+export declare const DeleteTuplesCascadeRequestSchema: GenMessage<DeleteTuplesCascadeRequest, {jsonType: DeleteTuplesCascadeRequestJson}>;
+
+/**
  * WriteTuplesRequest has model and skip_invalid only in the first message.
  *
  * @generated from message pemba.v1.WriteTuplesRequest
@@ -1761,6 +1842,29 @@ export declare const StoreService: GenService<{
     methodKind: "server_streaming";
     input: typeof DeleteTuplesRequestSchema;
     output: typeof DeleteTuplesResponseSchema;
+  },
+  /**
+   * DeleteTuplesCascade is TransactionService.DeleteCascade for a store, with one response. That has
+   * the plan at the first delete, and the last revision, which UndoSelection.whole extends to the
+   * whole cascade. The order is safe under every model of the store.
+   *
+   * @generated from rpc pemba.v1.StoreService.DeleteTuplesCascade
+   */
+  deleteTuplesCascade: {
+    methodKind: "unary";
+    input: typeof DeleteTuplesCascadeRequestSchema;
+    output: typeof DeleteCascadeResponseSchema;
+  },
+  /**
+   * StreamDeleteTuplesCascade is DeleteTuplesCascade with the responses of DeleteCascade, and
+   * without a timeout.
+   *
+   * @generated from rpc pemba.v1.StoreService.StreamDeleteTuplesCascade
+   */
+  streamDeleteTuplesCascade: {
+    methodKind: "server_streaming";
+    input: typeof DeleteTuplesCascadeRequestSchema;
+    output: typeof DeleteCascadeResponseSchema;
   },
   /**
    * WriteTuples adds any number of tuples, with the guarantee of DeleteTuples. It skips those
