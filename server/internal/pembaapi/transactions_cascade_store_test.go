@@ -139,11 +139,13 @@ func (s *treeStore) expect(want ...string) {
 	}
 }
 
-func (s *treeStore) journalPages() (n int) {
+const journals = "pemba/cascades/"
+
+func (s *treeStore) documents(prefix string) (n int) {
 	snap, err := s.Replica.SnapshotAt(s.Replica.Head())
 	s.Require(err)
 	defer snap.Close()
-	for _, err := range snap.Documents(s.Context(), "pemba/cascades/", "") {
+	for _, err := range snap.Documents(s.Context(), prefix, "") {
 		s.Require(err)
 		n++
 	}
@@ -302,8 +304,15 @@ func TestStoreCascadeEqualsReference(t *testing.T) {
 			}
 			s.expect(left...)
 			s.grantsNothingExtra(start)
-			if s.journalPages() > 0 || s.accessAt(s.Replica.Head()) == nil {
+			if s.documents(journals) > 0 || s.accessAt(s.Replica.Head()) == nil {
 				t.Fatal("the journal or the suspension remains")
+			}
+
+			before := s.accessAt(start)
+			for access := range s.accessAt(s.Replica.Head()) {
+				if !before[access] && !preview.Plan.Change.DeletesMayGrant {
+					t.Errorf("the plan does not warn of %s", access)
+				}
 			}
 
 			revision := slices.Max(append(done.Plan.EarlierRevisions, done.Revision))
@@ -445,20 +454,21 @@ func TestStoreCascadeAndSuspensions(t *testing.T) {
 	s.Fails(err, codes.Unavailable, "pemba import openfga")
 }
 
-// JSON needs six bytes for each character of these ids.
 func TestStoreCascadeJournalIsRemovedWithTheStore(t *testing.T) {
-	s := newTreeStore(servertest.StartStepper(t, 8), newerTree)
-	for i := range 50 {
-		s.add(fmt.Sprintf("doc:%s%d parent org:acme", strings.Repeat("<", 240), i))
-	}
-	beforeTransaction(s.Stepper, 4, func(context.Context) {
-		if pages := s.journalPages(); pages != 2 {
-			t.Errorf("the journal has %d pages, want 2", pages)
+	for _, stop := range []int{1, 4} { // before the journal, and after it
+		s := newTreeStore(servertest.StartStepper(t, 8), newerTree)
+		for i := range 50 { // JSON needs six bytes for each character, so these exceed one page
+			s.add(fmt.Sprintf("doc:%s%d parent org:acme", strings.Repeat("<", 240), i))
 		}
-		_, err := s.client.DeleteStore(t.Context(), &fga.DeleteStoreRequest{StoreId: s.id})
-		s.Require(err)
-	})
-	_, err := s.cascade(t.Context())
-	s.Fails(err, codes.NotFound, "Store ID not found")
-	testenv.Eventually(t, "the journal is removed", func() bool { return s.journalPages() == 0 })
+		beforeTransaction(s.Stepper, stop, func(context.Context) {
+			_, err := s.client.DeleteStore(t.Context(), &fga.DeleteStoreRequest{StoreId: s.id})
+			s.Require(err)
+			testenv.Eventually(t, "the store's data is removed", func() bool { return s.documents("fga/") == 0 })
+		})
+		_, err := s.cascade(t.Context())
+		s.Fails(err, codes.NotFound, "Store ID not found")
+		if n := s.documents(journals); n > 0 {
+			t.Errorf("stopped before transaction %d, the journal keeps %d pages", stop, n)
+		}
+	}
 }

@@ -135,7 +135,7 @@ func (c *cascadeDelete) call(ctx context.Context, request *pembav1.DeleteCascade
 	case complete:
 		return nil
 	case cli.IsCode(err, codes.Unimplemented) && c.inStore():
-		return cli.Refusedf("--cascade with --store needs a server of 0.9.0 or later: nothing was deleted")
+		return cli.Refusedf("--cascade with --store needs a server of 0.9.0 or later: %s", c.nothing())
 	case cli.IsCode(err, codes.Unimplemented):
 		return cli.Refusedf("--cascade needs a server of 0.6.0 or later: nothing was deleted")
 	case errors.Is(err, io.EOF):
