@@ -200,8 +200,11 @@ func (s *treeStore) accessAt(revision store.Revision) map[string]bool {
 func (s *treeStore) grantsNothingExtra(start store.Revision) {
 	s.Helper()
 	end := s.Replica.Head()
-	allowed := s.accessAt(start)
-	maps.Copy(allowed, s.accessAt(end))
+	allowed := s.accessAt(end)
+	if allowed == nil {
+		s.Fatal("the store is still suspended")
+	}
+	maps.Copy(allowed, s.accessAt(start))
 	for revision := start + 1; revision < end; revision++ {
 		for access := range s.accessAt(revision) {
 			if !allowed[access] {
@@ -304,8 +307,8 @@ func TestStoreCascadeEqualsReference(t *testing.T) {
 			}
 			s.expect(left...)
 			s.grantsNothingExtra(start)
-			if s.documents(journals) > 0 || s.accessAt(s.Replica.Head()) == nil {
-				t.Fatal("the journal or the suspension remains")
+			if s.documents(journals) > 0 {
+				t.Fatal("the journal remains")
 			}
 
 			before := s.accessAt(start)
@@ -363,7 +366,7 @@ func TestStoreCascadeStaysInItsStore(t *testing.T) {
 func TestStoreCascadeIsOrderedForANewModel(t *testing.T) {
 	s := startChain(t, strings.Replace(newerTree, " but not barred", "", 1))
 	var start store.Revision
-	beforeTransaction(s.Stepper, 1, func(context.Context) {
+	beforeTransaction(s.Stepper, 2, func(context.Context) { // after the journal
 		s.writeModel(newerTree)
 		start = s.Replica.Head()
 	})
@@ -375,17 +378,19 @@ func TestStoreCascadeIsOrderedForANewModel(t *testing.T) {
 
 // Only the older model has the ban that the late grant needs.
 func TestStoreCascadeDeletesLateGrantsBeforeBans(t *testing.T) {
-	s := startChain(t, olderTree, newerTree)
-	s.add("doc:1 denied " + treeUsers[1])
-	var start store.Revision
-	beforeTransaction(s.Stepper, 2, func(context.Context) {
-		s.add("doc:1 viewer "+treeUsers[1], "doc:late parent doc:3")
-		start = s.Replica.Head()
-	})
-	_, err := s.cascade(t.Context())
-	s.Require(err)
-	s.expect()
-	s.grantsNothingExtra(start)
+	for _, late := range []string{"doc:1 viewer " + treeUsers[1], "doc:late parent doc:3"} {
+		s := startChain(t, olderTree, newerTree)
+		s.add("doc:1 denied " + treeUsers[1])
+		var start store.Revision
+		beforeTransaction(s.Stepper, 2, func(context.Context) {
+			s.add(late)
+			start = s.Replica.Head()
+		})
+		_, err := s.cascade(t.Context())
+		s.Require(err)
+		s.expect()
+		s.grantsNothingExtra(start)
+	}
 }
 
 func TestStoreCascadeForgetsWhatWasMovedAfterItsUndo(t *testing.T) {
@@ -435,11 +440,17 @@ func TestStoreCascadeAndSuspensions(t *testing.T) {
 	start := s.Replica.Head()
 	_, err := s.stores.DeleteTuplesCascade(t.Context(), request)
 	s.Fails(err, codes.FailedPrecondition, "--suspend")
+	request.DryRun = true
+	_, err = s.stores.DeleteTuplesCascade(t.Context(), request)
+	s.Fails(err, codes.FailedPrecondition, "--suspend")
+	suspending := metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, "true")
+	_, err = s.stores.DeleteTuplesCascade(suspending, request)
+	s.Require(err)
 	if s.Replica.Head() != start {
-		t.Fatal("the refused cascade has written")
+		t.Fatal("the refused cascade or a dry run has written")
 	}
 
-	suspending := metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, "true")
+	request.DryRun = false
 	_, err = s.stores.DeleteTuplesCascade(interrupted(suspending, s.Stepper, 4), request)
 	s.Fails(err, codes.Canceled, "")
 	_, err = s.cascade(suspending)
