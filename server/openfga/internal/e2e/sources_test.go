@@ -200,6 +200,31 @@ func TestLargeDeleteOfOwnedTuplesWritesNothing(t *testing.T) {
 	}
 }
 
+func TestCascadeOfOwnedTuplesWritesNothing(t *testing.T) {
+	const model = `type user
+type folder
+type doc
+  relations
+    define parent: [folder]
+    define owner: [user]
+    define viewer: [user]`
+	n := start(t, server.Config{})
+	tuples := apart("doc:a#parent@folder:shared", "doc:a#owner@user:u%d", "doc:a#viewer@user:ana")
+	id := n.newStore(t, model, append(tuples, "doc:b#parent@folder:private")...)
+	n.claim(t, id, "doc#viewer@user")
+	cascade := func(folder string, dryRun bool) error {
+		_, err := n.DeleteTuplesCascade(t.Context(), &pembav1.DeleteTuplesCascadeRequest{StoreId: id, Object: folder, Relations: []string{"doc#parent"}, DryRun: dryRun})
+		return err
+	}
+	head := n.replica.Head()
+	wantText(t, "the plan", cascade("folder:shared", true), ownedByApp)
+	wantText(t, "the cascade", cascade("folder:shared", false), ownedByApp)
+	if n.replica.Head() != head {
+		t.Error("the cascade has stopped halfway")
+	}
+	must(t, cascade("folder:private", false))
+}
+
 // A write that was admitted before a claim must not be applied after it.
 func TestClaimOvertakesWrites(t *testing.T) {
 	n := start(t, server.Config{})
