@@ -10,7 +10,8 @@ import type { StructJson, Timestamp, TimestampJson } from "@bufbuild/protobuf/wk
 import type { WatchRequest, WatchRequestJson, WatchResponseSchema } from "../../authzed/api/v1/watch_service_pb";
 import type { RelationshipUpdate, RelationshipUpdateJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
 import type { ChangePlan, ChangePlanJson } from "./change_plan_pb";
-import type { RefusedItem, RefusedItemJson } from "./transaction_service_pb";
+import type { DocumentUpdate, DocumentUpdateJson, RefusedItem, RefusedItemJson, WriteBulkRequest, WriteBulkRequestJson, WriteBulkResponseSchema, WriteTransactionResponseSchema } from "./transaction_service_pb";
+import type { RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
 import type { ExplainResponseSchema } from "./explain_service_pb";
 import type { DeleteCascadeResponseSchema } from "./cascade_pb";
 
@@ -1414,6 +1415,124 @@ export declare type WriteTuplesResponseJson = {
 export declare const WriteTuplesResponseSchema: GenMessage<WriteTuplesResponse, {jsonType: WriteTuplesResponseJson}>;
 
 /**
+ * WriteSourceRoundRequest has tuples in the form of relationships, with OpenFGA's names and ids.
+ *
+ * @generated from message pemba.v1.WriteSourceRoundRequest
+ */
+export declare type WriteSourceRoundRequest = Message<"pemba.v1.WriteSourceRoundRequest"> & {
+  /**
+   * @generated from field: string store_id = 1;
+   */
+  storeId: string;
+
+  /**
+   * the source's, with if_version
+   *
+   * @generated from field: pemba.v1.DocumentUpdate document = 2;
+   */
+  document?: DocumentUpdate;
+
+  /**
+   * deletes remove their matches, except those in updates. Each names a resource type, a relation, a
+   * subject type and its relation. One without a subject id does not match the wildcard.
+   *
+   * @generated from field: repeated authzed.api.v1.RelationshipFilter deletes = 3;
+   */
+  deletes: RelationshipFilter[];
+
+  /**
+   * touches and deletes
+   *
+   * @generated from field: repeated authzed.api.v1.RelationshipUpdate updates = 4;
+   */
+  updates: RelationshipUpdate[];
+};
+
+/**
+ * WriteSourceRoundRequest has tuples in the form of relationships, with OpenFGA's names and ids.
+ *
+ * @generated from message pemba.v1.WriteSourceRoundRequest
+ */
+export declare type WriteSourceRoundRequestJson = {
+  /**
+   * @generated from field: string store_id = 1;
+   */
+  storeId?: string;
+
+  /**
+   * the source's, with if_version
+   *
+   * @generated from field: pemba.v1.DocumentUpdate document = 2;
+   */
+  document?: DocumentUpdateJson;
+
+  /**
+   * deletes remove their matches, except those in updates. Each names a resource type, a relation, a
+   * subject type and its relation. One without a subject id does not match the wildcard.
+   *
+   * @generated from field: repeated authzed.api.v1.RelationshipFilter deletes = 3;
+   */
+  deletes?: RelationshipFilterJson[];
+
+  /**
+   * touches and deletes
+   *
+   * @generated from field: repeated authzed.api.v1.RelationshipUpdate updates = 4;
+   */
+  updates?: RelationshipUpdateJson[];
+};
+
+/**
+ * Describes the message pemba.v1.WriteSourceRoundRequest.
+ * Use `create(WriteSourceRoundRequestSchema)` to create a new message.
+ */
+export declare const WriteSourceRoundRequestSchema: GenMessage<WriteSourceRoundRequest, {jsonType: WriteSourceRoundRequestJson}>;
+
+/**
+ * @generated from message pemba.v1.WriteSourceBulkRequest
+ */
+export declare type WriteSourceBulkRequest = Message<"pemba.v1.WriteSourceBulkRequest"> & {
+  /**
+   * the same in every message
+   *
+   * @generated from field: string store_id = 1;
+   */
+  storeId: string;
+
+  /**
+   * its options must have the source's document as progress
+   *
+   * @generated from field: pemba.v1.WriteBulkRequest request = 2;
+   */
+  request?: WriteBulkRequest;
+};
+
+/**
+ * @generated from message pemba.v1.WriteSourceBulkRequest
+ */
+export declare type WriteSourceBulkRequestJson = {
+  /**
+   * the same in every message
+   *
+   * @generated from field: string store_id = 1;
+   */
+  storeId?: string;
+
+  /**
+   * its options must have the source's document as progress
+   *
+   * @generated from field: pemba.v1.WriteBulkRequest request = 2;
+   */
+  request?: WriteBulkRequestJson;
+};
+
+/**
+ * Describes the message pemba.v1.WriteSourceBulkRequest.
+ * Use `create(WriteSourceBulkRequestSchema)` to create a new message.
+ */
+export declare const WriteSourceBulkRequestSchema: GenMessage<WriteSourceBulkRequest, {jsonType: WriteSourceBulkRequestJson}>;
+
+/**
  * @generated from message pemba.v1.ImportStoreRequest
  */
 export declare type ImportStoreRequest = Message<"pemba.v1.ImportStoreRequest"> & {
@@ -1876,6 +1995,27 @@ export declare const StoreService: GenService<{
     methodKind: "client_streaming";
     input: typeof WriteTuplesRequestSchema;
     output: typeof WriteTuplesResponseSchema;
+  },
+  /**
+   * WriteSourceRound is TransactionService.WriteTransaction for `pemba source`, if its rules name a
+   * store. It writes only real differences. It requires cluster version 11.
+   *
+   * @generated from rpc pemba.v1.StoreService.WriteSourceRound
+   */
+  writeSourceRound: {
+    methodKind: "unary";
+    input: typeof WriteSourceRoundRequestSchema;
+    output: typeof WriteTransactionResponseSchema;
+  },
+  /**
+   * WriteSourceBulk is TransactionService.WriteBulk for such a source, with the guarantee of DeleteTuples.
+   *
+   * @generated from rpc pemba.v1.StoreService.WriteSourceBulk
+   */
+  writeSourceBulk: {
+    methodKind: "bidi_streaming";
+    input: typeof WriteSourceBulkRequestSchema;
+    output: typeof WriteBulkResponseSchema;
   },
   /**
    * ImportStore creates a store with a given id and times. It changes nothing if the store
