@@ -17,7 +17,13 @@ const fga = new OpenFgaClient({ apiUrl });
 fga.storeId = (await fga.createStore({ name: "guide" })).id;
 await fga.writeAuthorizationModel({
   schema_version: "1.1",
-  type_definitions: [{ type: "user" }, { type: "folder" }, define("team", "member"), define("document", "owner", "viewer", "parent")],
+  type_definitions: [
+    { type: "user" },
+    define("folder", "parent"),
+    define("file", "parent"),
+    define("team", "member"),
+    define("document", "owner", "viewer", "parent"),
+  ],
 });
 
 const owner = (user, id) => ({ user, relation: "owner", object: `document:${id}` });
@@ -28,6 +34,8 @@ await fga.writeTuples([
   owner("team:ops", "plan"),
   owner("team:ops#member", "plan"),
   { user: "user:bo", relation: "member", object: "team:ops" },
+  { user: "folder:acme", relation: "parent", object: "folder:acme/plans" },
+  { user: "folder:acme/plans", relation: "parent", object: "file:q3.pdf" },
 ]);
 
 const env = { ...process.env, FGA_API_URL: apiUrl, FGA_STORE_ID: fga.storeId };
