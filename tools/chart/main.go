@@ -29,7 +29,7 @@ var (
 
 func parse(output string) (all []comparison, _ error) {
 	for _, line := range resultLine.FindAllStringSubmatch(output, -1) {
-		c := comparison{peer: line[1], workload: strings.NewReplacer("/size=", " of ", "/", ", ").Replace(line[2])}
+		c := comparison{peer: line[1], workload: strings.NewReplacer("/size=", " of ", "/", ", ", "_", " ").Replace(line[2])}
 		if m := rates.FindStringSubmatch(line[3]); m != nil {
 			_, _ = fmt.Sscan(m[1]+" "+m[2], &c.other, &c.own) // a failure leaves a zero
 		}
@@ -46,7 +46,7 @@ func parse(output string) (all []comparison, _ error) {
 
 // draw scales each pair of bars to the longer one, and puts a peer's smallest ratio first.
 func draw(all []comparison) string {
-	const width, left, barWidth, rowHeight = 760, 190, 390, 38
+	const width, left, barWidth, rowHeight = 760, 215, 365, 38
 	slices.SortStableFunc(all, func(a, b comparison) int {
 		return cmp.Or(cmp.Compare(b.peer, a.peer), cmp.Compare(a.ratio(), b.ratio()))
 	})

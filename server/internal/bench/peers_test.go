@@ -2,10 +2,13 @@ package bench_test
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -32,7 +35,7 @@ const (
 	overloadLatency = 200 * time.Millisecond
 )
 
-var peerCallers = []int{1, 2, 4, 8, 16, 32, 64, 128, 256}
+var peerCallers = []int{1, 4, 16, 64, 256}
 
 // peerQuery returns the number of allowed resources.
 type peerQuery func(resource engine.Object, subject engine.Subject, cached bool) (int, error)
@@ -42,10 +45,13 @@ type peerServer struct {
 	name    string
 	write   func(some []engine.Relationship, remove bool) error
 	queries map[string]peerQuery
+
+	store, model string // ids, in OpenFGA's API only
 }
 
 // BenchmarkPeers compares running servers, each at its best concurrency. The variables
-// PEMBA_BENCH_PEMBA, PEMBA_BENCH_SPICEDB and PEMBA_BENCH_OPENFGA have the form "ADDRESS KEY".
+// PEMBA_BENCH_PEMBA, PEMBA_BENCH_SPICEDB and PEMBA_BENCH_OPENFGA have the form "ADDRESS KEY URL",
+// with the address for gRPC and the URL for HTTP. SpiceDB needs no URL.
 func BenchmarkPeers(b *testing.B) {
 	flat, deep := shapes.New("flat", 3000**scale), shapes.New("drive", 300**scale)
 	for i := range flat.Relationships { // a permission that is one relation
@@ -63,14 +69,24 @@ func BenchmarkPeers(b *testing.B) {
 	for _, name := range []string{"SpiceDB", "OpenFGA"} {
 		b.Run(name, func(b *testing.B) {
 			connect := map[string]func(*testing.B, string, *grpc.ClientConn) peerServer{"SpiceDB": spiceDBServer, "OpenFGA": openFGAServer}[name]
-			own, other := dialBenchServer(b, "PEMBA"), dialBenchServer(b, strings.ToUpper(name))
-			servers := [2]peerServer{connect(b, "pemba", own), connect(b, "peer", other)}
+			own := peerEndpointFromEnv(b, "PEMBA")
+			other := peerEndpointFromEnv(b, strings.ToUpper(name))
+			servers := [2]peerServer{
+				connect(b, "pemba", servertest.DialAs(b, own.address, own.key)),
+				connect(b, "peer", servertest.DialAs(b, other.address, other.key)),
+			}
+			workloads := [][2]string{{"check", "flat"}, {"check", "deep"}, {"lookup", "flat"}}
+			if name == "OpenFGA" { // its SDKs use HTTP
+				servers[0].queries["HTTP check"] = openFGACheckOverHTTP(b, servers[0], own)
+				servers[1].queries["HTTP check"] = openFGACheckOverHTTP(b, servers[1], other)
+				workloads = append(workloads, [2]string{"HTTP check", "flat"})
+			}
 			for _, s := range servers {
 				if err := s.write(slices.Concat(flat.Relationships, deep.Relationships), false); err != nil {
 					b.Fatal(err)
 				}
 			}
-			for _, c := range [][2]string{{"check", "flat"}, {"check", "deep"}, {"lookup", "flat"}} {
+			for _, c := range workloads {
 				ask := func(s peerServer, seed uint64, cached bool) (int, error) {
 					resource, subject := question(c[1], seed)
 					return s.queries[c[0]](resource, subject, cached)
@@ -171,12 +187,21 @@ func newViewers(n int) (all []engine.Relationship) {
 	return all
 }
 
-func dialBenchServer(b *testing.B, name string) *grpc.ClientConn {
-	address, key, _ := strings.Cut(os.Getenv("PEMBA_BENCH_"+name), " ")
+// peerEndpoint says how to reach a running server.
+type peerEndpoint struct {
+	address, key, url string
+}
+
+func peerEndpointFromEnv(b *testing.B, name string) peerEndpoint {
+	address, rest, _ := strings.Cut(os.Getenv("PEMBA_BENCH_"+name), " ")
 	if address == "" {
-		b.Skipf(`set PEMBA_BENCH_%s to the "ADDRESS KEY" of a disposable server`, name)
+		b.Skipf(`set PEMBA_BENCH_%s to the "ADDRESS KEY URL" of a disposable server`, name)
 	}
-	return servertest.DialAs(b, address, key)
+	key, url, _ := strings.Cut(rest, " ")
+	if url == "" && name != "SPICEDB" {
+		b.Fatalf(`PEMBA_BENCH_%s has no URL for HTTP: expected "ADDRESS KEY URL"`, name)
+	}
+	return peerEndpoint{address, key, url}
 }
 
 func spiceDBServer(b *testing.B, name string, conn *grpc.ClientConn) peerServer {
@@ -188,7 +213,7 @@ func spiceDBServer(b *testing.B, name string, conn *grpc.ClientConn) peerServer 
 	ref := func(o engine.Object) *v1.ObjectReference {
 		return &v1.ObjectReference{ObjectType: o.Type, ObjectId: o.ID}
 	}
-	return peerServer{name, servertest.SpiceDBTarget(b, name, c).Write, map[string]peerQuery{
+	return peerServer{name: name, write: servertest.SpiceDBTarget(b, name, c).Write, queries: map[string]peerQuery{
 		"check": func(resource engine.Object, subject engine.Subject, cached bool) (int, error) {
 			r, err := c.CheckPermission(ctx, &v1.CheckPermissionRequest{
 				Consistency: mode[cached], Resource: ref(resource), Permission: "view", Subject: &v1.SubjectReference{Object: ref(subject.Object)},
@@ -215,7 +240,8 @@ func openFGAServer(b *testing.B, name string, conn *grpc.ClientConn) peerServer 
 	}
 	model := models.AuthorizationModels[0].Id // without it, OpenFGA reads the latest model for each request
 	mode := map[bool]fga.ConsistencyPreference{false: fga.ConsistencyPreference_HIGHER_CONSISTENCY, true: fga.ConsistencyPreference_MINIMIZE_LATENCY}
-	return peerServer{name, openFGATarget(name, c, store, model).Write, map[string]peerQuery{
+	write := openFGATarget(name, c, store, model).Write
+	return peerServer{name: name, store: store, model: model, write: write, queries: map[string]peerQuery{
 		"check": func(resource engine.Object, subject engine.Subject, cached bool) (int, error) {
 			r, err := c.Check(ctx, &fga.CheckRequest{
 				StoreId: store, AuthorizationModelId: model, Consistency: mode[cached],
@@ -233,4 +259,38 @@ func openFGAServer(b *testing.B, name string, conn *grpc.ClientConn) peerServer 
 			return len(r.GetObjects()), err
 		},
 	}}
+}
+
+// openFGACheckOverHTTP keeps a connection open for each caller.
+func openFGACheckOverHTTP(b *testing.B, s peerServer, endpoint peerEndpoint) peerQuery {
+	const format = `{"authorization_model_id":%q,"consistency":%q,"tuple_key":{"object":%q,"relation":"view","user":%q}}`
+	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: slices.Max(peerCallers)}}
+	b.Cleanup(client.CloseIdleConnections)
+	url := endpoint.url + "/stores/" + s.store + "/check"
+	mode := map[bool]string{false: "HIGHER_CONSISTENCY", true: "MINIMIZE_LATENCY"}
+	return func(resource engine.Object, subject engine.Subject, cached bool) (int, error) {
+		body := fmt.Sprintf(format, s.model, mode[cached], resource.String(), subject.String())
+		r, err := http.NewRequestWithContext(b.Context(), http.MethodPost, url, strings.NewReader(body))
+		if err != nil {
+			return 0, err
+		}
+		r.Header = http.Header{"Authorization": {"Bearer " + endpoint.key}, "Content-Type": {"application/json"}}
+		resp, err := client.Do(r)
+		if err != nil {
+			return 0, err
+		}
+		text, err := io.ReadAll(resp.Body)
+		_ = resp.Body.Close() // it has been read
+		if err != nil {
+			return 0, err
+		}
+		if resp.StatusCode != http.StatusOK {
+			return 0, fmt.Errorf("%s: %s: %.500s", url, resp.Status, text)
+		}
+		var decision struct{ Allowed bool }
+		if err := json.Unmarshal(text, &decision); err != nil || !decision.Allowed {
+			return 0, err
+		}
+		return 1, nil
+	}
 }
