@@ -44,12 +44,15 @@ func graphChange(r *engine.Relationship, value []byte, deleted bool) graph.Chang
 
 func (j *judge) applyToGraph(x *graphindex.Index) {
 	x.Apply(graph.Stamp{Revision: uint64(j.record.Revision), Hash: j.record.Hash}, uint64(j.record.Floor), len(j.changes), func() []graph.Change {
-		changes := make([]graph.Change, len(j.changes))
-		for i, c := range j.changes {
-			changes[i] = graphChange(&c.Relationship, c.after, !c.has)
-		}
-		return changes
+		return j.appendGraphChanges(make([]graph.Change, 0, len(j.changes)))
 	})
+}
+
+func (j *judge) appendGraphChanges(changes []graph.Change) []graph.Change {
+	for _, c := range j.changes {
+		changes = append(changes, graphChange(&c.Relationship, c.after, !c.has))
+	}
+	return changes
 }
 
 // applyFlightsToGraph makes one version of the graph for several small transactions. Large ones gain
@@ -72,9 +75,7 @@ func (s *Store) applyFlightsToGraph(flights []*flight) {
 		j := f.judge
 		at := graph.Stamp{Revision: uint64(j.record.Revision), Hash: j.record.Hash}
 		steps[i] = graphindex.Step{At: at, Floor: uint64(j.record.Floor), Changes: len(j.changes)}
-		for _, c := range j.changes {
-			changes = append(changes, graphChange(&c.Relationship, c.after, !c.has))
-		}
+		changes = j.appendGraphChanges(changes)
 	}
 	x.ApplySeries(steps, changes)
 }
