@@ -92,7 +92,21 @@ func (s *Runner) resolveInStore(ctx context.Context, snap *replica.Snapshot, c C
 	}
 	t.rootFilters = []store.Filter{t.filter(t.root, false), t.filter(t.root, true)}
 	t.parents, err = c.parents(t.root.Type, t.relationInModels)
-	return t, err
+	if err != nil {
+		return t, err
+	}
+	return t, s.checkLinksCurrent(ctx, t.Store, t.parents)
+}
+
+// checkLinksCurrent fails if a stale source owns links, because one to a surviving parent may be missing.
+func (s *Runner) checkLinksCurrent(ctx context.Context, in *openfga.State, parents []*schema.Relation) error {
+	var links []*schema.Relation
+	for _, parent := range parents {
+		if r := in.Schema().Relation(parent.Type.Name, parent.Name); r != nil { // the newest model has all owned kinds
+			links = append(links, r)
+		}
+	}
+	return s.CheckSetsCurrent(ctx, in.ID, in.Schema(), links)
 }
 
 // relationInModels returns a relation that allows the tuples of all models.

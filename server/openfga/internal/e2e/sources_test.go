@@ -225,6 +225,25 @@ type doc
 	must(t, cascade("folder:private", false))
 }
 
+func TestCascadeNeedsCurrentLinks(t *testing.T) {
+	const model = `type folder
+type doc
+  relations
+    define parent: [folder]
+    define shelf: [folder]`
+	n := start(t, server.Config{})
+	id := n.newStore(t, model, "doc:a#parent@folder:old")
+	f := n.claim(t, id, "doc#shelf@folder")
+	f.fields = `, "max_staleness": 3600000000000, "created": "2020-01-01T00:00:00Z"`
+	must(t, f.round(nil))
+	cascade := func(relations ...string) error {
+		_, err := n.DeleteTuplesCascade(t.Context(), &pembav1.DeleteTuplesCascadeRequest{StoreId: id, Object: "folder:old", Relations: relations})
+		return err
+	}
+	wantText(t, "through the source's links", cascade("doc#parent", "doc#shelf"), `source "app" is stale`)
+	must(t, cascade("doc#parent"))
+}
+
 // A write that was admitted before a claim must not be applied after it.
 func TestClaimOvertakesWrites(t *testing.T) {
 	n := start(t, server.Config{})
