@@ -111,6 +111,9 @@ func (r *Replica) confirmed(ctx context.Context, level readLevel) (store.Revisio
 	if err == nil && level == allVisible {
 		_, err = r.headWaiters.wait(ctx, r.stop, func() store.Revision { return store.Revision(r.applied.Load()) }, committed)
 	}
+	if err == nil {
+		err = r.up() // a state machine that has failed also counts the entries that it could not apply
+	}
 	if err != nil {
 		return 0, err
 	}

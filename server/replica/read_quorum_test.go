@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -108,5 +109,42 @@ func TestReadWaitsForCommitIndex(t *testing.T) {
 			}
 		})
 		pause(t.Context(), 100*time.Millisecond) // of the fake clock; the voters confirm the term meanwhile
+	})
+}
+
+// TestReadFailsWithTheStateMachine has the leader fail to apply a write that a follower has shown.
+// A read that was waiting for that write must not return the state before it.
+func TestReadFailsWithTheStateMachine(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		g.found(3)
+		leader := g.leader()
+		follower := g.follower()
+		propose(t, leader, Proposal{Tx: schemaOf(testSchema)})
+
+		// The leader's state machine stops before the next write counts as applied.
+		var running sync.WaitGroup
+		defer running.Wait()
+		resume := make(chan struct{})
+		synctest.Wait()
+		moved := leader.machine.moved
+		leader.machine.moved = func() {
+			<-resume
+			moved()
+		}
+		before := follower.Head()
+		write := Proposal{Tx: touch(t, "document:a#viewer@user:anne")}
+		running.Go(func() { _, _ = leader.Propose(t.Context(), write) }) // its outcome is unknown
+		g.until("the follower has applied the write", func() bool { return follower.Head() > before })
+
+		running.Go(func() {
+			sn, err := leader.Snapshot(t.Context(), Consistency{Mode: FullyConsistent})
+			if err == nil {
+				t.Errorf("a stopped state machine has answered at revision %d", sn.Revision())
+				sn.Close()
+			}
+		})
+		pause(t.Context(), 100*time.Millisecond) // of the fake clock; the voters confirm the term meanwhile
+		leader.machine.halt(errors.New("disk error"))
+		close(resume)
 	})
 }
