@@ -29,8 +29,9 @@ func (h *history) checkSecrets(o *objections) {
 // checkAge compares revisions with what was asked for: the token's, or all that
 // was acknowledged before the question.
 func (h *history) checkAge(o *objections) {
-	h.knowing(0, func(op, newest *operation) {
-		if (op.write() || op.Mode == modeFull) && op.at < newest.at {
+	isLinearizable := func(op *operation) bool { return op.write() || op.Mode == modeFull }
+	h.knowing(0, isLinearizable, func(op, newest *operation) {
+		if isLinearizable(op) && op.at < newest.at {
 			o.add("fresh", "%v: before it began, there was %v", op, newest)
 		}
 	})
@@ -42,15 +43,15 @@ func (h *history) checkAge(o *objections) {
 }
 
 // knowing calls judge with each operation that was done at a known revision, and with
-// the newest one that a client knew of so long before it began.
-func (h *history) knowing(before time.Duration, judge func(op, newest *operation)) {
+// the newest one that counts, of those that a client knew of so long before it began.
+func (h *history) knowing(before time.Duration, counts func(*operation) bool, judge func(op, newest *operation)) {
 	ends := slices.SortedFunc(slices.Values(h.Operations), func(a, b *operation) int { return int(a.End - b.End) })
 	starts := slices.SortedFunc(slices.Values(h.Operations), func(a, b *operation) int { return int(a.Start - b.Start) })
 	var newest *operation // that was acknowledged
 	i := 0
 	for _, op := range starts {
 		for ; i < len(ends) && ends[i].End < op.Start-before; i++ {
-			if e := ends[i]; e.Result == done && (e.write() || e.Mode == modeFull) && (newest == nil || e.at > newest.at) {
+			if e := ends[i]; e.Result == done && counts(e) && (newest == nil || e.at > newest.at) {
 				newest = e
 			}
 		}

@@ -63,9 +63,10 @@ func (n *nemesis) lag(ctx context.Context, victim int, begin, end func() error) 
 }
 
 // checkStale objects to answers that lack what had been acknowledged longer before the
-// question than they may be old.
+// question than they may be old. Only writes count: a follower may show a committed entry that the
+// leader cannot apply, and has therefore not acknowledged.
 func (h *history) checkStale(o *objections) {
-	h.knowing(h.StaleLimit, func(op, newest *operation) {
+	h.knowing(h.StaleLimit, (*operation).write, func(op, newest *operation) {
 		switch op.Mode {
 		case modeDefault, modeLatency, modeLeast:
 			if op.at < newest.at {
