@@ -8,10 +8,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/fgafile"
@@ -463,6 +465,36 @@ func TestStoreCascadeAndSuspensions(t *testing.T) {
 	s.Require(err)
 	_, err = s.cascade(t.Context())
 	s.Fails(err, codes.Unavailable, "pemba import openfga")
+}
+
+func TestStoreCascadeInACopyOfOpenFGA(t *testing.T) {
+	s := startChain(t, newerTree)
+	markCopy := func(staleAt time.Time) {
+		state := &pembav1.ImportState{StaleAt: timestamppb.New(staleAt)}
+		_, err := s.stores.ImportChanges(t.Context(), &pembav1.ImportChangesRequest{StoreId: s.id, MarkMirror: true, State: state})
+		s.Require(err)
+	}
+	isMirror := func() bool {
+		described, err := s.stores.DescribeStore(t.Context(), &pembav1.DescribeStoreRequest{StoreId: s.id})
+		s.Require(err)
+		return described.Mirror
+	}
+
+	markCopy(time.Unix(1, 0))
+	start := s.Replica.Head()
+	_, err := s.cascade(t.Context())
+	s.Fails(err, codes.Unavailable, "has been stale")
+	if s.Replica.Head() != start || !isMirror() {
+		t.Fatal("the refused cascade has written")
+	}
+
+	markCopy(time.Now().Add(time.Hour))
+	_, err = s.cascade(keyed(t.Context(), "once"))
+	s.Require(err)
+	s.expect()
+	if isMirror() {
+		t.Error("the store is still a mirror, so an import could restore the deleted tuples")
+	}
 }
 
 func TestStoreCascadeJournalIsRemovedWithTheStore(t *testing.T) {
