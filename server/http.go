@@ -160,7 +160,7 @@ func (s *Server) routes(c HTTPConfig, conn *grpc.ClientConn, direct *rpc.DirectC
 		PublicURL: c.PublicURL, MaxBody: c.MaxBody,
 	}, authZENConn{core.TellingConn{ClientConnInterface: conn}, s, direct}).Register(mux)
 	all := unary.before(mux, api, stores)
-	return withRequestID(wire.EncodeWhere(s.withWriters(withOrigins(c.Origins, all, s.withServicePages(all, sameOrigin(all)))))), nil
+	return withRequestID(wire.EncodeHeaders(s.withWriters(withOrigins(c.Origins, all, s.withServicePages(all, sameOrigin(all)))))), nil
 }
 
 // withWriters records every response in the ledger of unread ones, and adds challenges.

@@ -1,9 +1,12 @@
 package wire
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"net"
 	"net/http"
 	"net/textproto"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -89,6 +92,30 @@ func Metadata(r *http.Request, pass runtime.HeaderMatcherFunc) (md metadata.MD, 
 	}
 	md[ForwardedFor] = []string{from}
 	return md, ordinary && err == nil && printable(credentials) && printable(proxied)
+}
+
+// EncodeHeaders rewrites the selectors and idempotency keys that gRPC does not allow as metadata.
+// grpc-gateway would drop them: a list would have the objects of all tenants, and a retried write
+// would be applied again.
+func EncodeHeaders(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		for key, values := range r.Header {
+			for i, value := range values {
+				if printable(values[i : i+1]) {
+					continue
+				}
+				name, _ := PassHeader(key)
+				switch name {
+				case WhereHeader, AtHeader, idprefix.Header:
+					values[i] = strings.ReplaceAll(url.PathEscape(value), "@", "%40")
+				case IdempotencyKey:
+					// Unlike percent-encoding, a digest cannot exceed MaxIdempotencyKey.
+					values[i] = fmt.Sprintf("%x", sha256.Sum256([]byte(value)))
+				}
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // printable reports whether gRPC allows the values in metadata.

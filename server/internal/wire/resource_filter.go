@@ -2,12 +2,10 @@ package wire
 
 import (
 	"fmt"
-	"net/http"
 	"net/url"
 	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
-	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -43,22 +41,6 @@ func ToResourceFilter(m *pembav1.ResourceFilter) (*engine.ResourceFilter, error)
 		return nil, fmt.Errorf("where.subject: %w", engine.ErrWildcardSubject)
 	}
 	return &engine.ResourceFilter{Relation: m.Relation, Subject: subject}, nil
-}
-
-// EncodeWhere percent-encodes the values of WhereHeader that gRPC does not allow. grpc-gateway would
-// drop them, and the list would have the objects of all tenants.
-func EncodeWhere(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		for _, name := range [...]string{"Pemba-Where", runtime.MetadataHeaderPrefix + "Pemba-Where"} {
-			values := r.Header[name]
-			for i, value := range values {
-				if !printable([]string{value}) {
-					values[i] = strings.ReplaceAll(url.PathEscape(value), "@", "%40")
-				}
-			}
-		}
-		next.ServeHTTP(w, r)
-	})
 }
 
 // NamesFilter reports whether a field is where, in any spelling, and has a value. A lookup that

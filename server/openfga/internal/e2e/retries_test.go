@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
@@ -139,6 +140,26 @@ func TestRepetitionThatIsNoLongerValid(t *testing.T) {
 		got := n.wantHTTP(t, http.StatusOK, "{}", "/stores/"+id+"/write", body, "Idempotency-Key", "key").Values("Pemba-Zed-Token")
 		if want := header.Get("pemba-zed-token"); !slices.Equal(got, want) {
 			t.Errorf("over HTTP, the token is %s, want %s", got, want)
+		}
+	}
+}
+
+// Applications derive keys from names, which gRPC metadata cannot carry.
+func TestKeyOverHTTPMayBeAnyText(t *testing.T) {
+	n := start(t, server.Config{})
+	const tuple = `{"tuple_keys":[{"object":"doc:a","relation":"viewer","user":"user:a"}]}`
+	for _, key := range []string{"share-müller", strings.Repeat("共有", 20)} {
+		id := n.newStore(t, teamModel)
+		write := "/stores/" + id + "/write"
+		n.wantHTTP(t, http.StatusOK, "{}", write, `{"writes":`+tuple+`}`, "Idempotency-Key", key)
+		n.wantHTTP(t, http.StatusOK, "{}", write, `{"deletes":`+tuple+`}`)
+		n.wantHTTP(t, http.StatusOK, "{}", write, `{"writes":`+tuple+`}`, "Idempotency-Key", key)
+		if got := n.teamTuples(t, id); len(got) != 0 {
+			t.Errorf("the retry with the key %q restored %s", key, got)
+		}
+		n.wantHTTP(t, http.StatusOK, "{}", write, `{"writes":`+tuple+`}`, "Idempotency-Key", key+"é")
+		if got := n.teamTuples(t, id); len(got) != 1 {
+			t.Errorf("a write with another key than %q left %s", key, got)
 		}
 	}
 }
