@@ -15,7 +15,7 @@ var roundedNumber = regexp.MustCompile(`(^-?\d|\d[.,]\d+)[eE]\+\d{2,3}$`)
 func refuseRoundedIDs(ids ...string) error {
 	for _, id := range ids {
 		if strings.Contains(id, "+") && roundedNumber.MatchString(id) {
-			return fmt.Errorf("the id %.80q is a number that a spreadsheet has rounded: export the ids again, as text", id)
+			return fmt.Errorf("the id %.80q is a number that a spreadsheet has rounded: export the ids again, as text. If it is a real id, remove its line, and write it afterwards", id)
 		}
 	}
 	return nil

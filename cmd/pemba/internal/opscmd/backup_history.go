@@ -99,8 +99,13 @@ func restoreConfig(a *cli.App, dir string, s *swap, head backup.Head, flags rest
 		}
 	}
 	if flags.supersede {
-		if found, err = supersededState(dir, found, saved); err != nil {
+		own := found.Cluster
+		found, err = supersededState(dir, found, saved)
+		if err != nil {
 			return c, err
+		}
+		if own != found.Cluster {
+			a.Note("%s leaves cluster %016x to supersede the backup's cluster, %016x, whose nodes stop if they contact it. For a copy, such as staging, restore again with --replace --new-cluster", dir, own, saved)
 		}
 	}
 	if !flags.newCluster && saved != 0 && found.Cluster != 0 && saved != found.Cluster {

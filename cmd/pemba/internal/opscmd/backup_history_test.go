@@ -25,6 +25,9 @@ func TestRestoreOverAnotherCluster(t *testing.T) {
 	if c.Cluster != 7 || c.Epoch != 5 || c.Lineage != (replica.Lineage{ID: c.Lineage.ID, Supersedes: 4}) {
 		t.Errorf("with --supersede: cluster %x, epoch %d, %+v", c.Cluster, c.Epoch, c.Lineage)
 	}
+	if !strings.Contains(notes.String(), "leaves cluster") {
+		t.Errorf("no note says that the directory changes its cluster: %s", &notes)
+	}
 
 	c, err = restoreConfig(a, dir, &swap{}, head, restoreFlags{replace: true})
 	must(t, err)
