@@ -70,15 +70,10 @@ func omitsUsersets(f store.Filter) bool {
 	return f.Subject != nil && f.Subject.Relation != nil && *f.Subject.Relation == ""
 }
 
-// unselectedUsersets is remainingUsersets for all filters of a replacement.
+// unselectedUsersets is remainingUsersets for all filters of a replacement. It considers only the
+// call's model, because a job may call it for every user, and a store may have hundreds of models.
 func (v *view) unselectedUsersets(ctx context.Context, filters []store.Filter) ([]string, error) {
-	if !slices.ContainsFunc(filters, omitsUsersets) {
-		return nil, nil // without reading the models
-	}
-	models, err := v.models(ctx)
-	if err != nil {
-		return nil, err
-	}
+	models := []*schema.Schema{v.model.Schema}
 	var all []string
 	for _, f := range filters {
 		usersets, err := v.remainingUsersets(ctx, f, models, filters...)
