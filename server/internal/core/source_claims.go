@@ -138,8 +138,11 @@ func (o *Sources) storeOf(w *sourceWrite) (string, error) {
 		return "", nil
 	case old == nil:
 		return w.state.Store, nil
+	case w.state != nil && w.state.Store == "" && old.store != "":
+		return "", FailedPrecondition("source %q feeds %s, not the main schema: remove it first, or use another name. "+
+			"If a connector older than 0.9.0 has dropped the store from its rules, upgrade every connector, and run `pemba source setup` again", w.name, describeStore(old.store))
 	case w.state != nil && w.state.Store != old.store:
-		return "", FailedPrecondition("source %q feeds %s, not %s: remove it first, or use another name. A source for a store needs version 0.9.0 or newer of pemba source",
+		return "", FailedPrecondition("source %q feeds %s, not %s: remove it first, or use another name",
 			w.name, describeStore(old.store), describeStore(w.state.Store))
 	}
 	return old.store, nil
