@@ -98,20 +98,21 @@ func restoreConfig(a *cli.App, dir string, s *swap, head backup.Head, flags rest
 			return c, fmt.Errorf("the backup has an invalid cluster ID %q", head.Cluster)
 		}
 	}
+	own := found.Cluster
 	if flags.supersede {
-		own := found.Cluster
 		found, err = supersededState(dir, found, saved)
 		if err != nil {
 			return c, err
-		}
-		if own != found.Cluster {
-			a.Note("%s leaves cluster %016x to supersede the backup's cluster, %016x, whose nodes stop if they contact it. For a copy, such as staging, restore again with --replace --new-cluster", dir, own, saved)
 		}
 	}
 	if !flags.newCluster && saved != 0 && found.Cluster != 0 && saved != found.Cluster {
 		a.Note("%s stays in cluster %016x, so this restore does not supersede the backup's cluster, %016x: that requires --supersede", dir, found.Cluster, saved)
 	}
-	return withNewHistory(c, found, saved, head.Epoch, flags)
+	c, err = withNewHistory(c, found, saved, head.Epoch, flags)
+	if err == nil && own != found.Cluster {
+		a.Note("%s leaves cluster %016x to supersede the backup's cluster, %016x, whose nodes stop if they contact it. For a copy, such as staging, restore again with --replace --new-cluster", dir, own, saved)
+	}
+	return c, err
 }
 
 // supersededState returns what a restore with --supersede continues of a directory's state. A
