@@ -205,6 +205,7 @@ func TestSelectorsOverHTTP(t *testing.T) {
 		{"/v1/permissions/resources", lookup, "Pemba-Id-Prefix: müller/", 400, "not the start of an id"},
 		{"/v1/permissions/resources", lookup, "Grpc-Metadata-Pemba-Id-Prefix: müller/", 400, "not the start of an id"},
 		{"/access/v1/search/resource", inMain, "Pemba-Id-Prefix: müller/", 400, "not the start of an id"},
+		{"/v1/relationships/delete", `{"relationshipFilter":{"resourceType":"one/doc"}`, "Dry-Run: sí", 400, "Nothing was written"},
 		{store + "/read", "{", "Pemba-At: 3 März 2027", 400, "Pemba-At"},
 		{"/access/v1/evaluation?storeId=other", inMain, "", 400, "cannot select a store"},
 		{"/access/v1/evaluations", inMain + `,"evaluations":[{"store_id":"other"}]`, "", 400, "cannot select a store"},

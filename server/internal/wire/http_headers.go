@@ -25,16 +25,17 @@ const PassiveHeader = "pemba-passive"
 // HTTPUserAgent is the metadata with the User-Agent of an HTTP request.
 const HTTPUserAgent = runtime.MetadataPrefix + "user-agent"
 
+// selectorHeaders pass on every route, because a call can refuse only a selector that reaches it.
+var selectorHeaders = append(DryRunHeaders(), AtHeader, WhereHeader, idprefix.Header, idprefix.EncodedHeader, LimitHeader)
+
 // passedHeaders maps the canonical name of a request header to its name in the metadata.
 var passedHeaders = func() map[string]string {
 	ordinary := []string{
 		"x-request-id", "traceparent", "tracestate", IdempotencyKey, SuspendHeader, UnorderedHeader, AtLeastHeader,
 		changeid.Header, changeid.PartHeader, liveness.Header, PassiveHeader,
 	}
-	// These pass on every route, because a call can refuse only a selector that reaches it.
-	selectors := append(DryRunHeaders(), AtHeader, WhereHeader, idprefix.Header, idprefix.EncodedHeader, LimitHeader)
 	names := map[string]string{"User-Agent": HTTPUserAgent}
-	for _, name := range slices.Concat(ordinary, selectors) {
+	for _, name := range slices.Concat(ordinary, selectorHeaders) {
 		names[textproto.CanonicalMIMEHeaderKey(name)] = name
 	}
 	return names
@@ -105,10 +106,10 @@ func EncodeHeaders(next http.Handler) http.Handler {
 					continue
 				}
 				name, _ := PassHeader(key)
-				switch name {
-				case WhereHeader, AtHeader, idprefix.Header:
+				switch {
+				case slices.Contains(selectorHeaders, name):
 					values[i] = strings.ReplaceAll(url.PathEscape(value), "@", "%40")
-				case IdempotencyKey:
+				case name == IdempotencyKey:
 					// Unlike percent-encoding, a digest cannot exceed MaxIdempotencyKey.
 					values[i] = fmt.Sprintf("%x", sha256.Sum256([]byte(value)))
 				}
