@@ -261,6 +261,16 @@ func TestSourceOfStoreSurvivesKills(t *testing.T) {
 	w.endpoint = strings.Join(api, ",")
 	w.run(w.command("setup", w.file(fedRules))...)
 	follower := w.start(w.command("follow", "app")...)
+	var lastRead error
+	t.Cleanup(func() {
+		if !t.Failed() {
+			return
+		}
+		t.Logf("the last read: %v\nthe connector:\n%s", lastRead, &follower.stderr)
+		for i, member := range members {
+			t.Logf("member %d:\n%s", i, &member.stderr)
+		}
+	})
 	for step := range appSize(9, 300) {
 		for range 30 {
 			w.exec(fedTransaction(random))
@@ -280,14 +290,14 @@ func TestSourceOfStoreSurvivesKills(t *testing.T) {
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "pemba-at-least", w.answer("SELECT pemba_app.token()"))
 		var got string
 		testenv.Eventually(t, "the token is confirmed", func() bool {
-			_, err := w.cl.OpenFGA.Read(ctx, &fga.ReadRequest{StoreId: fedStore})
-			if err == nil {
-				got, err = w.tuples()
+			_, lastRead = w.cl.OpenFGA.Read(ctx, &fga.ReadRequest{StoreId: fedStore})
+			if lastRead == nil {
+				got, lastRead = w.tuples()
 			}
-			return err == nil
+			return lastRead == nil
 		})
 		if want := w.answer(fedTuples); got != want {
-			t.Fatalf("step %d:\n got %s\nwant %s\n%s", step, got, want, &follower.stderr)
+			t.Fatalf("step %d:\n got %s\nwant %s", step, got, want)
 		}
 	}
 	if got, want := w.replayChanges(), w.answer(fedTuples); got != want {
