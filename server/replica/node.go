@@ -99,6 +99,7 @@ func (r *Replica) startNode(f *files) error {
 	l.responded = r.noteResponse
 	r.guardLog(l, f)
 	l.saving = r.elections.saving.Load
+	l.start()
 	f.snapshots.loop = l.loop
 	f.snapshots.disk = r.disk
 	n.link = l

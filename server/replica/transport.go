@@ -46,9 +46,12 @@ type raftTransport struct {
 var _ raft.WithPreVote = (*raftTransport)(nil)
 
 func newRaftTransport(t raft.Transport, self raft.ServerID, known func() clusterEpoch) *raftTransport {
-	l := &raftTransport{Transport: t, self: self, history: known, calls: make(chan raft.RPC), loop: raftfix.NewLoop(), stop: make(chan struct{})}
+	return &raftTransport{Transport: t, self: self, history: known, calls: make(chan raft.RPC), loop: raftfix.NewLoop(), stop: make(chan struct{})}
+}
+
+// start begins to receive. The hooks must be set by then, because a message may already be waiting.
+func (l *raftTransport) start() {
 	l.running.Go(l.receive)
-	return l
 }
 
 // hangUp closes raft's connections so that it can stop. Otherwise it would wait for

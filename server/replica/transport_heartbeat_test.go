@@ -52,6 +52,7 @@ func newBeaten(t *testing.T, logs raft.LogStore, voters ...raft.Server) *beaten 
 	_, inmem := raft.NewInmemTransport("self:1")
 	b := &beaten{net: &aside{InmemTransport: inmem, calls: make(chan raft.RPC)}, logs: logs}
 	b.link = newRaftTransport(b.net, "self", func() clusterEpoch { return clusterEpoch{} })
+	b.link.start()
 	config := raft.DefaultConfig()
 	config.LocalID, config.LogOutput = "self", io.Discard
 	config.ElectionTimeout, config.HeartbeatTimeout = 30*time.Second, 30*time.Second

@@ -27,6 +27,7 @@ func TestPipelineWithoutReader(t *testing.T) {
 	unknown := func() clusterEpoch { return clusterEpoch{} }
 	from, to := newRaftTransport(ours, "from", unknown), newRaftTransport(theirs, "to", unknown)
 	defer from.close()
+	to.start()
 	defer to.close()
 	ended := make(chan struct{})
 	defer close(ended)

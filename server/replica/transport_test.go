@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 
@@ -26,6 +27,32 @@ func TestNudgeEnds(t *testing.T) {
 	}
 	close(stop)
 	<-ended
+}
+
+// A leader keeps sending while a member restarts.
+func TestWaitingMessageIsGuarded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, inmem := raft.NewInmemTransport("a:1")
+		network := &aside{InmemTransport: inmem, calls: make(chan raft.RPC, 1)}
+		l := newRaftTransport(network, "a", func() clusterEpoch { return clusterEpoch{} })
+		defer l.close()
+		responses := make(chan raft.RPCResponse, 1)
+		request := &raft.AppendEntriesRequest{RPCHeader: l.wrap(raft.RPCHeader{ID: []byte("b")}, "a")}
+		network.calls <- raft.RPC{Command: request, RespChan: responses}
+		synctest.Wait()
+
+		refusal := errors.New("refused")
+		l.guard.Store(new(func(any) error { return refusal }))
+		l.start()
+		select {
+		case <-l.calls:
+			t.Error("the message has bypassed the guard")
+		case response := <-responses:
+			if !errors.Is(response.Error, refusal) {
+				t.Errorf("got %v, want %v", response.Error, refusal)
+			}
+		}
+	})
 }
 
 // from returns the header of a message from one member to another.
