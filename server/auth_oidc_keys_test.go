@@ -66,20 +66,27 @@ func (i *rotatingIssuer) must(err error) {
 	}
 }
 
-// expect verifies a token that is signed with a key.
-func (i *rotatingIssuer) expect(key string, want error) {
+// sign returns a token with further claims, which are members of a JSON object.
+func (i *rotatingIssuer) sign(key string, lifetime time.Duration, claims string) string {
 	i.Helper()
 	private := jose.JSONWebKey{Key: keyNamed(key), KeyID: key}
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: private}, nil)
 	i.must(err)
-	signed, err := signer.Sign(fmt.Appendf(nil, `{"iss":%q,"aud":"pemba","exp":%d}`, rotatingURL, time.Now().Unix()+60))
+	signed, err := signer.Sign(fmt.Appendf(nil, `{"iss":%q,"aud":"pemba","exp":%d,%s}`, rotatingURL, time.Now().Add(lifetime).Unix(), claims))
 	i.must(err)
 	token, err := signed.CompactSerialize()
 	i.must(err)
+	return token
+}
+
+// expect verifies a token that is signed with a key.
+func (i *rotatingIssuer) expect(key string, want error) {
+	i.Helper()
+	token := i.sign(key, time.Minute, `"sub":"app"`)
 	ctx, cancel := context.WithTimeout(i.Context(), 5*time.Second)
 	defer cancel()
-	_, err = i.verifier.verify(ctx, token)
-	if !errors.Is(err, want) || want == nil && ctx.Err() != nil {
+	_, err := i.verifier.verify(ctx, token)
+	if !errors.Is(err, want) || (want == nil && ctx.Err() != nil) {
 		i.Errorf("key %s: %v (deadline: %v), want %v", key, err, ctx.Err(), want)
 	}
 	synctest.Wait()
