@@ -212,7 +212,10 @@ func (d delayed) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) 
 	if err != nil {
 		return nil, err
 	}
-	out := delayedPipeline{AppendPipeline: p, ether: d.ether, answers: make(chan raft.AppendFuture), stop: make(chan struct{})}
+	out := delayedPipeline{
+		AppendPipeline: p, ether: d.ether, sent: make(chan *raft.AppendEntriesRequest, 64),
+		answers: make(chan raft.AppendFuture), stop: make(chan struct{}),
+	}
 	go out.carry()
 	return out, nil
 }
@@ -220,25 +223,51 @@ func (d delayed) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) 
 type delayedPipeline struct {
 	raft.AppendPipeline
 	ether   *ether
+	sent    chan *raft.AppendEntriesRequest // has more room than raft's pipeline
 	answers chan raft.AppendFuture
 	stop    chan struct{}
 }
 
+func (p delayedPipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	future, err := p.AppendPipeline.AppendEntries(args, resp)
+	if err == nil {
+		p.sent <- args
+	}
+	return future, err
+}
+
+// carry answers every request, as a real connection does. Raft's pipeline in memory forgets those
+// that are pending when it is cut.
 func (p delayedPipeline) carry() {
 	for {
+		var answer raft.AppendFuture
 		select {
-		case answer := <-p.AppendPipeline.Consumer():
-			p.ether.arrive()
-			select {
-			case p.answers <- answer:
-			case <-p.stop:
-				return
-			}
+		case request := <-p.sent:
+			answer = failedAppend{request: request}
+		case <-p.stop:
+			return
+		}
+		select {
+		case answer = <-p.AppendPipeline.Consumer():
+		case <-time.After(silence):
+		case <-p.stop:
+			return
+		}
+		p.ether.arrive()
+		select {
+		case p.answers <- answer:
 		case <-p.stop:
 			return
 		}
 	}
 }
+
+type failedAppend struct{ request *raft.AppendEntriesRequest }
+
+func (failedAppend) Error() error                          { return raft.ErrPipelineShutdown }
+func (failedAppend) Start() time.Time                      { return time.Time{} }
+func (f failedAppend) Request() *raft.AppendEntriesRequest { return f.request }
+func (failedAppend) Response() *raft.AppendEntriesResponse { return &raft.AppendEntriesResponse{} }
 
 func (p delayedPipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
 

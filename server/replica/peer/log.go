@@ -17,7 +17,7 @@ const (
 
 	// Requests without a response on a pipeline: the news of a commit, the first write after it, and
 	// the round that follows. With raft's default of 2, that round would wait for a distant member.
-	// More would queue fsyncs at a slow one, instead of batching them.
+	// Package raftfix lets only two of them have entries.
 	raftInFlight = 3
 )
 

@@ -13,16 +13,9 @@ import (
 // acceptingMember notes the range of each request, and accepts it.
 type acceptingMember struct{ answeringPipeline }
 
-type acceptance struct {
-	answer
-	request *raft.AppendEntriesRequest
-}
-
-func (a acceptance) Request() *raft.AppendEntriesRequest { return a.request }
-
 func (m *acceptingMember) AppendEntries(a *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	m.sent = append(m.sent, fmt.Sprintf("%d entries after %d", len(a.Entries), a.PrevLogEntry))
-	m.answers <- acceptance{answer{success: true}, a}
+	m.answers <- answer{request: a, success: true}
 	return nil, nil
 }
 
