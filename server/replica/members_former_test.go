@@ -27,9 +27,11 @@ func TestFormerMembersAreForgotten(t *testing.T) {
 			leader.progress.mu.Lock()
 			_, found[2] = leader.progress.voters[gone.id]
 			leader.progress.mu.Unlock()
-			for s := range n.termCheck.senders {
-				found[3] = found[3] || s.ID == gone.id
+			n.heartbeats.mu.Lock()
+			for _, s := range n.heartbeats.senders {
+				found[3] = found[3] || s.to.ID == gone.id
 			}
+			n.heartbeats.mu.Unlock()
 			return found
 		}
 		time.Sleep(time.Second)

@@ -52,12 +52,19 @@ func TestReadRequiresTheVotersTerm(t *testing.T) {
 	grouped(t, func(t *testing.T, g *group) {
 		g.found(3)
 		n := g.leader().node
-		deposed := &node{raft: n.raft, id: n.id, link: n.link, head: n.head}
-		defer deposed.termCheck.close()
-		deposed.established.Store(true)
-		deposed.term.Store(n.term.Load())
-		if old, current := deposed.confirmTerm(t.Context(), n.term.Load()-1), deposed.confirmTerm(t.Context(), n.term.Load()); old == nil || current != nil {
-			t.Errorf("the earlier term: %v; the current one: %v", old, current)
+		term := n.term.Load()
+		voter, _ := n.server(g.follower().id)
+		for _, claimed := range []uint64{term - 1, term} {
+			current := claimed == term
+			inTerm, err := n.sendHeartbeat(voter, claimed)
+			if err != nil || inTerm != current {
+				t.Errorf("a heartbeat in term %d of %d: %t, %v", claimed, term, inTerm, err)
+			}
+			// The leader's own term counts too, even if the asker agrees.
+			err = n.confirmTerm(t.Context(), claimed, asker{voter.ID, claimed})
+			if (err == nil) != current {
+				t.Errorf("confirming term %d of %d: %v", claimed, term, err)
+			}
 		}
 	})
 }
