@@ -2,14 +2,14 @@
 # request. In .gitlab-ci.yml:
 #
 #     include:
-#       - remote: https://raw.githubusercontent.com/pemba-authz/pemba/v0.9.0/deploy/gitlab/validate.yml
-#         inputs: { version: 0.9.0, files: authorization }
+#       - remote: https://raw.githubusercontent.com/pemba-authz/pemba/v0.10.0/deploy/gitlab/validate.yml
+#         inputs: { version: 0.10.0, files: authorization }
 spec:
   inputs:
     files:
       description: Files to validate, or directories of them, with spaces between
     version:
-      description: Version of Pemba, such as 0.9.0
+      description: Version of Pemba, such as 0.10.0
     stage:
       default: test
     releases:

@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pemba
     app.kubernetes.io/instance: pemba
-    app.kubernetes.io/version: "0.9.0"
+    app.kubernetes.io/version: "0.10.0"
     app.kubernetes.io/component: peers
     prometheus-job: pemba
 spec:

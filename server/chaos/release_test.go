@@ -17,8 +17,8 @@ type release struct {
 	variable string // may name its binary
 }
 
-// lastRelease is 0.8.0.
-var lastRelease = release{commit: "e6b92883", version: 10, variable: "PEMBA_CHAOS_LAST_RELEASE"}
+// lastRelease is 0.9.0.
+var lastRelease = release{commit: "81a249c6", version: 11, variable: "PEMBA_CHAOS_LAST_RELEASE"}
 
 // program returns the binary that the release's variable names, or a build of its commit.
 func (r release) program(t testing.TB) string {
