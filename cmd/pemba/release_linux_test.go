@@ -27,15 +27,30 @@ func before(release, other string) bool {
 	return version.Compare("go"+release, "go"+other) < 0
 }
 
+// TestReleaseOrder requires versions to be compared as numbers. As text, 0.10.0 precedes 0.3.0, and
+// eachRelease would pass over its data without a failure.
+func TestReleaseOrder(t *testing.T) {
+	ascending := []string{"0.3.0", "0.9.0", "0.9.2", "0.9.10", "0.10.0", "0.11.0", "1.0.0"}
+	for i, release := range ascending {
+		for j, other := range ascending {
+			if got := before(release, other); got != (i < j) {
+				t.Errorf("before(%s, %s) = %t", release, other, got)
+			}
+		}
+	}
+}
+
 // firstRelease names the release since which write.sh records an archive.
 var firstRelease = map[string]string{
-	"node.zip":      "0.3.0",
-	"postgres.zip":  "0.3.0",
-	"changes.zip":   "0.4.0",
-	"deletions.zip": "0.4.0",
-	"cascades.zip":  "0.6.0",
-	"derived.zip":   "0.6.0",
-	"retained.zip":  "0.6.0",
+	"node.zip":         "0.3.0",
+	"postgres.zip":     "0.3.0",
+	"changes.zip":      "0.4.0",
+	"deletions.zip":    "0.4.0",
+	"cascades.zip":     "0.6.0",
+	"derived.zip":      "0.6.0",
+	"retained.zip":     "0.6.0",
+	"store.zip":        "0.9.0",
+	"store-source.zip": "0.9.0",
 }
 
 func eachRelease(t *testing.T, archive string, run func(released)) {
@@ -62,6 +77,25 @@ func eachRelease(t *testing.T, archive string, run func(released)) {
 			t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 			w.ok(errors.Join(os.CopyFS(".", files), files.Close()))
 			run(w)
+		})
+	}
+}
+
+// eachCopy runs a test on an archive's data directory, and on a restore of each of its backups.
+func eachCopy(t *testing.T, archive string, run func(w released, dir string)) {
+	t.Run("data", func(t *testing.T) {
+		eachRelease(t, archive, func(w released) {
+			w.run("debug", "verify", "--data-dir", "data")
+			run(w, "data")
+		})
+	})
+	for _, backup := range []string{"single.backup", "continuous"} {
+		t.Run(backup, func(t *testing.T) {
+			eachRelease(t, archive, func(w released) {
+				w.run("backup", "verify", backup)
+				w.run("backup", "restore", backup, "--data-dir", "restored")
+				run(w, "restored")
+			})
 		})
 	}
 }

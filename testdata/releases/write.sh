@@ -303,3 +303,89 @@ printf '%s\n' email,job_title ivy@acme.example, >untitled.csv
 stop
 now >time.txt
 python3 -m zipfile -c "$out/retained.zip" data analyst.csv time.txt
+unset PEMBA_TOKEN
+rm -r data config
+
+# A store with a keyed Write, a keyed refusal, and a finished and an interrupted cascade.
+cat >docs.fga.yaml <<'END'
+name: docs
+model: |
+  model
+    schema 1.1
+  type user
+  type tenant
+  type doc
+    relations
+      define tenant: [tenant]
+      define viewer: [user]
+      define banned: [user, user with at_level]
+      define view: viewer but not banned
+  condition at_level(level: int) { level > 1 }
+END
+cp docs.fga.yaml empty.fga.yaml
+tuples() { printf -- '- %s\n' "$@" | sed -E 's/- (.*)#(.*)@(.*)/  - {object: "\1", relation: \2, user: "\3"}/'; }
+{
+    echo tuples:
+    tuples doc:g{1,2}#{tenant@tenant:globex,viewer@user:eve,banned@user:eve,viewer@user:bo}
+    tuples doc:i{1,2}#{tenant@tenant:initech,viewer@user:eve,banned@user:{eve,fay,gus}}
+} >>docs.fga.yaml
+serve --data-dir data --backup-to continuous
+await_full_backup
+pemba import openfga docs.fga.yaml
+store=$(curl -fsS "http://${http#http://}/stores" | python3 -c 'import json, sys; print(json.load(sys.stdin)["stores"][0]["id"])')
+printf %s "$store" >store.txt
+write() { curl -sS -o /dev/null -w '%{http_code}' "http://${http#http://}/stores/$store/write" "$@"; }
+grant='{"tuple_keys": [{"object": "doc:plan", "relation": "viewer", "user": "user:cy"}]}'
+write -H 'Idempotency-Key: share-plan' -d "{\"writes\": $grant}" | grep 200
+write -H 'Idempotency-Key: share-plan-again' -d "{\"writes\": $grant}" | grep 400
+write -d "{\"deletes\": $grant}" | grep 200
+pemba export openfga original.fga.yaml --store docs
+pemba relationship delete-object tenant:globex --store docs --cascade doc#tenant --yes -o json >cascaded.json
+stop
+# It is interrupted like the cascade in the main schema.
+serve --data-dir data --backup-to continuous --max-import-relationships 2 --key-file keys \
+    --grpc-preshared-key secret-key-of-operator
+exec 4< <(exec curl -fsSN "http://${http#http://}/pemba/v1/stores/stream-delete-cascade" -H "Authorization: Bearer $slow" \
+    -d "{\"store_id\": \"$store\", \"object\": \"tenant:initech\", \"relations\": [\"doc#tenant\"]}")
+grep -m 1 '"deleted": *"4"' <&4
+kill $!
+export PEMBA_TOKEN=secret-key-of-operator
+pemba backup create single.backup
+pemba export openfga interrupted.fga.yaml --store docs
+stop
+unset PEMBA_TOKEN
+if grep tenant:initech interrupted.fga.yaml || ! grep user:gus interrupted.fga.yaml; then
+    echo "the store's cascade did not stop between the links and the bans" >&2
+    exit 1
+fi
+now >time.txt
+python3 -m zipfile -c "$out/store.zip" data continuous single.backup cascaded.json {original,interrupted}.fga.yaml {store,time}.txt
+rm -r data continuous single.backup
+
+# What cluster version 11 stores: a source for a store, with a revocation that it has yet to apply.
+cat >app.yaml <<'END'
+name: app
+store: docs
+rules:
+  - {gives: doc#viewer@user, table: viewers, resource: doc, subject: login}
+  - gives: doc#banned@user
+    query: |
+      SELECT doc AS resource, login AS subject, 'at_level' AS condition,
+        jsonb_build_object('level', level) AS context
+      FROM bans
+END
+sql "SET client_min_messages = warning; DROP SCHEMA pemba CASCADE; DROP TABLE documents;
+    CREATE TABLE viewers (doc text, login text, PRIMARY KEY (doc, login));
+    CREATE TABLE bans (doc text, login text, level int, PRIMARY KEY (doc, login));
+    INSERT INTO viewers VALUES ('plan', 'auth0|ana@acme.example'), ('plan', 'bo'), ('plan', 'eve');
+    INSERT INTO bans VALUES ('plan', 'eve', 2)"
+serve --data-dir data --backup-to continuous
+await_full_backup
+pemba import openfga empty.fga.yaml
+pemba source setup app.yaml --url "$database"
+pemba source follow app --url "$database" --once
+sql "DELETE FROM viewers WHERE login = 'bo'"
+pemba backup create single.backup
+stop
+python3 -m zipfile -c "$out/store-source.zip" data continuous single.backup app.yaml
+dump >"$out/store-source.sql"
