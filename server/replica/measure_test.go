@@ -1,9 +1,14 @@
 package replica
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/pemba-authz/pemba/server/bubble"
 )
 
 // TestMeter counts values at, below and above the bounds.
@@ -38,4 +43,35 @@ func TestLogTook(t *testing.T) {
 	if quick := recent(); quick > 2*time.Millisecond {
 		t.Errorf("after 100 writes of a millisecond: %v", quick)
 	}
+}
+
+// TestSmallWriteIsPublishedBeforeLargeOne runs on the fake clock, so no piece ends because of its duration.
+func TestSmallWriteIsPublishedBeforeLargeOne(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		b.must(schemaOf(testSchema))
+		var logs []*raft.Log
+		for _, size := range []int{1, 1, 1000, 1} {
+			index := b.index + uint64(len(logs)) + 1
+			var texts []string
+			for i := range size {
+				texts = append(texts, fmt.Sprintf("document:%d#viewer@user:u%d", index, i))
+			}
+			data, err := (&command{kind: kindTransaction, time: b.now, tx: touch(t, texts...)}).encode()
+			if err != nil {
+				t.Fatal(err)
+			}
+			logs = append(logs, &raft.Log{Index: index, Type: raft.LogCommand, Data: data})
+		}
+		var published []uint64
+		b.m.moved = func() { published = append(published, uint64(b.m.store.Head())-b.index) }
+		measured := &measuredMachine{machine: b.m, meters: newMeters(), gate: newAdmission().gate, committed: func() {}}
+		measured.meters.ran = func() time.Duration { return 0 }
+		if results := measured.ApplyBatch(logs); len(results) != len(logs) {
+			t.Errorf("%d results for %d entries", len(results), len(logs))
+		}
+		if !slices.Equal(published, []uint64{2, 4}) {
+			t.Errorf("revisions were published after %v entries, want after 2 and 4", published)
+		}
+	})
 }
