@@ -16,6 +16,7 @@ import (
 const (
 	helloLog   byte = 0xb1
 	helloCalls byte = 0xb2
+	helloReads byte = 0xb3
 	signature       = "pemba/1"
 
 	tlsRecord byte = 0x16 // first byte of a TLS connection
@@ -100,6 +101,8 @@ func (n *Network) welcome(c *conn) (*door, cause, error) {
 		d = n.log
 	case helloCalls:
 		d = n.calls
+	case helloReads:
+		d = n.reads
 	case tlsRecord:
 		return nil, acceptGarbage, errors.New("the peer uses TLS, but this member has no certificates")
 	default:

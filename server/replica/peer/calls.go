@@ -42,6 +42,9 @@ func newServer(t *times) *grpc.Server {
 			if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 				err = status.FromContextError(err).Err()
 			}
+			if index, ok := resp.(*peerv1.ReadIndexResponse); ok && err == nil {
+				index.OffersStream = true
+			}
 			return resp, err
 		}),
 	)
@@ -56,6 +59,7 @@ func (n *Network) Serve(s peerv1.PeerServiceServer) {
 		return
 	}
 	n.running.Go(func() { _ = n.server.Serve(n.calls) }) // ends when the network is closed
+	n.running.Go(func() { n.acceptStreams(s) })
 }
 
 // Peer returns a client for the member at an address, host:port. It is cheap and
@@ -89,7 +93,14 @@ func (c caller) Invoke(ctx context.Context, method string, args, reply any, opts
 		return err
 	}
 	defer c.network.release(k)
+	index, isReadIndex := reply.(*peerv1.ReadIndexResponse)
+	if isReadIndex && c.network.callOnStream(ctx, k, args.(*peerv1.ReadIndexRequest), index) {
+		return nil
+	}
 	err = k.conn.Invoke(ctx, method, args, reply, opts...)
+	if err == nil && index.GetOffersStream() {
+		c.network.openStream(k, c.address)
+	}
 	if why := k.failed.Load(); why != nil && status.Code(err) == codes.Unavailable {
 		return status.Error(codes.Unavailable, dialText(c.address, *why))
 	}
@@ -100,7 +111,7 @@ func (c caller) Invoke(ctx context.Context, method string, args, reply any, opts
 }
 
 // NewStream implements grpc.ClientConnInterface. The calls between members have no
-// streams.
+// gRPC streams.
 func (c caller) NewStream(_ context.Context, _ *grpc.StreamDesc, method string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
 	return nil, status.Errorf(codes.Unimplemented, "%s is a stream, but peers support only unary requests", method)
 }
@@ -115,6 +126,9 @@ type kept struct {
 	failed atomic.Pointer[error] // why the last attempt to connect failed; nil if it succeeded
 	calls  int                   // number of running calls
 	used   time.Time             // when the last one ended
+
+	hasStream  atomic.Bool                // a stream for ReadIndex is open, or being dialed
+	idleStream atomic.Pointer[readStream] // that stream, while no call uses it
 }
 
 // acquire returns the connection to an address, for one call.
@@ -158,6 +172,9 @@ func (n *Network) forgetIdle() {
 	n.mu.Unlock()
 	for _, k := range idle {
 		_ = k.conn.Close() // no call is running
+		if s := k.idleStream.Swap(nil); s != nil {
+			_ = s.conn.Close()
+		}
 	}
 }
 

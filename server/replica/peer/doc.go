@@ -5,11 +5,11 @@
 // # On the wire
 //
 // The dialing side does the TLS 1.3 handshake, if there are certificates, and sends a byte
-// for the kind of connection, helloLog or helloCalls, and a signature. The other side
-// returns the same. So dialing succeeds only if a member listens that has accepted the
-// certificate. After that, the connection belongs to raft or gRPC. A connection that does
-// not get this far within seconds is closed. At most maxGreeted connections are in this
-// state; more have to wait.
+// for the kind of connection, helloLog, helloCalls or helloReads, and a signature. The other
+// side returns the same. So dialing succeeds only if a member listens that has accepted the
+// certificate. After that, the connection belongs to raft, gRPC or the stream for ReadIndex.
+// A connection that does not get this far within seconds is closed. At most maxGreeted
+// connections are in this state; more have to wait.
 //
 // With TLS, both sides verify the other's chain against the authority, and the dialing side
 // also checks that the certificate is for the host that it dialed. Every holder of a
@@ -28,5 +28,5 @@
 //
 // network.go has the network and its configuration. accept.go and dial.go make connections,
 // tls.go decides whom to trust, and conn.go is a connection. log.go passes connections to
-// raft, calls.go to gRPC. stats.go counts.
+// raft, calls.go to gRPC. read_stream.go is a shortcut for the most frequent call. stats.go counts.
 package peer

@@ -45,6 +45,11 @@ type service struct {
 	peerv1.UnimplementedPeerServiceServer
 	state   func(context.Context) (*peerv1.StateResponse, error)
 	propose func(context.Context, *peerv1.ProposeRequest) (*peerv1.ProposeResponse, error)
+	index   func(context.Context, *peerv1.ReadIndexRequest) (*peerv1.ReadIndexResponse, error)
+}
+
+func (s *service) ReadIndex(ctx context.Context, r *peerv1.ReadIndexRequest) (*peerv1.ReadIndexResponse, error) {
+	return s.index(ctx, r)
 }
 
 func (s *service) State(ctx context.Context, _ *peerv1.StateRequest) (*peerv1.StateResponse, error) {

@@ -50,10 +50,12 @@ type Traffic struct {
 
 // Stats returns the current counts.
 func (n *Network) Stats() Stats {
-	s := Stats{Log: n.log.traffic(), Calls: n.calls.traffic(), Failures: map[string]uint64{}}
+	s := Stats{Log: traffic(n.log), Calls: traffic(n.calls, n.reads), Failures: map[string]uint64{}}
 	if n.trust != nil {
 		loaded := n.trust.current.Get()
-		s.CertificateExpires, s.AuthorityExpires, s.FilesInvalid = loaded.expires, loaded.authorityExpires, !n.trust.current.Valid()
+		s.CertificateExpires = loaded.expires
+		s.AuthorityExpires = loaded.authorityExpires
+		s.FilesInvalid = !n.trust.current.Valid()
 	}
 	n.failures.mu.Lock()
 	defer n.failures.mu.Unlock()
@@ -63,11 +65,16 @@ func (n *Network) Stats() Stats {
 	return s
 }
 
-func (d *door) traffic() Traffic {
-	return Traffic{
-		Accepted: d.accepted.Load(), Dialed: d.dialed.Load(), Open: d.open.Load(),
-		Read: d.read.Load(), Written: d.written.Load(),
+func traffic(doors ...*door) Traffic {
+	var sum Traffic
+	for _, d := range doors {
+		sum.Accepted += d.accepted.Load()
+		sum.Dialed += d.dialed.Load()
+		sum.Open += d.open.Load()
+		sum.Read += d.read.Load()
+		sum.Written += d.written.Load()
 	}
+	return sum
 }
 
 // tellEvery is how often failures with the same cause are logged.
