@@ -97,7 +97,7 @@ func build(t testing.TB, s setting) string {
 	pemba.mu.Lock()
 	once, ok := pemba.built[name]
 	if !ok {
-		once = sync.OnceValues(func() (string, error) { return compile(pemba.dir, name, patched) })
+		once = sync.OnceValues(func() (string, error) { return compile("../..", pemba.dir, name, patched) })
 		pemba.built[name] = once
 	}
 	pemba.mu.Unlock()
@@ -108,13 +108,14 @@ func build(t testing.TB, s setting) string {
 	return path
 }
 
-func compile(dir, name string, patched []planted.Patch) (string, error) {
-	root, err := filepath.Abs("../..")
+// compile builds the source tree at root into dir.
+func compile(root, dir, name string, patched []planted.Patch) (string, error) {
+	root, err := filepath.Abs(root)
 	if err != nil {
 		return "", err
 	}
 	path := filepath.Join(dir, name)
-	args := []string{"build", "-ldflags=-w", "-o", path}
+	args := []string{"build", "-buildvcs=false", "-ldflags=-w", "-o", path}
 	if len(patched) > 0 {
 		overlay, err := planted.Overlay(dir, root, patched...)
 		if err != nil {

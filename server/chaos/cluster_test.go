@@ -49,6 +49,8 @@ type setting struct {
 	stale   time.Duration // --max-staleness; 0: what the program has
 
 	slowDisks bool // the syncs of each node can be delayed
+	replicas  int  // how many of the last nodes are read replicas, which start after the founders
+	older     int  // how many of the first nodes run the last release
 }
 
 // client talks to one node.
@@ -92,7 +94,16 @@ func newCluster(t testing.TB, s setting) *cluster {
 	t.Helper()
 	c := emptyCluster(t, s)
 	if s.founded == 0 {
-		s.founded = s.nodes
+		s.founded = s.nodes - s.replicas
+	}
+	if s.older > 0 {
+		program, err := buildCommit(lastRelease.commit, patches...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range c.nodes[:s.older] {
+			n.program = program
+		}
 	}
 	for i, n := range c.nodes {
 		n.args = append(n.args, c.joining(i, s.founded)...)
@@ -113,8 +124,16 @@ func newCluster(t testing.TB, s setting) *cluster {
 	if s.founded > 1 && !s.plain {
 		c.soon(ctx, t)
 	}
+	for _, n := range c.nodes[s.nodes-s.replicas:] {
+		n.args = append(n.args, "--non-voter")
+		if err := errors.Join(n.start(), n.ready(ctx)); err != nil {
+			t.Fatal(err)
+		}
+	}
 	return c
 }
+
+func (c *cluster) isReplica(node int) bool { return node >= len(c.nodes)-c.setting.replicas }
 
 // soon has members vote a second after they joined.
 func (c *cluster) soon(ctx context.Context, t testing.TB) {

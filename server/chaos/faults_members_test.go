@@ -46,6 +46,9 @@ func replaced(ctx context.Context, n *nemesis, victim int) error {
 
 // demoted takes a node's vote for a while.
 func demoted(ctx context.Context, n *nemesis, victim int) error {
+	if n.cluster.isReplica(victim) {
+		return nil
+	}
 	member, err := n.cluster.idOf(ctx, n.cluster.nodes[victim])
 	if err != nil {
 		return err
@@ -63,8 +66,11 @@ func demoted(ctx context.Context, n *nemesis, victim int) error {
 	}), n.voter(ctx, victim))
 }
 
-// voter waits until a node has its vote again.
+// voter waits until a node has its vote again, unless it is a read replica.
 func (n *nemesis) voter(ctx context.Context, victim int) error {
+	if n.cluster.isReplica(victim) {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	for {

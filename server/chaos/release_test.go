@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/pemba-authz/pemba/internal/testenv/planted"
 )
 
 // release is a released version of Pemba.
@@ -36,11 +38,14 @@ func (r release) program(t testing.TB) string {
 	return path
 }
 
-func buildCommit(commit string) (string, error) {
-	const script = `git -C ../.. archive --prefix="$0/" "$0" | tar -x -C "$1"
-		go build -C "$1/$0" -buildvcs=false -ldflags=-w -o "../pemba-$0" ./cmd/pemba`
-	if out, err := exec.Command("sh", "-ec", script, commit, pemba.dir).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("building %s: %w\n%s", commit, err, out)
+func buildCommit(commit string, patched ...planted.Patch) (string, error) {
+	dir, err := os.MkdirTemp(pemba.dir, commit)
+	if err != nil {
+		return "", err
 	}
-	return filepath.Join(pemba.dir, "pemba-"+commit), nil
+	const script = `git -C ../.. archive --prefix=source/ "$0" | tar -x -C "$1"`
+	if out, err := exec.Command("sh", "-ec", script, commit, dir).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("extracting %s: %w\n%s", commit, err, out)
+	}
+	return compile(filepath.Join(dir, "source"), dir, "pemba-"+commit, patched)
 }

@@ -62,7 +62,7 @@ func TestRound(t *testing.T) {
 	})
 }
 
-// TestLong is what make chaos runs: rounds of three and of five nodes in turn,
+// TestLong is what make chaos runs: rounds on several kinds of cluster in turn,
 // each with a seed of its own, for PEMBA_CHAOS, a duration. Without that it is one
 // short round of five nodes.
 func TestLong(t *testing.T) {
@@ -74,13 +74,25 @@ func TestLong(t *testing.T) {
 			t.Fatalf("PEMBA_CHAOS: %v", err)
 		}
 	}
-	seed, began := seedOf(t), time.Now()
-	for i := 0; i == 0 || time.Since(began) < lasting && !t.Failed(); i++ {
-		nodes := []int{5, 3}[i%2]
-		t.Run(fmt.Sprintf("%d/nodes=%d", i, nodes), func(t *testing.T) {
+	clusters := []struct{ nodes, replicas, older int }{
+		{nodes: 5}, {nodes: 3}, {nodes: 4, replicas: 1}, {nodes: 3, older: 1}, {nodes: 6, replicas: 1, older: 2},
+	}
+	seed := seedOf(t)
+	began := time.Now()
+	each := min(lasting/time.Duration(len(clusters)), 2*time.Minute)
+	rounds := 1 // at least
+	if lasting > 0 {
+		rounds = len(clusters)
+	}
+	for i := 0; !t.Failed() && (i < rounds || time.Since(began) < lasting); i++ {
+		kind := clusters[i%len(clusters)]
+		s := bad(kind.nodes)
+		s.replicas = kind.replicas
+		s.older = kind.older
+		t.Run(fmt.Sprintf("%d/nodes=%d,replicas=%d,older=%d", i, s.nodes, s.replicas, s.older), func(t *testing.T) {
 			play(t, round{
-				setting: bad(nodes), seed: seed + uint64(i), writers: 8, readers: 8,
-				operations: 4_000, faults: 6, kinds: 4, compactions: 1, lasting: min(lasting, 2*time.Minute), limit: lasting + 10*time.Minute,
+				setting: s, seed: seed + uint64(i), writers: 8, readers: 8,
+				operations: 4_000, faults: 6, kinds: 4, compactions: 1, lasting: each, limit: lasting + 10*time.Minute,
 			})
 		})
 	}
