@@ -67,18 +67,25 @@ func (s *salvage) inverseHashes(candidates []Revision) ([][len(indexes)]Hash, er
 				next, _ := slices.BinarySearch(candidates, history[n].version)
 				inverse := &inverses[next-1][index]
 				if history[n].present {
-					inverse.remove(key, history[n].value, 0)
+					inverse.remove(key, history[n].value, history[n].mark)
 				}
 				if history[n-1].present {
-					inverse.add(key, history[n-1].value, 0)
+					inverse.add(key, history[n-1].value, history[n-1].mark)
 				}
 			}
 			histories[index] = append(history[:0], salvagedCopy{}) // the first is the state at the oldest candidate
 		}
 	}
+	addVersion := func(index byte, c salvagedCopy) {
+		if c.version > candidates[0] {
+			histories[index] = append(histories[index], c)
+		} else if c.version >= histories[index][0].version {
+			histories[index][0] = c
+		}
+	}
 	err := s.versions.Each(func(record []byte) error {
 		e := sortedEntry(record)
-		if e.key[0] != tableForward {
+		if e.key[0] != tableForward && e.key[0] != tableDocuments {
 			return nil
 		}
 		if !bytes.Equal(e.key, key) {
@@ -87,10 +94,11 @@ func (s *salvage) inverseHashes(candidates []Revision) ([][len(indexes)]Hash, er
 		}
 		index, c := decodeSalvaged(e.value)
 		c.value = bytes.Clone(c.value)
-		if c.version > candidates[0] {
-			histories[index] = append(histories[index], c)
-		} else if c.version >= histories[index][0].version {
-			histories[index][0] = c
+		if e.key[0] == tableForward {
+			addVersion(index, c)
+		} else { // a document, such as a page of a tuple log, counts in the state hash by either index
+			addVersion(0, c)
+			addVersion(1, c)
 		}
 		return s.ctx.Err()
 	})
