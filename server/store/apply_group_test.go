@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 
@@ -22,29 +23,42 @@ type groupedLog struct {
 	results map[Revision]string
 }
 
-func newGroupedLog(t *testing.T, last Revision, withLarge bool) *groupedLog {
+// workload returns the transaction for a revision. l.plain has the earlier ones.
+type workload func(l *groupedLog, rev Revision, withLarge bool) Transaction
+
+func forEachWorkload(t *testing.T, test func(*testing.T, workload)) {
+	t.Run("relationships", func(t *testing.T) { test(t, (*groupedLog).relationshipWrite) })
+	t.Run("stores", func(t *testing.T) { test(t, (*groupedLog).storeWrite) })
+}
+
+func newGroupedLog(t *testing.T, next workload, last Revision, withLarge bool) *groupedLog {
 	l := &groupedLog{
 		t: t, random: rand.New(rand.NewPCG(uint64(testenv.Seed(t)), 1)), log: map[Revision]Transaction{}, results: map[Revision]string{},
 		plain: openAt(t, Config{InMemory: true, memTable: smallMemTable, CacheBytes: -1}, nil),
 	}
 	for rev := Revision(1); rev <= last; rev++ {
-		tx := Transaction{Time: testTime}
-		users := l.random.Perm(40)[:1+l.random.IntN(3)]
-		if withLarge && rev%23 == 0 {
-			users = l.random.Perm(40)
-		}
-		for i, user := range users {
-			op := []Op{Touch, Delete, Create}[l.random.IntN(max(3-i, 2))]
-			trait := []string{"", `[on_day:{"day":"mon"}][expiration:2099-01-01T00:00:00Z]`}[l.random.IntN(2)]
-			tx.Updates = append(tx.Updates, updates(t, op, fmt.Sprintf("document:d%d#viewer@user:u%d%s", rev/50, user, trait))...)
-		}
-		if rev == 1 {
-			tx = Transaction{Time: testTime, Schema: new(testSchema)}
+		tx := Transaction{Time: testTime, Schema: new(testSchema)}
+		if rev > 1 {
+			tx = next(l, rev, withLarge)
 		}
 		l.log[rev] = tx
 		l.results[rev] = fmt.Sprint(l.plain.Apply(rev, &tx))
 	}
 	return l
+}
+
+func (l *groupedLog) relationshipWrite(rev Revision, withLarge bool) Transaction {
+	tx := Transaction{Time: testTime}
+	users := l.random.Perm(40)[:1+l.random.IntN(3)]
+	if withLarge && rev%23 == 0 {
+		users = l.random.Perm(40)
+	}
+	for i, user := range users {
+		op := []Op{Touch, Delete, Create}[l.random.IntN(max(3-i, 2))]
+		trait := []string{"", `[on_day:{"day":"mon"}][expiration:2099-01-01T00:00:00Z]`}[l.random.IntN(2)]
+		tx.Updates = append(tx.Updates, updates(l.t, op, fmt.Sprintf("document:d%d#viewer@user:u%d%s", rev/50, user, trait))...)
+	}
+	return tx
 }
 
 // take applies the log up to a revision, in batches of a mean size.
@@ -74,6 +88,21 @@ func (l *groupedLog) relationships(s *Store, rev Revision) (all []string) {
 	return all
 }
 
+// storeContents returns the tuples and documents of a revision.
+func (l *groupedLog) storeContents(s *Store, rev Revision) (all []string) {
+	sn := snapshot(l.t, s, rev)
+	defer sn.Close()
+	for u, err := range sn.Tuples(l.t.Context(), Filter{Namespace: allNamespaces}, nil) {
+		must(l.t, err)
+		all = append(all, fmt.Sprint(u.Relationship, u.Time))
+	}
+	for doc, err := range sn.Documents(l.t.Context(), "", "") {
+		must(l.t, err)
+		all = append(all, doc.Key+"@"+strconv.Itoa(int(doc.Version))+string(doc.Value))
+	}
+	return all
+}
+
 // compare reads the revisions from first on, concurrently and in random order. Those from viewsFrom on must have a graph.
 func (l *groupedLog) compare(s *Store, first, viewsFrom Revision) {
 	l.t.Helper()
@@ -82,6 +111,9 @@ func (l *groupedLog) compare(s *Store, first, viewsFrom Revision) {
 		rev := first + Revision(offset)
 		readers.Go(func() {
 			if got, want := l.relationships(s, rev), l.relationships(l.plain, rev); !slices.Equal(got, want) {
+				l.t.Errorf("revision %d has %q, want %q", rev, got, want)
+			}
+			if got, want := l.storeContents(s, rev), l.storeContents(l.plain, rev); !slices.Equal(got, want) {
 				l.t.Errorf("revision %d has %q, want %q", rev, got, want)
 			}
 			sn := snapshot(l.t, s, rev)
@@ -102,8 +134,25 @@ func (l *groupedLog) compare(s *Store, first, viewsFrom Revision) {
 	must(l.t, s.Verify(l.t.Context(), nil))
 }
 
-func TestGroupsKeepEachRevision(t *testing.T) {
-	l := newGroupedLog(t, 600, true)
+// Members divide the log into different batches.
+func TestBatchesChangeNoStoredByte(t *testing.T) {
+	forEachWorkload(t, func(t *testing.T, w workload) {
+		l := newGroupedLog(t, w, 400, true)
+		want := dumpBytes(t, l.plain)
+		for _, batch := range []int{2, 10, 1000} {
+			s := openAt(t, Config{InMemory: true, memTable: smallMemTable, CacheBytes: -1}, nil)
+			l.take(s, 400, batch)
+			if !bytes.Equal(s.State(), l.plain.State()) || !bytes.Equal(dumpBytes(t, s), want) {
+				t.Errorf("batches of about %d store other bytes than single transactions", batch)
+			}
+		}
+	})
+}
+
+func TestGroupsKeepEachRevision(t *testing.T) { forEachWorkload(t, testGroupsKeepEachRevision) }
+
+func testGroupsKeepEachRevision(t *testing.T, w workload) {
+	l := newGroupedLog(t, w, 600, true)
 	config := overflowConfig(t, 256)
 	config.CacheBytes = 1 << 26
 	config.Thresholds.GraphFileBytes = 1
@@ -146,8 +195,10 @@ func TestGroupsKeepEachRevision(t *testing.T) {
 }
 
 // The write-ahead log ends at a random byte, or lacks a sector.
-func TestPowerCutInGroup(t *testing.T) {
-	l := newGroupedLog(t, 110, false)
+func TestPowerCutInGroup(t *testing.T) { forEachWorkload(t, testPowerCutInGroup) }
+
+func testPowerCutInGroup(t *testing.T, w workload) {
+	l := newGroupedLog(t, w, 110, false)
 	config := Config{Dir: t.TempDir(), MinFree: 1, memTable: smallMemTable, CacheBytes: -1}
 	s := openAt(t, config, nil)
 	l.take(s, 50, 20)
@@ -171,18 +222,55 @@ func TestPowerCutInGroup(t *testing.T) {
 		lost := data[synced+l.random.IntN(len(written)-synced):]
 		clear(lost[:[]int{len(lost), 512}[trial%2]])
 		must(t, os.WriteFile(filepath.Join(crashed.Dir, wal), data, 0o600))
-
-		found, lines, _ := salvageWith(t, crashed.Dir, formatFile, replacing(t))
-		if !found.Matches || found.Revision < durable || !slices.Equal(lines, l.relationships(l.plain, found.Revision)) {
-			t.Errorf("trial %d: salvaged %+v", trial, found)
-		}
-		restarted := openAt(t, crashed, base)
-		l.take(restarted, 51+Revision(l.random.IntN(59)), 20)
-		l.compare(restarted, durable, ^Revision(0))
-		l.take(restarted, 110, 20)
-		l.compare(restarted, durable, ^Revision(0))
-		must(t, restarted.Close())
+		l.recoverFromCrash(crashed, base, durable)
 	}
+}
+
+func TestCrashLeavesAnyKeysOfGroup(t *testing.T) { forEachWorkload(t, testCrashLeavesAnyKeysOfGroup) }
+
+func testCrashLeavesAnyKeysOfGroup(t *testing.T, w workload) {
+	l := newGroupedLog(t, w, 110, false)
+	for _, lostOneIn := range []int{1, 2, 4, 8, 16} {
+		config := Config{Dir: t.TempDir(), MinFree: 1, memTable: smallMemTable, CacheBytes: -1}
+		s := openAt(t, config, nil)
+		l.take(s, 20+Revision(lostOneIn), 20)
+		must(t, s.Sync())
+		base := s.State()
+		durable := s.Head()
+		for rev := durable + 1; len(s.flights) < 5; rev++ {
+			if rev > 110 {
+				t.Fatal("the log has no group")
+			}
+			_, _ = s.Take(rev, new(l.log[rev])) // the replay compares the results
+		}
+		for _, f := range s.flights {
+			f.judge.entries = slices.DeleteFunc(f.judge.entries, func(entry) bool { return l.random.IntN(lostOneIn) == 0 })
+		}
+		must(t, s.Land())
+		crashed := config
+		crashed.Dir = t.TempDir()
+		must(t, os.CopyFS(crashed.Dir, os.DirFS(config.Dir)))
+		l.recoverFromCrash(crashed, base, durable)
+	}
+}
+
+// recoverFromCrash salvages a directory, and then replays the log in it, in other batches than before.
+func (l *groupedLog) recoverFromCrash(crashed Config, base []byte, durable Revision) {
+	l.t.Helper()
+	found, lines, _ := salvageWith(l.t, crashed.Dir, formatFile, replacing(l.t))
+	if !found.Matches || found.Revision < durable || !slices.Equal(lines, l.relationships(l.plain, found.Revision)) {
+		l.t.Errorf("salvaged revision %d, matching: %t, with %q", found.Revision, found.Matches, lines)
+	}
+	last := Revision(len(l.log))
+	restarted := openAt(l.t, crashed, base)
+	l.take(restarted, durable+1+Revision(l.random.IntN(int(last-durable))), 20)
+	l.compare(restarted, durable, ^Revision(0))
+	l.take(restarted, last, 20)
+	l.compare(restarted, durable, ^Revision(0))
+	if !bytes.Equal(dumpBytes(l.t, restarted), dumpBytes(l.t, l.plain)) {
+		l.t.Error("the replay has stored other bytes than single transactions")
+	}
+	must(l.t, restarted.Close())
 }
 
 // Only damage explains the loss of a durable revision, so an earlier one must not hide it.

@@ -33,7 +33,8 @@
 //   - transaction.go says what can be written. apply.go writes it, after judge.go,
 //     guards.go, constraints.go, schemas.go, documents.go, chains.go and counters.go have
 //     judged it. changes.go records what changed. absent_*.go and delete_progress.go
-//     save large transactions most of their reads, and apply_group.go writes small ones together.
+//     save large transactions most of their reads. apply_pipeline.go says which transactions need not
+//     wait for earlier ones, and apply_group.go writes small ones together.
 //   - history*.go and request_*.go find the revisions that refer to an object.
 //   - tuples*.go keep the relationships of namespaces, which the schema does not apply to.
 //   - snapshot.go reads. Checks and lookups use the graph index instead of Badger (graph*.go).

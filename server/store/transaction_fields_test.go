@@ -8,19 +8,21 @@ import (
 
 // TestEveryTransactionFieldIsClassified keeps a new field from taking the pipelined path unnoticed.
 func TestEveryTransactionFieldIsClassified(t *testing.T) {
-	// These read or write more than the relationships that the transaction names.
+	// These read or write more than apply_pipeline.go allows.
 	serial := []string{
-		"Schema", "Preconditions", "DocumentPreconditions", "Guards", "UnnamedSince", "Deletes", "Moves", "Expired",
-		"Tuples", "Documents", "Records", "Forget", "Counters",
+		"Schema", "Preconditions", "Guards", "UnnamedSince", "Deletes", "Moves", "Expired",
+		"Documents", "Records", "Forget", "Counters",
 	}
 	pipelined := []string{
-		"Updates",
+		"Updates", "Tuples",
+		// These may read pages of tuple logs, the only documents in flight.
+		"TupleLog", "DocumentPreconditions",
 		// These depend only on the state in memory, which includes the transactions in flight.
 		"Time", "ResetTime", "Floor",
-		// These depend on writes of the schema, which are never in flight.
+		// These depend on writes of the schema and of ClaimsKey, which are never in flight.
 		"SchemaSeen", "NamesChecked",
 		// These read stored data only together with a serial field.
-		"Judged", "MoveLimit", "TupleLog", "UnchangedMatches",
+		"Judged", "MoveLimit", "UnchangedMatches",
 		// These select rules.
 		"OldRules", "OldGuards", "SmallContexts", "DeleteExpired", "KeepRevocations", "Bulk",
 		// These describe the transaction.
@@ -29,7 +31,7 @@ func TestEveryTransactionFieldIsClassified(t *testing.T) {
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[Transaction]()) {
 		want := slices.Contains(pipelined, field.Name)
 		if want == slices.Contains(serial, field.Name) {
-			t.Errorf("add %s to exactly one list: see Transaction.plain", field.Name)
+			t.Errorf("add %s to exactly one list: see Transaction.pipelined", field.Name)
 			continue
 		}
 		var tx Transaction
@@ -42,8 +44,12 @@ func TestEveryTransactionFieldIsClassified(t *testing.T) {
 		case reflect.Uint64:
 			value.SetUint(1)
 		}
-		if tx.plain() != want {
-			t.Errorf("with %s, plain must be %t", field.Name, want)
+		if tx.pipelined() != want {
+			t.Errorf("with %s, pipelined must be %t", field.Name, want)
+		}
+		wantPlain := want && field.Name != "Tuples" && field.Name != "DocumentPreconditions"
+		if tx.plain() != wantPlain {
+			t.Errorf("with %s, plain must be %t", field.Name, wantPlain)
 		}
 	}
 }
