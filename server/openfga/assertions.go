@@ -43,7 +43,7 @@ func (s *Service) WriteAssertions(ctx context.Context, r *fga.WriteAssertionsReq
 	for len(parts) < assertionParts { // deletes what is left of longer ones
 		parts = append(parts, store.DocumentUpdate{Key: partKey(prefix, len(parts))})
 	}
-	_, err = v.propose(ctx, store.Transaction{Documents: parts})
+	_, err = v.propose(ctx, &store.Transaction{Documents: parts})
 	return &fga.WriteAssertionsResponse{}, err
 }
 

@@ -117,7 +117,7 @@ func (s *Service) ImportChanges(ctx context.Context, r *pembav1.ImportChangesReq
 		note, err := put(v.Space.progress(), r.GetProgress(), version)
 		documents, badState := v.importedDocuments(ctx, r)
 		if err = cmp.Or(badChange, badState, err); err == nil {
-			_, err = v.commit(ctx, store.Transaction{Tuples: tuples, Documents: append(documents, note)})
+			_, err = v.commit(ctx, &store.Transaction{Tuples: tuples, Documents: append(documents, note)})
 		}
 		return err
 	})

@@ -71,7 +71,7 @@ func (t *State) Propose(ctx context.Context, tx store.Transaction) (replica.Resu
 	if v.Space != t.known.Space {
 		return replica.Result{}, storeNotFound(t.ID)
 	}
-	result, err := v.propose(ctx, tx)
+	result, err := v.propose(ctx, &tx)
 	if err != nil && codeOf(err) == code(fga.ErrorCode_write_failed_due_to_invalid_input) {
 		err = ErrTupleChanged
 	}

@@ -70,7 +70,7 @@ func (s *Service) DeleteStore(ctx context.Context, r *fga.DeleteStoreRequest) (*
 			return err
 		}
 		// It writes nothing, so that it works when the disk is nearly full.
-		_, err := v.propose(ctx, store.Transaction{Documents: []store.DocumentUpdate{{Key: v.key, IfVersion: &v.version}, {Key: v.Space.alive()}}})
+		_, err := v.propose(ctx, &store.Transaction{Documents: []store.DocumentUpdate{{Key: v.key, IfVersion: &v.version}, {Key: v.Space.alive()}}})
 		return err
 	})
 	if err != nil && !isNotFound(err) {

@@ -298,7 +298,7 @@ func (p *replacement) write(ctx context.Context, resp *pembav1.ReplaceTuplesResp
 			tx.Tuples = append(tx.Tuples, store.TupleUpdate{Op: store.Create, Relationship: u.Relationship})
 		}
 	}
-	result, err := p.propose(ctx, tx)
+	result, err := p.propose(ctx, &tx)
 	if err != nil {
 		return err
 	}
