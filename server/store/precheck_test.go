@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/errtype"
 )
 
 // TestPrecheck checks that Precheck refuses only transactions that Apply refuses,
@@ -121,4 +122,16 @@ func TestPrecheckKnowsNoSweeps(t *testing.T) {
 		t.Error(err)
 	}
 	s.sweeps = nil
+}
+
+func TestPrecheckLeavesWritesOfTuplesToApply(t *testing.T) {
+	s := open(t, Config{InMemory: true})
+	tx := &Transaction{
+		Tuples:                []TupleUpdate{tupleUpdate(t, "a", Create, "document:d#viewer@user:anne")},
+		DocumentPreconditions: []DocumentPrecondition{{Key: "a/alive", Version: 1}},
+	}
+	must(t, s.Precheck(tx))
+	if _, err := s.Apply(1, tx); !errtype.Is[*DocumentVersionError](err) {
+		t.Errorf("Apply returns %v without the document", err)
+	}
 }
