@@ -2,6 +2,8 @@ package store
 
 import (
 	"fmt"
+	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -139,5 +141,25 @@ func TestLogSeesInnerLogInFlight(t *testing.T) {
 	must(t, w.take("a/b"))
 	if err := w.take("a"); !errtype.Is[*DocumentError](err) {
 		t.Errorf("want the refusal that follows once the inner page has landed, got %v", err)
+	}
+}
+
+// One index has lost a tuple of revision 1, and revision 3 has only its page and its record.
+func TestSalvageOmitsPagesByEitherIndex(t *testing.T) {
+	for _, damaged := range []byte{tableForward, tableReverse} {
+		config := Config{Dir: t.TempDir(), MinFree: 1, memTable: smallMemTable, CacheBytes: -1}
+		w := &logWriter{t: t, store: openAt(t, config, nil)}
+		for _, lostTables := range [][]byte{{damaged}, nil, {tableForward, tableReverse}} {
+			must(t, w.take("a"))
+			j := w.store.flights[w.rev-1].judge
+			j.entries = slices.DeleteFunc(j.entries, func(e entry) bool { return slices.Contains(lostTables, e.key[0]) })
+		}
+		must(t, w.store.Land())
+		crashed := t.TempDir()
+		must(t, os.CopyFS(crashed, os.DirFS(config.Dir)))
+		found, _, _ := salvageWith(t, crashed, formatFile, replacing(t))
+		if !found.Matches || found.Revision != 2 || found.Documents != 2 {
+			t.Errorf("with damage to table %c, salvaged %+v", damaged, found)
+		}
 	}
 }
