@@ -2,7 +2,7 @@
 // the answer was. It writes JSON lines or OpenTelemetry logs.
 //
 // A check never waits for the log. Records go through a bounded queue (log.go) to one
-// goroutine, which encodes them (line.go) and writes them to a sink (file.go, otlp.go).
+// goroutine, which encodes them (line.go, json.go) and writes them to a sink (file.go, otlp.go).
 // Records that do not fit into the queue, or cannot be written, are counted.
 package decisions
 

@@ -1,8 +1,6 @@
 package decisions
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -14,7 +12,7 @@ import (
 type file struct {
 	name   string         // "" for a writer that the caller opened
 	to     io.WriteCloser // nil until a named pipe has had a reader
-	buffer bytes.Buffer
+	buffer []byte
 	torn   bool // the last write failed, so the last line may be incomplete
 }
 
@@ -63,18 +61,14 @@ func (f *file) write(lines []line) error {
 			return temporaryError{err}
 		}
 	}
-	f.buffer.Reset()
+	f.buffer = f.buffer[:0]
 	if f.torn {
-		f.buffer.WriteByte('\n')
+		f.buffer = append(f.buffer, '\n')
 	}
-	enc := json.NewEncoder(&f.buffer)
-	enc.SetEscapeHTML(false)
 	for i := range lines {
-		if err := enc.Encode(&lines[i]); err != nil {
-			return err
-		}
+		f.buffer = lines[i].appendJSON(f.buffer)
 	}
-	n, err := f.to.Write(f.buffer.Bytes())
+	n, err := f.to.Write(f.buffer)
 	f.torn = err != nil && (n > 0 || f.torn)
 	return err
 }

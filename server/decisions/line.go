@@ -50,7 +50,7 @@ func (l *Log) line(r *Record, paths bool) line {
 	}
 	switch {
 	case r.lookup():
-		out.Results = &r.Results
+		out.Results = new(r.Results) // a pointer into r would move every record to the heap
 	case r.Fault == "":
 		out.Answer = answers[r.State]
 	}

@@ -27,6 +27,7 @@ type Log struct {
 	hider     *hider // nil: nothing is hidden
 	queue     chan Record
 	again     chan struct{} // requests to reopen the sink
+	filled    chan struct{} // ends the writer's wait for more records
 	stop      chan struct{}
 	closing   sync.Once
 	ended     chan error // receives the result of the writer
@@ -41,6 +42,10 @@ type Log struct {
 
 // most is the largest number of records in one write.
 const most = 512
+
+// gatherTime is the longest time for which the writer lets records accumulate after a write.
+// Waking the writer and a system call cost several times as much as encoding a line.
+const gatherTime = 10 * time.Millisecond
 
 // Contextual relationships make a record a hundred times as large, so they have their own limits.
 const (
@@ -62,7 +67,10 @@ func Open(c Config) (*Log, error) {
 	if c.Queue <= 0 {
 		c.Queue = DefaultQueue
 	}
-	l := &Log{config: c, queue: make(chan Record, c.Queue), again: make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan error, 1)}
+	l := &Log{
+		config: c, queue: make(chan Record, c.Queue), again: make(chan struct{}, 1), filled: make(chan struct{}, 1),
+		stop: make(chan struct{}), ended: make(chan error, 1),
+	}
 	if len(c.Hide) > 0 {
 		l.hider = newHider(c.Hide, c.Key)
 	}
@@ -81,12 +89,30 @@ func (l *Log) Add(r Record) {
 	if listed == 0 || l.contextual.Add(listed)-listed < int64(contextualPerSlot*cap(l.queue)) {
 		select {
 		case l.queue <- r:
+			if l.backlogged() {
+				signal(l.filled)
+			}
 			return
 		default:
 		}
 	}
 	l.contextual.Add(-listed)
 	l.full.Add(1)
+}
+
+// backlogged reports whether the queue holds a whole write, or is an eighth full. The writer must
+// not wait then, or it would drop records that the sink could take.
+func (l *Log) backlogged() bool {
+	slots := min(most, cap(l.queue)/8)
+	return len(l.queue) >= slots || l.contextual.Load() >= int64(contextualPerSlot*slots)
+}
+
+// signal sends to a channel with a buffer of one, unless a signal is waiting already.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }
 
 // dequeued returns the line of a record that has left the queue.
@@ -97,12 +123,7 @@ func (l *Log) dequeued(r *Record, paths bool) line {
 }
 
 // Reopen makes the log start a new file soon. Call it after the old file was renamed.
-func (l *Log) Reopen() {
-	select {
-	case l.again <- struct{}{}:
-	default: // a request is waiting already
-	}
-}
+func (l *Log) Reopen() { signal(l.again) }
 
 // Counts returns how many records were written, how many did not fit into the queue, and
 // how many could not be written.
@@ -171,13 +192,33 @@ func (l *Log) run() error {
 			if !l.write(kept) {
 				return l.finish(kept)
 			}
+			l.gather()
 		case <-l.again:
-			if err := l.config.To.reopen(); err != nil && l.config.ReopenFailed != nil {
-				l.config.ReopenFailed(err)
-			}
+			l.reopen()
 		case <-l.stop:
 			return l.finish(lines)
 		}
+	}
+}
+
+// gather lets records accumulate, so that a busy log writes many at once. With paths it does not
+// wait: they cost far more than a write, and records that are queued at Close lose them.
+func (l *Log) gather() {
+	if l.config.Paths || l.backlogged() {
+		return
+	}
+	select {
+	case <-time.After(gatherTime):
+	case <-l.filled:
+	case <-l.again:
+		l.reopen()
+	case <-l.stop:
+	}
+}
+
+func (l *Log) reopen() {
+	if err := l.config.To.reopen(); err != nil && l.config.ReopenFailed != nil {
+		l.config.ReopenFailed(err)
 	}
 }
 
