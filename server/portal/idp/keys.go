@@ -74,9 +74,18 @@ func (k signingKey) Key() any {
 	return k.stored.private
 }
 
-// keys returns the keys of an algorithm. It creates missing keys and deletes expired
-// ones. If another member does so first, it returns that member's keys.
+// keys returns the keys of an algorithm, ready to sign and verify.
 func (s *storage) keys(ctx context.Context, of jose.SignatureAlgorithm) (*signingKeys, error) {
+	all, err := s.unparsedKeys(ctx, of)
+	if err != nil {
+		return nil, err
+	}
+	return all, all.parse()
+}
+
+// unparsedKeys returns the keys of an algorithm. It creates missing keys and deletes expired
+// ones. If another member does so first, it returns that member's keys.
+func (s *storage) unparsedKeys(ctx context.Context, of jose.SignatureAlgorithm) (*signingKeys, error) {
 	for {
 		var all signingKeys
 		version, err := s.vault.Get(ctx, keysName(of), &all)
@@ -97,7 +106,7 @@ func (s *storage) keys(ctx context.Context, of jose.SignatureAlgorithm) (*signin
 		case err != nil:
 			return nil, err
 		}
-		return &all, all.parse()
+		return &all, nil
 	}
 }
 
@@ -200,6 +209,17 @@ func (s *storage) SignatureAlgorithms(context.Context) ([]jose.SignatureAlgorith
 
 // KeySet returns the published keys.
 func (s *storage) KeySet(ctx context.Context) ([]op.Key, error) { return s.known(ctx, keyNotice) }
+
+// publishes reports whether KeySet has a key. Unlike KeySet, it parses no private key, which
+// costs more than verifying a signature.
+func (s *storage) publishes(ctx context.Context, of jose.SignatureAlgorithm, id string) (bool, error) {
+	all, err := s.unparsedKeys(ctx, of)
+	if err != nil {
+		return false, err
+	}
+	i := slices.IndexFunc(all.Keys, func(k storedKey) bool { return k.ID == id })
+	return i >= 0 && !all.retired(i, s.now(), keyNotice), nil
+}
 
 // known returns the keys that sign, will sign, or stopped signing at most that long ago.
 func (s *storage) known(ctx context.Context, since time.Duration) ([]op.Key, error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/zitadel/oidc/v3/pkg/oidc"
 	"github.com/zitadel/oidc/v3/pkg/op"
 
+	"github.com/pemba-authz/pemba/server/bounded"
 	"github.com/pemba-authz/pemba/server/internal/errorpage"
 	"github.com/pemba-authz/pemba/server/portal"
 )
@@ -55,6 +56,7 @@ type Provider struct {
 	store    *storage
 	provider *op.Provider
 	handler  http.Handler
+	verified bounded.Cache[tokenHash, *verifiedToken]
 }
 
 // New returns a provider. Its keys are created when they are first needed.
@@ -69,7 +71,7 @@ func New(c Config) (*Provider, error) {
 		c.Now = time.Now
 	}
 	issuer := c.Portal.Issuer()
-	p := &Provider{config: c}
+	p := &Provider{config: c, verified: bounded.New[tokenHash, *verifiedToken](maxVerified)}
 	p.store = &storage{config: c, vault: c.Portal.Vault()}
 	// Pages of any origin may call: they authenticate with what they send, never with
 	// cookies.

@@ -66,16 +66,6 @@ func (p *Provider) Serves(ctx context.Context, token, origin string) bool {
 	})
 }
 
-// access returns the claims of a valid access token, and errAccessToken for any other.
-func (p *Provider) access(ctx context.Context, token string) (*oidc.AccessTokenClaims, error) {
-	ctx = op.ContextWithIssuer(ctx, p.config.Portal.Issuer())
-	claims, err := op.VerifyAccessToken[*oidc.AccessTokenClaims](ctx, token, p.provider.AccessTokenVerifier(ctx))
-	if err != nil {
-		return nil, errAccessToken
-	}
-	return claims, p.store.unrevoked(ctx, claims)
-}
-
 // scopes returns the scopes of an access token. Tokens of older versions name none, and
 // are valid for all.
 func scopes(claims *oidc.AccessTokenClaims) []string {

@@ -8,10 +8,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/server/replica"
 )
 
 // credential is a row of the table in docs/reference/sign-in.md.
@@ -147,6 +149,9 @@ func TestCredentials(t *testing.T) {
 	for i, event := range credentialEvents {
 		t.Run(event.name, func(t *testing.T) {
 			w := cluster.world(t, fmt.Sprintf("company%d", i))
+			if !w.works(credAccess) { // the follower now remembers its signature
+				t.Fatal("the access token does not work before the event")
+			}
 			event.happen(w)
 			for _, c := range slices.Concat(portalCreds, apiCreds) {
 				ends := slices.Contains(event.ends, c)
@@ -157,6 +162,39 @@ func TestCredentials(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A member that has accepted an access token refuses it while its clock is disputed.
+func TestClockDisputeSuspendsAccessToken(t *testing.T) {
+	testenv.Long(t, "waits for a cluster to compare its clocks")
+	var skewed atomic.Value // name of the member whose clock is wrong
+	cluster := startCredentialCluster(t, func(c *replica.Config) {
+		name := c.Name
+		c.MaxClockSkew = 0 // the default
+		c.Now = func() time.Time {
+			if skewed.Load() == name {
+				return time.Now().Add(-24 * time.Hour)
+			}
+			return time.Now()
+		}
+	})
+	w := cluster.world(t, "acme")
+	if !w.works(credAccess) {
+		t.Fatal("the access token does not work before the dispute")
+	}
+	unused := w.exchange(w.leader, w.authorize(w.held[credSession])).field("access_token")
+	skewed.Store(w.follower.Replica.Status().Name)
+	testenv.Eventually(t, "the clock is disputed", func() bool { return w.follower.Replica.ClockFault() != nil })
+	got := w.on(w.follower, w.held[credAccess]).get("/portal/v1/me")
+	want := w.on(w.follower, unused).get("/portal/v1/me")
+	if got.status == http.StatusOK || got != want {
+		t.Errorf("during the dispute, a remembered token gets %v, and an unused one %v", got, want)
+	}
+	skewed.Store("")
+	testenv.Eventually(t, "the dispute is over", func() bool { return w.follower.Replica.ClockFault() == nil })
+	if !w.works(credAccess) {
+		t.Error("the access token does not work after the dispute")
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/pemba-authz/pemba/server"
 	"github.com/pemba-authz/pemba/server/internal/servertest"
 	"github.com/pemba-authz/pemba/server/portal"
+	"github.com/pemba-authz/pemba/server/replica"
 )
 
 // credentialCluster is three members with the portal. Credentials are issued and ended on
@@ -36,7 +37,7 @@ type credentialCluster struct {
 func (c *credentialCluster) now() time.Time       { return time.Now().Add(time.Duration(c.ahead.Load())) }
 func (c *credentialCluster) pass(d time.Duration) { c.ahead.Add(int64(d)) }
 
-func startCredentialCluster(t *testing.T) *credentialCluster {
+func startCredentialCluster(t *testing.T, options ...func(*replica.Config)) *credentialCluster {
 	c := &credentialCluster{issuer: servertest.NewIssuer(t), keyFile: filepath.Join(t.TempDir(), "keys"), web: map[*servertest.Harness]*httptest.Server{}}
 	c.writeKey(t, "")
 	var portals []*portal.Portal
@@ -51,7 +52,7 @@ func startCredentialCluster(t *testing.T) *credentialCluster {
 			Keys: []server.Key{servertest.MustKey(t, operatorKey)}, KeyFile: c.keyFile, Now: c.now, Logger: config.Logger,
 			OIDC: &server.OIDCConfig{Issuer: c.issuer.URL, Audience: "pemba", Roles: map[string]server.Role{"readers": server.RoleRead}},
 		})
-	})
+	}, options...)
 	c.leader, c.follower = members[0], members[1]
 	for i, h := range members {
 		t.Cleanup(portals[i].Close) // before any member stops: writing the last audit records needs a quorum
