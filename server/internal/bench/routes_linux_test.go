@@ -60,6 +60,7 @@ type routeServer struct {
 	name   string
 	pid    int
 	url    string
+	token  string
 	conn   *grpc.ClientConn
 	client *http.Client
 	store  string
@@ -109,11 +110,11 @@ func compareCPU(b *testing.B, name string, servers []*routeServer, ask func(*rou
 		var asked atomic.Uint64
 		for b.Loop() {
 			for i, s := range servers {
-				before := s.cpuTime(b)
+				before := cpuTimeOf(b, s.pid)
 				_, _, calls := takeTurn(b, peerTurn, routeCallers, contender{s.name, func(*rand.Rand) (int, error) {
 					return 1, ask(s, rand.New(rand.NewPCG(asked.Add(1), 1)))
 				}})
-				costs[i] = append(costs[i], float64((s.cpuTime(b)-before).Microseconds())/float64(len(calls)))
+				costs[i] = append(costs[i], float64((cpuTimeOf(b, s.pid)-before).Microseconds())/float64(len(calls)))
 			}
 		}
 		for i, s := range servers {
@@ -152,8 +153,8 @@ func startRelease(b *testing.B, name string, shape *shapes.Shape) *routeServer {
 	return s
 }
 
-// startRouteServer starts a command that serves gRPC at the first address, and HTTP at the second.
-func startRouteServer(b *testing.B, name string, cmd *exec.Cmd, addresses []string) *routeServer {
+// startProcess returns the id of a process that runs until the benchmark ends.
+func startProcess(b *testing.B, cmd *exec.Cmd) int {
 	testenv.Bind(cmd)
 	if err := cmd.Start(); err != nil {
 		b.Fatal(err)
@@ -162,8 +163,13 @@ func startRouteServer(b *testing.B, name string, cmd *exec.Cmd, addresses []stri
 		_ = cmd.Process.Kill() // it may have exited
 		_ = cmd.Wait()         // reports the signal
 	})
+	return cmd.Process.Pid
+}
+
+// startRouteServer starts a command that serves gRPC at the first address, and HTTP at the second.
+func startRouteServer(b *testing.B, name string, cmd *exec.Cmd, addresses []string) *routeServer {
 	s := &routeServer{
-		name: name, pid: cmd.Process.Pid, url: "http://" + addresses[1], checks: map[string]peerQuery{},
+		name: name, pid: startProcess(b, cmd), url: "http://" + addresses[1], token: routeKey, checks: map[string]peerQuery{},
 		client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: routeCallers}},
 	}
 	testenv.Eventually(b, name+" is ready", func() bool { return s.post("/v1/permissions/checkbulk", "{}") == nil })
@@ -176,7 +182,7 @@ func (s *routeServer) post(path, body string) error {
 	if err != nil {
 		return err
 	}
-	r.Header = http.Header{"Authorization": {"Bearer " + routeKey}, "Content-Type": {"application/json"}}
+	r.Header = http.Header{"Authorization": {"Bearer " + s.token}, "Content-Type": {"application/json"}}
 	resp, err := s.client.Do(r)
 	if err != nil {
 		return err
@@ -189,8 +195,8 @@ func (s *routeServer) post(path, body string) error {
 	return err
 }
 
-func (s *routeServer) cpuTime(b *testing.B) time.Duration {
-	clock := int32(^s.pid<<3 | 2) // what clock_getcpuclockid(3) returns
+func cpuTimeOf(b *testing.B, pid int) time.Duration {
+	clock := int32(^pid<<3 | 2) // what clock_getcpuclockid(3) returns
 	var spent unix.Timespec
 	if err := unix.ClockGettime(clock, &spent); err != nil {
 		b.Fatal(err)
