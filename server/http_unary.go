@@ -3,7 +3,9 @@ package server
 import (
 	"errors"
 	"io"
+	"mime"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -128,16 +130,25 @@ func (u *unaryRoutes) wrap(gateway *runtime.ServeMux, passHeader runtime.HeaderM
 	return &unaryHandler{unaryRoutes: u, gateway: gateway, passHeader: passHeader, json: json}
 }
 
+// serveGateway drops a malformed Content-Type. The gateway would ignore it too, but log an error.
+func (u *unaryHandler) serveGateway(w http.ResponseWriter, r *http.Request) {
+	r.Header["Content-Type"] = slices.DeleteFunc(r.Header["Content-Type"], func(value string) bool {
+		_, _, err := mime.ParseMediaType(value)
+		return err != nil
+	})
+	u.gateway.ServeHTTP(w, r)
+}
+
 // ServeHTTP implements http.Handler.
 func (u *unaryHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	route, storeID, found := u.find(r)
 	if !found {
-		u.gateway.ServeHTTP(w, r)
+		u.serveGateway(w, r)
 		return
 	}
 	md, ordinary := wire.Metadata(r, u.passHeader)
 	if !ordinary {
-		u.gateway.ServeHTTP(w, r)
+		u.serveGateway(w, r)
 		return
 	}
 	result, err := u.call(r, route, storeID, md)

@@ -116,6 +116,8 @@ func (h *handler) signed(serve answer) http.Handler {
 // open serves all requests, even without a token.
 func (h *handler) open(serve answer) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// net/http tells from the original's body whether the client waits for "100 Continue".
+		r = r.WithContext(r.Context())
 		r.Body = http.MaxBytesReader(w, r.Body, maxBody)
 		a, err := serve(r)
 		if err != nil {
