@@ -32,13 +32,26 @@ func errorReference(t *testing.T, sources []string) string {
 			t.Errorf("errorReference finds no status code for %s", m[1])
 		}
 	}
-	return text + "\n## Permissions API\n\n" + header + reasonRows(t, api) +
+	return text + violationsSection + "\n## Permissions API\n\n" + header + reasonRows(t, api) +
 		"\n## Pemba\n\nThese reasons have the domain `pemba`. OpenFGA's API has them only over gRPC.\n\n" + header + reasonRows(t, pembaReasons(t, all)) +
 		"\n## Customer Portal\n\n" + header + reasonRows(t, reasonStatuses(all, `\{codes\.(\w+), "([A-Z_]+)"`)) +
 		"\n## OpenFGA\n\nThe [OpenFGA API](../build/openfga.md) returns the name as `code` over HTTP, and the number as the gRPC status. " +
 		"A write conflict is `Aborted` (10, HTTP 409). Errors in an HTTP stream use the [standard codes](#status-codes).\n" +
 		"\n| Code | gRPC | HTTP | Description |\n|---|---|---|---|\n" + reasonRows(t, openFGAStatuses(all))
 }
+
+var violationsSection = strings.ReplaceAll(`
+## Guards and constraints
+
+A write that a [guard](../build/writing.md) or a [constraint](../model/language.md#constraints) refuses has the status FailedPrecondition, and the reason ´ERROR_REASON_UNSPECIFIED´, because SpiceDB's list has none for it. Nothing was written, and a retry does not help. Match the metadata ´violation´ of the ´ErrorInfo´; over HTTP, that is ´details[0].metadata.violation´.
+
+| ´violation´ | Further metadata | Go client | TypeScript client |
+|---|---|---|---|
+| ´guard´ | ´guard_resource´, ´guard_permission´, ´guard_subject´, ´guard_must_hold´, ´answer´ | ´errors.Is(err, client.ErrGuard)´ | the reason ´GUARD_FAILED´ |
+| ´constraint´ | ´constraint_name´, ´constraint_kind´, ´resource_type´, ´resource_object_id´ | ´client.ViolatedConstraint(err)´ | the reason ´CONSTRAINT_VIOLATED´, and ´constraint´ |
+
+The refusal of a [retry](writes.md#idempotency-keys) may have ´details_omitted´ instead of the further metadata. Members before 0.10.0 send only the further metadata.
+`, "´", "`")
 
 // reasonStatuses lists the status codes of each reason. The pattern captures a code and a reason.
 func reasonStatuses(source, pattern string) map[string]string {

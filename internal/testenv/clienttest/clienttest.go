@@ -20,9 +20,15 @@ import (
 
 // Schema is the schema that Run writes.
 const Schema = `use expiration
+use constraint
 caveat badge(id int, want int) { id == want }
 definition user {}
 definition group { relation member: user }
+definition org {
+	relation owner: user
+	relation member: user
+	constraint has_owner = at_least_one(owner)
+}
 definition doc {
 	relation viewer: user | user:* | group#member | user with badge | user with expiration
 	relation banned: user | user with badge
@@ -59,6 +65,7 @@ func Run(t *testing.T, c *client.Client, fault func()) {
 	s := suite{t, ctx, c, fault}
 	s.written(c.WriteSchema(ctx, Schema))
 	s.transactions()
+	s.constraints()
 	s.invalidInput()
 	s.caveats()
 	s.pagination()
@@ -97,6 +104,25 @@ func collect[T any](items iter.Seq2[T, error]) (all []T, _ error) {
 		all = append(all, item)
 	}
 	return all, nil
+}
+
+func (s suite) constraints() {
+	org := client.Object{Type: "org", ID: "acme"}
+	owner := client.Relationship{Resource: org, Relation: "owner", Subject: user("olga")}
+	member := client.Relationship{Resource: org, Relation: "member", Subject: user("max")}
+	s.written(s.c.Touch(s.ctx, owner, member))
+	_, leaving := s.c.Delete(s.ctx, owner)
+	_, _, offboarding := s.c.DeleteObject(s.ctx, client.Object{Type: "user", ID: "olga"})
+	for _, err := range []error{leaving, offboarding} {
+		if name, violated := client.ViolatedConstraint(err); !violated || name != "org#has_owner" {
+			s.Errorf("the constraint %q (%t) in: %v", name, violated, err)
+		}
+	}
+	_, guarded := s.c.Commit(s.ctx, client.Transaction{Require: []client.Query{canView("none", "max")}, Delete: []client.Relationship{owner}})
+	if _, violated := client.ViolatedConstraint(guarded); violated || guarded == nil {
+		s.Errorf("a failed guard: %v", guarded)
+	}
+	s.written(s.c.Delete(s.ctx, owner, member))
 }
 
 func (s suite) transactions() {

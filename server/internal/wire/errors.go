@@ -129,16 +129,32 @@ func (v Verdict) Status(msg string) *status.Status {
 // it.
 func Classify(err error) (v Verdict, ok bool) {
 	for _, r := range rules {
-		if v, ok = r(err); ok {
+		v, ok = r(err)
+		if ok {
 			v.addUpdate(err)
 			if len(v.metadata) > 0 && errors.Is(err, retry.ErrNoDetails) { // the values would be wrong
 				v.metadata = map[string]string{"details_omitted": "true"}
 			}
+			v.addViolation(err)
 			v.addDetails(err)
 			return v, true
 		}
 	}
 	return Verdict{}, false
+}
+
+// addViolation marks a write that a guard or a constraint has refused. These errors were released
+// without a reason, and a remembered refusal may lack their other metadata.
+func (v *Verdict) addViolation(err error) {
+	if v.Code != codes.FailedPrecondition || v.Reason != nil || v.metadata == nil {
+		return
+	}
+	if _, ok := errors.AsType[*store.GuardError](err); ok {
+		v.metadata["violation"] = "guard"
+	}
+	if _, ok := errors.AsType[*store.ConstraintError](err); ok {
+		v.metadata["violation"] = "constraint"
+	}
 }
 
 // addUpdate adds the relationship at fault to an error of its caveat, which does

@@ -130,6 +130,14 @@ test("conditional answers throw, and wildcards keep their exclusions", async (t)
   assert.equal((await subjects.all()).length, 2);
 });
 
+test("constraints", async () => {
+  const owner = [["org", "acme"], "owner", user("olga")];
+  const member = [["org", "acme"], "member", user("max")];
+  await pemba.touch(owner, member);
+  await assert.rejects(pemba.delete(owner), { code: "FAILED_PRECONDITION", reason: "CONSTRAINT_VIOLATED", constraint: "org#has_owner" });
+  await pemba.delete(owner, member);
+});
+
 test("guards", async () => {
   await pemba.touch([doc("d"), "owner", user("ana")]);
   const [ana, eve] = ["ana", "eve"].map((id) => [[doc("d"), "share", user(id)]]);
