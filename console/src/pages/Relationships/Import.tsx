@@ -4,6 +4,7 @@ import { useDebouncedValue } from '@mantine/hooks'
 import { planImport, runImport, type Input } from '../../api/imports'
 import { comparisonOf, usePlannedChange, type Outcome, type Planned } from '../../api/plans'
 import { announce } from '../../components/Announcer'
+import { Coded } from '../../components/Coded'
 import { Comparison } from '../../components/Comparison'
 import { Gains } from '../../components/Comparison/Gains'
 import { DialogForm } from '../../components/DialogForm'
@@ -48,7 +49,10 @@ export function Import({ onOutcome, onDone }: { onOutcome: (o: Outcome) => void;
     <DialogForm onSubmit={() => change.confirm()} onCancel={writing ? change.stop : onDone} cancel={writing ? texts.common.stop : texts.common.close}
       action={t.importRun(count(lines.length))} dirty={text.trim() !== '' && !result} busy={writing} ready={change.ready}
       aside={<Button variant="subtle" disabled={writing || lines.length === 0 || !!result} onClick={() => setPreviewing(true)}>{texts.comparison.preview}</Button>}>
-      <Text size="sm" c="dimmed">{t.importHint}</Text>
+      <div>
+        <Text size="sm"><Coded>{t.importHint}</Coded></Text>
+        <Text size="sm" mt={4}><Coded>{t.importOther}</Coded></Text>
+      </div>
       <FileButton onChange={(f) => { if (f) void f.text().then(edit) }} disabled={writing} accept=".txt,.zed,text/plain">
         {(props) => <Button {...props} disabled={writing} variant="default" w="fit-content">{t.importFile}</Button>}
       </FileButton>
