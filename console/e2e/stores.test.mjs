@@ -59,7 +59,14 @@ async function check(page) {
 
 async function lists(page) {
   await tab(page, 'List objects') // with the context and the contextual tuple of the check
-  await submit(page, { 'Object type': 'page' })
+  await shown(page, 'Find what a user can access')
+  await audit(page, 'store-what-empty')
+  await submit(page, { 'Object type': 'page', Where: 'owner' })
+  await shown(page, 'Enter relation@type:id')
+  await submit(page, { Where: 'owner@user:nöbody' })
+  await shown(page, 'any object that matches owner@user:nöbody')
+  await audit(page, 'store-what-where')
+  await submit(page, { Where: '' })
   await page.getByRole('link', { name: 'Why? page:home' }).click()
   await answered(page, 'yes')
   await tab(page, 'List users')

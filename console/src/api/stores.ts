@@ -31,7 +31,7 @@ export type Model = {
 export type Scope = { storeId: string; modelId: string }
 
 /** Question is a check or a list. A list has a type, or "type#relation", in place of its user or its object. */
-export type Question = Key & { type: string; context: Context; tuples: Tuple[]; at?: string }
+export type Question = Key & { type: string; context: Context; tuples: Tuple[]; at?: string; where?: string }
 
 type Continued = { continuation_token: string }
 type Page<T> = { rows: T[]; next: string; /** at is the token of an earlier state that all pages share. */ at?: string }
@@ -126,7 +126,10 @@ export const useList = (kind: 'who' | 'what', scope: Scope, q: Question) => useP
     ? ['list-users', { object: { type: objectType, id }, user_filters: [{ type, relation }], contextual_tuples: q.tuples }]
     : ['list-objects', { user: q.user, type: q.type, contextual_tuples: { tuple_keys: q.tuples } }]
   const body = { ...asked, relation: q.relation, context: q.context, authorization_model_id: scope.modelId, consistency }
-  const answer = await sendAt(at, path(scope.storeId, call), body, { signal, headers: { 'Pemba-Limit': String(pageSize), 'Pemba-Next': after } })
+  const where: Record<string, string> = q.where ? { 'Pemba-Where': encodeURIComponent(q.where) } : {}
+  const answer = await sendAt(at, path(scope.storeId, call), body, { signal, headers: { 'Pemba-Limit': String(pageSize), 'Pemba-Next': after, ...where } })
+  // An older node ignores the filter, and would list too much.
+  if (q.where && !answer.headers.has('Pemba-Where')) throw new Error(texts.common.olderNode)
   const { objects, users = [] } = (await answer.json()) as { objects?: string[]; users?: User[] }
   return {
     rows: objects ?? users.map((u) => (u.userset ? `${type}:${u.userset.id}#${relation}` : `${type}:${u.object?.id ?? '*'}`)),

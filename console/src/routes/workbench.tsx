@@ -86,7 +86,7 @@ export const workbenchRoutes = [
     validateSearch: (s: Search) => optional({
       tab: oneOf(s, 'tab', ['model', 'tuples', 'check', 'who', 'what', 'changes']), model: text(s, 'model'), view: oneOf(s, 'view', ['tree', 'graph', 'raw']),
       user: text(s, 'user'), userType: text(s, 'userType'), relation: text(s, 'relation'), object: text(s, 'object'), objectType: text(s, 'objectType'),
-      tuples: text(s, 'tuples'), at: text(s, 'at'), edit: flag(s, 'edit'), compare: flag(s, 'compare'), ...changes(s),
+      where: text(s, 'where'), tuples: text(s, 'tuples'), at: text(s, 'at'), edit: flag(s, 'edit'), compare: flag(s, 'compare'), ...changes(s),
     }),
     component: forReaders(t.pages.stores, lazyRouteComponent(stores, 'Store')),
   }),

@@ -34,6 +34,7 @@ export const stores = {
     object: 'Enter type:id',
     userType: 'Enter a type, or type#relation',
     objectType: 'Enter a type name',
+    where: 'Enter relation@type:id, such as parent@folder:plans',
   },
   model: {
     none: 'This store has no model yet',
@@ -119,9 +120,9 @@ export const stores = {
     deleteEffect: (n: number) => `This deletes ${plural(n, 'tuple')}. You can undo it in Changes while its history is retained.`,
   },
   ask: {
-    check: { run: 'Check', hint: 'Does a user have a relation to an object? The answer comes with the tuples that decide it.' },
-    who: { run: 'List', hint: 'Which users have a relation to an object? Ask for a type such as `user`, or for usersets such as `team#member`.' },
-    what: { run: 'List', hint: 'To which objects of a type does a user have a relation?' },
+    check: { run: 'Check', empty: 'Run a check', hint: 'Does a user have a relation to an object? The answer comes with the tuples that decide it.' },
+    who: { run: 'List', empty: 'Find who has a relation', hint: 'Which users have a relation to an object? Ask for a type such as `user`, or for usersets such as `team#member`.' },
+    what: { run: 'List', empty: 'Find what a user can access', hint: 'To which objects of a type does a user have a relation?' },
     more: 'Context, contextual tuples and time',
     context: 'Context',
     contextHint: 'Values for conditions as JSON, such as {"ip": "10.0.0.1"}',
@@ -133,6 +134,7 @@ export const stores = {
     listing: 'List',
     nobody: 'No user of this type has the relation',
     nothing: 'The user does not have this relation to any object of this type',
+    nothingWhere: (where: string) => `The user does not have this relation to any object that matches ${where}`,
     everyone: 'everyone of this type, unless the model excludes them',
     explanation: 'Explanation',
     why: 'Why?',

@@ -10,8 +10,8 @@ import { optional } from '../../lib/search'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
 import { Checked } from './Checked'
-import { faultsOf, isEmpty, partsOf, pick, questionOf, type Kind } from './fields'
-import { LinesInput, PartInput } from './inputs'
+import { faultsOf, isEmpty, partsOf, pick, questionOf, type Field, type Kind } from './fields'
+import { LinesInput, NameInput, PartInput } from './inputs'
 import { Listed } from './Listed'
 
 const t = texts.stores.ask
@@ -23,7 +23,8 @@ export function Ask({ kind, scope }: { kind: Kind; scope: Scope }) {
   const navigate = route.useNavigate()
   const refresh = useRefresh(scope.storeId)
   const parts = partsOf[kind]
-  const names = [...parts, 'context', 'tuples', 'at'] as const
+  const names: Field[] = [...parts, 'context', 'tuples', 'at']
+  if (kind === 'what') names.push('where')
   const asked = pick(search, names)
   const key = JSON.stringify(asked)
   const [fields, set] = useFollowing(key, asked)
@@ -48,6 +49,9 @@ export function Ask({ kind, scope }: { kind: Kind; scope: Scope }) {
           {parts.map((part) => <PartInput key={part} part={part} scope={scope} draft={draft} />)}
           <Button type="submit">{t[kind].run}</Button>
         </div>
+        {kind === 'what' && (
+          <NameInput mt="xs" maw={560} label={texts.lookup.where} description={texts.lookup.whereHint} value={fields.where ?? ''} error={faults.where} onChange={(where) => set({ ...fields, where })} />
+        )}
         <Button variant="subtle" size="compact-sm" mt="xs" leftSection={<Icon name={more ? 'down' : 'right'} size={14} />} onClick={() => setMore(!more)} aria-expanded={more}>{t.more}</Button>
         {more && (
           <SimpleGrid cols={{ base: 1, md: 2 }} mt="xs">
@@ -57,7 +61,7 @@ export function Ask({ kind, scope }: { kind: Kind; scope: Scope }) {
           </SimpleGrid>
         )}
       </Form>
-      {!question && <Empty kind="nothing" title={texts.workbench.check.nothing}><Coded>{t[kind].hint}</Coded></Empty>}
+      {!question && <Empty kind="nothing" title={t[kind].empty}><Coded>{t[kind].hint}</Coded></Empty>}
       {question && (kind === 'check'
         ? <Checked key={key + scope.modelId} scope={scope} question={question} />
         : <Listed key={key + scope.modelId} kind={kind} scope={scope} question={question} />)}

@@ -20,6 +20,7 @@ export function Listed({ kind, scope, question }: { kind: 'who' | 'what'; scope:
   const found = useList(kind, scope, question)
   const refresh = useRefresh(scope.storeId)
   const part = kind === 'who' ? 'user' : 'object'
+  const noObjects = question.where ? t.nothingWhere(question.where) : t.nothing
   const check = ({ name }: Found) => ({ ...search, tab: 'check' as const, [part]: name })
   const columns: Column<Found>[] = [
     { id: 'name', header: texts.stores.fields[part], cell: ({ name }) => <><span className="app-mono">{name}</span>{name.endsWith(':*') && <Text span size="sm" c="dimmed"> · {t.everyone}</Text>}</> },
@@ -28,7 +29,7 @@ export function Listed({ kind, scope, question }: { kind: 'who' | 'what'; scope:
   return (
     <>
       {found.data && <AsOf token={found.data.pages[0]?.at} time={found.dataUpdatedAt} busy={found.isRefetching} onRefresh={refresh} />}
-      <Rows list={found} what={t.listing} empty={<Empty kind="noMatch" title={kind === 'who' ? t.nobody : t.nothing} />} label={texts.stores.tabs[kind]} columns={columns}
+      <Rows list={found} what={t.listing} empty={<Empty kind="noMatch" title={kind === 'who' ? t.nobody : noObjects} />} label={texts.stores.tabs[kind]} columns={columns}
         rows={found.rows.map((name) => ({ name }))} rowKey={(row) => row.name} rowName={(row) => row.name} onOpen={(row) => void navigate({ search: check(row) })} />
     </>
   )

@@ -14,10 +14,11 @@ const patterns = {
   userType: /^[^:#@ ]+(#[^:#@ ]+)?$/,
   objectType: /^[^:#@ ]+$/,
 }
+const wherePattern = /^[^:#@ ]+@[^:# ]+:[^:# ]+(#[^:# ]+)?$/
 
 /** Part is a field that names something in the model. */
 export type Part = keyof typeof patterns
-export type Field = Part | 'context' | 'tuples' | 'at'
+export type Field = Part | 'context' | 'tuples' | 'at' | 'where'
 export type Fields = Partial<Record<Field, string>>
 
 export const keyParts = ['user', 'relation', 'object'] as const
@@ -47,6 +48,7 @@ export function faultsOf(fields: Fields, parts: readonly Part[]): Fields {
     const fault = fields[name] && faultOf(parse, fields[name])
     if (fault) faults[name] = fault
   }
+  if (fields.where && !wherePattern.test(fields.where)) faults.where = t.faults.where
   return faults
 }
 
@@ -75,5 +77,5 @@ export function parseTuples(text: string): Tuple[] {
 
 /** questionOf converts fields that have no faults. */
 export const questionOf = (fields: Fields): Question => ({
-  ...keyOf(fields), type: fields.userType ?? fields.objectType ?? '', context: parseContext(fields.context ?? '{}'), tuples: parseTuples(fields.tuples ?? ''), at: fields.at,
+  ...keyOf(fields), type: fields.userType ?? fields.objectType ?? '', context: parseContext(fields.context ?? '{}'), tuples: parseTuples(fields.tuples ?? ''), at: fields.at, where: fields.where,
 })
