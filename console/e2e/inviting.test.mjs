@@ -17,12 +17,16 @@ export const attention = async ({ d, as }) => {
   await page.getByRole('checkbox', { name: 'Select Travel claims' }).check()
   await page.getByRole('button', { name: 'Assign owner to 1 model' }).click()
   const dialog = page.getByRole('dialog')
-  await dialog.getByText('For Travel claims.').waitFor()
+  await dialog.getByRole('listitem').getByText('Travel claims').waitFor()
   await dialog.getByRole('textbox', { name: 'New owner' }).fill('lena')
   await page.getByRole('option', { name: /Lena Vogt/ }).click()
   await audit(page, 'set-owner-chosen')
   await dialog.getByRole('button', { name: 'Assign owner' }).click()
   await dialog.waitFor({ state: 'detached' })
+  await page.getByText('Lena Vogt now owns Travel claims').first().waitFor()
+  await page.getByRole('button', { name: 'Assign owner' }).click() // to all that are left
+  await dialog.getByRole('listitem').getByText('Liability claims').waitFor()
+  await dialog.getByRole('button', { name: 'Cancel' }).click()
   await page.getByText('All', { exact: true }).click()
   await page.getByRole('row', { name: /Travel claims/ }).getByText('Lena Vogt', { exact: true }).waitFor() // and not the one who left
   const { workspaces } = await call('GET subscriptions/harbour-modeler/workspaces?onlyInactiveOwners=true')

@@ -80,7 +80,7 @@ async function sharing({ owner, at }) {
   await button(dialog, 'Save changes').click()
   await dialog.waitFor({ state: 'detached' })
   await owner.getByText('Details', { exact: true }).click()
-  await owner.getByRole('region').filter({ hasText: `Saved. ${name(7)} keeps access.` }).getByText('as editor through the group “Department 7”').waitFor()
+  await owner.getByRole('region').filter({ hasText: `${name(7)} keeps access.` }).getByText('as editor through the group “Department 7”').waitFor()
   await audit(owner, 'month-remaining')
 }
 

@@ -62,13 +62,14 @@ export const calm = async ({ d, as }) => {
     'the list clips its rows',
   )
   await audit(page, 'sharing-preview')
-  await save('Saved. Carla Okafor keeps access to the published diagrams.')
+  await save('Removed Carla Okafor. Changed Bjorn Haddad to contributor. Added Diego Vasquez as editor.')
+  await notice.getByText('Carla Okafor keeps access to the published diagrams.').waitFor()
   await audit(page, 'sharing-notice')
 
   await page.setViewportSize({ width: 390, height: 600 })
   await open()
   await choose('Bjorn Haddad', 'Editor')
-  await save('Access updated')
+  await save('Changed Bjorn Haddad to editor.')
   await page.getByRole('link', { name: 'Motor claims' }).click()
   await notice.waitFor({ state: 'detached' })
 }

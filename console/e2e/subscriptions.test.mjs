@@ -128,7 +128,7 @@ export const usersText = async ({ d, as }) => {
   assert.equal(await message.inputValue(), `${hebrew}\nBye`)
   await rightToLeft(message)
   await button(dialog, 'Save changes').click()
-  await page.getByText('Access updated').first().waitFor()
+  await page.getByText(/^Added .* as \w+\.$/).first().waitFor()
 
   await go(page, `/services/${sid}/workspaces/${workspace.id}?tab=diagrams`)
   await choose(page, 'Hello', 'Comments')

@@ -2,6 +2,7 @@
 import { useEffect, useRef } from 'react'
 import { skipToken, useMutation, useQuery } from '@tanstack/react-query'
 import { count } from '../lib/format'
+import type { Item } from '../lib/items'
 import { texts } from '../lib/texts'
 import { post } from './client'
 import { once } from './comparison'
@@ -21,6 +22,8 @@ export type Planned = { write: ProposedWriteJson; skipRefused?: boolean; plan: C
 export type Outcome = {
   text: string
   planned: Planned
+  /** items are the selected rows that it has deleted. */
+  items?: readonly Item[]
   /** interrupted is set if only a part of the plan may have been written. */
   interrupted?: boolean
   /** revision finds one revision of the change. It is missing if Undo cannot be offered. */

@@ -1,5 +1,6 @@
 import { createContext, use, useEffect, useRef, useState, type ReactNode, type RefObject } from 'react'
 import { Button, Group, Modal, Text, type MantineSize } from '@mantine/core'
+import { focusList } from '../lib/focusList'
 import { texts } from '../lib/texts'
 
 type Props = {
@@ -75,12 +76,16 @@ export function AskToLeave({ onStay, onLeave }: { onStay: () => void; onLeave: (
   )
 }
 
-/** FocusBack gives the focus back to what had it, however the dialog ends. */
+/** FocusBack gives the focus back to what had it, however the dialog ends. If that is gone, the page's list gets it. */
 function FocusBack() {
   useEffect(() => {
     const before = document.activeElement
     return () => {
-      if (before instanceof HTMLElement && before.isConnected) setTimeout(() => before.focus({ preventScroll: true }))
+      setTimeout(() => {
+        if (before instanceof HTMLElement && before.isConnected) before.focus({ preventScroll: true })
+        const lost = document.activeElement === document.body
+        if (lost && !document.querySelector('[role=dialog][aria-modal=true]')) focusList()
+      })
     }
   }, [])
   return null

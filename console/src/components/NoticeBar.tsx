@@ -9,8 +9,9 @@ function reserveSpace(bar: HTMLDivElement): () => void {
   const { style } = document.documentElement
   let reserved = 0
   const measure = () => {
-    // A page that is scrolled to its end would move if it became shorter.
-    reserved = Math.max(bar.offsetHeight, window.scrollY > 0 ? reserved : 0)
+    // A page that is scrolled to its end would move if it became shorter, and so would a table that fills the window if it became taller.
+    const scrolled = window.scrollY > 0 || !!document.querySelector('.app-page-fill .dt-scroll')?.scrollTop
+    reserved = Math.max(bar.offsetHeight, scrolled ? reserved : 0)
     style.setProperty('--app-notices-height', `${bar.offsetHeight}px`)
     style.setProperty('--app-notices-space', `${reserved}px`)
   }
@@ -46,7 +47,7 @@ export function revealNotice(): void {
   if (bar) bar.scrollTop = 0
 }
 
-/** InNoticeBar shows a page's own result in the bar. */
+/** InNoticeBar shows a page's own result, or its selection, in the bar. */
 export function InNoticeBar({ children }: { children: ReactNode }) {
   useEffect(revealNotice, [])
   return (

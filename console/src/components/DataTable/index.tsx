@@ -1,4 +1,4 @@
-import { useCallback, useDeferredValue, useRef } from 'react'
+import { useCallback, useDeferredValue, useEffect, useRef } from 'react'
 import { Button, Checkbox, Group, Paper, Switch, Text } from '@mantine/core'
 import type { RowData } from '@tanstack/react-table'
 import { defaultRangeExtractor, useVirtualizer } from '@tanstack/react-virtual'
@@ -14,6 +14,7 @@ import type { Props } from './types'
 import './table.css'
 
 export type { Column, RowAction } from './types'
+export { useSelection, type Selection } from './useSelection'
 
 const ahead = 30 // rows before the end at which more are asked for
 const t = texts.common
@@ -32,6 +33,8 @@ export function DataTable<T extends RowData>(p: Props<T>) {
   const shown = table.getRowModel().rows
   const start = shown[0]?.index ?? 0
   const page = table.state.pagination.pageIndex
+  const { onPage } = p
+  useEffect(() => onPage?.(pages ? { start, end: start + shown.length } : undefined), [onPage, pages, start, shown.length])
   const keys = useRowKeys({
     count: shown.length,
     scroller,
@@ -68,13 +71,13 @@ export function DataTable<T extends RowData>(p: Props<T>) {
   }
   return (
     <div className="dt">
-      <Group justify={p.counted ? 'flex-end' : 'space-between'} gap="xs" mb={6}>
-        {!p.counted && <Text size="sm" c="dimmed" role="status">
+      <Group justify={p.counted ? 'flex-end' : 'space-between'} gap="xs" mb={6} wrap="nowrap">
+        {!p.counted && <Text size="sm" c="dimmed" role="status" truncate>
           {p.total === undefined ? t.rows(count(p.rows.length), p.hasMore ?? false) : t.rows(count(p.total), false)}
           {p.selected && p.selected.size > 0 && `, ${t.selected(count(p.selected.size))}`}
           {p.loadingMore && ` · ${t.loadingMore}`}
         </Text>}
-        {(p.rows.length > 30 || pages) && <Switch size="xs" label={t.pages} checked={pages} onChange={(e) => prefer({ pages: e.currentTarget.checked })} />}
+        {(p.rows.length > 30 || pages) && <Switch size="xs" flex="none" label={t.pages} checked={pages} onChange={(e) => prefer({ pages: e.currentTarget.checked })} />}
       </Group>
       <Paper withBorder className={pages ? 'dt-scroll dt-pages' : 'dt-scroll'} ref={scroller} role="region" tabIndex={0} aria-label={`${p.label} (scrollable)`} onKeyDown={keys.onKeyDown}>
         <div role="table" aria-label={p.label} aria-rowcount={known < 0 ? -1 : known + 1} className={narrow ? 'dt-table dt-narrow' : 'dt-table'}>

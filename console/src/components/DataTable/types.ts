@@ -24,6 +24,9 @@ export type Column<T> = {
 /** RowAction is one entry of the menu of a row; reason says why it is not possible. */
 export type RowAction = { label: string; onClick: () => void; danger?: boolean; reason?: string }
 
+/** RowRange is the indexes of a page's rows; end is exclusive. */
+export type RowRange = { start: number; end: number }
+
 export type Props<T> = {
   label: string
   columns: Column<T>[]
@@ -42,6 +45,8 @@ export type Props<T> = {
   actions?: (row: T) => RowAction[]
   selected?: ReadonlySet<string>
   onSelect?: (selected: Set<string>) => void
+  /** onPage learns which rows are on the current page, or undefined if the table is not paginated. */
+  onPage?: (range: RowRange | undefined) => void
   /** order is the id of a column, with "-" before it for the other way round. */
   order?: string
   onOrder?: (order: string) => void

@@ -7,9 +7,9 @@ import { CopyButton } from '../CopyButton'
 import { revealNotice } from '../NoticeBar'
 import { Visits } from '../Page'
 import { EffectList, isLoss } from './Effects'
-import { remainingTitle } from './remaining'
+import { remainingText, remainingTitle } from './remaining'
 
-type Given = { id: number; kind: 'oneTimeLink' | 'result' | 'grant'; title: string; link?: string; effects?: EffectJson[] }
+type Given = { id: number; kind: 'oneTimeLink' | 'result' | 'grant'; title: string; note?: string; link?: string; effects?: EffectJson[] }
 const t = texts.portal.handOver
 let given: readonly Given[] = []
 let last = 0
@@ -54,9 +54,10 @@ const oneTimeLinks = () => given.filter((g) => g.kind === 'oneTimeLink')
 export function granted(text: string, { effects = [], link = '' }: WrittenJson): void {
   const remains = effects.some((e) => e.kind === 'role_kept')
   const unchanged = effects.length > 0 && effects.every((e) => e.kind === 'unchanged')
-  const title = remains ? remainingTitle(effects) : unchanged ? texts.removals.unchanged : text
-  set([{ id: ++last, kind: 'grant', title, link, effects }, ...oneTimeLinks()])
-  announce([title, ...effects.filter(isWarning).map((e) => e.sentence), ...(link ? [t.unsent] : [])].join(' '))
+  const title = unchanged ? texts.removals.unchanged : text
+  const note = remains ? remainingText(effects) : ''
+  set([{ id: ++last, kind: 'grant', title, note, link, effects }, ...oneTimeLinks()])
+  announce([title, note, ...effects.filter(isWarning).map((e) => e.sentence), link && t.unsent].filter(Boolean).join(' '))
 }
 
 /** isWarning tells whether an effect must be seen even by a user who saved before the preview arrived. */
@@ -76,7 +77,7 @@ export function HandOver() {
   )
 }
 
-function Notice({ id, kind, title, link, effects = [] }: Given) {
+function Notice({ id, kind, title, note, link, effects = [] }: Given) {
   const details = (
     <>
       {effects.length > 0 && <EffectList effects={effects} />}
@@ -89,6 +90,7 @@ function Notice({ id, kind, title, link, effects = [] }: Given) {
         <Text size="sm" fw={600} className="app-wrap">{title}</Text>
         <Button size="compact-sm" variant="default" flex="none" onClick={() => set(given.filter((g) => g.id !== id))}>{texts.common.close}</Button>
       </Group>
+      {note && <Text size="sm" className="app-wrap">{note}</Text>}
       {link && (
         <Group wrap="nowrap" gap="xs" mt={4}>
           <Text size="xs">{kind === 'grant' ? t.unsent : t.about}</Text>

@@ -10,16 +10,22 @@ export function parseKept(e: EffectJson): { names: string; verb: string; access:
   return { names, verb, access }
 }
 
-/** remainingTitle says whose access remains after a change. Access to published diagrams matters least, so it comes last. */
+/** remainingTitle confirms a change after which access remains. */
 export function remainingTitle(effects: readonly EffectJson[]): string {
+  const text = remainingText(effects)
+  return text === t.someRemains ? t.remains : `${t.saved} ${text}`
+}
+
+/** remainingText says whose access remains after a change. Access to published diagrams matters least, so it comes last. */
+export function remainingText(effects: readonly EffectJson[]): string {
   const kept = effects.filter((e) => e.kind === 'role_kept').map(parseKept)
   const named = kept.filter((k) => k.names)
-  if (named.length === 0) return t.remains
+  if (named.length === 0) return t.someRemains
   const wider = named.filter((k) => !k.access.startsWith('access to the published diagrams '))
   const published = named.filter((k) => !wider.some((w) => w.names === k.names))
   const sentences = [
     ...new Set([...wider.map((k) => t.keeps(k.names, k.verb)), ...published.map((k) => t.keepsPublished(k.names, k.verb))]),
   ]
   const incomplete = sentences.length > sentencesInTitle || named.length < kept.length
-  return [t.saved, ...sentences.slice(0, sentencesInTitle), ...(incomplete ? [t.moreRemains] : [])].join(' ')
+  return [...sentences.slice(0, sentencesInTitle), ...(incomplete ? [t.moreRemains] : [])].join(' ')
 }

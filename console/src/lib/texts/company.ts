@@ -105,10 +105,11 @@ export const company = {
     endTitle: 'End the session?', endAllTitle: 'End all sessions?', endAbout: 'The user must sign in again and may lose unsaved work.', ways: { password: 'password', link: 'one-time link', key: 'API key' } as Record<string, string>,
   },
   bulk: {
-    label: 'Selected users', selected: (n: string) => `${n} selected`, all: (n: string) => `Select all ${n} that match the filter`, allSelected: (n: string) => `All ${n} that match the filter are selected`, none: 'Clear selection', collecting: 'Finding matching users',
+    label: 'Selected users', collecting: 'Finding matching users',
     deactivate: 'Deactivate', group: 'Add to a group', service: 'Add to a service', titles: { deactivate: 'Deactivate users', group: 'Add users to a group', service: 'Add users to a service' },
     deactivateAbout: (n: string) => `${n} will lose all access until reactivated. Their roles are kept. Required users, such as the last administrator, are not deactivated. Sole owners of workspaces are skipped unless you choose an option below.`,
     groupAbout: (n: string) => `${n} will get all of the group’s roles.`, serviceAbout: (n: string) => `${n} will be included in the service. Each uses one license.`,
+    results: { deactivate: 'Deactivated:', group: 'Added to the group:', service: 'Added to the service:' },
     pickGroup: 'Group', pickService: 'Service', go: 'Apply', progress: (n: string, all: string) => `${n} of ${all}`, done: (n: string, all: string) => `${n} of ${all} done`, stopped: 'Stopped. The changes made so far are kept.',
   },
 } as const

@@ -54,7 +54,7 @@ export const portal = {
     noPortal: 'An administrator must first enter this service’s portal URL in Sign-in settings.',
     editProject: 'edit it',
     create: (noun: string) => `Create ${noun}`, createAbout: (noun: string) => `You will be the owner of this ${noun}.`, created: (n: string) => `${n} was created`,
-    setOwnerOf: (some: string) => `Assign owner to ${some}`, chosenAbout: (names: string) => `For ${names}. Current owners keep their role.`, more: (n: number) => `${n} more`,
+    setOwnerOf: (some: string) => `Assign owner to ${some}`, chosenAbout: (some: string) => `This user becomes an owner of ${some}. Current owners keep their role.`, more: (n: number) => `${n} more`,
     setOwner: 'Assign owner', setOwnerAbout: 'This user becomes the owner of every workspace here that has no active owner.', newOwner: 'New owner', ownerSet: (n: string, w: string) => `${n} now owns ${w}`,
     search: 'Search by name', all: 'All', mine: 'Mine', inactive: 'Without active owner', none: (noun: string) => `No ${noun}s yet`, noneHint: (noun: string) => `A ${noun} is where users work together. Create the first one.`,
     noMatch: 'No results', deleteTitle: (n: string) => `Delete ${n}?`, deleted: (n: string) => `${n} was deleted`, saved: 'Saved',
@@ -63,7 +63,12 @@ export const portal = {
   },
   share: {
     title: (n: string) => `Share ${n}`, who: 'Users or groups', role: 'Role', roleOfAll: 'Role for everyone selected', present: 'Users with access', also: (n: number) => `Also have access (${n})`,
-    outside: 'not in this service yet', save: 'Save changes', saved: 'Access updated',
+    outside: 'not in this service yet', save: 'Save changes',
+    saved: {
+      removed: (names: string) => `Removed ${names}.`,
+      added: (names: string, role: string) => `Added ${names} as ${role}.`,
+      changed: (names: string, role: string) => `Changed ${names} to ${role}.`,
+    },
     replaces: (was: string, is: string) => `${was} → ${is}`, gets: (is: string) => `${is} (new)`, removed: 'Removed',
     keeps: 'Keeps', regains: 'If reactivated, regains',
     pending: 'Pending changes', toBeRemoved: 'Will be removed', undo: 'Undo', undoRemoval: (n: string) => `Undo removal of ${n}`, notify: 'Notification message', counts: (role: string, group: string) => `Effective role: ${role}, through ${group}`, copy: 'Copy link', roleOf: (n: string) => `Role of ${n}`, removeOf: (n: string) => `Remove ${n}`,

@@ -1,7 +1,7 @@
 /** Removals and what remains after them, exceeded licenses, pasted addresses and external accounts. */
 export const removals = {
   result: 'Result', remains: 'Saved, but access remains', unchanged: 'Nothing changed',
-  saved: 'Saved.', moreRemains: 'More access remains.',
+  saved: 'Saved.', moreRemains: 'More access remains.', someRemains: 'Some access remains.',
   keeps: (names: string, verb: string) => `${names} ${verb} access.`,
   keepsPublished: (names: string, verb: string) => `${names} ${verb} access to the published diagrams.`,
   foldedKept: ', including what is kept',
@@ -16,6 +16,7 @@ export const removals = {
     losing: (users: string) => `${users} will lose all access to this service and all roles on its workspaces.`,
     lost: (users: string) => `${users} lost all access to this service and all roles on its workspaces.`,
     keeping: (users: string) => `${users} will keep access`, kept: (users: string) => `${users} kept access`,
+    remaining: 'Remaining access',
     unreported: (users: string) => `${users} may still have access, because the removal’s report is missing`,
     skipped: (n: string) => `${n} cannot be removed`, group: 'Remove groups one at a time, from the row’s menu.',
     removed: (done: string, all: string) => `Removed ${done} of ${all}`,

@@ -5,19 +5,19 @@ import { InStore } from '../../api/inStore'
 import { atLeast, useMe } from '../../api/me'
 import { PortalNames } from '../../api/portal/names'
 import { selectionOf } from '../../api/undo'
-import { DataTable } from '../../components/DataTable'
+import { DataTable, useSelection } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Refused } from '../../components/Failure'
 import { FoldedFilters } from '../../components/FoldedFilters'
 import { Form } from '../../components/Form'
 import { Loading } from '../../components/Loading'
 import { MomentInput } from '../../components/MomentInput'
+import { SelectionBar } from '../../components/SelectionBar'
 import { Undo } from '../../components/Undo'
 import { WriteButton } from '../../components/WriteButton'
 import { neverMatches, parseFilter, type Shape } from '../../lib/filter'
 import { instant } from '../../lib/format'
 import { texts } from '../../lib/texts'
-import { useFollowing } from '../../lib/useFollowing'
 import { AuthorInput } from './AuthorInput'
 import { columns, refusalOf, revisionOf, undoColumn } from './columns'
 import { Detail } from './Detail'
@@ -34,13 +34,12 @@ export function List({ shapes, ...props }: Props & { shapes: Shape[] }) {
   const storeId = use(InStore)
   const list = useChangeList(asked, storeId, valid)
   const mayWrite = atLeast(useMe().workbench, 'write')
-  const [selected, select] = useFollowing(JSON.stringify(asked), new Set<string>())
   const [opened, open] = useState<RevisionChangesJson>()
   const [undoing, setUndoing] = useState<UndoSelectionJson>()
   const rows = list.data?.pages.flatMap((p) => p.changes ?? []) ?? []
   // Only after an empty result: the history can hold relationships that the schema no longer allows.
   const unmatchable = valid && asked.filter && list.isSuccess && rows.length === 0 && neverMatches(parseFilter(asked.filter, storeId), shapes)
-  const chosen = rows.filter((r) => selected.has(revisionOf(r)))
+  const selection = useSelection(rows, (r) => ({ id: revisionOf(r), name: t.title(revisionOf(r)) }), { scope: JSON.stringify(asked) })
   const since = list.data?.pages[0]?.retainedSince
   const undo = (some: RevisionChangesJson[]) => setUndoing({ ...selectionOf(some.map(revisionOf)), filter: filterOf(asked, storeId), whole: true })
   return (
@@ -62,18 +61,20 @@ export function List({ shapes, ...props }: Props & { shapes: Shape[] }) {
       {list.isSuccess && !unmatchable && (
         <Group gap="xs">
           <Text size="sm" c="dimmed" className="app-grow">{since && t.retained(instant(new Date(since)))} {asked.filter && t.filtered} {list.data.pages.some((p) => p.documentsHidden) && t.documentsHidden}</Text>
-          {chosen.length > 0 && <WriteButton size="compact-sm" reason={chosen.map(refusalOf).find(Boolean)} onClick={() => undo(chosen)}>{t.undo.selected(chosen.length)}</WriteButton>}
           <Button size="compact-sm" variant="default" loading={list.isRefetching} onClick={() => void list.refetch()}>{texts.common.refresh}</Button>
         </Group>
       )}
+      <SelectionBar of={selection}>
+        <WriteButton size="xs" reason={selection.rows.map(refusalOf).find(Boolean)} onClick={() => undo(selection.rows)}>{t.undo.selected(selection.rows.length)}</WriteButton>
+      </SelectionBar>
       {list.isSuccess && rows.length === 0 && !unmatchable && <Empty kind="noMatch" title={t.none} />}
       {list.isSuccess && rows.length > 0 && (
         <DataTable<RevisionChangesJson> label={texts.workbench.pages.changes} rows={rows} columns={mayWrite ? [...columns, undoColumn((r) => undo([r]))] : columns} rowKey={revisionOf} rowName={(r) => t.title(revisionOf(r))}
-          hasMore={list.hasNextPage} loadingMore={list.isFetchingNextPage} onMore={() => void list.fetchNextPage()} onOpen={open} {...(mayWrite ? { selected, onSelect: select } : {})}
+          hasMore={list.hasNextPage} loadingMore={list.isFetchingNextPage} onMore={() => void list.fetchNextPage()} onOpen={open} {...(mayWrite ? selection.table : {})}
           actions={(r) => [{ label: texts.common.details, onClick: () => open(r) }, ...(r.actor ? [{ label: t.sameAuthor, onClick: () => onAsk({ ...asked, actor: r.actor }) }] : [])]} />
       )}
       {opened && <Detail change={opened} onClose={() => open(undefined)} />}
-      {undoing && <Undo selection={undoing} onClose={(undone) => { setUndoing(undefined); if (undone) select(new Set()) }} />}
+      {undoing && <Undo selection={undoing} onClose={(undone) => { setUndoing(undefined); if (undone) selection.clear() }} />}
     </Stack>
   )
 }

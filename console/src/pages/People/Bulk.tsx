@@ -1,4 +1,4 @@
-import { useEffect, useRef, useState } from 'react'
+import { useState } from 'react'
 import { Button, Checkbox, Progress as Bar, Select, Stack, Text } from '@mantine/core'
 import { useQueryClient } from '@tanstack/react-query'
 import { post } from '../../api/client'
@@ -7,7 +7,7 @@ import { someGroups } from '../../api/portal/groups'
 import { path } from '../../api/portal/lists'
 import { useSubscriptions } from '../../api/portal/subscriptions'
 import { can, serviceName } from '../../api/portal/words'
-import { announce } from '../../components/Announcer'
+import { Affected } from '../../components/Affected'
 import { Dialog } from '../../components/Dialog'
 import { DialogButtons } from '../../components/DialogButtons'
 import { DialogForm } from '../../components/DialogForm'
@@ -16,17 +16,19 @@ import { savedWith } from '../../components/portal/HandOver'
 import { MemberPicker } from '../../components/portal/MemberPicker'
 import { noHeir, PickHeir, type Heir } from '../../components/portal/Successors'
 import { count, plural } from '../../lib/format'
+import { fullName, someNames, type Item } from '../../lib/items'
 import { texts } from '../../lib/texts'
-import { runAll, type Item, type Progress } from './bulk'
+import { untouched, type Progress } from './bulk'
+import { useRun } from './useRun'
 
 const t = texts.company.bulk
 
 export type What = 'deactivate' | 'group' | 'service'
-type Props = { what: What; items: readonly Item[]; onClose: () => void }
+type Props = { what: What; items: readonly Item[]; onStart: () => void; onClose: () => void }
 
 /** Bulk does one thing to many people, shows how far it is, and can be stopped. */
-export function Bulk({ what, items, onClose }: Props) {
-  return <Dialog opened onClose={onClose} title={t.titles[what]} size="lg"><Body what={what} items={items} onClose={onClose} /></Dialog>
+export function Bulk(props: Props) {
+  return <Dialog opened onClose={props.onClose} title={t.titles[props.what]} size="lg"><Body {...props} /></Dialog>
 }
 
 const about = { deactivate: t.deactivateAbout, group: t.groupAbout, service: t.serviceAbout }
@@ -39,28 +41,25 @@ function actOn(what: What, target: string, heir: Heir, restoreRoles: boolean): [
   return [100, (part) => post(path('subscriptions', target, 'users'), { members: members(part), role: 'user', restoreRoles })]
 }
 
-function Body({ what, items, onClose }: Props) {
+function Body({ what, items, onStart, onClose }: Props) {
   const client = useQueryClient()
   const [target, setTarget] = useState('')
   const [heir, setHeir] = useState(noHeir)
   const [restoreRoles, setRestoreRoles] = useState(false)
-  const [progress, setProgress] = useState<Progress>()
-  const stop = useRef<AbortController>(undefined)
-  useEffect(() => () => stop.current?.abort(), []) // closing is stopping
+  const { progress, start, stop } = useRun((end) => summary(what, end))
   const run = async () => {
-    stop.current = new AbortController()
+    onStart()
     const [size, act] = actOn(what, target, heir, restoreRoles)
     const effects: EffectJson[] = []
-    const end = await runAll(items, size, async (part) => effects.push(...((await act(part)).effects ?? [])), setProgress, stop.current.signal)
+    await start(items, size, async (part) => effects.push(...((await act(part)).effects ?? [])))
     if (effects.some((e) => e.restorable)) savedWith(t.titles[what], { effects })
-    announce(t.done(count(end.done), count(end.total)))
     await client.invalidateQueries({ queryKey: ['portal'] })
   }
   const danger = what === 'deactivate'
   if (!progress) {
     return (
       <DialogForm onSubmit={() => void run()} onCancel={onClose} action={danger ? t.deactivate : t.go} danger={danger} dirty={target !== '' || heir !== noHeir} busy={false} ready={danger || target !== ''}>
-        <Text size="sm">{about[what](plural(items.length, 'user'))}</Text>
+        <Affected title={about[what](plural(items.length, 'user'))} items={items} />
         {danger && <PickHeir candidates={[]} value={heir} onChange={setHeir} />}
         {what === 'group' && <PickGroup onPick={setTarget} />}
         {what === 'service' && <PickService onPick={setTarget} />}
@@ -70,25 +69,32 @@ function Body({ what, items, onClose }: Props) {
   }
   return (
     <Stack>
-      <How progress={progress} />
+      <How what={what} items={items} progress={progress} />
       <DialogButtons>
         {progress.finished
-          ? <Button variant="default" onClick={onClose}>{texts.common.close}</Button>
-          : <Button variant="default" onClick={() => stop.current?.abort()}>{texts.common.stop}</Button>}
+          ? <Button variant="default" data-autofocus onClick={onClose}>{texts.common.close}</Button>
+          : <Button variant="default" data-autofocus onClick={stop}>{texts.common.stop}</Button>}
       </DialogButtons>
     </Stack>
   )
 }
 
-function How({ progress: p }: { progress: Progress }) {
-  const gone = p.done + p.failed.length
-  const text = p.finished ? t.done(count(p.done), count(p.total)) : t.progress(count(gone), count(p.total))
+function summary(what: What, { done, total }: Progress): string {
+  const counted = t.done(count(done.length), count(total))
+  return done.length > 0 ? `${counted}. ${t.results[what]} ${someNames(done.map((i) => i.name))}` : counted
+}
+
+function How({ what, items, progress: p }: { what: What; items: readonly Item[]; progress: Progress }) {
+  const gone = p.done.length + p.failed.length
+  const text = p.finished ? t.done(count(p.done.length), count(p.total)) : t.progress(count(gone), count(p.total))
   return (
     <>
       <Bar value={p.total ? (100 * gone) / p.total : 100} aria-label={text} />
       {!(p.finished && p.failed.length > 0) && <Text size="sm">{text}</Text>}
       {p.stopped && <Text size="sm">{t.stopped}</Text>}
-      {p.finished && <Partial done={p.done} failed={p.failed.map((f) => ({ item: f.item.name, reason: f.reason }))} name="not-done.tsv" />}
+      {p.finished && <Partial done={p.done.length} failed={p.failed.map((f) => ({ item: fullName(f.item), reason: f.reason }))} name="not-done.tsv" />}
+      {p.finished && <Affected past title={t.results[what]} items={p.done} />}
+      {p.stopped && <Affected past title={texts.selection.notStarted(p.total - gone)} items={untouched(items, p)} />}
     </>
   )
 }

@@ -7,17 +7,19 @@ import { may, useMe } from '../../api/me'
 import type { ListUsersResponseJson, UserJson } from '../../api/gen/pemba/portal/v1/people_pb'
 import { path, usePaged } from '../../api/portal/lists'
 import { everyone, userName, type Filter } from '../../api/portal/people'
-import { DataTable } from '../../components/DataTable'
+import { DataTable, useSelection } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Failure, Refused } from '../../components/Failure'
 import { ButtonLink } from '../../components/links'
 import { Loading } from '../../components/Loading'
 import { Page } from '../../components/Page'
+import { SelectionBar } from '../../components/SelectionBar'
 import { WriteButton } from '../../components/WriteButton'
+import type { Item } from '../../lib/items'
 import { texts } from '../../lib/texts'
 import { AddPerson } from './AddPerson'
 import { Bulk, type What } from './Bulk'
-import type { Item } from './bulk'
+import { BulkActions } from './BulkActions'
 import { columnsFor } from './columns'
 import { Deactivate } from './Deactivate'
 import { EditPerson } from './EditPerson'
@@ -25,7 +27,6 @@ import { Export } from './Export'
 import { readFilter } from './filter'
 import { Filters } from './Filters'
 import { InvitePeople } from './InvitePeople'
-import { SelectionBar } from './SelectionBar'
 import { useActions } from './useActions'
 
 const t = texts.company
@@ -57,7 +58,7 @@ export function People() {
         {users.isPending && <Loading rows={10} height={44} />}
         {users.isError && <Refused error={users.error} what={t.people.reading} permission="list_users" retry={users.refetch} />}
         {users.isSuccess && users.rows.length === 0 && <NoPeople filtered={filtered} onClear={() => void navigate({ search: {}, replace: true })} />}
-        {users.rows.length > 0 && <List users={users} filter={filter} onOrder={(order) => set({ order })} />}
+        <List users={users} filter={filter} onOrder={(order) => set({ order })} />
       </Stack>
       <AddPerson opened={adding} onClose={() => setAdding(false)} />
       <InvitePeople opened={inviting} onClose={() => setInviting(false)} />
@@ -71,31 +72,29 @@ function NoPeople({ filtered, onClear }: { filtered: boolean; onClear: () => voi
 }
 
 type Users = ReturnType<typeof usePaged<ListUsersResponseJson, UserJson>>
-const item = (u: UserJson): Item => ({ id: u.id ?? '', name: userName(u) })
+const item = (u: UserJson): Item => ({ id: u.id ?? '', name: userName(u), detail: u.email })
 
+/** List stays mounted without rows, so that the selection outlasts a search that finds nobody. */
 function List({ users, filter, onOrder }: { users: Users; filter: Filter; onOrder: (order: string) => void }) {
   const go = useNavigate()
-  const [selected, setSelected] = useState<ReadonlyMap<string, Item>>(new Map())
-  const [doing, setDoing] = useState<What>()
+  const selection = useSelection(users.rows, item, { beyondRows: true })
+  const [doing, setDoing] = useState<{ what: What; items: Item[] }>()
   const row = useActions()
-  const all = useMutation({
-    mutationFn: () => everyone(filter, new AbortController().signal),
-    onSuccess: (found) => setSelected(new Map(found.map((u) => [u.id ?? '', item(u)]))),
-  })
-  const select = (ids: ReadonlySet<string>) => {
-    const shown = new Map(users.rows.map((u) => [u.id ?? '', item(u)]))
-    setSelected(new Map([...ids].flatMap((id) => { const i = shown.get(id) ?? selected.get(id); return i ? [[id, i] as const] : [] })))
-  }
+  const all = useMutation({ mutationFn: () => everyone(filter, new AbortController().signal), onSuccess: selection.replace })
   const open = (u: UserJson) => void go({ to: '/people/$id', params: { id: u.id ?? '' } })
   return (
     <>
       {row.failure && <Failure {...row.failure} />}
       {all.isError && <Failure error={all.error} what={t.bulk.collecting} retry={() => all.mutate()} />}
-      <SelectionBar selected={selected.size} total={users.total ?? users.rows.length} collecting={all.isPending} onAll={() => all.mutate()} onNone={() => setSelected(new Map())} onDo={setDoing} />
-      <DataTable label={t.pages.people} columns={columnsFor(filter.service)} rows={users.rows} rowKey={(u) => u.id ?? ''} rowName={userName}
-        total={users.total} hasMore={users.hasNextPage} loadingMore={users.isFetchingNextPage} onMore={users.more}
-        selected={new Set(selected.keys())} onSelect={select} onOpen={open} actions={(u) => row.actions(u, () => open(u))} order={filter.order ?? 'name'} onOrder={onOrder} />
-      {doing && <Bulk what={doing} items={[...selected.values()]} onClose={() => { setDoing(undefined); setSelected(new Map()) }} />}
+      <SelectionBar label={t.bulk.label} of={selection} all={{ total: users.total ?? users.rows.length, loading: all.isPending, onClick: () => all.mutate() }}>
+        <BulkActions onDo={(what) => setDoing({ what, items: selection.items })} />
+      </SelectionBar>
+      {users.rows.length > 0 && (
+        <DataTable label={t.pages.people} columns={columnsFor(filter.service)} rows={users.rows} rowKey={(u) => u.id ?? ''} rowName={userName}
+          total={users.total} hasMore={users.hasNextPage} loadingMore={users.isFetchingNextPage} onMore={users.more}
+          {...selection.table} onOpen={open} actions={(u) => row.actions(u, () => open(u))} order={filter.order ?? 'name'} onOrder={onOrder} />
+      )}
+      {doing && <Bulk {...doing} onStart={selection.clear} onClose={() => setDoing(undefined)} />}
       <EditPerson user={row.edited} onClose={row.close} />
       <Deactivate user={row.deactivated} onClose={row.close} />
     </>

@@ -4,6 +4,7 @@ import { Dialog } from '../../components/Dialog'
 import { History } from '../../components/History'
 import { Said } from '../../components/Said'
 import type { Filter } from '../../lib/filter'
+import type { Item } from '../../lib/items'
 import { texts } from '../../lib/texts'
 import { BulkDelete, DeleteRows } from './BulkDelete'
 import { DeleteObject } from './DeleteObject'
@@ -17,7 +18,7 @@ const t = texts.relationships
 export type Open =
   | { kind: 'edit'; relationship?: RelationshipJson }
   | { kind: 'delete' | 'history'; relationship: RelationshipJson }
-  | { kind: 'selected'; rows: RelationshipJson[] }
+  | { kind: 'selected'; rows: RelationshipJson[]; items: Item[] }
   | { kind: 'bulk' | 'object' | 'import' | 'export' }
 
 export function Dialogs({ open, filter, onClose, onOutcome }: { open: Open | undefined; filter: Filter; onClose: () => void; onOutcome: (o: Outcome) => void }) {
@@ -30,7 +31,7 @@ export function Dialogs({ open, filter, onClose, onOutcome }: { open: Open | und
     case 'delete':
     case 'selected': {
       const rows = 'rows' in open ? open.rows : [open.relationship]
-      return <Dialog opened onClose={onClose} title={t.deleteTitle(rows.length)} size="lg"><DeleteRows rows={rows} onOutcome={onOutcome} onDone={onClose} /></Dialog>
+      return <Dialog opened onClose={onClose} title={t.deleteTitle(rows.length)} size="lg"><DeleteRows rows={rows} items={'items' in open ? open.items : []} onOutcome={onOutcome} onDone={onClose} /></Dialog>
     }
     case 'bulk':
       return <Dialog opened onClose={onClose} title={t.bulkTitle} size="lg"><BulkDelete filter={filter} onOutcome={onOutcome} onDone={onClose} /></Dialog>

@@ -1,6 +1,7 @@
 import { Alert, Group, Text } from '@mantine/core'
 import { useMutation } from '@tanstack/react-query'
 import type { Outcome } from '../../api/plans'
+import { Affected } from '../../components/Affected'
 import { Gains } from '../../components/Comparison/Gains'
 import { Failure } from '../../components/Failure'
 import { Undo } from '../../components/Undo'
@@ -25,6 +26,7 @@ export function LastChange({ outcome, onClose }: { outcome: Outcome; onClose: ()
             </WriteButton>
           )}
         </Group>
+        <Affected past items={outcome.items ?? []} inView={2} />
       </Alert>
       <Gains of={outcome.planned} stage={outcome.interrupted ? 'interrupted' : 'written'} />
       {current && found.isError && <Failure error={found.error} what={t.planning} />}

@@ -7,13 +7,15 @@ import { atLeast, useMe } from '../../api/me'
 import type { Outcome } from '../../api/plans'
 import { shapesOf, useOutline } from '../../api/schema'
 import { AsOf } from '../../components/AsOf'
-import { DataTable } from '../../components/DataTable'
+import { DataTable, useSelection } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Refused } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
 import { InNoticeBar } from '../../components/NoticeBar'
 import { ObjectFilter } from '../../components/ObjectFilter'
 import { Page } from '../../components/Page'
+import { SelectionBar } from '../../components/SelectionBar'
+import { useDecoder } from '../../components/useDecoder'
 import { Views } from '../../components/Views'
 import { WriteButton } from '../../components/WriteButton'
 import { filterText, neverMatches, noFilter, parseFilter, selects, type Filter } from '../../lib/filter'
@@ -51,7 +53,6 @@ export function Relationships() {
   const narrow = useNarrow()
   const outline = useOutline()
   const [full, setFull] = useState(false)
-  const [selected, setSelected] = useState<Set<string>>(new Set())
   const [open, setOpen] = useState<Open>()
   const [outcome, setOutcome] = useState<Outcome>()
   const browse = useBrowse(filter, full)
@@ -61,15 +62,19 @@ export function Relationships() {
   const rows = browse.data?.pages.flatMap((p) => p.rows) ?? []
   const unmatchable = browse.isSuccess && rows.length === 0 ? neverMatches(filter, shapesOf(outline.data)) : ''
   const actions = useRowActions({ mayWrite, isReserved, onOpen: setOpen })
+  const decode = useDecoder()
+  const selection = useSelection(rows, (r) => ({ id: keyText(r), name: decode(keyText(r)) }), { scope: applied })
   const set = (f: Filter) => {
-    setSelected(new Set())
     setTyped(filterText(f))
     void navigate({ search: filterText(f) ? { filter: filterText(f) } : {} })
   }
-  const chosen = rows.filter((r) => selected.has(keyText(r)))
-  const reserved = (chosen.length > 0 ? chosen : rows).some(isReserved) ? { reason: t.reserved } : {}
   const meant = understand(typed)
-  const unapplied = chosen.length === 0 && (meant.fault || filterText(meant.filter) !== applied) ? { reason: t.unapplied } : {}
+  const unapplied = meant.fault !== '' || filterText(meant.filter) !== applied
+  const whyNotAll = () => {
+    if (unapplied) return t.unapplied
+    if (rows.some(isReserved)) return t.reserved
+    return selection.items.length > 0 ? texts.selection.clearFirst : ''
+  }
   const noSchema = outline.data?.definitions.length === 0
   const draw = (object: string) => void navigate({ search: { ...(text ? { filter: text } : {}), view: 'graph', ...(object ? { around: object } : {}) } })
   const inTable = [`${filter.type}:${filter.id}`, `${filter.subjectType}:${filter.subjectId}`, objectText(rows[0]?.resource)].find(isObject) ?? ''
@@ -117,23 +122,26 @@ export function Relationships() {
             <Group justify="space-between">
               <AsOf token={browse.data.pages[0]?.token} time={browse.dataUpdatedAt} busy={browse.isFetching} onRefresh={browse.refetch} full={full} onFull={setFull} />
               {mayWrite && rows.length > 0 && (
-                <WriteButton variant="default" size="compact-sm" {...reserved} {...unapplied} onClick={() => setOpen(chosen.length > 0 ? { kind: 'selected', rows: chosen } : { kind: 'bulk' })}>
-                  {chosen.length > 0 ? t.bulkSelected(count(chosen.length)) : t.bulk}
-                </WriteButton>
+                <WriteButton variant="default" size="compact-sm" reason={whyNotAll()} onClick={() => setOpen({ kind: 'bulk' })}>{t.bulk}</WriteButton>
               )}
             </Group>
+            <SelectionBar of={selection}>
+              <WriteButton size="xs" variant="default" reason={selection.rows.some(isReserved) ? t.reserved : ''} onClick={() => setOpen({ kind: 'selected', rows: selection.rows, items: selection.items })}>
+                {t.bulkSelected(count(selection.items.length))}
+              </WriteButton>
+            </SelectionBar>
             {rows.length === 0
               ? <Empty kind="noMatch" title={t.noneTitle} action={<Button variant="default" onClick={() => set(noFilter)}>{texts.common.clear}</Button>}>{t.noneHint(filterText(filter))}</Empty>
               : (
                 <DataTable<RelationshipJson> label={t.label} columns={narrow ? usedColumns(browse.dataUpdatedAt, rows) : columns(browse.dataUpdatedAt)} rows={rows} rowKey={keyText} rowName={relationshipText} hasMore={browse.hasNextPage}
                   loadingMore={browse.isFetchingNextPage} onMore={() => void browse.fetchNextPage()} actions={actions}
                   onOpen={(relationship) => setOpen(mayWrite && !isReserved(relationship) ? { kind: 'edit', relationship } : { kind: 'history', relationship })}
-                  {...(mayWrite ? { selected, onSelect: setSelected } : {})} />
+                  {...(mayWrite ? selection.table : {})} />
               )}
           </>
         )}
       </Stack>}
-      <Dialogs open={open} filter={filter} onClose={() => setOpen(undefined)} onOutcome={(o) => { setSelected(new Set()); setOutcome(o) }} />
+      <Dialogs open={open} filter={filter} onClose={() => setOpen(undefined)} onOutcome={(o) => { selection.clear(); setOutcome(o) }} />
     </Page>
   )
 }

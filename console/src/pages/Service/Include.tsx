@@ -13,7 +13,7 @@ import { Failure } from '../../components/Failure'
 import { granted } from '../../components/portal/HandOver'
 import { MemberPicker } from '../../components/portal/MemberPicker'
 import { Returning, useReturning } from '../../components/portal/Returning'
-import { list } from '../../lib/format'
+import { someNames } from '../../lib/items'
 import { texts } from '../../lib/texts'
 
 const t = texts.portal.service
@@ -37,7 +37,7 @@ function Form({ of: s, onClose }: { of: SubscriptionJson; onClose: () => void })
   const roles = ['user', 'viewer', ...(can(s.allowed, 'set_owner') ? ['owner'] : [])]
   const submit = async () => {
     const written = await include.mutateAsync()
-    const names = list(members.map(memberName))
+    const names = someNames(members.map(memberName))
     granted(`${t.included}: ${names}`, written)
     onClose()
   }

@@ -4,7 +4,7 @@ import { getRouteApi } from '@tanstack/react-router'
 import type { ListSubscriptionUsersResponseJson, SubscriptionJson, SubscriptionUserJson } from '../../api/gen/pemba/portal/v1/subscriptions_pb'
 import { path, usePaged } from '../../api/portal/lists'
 import { can, memberKey, memberName, roleLabel } from '../../api/portal/words'
-import { DataTable, type Column, type RowAction } from '../../components/DataTable'
+import { DataTable, useSelection, type Column, type RowAction } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Refused } from '../../components/Failure'
 import { FoldedFilters } from '../../components/FoldedFilters'
@@ -20,7 +20,7 @@ import { ChangeRole } from './ChangeRole'
 import { readService } from './filter'
 import { RemoveUser } from './RemoveUser'
 import { Retained, RetainedNotice } from './Retained'
-import { Selection, type Selected } from './Selection'
+import { memberItem, Selection } from './Selection'
 
 const t = texts.portal.service
 const route = getRouteApi('/shell/services/$sid')
@@ -44,21 +44,15 @@ export function Users({ of: s }: { of: SubscriptionJson }) {
   const id = s.id ?? ''
   const { search, role, state } = route.useSearch()
   const navigate = route.useNavigate()
-  const [selected, setSelected] = useState<Selected>(new Map())
-  const set = (change: { search?: string; role?: string | null; state?: string | null }) => {
-    setSelected(new Map()) // or users whom the filter hides would be removed unseen
-    void navigate({ search: (was) => readService({ ...was, ...change }), replace: true })
-  }
+  const set = (change: { search?: string; role?: string | null; state?: string | null }) => void navigate({ search: (was) => readService({ ...was, ...change }), replace: true })
   const [open, setOpen] = useState<Open>()
   const users = usePaged(path('subscriptions', id, 'users'), { search, role, state, indirect: true }, (a: ListSubscriptionUsersResponseJson) => a.users)
   const actions = (u: SubscriptionUserJson): RowAction[] => [
     ...((u.indirect ? can(s.allowed, 'include_user') : can(u.allowed, 'change_user_role')) ? [{ label: t.setRole, onClick: () => setOpen({ what: 'role', user: u }) }] : []),
     ...(can(s.allowed, 'remove_user') ? [{ label: texts.common.remove, danger: true, onClick: () => setOpen({ what: 'remove', user: u }) }] : []),
   ]
-  const select = (keys: ReadonlySet<string>) => {
-    const known = new Map([...selected, ...users.rows.map((u) => [memberKey(u.member), u.member ?? {}] as const)])
-    setSelected(new Map([...known].filter(([key]) => keys.has(key))))
-  }
+  // Removal deletes roles for good, so another filter starts another selection.
+  const selection = useSelection(users.rows, (u) => memberItem(u.member), { scope: JSON.stringify([id, search, role, state]), beyondRows: true })
   const close = () => setOpen(undefined)
   const filtered = !!search || !!role || !!state
   if (open?.what === 'retained') return <Retained of={s} onBack={close} />
@@ -78,7 +72,7 @@ export function Users({ of: s }: { of: SubscriptionJson }) {
           {can(s.allowed, 'include_user') && <WriteButton onClick={() => setOpen({ what: 'include' })}>{t.include}</WriteButton>}
         </Group>
       </Group>
-      <Selection id={id} filter={{ search, role, state }} total={users.total ?? 0} selected={selected} onSelect={setSelected} />
+      <Selection id={id} filter={{ search, role, state }} total={users.total ?? 0} selection={selection} />
       {users.isPending && <Loading />}
       {users.isError && <Refused error={users.error} what={t.tabs.users} permission="list_users" retry={users.refetch} />}
       {users.isSuccess && users.rows.length === 0 && (filtered
@@ -87,7 +81,7 @@ export function Users({ of: s }: { of: SubscriptionJson }) {
       {users.rows.length > 0 && (
         <DataTable label={t.tabs.users} columns={columns} rows={users.rows} rowKey={(u) => memberKey(u.member)} rowName={(u) => memberName(u.member)}
           total={users.total} hasMore={users.hasNextPage} loadingMore={users.isFetchingNextPage} onMore={users.more} actions={actions}
-          {...(can(s.allowed, 'remove_user') ? { selected: new Set(selected.keys()), onSelect: select } : {})} />
+          {...(can(s.allowed, 'remove_user') ? selection.table : {})} />
       )}
       <Include of={s} opened={open?.what === 'include'} onClose={close} />
       <CreateUser of={s} opened={open?.what === 'create'} onClose={close} />

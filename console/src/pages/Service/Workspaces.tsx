@@ -5,22 +5,24 @@ import type { SubscriptionJson } from '../../api/gen/pemba/portal/v1/subscriptio
 import type { ListWorkspacesResponseJson, WorkspaceJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
 import { path, usePaged } from '../../api/portal/lists'
 import { can, memberName, personName, roleLabel, serviceName, workspaceNoun } from '../../api/portal/words'
-import { DataTable, type Column, type RowAction } from '../../components/DataTable'
+import { DataTable, useSelection, type Column, type RowAction } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Refused } from '../../components/Failure'
 import { FoldedFilters } from '../../components/FoldedFilters'
 import { TextLink } from '../../components/links'
 import { Loading } from '../../components/Loading'
 import { SearchField } from '../../components/SearchField'
+import { SelectionBar } from '../../components/SelectionBar'
 import { Ago } from '../../components/When'
 import { WriteButton } from '../../components/WriteButton'
 import { count, list, plural } from '../../lib/format'
+import type { Item } from '../../lib/items'
 import { texts } from '../../lib/texts'
 import { DeleteWorkspace } from '../Workspace/DeleteWorkspace'
 import { EditWorkspace } from '../Workspace/EditWorkspace'
 import { Share } from '../Workspace/Share'
 import { readService } from './filter'
-import { SetOwner } from './SetOwner'
+import { SetOwner, workspaceItem } from './SetOwner'
 
 const t = texts.portal.workspace
 const route = getRouteApi('/shell/services/$sid')
@@ -32,7 +34,7 @@ const columns: Column<WorkspaceJson>[] = [
   { id: 'changed', phone: 'summary', header: texts.portal.changed, width: '130px', sort: true, cell: (w) => (w.changedAt ? <Ago at={w.changedAt} now={new Date()} /> : '') },
 ]
 
-type Open = { what: 'create' | 'owner' } | { what: 'edit' | 'share' | 'delete'; workspace: WorkspaceJson }
+type Open = { what: 'create' } | { what: 'owner'; chosen?: Item[] } | { what: 'edit' | 'share' | 'delete'; workspace: WorkspaceJson }
 
 /** Workspaces are those of a subscription that one may read. */
 export function Workspaces({ of: s }: { of: SubscriptionJson }) {
@@ -42,7 +44,6 @@ export function Workspaces({ of: s }: { of: SubscriptionJson }) {
   const { search, show = 'all', order = 'name' } = route.useSearch()
   const set = (change: { search?: string; show?: string; order?: string }) => void navigate({ search: (was) => readService({ ...was, ...change }), replace: true })
   const [open, setOpen] = useState<Open>()
-  const [ticked, setTicked] = useState<ReadonlySet<string>>(new Set())
   const params = { search, order, mine: show === 'mine', onlyInactiveOwners: show === 'inactive' }
   const all = usePaged(path('subscriptions', sid, 'workspaces'), params, (a: ListWorkspacesResponseJson) => a.workspaces)
   const go = (w: WorkspaceJson) => void navigate({ to: '/services/$sid/workspaces/$wid', params: { sid, wid: w.id ?? '' } })
@@ -55,7 +56,7 @@ export function Workspaces({ of: s }: { of: SubscriptionJson }) {
   ]
   const close = () => setOpen(undefined)
   const manages = can(s.allowed, 'manage_settings')
-  const chosen = all.rows.filter((w) => ticked.has(w.id ?? '')) // what a filter hides is left alone
+  const selection = useSelection(all.rows, workspaceItem, { scope: JSON.stringify([sid, search, show]) })
   const filtered = !!search || show !== 'all'
   return (
     <>
@@ -67,12 +68,15 @@ export function Workspaces({ of: s }: { of: SubscriptionJson }) {
           </FoldedFilters>
         </Group>
         <Group gap="xs">
-          {manages && (chosen.length > 0 || (show === 'inactive' && all.rows.length > 0)) && (
-            <WriteButton variant="default" onClick={() => setOpen({ what: 'owner' })}>{chosen.length > 0 ? t.setOwnerOf(plural(chosen.length, noun.one)) : t.setOwner}</WriteButton>
+          {manages && show === 'inactive' && all.rows.length > 0 && (
+            <WriteButton variant="default" reason={selection.items.length > 0 ? texts.selection.clearFirst : ''} onClick={() => setOpen({ what: 'owner' })}>{t.setOwner}</WriteButton>
           )}
           {can(s.allowed, 'create_workspace') && <WriteButton onClick={() => setOpen({ what: 'create' })}>{t.create(noun.one)}</WriteButton>}
         </Group>
       </Group>
+      <SelectionBar of={selection}>
+        <WriteButton size="xs" variant="default" onClick={() => setOpen({ what: 'owner', chosen: selection.items })}>{t.setOwnerOf(plural(selection.items.length, noun.one))}</WriteButton>
+      </SelectionBar>
       {all.isPending && <Loading />}
       {all.isError && <Refused error={all.error} what={noun.many} permission="access_portal" retry={all.refetch} />}
       {all.isSuccess && all.rows.length === 0 && (filtered
@@ -80,10 +84,10 @@ export function Workspaces({ of: s }: { of: SubscriptionJson }) {
         : <Empty kind="nothing" title={t.none(noun.one)}>{can(s.allowed, 'create_workspace') ? t.noneHint(noun.one) : ''}</Empty>)}
       {all.rows.length > 0 && (
         <DataTable label={noun.many} columns={columns} rows={all.rows} rowKey={(w) => w.id ?? ''} rowName={(w) => w.name ?? ''} total={all.total} order={order} onOrder={(to) => set({ order: to })}
-          hasMore={all.hasNextPage} loadingMore={all.isFetchingNextPage} onMore={all.more} onOpen={go} actions={actions} {...(manages ? { selected: ticked, onSelect: setTicked } : {})} />
+          hasMore={all.hasNextPage} loadingMore={all.isFetchingNextPage} onMore={all.more} onOpen={go} actions={actions} {...(manages ? selection.table : {})} />
       )}
       <EditWorkspace subscription={sid} noun={noun.one} opened={open?.what === 'create' || open?.what === 'edit'} {...(open?.what === 'edit' ? { workspace: open.workspace } : {})} onClose={close} />
-      <SetOwner of={s} chosen={chosen} onDone={() => setTicked(new Set())} opened={open?.what === 'owner'} onClose={close} />
+      {open?.what === 'owner' && <SetOwner of={s} chosen={open.chosen} onDone={selection.clear} onClose={close} />}
       <Share workspace={open?.what === 'share' ? open.workspace : undefined} onClose={close} />
       <DeleteWorkspace workspace={open?.what === 'delete' ? open.workspace : undefined} onClose={close} />
     </>

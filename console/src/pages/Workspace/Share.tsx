@@ -16,16 +16,14 @@ import { Loading } from '../../components/Loading'
 import { Conflict } from '../../components/Outcome'
 import { granted } from '../../components/portal/HandOver'
 import { MemberPicker } from '../../components/portal/MemberPicker'
-import { list } from '../../lib/format'
+import { someNames } from '../../lib/items'
 import { texts } from '../../lib/texts'
-import { changes, grant, hasAtLeast, plan, roleChanges, type Pending } from './access'
+import { changes, grant, hasAtLeast, plan, roleChanges, savedText, type Pending } from './access'
 import { Inherited, Present, roleOption } from './Present'
 import { RoleAbout, WorkspaceKind } from './RoleAbout'
 import { SharePreview } from './SharePreview'
 
 const t = texts.portal.share
-
-const someNames = (names: string[]) => list(names.length > 4 ? [...names.slice(0, 3), texts.portal.workspace.more(names.length - 3)] : names)
 
 /** Begin is a change that the dialog opens with. */
 type Begin = { member: MemberJson; role: string } | undefined
@@ -89,7 +87,7 @@ function Form({ workspace, access, begin, outside: first, onReload, onClose }: F
     return [...(found.members ?? []), ...outside]
   }
   const submit = async () => {
-    granted(t.saved, await save.mutateAsync(all))
+    granted(savedText(all, entries), await save.mutateAsync(all))
     onClose()
   }
   const set = (m: MemberJson, to: string) => {

@@ -1,11 +1,23 @@
 import { describe, expect, it } from 'vitest'
-import { alphabetical, changes, grant, plan, roleChanges, type Pending } from './access'
+import { alphabetical, changes, grant, plan, roleChanges, savedText, type Pending } from './access'
 
 const anna = { user: 'a', name: 'Anna Berg', email: 'a@x.example' }
 const team = { group: 'g', name: 'Team' }
 const entries = [{ member: anna, role: 'editor' }]
 const none: Pending = new Map()
 const sentences = (...args: Parameters<typeof roleChanges>) => roleChanges(...args).map((c) => `${c.member.name}: ${c.text}`)
+
+describe('the notice after sharing', () => {
+  const users = (n: number) => Array.from({ length: n }, (_, i) => ({ user: `${i}`, name: `User ${i}` }))
+  it('names each change, removals first', () => {
+    const present = [...entries, { member: team, role: 'editor' }]
+    const p = plan(plan(grant(none, present, users(1), 'editor'), present, team, 'contributor'), present, anna, '')
+    expect(savedText(p, present)).toBe('Removed Anna Berg. Added User 0 as editor. Changed Team to contributor.')
+  })
+  it('counts the end of a long list', () => {
+    expect(savedText(grant(none, entries, users(200), 'editor'), entries)).toBe('Added User 0, User 1, User 2, and 197 more as editor.')
+  })
+})
 
 describe('what the share dialog collects', () => {
   it('replaces a role, and says which', () => {

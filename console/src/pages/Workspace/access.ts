@@ -3,6 +3,7 @@
 import type { MemberJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import type { AccessChangeJson, AccessEntryJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
 import { asMember, memberKey, memberName, roleLabel } from '../../api/portal/words'
+import { someNames } from '../../lib/items'
 import { texts } from '../../lib/texts'
 
 /** Pending maps members to the role that they are to have; "" takes it away. */
@@ -56,4 +57,20 @@ export function roleChanges(pending: Pending, entries: readonly AccessEntryJson[
     return { member, text: was ? t.replaces(roleLabel(was), next) : t.gets(next), lowers: (rank[role] ?? 0) < (rank[was] ?? 0) }
   })
   return all.toSorted((a, b) => Number(b.lowers) - Number(a.lowers))
+}
+
+/** savedText says what the pending changes did: one sentence for the removals, which come first, and one for each new or changed role. */
+export function savedText(pending: Pending, entries: readonly AccessEntryJson[]): string {
+  const saved = texts.portal.share.saved
+  const all = [...pending.values()]
+  const sentence = (changed: typeof all, say: (names: string) => string) => (changed.length > 0 ? [say(someNames(changed.map((c) => memberName(c.member))))] : [])
+  const byRole = [...new Set(all.map((c) => c.role))].filter(Boolean).flatMap((role) => {
+    const given = all.filter((c) => c.role === role)
+    const label = roleLabel(role).toLowerCase()
+    return [
+      ...sentence(given.filter((c) => presentRole(entries, c.member)), (names) => saved.changed(names, label)),
+      ...sentence(given.filter((c) => !presentRole(entries, c.member)), (names) => saved.added(names, label)),
+    ]
+  })
+  return [...sentence(all.filter((c) => !c.role), saved.removed), ...byRole].join(' ')
 }
