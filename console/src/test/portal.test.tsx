@@ -1,4 +1,4 @@
-import { screen, waitFor } from '@testing-library/react'
+import { screen, waitFor, within } from '@testing-library/react'
 import userEvent from '@testing-library/user-event'
 import { http, HttpResponse } from 'msw'
 import { expect, test, vi } from 'vitest'
@@ -136,4 +136,16 @@ test('a service is owned by those who are active', async () => {
   server.use(answer('/portal/v1/me', me), answer('/portal/v1/subscriptions/m', { subscription: { id: 'm', service: 'SERVICE_MODELER', owners } }), answer('/portal/v1/subscriptions/m/workspaces', {}))
   visit('/services/m')
   expect(await screen.findByText('Owned by Ben')).toBeVisible()
+})
+
+test('home begins with a failing provider, as a warning', async () => {
+  server.use(
+    answer('/portal/v1/me', { ...me, companyPermissions: ['create_user', 'manage_identity_providers'] }),
+    answer('/portal/v1/authenticators', { authenticators: [{ id: 'a', name: 'Acme login', failure: { reason: 'the secret has expired' } }] }),
+    ...['subscriptions', 'users', 'workspaces', 'my-processes', 'diagrams'].map((list) => answer('/portal/v1/' + list, {})),
+  )
+  visit('/')
+  expect((await screen.findByText('Sign-in with “Acme login” is failing')).closest('li')).toHaveAttribute('data-warning')
+  await screen.findByText('Getting started')
+  await waitFor(() => expect(within(screen.getByRole('main')).getAllByRole('heading', { level: 2 }).map((h) => h.textContent).slice(0, 2)).toEqual(['Needs attention', 'Getting started']))
 })

@@ -10,6 +10,7 @@ import { path, usePaged } from '../../api/portal/lists'
 import { useAuthenticators } from '../../api/portal/settings'
 import { useSubscriptions } from '../../api/portal/subscriptions'
 import { can, serviceName, workspaceNoun } from '../../api/portal/words'
+import { Icon } from '../../components/Icon'
 import { ButtonLink, TextLink } from '../../components/links'
 import { ProviderFailure } from '../../components/portal/ProviderHealth'
 import { count, plural } from '../../lib/format'
@@ -40,6 +41,13 @@ function useOrphans(subscriptions: readonly SubscriptionJson[]) {
   })
 }
 
+/** useFailingProviders lists the identity providers through which sign-in fails, for a person who can mend them. */
+export function useFailingProviders() {
+  const manages = may(useMe(), 'manage_identity_providers')
+  const providers = useAuthenticators(manages)
+  return { failing: providers.data?.authenticators?.filter((a) => a.failure) ?? [], read: providers.isSuccess || !manages }
+}
+
 /** Attention is what somebody has to look after, each with the button that leads to where it is done. */
 export function Attention() {
   const me = useMe()
@@ -51,9 +59,7 @@ export function Attention() {
   const leaderless = subscriptions.filter((s) => s.noActiveOwner && can(s.allowed, 'set_owner'))
   const full = subscriptions.filter((s) => (s.licences ?? 0) > 0 && (s.licencesUsed ?? 0) >= scarce * (s.licences ?? 0))
   const orphans = useOrphans(subscriptions)
-  const managesProviders = may(me, 'manage_identity_providers')
-  const providers = useAuthenticators(managesProviders)
-  const failing = providers.data?.authenticators?.filter((a) => a.failure) ?? []
+  const { failing, read: providersRead } = useFailingProviders()
   const look = { size: 'xs', variant: 'default' } as const
   const rows = [
     ...leaderless.map((s) => ({ key: 'owner' + s.id, text: t.orphan(serviceName(s.service)), button: <ButtonLink {...look} to="/services/$sid" params={{ sid: s.id ?? '' }} search={{ tab: 'users' }}>{t.chooseOwner}</ButtonLink> })),
@@ -62,7 +68,7 @@ export function Attention() {
     ...full.map((s) => ({ key: 'licences' + s.id, text: licenseText(s), button: <ButtonLink {...look} to="/services/$sid" params={{ sid: s.id ?? '' }} search={{ tab: 'users' }}>{t.seeUsers}</ButtonLink> })),
   ]
   const operates = atLeast(me.operations, 'read')
-  const read = orphans.read && (services.isSuccess || !me.company) && (invited.isSuccess || !may(me, 'list_users')) && (providers.isSuccess || !managesProviders)
+  const read = orphans.read && (services.isSuccess || !me.company) && (invited.isSuccess || !may(me, 'list_users')) && providersRead
   const nothing = rows.length === 0 && failing.length === 0
   if (nothing && !operates) return null
   return (
@@ -70,7 +76,8 @@ export function Attention() {
       <Title order={2} size="h4" mb="sm" id="home-attention">{t.attention}</Title>
       <Paper withBorder component="ul" className="app-rows">
         {failing.map((a) => (
-          <li key={a.id}>
+          <li key={a.id} data-warning>
+            <Icon name="warning" size={20} />
             <ProviderFailure of={a} />
             <ButtonLink {...look} to="/settings" search={{ tab: 'authenticators' }}>{texts.signIn.health.review}</ButtonLink>
           </li>

@@ -5,7 +5,7 @@ import { Page } from '../../components/Page'
 import { texts } from '../../lib/texts'
 import { Start } from '../Start'
 import { Activity } from './Activity'
-import { Attention, ClusterLine } from './Attention'
+import { Attention, ClusterLine, useFailingProviders } from './Attention'
 import { Checklist } from './Checklist'
 import { Mine } from './Mine'
 import { Published } from './Published'
@@ -17,13 +17,15 @@ const route = getRouteApi('/shell/')
 export function Home() {
   const me = useMe()
   const { expired } = route.useSearch()
+  const outage = useFailingProviders().failing.length > 0
   if (!me.person) return <Start />
   const main = (
     <Stack gap="xl" miw={0}>
+      {outage && <Attention />}
       {expired && <Alert color="sea" role="status">{texts.signIn.expired}</Alert>}
       {expired && <Services />}
       <Checklist />
-      <Attention />
+      {!outage && <Attention />}
       {!expired && <Services />}
       <Mine />
       <Published />
