@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	"github.com/pemba-authz/pemba/server/internal/browser"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/internal/throttle"
@@ -174,9 +175,12 @@ func (s *Server) authenticatePortal(ctx context.Context, method string) (context
 			return ctx, err
 		}
 	}
+	ctx = browser.WithCookie(ctx, wire.Header(ctx, cookieMetadata))
 	c, err := s.portalCaller(ctx, method)
+	// A browser can sign out after its session has ended, because those that it replaced may be valid.
+	lateSignOut := method == portalv1.SessionService_SignOut_FullMethodName && errors.Is(err, portal.ErrEnded) && browser.HasCookie(ctx)
 	switch {
-	case err != nil && !p.Has(rpc.Anonymous):
+	case err != nil && !p.Has(rpc.Anonymous) && !lateSignOut:
 		return ctx, err
 	case err != nil:
 		c = &portal.Caller{}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	"github.com/pemba-authz/pemba/server/internal/browser"
 	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/portal"
@@ -42,11 +43,20 @@ func (k *sessionService) SignInWithKey(ctx context.Context, r *portalv1.SignInWi
 	if err != nil {
 		return nil, err
 	}
-	c, now := portal.CallerOf(ctx), s.config.Now().UTC().Truncate(time.Millisecond)
-	token, _, updates := session.Begin(session.Record{
+	snap, err := s.backend.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	c := portal.CallerOf(ctx)
+	now := s.config.Now().UTC().Truncate(time.Millisecond)
+	token, updates, err := browser.Begin(ctx, snap, session.Record{
 		Operator: key.Name, Role: key.Role.String(), Proof: key.proof(), Begun: now, Expires: now.Add(keySession),
 		Address: c.Address, Agent: c.Agent[:min(len(c.Agent), 200)], By: "key",
 	})
+	if err != nil {
+		return nil, err
+	}
 	result, err := s.backend.Replica.Propose(ctx, replica.Proposal{
 		Tx: store.Transaction{Documents: updates, Actor: "key:" + key.Name}, RequestID: c.RequestID,
 	})
@@ -114,18 +124,33 @@ func (k *sessionService) GetMe(ctx context.Context, r *portalv1.GetMeRequest) (*
 	return resp, nil
 }
 
-// SignOut ends the session of the call.
+// SignOut ends the session of the call, and the others of its browser.
 func (k *sessionService) SignOut(ctx context.Context, r *portalv1.SignOutRequest) (*portalv1.SignOutResponse, error) {
 	s := k.server
 	if s.config.Portal != nil {
 		return k.SessionServiceServer.SignOut(ctx, r)
 	}
 	c := portal.CallerOf(ctx)
-	if c.Session == "" {
+	if c.Session == "" && !browser.HasCookie(ctx) {
 		return nil, &portal.Refusal{Fault: portal.NotSignedIn, Msg: "not signed in"}
 	}
-	ended := &session.Session{ID: c.Session}
-	result, err := s.backend.Replica.Propose(ctx, replica.Proposal{Tx: store.Transaction{Documents: ended.End(), Actor: "key:" + c.Operator}, RequestID: c.RequestID})
+	snap, err := s.backend.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	ending, err := browser.Sessions(ctx, snap)
+	if err != nil {
+		return nil, err
+	}
+	if c.Session != "" {
+		ending = append(ending, &session.Session{ID: c.Session})
+	}
+	if len(ending) == 0 {
+		return &portalv1.SignOutResponse{}, nil
+	}
+	tx := store.Transaction{Documents: browser.End(ending), Actor: "key:" + cmp.Or(c.Operator, ending[0].Operator)}
+	result, err := s.backend.Replica.Propose(ctx, replica.Proposal{Tx: tx, RequestID: c.RequestID})
 	if err != nil {
 		return nil, err
 	}

@@ -399,8 +399,8 @@ func (p *Portal) Entered(ctx context.Context, e *Entrant, c *ServiceClient) {
 // Issuer returns the issuer URL of the identity provider.
 func (p *Portal) Issuer() string { return strings.TrimSuffix(p.config.PublicURL, "/") + "/oidc" }
 
-// EndSession ends the caller's session. It is not an error if the session has already
-// ended.
+// EndSession ends the caller's session, and the others of their browser. It is not an error
+// if the session has already ended.
 func (p *Portal) EndSession(ctx context.Context, c *Caller) error {
 	_, err := p.SessionService().SignOut(WithCaller(ctx, c), &portalv1.SignOutRequest{})
 	return err

@@ -10,8 +10,8 @@ import (
 )
 
 // sharedSession returns the browser's session, without its token, if another tab has signed the
-// same user in meanwhile; nil: a new session is needed. A browser holds only one session, so with a
-// second one, signing out would leave the first tab's service signed in.
+// same user in meanwhile; nil: a new session is needed. Tabs that return at the same moment
+// would otherwise each replace the same cookie, and the browser would keep only one of their sessions.
 func (p *Portal) sharedSession(ctx context.Context, who *identified, d *attemptDoc) (*portalv1.SignInResponse, error) {
 	id := CallerOf(ctx).Session
 	if id == "" || d.Demand != nil {

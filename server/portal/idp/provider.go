@@ -103,6 +103,7 @@ func New(c Config) (*Provider, error) {
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+Path+"/continue", p.proceed)
+	mux.HandleFunc("GET "+Path+"/continue/ready", p.ready)
 	mux.Handle(Path+"/", http.StripPrefix(Path, p.provider))
 	mux.Handle("GET "+MetadataPath, cors.New(pages).Handler(http.HandlerFunc(p.describe)))
 	p.handler = mux
@@ -158,7 +159,7 @@ func (p *Provider) proceed(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, p.config.SignIn(Path+"/continue?request="+url.QueryEscape(id)), http.StatusFound)
 	case err != nil:
 		p.unavailable(w, err)
-	case request.Expected != "" && request.Expected != caller.User:
+	case request.expectsOther(caller.User):
 		p.deny(w, r, request, "login_required", "the user who is signed in is not the one in id_token_hint")
 	default:
 		p.enter(w, portal.WithRequest(r, caller), request, caller, since)

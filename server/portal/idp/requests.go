@@ -63,9 +63,16 @@ func (r *authRequest) stale(since, now time.Time) bool {
 	if r.Answered != nil && r.Answered.Equal(since) {
 		return false
 	}
-	old := r.Fresh || r.MaxAge != nil && now.Sub(since).Seconds() > float64(*r.MaxAge)
-	return old && since.Before(r.Begun)
+	return r.demandsNewer(since, now) && since.Before(r.Begun)
 }
+
+// demandsNewer reports whether prompt or max_age asks for a later authentication than one at a time.
+func (r *authRequest) demandsNewer(since, now time.Time) bool {
+	return r.Fresh || (r.MaxAge != nil && now.Sub(since).Seconds() > float64(*r.MaxAge))
+}
+
+// expectsOther reports whether id_token_hint names another user.
+func (r *authRequest) expectsOther(user string) bool { return r.Expected != "" && r.Expected != user }
 
 // Authentication context classes (acr): the number of factors with which users proved who
 // they are.

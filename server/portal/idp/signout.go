@@ -8,12 +8,13 @@ import (
 	"github.com/zitadel/oidc/v3/pkg/oidc"
 	"github.com/zitadel/oidc/v3/pkg/op"
 
+	"github.com/pemba-authz/pemba/server/internal/browser"
 	"github.com/pemba-authz/pemba/server/internal/errorpage"
 	"github.com/pemba-authz/pemba/server/portal"
 )
 
 // endSession signs a user out at the request of a service (OpenID Connect RP-Initiated
-// Logout). It ends the session of the browser and that of id_token_hint. It does not ask
+// Logout). It ends the sessions of the browser and that of id_token_hint. It does not ask
 // for confirmation, because users who sign out of a service want to be signed out.
 func (p *Provider) endSession(w http.ResponseWriter, r *http.Request) {
 	if err := r.ParseForm(); err != nil {
@@ -28,6 +29,9 @@ func (p *Provider) endSession(w http.ResponseWriter, r *http.Request) {
 	if err != nil && !nobody {
 		p.unavailable(w, err)
 		return
+	}
+	if nobody && browser.HasCookie(r.Context()) { // an idle session, or a key's, may have replaced valid ones
+		caller = &portal.Caller{}
 	}
 	for _, ended := range []*portal.Caller{caller, hint.session} {
 		if ended == nil || p.config.SignOut == nil {

@@ -8,17 +8,6 @@ import (
 	"time"
 )
 
-// fromService starts a client's request in a signed-out browser, and returns where the sign-in resumes it.
-func (b *browser) fromService(client string) string {
-	b.Helper()
-	query := url.Values{"client_id": {client}, "redirect_uri": {serviceCallback}, "response_type": {"code"}, "scope": {"openid"}}
-	page, err := url.Parse(b.follow("/oidc/authorize?" + query.Encode()))
-	if err != nil {
-		b.Fatal(err)
-	}
-	return page.Query().Get("to")
-}
-
 func TestParallelSignIns(t *testing.T) {
 	a := goAbroad(t)
 	b := a.browser()
@@ -39,7 +28,7 @@ func TestParallelSignIns(t *testing.T) {
 		sessions[b.cookies[sessionCookie]] = true
 	}
 	if len(sessions) != 1 {
-		t.Errorf("the tabs have %d sessions, but signing out ends only one", len(sessions))
+		t.Errorf("the tabs have %d sessions, want one", len(sessions))
 	}
 
 	a.pass(time.Minute)
@@ -71,7 +60,7 @@ func TestStaleSignIn(t *testing.T) {
 	a.subscribed()
 	client, _ := a.service(a.ada, nil)
 	b := a.browser()
-	resume := b.fromService(client)
+	resume := b.resumePath(client, "")
 	page := b.get("/portal/v1/first-run?returnTo=" + url.QueryEscape(resume))
 	if page.field("clientName") != "Modeler" || page.field("companyName") == "" {
 		t.Errorf("the sign-in page gets %s", page.body)

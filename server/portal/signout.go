@@ -1,0 +1,92 @@
+package portal
+
+import (
+	"context"
+	"slices"
+
+	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+	"github.com/pemba-authz/pemba/server/internal/browser"
+	"github.com/pemba-authz/pemba/server/portal/session"
+)
+
+// SignOut ends every session of the caller's browser, or revokes the token that the call came with.
+func (s *sessionService) SignOut(ctx context.Context, _ *portalv1.SignOutRequest) (*portalv1.SignOutResponse, error) {
+	if CallerOf(ctx).Session == "" && !browser.HasCookie(ctx) {
+		return nil, &Refusal{Fault: NotSignedIn, Msg: "nobody is signed in"}
+	}
+	var ending []*session.Session
+	written, err := s.act(ctx, func(v *view, a *action) (err error) {
+		a.name = "session.end"
+		a.system = true
+		a.quiet = true
+		ending, err = v.sessionsToSignOut(ctx)
+		a.unchanged = len(ending) == 0
+		a.document(browser.End(ending)...)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.announceSignOut(ending)
+	return &portalv1.SignOutResponse{WrittenAt: written.WrittenAt}, nil
+}
+
+// sessionsToSignOut returns the sessions that the caller's sign-out ends. Some may be repeated.
+func (v *view) sessionsToSignOut(ctx context.Context) ([]*session.Session, error) {
+	all, err := browser.Sessions(ctx, v.snap)
+	if err != nil || v.caller.Session == "" {
+		return all, err
+	}
+	newest, err := v.sessionAndSuccessors(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range newest {
+		linked, err := browser.WithReplaced(v.snap, s)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, linked...)
+	}
+	return all, nil
+}
+
+// sessionAndSuccessors returns the caller's session, and those of the same user that replaced it.
+// A service may name a replaced session in a request that has no cookie.
+func (v *view) sessionAndSuccessors(ctx context.Context) ([]*session.Session, error) {
+	c := v.caller
+	all, err := session.Of(ctx, v.snap, c.Company, c.User)
+	if err != nil {
+		return nil, err
+	}
+	all = slices.DeleteFunc(all, func(s *session.Session) bool { return !slices.Contains(s.Replaced, c.Session) })
+	own, err := session.Get(v.snap, c.Session)
+	if own != nil {
+		all = append(all, own)
+	}
+	return all, err
+}
+
+// announceSignOut lets the services of ended sessions be told at once.
+func (p *Portal) announceSignOut(ended []*session.Session) {
+	announced := map[string]bool{}
+	for _, s := range ended {
+		if s.User == "" || announced[s.User] {
+			continue
+		}
+		announced[s.User] = true
+		select {
+		case p.left <- s.User:
+		default: // nobody listens
+		}
+	}
+}
+
+// endSession plans to end a session and those that it replaced, which no sign-out could find
+// afterwards. keep is the id of a session that stays, or "".
+func (v *view) endSession(a *action, s *session.Session, keep string) error {
+	all, err := browser.WithReplaced(v.snap, s)
+	all = slices.DeleteFunc(all, func(s *session.Session) bool { return s.ID == keep })
+	a.document(browser.End(all)...)
+	return err
+}
