@@ -16,6 +16,7 @@ const flags = [
   '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync',
   '--in-process-gpu', '--enable-features=NetworkServiceInProcess2', // each process less saves messages
   '--renderer-process-limit=1', '--disable-site-isolation-trials', // the pages of a profile share a process, and what it has compiled
+  '--host-resolver-rules=MAP pemba.test 127.0.0.1', '--no-proxy-server', // a name on which plain HTTP is not secure
   '--js-flags=--max-opt=1', // pages are closed before V8's optimizers would pay
 ]
 

@@ -120,6 +120,7 @@ export async function noDeadEnd() {
   const provider = await startProvider(server.base + '/portal/v1/oidc/callback', [ada])
   const service = await startService(server.base)
   const browser = await open(server.base, provider.url, service.url)
+  browser.expect(/401 .*\/portal\/v1\/me\)/) // the sign-in page asks whether there is a session
   const world = { server, provider, service, browser }
   try {
     await judged(browser, async () => {

@@ -88,6 +88,13 @@ export const put = <T>(path: string, body: unknown, o: Options = {}): Promise<T>
 export const patch = <T>(path: string, body: unknown, o: Options = {}): Promise<T> => call<T>('PATCH', path, body, o)
 export const del = <T>(path: string, o: Options = {}): Promise<T> => call<T>('DELETE', path, undefined, o)
 
+/** probe is a get that is expected to fail without a session. It then returns undefined, and reports no ended session. */
+export async function probe<T>(path: string): Promise<T | undefined> {
+  const answer = await fetch(path, { headers: { 'Pemba-Passive': 'true' }, credentials: 'same-origin' })
+  const body = await answer.text()
+  return answer.ok ? (JSON.parse(body) as T) : undefined
+}
+
 /** postLines sends a stream of messages, one a line, and waits for the answer. */
 export const postLines = <T>(path: string, messages: unknown[], o: Options = {}): Promise<T> =>
   call<T>('POST', path, messages.map((m) => JSON.stringify(m)).join('\n'), o)

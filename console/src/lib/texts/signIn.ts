@@ -2,6 +2,12 @@ export const signIn = {
   title: (company: string) => `Sign in to ${company}`,
   continueTo: (service: string) => `to continue to ${service}`,
   expired: 'You are signed in, but the service’s request has expired or was already used. Open the service again to continue.',
+  plainHttp: {
+    title: 'Signing in needs HTTPS',
+    about:
+      'Browsers refuse the session cookie over plain HTTP, except from localhost. Open this page over HTTPS, or ask the server’s operator to enable TLS.',
+    dropped: 'Your credentials are correct, but the browser did not keep the session, because this page does not use HTTPS.',
+  },
   visitor: 'Signed-out visitor',
   health: {
     failing: 'failing',

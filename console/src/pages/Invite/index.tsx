@@ -8,6 +8,7 @@ import type { InspectLinkResponseJson, SecondFactorJson, SignInResponseJson } fr
 import { SecondStep } from '../../components/factor/SecondStep'
 import { Failure } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
+import { PlainHttp } from '../../components/PlainHttp'
 import { texts } from '../../lib/texts'
 import { arrive } from '../../shell/arrive'
 import { strength } from './strength'
@@ -27,6 +28,7 @@ export function Invite() {
     <Center component="main" mih="100dvh" p="md">
       <Paper withBorder p="xl" radius="lg" w="100%" maw={420} shadow="sm">
         <Title order={1} size="h2" mb="sm">{gone ? t.gone : texts.portal.pages.invite}</Title>
+        <PlainHttp />
         {link.isPending && <Loading rows={3} />}
         {gone && <AskAgain />}
         {link.isError && !gone && <Failure error={link.error} what={texts.common.loading} retry={link.refetch} />}
