@@ -211,8 +211,11 @@ func clusterRemoveCommand(a *cli.App) *cobra.Command {
 		Long: `Removes a member from the cluster. The member stops serving, and can only join again with
 an empty directory. This is refused if the remaining members have no healthy majority.
 --force with --yes overrides this check; writes then fail until enough members are
-available.`,
-		Example: "  pemba cluster remove node-3",
+available.
+
+Name a lost member by its id. An empty node at the same raft address replaces it
+automatically, and the name then refers to that new member.`,
+		Example: "  pemba cluster remove 5f3a9c0e7b21d846",
 		Args:    cli.ExactArgs(1, "MEMBER"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if force && !yes {

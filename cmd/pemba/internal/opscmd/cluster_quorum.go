@@ -44,6 +44,29 @@ func quorumText(s *pembav1.StatusResponse) string {
 	}
 }
 
+// quorumAtRisk reports whether the loss of one more voter would stop writes. A single voter
+// does not count, because it was never meant to tolerate a failure.
+func quorumAtRisk(s *pembav1.StatusResponse) bool {
+	voters, _ := countVoters(s)
+	return voters > 1 && s.GetFailureTolerance() == 0
+}
+
+// promotionLines name the members that await their vote, and what delays it.
+func promotionLines(s *pembav1.StatusResponse) []string {
+	var lines []string
+	for _, m := range sortedMembers(s.GetMembers()) {
+		if !m.GetAwaitsVote() {
+			continue
+		}
+		when := "once it has been healthy for " + s.GetAutopilot().GetStabilization().AsDuration().String()
+		if m.GetNearlyFull() {
+			when = "once its disk has enough free space"
+		}
+		lines = append(lines, fmt.Sprintf("warning  %s has no vote yet, and is promoted %s; wait for that before you stop a voter", memberName(m), when))
+	}
+	return lines
+}
+
 func voterStopped(m *pembav1.Member) bool { return m.GetVoter() && m.GetStopped() }
 
 func answering(voters int) string {

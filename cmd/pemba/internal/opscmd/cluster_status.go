@@ -132,6 +132,7 @@ type memberJSON struct {
 	NearlyFull bool   `json:"nearlyFull,omitempty"`
 
 	LowOnMemory bool `json:"lowOnMemory,omitempty"`
+	AwaitsVote  bool `json:"awaitsVote,omitempty"`
 
 	Build      string `json:"build,omitempty"`
 	MinVersion uint32 `json:"minVersion,omitempty"`
@@ -191,7 +192,7 @@ func memberData(s *pembav1.StatusResponse, m *pembav1.Member) memberJSON {
 		FreeBytes: m.GetFreeBytes(), TotalBytes: m.GetTotalBytes(), NearlyFull: m.GetNearlyFull(), LowOnMemory: m.GetLowOnMemory(),
 		Build: m.GetBuild(), MinVersion: m.GetMinVersion(), MaxVersion: m.GetMaxVersion(),
 		VersionLimit: m.GetVersionLimit(), CertificateExpiries: certificateExpiries(m), BackupWarning: m.GetBackupWarning(),
-		ReloadWarning: m.GetReloadWarning(), DiskWarning: m.GetDiskWarning(),
+		ReloadWarning: m.GetReloadWarning(), DiskWarning: m.GetDiskWarning(), AwaitsVote: m.GetAwaitsVote(),
 	}
 	if c := m.GetLastContact(); c != nil {
 		d.LastContactSeconds = new(c.AsDuration().Seconds())
@@ -343,7 +344,7 @@ func statusText(s *pembav1.StatusResponse) string {
 	for _, x := range s.GetStrangers() {
 		line("warning  %s", strangerText(s, x))
 	}
-	for _, text := range slices.Concat(reloadLines(members), diskLines(members), suspensionLines(s), holdLines(s), certificateLines(members)) {
+	for _, text := range slices.Concat(promotionLines(s), reloadLines(members), diskLines(members), suspensionLines(s), holdLines(s), certificateLines(members)) {
 		line("%s", text)
 	}
 	line("")
@@ -447,7 +448,7 @@ and stores.`,
 			})
 		},
 	}
-	c.Flags().BoolVar(&exitStatus, "exit-status", false, "exit with 3 unless there is a leader, every member is healthy, no known node serves another cluster or history, no key file or TLS file failed to reload, no continuous backup is failing and nothing is suspended")
+	c.Flags().BoolVar(&exitStatus, "exit-status", false, "exit with 3 unless there is a leader, every member is healthy, none awaits its vote, a cluster of several voters can lose one, no known node serves another cluster or history, no key file or TLS file failed to reload, no continuous backup is failing and nothing is suspended")
 	return c
 }
 
@@ -456,7 +457,7 @@ func printStatus(a *cli.App, s *pembav1.StatusResponse) error {
 		return a.One(nil, cli.Item{Text: statusText(s), Value: statusData(s)})
 	}
 	members := sortedMembers(s.GetMembers())
-	for _, text := range slices.Concat(reloadLines(members), diskLines(members), suspensionLines(s)) { // these have no column
+	for _, text := range slices.Concat(promotionLines(s), reloadLines(members), diskLines(members), suspensionLines(s)) { // these have no column
 		a.Note("%s", text)
 	}
 	for _, x := range s.GetStrangers() {
@@ -474,6 +475,9 @@ func printStatus(a *cli.App, s *pembav1.StatusResponse) error {
 // wellStatus reports whether nobody needs to look.
 func wellStatus(s *pembav1.StatusResponse) bool {
 	if s.GetLeader() == "" || s.GetNotServing() != "" || len(s.GetSuspensions()) > 0 {
+		return false
+	}
+	if quorumAtRisk(s) || slices.ContainsFunc(s.GetMembers(), (*pembav1.Member).GetAwaitsVote) {
 		return false
 	}
 	for _, x := range s.GetStrangers() {

@@ -53,6 +53,33 @@ func TestStatusLowOnDiskSpace(t *testing.T) {
 	}
 }
 
+// TestStatusAllowsNextStop checks that --exit-status passes only if another node may be stopped.
+func TestStatusAllowsNextStop(t *testing.T) {
+	voter := &pembav1.Member{Id: "a", Voter: true, Reachable: true, Healthy: true}
+	readReplica := &pembav1.Member{Id: "b", Reachable: true, Healthy: true}
+	joining := &pembav1.Member{Id: "c", Reachable: true, Healthy: true, AwaitsVote: true}
+	full := &pembav1.Member{Id: "d", Reachable: true, Healthy: true, AwaitsVote: true, NearlyFull: true}
+	for _, c := range []struct {
+		name      string
+		members   []*pembav1.Member
+		tolerance uint32
+		well      bool
+		text      string
+	}{
+		{"one node", []*pembav1.Member{voter}, 0, true, "single-node"},
+		{"one voter and a read replica", []*pembav1.Member{voter, readReplica}, 0, true, "read replica"},
+		{"three voters and a read replica", []*pembav1.Member{voter, voter, voter, readReplica}, 1, true, "1 more may be lost"},
+		{"growth from one node", []*pembav1.Member{voter, joining}, 0, false, "c has no vote yet"},
+		{"a voter is not replaced yet", []*pembav1.Member{voter, voter}, 0, false, "NO MORE MAY BE LOST"},
+		{"a promotion is withheld", []*pembav1.Member{voter, voter, full}, 0, false, "once its disk has enough free space"},
+	} {
+		s := &pembav1.StatusResponse{Node: "a", Cluster: "c", Leader: "a", Members: c.members, FailureTolerance: c.tolerance}
+		if text := statusText(s); wellStatus(s) != c.well || !strings.Contains(text, c.text) {
+			t.Errorf("%s: --exit-status passes: %t, want %t and %q in:\n%s", c.name, wellStatus(s), c.well, c.text, text)
+		}
+	}
+}
+
 func TestStatusOfSplit(t *testing.T) {
 	for _, other := range []*pembav1.Stranger{
 		{Cluster: "d"},

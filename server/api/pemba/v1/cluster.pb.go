@@ -434,7 +434,11 @@ type Member struct {
 	ReloadWarning string `protobuf:"bytes,93,opt,name=reload_warning,json=reloadWarning,proto3" json:"reload_warning,omitempty"`
 	// disk_warning says that the member's compactions lack disk space, or soon will. It does not
 	// affect healthy. It is empty if there is enough, or if the member runs a release before 0.7.0.
-	DiskWarning   string `protobuf:"bytes,94,opt,name=disk_warning,json=diskWarning,proto3" json:"disk_warning,omitempty"`
+	DiskWarning string `protobuf:"bytes,94,opt,name=disk_warning,json=diskWarning,proto3" json:"disk_warning,omitempty"`
+	// awaits_vote is set while the member is meant to vote, but its promotion is not complete. It
+	// does not affect healthy. It is not set for a demoted member or one with --non-voter, or if
+	// the server that answers runs a release before 0.10.0.
+	AwaitsVote    bool `protobuf:"varint,95,opt,name=awaits_vote,json=awaitsVote,proto3" json:"awaits_vote,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -740,6 +744,13 @@ func (x *Member) GetDiskWarning() string {
 		return x.DiskWarning
 	}
 	return ""
+}
+
+func (x *Member) GetAwaitsVote() bool {
+	if x != nil {
+		return x.AwaitsVote
+	}
+	return false
 }
 
 // Autopilot has the settings for what the leader does with members automatically. They
@@ -1727,7 +1738,7 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\ahistory\x18\b \x01(\tR\ahistory\x12\x1e\n" +
 	"\n" +
 	"superseded\x18\t \x01(\bR\n" +
-	"superseded\"\x9b\f\n" +
+	"superseded\"\xbc\f\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1776,7 +1787,9 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\x0ebackup_warning\x18[ \x01(\tR\rbackupWarning\x12\"\n" +
 	"\rlow_on_memory\x18\\ \x01(\bR\vlowOnMemory\x12%\n" +
 	"\x0ereload_warning\x18] \x01(\tR\rreloadWarning\x12!\n" +
-	"\fdisk_warning\x18^ \x01(\tR\vdiskWarning\x1a9\n" +
+	"\fdisk_warning\x18^ \x01(\tR\vdiskWarning\x12\x1f\n" +
+	"\vawaits_vote\x18_ \x01(\bR\n" +
+	"awaitsVote\x1a9\n" +
 	"\vServesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ab\n" +

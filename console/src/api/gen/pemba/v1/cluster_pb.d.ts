@@ -660,6 +660,15 @@ export declare type Member = Message<"pemba.v1.Member"> & {
    * @generated from field: string disk_warning = 94;
    */
   diskWarning: string;
+
+  /**
+   * awaits_vote is set while the member is meant to vote, but its promotion is not complete. It
+   * does not affect healthy. It is not set for a demoted member or one with --non-voter, or if
+   * the server that answers runs a release before 0.10.0.
+   *
+   * @generated from field: bool awaits_vote = 95;
+   */
+  awaitsVote: boolean;
 };
 
 /**
@@ -938,6 +947,15 @@ export declare type MemberJson = {
    * @generated from field: string disk_warning = 94;
    */
   diskWarning?: string;
+
+  /**
+   * awaits_vote is set while the member is meant to vote, but its promotion is not complete. It
+   * does not affect healthy. It is not set for a demoted member or one with --non-voter, or if
+   * the server that answers runs a release before 0.10.0.
+   *
+   * @generated from field: bool awaits_vote = 95;
+   */
+  awaitsVote?: boolean;
 };
 
 /**
