@@ -339,7 +339,7 @@ func down(ts *testscript.TestScript, neg bool, args []string) {
 }
 
 // get prints the answer to an HTTP request, its status first: get URL [BODY [HEADER VALUE]].
-// PEMBA_TOKEN is its token.
+// PEMBA_TOKEN is its token. If H2C is set, it uses HTTP/2 without TLS.
 func get(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: get URL [BODY [HEADER VALUE]]")
@@ -357,7 +357,14 @@ func get(ts *testscript.TestScript, neg bool, args []string) {
 	if token := ts.Getenv("PEMBA_TOKEN"); token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
-	resp, err := http.DefaultClient.Do(req)
+	client := http.DefaultClient
+	if ts.Getenv("H2C") != "" {
+		transport := &http.Transport{Protocols: new(http.Protocols)}
+		transport.Protocols.SetUnencryptedHTTP2(true)
+		defer transport.CloseIdleConnections()
+		client = &http.Client{Transport: transport}
+	}
+	resp, err := client.Do(req)
 	ts.Check(err)
 	answer, err := io.ReadAll(resp.Body)
 	ts.Check(errors.Join(err, resp.Body.Close()))

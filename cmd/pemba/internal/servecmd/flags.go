@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -253,6 +254,9 @@ func (f *serveFlags) warnings() []string {
 	if f.cluster.lonely() && !f.inMemory && !replica.Begun(f.dataDir) {
 		warnings = append(warnings, "the data directory is empty and --join names no other node: this node bootstraps a new cluster. To join an existing one, stop it, move its data directory aside, and start it with --join; --bootstrap-expect 1 suppresses this warning")
 	}
+	if f.advertisesWildcard() {
+		warnings = append(warnings, "the public URL is a wildcard address, which clients cannot reach, but links, the OpenID issuer and discovery documents name it: set --public-url to the address that users see, such as https://authz.example.com")
+	}
 	if f.portal.rawWrites {
 		warnings = append(warnings, "--portal-raw-writes: writes that bypass the portal are not audited; remove the flag after the repair")
 	}
@@ -277,6 +281,15 @@ func (f *serveFlags) warnings() []string {
 // plainTextOnNetwork reports whether other machines reach the API without TLS.
 func (f *serveFlags) plainTextOnNetwork() bool {
 	return f.tlsCert == "" && (!loopback(f.grpcAddr) || !loopback(f.httpAddr))
+}
+
+// advertisesWildcard reports whether the host of the public URL stands for all of a machine.
+func (f *serveFlags) advertisesWildcard() bool {
+	if f.public == "" {
+		return anyHost(f.httpAddr)
+	}
+	public, err := url.Parse(f.public)
+	return err == nil && public.Host != "" && hostname.Unspecified(public.Hostname())
 }
 
 // loopback reports whether only this machine reaches an address.
