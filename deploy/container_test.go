@@ -93,7 +93,13 @@ func TestCompose(t *testing.T) {
 			t.Errorf("%s: %d services, %d volumes", name, len(p.Services), len(p.Volumes))
 		}
 		published := map[string]string{}
+		builds := 0
 		for _, s := range p.Services {
+			if s.Build != nil {
+				builds++
+			} else if s.PullPolicy != "never" {
+				t.Errorf("%s: %s would pull the image that another service builds", name, s.Name)
+			}
 			if out, err := run(t, pemba, append(s.Command, "--help")...); err != nil {
 				t.Errorf("%s: %s: %s", s.Name, s.Command, out)
 			}
@@ -109,6 +115,9 @@ func TestCompose(t *testing.T) {
 				}
 				published[port.Published] = s.Name
 			}
+		}
+		if builds != 1 {
+			t.Errorf("%s: %d services build the image, want 1", name, builds)
 		}
 	}
 }

@@ -8,9 +8,6 @@
 name: pemba-three
 
 x-node: &node
-  build:
-    context: ../..
-    dockerfile: deploy/Dockerfile
   image: pemba
   environment:
     PEMBA_GRPC_PRESHARED_KEY: ${PEMBA_SECRET:?make one with openssl rand -hex 32}
@@ -35,16 +32,22 @@ x-node: &node
 services:
   pemba-1:
     <<: *node
+    # Only this service builds the image, because concurrent builds of one tag conflict.
+    build:
+      context: ../..
+      dockerfile: deploy/Dockerfile
     command: [serve, --data-dir=/var/lib/pemba/data, --node-name=pemba-1, --raft-advertise=pemba-1:7000]
     ports: ["127.0.0.1:50051:50051", "127.0.0.1:8080:8080", "127.0.0.1:9090:9090"]
     volumes: ["data-1:/var/lib/pemba", /tmp, "./certs/pemba-1:/etc/pemba/peer:ro"]
   pemba-2:
     <<: *node
+    pull_policy: never
     command: [serve, --data-dir=/var/lib/pemba/data, --node-name=pemba-2, --raft-advertise=pemba-2:7000]
     ports: ["127.0.0.1:50052:50051", "127.0.0.1:8081:8080", "127.0.0.1:9091:9090"]
     volumes: ["data-2:/var/lib/pemba", /tmp, "./certs/pemba-2:/etc/pemba/peer:ro"]
   pemba-3:
     <<: *node
+    pull_policy: never
     command: [serve, --data-dir=/var/lib/pemba/data, --node-name=pemba-3, --raft-advertise=pemba-3:7000]
     ports: ["127.0.0.1:50053:50051", "127.0.0.1:8082:8080", "127.0.0.1:9092:9090"]
     volumes: ["data-3:/var/lib/pemba", /tmp, "./certs/pemba-3:/etc/pemba/peer:ro"]
