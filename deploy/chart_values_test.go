@@ -6,17 +6,21 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/prometheus/promql/parser"
+	"helm.sh/helm/v3/pkg/chart"
+	"helm.sh/helm/v3/pkg/chart/loader"
 	"helm.sh/helm/v3/pkg/chartutil"
 	core "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/dynamic"
+	"sigs.k8s.io/yaml"
 )
 
 const usualValues = `
@@ -70,6 +74,100 @@ func checkBucket(t *testing.T, o *objects) {
 	}
 	if o.claim.Name != "data-pemba-2" || job.Spec.Volumes[0].PersistentVolumeClaim.ClaimName != o.claim.Name || len(job.Labels) > 0 {
 		t.Errorf("the claim is %s, and the job %+v", o.claim.Name, job)
+	}
+}
+
+func TestChartAsDependency(t *testing.T) {
+	for _, enabled := range []bool{true, false} {
+		child, err := loader.LoadDir("helm/pemba")
+		if err != nil {
+			t.Fatal(err)
+		}
+		dependency := &chart.Dependency{Name: "pemba", Version: child.Metadata.Version, Condition: "pemba.enabled"}
+		parent := &chart.Chart{Metadata: &chart.Metadata{Name: "shop", Dependencies: []*chart.Dependency{dependency}}}
+		parent.AddDependency(child)
+		values := fmt.Sprintf("pemba: {enabled: %t}\nglobal: {region: eu}", enabled)
+		files, err := renderChart(parent, values, chartutil.ReleaseOptions{Name: "shop", Namespace: namespace}, nil)
+		if err != nil || (len(files) > 0) != enabled {
+			t.Errorf("%s: %d files, %v", values, len(files), err)
+		}
+	}
+}
+
+// overlappingLabels sets every map of labels to keys that the chart or another map has too.
+const overlappingLabels = `
+commonLabels: {team: iam, tier: common, prometheus-job: x, app.kubernetes.io/name: x, app.kubernetes.io/component: x, app.kubernetes.io/version: x}
+podLabels: {tier: pod, app.kubernetes.io/name: pemba, app.kubernetes.io/instance: x, app.kubernetes.io/component: z}
+serviceMonitor: {enabled: true, labels: {tier: monitor}}
+prometheusRule: {enabled: true, labels: {tier: monitor}}
+dashboard: {enabled: true, labels: {tier: monitor}}
+sync: {app: {args: [postgres], existingSecret: app}}
+maintenance: {args: [cluster, recover], createClaim: true}
+`
+
+func TestChartMergesLabels(t *testing.T) {
+	files, err := render(overlappingLabels)
+	if err != nil {
+		t.Fatal(err)
+	}
+	monitors := []string{"ServiceMonitor", "PodMonitor", "PrometheusRule", "ConfigMap"}
+	for _, text := range files {
+		for _, doc := range documents(text) {
+			var o unstructured.Unstructured
+			if err := yaml.Unmarshal([]byte(doc), &o.Object); err != nil {
+				t.Fatal(err)
+			}
+			if o.GetKind() == "" {
+				continue // comments alone
+			}
+			tier := "common"
+			if slices.Contains(monitors, o.GetKind()) {
+				tier = "monitor"
+			}
+			if got := o.GetLabels(); got["team"] != "iam" || got["tier"] != tier {
+				t.Errorf("%s %s has the labels %v", o.GetKind(), o.GetName(), got)
+			}
+			checkPodLabels(t, &o)
+		}
+	}
+	checkMonitoring(t, decode(t, files["monitoring.yaml"]+"\n---\n"+files["service.yaml"]+"\n---\n"+files["service-peers.yaml"]))
+}
+
+// checkPodLabels checks the pods of an object, if it has any, under overlappingLabels.
+func checkPodLabels(t *testing.T, o *unstructured.Unstructured) {
+	pod, hasPods, _ := unstructured.NestedStringMap(o.Object, "spec", "template", "metadata", "labels")
+	if !hasPods {
+		return
+	}
+	if pod["team"] != "iam" || pod["tier"] != "pod" {
+		t.Errorf("the pods of the %s lack the given labels: %v", o.GetKind(), pod)
+	}
+	if isNode := pod["app.kubernetes.io/name"] == "pemba"; isNode != (o.GetKind() == "StatefulSet") {
+		t.Errorf("the Services must select only nodes, but the pods of the %s have %v", o.GetKind(), pod)
+	}
+	selector, _, _ := unstructured.NestedStringMap(o.Object, "spec", "selector", "matchLabels")
+	for key, value := range selector {
+		if pod[key] != value {
+			t.Errorf("the %s selects %v, but its pods have %v", o.GetKind(), selector, pod)
+		}
+	}
+}
+
+// TestIngressExample checks that the manual's values serve the console and advertise their host.
+func TestIngressExample(t *testing.T) {
+	example := regexp.MustCompile("(?s)```text\n(ingress:.*?)```").FindStringSubmatch(read(t, "docs/operate/kubernetes.md"))[1]
+	files, err := render(example)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := decode(t, files["statefulset.yaml"]+"\n---\n"+files["ingress.yaml"])
+	o.serves(t)
+	host := o.ingress.Spec.Rules[0].Host
+	if tls := o.ingress.Spec.TLS; len(tls) != 1 || !slices.Contains(tls[0].Hosts, host) {
+		t.Errorf("%s has no TLS, which the console needs", host)
+	}
+	if !slices.Contains(o.pod().Args, "--public-url=https://"+host) {
+		t.Errorf("the nodes do not advertise %s: %s", host, o.pod().Args)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	certmanager "github.com/cert-manager/cert-manager/pkg/apis/certmanager/v1"
 	monitoring "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
+	"helm.sh/helm/v3/pkg/chart"
 	"helm.sh/helm/v3/pkg/chart/loader"
 	"helm.sh/helm/v3/pkg/chartutil"
 	"helm.sh/helm/v3/pkg/engine"
@@ -36,32 +37,47 @@ func render(values string) (map[string]string, error) {
 }
 
 func renderRelease(values string, release chartutil.ReleaseOptions, existing liveObjects) (map[string]string, error) {
-	chart, err := loader.LoadDir("helm/pemba")
+	c, err := loader.LoadDir("helm/pemba")
 	if err != nil {
 		return nil, err
 	}
+	return renderChart(c, values, release, existing)
+}
+
+// renderChart fails if a document repeats a key. Helm accepts that, but Kustomize does not.
+func renderChart(c *chart.Chart, values string, release chartutil.ReleaseOptions, existing liveObjects) (map[string]string, error) {
 	given, err := chartutil.ReadValues([]byte(values))
 	if err != nil {
 		return nil, err
 	}
+	if err := chartutil.ProcessDependenciesWithMerge(c, given); err != nil {
+		return nil, err
+	}
 	capabilities := chartutil.DefaultCapabilities.Copy()
-	all, err := chartutil.ToRenderValues(chart, given, release, capabilities)
+	all, err := chartutil.ToRenderValues(c, given, release, capabilities)
 	if err != nil {
 		return nil, err
 	}
-	files, err := engine.RenderWithClientProvider(chart, all, existing)
+	files, err := engine.RenderWithClientProvider(c, all, existing)
 	if err != nil {
 		return nil, err
 	}
 	rendered := map[string]string{}
 	for name, text := range files {
-		name = strings.TrimPrefix(name, "pemba/templates/")
-		if strings.TrimSpace(text) != "" && strings.HasSuffix(name, ".yaml") {
-			rendered[name] = text
+		if strings.TrimSpace(text) == "" || !strings.HasSuffix(name, ".yaml") {
+			continue
 		}
+		for _, doc := range documents(text) {
+			if _, err := yaml.YAMLToJSONStrict([]byte(doc)); err != nil {
+				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+		}
+		rendered[filepath.Base(name)] = text
 	}
 	return rendered, nil
 }
+
+func documents(text string) []string { return regexp.MustCompile(`(?m)^---$`).Split(text, -1) }
 
 // objects are what is made in a cluster, as Kubernetes understands it.
 type objects struct {
@@ -84,7 +100,7 @@ type objects struct {
 func decode(t *testing.T, text string) *objects {
 	t.Helper()
 	o := &objects{services: map[string]*core.Service{}, accounts: map[string]*core.ServiceAccount{}, certificates: map[string]*certmanager.Certificate{}}
-	for _, doc := range regexp.MustCompile(`(?m)^---$`).Split(text, -1) {
+	for _, doc := range documents(text) {
 		var head struct{ APIVersion, Kind string }
 		if err := yaml.Unmarshal([]byte(doc), &head); err != nil {
 			t.Fatalf("%v in\n%s", err, doc)
@@ -160,6 +176,7 @@ func TestChart(t *testing.T) {
 		}},
 		{"usual values", usualValues, 0, checkUsualValues},
 		{"backup to a bucket", bucketValues, 0, checkBucket},
+		{"null labels", "commonLabels: null\npodLabels: null\ndashboard: {enabled: true, labels: null}", 0, nil},
 		{"five nodes", "replicas: 5", 0, nil},
 		{"peers without TLS", "peerTLS: {enabled: false}", 0, func(t *testing.T, o *objects) {
 			if !slices.Contains(o.pod().Args, "--peer-insecure") {
@@ -261,6 +278,9 @@ func (o *objects) fitTogether(t *testing.T) {
 		if probe == nil || probe.HTTPGet == nil || ports[probe.HTTPGet.Port.StrVal] == 0 {
 			t.Errorf("the %s probe asks no port of the pod", what)
 		}
+	}
+	if path := c.ReadinessProbe.HTTPGet.Path; path != "/readyz?voter" {
+		t.Errorf("with the probe %s, another pod may be stopped before a new one votes", path)
 	}
 	o.volumesFit(t)
 	o.policiesFit(t, podLabels, ports)
@@ -455,9 +475,9 @@ func TestPlainManifests(t *testing.T) {
 		t.Fatal(err)
 	}
 	got.Write(text)
-	o, chart := decode(t, got.String()), decode(t, want.String())
+	o, rendered := decode(t, got.String()), decode(t, want.String())
 	o.fitTogether(t)
-	if len(o.services) != len(chart.services) || len(o.policies) != len(chart.policies) || len(o.budgets) != len(chart.budgets) {
+	if len(o.services) != len(rendered.services) || len(o.policies) != len(rendered.policies) || len(o.budgets) != len(rendered.budgets) {
 		t.Error("kustomization.yaml leaves something out")
 	}
 	if o.set.Namespace != namespace {

@@ -4,9 +4,9 @@ kind: NetworkPolicy
 metadata:
   name: pemba
   labels:
-    app.kubernetes.io/name: pemba
     app.kubernetes.io/instance: pemba
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/name: pemba
+    app.kubernetes.io/version: 0.10.0
 spec:
   podSelector:
     matchLabels:

@@ -6,9 +6,9 @@ kind: PodDisruptionBudget
 metadata:
   name: pemba
   labels:
-    app.kubernetes.io/name: pemba
     app.kubernetes.io/instance: pemba
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/name: pemba
+    app.kubernetes.io/version: 0.10.0
 spec:
   maxUnavailable: 1
   selector:

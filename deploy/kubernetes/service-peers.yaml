@@ -5,10 +5,10 @@ kind: Service
 metadata:
   name: pemba-peers
   labels:
-    app.kubernetes.io/name: pemba
-    app.kubernetes.io/instance: pemba
-    app.kubernetes.io/version: "0.10.0"
     app.kubernetes.io/component: peers
+    app.kubernetes.io/instance: pemba
+    app.kubernetes.io/name: pemba
+    app.kubernetes.io/version: 0.10.0
     prometheus-job: pemba
 spec:
   clusterIP: None

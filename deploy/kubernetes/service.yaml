@@ -1,14 +1,13 @@
 # Made from deploy/helm/pemba with its defaults: go test -update, in deploy.
-# For callers: the nodes that are ready. gRPC keeps its connections; clients that
-# should spread their calls resolve the service of the peers instead.
+# For clients: the nodes that are ready. A gRPC connection stays on one node.
 apiVersion: v1
 kind: Service
 metadata:
   name: pemba
   labels:
-    app.kubernetes.io/name: pemba
     app.kubernetes.io/instance: pemba
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/name: pemba
+    app.kubernetes.io/version: 0.10.0
 spec:
   type: ClusterIP
   selector:

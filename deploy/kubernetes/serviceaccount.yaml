@@ -5,7 +5,7 @@ kind: ServiceAccount
 metadata:
   name: pemba
   labels:
-    app.kubernetes.io/name: pemba
     app.kubernetes.io/instance: pemba
-    app.kubernetes.io/version: "0.10.0"
+    app.kubernetes.io/name: pemba
+    app.kubernetes.io/version: 0.10.0
 automountServiceAccountToken: false

@@ -138,7 +138,8 @@ service:
   annotations: {}
   loadBalancerSourceRanges: []
 
-# For the HTTP port. docs/operate/kubernetes.md says what the controller must allow.
+# For the HTTP port. It also needs --public-url and --trusted-proxies in extraArgs, and the
+# console needs TLS: see "Ingress" in docs/operate/kubernetes.md.
 ingress:
   enabled: false
   className: ""
@@ -149,7 +150,8 @@ ingress:
 
 # Covers the drain, the handover of leadership, running calls and the last backup.
 terminationGracePeriodSeconds: 90
-# Labels of every object.
+# Labels of every object and pod; podLabels take precedence. Neither can replace
+# app.kubernetes.io/name or app.kubernetes.io/instance, which the selectors use.
 commonLabels: {}
 
 # required: never two nodes of the cluster on one machine. preferred: if there is another.

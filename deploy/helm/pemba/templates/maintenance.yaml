@@ -11,7 +11,7 @@ kind: PersistentVolumeClaim
 metadata:
   name: {{ $claim }}
   labels:
-    {{- include "pemba.selector" . | nindent 4 }}
+    {{- include "pemba.labels" . | nindent 4 }}
 spec:
   {{- with include "pemba.claim" . | trim }}{{ . | nindent 2 }}{{ end }}
 ---
@@ -27,7 +27,7 @@ spec:
   template:
     # Without the labels that the services select.
     metadata:
-      labels: {{ toJson .Values.podLabels }}
+      labels: {{ include "pemba.podLabels" . | fromYaml | toJson }}
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
       restartPolicy: Never

@@ -5,10 +5,7 @@ kind: ServiceMonitor
 metadata:
   name: {{ include "pemba.fullname" . }}
   labels:
-    {{- include "pemba.labels" . | nindent 4 }}
-    {{- with .Values.serviceMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "pemba.labelsWith" (list . .Values.serviceMonitor.labels) | nindent 4 }}
 spec:
   jobLabel: prometheus-job
   selector:
@@ -26,10 +23,7 @@ kind: PrometheusRule
 metadata:
   name: {{ include "pemba.fullname" . }}
   labels:
-    {{- include "pemba.labels" . | nindent 4 }}
-    {{- with .Values.prometheusRule.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "pemba.labelsWith" (list . .Values.prometheusRule.labels) | nindent 4 }}
 spec:
   {{- include "pemba.rules" . | nindent 2 }}
 {{- end }}
@@ -40,10 +34,7 @@ kind: ConfigMap
 metadata:
   name: {{ include "pemba.fullname" . }}-dashboard
   labels:
-    {{- include "pemba.labels" . | nindent 4 }}
-    {{- with .Values.dashboard.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "pemba.labelsWith" (list . .Values.dashboard.labels) | nindent 4 }}
 data:
   pemba.json: |
     {{- .Files.Get "files/pemba.json" | nindent 4 }}

@@ -1,5 +1,4 @@
-# For callers: the nodes that are ready. gRPC keeps its connections; clients that
-# should spread their calls resolve the service of the peers instead.
+# For clients: the nodes that are ready. A gRPC connection stays on one node.
 apiVersion: v1
 kind: Service
 metadata:

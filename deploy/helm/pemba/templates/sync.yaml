@@ -25,7 +25,7 @@ spec:
     matchLabels: {{ toJson $selector }}
   template:
     metadata:
-      labels: {{ merge (dict "prometheus-job" (printf "sync-%s" (include "pemba.job" $))) $labels $.Values.podLabels | toJson }}
+      labels: {{ merge (dict "prometheus-job" (printf "sync-%s" (include "pemba.job" $))) $selector (include "pemba.podLabels" $ | fromYaml) $labels | toJson }}
       annotations: {{ toJson $.Values.podAnnotations }}
     spec:
       {{- with include "pemba.pod" $ | trim }}{{ . | nindent 6 }}{{ end }}
