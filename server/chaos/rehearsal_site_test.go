@@ -152,6 +152,17 @@ func (r *rehearsal) startNodes(nodes ...*node) {
 	r.must(r.ready(ctx))
 }
 
+// expectPodReady waits until a node passes the readiness probe of the shipped StatefulSet.
+func (r *rehearsal) expectPodReady(n *node) {
+	r.t.Helper()
+	probe := regexp.MustCompile(`(?s)readinessProbe:.*?path: (\S+)`)
+	path := probe.FindStringSubmatch(r.shipped("kubernetes/statefulset.yaml"))[1]
+	r.expect(func() error {
+		_, err := get(r.t.Context(), "http://"+n.metrics()+path, requestDeadline)
+		return err
+	})
+}
+
 func (r *rehearsal) leadingNode() *node {
 	leader, err := r.leader(r.t.Context())
 	r.must(err)

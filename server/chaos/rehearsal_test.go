@@ -40,6 +40,7 @@ func TestRehearsal(t *testing.T) {
 	r.hostGoesSilent(syncHost)
 	r.leaderLosesPeers()
 	r.backupFailsDuringRestart()
+	r.volumesAreReplaced()
 	r.restoreAfterTotalLoss()
 }
 
@@ -107,6 +108,24 @@ func (r *rehearsal) backupFailsDuringRestart() {
 	r.mountBackups(r.path("volume"))
 	r.expectRecovery()
 	r.expectQuery(`absent(ALERTS{alertname="PembaBackupLags"})`)
+}
+
+// volumesAreReplaced empties one node after another. As in Kubernetes, only the readiness probe
+// decides when the next one stops.
+func (r *rehearsal) volumesAreReplaced() {
+	load := r.startLoad("all volumes are replaced in turn")
+	for _, n := range r.nodes {
+		r.must(n.stop(r.t.Context()))
+		r.must(n.wipe())
+		r.must(n.start())
+		r.expectPodReady(n)
+	}
+	r.run("cluster", "status", "--exit-status",
+		"--endpoint", r.haproxy.address, "--ca", r.path("api", "ca.crt"), "--token", r.keys["admin"])
+	load.measure(0, 5*time.Second, r.haproxy)
+	r.expectCopies()
+	r.expectChecks()
+	r.expectRecovery()
 }
 
 func (r *rehearsal) restoreAfterTotalLoss() {
