@@ -2,6 +2,7 @@ package pembaapi
 
 import (
 	"context"
+	"fmt"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/proto"
@@ -43,6 +44,9 @@ func undoSummary(ctx context.Context, in *openfga.State, plan *undo.Plan, asked 
 		}
 		out.Conflicts = append(out.Conflicts, conflict)
 	}
+	for _, d := range plan.SubjectDeletions(conflicts, maxChanges) {
+		out.SubjectDeletions = append(out.SubjectDeletions, subjectDeletion(ctx, in, d))
+	}
 	count, leavers := plan.Leavers(maxChanges)
 	out.PossibleLeaverCount = uint64(count)
 	size := 0
@@ -62,6 +66,19 @@ func undoSummary(ctx context.Context, in *openfga.State, plan *undo.Plan, asked 
 		size += proto.Size(out.PossibleLeavers[len(out.PossibleLeavers)-1])
 	}
 	return out, plan.Err()
+}
+
+func subjectDeletion(ctx context.Context, in *openfga.State, d undo.SubjectDeletion) *pembav1.SubjectDeletion {
+	out := &pembav1.SubjectDeletion{Revision: uint64(d.Revision), Actor: d.Actor, Others: d.Others, Selected: d.Selected}
+	if in == nil && !scope.Of(ctx).Type(d.Subject.Type) {
+		return out
+	}
+	subject := in.PlainType(d.Subject.Type)
+	if d.Subject.ID != "" {
+		subject += ":" + d.Subject.ID
+	}
+	out.Subject = fmt.Sprintf("%.200s", subject) // with the conflicts, long ids could exceed a client's limit for messages
+	return out
 }
 
 // unsafeUndo returns nil for a safe plan.

@@ -40,8 +40,11 @@ func (p *Plan) checkSafety(ctx context.Context, src Source, now time.Time) error
 		return err
 	}
 	p.Unsafe = gain
-	p.Safe, err = p.safeSelection(ctx, src)
-	return err
+	safe, err := p.safeSelection(ctx, src)
+	if err != nil {
+		return err
+	}
+	return p.suggest(ctx, src, safe)
 }
 
 // findWrongGain returns nil if the plan is safe.

@@ -76,8 +76,11 @@ func (p *Plan) compareWithJoint(ctx context.Context, src Source, now time.Time) 
 	if p.Unsafe == nil {
 		return err
 	}
-	p.Safe, err = w.jointSelection(ctx, now)
-	return cmp.Or(joint.Err(), err)
+	safe, err := w.jointSelection(ctx, now)
+	if err := cmp.Or(joint.Err(), err); err != nil {
+		return err
+	}
+	return p.suggest(ctx, src, safe)
 }
 
 // jointRun computes the joint undo for the objects of interest. It returns nil if that adds nothing to the plan.

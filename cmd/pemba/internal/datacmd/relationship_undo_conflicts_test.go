@@ -27,9 +27,65 @@ func (s *lossyServer) conflict(mistake string, maxLines int) string {
 
 func (s *lossyServer) expectNoCommand(advice string) {
 	s.Helper()
-	if printedUndo.MatchString(advice) || !strings.Contains(advice, "--filter") {
-		s.Errorf("want the advice to filter, and no command: %s", advice)
+	if printedUndo.MatchString(advice) || (!strings.Contains(advice, "offboarding") && !strings.Contains(advice, "--filter")) {
+		s.Errorf("want a reason, and no command: %s", advice)
 	}
+}
+
+// expectKept requires that the advice describes the deletion of a subject, and suggests nothing.
+func (s *lossyServer) expectKept(advice, subject string) {
+	s.Helper()
+	described := regexp.MustCompile(`revision \d+.* deleted the relationships of ` + subject + `$`)
+	if !described.MatchString(advice) || printedUndo.MatchString(advice) || strings.Contains(advice, "--ineffective") {
+		s.Errorf("want the deletion of %s, and no command: %s", subject, advice)
+	}
+}
+
+func TestNextUndoKeepsDeletedSubject(t *testing.T) {
+	for offboarding, subject := range map[string]string{
+		"delete-object user:bo":                            "user:bo",
+		"bulk-delete @user:bo":                             "user:bo",
+		"bulk-delete document#viewer@user:bo":              "user:bo",
+		"import FILE --replace @user:bo --allow-empty":     "user:bo",
+		"delete-object tenant:t --cascade document#tenant": "tenant:t( and others)?",
+	} {
+		for _, laterRuns := range []int{0, 1, maxAddedRevisions + 2} {
+			t.Run(fmt.Sprint(offboarding, laterRuns), func(t *testing.T) {
+				s := startLossyServer(t)
+				mistake := s.must("bulk-delete document:a#viewer@user:bo --yes", "")
+				s.must(offboarding+" --yes", "")
+				for range laterRuns {
+					s.must("delete document:a viewer user:bo", "")
+				}
+				s.expectKept(s.conflict(mistake, 15), subject)
+			})
+		}
+	}
+}
+
+func TestNextUndoOverridesJobBesideDeletedSubject(t *testing.T) {
+	s := startLossyServer(t)
+	mistake := s.must("bulk-delete document viewer --yes", "")
+	s.must("delete-object user:bo --yes", "")
+	s.must("bulk-delete document:a viewer --yes", "")
+	next := s.conflict(mistake, 15)
+	s.expectKept(s.conflict(next, 15), "user:bo")
+	if got := s.stored(); !strings.Contains(got, "user:ana") || strings.Contains(got, "user:bo") {
+		t.Errorf("want only Ana restored, got:\n%s", got)
+	}
+}
+
+func TestNextUndoKeepsDeletedSubjectInRange(t *testing.T) {
+	s := startLossyServer(t)
+	s.must("bulk-delete document viewer --yes", "")
+	first := s.node.Replica.Head()
+	s.must("delete-object user:bo --yes", "")
+	s.must("bulk-delete document:a viewer --yes", "")
+	_, err := s.run(fmt.Sprintf("undo %d..%d --yes", first, s.node.Replica.Head()), "")
+	if cli.ExitCode(err) != cli.ExitConflict {
+		t.Fatalf("want a conflict, got %v", err)
+	}
+	s.expectKept(err.Error(), "user:bo")
 }
 
 func TestNextUndoKeepsConflictingLeavers(t *testing.T) {

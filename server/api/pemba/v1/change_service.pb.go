@@ -1223,8 +1223,11 @@ type UndoSummary struct {
 	ExpiredUndos []string `protobuf:"bytes,14,rep,name=expired_undos,json=expiredUndos,proto3" json:"expired_undos,omitempty"`
 	// inherited_bans counts the planned updates that restore a ban for an earlier undo.
 	InheritedBans uint64 `protobuf:"varint,15,opt,name=inherited_bans,json=inheritedBans,proto3" json:"inherited_bans,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// subject_deletions are those that cause the listed conflicts, and the newest 1,000 that the
+	// selected actors made in the selected ranges, oldest first.
+	SubjectDeletions []*SubjectDeletion `protobuf:"bytes,16,rep,name=subject_deletions,json=subjectDeletions,proto3" json:"subject_deletions,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *UndoSummary) Reset() {
@@ -1362,6 +1365,93 @@ func (x *UndoSummary) GetInheritedBans() uint64 {
 	return 0
 }
 
+func (x *UndoSummary) GetSubjectDeletions() []*SubjectDeletion {
+	if x != nil {
+		return x.SubjectDeletions
+	}
+	return nil
+}
+
+// SubjectDeletion is a revision that deleted an object, or deleted by a filter for a subject, even
+// if it changed nothing. It is probably an offboarding, so do not suggest adding it to a selection.
+type SubjectDeletion struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Revision uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	Actor    string                 `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
+	// subject is TYPE:ID, or TYPE for all of a type, shortened to 200 characters. It is empty if it
+	// lies outside the scope of the key.
+	Subject       string `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`
+	Others        bool   `protobuf:"varint,4,opt,name=others,proto3" json:"others,omitempty"`     // the revision deleted further subjects, as a cascade does
+	Selected      bool   `protobuf:"varint,5,opt,name=selected,proto3" json:"selected,omitempty"` // the selection already has it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SubjectDeletion) Reset() {
+	*x = SubjectDeletion{}
+	mi := &file_pemba_v1_change_service_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SubjectDeletion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SubjectDeletion) ProtoMessage() {}
+
+func (x *SubjectDeletion) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_change_service_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SubjectDeletion.ProtoReflect.Descriptor instead.
+func (*SubjectDeletion) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *SubjectDeletion) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *SubjectDeletion) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *SubjectDeletion) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *SubjectDeletion) GetOthers() bool {
+	if x != nil {
+		return x.Others
+	}
+	return false
+}
+
+func (x *SubjectDeletion) GetSelected() bool {
+	if x != nil {
+		return x.Selected
+	}
+	return false
+}
+
 // UnsafeUndo is a check that a part would allow, although neither the present state nor the undo
 // of the whole changes does.
 type UnsafeUndo struct {
@@ -1371,7 +1461,7 @@ type UnsafeUndo struct {
 	Permission string              `protobuf:"bytes,2,opt,name=permission,proto3" json:"permission,omitempty"`
 	Subject    *v1.ObjectReference `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`
 	// safe_selection undoes the whole changes. It is omitted if the selection already does, and only
-	// a skipped relationship makes it unsafe.
+	// a skipped relationship makes it unsafe, or if it would add one of UndoSummary.subject_deletions.
 	SafeSelection *UndoSelection `protobuf:"bytes,4,opt,name=safe_selection,json=safeSelection,proto3" json:"safe_selection,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1379,7 +1469,7 @@ type UnsafeUndo struct {
 
 func (x *UnsafeUndo) Reset() {
 	*x = UnsafeUndo{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[15]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1391,7 +1481,7 @@ func (x *UnsafeUndo) String() string {
 func (*UnsafeUndo) ProtoMessage() {}
 
 func (x *UnsafeUndo) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[15]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1404,7 +1494,7 @@ func (x *UnsafeUndo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnsafeUndo.ProtoReflect.Descriptor instead.
 func (*UnsafeUndo) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{15}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UnsafeUndo) GetResource() *v1.ObjectReference {
@@ -1454,7 +1544,7 @@ type PossibleLeaver struct {
 
 func (x *PossibleLeaver) Reset() {
 	*x = PossibleLeaver{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[16]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1466,7 +1556,7 @@ func (x *PossibleLeaver) String() string {
 func (*PossibleLeaver) ProtoMessage() {}
 
 func (x *PossibleLeaver) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[16]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1479,7 +1569,7 @@ func (x *PossibleLeaver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PossibleLeaver.ProtoReflect.Descriptor instead.
 func (*PossibleLeaver) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{16}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PossibleLeaver) GetSubject() *v1.ObjectReference {
@@ -1544,7 +1634,7 @@ type UndoConflict struct {
 
 func (x *UndoConflict) Reset() {
 	*x = UndoConflict{}
-	mi := &file_pemba_v1_change_service_proto_msgTypes[17]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1556,7 +1646,7 @@ func (x *UndoConflict) String() string {
 func (*UndoConflict) ProtoMessage() {}
 
 func (x *UndoConflict) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_change_service_proto_msgTypes[17]
+	mi := &file_pemba_v1_change_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1569,7 +1659,7 @@ func (x *UndoConflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoConflict.ProtoReflect.Descriptor instead.
 func (*UndoConflict) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{17}
+	return file_pemba_v1_change_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UndoConflict) GetRelationship() *v1.Relationship {
@@ -1719,7 +1809,7 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"written_at\x18\x04 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12%\n" +
 	"\x0efirst_revision\x18\x05 \x01(\x04R\rfirstRevision\x12#\n" +
 	"\rlast_revision\x18\x06 \x01(\x04R\flastRevision\x12\x19\n" +
-	"\bstore_id\x18\a \x01(\tR\astoreId\"\xd7\x04\n" +
+	"\bstore_id\x18\a \x01(\tR\astoreId\"\x9f\x05\n" +
 	"\vUndoSummary\x12\x1c\n" +
 	"\trevisions\x18\x01 \x01(\x04R\trevisions\x12\x1a\n" +
 	"\brestored\x18\x02 \x01(\x04R\brestored\x12\x1a\n" +
@@ -1738,8 +1828,15 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x06unsafe\x18\f \x01(\v2\x14.pemba.v1.UnsafeUndoR\x06unsafe\x12)\n" +
 	"\x10unfinished_undos\x18\r \x03(\tR\x0funfinishedUndos\x12#\n" +
 	"\rexpired_undos\x18\x0e \x03(\tR\fexpiredUndos\x12%\n" +
-	"\x0einherited_bans\x18\x0f \x01(\x04R\rinheritedBansB\v\n" +
-	"\t_excluded\"\xe4\x01\n" +
+	"\x0einherited_bans\x18\x0f \x01(\x04R\rinheritedBans\x12F\n" +
+	"\x11subject_deletions\x18\x10 \x03(\v2\x19.pemba.v1.SubjectDeletionR\x10subjectDeletionsB\v\n" +
+	"\t_excluded\"\x91\x01\n" +
+	"\x0fSubjectDeletion\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x14\n" +
+	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x18\n" +
+	"\asubject\x18\x03 \x01(\tR\asubject\x12\x16\n" +
+	"\x06others\x18\x04 \x01(\bR\x06others\x12\x1a\n" +
+	"\bselected\x18\x05 \x01(\bR\bselected\"\xe4\x01\n" +
 	"\n" +
 	"UnsafeUndo\x12;\n" +
 	"\bresource\x18\x01 \x01(\v2\x1f.authzed.api.v1.ObjectReferenceR\bresource\x12\x1e\n" +
@@ -1783,7 +1880,7 @@ func file_pemba_v1_change_service_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_v1_change_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_v1_change_service_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_pemba_v1_change_service_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_pemba_v1_change_service_proto_goTypes = []any{
 	(ListChangesRequest_Kind)(0),  // 0: pemba.v1.ListChangesRequest.Kind
 	(*ListChangesRequest)(nil),    // 1: pemba.v1.ListChangesRequest
@@ -1801,67 +1898,69 @@ var file_pemba_v1_change_service_proto_goTypes = []any{
 	(*UndoRequest)(nil),           // 13: pemba.v1.UndoRequest
 	(*UndoResponse)(nil),          // 14: pemba.v1.UndoResponse
 	(*UndoSummary)(nil),           // 15: pemba.v1.UndoSummary
-	(*UnsafeUndo)(nil),            // 16: pemba.v1.UnsafeUndo
-	(*PossibleLeaver)(nil),        // 17: pemba.v1.PossibleLeaver
-	(*UndoConflict)(nil),          // 18: pemba.v1.UndoConflict
-	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
-	(*v1.RelationshipFilter)(nil), // 20: authzed.api.v1.RelationshipFilter
-	(*v1.ZedToken)(nil),           // 21: authzed.api.v1.ZedToken
-	(*structpb.Struct)(nil),       // 22: google.protobuf.Struct
-	(*v1.RelationshipUpdate)(nil), // 23: authzed.api.v1.RelationshipUpdate
-	(*ChangePlan)(nil),            // 24: pemba.v1.ChangePlan
-	(*v1.ObjectReference)(nil),    // 25: authzed.api.v1.ObjectReference
-	(*v1.Relationship)(nil),       // 26: authzed.api.v1.Relationship
+	(*SubjectDeletion)(nil),       // 16: pemba.v1.SubjectDeletion
+	(*UnsafeUndo)(nil),            // 17: pemba.v1.UnsafeUndo
+	(*PossibleLeaver)(nil),        // 18: pemba.v1.PossibleLeaver
+	(*UndoConflict)(nil),          // 19: pemba.v1.UndoConflict
+	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
+	(*v1.RelationshipFilter)(nil), // 21: authzed.api.v1.RelationshipFilter
+	(*v1.ZedToken)(nil),           // 22: authzed.api.v1.ZedToken
+	(*structpb.Struct)(nil),       // 23: google.protobuf.Struct
+	(*v1.RelationshipUpdate)(nil), // 24: authzed.api.v1.RelationshipUpdate
+	(*ChangePlan)(nil),            // 25: pemba.v1.ChangePlan
+	(*v1.ObjectReference)(nil),    // 26: authzed.api.v1.ObjectReference
+	(*v1.Relationship)(nil),       // 27: authzed.api.v1.Relationship
 }
 var file_pemba_v1_change_service_proto_depIdxs = []int32{
-	19, // 0: pemba.v1.ListChangesRequest.since:type_name -> google.protobuf.Timestamp
-	19, // 1: pemba.v1.ListChangesRequest.until:type_name -> google.protobuf.Timestamp
-	20, // 2: pemba.v1.ListChangesRequest.filter:type_name -> authzed.api.v1.RelationshipFilter
+	20, // 0: pemba.v1.ListChangesRequest.since:type_name -> google.protobuf.Timestamp
+	20, // 1: pemba.v1.ListChangesRequest.until:type_name -> google.protobuf.Timestamp
+	21, // 2: pemba.v1.ListChangesRequest.filter:type_name -> authzed.api.v1.RelationshipFilter
 	0,  // 3: pemba.v1.ListChangesRequest.kind:type_name -> pemba.v1.ListChangesRequest.Kind
 	3,  // 4: pemba.v1.ListChangesResponse.changes:type_name -> pemba.v1.RevisionChanges
-	19, // 5: pemba.v1.ListChangesResponse.retained_since:type_name -> google.protobuf.Timestamp
-	21, // 6: pemba.v1.RevisionChanges.written_at:type_name -> authzed.api.v1.ZedToken
-	19, // 7: pemba.v1.RevisionChanges.time:type_name -> google.protobuf.Timestamp
-	22, // 8: pemba.v1.RevisionChanges.metadata:type_name -> google.protobuf.Struct
-	23, // 9: pemba.v1.RevisionChanges.examples:type_name -> authzed.api.v1.RelationshipUpdate
+	20, // 5: pemba.v1.ListChangesResponse.retained_since:type_name -> google.protobuf.Timestamp
+	22, // 6: pemba.v1.RevisionChanges.written_at:type_name -> authzed.api.v1.ZedToken
+	20, // 7: pemba.v1.RevisionChanges.time:type_name -> google.protobuf.Timestamp
+	23, // 8: pemba.v1.RevisionChanges.metadata:type_name -> google.protobuf.Struct
+	24, // 9: pemba.v1.RevisionChanges.examples:type_name -> authzed.api.v1.RelationshipUpdate
 	6,  // 10: pemba.v1.FindChangeResponse.runs:type_name -> pemba.v1.ChangeRun
 	10, // 11: pemba.v1.UndoSelection.revisions:type_name -> pemba.v1.RevisionRange
-	20, // 12: pemba.v1.UndoSelection.filter:type_name -> authzed.api.v1.RelationshipFilter
+	21, // 12: pemba.v1.UndoSelection.filter:type_name -> authzed.api.v1.RelationshipFilter
 	9,  // 13: pemba.v1.PlanUndoRequest.selection:type_name -> pemba.v1.UndoSelection
-	21, // 14: pemba.v1.PlanUndoResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	22, // 14: pemba.v1.PlanUndoResponse.read_at:type_name -> authzed.api.v1.ZedToken
 	15, // 15: pemba.v1.PlanUndoResponse.summary:type_name -> pemba.v1.UndoSummary
-	23, // 16: pemba.v1.PlanUndoResponse.examples:type_name -> authzed.api.v1.RelationshipUpdate
-	19, // 17: pemba.v1.PlanUndoResponse.changed_at:type_name -> google.protobuf.Timestamp
-	24, // 18: pemba.v1.PlanUndoResponse.plan:type_name -> pemba.v1.ChangePlan
+	24, // 16: pemba.v1.PlanUndoResponse.examples:type_name -> authzed.api.v1.RelationshipUpdate
+	20, // 17: pemba.v1.PlanUndoResponse.changed_at:type_name -> google.protobuf.Timestamp
+	25, // 18: pemba.v1.PlanUndoResponse.plan:type_name -> pemba.v1.ChangePlan
 	9,  // 19: pemba.v1.UndoRequest.selection:type_name -> pemba.v1.UndoSelection
 	15, // 20: pemba.v1.UndoResponse.summary:type_name -> pemba.v1.UndoSummary
-	21, // 21: pemba.v1.UndoResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	18, // 22: pemba.v1.UndoSummary.conflicts:type_name -> pemba.v1.UndoConflict
-	17, // 23: pemba.v1.UndoSummary.possible_leavers:type_name -> pemba.v1.PossibleLeaver
-	16, // 24: pemba.v1.UndoSummary.unsafe:type_name -> pemba.v1.UnsafeUndo
-	25, // 25: pemba.v1.UnsafeUndo.resource:type_name -> authzed.api.v1.ObjectReference
-	25, // 26: pemba.v1.UnsafeUndo.subject:type_name -> authzed.api.v1.ObjectReference
-	9,  // 27: pemba.v1.UnsafeUndo.safe_selection:type_name -> pemba.v1.UndoSelection
-	25, // 28: pemba.v1.PossibleLeaver.subject:type_name -> authzed.api.v1.ObjectReference
-	26, // 29: pemba.v1.PossibleLeaver.lost:type_name -> authzed.api.v1.Relationship
-	19, // 30: pemba.v1.PossibleLeaver.time:type_name -> google.protobuf.Timestamp
-	26, // 31: pemba.v1.UndoConflict.relationship:type_name -> authzed.api.v1.Relationship
-	19, // 32: pemba.v1.UndoConflict.time:type_name -> google.protobuf.Timestamp
-	1,  // 33: pemba.v1.ChangeService.ListChanges:input_type -> pemba.v1.ListChangesRequest
-	4,  // 34: pemba.v1.ChangeService.FindChange:input_type -> pemba.v1.FindChangeRequest
-	7,  // 35: pemba.v1.ChangeService.EndChange:input_type -> pemba.v1.EndChangeRequest
-	11, // 36: pemba.v1.ChangeService.PlanUndo:input_type -> pemba.v1.PlanUndoRequest
-	13, // 37: pemba.v1.ChangeService.Undo:input_type -> pemba.v1.UndoRequest
-	2,  // 38: pemba.v1.ChangeService.ListChanges:output_type -> pemba.v1.ListChangesResponse
-	5,  // 39: pemba.v1.ChangeService.FindChange:output_type -> pemba.v1.FindChangeResponse
-	8,  // 40: pemba.v1.ChangeService.EndChange:output_type -> pemba.v1.EndChangeResponse
-	12, // 41: pemba.v1.ChangeService.PlanUndo:output_type -> pemba.v1.PlanUndoResponse
-	14, // 42: pemba.v1.ChangeService.Undo:output_type -> pemba.v1.UndoResponse
-	38, // [38:43] is the sub-list for method output_type
-	33, // [33:38] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	22, // 21: pemba.v1.UndoResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	19, // 22: pemba.v1.UndoSummary.conflicts:type_name -> pemba.v1.UndoConflict
+	18, // 23: pemba.v1.UndoSummary.possible_leavers:type_name -> pemba.v1.PossibleLeaver
+	17, // 24: pemba.v1.UndoSummary.unsafe:type_name -> pemba.v1.UnsafeUndo
+	16, // 25: pemba.v1.UndoSummary.subject_deletions:type_name -> pemba.v1.SubjectDeletion
+	26, // 26: pemba.v1.UnsafeUndo.resource:type_name -> authzed.api.v1.ObjectReference
+	26, // 27: pemba.v1.UnsafeUndo.subject:type_name -> authzed.api.v1.ObjectReference
+	9,  // 28: pemba.v1.UnsafeUndo.safe_selection:type_name -> pemba.v1.UndoSelection
+	26, // 29: pemba.v1.PossibleLeaver.subject:type_name -> authzed.api.v1.ObjectReference
+	27, // 30: pemba.v1.PossibleLeaver.lost:type_name -> authzed.api.v1.Relationship
+	20, // 31: pemba.v1.PossibleLeaver.time:type_name -> google.protobuf.Timestamp
+	27, // 32: pemba.v1.UndoConflict.relationship:type_name -> authzed.api.v1.Relationship
+	20, // 33: pemba.v1.UndoConflict.time:type_name -> google.protobuf.Timestamp
+	1,  // 34: pemba.v1.ChangeService.ListChanges:input_type -> pemba.v1.ListChangesRequest
+	4,  // 35: pemba.v1.ChangeService.FindChange:input_type -> pemba.v1.FindChangeRequest
+	7,  // 36: pemba.v1.ChangeService.EndChange:input_type -> pemba.v1.EndChangeRequest
+	11, // 37: pemba.v1.ChangeService.PlanUndo:input_type -> pemba.v1.PlanUndoRequest
+	13, // 38: pemba.v1.ChangeService.Undo:input_type -> pemba.v1.UndoRequest
+	2,  // 39: pemba.v1.ChangeService.ListChanges:output_type -> pemba.v1.ListChangesResponse
+	5,  // 40: pemba.v1.ChangeService.FindChange:output_type -> pemba.v1.FindChangeResponse
+	8,  // 41: pemba.v1.ChangeService.EndChange:output_type -> pemba.v1.EndChangeResponse
+	12, // 42: pemba.v1.ChangeService.PlanUndo:output_type -> pemba.v1.PlanUndoResponse
+	14, // 43: pemba.v1.ChangeService.Undo:output_type -> pemba.v1.UndoResponse
+	39, // [39:44] is the sub-list for method output_type
+	34, // [34:39] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_change_service_proto_init() }
@@ -1877,7 +1976,7 @@ func file_pemba_v1_change_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_change_service_proto_rawDesc), len(file_pemba_v1_change_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
