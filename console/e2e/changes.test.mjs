@@ -111,6 +111,29 @@ export const undoKeepsConflictingLeaver = flow(async ({ page, write }) => {
   await press(page, `Undo revision ${revision}`)
   await press(page, 'Include the later changes')
   await page.getByText('A later change may be an offboarding.').first().waitFor()
+  assert.equal(await page.getByText('Something went wrong').count(), 0)
+})
+
+export const undoNamesOffboarding = flow(async ({ page, server, write }) => {
+  const grant = 'document:plan#viewer@user:cy'
+  const offboarding = /^Revision \d+ .*deleted the relationships of user:cy\.$/
+  await write('TOUCH', grant)
+  const { revision } = await write('DELETE', grant)
+  await server.api('/v1/relationships/delete', { relationshipFilter: { optionalSubjectFilter: { subjectType: 'user', optionalSubjectId: 'cy' } } })
+  await go(page, '/workbench/changes', 'Changes')
+  await press(page, `Undo revision ${revision}`)
+  await page.getByText(offboarding).waitFor()
+  assert.equal(await page.getByRole('button', { name: 'Include the later changes' }).count(), 0)
+  await press(page, 'Cancel')
+
+  // A later run of the job hides the offboarding.
+  await write('DELETE', grant)
+  await go(page, '/workbench/changes', 'Changes')
+  await press(page, `Undo revision ${revision}`)
+  await press(page, 'Include the later changes')
+  await page.getByText('No wider undo is suggested').waitFor()
+  await page.getByText(offboarding).waitFor()
+  await audit(page, 'undo-offboarding')
 })
 
 export const previewAndHistory = flow(async ({ page, write, views }) => {

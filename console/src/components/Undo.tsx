@@ -2,7 +2,7 @@ import { useState } from 'react'
 import { Alert, Button, Group, Progress, Stack, Text } from '@mantine/core'
 import type { PlanUndoResponseJson, UndoSelectionJson, UndoSummaryJson } from '../api/gen/pemba/v1/change_service_pb'
 import { useUndo } from '../api/undo'
-import type { ConflictGroup, WiderUndo } from '../api/undoConflicts'
+import { offersIneffective, type ConflictGroup, type WiderUndo } from '../api/undoConflicts'
 import { texts } from '../lib/texts'
 import { Comparison } from './Comparison'
 import { Dialog } from './Dialog'
@@ -53,7 +53,7 @@ export function Undo({ selection: initial, indivisible = false, onClose }: Props
   const partly = Number(result?.conflicted ?? 0) > 0
   const skippedOutcome = updatesOf(result) > 0 ? t.partly : t.notUndone
   const summary = asking ? plan?.summary : result
-  const offersOther = summary?.unsafe?.safeSelection || (asking && summary?.conflicts?.some((c) => c.ineffective))
+  const offersOther = summary?.unsafe?.safeSelection || (asking && summary && offersIneffective(summary))
   const [written, setWritten] = useState(false) // outlasts the result, which a wider selection resets
   const close = () => onClose(written || !!result)
   return (
@@ -110,7 +110,7 @@ function Plan({ plan, selection, onSelect }: { plan: PlanUndoResponseJson; selec
   return (
     <>
       {total === 0 && !summary.unsafe && <Text size="sm" fw={600}>{Number(summary.conflicted ?? 0) > 0 ? t.allSkipped : t.nothing}</Text>}
-      {summary.conflicts?.some((c) => c.ineffective) && <Choice text={t.ineffective} action={t.selectIneffective} onClick={() => onSelect({ ...selection, ineffective: true })} />}
+      {offersIneffective(summary) && <Choice text={t.ineffective} action={t.selectIneffective} onClick={() => onSelect({ ...selection, ineffective: true })} />}
       <Summary of={summary} />
       {plan.onlyRecords && !summary.unsafe && <Text size="sm">{t.onlyRecords}</Text>}
       {total > 0 && (

@@ -1,12 +1,21 @@
 import { use, useEffect, useRef } from 'react'
 import { Alert, Button, Group, Text } from '@mantine/core'
 import { useMutation } from '@tanstack/react-query'
-import type { UndoConflictJson, UndoSelectionJson, UndoSummaryJson } from '../api/gen/pemba/v1/change_service_pb'
+import type { SubjectDeletionJson, UndoConflictJson, UndoSelectionJson, UndoSummaryJson } from '../api/gen/pemba/v1/change_service_pb'
 import { InStore } from '../api/inStore'
-import { blockingConflicts, groupConflicts, isLaterChange, widen, type ConflictGroup, type WiderUndo } from '../api/undoConflicts'
+import {
+  groupConflicts,
+  isLaterChange,
+  keptDeletions,
+  selectableConflicts,
+  widen,
+  type ConflictGroup,
+  type WiderUndo,
+} from '../api/undoConflicts'
 import { texts } from '../lib/texts'
 import { Failure } from './Failure'
 import { Said } from './Said'
+import { useDecoder } from './useDecoder'
 import { Written } from './Written'
 
 const t = texts.changes.undo
@@ -48,6 +57,27 @@ export function UndoConflicts({ of: s }: { of: UndoSummaryJson }) {
         </div>
       ))}
       {groups.length > shownCauses && <Text size="sm">{t.otherRevisions(groups.length - shownCauses)}</Text>}
+      <SubjectDeletions of={keptDeletions(s)} />
+    </div>
+  )
+}
+
+/** SubjectDeletions says what these revisions did, because Changes omits those without effect. */
+function SubjectDeletions({ of: deletions }: { of: SubjectDeletionJson[] }) {
+  const decode = useDecoder()
+  if (deletions.length === 0) return null
+  return (
+    <div className="app-wrap">
+      <Text size="sm" fw={600} mt="xs">
+        {t.deletions}
+      </Text>
+      {deletions.slice(0, shownCauses).map(({ revision = '', actor, subject, others = false }) => (
+        <Text key={revision} size="sm">
+          <Written of={{ actor }} verb={t.deletedBy(revision)} />
+          {t.deletion(subject && decode(subject), others)}
+        </Text>
+      ))}
+      {deletions.length > shownCauses && <Text size="sm">{t.otherRevisions(deletions.length - shownCauses)}</Text>}
     </div>
   )
 }
@@ -65,15 +95,27 @@ export function IncludeLater({ summary, original, selection, onFound }: Props) {
       return widen(selection, summary, original, storeId, running.current.signal)
     },
   })
-  if (!blockingConflicts(summary, original).some(isLaterChange)) return null
+  if (selectableConflicts(summary, original).length === 0) return null
+  const start = () =>
+    search.mutate(undefined, {
+      onSuccess: (result) => {
+        if ('selection' in result) onFound(result)
+      },
+    })
   return (
     <>
       <Group justify="space-between" gap="xs">
         <Text size="sm">{t.later}</Text>
-        <Button variant="default" size="xs" loading={search.isPending} onClick={() => search.mutate(undefined, { onSuccess: onFound })}>
+        <Button variant="default" size="xs" loading={search.isPending} onClick={start}>
           {t.selectLater}
         </Button>
       </Group>
+      {search.data && 'advice' in search.data && (
+        <Alert color="yellow" variant="light" title={t.noSuggestion}>
+          <Text size="sm">{search.data.advice}</Text>
+          <SubjectDeletions of={search.data.deletions} />
+        </Alert>
+      )}
       {search.error && <Failure error={search.error} what={t.planning} />}
     </>
   )

@@ -68,6 +68,12 @@ export const changes = {
     tooManyLater: 'Too many revisions conflict. If they are mistakes too, preview their range with pemba relationship undo FIRST..LAST --ineffective --filter FILTER --dry-run.',
     mayOffboard: 'A later change may be an offboarding. In Changes, select only the mistakes, and undo them together.',
     noWider: 'Including the conflicting changes is not enough. In Changes, select all the mistakes, and undo them together.',
+    noSuggestion: 'No wider undo is suggested',
+    onlyDeletions: 'The relationships would still be skipped, because their subject was deleted since.',
+    deletions: 'These may be offboardings, so undoing them is not suggested',
+    deletedBy: (revision: string) => `Revision ${revision}`,
+    deletion: (subject: string | undefined, others: boolean) =>
+      `deleted the relationships of ${subject || 'a subject outside the scope of this key'}${others ? ' and others' : ''}.`,
     decided: 'decided',
     requested: 'requested',
     part: 'This is part of a larger change',

@@ -1319,6 +1319,14 @@ export declare type UndoSummary = Message<"pemba.v1.UndoSummary"> & {
    * @generated from field: uint64 inherited_bans = 15;
    */
   inheritedBans: bigint;
+
+  /**
+   * subject_deletions are those that cause the listed conflicts, and the newest 1,000 that the
+   * selected actors made in the selected ranges, oldest first.
+   *
+   * @generated from field: repeated pemba.v1.SubjectDeletion subject_deletions = 16;
+   */
+  subjectDeletions: SubjectDeletion[];
 };
 
 /**
@@ -1433,6 +1441,14 @@ export declare type UndoSummaryJson = {
    * @generated from field: uint64 inherited_bans = 15;
    */
   inheritedBans?: string;
+
+  /**
+   * subject_deletions are those that cause the listed conflicts, and the newest 1,000 that the
+   * selected actors made in the selected ranges, oldest first.
+   *
+   * @generated from field: repeated pemba.v1.SubjectDeletion subject_deletions = 16;
+   */
+  subjectDeletions?: SubjectDeletionJson[];
 };
 
 /**
@@ -1440,6 +1456,92 @@ export declare type UndoSummaryJson = {
  * Use `create(UndoSummarySchema)` to create a new message.
  */
 export declare const UndoSummarySchema: GenMessage<UndoSummary, {jsonType: UndoSummaryJson}>;
+
+/**
+ * SubjectDeletion is a revision that deleted an object, or deleted by a filter for a subject, even
+ * if it changed nothing. It is probably an offboarding, so do not suggest adding it to a selection.
+ *
+ * @generated from message pemba.v1.SubjectDeletion
+ */
+export declare type SubjectDeletion = Message<"pemba.v1.SubjectDeletion"> & {
+  /**
+   * @generated from field: uint64 revision = 1;
+   */
+  revision: bigint;
+
+  /**
+   * @generated from field: string actor = 2;
+   */
+  actor: string;
+
+  /**
+   * subject is TYPE:ID, or TYPE for all of a type, shortened to 200 characters. It is empty if it
+   * lies outside the scope of the key.
+   *
+   * @generated from field: string subject = 3;
+   */
+  subject: string;
+
+  /**
+   * the revision deleted further subjects, as a cascade does
+   *
+   * @generated from field: bool others = 4;
+   */
+  others: boolean;
+
+  /**
+   * the selection already has it
+   *
+   * @generated from field: bool selected = 5;
+   */
+  selected: boolean;
+};
+
+/**
+ * SubjectDeletion is a revision that deleted an object, or deleted by a filter for a subject, even
+ * if it changed nothing. It is probably an offboarding, so do not suggest adding it to a selection.
+ *
+ * @generated from message pemba.v1.SubjectDeletion
+ */
+export declare type SubjectDeletionJson = {
+  /**
+   * @generated from field: uint64 revision = 1;
+   */
+  revision?: string;
+
+  /**
+   * @generated from field: string actor = 2;
+   */
+  actor?: string;
+
+  /**
+   * subject is TYPE:ID, or TYPE for all of a type, shortened to 200 characters. It is empty if it
+   * lies outside the scope of the key.
+   *
+   * @generated from field: string subject = 3;
+   */
+  subject?: string;
+
+  /**
+   * the revision deleted further subjects, as a cascade does
+   *
+   * @generated from field: bool others = 4;
+   */
+  others?: boolean;
+
+  /**
+   * the selection already has it
+   *
+   * @generated from field: bool selected = 5;
+   */
+  selected?: boolean;
+};
+
+/**
+ * Describes the message pemba.v1.SubjectDeletion.
+ * Use `create(SubjectDeletionSchema)` to create a new message.
+ */
+export declare const SubjectDeletionSchema: GenMessage<SubjectDeletion, {jsonType: SubjectDeletionJson}>;
 
 /**
  * UnsafeUndo is a check that a part would allow, although neither the present state nor the undo
@@ -1467,7 +1569,7 @@ export declare type UnsafeUndo = Message<"pemba.v1.UnsafeUndo"> & {
 
   /**
    * safe_selection undoes the whole changes. It is omitted if the selection already does, and only
-   * a skipped relationship makes it unsafe.
+   * a skipped relationship makes it unsafe, or if it would add one of UndoSummary.subject_deletions.
    *
    * @generated from field: pemba.v1.UndoSelection safe_selection = 4;
    */
@@ -1500,7 +1602,7 @@ export declare type UnsafeUndoJson = {
 
   /**
    * safe_selection undoes the whole changes. It is omitted if the selection already does, and only
-   * a skipped relationship makes it unsafe.
+   * a skipped relationship makes it unsafe, or if it would add one of UndoSummary.subject_deletions.
    *
    * @generated from field: pemba.v1.UndoSelection safe_selection = 4;
    */
