@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/pemba-authz/pemba/internal/jsonkeys"
 	"github.com/pemba-authz/pemba/server/suite"
 )
 
@@ -83,6 +84,9 @@ func (v *values) UnmarshalJSON(data []byte) (err error) {
 	var fields map[string]any
 	if !json.Valid(data) || decoder.Decode(&fields) != nil {
 		return fmt.Errorf("the context %.60q is not a JSON object", data)
+	}
+	if err := jsonkeys.CheckContext(string(data)); err != nil {
+		return err
 	}
 	largeAsText(fields)
 	v.fields, err = structpb.NewStruct(fields)

@@ -45,6 +45,7 @@ func TestTuples(t *testing.T) {
 		"t.json":    "[" + object + "]",
 		"t.jsonl":   "\n" + object + "\n\n",
 		"t.csv":     header + "team," + id + ",member,reader,page,1,c," + context,
+		"tabs.csv":  strings.ReplaceAll(header+"team,"+id+",member,reader,page,1,c,", ",", "\t") + `{"day":"2030-01-02","n":[1,9007199254740993]}`,
 		"excel.CSV": "\ufeffsep=;\r\n" + strings.ReplaceAll(header, ",", ";") + "team;" + id + ";member;reader;page;1;c;" + context + "\r\n;;;\r\n",
 	} {
 		s, err := read(t, withTuples(name, text))
@@ -70,6 +71,19 @@ func TestAbsentCondition(t *testing.T) {
 		}
 		if last := s.Tuples[len(s.Tuples)-1]; last.Condition != nil {
 			t.Errorf("%s: got %v", name, last)
+		}
+	}
+}
+
+func TestDoubts(t *testing.T) {
+	for id, want := range map[string]string{"NULL": "MySQL", `\N`: "MySQL", "1.04858E+17": "rounded", "null": ""} {
+		s, err := read(t, withTuples("t.csv", header+"u,"+id+",,r,o,1,,\nu,a,,r,o,"+id+",,"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := Doubts(s.TupleFiles, s.Tuples)
+		if len(got) != min(len(want), 1) || !strings.Contains(strings.Join(got, ""), want) {
+			t.Errorf("%s: got %q", id, got)
 		}
 	}
 }
@@ -104,6 +118,11 @@ func TestFaults(t *testing.T) {
 		{withTuples("t.jsonl", "{}\n{\"usr\":1}"), `t.jsonl:2: json: unknown field "usr"`},
 		{withTuples("t.json", `[{"user":"u:a","relation":"r","object":"o:1","user":"u:b","relation":"r","object":"o:1"}]`), `both "u:a" and "u:b"`},
 		{withTuples("t.jsonl", `{"user":"u:a","relation":"r","object":"o:1","Object":"o:2"}`), `t.jsonl:1: a tuple has both "o:1" and "o:2"`},
+		{withTuples("t.json", `[{"user":"u:a","relation":"r","object":"o:1","condition":{"name":"c"},`+"\n"+`"Condition":null}]`), `t.json:2: the key "Condition" is repeated`},
+		{withTuples("t.jsonl", `{"user":"u:a","relation":"r","object":"o:1","condition":{"name":"c","context":{"a":1},"Context":{}}}`), `"Context" is repeated`},
+		{withTuples("t.csv", header+`u,a,,r,o,1,c,"{""a"":{""b"":1,""b"":2}}"`), `t.csv:2: the key "b" is repeated`},
+		{withTuples("t.yaml", "- {user: 'u:a', relation: r, object: 'o:1', condition: {name: c, context: {a: {b: 1, b: 2}}}}"), "already defined"},
+		{withTuples("t.csv", "team,a,,r,o,1,,\n"+header+"v,a,,r,o,1,,"), "t.csv:1: this tuple is above the header"},
 		{withTuples("t.jsonl", `{"user":7}`), "unexpected number"},
 		{withTuples("t.jsonl", `{"user":"u:a","relation":"r","object":"o:1","condition":{"name":""}}`), "a condition without a name"},
 		{withTuples("t.yaml", "- {user: 'u:a', relation: r, object: 'o:1', condition: {name: , context: {}}}"), "a condition without a name"},

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/roundedid"
 )
 
 // Code is a reversible encoding of arbitrary names into names that a grammar
@@ -86,6 +87,9 @@ func (c Code) Decode(stored string) string {
 func WithHint(err error) error {
 	if err == nil || !strings.HasSuffix(err.Error(), "/ _ | - = + are allowed") {
 		return err
+	}
+	if text, explained := roundedid.Explain(err.Error()); explained {
+		return fmt.Errorf("%w%s", err, strings.TrimPrefix(text, err.Error()))
 	}
 	return fmt.Errorf("%w; encode other text with the client's EncodeID or `pemba id encode` (see docs/build/writing-and-deleting.md#encoded-ids)", err)
 }

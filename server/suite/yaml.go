@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/jsonkeys"
 	"github.com/pemba-authz/pemba/server/textfile"
 )
 
@@ -277,6 +278,12 @@ func (v *Validation) readRelationships() {
 		if err != nil {
 			v.Fail(at, "%v%s", err, foldedHint(inline, line))
 			continue
+		}
+		switch err := jsonkeys.CheckLine(line, nil); {
+		case err != nil && v.Files != nil:
+			v.Fail(at, "%v", err)
+		case err != nil: // in a request, which stores nothing
+			v.Warn(at, "%v", err)
 		}
 		v.Add(at, r)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/errtype"
 	"github.com/pemba-authz/pemba/internal/namecode"
+	"github.com/pemba-authz/pemba/internal/roundedid"
 	"github.com/pemba-authz/pemba/schema/syntax"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -63,6 +64,9 @@ func Message(err error) string {
 		return "interrupted: " + err.Error()
 	case errors.Is(err, fs.ErrPermission):
 		return err.Error() + " (check the permissions of the file or directory)"
+	}
+	if text, explained := roundedid.Explain(err.Error()); explained { // encoding such an id would hide the damage
+		return text
 	}
 	text := namecode.WithHint(err).Error()
 	if m := refusedID.FindStringSubmatch(err.Error()); m != nil {

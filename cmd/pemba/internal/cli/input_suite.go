@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/jsonkeys"
 	"github.com/pemba-authz/pemba/schema/syntax"
 	"github.com/pemba-authz/pemba/server/backup"
 	"github.com/pemba-authz/pemba/server/suite"
@@ -46,6 +47,9 @@ func (suiteFiles) ReadRelationships(s *suite.Suite, file string, data []byte) {
 		var r engine.Relationship
 		if err == nil {
 			r, err = backup.ParseLine(l.Text)
+		}
+		if err == nil {
+			err = jsonkeys.CheckLine(l.Text, nil)
 		}
 		if err != nil {
 			s.Fail(at, "%v", err)

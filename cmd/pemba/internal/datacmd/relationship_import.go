@@ -32,6 +32,7 @@ type ImportFlags struct {
 	observe               func(*pembav1.WriteBulkResponse) // sees each response; may be nil
 	finalID               func() changeid.ID               // see cli.BulkWrite; may be nil
 	earlierIDs            []changeid.ID                    // of the attempt that has failed with streamErr
+	warnings              *doubtWarnings                   // of all attempts; may be nil
 }
 
 // CreateBatch is the default number of relationships per transaction.
@@ -83,6 +84,7 @@ requires a "y" on a terminal, --confirm or --yes. OpenFGA stores are not support
 			if f.resume && !f.Create {
 				a.Note("--resume has no effect without --create: every relationship is written again")
 			}
+			f.warnings = &doubtWarnings{app: a}
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
 				return importFrom(c.Context(), a, cl, args[0], f)
 			})
@@ -119,7 +121,7 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 	bar := a.ByteProgress(size, "importing")
 	sum := sha256.New()
 	text := bufio.NewReaderSize(textfile.NewReader(&countedReader{Reader: io.TeeReader(in, sum), bar: bar}), cli.MaxLine)
-	source := &source{in: text, check: func(r engine.Relationship) error { return engine.Validate(s, r) }}
+	source := &source{in: text, check: func(r engine.Relationship) error { return engine.Validate(s, r) }, warnings: f.warnings, bar: bar}
 	source.duplicates = duplicateWarningOf(ctx).begin(s, bar)
 	relationships := source.relationships()
 	if cli.StartsValidation(text) {

@@ -39,6 +39,9 @@ const (
 	columnCount
 )
 
+// isRequired reports whether a column needs a value in every row, if the table has it.
+func (c column) isRequired() bool { return c >= resourceColumn && c <= subjectIDColumn }
+
 const expectedHeader = "the header resource,relation,subject, for rows such as document:plan,viewer,user:bo " +
 	"(caveat, context and expires are optional columns)"
 
@@ -50,9 +53,13 @@ var (
 	longInteger    = regexp.MustCompile(`[:,\[]-?\d{16}`) // in JSON; a double may have rounded it
 )
 
+func foldedName(name string) string {
+	return wordSeparators.Replace(strings.ToLower(strings.TrimSpace(name)))
+}
+
 // columnNamed knows the names of export, and those in the files and tables of SpiceDB and OpenFGA.
 func columnNamed(name string) column {
-	switch wordSeparators.Replace(strings.ToLower(strings.TrimSpace(name))) {
+	switch foldedName(name) {
 	case "resource", "object":
 		return resourceColumn
 	case "resourcetype", "objecttype", "namespace":
@@ -101,11 +108,12 @@ type rowReader struct {
 	columns []column
 	names   [columnCount]string // as the header spells them; empty for an absent column
 	store   string              // of the rows so far
+	doubts  *doubts
 }
 
 // setHeader refuses an unknown column, because it may restrict or revoke its rows.
 func (r *rowReader) setHeader(names []string) error {
-	*r = rowReader{store: r.store}
+	*r = rowReader{store: r.store, doubts: r.doubts}
 	for _, name := range names {
 		name = strings.TrimSpace(name)
 		c := columnAmong(name, names)
@@ -123,10 +131,21 @@ func (r *rowReader) setHeader(names []string) error {
 	if r.names[relationColumn] == "" {
 		return errors.New(`"relation" is missing or empty`)
 	}
+	if r.mayHaveDeletedRows(names) {
+		r.doubts.add(undeletedRows, "this is SpiceDB's table without deleted_xid (in MySQL, deleted_transaction), so its deleted rows are read too; "+
+			"unless you have done so, export only the rows WHERE deleted_xid = '%s'", liveTransaction)
+	}
 	return cmp.Or(
 		r.checkObjectColumns("resource", resourceColumn, resourceTypeColumn, resourceIDColumn),
 		r.checkObjectColumns("subject", subjectColumn, subjectTypeColumn, subjectIDColumn),
 	)
+}
+
+// mayHaveDeletedRows recognizes SpiceDB's table. In CockroachDB and Spanner, it has a timestamp instead,
+// and keeps no deleted rows.
+func (r *rowReader) mayHaveDeletedRows(names []string) bool {
+	isSpiceDB := foldedName(r.names[subjectTypeColumn]) == "usersetnamespace" || foldedName(r.names[subjectIDColumn]) == "usersetobjectid"
+	return isSpiceDB && r.names[deletedColumn] == "" && !slices.Contains(names, "timestamp")
 }
 
 func (r *rowReader) checkObjectColumns(name string, whole, objectType, id column) error {
@@ -159,9 +178,15 @@ func (r *rowReader) convert(cells []string) (row exportedRow, err error) {
 		if c == unknownColumn && cell != "" {
 			return row, fmt.Errorf("column %d has a value, but no name in the header", i+1)
 		}
-		if !r.isNull(c, cell) {
-			values[c] = cell
+		switch isNull := r.isNull(c, cell); {
+		case isNull && c.isRequired():
+			return row, fmt.Errorf(`%s is \N, which is how MySQL and PostgreSQL print a missing value: leave out such rows`, r.names[c])
+		case isNull:
+			continue
+		case cell == "NULL" && (c.isRequired() || c == caveatColumn):
+			r.doubts.add(nullValue, "%s is NULL, which is how MySQL prints a missing value, but it is read as that text; correct the export unless that is meant", r.names[c])
 		}
+		values[c] = cell
 	}
 	if err := r.checkOrigin(values[storeColumn], values[deletedColumn]); err != nil {
 		return row, err
@@ -222,7 +247,8 @@ func contextOfCell(cell string) (json.RawMessage, error) {
 		return json.RawMessage(cell), nil
 	}
 	// OpenFGA's table has a protobuf message, which PostgreSQL prints in hexadecimal.
-	digits, isBinary := strings.CutPrefix(cell, `\x`)
+	// Between tabs, it doubles the backslash.
+	digits, isBinary := strings.CutPrefix(strings.Replace(cell, `\\x`, `\x`, 1), `\x`)
 	data, err := hex.DecodeString(digits)
 	var values structpb.Struct
 	if !isBinary || err != nil || proto.Unmarshal(data, &values) != nil || len(values.ProtoReflect().GetUnknown()) > 0 {

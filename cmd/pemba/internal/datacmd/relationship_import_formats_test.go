@@ -19,7 +19,7 @@ func describeRecords(text string) string {
 		return "a validation file"
 	}
 	var found []string
-	for l, err := range readRecords(in) {
+	for l, err := range readRecords(in, nil) {
 		if err != nil {
 			found = append(found, err.Error())
 			break

@@ -24,6 +24,7 @@ type savedInput struct {
 	chunks *spool.Spool // the copy of a pipe or terminal; nil for a regular file
 
 	duplicates *duplicateWarning // nil unless the command warns of them
+	warnings   *doubtWarnings
 }
 
 // saveInput reads a pipe to its end. Call it before opening a data directory, which the command
@@ -34,11 +35,13 @@ func saveInput(ctx context.Context, a *cli.App, name string) (*savedInput, error
 		return nil, err
 	}
 	defer func() { _ = file.Close() }() // it was only read
+	in := &savedInput{app: a, name: name, duplicates: duplicateWarningOf(ctx), warnings: &doubtWarnings{app: a}}
 	if size >= 0 {
-		return &savedInput{app: a, name: name, size: size, duplicates: duplicateWarningOf(ctx)}, nil
+		in.size = size
+		return in, nil
 	}
 	return cli.UntilDone(ctx, func() (*savedInput, error) {
-		in := &savedInput{app: a, name: name, chunks: &spool.Spool{Config: spool.Config{Dir: os.TempDir()}}, duplicates: duplicateWarningOf(ctx)}
+		in.chunks = &spool.Spool{Config: spool.Config{Dir: os.TempDir()}}
 		if _, err := io.Copy(in, file); err != nil {
 			in.close()
 			return nil, fmt.Errorf("reading %s: %w", cli.DisplayName(name), err)
@@ -87,7 +90,8 @@ func (in *savedInput) relationships(stored func() (*schema.Schema, error), check
 			}
 		}
 		if !validation {
-			(&source{in: text, check: check, duplicates: in.duplicates.begin(s, bar)}).relationships()(yield)
+			lines := &source{in: text, check: check, duplicates: in.duplicates.begin(s, bar), warnings: in.warnings, bar: bar}
+			lines.relationships()(yield)
 			return nil
 		}
 		found, err := in.app.RelationshipsOf(in.name, text, s) // refuses duplicates
