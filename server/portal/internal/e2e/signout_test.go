@@ -230,6 +230,19 @@ func TestEveryEndReachesReplacedSessions(t *testing.T) {
 	}
 }
 
+func TestReplacedSessionsAreCountedOnce(t *testing.T) {
+	f := open(t, true)
+	b := f.ada()
+	b.signIn("ada@acme.example", adasPassword)
+	other := f.ada()
+	const next = "Another-one-for-27-sheep"
+	other.must("/portal/v1/me/password", asJSON(t, "present", adasPassword, "password", next))
+	other.must("/portal/v1/me/password", asJSON(t, "present", next, "password", adasPassword))
+	if log := other.get("/portal/v1/audit").body; strings.Count(log, "ended 0 sessions") != 1 {
+		t.Errorf("want the second change to end no session: %s", log)
+	}
+}
+
 func TestSignOutAfterEarlierSessionExpired(t *testing.T) {
 	f := open(t, true)
 	b := f.ada()
