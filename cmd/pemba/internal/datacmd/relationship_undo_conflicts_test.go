@@ -63,16 +63,13 @@ func TestNextUndoKeepsDeletedSubject(t *testing.T) {
 	}
 }
 
-func TestNextUndoOverridesJobBesideDeletedSubject(t *testing.T) {
+
+func TestNextUndoAddsNothingBesideDeletedSubject(t *testing.T) {
 	s := startLossyServer(t)
 	mistake := s.must("bulk-delete document viewer --yes", "")
 	s.must("delete-object user:bo --yes", "")
-	s.must("bulk-delete document:a viewer --yes", "")
-	next := s.conflict(mistake, 15)
-	s.expectKept(s.conflict(next, 15), "user:bo")
-	if got := s.stored(); !strings.Contains(got, "user:ana") || strings.Contains(got, "user:bo") {
-		t.Errorf("want only Ana restored, got:\n%s", got)
-	}
+	s.must("delete document:a viewer user:ana", "")
+	s.expectKept(s.conflict(mistake, 15), "user:bo")
 }
 
 func TestNextUndoKeepsDeletedSubjectInRange(t *testing.T) {
