@@ -136,6 +136,18 @@ export const undoNamesOffboarding = flow(async ({ page, server, write }) => {
   await audit(page, 'undo-offboarding')
 })
 
+export const undoAddsNothingBesideOffboarding = flow(async ({ page, server, write }) => {
+  const grants = ['document:plan#viewer@user:cy', 'document:plan#viewer@user:di']
+  await write('TOUCH', ...grants)
+  const { revision } = await write('DELETE', ...grants)
+  await server.api('/v1/relationships/delete', { relationshipFilter: { optionalSubjectFilter: { subjectType: 'user', optionalSubjectId: 'cy' } } })
+  await write('DELETE', grants[1])
+  await go(page, '/workbench/changes', 'Changes')
+  await press(page, `Undo revision ${revision}`)
+  await press(page, 'Include the later changes')
+  await page.getByText('No wider undo is suggested').waitFor()
+})
+
 export const previewAndHistory = flow(async ({ page, write, views }) => {
   const { revision } = await write('TOUCH', 'document:plan#viewer@user:cy', 'document:plan#viewer@user:di')
   await go(page, '/workbench/relationships?filter=document%3Aplan%23viewer', 'Relationships')

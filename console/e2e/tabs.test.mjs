@@ -50,6 +50,8 @@ async function shareSignIn(browser, service) {
   await showAgain(portal)
   await heading(portal, 'Users')
   assert.equal(new Set(sessions.map((s) => s.claims.sid)).size, 1)
+  await go(first, '/sign-in?failed=outside', 'Sign in')
+  await showsForm(first)
 
   for (const demand of [{ prompt: 'login' }, { max_age: '0' }]) {
     const signInAgain = async () => {

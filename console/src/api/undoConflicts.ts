@@ -119,7 +119,8 @@ export async function widen(
       if (!improved && !summary.unsafe?.safeSelection) return refuse(keptDeletions(summary).length > 0 ? t.onlyDeletions : t.noWider)
       // Any change to another relationship may be an offboarding: a new membership can be a ban.
       const exceedsMistake = overrides.length > 0 && selectedRelationships(summary) > selectedRelationships(original)
-      if (exceedsMistake) return refuse(t.mayOffboard)
+      const besideOffboarding = overrides.length > 0 && keptDeletions(summary).length > 0
+      if (exceedsMistake || besideOffboarding) return refuse(t.mayOffboard)
       return { selection, overrides, original }
     }
     overrides.push(...added)

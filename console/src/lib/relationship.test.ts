@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { filterText, parseFilter, toRequest } from './filter'
-import { parseRelationship, parseSubject, relationshipText, shortened, TextFault } from './relationship'
+import { parseContext, parseRelationship, parseSubject, relationshipText, shortened, TextFault } from './relationship'
 
 test.each([
   'model:claims#editor@user:maria',
@@ -26,6 +26,7 @@ test.each([
   ['model:a#editor@user:*#member', 'wildcard'],
   ['model:a#editor@user:x[c:{"a":]', 'followed only by'],
   ['model:a#editor@user:x[cav:{"a":}]', 'not JSON'],
+  ['model:a#editor@user:x[cav:{"a":1,"b":{"c":"}"},"\\u0061":2}]', 'the key “a” appears twice'],
   ['model:a#editor@user:x[expiration:soon]', 'not an RFC 3339 timestamp'],
 ])('%s is refused: %s', (text, why) => {
   expect(() => parseRelationship(text)).toThrow(TextFault)
@@ -58,4 +59,9 @@ test('a filter becomes a request', () => {
 
 test.each([':x', '@#member', 'Model', 'model#Ed', 'model:', 'model:%', 'model#', 'model@', 'model@user:', '@group:staff#'])('filter %s is refused', (text) => {
   expect(() => parseFilter(text)).toThrow(TextFault)
+})
+
+test('a key may appear in several objects, and as a value', () => {
+  const context = { a: { a: 'a' }, b: [{ a: 1 }, { a: '"a":' }] }
+  expect(parseContext(JSON.stringify(context))).toEqual(context)
 })

@@ -108,7 +108,23 @@ export function parseContext(text: string): Context {
     fault(`not JSON: ${e instanceof Error ? e.message : ''}`)
   }
   if (typeof value !== 'object' || value === null || Array.isArray(value)) fault('the context must be a JSON object, such as {"ip": "10.0.0.1"}')
+  const repeated = repeatedKey(text)
+  if (repeated !== undefined) fault(`the key “${repeated}” appears twice in the context`)
   return value as Context
+}
+
+/** repeatedKey returns a key that one object of a valid JSON text has twice. JSON.parse keeps only the last value. */
+function repeatedKey(json: string): string | undefined {
+  const open: Set<string>[] = []
+  for (const [token, text, colon] of json.matchAll(/("(?:[^"\\]|\\.)*")(\s*:)?|[{}]/g)) {
+    if (token === '{') open.push(new Set())
+    if (token === '}') open.pop()
+    if (text === undefined || colon === undefined) continue
+    const key = JSON.parse(text) as string
+    if (open.at(-1)?.has(key)) return key
+    open.at(-1)?.add(key)
+  }
+  return undefined
 }
 
 export const objectText = (o: ObjectReferenceJson | undefined): string => `${o?.objectType ?? ''}:${o?.objectId ?? ''}`

@@ -59,6 +59,7 @@ export function SignIn() {
   const checked = useSignedIn(
     async () => (service ? satisfiesService(target) : (await sessionOwner()) !== undefined),
     async (shownAgain) => {
+      if (failed) return // the session may be another account's, and the failure must be seen
       if (!leaving && (shownAgain || mayContinue(target))) await done()
     },
   )
