@@ -49,6 +49,7 @@ var firstRelease = map[string]string{
 	"cascades.zip":     "0.6.0",
 	"derived.zip":      "0.6.0",
 	"retained.zip":     "0.6.0",
+	"pinned-keys.zip":  "0.9.0",
 	"store.zip":        "0.9.0",
 	"store-source.zip": "0.9.0",
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"path/filepath"
 	"strings"
@@ -9,6 +10,8 @@ import (
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/metadata"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // exportsStore compares an export of the store with a file.
@@ -85,6 +88,30 @@ func TestReleasedStoreIdempotencyKeys(t *testing.T) {
 
 		w.ok(grant("unused"))
 		w.storeAnswers("allow", "user:cy", "doc:plan")
+	})
+}
+
+// TestReleasedPinnedKeys retries requests whose keys 0.9.0 has stored together with their model.
+func TestReleasedPinnedKeys(t *testing.T) {
+	eachRelease(t, "pinned-keys.zip", func(w released) {
+		w.serveAfter(24*time.Hour, false)
+		w.dial()
+		keyed := func(key string) context.Context {
+			return metadata.AppendToOutgoingContext(w.Context(), "idempotency-key", key)
+		}
+		_, err := w.cl.OpenFGA.Write(keyed("share-plan"), &fga.WriteRequest{
+			StoreId: w.read("store.txt"), AuthorizationModelId: w.read("model.txt"),
+			Writes: &fga.WriteRequestWrites{TupleKeys: []*fga.TupleKey{{Object: "doc:plan", Relation: "viewer", User: "user:cy"}}},
+		})
+		w.ok(err)
+		_, err = w.cl.Stores.ReplaceTuples(keyed("share-news"), &pembav1.ReplaceTuplesRequest{
+			StoreId: w.read("store.txt"), ModelId: w.read("model.txt"),
+			Filters: []*pembav1.TupleFilter{{Object: new("doc:news")}},
+			Tuples:  []*pembav1.DesiredTuple{{Object: "doc:news", Relation: "viewer", User: "user:cy"}},
+		})
+		w.ok(err)
+		w.storeAnswers("deny", "user:cy", "doc:plan")
+		w.storeAnswers("deny", "user:cy", "doc:news")
 	})
 }
 

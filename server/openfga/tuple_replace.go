@@ -48,9 +48,9 @@ func (s *Service) ReplaceTuples(ctx context.Context, r *pembav1.ReplaceTuplesReq
 	if len(r.Tuples) == 0 && !r.AllowEmpty {
 		return nil, invalid("the list of tuples is empty, which would delete every match; set allow_empty if that is intended")
 	}
-	key := replaceKey(ctx, r)
+	keys := replaceKeys(ctx, r)
 	for attempt := 1; attempt <= replaceAttempts; attempt++ {
-		resp, err := s.tryReplace(ctx, r, key)
+		resp, err := s.tryReplace(ctx, r, keys)
 		// A mismatch means that another copy of the request has used the attempt's key, and was refused.
 		if !errtype.Is[*store.OvertakenError](err) && !errtype.Is[*replica.RetryMismatchError](err) {
 			return resp, err
@@ -74,14 +74,14 @@ type replacement struct {
 	usersets []string // that keep their tuples
 }
 
-func (s *Service) tryReplace(ctx context.Context, r *pembav1.ReplaceTuplesRequest, key string) (*pembav1.ReplaceTuplesResponse, error) {
+func (s *Service) tryReplace(ctx context.Context, r *pembav1.ReplaceTuplesRequest, keys requestKeys) (*pembav1.ReplaceTuplesResponse, error) {
 	v, err := s.openModel(ctx, r.StoreId, r.ModelId)
 	if err != nil {
 		return nil, err
 	}
 	defer v.snap.Close()
 	var resp *pembav1.ReplaceTuplesResponse
-	first, err := v.once(ctx, s.attemptKey(ctx, key), func(ctx context.Context) (err error) {
+	first, err := v.once(ctx, s.attemptKey(ctx, keys), func(ctx context.Context) (err error) {
 		p := &replacement{view: v, summary: bulk.NewSummary()}
 		resp, err = p.run(ctx, r)
 		return err
@@ -287,17 +287,16 @@ func (p *replacement) write(ctx context.Context, resp *pembav1.ReplaceTuplesResp
 	for _, f := range p.filters {
 		tx.PartOf = append(tx.PartOf, store.Deletion{Filter: f})
 	}
-	// As in OpenFGA, ReadChanges shows the deletes first, and a new condition as a delete and a write.
-	for _, u := range p.updates {
-		if u.Op != store.Create {
-			tx.Tuples = append(tx.Tuples, store.TupleUpdate{Op: store.Delete, Relationship: u.Relationship.Key()})
+	// As in OpenFGA, ReadChanges shows the deletes first.
+	var writes []store.TupleUpdate
+	for _, u := range bulk.TupleUpdates(p.updates, p.service.config.Replica.MaxAtomic(), false) {
+		if u.Op == store.Delete {
+			tx.Tuples = append(tx.Tuples, u)
+		} else {
+			writes = append(writes, u)
 		}
 	}
-	for _, u := range p.updates {
-		if u.Op != store.Delete {
-			tx.Tuples = append(tx.Tuples, store.TupleUpdate{Op: store.Create, Relationship: u.Relationship})
-		}
-	}
+	tx.Tuples = append(tx.Tuples, writes...)
 	result, err := p.propose(ctx, &tx)
 	if err != nil {
 		return err

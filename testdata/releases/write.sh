@@ -362,6 +362,22 @@ now >time.txt
 python3 -m zipfile -c "$out/store.zip" data continuous single.backup cascaded.json {original,interrupted}.fga.yaml {store,time}.txt
 rm -r data continuous single.backup
 
+# A keyed Write and replacement that pin their model, and whose grants were then revoked.
+serve --data-dir data
+pemba import openfga empty.fga.yaml
+field() { curl -fsS "http://${http#http://}$1" | python3 -c "import json, sys; print(json.load(sys.stdin)['$2'][0]['id'], end='')"; }
+store=$(field /stores stores | tee store.txt)
+model=$(field "/stores/$store/authorization-models" authorization_models | tee model.txt)
+write -H 'Idempotency-Key: share-plan' -d "{\"authorization_model_id\": \"$model\", \"writes\": $grant}" | grep 200
+curl -fsS "http://${http#http://}/pemba/v1/stores/replace-tuples" -H 'Idempotency-Key: share-news' -d "{
+    \"store_id\": \"$store\", \"model_id\": \"$model\", \"filters\": [{\"object\": \"doc:news\"}],
+    \"tuples\": [{\"object\": \"doc:news\", \"relation\": \"viewer\", \"user\": \"user:cy\"}]}"
+pemba relationship delete-object user:cy --store docs --yes
+stop
+now >time.txt
+python3 -m zipfile -c "$out/pinned-keys.zip" data {store,model,time}.txt
+rm -r data
+
 # What cluster version 11 stores: a source for a store, with a revocation that it has yet to apply.
 cat >app.yaml <<'END'
 name: app

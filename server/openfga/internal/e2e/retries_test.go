@@ -217,3 +217,25 @@ func TestKeysSurviveRestart(t *testing.T) {
 		t.Errorf("got %v, %v and the tuples %s; want %v", again, err, stored, first)
 	}
 }
+
+// An application writes its model at every start, and pins it.
+func TestRetryWithAnotherModel(t *testing.T) {
+	n := start(t, server.Config{})
+	id := n.newStore(t, teamModel)
+	for _, want := range []int{2, 0} {
+		model, err := n.writeModel(t.Context(), id, parseModel(t, teamModel))
+		must(t, err)
+		write := writeRequest(t, id, "doc:a#viewer@user:a")
+		write.AuthorizationModelId = model
+		_, err = n.Write(withKey(t.Context(), "write"), write)
+		must(t, err)
+		replace := replaceRequest(t, id, []string{"doc:b#viewer@user:a"}, &pembav1.TupleFilter{Object: new("doc:b")})
+		replace.ModelId = model
+		_, err = n.ReplaceTuples(withKey(t.Context(), "replace"), replace)
+		must(t, err)
+		if stored := n.teamTuples(t, id); len(stored) != want {
+			t.Fatalf("the store has %s, want %d tuples", stored, want)
+		}
+		n.load(t, id, "-doc:a#viewer@user:a", "-doc:b#viewer@user:a")
+	}
+}
