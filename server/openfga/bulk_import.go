@@ -168,15 +168,17 @@ func (in *tupleImporter) writeModel(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var check ownedCheck
 	return in.update(ctx, func(v *view) error {
-		if err := v.checkKeepsOwned(ctx, in.source); err != nil {
+		unchanged, err := check.run(ctx, v, in.source)
+		if err != nil {
 			return err
 		}
 		doc := v.storeDocument
 		doc.Newest = in.source.Id
 		update, err := put(v.key, doc, v.version)
 		if err == nil {
-			err = in.commitPart(ctx, v, in.held, append(parts, update))
+			err = in.commitPart(ctx, v, store.Transaction{Updates: in.held, Documents: append(parts, update), DocumentPreconditions: unchanged})
 		}
 		if err == nil {
 			in.newest = doc.Newest

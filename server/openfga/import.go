@@ -69,11 +69,12 @@ func (s *Service) ImportModel(ctx context.Context, r *pembav1.ImportModelRequest
 	if err := s.checkModel(m); err != nil {
 		resp.Invalid = err.Error()
 	}
+	var check ownedCheck
 	return resp, s.update(ctx, r.GetStoreId(), func(v *view) error {
 		if has, err := v.hasModel(ctx, m); has || err != nil {
 			return err
 		}
-		return v.addModel(ctx, m)
+		return v.addModel(ctx, m, &check)
 	})
 }
 
@@ -104,6 +105,7 @@ func (s *Service) ImportChanges(ctx context.Context, r *pembav1.ImportChangesReq
 	if n := len(r.GetProgress()); n > maxProgress {
 		return nil, oversize.Mark(invalid("progress has %d bytes; at most %d are allowed", n, maxProgress))
 	}
+	checks := make([]ownedCheck, len(r.GetModels()))
 	return &pembav1.ImportChangesResponse{}, s.update(ctx, r.GetStoreId(), func(v *view) error {
 		var progress string
 		version, err := get(v.snap.Snapshot, v.Space.progress(), &progress)
@@ -115,10 +117,13 @@ func (s *Service) ImportChanges(ctx context.Context, r *pembav1.ImportChangesReq
 		}
 		tuples, badChange := v.imported(r.GetChanges())
 		note, err := put(v.Space.progress(), r.GetProgress(), version)
-		documents, badState := v.importedDocuments(ctx, r)
-		if err = cmp.Or(badChange, badState, err); err == nil {
-			_, err = v.commit(ctx, &store.Transaction{Tuples: tuples, Documents: append(documents, note)})
+		tx := &store.Transaction{Tuples: tuples}
+		badState := v.addImportedDocuments(ctx, tx, r, checks)
+		if err := cmp.Or(badChange, badState, err); err != nil {
+			return err
 		}
+		tx.Documents = append(tx.Documents, note)
+		_, err = v.commit(ctx, tx)
 		return err
 	})
 }

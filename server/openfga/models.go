@@ -12,6 +12,7 @@ import (
 
 	"github.com/pemba-authz/pemba/server/internal/oversize"
 	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/server/store"
 )
 
 // WriteAuthorizationModel adds a model, which becomes the newest.
@@ -23,11 +24,12 @@ func (s *Service) WriteAuthorizationModel(ctx context.Context, r *fga.WriteAutho
 	if err := s.checkModel(m); err != nil {
 		return nil, refuse(fga.ErrorCode_invalid_authorization_model, "%v", err)
 	}
+	var check ownedCheck
 	err := s.update(ctx, r.GetStoreId(), func(v *view) (err error) {
 		if m.Id, err = idAfter(v.Newest); err != nil {
 			return err
 		}
-		return v.addModel(ctx, m)
+		return v.addModel(ctx, m, &check)
 	})
 	if err != nil {
 		return nil, err
@@ -84,8 +86,9 @@ func idAfter(newest string) (string, error) {
 	return id.String(), nil
 }
 
-func (v *view) addModel(ctx context.Context, m *fga.AuthorizationModel) error {
-	if err := v.checkKeepsOwned(ctx, m); err != nil {
+func (v *view) addModel(ctx context.Context, m *fga.AuthorizationModel, check *ownedCheck) error {
+	unchanged, err := check.run(ctx, v, m)
+	if err != nil {
 		return err
 	}
 	parts, err := putParts(v.Space.model(m.Id), m)
@@ -94,7 +97,12 @@ func (v *view) addModel(ctx context.Context, m *fga.AuthorizationModel) error {
 	}
 	doc := v.storeDocument
 	doc.Newest = max(doc.Newest, m.Id)
-	return v.save(ctx, doc, parts...)
+	update, err := put(v.key, doc, v.version)
+	if err != nil {
+		return err
+	}
+	_, err = v.propose(ctx, &store.Transaction{DocumentPreconditions: unchanged, Documents: append(parts, update)})
+	return err
 }
 
 // ReadAuthorizationModel returns a model as it was written.

@@ -108,6 +108,11 @@ func (t *State) Plan(ctx context.Context, snap *store.Snapshot, next *State) (*p
 	for _, names := range [][]string{p.Added, p.Changed, p.Removed} {
 		slices.Sort(names)
 	}
+	refusal, err := t.service.refusalBySources(ctx, t.ID, next.Schema())
+	if err != nil {
+		return nil, err
+	}
+	p.Refusal = refusal
 	if err := t.countExclusive(ctx, snap, next, p.IgnoredTuples); err != nil {
 		return nil, err
 	}

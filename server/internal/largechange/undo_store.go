@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 
+	"github.com/pemba-authz/pemba/server/internal/bulk"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/openfga"
 	"github.com/pemba-authz/pemba/server/replica"
@@ -53,12 +54,7 @@ func (t *undoTarget) propose(ctx context.Context, tx store.Transaction) (replica
 	if t.in == nil {
 		return t.runner.ProposeKeyed(ctx, tx, "") // an undo is idempotent without a key
 	}
-	for _, u := range tx.Updates {
-		if u.Op == store.Touch && 2*len(tx.Updates) <= t.runner.Replica.MaxAtomic() { // as ReadChanges shows any other replacement
-			tx.Tuples = append(tx.Tuples, store.TupleUpdate{Op: store.Delete, Relationship: u.Relationship.Key()})
-		}
-		tx.Tuples = append(tx.Tuples, store.TupleUpdate{Op: u.Op, Relationship: u.Relationship, Lenient: tx.UnnamedSince != 0})
-	}
+	tx.Tuples = bulk.TupleUpdates(tx.Updates, t.runner.Replica.MaxAtomic(), tx.UnnamedSince != 0)
 	tx.Updates = nil
 	result, err := t.in.Propose(ctx, tx)
 	if errors.Is(err, openfga.ErrTupleChanged) {

@@ -12,6 +12,7 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/pembaapi"
+	"github.com/pemba-authz/pemba/server/internal/sourcehost"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
@@ -25,7 +26,7 @@ func (s storeService) WriteSourceBulk(stream pembav1.StoreService_WriteSourceBul
 	return pembaapi.WriteSourceBulk(s.server.backend, stream)
 }
 
-// These methods implement the sourceHost of package openfga.
+var _ sourcehost.Host = openFGAHost{}
 
 func (h openFGAHost) CheckOwner(r *engine.Relationship) error { return h.backend.CheckOwner(r) }
 

@@ -73,6 +73,7 @@ export const stores = {
     changes: 'Changes to the model',
     kinds: { added: 'Added', changed: 'Changed', removed: 'Removed' },
     same: 'No type, relation or condition changes.',
+    refused: 'The store would refuse this model',
     ignored: 'Stored tuples that this model ignores',
     revived: 'Ignored tuples that will apply again',
   },

@@ -14,6 +14,7 @@ export function Plan({ model, newest }: { model: string; newest: string }) {
   const changes = (['removed', 'changed', 'added'] as const).flatMap((kind) => (plan?.[kind] ?? []).map((name) => ({ kind, name })))
   return (
     <Stack gap="xs">
+      {plan?.refusal && <Alert color="red" variant="light" py="xs" title={t.refused}>{plan.refusal}</Alert>}
       <Comparison request={request} />
       {plan && changes.length === 0 && <Text size="sm">{t.same}</Text>}
       {changes.length > 0 && (

@@ -1590,6 +1590,9 @@ type ModelPlan struct {
 	// These count stored tuples by TYPE#RELATION.
 	IgnoredTuples map[string]uint64 `protobuf:"bytes,5,rep,name=ignored_tuples,json=ignoredTuples,proto3" json:"ignored_tuples,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // only the current model allows them
 	RevivedTuples map[string]uint64 `protobuf:"bytes,6,rep,name=revived_tuples,json=revivedTuples,proto3" json:"revived_tuples,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // only the new model allows them
+	// Why the store would refuse the model now, because it removes or ignores what a PostgreSQL source
+	// owns. Empty if it would accept it.
+	Refusal       string `protobuf:"bytes,7,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1664,6 +1667,13 @@ func (x *ModelPlan) GetRevivedTuples() map[string]uint64 {
 		return x.RevivedTuples
 	}
 	return nil
+}
+
+func (x *ModelPlan) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
 }
 
 // AccessCount counts the differences of one permission. A wildcard counts as one subject.
@@ -1920,14 +1930,15 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12\x1d\n" +
 	"\n" +
 	"store_name\x18\x02 \x01(\tR\tstoreName\x12\x19\n" +
-	"\bmodel_id\x18\x03 \x01(\tR\amodelId\"\x92\x03\n" +
+	"\bmodel_id\x18\x03 \x01(\tR\amodelId\"\xac\x03\n" +
 	"\tModelPlan\x12\x19\n" +
 	"\bmodel_id\x18\x01 \x01(\tR\amodelId\x12\x14\n" +
 	"\x05added\x18\x02 \x03(\tR\x05added\x12\x18\n" +
 	"\aremoved\x18\x03 \x03(\tR\aremoved\x12\x18\n" +
 	"\achanged\x18\x04 \x03(\tR\achanged\x12M\n" +
 	"\x0eignored_tuples\x18\x05 \x03(\v2&.pemba.v1.ModelPlan.IgnoredTuplesEntryR\rignoredTuples\x12M\n" +
-	"\x0erevived_tuples\x18\x06 \x03(\v2&.pemba.v1.ModelPlan.RevivedTuplesEntryR\rrevivedTuples\x1a@\n" +
+	"\x0erevived_tuples\x18\x06 \x03(\v2&.pemba.v1.ModelPlan.RevivedTuplesEntryR\rrevivedTuples\x12\x18\n" +
+	"\arefusal\x18\a \x01(\tR\arefusal\x1a@\n" +
 	"\x12IgnoredTuplesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a@\n" +

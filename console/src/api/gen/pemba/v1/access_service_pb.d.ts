@@ -1697,6 +1697,14 @@ export declare type ModelPlan = Message<"pemba.v1.ModelPlan"> & {
    * @generated from field: map<string, uint64> revived_tuples = 6;
    */
   revivedTuples: { [key: string]: bigint };
+
+  /**
+   * Why the store would refuse the model now, because it removes or ignores what a PostgreSQL source
+   * owns. Empty if it would accept it.
+   *
+   * @generated from field: string refusal = 7;
+   */
+  refusal: string;
 };
 
 /**
@@ -1744,6 +1752,14 @@ export declare type ModelPlanJson = {
    * @generated from field: map<string, uint64> revived_tuples = 6;
    */
   revivedTuples?: { [key: string]: string };
+
+  /**
+   * Why the store would refuse the model now, because it removes or ignores what a PostgreSQL source
+   * owns. Empty if it would accept it.
+   *
+   * @generated from field: string refusal = 7;
+   */
+  refusal?: string;
 };
 
 /**

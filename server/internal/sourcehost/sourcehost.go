@@ -1,0 +1,26 @@
+// Package sourcehost has the interface through which OpenFGA's stores learn about PostgreSQL sources.
+//
+// Package openfga finds it by a type assertion, because its released Host cannot gain methods. The
+// server asserts at compile time that it implements it, or a changed signature would switch off the
+// guards of ownership and staleness.
+package sourcehost
+
+import (
+	"context"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/sourcestate"
+	"github.com/pemba-authz/pemba/schema"
+)
+
+// Host is an openfga.Host that has sources. Kinds and tuples have stored names.
+type Host interface {
+	// CheckOwner refuses a tuple that a source owns. Propose does too, so this only makes a plan fail early.
+	CheckOwner(*engine.Relationship) error
+
+	// Owners returns the source of each owned kind.
+	Owners(storeID string) (map[sourcestate.Gives]string, error)
+
+	// StaleGuard returns what refuses the call's questions that depend on a stale source, or nil.
+	StaleGuard(ctx context.Context, model *schema.Schema) func(*schema.Relation) error
+}
