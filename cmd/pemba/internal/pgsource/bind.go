@@ -294,8 +294,8 @@ func (in *installer) analyze(ctx context.Context, r *rule) (tables []dependency,
 	maps.Copy(ids, r.Objects)
 	r.Objects = ids
 	for _, d := range reads {
-		if d.Unfit != "" {
-			return nil, fmt.Errorf("the query uses %s, which is %s: triggers cannot observe its changes", d.Name, d.Unfit)
+		if err := d.checkObservable(); err != nil {
+			return nil, err
 		}
 		if d.Named {
 			r.Names[d.Name] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Names[d.Name], d.Columns))))

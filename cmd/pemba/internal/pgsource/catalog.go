@@ -47,6 +47,15 @@ type dependency struct {
 	Partitions       []string          // and itself, qualified but not quoted
 }
 
+func (d *dependency) checkObservable() error {
+	if d.Unfit != "" {
+		return fmt.Errorf("the query uses %s, which is %s: triggers cannot observe its changes", d.Name, d.Unfit)
+	}
+	return nil
+}
+
+const mutableFunction = "a function that is not immutable"
+
 func dependencies(ctx context.Context, tx pgx.Tx, view string) ([]dependency, error) {
 	return collect[dependency](ctx, tx, viewDependencies+`, actions AS (SELECT ev_action::text AS tree FROM pg_rewrite WHERE ev_class IN (SELECT id FROM uses))
 		SELECT c.oid, `+qualifiedName+`, c.oid::regclass::text,
@@ -67,7 +76,7 @@ func dependencies(ctx context.Context, tx pgx.Tx, view string) ([]dependency, er
 			FROM pg_attribute a JOIN uses u ON u.id = attrelid AND u.attnum = a.attnum LEFT JOIN pg_collation l ON l.oid = attcollation
 			WHERE attrelid = c.oid) a (names, virtual, nondeterministic)
 		WHERE c.oid IN (SELECT id FROM uses WHERE class = 'pg_class'::regclass)
-		UNION ALL SELECT oid, oid::regprocedure::text, '', 'a function that is not immutable', '', false, false, false, false, false, '{}', '{}', '{}' FROM pg_proc
+		UNION ALL SELECT oid, oid::regprocedure::text, '', '`+mutableFunction+`', '', false, false, false, false, false, '{}', '{}', '{}' FROM pg_proc
 		WHERE provolatile <> 'i' AND pronamespace <> 'pg_catalog'::regnamespace AND oid IN (SELECT id FROM uses WHERE class = 'pg_proc'::regclass
 			UNION SELECT oprcode::oid FROM pg_operator JOIN uses ON class = 'pg_operator'::regclass AND id = oid)
 		ORDER BY 4 DESC, 2`, []string{view}, view)

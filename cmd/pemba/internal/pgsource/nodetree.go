@@ -2,6 +2,7 @@ package pgsource
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -75,6 +76,20 @@ func (n *node) list() []*node {
 		return nil
 	}
 	return n.items
+}
+
+// numbers returns the distinct values of some fields anywhere in a tree.
+func (n *node) numbers(fields ...string) (all []int) {
+	for _, field := range fields {
+		if i := n.number(field); i != 0 {
+			all = append(all, i)
+		}
+	}
+	for _, item := range n.list() {
+		all = append(all, item.numbers(fields...)...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // item counts from 1, as the references in a tree do.

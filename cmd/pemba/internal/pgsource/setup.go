@@ -29,11 +29,11 @@ type installer struct {
 }
 
 // Setup installs or replaces the rules, claims their relationships, and returns its SQL.
-// A dry run rolls back and claims nothing.
-func (s *Source) Setup(ctx context.Context, rules *Rules, dryRun bool) (script string, err error) {
+// With rollBack, it changes and claims nothing.
+func (s *Source) Setup(ctx context.Context, rules *Rules, rollBack bool) (script string, err error) {
 	var newID bool
 	err = s.connected(ctx, func() (err error) {
-		newID, err = s.checkTarget(ctx, dryRun)
+		newID, err = s.checkTarget(ctx, rollBack)
 		return err
 	})
 	if err != nil {
@@ -50,14 +50,14 @@ func (s *Source) Setup(ctx context.Context, rules *Rules, dryRun bool) (script s
 			if err := in.addViews(ctx); err != nil {
 				return err
 			}
-			if err := in.addTriggers(ctx); err != nil || dryRun {
+			if err := in.addTriggers(ctx); err != nil || rollBack {
 				return cmp.Or(err, errDryRun)
 			}
 			_, err := tx.Exec(ctx, s.sql("UPDATE @.state SET id = $1, %s", followedHere), s.id)
 			return err
 		})
 	}
-	if dryRun {
+	if rollBack {
 		err = install()
 	} else {
 		err = s.withClaim(ctx, newID, install)
@@ -72,13 +72,14 @@ func (s *Source) Setup(ctx context.Context, rules *Rules, dryRun bool) (script s
 }
 
 // checkTarget refuses a physical clone. With Replace it needs a new id, which displaces the original.
-func (s *Source) checkTarget(ctx context.Context, dryRun bool) (newID bool, _ error) {
+func (s *Source) checkTarget(ctx context.Context, rollBack bool) (newID bool, _ error) {
 	if err := s.identify(ctx); err != nil && pgwriter.Code(err) != notPermitted {
 		return false, err
-	} else if err == nil && s.database.Version < 14 {
-		return false, fmt.Errorf("the server is PostgreSQL %d; sources need 14 or newer", s.database.Version)
 	}
-	if ours := !dryRun && s.loadBoth(ctx) == nil && s.doc.ID == s.id; !ours { // setup itself reports a failure to load
+	if err := s.checkVersion(); err != nil {
+		return false, err
+	}
+	if ours := !rollBack && s.loadBoth(ctx) == nil && s.doc.ID == s.id; !ours { // setup itself reports a failure to load
 		return false, nil
 	}
 	switch {
@@ -90,6 +91,14 @@ func (s *Source) checkTarget(ctx context.Context, dryRun bool) (newID bool, _ er
 		return false, s.errCopy()
 	}
 	return false, nil
+}
+
+// checkVersion passes if the role was not permitted to identify the database.
+func (s *Source) checkVersion() error {
+	if v := s.database.Version; v != 0 && v < 14 {
+		return fmt.Errorf("the server is PostgreSQL %d; sources need 14 or newer", v)
+	}
+	return nil
 }
 
 // withClaim validates the rules and claims their relationships before install, so that the

@@ -14,7 +14,8 @@ import (
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 )
 
-// Verification is the result of Verify.
+// Verification is the result of Verify. A changed relationship counts as both missing and surplus,
+// except in Rules.
 type Verification struct {
 	Relationships int      `json:"relationships"`
 	Missing       int      `json:"missing"`
@@ -23,6 +24,8 @@ type Verification struct {
 	BadRows       int      `json:"bad_rows"`
 	Examples      []string `json:"examples,omitempty"`
 	Blocked       []string `json:"blocked,omitempty"` // rules whose changes do not arrive
+
+	Rules []*RuleReport `json:"rules"`
 
 	// The differences that no alteration accounts for.
 	unexplained int
@@ -45,6 +48,7 @@ func (s *Source) verify(ctx context.Context, v *Verification) error {
 	var at string
 	rd := &round{}
 	defer rd.rows.close()
+	report := s.newReport(rd)
 	err := s.connected(ctx, func() (err error) {
 		if err := cmp.Or(s.loadBoth(ctx), s.identify(ctx), s.readSchema(ctx), s.checkID()); err != nil {
 			return err
@@ -56,7 +60,7 @@ func (s *Source) verify(ctx context.Context, v *Verification) error {
 		if err == nil && len(rd.rules) > 0 {
 			at, err = s.readAll(ctx, rd)
 		}
-		return cmp.Or(err, rd.unsafe)
+		return err
 	})
 	if err != nil {
 		return err
@@ -64,6 +68,7 @@ func (s *Source) verify(ctx context.Context, v *Verification) error {
 	if e, ok := errors.AsType[*ruleError](rd.unbound); ok {
 		v.Blocked = append(v.Blocked, e.Error())
 	}
+	report.begin(rd)
 	var verdict migrate.Verdict
 	differs := map[sourcestate.Gives]bool{}
 	_, err = s.compare(ctx, at, rd, func(d difference) {
@@ -71,14 +76,16 @@ func (s *Source) verify(ctx context.Context, v *Verification) error {
 			v.Pending++
 			return
 		}
-		if d.wanted != nil {
-			verdict.AddMissing(s.plain(*d.wanted).String())
+		f := s.finding(d)
+		report.add(f)
+		if f.Wanted != "" {
+			verdict.AddMissing(f.Wanted)
 		}
-		if d.stored != nil {
-			verdict.AddSurplus(s.plain(*d.stored).String())
+		if f.Stored != "" {
+			verdict.AddSurplus(f.Stored)
 		}
-		if g := sourcestate.GivesOf(new(d.relationship())); rd.unbound == nil && !rd.altered[g] {
-			differs[g] = true
+		if rd.unbound == nil && !rd.altered[f.Gives] {
+			differs[f.Gives] = true
 			v.unexplained++
 		}
 	})
@@ -87,10 +94,12 @@ func (s *Source) verify(ctx context.Context, v *Verification) error {
 			v.differing = append(v.differing, r)
 		}
 	}
-	v.Relationships = rd.rows.lines
+	v.Relationships = report.Relationships
 	v.Missing = verdict.Missing
 	v.Surplus = verdict.Surplus
-	v.BadRows = len(rd.bad)
+	v.BadRows = report.BadRows
+	v.Rules = report.Rules
+	v.Blocked = append(v.Blocked, rd.refusals()...)
 	v.Examples = verdict.Examples
 	return err
 }
@@ -140,6 +149,9 @@ func (s *Source) readAll(ctx context.Context, rd *round) (at string, err error) 
 				if err := s.readMarks(ctx, tx, rd, s.doc.Position.Snapshot); err != nil {
 					return err
 				}
+			}
+			for _, r := range rd.rules {
+				s.protectIfFirst(rd, r, rd.altered[r.Gives] || s.unmarked(rd) != "")
 			}
 			rd.all = true
 			return s.readRows(ctx, tx, rd)

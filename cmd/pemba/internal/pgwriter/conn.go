@@ -35,7 +35,7 @@ SET LOCAL idle_in_transaction_session_timeout = '30s';`
 const firstQuery = `
 SELECT set_config('transaction_timeout', '0', true) WHERE current_setting('transaction_timeout', true) IS NOT NULL`
 
-// Conn is a connection to a primary server. After an error, close it and connect again.
+// Conn is a connection to a database. After an error, close it and connect again.
 type Conn struct {
 	schema, name string
 	resolved     map[string][]string // the IP addresses of the URL's hosts
@@ -53,6 +53,20 @@ type Conn struct {
 // Connect connects to a database. Processes with the same schema and name exclude each
 // other. The name is also the application_name.
 func Connect(ctx context.Context, url, schema, name string) (*Conn, error) {
+	return connect(ctx, url, schema, name, func(config *pgx.ConnConfig) {
+		if config.ValidateConnect == nil {
+			config.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
+		}
+	})
+}
+
+// ConnectReader is Connect for a process that never acquires the lease, so it also accepts a
+// standby or a read-only role. It passes the server's notices to a function.
+func ConnectReader(ctx context.Context, url, schema, name string, notice pgconn.NoticeHandler) (*Conn, error) {
+	return connect(ctx, url, schema, name, func(config *pgx.ConnConfig) { config.OnNotice = notice })
+}
+
+func connect(ctx context.Context, url, schema, name string, configure func(*pgx.ConnConfig)) (*Conn, error) {
 	if schema == "" || len(schema) > 63 {
 		return nil, fmt.Errorf("the schema name %q must have 1 to 63 bytes", schema)
 	}
@@ -64,9 +78,7 @@ func Connect(ctx context.Context, url, schema, name string) (*Conn, error) {
 	config.RuntimeParams["client_encoding"] = "UTF8"    // the default is the database's
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec // prepared statements would stay in a pool
 	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, responseTimeout)
-	if config.ValidateConnect == nil {
-		config.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
-	}
+	configure(config)
 	resolved := map[string][]string{}
 	lookup := config.LookupFunc
 	config.LookupFunc = func(ctx context.Context, host string) ([]string, error) {

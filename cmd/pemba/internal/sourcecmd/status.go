@@ -126,8 +126,10 @@ Changes that wait for the next round count as pending, so it can run beside pemb
 			}
 			counts := []any{v.Relationships, v.Missing, v.Surplus, v.Pending, v.BadRows}
 			summary := fmt.Sprintf("relationships: %d, missing: %d, surplus: %d, pending: %d, bad rows: %d", counts...)
+			unsound := slices.DeleteFunc(slices.Clone(v.Rules), func(r *pgsource.RuleReport) bool { return r.Findings() == 0 })
+			lines := slices.Concat([]string{summary}, v.Blocked, ruleLines(unsound))
 			err = a.One([]string{"relationships", "missing", "surplus", "pending", "bad_rows"},
-				cli.Item{Text: strings.Join(slices.Concat([]string{summary}, v.Blocked, v.Examples), "\n  "), Cells: strings.Fields(fmt.Sprint(counts...)), Value: v})
+				cli.Item{Text: strings.Join(lines, "\n  "), Cells: strings.Fields(fmt.Sprint(counts...)), Value: v})
 			if err == nil && v.Missing+v.Surplus+len(v.Blocked) > 0 {
 				return cli.ErrNegative
 			}
