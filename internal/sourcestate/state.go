@@ -58,7 +58,7 @@ type State struct {
 
 	Store string `json:"store,omitempty"` // the id of the OpenFGA store that has Owns; "" for the main schema
 
-	Created time.Time `json:"created,omitzero"`  // the lag counts from here until a round is done
+	Created time.Time `json:"created,omitzero"`  // the lag counts from here until a round is done: setup, or the first staleness limit
 	Problem string    `json:"problem,omitempty"` // why no round completes
 
 	MaxStaleness time.Duration `json:"max_staleness,omitempty"` // the lag from which its relationships decide nothing; 0 for no limit
@@ -83,7 +83,7 @@ func Parse(value []byte) (State, error) {
 // Operation names a round of the source in a suspension.
 func Operation(name string) string { return "import for " + Key(name) }
 
-// AsOf returns the time of the last complete round, or of the source's creation if it has none.
+// AsOf returns the time of the last complete round, or Created if there is none.
 func (s *State) AsOf() time.Time {
 	if s.Position.Time.IsZero() {
 		return s.Created

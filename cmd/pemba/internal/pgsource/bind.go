@@ -43,6 +43,9 @@ func (f *Follower) bind(ctx context.Context) error {
 		failed, err = in.rebind(ctx)
 		return err
 	})
+	if err == nil {
+		err = f.findContextFaults(ctx)
+	}
 	return cmp.Or(err, errors.Join(failed...))
 }
 

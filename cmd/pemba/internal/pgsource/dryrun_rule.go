@@ -33,6 +33,9 @@ func (p *queryParser) notice(_ *pgconn.PgConn, n *pgconn.Notice) {
 
 // checkRule is the counterpart of addRule. It proves no keys, which needs the source's functions.
 func (p *queryParser) checkRule(ctx context.Context, r *rule) error {
+	// The role may be unable to read the installed rules. Where the document does not tell either, it warns.
+	unchanged := len(p.doc.Queries) == 0 || slices.Contains(p.doc.Queries, r.digest())
+	r.written.accepted = unchanged && slices.Contains(p.doc.Owns, r.Gives)
 	var tables []dependency
 	err := p.checkGives(r)
 	if err == nil && r.written.short {

@@ -1,10 +1,13 @@
 package pgsource
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/jackc/pgx/v5/pgtype"
 )
 
 // node is a value in the text of a pg_node_tree, which is how PostgreSQL stores a view. Unlike the
@@ -111,6 +114,65 @@ func (n *node) resultType() int {
 		return n.field("subselect").output(1).resultType()
 	}
 	return 0
+}
+
+// valueType is resultType for more kinds of expression, including constants.
+func (n *node) valueType() int {
+	switch n.String() {
+	case "TARGETENTRY":
+		return n.field("expr").valueType()
+	case "JSONCONSTRUCTOREXPR":
+		return pgtype.JSONOID
+	case "SUBLINK":
+		if n.number("subLinkType") < expressionSublink {
+			return pgtype.BoolOID
+		}
+	}
+	return cmp.Or(n.resultType(), n.number("consttype"), n.number("array_typeid"), n.number("row_typeid"), n.number("refrestype"), n.number("typeId"))
+}
+
+// expressionSublink is the first type of subquery that is no test, such as EXISTS or IN.
+const expressionSublink = 4
+
+// arguments returns the operands of a call, an operator, a cast through text or a constructor.
+func (n *node) arguments() []*node {
+	switch n.String() {
+	case "COERCEVIAIO":
+		return []*node{n.field("arg")}
+	case "FUNCEXPR", "OPEXPR", "AGGREF", "WINDOWFUNC", "ROWEXPR", "JSONCONSTRUCTOREXPR":
+		return slices.DeleteFunc(slices.Clone(n.field("args").list()), (*node).isJunk)
+	}
+	return nil
+}
+
+// isJunk reports whether an entry of a target list only serves for sorting or grouping.
+func (n *node) isJunk() bool { return n.field("resjunk").String() == "true" }
+
+// constantBytes returns the value of a constant as the server has it in memory, or nil.
+func (n *node) constantBytes() (value []byte) {
+	start := slices.IndexFunc(n.list(), func(item *node) bool { return item.String() == "[" })
+	if n.String() != "CONST" || start < 0 {
+		return nil
+	}
+	for _, item := range n.items[start+1:] {
+		if b, err := strconv.Atoi(item.text); err == nil {
+			value = append(value, byte(b))
+		}
+	}
+	return value
+}
+
+// constantText returns the value of a text or of a literal without a type, or "".
+func (n *node) constantText() string {
+	const header = 4
+	value := n.constantBytes()
+	switch {
+	case n.number("consttype") == pgtype.UnknownOID:
+		return strings.TrimSuffix(string(value), "\x00")
+	case n.number("consttype") == pgtype.TextOID && len(value) >= header:
+		return string(value[header:])
+	}
+	return ""
 }
 
 // output returns the expression of a query's nth column.

@@ -22,12 +22,14 @@ type Rules struct {
 	rules []*rule
 }
 
-// writtenRule is what only the file says about a rule.
+// writtenRule is what only setup knows about a rule.
 type writtenRule struct {
 	place          string // file:line
 	entries        []*entry
 	short          bool // the query is built from the only entry, and these:
 	expires, where string
+
+	accepted bool // an earlier release has set up the same rule, without checking its context
 }
 
 // entry is an item of tables, or the table of the short form.

@@ -200,6 +200,9 @@ func (in *installer) addViews(ctx context.Context) error {
 	if err := in.exec(ctx, append([]string{in.dropViewsSQL(), in.tablesSQL()}, in.functionsSQL()...)...); err != nil {
 		return err
 	}
+	if err := in.acceptFormerRules(ctx); err != nil {
+		return err
+	}
 	for _, r := range in.Rules {
 		if err := in.addRule(ctx, r); err != nil {
 			return err

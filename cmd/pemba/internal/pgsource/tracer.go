@@ -53,7 +53,10 @@ func (in *installer) inputs(ctx context.Context, t *tracer) ([]typedInput, error
 // not count. A scope is a query, preceded by those that enclose it.
 type tracer struct {
 	views map[int]*node
-	seen  map[*node]bool
+	seen  map[*node]bool // the expressions that the column depends on
+
+	followsRows bool    // into references to a whole row, as in to_jsonb(shares)
+	rowFields   []*node // the expressions of such rows of views and subqueries
 
 	zoned           bool
 	parsed          bool  // it calls toTimestamp
@@ -62,6 +65,10 @@ type tracer struct {
 
 func (t *tracer) column(scope []*node, column int) {
 	query := scope[len(scope)-1]
+	if column == 0 && t.followsRows {
+		t.row(scope)
+		return
+	}
 	x := query.output(column)
 	if x.String() == "COERCEVIAIO" && x.resultType() == pgtype.TimestamptzOID { // the text may lack an offset
 		t.zoned = true
@@ -77,6 +84,16 @@ func (t *tracer) column(scope []*node, column int) {
 			t.zoned = true
 		}
 		t.column(append(slices.Clip(scope), branch), column)
+	}
+}
+
+// row follows every column of a query.
+func (t *tracer) row(scope []*node) {
+	for i, entry := range scope[len(scope)-1].field("targetList").list() {
+		if !entry.isJunk() {
+			t.rowFields = append(t.rowFields, entry.field("expr"))
+			t.column(scope, i+1)
+		}
 	}
 }
 

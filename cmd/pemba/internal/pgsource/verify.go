@@ -56,6 +56,9 @@ func (s *Source) verify(ctx context.Context, v *Verification) error {
 		if s.isMovedCopy() {
 			return s.errMoved()
 		}
+		if err := s.findContextFaults(ctx); err != nil {
+			return err
+		}
 		rd.rules, v.Blocked, err = s.boundRules(ctx)
 		if err == nil && len(rd.rules) > 0 {
 			at, err = s.readAll(ctx, rd)

@@ -1,0 +1,215 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/protobuf/types/known/structpb"
+)
+
+func TestSourceAdoption(t *testing.T) {
+	appCases(t, map[string]func(*appWorld){
+		"bad_rows": (*appWorld).adoptedBadRows, "bad_tuples": (*appWorld).adoptedBadTuples,
+		"deadlines": (*appWorld).deadlines, "faulty_times": (*appWorld).faultyTimes, "earlier_times": (*appWorld).earlierTimes,
+	})
+}
+
+// keeps requires that the first round is blocked, and leaves these relationships.
+func (w *appWorld) keeps(want string, flags ...string) {
+	w.Helper()
+	const reason = "whose rows are bad"
+	w.refused(reason, w.command("follow", append([]string{"app", "--once", "--allow-deletes"}, flags...)...)...)
+	w.exits(3, []string{"source", "status"}, "blocked", reason)
+	w.exits(3, w.command("verify", "app"), reason)
+	if got := w.stored(); got != want {
+		w.Fatalf("got %.500s, want %s", got, want)
+	}
+}
+
+func (w *appWorld) adoptedBadRows() {
+	w.withLevels()
+	w.change("document:1#viewer@user:a", "document:1#viewer@user:gone")
+	w.exec("INSERT INTO grants VALUES (1, 'a', 'unknown'); INSERT INTO grants SELECT 0, generate_series(1, 10001), 'unknown'")
+	w.run(w.command("setup", w.file(levelRules))...)
+	w.keeps("1#viewer@a")
+	w.exec("UPDATE grants SET caveat = 'other' WHERE doc = 1; DELETE FROM grants WHERE doc = 0")
+	w.keeps("1#viewer@a")
+	w.gives("1#viewer@a 2#viewer@b", "UPDATE grants SET caveat = NULL; INSERT INTO grants VALUES (2, 'b')")
+
+	w.run(w.command("setup", w.file(strings.Replace(levelRules, "caveat,", "'unknown' AS caveat,", 1)))...)
+	w.keeps("1#viewer@a 2#viewer@b")
+
+	// An established rule revokes, also in a full comparison and beside a new rule.
+	w.exec("UPDATE grants SET caveat = 'unknown' WHERE doc = 2")
+	w.install(levelRules + "  - {gives: document#viewer@group#member, table: bans, resource: doc, subject: login}")
+	w.gives("1#viewer@a", "")
+	w.run(w.command("verify", "app")...)
+
+	w.change("group:g#member@user:c")
+	w.run(w.command("setup", w.file(levelRules+`  - {gives: group#member@user, query: "SELECT 'g' AS resource, 'c' AS subject, 'low' AS caveat FROM docs"}`))...)
+	w.keeps("1#viewer@a group:g#member@c")
+	w.install(levelRules)
+
+	w.exec("UPDATE grants SET caveat = 'unknown'; UPDATE pemba_app.state SET id = DEFAULT")
+	w.keeps("1#viewer@a group:g#member@c", "--replace")
+}
+
+func (w *appWorld) adoptedBadTuples() {
+	w.createFedStore()
+	w.exec(fedTables + "; INSERT INTO viewers VALUES (1, 'ana@x.org')")
+	_, err := w.cl.OpenFGA.Write(w.Context(), &fga.WriteRequest{StoreId: fedStore, Writes: &fga.WriteRequestWrites{
+		TupleKeys: []*fga.TupleKey{{Object: "doc:1", Relation: "viewer", User: "user:ana@x.org"}},
+	}})
+	w.ok(err)
+	rules := strings.Replace(fedRules, "table: viewers, resource: doc, subject: login",
+		`query: "SELECT doc AS resource, login AS subject, 'atLevel' AS condition FROM viewers"`, 1)
+	w.exits(3, w.dryRun(rules), "Pemba has doc:1#viewer@user:ana@x.org", "blocked: the first round")
+	w.run(w.command("setup", w.file(rules))...)
+	w.keeps("")
+	w.exits(0, w.dryRun(fedRules))
+}
+
+// withDeadlines has a caveat and a condition, and a share that ends at 2040-01-01T00:00:00Z or lasts
+// 25 hours, in a database that is not on UTC.
+func (w *appWorld) withDeadlines() {
+	const until = "until(now timestamp, ends timestamp) { now < ends }"
+	const within = "within(age duration, lasts duration) { age < lasts }"
+	w.define("definition user", "caveat "+until+"\ncaveat "+within+"\ndefinition user", "user:*", "user with until | user with within")
+	colons := strings.NewReplacer(" timestamp", ": timestamp", " duration", ": duration")
+	w.createFedStore("user:*", "user with until, user with within", "condition ", colons.Replace("condition "+until+"\ncondition "+within+"\ncondition "))
+	w.admin.exec("ALTER DATABASE " + w.db.Config().Database + " SET timezone = 'America/Los_Angeles'")
+	w.exec(`CREATE DOMAIN moment AS timestamp;
+		CREATE TABLE acl (doc int PRIMARY KEY, zoned timestamptz, plain timestamp(3), day date, span interval, own moment, starts timestamptz);
+		INSERT INTO acl VALUES (1, '2040-01-01Z', '2040-01-01', '2040-01-01', '1 day 1 hour', '2040-01-01', '2039-12-30 23:00Z');
+		CREATE VIEW wrapped AS SELECT doc, jsonb_build_object('ends', plain) AS plain, jsonb_build_object('ends', plain::timestamptz) AS shifted FROM acl`)
+}
+
+func contextRules(caveat, context string) string {
+	query := fmt.Sprintf("SELECT doc AS resource, 'ana' AS subject, '%s' AS condition, %s AS context FROM acl", caveat, context)
+	return fmt.Sprintf("name: app\nrules: [{gives: document#viewer@user, query: %q}]", query)
+}
+
+func endsRules(value string) string {
+	return contextRules("until", "jsonb_build_object('ends', "+value+")")
+}
+
+// decides requires the same answer from the caveat and the condition.
+func (w *appWorld) decides(want bool, parameter, value string) {
+	w.Helper()
+	context := &structpb.Struct{Fields: map[string]*structpb.Value{parameter: structpb.NewStringValue(value)}}
+	r := pgUpdate("document:1#view@user:ana").Relationship
+	main, err := w.cl.Permissions.CheckPermission(w.Context(), &v1.CheckPermissionRequest{
+		Resource: r.Resource, Permission: r.Relation, Subject: r.Subject, Context: context,
+		Consistency: &v1.Consistency{Requirement: &v1.Consistency_FullyConsistent{FullyConsistent: true}},
+	})
+	w.ok(err)
+	store, err := w.cl.OpenFGA.Check(w.Context(), &fga.CheckRequest{
+		StoreId: fedStore, TupleKey: &fga.CheckRequestTupleKey{Object: "doc:1", Relation: "view", User: "user:ana"},
+		Context: context, Consistency: fga.ConsistencyPreference_HIGHER_CONSISTENCY,
+	})
+	w.ok(err)
+	if allowed := main.Permissionship == v1.CheckPermissionResponse_PERMISSIONSHIP_HAS_PERMISSION; allowed != want || store.Allowed != want {
+		w.Errorf("at %s: the caveat gives %t, and the condition %t", value, allowed, store.Allowed)
+	}
+}
+
+// deadlines runs each expression that a refusal advises.
+func (w *appWorld) deadlines() {
+	w.withDeadlines()
+	install := func(rules string) {
+		w.install(rules)
+		w.run(w.command("setup", w.file(strings.NewReplacer("name: app", "name: fed\nstore: docs", "document#", "doc#").Replace(rules)))...)
+		w.run(w.command("follow", "fed", "--once")...)
+	}
+	for _, c := range [][2]string{
+		{"plain", "plain AT TIME ZONE 'UTC'"},
+		{"day", "day::timestamp AT TIME ZONE 'UTC'"},
+		{"zoned::text", "zoned"},
+		{"starts + span", "(starts AT TIME ZONE 'UTC' + span) AT TIME ZONE 'UTC'"},
+	} {
+		w.refused("write "+c[1], w.command("setup", w.file(endsRules(c[0])))...)
+		install(endsRules(c[1]))
+		w.decides(true, "now", "2039-12-31T23:59:59Z")
+		w.decides(false, "now", "2040-01-01T00:00:00Z")
+	}
+	const seconds = "extract(epoch FROM span) || 's'"
+	w.refused("write "+seconds, w.command("setup", w.file(contextRules("within", "jsonb_build_object('lasts', span)")))...)
+	install(contextRules("within", "jsonb_build_object('lasts', "+seconds+")"))
+	w.decides(true, "age", "24h59m59s")
+	w.decides(false, "age", "25h")
+}
+
+func (w *appWorld) faultyTimes() {
+	const zone, spelling, format = "depends on the connection's time zone", "cannot read", `'YYYY-MM-DD"T"HH24:MI:SS"Z"'`
+	w.withDeadlines()
+	for rules, want := range map[string]string{
+		endsRules("own"):                                 spelling,
+		endsRules("to_jsonb(plain)"):                     spelling,
+		endsRules("plain || 'Z'"):                        spelling,
+		endsRules("concat(day, '')"):                     spelling,
+		endsRules("zoned::varchar"):                      spelling,
+		endsRules("ARRAY[plain]"):                        spelling,
+		endsRules("zoned - starts"):                      "extract(epoch FROM x)",
+		endsRules("zoned AT TIME ZONE 'UTC'"):            spelling,
+		endsRules("to_char(plain, 'YYYY-MM-DD')"):        spelling,
+		endsRules(`to_char(span, 'HH24"h"')`):            spelling,
+		endsRules("plain::timestamptz"):                  zone,
+		endsRules("coalesce(zoned, day)"):                zone,
+		endsRules("to_char(zoned, " + format + ")"):      zone,
+		endsRules("date_trunc('day', zoned)"):            zone,
+		endsRules("extract(hour FROM zoned)"):            zone,
+		endsRules("zoned + interval '30 days'"):          zone,
+		endsRules("(plain::text || '')::timestamptz"):    zone,
+		contextRules("until", "to_jsonb(acl)"):           spelling,
+		contextRules("until", "to_jsonb(ROW(doc, day))"): spelling,
+
+		contextRules("until", "(SELECT plain FROM wrapped)"):                                   spelling,
+		contextRules("until", "(SELECT shifted FROM wrapped)"):                                 zone,
+		contextRules("until", "(SELECT to_jsonb(x) FROM (SELECT plain AS ends) x)"):            spelling,
+		contextRules("until", "(SELECT to_jsonb(x) FROM (SELECT day::timestamptz AS ends) x)"): zone,
+		contextRules("until", "(SELECT jsonb_object_agg('ends', a.day) FROM acl a)"):           spelling,
+
+		endsRules("to_jsonb(zoned)"):                                                                "",
+		endsRules("zoned + interval '2 hours'"):                                                     "",
+		endsRules("to_timestamp(extract(epoch FROM zoned))"):                                        "",
+		endsRules("date_trunc('day', zoned, 'UTC')"):                                                "",
+		endsRules("CASE day WHEN '2040-01-01' THEN '2040-01-01T00:00:00Z' END"):                     "",
+		endsRules("to_char(zoned AT TIME ZONE 'UTC', " + format + ")"):                              "",
+		contextRules("until", "jsonb_build_object('weekday', to_char(plain, 'Dy'))"):                "",
+		contextRules("until", "(SELECT to_jsonb(x) FROM (SELECT zoned AS ends) x)"):                 "",
+		contextRules("until", "(SELECT jsonb_object_agg('ends', zoned ORDER BY a.day) FROM acl a)"): "",
+	} {
+		for _, flag := range []string{"--print-sql", "--dry-run"} {
+			out, err := w.pemba(w.command("setup", w.file(rules), flag)...).CombinedOutput()
+			accepted := err == nil || strings.HasPrefix(string(out), "relationships: ")
+			if accepted != (want == "") || !strings.Contains(string(out), want) {
+				w.Errorf("%s %s: want %q, got %.500s", flag, rules, want, out)
+			}
+		}
+	}
+	w.refused(zone, w.command("setup", w.file(endsRules("plain::timestamptz")), "--url", w.url+" timezone=UTC")...)
+}
+
+func (w *appWorld) earlierTimes() {
+	const zone = "depends on the connection's time zone"
+	w.withDeadlines()
+	w.exec("CREATE VIEW ends AS SELECT zoned FROM acl")
+	rules := endsRules("(TABLE ends)")
+	w.install(rules)
+	w.blocks(zone, "CREATE OR REPLACE VIEW ends AS SELECT plain::timestamptz AS zoned FROM acl")
+	w.refused(zone, w.command("setup", w.file(rules))...)
+
+	// An earlier release accepted this rule, and stored no such field.
+	w.exec("UPDATE pemba_app.state SET rules = rules::jsonb #- '{rules,0,context_checked}'")
+	w.prints(zone, w.command("follow", "app", "--once")...)
+	w.exits(0, w.dryRun(rules), zone)
+	for range 2 {
+		w.prints(zone, w.command("setup", w.file(rules))...)
+		w.ok(w.once())
+		w.prints(zone, "source", "status")
+	}
+	w.refused(zone, w.command("setup", w.file(endsRules("plain::timestamptz")))...)
+}
