@@ -75,6 +75,8 @@ func pembaReasons(t *testing.T, source string) map[string]string {
 		"STALE_COPY":    "FailedPrecondition, Unavailable",
 		"STALE_NODE":    "Unavailable",
 
+		"IMPORT_BESIDE_SOURCE": "FailedPrecondition",
+
 		"KEY_RATE_EXCEEDED": "ResourceExhausted",
 		"INVALID_TOKEN":     "PermissionDenied",
 		"OUT_OF_SCOPE":      "PermissionDenied",
@@ -181,6 +183,8 @@ var reasonDescriptions = map[string]string{
 	"SUSPENDED":     "A large change, an import or a restore is incomplete, so a permission, a schema write or a store (Unavailable) is refused. See [the runbook](../operate/runbook.md#checks-are-suspended).",
 	"STALE_COPY":    "A source or an import is further behind than its `--max-staleness`. Stores and permission sets return Unavailable.",
 	"STALE_NODE":    "The node's data is older than the `--max-staleness` of `pemba serve`. Retry on another node.",
+
+	"IMPORT_BESIDE_SOURCE": "A PostgreSQL source and an import that follows or suspends would write to the same store, or both to the main schema. The message says which to end.",
 
 	"KEY_RATE_EXCEEDED": "The key exceeded its rate. The call had no effect; retry it after the delay in `RetryInfo`.",
 	"INVALID_TOKEN":     "The server does not accept the token.",

@@ -23,6 +23,8 @@ const (
 	StaleCopy   Reason = "STALE_COPY"
 	StaleNode   Reason = "STALE_NODE"
 
+	ImportBesideSource Reason = "IMPORT_BESIDE_SOURCE"
+
 	// Clients before 0.8.0 match the messages of these; see cmd/pemba/internal/refusal.
 	KeyRate        Reason = "KEY_RATE_EXCEEDED"
 	InvalidToken   Reason = "INVALID_TOKEN"

@@ -16,6 +16,10 @@ type Copy struct {
 	AsOf      time.Time       // it has all changes until then; zero if unknown
 	StaleAt   time.Time       // after which it must not decide access; zero for never
 	Relations map[string]bool // that it fills, as "document#viewer"; nil for all
+
+	// A source must not be set up beside an import that is at work.
+	Heartbeat  time.Time // AsOf of an import that follows, even if clients write to Pemba too
+	Incomplete bool      // an import has suspended the store
 }
 
 // Limited reports whether the copy has a staleness limit.

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/refusal"
 	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -121,10 +122,13 @@ func (s *store) suspend(ctx context.Context, why string) error {
 	if s.progress.Unchecked && s.state.GetSuspended() != "" {
 		return nil
 	}
-	s.Reporter.Note("store %s is suspended while it catches up: %s", s.ID, why)
 	after := s.progress
 	after.Unchecked = true
-	return s.write(ctx, batch{after: after, state: incomplete()})
+	if err := s.write(ctx, batch{after: after, state: incomplete()}); err != nil {
+		return err
+	}
+	s.Reporter.Note("store %s is suspended while it catches up: %s", s.ID, why)
+	return nil
 }
 
 // write writes a batch, exactly once.
@@ -142,6 +146,9 @@ func (s *store) write(ctx context.Context, b batch) error {
 	_, err = s.imports.ImportChanges(writing, &pembav1.ImportChangesRequest{
 		StoreId: s.ID, Changes: b.changes, Models: b.models, State: b.state, MarkMirror: b.mirror, PreviousProgress: s.saved, Progress: string(encoded),
 	})
+	if refusal.ImportBesideSource.Matches(err) {
+		return migrate.Conflictf("%v", err)
+	}
 	if status.Code(err) == codes.Aborted {
 		if err = s.loadProgress(ctx); err == nil && s.progress.Batch != b.after.Batch {
 			return migrate.Conflictf("another `pemba import openfga` writes to it; run one at a time")

@@ -71,7 +71,6 @@ func (m *Import) Copy(ctx context.Context) (written, deleted int, err error) {
 		position: positionOf(m.Source.revision.GetToken()), current: m.Source.readAt,
 	}
 	if err = m.copyAtOnce(ctx, d, final, done); errors.Is(err, errNotAtomic) {
-		m.Reporter.Note("the change (%d to write, %d to delete) cannot be one transaction: %s grants no permission until it is complete", d.written, d.deleted, m.target())
 		if err = m.copyInSteps(ctx, d, final, done); err == nil {
 			m.Reporter.Note("%s is serving again", m.target())
 		} else if isSuspended(m.stored) {
@@ -135,6 +134,7 @@ func (m *Import) copyInSteps(ctx context.Context, d *difference, final *schema.S
 	if err := m.suspend(ctx, m.stored); err != nil {
 		return err
 	}
+	m.Reporter.Note("the change (%d to write, %d to delete) cannot be one transaction: %s grants no permission until it is complete", d.written, d.deleted, m.target())
 	if err := m.writeAll(ctx, &d.surplus, remove); err != nil {
 		return err
 	}
