@@ -22,6 +22,7 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/bulk"
 	"github.com/pemba-authz/pemba/server/internal/oversize"
+	"github.com/pemba-authz/pemba/server/internal/sourcehost"
 	"github.com/pemba-authz/pemba/server/openfga/model"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -238,8 +239,8 @@ func (p *replacement) compareStored(r engine.Relationship, wanted conditions) er
 }
 
 func (p *replacement) add(op store.Op, r engine.Relationship) error {
-	if err := p.checkOwner(&r); err != nil {
-		return err
+	if err := p.checkOwner(&r); err != nil { // a delete: the wanted tuples were checked before
+		return sourcehost.ForDelete(err)
 	}
 	if err := p.summary.Add(store.Update{Op: op, Relationship: r}); err != nil {
 		return err

@@ -7,6 +7,10 @@ package sourcehost
 
 import (
 	"context"
+	"fmt"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
@@ -23,4 +27,13 @@ type Host interface {
 
 	// StaleGuard returns what refuses the call's questions that depend on a stale source, or nil.
 	StaleGuard(ctx context.Context, model *schema.Schema) func(*schema.Relation) error
+}
+
+// ForDelete completes the refusal to delete what a source owns, which says to change its rows. They
+// may be the bans that override other writers' grants. Any other error is returned as it is.
+func ForDelete(err error) error {
+	if status.Code(err) != codes.FailedPrecondition {
+		return err
+	}
+	return fmt.Errorf("%w. To delete a tenant or object, delete the grants that the application wrote before these rows, or banned users can gain access", err)
 }
