@@ -49,9 +49,9 @@ func (s *Service) ReplaceTuples(ctx context.Context, r *pembav1.ReplaceTuplesReq
 	if len(r.Tuples) == 0 && !r.AllowEmpty {
 		return nil, invalid("the list of tuples is empty, which would delete every match; set allow_empty if that is intended")
 	}
-	keys := replaceKeys(ctx, r)
+	keyed := keyedReplacement(ctx, r)
 	for attempt := 1; attempt <= replaceAttempts; attempt++ {
-		resp, err := s.tryReplace(ctx, r, keys)
+		resp, err := s.tryReplace(ctx, r, keyed)
 		// A mismatch means that another copy of the request has used the attempt's key, and was refused.
 		if !errtype.Is[*store.OvertakenError](err) && !errtype.Is[*replica.RetryMismatchError](err) {
 			return resp, err
@@ -75,14 +75,18 @@ type replacement struct {
 	usersets []string // that keep their tuples
 }
 
-func (s *Service) tryReplace(ctx context.Context, r *pembav1.ReplaceTuplesRequest, keys requestKeys) (*pembav1.ReplaceTuplesResponse, error) {
+func (s *Service) tryReplace(ctx context.Context, r *pembav1.ReplaceTuplesRequest, keyed *keyedRequest) (*pembav1.ReplaceTuplesResponse, error) {
 	v, err := s.openModel(ctx, r.StoreId, r.ModelId)
 	if err != nil {
 		return nil, err
 	}
 	defer v.snap.Close()
+	key, err := v.attemptKey(ctx, keyed)
+	if err != nil {
+		return nil, err
+	}
 	var resp *pembav1.ReplaceTuplesResponse
-	first, err := v.once(ctx, s.attemptKey(ctx, keys), func(ctx context.Context) (err error) {
+	first, err := v.once(ctx, key, func(ctx context.Context) (err error) {
 		p := &replacement{view: v, summary: bulk.NewSummary()}
 		resp, err = p.run(ctx, r)
 		return err
