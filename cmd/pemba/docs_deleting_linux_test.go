@@ -117,7 +117,7 @@ func deleteTenant(t *testing.T, url string, inStore bool, rules, script string) 
 	connector := w.start(w.command("follow", "app")...)
 
 	first := w.head()
-	variables := fmt.Sprintf("export PEMBA_ENDPOINT=%s PEMBA_INSECURE=true\nDATABASE_URL=%q PEMBA_URL=http://%s\nSTORE=$PEMBA_URL/stores/%s\n", w.endpoint, url, address, fedStore)
+	variables := fmt.Sprintf("export PEMBA_ENDPOINT=%s PEMBA_INSECURE=true\nDATABASE_URL=%q API=http://%s\nSTORE=$API/stores/%s\n", w.endpoint, url, address, fedStore)
 	runPage(t, t.TempDir(), pageScript([]block{{kind: "sh", text: variables + script}}))
 	connector.kill()
 

@@ -77,7 +77,8 @@ func (w *appWorld) adoptedBadTuples() {
 func (w *appWorld) withDeadlines() {
 	const until = "until(now timestamp, ends timestamp) { now < ends }"
 	const within = "within(age duration, lasts duration) { age < lasts }"
-	w.define("definition user", "caveat "+until+"\ncaveat "+within+"\ndefinition user", "user:*", "user with until | user with within")
+	const onDay = "on_day(today string, due string) { today == due }"
+	w.define("definition user", "caveat "+until+"\ncaveat "+within+"\ncaveat "+onDay+"\ndefinition user", "user:*", "user with until | user with within | user with on_day")
 	colons := strings.NewReplacer(" timestamp", ": timestamp", " duration", ": duration")
 	w.createFedStore("user:*", "user with until, user with within", "condition ", colons.Replace("condition "+until+"\ncondition "+within+"\ncondition "))
 	w.admin.exec("ALTER DATABASE " + w.db.Config().Database + " SET timezone = 'America/Los_Angeles'")
@@ -171,6 +172,18 @@ func (w *appWorld) faultyTimes() {
 		contextRules("until", "(SELECT to_jsonb(x) FROM (SELECT plain AS ends) x)"):            spelling,
 		contextRules("until", "(SELECT to_jsonb(x) FROM (SELECT day::timestamptz AS ends) x)"): zone,
 		contextRules("until", "(SELECT jsonb_object_agg('ends', a.day) FROM acl a)"):           spelling,
+
+		endsRules("to_char(day, 'YYYY-MM-DD')"):     spelling,
+		endsRules("to_char(day, 'YYYY-MM-DD OF')"):  zone,
+		endsRules("zoned + doc * interval '1 day'"): zone,
+
+		endsRules("date_trunc('second', zoned)"):                      "",
+		endsRules("day || 'T23:59:59Z'"):                              "",
+		endsRules(`to_char(day, 'YYYY-MM-DD"T"23:59:59"Z"')`):         "",
+		endsRules(`to_char(plain, 'YYYY-MM-DD"T"HH24:MI:SS') || 'Z'`): "",
+		endsRules("(to_json(plain) #>> '{}') || 'Z'"):                 "",
+		endsRules("zoned + doc * interval '1 hour'"):                  "",
+		contextRules("on_day", "jsonb_build_object('due', day)"):      "",
 
 		endsRules("to_jsonb(zoned)"):                                                                "",
 		endsRules("zoned + interval '2 hours'"):                                                     "",

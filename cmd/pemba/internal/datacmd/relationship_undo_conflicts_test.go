@@ -63,7 +63,6 @@ func TestNextUndoKeepsDeletedSubject(t *testing.T) {
 	}
 }
 
-
 func TestNextUndoAddsNothingBesideDeletedSubject(t *testing.T) {
 	s := startLossyServer(t)
 	mistake := s.must("bulk-delete document viewer --yes", "")

@@ -110,6 +110,10 @@ func (t *tracer) expression(scope []*node, x *node) {
 	case "CASEWHEN": // its condition only selects a value
 		t.expression(scope, x.field("result"))
 	default:
+		if t.followsRows && formatsDate(x) {
+			t.expression(scope, x.field("args").item(1).field("args")) // past the cast
+			return
+		}
 		if slices.Contains(zonedCasts, x.number("funcid")) && x.field("args").item(1).String() != "CONST" {
 			t.zoned = true
 		}
