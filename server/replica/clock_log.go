@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/replica/internal/replicaerr"
 	"github.com/pemba-authz/pemba/server/replica/internal/writegate"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -125,7 +126,7 @@ func (r *Replica) checkLogTime(ctx context.Context, tx *store.Transaction) error
 	}
 	err = r.requireVersion(ctx, formatClocks)
 	if refusal, ok := errors.AsType[*ClusterError](err); ok {
-		return refuse(refusal.Fault, "the log's time is %v ahead of the clock, so this write would treat unexpired relationships as expired; %s", ahead.Round(time.Second), refusal.Msg)
+		return replicaerr.Refuse(refusal.Fault, "the log's time is %v ahead of the clock, so this write would treat unexpired relationships as expired; %s", ahead.Round(time.Second), refusal.Msg)
 	}
 	return err
 }

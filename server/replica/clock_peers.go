@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
+	"github.com/pemba-authz/pemba/server/replica/internal/replicaerr"
 )
 
 const (
@@ -236,7 +237,7 @@ func (r *Replica) judgeOlderClock(m *Member) {
 // checkSuccessorClock refuses to transfer leadership to a member whose clock is disputed.
 func (r *Replica) checkSuccessorClock(ctx context.Context, s raft.Server) error {
 	if m, _ := r.askMember(ctx, s, nil); m.clockFault != "" {
-		return refuse(ClusterState, "%s cannot lead: %s", s.ID, m.clockFault)
+		return replicaerr.Refuse(ClusterState, "%s cannot lead: %s", s.ID, m.clockFault)
 	}
 	return nil
 }

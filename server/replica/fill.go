@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/pemba-authz/pemba/server/replica/internal/replicaerr"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -15,7 +16,7 @@ import (
 func Fill(ctx context.Context, c Config, relationships *store.Sorted) error {
 	found, err := Inspect(c.Dir)
 	if err == nil && len(found.Members) != 1 {
-		err = refuse(ClusterState, "the directory %s does not belong to a standalone node", c.Dir)
+		err = replicaerr.Refuse(ClusterState, "the directory %s does not belong to a standalone node", c.Dir)
 	}
 	if err == nil {
 		c.RaftAddr = found.Members[0].Address

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
+	"github.com/pemba-authz/pemba/server/replica/internal/replicaerr"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -22,7 +23,7 @@ func (r *Replica) StateHash(ctx context.Context, rev store.Revision) ([]MemberHa
 	}
 	common, newest := comparableRevisions(r.Head(), c.Members)
 	if rev > newest {
-		return nil, refuse(ClusterInvalid, "revision %d has not been written yet; the newest is %d", rev, newest)
+		return nil, replicaerr.Refuse(ClusterInvalid, "revision %d has not been written yet; the newest is %d", rev, newest)
 	}
 	rev = cmp.Or(rev, common)
 	all := make([]MemberHash, len(c.Members))
@@ -101,7 +102,7 @@ func (r *Replica) hashOf(ctx context.Context, m *Member, rev store.Revision) (h 
 	}
 	answer, err := peer.StateHash(ctx, &peerv1.StateHashRequest{Revision: uint64(rev)})
 	if err != nil {
-		return h, plainly(err, m.Address, hashTimeout)
+		return h, replicaerr.OfCall(err, m.Address, hashTimeout)
 	}
 	if err := faultError(answer.GetFault()); err != nil {
 		return h, err
@@ -129,7 +130,7 @@ func (r *Replica) hash(ctx context.Context, rev store.Revision) (h store.Hash, e
 		return h, err
 	}
 	if record == nil {
-		return h, refuse(ClusterInvalid, "revision %d changed nothing; specify a revision returned by a write", rev)
+		return h, replicaerr.Refuse(ClusterInvalid, "revision %d changed nothing; specify a revision returned by a write", rev)
 	}
 	return record.Hash, nil
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/pemba-authz/pemba/server/replica/internal/replicaerr"
 )
 
 // takeVote refuses to take a vote that the cluster needs. If the vote is that of
@@ -12,7 +14,7 @@ import (
 func (r *Replica) takeVote(ctx context.Context, server raft.Server, force bool) error {
 	if server.Suffrage == raft.Voter {
 		if r.node.voters() == 1 {
-			return refuse(ClusterState, "%s is the only voter, and the cluster needs one: promote another member first", server.ID)
+			return replicaerr.Refuse(ClusterState, "%s is the only voter, and the cluster needs one: promote another member first", server.ID)
 		}
 		if !force {
 			if err := r.requireOtherVotes(ctx, server.ID); err != nil {
@@ -45,7 +47,7 @@ func (r *Replica) requireOtherVotes(ctx context.Context, id raft.ServerID) error
 		}
 	}
 	if quorum := voters/2 + 1; healthy < quorum {
-		return refuse(ClusterState, "without %s there are %d voters, with a quorum of %d and only %d healthy: writes would fail; restore the other members first, or remove those that are permanently lost", id, voters, quorum, healthy)
+		return replicaerr.Refuse(ClusterState, "without %s there are %d voters, with a quorum of %d and only %d healthy: writes would fail; restore the other members first, or remove those that are permanently lost", id, voters, quorum, healthy)
 	}
 	return nil
 }
@@ -97,7 +99,7 @@ func (r *Replica) requireFitForVote(ctx context.Context, id raft.ServerID) error
 	if reason == "" {
 		return nil
 	}
-	return refuse(ClusterState, "%s cannot be promoted: %s. There would be %d voters, with a quorum of %d: repair it first, or remove it", id, reason, voters, voters/2+1)
+	return replicaerr.Refuse(ClusterState, "%s cannot be promoted: %s. There would be %d voters, with a quorum of %d: repair it first, or remove it", id, reason, voters, voters/2+1)
 }
 
 // demote takes a member's vote away, and keeps the autopilot from giving it back.
