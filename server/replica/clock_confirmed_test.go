@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/replica/internal/clocks"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -84,13 +85,13 @@ func TestClockIsSavedAfterStop(t *testing.T) {
 	r.cancel()
 	r.running.Wait()
 	c.pass(week)
-	r.keepClockSaved()
+	clocks.KeepSaved(r.stop, r.saveClock)
 
-	data, err := r.node.files.stable.Get([]byte(clockKey))
+	data, err := r.node.files.stable.Get([]byte("pemba clock"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var saved savedClock
+	var saved struct{ Confirmed time.Time }
 	if err := json.Unmarshal(data, &saved); err != nil {
 		t.Fatal(err)
 	}
@@ -109,25 +110,6 @@ func TestRestoreWithClockAhead(t *testing.T) {
 			t.Error("the restored relationship is gone")
 		}
 	})
-}
-
-func TestClockProbation(t *testing.T) {
-	start := time.Unix(1e9, 0)
-	c := confirmedClock{base: start}
-	for _, s := range []struct{ uptime, skew, confirmed time.Duration }{
-		{0, time.Hour, 0},
-		{59 * time.Minute, month, 0},
-		{time.Hour, month, time.Hour},
-		{week, month, time.Hour},
-		{week + time.Hour, month, month},
-		{2 * week, 0, 0},
-		{2 * week, harmlessStep, harmlessStep},
-	} {
-		c.advance(clockReading{start.Add(s.uptime + s.skew), s.uptime})
-		if got := c.base.Sub(start); got != s.confirmed {
-			t.Errorf("%+v: %v is confirmed", s, got)
-		}
-	}
 }
 
 func TestDeleteWithClockAhead(t *testing.T) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -12,13 +14,20 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// Writes judge expirations by the log's time, which is the latest stamp of any entry, and
+// Writes decide expirations by the log's time, which is the latest stamp of any entry, and
 // checks by the clock. To keep the two together, a leader that finds the log's time ahead
 // of its clock sets it back with a kindTime entry.
 
+// logTime is the log's time on this member.
+type logTime struct {
+	ms          atomic.Int64  // the machine's, since 1970
+	resetting   chan struct{} // held, like a lock, while it is reset
+	schemaWrite sync.RWMutex  // keeps the schema fixed while a disputed leader checks and appends a command
+}
+
 // logAhead returns how far the log's time is ahead of the clock.
 func (r *Replica) logAhead() time.Duration {
-	logged := time.UnixMilli(r.logTime.Load()) // first, so that a delay cannot add to the result
+	logged := time.UnixMilli(r.logTime.ms.Load()) // first, so that a delay cannot add to the result
 	return max(logged.Sub(r.config.Now()), 0)
 }
 
@@ -30,42 +39,42 @@ func (r *Replica) appendStamped(ctx context.Context, data []byte, kind writegate
 	if err := r.resetLogTime(ctx); err != nil {
 		return nil, err
 	}
-	at := r.wall.read()
-	if fault := r.wall.fault(at); fault != nil {
+	at := r.wall.Read()
+	if fault := r.wall.FaultAt(at); fault != nil {
 		return r.appendDisputed(ctx, data, kind, appended, fault)
 	}
-	stamp(data, at.wall)
+	stamp(data, at.Wall)
 	return r.appendToLog(ctx, data, kind, appended)
 }
 
 // undisputedTime returns the time for a command. It reports false if appendStamped has more to do
 // than to stamp it.
 func (r *Replica) undisputedTime() (time.Time, bool) {
-	if r.wall.needsSample() || r.logAhead() > r.wall.tolerance() {
+	if r.wall.NeedsSample() || r.logAhead() > r.wall.Tolerance() {
 		return time.Time{}, false
 	}
-	at := r.wall.read()
-	return at.wall, r.wall.fault(at) == nil
+	at := r.wall.Read()
+	return at.Wall, r.wall.FaultAt(at) == nil
 }
 
 // resetLogTime sets the log's time back if it is ahead of an undisputed clock.
 func (r *Replica) resetLogTime(ctx context.Context) error {
 	w := r.wall
-	if r.version() < formatClocks || r.logAhead() <= w.tolerance() {
+	if r.version() < formatClocks || r.logAhead() <= w.Tolerance() {
 		return nil
 	}
 	select {
-	case w.resetting <- struct{}{}:
-		defer func() { <-w.resetting }()
+	case r.logTime.resetting <- struct{}{}:
+		defer func() { <-r.logTime.resetting }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	ahead := r.logAhead()
-	at := w.read()
-	if w.fault(at) != nil || ahead <= w.tolerance() {
+	at := w.Read()
+	if w.FaultAt(at) != nil || ahead <= w.Tolerance() {
 		return nil
 	}
-	data, err := (&command{kind: kindTime, time: at.wall.UnixMilli()}).encode()
+	data, err := (&command{kind: kindTime, time: at.Wall.UnixMilli()}).encode()
 	if err != nil {
 		return err
 	}
@@ -74,10 +83,7 @@ func (r *Replica) resetLogTime(ctx context.Context) error {
 		return &UnavailableError{Msg: "the log's time is ahead of the clock and could not be reset", RetryAfter: 100 * time.Millisecond, Err: err}
 	}
 	r.config.Logger.Warn("the log's time was ahead of the clock and has been reset", "by", ahead.String(), "revision", a.outcome.Revision)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.setBack = ahead
-	w.setBackAt = at.uptime
+	w.NoteSetBack(ahead, at)
 	return nil
 }
 
@@ -100,7 +106,7 @@ func (r *Replica) checkLogTime(ctx context.Context, tx *store.Transaction) error
 		return nil
 	}
 	ahead := r.logAhead()
-	if ahead <= r.wall.tolerance() {
+	if ahead <= r.wall.Tolerance() {
 		return nil
 	}
 	creates := map[engine.Relationship]bool{}

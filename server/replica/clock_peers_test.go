@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/replica/internal/clocks"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -30,17 +31,17 @@ func expiringIn(text string, d time.Duration) string {
 
 // foundWithClocks founds a cluster whose members have clocks of their own, by name.
 func (g *group) foundWithClocks(n int) map[string]*skewedClock {
-	clocks := map[string]*skewedClock{}
+	walls := map[string]*skewedClock{}
 	for i := range n {
 		c := g.config(fmt.Sprintf("n%d", i+1), n, []string{"n1:1", "n2:1", "n3:1"}[:n]...)
-		clocks[c.Name] = &skewedClock{}
-		c.Now = clocks[c.Name].now
+		walls[c.Name] = &skewedClock{}
+		c.Now = walls[c.Name].now
 		g.open(c)
 	}
 	propose(g.t, g.leader(), Proposal{Tx: schemaOf(testSchema)})
 	propose(g.t, g.leader(), Proposal{Tx: touch(g.t, expiringIn(guest, week))})
 	pause(g.t.Context(), 3*time.Second)
-	return clocks
+	return walls
 }
 
 func wantClockRefusal(t *testing.T, r *Replica) {
@@ -69,7 +70,7 @@ func TestWrongClockIsRejected(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			grouped(t, func(t *testing.T, g *group) {
-				clocks := g.foundWithClocks(3)
+				walls := g.foundWithClocks(3)
 				wrong := g.follower()
 				if c.leader {
 					wrong = g.leader()
@@ -77,7 +78,7 @@ func TestWrongClockIsRejected(t *testing.T) {
 				if c.restart {
 					g.shut(wrong)
 				}
-				clocks[wrong.config.Name].set(c.skew)
+				walls[wrong.config.Name].set(c.skew)
 				if c.restart {
 					wrong = g.again(wrong)
 				}
@@ -99,7 +100,7 @@ func TestWrongClockIsRejected(t *testing.T) {
 				if at := propose(t, leader, Proposal{}).Time; time.Since(at).Abs() > time.Second {
 					t.Errorf("a write is dated %v", at)
 				}
-				clocks[wrong.config.Name].set(0)
+				walls[wrong.config.Name].set(0)
 				if !readable(t, wrong, guest) || wrong.store.Floor() != 0 {
 					t.Error("the relationship or its history is gone")
 				}
@@ -113,9 +114,9 @@ func TestDelayIsNotSkew(t *testing.T) {
 		g.foundWithClocks(3)
 		g.ether.slow(findTimeout - 100*time.Millisecond) // in one direction only
 		defer g.ether.heal()
-		pause(t.Context(), 2*clockSampleAge)
+		pause(t.Context(), 2*clocks.SampleAge)
 		for name, r := range g.nodes {
-			if s := r.clockStatus(); s != (ClockStatus{}) {
+			if s := r.wall.Status(r.logAhead()); s != (ClockStatus{}) {
 				t.Errorf("%s: %+v", name, s)
 			}
 		}
@@ -124,14 +125,14 @@ func TestDelayIsNotSkew(t *testing.T) {
 
 func TestAllClocksAreSet(t *testing.T) {
 	grouped(t, func(t *testing.T, g *group) {
-		clocks := g.foundWithClocks(3)
+		walls := g.foundWithClocks(3)
 		for _, skew := range []time.Duration{month, 0} {
-			for _, c := range clocks {
+			for _, c := range walls {
 				c.set(skew)
 			}
 			pause(t.Context(), 5*time.Second)
 			r := g.follower()
-			if s := r.clockStatus(); s.Rejected || s.Unconfirmed != 0 || s.LogAhead != 0 {
+			if s := r.wall.Status(r.logAhead()); s.Rejected || s.Unconfirmed != 0 || s.LogAhead != 0 {
 				t.Errorf("at %v: %+v", skew, s)
 			}
 			if at := propose(t, r, Proposal{Tx: store.Transaction{Actor: "anne"}}).Time; (time.Until(at) - skew).Abs() > time.Second {
@@ -142,30 +143,6 @@ func TestAllClocksAreSet(t *testing.T) {
 	})
 }
 
-func TestClockVerdicts(t *testing.T) {
-	base := time.Unix(1e9, 0)
-	for name, c := range map[string]struct {
-		voters             int
-		others             []time.Duration
-		disputed, outvoted bool
-	}{
-		"majority":       {3, []time.Duration{0, month}, false, false},
-		"uncontradicted": {5, []time.Duration{0}, false, false},
-		"minority":       {3, []time.Duration{month, month}, true, true},
-		"tie":            {3, []time.Duration{8 * time.Second}, true, false},
-		"all differ":     {3, []time.Duration{week, month}, true, false},
-		"two of five":    {5, []time.Duration{0, month}, true, false},
-	} {
-		p := peerClocks{voter: true, voters: c.voters}
-		for _, d := range c.others {
-			p.samples = append(p.samples, clockSample{earliest: base.Add(d), latest: base.Add(d)})
-		}
-		if v := p.judge(base, DefaultMaxClockSkew); v.disputed != c.disputed || v.outvoted != c.outvoted {
-			t.Errorf("%s: %+v", name, v)
-		}
-	}
-}
-
 func TestClockTie(t *testing.T) {
 	for _, c := range []struct {
 		skew    time.Duration
@@ -173,9 +150,9 @@ func TestClockTie(t *testing.T) {
 	}{{month, false}, {-month, false}, {month, true}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			grouped(t, func(t *testing.T, g *group) {
-				clocks := g.foundWithClocks(2)
+				walls := g.foundWithClocks(2)
 				wrong, right := g.leader(), g.follower()
-				clocks[wrong.config.Name].set(c.skew)
+				walls[wrong.config.Name].set(c.skew)
 				if c.restart {
 					g.shut(wrong)
 					wrong = g.again(wrong)
@@ -184,8 +161,8 @@ func TestClockTie(t *testing.T) {
 				for _, r := range []*Replica{wrong, right} {
 					wantTie(t, r)
 				}
-				clocks[wrong.config.Name].set(0)
-				pause(t.Context(), 2*clockSampleEvery)
+				walls[wrong.config.Name].set(0)
+				pause(t.Context(), 2*clocks.SampleEvery)
 				if !readable(t, right, guest) || right.store.Floor() != 0 {
 					t.Error("the relationship or its history is gone")
 				}
@@ -200,7 +177,7 @@ func wantTie(t *testing.T, r *Replica) {
 	if err := r.Lagging(0); err != nil || slices.ContainsFunc(r.askMembers(t.Context(), nil).Members, func(m Member) bool { return m.Healthy }) {
 		t.Errorf("the member should be ready, but none healthy: %v", err)
 	}
-	if confirmed, fallback := r.ConfirmedTime(r.config.Now()), r.wall.peers.Load().fallbackTime(r.wall.read()); confirmed.Unix() != 0 || time.Since(fallback).Abs() > time.Second {
+	if confirmed, fallback := r.ConfirmedTime(r.config.Now()), r.wall.FallbackTime(); confirmed.Unix() != 0 || time.Since(fallback).Abs() > time.Second {
 		t.Errorf("confirmed time %v, fallback time %v", confirmed, fallback)
 	}
 	write := touch(t, "document:plan#viewer@user:anne")

@@ -18,7 +18,7 @@ import (
 // can only wait or withdraw; stallGuard decides which.
 
 // diskWatch knows the unfinished writes to this node's disk. Its times come from
-// watchdog.ran, because no write can end while the process is paused.
+// clocks.RunTime, because no write can end while the process is paused.
 type diskWatch struct {
 	ran  func() time.Duration
 	hold func() // Config.hold

@@ -15,6 +15,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/testenv"
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 	"github.com/pemba-authz/pemba/server/bubble"
+	"github.com/pemba-authz/pemba/server/replica/internal/clocks"
 )
 
 // stallCase has a letter for each member: w if its disk works, s if it stalls, and d if the member
@@ -175,7 +176,7 @@ func TestStallGuard(t *testing.T) {
 			}
 			disk := newDiskWatch(func() time.Duration { return time.Since(began) }, nil)
 			disk.begin(logWrites)
-			time.Sleep(DefaultDiskStall + stampEvery)
+			time.Sleep(DefaultDiskStall + clocks.StampEvery)
 			disk.look(DefaultDiskStall)
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pemba-authz/pemba/server/replica/internal/clocks"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -80,7 +81,7 @@ func TestAdoptedRetention(t *testing.T) {
 		joiner := start("n4", 0, retention{})
 		want[joiner] = long
 		g.until("the node has joined", func() bool { return joiner.Serving() == nil })
-		pause(t.Context(), 3*clockSampleEvery)
+		pause(t.Context(), 3*clocks.SampleEvery)
 		for r, k := range want {
 			if got, err := r.resolveRetention(); err != nil || got != k {
 				t.Errorf("%s applies %v, %v; want %v", r.config.Name, got, err, k)

@@ -1,4 +1,4 @@
-package replica
+package clocks
 
 import (
 	"testing"
@@ -9,8 +9,8 @@ import (
 // change of the wall clock.
 func TestElapsedClock(t *testing.T) {
 	wall, steady := 1000*time.Hour, time.Duration(0)
-	c := clockOf(func() (time.Duration, time.Duration) { return wall, steady })
-	w := newWatchdog(c.now)
+	c := elapsedOf(func() (time.Duration, time.Duration) { return wall, steady })
+	w := NewRunTime(c.Now)
 	want := time.Duration(0)
 	for _, step := range []struct {
 		wall, steady, passed time.Duration
@@ -26,12 +26,12 @@ func TestElapsedClock(t *testing.T) {
 		{time.Hour, 50 * time.Millisecond, time.Hour, true, "the wall clock is set forward, which cannot be told from a suspension"},
 	} {
 		wall, steady, want = wall+step.wall, steady+step.steady, want+step.passed
-		if got := c.now(); got != want {
+		if got := c.Now(); got != want {
 			t.Errorf("%s: %v have passed; want %v", step.what, got, want)
 		}
-		ran := w.ran()
+		ran := w.Now()
 		w.wake()
-		if again := w.ran(); again-ran > stampGap || step.paused && again != ran {
+		if again := w.Now(); again-ran > stampGap || step.paused && again != ran {
 			t.Errorf("%s: the process has run for %v, and then for %v", step.what, ran, again)
 		}
 		pass := 10 * time.Millisecond
