@@ -66,7 +66,6 @@ func TestLongDowntime(t *testing.T) {
 		wrote := propose(t, r, Proposal{Tx: schemaOf("definition user {}")})
 		var done leaderTasks
 		for range 2 {
-			done.floor = time.Time{}
 			if err := r.doLeaderTasks(t.Context(), &done); err != nil {
 				t.Fatal(err)
 			}

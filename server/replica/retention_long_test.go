@@ -4,29 +4,30 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pemba-authz/pemba/server/replica/internal/retention"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
 func TestLongRetention(t *testing.T) {
-	long := retention{90 * 24 * time.Hour, 50_000_000}
+	long := retention.Limits{Age: 90 * 24 * time.Hour, Revisions: 50_000_000}
 	for name, test := range map[string]struct {
 		starts []Config
-		want   retention
+		want   retention.Limits
 	}{
 		"new":                {[]Config{{LongRetention: true}}, long},
 		"recorded":           {[]Config{{LongRetention: true}, {}}, long},
-		"explicit":           {[]Config{{LongRetention: true, Store: store.Config{Retention: time.Hour}}, {LongRetention: true}}, retention{time.Hour, long.revisions}},
-		"existing directory": {[]Config{{}, {LongRetention: true}}, defaultRetention()},
+		"explicit":           {[]Config{{LongRetention: true, Store: store.Config{Retention: time.Hour}}, {LongRetention: true}}, retention.Limits{Age: time.Hour, Revisions: long.Revisions}},
+		"existing directory": {[]Config{{}, {LongRetention: true}}, retention.Default()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			var got retention
+			var got retention.Limits
 			for _, c := range test.starts {
 				c.Dir = dir
 				c.OwnsRetention = true
 				c.unsynced = true
 				r := open(t, c)
-				got.age, got.revisions = r.Retention()
+				got.Age, got.Revisions = r.Retention()
 				if err := r.Close(); err != nil {
 					t.Fatal(err)
 				}
@@ -64,8 +65,8 @@ func TestLongRetentionInCluster(t *testing.T) {
 				g.until("the node has joined", func() bool { return joiner.Serving() == nil })
 				for _, r := range append(all, joiner) {
 					g.until(r.config.Name+" has the retention", func() bool {
-						got, err := r.resolveRetention()
-						return err == nil && got.age == test.want
+						got, err := r.retention.Resolve(r.store)
+						return err == nil && got.Age == test.want
 					})
 				}
 			})
@@ -91,8 +92,8 @@ func TestUseLongRetentionInCluster(t *testing.T) {
 		time.Sleep(time.Minute) // on the fake clock: the exchanges of the bootstrap have ended
 		follower.UseLongRetention()
 		g.until("the leader has the retention", func() bool {
-			got, err := leader.resolveRetention()
-			return err == nil && got == longRetention()
+			got, err := leader.retention.Resolve(leader.store)
+			return err == nil && got == retention.Long()
 		})
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/server/replica/internal/clocks"
+	"github.com/pemba-authz/pemba/server/replica/internal/retention"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -66,27 +67,27 @@ func TestRecordedRetention(t *testing.T) {
 
 func TestAdoptedRetention(t *testing.T) {
 	grouped(t, func(t *testing.T, g *group) {
-		start := func(name string, expect int, k retention) *Replica {
+		start := func(name string, expect int, k retention.Limits) *Replica {
 			c := g.config(name, expect, "n1:1", "n2:1", "n3:1")
-			c.OwnsRetention, c.Store.Retention, c.Store.RetentionRevisions = true, k.age, k.revisions
+			c.OwnsRetention, c.Store.Retention, c.Store.RetentionRevisions = true, k.Age, k.Revisions
 			return g.open(c)
 		}
-		long, short := retention{1080 * time.Hour, 9_000_000}, retention{time.Hour, 10}
-		early := start("n2", 3, retention{})
+		long, short := retention.Limits{Age: 1080 * time.Hour, Revisions: 9_000_000}, retention.Limits{Age: time.Hour, Revisions: 10}
+		early := start("n2", 3, retention.Limits{})
 		if age, _ := early.Retention(); age != 0 {
 			t.Errorf("the node assumed %v before it knew its cluster", age)
 		}
-		want := map[*Replica]retention{start("n1", 3, long): long, early: long, start("n3", 3, short): short}
+		want := map[*Replica]retention.Limits{start("n1", 3, long): long, early: long, start("n3", 3, short): short}
 		g.leader()
-		joiner := start("n4", 0, retention{})
+		joiner := start("n4", 0, retention.Limits{})
 		want[joiner] = long
 		g.until("the node has joined", func() bool { return joiner.Serving() == nil })
 		pause(t.Context(), 3*clocks.SampleEvery)
 		for r, k := range want {
-			if got, err := r.resolveRetention(); err != nil || got != k {
+			if got, err := r.retention.Resolve(r.store); err != nil || got != k {
 				t.Errorf("%s applies %v, %v; want %v", r.config.Name, got, err, k)
 			}
-			if got, err := readRetention(r.config.Dir); err != nil || got != k {
+			if got, err := retention.Read(retentionPath(r.config.Dir)); err != nil || got != k {
 				t.Errorf("%s recorded %v, %v; want %v", r.config.Name, got, err, k)
 			}
 		}
