@@ -75,7 +75,7 @@ func usedDirectory(t *testing.T) (images map[string]dirimage.Image, model map[st
 	check(os.WriteFile(filepath.Join(c.Dir, raftDir, "votes.journal"), make([]byte, 8192), 0o600)) // as a member has
 	r := open(t, c)
 	work(r, raftlog.DirectAppends)
-	check(r.pass())
+	check(r.verifier.Pass(r.ctx))
 	check(r.node.raft.Snapshot().Error())
 	work(r, 5)
 	images = map[string]dirimage.Image{"kill": dirimage.Read(t, c.Dir)}

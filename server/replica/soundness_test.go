@@ -163,10 +163,10 @@ func TestVerificationKeepsNewerMark(t *testing.T) {
 		r := g.found(1)[0]
 		propose(t, r, Proposal{Tx: schemaOf(testSchema)})
 		meanwhile := func(context.Context, int64) error {
-			r.foundDamage("found by a backup")
+			r.damage.Mark("found by a backup")
 			return nil
 		}
-		if _, err := r.verify(t.Context(), store.VerifyOptions{Rest: meanwhile}); err != nil || r.Damaged() == nil {
+		if _, err := r.verifier.Verify(t.Context(), store.VerifyOptions{Rest: meanwhile}); err != nil || r.Damaged() == nil {
 			t.Errorf("it serves again: %v", err)
 		}
 	})
@@ -258,7 +258,7 @@ func TestInterruptionsAreNoDamage(t *testing.T) {
 			g.verified(g.again(r))
 		}
 		g.same()
-		if text := log.String(); strings.Contains(text, damagedMessage) {
+		if text := log.String(); strings.Contains(text, "it no longer serves requests") {
 			t.Errorf("a false alarm:\n%s", text)
 		}
 	})

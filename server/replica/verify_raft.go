@@ -28,7 +28,7 @@ func (r *Replica) verifyRaftFiles(ctx context.Context, rest func(context.Context
 	if fault == "" {
 		return err
 	}
-	r.foundDamage(fault)
+	r.damage.Mark(fault)
 	return &store.CorruptError{Dir: r.config.Dir, Msg: fault}
 }
 
@@ -103,4 +103,27 @@ func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 		s.damaged(fault)
 	}
 	return nil, err
+}
+
+// damageLog marks the node as damaged when an entry of its log cannot be read.
+type damageLog struct {
+	raft.LogStore
+	found func(damage string)
+}
+
+// GetLog implements raft.LogStore.
+func (l *damageLog) GetLog(index uint64, entry *raft.Log) error {
+	err := l.LogStore.GetLog(index, entry)
+	if fault := logFault(err); fault != "" {
+		l.found(fault)
+	}
+	return err
+}
+
+// logFault returns the damage that an error of the log shows, or "".
+func logFault(err error) string {
+	if damage, ok := errors.AsType[*DamagedLogError](err); ok {
+		return fmt.Sprintf("the log %s: %s", damage.File, damage.Msg)
+	}
+	return ""
 }

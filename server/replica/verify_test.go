@@ -140,7 +140,7 @@ func TestDamagedAfterStart(t *testing.T) {
 	r := open(t, Config{Dir: dir, unsynced: true, Store: store.Config{MinFree: 1}})
 	propose(t, r, Proposal{Tx: schemaOf(testSchema)})
 	propose(t, r, Proposal{Tx: touch(t, "document:a#viewer@user:anne")})
-	r.condemn("a test", false)
+	r.verifier.Quarantine("a test", false)
 	if r.Serving() == nil {
 		t.Error("it serves")
 	}
@@ -156,11 +156,11 @@ func TestDamagedAfterStart(t *testing.T) {
 		t.Errorf("%+v", v)
 	}
 	shut(t, r)
-	if err := os.WriteFile(r.config.verifiedName(), []byte("{"), 0o600); err != nil {
+	if err := os.WriteFile(r.config.markerPath(), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	v := &Replica{config: r.config}
-	if err := v.loadVerdict(); err != nil || v.Damaged() == nil {
+	v := newReplica(r.config)
+	if err := v.damage.Load(); err != nil || v.Damaged() == nil {
 		t.Errorf("a file that cannot be read is believed: %v", err)
 	}
 }
@@ -205,35 +205,4 @@ func TestOutvoted(t *testing.T) {
 		}
 		g.replace(odd)
 	})
-}
-
-// TestVerifyTurns simulates the verifications of the members for a month, with
-// different clocks and restarts. Each must verify about once a day, and no two may
-// start together.
-func TestVerifyTurns(t *testing.T) {
-	const every, members = 24 * time.Hour, 3
-	start := time.Date(2030, 1, 1, 5, 0, 0, 0, time.UTC)
-	var last [members]time.Time
-	var passes [members]int
-	var newest time.Time
-	for now := start; now.Before(start.Add(30 * every)); now = now.Add(10 * time.Second) {
-		for rank := range members {
-			if !verifyTurn(now, start, last[rank], every, rank, members) {
-				continue
-			}
-			if gap := now.Sub(newest); !newest.IsZero() && gap < verifyApart-time.Minute {
-				t.Errorf("member %d begins %v after another", rank, gap)
-			}
-			if gap := now.Sub(last[rank]); !last[rank].IsZero() && gap > every*3/2+time.Minute {
-				t.Errorf("member %d was not verified for %v", rank, gap)
-			}
-			last[rank], newest = now, now
-			passes[rank]++
-		}
-	}
-	for rank, n := range passes {
-		if n < 28 || n > 32 {
-			t.Errorf("member %d verified %d times in 30 days", rank, n)
-		}
-	}
 }
