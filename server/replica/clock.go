@@ -75,7 +75,7 @@ func (r *Replica) loadClock(f *files) {
 }
 
 func (r *Replica) saveClock() {
-	if r.failure.Load() != nil || r.disk.fault() != nil {
+	if r.failure.Load() != nil || r.disk.Stall() != nil {
 		return
 	}
 	if err := r.wall.Save(r.node.files.stable); err != nil {

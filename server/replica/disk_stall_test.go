@@ -1,21 +1,15 @@
 package replica
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/pemba-authz/pemba/internal/testenv"
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
-	"github.com/pemba-authz/pemba/server/bubble"
-	"github.com/pemba-authz/pemba/server/replica/internal/clocks"
 )
 
 // stallCase has a letter for each member: w if its disk works, s if it stalls, and d if the member
@@ -140,54 +134,5 @@ func (c stallCase) run(t *testing.T, g *group) {
 		if !exited && states[i] != 'd' {
 			propose(t, r, Proposal{Tx: touch(t, "document:a#viewer@user:anne")})
 		}
-	}
-}
-
-// TestStallGuard stalls voter a for good. The disks of b and c work, except during an interruption.
-func TestStallGuard(t *testing.T) {
-	type leaders = map[raft.ServerID]raft.ServerID
-	elected := leaders{"b": "b", "c": "b"}
-	for name, c := range map[string]struct {
-		leaders     leaders
-		exitOff     bool
-		interrupted bool // from second 20 to 40
-		exitsAt     int  // second; 0 for never
-	}{
-		"the others have a leader": {leaders: elected, exitsAt: 30},
-		"exiting is off":           {leaders: elected, exitOff: true},
-		"the others pause too":     {leaders: elected, interrupted: true, exitsAt: 62},
-		"the others elect nobody":  {},
-		"the stalled member leads": {leaders: leaders{"b": "a", "c": "a"}},
-		"the leader is a minority": {leaders: leaders{"b": "b"}},
-	} {
-		bubble.Test(t, func(t *testing.T) {
-			began := time.Now()
-			second := func() int { return int(time.Since(began).Seconds()) }
-			config := &Config{DiskStall: DefaultDiskStall, DiskStallExit: DefaultDiskStallExit, Logger: slog.New(slog.DiscardHandler)}
-			if c.exitOff {
-				config.DiskStallExit = -1
-			}
-			voters := stallVoters{
-				self:    "a",
-				servers: func() []raft.Server { return []raft.Server{{ID: "a"}, {ID: "b"}, {ID: "c"}} },
-				test: func(_ context.Context, s raft.Server) (raft.ServerID, bool) {
-					return c.leaders[s.ID], !c.interrupted || second() < 20 || second() >= 40
-				},
-			}
-			disk := newDiskWatch(func() time.Duration { return time.Since(began) }, nil)
-			disk.begin(logWrites)
-			time.Sleep(DefaultDiskStall + clocks.StampEvery)
-			disk.look(DefaultDiskStall)
-			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-			defer cancel()
-			exitedAt := 0
-			newStallGuard(config, disk, voters, func(error) {
-				exitedAt = second()
-				cancel()
-			}).run(ctx)
-			if exitedAt != c.exitsAt {
-				t.Errorf("%s: it exited in second %d, want %d", name, exitedAt, c.exitsAt)
-			}
-		})
 	}
 }

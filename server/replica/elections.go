@@ -68,7 +68,7 @@ func (r *Replica) newVotes(f *files, l *raftTransport) (*raftfix.Votes, error) {
 		defer r.elections.saving.Store(0)
 		began := time.Now()
 		defer func() { r.meters.syncTook(time.Since(began)) }()
-		defer r.disk.begin(voteWrites)()
+		defer r.disk.Begin(voteWrites)()
 		return f.saveVote(v, r.version() < formatVoteJournal)
 	}
 	campaigning := func() []byte {

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pemba-authz/pemba/server/bubble"
+	"github.com/pemba-authz/pemba/server/replica/internal/diskwatch"
 	"github.com/pemba-authz/pemba/server/replica/internal/raftfix"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -150,10 +151,10 @@ func TestRepeatedElectionsOfSingleNode(t *testing.T) {
 func TestLargeAppendIsSeveralWrites(t *testing.T) {
 	writes := 0
 	stored := raft.NewInmemStore()
-	logs := &watchedLog{stored, newDiskWatch(func() time.Duration { return 0 }, func() { writes++ })}
+	logs := &diskwatch.Log{LogStore: stored, Disk: diskwatch.New(func() time.Duration { return 0 }, func() { writes++ })}
 	var entries []*raft.Log
 	for i := range 9 {
-		entries = append(entries, &raft.Log{Index: uint64(i + 1), Data: make([]byte, maxDiskWrite/4)})
+		entries = append(entries, &raft.Log{Index: uint64(i + 1), Data: make([]byte, diskwatch.MaxWrite/4)})
 	}
 	if err := logs.StoreLogs(entries); err != nil {
 		t.Fatal(err)
@@ -174,7 +175,7 @@ func TestSnapshotIsSyncedAsItGrows(t *testing.T) {
 		t.Fatal(err)
 	}
 	syncs, flushes := 0, 0
-	s.disk = newDiskWatch(func() time.Duration { return 0 }, func() { syncs++ })
+	s.disk = diskwatch.New(func() time.Duration { return 0 }, func() { syncs++ })
 	s.flushTerm = func() error {
 		flushes++
 		return nil
@@ -184,7 +185,7 @@ func TestSnapshotIsSyncedAsItGrows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	data := make([]byte, 3*maxDiskWrite+1)
+	data := make([]byte, 3*diskwatch.MaxWrite+1)
 	n, err := k.Write(data)
 	if err := errors.Join(err, k.Cancel()); err != nil || n != len(data) || syncs != 3 || flushes != 1 {
 		t.Errorf("wrote %d of %d bytes with %d syncs, after %d flushes of the term: %v", n, len(data), syncs, flushes, err)
@@ -197,10 +198,10 @@ func TestSnapshotThatWaitsForTheStoreIsNoDiskStall(t *testing.T) {
 		t.Fatal(err)
 	}
 	var now time.Duration
-	s.disk = newDiskWatch(func() time.Duration { return now }, func() {})
+	s.disk = diskwatch.New(func() time.Duration { return now }, func() {})
 	s.settle = func(store.Revision) error {
 		now += time.Hour
-		if what, pending := s.disk.pending(); pending > 0 {
+		if what, pending := s.disk.Pending(); pending > 0 {
 			t.Errorf("a write to %s is pending for %v", what, pending)
 		}
 		return nil

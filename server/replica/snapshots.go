@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pemba-authz/pemba/server/replica/internal/diskwatch"
 	"github.com/pemba-authz/pemba/server/replica/internal/raftfix"
 	"github.com/pemba-authz/pemba/server/store"
 )
@@ -83,10 +84,10 @@ func readFrame(r io.Reader) (*frame, error) {
 type snapshots struct {
 	raft.SnapshotStore
 	settle func(store.Revision) error
-	newest atomic.Uint64 // index of the newest one; 0 for none
-	loop   *raftfix.Loop // it waits while snapshots of other members are written; nil until raft starts
-	disk   *diskWatch    // nil until raft starts
-	dir    string        // of the files; "" in memory
+	newest atomic.Uint64    // index of the newest one; 0 for none
+	loop   *raftfix.Loop    // it waits while snapshots of other members are written; nil until raft starts
+	disk   *diskwatch.Watch // nil until raft starts
+	dir    string           // of the files; "" in memory
 
 	flushTerm func() error // must precede a snapshot; nil until raft starts
 
@@ -178,7 +179,7 @@ type sink struct {
 // Write implements raft.SnapshotSink.
 func (k *sink) Write(p []byte) (n int, err error) {
 	for len(p) > n && err == nil {
-		piece := p[n:min(len(p), n+maxDiskWrite)]
+		piece := p[n:min(len(p), n+diskwatch.MaxWrite)]
 		k.waiting(func() { err = k.writePiece(piece) })
 		if err == nil {
 			n += len(piece)
@@ -195,11 +196,11 @@ func (k *sink) writePiece(p []byte) error {
 	}
 	k.unsynced += len(p)
 	s := k.snapshots
-	if k.unsynced < maxDiskWrite || s.dir == "" || s.disk == nil {
+	if k.unsynced < diskwatch.MaxWrite || s.dir == "" || s.disk == nil {
 		return nil
 	}
 	k.unsynced = 0
-	defer s.disk.begin(snapshotWrites)()
+	defer s.disk.Begin(snapshotWrites)()
 	// Raft does not offer its file, but a sync through any descriptor writes it.
 	f, err := os.OpenFile(filepath.Join(s.dir, k.ID()+".tmp", "state.bin"), os.O_WRONLY, 0)
 	if err != nil {
@@ -229,7 +230,7 @@ func (k *sink) Close() error {
 
 func (k *sink) closeFile() (err error) {
 	if d := k.snapshots.disk; d != nil {
-		defer d.begin(snapshotWrites)()
+		defer d.Begin(snapshotWrites)()
 	}
 	k.waiting(func() { err = k.SnapshotSink.Close() })
 	return err

@@ -87,7 +87,7 @@ func (r *Replica) Status() Status {
 	compaction := r.store.CompactionSpace()
 	s.CompactionSpaceLow = r.compactionSpaceLow(free, compaction)
 	s.AwaitedBytes = compaction.Awaited
-	_, s.DiskPending = r.disk.pending()
+	_, s.DiskPending = r.disk.Pending()
 	s.Staleness = r.fresh.age()
 	if s.Staleness == unknownAge {
 		s.Staleness = -1

@@ -133,12 +133,12 @@ var bugs = []Patch{
 		`if plantedBug == "two_histories" || !theirs.supersedes(ours) {`,
 	},
 	{ // nothing notices that the disk hangs
-		"server/replica", `r.disk.look(r.config.DiskStall)
+		"server/replica", `r.disk.Check(r.config.DiskStall)
 	r.paceElections()`,
 		`if plantedBug == "deaf_disk" {
 		return
 	}
-	r.disk.look(r.config.DiskStall)
+	r.disk.Check(r.config.DiskStall)
 	r.paceElections()`,
 	},
 	{ // fully consistent reads return the local state
