@@ -19,7 +19,7 @@ func TestLaggingVoterSlowsLargeChange(t *testing.T) {
 		w := throttledWrites{t: t}
 		for i := range 40 {
 			w.write(t.Context(), leader, largePart)
-			if age := slow.fresh.age(); age > 4*time.Second {
+			if age := slow.fresh.Age(); age > 4*time.Second {
 				t.Fatalf("after %d parts, the follower's data is %v old", i+1, age)
 			}
 		}

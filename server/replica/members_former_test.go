@@ -27,11 +27,7 @@ func TestFormerMembersAreForgotten(t *testing.T) {
 			leader.progress.mu.Lock()
 			_, found[2] = leader.progress.voters[gone.id]
 			leader.progress.mu.Unlock()
-			n.heartbeats.mu.Lock()
-			for _, s := range n.heartbeats.senders {
-				found[3] = found[3] || s.to.ID == gone.id
-			}
-			n.heartbeats.mu.Unlock()
+			found[3] = n.quorum.Tracks(gone.id)
 			return found
 		}
 		time.Sleep(time.Second)

@@ -161,7 +161,7 @@ func (r *Replica) WaitFor(ctx context.Context, rev store.Revision) (store.Revisi
 	if err := r.Damaged(); err != nil {
 		return r.Head(), err
 	}
-	head, err := r.headWaiters.wait(ctx, r.over, r.Head, rev)
+	head, err := r.headWaiters.Wait(ctx, r.over, r.Head, rev)
 	if errors.Is(err, ErrClosed) {
 		err = cmp.Or(r.usable(), err)
 	}

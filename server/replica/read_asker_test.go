@@ -209,9 +209,9 @@ func TestAskerReadsItsTermLate(t *testing.T) {
 			}
 			return false
 		})
-		follower.rounds.join()
+		follower.readRequests.Join()
 		synctest.Wait()
-		follower.rounds.join() // the next batch exists before the election
+		follower.readRequests.Join() // the next batch exists before the election
 		written := g.depose(leader, followers[1])
 
 		// The follower's calls reach the old leader again, but no heartbeat does.
@@ -222,11 +222,10 @@ func TestAskerReadsItsTermLate(t *testing.T) {
 		})
 		g.ether.heal()
 		network.to.Store(new(leader.config.Network.Address()))
-		read := follower.rounds.join()
+		read := follower.readRequests.Join()
 		close(release)
-		<-read.done
-		if read.err == nil {
-			t.Errorf("a read was confirmed at revision %d, after revision %d was acknowledged", read.rev, written)
+		if rev, err := read.Wait(t.Context()); err == nil {
+			t.Errorf("a read was confirmed at revision %d, after revision %d was acknowledged", rev, written)
 		}
 		network.to.Store(nil)
 		g.dropping(nil)

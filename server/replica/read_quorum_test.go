@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pemba-authz/pemba/server/replica/internal/reads"
 )
 
 // TestReadIgnoresEarlierResponses: responses that left the voters before a read began, and
@@ -34,14 +36,13 @@ func TestReadIgnoresEarlierResponses(t *testing.T) {
 			}
 			return isRequest(m) && begun.Load()
 		})
-		leader.quorum.join()
+		leader.confirmations.Join()
 		pause(t.Context(), 160*time.Millisecond)
 		begun.Store(true)
-		read := leader.quorum.join()
+		read := leader.confirmations.Join()
 		pause(t.Context(), time.Millisecond)
 		close(release)
-		<-read.done
-		if read.err == nil {
+		if _, err := read.Wait(t.Context()); err == nil {
 			t.Error("the read was confirmed")
 		}
 		g.dropping(nil)
@@ -61,7 +62,7 @@ func TestReadRequiresTheVotersTerm(t *testing.T) {
 				t.Errorf("a heartbeat in term %d of %d: %t, %v", claimed, term, inTerm, err)
 			}
 			// The leader's own term counts too, even if the asker agrees.
-			err = n.confirmTerm(t.Context(), claimed, asker{voter.ID, claimed})
+			err = n.quorum.Confirm(t.Context(), claimed, reads.Asker{ID: voter.ID, Term: claimed})
 			if (err == nil) != current {
 				t.Errorf("confirming term %d of %d: %v", claimed, term, err)
 			}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/pemba-authz/pemba/server/replica/internal/reads"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -88,8 +89,8 @@ func (r *Replica) Status() Status {
 	s.CompactionSpaceLow = r.compactionSpaceLow(free, compaction)
 	s.AwaitedBytes = compaction.Awaited
 	_, s.DiskPending = r.disk.Pending()
-	s.Staleness = r.fresh.age()
-	if s.Staleness == unknownAge {
+	s.Staleness = r.fresh.Age()
+	if s.Staleness == reads.UnknownAge {
 		s.Staleness = -1
 	}
 	s.LeaderID, _ = r.leader()

@@ -1,8 +1,9 @@
-package replica
+package reads
 
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -30,10 +31,10 @@ import (
 //
 // This proves only who leads. Replica.confirmed also waits until the commit index is applied.
 
-// asker is the member that has asked for a read index, with its term. The zero value is none.
-type asker struct {
-	id   raft.ServerID
-	term uint64
+// Asker is the member that has asked for a read index, with its term. The zero value is none.
+type Asker struct {
+	ID   raft.ServerID
+	Term uint64
 }
 
 // spareDelay is how long the preferred voters have to respond before the others are asked too.
@@ -41,10 +42,42 @@ const spareDelay = 2 * time.Millisecond
 
 var errUnconfirmed = errors.New("no majority of the voters has confirmed the leader")
 
-// confirmTerm returns nil if this node was the only leader at some time after the reads began.
-func (n *node) confirmTerm(ctx context.Context, term uint64, from asker) error {
-	servers := n.servers()
-	if n.raft.CurrentTerm() != term {
+// QuorumConfig is what a Quorum needs of raft.
+type QuorumConfig struct {
+	Self    raft.ServerID
+	Members func() []raft.Server // of the current configuration
+	Term    func() uint64        // the current one
+	Timeout time.Duration        // of one confirmation
+
+	// Heartbeat sends one, and reports whether the voter is in that term.
+	Heartbeat func(to raft.Server, term uint64) (inTerm bool, err error)
+}
+
+// Quorum confirms a leader's term.
+type Quorum struct {
+	config     QuorumConfig
+	heartbeats heartbeats
+}
+
+// NewQuorum returns a Quorum that starts its goroutines on demand. The caller must call Close.
+func NewQuorum(c QuorumConfig) *Quorum {
+	return &Quorum{config: c, heartbeats: heartbeats{send: c.Heartbeat}}
+}
+
+// Close fails all confirmations, and waits for the heartbeats in flight.
+func (q *Quorum) Close() { q.heartbeats.close() }
+
+// Tracks reports whether the quorum has a goroutine for a member.
+func (q *Quorum) Tracks(id raft.ServerID) bool {
+	q.heartbeats.mu.Lock()
+	defer q.heartbeats.mu.Unlock()
+	return slices.ContainsFunc(q.heartbeats.senders, func(s *heartbeatSender) bool { return s.to.ID == id })
+}
+
+// Confirm returns nil if this node was the only leader at some time after the reads began.
+func (q *Quorum) Confirm(ctx context.Context, term uint64, from Asker) error {
+	servers := q.config.Members()
+	if q.config.Term() != term {
 		return errUnconfirmed
 	}
 	voters := 0
@@ -55,7 +88,7 @@ func (n *node) confirmTerm(ctx context.Context, term uint64, from asker) error {
 			continue
 		}
 		voters++
-		if s.ID == n.id || from == (asker{s.ID, term}) {
+		if s.ID == q.config.Self || from == (Asker{s.ID, term}) {
 			confirmed++
 		} else {
 			others = append(others, s)
@@ -65,7 +98,7 @@ func (n *node) confirmTerm(ctx context.Context, term uint64, from asker) error {
 	if missing <= 0 {
 		return nil
 	}
-	return awaitHeartbeats(ctx, n.heartbeats.ranked(servers, others, term), missing, n.heartbeats.timeout)
+	return awaitHeartbeats(ctx, q.heartbeats.ranked(servers, others, term), missing, q.config.Timeout)
 }
 
 // awaitHeartbeats returns nil once the needed number of voters has responded in the leader's term. It
@@ -119,15 +152,4 @@ func awaitHeartbeats(ctx context.Context, ranked []*heartbeatSender, needed int,
 		}
 	}
 	return nil
-}
-
-// sendHeartbeat reports whether a voter is in a term of this leader.
-func (n *node) sendHeartbeat(to raft.Server, term uint64) (bool, error) {
-	if _, err := n.lead(); err != nil { // a former leader must not delay the election
-		return false, err
-	}
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.id), Addr: n.link.EncodePeer(n.id, n.link.LocalAddr())}
-	var response raft.AppendEntriesResponse
-	err := n.link.AppendEntries(to.ID, to.Address, &raft.AppendEntriesRequest{RPCHeader: header, Term: term}, &response)
-	return err == nil && response.Term == term, err
 }

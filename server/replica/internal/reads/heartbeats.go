@@ -1,4 +1,4 @@
-package replica
+package reads
 
 import (
 	"cmp"
@@ -22,11 +22,10 @@ const (
 	failedLatency = time.Duration(math.MaxInt64 / 2)
 )
 
-// heartbeats are the senders of the heartbeats that confirm reads (read_quorum.go), one for each
+// heartbeats are the senders of the heartbeats that confirm reads, one for each
 // voter. Its lock is taken before that of a sender.
 type heartbeats struct {
-	send    func(to raft.Server, term uint64) (inTerm bool, err error)
-	timeout time.Duration // of one confirmation
+	send func(to raft.Server, term uint64) (inTerm bool, err error)
 
 	mu      sync.Mutex
 	senders []*heartbeatSender

@@ -1,23 +1,25 @@
-package replica
+package reads
 
 import (
 	"context"
 	"sync"
 
+	"github.com/pemba-authz/pemba/server/replica/internal/replicaerr"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// headWaiters wakes callers that wait for a revision when the head moves.
-type headWaiters struct {
+// Waiters wakes callers that wait for a revision when the head moves.
+type Waiters struct {
 	mu      sync.Mutex
 	waiting bool
 	moved   chan struct{} // closed when the head moves while a caller waits
 }
 
-func newHeadWaiters() *headWaiters { return &headWaiters{moved: make(chan struct{})} }
+// NewWaiters returns an empty set of waiters.
+func NewWaiters() *Waiters { return &Waiters{moved: make(chan struct{})} }
 
-// tell wakes all waiting callers. The new head must have been published.
-func (h *headWaiters) tell() {
+// Notify wakes all waiting callers. The new head must have been published.
+func (h *Waiters) Notify() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.waiting {
@@ -29,15 +31,15 @@ func (h *headWaiters) tell() {
 
 // next returns a channel that is closed when the head moves. Read the head again
 // after calling next, or a move may be missed.
-func (h *headWaiters) next() <-chan struct{} {
+func (h *Waiters) next() <-chan struct{} {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.waiting = true
 	return h.moved
 }
 
-// wait returns the head once it is at least rev, or the error of ctx, or ErrClosed.
-func (h *headWaiters) wait(ctx context.Context, stop <-chan struct{}, head func() store.Revision, rev store.Revision) (store.Revision, error) {
+// Wait returns the head once it is at least rev, or the error of ctx, or ErrClosed.
+func (h *Waiters) Wait(ctx context.Context, stop <-chan struct{}, head func() store.Revision, rev store.Revision) (store.Revision, error) {
 	for {
 		if at := head(); at >= rev {
 			return at, nil
@@ -51,7 +53,7 @@ func (h *headWaiters) wait(ctx context.Context, stop <-chan struct{}, head func(
 		case <-ctx.Done():
 			return head(), ctx.Err()
 		case <-stop:
-			return head(), ErrClosed
+			return head(), replicaerr.ErrClosed
 		}
 	}
 }
