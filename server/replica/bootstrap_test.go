@@ -44,12 +44,12 @@ func TestStrangers(t *testing.T) {
 		g.shut(alone)
 		foreign := g.open(g.config("n3", 0, "n1:1", "n2:1"))
 		for _, r := range []*Replica{first, member} {
-			if found := r.strangers(t.Context()); found != "" {
+			if found := r.foreignCluster(t.Context()); found != "" {
 				t.Errorf("a stranger: %s", found)
 			}
 		}
-		want := fmt.Sprintf("belongs to cluster %016x, and this node to %016x", first.history.Load().cluster, foreign.history.Load().cluster)
-		if found := foreign.strangers(t.Context()); !strings.HasSuffix(found, want) {
+		want := fmt.Sprintf("belongs to cluster %016x, and this node to %016x", first.history.Load().Cluster, foreign.history.Load().Cluster)
+		if found := foreign.foreignCluster(t.Context()); !strings.HasSuffix(found, want) {
 			t.Errorf("it says %q, not %q", found, want)
 		}
 		g.shut(foreign)
@@ -129,7 +129,7 @@ func TestMoreThanExpected(t *testing.T) {
 				}
 				g.until("all are in a cluster", func() bool {
 					for _, r := range all {
-						if r.Serving() != nil || r.history.Load().cluster == 0 {
+						if r.Serving() != nil || r.history.Load().Cluster == 0 {
 							return false
 						}
 					}
@@ -137,7 +137,7 @@ func TestMoreThanExpected(t *testing.T) {
 				})
 				for _, r := range all[1:] {
 					if *r.history.Load() != *all[0].history.Load() {
-						t.Errorf("%s is of cluster %x, and %s of %x", r.config.Name, r.history.Load().cluster, all[0].config.Name, all[0].history.Load().cluster)
+						t.Errorf("%s is of cluster %x, and %s of %x", r.config.Name, r.history.Load().Cluster, all[0].config.Name, all[0].history.Load().Cluster)
 					}
 				}
 			})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/testenv"
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
+	"github.com/pemba-authz/pemba/server/replica/internal/timeline"
 )
 
 // recovered recovers a stopped member, so that it is the only one of its cluster.
@@ -20,7 +21,7 @@ func (g *group) recovered(r *Replica) {
 	g.t.Helper()
 	c := r.config
 	c.Network, c.Join, c.Expect = nil, nil, 0
-	if err := Recover(g.t.Context(), c, RecoverPlan{Cluster: r.history.Load().cluster, Node: string(r.id)}); err != nil {
+	if err := Recover(g.t.Context(), c, RecoverPlan{Cluster: r.history.Load().Cluster, Node: string(r.id)}); err != nil {
 		g.t.Fatal(err)
 	}
 }
@@ -103,27 +104,27 @@ func TestLeftBehind(t *testing.T) {
 // TestHeed informs a member about a newer history in every possible way. The token
 // of a client must not be enough.
 func TestHeed(t *testing.T) {
-	ways := map[string]func(context.Context, *Replica, clusterEpoch) error{
-		"a question": func(ctx context.Context, r *Replica, h clusterEpoch) error {
-			_, err := service{r: r}.State(ctx, &peerv1.StateRequest{Beat: &peerv1.Beat{Leader: "x", Cluster: h.cluster, Epoch: h.epoch}})
+	ways := map[string]func(context.Context, *Replica, timeline.Timeline) error{
+		"a question": func(ctx context.Context, r *Replica, h timeline.Timeline) error {
+			_, err := service{r: r}.State(ctx, &peerv1.StateRequest{Beat: &peerv1.Beat{Leader: "x", Cluster: h.Cluster, Epoch: h.Epoch}})
 			return err
 		},
-		"a write": func(ctx context.Context, r *Replica, h clusterEpoch) error {
-			_, err := service{r: r}.Propose(ctx, &peerv1.ProposeRequest{Cluster: h.cluster, Epoch: h.epoch})
+		"a write": func(ctx context.Context, r *Replica, h timeline.Timeline) error {
+			_, err := service{r: r}.Propose(ctx, &peerv1.ProposeRequest{Cluster: h.Cluster, Epoch: h.Epoch})
 			return err
 		},
-		"a read": func(ctx context.Context, r *Replica, h clusterEpoch) error {
-			_, err := service{r: r}.ReadIndex(ctx, &peerv1.ReadIndexRequest{Cluster: h.cluster, Epoch: h.epoch})
+		"a read": func(ctx context.Context, r *Replica, h timeline.Timeline) error {
+			_, err := service{r: r}.ReadIndex(ctx, &peerv1.ReadIndexRequest{Cluster: h.Cluster, Epoch: h.Epoch})
 			return err
 		},
-		"a node that joins": func(ctx context.Context, r *Replica, h clusterEpoch) error {
+		"a node that joins": func(ctx context.Context, r *Replica, h timeline.Timeline) error {
 			_, err := service{r: r}.Join(ctx, &peerv1.JoinRequest{
-				Server: &peerv1.Server{Id: "x", Address: "x:1"}, MinFormat: minFormat, MaxFormat: maxFormat, Cluster: h.cluster, Epoch: h.epoch,
+				Server: &peerv1.Server{Id: "x", Address: "x:1"}, MinFormat: minFormat, MaxFormat: maxFormat, Cluster: h.Cluster, Epoch: h.Epoch,
 			})
 			return err
 		},
-		"a message of the log": func(_ context.Context, r *Replica, h clusterEpoch) error {
-			sender := &raftTransport{history: func() clusterEpoch { return h }}
+		"a message of the log": func(_ context.Context, r *Replica, h timeline.Timeline) error {
+			sender := &raftTransport{history: func() timeline.Timeline { return h }}
 			_, err := r.node.link.unwrap(sender.wrap(raft.RPCHeader{ID: []byte("x")}, "somebody else").ID)
 			if err == nil {
 				return fmt.Errorf("it was taken")
@@ -137,7 +138,7 @@ func TestHeed(t *testing.T) {
 				r := g.open(g.config("n1", 0))
 				propose(t, r, Proposal{Tx: schemaOf(testSchema)})
 				ours := *r.history.Load()
-				for _, other := range []clusterEpoch{ours, {cluster: ours.cluster + 1, epoch: 9}, {cluster: ours.cluster}, {}} {
+				for _, other := range []timeline.Timeline{ours, {Cluster: ours.Cluster + 1, Epoch: 9}, {Cluster: ours.Cluster}, {}} {
 					if err := tell(t.Context(), r, other); err != nil && way != "a message of the log" {
 						t.Fatal(err)
 					}
@@ -145,8 +146,8 @@ func TestHeed(t *testing.T) {
 						t.Fatalf("it stopped for %+v: %v", other, err)
 					}
 				}
-				newer := clusterEpoch{cluster: ours.cluster, epoch: ours.epoch + 3}
-				if _, err := r.ParseToken(newer.token(1)); err == nil {
+				newer := timeline.Timeline{Cluster: ours.Cluster, Epoch: ours.Epoch + 3}
+				if _, err := r.ParseToken(encodeToken(newer, 1)); err == nil {
 					t.Error("the token of another history is taken")
 				}
 				pause(t.Context(), time.Minute)
@@ -159,8 +160,8 @@ func TestHeed(t *testing.T) {
 				g.over(r)
 				g.recovered(r)
 				again := g.again(r)
-				if h := *again.history.Load(); h.epoch <= newer.epoch {
-					t.Errorf("a recovery begins history %d, and there was %d", h.epoch, newer.epoch)
+				if h := *again.history.Load(); h.Epoch <= newer.Epoch {
+					t.Errorf("a recovery begins history %d, and there was %d", h.Epoch, newer.Epoch)
 				}
 			})
 		})
@@ -259,12 +260,12 @@ func TestRecoverCopy(t *testing.T) {
 		g.kill(gone)
 		c := gone.config
 		c.Network, c.Join, c.Expect, c.Cluster = nil, nil, 0, 7
-		if err := Recover(t.Context(), c, RecoverPlan{Cluster: gone.history.Load().cluster, Node: string(gone.id)}); err != nil {
+		if err := Recover(t.Context(), c, RecoverPlan{Cluster: gone.history.Load().Cluster, Node: string(gone.id)}); err != nil {
 			t.Fatal(err)
 		}
 		copied := g.again(gone)
 		pause(t.Context(), time.Minute)
-		if h := *copied.history.Load(); h != (clusterEpoch{cluster: 7, epoch: 1}) || copied.Head() < wrote.Revision {
+		if h := *copied.history.Load(); h != (timeline.Timeline{Cluster: 7, Epoch: 1}) || copied.Head() < wrote.Revision {
 			t.Errorf("the copy has history %+v and head %d; %d was written", h, copied.Head(), wrote.Revision)
 		}
 		for _, r := range g.nodes {

@@ -233,7 +233,7 @@ func TestThreeFound(t *testing.T) {
 	grouped(t, func(t *testing.T, g *group) {
 		all := g.found(3)
 		for _, r := range all {
-			if r.history.Load().cluster != all[0].history.Load().cluster || r.version() != maxFormat {
+			if r.history.Load().Cluster != all[0].history.Load().Cluster || r.version() != maxFormat {
 				t.Errorf("%s has %+v, version %d", r.id, r.history.Load(), r.version())
 			}
 		}

@@ -312,7 +312,7 @@ func (f *faults) readAtToken(ctx context.Context, r *Replica) {
 	}
 	sn, err := r.Snapshot(ctx, Consistency{AtLeastAsFresh, newest.Token})
 	var token *TokenError
-	if errors.As(err, &token) && r.history.Load().cluster != 0 {
+	if errors.As(err, &token) && r.history.Load().Cluster != 0 {
 		f.t.Errorf("seed %d: a token is refused: %v", f.seed, err)
 	}
 	if err != nil {

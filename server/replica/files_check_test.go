@@ -16,6 +16,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/internal/testenv/dirimage"
 	"github.com/pemba-authz/pemba/server/replica/internal/raftlog"
+	"github.com/pemba-authz/pemba/server/replica/internal/timeline"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -189,7 +190,7 @@ func TestRefusedStandingChangesNoFile(t *testing.T) {
 	t.Run("superseded", func(t *testing.T) {
 		images, _ := usedDirectory(t)
 		image := images["kill"]
-		image[filepath.Join(raftDir, surpassedFile)] = dirimage.Of([]byte("7\n"))
+		image[filepath.Join(raftDir, timeline.SupersededFile)] = dirimage.Of([]byte("7\n"))
 		refuses(t, image, "cluster recover --supersede")
 	})
 	t.Run("member without a network", func(t *testing.T) {

@@ -13,61 +13,62 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/testenv"
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
+	"github.com/pemba-authz/pemba/server/replica/internal/timeline"
 )
 
 func TestSupersedes(t *testing.T) {
-	next := func(i Inspection, supersede bool) clusterEpoch {
+	next := func(i Inspection, supersede bool) timeline.Timeline {
 		epoch, l := i.Successor(1, supersede)
-		return clusterEpoch{7, epoch, l}
+		return timeline.Timeline{Cluster: 7, Epoch: epoch, Lineage: l}
 	}
-	in := func(h clusterEpoch, unused bool, rival uint64) Inspection {
-		return Inspection{Cluster: 7, Epoch: h.epoch, Lineage: h.Lineage, unused: unused, Rival: rival}
+	in := func(h timeline.Timeline, unused bool, rival uint64) Inspection {
+		return Inspection{Cluster: 7, Epoch: h.Epoch, Lineage: h.Lineage, unused: unused, Rival: rival}
 	}
-	original := clusterEpoch{cluster: 7, epoch: 1}
+	original := timeline.Timeline{Cluster: 7, Epoch: 1}
 	a, b, drill := next(in(original, false, 0), false), next(in(original, false, 0), false), next(Inspection{}, false)
 	for name, c := range map[string]struct {
-		h    clusterEpoch
-		want []clusterEpoch
+		h    timeline.Timeline
+		want []timeline.Timeline
 	}{
-		"a restore in place":    {a, []clusterEpoch{original}},
-		"repeated before use":   {next(in(a, true, 0), false), []clusterEpoch{original}},
-		"repeated after use":    {next(in(a, false, 0), false), []clusterEpoch{original, a}},
-		"after a conflict":      {next(in(a, false, 2), false), []clusterEpoch{original, a, b, drill}},
+		"a restore in place":    {a, []timeline.Timeline{original}},
+		"repeated before use":   {next(in(a, true, 0), false), []timeline.Timeline{original}},
+		"repeated after use":    {next(in(a, false, 0), false), []timeline.Timeline{original, a}},
+		"after a conflict":      {next(in(a, false, 2), false), []timeline.Timeline{original, a, b, drill}},
 		"a drill":               {drill, nil},
-		"a drill over a drill":  {next(in(drill, false, 1), false), []clusterEpoch{drill}},
+		"a drill over a drill":  {next(in(drill, false, 1), false), []timeline.Timeline{drill}},
 		"over a drill of 0.2.0": {next(Inspection{Cluster: 7, Epoch: 2}, false), nil},
-		"a promoted drill":      {next(in(drill, false, 0), true), []clusterEpoch{original, a, b, drill}},
-		"on a new disk":         {next(Inspection{}, true), []clusterEpoch{original}},
+		"a promoted drill":      {next(in(drill, false, 0), true), []timeline.Timeline{original, a, b, drill}},
+		"on a new disk":         {next(Inspection{}, true), []timeline.Timeline{original}},
 	} {
-		for _, other := range []clusterEpoch{original, a, b, drill} {
-			if got := c.h.supersedes(other); got != slices.Contains(c.want, other) {
+		for _, other := range []timeline.Timeline{original, a, b, drill} {
+			if got := c.h.Replaces(other); got != slices.Contains(c.want, other) {
 				t.Errorf("%s: supersedes(%+v) = %v", name, other.Lineage, got)
 			}
-			if _, err := other.parse(c.h.token(9)); (err == nil) != (c.h == other) {
+			if _, err := parseToken(other, encodeToken(c.h, 9)); (err == nil) != (c.h == other) {
 				t.Errorf("%s: its token in %v: %v", name, other, err)
 			}
 		}
-		if stops := c.h.legacyEpoch() > original.epoch; stops != c.h.supersedes(original) {
+		if stops := c.h.LegacyEpoch() > original.Epoch; stops != c.h.Replaces(original) {
 			t.Errorf("%s: stops a member of 0.2.0: %v", name, stops)
 		}
 	}
 }
 
 func TestHistoryEncodings(t *testing.T) {
-	released := clusterEpoch{cluster: 0xe1e446c2a4bba1c2, epoch: 1}
+	released := timeline.Timeline{Cluster: 0xe1e446c2a4bba1c2, Epoch: 1}
 	const token = "AeHkRsKku6HCASAuLuyk" // issued by 0.2.0
-	if rev, err := released.parse(token); rev != 32 || err != nil || released.token(32) != token {
+	if rev, err := parseToken(released, token); rev != 32 || err != nil || encodeToken(released, 32) != token {
 		t.Errorf("a released token: %d, %v", rev, err)
 	}
-	envelope := func(h clusterEpoch) []byte {
-		return (&raftTransport{history: func() clusterEpoch { return h }}).wrap(raft.RPCHeader{ID: []byte("a")}, "b").ID
+	envelope := func(h timeline.Timeline) []byte {
+		return (&raftTransport{history: func() timeline.Timeline { return h }}).wrap(raft.RPCHeader{ID: []byte("a")}, "b").ID
 	}
 	if got := string(envelope(released)); got != "a\x00\xe1\xe4\x46\xc2\xa4\xbb\xa1\xc2\x00\x00\x00\x00\x00\x00\x00\x01b" {
 		t.Errorf("0.2.0 does not understand the envelope %q", got)
 	}
-	h, rival := clusterEpoch{7, 3, Lineage{1 << 63, 2, 5, 6}}, clusterEpoch{7, 3, Lineage{4, 2, 5, 6}}
-	empty := &raftTransport{self: "b", history: func() clusterEpoch { return clusterEpoch{} }}
-	for _, from := range []clusterEpoch{h, rival, h} {
+	h, rival := timeline.Timeline{Cluster: 7, Epoch: 3, Lineage: Lineage{ID: 1 << 63, Supersedes: 2, Parent: 5, Copy: 6}}, timeline.Timeline{Cluster: 7, Epoch: 3, Lineage: Lineage{ID: 4, Supersedes: 2, Parent: 5, Copy: 6}}
+	empty := &raftTransport{self: "b", history: func() timeline.Timeline { return timeline.Timeline{} }}
+	for _, from := range []timeline.Timeline{h, rival, h} {
 		if _, err := empty.unwrap(envelope(from)); (err == nil) != (from == h) {
 			t.Errorf("a message from %v to a new member: %v", from, err)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pemba-authz/pemba/server/replica/internal/raftlog"
+	"github.com/pemba-authz/pemba/server/replica/internal/timeline"
 )
 
 // Server is a member in the membership of the log.
@@ -85,7 +86,7 @@ func (i *Inspection) read(dir string, l *raftlog.Log) error {
 		case raft.LogConfiguration:
 			i.Members = servers(raft.DecodeConfiguration(e.Data))
 		case raft.LogCommand:
-			if h.cluster != 0 {
+			if h.Cluster != 0 {
 				continue
 			}
 			if c, err := decodeCommand(e.Data); err == nil && c.kind == kindFound { // written by a version that did not store the history
@@ -93,11 +94,11 @@ func (i *Inspection) read(dir string, l *raftlog.Log) error {
 			}
 		}
 	}
-	i.Cluster, i.Epoch, i.Lineage = h.cluster, h.epoch, h.Lineage
+	i.Cluster, i.Epoch, i.Lineage = h.Cluster, h.Epoch, h.Lineage
 	if err := i.readRivals(dir); err != nil {
 		return err
 	}
-	if i.Newest, err = newerHistory(dir); err != nil {
+	if i.Newest, err = recordsOf(dir).NewerEpoch(); err != nil {
 		return err
 	}
 	if i.Node == "" && (i.Last > 0 || i.Snapshot > 0) {
@@ -108,12 +109,12 @@ func (i *Inspection) read(dir string, l *raftlog.Log) error {
 
 // readRivals reads what the node knows of other histories.
 func (i *Inspection) readRivals(dir string) error {
-	conflict, unused, err := readRivalry(dir)
+	conflict, unused, err := recordsOf(dir).Conflict()
 	if err != nil {
 		return err
 	}
 	i.Rival, i.unused = conflict.GetHistory().GetEpoch(), unused
-	i.former, err = readFormer(dir)
+	i.former, err = recordsOf(dir).Former()
 	if address := conflict.GetStanding().GetAddress(); address != "" {
 		i.former = append(i.former, address)
 	}
@@ -121,7 +122,7 @@ func (i *Inspection) readRivals(dir string) error {
 }
 
 // readSnapshot reads the newest snapshot of the log.
-func (i *Inspection) readSnapshot(dir string, h *clusterEpoch) error {
+func (i *Inspection) readSnapshot(dir string, h *timeline.Timeline) error {
 	if _, err := os.Stat(filepath.Join(dir, raftDir, "snapshots")); err != nil {
 		return nil // there is no snapshot
 	}
@@ -135,7 +136,7 @@ func (i *Inspection) readSnapshot(dir string, h *clusterEpoch) error {
 	}
 	i.Snapshot, i.Last, i.LastTerm = all[0].Index, all[0].Index, all[0].Term
 	i.Members = servers(all[0].Configuration)
-	if h.cluster == 0 {
+	if h.Cluster == 0 {
 		st, _, err := readSnapshot(&Config{Dir: dir, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			return err

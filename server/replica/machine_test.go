@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/replica/internal/timeline"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -113,11 +114,11 @@ func (b *bench) has(text string) bool {
 func TestRevisionsAreIndexes(t *testing.T) {
 	b := newBench(t)
 	b.enter(&command{kind: kindFound, cluster: 7})
-	if b.m.state.history != (clusterEpoch{cluster: 7, epoch: 1}) || b.m.store.Head() != 1 {
+	if b.m.state.history != (timeline.Timeline{Cluster: 7, Epoch: 1}) || b.m.store.Head() != 1 {
 		t.Fatalf("history %+v, head %d", b.m.state.history, b.m.store.Head())
 	}
 	b.enter(&command{kind: kindFound, cluster: 8}) // two leaders may both try to found the cluster
-	if b.m.state.history.cluster != 7 {
+	if b.m.state.history.Cluster != 7 {
 		t.Error("a cluster was named again")
 	}
 	b.must(schemaOf(testSchema))

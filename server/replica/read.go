@@ -79,7 +79,7 @@ func (r *Replica) consistentSnapshot(ctx context.Context, c Consistency) (*Snaps
 	if err := r.usable(); err != nil {
 		return nil, err
 	}
-	if r.history.Load().cluster == 0 {
+	if r.history.Load().Cluster == 0 {
 		return nil, &UnavailableError{Msg: "this node has no cluster yet", RetryAfter: time.Second}
 	}
 	var named store.Revision // by the caller
@@ -175,16 +175,16 @@ func (r *Replica) MaxTokenWait() time.Duration { return r.config.MaxTokenWait }
 func (r *Replica) Head() store.Revision { return r.store.Head() }
 
 // Token returns the token of a revision: printable, shorter than 64 characters.
-func (r *Replica) Token(rev store.Revision) string { return r.history.Load().token(rev) }
+func (r *Replica) Token(rev store.Revision) string { return encodeToken(*r.history.Load(), rev) }
 
 // ParseToken returns the revision of a token. If the token has none in this
 // cluster's history, a *TokenError says why.
 func (r *Replica) ParseToken(token string) (store.Revision, error) {
 	token, _ = cutTime(token)
 	ours := r.history.Load()
-	rev, err := ours.parse(token)
-	if err != nil && ours.precedes(token) {
-		r.checkEpochSoon()
+	rev, err := parseToken(*ours, token)
+	if err != nil && seemsNewer(*ours, token) {
+		r.fence.RequestCheck()
 	}
 	return rev, err
 }

@@ -53,7 +53,7 @@ func (g *group) depose(leader, successor *Replica, staying ...*Replica) store.Re
 func readIndexRequest(r *Replica) *peerv1.ReadIndexRequest {
 	h := r.history.Load()
 	return &peerv1.ReadIndexRequest{
-		Cluster: h.cluster, Epoch: h.legacyEpoch(), History: h.message(),
+		Cluster: h.Cluster, Epoch: h.LegacyEpoch(), History: h.Message(),
 		Member: string(r.id), Term: r.node.raft.CurrentTerm(),
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pemba-authz/pemba/server/bubble"
+	"github.com/pemba-authz/pemba/server/replica/internal/timeline"
 )
 
 // delayedLink takes a snapshot at once, and calls during for each request with entries.
@@ -41,7 +42,7 @@ func TestEntriesAreKeptWhileTheyAreSent(t *testing.T) {
 			time.Sleep(3 * receiverIdle)
 			needed = sender.oldestNeeded()
 			return failure
-		}}, "leader", func() clusterEpoch { return clusterEpoch{} })
+		}}, "leader", func() timeline.Timeline { return timeline.Timeline{} })
 		defer link.close()
 		sender = newTransfers(link)
 		send := func(after uint64) error {

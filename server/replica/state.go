@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/server/replica/internal/timeline"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -20,7 +21,7 @@ const (
 // state is what the machine keeps in memory, besides the store's state. It depends
 // only on the log.
 type state struct {
-	history clusterEpoch
+	history timeline.Timeline
 	time    int64 // of the latest entry, in milliseconds since 1970
 	retries *retries
 	stages  *stages

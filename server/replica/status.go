@@ -71,7 +71,7 @@ func (r *Replica) Status() Status {
 	free := r.space()
 	s := Status{
 		Err: r.Serving(), Leader: r.node.established.Load(), LogRecent: r.logLatency(),
-		ID: string(r.id), Name: r.config.Name, Since: r.since, Cluster: h.cluster, Epoch: h.epoch, History: h.ID, Version: r.version(),
+		ID: string(r.id), Name: r.config.Name, Since: r.since, Cluster: h.Cluster, Epoch: h.Epoch, History: h.ID, Version: r.version(),
 		Members: len(r.node.servers()), Voters: r.node.voters(), Draining: r.draining.Load(),
 		LeaderChanges: r.leaderChanges.Load(), Forwarded: r.forwarded.Load(),
 		HashMismatches: r.mismatches.Load(), SnapshotInstalls: r.installs.Load(), SnapshotDumps: r.dumps.Load(), SnapshotDump: time.Duration(r.dumped.Load()),

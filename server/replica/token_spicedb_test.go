@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/pemba-authz/pemba/server/replica/internal/timeline"
 )
 
 // spiceDBToken returns a token in the current format of SpiceDB.
@@ -22,7 +24,7 @@ func spiceDBToken(revision, datastore string, more ...byte) string {
 // TestSpiceDBTokens checks that tokens of SpiceDB with any datastore are
 // recognized, and that other texts are not.
 func TestSpiceDBTokens(t *testing.T) {
-	h := clusterEpoch{cluster: 7, epoch: 2}
+	h := timeline.Timeline{Cluster: 7, Epoch: 2}
 	// A snapshot of Postgres: transactions from 1,000 on, 3 more, of which two run.
 	snapshot := []byte{0x08, 0xe8, 0x07, 0x10, 0x03, 0x1a, 0x02, 0x00, 0x02}
 	hash := protowire.AppendBytes(protowire.AppendTag(nil, 3, protowire.BytesType), []byte{0xff, 0, 1})
@@ -57,8 +59,8 @@ func TestSpiceDBTokens(t *testing.T) {
 		"both forms":               base64.StdEncoding.EncodeToString(append(append([]byte(nil), zookie...), decoded(t, good)...)),
 		"an empty message":         base64.StdEncoding.EncodeToString([]byte{0x1a, 0}),
 		"too long to be a token":   spiceDBToken(strings.Repeat("1", maxSpiceToken), ""),
-		"our own, damaged":         h.token(4711)[1:],
-		"our own, in other base64": base64.StdEncoding.EncodeToString([]byte(h.token(4711))),
+		"our own, damaged":         encodeToken(h, 4711)[1:],
+		"our own, in other base64": base64.StdEncoding.EncodeToString([]byte(encodeToken(h, 4711))),
 	} {
 		if fault := faultOf(t, h, token); fault != TokenGarbage {
 			t.Errorf("%s: %.80q is read with fault %d", name, token, fault)
@@ -75,9 +77,9 @@ func decoded(t *testing.T, token string) []byte {
 	return buf
 }
 
-func faultOf(t *testing.T, h clusterEpoch, token string) TokenFault {
+func faultOf(t *testing.T, h timeline.Timeline, token string) TokenFault {
 	t.Helper()
-	rev, err := h.parse(token)
+	rev, err := parseToken(h, token)
 	fault, ok := errors.AsType[*TokenError](err)
 	if !ok || rev != 0 {
 		t.Fatalf("parse(%.80q) = %d, %v", token, rev, err)

@@ -9,14 +9,15 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/server/replica/internal/timeline"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
 func TestTokenRoundTrip(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		h := clusterEpoch{cluster: rapid.Uint64Min(1).Draw(rt, "cluster"), epoch: rapid.Uint64Min(1).Draw(rt, "epoch")}
+		h := timeline.Timeline{Cluster: rapid.Uint64Min(1).Draw(rt, "cluster"), Epoch: rapid.Uint64Min(1).Draw(rt, "epoch")}
 		rev := store.Revision(rapid.Uint64Min(1).Draw(rt, "revision"))
-		token := h.token(rev)
+		token := encodeToken(h, rev)
 		if len(token) >= 64 {
 			rt.Errorf("%s has %d characters", token, len(token))
 		}
@@ -25,15 +26,15 @@ func TestTokenRoundTrip(t *testing.T) {
 				rt.Errorf("%s has %q", token, c)
 			}
 		}
-		if got, err := h.parse(token); got != rev || err != nil {
+		if got, err := parseToken(h, token); got != rev || err != nil {
 			rt.Errorf("parse(%s) = %d, %v; want %d", token, got, err, rev)
 		}
 	})
 }
 
 func TestTokenFaults(t *testing.T) {
-	h := clusterEpoch{cluster: 7, epoch: 2}
-	good := h.token(4711)
+	h := timeline.Timeline{Cluster: 7, Epoch: 2}
+	good := encodeToken(h, 4711)
 	raw, err := base64.RawURLEncoding.DecodeString(good)
 	if err != nil {
 		t.Fatal(err)
@@ -45,10 +46,10 @@ func TestTokenFaults(t *testing.T) {
 		good[1:]:                       TokenGarbage,
 		good + "A":                     TokenGarbage,
 		good + "\n":                    TokenGarbage,
-		h.token(0):                     TokenGarbage,
-		clusterEpoch{cluster: 8, epoch: 2}.token(4711):                        TokenOtherCluster,
-		clusterEpoch{cluster: 7, epoch: 1}.token(4711):                        TokenOtherHistory,
-		clusterEpoch{cluster: 7, epoch: math.MaxUint64}.token(math.MaxUint64): TokenOtherHistory,
+		encodeToken(h, 0):              TokenGarbage,
+		encodeToken(timeline.Timeline{Cluster: 8, Epoch: 2}, 4711):                        TokenOtherCluster,
+		encodeToken(timeline.Timeline{Cluster: 7, Epoch: 1}, 4711):                        TokenOtherHistory,
+		encodeToken(timeline.Timeline{Cluster: 7, Epoch: math.MaxUint64}, math.MaxUint64): TokenOtherHistory,
 	}
 	for i := range raw { // no byte may be changed
 		bent := append([]byte(nil), raw...)
@@ -56,7 +57,7 @@ func TestTokenFaults(t *testing.T) {
 		cases[base64.RawURLEncoding.EncodeToString(bent)] = TokenGarbage
 	}
 	for token, want := range cases {
-		rev, err := h.parse(token)
+		rev, err := parseToken(h, token)
 		var fault *TokenError
 		if rev != 0 || !errors.As(err, &fault) || fault.Fault != want || fault.Error() == "" {
 			t.Errorf("parse(%q) = %d, %v; want fault %d", token, rev, err, want)
@@ -66,12 +67,12 @@ func TestTokenFaults(t *testing.T) {
 
 func FuzzToken(tf *testing.F) {
 	f := testenv.NewCorpus(tf)
-	h := clusterEpoch{cluster: 7, epoch: 2}
-	f.Add(h.token(1))
+	h := timeline.Timeline{Cluster: 7, Epoch: 2}
+	f.Add(encodeToken(h, 1))
 	f.Add("")
 	f.Fuzz(func(t *testing.T, token string) {
-		if rev, err := h.parse(token); err == nil && h.token(rev) != token {
-			t.Errorf("%q is read as the token of revision %d, which is %q", token, rev, h.token(rev))
+		if rev, err := parseToken(h, token); err == nil && encodeToken(h, rev) != token {
+			t.Errorf("%q is read as the token of revision %d, which is %q", token, rev, encodeToken(h, rev))
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pemba-authz/pemba/server/bubble"
+	"github.com/pemba-authz/pemba/server/replica/internal/timeline"
 )
 
 // aside is a transport that handles heartbeats outside of the main loop, like the
@@ -51,7 +52,7 @@ func newBeaten(t *testing.T, logs raft.LogStore, voters ...raft.Server) *beaten 
 	t.Helper()
 	_, inmem := raft.NewInmemTransport("self:1")
 	b := &beaten{net: &aside{InmemTransport: inmem, calls: make(chan raft.RPC)}, logs: logs}
-	b.link = newRaftTransport(b.net, "self", func() clusterEpoch { return clusterEpoch{} })
+	b.link = newRaftTransport(b.net, "self", func() timeline.Timeline { return timeline.Timeline{} })
 	b.link.start()
 	config := raft.DefaultConfig()
 	config.LocalID, config.LogOutput = "self", io.Discard

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pemba-authz/pemba/server/replica/internal/raftfix"
+	"github.com/pemba-authz/pemba/server/replica/internal/timeline"
 )
 
 // TestPipelineWithoutReader sends entries to a member that refuses them, and does
@@ -24,7 +25,7 @@ func TestPipelineWithoutReader(t *testing.T) {
 		return n
 	}
 	ours, theirs := network(), network()
-	unknown := func() clusterEpoch { return clusterEpoch{} }
+	unknown := func() timeline.Timeline { return timeline.Timeline{} }
 	from, to := newRaftTransport(ours, "from", unknown), newRaftTransport(theirs, "to", unknown)
 	defer from.close()
 	to.start()

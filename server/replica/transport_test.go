@@ -7,13 +7,14 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pemba-authz/pemba/server/replica/internal/timeline"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
 // TestNudgeEnds nudges a raft node that has ended. Closing must not wait for it.
 func TestNudgeEnds(t *testing.T) {
 	_, transport := raft.NewInmemTransport("a:1")
-	l := newRaftTransport(transport, "a", func() clusterEpoch { return clusterEpoch{} })
+	l := newRaftTransport(transport, "a", func() timeline.Timeline { return timeline.Timeline{} })
 	defer l.close()
 	stop, ended := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -34,7 +35,7 @@ func TestWaitingMessageIsGuarded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, inmem := raft.NewInmemTransport("a:1")
 		network := &aside{InmemTransport: inmem, calls: make(chan raft.RPC, 1)}
-		l := newRaftTransport(network, "a", func() clusterEpoch { return clusterEpoch{} })
+		l := newRaftTransport(network, "a", func() timeline.Timeline { return timeline.Timeline{} })
 		defer l.close()
 		responses := make(chan raft.RPCResponse, 1)
 		request := &raft.AppendEntriesRequest{RPCHeader: l.wrap(raft.RPCHeader{ID: []byte("b")}, "a")}

@@ -129,8 +129,8 @@ var bugs = []Patch{
 		`if v.got.hash != v.want.hash && plantedBug != "blind_verify" {`,
 	},
 	{ // a member continues although its cluster has a newer history
-		"server/replica", `if !theirs.supersedes(ours) {`,
-		`if plantedBug == "two_histories" || !theirs.supersedes(ours) {`,
+		"server/replica", `if !theirs.Replaces(ours) {`,
+		`if plantedBug == "two_histories" || !theirs.Replaces(ours) {`,
 	},
 	{ // nothing notices that the disk hangs
 		"server/replica", `r.disk.Check(r.config.DiskStall)
@@ -149,8 +149,8 @@ var bugs = []Patch{
 	if r.node.only() { // nothing to wait for, so no timer is needed`,
 	},
 	{ // a member continues although its cluster has a newer history
-		"server/replica", `if isClosed(r.stop) || (old != nil && old.GetHistory().GetEpoch() >= c.GetHistory().GetEpoch()) {`,
-		`if plantedBug == "two_histories" || isClosed(r.stop) || (old != nil && old.GetHistory().GetEpoch() >= c.GetHistory().GetEpoch()) {`,
+		"server/replica", `if f.config.Closed() || (old != nil && old.GetHistory().GetEpoch() >= c.GetHistory().GetEpoch()) {`,
+		`if plantedBug == "two_histories" || f.config.Closed() || (old != nil && old.GetHistory().GetEpoch() >= c.GetHistory().GetEpoch()) {`,
 	},
 	{ // some entries are acknowledged but not applied; the first ones, which set a test up, are spared
 		"server/replica", `if err == nil {
