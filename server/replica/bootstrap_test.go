@@ -5,31 +5,7 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 )
-
-// TestEntrance checks that a node asks the leader of a cluster to let it join, no
-// matter which other members answer.
-func TestEntrance(t *testing.T) {
-	alone := &peerv1.StateResponse{Id: "a"}
-	removed := &peerv1.StateResponse{Id: "b", Cluster: 7}
-	follows := &peerv1.StateResponse{Id: "c", Cluster: 7, Leader: "d"}
-	for _, test := range []struct {
-		want   *peerv1.StateResponse
-		others []*peerv1.StateResponse
-	}{
-		{nil, nil},
-		{nil, []*peerv1.StateResponse{alone}},
-		{removed, []*peerv1.StateResponse{alone, removed}},
-		{follows, []*peerv1.StateResponse{alone, removed, follows}},
-		{follows, []*peerv1.StateResponse{follows, removed}},
-	} {
-		if got := memberToAsk(test.others); got != test.want {
-			t.Errorf("of %v it asks %v, not %v", test.others, got, test.want)
-		}
-	}
-}
 
 // TestStrangers starts a node whose directory belongs to another cluster than the
 // members that it should join. The node must report this. Members of the same
@@ -108,7 +84,7 @@ func TestMoreThanExpected(t *testing.T) {
 				}
 				g.until("they have agreed", func() bool {
 					for _, r := range all {
-						if r.pledged.Load() == nil {
+						if r.pledge.Current() == nil {
 							return false
 						}
 					}
@@ -120,7 +96,7 @@ func TestMoreThanExpected(t *testing.T) {
 				}
 				for _, r := range all[expect:] {
 					g.until("the others wait for the founders", func() bool {
-						reason := r.seeking.Load()
+						reason := r.noClusterReason.Load()
 						return reason != nil && strings.Contains(*reason, "waiting for the cluster that n1:1 is joining")
 					})
 				}

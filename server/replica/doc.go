@@ -71,7 +71,7 @@
 //   - joinTimeout, findTimeout (which may include one pledge), and peer.callTimeout for changes
 //     of the membership.
 //   - forwardTimeout: origin.go recognizes the retry.
-//   - firstHoldCheck: the check is then repeated in the background, without a limit.
+//   - The first check of a bootstrap.Hold: the check is then repeated in the background, without a limit.
 //
 // It is fixed, because it limits a caller's wait and discards no work:
 //

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/testenv"
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
+	"github.com/pemba-authz/pemba/server/replica/internal/bootstrap"
 	"github.com/pemba-authz/pemba/server/replica/internal/timeline"
 )
 
@@ -86,10 +87,10 @@ func TestEmptyNodeDoesNotChooseARival(t *testing.T) {
 		return &peerv1.StateResponse{Cluster: 7, Leader: "x", History: &peerv1.History{Epoch: 2, Id: id, Supersedes: 1}}
 	}
 	a, old := node(1), &peerv1.StateResponse{Cluster: 7, Epoch: 1, Leader: "y"}
-	if got := memberToAsk([]*peerv1.StateResponse{a, node(2)}); got != nil {
+	if got := bootstrap.MemberToAsk([]*peerv1.StateResponse{a, node(2)}); got != nil {
 		t.Errorf("of two rivals it asks %v", got)
 	}
-	if got := memberToAsk([]*peerv1.StateResponse{old, a}); got != a {
+	if got := bootstrap.MemberToAsk([]*peerv1.StateResponse{old, a}); got != a {
 		t.Errorf("it asks %v", got)
 	}
 }
