@@ -1,11 +1,6 @@
 package replica
 
-import (
-	"maps"
-	"slices"
-
-	"github.com/pemba-authz/pemba/server/store"
-)
+import "github.com/pemba-authz/pemba/server/store"
 
 // Shipping is store.Store.Shipping. It needs no quorum, because everything that a member has
 // applied is committed. It fails if the member is stopped or damaged.
@@ -20,10 +15,4 @@ func (r *Replica) Leading() bool { return r.node.established.Load() }
 func (r *Replica) ReportBackup(warning func() string) { r.backup.Store(&warning) }
 
 // MemberNames returns the sorted names of the members, as far as this one has learned them.
-func (r *Replica) MemberNames() []string {
-	r.naming.Lock()
-	defer r.naming.Unlock()
-	names := slices.AppendSeq([]string{r.config.Name}, maps.Values(r.names))
-	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == "" })
-}
+func (r *Replica) MemberNames() []string { return r.membership.sortedNames(r.config.Name) }

@@ -453,10 +453,10 @@ func TestGuardSpace(t *testing.T) {
 // not become a voter until it has space.
 func TestNearlyFullDoesNotVote(t *testing.T) {
 	now := time.Unix(1000, 0)
-	seen := map[string]*watched{"new": {healthy: now.Add(-time.Minute)}}
+	seen := autopilot{"new": {healthy: now.Add(-time.Minute)}}
 	for _, full := range []bool{true, false} {
 		c := &Cluster{Members: []Member{{ID: "new", Healthy: true, NearlyFull: full}}, Autopilot: Autopilot{}.withDefaults()}
-		if id := due(c, seen, nil, now); (id == "") != full {
+		if id := seen.nextVoter(c, nil, now); (id == "") != full {
 			t.Errorf("nearly full %t: %q is due", full, id)
 		}
 	}
@@ -488,7 +488,7 @@ func TestVoterWithSmallerMinimum(t *testing.T) {
 		{reserve: free / 2, bytes: free / 3},
 	} {
 		other := Member{Voter: true, FreeBytes: free, TotalBytes: free, veryFull: c.veryFull}
-		r.census.Store(&memberHealth{at: time.Now(), cluster: &Cluster{Members: []Member{other}}})
+		r.membership.health.Store(&memberHealth{at: time.Now(), cluster: &Cluster{Members: []Member{other}}})
 		if err := r.otherVotersSpace(c.reserve, c.bytes); isDiskFull(err) != c.refused {
 			t.Errorf("%+v: %v", c, err)
 		}
