@@ -44,7 +44,7 @@ func (g *group) united() uint64 {
 		return true
 	})
 	g.same()
-	return g.leader().history.Load().Cluster
+	return g.leader().timeline.Load().Cluster
 }
 
 func TestResetOneAtATime(t *testing.T) {
@@ -56,7 +56,7 @@ func TestResetOneAtATime(t *testing.T) {
 					var want uint64
 					if r := g.nodes[written]; r != nil {
 						propose(t, r, Proposal{Tx: schemaOf(testSchema)})
-						want = r.history.Load().Cluster
+						want = r.timeline.Load().Cluster
 					}
 					for _, name := range g.names() {
 						g.reconfigure(name, expect)
@@ -158,7 +158,7 @@ func TestResetSparesUsedNodes(t *testing.T) {
 		},
 		"awaited by another node": func(g *group, r *Replica) error {
 			other := g.open(g.config("n2", 0, "n3:1"))
-			return other.pledge.Store(&peerv1.Founding{Cluster: r.history.Load().Cluster})
+			return other.pledge.Store(&peerv1.Founding{Cluster: r.timeline.Load().Cluster})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -24,7 +24,7 @@ func TestStrangers(t *testing.T) {
 				t.Errorf("a stranger: %s", found)
 			}
 		}
-		want := fmt.Sprintf("belongs to cluster %016x, and this node to %016x", first.history.Load().Cluster, foreign.history.Load().Cluster)
+		want := fmt.Sprintf("belongs to cluster %016x, and this node to %016x", first.timeline.Load().Cluster, foreign.timeline.Load().Cluster)
 		if found := foreign.foreignCluster(t.Context()); !strings.HasSuffix(found, want) {
 			t.Errorf("it says %q, not %q", found, want)
 		}
@@ -105,15 +105,15 @@ func TestMoreThanExpected(t *testing.T) {
 				}
 				g.until("all are in a cluster", func() bool {
 					for _, r := range all {
-						if r.Serving() != nil || r.history.Load().Cluster == 0 {
+						if r.Serving() != nil || r.timeline.Load().Cluster == 0 {
 							return false
 						}
 					}
 					return true
 				})
 				for _, r := range all[1:] {
-					if *r.history.Load() != *all[0].history.Load() {
-						t.Errorf("%s is of cluster %x, and %s of %x", r.config.Name, r.history.Load().Cluster, all[0].config.Name, all[0].history.Load().Cluster)
+					if *r.timeline.Load() != *all[0].timeline.Load() {
+						t.Errorf("%s is of cluster %x, and %s of %x", r.config.Name, r.timeline.Load().Cluster, all[0].config.Name, all[0].timeline.Load().Cluster)
 					}
 				}
 			})

@@ -42,7 +42,7 @@ func (r *Replica) startClocks() {
 			}
 		},
 	}
-	r.running.Go(func() { monitor.Run(r.over) })
+	r.running.Go(func() { monitor.Run(r.servingStopped) })
 	r.running.Go(func() { clocks.KeepSaved(r.stop, r.saveClock) })
 }
 

@@ -233,8 +233,8 @@ func TestThreeFound(t *testing.T) {
 	grouped(t, func(t *testing.T, g *group) {
 		all := g.found(3)
 		for _, r := range all {
-			if r.history.Load().Cluster != all[0].history.Load().Cluster || r.version() != maxFormat {
-				t.Errorf("%s has %+v, version %d", r.id, r.history.Load(), r.version())
+			if r.timeline.Load().Cluster != all[0].timeline.Load().Cluster || r.version() != maxFormat {
+				t.Errorf("%s has %+v, version %d", r.id, r.timeline.Load(), r.version())
 			}
 		}
 		c, err := all[0].Cluster(t.Context())

@@ -131,13 +131,13 @@ func drawCommand(rt *rapid.T) *command {
 	c := &command{kind: kind(rapid.IntRange(int(kindFound), int(kindSettings)).Draw(rt, "kind")), time: rapid.Int64().Draw(rt, "time")}
 	if rapid.Bool().Draw(rt, "origin") {
 		number := func(what string) uint64 { return rapid.Uint64Min(1).Draw(rt, what) }
-		c.origin = origin{number("session"), number("sequence"), number("settled")}
+		c.proposalID = proposalID{number("session"), number("sequence"), number("settled")}
 	}
 	key := func() { copy(c.key[:], rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(rt, "key")) }
 	switch c.kind {
 	case kindFound:
 		c.cluster = rapid.Uint64().Draw(rt, "cluster")
-		if c.origin.session != 0 {
+		if c.proposalID.session != 0 {
 			c.version = rapid.IntRange(0, 9).Draw(rt, "version")
 		}
 	case kindVersion:
@@ -163,8 +163,8 @@ func drawCommand(rt *rapid.T) *command {
 		} else if c.tx.Tuples = several(rt, drawTuple); c.tx.Tuples != nil {
 			c.tx.TupleLog = drawText(rt)
 		}
-		c.judged = store.Revision(rapid.Uint64().Draw(rt, "judged"))
-		c.tx.Judged = c.judged
+		c.validated = store.Revision(rapid.Uint64().Draw(rt, "judged"))
+		c.tx.Judged = c.validated
 	case kindStage:
 		c.stage, c.part = rapid.Uint64().Draw(rt, "stage"), rapid.IntRange(0, 1000).Draw(rt, "part")
 		c.updates = several(rt, drawRelationship)
@@ -240,7 +240,7 @@ func TestUnknownCommands(t *testing.T) {
 			t.Errorf("an import with %+v was encoded", tx)
 		}
 	}
-	for kind, format := range map[kind]byte{kindExpire: formatOptions, kindTuples: formatRules, kindSeen: formatOrigins, kindChaining: formatOrigins, kindRelying: minFormat} {
+	for kind, format := range map[kind]byte{kindExpire: formatOptions, kindTuples: formatRules, kindSeen: formatSessions, kindChaining: formatSessions, kindRelying: minFormat} {
 		if _, err := decodeCommand(append([]byte{format, byte(kind)}, make([]byte, 100)...)); err == nil || !strings.Contains(err.Error(), "does not have") {
 			t.Errorf("kind %d in format %d: %v", kind, format, err)
 		}
@@ -261,7 +261,7 @@ func FuzzState(tf *testing.F) {
 	b.enter(&command{kind: kindTransaction, key: newRetryKey("a", "c"), tx: touch(f, "nothing:a#viewer@user:anne")})
 	f.Add(b.snapshot())
 	b.enter(&command{kind: kindVersion, version: maxFormat})
-	b.enter(&command{kind: kindTransaction, origin: origin{7, 1, 0}, tx: store.Transaction{Records: []store.ChainRecord{{Chain: "audit", Value: []byte("1")}}}})
+	b.enter(&command{kind: kindTransaction, proposalID: proposalID{7, 1, 0}, tx: store.Transaction{Records: []store.ChainRecord{{Chain: "audit", Value: []byte("1")}}}})
 	f.Add(b.snapshot())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s, stored, err := decodeState(data)

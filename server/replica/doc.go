@@ -18,7 +18,7 @@
 //   - replica.go and config.go open and close a member. node.go runs raft, and elections.go
 //     paces its elections. progress.go and probe.go replace a leader that cannot serve.
 //   - propose.go accepts writes, import.go large ones. forward.go sends them to the
-//     leader, where service.go receives them. origin.go makes sure that a proposal which
+//     leader, where service.go receives them. proposal_ids.go makes sure that a proposal which
 //     is retried is applied once, retry.go does the same for requests of clients.
 //     admission*.go and internal/writegate make expensive writes queue outside the log.
 //   - command.go is the format of the log, machine.go applies it, and state.go is what
@@ -70,7 +70,7 @@
 //
 //   - joinTimeout, findTimeout (which may include one pledge), and peer.callTimeout for changes
 //     of the membership.
-//   - forwardTimeout: origin.go recognizes the retry.
+//   - forwardTimeout: proposal_ids.go recognizes the retry.
 //   - The first check of a bootstrap.Hold: the check is then repeated in the background, without a limit.
 //
 // It is fixed, because it limits a caller's wait and discards no work:

@@ -26,15 +26,15 @@ func (r *Replica) anyExpiring(ctx context.Context, matches func(*engine.Relation
 	return false, nil
 }
 
-// sweepForSchema removes expired relationships that block a new schema. It relies on an
+// deleteExpiredForSchema removes expired relationships that block a new schema. It relies on an
 // unconfirmed clock only for those that the schema disallows, and only if no others remain.
-func (r *Replica) sweepForSchema(ctx context.Context, text string) error {
+func (r *Replica) deleteExpiredForSchema(ctx context.Context, text string) error {
 	now := r.config.Now()
 	if err := r.RequireClock(); err != nil {
 		return err
 	}
 	confirmed := r.ConfirmedTime(now)
-	if err := r.sweep(ctx, confirmed, nil); err != nil || confirmed.Equal(now) {
+	if err := r.deleteExpired(ctx, confirmed, nil); err != nil || confirmed.Equal(now) {
 		return err
 	}
 	s, err := schema.Compile(text, schema.Options{Caveats: caveat.New()})
@@ -46,12 +46,12 @@ func (r *Replica) sweepForSchema(ctx context.Context, text string) error {
 	if err != nil || blocked {
 		return err
 	}
-	return r.sweep(ctx, now, disallowed)
+	return r.deleteExpired(ctx, now, disallowed)
 }
 
-// sweep removes the relationships that had expired at a time. If only is not nil, it selects
+// deleteExpired removes the relationships that had expired at a time. If only is not nil, it selects
 // among them.
-func (r *Replica) sweep(ctx context.Context, at time.Time, only func(*engine.Relationship) bool) error {
+func (r *Replica) deleteExpired(ctx context.Context, at time.Time, only func(*engine.Relationship) bool) error {
 	sn, err := r.store.Snapshot(0)
 	if err != nil {
 		return err

@@ -63,14 +63,14 @@ type faults struct {
 
 	members int
 
-	mu      sync.Mutex // never held while waiting
-	live    map[string]*Replica
-	history [faultsKeys][]porcupine.Operation
-	unique  int             // of values
-	acked   map[string]bool // values that were acknowledged
-	newest  Result          // of what was acknowledged
-	heads   map[*Replica]store.Revision
-	unsure  int // operations with an unknown result
+	mu       sync.Mutex // never held while waiting
+	live     map[string]*Replica
+	timeline [faultsKeys][]porcupine.Operation
+	unique   int             // of values
+	acked    map[string]bool // values that were acknowledged
+	newest   Result          // of what was acknowledged
+	heads    map[*Replica]store.Revision
+	unsure   int // operations with an unknown result
 }
 
 func newFaults(t *testing.T, g *group, seed uint64) *faults {
@@ -189,7 +189,7 @@ func (f *faults) begin(client, key int, in register) func(out register) {
 			end = 1 << 62
 			client = faultsClients + f.unsure // it can overlap with later operations of the client
 		}
-		f.history[key] = append(f.history[key], porcupine.Operation{ClientId: client, Input: in, Call: call, Output: out, Return: end})
+		f.timeline[key] = append(f.timeline[key], porcupine.Operation{ClientId: client, Input: in, Call: call, Output: out, Return: end})
 	}
 }
 
@@ -312,7 +312,7 @@ func (f *faults) readAtToken(ctx context.Context, r *Replica) {
 	}
 	sn, err := r.Snapshot(ctx, Consistency{AtLeastAsFresh, newest.Token})
 	var token *TokenError
-	if errors.As(err, &token) && r.history.Load().Cluster != 0 {
+	if errors.As(err, &token) && r.timeline.Load().Cluster != 0 {
 		f.t.Errorf("seed %d: a token is refused: %v", f.seed, err)
 	}
 	if err != nil {
@@ -359,9 +359,9 @@ func (f *faults) check() {
 		}
 	}
 	operations := 0
-	for key := range f.history {
-		operations += len(f.history[key])
-		if got := porcupine.CheckOperationsTimeout(registers, f.history[key], time.Minute); got != porcupine.Ok {
+	for key := range f.timeline {
+		operations += len(f.timeline[key])
+		if got := porcupine.CheckOperationsTimeout(registers, f.timeline[key], time.Minute); got != porcupine.Ok {
 			f.t.Errorf("seed %d: register %d is not linearizable: %s", f.seed, key, got)
 		}
 	}

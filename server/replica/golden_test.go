@@ -148,7 +148,7 @@ func goldenLog(t *testing.T) []goldenEntry {
 	tx("refused: a delete by filter, above its limit", store.Transaction{Deletes: []store.FilterDelete{{Filter: store.Filter{ResourceType: "document"}, Limit: 1}}})
 	tx("refused: a schema that stored relationships need", schemaOf(strings.Replace(goldenSchema, "relation parent: document", "relation parent: user", 1)))
 	stricter := strings.Replace(goldenSchema, "\tconstraint", "\tconstraint some = at_least_one(owner)\n\tconstraint", 1)
-	add("refused: a schema judged before much was written", &command{kind: kindTransaction, judged: 1, tx: schemaOf(stricter)})
+	add("refused: a schema judged before much was written", &command{kind: kindTransaction, validated: 1, tx: schemaOf(stricter)})
 	tx("refused: a schema with a constraint that does not hold", schemaOf(stricter))
 	tx("a schema", schemaOf(goldenSchema+"\ndefinition other {}\n"))
 	tx("the floor", store.Transaction{Floor: 6})
@@ -161,8 +161,8 @@ func goldenLog2(t *testing.T) []goldenEntry {
 	create := func(text string) store.Transaction {
 		return store.Transaction{Updates: []store.Update{{Op: store.Create, Relationship: relationship(t, text)}}}
 	}
-	from := func(session, sequence, settled uint64, tx store.Transaction) *command {
-		return &command{kind: kindTransaction, origin: origin{session, sequence, settled}, tx: tx}
+	from := func(session, sequence, watermark uint64, tx store.Transaction) *command {
+		return &command{kind: kindTransaction, proposalID: proposalID{session, sequence, watermark}, tx: tx}
 	}
 	w.add("the cluster is named", &command{kind: kindFound, cluster: 0x1234567890abcdef, version: 2})
 	w.add("a schema, in the first format", &command{kind: kindTransaction, tx: schemaOf(goldenSchema)})
@@ -182,10 +182,10 @@ func goldenLog2(t *testing.T) []goldenEntry {
 	w.add("the same, with an origin", again)
 	w.add("the same, twice", again)
 	for range 2 {
-		w.add("a part of an import, twice", &command{kind: kindStage, origin: origin{8, 5, 4}, stage: 9, updates: []engine.Relationship{relationship(t, "document:h#owner@user:anne")}})
+		w.add("a part of an import, twice", &command{kind: kindStage, proposalID: proposalID{8, 5, 4}, stage: 9, updates: []engine.Relationship{relationship(t, "document:h#owner@user:anne")}})
 	}
 	for range 2 {
-		w.add("the import, twice", &command{kind: kindImport, origin: origin{8, 6, 5}, stage: 9, part: 1})
+		w.add("the import, twice", &command{kind: kindImport, proposalID: proposalID{8, 6, 5}, stage: 9, part: 1})
 	}
 	zero := store.Revision(0)
 	document := store.Transaction{Documents: []store.DocumentUpdate{{Key: "user/anne", Class: store.ClassOpen, Value: []byte(`{"name":"Anne"}`), IfVersion: &zero}}}
@@ -198,7 +198,7 @@ func goldenLog2(t *testing.T) []goldenEntry {
 	w.add("refused: the document has another version", from(8, 8, 7, needs(3)))
 	w.add("the document has the version", from(8, 9, 8, needs(19)))
 	w.add("the same without an origin: exists", &command{kind: kindTransaction, tx: needs(19)})
-	w.add("settings", &command{kind: kindSettings, origin: origin{8, 10, 9}, settings: settings{
+	w.add("settings", &command{kind: kindSettings, proposalID: proposalID{8, 10, 9}, settings: settings{
 		autopilot: Autopilot{CleanupDeadAfter: 72 * time.Hour, MinQuorum: 3, Stabilization: time.Minute, MaxTrailing: 100, MaxLastContact: time.Second},
 		held:      []string{"0123456789abcdef"}, removed: []string{"fedcba9876543210", "node"},
 	}})
@@ -246,7 +246,7 @@ func goldenLog3(t *testing.T) []goldenEntry {
 		w.add("a record with a retry key, twice", keyed)
 	}
 	for range 2 {
-		w.add("a record with an origin, twice", &command{kind: kindTransaction, origin: origin{7, 1, 0}, tx: records("audit/acme", `"once more"`)})
+		w.add("a record with an origin, twice", &command{kind: kindTransaction, proposalID: proposalID{7, 1, 0}, tx: records("audit/acme", `"once more"`)})
 	}
 	tx("the oldest go", forget("audit/acme", 3))
 	tx("all but the newest go", forget("audit/other", 99))

@@ -12,7 +12,7 @@ func goldenLog4(t *testing.T) []goldenEntry {
 	w := &goldenWriter{t: t, at: 1_800_000_000_000}
 	w.add("the cluster is named", &command{kind: kindFound, cluster: 0x1234567890abcdef, version: 4})
 	w.add("a schema", &command{kind: kindTransaction, tx: schemaOf(goldenSchema)})
-	w.add("relationships", &command{kind: kindTransaction, origin: origin{7, 1, 0}, tx: touch(t, "document:a#viewer@user:*", `document:d#viewer@user:carl[in_region:{"allowed":["eu"]}]`)})
+	w.add("relationships", &command{kind: kindTransaction, proposalID: proposalID{7, 1, 0}, tx: touch(t, "document:a#viewer@user:*", `document:d#viewer@user:carl[in_region:{"allowed":["eu"]}]`)})
 	return w.log
 }
 
@@ -25,7 +25,7 @@ func goldenLog5(t *testing.T) []goldenEntry {
 		return store.TupleUpdate{Op: op, Lenient: lenient, Relationship: r}
 	}
 	add := func(what string, updates ...store.TupleUpdate) {
-		w.add(what, &command{kind: kindTransaction, origin: origin{8, uint64(len(w.log)), 0}, tx: store.Transaction{Tuples: updates, TupleLog: "log"}})
+		w.add(what, &command{kind: kindTransaction, proposalID: proposalID{8, uint64(len(w.log)), 0}, tx: store.Transaction{Tuples: updates, TupleLog: "log"}})
 	}
 	const plain, timed = "page:a#reader@user:jo", `page:a#reader@user:jo[hours:{"from":9,"note":"<ü>"}]`
 	w.add("the version is raised", &command{kind: kindVersion, version: 5})

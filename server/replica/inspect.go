@@ -67,7 +67,7 @@ func (i *Inspection) read(dir string, l *raftlog.Log) error {
 		return err
 	}
 	i.Node = strings.TrimSpace(string(text))
-	h, err := (&files{stable: l.Stable}).history()
+	h, err := (&files{stable: l.Stable}).timeline()
 	if err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func (i *Inspection) readSnapshot(dir string, h *timeline.Timeline) error {
 		if err != nil {
 			return err
 		}
-		*h = st.history
+		*h = st.timeline
 	}
 	return nil
 }

@@ -114,11 +114,11 @@ func (b *bench) has(text string) bool {
 func TestRevisionsAreIndexes(t *testing.T) {
 	b := newBench(t)
 	b.enter(&command{kind: kindFound, cluster: 7})
-	if b.m.state.history != (timeline.Timeline{Cluster: 7, Epoch: 1}) || b.m.store.Head() != 1 {
-		t.Fatalf("history %+v, head %d", b.m.state.history, b.m.store.Head())
+	if b.m.state.timeline != (timeline.Timeline{Cluster: 7, Epoch: 1}) || b.m.store.Head() != 1 {
+		t.Fatalf("history %+v, head %d", b.m.state.timeline, b.m.store.Head())
 	}
 	b.enter(&command{kind: kindFound, cluster: 8}) // two leaders may both try to found the cluster
-	if b.m.state.history.Cluster != 7 {
+	if b.m.state.timeline.Cluster != 7 {
 		t.Error("a cluster was named again")
 	}
 	b.must(schemaOf(testSchema))
@@ -222,7 +222,7 @@ func TestGuards(t *testing.T) {
 	}
 	for _, tx := range []store.Transaction{
 		guard("a", "view", "anne", true), guard("a", "viewer", "anne", true), guard("b", "view", "bob", false),
-		// The guard is judged on the state before the transaction, without its own writes.
+		// The guard is validated on the state before the transaction, without its own writes.
 		guard("c", "view", "dora", false),
 	} {
 		b.must(tx)

@@ -316,7 +316,7 @@ func TestFoundOnce(t *testing.T) {
 			return !slices.ContainsFunc(all, func(r *Replica) bool { return r.Serving() != nil || len(r.node.servers()) != 5 })
 		})
 		for _, r := range all {
-			if r.history.Load().Cluster != all[0].history.Load().Cluster {
+			if r.timeline.Load().Cluster != all[0].timeline.Load().Cluster {
 				t.Error("there are two clusters")
 			}
 		}
@@ -352,7 +352,7 @@ func TestRecover(t *testing.T) {
 			wrote = propose(t, all[i%3], Proposal{Tx: touch(t, fmt.Sprintf("document:%d#viewer@user:anne", i))})
 		}
 		g.same()
-		cluster := all[0].history.Load().Cluster
+		cluster := all[0].timeline.Load().Cluster
 		c := all[0].config
 		c.Network = nil
 		var inUse *store.DirectoryInUseError
@@ -383,7 +383,7 @@ func TestRecover(t *testing.T) {
 			t.Fatal(err)
 		}
 		first := g.again(all[0])
-		if h := *first.history.Load(); h.Cluster != cluster || h.Epoch != 3 || h.ID == 0 || first.Head() <= wrote.Revision || first.node.voters() != 1 {
+		if h := *first.timeline.Load(); h.Cluster != cluster || h.Epoch != 3 || h.ID == 0 || first.Head() <= wrote.Revision || first.node.voters() != 1 {
 			t.Errorf("history %+v, head %d, %d voters", h, first.Head(), first.node.voters())
 		}
 		var token *TokenError
@@ -488,7 +488,7 @@ func TestVersionTooOld(t *testing.T) {
 			}
 		}
 		// Members must refuse these commands.
-		h := r.history.Load()
+		h := r.timeline.Load()
 		for _, data := range [][]byte{nil, {maxFormat + 1}, make([]byte, commandHeader), make([]byte, maxCommand+1)} {
 			answer, err := service{r: r}.Propose(t.Context(), &peerv1.ProposeRequest{Cluster: h.Cluster, Epoch: h.Epoch, Command: data})
 			if err != nil || answer.GetFault() == nil {

@@ -58,25 +58,25 @@ func TestRefusedWithoutAnEntry(t *testing.T) {
 	}
 }
 
-// TestRefusedOnlyForSure writes a newer entry while a transaction is judged. The
-// refusal must be judged again.
+// TestRefusedOnlyForSure writes a newer entry while a transaction is validated. The
+// refusal must be validated again.
 func TestRefusedOnlyForSure(t *testing.T) {
 	r := open(t, Config{InMemory: true})
 	propose(t, r, Proposal{Tx: schemaOf(testSchema)})
-	refusal, judged := errors.New("refused"), 0
-	judge := func() error {
-		if judged++; judged == 1 {
+	refusal, validated := errors.New("refused"), 0
+	validate := func() error {
+		if validated++; validated == 1 {
 			propose(t, r, Proposal{Tx: touch(t, "document:a#viewer@user:anne")})
 			return refusal
 		}
 		return nil
 	}
-	if got, doubt := r.refused(t.Context(), judge); got != nil || doubt != nil || judged != 2 {
-		t.Errorf("a stale refusal: %v, %v, judged %d times", got, doubt, judged)
+	if got, doubt := r.refused(t.Context(), validate); got != nil || doubt != nil || validated != 2 {
+		t.Errorf("a stale refusal: %v, %v, judged %d times", got, doubt, validated)
 	}
-	judge = func() error { judged++; return refusal }
-	if got, doubt := r.refused(t.Context(), judge); !errors.Is(got, refusal) || doubt != nil || judged != 3 {
-		t.Errorf("a refusal of the newest state: %v, %v, judged %d times", got, doubt, judged)
+	validate = func() error { validated++; return refusal }
+	if got, doubt := r.refused(t.Context(), validate); !errors.Is(got, refusal) || doubt != nil || validated != 3 {
+		t.Errorf("a refusal of the newest state: %v, %v, judged %d times", got, doubt, validated)
 	}
 }
 

@@ -79,7 +79,7 @@ func (r *Replica) consistentSnapshot(ctx context.Context, c Consistency) (*Snaps
 	if err := r.usable(); err != nil {
 		return nil, err
 	}
-	if r.history.Load().Cluster == 0 {
+	if r.timeline.Load().Cluster == 0 {
 		return nil, &UnavailableError{Msg: "this node has no cluster yet", RetryAfter: time.Second}
 	}
 	var named store.Revision // by the caller
@@ -161,7 +161,7 @@ func (r *Replica) WaitFor(ctx context.Context, rev store.Revision) (store.Revisi
 	if err := r.Damaged(); err != nil {
 		return r.Head(), err
 	}
-	head, err := r.headWaiters.Wait(ctx, r.over, r.Head, rev)
+	head, err := r.headWaiters.Wait(ctx, r.servingStopped, r.Head, rev)
 	if errors.Is(err, ErrClosed) {
 		err = cmp.Or(r.usable(), err)
 	}
@@ -175,13 +175,13 @@ func (r *Replica) MaxTokenWait() time.Duration { return r.config.MaxTokenWait }
 func (r *Replica) Head() store.Revision { return r.store.Head() }
 
 // Token returns the token of a revision: printable, shorter than 64 characters.
-func (r *Replica) Token(rev store.Revision) string { return encodeToken(*r.history.Load(), rev) }
+func (r *Replica) Token(rev store.Revision) string { return encodeToken(*r.timeline.Load(), rev) }
 
 // ParseToken returns the revision of a token. If the token has none in this
 // cluster's history, a *TokenError says why.
 func (r *Replica) ParseToken(token string) (store.Revision, error) {
 	token, _ = cutTime(token)
-	ours := r.history.Load()
+	ours := r.timeline.Load()
 	rev, err := parseToken(*ours, token)
 	if err != nil && seemsNewer(*ours, token) {
 		r.fence.RequestCheck()

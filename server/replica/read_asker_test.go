@@ -51,7 +51,7 @@ func (g *group) depose(leader, successor *Replica, staying ...*Replica) store.Re
 
 // readIndexRequest returns what a member would send now.
 func readIndexRequest(r *Replica) *peerv1.ReadIndexRequest {
-	h := r.history.Load()
+	h := r.timeline.Load()
 	return &peerv1.ReadIndexRequest{
 		Cluster: h.Cluster, Epoch: h.LegacyEpoch(), History: h.Message(),
 		Member: string(r.id), Term: r.node.raft.CurrentTerm(),

@@ -77,7 +77,7 @@ func refusals() map[string]error {
 		"schema":               syntax.ErrorList{},
 		"import-lost":          &ImportLostError{},
 		"retry-mismatch":       errRetryMismatch,
-		"settled":              errSettled,
+		"settled":              errAbandoned,
 		"unavailable":          &UnavailableError{},
 		"too-large":            &TooLargeError{},
 		"disk-full":            &store.DiskFullError{},

@@ -152,12 +152,12 @@ func TestKeysReleaseMemory(t *testing.T) {
 	fillRetries(r, 0, keys, 0, true)
 	fillRetries(r, keys, 1, 1, true)
 	all := sessions{}
-	s := all.use(origin{session: 1}, 0)
+	s := all.use(proposalID{session: 1}, 0)
 	for i := range uint64(keys) {
 		s.add(i+1, &sessionResult{})
 	}
 	r.expire(retryAge.Milliseconds())
-	all.use(origin{session: 1, settled: keys}, 0)
+	all.use(proposalID{session: 1, watermark: keys}, 0)
 	if kept := liveHeapBytes() - before; kept > 4*keys { // the queue alone had twice that
 		t.Errorf("%d bytes remain", kept)
 	}

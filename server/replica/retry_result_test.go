@@ -115,10 +115,10 @@ func TestStoredDetailsAreBounded(t *testing.T) {
 	fitting := maxQueueDetails / len(result.encoded)
 	var q retryQueue
 	for range 2 {
-		success := &remembered{result: storeResult(store.Outcome{Revision: 7, Records: make([]uint64, 1000)}, nil)}
+		success := &retryEntry{result: storeResult(store.Outcome{Revision: 7, Records: make([]uint64, 1000)}, nil)}
 		q.push(success)
 		for range 2 * fitting {
-			q.push(&remembered{result: result})
+			q.push(&retryEntry{result: result})
 		}
 		if o := q.pop().result.outcome(); o.Revision != 7 || len(o.Records) != maxStoredRecords {
 			t.Errorf("the outcome became %+v", o)
@@ -139,7 +139,7 @@ func TestStoredResultsSurviveSnapshots(t *testing.T) {
 		id := strings.Repeat("a", 1000)
 		write := func(sequence uint64) *applied {
 			c := retried(t, "key", touch(t, "document:"+id+"#owner@user:"+id))
-			c.origin = origin{session: 1, sequence: sequence}
+			c.proposalID = proposalID{session: 1, sequence: sequence}
 			return b.enter(c)
 		}
 		first := write(1).refusal

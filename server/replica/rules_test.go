@@ -27,13 +27,13 @@ func TestNewerRules(t *testing.T) {
 		second := g.open(g.config("n2", 0, "n1:1"))
 		g.until("it votes", func() bool { return second.node.voters() == 2 })
 
-		r.known.Store(formatChains) // pretend that one member is older
+		r.clusterVersion.Store(formatChains) // pretend that one member is older
 		var refused *ClusterError
 		if _, err := r.Propose(t.Context(), Proposal{Tx: schemaOf(ownWildcards)}); !errors.As(err, &refused) || !strings.Contains(err.Error(), "version 4") {
 			t.Errorf("a schema of newer rules: %v", err)
 		}
 		propose(t, r, Proposal{Tx: schemaOf(testSchema + "\n")})
-		r.known.Store(formatRules)
+		r.clusterVersion.Store(formatRules)
 		g.same()
 	})
 }

@@ -63,14 +63,14 @@ func TestSchemaIsJudgedAtARevision(t *testing.T) {
 			if name != "another schema was written" {
 				b.must(touch(t, "document:a#viewer@user:anne"))
 			}
-			judged, err := b.m.store.JudgeSchema(new(schemaOf(strictSchema)))
-			if err != nil || judged != b.m.store.Head() {
-				t.Fatal(judged, err)
+			validated, err := b.m.store.JudgeSchema(new(schemaOf(strictSchema)))
+			if err != nil || validated != b.m.store.Head() {
+				t.Fatal(validated, err)
 			}
 			if c.meanwhile != nil {
 				c.meanwhile(b)
 			}
-			a := b.enter(&command{kind: kindTransaction, tx: schemaOf(strictSchema), judged: judged})
+			a := b.enter(&command{kind: kindTransaction, tx: schemaOf(strictSchema), validated: validated})
 			if c.want == nil && a.refusal != nil || c.want != nil && !errors.As(a.refusal, c.want) {
 				t.Errorf("refusal: %v", a.refusal)
 			}

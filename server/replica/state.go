@@ -21,10 +21,10 @@ const (
 // state is what the machine keeps in memory, besides the store's state. It depends
 // only on the log.
 type state struct {
-	history timeline.Timeline
-	time    int64 // of the latest entry, in milliseconds since 1970
-	retries *retries
-	stages  *stages
+	timeline timeline.Timeline
+	time     int64 // of the latest entry, in milliseconds since 1970
+	retries  *retries
+	stages   *stages
 
 	version  int // of the cluster: the newest format of commands that may be proposed
 	settings settings
@@ -56,12 +56,12 @@ func (s *state) format() byte {
 		return formatRedactions
 	case s.version >= formatTuples: // an older program would take tuples for other relationships
 		return formatTuples
-	case s.version >= formatRules: // an older program must not read it, because it would judge differently
+	case s.version >= formatRules: // an older program must not read it, because it would validate differently
 		return formatRules
 	case s.version >= formatChains:
 		return formatChains
-	case s.version >= formatOrigins || len(s.sessions) > 0 || !s.settings.zero():
-		return formatOrigins
+	case s.version >= formatSessions || len(s.sessions) > 0 || !s.settings.zero():
+		return formatSessions
 	}
 	return minStateFormat
 }
@@ -72,7 +72,7 @@ func (s *state) encode(stored []byte) ([]byte, error) {
 	e := newEncoder(make([]byte, 0, 1024+len(stored)+64*len(s.retries.byKey)))
 	format := s.format()
 	e.Byte(format)
-	e.history(s.history)
+	e.timeline(s.timeline)
 	e.Varint(s.time)
 	e.Bytes(stored)
 	e.queue(&s.retries.own, format)
@@ -81,7 +81,7 @@ func (s *state) encode(stored []byte) ([]byte, error) {
 	for _, st := range slices.SortedFunc(maps.Values(s.stages.byID), byID) {
 		e.stage(st)
 	}
-	if format >= formatOrigins {
+	if format >= formatSessions {
 		e.Count(s.version)
 		e.settings(&s.settings)
 		e.sessions(s.sessions, format)
@@ -108,7 +108,7 @@ func decodeState(data []byte) (s *state, stored []byte, err error) {
 		return nil, nil, fmt.Errorf("the raft snapshot has format %d, but this version supports formats %d to %d: run the newer version", format, minStateFormat, maxStateFormat)
 	}
 	s = newState()
-	s.history = d.history(format)
+	s.timeline = d.timeline(format)
 	s.time = d.Varint()
 	stored = slices.Clone(d.Bytes()) // so that it does not keep the whole snapshot alive
 	d.queue(s.retries, false, format)
@@ -116,7 +116,7 @@ func decodeState(data []byte) (s *state, stored []byte, err error) {
 		s.stages.byID[st.id] = st
 		s.stages.total += st.size()
 	}
-	if format >= formatOrigins {
+	if format >= formatSessions {
 		s.version = d.number()
 		s.settings = d.settings()
 		s.sessions = d.sessions(format)
@@ -199,7 +199,7 @@ const (
 // release are never all decoded at once.
 func (d *decoder) queue(table *retries, automatic bool, format byte) {
 	for n := d.Count(); n > 0 && d.Err == nil; n-- {
-		m := &remembered{}
+		m := &retryEntry{}
 		copy(m.key[:], d.Take(uint64(len(m.key))))
 		copy(m.digest[:], d.Take(uint64(len(m.digest))))
 		m.stage = d.Uvarint()
@@ -243,7 +243,7 @@ func (e *encoder) sessions(s sessions, format byte) {
 		known := s[id]
 		e.Uvarint(id)
 		e.Varint(known.time)
-		e.Uvarint(known.settled)
+		e.Uvarint(known.watermark)
 		e.Count(len(known.outcomes))
 		for _, sequence := range slices.Sorted(maps.Keys(known.outcomes)) {
 			m := known.outcomes[sequence]
@@ -257,7 +257,7 @@ func (e *encoder) sessions(s sessions, format byte) {
 func (d *decoder) sessions(format byte) sessions {
 	all := sessions{}
 	for n := d.Count(); n > 0 && d.Err == nil; n-- {
-		s := &session{id: d.Uvarint(), time: d.Varint(), settled: d.Uvarint(), outcomes: map[uint64]*sessionResult{}}
+		s := &session{id: d.Uvarint(), time: d.Varint(), watermark: d.Uvarint(), outcomes: map[uint64]*sessionResult{}}
 		for k := d.Count(); k > 0 && d.Err == nil; k-- {
 			sequence := d.Uvarint()
 			s.add(sequence, &sessionResult{repeated: d.Bool(), result: d.storedResult(format)})

@@ -67,7 +67,7 @@ func (r *Replica) StoreStats() store.Stats { return r.store.Stats() }
 // Status returns the state for metrics. It may wait for a write that is being
 // applied; Serving does not.
 func (r *Replica) Status() Status {
-	h := r.history.Load()
+	h := r.timeline.Load()
 	free := r.space()
 	s := Status{
 		Err: r.Serving(), Leader: r.node.established.Load(), LogRecent: r.logLatency(),

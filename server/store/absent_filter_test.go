@@ -49,9 +49,9 @@ func manyViewers(t *testing.T, document string) *Transaction {
 func TestImportFindsStored(t *testing.T) {
 	s := withSchema(t, open(t, Config{InMemory: true}))
 	apply(t, s, &Transaction{Updates: updates(t, Create, "document:before#viewer@user:u7")})
-	_, err := s.Take(s.Head()+1, &Transaction{Time: testTime, Updates: updates(t, Create, "document:during#viewer@user:u7")})
-	_, largeErr := s.Take(s.state.head+1, manyViewers(t, "large"))
-	if err := errors.Join(err, largeErr, s.Land()); err != nil || s.db().filter == nil {
+	_, err := s.ApplyPipelined(s.Head()+1, &Transaction{Time: testTime, Updates: updates(t, Create, "document:during#viewer@user:u7")})
+	_, largeErr := s.ApplyPipelined(s.state.head+1, manyViewers(t, "large"))
+	if err := errors.Join(err, largeErr, s.Flush()); err != nil || s.db().filter == nil {
 		t.Fatalf("no filter: %v", err)
 	}
 	apply(t, s, &Transaction{Updates: updates(t, Create, "document:after#viewer@user:u7")})

@@ -118,7 +118,7 @@ func TestGapsPay(t *testing.T) {
 	}
 }
 
-const flightSchema = `use constraint
+const pendingSchema = `use constraint
 
 definition user {}
 

@@ -65,17 +65,17 @@ func (l *groupedLog) relationshipWrite(rev Revision, withLarge bool) Transaction
 func (l *groupedLog) take(s *Store, last Revision, batch int) {
 	l.t.Helper()
 	for rev := s.Head() + 1; rev <= last; rev++ {
-		if got := fmt.Sprint(s.Take(rev, new(l.log[rev]))); got != l.results[rev] {
+		if got := fmt.Sprint(s.ApplyPipelined(rev, new(l.log[rev]))); got != l.results[rev] {
 			l.t.Fatalf("revision %d: %s, want %s", rev, got, l.results[rev])
 		}
-		if slices.ContainsFunc(s.flights, func(f *flight) bool { return (f.ended == nil) != s.hasGroup() }) {
+		if slices.ContainsFunc(s.pendingWrites, func(f *pendingWrite) bool { return (f.ended == nil) != s.hasGroup() }) {
 			l.t.Fatalf("revision %d: only some flights are grouped", rev)
 		}
 		if l.random.IntN(batch) == 0 {
-			must(l.t, s.Land())
+			must(l.t, s.Flush())
 		}
 	}
-	must(l.t, s.Land())
+	must(l.t, s.Flush())
 }
 
 func (l *groupedLog) relationships(s *Store, rev Revision) (all []string) {
@@ -237,16 +237,16 @@ func testCrashLeavesAnyKeysOfGroup(t *testing.T, w workload) {
 		must(t, s.Sync())
 		base := s.State()
 		durable := s.Head()
-		for rev := durable + 1; len(s.flights) < 5; rev++ {
+		for rev := durable + 1; len(s.pendingWrites) < 5; rev++ {
 			if rev > 110 {
 				t.Fatal("the log has no group")
 			}
-			_, _ = s.Take(rev, new(l.log[rev])) // the replay compares the results
+			_, _ = s.ApplyPipelined(rev, new(l.log[rev])) // the replay compares the results
 		}
-		for _, f := range s.flights {
-			f.judge.entries = slices.DeleteFunc(f.judge.entries, func(entry) bool { return l.random.IntN(lostOneIn) == 0 })
+		for _, f := range s.pendingWrites {
+			f.validator.entries = slices.DeleteFunc(f.validator.entries, func(entry) bool { return l.random.IntN(lostOneIn) == 0 })
 		}
-		must(t, s.Land())
+		must(t, s.Flush())
 		crashed := config
 		crashed.Dir = t.TempDir()
 		must(t, os.CopyFS(crashed.Dir, os.DirFS(config.Dir)))

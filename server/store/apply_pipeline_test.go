@@ -74,7 +74,7 @@ func (l *groupedLog) storeWrite(rev Revision, withLarge bool) Transaction {
 	return tx
 }
 
-// tupleUpdates chooses among few tuples, so that transactions in flight conflict.
+// tupleUpdates chooses among few tuples, so that pending transactions conflict.
 func (l *groupedLog) tupleUpdates(space string, n int) (all []TupleUpdate) {
 	for range n {
 		op := []Op{Touch, Delete, Create}[l.random.IntN(3)]
@@ -103,7 +103,7 @@ func newLogWriter(t *testing.T) *logWriter {
 func (w *logWriter) take(log string, conditions ...DocumentPrecondition) error {
 	w.rev++
 	u := tupleUpdate(w.t, "a", Create, fmt.Sprintf("document:d#viewer@user:u%d", w.rev))
-	_, err := w.store.Take(w.rev, &Transaction{Time: testTime, Tuples: []TupleUpdate{u}, TupleLog: log, DocumentPreconditions: conditions})
+	_, err := w.store.ApplyPipelined(w.rev, &Transaction{Time: testTime, Tuples: []TupleUpdate{u}, TupleLog: log, DocumentPreconditions: conditions})
 	return err
 }
 
@@ -113,10 +113,10 @@ func TestWritesOfStoresShareAGroup(t *testing.T) {
 	for _, log := range logs {
 		must(t, w.take(log, DocumentPrecondition{Key: "absent"}))
 	}
-	if !w.store.hasGroup() || len(w.store.flights) != len(logs) || w.store.Head() != 0 {
-		t.Fatalf("%d transactions are in flight, and the head is %d", len(w.store.flights), w.store.Head())
+	if !w.store.hasGroup() || len(w.store.pendingWrites) != len(logs) || w.store.Head() != 0 {
+		t.Fatalf("%d transactions are in flight, and the head is %d", len(w.store.pendingWrites), w.store.Head())
 	}
-	must(t, w.store.Land())
+	must(t, w.store.Flush())
 	sn := snapshot(t, w.store, 0)
 	defer sn.Close()
 	for log, want := range map[string]uint64{"a": 3, "ab": 2} {
@@ -151,10 +151,10 @@ func TestSalvageOmitsPagesByEitherIndex(t *testing.T) {
 		w := &logWriter{t: t, store: openAt(t, config, nil)}
 		for _, lostTables := range [][]byte{{damaged}, nil, {tableForward, tableReverse}} {
 			must(t, w.take("a"))
-			j := w.store.flights[w.rev-1].judge
+			j := w.store.pendingWrites[w.rev-1].validator
 			j.entries = slices.DeleteFunc(j.entries, func(e entry) bool { return slices.Contains(lostTables, e.key[0]) })
 		}
-		must(t, w.store.Land())
+		must(t, w.store.Flush())
 		crashed := t.TempDir()
 		must(t, os.CopyFS(crashed, os.DirFS(config.Dir)))
 		found, _, _ := salvageWith(t, crashed, formatFile, replacing(t))

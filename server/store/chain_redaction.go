@@ -55,7 +55,7 @@ func (tx *Transaction) UsesRedaction() bool {
 }
 
 // redact applies the redactions of a new record, and adds their attestations to its link.
-func (j *judge) redact(r *ChainRecord, first uint64, by *Link) error {
+func (j *validator) redact(r *ChainRecord, first uint64, by *Link) error {
 	for _, redaction := range r.Redacts {
 		refuse := func(why string) error {
 			return &ChainError{Chain: r.Chain, Msg: fmt.Sprintf("cannot have record %d redacted: %s", redaction.Number, why)}

@@ -22,10 +22,10 @@ const (
 
 // checkpoint records that a revision of a database is durable, if it is the current
 // database.
-func (d *directory) checkpoint(o origin, rev Revision) error {
+func (d *directory) checkpoint(o identity, rev Revision) error {
 	d.noting.Lock()
 	defer d.noting.Unlock()
-	if o.name != d.origin.name {
+	if o.name != d.identity.name {
 		return nil
 	}
 	text := fmt.Sprintf(checkpointFormat, rev, o.name)
@@ -40,7 +40,7 @@ func (d *directory) checkpoint(o origin, rev Revision) error {
 func (d *directory) durable() (Revision, error) {
 	text, err := os.ReadFile(filepath.Join(d.path, checkpointFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return d.origin.base, nil
+		return d.identity.base, nil
 	}
 	if err != nil {
 		return 0, describe(d.path, err)
@@ -49,8 +49,8 @@ func (d *directory) durable() (Revision, error) {
 	if n, err := fmt.Sscanf(string(text), checkpointFormat, &rev, &name); err != nil && n != 1 {
 		return 0, &CorruptError{Dir: d.path, Msg: fmt.Sprintf("%s says %.80q", checkpointFile, text)}
 	}
-	if name != d.origin.name { // the database was replaced since
-		return d.origin.base, nil
+	if name != d.identity.name { // the database was replaced since
+		return d.identity.base, nil
 	}
-	return max(rev, d.origin.base), nil
+	return max(rev, d.identity.base), nil
 }

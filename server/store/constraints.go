@@ -16,7 +16,7 @@ const (
 
 // constraints checks the resources that the transaction changes, in the state after
 // it.
-func (j *judge) constraints() error {
+func (j *validator) constraints() error {
 	g := j.db.backend.gaps(j.view.revision(), len(j.changes))
 	defer g.close()
 	for from := 0; from < len(j.changes); {
@@ -34,7 +34,7 @@ func (j *judge) constraints() error {
 }
 
 // constrain checks one resource, given the changes to it.
-func (j *judge) constrain(g *gaps, resource engine.Object, changes []*change) error {
+func (j *validator) constrain(g *gaps, resource engine.Object, changes []*change) error {
 	if j.schema == nil {
 		return nil
 	}
@@ -88,7 +88,7 @@ func adds(changes []*change, relation string) bool {
 
 // sharedBy returns the subjects that changes add to one of the constraint's
 // relations while they are in another.
-func (j *judge) sharedBy(c *schema.Constraint, changes []*change) ([]engine.Subject, error) {
+func (j *validator) sharedBy(c *schema.Constraint, changes []*change) ([]engine.Subject, error) {
 	var shared []engine.Subject
 	for _, ch := range changes {
 		r := ch.Relationship
@@ -120,7 +120,7 @@ func tidySubjects(subjects []engine.Subject) []engine.Subject {
 }
 
 // subjectsAfter returns the first subjects of a relation after the transaction.
-func (j *judge) subjectsAfter(resource engine.Object, relation string) ([]engine.Subject, error) {
+func (j *validator) subjectsAfter(resource engine.Object, relation string) ([]engine.Subject, error) {
 	var subjects []engine.Subject
 	err := j.walkAfter(setPrefix(nil, resource, relation), func(r engine.Relationship) bool {
 		subjects = append(subjects, r.Subject)
@@ -130,7 +130,7 @@ func (j *judge) subjectsAfter(resource engine.Object, relation string) ([]engine
 }
 
 // lacks reports whether a resource has relationships, but none in the relation.
-func (j *judge) lacks(resource engine.Object, relation string) (bool, error) {
+func (j *validator) lacks(resource engine.Object, relation string) (bool, error) {
 	subjects, err := j.subjectsAfter(resource, relation)
 	if err != nil || len(subjects) > 0 {
 		return false, err
@@ -144,7 +144,7 @@ func (j *judge) lacks(resource engine.Object, relation string) (bool, error) {
 }
 
 // hasAfter reports whether a relationship is stored after the transaction.
-func (j *judge) hasAfter(r *engine.Relationship) (bool, error) {
+func (j *validator) hasAfter(r *engine.Relationship) (bool, error) {
 	key := forwardKey(nil, r)
 	if c := j.change(key); c != nil {
 		return c.has, nil
@@ -156,10 +156,10 @@ func (j *judge) hasAfter(r *engine.Relationship) (bool, error) {
 
 // walkAfter visits the relationships whose forward keys have a prefix after the
 // transaction, in order and without traits, until visit returns false.
-func (j *judge) walkAfter(prefix []byte, visit func(engine.Relationship) bool) error {
+func (j *validator) walkAfter(prefix []byte, visit func(engine.Relationship) bool) error {
 	var layers [][]*change // changes on top of what is stored, the newest last
 	for _, f := range j.in {
-		layers = append(layers, withPrefix(f.judge.changes, prefix))
+		layers = append(layers, withPrefix(f.validator.changes, prefix))
 	}
 	layers = append(layers, withPrefix(j.changes, prefix))
 	var s *scan
@@ -219,7 +219,7 @@ func withPrefix(changes []*change, prefix []byte) []*change {
 
 // newConstraints checks constraints that the old schema did not guarantee, on all
 // relationships that are stored after the transaction.
-func (j *judge) newConstraints(constraints []*schema.Constraint) error {
+func (j *validator) newConstraints(constraints []*schema.Constraint) error {
 	refusal := &ConstraintsError{}
 	for len(constraints) > 0 {
 		t := constraints[0].Relations[0].Type
@@ -229,7 +229,7 @@ func (j *judge) newConstraints(constraints []*schema.Constraint) error {
 			some = constraints[:i]
 		}
 		constraints = constraints[len(some):]
-		if err := j.judgeStored(appendParts([]byte{tableForward}, t.Name), some, refusal); err != nil {
+		if err := j.validateStored(appendParts([]byte{tableForward}, t.Name), some, refusal); err != nil {
 			return err
 		}
 	}
@@ -239,9 +239,9 @@ func (j *judge) newConstraints(constraints []*schema.Constraint) error {
 	return nil
 }
 
-// judgeStored checks the constraints of one type on the relationships that are
+// validateStored checks the constraints of one type on the relationships that are
 // stored under a prefix after the transaction.
-func (j *judge) judgeStored(prefix []byte, constraints []*schema.Constraint, refusal *ConstraintsError) error {
+func (j *validator) validateStored(prefix []byte, constraints []*schema.Constraint, refusal *ConstraintsError) error {
 	if len(constraints) == 0 {
 		return nil
 	}

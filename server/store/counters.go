@@ -19,7 +19,7 @@ type Counter struct {
 
 // counters applies the counter updates. A new counter counts the state after the
 // transaction.
-func (j *judge) counters() error {
+func (j *validator) counters() error {
 	for i := range j.tx.Counters {
 		u := &j.tx.Counters[i]
 		if !j.store.logged {
@@ -51,7 +51,7 @@ func (j *judge) counters() error {
 }
 
 // countAll counts the relationships of a new counter.
-func (j *judge) countAll(c *Counter) error {
+func (j *validator) countAll(c *Counter) error {
 	if err := c.Filter.validate(); err != nil {
 		return err
 	}

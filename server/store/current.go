@@ -23,18 +23,18 @@ const (
 )
 
 // readCurrent returns the origin of the current database.
-func readCurrent(path string) (origin, error) {
+func readCurrent(path string) (identity, error) {
 	text, err := os.ReadFile(filepath.Join(path, currentFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return origin{name: databaseDir}, nil
+		return identity{name: databaseDir}, nil
 	}
 	if err != nil {
-		return origin{}, describe(path, err)
+		return identity{}, describe(path, err)
 	}
-	var o origin
+	var o identity
 	_, err = fmt.Sscanf(string(text), currentFormat, &o.name, &o.base, &o.floor)
 	if err != nil || databaseNumber(o.name) == 0 || !strings.HasSuffix(string(text), "\n") {
-		return origin{}, &CorruptError{Dir: path, Msg: fmt.Sprintf("%s says %.80q", currentFile, text)}
+		return identity{}, &CorruptError{Dir: path, Msg: fmt.Sprintf("%s says %.80q", currentFile, text)}
 	}
 	return o, nil
 }
@@ -83,7 +83,7 @@ func (d *directory) newName() (string, error) {
 }
 
 // switchTo makes a durable database the current one.
-func (d *directory) switchTo(o origin) error {
+func (d *directory) switchTo(o identity) error {
 	d.noting.Lock()
 	defer d.noting.Unlock()
 	if err := fileio.Sync(d.path); err != nil { // it has the entry of the database's own directory
@@ -92,7 +92,7 @@ func (d *directory) switchTo(o origin) error {
 	if err := fileio.Write(filepath.Join(d.path, currentFile), fmt.Sprintf(currentFormat, o.name, o.base, o.floor)); err != nil {
 		return describe(d.path, err)
 	}
-	d.origin = o
+	d.identity = o
 	return nil
 }
 
@@ -105,7 +105,7 @@ func (d *directory) dropOthers() error {
 		return err
 	}
 	for _, name := range slices.Backward(names) { // the first comes last, because it may need space
-		if name == d.origin.name {
+		if name == d.identity.name {
 			continue
 		}
 		if name == databaseDir {
@@ -128,8 +128,8 @@ func (d *directory) checkpointCurrent() error {
 		return err
 	}
 	text, err := os.ReadFile(filepath.Join(d.path, checkpointFile))
-	if err == nil && string(text) == fmt.Sprintf(checkpointFormat, rev, d.origin.name) {
+	if err == nil && string(text) == fmt.Sprintf(checkpointFormat, rev, d.identity.name) {
 		return nil
 	}
-	return d.checkpoint(d.origin, rev)
+	return d.checkpoint(d.identity, rev)
 }

@@ -12,12 +12,12 @@ import (
 // database is what snapshots read from. Load and Compact replace it, but open snapshots keep
 // theirs.
 type database struct {
-	store   *Store
-	origin  origin
-	backend *backend
-	schemas *schemas
-	readers readers
-	loads   int // how many Loads came before it
+	store    *Store
+	identity identity
+	backend  *backend
+	schemas  *schemas
+	readers  readers
+	loads    int // how many Loads came before it
 
 	graph     *graphindex.Index
 	documents *documentChanges // nil without a graph
@@ -35,15 +35,15 @@ type database struct {
 	head atomic.Uint64
 }
 
-// origin is where a database is and what it started with.
-type origin struct {
+// identity is where a database is and what it started with.
+type identity struct {
 	name  string   // of its subdirectory; empty in memory
 	base  Revision // of the dump that it started with; 0 if it started empty
 	floor Revision // of that dump
 }
 
 // openDatabase opens the database with which the store starts.
-func (s *Store) openDatabase(o origin) (*database, error) {
+func (s *Store) openDatabase(o identity) (*database, error) {
 	path := ""
 	if s.dir != nil {
 		path = s.dir.database(o)
@@ -59,8 +59,8 @@ func (s *Store) openDatabase(o origin) (*database, error) {
 	return s.newDatabase(o, b), nil
 }
 
-func (s *Store) newDatabase(o origin, b *backend) *database {
-	d := &database{store: s, origin: o, backend: b}
+func (s *Store) newDatabase(o identity, b *backend) *database {
+	d := &database{store: s, identity: o, backend: b}
 	d.readers.open, d.readers.idle.L = map[Revision]int{}, &d.readers.mu
 	return d
 }
@@ -69,7 +69,7 @@ func (s *Store) newDatabase(o origin, b *backend) *database {
 func (d *database) start(at *state) {
 	d.head.Store(uint64(at.head))
 	d.backend.empty.beginWrite(at.head, nil)
-	d.readers.floor = max(at.floor, d.origin.floor)
+	d.readers.floor = max(at.floor, d.identity.floor)
 	d.readers.kept = ^Revision(0)
 	if d.store.logged {
 		d.readers.kept = at.floor
@@ -97,7 +97,7 @@ func (d *database) sync() error {
 	if d.store.dir == nil {
 		return nil
 	}
-	return d.store.dir.checkpoint(d.origin, head)
+	return d.store.dir.checkpoint(d.identity, head)
 }
 
 // retire closes a database when its last reader has finished, and removes its
@@ -108,8 +108,8 @@ func (s *Store) retire(d *database) {
 		d.readers.drain()
 		d.backend.room.discard()
 		err := d.backend.close()
-		if d.origin.name != "" {
-			err = errors.Join(err, os.RemoveAll(s.dir.database(d.origin)))
+		if d.identity.name != "" {
+			err = errors.Join(err, os.RemoveAll(s.dir.database(d.identity)))
 			s.reached("removed")
 		}
 		if err != nil {

@@ -46,7 +46,7 @@ func TestSweeps(t *testing.T) {
 			if rapid.IntRange(0, 3).Draw(rt, "precondition") == 0 {
 				tx.Preconditions = []Precondition{{rapid.SampledFrom(filters).Draw(rt, "filter"), rapid.Bool().Draw(rt, "must")}}
 			}
-			stores[1].sweeps = nil
+			stores[1].deleteCursors = nil
 			var outcomes [2]*Outcome
 			var errs [2]error
 			for i, s := range stores {
@@ -78,7 +78,7 @@ func TestSweepsGoOn(t *testing.T) {
 	f := Filter{ResourceType: "document", Subject: &SubjectFilter{Type: "user"}}
 	for at := page; at <= n; at += page {
 		o := apply(t, s, &Transaction{Deletes: []FilterDelete{{Filter: f, Limit: page, Partial: true}}})
-		next := s.sweeps.from(&f)
+		next := s.deleteCursors.from(&f)
 		if o.Deleted != page || o.More != (at < n) || (next != nil) != o.More {
 			t.Fatalf("%d: %+v, next %q", at, o, next)
 		}

@@ -1,6 +1,6 @@
 // Package store keeps relationships, schemas and documents by revision, in Badger.
 //
-// The caller chooses the revision, which is Badger's commit timestamp. Apply judges a
+// The caller chooses the revision, which is Badger's commit timestamp. Apply validates a
 // Transaction on the state before it, and writes all of it, or nothing, at one revision.
 // A Snapshot reads the state of any revision that is still kept, and is the engine.Reader
 // of that revision. The result of Apply depends only on the transaction and the stored
@@ -30,9 +30,9 @@
 //
 // # Reading order
 //
-//   - transaction.go says what can be written. apply.go writes it, after judge.go,
+//   - transaction.go says what can be written. apply.go writes it, after validator.go,
 //     guards.go, constraints.go, schemas.go, documents.go, chains.go and counters.go have
-//     judged it. changes.go records what changed. absent_*.go and delete_progress.go
+//     validated it. changes.go records what changed. absent_*.go and delete_progress.go
 //     save large transactions most of their reads. apply_pipeline.go says which transactions need not
 //     wait for earlier ones, and apply_group.go writes small ones together.
 //   - history*.go and request_*.go find the revisions that refer to an object.

@@ -268,7 +268,7 @@ func IsRefusal(err error) bool {
 }
 
 // SchemaMovedError refuses a schema because too much has changed since it was
-// judged. It may be judged again.
+// validated. It may be validated again.
 type SchemaMovedError struct{ Judged Revision }
 
 func (e *SchemaMovedError) Error() string {

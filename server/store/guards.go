@@ -6,7 +6,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 )
 
-// The limits of judging the guards of a transaction. They must not change: all
+// The limits of validating the guards of a transaction. They must not change: all
 // nodes that apply a transaction must come to the same result.
 const (
 	MaxGuards       = 16
@@ -17,7 +17,7 @@ const (
 )
 
 // guards checks the permission guards in the state before the transaction.
-func (j *judge) guards() error {
+func (j *validator) guards() error {
 	if len(j.tx.Guards) == 0 {
 		return nil
 	}
@@ -38,7 +38,7 @@ func (j *judge) guards() error {
 // guard checks one guard. By the old rules, a caveat that cannot be evaluated
 // refuses the transaction whenever the walk reaches it, even if the answer does not
 // depend on it.
-func (j *judge) guard(g *Guard) error {
+func (j *validator) guard(g *Guard) error {
 	e := j.guardEngine(g, stateReader{j.view})
 	answer, err := e.Check(context.Background(), g.Resource, g.Permission, g.Subject)
 	if err != nil {
@@ -50,7 +50,7 @@ func (j *judge) guard(g *Guard) error {
 	return nil
 }
 
-func (j *judge) guardEngine(g *Guard, r engine.Reader) engine.Engine {
+func (j *validator) guardEngine(g *Guard, r engine.Reader) engine.Engine {
 	e := engine.Engine{
 		Schema: j.previous, Reader: r, Now: j.now, Context: g.Context,
 		Limits: engine.Limits{Depth: guardDepth, Reads: guardReads, CaveatCost: guardCaveatCost}, Strict: j.tx.OldRules, RejectCycles: true,

@@ -70,7 +70,7 @@ func TestImportCancelled(t *testing.T) {
 }
 
 // TestImportSameTwice imports the same relationship in two consecutive batches, so
-// that the second is judged while the first is being written.
+// that the second is validated while the first is being written.
 func TestImportSameTwice(t *testing.T) {
 	s := open(t, Config{InMemory: true})
 	text := testSchema

@@ -76,7 +76,7 @@ func (l *loader) database(r io.Reader) (*database, error) {
 	if l.in.rev != l.state.head {
 		return nil, &DumpError{fmt.Sprintf("has revision %d, but its metadata records %d", l.in.rev, l.state.head)}
 	}
-	o := origin{base: l.in.rev, floor: l.in.floor}
+	o := identity{base: l.in.rev, floor: l.in.floor}
 	path := ""
 	if dir := l.store.dir; dir != nil {
 		if o.name, err = dir.newName(); err != nil {
@@ -94,7 +94,7 @@ func (l *loader) database(r io.Reader) (*database, error) {
 	return d, err
 }
 
-func (l *loader) fill(o origin, path string) (*database, error) {
+func (l *loader) fill(o identity, path string) (*database, error) {
 	var err error
 	if l.bulk, err = newBulk(path, &l.store.config); err != nil {
 		return nil, &StorageError{Op: "writing", Err: err}
@@ -191,9 +191,9 @@ func (l *loader) compare() error {
 func (s *Store) replace(d *database, at *state) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_ = s.finishWriting() // transactions in flight, and an earlier failure, no longer matter
+	_ = s.finishWriting() // pending transactions, and an earlier failure, no longer matter
 	if s.dir != nil {
-		if err := s.switchTo(d.origin, at.head); err != nil {
+		if err := s.switchTo(d.identity, at.head); err != nil {
 			return errors.Join(err, d.backend.close())
 		}
 	}
@@ -203,7 +203,7 @@ func (s *Store) replace(d *database, at *state) error {
 	s.saved = at.head
 	s.pruned = 0
 	s.failed = nil
-	s.sweeps = nil
+	s.deleteCursors = nil
 	old.graph.Close()
 	s.current.Store(d)
 	s.startGraph()
@@ -214,7 +214,7 @@ func (s *Store) replace(d *database, at *state) error {
 
 // switchTo records in the directory that a durable database is the current one. The caller
 // holds mu.
-func (s *Store) switchTo(o origin, head Revision) error {
+func (s *Store) switchTo(o identity, head Revision) error {
 	err := s.dir.switchTo(o)
 	s.reached("switched")
 	if err == nil {

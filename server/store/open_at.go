@@ -9,7 +9,7 @@ import (
 // OpenAt opens the store of a directory for a log of transactions, at a state that
 // State returned, or at the empty one. It calls base once for that state (nil for
 // the empty one), after locking the directory and before changing it. All later
-// transactions must be applied again at the same revisions. They are judged on the same
+// transactions must be applied again at the same revisions. They are validated on the same
 // states as the first time, and write the same, whether or not the directory already contains
 // them. If the state belongs to a dump that was received but not loaded (see
 // BaseOf), open at the empty state and Load the dump.
@@ -108,4 +108,4 @@ func (s *Store) Settle(base Revision) error {
 var errNotLogged = errors.New("this store has no counters, because it does not belong to a log")
 
 // Base returns the revision of the dump that the database started with, 0 for none.
-func (s *Store) Base() Revision { return s.db().origin.base }
+func (s *Store) Base() Revision { return s.db().identity.base }

@@ -56,7 +56,7 @@ func TestLargeRevision(t *testing.T) {
 	tx := large(t, n)
 	tx.Time = testTime
 	s.mu.Lock()
-	j, err := s.judge(9, tx)
+	j, err := s.validate(9, tx)
 	if err == nil {
 		err = s.db().backend.apply(9, j.entries[:20_000])
 	}

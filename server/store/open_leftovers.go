@@ -29,14 +29,14 @@ const (
 )
 
 func (d *directory) unverifiedPath() string {
-	return filepath.Join(d.database(d.origin), unverifiedFile)
+	return filepath.Join(d.database(d.identity), unverifiedFile)
 }
 
 func (d *directory) markUnverified() error {
 	if err := os.WriteFile(d.unverifiedPath(), nil, 0o600); err != nil {
 		return describe(d.path, err)
 	}
-	return fileio.Sync(d.database(d.origin))
+	return fileio.Sync(d.database(d.identity))
 }
 
 // discardUnverified removes a table and records the doubt in one step, which needs no space.
@@ -44,7 +44,7 @@ func (d *directory) discardUnverified(table string) error {
 	if err := os.Rename(table, d.unverifiedPath()); err != nil {
 		return describe(d.path, err)
 	}
-	if err := fileio.Sync(d.database(d.origin)); err != nil {
+	if err := fileio.Sync(d.database(d.identity)); err != nil {
 		return err
 	}
 	return os.Truncate(d.unverifiedPath(), 0)
@@ -85,7 +85,7 @@ func (s *Store) removeDisposable(found *survey) error {
 		}
 	}
 	if found.files == nil {
-		return s.dir.removeAll(s.dir.database(s.dir.origin))
+		return s.dir.removeAll(s.dir.database(s.dir.identity))
 	}
 	return s.dir.removeAll(found.files.Disposable...)
 }
@@ -141,10 +141,10 @@ func (d *directory) dropGraph() error { return d.removeAll(filepath.Join(d.path,
 
 // unused reports whether the first start ended before the database could store anything.
 func (d *directory) unused() (bool, error) {
-	if d.origin.name != databaseDir { // a loaded database was complete before it became the current one
+	if d.identity.name != databaseDir { // a loaded database was complete before it became the current one
 		return false, nil
 	}
-	files, err := os.ReadDir(d.database(d.origin))
+	files, err := os.ReadDir(d.database(d.identity))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, describe(d.path, err)
 	}

@@ -58,7 +58,7 @@ func (s *Store) verifyMirror(dir string, durable Revision) (err error) {
 	if err := b.loadOverflows(); err != nil {
 		return s.corrupt("the database cannot be opened", err)
 	}
-	trial.current.Store(trial.newDatabase(s.dir.origin, b))
+	trial.current.Store(trial.newDatabase(s.dir.identity, b))
 	if err := trial.loadState(durable); err != nil {
 		return err
 	}

@@ -19,8 +19,8 @@ const oversizedTable = 4
 
 // splitOversizedTables returns the origin of the database to open: a durable copy if one was needed
 // and possible, or else the current one. The caller verifies the copy before it switches to it.
-func (s *Store) splitOversizedTables() (origin, error) {
-	current := s.dir.origin
+func (s *Store) splitOversizedTables() (identity, error) {
+	current := s.dir.identity
 	path := s.dir.database(current)
 	limit := oversizedTable * s.config.memTable
 	largest, total, err := tableSizes(path)
@@ -40,7 +40,7 @@ func (s *Store) splitOversizedTables() (origin, error) {
 
 // migrate returns the origin of a copy of the source. If it cannot make one, the node starts with
 // the source, as the release that wrote it did.
-func (s *Store) migrate(source *backend, largest, total int64) origin {
+func (s *Store) migrate(source *backend, largest, total int64) identity {
 	log := s.config.Logger
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -49,23 +49,23 @@ func (s *Store) migrate(source *backend, largest, total int64) origin {
 	const risk = "a frequently rewritten key fills a table whose compaction may exhaust the memory; "
 	if s.config.KeepFormat && !s.config.upgrade.isAllowed() {
 		log.Warn(risk + "restart without --max-cluster-version to split it")
-		return s.dir.origin
+		return s.dir.identity
 	}
 	log.Info("copying the database to split the table of a frequently rewritten key; the node starts afterward")
 	copied, err := s.copyDatabase(source, total)
 	if err != nil {
 		log.Warn(risk+"the next start tries again to split it", "error", err)
-		return s.dir.origin
+		return s.dir.identity
 	}
 	return copied
 }
 
 // copyDatabase copies every version, including those after the state at which the store is opened.
-func (s *Store) copyDatabase(source *backend, size int64) (o origin, err error) {
+func (s *Store) copyDatabase(source *backend, size int64) (o identity, err error) {
 	if err := s.checkSpace(uint64(size) + s.config.MinFree/4); err != nil {
 		return o, err
 	}
-	o = s.dir.origin
+	o = s.dir.identity
 	o.name, err = s.dir.newName()
 	if err != nil {
 		return o, err

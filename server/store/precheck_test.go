@@ -27,7 +27,7 @@ func TestPrecheck(t *testing.T) {
 		now := testTime
 		for range rapid.IntRange(1, 12).Draw(rt, "transactions") {
 			now = now.Add(time.Duration(rapid.IntRange(-2, 5).Draw(rt, "seconds")) * time.Second)
-			tx := drawJudged(rt, now)
+			tx := drawValidated(rt, now)
 			early := s.Precheck(tx)
 			_, refusal := s.Apply(s.Head()+1, tx)
 			if refusal == nil && early != nil {
@@ -59,8 +59,8 @@ func isFor(tx *Transaction, refusal error) bool {
 	return precondition || guard
 }
 
-// drawJudged returns a random transaction with all the parts that are judged.
-func drawJudged(rt *rapid.T, now time.Time) *Transaction {
+// drawValidated returns a random transaction with all the parts that are validated.
+func drawValidated(rt *rapid.T, now time.Time) *Transaction {
 	tx := &Transaction{Time: now}
 	few := func(name string, draw func()) {
 		for range rapid.SampledFrom([]int{0, 0, 0, 1, 2}).Draw(rt, name) {
@@ -117,11 +117,11 @@ func TestPrecheckKnowsNoSweeps(t *testing.T) {
 	apply(t, s, &Transaction{Schema: &text})
 	apply(t, s, &Transaction{Updates: updates(t, Create, "document:a#viewer@user:anne")})
 	f, beyond := Filter{ResourceType: "document"}, parse(t, "document:b#viewer@user:anne")
-	s.sweeps = sweeps{newSweep(f, &beyond)}
+	s.deleteCursors = deleteCursors{newDeleteCursor(f, &beyond)}
 	if err := s.Precheck(&Transaction{Preconditions: []Precondition{{f, true}}}); err != nil {
 		t.Error(err)
 	}
-	s.sweeps = nil
+	s.deleteCursors = nil
 }
 
 func TestPrecheckLeavesWritesOfTuplesToApply(t *testing.T) {

@@ -62,7 +62,7 @@ func (t *recordTerms) addDeletions(deletions []Deletion, unrecorded bool) {
 }
 
 // terms must agree with RecordReader.terms.
-func (j *judge) terms() (terms recordTerms) {
+func (j *validator) terms() (terms recordTerms) {
 	requests := &j.record.Requests
 	terms.addLabel(j.record.Label)
 	for _, c := range j.changes {

@@ -44,12 +44,12 @@ type rewrite struct {
 	source *Snapshot // while it is open, Badger keeps all later versions
 	floor  Revision
 
-	origin origin
-	path   string   // of the copy, while it is safe to remove
-	target *backend // the copy, until it is the current database
-	copied Revision
-	unseen int // bytes since the last check for a reason to stop
-	pacer  cpushare.Pacer
+	identity identity
+	path     string   // of the copy, while it is safe to remove
+	target   *backend // the copy, until it is the current database
+	copied   Revision
+	unseen   int // bytes since the last check for a reason to stop
+	pacer    cpushare.Pacer
 }
 
 func (s *Store) newRewrite(ctx context.Context) (*rewrite, error) {
@@ -62,7 +62,7 @@ func (s *Store) newRewrite(ctx context.Context) (*rewrite, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &rewrite{store: s, ctx: ctx, source: sn, origin: sn.db.origin, copied: sn.rev, pacer: cpushare.Pacer{Urgent: s.lacksSpace}}, nil
+	return &rewrite{store: s, ctx: ctx, source: sn, identity: sn.db.identity, copied: sn.rev, pacer: cpushare.Pacer{Urgent: s.lacksSpace}}, nil
 }
 
 // lacksSpace reports whether writes are refused until space is reclaimed.
@@ -88,10 +88,10 @@ func (w *rewrite) run() (err error) {
 		return err
 	}
 	if dir := w.store.dir; dir != nil {
-		if w.origin.name, err = dir.newName(); err != nil {
+		if w.identity.name, err = dir.newName(); err != nil {
 			return err
 		}
-		w.path = dir.database(w.origin)
+		w.path = dir.database(w.identity)
 	}
 	tables, err := newBulk(w.path, &w.store.config)
 	if err != nil {
@@ -175,15 +175,15 @@ func (w *rewrite) install() error {
 	if _, err := w.catchUp(s.state.head); err != nil {
 		return err
 	}
-	w.origin.floor = max(w.origin.floor, w.floor)
+	w.identity.floor = max(w.identity.floor, w.floor)
 	if s.dir != nil {
 		w.path = "" // after an error either may be the current one; the next start removes the other
-		if err := s.switchTo(w.origin, s.state.head); err != nil {
+		if err := s.switchTo(w.identity, s.state.head); err != nil {
 			old.backend.watch.Fail(s.failed)
 			return err
 		}
 	}
-	s.current.Store(old.successor(w.origin, w.target))
+	s.current.Store(old.successor(w.identity, w.target))
 	w.target = nil
 	s.retire(old)
 	return nil
@@ -191,7 +191,7 @@ func (w *rewrite) install() error {
 
 // successor returns a database for a copy of d. It shares the graph, which depends only
 // on revisions. The caller holds the store's mu.
-func (d *database) successor(o origin, b *backend) *database {
+func (d *database) successor(o identity, b *backend) *database {
 	next := d.store.newDatabase(o, b)
 	next.graph = d.graph
 	next.documents = d.documents

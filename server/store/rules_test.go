@@ -9,7 +9,7 @@ import (
 	"github.com/pemba-authz/pemba/engine/caveat"
 )
 
-// TestOldRules checks that a cluster before version 4 judges transactions as the
+// TestOldRules checks that a cluster before version 4 validates transactions as the
 // older members do: a caveat that fails refuses a guard even if the guard does not
 // depend on it, and null is refused inside a collection.
 func TestOldRules(t *testing.T) {

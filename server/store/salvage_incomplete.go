@@ -9,23 +9,23 @@ import (
 )
 
 // A crash can leave parts of the revisions that were being written. Salvage then returns to the newest
-// revision whose state hash matches. It never goes back beyond the flights of one write, or below a
+// revision whose state hash matches. It never goes back beyond the pending writes of one write, or below a
 // revision that was durable, because only damage explains such a mismatch.
 
 // noteRecent keeps the state hashes of the newest records.
 func (s *salvage) noteRecent(rev Revision, hash Hash) {
 	s.recent[rev] = hash
-	if len(s.recent) < 16*maxFlights {
+	if len(s.recent) < 16*maxPendingWrites {
 		return
 	}
 	oldest := s.recentRevisions()[0]
 	maps.DeleteFunc(s.recent, func(rev Revision, _ Hash) bool { return rev < oldest })
 }
 
-// recentRevisions returns those that may have been in flight and the one before them, the oldest first.
+// recentRevisions returns those that may have been pending and the one before them, the oldest first.
 func (s *salvage) recentRevisions() []Revision {
 	all := slices.Sorted(maps.Keys(s.recent))
-	return all[max(len(all)-maxFlights-1, 0):]
+	return all[max(len(all)-maxPendingWrites-1, 0):]
 }
 
 // omitIncomplete follows a comparison that has failed. If an earlier revision matches, it repeats it there.

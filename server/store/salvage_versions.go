@@ -54,7 +54,7 @@ func (s *salvage) readFiles(path string) error {
 		return err
 	}
 	files := badgerguard.Salvage{Visit: s.add, Fault: s.fault}
-	if err := files.Read(d.database(d.origin), filepath.Join(path, asideDir)); err != nil {
+	if err := files.Read(d.database(d.identity), filepath.Join(path, asideDir)); err != nil {
 		return err
 	}
 	durable, err := d.durable()
@@ -83,10 +83,10 @@ func (s *salvage) findDatabase(path string) (*directory, error) {
 	if _, err := fmt.Sscanf(string(format), formatPrefix+"%d\n", &number); err != nil || number > formatOverflow {
 		s.fault(fmt.Sprintf("%s says %.80q: it is damaged, or from a newer version of pemba", formatFile, format))
 	}
-	d.origin, err = readCurrent(path)
-	if err != nil || !slices.Contains(names, d.origin.name) {
-		d.origin = origin{name: slices.MaxFunc(names, func(a, b string) int { return databaseNumber(a) - databaseNumber(b) })}
-		s.fault(fmt.Sprintf("%s names no database, so %s was read", currentFile, d.origin.name))
+	d.identity, err = readCurrent(path)
+	if err != nil || !slices.Contains(names, d.identity.name) {
+		d.identity = identity{name: slices.MaxFunc(names, func(a, b string) int { return databaseNumber(a) - databaseNumber(b) })}
+		s.fault(fmt.Sprintf("%s names no database, so %s was read", currentFile, d.identity.name))
 	}
 	return d, nil
 }

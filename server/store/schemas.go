@@ -104,7 +104,7 @@ func (s *schemas) compile(text string) (*schema.Schema, error) {
 
 // schemaChange checks whether the new schema may replace the old one, given the
 // relationships that are stored after the transaction.
-func (j *judge) schemaChange() error {
+func (j *validator) schemaChange() error {
 	if !j.record.Schema || j.previous == nil {
 		return nil
 	}
@@ -146,7 +146,7 @@ func (j *judge) schemaChange() error {
 
 // countsAfter returns the number of relationships of each kind after the
 // transaction.
-func (j *judge) countsAfter() map[Kind]int64 {
+func (j *validator) countsAfter() map[Kind]int64 {
 	before := j.counts
 	if before == nil {
 		before = j.store.state.counts
@@ -157,7 +157,7 @@ func (j *judge) countsAfter() map[Kind]int64 {
 }
 
 // examples finds an example for every conflict. They do not affect the decision.
-func (j *judge) examples(e *SchemaInUseError) error {
+func (j *validator) examples(e *SchemaInUseError) error {
 	for i := range e.Conflicts {
 		c := &e.Conflicts[i]
 		slices.SortFunc(c.kinds, Kind.Compare)

@@ -130,7 +130,7 @@ func applyUnchecked(t testing.TB, s *Store, rels []engine.Relationship) {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j := s.newJudge(s.state.head+1, &Transaction{Time: testTime})
+	j := s.newValidator(s.state.head+1, &Transaction{Time: testTime})
 	for _, r := range rels {
 		value, err := encodeTrait(r.Trait)
 		if err != nil {

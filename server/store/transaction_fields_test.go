@@ -15,11 +15,11 @@ func TestEveryTransactionFieldIsClassified(t *testing.T) {
 	}
 	pipelined := []string{
 		"Updates", "Tuples",
-		// These may read pages of tuple logs, the only documents in flight.
+		// These may read pages of tuple logs, the only pending documents.
 		"TupleLog", "DocumentPreconditions",
-		// These depend only on the state in memory, which includes the transactions in flight.
+		// These depend only on the state in memory, which includes the pending transactions.
 		"Time", "ResetTime", "Floor",
-		// These depend on writes of the schema and of ClaimsKey, which are never in flight.
+		// These depend on writes of the schema and of ClaimsKey, which are never pending.
 		"SchemaSeen", "NamesChecked",
 		// These read stored data only together with a serial field.
 		"Judged", "MoveLimit", "UnchangedMatches",

@@ -19,7 +19,7 @@ func (v *verifier) hints() error {
 	if err == nil {
 		sn, err = s.Snapshot(0)
 	}
-	progress := slices.Clone(s.sweeps)
+	progress := slices.Clone(s.deleteCursors)
 	filter := s.db().filter.clone()
 	s.mu.Unlock()
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 func TestVerifyFindsWrongHints(t *testing.T) {
 	for fault, damage := range map[string]func(*Store){
 		"filter of stored keys": func(s *Store) { clear(s.db().filter.layers[0]) },
-		"paginated delete":      func(s *Store) { s.sweeps[0].next = endOfIndex },
+		"paginated delete":      func(s *Store) { s.deleteCursors[0].next = endOfIndex },
 	} {
 		s := withSchema(t, openAt(t, Config{InMemory: true, CacheBytes: 16 << 20}, nil))
 		apply(t, s, large(t, thresholds.Default().FilterUpdates))
@@ -21,7 +21,7 @@ func TestVerifyFindsWrongHints(t *testing.T) {
 		if err := s.Verify(t.Context(), nil); !strings.Contains(fmt.Sprint(err), fault) {
 			t.Errorf("with a wrong %s: %v", fault, err)
 		}
-		s.sweeps = nil // every store of a test is verified at its end
+		s.deleteCursors = nil // every store of a test is verified at its end
 		s.db().filter = nil
 	}
 }

@@ -345,7 +345,7 @@ func (m moment) ask(name, what string, from *store.Store) error {
 	for i, q := range m.questions() {
 		wrong := &wrongError{store: name, moment: what, question: q, want: m.ref.Check(q.Resource, q.Relation, q.Subject)}
 		a, err := e.Check(context.Background(), q.Resource, q.Relation, q.Subject)
-		if err := wrong.judge(a, err); err != nil {
+		if err := wrong.compare(a, err); err != nil {
 			return err
 		}
 		if i < 10 && wrong.want <= enginetest.Yes {
@@ -387,7 +387,7 @@ func (m moment) askTogether(name, what string, from *store.Store) error {
 			checkers[q.Subject] = c
 		}
 		a, err := c.Check(q.Resource, q.Relation)
-		if err := wrong.judge(a, err); err != nil {
+		if err := wrong.compare(a, err); err != nil {
 			return err
 		}
 	}
@@ -404,8 +404,8 @@ func (m moment) engine(snapshot *store.Snapshot) (*engine.Engine, error) {
 	return &engine.Engine{Schema: compiled, Reader: snapshot, Now: m.world.Now, Context: m.world.Context, Limits: engine.Limits{Depth: 1000}}, err
 }
 
-// judge returns e if the answer is wrong, or the error that prevented an answer.
-func (e *wrongError) judge(a engine.Answer, err error) error {
+// compare returns e if the answer is wrong, or the error that prevented an answer.
+func (e *wrongError) compare(a engine.Answer, err error) error {
 	got, err := enginetest.Answered(a.State, err)
 	if err != nil {
 		return err

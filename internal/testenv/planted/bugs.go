@@ -252,8 +252,8 @@ var bugs = []Patch{
 		"server/store", `d.loads = old.loads + 1`,
 		`d.loads = old.loads + 1
 	if plantedBug == "install_old_sweeps" {
-		kept := s.sweeps
-		defer func() { s.sweeps = kept }()
+		kept := s.deleteCursors
+		defer func() { s.deleteCursors = kept }()
 	}`,
 	},
 	{ // results that depend on contextual relationships reach other requests

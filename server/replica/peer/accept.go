@@ -60,7 +60,7 @@ func (n *Network) accept() {
 	}
 }
 
-// greet reads the greeting of a connection, and passes it to the right door.
+// greet reads the greeting of a connection, and passes it to the right listener.
 func (n *Network) greet(raw net.Conn) {
 	c := &conn{Conn: raw, raw: raw, network: n}
 	d, why, err := n.welcome(c)
@@ -75,8 +75,8 @@ func (n *Network) greet(raw net.Conn) {
 	}
 }
 
-// welcome returns the door that a connection asks for.
-func (n *Network) welcome(c *conn) (*door, cause, error) {
+// welcome returns the listener that a connection asks for.
+func (n *Network) welcome(c *conn) (*listener, cause, error) {
 	if !n.hold(c) {
 		return nil, acceptSilent, net.ErrClosed
 	}
@@ -95,7 +95,7 @@ func (n *Network) welcome(c *conn) (*door, cause, error) {
 	if _, err := io.ReadFull(c.Conn, hello[:1]); err != nil {
 		return nil, acceptCause(err, acceptTLS), fmt.Errorf("reading the connection header: %w", err)
 	}
-	var d *door
+	var d *listener
 	switch hello[0] {
 	case helloLog:
 		d = n.log

@@ -19,8 +19,8 @@ type conn struct {
 	raw      net.Conn // without TLS
 	network  *Network
 	dialed   bool
-	address  string // that was dialed
-	door     *door  // the kind of connection; nil until it is known
+	address  string    // that was dialed
+	listener *listener // the kind of connection; nil until it is known
 
 	writeBy atomic.Pointer[time.Time] // deadline set by the user; nil for none
 	request *requestDeadline          // nil unless raft sends requests here
@@ -38,7 +38,7 @@ type conn struct {
 func (c *conn) Read(p []byte) (int, error) {
 	var limit time.Duration
 	switch {
-	case c.door.hello == helloCalls && c.dialed:
+	case c.listener.hello == helloCalls && c.dialed:
 		limit = c.network.config.times.silence
 	case c.asked && c.begun:
 		limit = c.network.config.times.stall
@@ -52,7 +52,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	if c.asked && n > 0 {
 		c.begun = true
 	}
-	c.door.read.Add(uint64(n))
+	c.listener.read.Add(uint64(n))
 	if err != nil {
 		c.fail(err)
 	}
@@ -76,7 +76,7 @@ func (c *conn) Write(p []byte) (int, error) {
 		}
 		n, err := c.Conn.Write(p[written:min(len(p), written+stallChunk)])
 		written += n
-		c.door.written.Add(uint64(n))
+		c.listener.written.Add(uint64(n))
 		if err == nil && c.request != nil {
 			err = c.request.wrote(c, n)
 		}
@@ -115,9 +115,9 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// door is where connections of one kind are opened and accepted. It is the listener
+// listener opens and accepts the connections of one kind, on behalf
 // of their server.
-type door struct {
+type listener struct {
 	network *Network
 	hello   byte
 	conns   chan *conn
@@ -128,20 +128,20 @@ type door struct {
 	open                            atomic.Int64
 }
 
-func newDoor(n *Network, hello byte) *door {
-	d := &door{network: n, hello: hello, conns: make(chan *conn)}
+func newListener(n *Network, hello byte) *listener {
+	d := &listener{network: n, hello: hello, conns: make(chan *conn)}
 	d.ctx, d.end = context.WithCancel(n.ctx)
 	return d
 }
 
-// adopt assigns a connection to the door; false if the door is closed.
-func (d *door) adopt(c *conn) bool {
+// adopt assigns a connection to the listener; false if the listener is closed.
+func (d *listener) adopt(c *conn) bool {
 	d.network.mu.Lock()
 	defer d.network.mu.Unlock()
 	if d.ctx.Err() != nil || !d.network.conns[c] {
 		return false
 	}
-	c.door = d
+	c.listener = d
 	c.asked = d.hello == helloLog && !c.dialed
 	if d.hello == helloLog && c.dialed {
 		c.request = &requestDeadline{backoff: d.network.backoffFor(c.address), factor: 1}
@@ -156,7 +156,7 @@ func (d *door) adopt(c *conn) bool {
 }
 
 // hand passes an accepted connection to the listener.
-func (d *door) hand(c *conn) {
+func (d *listener) hand(c *conn) {
 	if !d.adopt(c) {
 		_ = c.Close()
 		return
@@ -169,7 +169,7 @@ func (d *door) hand(c *conn) {
 }
 
 // Accept implements net.Listener.
-func (d *door) Accept() (net.Conn, error) {
+func (d *listener) Accept() (net.Conn, error) {
 	select {
 	case c := <-d.conns:
 		return c, nil
@@ -179,11 +179,11 @@ func (d *door) Accept() (net.Conn, error) {
 }
 
 // Addr implements net.Listener. It is the address that other members use.
-func (d *door) Addr() net.Addr { return d.network.address }
+func (d *listener) Addr() net.Addr { return d.network.address }
 
-// Close implements net.Listener. It also closes the door's connections.
-func (d *door) Close() error {
+// Close implements net.Listener. It also closes the listener's connections.
+func (d *listener) Close() error {
 	d.end()
-	d.network.hangUp(func(c *conn) bool { return c.door == d })
+	d.network.hangUp(func(c *conn) bool { return c.listener == d })
 	return nil
 }

@@ -37,7 +37,7 @@ func (l *slowLink) receive(theirs net.Conn, size int) {
 // exchange sends a request on a new connection as raft does, and returns how long the response took.
 func (l *slowLink) exchange(size int) (time.Duration, error) {
 	ours, theirs := net.Pipe()
-	c := &conn{Conn: ours, raw: ours, network: &Network{config: Config{times: defaultTimes()}}, door: &door{hello: helloLog}, request: &requestDeadline{backoff: &l.backoff}}
+	c := &conn{Conn: ours, raw: ours, network: &Network{config: Config{times: defaultTimes()}}, listener: &listener{hello: helloLog}, request: &requestDeadline{backoff: &l.backoff}}
 	received := make(chan struct{})
 	go func() {
 		defer close(received)

@@ -30,13 +30,13 @@ func newTransport(n *Network) *raft.NetworkTransport {
 }
 
 // streams are raft's connections.
-type streams struct{ *door }
+type streams struct{ *listener }
 
 // Dial implements raft.StreamLayer.
 func (s streams) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
-	return s.network.dial(ctx, string(address), s.door)
+	return s.network.dial(ctx, string(address), s.listener)
 }
 
 // logWriter turns the log lines of raft's transport, such as "2026-11-22T02:00:00Z

@@ -103,7 +103,7 @@ func TestReadStreamFallsBack(t *testing.T) {
 		}
 	}))
 	awaitStream(t, a, b.Address())
-	b.hangUp(func(c *conn) bool { return c.door == b.reads })
+	b.hangUp(func(c *conn) bool { return c.listener == b.reads })
 	if echoes(t, a, b.Address(), 2) {
 		t.Error("a closed stream has carried a call")
 	}

@@ -65,9 +65,9 @@ func (n *Network) Stats() Stats {
 	return s
 }
 
-func traffic(doors ...*door) Traffic {
+func traffic(listeners ...*listener) Traffic {
 	var sum Traffic
-	for _, d := range doors {
+	for _, d := range listeners {
 		sum.Accepted += d.accepted.Load()
 		sum.Dialed += d.dialed.Load()
 		sum.Open += d.open.Load()

@@ -234,7 +234,7 @@ func TestWatchHears(t *testing.T) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.running)+len(w.unjudged)+len(w.holds) > 0 {
-		t.Errorf("%d compactions are not done, %d changes not judged, %d holds not released", len(w.running), len(w.unjudged), len(w.holds))
+	if len(w.running)+len(w.unaudited)+len(w.holds) > 0 {
+		t.Errorf("%d compactions are not done, %d changes not judged, %d holds not released", len(w.running), len(w.unaudited), len(w.holds))
 	}
 }

@@ -53,20 +53,20 @@ type Watch struct {
 
 	flushes atomic.Int32 // failed flushes since the last memory table was full
 
-	mu       sync.Mutex
-	db       *badger.DB
-	list     *tableList
-	running  map[int]*compaction // by the number of their compactor
-	unjudged []tableChange       // changes of the list by compactions, not compared with the announcements yet
-	holds    []*hold             // in the order in which they were taken
-	closing  map[uint64]bool     // tables that are kept while the database closes; nil before that
+	mu        sync.Mutex
+	db        *badger.DB
+	list      *tableList
+	running   map[int]*compaction // by the number of their compactor
+	unaudited []tableChange       // changes of the list by compactions, not compared with the announcements yet
+	holds     []*hold             // in the order in which they were taken
+	closing   map[uint64]bool     // tables that are kept while the database closes; nil before that
 }
 
 // compaction is a compaction that has started to write tables.
 type compaction struct {
-	tables int  // announced
-	judged bool // all of them are in the list
-	hold   *hold
+	tables  int  // announced
+	audited bool // all of them are in the list
+	hold    *hold
 }
 
 // hold keeps the files of all tables that exist when it is taken, and the
@@ -324,8 +324,8 @@ func (w *Watch) ends(id int) error {
 	if c == nil {
 		return errUnheard
 	}
-	if !c.judged {
-		if err := w.judge(c); err != nil {
+	if !c.audited {
+		if err := w.audit(c); err != nil {
 			return err
 		}
 	}
@@ -338,32 +338,32 @@ func (w *Watch) listen() error {
 	changes, err := w.list.next()
 	for _, c := range changes {
 		if c.compaction() {
-			w.unjudged = append(w.unjudged, c)
+			w.unaudited = append(w.unaudited, c)
 		}
 	}
 	return err
 }
 
-// judge compares the tables that a compaction has written with those that it
+// audit compares the tables that a compaction has written with those that it
 // announced. If the list also has the changes of the other compaction, both are
-// judged together: neither can write more than it announced. The caller holds mu.
-func (w *Watch) judge(c *compaction) error {
+// audited together: neither can write more than it announced. The caller holds mu.
+func (w *Watch) audit(c *compaction) error {
 	all := []*compaction{c}
 	for _, other := range w.running {
-		if other != c && !other.judged && len(w.unjudged) > 1 {
+		if other != c && !other.audited && len(w.unaudited) > 1 {
 			all = append(all, other)
 		}
 	}
-	if len(all) != len(w.unjudged) {
+	if len(all) != len(w.unaudited) {
 		return errUnheard
 	}
 	made, announced := 0, 0
 	for i, c := range all {
 		announced += c.tables
-		made += len(w.unjudged[i].added)
-		c.judged = true
+		made += len(w.unaudited[i].added)
+		c.audited = true
 	}
-	w.unjudged = nil
+	w.unaudited = nil
 	if made != announced {
 		return &LostTableError{made: made, announced: announced}
 	}
@@ -424,7 +424,7 @@ func (w *Watch) unheard() error {
 	if err := w.listen(); err != nil {
 		return err
 	}
-	if len(w.running) == 0 && len(w.unjudged) > 0 {
+	if len(w.running) == 0 && len(w.unaudited) > 0 {
 		return errUnheard
 	}
 	return nil

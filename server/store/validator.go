@@ -12,19 +12,19 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// judge computes the result of one transaction from the state before it.
-type judge struct {
+// validator computes the result of one transaction from the state before it.
+type validator struct {
 	store    *Store
 	db       *database
 	tx       *Transaction
-	view     view      // of the last revision that is completely written
-	in       []*flight // later transactions, which are still being written
-	now      time.Time // for expirations
+	view     view            // of the last revision that is completely written
+	in       []*pendingWrite // later transactions, which are still being written
+	now      time.Time       // for expirations
 	previous *schema.Schema
 	schema   *schema.Schema // after the transaction; nil if there is none
 
 	recorded  Moves      // before the transaction
-	conflicts *conflicts // nil unless a move is judged on a snapshot
+	conflicts *conflicts // nil unless a move is validated on a snapshot
 
 	filter *keyFilter // nil if there is none
 
@@ -43,15 +43,15 @@ type judge struct {
 
 	logEnd *logEnd // of the tuple log after the transaction; nil if it has not read one
 
-	applying bool    // the store's mu is held
-	sweeps   sweeps  // of the store; nil unless the transaction is being applied
-	swept    []sweep // the progress of its filter deletes
-	record   Record
-	entries  []entry
-	outcome  Outcome
+	applying      bool           // the store's mu is held
+	deleteCursors deleteCursors  // of the store; nil unless the transaction is being applied
+	swept         []deleteCursor // the progress of its filter deletes
+	record        Record
+	entries       []entry
+	outcome       Outcome
 }
 
-// timeOf returns the time at which a transaction is judged, in milliseconds. The caller holds mu.
+// timeOf returns the time at which a transaction is validated, in milliseconds. The caller holds mu.
 func (s *Store) timeOf(tx *Transaction) int64 {
 	if tx.ResetTime {
 		return tx.Time.UnixMilli()
@@ -59,10 +59,10 @@ func (s *Store) timeOf(tx *Transaction) int64 {
 	return max(tx.Time.UnixMilli(), s.state.time)
 }
 
-func (s *Store) newJudge(rev Revision, tx *Transaction) *judge {
+func (s *Store) newValidator(rev Revision, tx *Transaction) *validator {
 	ms := s.timeOf(tx)
-	j := &judge{
-		store: s, db: s.db(), tx: tx, view: s.db().backend.view(s.Head()), in: s.flights, now: fromMillis(ms), sweeps: s.sweeps,
+	j := &validator{
+		store: s, db: s.db(), tx: tx, view: s.db().backend.view(s.Head()), in: s.pendingWrites, now: fromMillis(ms), deleteCursors: s.deleteCursors,
 		byKey: map[string]*change{}, applying: true,
 		record: Record{
 			Revision: rev, Previous: s.state.head, Time: fromMillis(ms), Floor: max(tx.Floor, s.state.floor),
@@ -74,7 +74,7 @@ func (s *Store) newJudge(rev Revision, tx *Transaction) *judge {
 }
 
 // readSchema finds the schema before the transaction and compiles the new one.
-func (j *judge) readSchema() error {
+func (j *validator) readSchema() error {
 	var err error
 	var written Revision
 	j.previous, written, err = j.db.schemas.at(j.record.Previous)
@@ -104,7 +104,7 @@ func (j *judge) readSchema() error {
 	return err
 }
 
-func (j *judge) preconditions() error {
+func (j *validator) preconditions() error {
 	for _, p := range j.tx.Preconditions {
 		matched := false
 		err := j.matching(&p.Filter, false, func(engine.Relationship, []byte) bool {
@@ -122,9 +122,9 @@ func (j *judge) preconditions() error {
 }
 
 // matching visits the relationships that match a filter, with their encoded traits.
-func (j *judge) matching(f *Filter, withExpired bool, visit func(r engine.Relationship, value []byte) bool) error {
-	from := j.sweeps.from(f)
-	if from != nil && (withExpired || j.tx.DeleteExpired) && j.sweeps[j.sweeps.index(f)].skipped {
+func (j *validator) matching(f *Filter, withExpired bool, visit func(r engine.Relationship, value []byte) bool) error {
+	from := j.deleteCursors.from(f)
+	if from != nil && (withExpired || j.tx.DeleteExpired) && j.deleteCursors[j.deleteCursors.index(f)].skipped {
 		from = nil
 	}
 	return j.walk(f, from, func(r engine.Relationship, s *scan) (bool, error) {
@@ -139,7 +139,7 @@ func (j *judge) matching(f *Filter, withExpired bool, visit func(r engine.Relati
 	})
 }
 
-func (j *judge) filterDeletes() error {
+func (j *validator) filterDeletes() error {
 	for i := range j.tx.Deletes {
 		d := j.tx.Deletes[i]
 		if room := MaxDelete - len(j.byKey); j.store.logged && (d.Limit == 0 || d.Limit > room) {
@@ -176,7 +176,7 @@ func (j *judge) filterDeletes() error {
 				return &DeleteLimitError{Filter: d.Filter, Limit: d.Limit}
 			}
 			j.outcome.More = true
-			progress := newSweep(d.Filter, rest)
+			progress := newDeleteCursor(d.Filter, rest)
 			progress.skipped = !j.tx.DeleteExpired
 			j.swept = append(j.swept, progress)
 		}
@@ -186,7 +186,7 @@ func (j *judge) filterDeletes() error {
 
 // expired removes the relationships in Expired that have expired by the time of the
 // transaction.
-func (j *judge) expired() error {
+func (j *validator) expired() error {
 	for i := range j.tx.Expired {
 		c := &change{key: forwardKey(nil, &j.tx.Expired[i])}
 		if j.byKey[string(c.key)] != nil {
@@ -207,10 +207,10 @@ func (j *judge) expired() error {
 	return nil
 }
 
-// updates judges every update, in the order of the keys because that is how
+// updates validates every update, in the order of the keys because that is how
 // relationships are stored. If several must be refused, it reports the first in the
 // order of the transaction.
-func (j *judge) updates() error {
+func (j *validator) updates() error {
 	if len(j.tx.Updates) > 0 && j.schema == nil {
 		return ErrNoSchema
 	}
@@ -274,7 +274,7 @@ func (r *refusal) before(other refusal) {
 }
 
 // prepare prepares the updates, up to the first one that the schema does not allow.
-func (j *judge) prepare() (keys, values [][]byte, refused refusal) {
+func (j *validator) prepare() (keys, values [][]byte, refused refusal) {
 	before := j.previous
 	if before == nil {
 		before = j.schema
@@ -345,7 +345,7 @@ func checkUpdate(before, after *schema.Schema, u *Update, rules updateRules) ([]
 
 // change returns what the transaction does to a relationship, nil if it does not
 // name it.
-func (j *judge) change(key []byte) *change {
+func (j *validator) change(key []byte) *change {
 	i, ok := slices.BinarySearchFunc(j.named, key, func(c *change, key []byte) int { return bytes.Compare(c.key, key) })
 	if !ok {
 		return nil
@@ -354,9 +354,9 @@ func (j *judge) change(key []byte) *change {
 }
 
 // stored finds the relationship as it is before the transaction.
-func (j *judge) stored(c *change, absent bool) error {
+func (j *validator) stored(c *change, absent bool) error {
 	for _, f := range slices.Backward(j.in) {
-		if p := f.judge.change(c.key); p != nil {
+		if p := f.validator.change(c.key); p != nil {
 			c.had, c.before = p.has, p.after
 			if p.has {
 				c.Before = p.Relationship.Trait
@@ -377,7 +377,7 @@ func (j *judge) stored(c *change, absent bool) error {
 }
 
 // settle sorts out the changes, and drops those that change nothing.
-func (j *judge) settle() error {
+func (j *validator) settle() error {
 	j.changes = make([]*change, 0, len(j.named))
 	for _, c := range j.named {
 		if c.had == c.has && bytes.Equal(c.before, c.after) {

@@ -8,14 +8,14 @@ import (
 )
 
 // TestTake applies the same transactions to two stores. One writes each transaction
-// before it judges the next, the other does not. The results must be equal.
+// before it validates the next, the other does not. The results must be equal.
 func TestTake(t *testing.T) {
 	written, refused := 0, 0
 	rapid.Check(t, func(rt *rapid.T) {
 		var stores [2]*Store
 		for i := range stores {
 			stores[i] = openAt(t, Config{InMemory: true, memTable: smallMemTable}, nil)
-			text := flightSchema
+			text := pendingSchema
 			applyAt(t, stores[i], 1, &Transaction{Schema: &text})
 		}
 		update := rapid.Custom(func(rt *rapid.T) Update {
@@ -33,7 +33,7 @@ func TestTake(t *testing.T) {
 			}
 			own := tx
 			want, wantErr := stores[0].Apply(rev, &tx)
-			got, err := stores[1].Take(rev, &own)
+			got, err := stores[1].ApplyPipelined(rev, &own)
 			if fmt.Sprint(err) != fmt.Sprint(wantErr) || fmt.Sprint(got) != fmt.Sprint(want) {
 				rt.Fatalf("revision %d: %+v, %v\napplied: %+v, %v", rev, got, err, want, wantErr)
 			}
@@ -45,7 +45,7 @@ func TestTake(t *testing.T) {
 			if rapid.IntRange(0, 5).Draw(rt, "land") > 0 {
 				continue
 			}
-			if err := stores[1].Land(); err != nil {
+			if err := stores[1].Flush(); err != nil {
 				rt.Fatal(err)
 			}
 			if before := head; stores[1].Head() < before || stores[1].Head() != stores[0].Head() {
@@ -53,7 +53,7 @@ func TestTake(t *testing.T) {
 			}
 			head = stores[1].Head()
 		}
-		if err := stores[1].Land(); err != nil {
+		if err := stores[1].Flush(); err != nil {
 			rt.Fatal(err)
 		}
 		if stores[0].Stats().Hash != stores[1].Stats().Hash {

@@ -96,7 +96,7 @@ func (r *Replica) stopIfDuplicate(s *peerv1.StateResponse) {
 	}
 	if standingOf(s).GetServing() || s.GetSinceUnixMs() <= r.since.UnixMilli() {
 		r.fail(replicaerr.Refuse(ClusterState, "member %s already runs at %s, so one of the two data directories is a copy: to move the member, stop it there first; to use a copy beside it, run `pemba cluster recover --new-cluster` on the copy", r.id, s.GetAddress()))
-		r.end()
+		r.stopServing()
 	}
 }
 

@@ -47,7 +47,7 @@ func (c *conflicts) err() error {
 // transactions. It holds partSize relationships at a time, or all of one resource if they depend
 // on each other, and calls pause for each that it reads.
 func (sn *Snapshot) JudgeInParts(ctx context.Context, tx Transaction, partSize int, pause func(context.Context) error) error {
-	j, err := sn.newJudge(ctx, &tx)
+	j, err := sn.newValidator(ctx, &tx)
 	if err == nil {
 		err = runSteps(ctx, j.readSchema, j.preconditions, j.filterAliases, j.checkMoves, j.recordMoves)
 	}
@@ -71,7 +71,7 @@ func (tx *Transaction) moveOf(k Kind) int {
 	return slices.IndexFunc(tx.Moves, func(m Move) bool { return m.Rewrites(k) })
 }
 
-func (j *judge) typeInParts(ctx context.Context, t *schema.Type, partSize int, pause func(context.Context) error) error {
+func (j *validator) typeInParts(ctx context.Context, t *schema.Type, partSize int, pause func(context.Context) error) error {
 	var part []*change
 	flush := func() error {
 		for _, c := range part {
@@ -104,7 +104,7 @@ func (j *judge) typeInParts(ctx context.Context, t *schema.Type, partSize int, p
 	return flush()
 }
 
-func (j *judge) removeSource(r engine.Relationship, value []byte) *change {
+func (j *validator) removeSource(r engine.Relationship, value []byte) *change {
 	c := &change{Change: Change{Op: Delete, Relationship: r, Before: r.Trait}, key: forwardKey(nil, &r), before: bytes.Clone(value), had: true}
 	j.byKey[string(c.key)] = c
 	return c
@@ -112,7 +112,7 @@ func (j *judge) removeSource(r engine.Relationship, value []byte) *change {
 
 // sweptTargets finds targets that expired and were removed while their source was stored. Only
 // the retained history has them, and reading it would take too long for Apply.
-func (j *judge) sweptTargets(ctx context.Context, sn *Snapshot) error {
+func (j *validator) sweptTargets(ctx context.Context, sn *Snapshot) error {
 	expires := func(r *schema.Relation) bool {
 		return slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return a.Expiration })
 	}
@@ -136,7 +136,7 @@ func (j *judge) sweptTargets(ctx context.Context, sn *Snapshot) error {
 	return nil
 }
 
-func (j *judge) sweptTarget(sn *Snapshot, target engine.Relationship, swept Revision) error {
+func (j *validator) sweptTarget(sn *Snapshot, target engine.Relationship, swept Revision) error {
 	for _, alias := range Moves(j.tx.Moves).Aliases(target) {
 		source, written, stored, err := sn.Written(alias)
 		_, _, renewed, fault := sn.Written(target)

@@ -62,13 +62,13 @@ func TestHistoryEncodings(t *testing.T) {
 		t.Errorf("a released token: %d, %v", rev, err)
 	}
 	envelope := func(h timeline.Timeline) []byte {
-		return (&raftTransport{history: func() timeline.Timeline { return h }}).wrap(raft.RPCHeader{ID: []byte("a")}, "b").ID
+		return (&raftTransport{timeline: func() timeline.Timeline { return h }}).wrap(raft.RPCHeader{ID: []byte("a")}, "b").ID
 	}
 	if got := string(envelope(released)); got != "a\x00\xe1\xe4\x46\xc2\xa4\xbb\xa1\xc2\x00\x00\x00\x00\x00\x00\x00\x01b" {
 		t.Errorf("0.2.0 does not understand the envelope %q", got)
 	}
 	h, rival := timeline.Timeline{Cluster: 7, Epoch: 3, Lineage: Lineage{ID: 1 << 63, Supersedes: 2, Parent: 5, Copy: 6}}, timeline.Timeline{Cluster: 7, Epoch: 3, Lineage: Lineage{ID: 4, Supersedes: 2, Parent: 5, Copy: 6}}
-	empty := &raftTransport{self: "b", history: func() timeline.Timeline { return timeline.Timeline{} }}
+	empty := &raftTransport{self: "b", timeline: func() timeline.Timeline { return timeline.Timeline{} }}
 	for _, from := range []timeline.Timeline{h, rival, h} {
 		if _, err := empty.unwrap(envelope(from)); (err == nil) != (from == h) {
 			t.Errorf("a message from %v to a new member: %v", from, err)

@@ -15,11 +15,11 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// TestOrigins ends proposals in random order. The settled number must be below all
+// TestProposalIDs ends proposals in random order. The settled number must be below all
 // that are still waited for, and as high as possible.
-func TestOrigins(t *testing.T) {
+func TestProposalIDs(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		o := newOrigins()
+		o := newProposalIDs()
 		waiting := map[uint64]bool{}
 		last := uint64(0)
 		for range rapid.IntRange(1, 60).Draw(rt, "steps") {
@@ -41,7 +41,7 @@ func TestOrigins(t *testing.T) {
 				want = min(want, n-1)
 			}
 			waiting[last] = true
-			if next.session != o.session || next.sequence != last || next.settled != want {
+			if next.session != o.session || next.sequence != last || next.watermark != want {
 				rt.Fatalf("%+v, want sequence %d and settled %d", next, last, want)
 			}
 		}
@@ -53,9 +53,9 @@ func TestOrigins(t *testing.T) {
 func TestRepeated(t *testing.T) {
 	b := newBench(t)
 	b.must(schemaOf(testSchema))
-	create := func(sequence, settled uint64, text string) *command {
+	create := func(sequence, watermark uint64, text string) *command {
 		tx := store.Transaction{Updates: []store.Update{{Op: store.Create, Relationship: relationship(t, text)}}}
-		return &command{kind: kindTransaction, origin: origin{5, sequence, settled}, tx: tx}
+		return &command{kind: kindTransaction, proposalID: proposalID{5, sequence, watermark}, tx: tx}
 	}
 	first := b.enter(create(1, 0, "document:a#viewer@user:anne"))
 	refused := b.enter(create(2, 0, "document:a#viewer@user:anne"))
@@ -78,7 +78,7 @@ func TestRepeated(t *testing.T) {
 		t.Errorf("the repeat of a refusal came to %+v", again)
 	}
 	b.enter(create(4, 3, "document:b#viewer@user:anne"))
-	if late := b.enter(create(3, 0, "document:c#viewer@user:anne")); late.refusal != errSettled || b.has("document:c#viewer@user:anne") {
+	if late := b.enter(create(3, 0, "document:c#viewer@user:anne")); late.refusal != errAbandoned || b.has("document:c#viewer@user:anne") {
 		t.Errorf("one that was given up came to %+v", late)
 	}
 	if n := len(b.m.state.sessions[5].outcomes); n != 1 {
@@ -90,7 +90,7 @@ func TestRepeated(t *testing.T) {
 			t.Fatalf("one of %d sessions is forgotten", session-5)
 		}
 		other := create(1, 0, fmt.Sprintf("document:d%d#viewer@user:anne", session))
-		other.origin.session = session
+		other.proposalID.session = session
 		b.enter(other)
 	}
 	if n := len(b.m.state.sessions); n != fewSessions || b.m.state.sessions[5] != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// maxSince is the largest number of changes between judging and applying a schema.
+// maxSince is the largest number of changes between validating and applying a schema.
 // The command log depends on it, so it must not change.
 const maxSince = 10_000
 
@@ -18,7 +18,7 @@ const maxSince = 10_000
 // head, while other transactions continue. It returns the revision of that check,
 // for Judged, or the error that Apply would return.
 func (s *Store) JudgeSchema(tx *Transaction) (Revision, error) {
-	if err := s.Land(); err != nil {
+	if err := s.Flush(); err != nil {
 		return 0, err
 	}
 	sn, err := s.Snapshot(0)
@@ -38,8 +38,8 @@ func (tx *Transaction) OnlySchema() bool {
 	return tx.Schema != nil && len(tx.Deletes)+len(tx.Expired)+len(tx.Updates) == 0
 }
 
-// schemaJudge returns a judge for a schema on a snapshot of the head.
-func (s *Store) schemaJudge(tx *Transaction) (*judge, *Snapshot, error) {
+// schemaValidator returns a validator for a schema on a snapshot of the head.
+func (s *Store) schemaValidator(tx *Transaction) (*validator, *Snapshot, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.finishWriting(); err != nil {
@@ -49,27 +49,27 @@ func (s *Store) schemaJudge(tx *Transaction) (*judge, *Snapshot, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return &judge{
+	return &validator{
 		store: s, db: sn.db, tx: tx, view: sn.view, now: fromMillis(s.timeOf(tx)),
 		byKey: map[string]*change{}, counts: maps.Clone(s.state.counts), record: Record{Previous: sn.rev},
 	}, sn, nil
 }
 
 // constraintsSince checks new constraints that held for everything stored at the
-// revision judged, on what has changed since.
-func (j *judge) constraintsSince(judged Revision, constraints []*schema.Constraint) error {
+// revision validated, on what has changed since.
+func (j *validator) constraintsSince(validated Revision, constraints []*schema.Constraint) error {
 	if len(constraints) == 0 {
 		return nil
 	}
-	moved := &SchemaMovedError{Judged: judged}
+	moved := &SchemaMovedError{Judged: validated}
 	_, written, err := j.db.schemas.at(j.record.Previous)
 	if err != nil {
 		return err
 	}
-	if written > judged || judged < j.store.state.floor || judged > j.record.Previous {
+	if written > validated || validated < j.store.state.floor || validated > j.record.Previous {
 		return moved
 	}
-	resources, all, err := j.changedSince(judged, constraints)
+	resources, all, err := j.changedSince(validated, constraints)
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (j *judge) constraintsSince(judged Revision, constraints []*schema.Constrai
 	}
 	refusal := &ConstraintsError{}
 	for _, resource := range resources {
-		if err := j.judgeStored(resourcePrefix(nil, resource), ofType(constraints, resource.Type), refusal); err != nil {
+		if err := j.validateStored(resourcePrefix(nil, resource), ofType(constraints, resource.Type), refusal); err != nil {
 			return err
 		}
 	}
@@ -90,7 +90,7 @@ func (j *judge) constraintsSince(judged Revision, constraints []*schema.Constrai
 
 // changedSince returns the resources with one of the constraints that have changed
 // after a revision, in order; all is false if there are too many.
-func (j *judge) changedSince(judged Revision, constraints []*schema.Constraint) (resources []engine.Object, all bool, err error) {
+func (j *validator) changedSince(validated Revision, constraints []*schema.Constraint) (resources []engine.Object, all bool, err error) {
 	n := 0
 	see := func(r *engine.Relationship) {
 		n++
@@ -98,7 +98,7 @@ func (j *judge) changedSince(judged Revision, constraints []*schema.Constraint) 
 			resources = append(resources, r.Resource)
 		}
 	}
-	for r, err := range j.view.records(judged, j.record.Previous) {
+	for r, err := range j.view.records(validated, j.record.Previous) {
 		if err != nil {
 			return nil, false, &StorageError{Op: "reading", Err: err} // not a refusal, because other nodes can read it
 		}

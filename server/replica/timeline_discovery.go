@@ -12,7 +12,7 @@ import (
 // noteBeat checks the history of a node that asked for the state of this one.
 func (r *Replica) noteBeat(b *peerv1.Beat) {
 	theirs := timeline.Of(b)
-	ours := *r.history.Load()
+	ours := *r.timeline.Load()
 	standing := cmp.Or(b.GetStanding(), &peerv1.Standing{Serving: b.GetTerm() > 0}) // before 0.3.0
 	r.meet(b.GetLeader(), timeline.Side{Timeline: theirs, Standing: standing}, false)
 	if theirs.Cluster == ours.Cluster && !standing.GetStopped() && (theirs != ours || !standing.GetServing()) {
@@ -28,7 +28,7 @@ func (f *files) current(c *Config) error {
 	if c.InMemory {
 		return nil
 	}
-	ours, err := f.history()
+	ours, err := f.timeline()
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (r *Replica) loadFormer() error {
 // that of this node. It returns those with another history, and keeps them for the
 // state of the cluster.
 func (r *Replica) askEveryone(ctx context.Context) []Stranger {
-	ours := *r.history.Load()
+	ours := *r.timeline.Load()
 	if ours.Cluster == 0 {
 		return nil
 	}

@@ -21,7 +21,7 @@ func (g *group) recovered(r *Replica) {
 	g.t.Helper()
 	c := r.config
 	c.Network, c.Join, c.Expect = nil, nil, 0
-	if err := Recover(g.t.Context(), c, RecoverPlan{Cluster: r.history.Load().Cluster, Node: string(r.id)}); err != nil {
+	if err := Recover(g.t.Context(), c, RecoverPlan{Cluster: r.timeline.Load().Cluster, Node: string(r.id)}); err != nil {
 		g.t.Fatal(err)
 	}
 }
@@ -124,7 +124,7 @@ func TestHeed(t *testing.T) {
 			return err
 		},
 		"a message of the log": func(_ context.Context, r *Replica, h timeline.Timeline) error {
-			sender := &raftTransport{history: func() timeline.Timeline { return h }}
+			sender := &raftTransport{timeline: func() timeline.Timeline { return h }}
 			_, err := r.node.link.unwrap(sender.wrap(raft.RPCHeader{ID: []byte("x")}, "somebody else").ID)
 			if err == nil {
 				return fmt.Errorf("it was taken")
@@ -137,7 +137,7 @@ func TestHeed(t *testing.T) {
 			grouped(t, func(t *testing.T, g *group) {
 				r := g.open(g.config("n1", 0))
 				propose(t, r, Proposal{Tx: schemaOf(testSchema)})
-				ours := *r.history.Load()
+				ours := *r.timeline.Load()
 				for _, other := range []timeline.Timeline{ours, {Cluster: ours.Cluster + 1, Epoch: 9}, {Cluster: ours.Cluster}, {}} {
 					if err := tell(t.Context(), r, other); err != nil && way != "a message of the log" {
 						t.Fatal(err)
@@ -160,7 +160,7 @@ func TestHeed(t *testing.T) {
 				g.over(r)
 				g.recovered(r)
 				again := g.again(r)
-				if h := *again.history.Load(); h.Epoch <= newer.Epoch {
+				if h := *again.timeline.Load(); h.Epoch <= newer.Epoch {
 					t.Errorf("a recovery begins history %d, and there was %d", h.Epoch, newer.Epoch)
 				}
 			})
@@ -260,12 +260,12 @@ func TestRecoverCopy(t *testing.T) {
 		g.kill(gone)
 		c := gone.config
 		c.Network, c.Join, c.Expect, c.Cluster = nil, nil, 0, 7
-		if err := Recover(t.Context(), c, RecoverPlan{Cluster: gone.history.Load().Cluster, Node: string(gone.id)}); err != nil {
+		if err := Recover(t.Context(), c, RecoverPlan{Cluster: gone.timeline.Load().Cluster, Node: string(gone.id)}); err != nil {
 			t.Fatal(err)
 		}
 		copied := g.again(gone)
 		pause(t.Context(), time.Minute)
-		if h := *copied.history.Load(); h != (timeline.Timeline{Cluster: 7, Epoch: 1}) || copied.Head() < wrote.Revision {
+		if h := *copied.timeline.Load(); h != (timeline.Timeline{Cluster: 7, Epoch: 1}) || copied.Head() < wrote.Revision {
 			t.Errorf("the copy has history %+v and head %d; %d was written", h, copied.Head(), wrote.Revision)
 		}
 		for _, r := range g.nodes {

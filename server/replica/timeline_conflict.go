@@ -33,7 +33,7 @@ func standingOf(s *peerv1.StateResponse) *peerv1.Standing {
 
 // meet acts on what the node with an id says about its history.
 func (r *Replica) meet(id string, other timeline.Side, arriving bool) {
-	ours := *r.history.Load()
+	ours := *r.timeline.Load()
 	told := other.Standing.GetConflict()
 	switch {
 	case ours.Cluster == 0 || other.Cluster != ours.Cluster:
@@ -66,10 +66,10 @@ func recordsOf(dir string) timeline.Records { return timeline.Records(filepath.J
 
 func (r *Replica) newFence() *timeline.Fence {
 	c := timeline.FenceConfig{
-		Current: func() timeline.Timeline { return *r.history.Load() },
+		Current: func() timeline.Timeline { return *r.timeline.Load() },
 		Closed:  func() bool { return isClosed(r.stop) },
 		Failed:  func() bool { return r.failure.Load() != nil },
-		Fail:    r.fail, Cancel: r.end, Logger: r.config.Logger,
+		Fail:    r.fail, Cancel: r.stopServing, Logger: r.config.Logger,
 	}
 	if !r.config.InMemory {
 		c.Records = recordsOf(r.config.Dir)

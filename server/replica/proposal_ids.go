@@ -6,59 +6,61 @@ import (
 	"time"
 )
 
-// origin identifies a proposal, so that it can be retried safely when its result is
+// proposalID identifies a proposal, so that it can be retried safely when its result is
 // unknown.
-type origin struct {
-	session  uint64 // random number of the proposer's process; 0 if the proposal has no origin
-	sequence uint64 // number of the proposal, from 1
-	settled  uint64 // the proposer no longer waits for proposals up to this number
+type proposalID struct {
+	session   uint64 // random number of the proposer's process; 0 if the proposal has no id
+	sequence  uint64 // number of the proposal, from 1
+	watermark uint64 // the proposer no longer waits for proposals up to this number
 }
 
-const originSize = 3 * 8
+const proposalIDSize = 3 * 8
 
-func (o *origin) append(buf []byte) []byte {
-	for _, n := range []uint64{o.session, o.sequence, o.settled} {
+func (o *proposalID) append(buf []byte) []byte {
+	for _, n := range []uint64{o.session, o.sequence, o.watermark} {
 		buf = binary.BigEndian.AppendUint64(buf, n)
 	}
 	return buf
 }
 
-func (d *decoder) origin() (o origin) {
-	if b := d.Take(originSize); len(b) == originSize {
-		o = origin{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:])}
+func (d *decoder) proposalID() (o proposalID) {
+	if b := d.Take(proposalIDSize); len(b) == proposalIDSize {
+		o = proposalID{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:])}
 	}
 	return o
 }
 
-// origins numbers the proposals of this node.
-type origins struct {
+// proposalIDs numbers the proposals of this node.
+type proposalIDs struct {
 	session uint64
 
-	mu      sync.Mutex
-	last    uint64
-	settled uint64
-	waiting map[uint64]bool // proposals above settled without a result
+	mu        sync.Mutex
+	last      uint64
+	watermark uint64
+	waiting   map[uint64]bool // proposals above the watermark without a result
 }
 
-func newOrigins() *origins { return &origins{session: randomID(), waiting: map[uint64]bool{}} }
+func newProposalIDs() *proposalIDs {
+	return &proposalIDs{session: randomID(), waiting: map[uint64]bool{}}
+}
 
-// next returns the origin of a new proposal.
-func (o *origins) next() origin {
+// next returns the id of a new proposal.
+func (o *proposalIDs) next() proposalID {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.last++
 	o.waiting[o.last] = true
-	return origin{session: o.session, sequence: o.last, settled: o.settled}
+	return proposalID{session: o.session, sequence: o.last, watermark: o.watermark}
 }
 
 // done records that nobody waits for a proposal any more. Once all earlier ones are done too,
 // the machine forgets its result, and refuses a copy that arrives after a later proposal.
-func (o *origins) done(sequence uint64) {
+func (o *proposalIDs) done(sequence uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.waiting, sequence)
-	for o.settled < o.last && !o.waiting[o.settled+1] {
-		o.settled++
+	for o.watermark < o.last && !o.waiting[o.watermark+1] {
+		o.watermark++
 	}
 }
 
@@ -73,11 +75,11 @@ const (
 
 // session is what the machine remembers of a proposing process.
 type session struct {
-	id       uint64
-	time     int64 // of its last entry, in milliseconds
-	settled  uint64
-	outcomes map[uint64]*sessionResult // by sequence, for those above settled
-	peak     int                       // the largest size of outcomes since it was allocated
+	id        uint64
+	time      int64 // of its last entry, in milliseconds
+	watermark uint64
+	outcomes  map[uint64]*sessionResult // by sequence, for those above the watermark
+	peak      int                       // the largest size of outcomes since it was allocated
 }
 
 // sessionResult is the result of a proposal that its proposer may still wait for.
@@ -103,8 +105,8 @@ func (s *session) shrink() {
 // sessions are the remembered sessions by id.
 type sessions map[uint64]*session
 
-// use returns the session of an origin, which may be new. now is the log's time.
-func (s sessions) use(o origin, now int64) *session {
+// use returns the session of a proposal id, which may be new. now is the log's time.
+func (s sessions) use(o proposalID, now int64) *session {
 	known := s[o.session]
 	if known == nil {
 		if len(s) >= fewSessions {
@@ -114,12 +116,12 @@ func (s sessions) use(o origin, now int64) *session {
 		s[o.session] = known
 	}
 	known.time = now
-	for ; known.settled < o.settled; known.settled++ {
+	for ; known.watermark < o.watermark; known.watermark++ {
 		if len(known.outcomes) == 0 {
-			known.settled = o.settled
+			known.watermark = o.watermark
 			break
 		}
-		delete(known.outcomes, known.settled+1)
+		delete(known.outcomes, known.watermark+1)
 	}
 	known.shrink()
 	return known
