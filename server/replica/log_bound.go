@@ -38,7 +38,7 @@ func (r *Replica) boundLog() {
 		case <-r.stop:
 			return
 		}
-		if r.up() != nil || r.spaceToRun(0) != nil { // then the log does not grow either
+		if r.up() != nil || r.space.requireToRun(0) != nil { // then the log does not grow either
 			continue
 		}
 		if err := r.truncateLog(); err != nil {

@@ -342,7 +342,7 @@ func (w *roomy) Write(p []byte) (int, error) {
 	if w.next -= len(p); w.next < 0 {
 		w.next = roomyEvery
 		need := w.r.config.minFree() / 4
-		if s := w.r.space(); s.below(need + roomyEvery) {
+		if s := w.r.space.own(); s.below(need + roomyEvery) {
 			return 0, &store.DiskFullError{Dir: w.r.config.Dir, Free: s.free, Need: need, Inodes: store.FewInodes(w.r.config.Dir, need)}
 		}
 	}

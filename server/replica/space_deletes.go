@@ -33,25 +33,25 @@ func (e *deleteTooLargeError) Error() string {
 
 func (e *deleteTooLargeError) Unwrap() error { return e.full }
 
-// reserveSpace is checkSpace that also sets aside what a delete writes, until release is called.
-func (r *Replica) reserveSpace(ctx context.Context, c *command) (release func(), _ error) {
+// reserve is check that also sets aside what a delete writes, until release is called.
+func (d *diskSpace) reserve(ctx context.Context, c *command) (release func(), _ error) {
 	release = func() {}
-	if err := r.checkSpace(c); err != nil || c.kind != kindTransaction || !c.tx.OnlyDeletes() {
+	if err := d.check(c); err != nil || c.kind != kindTransaction || !c.tx.OnlyDeletes() {
 		return release, err
 	}
-	minFree := r.config.minFree()
-	kept := r.store.RequiredSpaceForDeletes()
-	if r.votersSpace(kept, tightSpace*minFree) == nil {
+	minFree := d.minFree
+	kept := d.store.RequiredSpaceForDeletes()
+	if d.requireOnVoters(kept, tightSpace*minFree) == nil {
 		return release, nil
 	}
-	size := r.deletedBytes(ctx, &c.tx)
-	all := r.deleting.Add(size)
-	err := r.votersSpace(kept-minFree/unmeasuredShare, uint64(all))
+	size := d.deletedBytes(ctx, &c.tx)
+	all := d.deleting.Add(size)
+	err := d.requireOnVoters(kept-minFree/unmeasuredShare, uint64(all))
 	if err == nil {
-		return func() { r.deleting.Add(-size) }, nil
+		return func() { d.deleting.Add(-size) }, nil
 	}
-	r.deleting.Add(-size)
-	if alone := r.votersSpace(minFree/deletingNeeds-minFree/unmeasuredShare, uint64(size)); alone != nil {
+	d.deleting.Add(-size)
+	if alone := d.requireOnVoters(minFree/deletingNeeds-minFree/unmeasuredShare, uint64(size)); alone != nil {
 		err = &deleteTooLargeError{alone}
 	}
 	return release, err
@@ -84,7 +84,7 @@ func (r *Replica) deletedBytes(ctx context.Context, tx *store.Transaction) (size
 func (r *Replica) awaitSpace(ctx context.Context, try func() error) error {
 	for began := time.Now(); ; {
 		err := try()
-		if err == nil || time.Since(began) >= spacePatience || !r.spaceReturns(err) {
+		if err == nil || time.Since(began) >= spacePatience || !r.space.willReturn(err) {
 			return err
 		}
 		select {
@@ -97,18 +97,18 @@ func (r *Replica) awaitSpace(ctx context.Context, try func() error) error {
 	}
 }
 
-// spaceReturns reports whether a delete was certainly not applied, and may find room without help.
-func (r *Replica) spaceReturns(err error) bool {
+// willReturn reports whether a delete was certainly not applied, and may find room without help.
+func (d *diskSpace) willReturn(err error) bool {
 	full, ok := errors.AsType[*store.DiskFullError](err)
 	if !ok || errors.As(err, new(*UnavailableError)) {
 		return false
 	}
-	compaction := r.store.CompactionSpace()
+	compaction := d.store.CompactionSpace()
 	switch {
 	case compaction.Running && compaction.Awaited == 0:
 		return true
 	case errors.As(err, new(*deleteTooLargeError)), compaction.Awaited > 0 && full.Need >= compaction.Awaited:
 		return false
 	}
-	return full.Free >= r.config.minFree()/deletingNeeds
+	return full.Free >= d.minFree/deletingNeeds
 }

@@ -164,7 +164,7 @@ func TestSoleVoterServesOnFullDisk(t *testing.T) {
 	propose(t, r, Proposal{Tx: schemaOf(testSchema)})
 	propose(t, r, Proposal{Tx: touch(t, "document:a#viewer@user:anne")})
 	small.leave(t, r, 0)
-	r.guardSpace(r.space(), &spaceWatch{exhausted: time.Now().Add(-spaceGrace)})
+	r.guardSpace(r.space.own(), &spaceWatch{exhausted: time.Now().Add(-spaceGrace)})
 	if _, err := r.Propose(t.Context(), Proposal{}); !errors.As(err, new(*store.DiskFullError)) {
 		t.Errorf("a write: %v", err)
 	}
@@ -336,10 +336,10 @@ func TestDeleteMustFit(t *testing.T) {
 
 		all.Deletes[0].Limit = 10
 		all.Deletes[0].Partial = true
-		tight.deleting.Add(minFree) // by other deletes
-		time.AfterFunc(time.Second, func() { tight.deleting.Add(-minFree) })
+		tight.space.deleting.Add(minFree) // by other deletes
+		time.AfterFunc(time.Second, func() { tight.space.deleting.Add(-minFree) })
 		propose(t, tight, Proposal{Tx: all})
-		if reserved := tight.deleting.Load(); reserved != 0 {
+		if reserved := tight.space.deleting.Load(); reserved != 0 {
 			t.Errorf("it did not wait for other deletes, or keeps its space: %d bytes are reserved", reserved)
 		}
 	})
@@ -465,11 +465,11 @@ func TestNearlyFullDoesNotVote(t *testing.T) {
 // TestMemberFull checks that the refusal of a write names the member without space,
 // and what it lacks.
 func TestMemberFull(t *testing.T) {
-	r := &Replica{store: storeWithMinFree(t, store.DefaultMinFree)}
+	d := &diskSpace{store: storeWithMinFree(t, store.DefaultMinFree)}
 	for few, want := range map[bool]string{true: "22 inodes free, and 128 must", false: "44 MiB free, and 256 MiB must"} {
 		var m Member
 		m.fillFrom(&peerv1.StateResponse{FreeBytes: 44 << 20, NearlyFull: true, FewInodes: few})
-		if err := r.memberFull(&m); !strings.Contains(err.Error(), want) {
+		if err := d.memberFull(&m); !strings.Contains(err.Error(), want) {
 			t.Errorf("%v; want %q", err, want)
 		}
 	}
@@ -477,7 +477,7 @@ func TestMemberFull(t *testing.T) {
 
 func TestVoterWithSmallerMinimum(t *testing.T) {
 	const free = 1200 << 20
-	r := &Replica{}
+	d := &diskSpace{members: newMembership()}
 	for _, c := range []struct {
 		reserve, bytes    uint64
 		veryFull, refused bool
@@ -488,8 +488,8 @@ func TestVoterWithSmallerMinimum(t *testing.T) {
 		{reserve: free / 2, bytes: free / 3},
 	} {
 		other := Member{Voter: true, FreeBytes: free, TotalBytes: free, veryFull: c.veryFull}
-		r.membership.health.Store(&memberHealth{at: time.Now(), cluster: &Cluster{Members: []Member{other}}})
-		if err := r.otherVotersSpace(c.reserve, c.bytes); isDiskFull(err) != c.refused {
+		d.members.health.Store(&memberHealth{at: time.Now(), cluster: &Cluster{Members: []Member{other}}})
+		if err := d.requireOnOtherVoters(c.reserve, c.bytes); isDiskFull(err) != c.refused {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

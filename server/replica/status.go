@@ -68,7 +68,7 @@ func (r *Replica) StoreStats() store.Stats { return r.store.Stats() }
 // applied; Serving does not.
 func (r *Replica) Status() Status {
 	h := r.timeline.Load()
-	free := r.space()
+	free := r.space.own()
 	s := Status{
 		Err: r.Serving(), Leader: r.node.established.Load(), LogRecent: r.logLatency(),
 		ID: string(r.id), Name: r.config.Name, Since: r.since, Cluster: h.Cluster, Epoch: h.Epoch, History: h.ID, Version: r.version(),
