@@ -13,6 +13,27 @@
 // Members talk to each other through a Network. A single node is a cluster of one, with
 // the same code and the same promises.
 //
+// # Components
+//
+// Replica wires these packages under internal. None of them knows Replica: each receives the few
+// functions that it needs, and its comment states its invariants and its locks. Imports go one way:
+//
+//	Replica ─┬─> reads ────────> clocks          the revision of a read, and why it is linearizable
+//	         ├─> clocks                          intervals, and the evidence for the time of day
+//	         ├─> bootstrap ────> timeline        founding a cluster
+//	         ├─> timeline ─────> raftlog         restores, recoveries, and their conflicts
+//	         ├─> verification                    finding damage, and what follows from it
+//	         ├─> diskwatch                       writes that hang
+//	         ├─> retention                       how much history is kept
+//	         ├─> compaction                      when the database is rewritten
+//	         ├─> writegate                       the queue of expensive writes
+//	         ├─> raftlog                         the log on disk
+//	         └─> raftfix                         workarounds for hashicorp/raft
+//
+// Any of them may import replicaerr, which has the errors that callers see. Three components are types
+// of this package, because they read its commands or unexported fields of Member: membership,
+// autopilot (autopilot_policy.go), and diskSpace (space_checks.go).
+//
 // # Reading order
 //
 //   - replica.go and config.go open and close a member. node.go runs raft, and elections.go
@@ -20,23 +41,18 @@
 //   - propose.go accepts writes, import.go large ones. forward.go sends them to the
 //     leader, where service.go receives them. proposal_ids.go makes sure that a proposal which
 //     is retried is applied once, retry.go does the same for requests of clients.
-//     admission*.go and internal/writegate make expensive writes queue outside the log.
+//     admission*.go makes expensive writes queue outside the log.
 //   - command.go is the format of the log, machine.go applies it, and state.go is what
 //     the machine keeps in memory.
-//   - read*.go chooses the revision of a read, and token.go names revisions to clients.
-//     staleness.go knows how old the state of this member may be.
-//   - internal/raftlog is the log on disk, which log_*.go read and bound. snapshots.go has its
-//     snapshots, which also update members that are too far behind.
-//   - transport.go is between raft and the network. internal/raftfix works around defects
-//     of hashicorp/raft.
-//   - bootstrap*.go founds or joins a cluster. members*.go has the members and their state,
+//   - read.go and read_index.go choose the revision of a read, and token.go names revisions to
+//     clients. staleness.go keeps the age of this member's state known.
+//   - log_*.go read and bound the log. snapshots.go has its snapshots, which also update members
+//     that are too far behind. transport.go is between raft and the network.
+//   - bootstrap*.go joins a cluster. members*.go has the members and their state,
 //     autopilot.go changes the membership automatically, and recover.go is for a cluster
-//     that has lost its majority. history*.go identifies histories and stops rivals,
-//     cluster_epochs.go stops members of one that was superseded.
+//     that has lost its majority. timeline*.go tells other nodes of this one's timeline.
 //     fill.go completes a node that is restored from a backup.
-//   - leader_tasks.go is what the leader proposes by itself. verify.go looks for damaged
-//     data, and soundness.go keeps a damaged node from answering. disk.go watches for
-//     writes that hang, and disk_stall.go decides whether the node then withdraws.
+//   - leader_tasks.go is what the leader proposes by itself.
 //
 // # Deadlines
 //
