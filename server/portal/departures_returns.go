@@ -35,7 +35,7 @@ func (v *view) byDirectory(a *action) bool { return a.imported || v.caller.Scim 
 
 // enters ends the retention of a user or group that comes into a subscription. It returns nil
 // unless they still have roles or check-outs there.
-func (w *seating) enters(sub string, who engine.Subject) (*returner, error) {
+func (w *licenseCount) enters(sub string, who engine.Subject) (*returner, error) {
 	in, err := w.stays(sub, who)
 	if err != nil || !in {
 		return nil, err
@@ -75,7 +75,7 @@ func (w *seating) enters(sub string, who engine.Subject) (*returner, error) {
 
 // admit plans and reports what happens to the roles of returners. It follows depart, whose
 // handovers it does not repeat.
-func (w *seating) admit(ctx context.Context, returners []*returner) error {
+func (w *licenseCount) admit(ctx context.Context, returners []*returner) error {
 	if len(returners) == 0 {
 		return nil
 	}
@@ -106,7 +106,7 @@ func (w *seating) admit(ctx context.Context, returners []*returner) error {
 
 // forfeit plans to delete the roles and check-outs that are not restored, and to hand over
 // the workspaces that would have no active owner.
-func (w *seating) forfeit(ctx context.Context, returners []*returner) ([]*succession, error) {
+func (w *licenseCount) forfeit(ctx context.Context, returners []*returner) ([]*succession, error) {
 	a := w.action
 	successions, err := w.findHeirs(ctx, returners)
 	if err != nil {
@@ -147,7 +147,7 @@ func (w *seating) forfeit(ctx context.Context, returners []*returner) ([]*succes
 }
 
 // findHeirs decides who gets the workspaces of which returners stop being the only owner.
-func (w *seating) findHeirs(ctx context.Context, returners []*returner) ([]*succession, error) {
+func (w *licenseCount) findHeirs(ctx context.Context, returners []*returner) ([]*succession, error) {
 	_, settled := w.action.planned()
 	leaves := map[leaver]bool{}
 	if d := w.action.departures; d != nil {
@@ -203,14 +203,14 @@ func (r *returner) disowned() []engine.Object {
 }
 
 // touches reports whether the action creates or deletes a relationship.
-func (w *seating) touches(on engine.Object, relation string, s engine.Subject) bool {
+func (w *licenseCount) touches(on engine.Object, relation string, s engine.Subject) bool {
 	_, planned := w.pending[engine.Relationship{Resource: on, Relation: relation, Subject: s}]
 	return planned
 }
 
 // heirOf returns who gets a returner's workspaces. As when a retention expires, any owner of
 // the subscription will do, so that an inclusion needs no successor.
-func (w *seating) heirOf(r *returner) (string, error) {
+func (w *licenseCount) heirOf(r *returner) (string, error) {
 	sub := subscription(r.sub)
 	present, err := w.holders(sub, roleOwner)
 	if err != nil {
@@ -277,7 +277,7 @@ func (p *Portal) clearBeforeReturn(ctx context.Context, behind *leftBehind) erro
 			return nil
 		}
 		rest = rest[slices.IndexFunc(rest, func(r *returner) bool { return r.leaver == batch[0].leaver }):]
-		successions, err := (&seating{view: v, action: a}).forfeit(ctx, batch)
+		successions, err := (&licenseCount{view: v, action: a}).forfeit(ctx, batch)
 		if err != nil {
 			return err
 		}

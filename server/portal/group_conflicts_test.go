@@ -71,7 +71,7 @@ func TestGroupConflicts(t *testing.T) {
 				t.Errorf("it was planned %d times", plans)
 			}
 			v := o.firm().state()
-			users, err := (&seating{view: v, action: &action{}}).licensed(t.Context(), "acme-modeler")
+			users, err := (&licenseCount{view: v, action: &action{}}).licensed(t.Context(), "acme-modeler")
 			done(t, err)
 			if counted, err := v.licensesInUse(t.Context(), "acme", "acme-modeler"); err != nil || int(counted) != len(users) {
 				t.Errorf("%d of %d users are counted: %v", counted, len(users), err)

@@ -104,7 +104,7 @@ func (im *importing) enters(ctx context.Context, v *view, row *importRow) ([]str
 		return nil, err
 	}
 	a.merge(part)
-	w := &seating{view: v, action: a, pending: a.pending()}
+	w := &licenseCount{view: v, action: a, pending: a.pending()}
 	if starts {
 		return w.subscriptionsAfter(subject(user(row.user), ""))
 	}
@@ -126,7 +126,7 @@ func (im *importing) enters(ctx context.Context, v *view, row *importRow) ([]str
 }
 
 // subscriptionsAfter returns the subscriptions that will include a user after the action.
-func (w *seating) subscriptionsAfter(who engine.Subject) ([]string, error) {
+func (w *licenseCount) subscriptionsAfter(who engine.Subject) ([]string, error) {
 	routes, err := w.afterAction(w.action).routes(who)
 	if err != nil {
 		return nil, err

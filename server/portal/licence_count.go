@@ -10,7 +10,7 @@ import (
 
 // count returns the number of users that a subscription will have. It only looks at
 // changes of direct users, because there may be very many.
-func (w *seating) count(ctx context.Context, sub string, before seatsDoc) (seatsDoc, error) {
+func (w *licenseCount) count(ctx context.Context, sub string, before seatsDoc) (seatsDoc, error) {
 	now := before
 	for key, op := range w.pending {
 		if key.Resource != subscription(sub) || key.Relation != "participant" || key.Subject.Type != "user" {
@@ -50,7 +50,7 @@ func (w *seating) count(ctx context.Context, sub string, before seatsDoc) (seats
 
 // users returns everybody who is in the groups or in groups that they contain, active or
 // not.
-func (w *seating) users(ctx context.Context, groups []string) (map[string]bool, error) {
+func (w *licenseCount) users(ctx context.Context, groups []string) (map[string]bool, error) {
 	users, seen := map[string]bool{}, map[string]bool{}
 	for len(groups) > 0 {
 		id := groups[len(groups)-1]
@@ -95,7 +95,7 @@ func (w *seating) users(ctx context.Context, groups []string) (map[string]bool, 
 // dependsOnTitle makes the action depend on who has a job title: every change of that
 // writes the title's document. An action that writes the document itself already depends
 // on it.
-func (w *seating) dependsOnTitle(id string) error {
+func (w *licenseCount) dependsOnTitle(id string) error {
 	key := titleKey(w.caller.Company, id)
 	if slices.ContainsFunc(w.action.tx.Documents, func(u store.DocumentUpdate) bool { return u.Key == key }) {
 		return nil
@@ -109,7 +109,7 @@ func (w *seating) dependsOnTitle(id string) error {
 }
 
 // within returns the subjects that a relation will have after the action.
-func (w *seating) within(on engine.Object, relation, subjectType, subjectRelation string) ([]string, error) {
+func (w *licenseCount) within(on engine.Object, relation, subjectType, subjectRelation string) ([]string, error) {
 	ids, err := collect(w.subjects(on, relation, subjectType, subjectRelation))
 	if err != nil {
 		return nil, err
@@ -133,7 +133,7 @@ func (w *seating) within(on engine.Object, relation, subjectType, subjectRelatio
 }
 
 // holds reports whether a relationship will exist after the action.
-func (w *seating) holds(on engine.Object, relation string, s engine.Subject) (bool, error) {
+func (w *licenseCount) holds(on engine.Object, relation string, s engine.Subject) (bool, error) {
 	if op, ok := w.pending[engine.Relationship{Resource: on, Relation: relation, Subject: s}]; ok {
 		return op != store.Delete, nil
 	}

@@ -30,7 +30,7 @@ func (v *view) moved(ctx context.Context, sub string) (map[string]bool, error) {
 
 // countReturns counts the users whom a directory's action brings back. licensed are the active
 // users of the subscription after it.
-func (w *seating) countReturns(ctx context.Context, sub string, licensed map[string]bool) (int, error) {
+func (w *licenseCount) countReturns(ctx context.Context, sub string, licensed map[string]bool) (int, error) {
 	if !w.byDirectory(w.action) {
 		return 0, nil
 	}
@@ -55,7 +55,7 @@ func (w *seating) countReturns(ctx context.Context, sub string, licensed map[str
 }
 
 // countAwaited counts the active users whom later transactions of the request bring back.
-func (w *seating) countAwaited(sub string, licensed map[string]bool) (int, error) {
+func (w *licenseCount) countAwaited(sub string, licensed map[string]bool) (int, error) {
 	n := 0
 	for _, id := range w.action.awaited[sub] {
 		if licensed[id] {

@@ -10,7 +10,7 @@ import (
 
 // turnover plans the changes for users who drop out of subscriptions, and for those who
 // come into one and still have roles there.
-func (w *seating) turnover(ctx context.Context, subs []string) error {
+func (w *licenseCount) turnover(ctx context.Context, subs []string) error {
 	if len(subs) == 0 {
 		return nil
 	}
@@ -60,10 +60,10 @@ func (w *seating) turnover(ctx context.Context, subs []string) error {
 // reached returns the users and groups that may drop out of subscriptions (op is Delete)
 // or come into them (Create). For the first, it looks at groups as they are before the
 // action; for the second, as they will be after it.
-func (w *seating) reached(ctx context.Context, op store.Op) ([]engine.Subject, error) {
+func (w *licenseCount) reached(ctx context.Context, op store.Op) ([]engine.Subject, error) {
 	at := w
 	if op == store.Delete {
-		at = &seating{view: w.view, action: &action{}}
+		at = &licenseCount{view: w.view, action: &action{}}
 	}
 	var groups []string
 	users := map[string]bool{}
@@ -106,7 +106,7 @@ func (w *seating) reached(ctx context.Context, op store.Op) ([]engine.Subject, e
 }
 
 // stays reports whether a user or group will be in a subscription after the action.
-func (w *seating) stays(sub string, who engine.Subject) (bool, error) {
+func (w *licenseCount) stays(sub string, who engine.Subject) (bool, error) {
 	if who.Type == "user" && w.grouped[sub][who.ID] {
 		return true, nil
 	}

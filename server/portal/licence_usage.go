@@ -36,12 +36,12 @@ func (v *view) licensesInUse(ctx context.Context, of, sub string) (uint32, error
 		_, err := v.document(seatsKey(of, sub), &seats)
 		return seats.Used, err
 	}
-	users, err := (&seating{view: v.within(of), action: &action{}}).licensed(ctx, sub)
+	users, err := (&licenseCount{view: v.within(of), action: &action{}}).licensed(ctx, sub)
 	return uint32(len(users)), err
 }
 
 // licensed returns the users who will be active and in a subscription after the action.
-func (w *seating) licensed(ctx context.Context, sub string) (map[string]bool, error) {
+func (w *licenseCount) licensed(ctx context.Context, sub string) (map[string]bool, error) {
 	groups, err := w.within(subscription(sub), "participant", "group", "member")
 	if err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func (w *seating) licensed(ctx context.Context, sub string) (map[string]bool, er
 	return users, nil
 }
 
-func (w *seating) usage(ctx context.Context, sub string) (licenseUsage, error) {
+func (w *licenseCount) usage(ctx context.Context, sub string) (licenseUsage, error) {
 	before, err := w.licensesInUse(ctx, w.caller.Company, sub)
 	if err != nil {
 		return licenseUsage{}, err
@@ -97,13 +97,13 @@ func (w *seating) usage(ctx context.Context, sub string) (licenseUsage, error) {
 	if len(statuses) == 0 {
 		return u, nil
 	}
-	base, err := (&seating{view: w.view, action: &action{}, pending: statuses}).licensed(ctx, sub)
+	base, err := (&licenseCount{view: w.view, action: &action{}, pending: statuses}).licensed(ctx, sub)
 	u.base = len(base) + returns
 	return u, err
 }
 
 // reactivated returns the users whom the action activates, for the first time or again.
-func (w *seating) reactivated() []engine.Subject {
+func (w *licenseCount) reactivated() []engine.Subject {
 	var users []engine.Subject
 	for _, u := range w.action.tx.Updates {
 		if u.Op == store.Delete && u.Relationship.Relation == "deactivated" {
@@ -114,7 +114,7 @@ func (w *seating) reactivated() []engine.Subject {
 }
 
 // firstActivated returns the users whom the action activates for the first time.
-func (w *seating) firstActivated() ([]engine.Subject, error) {
+func (w *licenseCount) firstActivated() ([]engine.Subject, error) {
 	var users []engine.Subject
 	for _, who := range w.reactivated() {
 		first, err := w.neverActive(who.ID)
@@ -130,7 +130,7 @@ func (w *seating) firstActivated() ([]engine.Subject, error) {
 
 // checkUsage refuses inclusions and first activations for which no license is free. If the
 // action exceeds the licenses in a way that is allowed, it tells the audit log and the caller.
-func (w *seating) checkUsage(ctx context.Context, sub string, bought *subscriptionDoc) error {
+func (w *licenseCount) checkUsage(ctx context.Context, sub string, bought *subscriptionDoc) error {
 	u, err := w.usage(ctx, sub)
 	if err != nil {
 		return err
@@ -159,7 +159,7 @@ func (w *seating) checkUsage(ctx context.Context, sub string, bought *subscripti
 
 // seatReactivated counts the subscriptions of reactivated users, except those that are
 // already counted.
-func (w *seating) seatReactivated(ctx context.Context, counted []string) error {
+func (w *licenseCount) seatReactivated(ctx context.Context, counted []string) error {
 	var subs []string
 	for _, who := range w.reactivated() {
 		belongings, err := w.belongingsOf(who)
@@ -190,7 +190,7 @@ func (w *seating) seatReactivated(ctx context.Context, counted []string) error {
 // orders the action with concurrent inclusions, so that no excess goes unrecorded. Under
 // contention it gives that up, because a reactivation must not fail over a count. A first
 // activation stays ordered, because it must not take a license that another has just taken.
-func (w *seating) seatAgain(ctx context.Context, sub string) error {
+func (w *licenseCount) seatAgain(ctx context.Context, sub string) error {
 	first, err := w.firstActivated()
 	if err != nil {
 		return err

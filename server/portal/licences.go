@@ -28,10 +28,10 @@ import (
 // licences completes a plan that may change who is included in subscriptions. It must be
 // the last step of the plan.
 func (v *view) licences(ctx context.Context, a *action) error {
-	return (&seating{view: v, action: a}).plan(ctx)
+	return (&licenseCount{view: v, action: a}).plan(ctx)
 }
 
-func (w *seating) plan(ctx context.Context) error {
+func (w *licenseCount) plan(ctx context.Context) error {
 	w.pending = w.action.pending()
 	w.grouped = map[string]map[string]bool{}
 	subs, err := w.affected()
@@ -58,8 +58,8 @@ func (a *action) pending() map[engine.Relationship]store.Op {
 	return pending
 }
 
-// seating counts who will be included in subscriptions after an action.
-type seating struct {
+// licenseCount counts who will be included in subscriptions after an action.
+type licenseCount struct {
 	*view
 	action  *action
 	pending map[engine.Relationship]store.Op
@@ -71,7 +71,7 @@ type seating struct {
 
 // affected returns the subscriptions whose users the action may change, sorted. If groups
 // matter, it makes the action depend on the group graph.
-func (w *seating) affected() ([]string, error) {
+func (w *licenseCount) affected() ([]string, error) {
 	var subs []string
 	var groups []engine.Subject
 	changes, depends := false, false
@@ -99,7 +99,7 @@ func (w *seating) affected() ([]string, error) {
 }
 
 // graph writes the group graph, or makes the action depend on it.
-func (w *seating) graph(changes, depends bool) error {
+func (w *licenseCount) graph(changes, depends bool) error {
 	key := groupGraphKey(w.caller.Company)
 	written := slices.ContainsFunc(w.action.tx.Documents, func(u store.DocumentUpdate) bool { return u.Key == key })
 	if written || !changes && !depends {
@@ -121,7 +121,7 @@ func (w *seating) graph(changes, depends bool) error {
 
 // above returns the subscriptions that include any of the groups, directly or through
 // groups that contain them, before or after the action.
-func (w *seating) above(groups []engine.Subject) ([]string, error) {
+func (w *licenseCount) above(groups []engine.Subject) ([]string, error) {
 	var subs []string
 	seen := map[engine.Subject]bool{}
 	planned := map[engine.Subject][]engine.Subject{} // the groups that the action adds a member to, or removes it from
@@ -158,7 +158,7 @@ func (w *seating) above(groups []engine.Subject) ([]string, error) {
 }
 
 // seat counts the users of a subscription, and refuses more than it has licences.
-func (w *seating) seat(ctx context.Context, sub string) error {
+func (w *licenseCount) seat(ctx context.Context, sub string) error {
 	of := w.caller.Company
 	var bought subscriptionDoc
 	version, err := w.document(subscriptionKey(of, sub), &bought)

@@ -163,7 +163,7 @@ func (q *roleQuery) groups(ctx context.Context) error {
 			return err
 		}
 		q.groupName[id] = d.Name
-		users, err := (&seating{view: q.view, action: &action{}}).users(ctx, []string{id})
+		users, err := (&licenseCount{view: q.view, action: &action{}}).users(ctx, []string{id})
 		if err != nil {
 			return err
 		}

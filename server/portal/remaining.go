@@ -216,7 +216,7 @@ func (v *view) usersOf(ctx context.Context, who engine.Subject) ([]string, error
 	case "job_title":
 		return v.holders(who.Object, "holder")
 	}
-	users, err := (&seating{view: v, action: &action{}}).users(ctx, []string{who.ID})
+	users, err := (&licenseCount{view: v, action: &action{}}).users(ctx, []string{who.ID})
 	return slices.Sorted(maps.Keys(users)), err
 }
 

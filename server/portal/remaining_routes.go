@@ -26,7 +26,7 @@ func (r route) entry() (member, innermost engine.Subject) {
 
 // projection reads memberships as they will be after an action.
 type projection struct {
-	*seating
+	*licenseCount
 	joined map[engine.Subject][]engine.Subject // groups that the action adds a member to
 	titled map[engine.Subject]engine.Subject   // job title that the action gives a user
 	above  map[engine.Subject][]route          // cache of routesAbove
@@ -34,10 +34,10 @@ type projection struct {
 
 func (v *view) afterAction(a *action) *projection {
 	p := &projection{
-		seating: &seating{view: v, action: &action{}, pending: a.pendingWithCleared()},
-		joined:  map[engine.Subject][]engine.Subject{},
-		titled:  map[engine.Subject]engine.Subject{},
-		above:   map[engine.Subject][]route{},
+		licenseCount: &licenseCount{view: v, action: &action{}, pending: a.pendingWithCleared()},
+		joined:       map[engine.Subject][]engine.Subject{},
+		titled:       map[engine.Subject]engine.Subject{},
+		above:        map[engine.Subject][]route{},
 	}
 	for _, u := range a.tx.Updates {
 		switch r := u.Relationship; {

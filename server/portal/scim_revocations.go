@@ -72,7 +72,7 @@ func (v *view) dismisses(ctx context.Context, a *action, id string, check func(*
 		return true, err
 	}
 	// The administrator who takes over a subscription may need a licence that is not free.
-	return true, (&seating{view: v, action: a, overdraft: true}).plan(ctx)
+	return true, (&licenseCount{view: v, action: a, overdraft: true}).plan(ctx)
 }
 
 // describe changes the attributes of a user together or, if that is refused, one by one.

@@ -16,7 +16,7 @@ func (v *view) rolesThroughGroups(ctx context.Context, sub string) (map[string]s
 		if err != nil {
 			return nil, err
 		}
-		users, err := (&seating{view: v, action: &action{}}).users(ctx, groups)
+		users, err := (&licenseCount{view: v, action: &action{}}).users(ctx, groups)
 		if err != nil {
 			return nil, err
 		}

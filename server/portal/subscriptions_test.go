@@ -77,7 +77,7 @@ func seats(t testing.TB, p *Portal, company, sub string) uint32 {
 	done(t, err)
 	groups, err := collect(v.subjects(subscription(sub), "participant", "group", "member"))
 	done(t, err)
-	w := &seating{view: v, action: &action{}}
+	w := &licenseCount{view: v, action: &action{}}
 	users, err := w.users(t.Context(), groups)
 	done(t, err)
 	for _, id := range direct {

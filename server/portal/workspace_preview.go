@@ -110,7 +110,7 @@ func (c *accessPlan) roleLines(kind string, names map[string][]string, one, many
 
 // previewLicences counts the users whom the change adds to the subscription.
 func (c *accessPlan) previewLicences(ctx context.Context, resp *portalv1.PreviewAccessResponse) error {
-	w := &seating{view: c.view, action: &action{}, pending: c.action.pending()}
+	w := &licenseCount{view: c.view, action: &action{}, pending: c.action.pending()}
 	maps.DeleteFunc(w.pending, func(r engine.Relationship, _ store.Op) bool { return r.Resource != c.sub })
 	if len(w.pending) == 0 {
 		return nil

@@ -121,7 +121,7 @@ func (v *view) activeMembersOf(ctx context.Context, id string) (map[string]bool,
 	if users, ok := v.activeMembers[id]; ok {
 		return users, nil
 	}
-	users, err := (&seating{view: v, action: &action{}}).users(ctx, []string{id})
+	users, err := (&licenseCount{view: v, action: &action{}}).users(ctx, []string{id})
 	if err != nil {
 		return nil, err
 	}

@@ -164,7 +164,7 @@ func TestSoleVoterServesOnFullDisk(t *testing.T) {
 	propose(t, r, Proposal{Tx: schemaOf(testSchema)})
 	propose(t, r, Proposal{Tx: touch(t, "document:a#viewer@user:anne")})
 	small.leave(t, r, 0)
-	r.guardSpace(r.space.own(), &spaceWatch{exhausted: time.Now().Add(-spaceGrace)})
+	r.reviewSpace(r.space.own(), &spaceWatch{exhausted: time.Now().Add(-spaceGrace)})
 	if _, err := r.Propose(t.Context(), Proposal{}); !errors.As(err, new(*store.DiskFullError)) {
 		t.Errorf("a write: %v", err)
 	}
@@ -414,9 +414,9 @@ func storeWithMinFree(t *testing.T, minFree uint64) *store.Store {
 	return s
 }
 
-// TestGuardSpace checks that a lack of space is logged once, and its end once, even
+// TestReviewSpace checks that a lack of space is logged once, and its end once, even
 // if the free space goes up and down.
-func TestGuardSpace(t *testing.T) {
+func TestReviewSpace(t *testing.T) {
 	var log bytes.Buffer
 	var stopped error
 	r := &Replica{
@@ -434,13 +434,13 @@ func TestGuardSpace(t *testing.T) {
 		{900, false, "is available again"}, {850, false, ""}, {100, true, "nearly full"},
 	} {
 		log.Reset()
-		r.guardSpace(space{free: step.free, total: 10_000}, &known)
+		r.reviewSpace(space{free: step.free, total: 10_000}, &known)
 		if got := log.String(); known.full != step.full || !strings.Contains(got, step.says) || (step.says == "") != (got == "") {
 			t.Errorf("%d free: full %t, %q; want %t, %q", step.free, known.full, got, step.full, step.says)
 		}
 	}
 	known = spaceWatch{}
-	r.guardSpace(space{}, &known)
+	r.reviewSpace(space{}, &known)
 	if known.full {
 		t.Error("a disk that is not known is full")
 	}

@@ -56,9 +56,9 @@ func (r *Replica) meetForked(id string, s *peerv1.Standing) {
 	}
 }
 
-// guardLog makes the transport refuse a leader that would overwrite applied entries.
-func (r *Replica) guardLog(l *raftTransport, f *files) {
-	l.guard.Store(new(func(command any) error {
+// protectLog makes the transport refuse a leader that would overwrite applied entries.
+func (r *Replica) protectLog(l *raftTransport, f *files) {
+	l.veto.Store(new(func(command any) error {
 		if a, ok := command.(*raft.AppendEntriesRequest); ok {
 			switch index, running := r.overwritten(f, a), l.loop.Raft(); {
 			case index == 0:

@@ -43,7 +43,7 @@ func TestWaitingMessageIsGuarded(t *testing.T) {
 		synctest.Wait()
 
 		refusal := errors.New("refused")
-		l.guard.Store(new(func(any) error { return refusal }))
+		l.veto.Store(new(func(any) error { return refusal }))
 		l.start()
 		select {
 		case <-l.calls:

@@ -61,9 +61,9 @@ func (s *Backend) SnapshotAt(ctx context.Context, rev store.Revision) (*replica.
 	return s.admitSnapshot(ctx, snap, err)
 }
 
-// guardExpirations makes a view refuse what expirations could change, if the clock is disputed.
+// restrictExpirations makes a view refuse what expirations could change, if the clock is disputed.
 // The view keeps its time, so it refuses even after the clock has been corrected.
-func (s *Backend) guardExpirations(a *ReadView) {
+func (s *Backend) restrictExpirations(a *ReadView) {
 	if a.ClockFault = s.Replica.ClockFault(); a.ClockFault == nil {
 		return
 	}

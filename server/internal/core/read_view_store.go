@@ -81,7 +81,7 @@ func (s *Backend) storeView(ctx context.Context, snap *replica.Snapshot, state *
 	a := &ReadView{Snap: snap, Engine: state.Engine(snap), Store: state}
 	a.Engine.Now = s.Now()
 	a.Engine.Context = model.Values(values)
-	guardCopies(ctx, a)
+	restrictCopies(ctx, a)
 	return a
 }
 
