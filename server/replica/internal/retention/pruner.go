@@ -24,11 +24,13 @@ type Pruner struct {
 	ages revisionAges
 }
 
-// Times are the clocks of a member at one moment.
+// Times are the clocks of a member.
 type Times struct {
 	Now       time.Time
 	Confirmed time.Time // a lower bound of the true time
-	Uptime    time.Duration
+
+	// Uptime is read after the head, so that no revision seems older than it is.
+	Uptime func() time.Duration
 }
 
 // NextFloor returns the floor to propose, or 0 if raising it is not worth a revision yet.
@@ -41,7 +43,8 @@ func (p *Pruner) NextFloor(policy *Policy, s *store.Store, at Times) (store.Revi
 	if err != nil {
 		return 0, err
 	}
-	target = max(target, p.ages.floor(at.Uptime, s.Head(), keep.Age))
+	head := s.Head()
+	target = max(target, p.ages.floor(at.Uptime(), head, keep.Age))
 	floor := s.Floor()
 	if target <= floor {
 		return 0, nil
