@@ -15,7 +15,7 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// TestProposalIDs ends proposals in random order. The settled number must be below all
+// TestProposalIDs ends proposals in random order. The watermark must be below all
 // that are still waited for, and as high as possible.
 func TestProposalIDs(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
@@ -42,7 +42,7 @@ func TestProposalIDs(t *testing.T) {
 			}
 			waiting[last] = true
 			if next.session != o.session || next.sequence != last || next.watermark != want {
-				rt.Fatalf("%+v, want sequence %d and settled %d", next, last, want)
+				rt.Fatalf("%+v, want sequence %d and watermark %d", next, last, want)
 			}
 		}
 	})
