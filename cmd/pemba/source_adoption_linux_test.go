@@ -173,9 +173,11 @@ func (w *appWorld) faultyTimes() {
 		contextRules("until", "(SELECT to_jsonb(x) FROM (SELECT day::timestamptz AS ends) x)"): zone,
 		contextRules("until", "(SELECT jsonb_object_agg('ends', a.day) FROM acl a)"):           spelling,
 
-		endsRules("to_char(day, 'YYYY-MM-DD')"):     spelling,
-		endsRules("to_char(day, 'YYYY-MM-DD OF')"):  zone,
-		endsRules("zoned + doc * interval '1 day'"): zone,
+		endsRules("to_char(day, 'YYYY-MM-DD')"):                                    spelling,
+		endsRules("to_char(day, 'YYYY-MM-DD OF')"):                                 zone,
+		endsRules("to_char(day, " + format + ")"):                                  zone,
+		contextRules("on_day", "jsonb_build_object('due', left(zoned::text, 10))"): spelling,
+		endsRules("zoned + doc * interval '1 day'"):                                zone,
 
 		endsRules("date_trunc('second', zoned)"):                      "",
 		endsRules("day || 'T23:59:59Z'"):                              "",
