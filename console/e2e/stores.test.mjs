@@ -207,3 +207,16 @@ export const confirmedDelete = () => scenario([], async ({ page, server, browser
   await button(page, 'Undo').click()
   await shown(page, '1 relationship will be restored.')
 })
+
+export const planNamesRefusalOfSource = () => scenario([], async ({ page, server }) => {
+  const { id } = await server.api('/stores', { name: 'docs' })
+  await server.api(`/stores/${id}/authorization-models`, model({ type: 'user' }))
+  const source = { key: 'pemba-source/app', value: { id: '1', store: id, owns: ['team#member@user'] }, ifVersion: '0' }
+  await server.api('/pemba/v1/transactions/write', { documentUpdates: [{ ...source, operation: 'OPERATION_WRITE', documentClass: 'DOCUMENT_CLASS_OPEN' }] })
+  await go(page, `/workbench/stores/${id}`)
+  await button(page, 'Import').click()
+  const buffer = Buffer.from('model\n  schema 1.1\ntype user\n')
+  await page.locator('[type=file]').setInputFiles({ name: 'model.fga', mimeType: 'text/plain', buffer })
+  await shown(page, 'The store would refuse this model')
+  await audit(page, 'store-plan-refused')
+})
