@@ -97,7 +97,7 @@ func build(t testing.TB, s setting) string {
 	pemba.mu.Lock()
 	once, ok := pemba.built[name]
 	if !ok {
-		once = sync.OnceValues(func() (string, error) { return compile("../..", pemba.dir, name, patched) })
+		once = sync.OnceValues(func() (string, error) { return compile("../..", pemba.dir, name, planted.Overlay, patched) })
 		pemba.built[name] = once
 	}
 	pemba.mu.Unlock()
@@ -109,7 +109,7 @@ func build(t testing.TB, s setting) string {
 }
 
 // compile builds the source tree at root into dir.
-func compile(root, dir, name string, patched []planted.Patch) (string, error) {
+func compile(root, dir, name string, overlayOf func(dir, root string, patches ...planted.Patch) (string, error), patched []planted.Patch) (string, error) {
 	root, err := filepath.Abs(root)
 	if err != nil {
 		return "", err
@@ -117,7 +117,7 @@ func compile(root, dir, name string, patched []planted.Patch) (string, error) {
 	path := filepath.Join(dir, name)
 	args := []string{"build", "-buildvcs=false", "-ldflags=-w", "-o", path}
 	if len(patched) > 0 {
-		overlay, err := planted.Overlay(dir, root, patched...)
+		overlay, err := overlayOf(dir, root, patched...)
 		if err != nil {
 			return "", err
 		}

@@ -47,5 +47,5 @@ func buildCommit(commit string, patched ...planted.Patch) (string, error) {
 	if out, err := exec.Command("sh", "-ec", script, commit, dir).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("extracting %s: %w\n%s", commit, err, out)
 	}
-	return compile(filepath.Join(dir, "source"), dir, "pemba-"+commit, patched)
+	return compile(filepath.Join(dir, "source"), dir, "pemba-"+commit, planted.OverlayWithoutBugs, patched)
 }

@@ -49,6 +49,11 @@ func Overlay(dir, root string, patches ...Patch) (string, error) {
 	return overlayOf(dir, root, bugs, patches)
 }
 
+// OverlayWithoutBugs is Overlay for the source of another release, which the bugs need not match.
+func OverlayWithoutBugs(dir, root string, patches ...Patch) (string, error) {
+	return overlayOf(dir, root, nil, patches)
+}
+
 func overlayOf(dir, root string, bugs, patches []Patch) (string, error) {
 	root, err := filepath.Abs(root)
 	if err != nil {
