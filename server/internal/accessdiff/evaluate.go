@@ -72,6 +72,9 @@ func (r *run) evaluate(f *formula, o *object) cell {
 		return cell{place: final}
 	}
 	f = f.on(o)
+	if f.slot < 0 { // the earlier formula, which stands in for it, cannot have such a subject
+		return cell{place: final}
+	}
 	if f.slot >= len(o.cells) {
 		had := cap(o.cells)
 		o.cells = append(o.cells, make([]cell, r.slots[o.Type]-len(o.cells))...)
@@ -220,9 +223,9 @@ func (e *evaluation) operand(f *formula, link edge, hops int32, as role) *value 
 	}
 	work := e.work
 	c := e.evaluate(f, link.to)
-	if hops > 0 && e.err == nil {
+	if slot := f.on(link.to).slot; slot >= 0 && hops > 0 && e.err == nil {
 		link.to.work += e.work - work
-		link.to.keep(f.on(link.to).slot)
+		link.to.keep(slot)
 	}
 	if own := &e.stack[e.at]; c.place == final {
 		own.height = max(own.height, c.height+hops)

@@ -379,6 +379,12 @@ func TestWorlds(t *testing.T) {
 	}
 }
 
+// In this world, a formula needs a cell only after the change, and is evaluated on an unchanged object.
+func TestEarlierFormulaWithoutCell(t *testing.T) {
+	x := newTrial(15099022903793001422, schema.Options{Caveats: programs{}})
+	x.verify(t, x.differences(t, engine.Object{}), map[string]int{})
+}
+
 // TestSelectedUserset selects any relation or permission as the subject, allowed as one or not.
 func TestSelectedUserset(t *testing.T) {
 	first := testenv.Seed(t)
