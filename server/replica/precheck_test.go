@@ -65,7 +65,8 @@ func TestRefusedOnlyForSure(t *testing.T) {
 	propose(t, r, Proposal{Tx: schemaOf(testSchema)})
 	refusal, validated := errors.New("refused"), 0
 	validate := func() error {
-		if validated++; validated == 1 {
+		validated++
+		if validated == 1 {
 			propose(t, r, Proposal{Tx: touch(t, "document:a#viewer@user:anne")})
 			return refusal
 		}
@@ -74,7 +75,10 @@ func TestRefusedOnlyForSure(t *testing.T) {
 	if got, doubt := r.refused(t.Context(), validate); got != nil || doubt != nil || validated != 2 {
 		t.Errorf("a stale refusal: %v, %v, judged %d times", got, doubt, validated)
 	}
-	validate = func() error { validated++; return refusal }
+	validate = func() error {
+		validated++
+		return refusal
+	}
 	if got, doubt := r.refused(t.Context(), validate); !errors.Is(got, refusal) || doubt != nil || validated != 3 {
 		t.Errorf("a refusal of the newest state: %v, %v, judged %d times", got, doubt, validated)
 	}

@@ -31,7 +31,7 @@ func TestElapsedClock(t *testing.T) {
 		}
 		ran := w.Now()
 		w.wake()
-		if again := w.Now(); again-ran > stampGap || step.paused && again != ran {
+		if again := w.Now(); again-ran > stampGap || (step.paused && again != ran) {
 			t.Errorf("%s: the process has run for %v, and then for %v", step.what, ran, again)
 		}
 		pass := 10 * time.Millisecond
