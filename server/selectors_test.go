@@ -49,16 +49,19 @@ func httpRoute(m protoreflect.MethodDescriptor) (verb, path string, hasBody bool
 
 func TestEveryRPCRefusesOtherSelectors(t *testing.T) {
 	var started atomic.Bool
+	// This server reserves no definitions, so its own schema would replace that of the portal.
+	schemaWritten := make(chan struct{})
 	s := servertest.StartScopeServer(t, func(c *server.Config) {
 		p, err := portal.Open(portal.Config{
 			Replica: c.Replica, Logger: c.Logger, Now: c.Now, Resolver: servertest.NoRecords{},
-			FirstRun: func(string) { started.Store(true) },
+			FirstRun: func(string) { started.Store(true) }, InstallAfter: schemaWritten,
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		c.Portal = p
 	})
+	close(schemaWritten)
 	// The portal writes its schema and then its one-time code in the background.
 	testenv.Eventually(t, "the portal has finished its initial writes", started.Load)
 	before := s.Replica.Head()
