@@ -47,7 +47,7 @@ func (r *Replica) requestThrottle(lagging bool) {
 		_, _ = service{r: r}.Throttle(r.ctx, request)
 		return
 	}
-	leader, err := r.toLeader()
+	leader, err := r.node.toLeader()
 	if self, _ := r.node.server(r.id); err != nil || self.Suffrage != raft.Voter { // a 0.5.0 leader would heed a read replica
 		return
 	}

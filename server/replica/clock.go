@@ -29,7 +29,7 @@ func (r *Replica) startClocks() {
 	monitor := &clocks.Monitor{
 		Wall: r.wall, Self: r.id, Logger: r.config.Logger, Members: r.node.servers, LogAhead: r.logAhead, ResetVersion: formatClocks,
 		ReadTime: func(of raft.Server) (time.Time, bool) {
-			answer, err := r.askOne(r.ctx, string(r.node.link.places.of(of.ID, of.Address)), nil)
+			answer, err := r.askOne(r.ctx, r.node.addressOf(of), nil)
 			return time.UnixMilli(answer.GetNowUnixMs()), err == nil && answer.GetId() == string(of.ID)
 		},
 		HasExpirations: func() bool {
@@ -90,7 +90,7 @@ func (r *Replica) awaitClockSample(ctx context.Context) error {
 		return nil
 	}
 	sampled := r.wall.FirstSample()
-	if leader, _ := r.leader(); leader == "" || r.node.alone() {
+	if leader, _ := r.node.leader(); leader == "" || r.node.alone() {
 		return nil
 	}
 	select {

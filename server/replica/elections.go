@@ -40,7 +40,7 @@ func electionTimeout(base, syncLatency time.Duration, campaigns int64) time.Dura
 
 // paceElections must not wait for raft's main loop or the disk.
 func (r *Replica) paceElections() {
-	if leader, _ := r.leader(); leader != "" {
+	if leader, _ := r.node.leader(); leader != "" {
 		r.elections.campaigns.Store(0)
 	}
 	base := r.config.ElectionTimeout

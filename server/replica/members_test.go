@@ -189,7 +189,7 @@ func TestRemovedServesNothing(t *testing.T) {
 			}
 		}
 		g.until("it hears of no leader any more", func() bool {
-			leader, _ := gone.leader()
+			leader, _ := gone.node.leader()
 			return leader == ""
 		})
 		seen, err := gone.Cluster(t.Context())

@@ -138,7 +138,7 @@ func TestNoLeader(t *testing.T) {
 		left := g.follower()
 		g.ether.isolate(left.config.Network.Address(), true)
 		g.until("it has lost the leader", func() bool {
-			id, _ := left.leader()
+			id, _ := left.node.leader()
 			return id == ""
 		})
 		for _, most := range []time.Duration{leastPatience + time.Second, 2 * time.Second} {

@@ -75,7 +75,7 @@ func (r *Replica) Status() Status {
 		Members: len(r.node.servers()), Voters: r.node.voters(), Draining: r.draining.Load(),
 		LeaderChanges: r.leaderChanges.Load(), Forwarded: r.forwarded.Load(),
 		HashMismatches: r.mismatches.Load(), SnapshotInstalls: r.installs.Load(), SnapshotDumps: r.dumps.Load(), SnapshotDump: time.Duration(r.dumped.Load()),
-		Snapshot: r.node.files.snapshots.newest.Load(), LastContact: r.lastContact(), CensusAge: -1,
+		Snapshot: r.node.files.snapshots.newest.Load(), LastContact: r.node.lastContact(), CensusAge: -1,
 		FreeBytes: free.free, TotalBytes: free.total,
 		LogBytes: r.node.files.sized.Bytes(0, math.MaxUint64), MaxLogBytes: r.config.maxLogBytes(),
 		Head: r.Head(), Floor: r.store.Floor(),
@@ -93,7 +93,7 @@ func (r *Replica) Status() Status {
 	if s.Staleness == reads.UnknownAge {
 		s.Staleness = -1
 	}
-	s.LeaderID, _ = r.leader()
+	s.LeaderID, _ = r.node.leader()
 	if seen := r.membership.health.Load(); seen != nil {
 		s.CensusAge = time.Since(seen.at)
 	}

@@ -16,7 +16,7 @@ func (r *Replica) arriving() bool {
 }
 
 func (r *Replica) standing() *peerv1.Standing {
-	leader, _ := r.leader()
+	leader, _ := r.node.leader()
 	stopped := r.up() != nil
 	return &peerv1.Standing{
 		Address: r.config.Network.Address(), Serving: leader != "" && !stopped && r.fence.Opened(), Stopped: stopped,
