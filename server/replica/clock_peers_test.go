@@ -85,7 +85,7 @@ func TestWrongClockIsRejected(t *testing.T) {
 				wantClockRefusal(t, wrong)
 				pause(t.Context(), expiryEvery+choresEvery)
 				wantClockRefusal(t, wrong)
-				if wrong.Lagging(0) == nil || wrong.ineligible() == nil {
+				if wrong.Lagging(0) == nil || wrong.progress.ineligible() == nil {
 					t.Error("the member is ready, or may be elected")
 				}
 

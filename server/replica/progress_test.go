@@ -73,11 +73,11 @@ func TestPartialFaults(t *testing.T) {
 					}
 					term := g.leader().node.raft.CurrentTerm()
 					pause(t.Context(), 30*time.Second)
-					if c := g.leader().askMembers(t.Context(), nil); c.FailureTolerance != 0 || g.leader().node.raft.CurrentTerm() != term || victim.ineligible() == nil {
+					if c := g.leader().askMembers(t.Context(), nil); c.FailureTolerance != 0 || g.leader().node.raft.CurrentTerm() != term || victim.progress.ineligible() == nil {
 						t.Errorf("after term %d: %+v", term, c)
 					}
 					g.dropping(nil)
-					g.until("the node is ready again", func() bool { return victim.Lagging(time.Second) == nil && victim.ineligible() == nil })
+					g.until("the node is ready again", func() bool { return victim.Lagging(time.Second) == nil && victim.progress.ineligible() == nil })
 				})
 			})
 		}
@@ -90,7 +90,7 @@ func TestProbeOutlastsLeader(t *testing.T) {
 			g.dropping(nil)
 			g.found(3)
 			pause(t.Context(), 10*time.Second)
-			p := prober{Replica: g.follower(), term: g.leader().node.raft.CurrentTerm(), failing: 1}
+			p := prober{progress: g.follower().progress, probed: g.leader().node.raft.CurrentTerm(), failing: 1}
 			g.impair(g.leader(), func(_ bool, m any) bool {
 				if _, call := m.(proto.Message); call {
 					pause(t.Context(), delay)
@@ -115,10 +115,10 @@ func TestLateStepDown(t *testing.T) {
 		victim.progress.stepDowns = 2
 		victim.progress.mu.Unlock()
 		g.impair(victim, partialFaults["inbound"])
-		g.until("the follower is ineligible", func() bool { return other.ineligible() != nil })
-		g.until("the leader steps down", func() bool { return victim.ineligible() != nil })
+		g.until("the follower is ineligible", func() bool { return other.progress.ineligible() != nil })
+		g.until("the leader steps down", func() bool { return victim.progress.ineligible() != nil })
 		pause(t.Context(), 4*time.Second)
-		if err := other.ineligible(); err != nil {
+		if err := other.progress.ineligible(); err != nil {
 			t.Errorf("a healthy follower cannot be elected: %v", err)
 		}
 	})

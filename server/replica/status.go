@@ -99,3 +99,6 @@ func (r *Replica) Status() Status {
 	}
 	return s
 }
+
+// Alone reports whether this node is the only member of its cluster. It never blocks.
+func (r *Replica) Alone() bool { return r.node.only() }
