@@ -10,18 +10,31 @@ import (
 	"github.com/pemba-authz/pemba/server/replica/internal/timeline"
 )
 
-// arriving reports whether this process has not served yet.
-func (r *Replica) arriving() bool {
-	return !r.fence.Opened() || r.fresh.Age() == reads.UnknownAge
+// timelineWatch compares what other nodes report with this node's timeline and log, and closes the
+// timeline.Fence if they conflict. It asks nobody, and has no lock: start is read before raft runs.
+type timelineWatch struct {
+	config  *Config
+	life    *lifecycle
+	local   *localMember
+	node    *node
+	fresh   *reads.Freshness
+	applied func() uint64 // the machine's last entry
+
+	start timeline.StartPosition
 }
 
-func (r *Replica) standing() *peerv1.Standing {
-	leader, _ := r.node.leader()
-	stopped := r.up() != nil
+// arriving reports whether this process has not served yet.
+func (w *timelineWatch) arriving() bool {
+	return !w.life.fence.Opened() || w.fresh.Age() == reads.UnknownAge
+}
+
+func (w *timelineWatch) standing() *peerv1.Standing {
+	leader, _ := w.node.leader()
+	stopped := w.life.up() != nil
 	return &peerv1.Standing{
-		Address: r.config.Network.Address(), Serving: leader != "" && !stopped && r.fence.Opened(), Stopped: stopped,
-		Unused: r.fence.Unused(), Replicated: r.node.voters() > 1, Conflict: r.fence.Conflict(),
-		StartIndex: r.start.Applied, StartChecksum: r.start.Checksum,
+		Address: w.config.Network.Address(), Serving: leader != "" && !stopped && w.life.fence.Opened(), Stopped: stopped,
+		Unused: w.life.fence.Unused(), Replicated: w.node.voters() > 1, Conflict: w.life.fence.Conflict(),
+		StartIndex: w.start.Applied, StartChecksum: w.start.Checksum,
 	}
 }
 
@@ -32,17 +45,17 @@ func standingOf(s *peerv1.StateResponse) *peerv1.Standing {
 }
 
 // meet acts on what the node with an id says about its history.
-func (r *Replica) meet(id string, other timeline.Side, arriving bool) {
-	ours := *r.timeline.Load()
+func (w *timelineWatch) meet(id string, other timeline.Side, arriving bool) {
+	ours := *w.local.timeline.Load()
 	told := other.Standing.GetConflict()
 	switch {
 	case ours.Cluster == 0 || other.Cluster != ours.Cluster:
 	case other.Timeline != ours:
-		r.fence.MeetRival(timeline.Side{Timeline: ours, Standing: r.standing()}, other, arriving)
+		w.life.fence.MeetRival(timeline.Side{Timeline: ours, Standing: w.standing()}, other, arriving)
 	case told.GetFork() != 0:
-		r.meetForked(id, other.Standing)
+		w.meetForked(id, other.Standing)
 	case told != nil:
-		r.fence.MeetRival(timeline.Side{Timeline: ours, Standing: r.standing()}, timeline.Side{Timeline: timeline.In(ours.Cluster, told.GetHistory()), Standing: told.GetStanding()}, false)
+		w.life.fence.MeetRival(timeline.Side{Timeline: ours, Standing: w.standing()}, timeline.Side{Timeline: timeline.In(ours.Cluster, told.GetHistory()), Standing: told.GetStanding()}, false)
 	}
 }
 
@@ -77,19 +90,33 @@ func (r *Replica) newFence() *timeline.Fence {
 	return timeline.NewFence(c)
 }
 
-// loadConflict reads the recorded conflict, and the position of the log.
-func (r *Replica) loadConflict(f *files) (err error) {
-	if r.config.InMemory {
+// load reads the recorded conflict, and the position of the log.
+func (w *timelineWatch) load(f *files) (err error) {
+	if w.config.InMemory {
 		return nil
 	}
 	var staysUnused bool
-	if _, offline := r.config.Network.(*noNetwork); offline {
-		staysUnused, err = r.fence.LoadOffline(r.config.Epoch > 1, f.fresh)
+	if _, offline := w.config.Network.(*noNetwork); offline {
+		staysUnused, err = w.life.fence.LoadOffline(w.config.Epoch > 1, f.fresh)
 	} else {
-		err = r.fence.Load()
+		err = w.life.fence.Load()
 	}
 	if err != nil || staysUnused {
 		return err
 	}
-	return r.start.Read(f.logs, f.snapshots, r.machine.index.Load())
+	return w.start.Read(f.logs, f.snapshots, w.applied())
+}
+
+// noteBeat checks the history of a node that asked for the state of this one.
+func (w *timelineWatch) noteBeat(b *peerv1.Beat) {
+	theirs := timeline.Of(b)
+	ours := *w.local.timeline.Load()
+	standing := cmp.Or(b.GetStanding(), &peerv1.Standing{Serving: b.GetTerm() > 0}) // before 0.3.0
+	w.meet(b.GetLeader(), timeline.Side{Timeline: theirs, Standing: standing}, false)
+	if theirs.Cluster == ours.Cluster && !standing.GetStopped() && (theirs != ours || !standing.GetServing()) {
+		w.life.fence.RequestCheck() // to show a stranger, or to compare logs with a member that has started
+	}
+	if theirs.Cluster != ours.Cluster && !standing.GetStopped() && !standing.GetServing() {
+		w.life.fence.RequestCheck() // to show a split as soon as the other node starts
+	}
 }

@@ -5,23 +5,8 @@ import (
 	"context"
 	"slices"
 
-	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 	"github.com/pemba-authz/pemba/server/replica/internal/timeline"
 )
-
-// noteBeat checks the history of a node that asked for the state of this one.
-func (r *Replica) noteBeat(b *peerv1.Beat) {
-	theirs := timeline.Of(b)
-	ours := *r.timeline.Load()
-	standing := cmp.Or(b.GetStanding(), &peerv1.Standing{Serving: b.GetTerm() > 0}) // before 0.3.0
-	r.meet(b.GetLeader(), timeline.Side{Timeline: theirs, Standing: standing}, false)
-	if theirs.Cluster == ours.Cluster && !standing.GetStopped() && (theirs != ours || !standing.GetServing()) {
-		r.fence.RequestCheck() // to show a stranger, or to compare logs with a member that has started
-	}
-	if theirs.Cluster != ours.Cluster && !standing.GetStopped() && !standing.GetServing() {
-		r.fence.RequestCheck() // to show a split as soon as the other node starts
-	}
-}
 
 // current returns an error if the cluster has a newer history than this directory.
 func (f *files) current(c *Config) error {
@@ -68,7 +53,7 @@ func (r *Replica) askEveryone(ctx context.Context) []Stranger {
 	for _, o := range others {
 		theirs := timeline.Of(o)
 		if theirs == ours && r.up() == nil {
-			r.compareLogs(ctx, o)
+			r.timelines.compareLogs(ctx, o)
 		}
 		if theirs.Cluster == 0 || theirs == ours {
 			continue

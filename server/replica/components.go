@@ -1,0 +1,51 @@
+package replica
+
+import (
+	"github.com/hashicorp/raft"
+
+	"github.com/pemba-authz/pemba/server/replica/internal/bootstrap"
+	"github.com/pemba-authz/pemba/server/replica/internal/clocks"
+	"github.com/pemba-authz/pemba/server/replica/internal/diskwatch"
+	"github.com/pemba-authz/pemba/server/replica/internal/reads"
+	"github.com/pemba-authz/pemba/server/replica/internal/verification"
+	"github.com/pemba-authz/pemba/server/store"
+)
+
+// newReplica wires the components, each after those that it uses. Nothing runs until open.
+func newReplica(c Config) *Replica {
+	r := &Replica{
+		config: c, headWaiters: reads.NewWaiters(),
+		proposalIDs: newProposalIDs(), membership: newMembership(), meters: newMeters(),
+	}
+	r.since = c.Now()
+	r.lifecycle.start(c.Logger)
+	r.admission = newAdmission()
+	r.retention = newRetention(&c)
+	r.pledge = bootstrap.NewPledge(c.pledgePath())
+	r.space = r.newDiskSpace()
+	r.damage = verification.NewMarker(c.markerPath(), c.Logger)
+	r.verifier = r.newVerifier()
+	r.wall = clocks.NewWall(c.Now, c.MaxClockSkew)
+	r.logTime.resetting = make(chan struct{}, 1)
+	r.runTime = clocks.NewRunTime(r.elapsed.Now)
+	r.fresh = reads.NewFreshness(r.elapsed)
+	r.disk = diskwatch.New(r.runTime.Now, c.hold)
+	r.meters.ran = r.runTime.Now
+	r.config.Store.Syncing = func() func() { return r.disk.Begin("the database") }
+	r.fence = r.newFence()
+	r.node = &node{config: &r.config, elapsed: r.elapsed, runTime: r.runTime, disk: r.disk, first: make(chan struct{}), stop: make(chan struct{})}
+	r.join.Store(&c.Join)
+	r.progress = &progress{
+		config: &r.config, life: &r.lifecycle, local: &r.localMember, node: r.node,
+		runTime: r.runTime, wall: r.wall, disk: r.disk, fresh: r.fresh, voters: map[raft.ServerID]voterProgress{},
+	}
+	r.confirmations.Question = func() (store.Revision, error) { return r.confirmCommit(r.ctx, reads.Asker{}) }
+	r.forwarding.send = r.forwardBatch
+	r.readRequests.Question = func() (store.Revision, error) { return r.askLeader(allVisible) }
+	r.freshnessRequests.Question = func() (store.Revision, error) { return r.askLeader(allAcknowledged) }
+	r.timelines = &timelineWatch{
+		config: &r.config, life: &r.lifecycle, local: &r.localMember, node: r.node,
+		fresh: r.fresh, applied: func() uint64 { return r.machine.index.Load() },
+	}
+	return r
+}
