@@ -29,7 +29,7 @@ func (r *Replica) startClocks() {
 	monitor := &clocks.Monitor{
 		Wall: r.wall, Self: r.id, Logger: r.config.Logger, Members: r.node.servers, LogAhead: r.logAhead, ResetVersion: formatClocks,
 		ReadTime: func(of raft.Server) (time.Time, bool) {
-			answer, err := r.askOne(r.ctx, r.node.addressOf(of), nil)
+			answer, err := r.peers.askOne(r.ctx, r.node.addressOf(of), nil)
 			return time.UnixMilli(answer.GetNowUnixMs()), err == nil && answer.GetId() == string(of.ID)
 		},
 		HasExpirations: func() bool {

@@ -47,5 +47,9 @@ func newReplica(c Config) *Replica {
 		config: &r.config, life: &r.lifecycle, local: &r.localMember, node: r.node,
 		fresh: r.fresh, applied: func() uint64 { return r.machine.index.Load() },
 	}
+	r.peers = &peers{
+		config: &r.config, life: &r.lifecycle, local: &r.localMember, node: r.node,
+		timelines: r.timelines, retention: r.retention,
+	}
 	return r
 }

@@ -48,7 +48,7 @@ func (r *Replica) askEveryone(ctx context.Context) []Stranger {
 	}
 	addresses := append(r.otherAddresses(ctx), r.former...)
 	slices.Sort(addresses)
-	others, _ := r.ask(ctx, slices.Compact(addresses))
+	others, _ := r.peers.ask(ctx, slices.Compact(addresses))
 	var strangers []Stranger
 	for _, o := range others {
 		theirs := timeline.Of(o)
