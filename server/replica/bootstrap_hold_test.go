@@ -37,7 +37,7 @@ func TestBootstrapHold(t *testing.T) {
 		held := guarded(g.config("n2", 2, "n1:1", "n3:1"))
 		isHeld(held)
 		free := g.open(g.config("n3", 2, "n1:1", "n2:1"))
-		if reason := free.findCluster(t.Context()); !strings.Contains(reason, "1 more") {
+		if reason := free.discovery.findCluster(t.Context()); !strings.Contains(reason, "1 more") {
 			t.Fatalf("a held node counts as a founder: %q", reason)
 		}
 		guarded(g.config("n1", 0))

@@ -26,7 +26,7 @@ func TestMemberIgnoresItsLateSearch(t *testing.T) {
 			})
 			brakedMembers(g, 3, 0)
 			for ; time.Since(end) < delay; time.Sleep(time.Second) {
-				if err := g.nodes[slow].whyNoCluster(); err != nil {
+				if err := g.nodes[slow].discovery.whyNoCluster(); err != nil {
 					t.Errorf("%s after it has joined: %v", slow, err)
 				}
 			}

@@ -158,7 +158,7 @@ func TestResetSparesUsedNodes(t *testing.T) {
 		},
 		"awaited by another node": func(g *group, r *Replica) error {
 			other := g.open(g.config("n2", 0, "n3:1"))
-			return other.pledge.Store(&peerv1.Founding{Cluster: r.timeline.Load().Cluster})
+			return other.discovery.pledge.Store(&peerv1.Founding{Cluster: r.timeline.Load().Cluster})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -20,12 +20,12 @@ func TestStrangers(t *testing.T) {
 		g.shut(alone)
 		foreign := g.open(g.config("n3", 0, "n1:1", "n2:1"))
 		for _, r := range []*Replica{first, member} {
-			if found := r.foreignCluster(t.Context()); found != "" {
+			if found := r.discovery.foreignCluster(t.Context()); found != "" {
 				t.Errorf("a stranger: %s", found)
 			}
 		}
 		want := fmt.Sprintf("belongs to cluster %016x, and this node to %016x", first.timeline.Load().Cluster, foreign.timeline.Load().Cluster)
-		if found := foreign.foreignCluster(t.Context()); !strings.HasSuffix(found, want) {
+		if found := foreign.discovery.foreignCluster(t.Context()); !strings.HasSuffix(found, want) {
 			t.Errorf("it says %q, not %q", found, want)
 		}
 		g.shut(foreign)
@@ -35,7 +35,7 @@ func TestStrangers(t *testing.T) {
 // TestWaitsNews checks that the first reason for waiting is logged at once, and a
 // different one only after some time.
 func TestWaitsNews(t *testing.T) {
-	var w waits
+	var w warningLimiter
 	now := time.Unix(1_800_000_000, 0)
 	for i, step := range []struct {
 		pass   time.Duration
@@ -53,7 +53,7 @@ func TestWaitsNews(t *testing.T) {
 		{0, "one", true},
 	} {
 		now = now.Add(step.pass)
-		if got := w.news(step.reason, now); got != step.news {
+		if got := w.allow(step.reason, now); got != step.news {
 			t.Errorf("step %d, %q: news is %v", i, step.reason, got)
 		}
 	}
@@ -84,7 +84,7 @@ func TestMoreThanExpected(t *testing.T) {
 				}
 				g.until("they have agreed", func() bool {
 					for _, r := range all {
-						if r.pledge.Current() == nil {
+						if r.discovery.pledge.Current() == nil {
 							return false
 						}
 					}
@@ -96,7 +96,7 @@ func TestMoreThanExpected(t *testing.T) {
 				}
 				for _, r := range all[expect:] {
 					g.until("the others wait for the founders", func() bool {
-						reason := r.noClusterReason.Load()
+						reason := r.discovery.noClusterReason.Load()
 						return reason != nil && strings.Contains(*reason, "waiting for the cluster that n1:1 is joining")
 					})
 				}

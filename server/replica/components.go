@@ -21,7 +21,6 @@ func newReplica(c Config) *Replica {
 	r.lifecycle.start(c.Logger)
 	r.admission = newAdmission()
 	r.retention = newRetention(&c)
-	r.pledge = bootstrap.NewPledge(c.pledgePath())
 	r.space = r.newDiskSpace()
 	r.damage = verification.NewMarker(c.markerPath(), c.Logger)
 	r.verifier = r.newVerifier()
@@ -34,7 +33,6 @@ func newReplica(c Config) *Replica {
 	r.config.Store.Syncing = func() func() { return r.disk.Begin("the database") }
 	r.fence = r.newFence()
 	r.node = &node{config: &r.config, elapsed: r.elapsed, runTime: r.runTime, disk: r.disk, first: make(chan struct{}), stop: make(chan struct{})}
-	r.join.Store(&c.Join)
 	r.progress = &progress{
 		config: &r.config, life: &r.lifecycle, local: &r.localMember, node: r.node,
 		runTime: r.runTime, wall: r.wall, disk: r.disk, fresh: r.fresh, voters: map[raft.ServerID]voterProgress{},
@@ -51,5 +49,10 @@ func newReplica(c Config) *Replica {
 		config: &r.config, life: &r.lifecycle, local: &r.localMember, node: r.node,
 		timelines: r.timelines, retention: r.retention,
 	}
+	r.discovery = &discovery{
+		config: &r.config, life: &r.lifecycle, local: &r.localMember, node: r.node,
+		peers: r.peers, timelines: r.timelines, retention: r.retention, pledge: bootstrap.NewPledge(c.pledgePath()),
+	}
+	r.discovery.join.Store(&c.Join)
 	return r
 }

@@ -329,12 +329,14 @@ func TestPledge(t *testing.T) {
 		join := []string{"n1:1", "n2:1", "n3:1"}
 		first, second := g.open(g.config("n1", 3, join...)), g.open(g.config("n2", 3, join...))
 		third := g.open(g.config("n3", 3, join...))
-		g.until("somebody pledged", func() bool { return first.pledge.Current() != nil || second.pledge.Current() != nil })
+		g.until("somebody pledged", func() bool {
+			return first.discovery.pledge.Current() != nil || second.discovery.pledge.Current() != nil
+		})
 		g.until("all serve", func() bool { return first.Serving() == nil && second.Serving() == nil && third.Serving() == nil })
-		founder := first.pledge.Current().GetFounder()
+		founder := first.discovery.pledge.Current().GetFounder()
 		g.shut(second)
 		second = g.again(second)
-		if got := second.pledge.Current().GetFounder(); got != founder {
+		if got := second.discovery.pledge.Current().GetFounder(); got != founder {
 			t.Errorf("the pledge is to %q after a restart, and was to %q", got, founder)
 		}
 	})

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"cmp"
-	"context"
 	"path/filepath"
 
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
@@ -57,18 +56,6 @@ func (w *timelineWatch) meet(id string, other timeline.Side, arriving bool) {
 	case told != nil:
 		w.life.fence.MeetRival(timeline.Side{Timeline: ours, Standing: w.standing()}, timeline.Side{Timeline: timeline.In(ours.Cluster, told.GetHistory()), Standing: told.GetStanding()}, false)
 	}
-}
-
-// lookForRivals runs before the node serves. A single voter needs no other node to
-// acknowledge writes, so it first asks all that it knows of. It already answers them: of
-// two that start together, at least one sees the other.
-func (r *Replica) lookForRivals(ctx context.Context) error {
-	if r.node.alone() {
-		ctx, cancel := context.WithTimeout(ctx, 2*findTimeout)
-		defer cancel()
-		r.askEveryone(ctx)
-	}
-	return r.fence.Open(r.up)
 }
 
 // Conflict returns an error if the node serves no requests because it has met a rival
