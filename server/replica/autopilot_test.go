@@ -9,7 +9,7 @@ func TestPilotOfBefore(t *testing.T) {
 		g.found(3)
 		leader := g.leader()
 		for _, missing := range []int{1, 0} {
-			c := leader.askMembers(t.Context(), nil)
+			c := leader.survey.askMembers(t.Context(), nil)
 			c.Version = 0 // the oldest version
 			c.Members = c.Members[missing:]
 			before := leader.node.raft.LastIndex()

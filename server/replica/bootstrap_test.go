@@ -32,9 +32,9 @@ func TestStrangers(t *testing.T) {
 	})
 }
 
-// TestWaitsNews checks that the first reason for waiting is logged at once, and a
+// TestWarningLimiter checks that the first reason for waiting is logged at once, and a
 // different one only after some time.
-func TestWaitsNews(t *testing.T) {
+func TestWarningLimiter(t *testing.T) {
 	var w warningLimiter
 	now := time.Unix(1_800_000_000, 0)
 	for i, step := range []struct {

@@ -93,7 +93,7 @@ func TestWrongClockIsRejected(t *testing.T) {
 				if _, err := leader.TransferLeader(t.Context(), string(wrong.id)); err == nil {
 					t.Error("the member with the wrong clock may lead")
 				}
-				members := leader.askMembers(t.Context(), nil).Members
+				members := leader.survey.askMembers(t.Context(), nil).Members
 				if slices.ContainsFunc(members, func(m Member) bool { return m.Reachable && m.Healthy == (m.ID == string(wrong.id)) }) {
 					t.Errorf("only %s should be unhealthy: %+v", wrong.id, members)
 				}
@@ -174,7 +174,7 @@ func TestClockTie(t *testing.T) {
 func wantTie(t *testing.T, r *Replica) {
 	t.Helper()
 	wantClockRefusal(t, r)
-	if err := r.Lagging(0); err != nil || slices.ContainsFunc(r.askMembers(t.Context(), nil).Members, func(m Member) bool { return m.Healthy }) {
+	if err := r.Lagging(0); err != nil || slices.ContainsFunc(r.survey.askMembers(t.Context(), nil).Members, func(m Member) bool { return m.Healthy }) {
 		t.Errorf("the member should be ready, but none healthy: %v", err)
 	}
 	if confirmed, fallback := r.ConfirmedTime(r.config.Now()), r.wall.FallbackTime(); confirmed.Unix() != 0 || time.Since(fallback).Abs() > time.Second {

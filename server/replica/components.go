@@ -21,7 +21,6 @@ func newReplica(c Config) *Replica {
 	r.lifecycle.start(c.Logger)
 	r.admission = newAdmission()
 	r.retention = newRetention(&c)
-	r.space = r.newDiskSpace()
 	r.damage = verification.NewMarker(c.markerPath(), c.Logger)
 	r.verifier = r.newVerifier()
 	r.wall = clocks.NewWall(c.Now, c.MaxClockSkew)
@@ -54,5 +53,11 @@ func newReplica(c Config) *Replica {
 		peers: r.peers, timelines: r.timelines, retention: r.retention, pledge: bootstrap.NewPledge(c.pledgePath()),
 	}
 	r.discovery.join.Store(&c.Join)
+	settings := func() settings { return r.machine.settings() } // the machine exists once the store is open
+	r.survey = &survey{
+		config: &r.config, life: &r.lifecycle, local: &r.localMember, node: r.node,
+		peers: r.peers, wall: r.wall, settings: settings, ownState: r.self,
+	}
+	r.space = r.newDiskSpace()
 	return r
 }

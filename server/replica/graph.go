@@ -58,7 +58,7 @@ func (r *Replica) buildsFirstGraph() bool {
 }
 
 func (r *Replica) anotherHasGraph() bool {
-	return slices.ContainsFunc(r.askMembers(r.ctx, nil).Members, func(m Member) bool {
+	return slices.ContainsFunc(r.survey.askMembers(r.ctx, nil).Members, func(m Member) bool {
 		return !m.Self && m.Healthy && !m.Draining && m.GraphWarning == ""
 	})
 }

@@ -41,7 +41,7 @@ func TestMemberWithoutGraphIsHealthy(t *testing.T) {
 	var m Member
 	for r.graph.Load() != sample { // repeat if watchGraph replaced it
 		r.graph.Store(sample)
-		m = r.askMembers(t.Context(), nil).Members[0]
+		m = r.survey.askMembers(t.Context(), nil).Members[0]
 	}
 	if !m.Healthy || m.GraphWarning != sample.Problem {
 		t.Errorf("got %+v, want a healthy member with a graph warning", m)

@@ -17,7 +17,7 @@ import (
 // that all of them have, except members that are too far behind to compare. Differences
 // are logged and counted. If no member has the revision yet, the error is a *ClusterError.
 func (r *Replica) StateHash(ctx context.Context, rev store.Revision) ([]MemberHash, error) {
-	c, err := r.Cluster(ctx)
+	c, err := r.survey.cluster(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ import (
 // AwaitsVote returns an error while this node is meant to vote, but its promotion is not
 // committed. Read replicas and demoted members await nothing. It never blocks.
 func (r *Replica) AwaitsVote() error {
-	if r.node.hasCommittedVote() || !r.meantToVote(string(r.id), r.config.NonVoter) {
+	if r.node.hasCommittedVote() || !r.survey.meantToVote(string(r.id), r.config.NonVoter) {
 		return nil
 	}
 	message := "the node has no vote yet; it is promoted once it has been healthy for " +
@@ -24,8 +24,8 @@ func (r *Replica) AwaitsVote() error {
 }
 
 // meantToVote reports whether a member is neither a read replica by its flag nor demoted.
-func (r *Replica) meantToVote(id string, nonVoter bool) bool {
-	return !nonVoter && !slices.Contains(r.machine.settings().held, id)
+func (sv *survey) meantToVote(id string, nonVoter bool) bool {
+	return !nonVoter && !slices.Contains(sv.settings().held, id)
 }
 
 // hasCommittedVote reports whether this node votes in a committed membership. Raft shows only the
@@ -68,10 +68,10 @@ func (l *membershipLog) StoreLogs(entries []*raft.Log) error {
 
 // markAwaitedVotes sets AwaitsVote. A promotion counts once it is in the log of every healthy
 // voter, because a voter that lacks it would not elect the new one.
-func (r *Replica) markAwaitedVotes(members []Member) {
+func (sv *survey) markAwaitedVotes(members []Member) {
 	for i := range members {
 		m := &members[i]
-		if !m.Reachable || !r.meantToVote(m.ID, m.nonVoter) {
+		if !m.Reachable || !sv.meantToVote(m.ID, m.nonVoter) {
 			continue
 		}
 		m.AwaitsVote = !m.Voter || slices.ContainsFunc(members, func(other Member) bool {

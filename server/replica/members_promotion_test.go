@@ -12,7 +12,7 @@ import (
 
 // awaitingVotes returns the names of the members that await a vote, according to r.
 func awaitingVotes(r *Replica) (names []string) {
-	for _, m := range r.askMembers(r.ctx, nil).Members {
+	for _, m := range r.survey.askMembers(r.ctx, nil).Members {
 		if m.AwaitsVote {
 			names = append(names, m.Name)
 		}

@@ -33,7 +33,7 @@ func (r *Replica) takeVote(ctx context.Context, server raft.Server, force bool) 
 
 // requireOtherVotes returns an error if the cluster needs the vote of a member.
 func (r *Replica) requireOtherVotes(ctx context.Context, id raft.ServerID) error {
-	seen, err := r.Cluster(ctx)
+	seen, err := r.survey.cluster(ctx)
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (r *Replica) promote(ctx context.Context, id raft.ServerID) error {
 // does not answer or is behind raises the majority that is needed without helping
 // to reach it, and one with a full disk stops all writes.
 func (r *Replica) requireFitForVote(ctx context.Context, id raft.ServerID) error {
-	seen, err := r.Cluster(ctx)
+	seen, err := r.survey.cluster(ctx)
 	if err != nil {
 		return err
 	}

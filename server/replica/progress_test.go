@@ -73,7 +73,7 @@ func TestPartialFaults(t *testing.T) {
 					}
 					term := g.leader().node.raft.CurrentTerm()
 					pause(t.Context(), 30*time.Second)
-					if c := g.leader().askMembers(t.Context(), nil); c.FailureTolerance != 0 || g.leader().node.raft.CurrentTerm() != term || victim.progress.ineligible() == nil {
+					if c := g.leader().survey.askMembers(t.Context(), nil); c.FailureTolerance != 0 || g.leader().node.raft.CurrentTerm() != term || victim.progress.ineligible() == nil {
 						t.Errorf("after term %d: %+v", term, c)
 					}
 					g.dropping(nil)

@@ -15,4 +15,4 @@ func (r *Replica) Leading() bool { return r.node.established.Load() }
 func (r *Replica) ReportBackup(warning func() string) { r.backup.Store(&warning) }
 
 // MemberNames returns the sorted names of the members, as far as this one has learned them.
-func (r *Replica) MemberNames() []string { return r.membership.sortedNames(r.config.Name) }
+func (r *Replica) MemberNames() []string { return r.survey.sortedNames(r.config.Name) }

@@ -18,7 +18,7 @@ type diskSpace struct {
 	store         *store.Store // set when it is opened
 	dir           string
 	minFree       uint64
-	members       *membership
+	members       func() []Member // as the leader last saw them
 	isReadReplica func() bool
 	deletedBytes  func(context.Context, *store.Transaction) int64 // estimates what a delete writes
 
@@ -57,7 +57,7 @@ func (d *diskSpace) requireOnVoters(reserve, bytes uint64) error {
 }
 
 func (d *diskSpace) requireOnOtherVoters(reserve, bytes uint64) error {
-	for _, m := range d.members.recent() {
+	for _, m := range d.members() {
 		need := m.reserve(reserve) + bytes
 		if m.blocksWrites() && (space{free: m.FreeBytes, total: m.TotalBytes}).below(need) {
 			return m.diskFull(need)
@@ -125,7 +125,7 @@ func (d *diskSpace) checkTransaction(tx *store.Transaction) error {
 }
 
 func (d *diskSpace) checkOthers(tx *store.Transaction) error {
-	for _, m := range d.members.recent() {
+	for _, m := range d.members() {
 		if m.blocksWrites() && (m.veryFull || (m.NearlyFull && !tx.OnlyDeletes())) {
 			return d.memberFull(&m)
 		}

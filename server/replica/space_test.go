@@ -477,7 +477,8 @@ func TestMemberFull(t *testing.T) {
 
 func TestVoterWithSmallerMinimum(t *testing.T) {
 	const free = 1200 << 20
-	d := &diskSpace{members: newMembership()}
+	members := &survey{}
+	d := &diskSpace{members: members.recent}
 	for _, c := range []struct {
 		reserve, bytes    uint64
 		veryFull, refused bool
@@ -488,7 +489,7 @@ func TestVoterWithSmallerMinimum(t *testing.T) {
 		{reserve: free / 2, bytes: free / 3},
 	} {
 		other := Member{Voter: true, FreeBytes: free, TotalBytes: free, veryFull: c.veryFull}
-		d.members.health.Store(&memberHealth{at: time.Now(), cluster: &Cluster{Members: []Member{other}}})
+		members.health.Store(&memberHealth{at: time.Now(), cluster: &Cluster{Members: []Member{other}}})
 		if err := d.requireOnOtherVoters(c.reserve, c.bytes); isDiskFull(err) != c.refused {
 			t.Errorf("%+v: %v", c, err)
 		}

@@ -94,7 +94,7 @@ func (r *Replica) Status() Status {
 		s.Staleness = -1
 	}
 	s.LeaderID, _ = r.node.leader()
-	if seen := r.membership.health.Load(); seen != nil {
+	if seen := r.survey.health.Load(); seen != nil {
 		s.CensusAge = time.Since(seen.at)
 	}
 	return s
