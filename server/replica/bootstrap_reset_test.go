@@ -149,7 +149,7 @@ func TestResetSparesUsedNodes(t *testing.T) {
 			other := g.open(g.config("n2", 0, "n1:1"))
 			g.until("it is a member", func() bool { return other.Serving() == nil })
 			g.shut(other)
-			return r.drop(other.id)
+			return r.membership.drop(other.id)
 		},
 		"recovered": func(g *group, r *Replica) error {
 			g.shut(r)

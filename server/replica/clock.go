@@ -54,11 +54,11 @@ func (r *Replica) leadByClock(outvoted bool) error {
 	if !outvoted {
 		return r.resetLogTime(r.ctx)
 	}
-	heir, err := r.bestSuccessor(r.ctx)
+	heir, err := r.membership.bestSuccessor(r.ctx)
 	if err != nil || heir.ID == "" {
 		return err
 	}
-	return r.transferred(r.node.raft.LeadershipTransferToServer(heir.ID, heir.Address))
+	return r.membership.transferred(r.node.raft.LeadershipTransferToServer(heir.ID, heir.Address))
 }
 
 const clockNotSaved = "the confirmed time could not be saved"

@@ -15,14 +15,13 @@ import (
 func newReplica(c Config) *Replica {
 	r := &Replica{
 		config: c, headWaiters: reads.NewWaiters(),
-		proposalIDs: newProposalIDs(), membership: newMembership(), meters: newMeters(),
+		proposalIDs: newProposalIDs(), meters: newMeters(),
 	}
 	r.since = c.Now()
 	r.lifecycle.start(c.Logger)
 	r.admission = newAdmission()
 	r.retention = newRetention(&c)
 	r.damage = verification.NewMarker(c.markerPath(), c.Logger)
-	r.verifier = r.newVerifier()
 	r.wall = clocks.NewWall(c.Now, c.MaxClockSkew)
 	r.logTime.resetting = make(chan struct{}, 1)
 	r.runTime = clocks.NewRunTime(r.elapsed.Now)
@@ -59,5 +58,10 @@ func newReplica(c Config) *Replica {
 		peers: r.peers, wall: r.wall, settings: settings, ownState: r.self,
 	}
 	r.space = r.newDiskSpace()
+	r.membership = &membership{
+		logger: c.Logger, life: &r.lifecycle, local: &r.localMember, node: r.node,
+		peers: r.peers, survey: r.survey, settings: settings, propose: r.propose, changeLock: make(chan struct{}, 1),
+	}
+	r.verifier = r.newVerifier()
 	return r
 }

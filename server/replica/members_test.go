@@ -485,7 +485,7 @@ func TestVersionTooOld(t *testing.T) {
 			"must have an id and an address":    {MinFormat: 1, MaxFormat: maxFormat},
 		} {
 			var refused *ClusterError
-			if err := r.admit(t.Context(), req); !errors.As(err, &refused) || !strings.Contains(err.Error(), want) {
+			if err := r.membership.admit(t.Context(), req); !errors.As(err, &refused) || !strings.Contains(err.Error(), want) {
 				t.Errorf("%v: %v", req, err)
 			}
 		}

@@ -11,29 +11,29 @@ import (
 
 // takeVote refuses to take a vote that the cluster needs. If the vote is that of
 // this node, it transfers leadership first, and the request is repeated there.
-func (r *Replica) takeVote(ctx context.Context, server raft.Server, force bool) error {
+func (ms *membership) takeVote(ctx context.Context, server raft.Server, force bool) error {
 	if server.Suffrage == raft.Voter {
-		if r.node.voters() == 1 {
+		if ms.node.voters() == 1 {
 			return replicaerr.Refuse(ClusterState, "%s is the only voter, and the cluster needs one: promote another member first", server.ID)
 		}
 		if !force {
-			if err := r.requireOtherVotes(ctx, server.ID); err != nil {
+			if err := ms.requireOtherVotes(ctx, server.ID); err != nil {
 				return err
 			}
 		}
 	}
-	if server.ID != r.id {
+	if server.ID != ms.local.id {
 		return nil
 	}
-	if err := r.handOverLeadership(ctx); err != nil {
+	if err := ms.handOverLeadership(ctx); err != nil {
 		return err
 	}
 	return refusedByLog(raft.ErrNotLeader)
 }
 
 // requireOtherVotes returns an error if the cluster needs the vote of a member.
-func (r *Replica) requireOtherVotes(ctx context.Context, id raft.ServerID) error {
-	seen, err := r.survey.cluster(ctx)
+func (ms *membership) requireOtherVotes(ctx context.Context, id raft.ServerID) error {
+	seen, err := ms.survey.cluster(ctx)
 	if err != nil {
 		return err
 	}
@@ -53,36 +53,37 @@ func (r *Replica) requireOtherVotes(ctx context.Context, id raft.ServerID) error
 }
 
 // promote gives a member a vote, and undoes an earlier demotion.
-func (r *Replica) promote(ctx context.Context, id raft.ServerID) error {
-	server, ok := r.node.server(id)
+func (ms *membership) promote(ctx context.Context, id raft.ServerID) error {
+	server, ok := ms.node.server(id)
 	if !ok {
-		return r.noMember(id)
+		return errNoMember(id)
 	}
 	if server.Suffrage != raft.Voter {
-		if err := r.requireFitForVote(ctx, id); err != nil {
+		if err := ms.requireFitForVote(ctx, id); err != nil {
 			return err
 		}
 	}
-	if slices.Contains(r.machine.settings().held, string(id)) {
-		if err := r.set(ctx, func(s settings) settings { return s.hold(string(id), false) }); err != nil {
+	if slices.Contains(ms.settings().held, string(id)) {
+		if err := ms.set(ctx, func(s settings) settings { return s.hold(string(id), false) }); err != nil {
 			return err
 		}
 	}
 	if server.Suffrage == raft.Voter {
 		return nil
 	}
-	return r.changed(r.node.raft.AddVoter(id, server.Address, 0, changeTimeout))
+	return ms.changed(ms.node.raft.AddVoter(id, server.Address, 0, changeTimeout))
 }
 
 // requireFitForVote returns an error if a member should not get a vote. One that
 // does not answer or is behind raises the majority that is needed without helping
 // to reach it, and one with a full disk stops all writes.
-func (r *Replica) requireFitForVote(ctx context.Context, id raft.ServerID) error {
-	seen, err := r.survey.cluster(ctx)
+func (ms *membership) requireFitForVote(ctx context.Context, id raft.ServerID) error {
+	seen, err := ms.survey.cluster(ctx)
 	if err != nil {
 		return err
 	}
-	voters, reason := 1, "its health is unknown"
+	voters := 1
+	reason := "its health is unknown"
 	for i := range seen.Members {
 		m := &seen.Members[i]
 		if m.Voter {
@@ -103,19 +104,19 @@ func (r *Replica) requireFitForVote(ctx context.Context, id raft.ServerID) error
 }
 
 // demote takes a member's vote away, and keeps the autopilot from giving it back.
-func (r *Replica) demote(ctx context.Context, id raft.ServerID) error {
-	server, ok := r.node.server(id)
+func (ms *membership) demote(ctx context.Context, id raft.ServerID) error {
+	server, ok := ms.node.server(id)
 	if !ok {
-		return r.noMember(id)
+		return errNoMember(id)
 	}
-	if err := r.takeVote(ctx, server, false); err != nil {
+	if err := ms.takeVote(ctx, server, false); err != nil {
 		return err
 	}
-	if err := r.set(ctx, func(s settings) settings { return s.hold(string(id), true) }); err != nil {
+	if err := ms.set(ctx, func(s settings) settings { return s.hold(string(id), true) }); err != nil {
 		return err
 	}
 	if server.Suffrage != raft.Voter {
 		return nil
 	}
-	return r.changed(r.node.raft.DemoteVoter(id, 0, changeTimeout))
+	return ms.changed(ms.node.raft.DemoteVoter(id, 0, changeTimeout))
 }

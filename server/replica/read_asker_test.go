@@ -91,8 +91,9 @@ func TestDeposedLeaderConfirmsNoRead(t *testing.T) {
 	remove := func(r *Replica, ctx context.Context, id raft.ServerID) error {
 		return r.node.raft.RemoveServer(id, 0, changeTimeout).Error()
 	}
+	demote := func(r *Replica, ctx context.Context, id raft.ServerID) error { return r.membership.demote(ctx, id) }
 	for name, test := range map[string]func(*testing.T, *group){
-		"a demoted member": formerVoter((*Replica).demote),
+		"a demoted member": formerVoter(demote),
 		"a removed member": formerVoter(remove),
 		"a read replica": func(t *testing.T, g *group) {
 			g.found(3)

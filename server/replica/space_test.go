@@ -172,7 +172,7 @@ func TestSoleVoterServesOnFullDisk(t *testing.T) {
 	if err := r.doLeaderTasks(t.Context(), &leaderTasks{}); err != nil || r.Head() != head {
 		t.Errorf("the leader's tasks wrote up to revision %d after %d: %v", r.Head(), head, err)
 	}
-	if err := r.set(t.Context(), func(s settings) settings { return s.hold("n2", true) }); !isDiskFull(err) {
+	if err := r.membership.set(t.Context(), func(s settings) settings { return s.hold("n2", true) }); !isDiskFull(err) {
 		t.Errorf("a change of the settings: %v", err)
 	}
 	if err := r.node.snapshot(); err == nil || !strings.Contains(err.Error(), "enlarge the volume") {
