@@ -11,15 +11,15 @@ type observation struct {
 	answered time.Time // when it last answered
 }
 
-// autopilot decides when the leader promotes or removes a member. It sees only the health of the
+// autopilotPolicy decides when the leader promotes or removes a member. It sees only the health of the
 // members over time, and belongs to one goroutine. A new leader starts with an empty one.
 //
 //   - A member gets its vote once it has been healthy for the stabilization time without a break.
 //   - A voter is removed only if the healthy voters are a majority, and MinQuorum voters remain.
-type autopilot map[string]*observation
+type autopilotPolicy map[string]*observation
 
 // observe adds the members' latest state to what is known.
-func (a autopilot) observe(c *Cluster, now time.Time) {
+func (a autopilotPolicy) observe(c *Cluster, now time.Time) {
 	for _, m := range c.Members {
 		w := a[m.ID]
 		if w == nil {
@@ -45,7 +45,7 @@ func (a autopilot) observe(c *Cluster, now time.Time) {
 
 // nextVoter returns a member that may get a vote now. A voter whose disk is nearly full
 // would stop all writes, so such a member does not.
-func (a autopilot) nextVoter(c *Cluster, demoted []string, now time.Time) string {
+func (a autopilotPolicy) nextVoter(c *Cluster, demoted []string, now time.Time) string {
 	for _, m := range c.Members {
 		w := a[m.ID]
 		if m.Voter || m.nonVoter || !m.Healthy || m.NearlyFull || w == nil || slices.Contains(demoted, m.ID) {
@@ -60,7 +60,7 @@ func (a autopilot) nextVoter(c *Cluster, demoted []string, now time.Time) string
 
 // deadMember returns a member that may be removed, because it has not answered for too
 // long and the others have a majority without it.
-func (a autopilot) deadMember(c *Cluster, now time.Time) string {
+func (a autopilotPolicy) deadMember(c *Cluster, now time.Time) string {
 	if c.Autopilot.CleanupDeadAfter <= 0 {
 		return ""
 	}

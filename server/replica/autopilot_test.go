@@ -13,7 +13,7 @@ func TestPilotOfBefore(t *testing.T) {
 			c.Version = 0 // the oldest version
 			c.Members = c.Members[missing:]
 			before := leader.node.raft.LastIndex()
-			if err := leader.changeMembers(c, autopilot{}); err != nil {
+			if err := leader.autopilot.changeMembers(c, autopilotPolicy{}); err != nil {
 				t.Fatal(err)
 			}
 			if acted := leader.node.raft.LastIndex() > before; acted != (missing == 0) {

@@ -63,5 +63,9 @@ func newReplica(c Config) *Replica {
 		peers: r.peers, survey: r.survey, settings: settings, propose: r.propose, changeLock: make(chan struct{}, 1),
 	}
 	r.verifier = r.newVerifier()
+	r.autopilot = &autopilot{
+		config: &r.config, life: &r.lifecycle, local: &r.localMember, node: r.node,
+		survey: r.survey, membership: r.membership, progress: r.progress,
+	}
 	return r
 }

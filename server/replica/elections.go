@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,8 +24,6 @@ const (
 type elections struct {
 	campaigns atomic.Int64  // since a leader was last known
 	saving    atomic.Uint64 // the term of the vote that is being written; 0 for none
-
-	reloading sync.Mutex // held while raft's configuration is changed
 }
 
 // electionTimeout returns the time that a candidate allows for its next election.
@@ -46,17 +43,8 @@ func (r *Replica) paceElections() {
 	base := r.config.ElectionTimeout
 	timeout := max(base, electionTimeout(base, time.Duration(r.meters.logRecent.Load()), r.elections.campaigns.Load()))
 	if r.node.raft.ReloadableConfig().ElectionTimeout != timeout {
-		_ = r.reload(func(c *raft.ReloadableConfig) { c.ElectionTimeout = timeout }) // it is valid, as it is at least base
+		_ = r.node.reload(func(c *raft.ReloadableConfig) { c.ElectionTimeout = timeout }) // it is valid, as it is at least base
 	}
-}
-
-// reload changes the configuration of the running raft.
-func (r *Replica) reload(change func(*raft.ReloadableConfig)) error {
-	r.elections.reloading.Lock()
-	defer r.elections.reloading.Unlock()
-	c := r.node.raft.ReloadableConfig()
-	change(&c)
-	return r.node.raft.ReloadConfig(c)
 }
 
 const voteWrites = "the term and vote"

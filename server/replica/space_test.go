@@ -453,7 +453,7 @@ func TestReviewSpace(t *testing.T) {
 // not become a voter until it has space.
 func TestNearlyFullDoesNotVote(t *testing.T) {
 	now := time.Unix(1000, 0)
-	seen := autopilot{"new": {healthy: now.Add(-time.Minute)}}
+	seen := autopilotPolicy{"new": {healthy: now.Add(-time.Minute)}}
 	for _, full := range []bool{true, false} {
 		c := &Cluster{Members: []Member{{ID: "new", Healthy: true, NearlyFull: full}}, Autopilot: Autopilot{}.withDefaults()}
 		if id := seen.nextVoter(c, nil, now); (id == "") != full {
