@@ -33,7 +33,7 @@ func (r *Replica) WatchMemory(isLow func() bool) {
 		for reporter.sleep(memorySampleEvery) {
 			head := r.Head()
 			reporter.report()
-			if _, err := r.headWaiters.Wait(r.ctx, r.stop, r.Head, head+1); err != nil {
+			if _, err := r.reads.headWaiters.Wait(r.ctx, r.stop, r.Head, head+1); err != nil {
 				return
 			}
 		}

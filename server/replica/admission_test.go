@@ -178,7 +178,7 @@ func TestQueuedWritesLeaveChecksAlone(t *testing.T) {
 			t.Errorf("the leader reports entry %d of %d as applied", s.Applied, s.LastIndex)
 		}
 		for _, r := range []*Replica{leader, follower} {
-			err := r.newest(t.Context())
+			err := r.reads.newest(t.Context())
 			if e, ok := errors.AsType[*UnavailableError](err); !ok || !e.Queued || !strings.Contains(e.Msg, "still applying") {
 				t.Errorf("a consistent read on %s: %v", r.config.Name, err)
 			}

@@ -118,7 +118,7 @@ func (r *Replica) checkLogTime(ctx context.Context, tx *store.Transaction) error
 	if len(creates)+len(tx.Guards)+len(tx.Deletes)+len(tx.Preconditions) == 0 {
 		return nil
 	}
-	if err := r.newest(ctx); err != nil {
+	if err := r.reads.newest(ctx); err != nil {
 		return err
 	}
 	now := r.config.Now()

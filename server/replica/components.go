@@ -8,13 +8,12 @@ import (
 	"github.com/pemba-authz/pemba/server/replica/internal/diskwatch"
 	"github.com/pemba-authz/pemba/server/replica/internal/reads"
 	"github.com/pemba-authz/pemba/server/replica/internal/verification"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 // newReplica wires the components, each after those that it uses. Nothing runs until open.
 func newReplica(c Config) *Replica {
 	r := &Replica{
-		config: c, headWaiters: reads.NewWaiters(),
+		config:      c,
 		proposalIDs: newProposalIDs(), meters: newMeters(),
 	}
 	r.since = c.Now()
@@ -35,10 +34,7 @@ func newReplica(c Config) *Replica {
 		config: &r.config, life: &r.lifecycle, local: &r.localMember, node: r.node,
 		runTime: r.runTime, wall: r.wall, disk: r.disk, fresh: r.fresh, voters: map[raft.ServerID]voterProgress{},
 	}
-	r.confirmations.Question = func() (store.Revision, error) { return r.confirmCommit(r.ctx, reads.Asker{}) }
 	r.forwarding.send = r.forwardBatch
-	r.readRequests.Question = func() (store.Revision, error) { return r.askLeader(allVisible) }
-	r.freshnessRequests.Question = func() (store.Revision, error) { return r.askLeader(allAcknowledged) }
 	r.timelines = &timelineWatch{
 		config: &r.config, life: &r.lifecycle, local: &r.localMember, node: r.node,
 		fresh: r.fresh, applied: func() uint64 { return r.machine.index.Load() },
@@ -67,5 +63,10 @@ func newReplica(c Config) *Replica {
 		config: &r.config, life: &r.lifecycle, local: &r.localMember, node: r.node,
 		survey: r.survey, membership: r.membership, progress: r.progress,
 	}
+	r.reads = &readBarrier{
+		config: &r.config, life: &r.lifecycle, local: &r.localMember, node: r.node,
+		progress: r.progress, fresh: r.fresh, head: r.Head, reportLag: r.reportLag,
+	}
+	r.reads.init()
 	return r
 }

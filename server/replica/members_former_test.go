@@ -14,7 +14,7 @@ func TestFormerMembersAreForgotten(t *testing.T) {
 		n := leader.node
 		entries := func() (found [4]bool) {
 			time.Sleep(time.Minute)
-			if err := leader.newest(t.Context()); err != nil {
+			if err := leader.reads.newest(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()

@@ -117,7 +117,7 @@ func (r *Replica) hash(ctx context.Context, rev store.Revision) (h store.Hash, e
 	if err := r.usable(); err != nil {
 		return h, err
 	}
-	if err := r.await(ctx, rev); err != nil {
+	if err := r.reads.await(ctx, rev); err != nil {
 		return h, err
 	}
 	sn, err := r.AnyClock().SnapshotAt(rev)

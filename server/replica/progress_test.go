@@ -49,7 +49,7 @@ func (g *group) requireServing(except *Replica) {
 	for _, r := range g.nodes {
 		if r != except {
 			propose(g.t, r, Proposal{Tx: schemaOf(testSchema)})
-			if err := errors.Join(r.newest(g.t.Context()), r.Lagging(DefaultMaxStaleness)); err != nil {
+			if err := errors.Join(r.reads.newest(g.t.Context()), r.Lagging(DefaultMaxStaleness)); err != nil {
 				g.t.Fatalf("%s: %v", r.config.Name, err)
 			}
 		}

@@ -1,10 +1,8 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/pemba-authz/pemba/internal/graph"
@@ -87,7 +85,7 @@ func (r *Replica) consistentSnapshot(ctx context.Context, c Consistency) (*Snaps
 	switch c.Mode {
 	case MinimizeLatency:
 	case FullyConsistent:
-		err = r.newest(ctx)
+		err = r.reads.newest(ctx)
 	case AtLeastAsFresh, AtExactSnapshot:
 		named, err = r.ParseToken(c.Token)
 	default:
@@ -96,12 +94,12 @@ func (r *Replica) consistentSnapshot(ctx context.Context, c Consistency) (*Snaps
 	if err != nil {
 		return nil, err
 	}
-	if err := r.await(ctx, named); err != nil {
+	if err := r.reads.await(ctx, named); err != nil {
 		return nil, err
 	}
 	var age time.Duration
 	if c.Mode != AtExactSnapshot {
-		if age, err = r.bounded(ctx); err != nil {
+		if age, err = r.reads.bounded(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -137,35 +135,11 @@ func (r *Replica) snapshot(rev store.Revision, age time.Duration) (*Snapshot, er
 	return &Snapshot{Snapshot: sn, replica: r, age: age}, nil
 }
 
-// await waits until the head has reached a revision, but not longer than
-// Config.MaxTokenWait.
-func (r *Replica) await(ctx context.Context, rev store.Revision) error {
-	if r.Head() >= rev {
-		return nil
-	}
-	bounded, cancel := context.WithTimeout(ctx, r.config.MaxTokenWait)
-	defer cancel()
-	if _, err := r.WaitFor(bounded, rev); err != nil {
-		if ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
-			return &UnavailableError{Msg: fmt.Sprintf("this node has not reached revision %d yet", rev), RetryAfter: time.Second}
-		}
-		return err
-	}
-	return nil
-}
-
 // WaitFor returns the head as soon as it is at least rev. After an error it returns
 // the current head: the error of ctx, ErrClosed, or an *UnavailableError if the
 // node was removed from its cluster.
 func (r *Replica) WaitFor(ctx context.Context, rev store.Revision) (store.Revision, error) {
-	if err := r.Damaged(); err != nil {
-		return r.Head(), err
-	}
-	head, err := r.headWaiters.Wait(ctx, r.servingStopped, r.Head, rev)
-	if errors.Is(err, ErrClosed) {
-		err = cmp.Or(r.usable(), err)
-	}
-	return head, err
+	return r.reads.waitFor(ctx, rev)
 }
 
 // MaxTokenWait returns how long a read may wait for its token.

@@ -103,7 +103,7 @@ func TestDeposedLeaderConfirmsNoRead(t *testing.T) {
 			replica := g.open(c)
 			g.until("the replica has joined", func() bool { return replica.Lagging(time.Second) == nil })
 			g.depose(g.leader(), successor, replica)
-			if rev, err := replica.askIndex(t.Context(), allVisible); err == nil {
+			if rev, err := replica.reads.askIndex(t.Context(), allVisible); err == nil {
 				t.Errorf("the read was confirmed at revision %d", rev)
 			}
 		},
@@ -112,7 +112,7 @@ func TestDeposedLeaderConfirmsNoRead(t *testing.T) {
 			g.found(5)
 			followers := g.followers()
 			g.depose(g.leader(), followers[0], followers[1])
-			if rev, err := followers[1].askIndex(t.Context(), allVisible); err == nil {
+			if rev, err := followers[1].reads.askIndex(t.Context(), allVisible); err == nil {
 				t.Errorf("the read was confirmed at revision %d", rev)
 			}
 		},
@@ -162,7 +162,7 @@ func TestAskerCountsOnlyForItsRequest(t *testing.T) {
 		defer running.Wait()
 		for range 10 {
 			running.Go(func() {
-				if rev, err := leader.askIndex(t.Context(), allVisible); err == nil {
+				if rev, err := leader.reads.askIndex(t.Context(), allVisible); err == nil {
 					t.Errorf("the leader's own read was confirmed at revision %d", rev)
 				}
 			})
@@ -210,9 +210,9 @@ func TestAskerReadsItsTermLate(t *testing.T) {
 			}
 			return false
 		})
-		follower.readRequests.Join()
+		follower.reads.readRequests.Join()
 		synctest.Wait()
-		follower.readRequests.Join() // the next batch exists before the election
+		follower.reads.readRequests.Join() // the next batch exists before the election
 		written := g.depose(leader, followers[1])
 
 		// The follower's calls reach the old leader again, but no heartbeat does.
@@ -223,7 +223,7 @@ func TestAskerReadsItsTermLate(t *testing.T) {
 		})
 		g.ether.heal()
 		network.to.Store(new(leader.config.Network.Address()))
-		read := follower.readRequests.Join()
+		read := follower.reads.readRequests.Join()
 		close(release)
 		if rev, err := read.Wait(t.Context()); err == nil {
 			t.Errorf("a read was confirmed at revision %d, after revision %d was acknowledged", rev, written)

@@ -39,7 +39,7 @@ func TestHeartbeatsPerRead(t *testing.T) {
 			}
 			for r, want := range map[*Replica]int64{leader: want.leader, follower: want.follower} {
 				count(fmt.Sprint("leader ", r == leader), want, func() bool {
-					_, err := r.askIndex(t.Context(), allVisible)
+					_, err := r.reads.askIndex(t.Context(), allVisible)
 					return err == nil
 				})
 			}

@@ -36,10 +36,10 @@ func TestReadIgnoresEarlierResponses(t *testing.T) {
 			}
 			return isRequest(m) && begun.Load()
 		})
-		leader.confirmations.Join()
+		leader.reads.confirmations.Join()
 		pause(t.Context(), 160*time.Millisecond)
 		begun.Store(true)
-		read := leader.confirmations.Join()
+		read := leader.reads.confirmations.Join()
 		pause(t.Context(), time.Millisecond)
 		close(release)
 		if _, err := read.Wait(t.Context()); err == nil {

@@ -79,7 +79,7 @@ func (r *Replica) Status() Status {
 		FreeBytes: free.free, TotalBytes: free.total,
 		LogBytes: r.node.files.sized.Bytes(0, math.MaxUint64), MaxLogBytes: r.config.maxLogBytes(),
 		Head: r.Head(), Floor: r.store.Floor(),
-		Applied: r.appliedIndex(), WaitingWrites: r.admission.gate.Waiting(), LastIndex: r.node.raft.LastIndex(),
+		Applied: r.reads.appliedIndex(), WaitingWrites: r.admission.gate.Waiting(), LastIndex: r.node.raft.LastIndex(),
 		Store: r.store.RecentStats(), Raft: r.node.raft.Stats(), Measures: r.meters.measures(), Verification: r.Verification(),
 	}
 	s.Ready = s.Err == nil

@@ -142,11 +142,11 @@ var bugs = []Patch{
 	r.paceElections()`,
 	},
 	{ // fully consistent reads return the local state
-		"server/replica", `if r.node.only() { // nothing to wait for, so no timer is needed`,
+		"server/replica", `if b.node.only() { // nothing to wait for, so no timer is needed`,
 		`if plantedBug == "read_stale" {
-		return r.Head(), nil
+		return b.head(), nil
 	}
-	if r.node.only() { // nothing to wait for, so no timer is needed`,
+	if b.node.only() { // nothing to wait for, so no timer is needed`,
 	},
 	{ // a member continues although its cluster has a newer history
 		"server/replica", `if f.config.Closed() || (old != nil && old.GetHistory().GetEpoch() >= c.GetHistory().GetEpoch()) {`,
