@@ -57,7 +57,7 @@ func (s service) ProposeBatch(ctx context.Context, batch *peerv1.ProposeBatchReq
 // appendAtOnce appends the commands before the first that has to wait, and returns their number.
 // They share a round, and need no goroutines.
 func (r *Replica) appendAtOnce(ctx context.Context, commands []batchedCommand) int {
-	now, undisputed := r.undisputedTime()
+	now, undisputed := r.clock.undisputedTime()
 	if !undisputed || r.stuck() != nil {
 		return 0
 	}

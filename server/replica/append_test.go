@@ -103,7 +103,7 @@ func TestBatchIsNotStampedByADisputedClock(t *testing.T) {
 	grouped(t, func(t *testing.T, g *group) {
 		clocks := g.foundWithClocks(3)
 		leader := g.leader()
-		if _, undisputed := leader.undisputedTime(); !undisputed {
+		if _, undisputed := leader.clock.undisputedTime(); !undisputed {
 			t.Error("a correct clock is disputed")
 		}
 		clocks[leader.config.Name].set(month)

@@ -84,7 +84,7 @@ func TestClockIsSavedAfterStop(t *testing.T) {
 	r.cancel()
 	r.running.Wait()
 	c.pass(week)
-	clocks.KeepSaved(r.stop, r.saveClock)
+	clocks.KeepSaved(r.stop, r.clock.save)
 
 	data, err := r.node.files.stable.Get([]byte("pemba clock"))
 	if err != nil {
@@ -149,7 +149,7 @@ func TestOldLogTimeAhead(t *testing.T) {
 		g.shut(r)
 		r.config.MaxVersion = -1
 		r = g.again(r)
-		g.until("the log's time is reset", func() bool { return r.logAhead() == 0 })
+		g.until("the log's time is reset", func() bool { return r.clock.logAhead() == 0 })
 		if n := propose(t, r, deleteDocuments()).Deleted; n != 2 {
 			t.Errorf("%d of 2 were deleted", n)
 		}

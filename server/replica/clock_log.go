@@ -26,50 +26,50 @@ type logTime struct {
 }
 
 // logAhead returns how far the log's time is ahead of the clock.
-func (r *Replica) logAhead() time.Duration {
-	logged := time.UnixMilli(r.logTime.ms.Load()) // first, so that a delay cannot add to the result
-	return max(logged.Sub(r.config.Now()), 0)
+func (k *timekeeper) logAhead() time.Duration {
+	logged := time.UnixMilli(k.logTime.ms.Load()) // first, so that a delay cannot add to the result
+	return max(logged.Sub(k.config.Now()), 0)
 }
 
 // appendStamped sets the time of an encoded command and appends it on the leader.
-func (r *Replica) appendStamped(ctx context.Context, data []byte, kind writegate.Kind, appended func()) (*applied, error) {
-	if err := r.awaitClockSample(ctx); err != nil {
+func (k *timekeeper) appendStamped(ctx context.Context, data []byte, kind writegate.Kind, appended func()) (*applied, error) {
+	if err := k.awaitSample(ctx); err != nil {
 		return nil, err
 	}
-	if err := r.resetLogTime(ctx); err != nil {
+	if err := k.resetLogTime(ctx); err != nil {
 		return nil, err
 	}
-	at := r.wall.Read()
-	if fault := r.wall.FaultAt(at); fault != nil {
-		return r.appendDisputed(ctx, data, kind, appended, fault)
+	at := k.wall.Read()
+	if fault := k.wall.FaultAt(at); fault != nil {
+		return k.appendDisputed(ctx, data, kind, appended, fault)
 	}
 	stamp(data, at.Wall)
-	return r.appendToLog(ctx, data, kind, appended)
+	return k.appendToLog(ctx, data, kind, appended)
 }
 
 // undisputedTime returns the time for a command. It reports false if appendStamped has more to do
 // than to stamp it.
-func (r *Replica) undisputedTime() (time.Time, bool) {
-	if r.wall.NeedsSample() || r.logAhead() > r.wall.Tolerance() {
+func (k *timekeeper) undisputedTime() (time.Time, bool) {
+	if k.wall.NeedsSample() || k.logAhead() > k.wall.Tolerance() {
 		return time.Time{}, false
 	}
-	at := r.wall.Read()
-	return at.Wall, r.wall.FaultAt(at) == nil
+	at := k.wall.Read()
+	return at.Wall, k.wall.FaultAt(at) == nil
 }
 
 // resetLogTime sets the log's time back if it is ahead of an undisputed clock.
-func (r *Replica) resetLogTime(ctx context.Context) error {
-	w := r.wall
-	if r.version() < formatClocks || r.logAhead() <= w.Tolerance() {
+func (k *timekeeper) resetLogTime(ctx context.Context) error {
+	w := k.wall
+	if k.local.version() < formatClocks || k.logAhead() <= w.Tolerance() {
 		return nil
 	}
 	select {
-	case r.logTime.resetting <- struct{}{}:
-		defer func() { <-r.logTime.resetting }()
+	case k.logTime.resetting <- struct{}{}:
+		defer func() { <-k.logTime.resetting }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	ahead := r.logAhead()
+	ahead := k.logAhead()
 	at := w.Read()
 	if w.FaultAt(at) != nil || ahead <= w.Tolerance() {
 		return nil
@@ -78,11 +78,11 @@ func (r *Replica) resetLogTime(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a, err := r.appendToLog(ctx, data, writegate.Small, func() {})
+	a, err := k.appendToLog(ctx, data, writegate.Small, func() {})
 	if err != nil {
 		return &UnavailableError{Msg: "the log's time is ahead of the clock and could not be reset", RetryAfter: 100 * time.Millisecond, Err: err}
 	}
-	r.config.Logger.Warn("the log's time was ahead of the clock and has been reset", "by", ahead.String(), "revision", a.outcome.Revision)
+	k.config.Logger.Warn("the log's time was ahead of the clock and has been reset", "by", ahead.String(), "revision", a.outcome.Revision)
 	w.NoteSetBack(ahead, at)
 	return nil
 }
@@ -105,7 +105,7 @@ func (r *Replica) checkLogTime(ctx context.Context, tx *store.Transaction) error
 	if r.version() >= formatClocks || r.ClockFault() != nil {
 		return nil
 	}
-	ahead := r.logAhead()
+	ahead := r.clock.logAhead()
 	if ahead <= r.wall.Tolerance() {
 		return nil
 	}

@@ -116,7 +116,7 @@ func TestDelayIsNotSkew(t *testing.T) {
 		defer g.ether.heal()
 		pause(t.Context(), 2*clocks.SampleAge)
 		for name, r := range g.nodes {
-			if s := r.wall.Status(r.logAhead()); s != (ClockStatus{}) {
+			if s := r.wall.Status(r.clock.logAhead()); s != (ClockStatus{}) {
 				t.Errorf("%s: %+v", name, s)
 			}
 		}
@@ -132,7 +132,7 @@ func TestAllClocksAreSet(t *testing.T) {
 			}
 			pause(t.Context(), 5*time.Second)
 			r := g.follower()
-			if s := r.wall.Status(r.logAhead()); s.Rejected || s.Unconfirmed != 0 || s.LogAhead != 0 {
+			if s := r.wall.Status(r.clock.logAhead()); s.Rejected || s.Unconfirmed != 0 || s.LogAhead != 0 {
 				t.Errorf("at %v: %+v", skew, s)
 			}
 			if at := propose(t, r, Proposal{Tx: store.Transaction{Actor: "anne"}}).Time; (time.Until(at) - skew).Abs() > time.Second {

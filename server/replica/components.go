@@ -22,7 +22,6 @@ func newReplica(c Config) *Replica {
 	r.retention = newRetention(&c)
 	r.damage = verification.NewMarker(c.markerPath(), c.Logger)
 	r.wall = clocks.NewWall(c.Now, c.MaxClockSkew)
-	r.logTime.resetting = make(chan struct{}, 1)
 	r.runTime = clocks.NewRunTime(r.elapsed.Now)
 	r.fresh = reads.NewFreshness(r.elapsed)
 	r.disk = diskwatch.New(r.runTime.Now, c.hold)
@@ -68,5 +67,10 @@ func newReplica(c Config) *Replica {
 		progress: r.progress, fresh: r.fresh, head: r.Head, reportLag: r.reportLag,
 	}
 	r.reads.init()
+	r.clock = &timekeeper{
+		config: &r.config, life: &r.lifecycle, local: &r.localMember, node: r.node,
+		wall: r.wall, disk: r.disk, peers: r.peers, membership: r.membership,
+		headSchema: r.headSchema, appendToLog: r.appendToLog, logTime: logTime{resetting: make(chan struct{}, 1)},
+	}
 	return r
 }

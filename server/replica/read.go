@@ -103,7 +103,7 @@ func (r *Replica) consistentSnapshot(ctx context.Context, c Consistency) (*Snaps
 			return nil, err
 		}
 	}
-	if err := r.awaitClockSample(ctx); err != nil {
+	if err := r.clock.awaitSample(ctx); err != nil {
 		return nil, err
 	}
 	if c.Mode == AtExactSnapshot {

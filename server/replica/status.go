@@ -83,7 +83,7 @@ func (r *Replica) Status() Status {
 		Store: r.store.RecentStats(), Raft: r.node.raft.Stats(), Measures: r.meters.measures(), Verification: r.Verification(),
 	}
 	s.Ready = s.Err == nil
-	s.Clock = r.wall.Status(r.logAhead())
+	s.Clock = r.wall.Status(r.clock.logAhead())
 	s.Conflict = r.Conflict() != nil
 	compaction := r.store.CompactionSpace()
 	s.CompactionSpaceLow = r.compactionSpaceLow(free, compaction)
