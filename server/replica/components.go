@@ -72,5 +72,6 @@ func newReplica(c Config) *Replica {
 		wall: r.wall, disk: r.disk, peers: r.peers, membership: r.membership,
 		headSchema: r.headSchema, appendToLog: r.appendToLog, logTime: logTime{resetting: make(chan struct{}, 1)},
 	}
+	r.hashes = &hashComparer{config: &r.config, node: r.node, survey: r.survey, ownHash: r.hash}
 	return r
 }

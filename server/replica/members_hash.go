@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
@@ -17,11 +18,26 @@ import (
 // that all of them have, except members that are too far behind to compare. Differences
 // are logged and counted. If no member has the revision yet, the error is a *ClusterError.
 func (r *Replica) StateHash(ctx context.Context, rev store.Revision) ([]MemberHash, error) {
-	c, err := r.survey.cluster(ctx)
+	return r.hashes.compare(ctx, rev)
+}
+
+// hashComparer compares the members' states by their hashes.
+type hashComparer struct {
+	config  *Config
+	node    *node
+	survey  *survey
+	ownHash func(context.Context, store.Revision) (store.Hash, error)
+
+	mismatches atomic.Uint64 // comparisons in which members had different hashes
+}
+
+// compare implements Replica.StateHash.
+func (hc *hashComparer) compare(ctx context.Context, rev store.Revision) ([]MemberHash, error) {
+	c, err := hc.survey.cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
-	common, newest := comparableRevisions(r.Head(), c.Members)
+	common, newest := comparableRevisions(hc.node.head(), c.Members)
 	if rev > newest {
 		return nil, replicaerr.Refuse(ClusterInvalid, "revision %d has not been written yet; the newest is %d", rev, newest)
 	}
@@ -31,14 +47,14 @@ func (r *Replica) StateHash(ctx context.Context, rev store.Revision) ([]MemberHa
 	for i, m := range c.Members {
 		asked.Go(func() {
 			all[i] = MemberHash{ID: m.ID, Revision: rev}
-			all[i].Hash, all[i].Err = r.hashOf(ctx, &m, rev)
+			all[i].Hash, all[i].Err = hc.hashOf(ctx, &m, rev)
 			if all[i].Err != nil && m.Reachable && !m.Stopped && m.Head < rev {
 				all[i].Err = fmt.Errorf("it is behind, at revision %d: %w", m.Head, all[i].Err)
 			}
 		})
 	}
 	asked.Wait()
-	r.compareHashes(c.Members, all)
+	hc.reportDifference(c.Members, all)
 	return all, nil
 }
 
@@ -65,9 +81,9 @@ func comparableRevisions(own store.Revision, members []Member) (common, newest s
 	return common, newest
 }
 
-// compareHashes logs and counts a difference between the members' hashes. Missing
+// reportDifference logs and counts a difference between the members' hashes. Missing
 // hashes do not count.
-func (r *Replica) compareHashes(members []Member, hashes []MemberHash) {
+func (hc *hashComparer) reportDifference(members []Member, hashes []MemberHash) {
 	var told []string
 	seen := map[store.Hash]bool{}
 	for i, h := range hashes {
@@ -77,8 +93,8 @@ func (r *Replica) compareHashes(members []Member, hashes []MemberHash) {
 		}
 	}
 	if len(seen) > 1 {
-		r.config.Logger.Error("members hold different states at the same revision", "revision", hashes[0].Revision, "hashes", told)
-		r.mismatches.Add(1)
+		hc.config.Logger.Error("members hold different states at the same revision", "revision", hashes[0].Revision, "hashes", told)
+		hc.mismatches.Add(1)
 	}
 }
 
@@ -87,16 +103,16 @@ func (r *Replica) compareHashes(members []Member, hashes []MemberHash) {
 const hashTimeout = 10 * time.Second
 
 // hashOf asks a member for its hash.
-func (r *Replica) hashOf(ctx context.Context, m *Member, rev store.Revision) (h store.Hash, err error) {
+func (hc *hashComparer) hashOf(ctx context.Context, m *Member, rev store.Revision) (h store.Hash, err error) {
 	if m.Self {
-		return r.hash(ctx, rev)
+		return hc.ownHash(ctx, rev)
 	}
 	if !m.Reachable {
 		return h, errors.New(m.Reason)
 	}
 	ctx, cancel := context.WithTimeout(ctx, hashTimeout)
 	defer cancel()
-	peer, err := r.config.Network.Peer(m.Address)
+	peer, err := hc.config.Network.Peer(m.Address)
 	if err != nil {
 		return h, err
 	}

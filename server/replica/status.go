@@ -74,7 +74,7 @@ func (r *Replica) Status() Status {
 		ID: string(r.id), Name: r.config.Name, Since: r.since, Cluster: h.Cluster, Epoch: h.Epoch, History: h.ID, Version: r.version(),
 		Members: len(r.node.servers()), Voters: r.node.voters(), Draining: r.draining.Load(),
 		LeaderChanges: r.leaderChanges.Load(), Forwarded: r.forwarded.Load(),
-		HashMismatches: r.mismatches.Load(), SnapshotInstalls: r.installs.Load(), SnapshotDumps: r.dumps.Load(), SnapshotDump: time.Duration(r.dumped.Load()),
+		HashMismatches: r.hashes.mismatches.Load(), SnapshotInstalls: r.installs.Load(), SnapshotDumps: r.dumps.Load(), SnapshotDump: time.Duration(r.dumped.Load()),
 		Snapshot: r.node.files.snapshots.newest.Load(), LastContact: r.node.lastContact(), CensusAge: -1,
 		FreeBytes: free.free, TotalBytes: free.total,
 		LogBytes: r.node.files.sized.Bytes(0, math.MaxUint64), MaxLogBytes: r.config.maxLogBytes(),
