@@ -73,5 +73,9 @@ func newReplica(c Config) *Replica {
 		headSchema: r.headSchema, appendToLog: r.appendToLog, logTime: logTime{resetting: make(chan struct{}, 1)},
 	}
 	r.hashes = &hashComparer{config: &r.config, node: r.node, survey: r.survey, ownHash: r.hash}
+	r.spaceWatch = &spaceWatch{
+		config: &r.config, life: &r.lifecycle, node: r.node,
+		disk: r.space, survey: r.survey, halt: func(err error) { r.machine.halt(err) },
+	}
 	return r
 }

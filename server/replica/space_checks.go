@@ -19,6 +19,8 @@ type diskSpace struct {
 	dir           string
 	minFree       uint64
 	members       func() []Member // as the leader last saw them
+	stop          <-chan struct{}
+	compacting    func() bool
 	isReadReplica func() bool
 	deletedBytes  func(context.Context, *store.Transaction) int64 // estimates what a delete writes
 

@@ -80,18 +80,18 @@ func (r *Replica) deletedBytes(ctx context.Context, tx *store.Transaction) (size
 	return size
 }
 
-// awaitSpace repeats a delete while it is refused for space that is only reserved.
-func (r *Replica) awaitSpace(ctx context.Context, try func() error) error {
+// await repeats a delete while it is refused for space that is only reserved.
+func (d *diskSpace) await(ctx context.Context, try func() error) error {
 	for began := time.Now(); ; {
 		err := try()
-		if err == nil || time.Since(began) >= spacePatience || !r.space.willReturn(err) {
+		if err == nil || time.Since(began) >= spacePatience || !d.willReturn(err) {
 			return err
 		}
 		select {
 		case <-time.After(spacePoll):
 		case <-ctx.Done():
 			return err
-		case <-r.stop:
+		case <-d.stop:
 			return err
 		}
 	}

@@ -164,7 +164,9 @@ func TestSoleVoterServesOnFullDisk(t *testing.T) {
 	propose(t, r, Proposal{Tx: schemaOf(testSchema)})
 	propose(t, r, Proposal{Tx: touch(t, "document:a#viewer@user:anne")})
 	small.leave(t, r, 0)
-	r.reviewSpace(r.space.own(), &spaceWatch{exhausted: time.Now().Add(-spaceGrace)})
+	watch := &spaceWatch{config: &r.config, life: &r.lifecycle, node: r.node, disk: r.space, survey: r.survey, halt: r.machine.halt}
+	watch.exhausted = time.Now().Add(-spaceGrace)
+	watch.review(r.space.own())
 	if _, err := r.Propose(t.Context(), Proposal{}); !errors.As(err, new(*store.DiskFullError)) {
 		t.Errorf("a write: %v", err)
 	}
@@ -419,12 +421,11 @@ func storeWithMinFree(t *testing.T, minFree uint64) *store.Store {
 func TestReviewSpace(t *testing.T) {
 	var log bytes.Buffer
 	var stopped error
-	r := &Replica{
-		store:   storeWithMinFree(t, 800),
-		config:  Config{Logger: slog.New(slog.NewTextHandler(&log, nil)), Store: store.Config{MinFree: 800}},
-		machine: &machine{stopped: func(err error) { stopped = err }, moved: func() {}},
+	known := &spaceWatch{
+		disk:   &diskSpace{store: storeWithMinFree(t, 800)},
+		config: &Config{Logger: slog.New(slog.NewTextHandler(&log, nil)), Store: store.Config{MinFree: 800}},
+		halt:   func(err error) { stopped = err },
 	}
-	var known spaceWatch
 	for _, step := range []struct {
 		free uint64
 		full bool
@@ -434,13 +435,13 @@ func TestReviewSpace(t *testing.T) {
 		{900, false, "is available again"}, {850, false, ""}, {100, true, "nearly full"},
 	} {
 		log.Reset()
-		r.reviewSpace(space{free: step.free, total: 10_000}, &known)
+		known.review(space{free: step.free, total: 10_000})
 		if got := log.String(); known.full != step.full || !strings.Contains(got, step.says) || (step.says == "") != (got == "") {
 			t.Errorf("%d free: full %t, %q; want %t, %q", step.free, known.full, got, step.full, step.says)
 		}
 	}
-	known = spaceWatch{}
-	r.reviewSpace(space{}, &known)
+	known.full = false
+	known.review(space{})
 	if known.full {
 		t.Error("a disk that is not known is full")
 	}

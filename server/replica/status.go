@@ -86,7 +86,7 @@ func (r *Replica) Status() Status {
 	s.Clock = r.wall.Status(r.clock.logAhead())
 	s.Conflict = r.Conflict() != nil
 	compaction := r.store.CompactionSpace()
-	s.CompactionSpaceLow = r.compactionSpaceLow(free, compaction)
+	s.CompactionSpaceLow = r.space.compactionSpaceLow(free, compaction)
 	s.AwaitedBytes = compaction.Awaited
 	_, s.DiskPending = r.disk.Pending()
 	s.Staleness = r.fresh.Age()
