@@ -77,5 +77,6 @@ func newReplica(c Config) *Replica {
 		config: &r.config, life: &r.lifecycle, node: r.node,
 		disk: r.space, survey: r.survey, halt: func(err error) { r.machine.halt(err) },
 	}
+	r.graph = &graphWatch{logger: c.Logger, life: &r.lifecycle, node: r.node, survey: r.survey}
 	return r
 }

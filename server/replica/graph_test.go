@@ -13,7 +13,7 @@ import (
 
 func TestGraphChangesAreLoggedOnce(t *testing.T) {
 	var log strings.Builder
-	r := &Replica{config: Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}}
+	g := &graphWatch{logger: slog.New(slog.NewTextHandler(&log, nil))}
 	for i, step := range []struct {
 		ready         bool
 		problem, want string
@@ -28,7 +28,7 @@ func TestGraphChangesAreLoggedOnce(t *testing.T) {
 		{true, "", ""},
 	} {
 		log.Reset()
-		r.recordGraph(store.GraphStats{Enabled: true, Ready: step.ready, Problem: step.problem})
+		g.record(store.GraphStats{Enabled: true, Ready: step.ready, Problem: step.problem})
 		if got := log.String(); !strings.Contains(got, step.want) || step.want == "" && got != "" {
 			t.Errorf("step %d logged %q, want %q", i, got, step.want)
 		}
@@ -39,8 +39,8 @@ func TestMemberWithoutGraphIsHealthy(t *testing.T) {
 	r := open(t, Config{InMemory: true})
 	sample := &store.GraphStats{Enabled: true, Problem: "the disk is full"}
 	var m Member
-	for r.graph.Load() != sample { // repeat if watchGraph replaced it
-		r.graph.Store(sample)
+	for r.graph.sample.Load() != sample { // repeat if watchGraph replaced it
+		r.graph.sample.Store(sample)
 		m = r.survey.askMembers(t.Context(), nil).Members[0]
 	}
 	if !m.Healthy || m.GraphWarning != sample.Problem {
