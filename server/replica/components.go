@@ -78,5 +78,6 @@ func newReplica(c Config) *Replica {
 		disk: r.space, survey: r.survey, halt: func(err error) { r.machine.halt(err) },
 	}
 	r.graph = &graphWatch{logger: c.Logger, life: &r.lifecycle, node: r.node, survey: r.survey}
+	r.elections = &elections{config: &r.config, local: &r.localMember, node: r.node, disk: r.disk, meters: r.meters}
 	return r
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pemba-authz/pemba/server/replica/internal/diskwatch"
 	"github.com/pemba-authz/pemba/server/replica/internal/raftfix"
 )
 
@@ -22,6 +23,12 @@ const (
 
 // elections paces the elections of one member.
 type elections struct {
+	config *Config
+	local  *localMember
+	node   *node
+	disk   *diskwatch.Watch
+	meters *meters
+
 	campaigns atomic.Int64  // since a leader was last known
 	saving    atomic.Uint64 // the term of the vote that is being written; 0 for none
 }
@@ -35,36 +42,36 @@ func electionTimeout(base, syncLatency time.Duration, campaigns int64) time.Dura
 	return timeout.Truncate(base / 8) // so that jitter of the latency reloads nothing
 }
 
-// paceElections must not wait for raft's main loop or the disk.
-func (r *Replica) paceElections() {
-	if leader, _ := r.node.leader(); leader != "" {
-		r.elections.campaigns.Store(0)
+// pace must not wait for raft's main loop or the disk.
+func (e *elections) pace() {
+	if leader, _ := e.node.leader(); leader != "" {
+		e.campaigns.Store(0)
 	}
-	base := r.config.ElectionTimeout
-	timeout := max(base, electionTimeout(base, time.Duration(r.meters.logRecent.Load()), r.elections.campaigns.Load()))
-	if r.node.raft.ReloadableConfig().ElectionTimeout != timeout {
-		_ = r.node.reload(func(c *raft.ReloadableConfig) { c.ElectionTimeout = timeout }) // it is valid, as it is at least base
+	base := e.config.ElectionTimeout
+	timeout := max(base, electionTimeout(base, time.Duration(e.meters.logRecent.Load()), e.campaigns.Load()))
+	if e.node.raft.ReloadableConfig().ElectionTimeout != timeout {
+		_ = e.node.reload(func(c *raft.ReloadableConfig) { c.ElectionTimeout = timeout }) // it is valid, as it is at least base
 	}
 }
 
 const voteWrites = "the term and vote"
 
 // newVotes returns raft's stable store.
-func (r *Replica) newVotes(f *files, l *raftTransport) (*raftfix.Votes, error) {
+func (e *elections) newVotes(f *files, l *raftTransport) (*raftfix.Votes, error) {
 	save := func(v raftfix.Vote) error {
-		r.elections.saving.Store(v.VoteTerm)
-		defer r.elections.saving.Store(0)
+		e.saving.Store(v.VoteTerm)
+		defer e.saving.Store(0)
 		began := time.Now()
-		defer func() { r.meters.syncTook(time.Since(began)) }()
-		defer r.disk.Begin(voteWrites)()
-		return f.saveVote(v, r.version() < formatVoteJournal)
+		defer func() { e.meters.syncTook(time.Since(began)) }()
+		defer e.disk.Begin(voteWrites)()
+		return f.saveVote(v, e.local.version() < formatVoteJournal)
 	}
 	campaigning := func() []byte {
 		if running := l.loop.Raft(); running == nil || running.State() != raft.Candidate {
 			return nil
 		}
-		r.elections.campaigns.Add(1)
-		return l.EncodePeer(r.id, l.LocalAddr())
+		e.campaigns.Add(1)
+		return l.EncodePeer(e.local.id, l.LocalAddr())
 	}
 	return raftfix.NewVotes(f.stable, save, campaigning)
 }

@@ -134,12 +134,12 @@ var bugs = []Patch{
 	},
 	{ // nothing notices that the disk hangs
 		"server/replica", `r.disk.Check(r.config.DiskStall)
-	r.paceElections()`,
+	r.elections.pace()`,
 		`if plantedBug == "deaf_disk" {
 		return
 	}
 	r.disk.Check(r.config.DiskStall)
-	r.paceElections()`,
+	r.elections.pace()`,
 	},
 	{ // fully consistent reads return the local state
 		"server/replica", `if b.node.only() { // nothing to wait for, so no timer is needed`,
