@@ -12,10 +12,7 @@ import (
 
 // newReplica wires the components, each after those that it uses. Nothing runs until open.
 func newReplica(c Config) *Replica {
-	r := &Replica{
-		config:      c,
-		proposalIDs: newProposalIDs(), meters: newMeters(),
-	}
+	r := &Replica{config: c, proposalIDs: newProposalIDs(), meters: newMeters()}
 	r.since = c.Now()
 	r.lifecycle.start(c.Logger)
 	r.admission = newAdmission()
@@ -28,7 +25,10 @@ func newReplica(c Config) *Replica {
 	r.meters.ran = r.runTime.Now
 	r.config.Store.Syncing = func() func() { return r.disk.Begin("the database") }
 	r.fence = r.newFence()
-	r.node = &node{config: &r.config, elapsed: r.elapsed, runTime: r.runTime, disk: r.disk, first: make(chan struct{}), stop: make(chan struct{})}
+	r.node = &node{
+		config: &r.config, elapsed: r.elapsed, runTime: r.runTime, disk: r.disk, damage: r.damage,
+		first: make(chan struct{}), stop: make(chan struct{}),
+	}
 	r.progress = &progress{
 		config: &r.config, life: &r.lifecycle, local: &r.localMember, node: r.node,
 		runTime: r.runTime, wall: r.wall, disk: r.disk, fresh: r.fresh, voters: map[raft.ServerID]voterProgress{},

@@ -15,44 +15,45 @@
 //
 // # Components
 //
-// Replica wires these packages under internal. None of them knows Replica: each receives the few
-// functions that it needs, and its comment states its invariants and its locks. Imports go one way:
+// Replica wires the components (components.go), carries writes to the log, and delegates the rest.
+// No component holds the Replica. Each one's comment states its job and its locks. All may use
+// lifecycle, localMember and node, which is raft. Otherwise, dependencies go only to the right:
 //
-//	Replica ─┬─> reads ────────> clocks          the revision of a read, and why it is linearizable
-//	         ├─> clocks                          intervals, and the evidence for the time of day
-//	         ├─> bootstrap ────> timeline        founding a cluster
-//	         ├─> timeline ─────> raftlog         restores, recoveries, and their conflicts
-//	         ├─> verification                    finding damage, and what follows from it
-//	         ├─> diskwatch                       writes that hang
-//	         ├─> retention                       how much history is kept
-//	         ├─> compaction                      when the database is rewritten
-//	         ├─> writegate                       the queue of expensive writes
-//	         ├─> raftlog                         the log on disk
-//	         └─> raftfix                         workarounds for hashicorp/raft
+//	autopilot, timekeeper ─> membership ─> survey ─> peers ─> timelineWatch
+//	hashComparer, spaceWatch, graphWatch ─> survey
+//	discovery ─> peers
+//	autopilot, readBarrier ─> progress
 //
-// Any of them may import replicaerr, which has the errors that callers see. Three components are types
-// of this package, because they read its commands or unexported fields of Member: membership,
-// autopilot (autopilot_policy.go), and diskSpace (space_checks.go).
+// The rules that need neither raft's node nor the log's commands are packages under internal:
 //
-// # Reading order
+//	component      start at              packages            job
+//	readBarrier    read_index.go         reads               why a read is linearizable, or how stale
+//	timekeeper     clock.go              clocks              the time of commands, and disputed clocks
+//	discovery      bootstrap.go          bootstrap           founding and joining a cluster
+//	timelineWatch  timeline_conflict.go  timeline            restores, recoveries, and their conflicts
+//	peers          peers.go                                  calls to other nodes
+//	survey         members_health.go                         the health of the members
+//	membership     membership.go                             changes of members and of the leader
+//	autopilot      autopilot_policy.go                       when a new member gets its vote
+//	progress       progress.go           diskwatch           replacing a leader that cannot serve
+//	(verifier)     verify.go             verification        finding damage, and what follows from it
+//	diskSpace      space_checks.go       retention           free space, and how much history is kept
 //
-//   - replica.go and config.go open and close a member. node.go runs raft, and elections.go
-//     paces its elections. progress.go and probe.go replace a leader that cannot serve.
+// # The path of a write
+//
+//   - replica.go and config.go open and close a member. node.go runs raft, with the workarounds of
+//     package raftfix. transport.go is between raft and the network.
 //   - propose.go accepts writes, import.go large ones. forward.go sends them to the
 //     leader, where service.go receives them. proposal_ids.go makes sure that a proposal which
 //     is retried is applied once, retry.go does the same for requests of clients.
-//     admission*.go makes expensive writes queue outside the log.
-//   - command.go is the format of the log, machine.go applies it, and state.go is what
-//     the machine keeps in memory.
-//   - read.go and read_index.go choose the revision of a read, and token.go names revisions to
-//     clients. staleness.go keeps the age of this member's state known.
+//     admission*.go makes expensive writes queue outside the log, in package writegate.
+//   - command.go is the format of the log, which package raftlog stores. machine.go applies it, and
+//     state.go is what the machine keeps in memory. token.go names revisions to clients.
 //   - log_*.go read and bound the log. snapshots.go has its snapshots, which also update members
-//     that are too far behind. transport.go is between raft and the network.
-//   - bootstrap*.go joins a cluster. members*.go has the members and their state,
-//     autopilot.go changes the membership automatically, and recover.go is for a cluster
-//     that has lost its majority. timeline*.go tells other nodes of this one's timeline.
-//     fill.go completes a node that is restored from a backup.
+//     that are too far behind.
 //   - leader_tasks.go is what the leader proposes by itself.
+//   - recover.go is for a cluster that has lost its majority, and fill.go completes a node that is
+//     restored from a backup.
 //
 // # Deadlines
 //

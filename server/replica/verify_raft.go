@@ -14,22 +14,22 @@ import (
 	"github.com/pemba-authz/pemba/server/store"
 )
 
-// verifyRaftFiles reads the log and the newest snapshot. If one is damaged, it marks the node, and
+// verifyFiles reads the log and the newest snapshot. If one is damaged, it marks the node, and
 // returns a *store.CorruptError. rest may be nil.
-func (r *Replica) verifyRaftFiles(ctx context.Context, rest func(context.Context, int64) error) error {
-	if !r.node.files.durable {
+func (n *node) verifyFiles(ctx context.Context, rest func(context.Context, int64) error) error {
+	if !n.files.durable {
 		return nil
 	}
-	err := r.verifyLog(ctx, rest)
+	err := n.verifyLog(ctx, rest)
 	fault := logFault(err)
 	if err == nil {
-		fault, err = r.node.files.snapshots.fault()
+		fault, err = n.files.snapshots.fault()
 	}
 	if fault == "" {
 		return err
 	}
-	r.damage.Mark(fault)
-	return &store.CorruptError{Dir: r.config.Dir, Msg: fault}
+	n.damage.Mark(fault)
+	return &store.CorruptError{Dir: n.config.Dir, Msg: fault}
 }
 
 // The work between two rests. Even the shortest sleep takes far longer than reading a small entry.
@@ -38,14 +38,14 @@ const (
 	logStretchBytes   = 1 << 20
 )
 
-func (r *Replica) verifyLog(ctx context.Context, rest func(context.Context, int64) error) error {
-	f := r.node.files
+func (n *node) verifyLog(ctx context.Context, rest func(context.Context, int64) error) error {
+	f := n.files
 	first, err := f.logs.FirstIndex()
 	last, lastErr := f.logs.LastIndex()
 	if err := errors.Join(err, lastErr); err != nil {
 		return err
 	}
-	if r.node.only() && r.Damaged() == nil { // no other node could serve, and nobody needs the earlier entries
+	if n.only() && n.damage.Err() == nil { // no other node could serve, and nobody needs the earlier entries
 		first = max(first, f.snapshots.newest.Load()+1)
 	}
 	var read int64 // since the last rest

@@ -14,7 +14,7 @@ func TestSmallLogEntriesShareOneRest(t *testing.T) {
 			propose(t, r, Proposal{Tx: touch(t, fmt.Sprintf("document:d#viewer@user:u%d", i))})
 		}
 		var rests []int64
-		err := r.verifyLog(t.Context(), func(_ context.Context, read int64) error {
+		err := r.node.verifyLog(t.Context(), func(_ context.Context, read int64) error {
 			rests = append(rests, read)
 			return nil
 		})
