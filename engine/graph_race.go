@@ -7,7 +7,7 @@ import (
 
 // Any one operand of an intersection names all its results, and only the data tells which is the
 // smallest. So the operands race: they are searched in turn, each continuing where it stopped, under
-// a budget that doubles after every round, and the first that finishes is used. With k operands,
+// a budget that doubles after all have had a turn, and the first that finishes is used. With k operands,
 // that costs at most about 2k times the smallest. No operand finishes with more unchecked
 // candidates than its budget. This file has the race of an ascent, and graph_race_down.go that of a
 // descent.
@@ -18,10 +18,10 @@ import (
 // The first operand is the one that the schema suggests. Work on the others is optional, and does
 // not count toward the limit of reads.
 
-// turnReads returns the budget of an operand in a round.
-func (e *evaluator) turnReads(round int) int {
-	const maxRound = 40 // far beyond any limit of reads
-	return int(min(int64(e.tuning.FirstTurn)<<min(round, maxRound), math.MaxInt/2))
+// turnReads returns the budget of an operand, once it has doubled that often.
+func (e *evaluator) turnReads(doublings int) int {
+	const maxDoublings = 40 // far beyond any limit of reads
+	return int(min(int64(e.tuning.FirstTurn)<<min(doublings, maxDoublings), math.MaxInt/2))
 }
 
 // exempt raises the limit by the reads since start.

@@ -22,7 +22,7 @@ type downRace struct {
 	query  *query     // under which the result is cached; may be nil
 
 	contenders []*contender // nil once it has ended
-	round      int
+	doublings  int
 	tried      int // the largest budget that was too small
 
 	found nodeSet
@@ -197,8 +197,8 @@ func (r *downRace) run(budget int) (cost int, ended bool) {
 	if r.contenders != nil && budget <= r.tried {
 		return 0, false
 	}
-	for ; r.contenders != nil; r.round++ {
-		turn := r.turnReads(r.round)
+	for ; r.contenders != nil; r.doublings++ {
+		turn := r.turnReads(r.doublings)
 		if len(r.contenders) == 1 {
 			turn = max(turn, min(budget, r.limits.Reads))
 		}

@@ -102,7 +102,7 @@ func (r *SetReader) Rows(ctx context.Context, o Object, to SetRows) error {
 				return err
 			}
 		}
-		if kind.root {
+		if kind.followed {
 			links, err := r.links(n)
 			if err != nil {
 				return err

@@ -4,14 +4,14 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// linksAbove marks the roots that take their links from some sets through arrows. It
-// never goes up through usersets: roots name those, and copy nothing of them.
+// linksAbove marks the followed sets that take their links from some sets through arrows. It
+// never goes up through usersets: followed sets name those, and copy nothing of them.
 func (d *differ) linksAbove(todo []node) error {
 	seen := map[node]bool{}
 	for len(todo) > 0 {
 		n := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
-		if !d.plan.kinds[n.relation.Index].part || seen[n] {
+		if !d.plan.kinds[n.relation.Index].inherited || seen[n] {
 			continue
 		}
 		seen[n] = true
@@ -22,7 +22,7 @@ func (d *differ) linksAbove(todo []node) error {
 			}
 			err := eachUser(n, &u, d.after.eachHolder, func(id string) error {
 				for _, k := range readers {
-					if kind := &d.plan.kinds[k.Index]; kind.root || kind.guarded {
+					if kind := &d.plan.kinds[k.Index]; kind.followed || kind.guarded {
 						d.mark(node{k.Relation, id}).links = true
 					}
 					todo = append(todo, node{k.Relation, id})
@@ -127,7 +127,7 @@ func (c *ascent) follow(n node, u *user) error {
 }
 
 // rise goes on to a set of one object. Where an operator stands between, the members of
-// the roots and parts of that object may be resolved through it.
+// the followed and inherited sets of that object may be resolved through it.
 func (c *ascent) rise(to *schema.Relation, id string, closed bool) error {
 	if closed {
 		for _, k := range c.plan.kinds[to.Index].readers {
@@ -154,7 +154,7 @@ func (c *ascent) visit(n node) error {
 		}
 		c.noteInput(n, c.who)
 	}
-	if k.whole {
+	if k.flattened {
 		return c.blame(n)
 	}
 	return nil
@@ -174,7 +174,7 @@ func (c *ascent) blame(n node) error {
 	case n.relation.Unstratified:
 		m.members.add(everySubject)
 	case c.who.none():
-	case c.plan.kinds[n.relation.Index].whole:
+	case c.plan.kinds[n.relation.Index].flattened:
 		m.members.add(c.who)
 	case len(m.through) == 0 || m.through[len(m.through)-1] != c.who:
 		m.through = append(m.through, c.who)

@@ -20,7 +20,7 @@ import (
 
 // split returns sets whose union is a derived set.
 func (p *SetPlan) split(s rowSet) []rowSet {
-	if k := &p.kinds[s.relation.Index]; !k.whole || k.wild {
+	if k := &p.kinds[s.relation.Index]; !k.flattened || k.wild {
 		return []rowSet{s}
 	}
 	var shared []guard
@@ -43,7 +43,7 @@ func (p *SetPlan) split(s rowSet) []rowSet {
 
 // isDirect reports whether a set has neither usersets nor wildcards.
 func (b *guardBuilder) isDirect(n node) bool {
-	direct := !b.Plan.kinds[n.relation.Index].whole
+	direct := !b.Plan.kinds[n.relation.Index].flattened
 	for _, a := range n.relation.Allowed {
 		switch {
 		case a.Wildcard:
@@ -80,11 +80,11 @@ func (d *differ) noteListing(rel *schema.Relation, subject Subject) error {
 		return err
 	}
 	d.relisted[subject.Object] = true
-	return d.after.eachWholeOf(subject, func(n node) { d.noteInput(n, oneSubject(subject.Object)) })
+	return d.after.eachFlattenedOf(subject, func(n node) { d.noteInput(n, oneSubject(subject.Object)) })
 }
 
-// eachWholeOf calls f for every whole that may have a subject other than through a wildcard.
-func (r *SetReader) eachWholeOf(subject Subject, f func(node)) error {
+// eachFlattenedOf calls f for every flattened set that may have a subject other than through a wildcard.
+func (r *SetReader) eachFlattenedOf(subject Subject, f func(node)) error {
 	var todo []node
 	seen := map[node]bool{}
 	visit := func(q *schema.Relation) func(string) error {
@@ -97,7 +97,7 @@ func (r *SetReader) eachWholeOf(subject Subject, f func(node)) error {
 		}
 	}
 	for _, q := range r.Plan.schema.Relations() {
-		if !r.Plan.kinds[q.Index].inWhole {
+		if !r.Plan.kinds[q.Index].inFlattened {
 			continue
 		}
 		if q.Type.Name == subject.Type { // through "self"
@@ -111,11 +111,11 @@ func (r *SetReader) eachWholeOf(subject Subject, f func(node)) error {
 	}
 	for ; len(todo) > 0; todo = todo[1:] {
 		n := todo[0]
-		if r.Plan.kinds[n.relation.Index].whole {
+		if r.Plan.kinds[n.relation.Index].flattened {
 			f(n)
 		}
 		for _, u := range r.Plan.above[n.relation.Index] {
-			if !r.Plan.kinds[u.Index].inWhole {
+			if !r.Plan.kinds[u.Index].inFlattened {
 				continue
 			}
 			if err := eachUser(n, &u, r.eachHolder, visit(u.Relation)); err != nil {

@@ -9,13 +9,13 @@ import (
 
 // guardKind is what a plan with derived sets says about a relation or permission.
 type guardKind struct {
-	guarded     bool // a root or part that may have a guard on its own object
+	guarded     bool // a followed or inherited set that may have a guard on its own object
 	guarding    bool // a guard may name its sets
 	expands     bool // a guard names the sets in this union instead
 	inExpansion bool // a relation of such a union, which a guard omits while it is empty
 	stable      bool // a guard may name such a union byObject
 	inStable    bool // a relation of the latter, or the left side of one of its arrows
-	inWhole     bool // a whole is made of it
+	inFlattened bool // a flattened set is made of it
 }
 
 // WithDerivedSets returns a plan whose rows give the same answers, but whose number does not
@@ -39,9 +39,9 @@ func (p *SetPlan) withGuards(required naming) *SetPlan {
 	next.planned = map[plannedTarget]bool{}
 	next.required = required
 	for _, r := range p.schema.Relations() {
-		if p.kinds[r.Index].whole {
+		if p.kinds[r.Index].flattened {
 			for _, q := range append(MadeOf(r), r) {
-				next.kinds[q.Index].inWhole = true
+				next.kinds[q.Index].inFlattened = true
 			}
 		}
 		mayNegateItself := r.Unstratified && r.Recursive
@@ -153,7 +153,7 @@ func (p *SetPlan) planDependence(of, on *schema.Relation) {
 		return
 	}
 	p.granted[dependence{of, on}] = true
-	if p.kinds[on.Index].whole {
+	if p.kinds[on.Index].flattened {
 		return
 	}
 	p.planGranted(on.Plan, on)
@@ -192,7 +192,7 @@ func (p *SetPlan) planTargets(x schema.Expr, how naming) {
 func (p *SetPlan) planTarget(t *schema.Relation, how naming) {
 	k := &p.kinds[t.Index]
 	leaves := leavesOnObject(t.Plan)
-	if !k.part || k.whole || k.resolves || len(leaves.arrows) == 0 || holdsSelf(t, map[*schema.Relation]bool{}) {
+	if !k.inherited || k.flattened || k.resolves || len(leaves.arrows) == 0 || holdsSelf(t, map[*schema.Relation]bool{}) {
 		k.guarding = true
 		return
 	}
@@ -200,7 +200,7 @@ func (p *SetPlan) planTarget(t *schema.Relation, how naming) {
 	stable := how == byObject
 	k.stable = k.stable || stable
 	for _, q := range leaves.sets {
-		if inner := &p.kinds[q.Index]; inner.whole || !q.IsPermission() {
+		if inner := &p.kinds[q.Index]; inner.flattened || !q.IsPermission() {
 			inner.guarding = true
 			inner.inExpansion = inner.inExpansion || !stable
 			inner.inStable = inner.inStable || stable

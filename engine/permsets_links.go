@@ -20,32 +20,32 @@ func (s step) then(next step) step {
 
 // steps are what a set names on its own object.
 type steps struct {
-	links []step // sets that have all their members as rows of their own
-	parts []step // sets that lead on
-	owns  bool   // it may have member rows
+	links     []step // sets that have all their members as rows of their own
+	inherited []step // sets that lead on
+	owns      bool   // it may have member rows
 }
 
-// links returns the sets that a root links to, each by its best way.
-func (r *SetReader) links(root node) (map[rowSet]State, error) {
-	k := &r.Plan.kinds[root.relation.Index]
-	if k.whole { // its members are all who are in it
+// links returns the sets that a followed set links to, each by its best way.
+func (r *SetReader) links(followed node) (map[rowSet]State, error) {
+	k := &r.Plan.kinds[followed.relation.Index]
+	if k.flattened { // its members are all who are in it
 		return nil, nil
 	}
 	if k.bare {
-		if there, err := r.Mentioned(root.object()); !there || err != nil {
+		if there, err := r.Mentioned(followed.object()); !there || err != nil {
 			return nil, err
 		}
 	}
 	out := map[rowSet]State{}
-	seen := map[node]State{root: Yes}
-	for todo := []step{{rowSet{node: root}, Yes}}; len(todo) > 0; todo = todo[1:] {
+	seen := map[node]State{followed: Yes}
+	for todo := []step{{rowSet{node: followed}, Yes}}; len(todo) > 0; todo = todo[1:] {
 		at := todo[0]
 		next, errSteps := r.stepsFrom(at.node)
 		derived, err := r.derivedLinks(at.node)
 		if err := cmp.Or(errSteps, err); err != nil {
 			return nil, err
 		}
-		if at.node != root && (next.owns || derived.overflow) {
+		if at.node != followed && (next.owns || derived.overflow) {
 			out[at.rowSet] = max(out[at.rowSet], at.state)
 		}
 		for s, state := range derived.links {
@@ -56,7 +56,7 @@ func (r *SetReader) links(root node) (map[rowSet]State, error) {
 				out[l.rowSet] = max(out[l.rowSet], min(at.state, l.state))
 			}
 		}
-		for _, p := range next.parts {
+		for _, p := range next.inherited {
 			if p.guard == "" && seen[p.node] < min(at.state, p.state) {
 				seen[p.node] = min(at.state, p.state)
 				todo = append(todo, at.then(p))
@@ -79,8 +79,8 @@ func (r *SetReader) stepsFrom(n node) (*steps, error) {
 	if err := r.addSteps(out, &s, n.id, ""); err != nil {
 		return nil, err
 	}
-	if k.part || k.guarded {
-		r.keep(1 + len(out.links) + len(out.parts))
+	if k.inherited || k.guarded {
+		r.keep(1 + len(out.links) + len(out.inherited))
 		r.steps[n] = out
 	}
 	return out, nil
@@ -97,7 +97,7 @@ func (p *SetPlan) hasMembers(s *shape) bool {
 }
 
 func (r *SetReader) addSteps(out *steps, s *shape, id string, under guard) error {
-	for _, q := range s.wholes {
+	for _, q := range s.flattened {
 		out.links = append(out.links, step{rowSet{node{q, id}, under}, Yes})
 	}
 	for _, q := range s.relations {
@@ -109,8 +109,8 @@ func (r *SetReader) addSteps(out *steps, s *shape, id string, under guard) error
 	}
 	for _, x := range s.arrows {
 		for i, t := range x.Targets {
-			to := &out.parts
-			if t != nil && r.Plan.kinds[t.Index].whole {
+			to := &out.inherited
+			if t != nil && r.Plan.kinds[t.Index].flattened {
 				to = &out.links
 			}
 			if err := r.follow(x.Left, i, id, t, under, to); err != nil {

@@ -38,7 +38,7 @@ func (b *guardBuilder) ownSets(n node, s *shape, how naming) (sets []node) {
 	if named, err := b.isNamed(n); !b.ok(err) || !named {
 		return nil
 	}
-	for _, q := range slices.Concat(s.wholes, s.relations) {
+	for _, q := range slices.Concat(s.flattened, s.relations) {
 		sets = append(sets, node{q, n.id})
 	}
 	return sets

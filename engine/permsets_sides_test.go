@@ -7,7 +7,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 )
 
-// memberCost returns the reads for listing the derived sets that a root links to.
+// memberCost returns the reads for listing the derived sets that a followed set links to.
 func memberCost(t *testing.T, b *banning, rows engine.SetRows) (reads int) {
 	reader := b.reader(b.at)
 	counted := &counter{Reader: shortPages{engine.NewMemory(b.at.list()...), 50}}

@@ -155,7 +155,7 @@ func (s *diagramService) Publish(ctx context.Context, r *portalv1.PublishRequest
 			}
 			d.Offline = false // a concurrent check-out changes the document too, so the two conflict
 		}
-		return v.turn(a, on, true)
+		return v.setPublished(a, on, true)
 	})
 }
 
@@ -165,7 +165,7 @@ func (s *diagramService) Unpublish(ctx context.Context, r *portalv1.UnpublishReq
 		if err := v.need(ctx, on, a.permission); err != nil {
 			return err
 		}
-		return v.turn(a, on, false)
+		return v.setPublished(a, on, false)
 	})
 }
 
@@ -190,8 +190,8 @@ func (v *view) protectPublished(ctx context.Context, a *action, on engine.Object
 	return err
 }
 
-// turn plans to publish or unpublish a diagram.
-func (v *view) turn(a *action, on engine.Object, publish bool) error {
+// setPublished plans to publish or unpublish a diagram.
+func (v *view) setPublished(a *action, on engine.Object, publish bool) error {
 	published, err := v.has(on, "published", everybody)
 	if err != nil || published == publish {
 		a.unchanged = err == nil

@@ -15,7 +15,7 @@ import (
 // failed.
 func (im *importing) deactivateLeavers(ctx context.Context, v *view, rows []*importRow) error {
 	for _, row := range rows {
-		if !im.request.Update || !slices.Contains(importColumns, row.result.Column) || !row.leaves() || !row.turns(v) {
+		if !im.request.Update || !slices.Contains(importColumns, row.result.Column) || !row.leaves() || !row.changesStatus(v) {
 			continue
 		}
 		bare := &importRow{userRow: userRow{active: row.active}, user: row.user, result: &portalv1.ImportRow{Line: row.result.Line}}
@@ -68,20 +68,20 @@ func (im *importing) deactivates(ctx context.Context, v *view, row *importRow) (
 	if len(successors) == 0 {
 		successors = []string{""}
 	}
-	var turn *action
+	var statusChange *action
 	var err error
 	for _, successor := range successors {
-		turn = &action{}
+		statusChange = &action{}
 		row.leave = &portalv1.DeactivateUserRequest{Id: row.user, Successor: successor, WithoutOwner: im.request.WithoutOwner}
-		err = v.deactivates(ctx, turn, row.leave)
+		err = v.deactivates(ctx, statusChange, row.leave)
 		if !errtype.Is[*Refusal](err) {
 			break
 		}
 	}
 	if im.request.DryRun && errors.Is(err, errManyWorkspaces) {
-		return turn, nil
+		return statusChange, nil
 	}
-	return turn, err
+	return statusChange, err
 }
 
 // handOvers describes what becomes of the roles and workspaces that only a leaver holds.

@@ -119,8 +119,8 @@ func (im *importing) applyBare(ctx context.Context, v *view, name string, rows [
 		return nil
 	}
 	if im.request.DryRun {
-		clear(v.turned)
-		first, rest := im.turnsFirst(v)
+		clear(v.plannedStatus)
+		first, rest := im.statusChangesFirst(v)
 		return im.judgeEach(ctx, v, slices.Concat(first, rest, rows))
 	}
 	for batch := range slices.Chunk(rows, im.batch) {

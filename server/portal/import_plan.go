@@ -13,10 +13,10 @@ import (
 
 // write writes the rows, most of them in batches. v is the state before the import.
 func (im *importing) write(ctx context.Context, v *view) error {
-	if err := im.repeatTurns(ctx, v); err != nil {
+	if err := im.repeatStatusChanges(ctx, v); err != nil {
 		return err
 	}
-	first, rest := im.turnsFirst(v)
+	first, rest := im.statusChangesFirst(v)
 	if err := im.writeAlone(ctx, first); err != nil {
 		return err
 	}
@@ -36,15 +36,15 @@ func (im *importing) write(ctx context.Context, v *view) error {
 	return im.deactivateLeavers(ctx, v, rest)
 }
 
-// turnsFirst splits off the rows that activate or deactivate users. They are written first,
+// statusChangesFirst splits off the rows that activate or deactivate users. They are written first,
 // so that leavers lose access even if the import is interrupted, and free their licenses for
 // the other rows. The caller's own row keeps its place, because nothing is allowed after it.
 // First activations need licenses, so they follow the leavers.
-func (im *importing) turnsFirst(v *view) (first, rest []*importRow) {
+func (im *importing) statusChangesFirst(v *view) (first, rest []*importRow) {
 	var starters []*importRow
 	for _, row := range im.rows {
 		switch {
-		case row.user == v.caller.User || !row.turns(v):
+		case row.user == v.caller.User || !row.changesStatus(v):
 			rest = append(rest, row)
 		case row.activatesFirst(v):
 			starters = append(starters, row)
@@ -57,7 +57,7 @@ func (im *importing) turnsFirst(v *view) (first, rest []*importRow) {
 
 // activatesFirst reports whether a row activates an existing user for the first time.
 func (row *importRow) activatesFirst(v *view) bool {
-	if row.leaves() || !row.turns(v) {
+	if row.leaves() || !row.changesStatus(v) {
 		return false
 	}
 	first, err := v.neverActive(row.user)
@@ -169,7 +169,7 @@ func (im *importing) plan(ctx context.Context, v *view, a *action, rows []*impor
 		if row.done {
 			continue
 		}
-		row.alone = !single && row.turns(v)
+		row.alone = !single && row.changesStatus(v)
 		if row.alone {
 			continue
 		}
@@ -197,9 +197,9 @@ func (im *importing) plan(ctx context.Context, v *view, a *action, rows []*impor
 	return v.settle(ctx, a, p.titles)
 }
 
-// turns reports whether a row activates or deactivates an existing user. Whether this is
+// changesStatus reports whether a row activates or deactivates an existing user. Whether this is
 // allowed depends on the rows before it.
-func (row *importRow) turns(v *view) bool {
+func (row *importRow) changesStatus(v *view) bool {
 	if row.active == nil || row.user == "" {
 		return false
 	}
@@ -321,26 +321,26 @@ func (im *importing) change(ctx context.Context, p *importPlan, part *action, ro
 	if err := row.guardIdentity(p.view, part); err != nil {
 		return err
 	}
-	turn, effects, err := im.turn(ctx, p.view, row)
+	statusChange, effects, err := im.statusChange(ctx, p.view, row)
 	if err != nil {
-		part.name = turn.name
-		part.permission = turn.permission
-		part.sentence = turn.sentence
+		part.name = statusChange.name
+		part.permission = statusChange.permission
+		part.sentence = statusChange.sentence
 		return err
 	}
 	changes, err := p.edits(part, p.titles, id, row.columns(), 0)
 	if err != nil {
 		return err
 	}
-	part.merge(turn)
+	part.merge(statusChange)
 	p.effects = append(p.effects, effects...)
-	if turn.name != "" {
+	if statusChange.name != "" {
 		if len(changes) == 0 {
-			part.name = turn.name
-			part.permission = turn.permission
+			part.name = statusChange.name
+			part.permission = statusChange.permission
 		}
 		changes = append(changes, "active")
-		part.also = append(part.also, permissionOn{turn.on, turn.permission})
+		part.also = append(part.also, permissionOn{statusChange.on, statusChange.permission})
 		part.before = withActive(part.before, !*row.active)
 		part.after = withActive(part.after, *row.active)
 		p.noteActive(id, *row.active)
@@ -360,24 +360,24 @@ func (im *importing) change(ctx context.Context, p *importPlan, part *action, ro
 	return nil
 }
 
-// turn plans to activate or deactivate the user of a row. The action is empty if the row
+// statusChange plans to activate or deactivate the user of a row. The action is empty if the row
 // does neither. The effects are for a dry run.
-func (im *importing) turn(ctx context.Context, v *view, row *importRow) (*action, []*portalv1.Effect, error) {
-	turn := &action{}
-	if !row.turns(v) {
-		return turn, nil, nil
+func (im *importing) statusChange(ctx context.Context, v *view, row *importRow) (*action, []*portalv1.Effect, error) {
+	statusChange := &action{}
+	if !row.changesStatus(v) {
+		return statusChange, nil, nil
 	}
 	if *row.active {
 		var err error
-		row.comeback, err = v.reactivates(ctx, turn, row.user, row.columns())
-		return turn, nil, err
+		row.comeback, err = v.reactivates(ctx, statusChange, row.user, row.columns())
+		return statusChange, nil, err
 	}
-	turn, err := im.deactivates(ctx, v, row)
+	statusChange, err := im.deactivates(ctx, v, row)
 	if err != nil || !im.request.DryRun {
-		return turn, nil, err
+		return statusChange, nil, err
 	}
 	effects, err := v.handOvers(ctx, row.leave)
-	return turn, effects, err
+	return statusChange, effects, err
 }
 
 // withActive adds whether a user is active to the fields of an audit record.

@@ -14,8 +14,8 @@ import (
 // judge finds the result of all rows at one revision, as if they were written one after
 // another.
 func (im *importing) judge(ctx context.Context, v *view) error {
-	rows := slices.Concat(im.turnsFirst(v))
-	v.turned = map[string]bool{}
+	rows := slices.Concat(im.statusChangesFirst(v))
+	v.plannedStatus = map[string]bool{}
 	return im.judgeEach(ctx, v, rows)
 }
 
@@ -51,7 +51,7 @@ func (im *importing) judgeEach(ctx context.Context, v *view, rows []*importRow) 
 // judgeRows plans rows together, and sets the effects of the response. If it returns a
 // refusal, that is about licenses or successors, not about one row.
 func (im *importing) judgeRows(ctx context.Context, v *view, rows []*importRow) error {
-	clear(v.turned)
+	clear(v.plannedStatus)
 	a := &action{successors: im.successors, imported: true}
 	p := v.importPlan(a)
 	for _, row := range rows {
@@ -90,9 +90,9 @@ func (im *importing) enters(ctx context.Context, v *view, row *importRow) ([]str
 	if row.done || row.leaves() {
 		return nil, nil
 	}
-	clear(v.turned)
+	clear(v.plannedStatus)
 	starts := row.activatesFirst(v)
-	if row.turns(v) && !starts { // a reactivation is judged on its own
+	if row.changesStatus(v) && !starts { // a reactivation is judged on its own
 		return nil, nil
 	}
 	a := &action{}

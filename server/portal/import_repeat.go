@@ -52,9 +52,9 @@ func (im *importing) again(rows []*importRow, answer []importAnswer) {
 	}
 }
 
-// repeatTurns restores the rows that an earlier call of the same name wrote separately to activate or
+// repeatStatusChanges restores the rows that an earlier call of the same name wrote separately to activate or
 // deactivate a user. They change nothing now, so their transactions would not be found again.
-func (im *importing) repeatTurns(ctx context.Context, v *view) error {
+func (im *importing) repeatStatusChanges(ctx context.Context, v *view) error {
 	if v.caller.repeatKey() == "" {
 		return nil
 	}

@@ -97,8 +97,8 @@ func (c *comparison) activity(id string) (active, staysActive bool, err error) {
 		return false, false, err
 	}
 	staysActive = !deactivated
-	if turned, ok := c.turned[id]; ok {
-		staysActive = turned
+	if plannedStatus, ok := c.plannedStatus[id]; ok {
+		staysActive = plannedStatus
 	} else if op, ok := c.pending[engine.Relationship{Resource: c.company(), Relation: "deactivated", Subject: who}]; ok {
 		staysActive = op == store.Delete
 	}

@@ -136,7 +136,7 @@ func comparePeople(a, b *portalv1.Person) int {
 
 // active reports whether a user of the caller's company is active.
 func (v *view) active(id string) (bool, error) {
-	if active, ok := v.turned[id]; ok {
+	if active, ok := v.plannedStatus[id]; ok {
 		return active, nil
 	}
 	off, err := v.has(v.company(), "deactivated", subject(user(id), ""))

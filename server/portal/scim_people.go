@@ -308,17 +308,17 @@ func (v *view) keeps(ctx context.Context, a *action, id string, u *RosterUser) (
 		return back, nil
 	}
 	a.sentence = fmt.Sprintf("changed %s of %s", enumerate(words(changes), "and"), a.called)
-	turn := &action{}
+	statusChange := &action{}
 	switch {
 	case !was && !u.Active:
 		b.keepIdentity(a)
 	case !was:
-		back, err = v.reactivates(ctx, turn, id, c)
-		turn.sentence += back.clause()
-		a.addTurn(turn)
+		back, err = v.reactivates(ctx, statusChange, id, c)
+		statusChange.sentence += back.clause()
+		a.addStatusChange(statusChange)
 	case !u.Active:
-		err = v.leavesCompany(ctx, turn, id)
-		a.addTurn(turn)
+		err = v.leavesCompany(ctx, statusChange, id)
+		a.addStatusChange(statusChange)
 	case b.leftAs(b.user.GivenName) && !b.leftAs(*c.given):
 		back, err = v.renamesReturner(ctx, a, b, c)
 		a.sentence += back.clause()
@@ -329,15 +329,15 @@ func (v *view) keeps(ctx context.Context, a *action, id string, u *RosterUser) (
 	return back, v.settle(ctx, a, t)
 }
 
-// addTurn adds an activation or deactivation to a change, and names the action after it.
-func (a *action) addTurn(turn *action) {
+// addStatusChange adds an activation or deactivation to a change, and names the action after it.
+func (a *action) addStatusChange(statusChange *action) {
 	a.also = append(a.also, permissionOn{a.on, a.permission})
-	a.name = turn.name
-	a.permission = turn.permission
-	a.sentence = turn.sentence
-	a.merge(turn)
-	a.before = joined(a.before, turn.before)
-	a.after = joined(a.after, turn.after)
+	a.name = statusChange.name
+	a.permission = statusChange.permission
+	a.sentence = statusChange.sentence
+	a.merge(statusChange)
+	a.before = joined(a.before, statusChange.before)
+	a.after = joined(a.after, statusChange.after)
 }
 
 // joined are the fields of two parts of a record.

@@ -29,8 +29,8 @@ type view struct {
 
 	erasures *view // a state whose erased users reports do not name; nil: none
 
-	// turned has the users that a dry run activates or deactivates.
-	turned map[string]bool
+	// plannedStatus has the users that a dry run activates or deactivates.
+	plannedStatus map[string]bool
 
 	in map[engine.Subject]bool // the caller and everything that contains them; nil: not read yet
 
@@ -39,8 +39,8 @@ type view struct {
 
 // noteActive records that a dry run activates or deactivates a user.
 func (v *view) noteActive(id string, active bool) {
-	if v.turned != nil {
-		v.turned[id] = active
+	if v.plannedStatus != nil {
+		v.plannedStatus[id] = active
 	}
 }
 

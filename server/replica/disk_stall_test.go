@@ -137,14 +137,14 @@ func (c stallCase) run(t *testing.T, g *group) {
 	}
 }
 
-func TestStallGuardFollowsConfig(t *testing.T) {
+func TestStallHandlerFollowsConfig(t *testing.T) {
 	r := &Replica{config: Config{DiskStall: DefaultDiskStall, DiskStallExit: DefaultDiskStallExit}}
-	g := r.newStallGuard(nil)
+	g := r.newStallHandler(nil)
 	if !g.Exits || g.Grace != DefaultDiskStallExit-DefaultDiskStall || g.Timeout != DefaultDiskStall {
 		t.Errorf("by default, it exits: %t, after %v, with tests of %v", g.Exits, g.Grace, g.Timeout)
 	}
 	r.config.DiskStallExit = -1
-	if r.newStallGuard(nil).Exits {
+	if r.newStallHandler(nil).Exits {
 		t.Error("it exits although that is turned off")
 	}
 }

@@ -111,7 +111,7 @@ type Outcome uint8
 const (
 	Unchanged  Outcome = iota // it already has its earlier state
 	Expired                   // its earlier state has expired
-	Conflicted                // an unselected command has decided it, or the part is unsafe
+	Conflicted                // an unselected command has decided it, or the partial undo is unsafe
 	Excluded                  // it would grant access to an excluded subject
 	Restored
 	Reverted

@@ -19,7 +19,7 @@ import (
 //
 // Such an undo therefore begins with an empty revision that records its selection. For the undo of any
 // earlier revision, it is then a *standing* undo. See standing_inherit.go for what that adds to a plan,
-// and standing_guard.go for what it prevents.
+// and standing_safety.go for what it prevents.
 
 // These and the JSON of standingSelection are stored in the history. Clients cannot choose a label.
 const (

@@ -13,7 +13,7 @@ import (
 )
 
 // Where a selected command and an undone one cover the same relationship, the plan *inherits* the update
-// of the joint undo (standing_guard.go). It thus restores a ban that a standing undo had to skip.
+// of the joint undo (standing_safety.go). It thus restores a ban that a standing undo had to skip.
 //
 // Invariants:
 //

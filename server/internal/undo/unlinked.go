@@ -8,7 +8,7 @@ import (
 )
 
 // Below cluster version 10, nothing links the transactions of an import, a replacement or a cascade.
-// Selection.Whole cannot find them, and a part may restore grants without their bans. So it is
+// Selection.Whole cannot find them, and a partial undo may restore grants without their bans. So it is
 // refused where the selection separates a large transaction from its actor's next one, or next large one.
 const (
 	maxOrdinaryChanges = 1000 // of a write, by default

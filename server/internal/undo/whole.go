@@ -13,7 +13,7 @@ import (
 // The whole undo omits all revisions of the selected commands. A filter selects among the revisions
 // of a range, so there it omits all that their actors wrote within the range.
 //
-// It is computed only for the objects that can decide a gain of the part: those to which its grants
+// It is computed only for the objects that can decide a gain of the partial undo: those to which its grants
 // propagate, and all that these depend on. Restoring one tenant then does not read the others.
 
 const (
@@ -41,7 +41,7 @@ func (p *Plan) omitsInWhole(r *Record) bool {
 }
 
 // skipsOfWhole reports whether the plan may skip one of its own entries that the whole undo writes.
-func (p *Plan) skipsOfWhole() bool { return p.withholds || p.doubtful || p.keepsPart }
+func (p *Plan) skipsOfWhole() bool { return p.withholds || p.doubtful || p.splitsCommand }
 
 // replayWhole returns nil if the plan is the whole undo, as far as that matters. Otherwise the
 // caller must close the result.
@@ -72,7 +72,7 @@ func (w *wholeUndo) run(ctx context.Context, planned *view) (*replay, error) {
 		}
 		w.replay.Close()
 	}
-	if !w.exceedsPart && !p.skipsOfWhole() {
+	if !w.exceedsPlan && !p.skipsOfWhole() {
 		w.replay.Close()
 		return nil, nil
 	}
@@ -89,13 +89,13 @@ type wholeUndo struct {
 	ranges      []Range // include its revisions
 	ineffective reading
 
-	// Only the joint undo has these; see standing_guard.go.
+	// Only the joint undo has these; see standing_safety.go.
 	standing  standingUndos
 	written   related // by those undos
 	hasUndone bool    // they have selected a revision that concerns an entry
 
 	replay      *replay
-	exceedsPart bool
+	exceedsPlan bool
 }
 
 func (w *wholeUndo) width() (revisions int) {
@@ -180,7 +180,7 @@ func (w *wholeUndo) collectRecord(r *Record) {
 		}
 		w.hasUndone = w.hasUndone || !own
 		w.replay.insert(c, r.Revision, true)
-		w.exceedsPart = w.exceedsPart || !p.selection.covers(r) || !p.selection.matches(c)
+		w.exceedsPlan = w.exceedsPlan || !p.selection.covers(r) || !p.selection.matches(c)
 	}
 }
 

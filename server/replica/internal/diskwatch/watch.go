@@ -6,7 +6,7 @@
 // write to the disk is reported to a Watch, which is checked from outside.
 //
 // A write that takes longer than the limit is a stall. It cannot be cancelled, so the node can only
-// wait or withdraw. Guard decides which, and states the invariants.
+// wait or withdraw. StallHandler decides which, and states the invariants.
 //
 // The only lock is that of Watch, which calls nothing while it holds it.
 package diskwatch

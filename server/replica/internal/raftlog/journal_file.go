@@ -18,12 +18,12 @@ import (
 // The file of the journal has a fixed size, so that a write changes nothing but its data.
 // It consists of records:
 //
-//	checksum 4, round 8, length 4, contents
+//	checksum 4, generation 8, length 4, contents
 //
 // Each starts on a page of its own, so that an interrupted write cannot harm those before.
-// The first has no contents and names the round, a random number; it is short enough for a
+// The first has no contents and names the generation, a random number; it is short enough for a
 // disk to replace it whole. The others have the entries of one append each, and count only if
-// they are of that round.
+// they are of that generation.
 const (
 	journalName   = "log.journal"
 	journalSize   = 1 << 20
@@ -36,15 +36,15 @@ const (
 )
 
 type journalFile struct {
-	file  *os.File
-	round uint64
-	end   int // of the last record, rounded up to a page
-	buf   []byte
+	file       *os.File
+	generation uint64
+	end        int // of the last record, rounded up to a page
+	buf        []byte
 }
 
 // createJournal creates an empty journal durably.
 func createJournal(name string) (*journalFile, error) {
-	j := &journalFile{round: rand.Uint64(), end: journalPage}
+	j := &journalFile{generation: rand.Uint64(), end: journalPage}
 	empty := make([]byte, journalSize)
 	copy(empty, j.record(nil))
 	if err := durable.WriteFile(name, empty); err != nil {
@@ -73,7 +73,7 @@ func (j *journalFile) fits(entries []*raft.Log) bool {
 	return size <= min(mostJournaled, journalSize-j.end)
 }
 
-// record returns a record of the current round. It is valid until the next call.
+// record returns a record of the current generation. It is valid until the next call.
 func (j *journalFile) record(entries []*raft.Log) []byte {
 	e := codec.Encoder{Buf: append(j.buf[:0], make([]byte, journalHeader)...)}
 	for _, entry := range entries {
@@ -85,7 +85,7 @@ func (j *journalFile) record(entries []*raft.Log) []byte {
 		e.Bytes(entry.Extensions)
 	}
 	j.buf = e.Buf
-	binary.BigEndian.PutUint64(j.buf[4:], j.round)
+	binary.BigEndian.PutUint64(j.buf[4:], j.generation)
 	binary.BigEndian.PutUint32(j.buf[12:], uint32(len(j.buf)-journalHeader))
 	binary.BigEndian.PutUint32(j.buf, crc32.Checksum(j.buf[4:], checksums))
 	return j.buf
@@ -101,12 +101,13 @@ func (j *journalFile) append(entries []*raft.Log) error {
 	return syncData(j.file)
 }
 
-// clear begins a new round, unless the journal is empty.
+// clear begins a new generation, unless the journal is empty.
 func (j *journalFile) clear() error {
 	if j.end == journalPage {
 		return nil
 	}
-	j.round, j.end = rand.Uint64(), 0
+	j.generation = rand.Uint64()
+	j.end = 0
 	return j.append(nil)
 }
 
@@ -122,14 +123,14 @@ func readJournal(name string) ([]raft.Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	round, contents, ok := readRecord(data)
+	generation, contents, ok := readRecord(data)
 	if !ok || len(contents) > 0 || len(data) != journalSize {
 		return nil, &DamagedError{name, "its first page or its size is wrong"}
 	}
 	var entries []raft.Log
 	for at, end := journalPage, journalPage; at < len(data); at += journalPage {
 		of, contents, ok := readRecord(data[at:])
-		if !ok || of != round {
+		if !ok || of != generation {
 			continue
 		}
 		if at != end {
@@ -151,7 +152,7 @@ func readJournal(name string) ([]raft.Log, error) {
 }
 
 // readRecord reads the record at the start of data; ok is false if there is no whole one.
-func readRecord(data []byte) (round uint64, contents []byte, ok bool) {
+func readRecord(data []byte) (generation uint64, contents []byte, ok bool) {
 	if len(data) < journalHeader {
 		return 0, nil, false
 	}

@@ -35,7 +35,7 @@ func TestFilterRestoresNoGrantWithoutItsBan(t *testing.T) {
 		{"revocations of an unsafe part", "X B", "-X -B Y", "", viewers, ""},
 		{"access that exists anyway", "X R B", "-X -B", "", viewers, "R X"},
 	} {
-		for _, bans := range []int{0, 4, 100} { // which decide what the guard reads, and lists first
+		for _, bans := range []int{0, 4, 100} { // which decide what the safety check reads, and lists first
 			others := ""
 			for i := range bans {
 				others += " doc:b#banned@user:" + strings.Repeat("u", i+1)
@@ -54,7 +54,7 @@ func TestFilterRestoresNoGrantWithoutItsBan(t *testing.T) {
 	}
 }
 
-// The guard reads only the objects and times that can decide a gain, and must miss none of them.
+// The safety check reads only the objects and times that can decide a gain, and must miss none of them.
 func TestGuardFindsIndirectGains(t *testing.T) {
 	const schemaText = `use expiration
 		definition user {}
@@ -82,7 +82,7 @@ func TestGuardFindsIndirectGains(t *testing.T) {
 			w := newWorld(t)
 			w.apply(store.Transaction{Schema: new(schemaText)})
 			w.write(c.before)
-			others := "" // the guard reads all objects of a small change
+			others := "" // the safety check reads all objects of a small change
 			for id := 'a'; id <= 'z'; id++ {
 				others += fmt.Sprintf(" doc:b#banned@user:%c", id)
 			}

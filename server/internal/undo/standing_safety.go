@@ -59,7 +59,7 @@ func (y *replay) omitFor(undos standingUndos, r *Record, by cause) {
 	y.spared = nil
 }
 
-// compareWithJoint sets Unsafe and Safe, if the plan is an unsafe part of the joint undo.
+// compareWithJoint sets Unsafe and Safe, if the plan is an unsafe partial undo of the joint undo.
 func (p *Plan) compareWithJoint(ctx context.Context, src Source, now time.Time) error {
 	if len(p.standing) == 0 {
 		return nil
@@ -71,7 +71,7 @@ func (p *Plan) compareWithJoint(ctx context.Context, src Source, now time.Time) 
 	joint := w.replay
 	defer joint.Close()
 	p.skipReinstated(joint.newView(src, now))
-	g := &guard{plan: p, src: src, now: now, planned: p.newView(src, now), whole: joint.newView(src, now)}
+	g := &safetyCheck{plan: p, src: src, now: now, planned: p.newView(src, now), whole: joint.newView(src, now)}
 	p.Unsafe, err = g.result(g.run(ctx))
 	if p.Unsafe == nil {
 		return err
@@ -174,7 +174,7 @@ func (p *Plan) rollsBack(joint *view, relation []byte) bool {
 func (w *wholeUndo) jointSelection(ctx context.Context, now time.Time) (*Selection, error) {
 	p := w.plan
 	s := p.requested
-	s.Whole = s.Whole || p.OtherRevisions > 0 || p.keepsPart
+	s.Whole = s.Whole || p.OtherRevisions > 0 || p.splitsCommand
 	s.Actor = ""
 	if w.restrictsOutsideFilters(now) {
 		s.Filters = nil

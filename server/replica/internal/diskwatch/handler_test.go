@@ -11,8 +11,8 @@ import (
 	"github.com/pemba-authz/pemba/server/bubble"
 )
 
-// TestStallGuard stalls voter a for good. The disks of b and c work, except during an interruption.
-func TestStallGuard(t *testing.T) {
+// TestStallHandler stalls voter a for good. The disks of b and c work, except during an interruption.
+func TestStallHandler(t *testing.T) {
 	const limit, exitAfter = 8 * time.Second, 30 * time.Second
 	type leaders = map[raft.ServerID]raft.ServerID
 	elected := leaders{"b": "b", "c": "b"}
@@ -39,7 +39,7 @@ func TestStallGuard(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
 			exitedAt := 0
-			guard := &Guard{
+			handler := &StallHandler{
 				Disk: disk, Self: "a", Exits: !c.exitOff, Grace: exitAfter - limit, Timeout: limit, Logger: slog.New(slog.DiscardHandler),
 				Members: func() []raft.Server { return []raft.Server{{ID: "a"}, {ID: "b"}, {ID: "c"}} },
 				Test: func(_ context.Context, s raft.Server) (raft.ServerID, bool) {
@@ -50,7 +50,7 @@ func TestStallGuard(t *testing.T) {
 					cancel()
 				},
 			}
-			guard.Run(ctx)
+			handler.Run(ctx)
 			if exitedAt != c.exitsAt {
 				t.Errorf("%s: it exited in second %d, want %d", name, exitedAt, c.exitsAt)
 			}

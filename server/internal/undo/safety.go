@@ -15,11 +15,11 @@ import (
 	"github.com/pemba-authz/pemba/server/internal/accessdiff"
 )
 
-// A plan is a part if it leaves out something that the undo of its whole commands would write:
+// A plan is partial if it leaves out something that the undo of its whole commands would write:
 // because of a filter, a selection of some of their revisions, an excluded subject or a replaced
-// role. The guard compares its result with both the present state and that whole undo (whole.go).
+// role. The safety check compares its result with both the present state and that whole undo (whole.go).
 
-// Gain is a check that a part allows, but neither the present state nor the whole undo.
+// Gain is a check that a partial undo allows, but neither the present state nor the whole undo.
 type Gain struct {
 	Resource   engine.Object
 	Permission string
@@ -63,7 +63,7 @@ func (p *Plan) compareWithWhole(ctx context.Context, src Source, now time.Time, 
 		return nil, err
 	}
 	defer whole.Close()
-	g := &guard{plan: p, src: src, now: now, planned: planned, whole: whole.newView(src, now)}
+	g := &safetyCheck{plan: p, src: src, now: now, planned: planned, whole: whole.newView(src, now)}
 	err = g.run(ctx)
 	if err == nil {
 		err = g.runWithoutUncertain(ctx, whole)
@@ -72,7 +72,7 @@ func (p *Plan) compareWithWhole(ctx context.Context, src Source, now time.Time, 
 }
 
 // result takes the error of a run.
-func (g *guard) result(err error) (*Gain, error) {
+func (g *safetyCheck) result(err error) (*Gain, error) {
 	p := g.plan
 	if err := cmp.Or(p.Err(), g.whole.Err()); err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func (g *guard) result(err error) (*Gain, error) {
 // Ineffective only if nothing else is left to add, because that can reverse a real revocation.
 func (p *Plan) safeSelection(ctx context.Context, src Source) (*Selection, error) {
 	s := p.requested
-	splits := !s.Whole && (p.OtherRevisions > 0 || p.keepsPart)
+	splits := !s.Whole && (p.OtherRevisions > 0 || p.splitsCommand)
 	s.Whole = s.Whole || splits
 	switch {
 	case len(s.Filters) > 0:
@@ -159,7 +159,7 @@ func (p *Plan) withoutOthers(ctx context.Context, src Source, within Range) (pie
 	return pieces, nil
 }
 
-type guard struct {
+type safetyCheck struct {
 	plan           *Plan
 	src            Source
 	now            time.Time
@@ -169,10 +169,10 @@ type guard struct {
 
 var errFound = errors.New("a wrong gain was found")
 
-// run intersects what the part gains over the present with what it gains over the whole undo. It
-// lists the resources from the smaller difference, so that its cost follows the part if that is
+// run intersects what the plan gains over the present with what it gains over the whole undo. It
+// lists the resources from the smaller difference, so that its cost follows the plan if that is
 // one tenant of many, and the rest if that is one ban.
-func (g *guard) run(ctx context.Context) error {
+func (g *safetyCheck) run(ctx context.Context) error {
 	rest := 0
 	restricts := false
 	for key, action := range g.rest {
@@ -204,7 +204,7 @@ func (g *guard) run(ctx context.Context) error {
 }
 
 // runWithoutUncertain changes the whole undo; see retractions.go.
-func (g *guard) runWithoutUncertain(ctx context.Context, whole *replay) error {
+func (g *safetyCheck) runWithoutUncertain(ctx context.Context, whole *replay) error {
 	dropped, err := g.plan.dropUncertain(ctx, g.src, whole, g.now)
 	if err != nil || !dropped {
 		return err
@@ -213,7 +213,7 @@ func (g *guard) runWithoutUncertain(ctx context.Context, whole *replay) error {
 	return g.run(ctx)
 }
 
-func (g *guard) comparisons(s *schema.Schema, at time.Time) (overPresent, overWhole accessdiff.Comparison) {
+func (g *safetyCheck) comparisons(s *schema.Schema, at time.Time) (overPresent, overWhole accessdiff.Comparison) {
 	present := g.plan.config.Engine
 	present.Schema = s
 	present.Reader = engine.Overlay(g.src, nil)
@@ -238,7 +238,7 @@ const maxExpirations = 3
 var endOfTime = time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // times returns when to compare. A ban that expires only postpones a wrong gain.
-func (g *guard) times(s *schema.Schema) []time.Time {
+func (g *safetyCheck) times(s *schema.Schema) []time.Time {
 	if !slices.ContainsFunc(s.Relations(), g.isExpiringExclusion) {
 		return []time.Time{g.now}
 	}
@@ -258,7 +258,7 @@ func (g *guard) times(s *schema.Schema) []time.Time {
 	return slices.Concat([]time.Time{g.now}, ends, []time.Time{endOfTime})
 }
 
-func (g *guard) isExpiringExclusion(r *schema.Relation) bool {
+func (g *safetyCheck) isExpiringExclusion(r *schema.Relation) bool {
 	if !slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return a.Expiration }) {
 		return false
 	}
@@ -271,8 +271,8 @@ func (g *guard) isExpiringExclusion(r *schema.Relation) bool {
 }
 
 // rest yields the relationships in which the two results differ, with the action that leads from the
-// whole undo to the part.
-func (g *guard) rest(yield func(engine.Relationship, effect.Action) bool) {
+// whole undo to the plan.
+func (g *safetyCheck) rest(yield func(engine.Relationship, effect.Action) bool) {
 	for e := range g.whole.selected {
 		if action := g.whole.stateOf(e, e.have).action(g.planned.stateFor(e), g.now); action != 0 && !yield(e.key, action) {
 			return
@@ -285,7 +285,7 @@ func (g *guard) rest(yield func(engine.Relationship, effect.Action) bool) {
 	}
 }
 
-func (g *guard) restKeys(yield func(engine.Relationship, error) bool) {
+func (g *safetyCheck) restKeys(yield func(engine.Relationship, error) bool) {
 	for key := range g.rest {
 		if !yield(key, nil) {
 			return
@@ -297,7 +297,7 @@ func (g *guard) restKeys(yield func(engine.Relationship, error) bool) {
 }
 
 // intersect runs the other comparison for each resource on which the listed one has a gain.
-func (g *guard) intersect(ctx context.Context, listed, other accessdiff.Comparison) error {
+func (g *safetyCheck) intersect(ctx context.Context, listed, other accessdiff.Comparison) error {
 	defer listed.Close()
 	other.Streamed = nil
 	other.Unlisted = true

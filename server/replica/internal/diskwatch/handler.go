@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Guard decides what a member does about its stalled disk. Such a member still answers checks
+// StallHandler decides what a member does about its stalled disk. Such a member still answers checks
 // and heartbeats. If the others cannot commit without it, withdrawing would only add an outage of
 // checks to that of writes. So it asks the other voters to test their disks, whatever its role.
 //
@@ -21,7 +21,7 @@ import (
 //     dispensable for all of Grace. Disks that recover one after another thus cause no exit.
 //   - The guard never waits for this member's disk, raft's main loop or the logger.
 //   - Only availability depends on this rule.
-type Guard struct {
+type StallHandler struct {
 	Disk    *Watch
 	Self    raft.ServerID
 	Members func() []raft.Server
@@ -42,40 +42,40 @@ type Guard struct {
 const stallReviewEvery = time.Second
 
 // Withdrawn returns the current stall if the member is dispensable.
-func (g *Guard) Withdrawn() error {
-	if !g.dispensable.Load() {
+func (h *StallHandler) Withdrawn() error {
+	if !h.dispensable.Load() {
 		return nil
 	}
-	return g.Disk.Err()
+	return h.Disk.Err()
 }
 
 // Run handles stalls until ctx ends.
-func (g *Guard) Run(ctx context.Context) {
-	defer g.running.Wait()
+func (h *StallHandler) Run(ctx context.Context) {
+	defer h.running.Wait()
 	for ctx.Err() == nil {
 		select {
-		case <-g.Disk.Stalled():
-			g.handleStall(ctx)
+		case <-h.Disk.Stalled():
+			h.handleStall(ctx)
 		case <-ctx.Done():
 		}
 	}
 }
 
 // handleStall returns when the disk has recovered or ctx ends.
-func (g *Guard) handleStall(ctx context.Context) {
-	defer g.dispensable.Store(false)
-	g.log("a disk write is stalled: this node keeps answering checks unless the other voters can work without it")
+func (h *StallHandler) handleStall(ctx context.Context) {
+	defer h.dispensable.Store(false)
+	h.log("a disk write is stalled: this node keeps answering checks unless the other voters can work without it")
 	var since time.Duration // when the member became dispensable
-	for g.Disk.Stall() != nil {
-		dispensable := g.survey(ctx, formMajority)
-		before := g.dispensable.Swap(dispensable)
+	for h.Disk.Stall() != nil {
+		dispensable := h.survey(ctx, formMajority)
+		before := h.dispensable.Swap(dispensable)
 		if dispensable && !before {
-			since = g.Disk.ran()
-			g.log("a disk write is stalled: this node is not ready and does not lead, because the other voters can work without it")
+			since = h.Disk.ran()
+			h.log("a disk write is stalled: this node is not ready and does not lead, because the other voters can work without it")
 		}
-		if dispensable && g.Exits && g.Disk.ran()-since >= g.Grace && g.survey(ctx, haveLeader) {
-			if stall := g.Disk.Stall(); stall != nil {
-				g.Exit(stall)
+		if dispensable && h.Exits && h.Disk.ran()-since >= h.Grace && h.survey(ctx, haveLeader) {
+			if stall := h.Disk.Stall(); stall != nil {
+				h.Exit(stall)
 			}
 		}
 		select {
@@ -84,12 +84,12 @@ func (g *Guard) handleStall(ctx context.Context) {
 			return
 		}
 	}
-	g.running.Go(func() { g.Logger.Info("the disk has recovered: the stalled write completed") })
+	h.running.Go(func() { h.Logger.Info("the disk has recovered: the stalled write completed") })
 }
 
-func (g *Guard) log(message string) {
-	if stall := g.Disk.Stall(); stall != nil {
-		g.running.Go(func() { g.Logger.Error(message, "write", stall.What, "took", stall.Took.String()) })
+func (h *StallHandler) log(message string) {
+	if stall := h.Disk.Stall(); stall != nil {
+		h.running.Go(func() { h.Logger.Error(message, "write", stall.What, "took", stall.Took.String()) })
 	}
 }
 
@@ -112,26 +112,26 @@ func haveLeader(working workingVoters, majority int) bool {
 }
 
 // survey tests the other voters, and returns true as soon as those that have passed are sufficient.
-func (g *Guard) survey(ctx context.Context, sufficient func(working workingVoters, majority int) bool) bool {
-	ctx, cancel := context.WithTimeout(ctx, g.Timeout)
+func (h *StallHandler) survey(ctx context.Context, sufficient func(working workingVoters, majority int) bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, h.Timeout)
 	defer cancel()
 	type result struct {
 		id, leader raft.ServerID
 		passed     bool
 	}
-	servers := g.Members()
+	servers := h.Members()
 	results := make(chan result, len(servers))
 	var voters, asked int
 	for _, server := range servers {
 		if server.Suffrage == raft.Voter {
 			voters++
 		}
-		if server.Suffrage != raft.Voter || server.ID == g.Self {
+		if server.Suffrage != raft.Voter || server.ID == h.Self {
 			continue
 		}
 		asked++
-		g.running.Go(func() {
-			leader, passed := g.Test(ctx, server)
+		h.running.Go(func() {
+			leader, passed := h.Test(ctx, server)
 			results <- result{server.ID, leader, passed}
 		})
 	}
