@@ -53,7 +53,9 @@ type ConstraintJudge struct {
 func (j *ConstraintJudge) Add(t *schema.Type, r Relationship) {
 	if r.Resource != j.resource {
 		j.Done()
-		j.resource, j.typ, j.subjects = r.Resource, t, map[string][]Subject{}
+		j.resource = r.Resource
+		j.typ = t
+		j.subjects = map[string][]Subject{}
 	}
 	j.subjects[r.Relation] = append(j.subjects[r.Relation], r.Subject)
 }

@@ -175,7 +175,8 @@ func (k *contender) checkSubjects(r *restriction, budget int) bool {
 // verdict checks a subject, unless that takes more than the given reads. A subject without an
 // answer is a candidate, because the whole permission may still have one.
 func (o *operand) verdict(subject graph.Node, reads int) (level certainty, known bool) {
-	if level, known = o.verdicts[subject]; known {
+	level, known = o.verdicts[subject]
+	if known {
 		return level, true
 	}
 	e := o.verifier

@@ -159,7 +159,8 @@ func filterPage(after string, read func(after string) ([]Entry, bool, error), dr
 			return page, more, err
 		}
 		after = page[len(page)-1].ID
-		if page = slices.DeleteFunc(slices.Clone(page), drop); len(page) > 0 || !more {
+		page = slices.DeleteFunc(slices.Clone(page), drop)
+		if len(page) > 0 || !more {
 			return page, more, nil
 		}
 	}

@@ -176,7 +176,9 @@ func (w *walk) held(t *Trait, s *source, subject *Subject) (value, error) {
 	case schema.False:
 		v.truth, v.most = no, no
 	case schema.Unknown:
-		v.truth, v.most, v.missing = conditional, conditional, new(missing)
+		v.truth = conditional
+		v.most = conditional
+		v.missing = new(missing)
 	case schema.True:
 	}
 	return v, nil

@@ -24,7 +24,9 @@ func (c *compiler) link(g *graph) {
 		}
 	}
 	for _, r := range g.relations {
-		l.to, l.edges, l.entries = r, map[edgeKey]int{}, map[string]int{}
+		l.to = r
+		l.edges = map[edgeKey]int{}
+		l.entries = map[string]int{}
 		if r.IsPermission() {
 			l.feed(r.Plan, false)
 		} else {

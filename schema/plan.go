@@ -44,7 +44,8 @@ func simplify(x Expr) Expr {
 	case *Union:
 		var of []Expr
 		for _, y := range x.Of {
-			if y = simplify(y); !isNil(y) {
+			y = simplify(y)
+			if !isNil(y) {
 				of = append(of, y)
 			}
 		}
@@ -59,7 +60,8 @@ func simplify(x Expr) Expr {
 	case *Intersection:
 		of := make([]Expr, len(x.Of))
 		for i, y := range x.Of {
-			if of[i] = simplify(y); isNil(of[i]) {
+			of[i] = simplify(y)
+			if isNil(of[i]) {
 				return &Nil{}
 			}
 		}

@@ -69,7 +69,10 @@ func (c *compiler) resolveType(u *unit, d *syntax.Definition) bool {
 		default:
 			continue
 		}
-		m.rel.Type, m.rel.Name, m.rel.Pos, m.rel.Index = t, src.name.Name, src.name.Pos, len(c.s.relations)
+		m.rel.Type = t
+		m.rel.Name = src.name.Name
+		m.rel.Pos = src.name.Pos
+		m.rel.Index = len(c.s.relations)
 		t.Members = append(t.Members, m.rel)
 		t.byName[m.rel.Name] = m.rel
 		c.s.relations = append(c.s.relations, m.rel)

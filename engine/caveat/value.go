@@ -61,7 +61,9 @@ func (c Compiler) newParamType(t schema.ParamType) (*paramType, error) {
 	p := &paramType{text: t.Name}
 	switch t.Name {
 	case "any":
-		p.cel, p.coerce, p.item = cel.DynType, toAny, toAnyOrNull
+		p.cel = cel.DynType
+		p.coerce = toAny
+		p.item = toAnyOrNull
 	case "bool":
 		p.cel, p.coerce = cel.BoolType, toBool
 	case "string":
@@ -111,9 +113,13 @@ func (c Compiler) newCollection(t schema.ParamType) (*paramType, error) {
 func collectionOf(kind string, item *paramType) *paramType {
 	p := &paramType{text: kind + "<" + item.text + ">"}
 	if kind == "list" {
-		p.cel, p.coerce, p.old = cel.ListType(item.cel), toList(p.text, item.ofItem()), toList(p.text, item.byOldRules())
+		p.cel = cel.ListType(item.cel)
+		p.coerce = toList(p.text, item.ofItem())
+		p.old = toList(p.text, item.byOldRules())
 	} else {
-		p.cel, p.coerce, p.old = cel.MapType(cel.StringType, item.cel), toMap(p.text, item.ofItem()), toMap(p.text, item.byOldRules())
+		p.cel = cel.MapType(cel.StringType, item.cel)
+		p.coerce = toMap(p.text, item.ofItem())
+		p.old = toMap(p.text, item.byOldRules())
 	}
 	return p
 }

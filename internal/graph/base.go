@@ -142,7 +142,9 @@ func (b *Base) locate() {
 	b.blocks = make([]block, len(b.Blocks))
 	for i, e := range b.Blocks {
 		k := &b.blocks[i]
-		k.text, k.ends, k.slots = asString(array[byte](b, e.Text)), array[uint32](b, e.Ends), array[uint16](b, e.Slots)
+		k.text = asString(array[byte](b, e.Text))
+		k.ends = array[uint32](b, e.Ends)
+		k.slots = array[uint16](b, e.Slots)
 		b.firstIDs = append(b.firstIDs, strings.Clone(k.text[:k.ends[1]]))
 		for d, s := range e.Sides {
 			k.sides[d] = side{array[uint32](b, s.Starts), array[rowRef](b, s.Rows), array[uint32](b, s.Data)}

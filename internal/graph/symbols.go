@@ -40,7 +40,8 @@ func (s *symbols[K]) at(n uint32) K {
 	for n < s.first {
 		s = s.parent
 	}
-	if n -= s.first; int(n/symbolChunk) < len(s.chunks) {
+	n -= s.first
+	if int(n/symbolChunk) < len(s.chunks) {
 		return s.chunks[n/symbolChunk][n%symbolChunk]
 	}
 	return s.tail[int(n)-len(s.chunks)*symbolChunk]
@@ -79,7 +80,8 @@ func (s *symbols[K]) add(key K) uint32 {
 			}
 		}
 	}
-	if s.tail = append(s.tail, key); len(s.tail) == symbolChunk {
+	s.tail = append(s.tail, key)
+	if len(s.tail) == symbolChunk {
 		s.chunks, s.tail = append(s.chunks, (*[symbolChunk]K)(s.tail)), make([]K, 0, symbolChunk)
 	}
 	s.insert(s.hash(key)<<32 | uint64(n+1))

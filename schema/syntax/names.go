@@ -164,7 +164,9 @@ func distance(a, b string, limit int) int {
 		rows[0][j] = j
 	}
 	for i := 1; i <= len(a); i++ {
-		row, above, before := &rows[i%3], &rows[(i+2)%3], &rows[(i+1)%3]
+		row := &rows[i%3]
+		above := &rows[(i+2)%3]
+		before := &rows[(i+1)%3]
 		row[0] = i
 		least := i
 		for j := 1; j <= len(b); j++ {

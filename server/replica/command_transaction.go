@@ -233,7 +233,8 @@ func (e *encoder) document(u *store.DocumentUpdate) {
 func (d *decoder) document() store.DocumentUpdate {
 	u := store.DocumentUpdate{Key: d.String(), Class: store.Class(d.Byte())}
 	if d.Bool() {
-		if u.Value = d.Bytes(); u.Value == nil {
+		u.Value = d.Bytes()
+		if u.Value == nil {
 			u.Value = []byte{}
 		}
 	}

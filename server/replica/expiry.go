@@ -62,7 +62,8 @@ func (r *Replica) deleteExpired(ctx context.Context, at time.Time, only func(*en
 	for rel, err := range sn.Expiring(ctx) {
 		if err == nil && !rel.Trait.Alive(at) && (only == nil || only(&rel)) {
 			rel.Trait = cutoff
-			if batch = append(batch, rel); len(batch) == expiryBatch {
+			batch = append(batch, rel)
+			if len(batch) == expiryBatch {
 				err = r.proposeOwn(ctx, store.Transaction{Expired: batch})
 				batch = nil
 			}

@@ -81,7 +81,9 @@ func (i *Inspection) read(dir string, l *raftlog.Log) error {
 		if i.First == 0 {
 			i.First = e.Index
 		}
-		i.Last, i.LastTerm, i.LastTime = e.Index, e.Term, e.AppendedAt
+		i.Last = e.Index
+		i.LastTerm = e.Term
+		i.LastTime = e.AppendedAt
 		switch e.Type {
 		case raft.LogConfiguration:
 			i.Members = servers(raft.DecodeConfiguration(e.Data))
@@ -94,7 +96,9 @@ func (i *Inspection) read(dir string, l *raftlog.Log) error {
 			}
 		}
 	}
-	i.Cluster, i.Epoch, i.Lineage = h.Cluster, h.Epoch, h.Lineage
+	i.Cluster = h.Cluster
+	i.Epoch = h.Epoch
+	i.Lineage = h.Lineage
 	if err := i.readRivals(dir); err != nil {
 		return err
 	}
@@ -134,7 +138,9 @@ func (i *Inspection) readSnapshot(dir string, h *timeline.Timeline) error {
 	if err != nil || len(all) == 0 {
 		return err
 	}
-	i.Snapshot, i.Last, i.LastTerm = all[0].Index, all[0].Index, all[0].Term
+	i.Snapshot = all[0].Index
+	i.Last = all[0].Index
+	i.LastTerm = all[0].Term
 	i.Members = servers(all[0].Configuration)
 	if h.Cluster == 0 {
 		st, _, err := readSnapshot(&Config{Dir: dir, Logger: slog.New(slog.DiscardHandler)})

@@ -138,7 +138,8 @@ func refusalOf(err error) (*refusalForm, error) {
 		form.Kind, form.Text = wrapped, err.Error()
 	case isTyped(err):
 		var fault error
-		if form.Value, fault = json.Marshal(value); fault != nil {
+		form.Value, fault = json.Marshal(value)
+		if fault != nil {
 			return nil, fault
 		}
 	}

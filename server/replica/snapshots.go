@@ -339,7 +339,8 @@ type roomy struct {
 const roomyEvery = 16 << 20
 
 func (w *roomy) Write(p []byte) (int, error) {
-	if w.next -= len(p); w.next < 0 {
+	w.next -= len(p)
+	if w.next < 0 {
 		w.next = roomyEvery
 		need := w.r.config.minFree() / 4
 		if s := w.r.space.own(); s.below(need + roomyEvery) {

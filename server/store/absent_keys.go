@@ -67,7 +67,8 @@ func (g *gaps) look(key []byte) bool {
 	if g.covers(key) {
 		return true
 	}
-	if g.givenUp = g.seeks >= gapsTried && g.asked < gapsPay*g.seeks; g.givenUp {
+	g.givenUp = g.seeks >= gapsTried && g.asked < gapsPay*g.seeks
+	if g.givenUp {
 		return false
 	}
 	if g.walk == nil {

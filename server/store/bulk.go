@@ -39,7 +39,9 @@ func (v view) versions(floor func() Revision, visit func(*version) error) error 
 			return err
 		}
 		last.key, last.rev = append(last.key[:0], s.key()...), rev
-		last.value, last.mark, last.remove = value, s.mark(), s.removed()
+		last.value = value
+		last.mark = s.mark()
+		last.remove = s.removed()
 		if last.remove && rev <= oldest {
 			continue
 		}

@@ -123,7 +123,9 @@ func ParseLink(value []byte) (Link, error) {
 		return Link{}, errLink
 	}
 	l := Link{Number: form.Number, Revision: Revision(form.Revision), Time: at, Record: form.Record}
-	l.Previous, l.RedactedBy, l.Original = parseChainHash(form.Previous), form.RedactedBy, parseChainHash(form.Original)
+	l.Previous = parseChainHash(form.Previous)
+	l.RedactedBy = form.RedactedBy
+	l.Original = parseChainHash(form.Original)
 	for _, a := range form.Redacts {
 		l.Redacts = append(l.Redacts, Attestation{a.Number, parseChainHash(a.Digest)})
 	}
@@ -157,7 +159,8 @@ func chainAbove(key string, is func(string) bool) string {
 		if n < 0 {
 			return ""
 		}
-		if i += n; is(key[:i]) {
+		i += n
+		if is(key[:i]) {
 			return key[:i]
 		}
 	}

@@ -138,7 +138,8 @@ type encodedChange struct {
 }
 
 func (d *decoder) change() (c encodedChange) {
-	if c.op, c.key = Op(d.Byte()), d.Bytes(); c.op != Create {
+	c.op, c.key = Op(d.Byte()), d.Bytes()
+	if c.op != Create {
 		c.before = d.Bytes()
 	}
 	if c.op != Delete {
@@ -176,7 +177,8 @@ func appendChunks(entries []entry, table byte, rev Revision, value []byte) []ent
 	for chunk := 0; ; chunk++ {
 		n := min(len(value), maxChunk)
 		entries = append(entries, entry{key: chunkKey(table, rev, chunk), value: value[:n:n]})
-		if value = value[n:]; len(value) == 0 {
+		value = value[n:]
+		if len(value) == 0 {
 			return entries
 		}
 	}

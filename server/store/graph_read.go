@@ -47,7 +47,8 @@ func (sn *Snapshot) Find(resource engine.Object, relation string, subject engine
 	kind := graph.Kind{Type: resource.Type, Relation: relation, SubjectType: subject.Type, SubjectRelation: subject.Relation}
 	if sn.fromGraph(graph.Down, resource, kind, func(v *graph.View, row graph.Row) (err error) {
 		var trait graph.Trait
-		if trait, found = row.Find(v.Find(subject.Type, subject.ID)); found {
+		trait, found = row.Find(v.Find(subject.Type, subject.ID))
+		if found {
 			fields, err = trait.Decode()
 		}
 		return err
@@ -153,7 +154,8 @@ func rowPage(v *graph.View, row *graph.Row, after string, limit int) (page []eng
 			page = make([]engine.Entry, 0, capacity)
 		}
 		for _, n := range row.Nodes {
-			if more = len(page) == limit; more {
+			more = len(page) == limit
+			if more {
 				break
 			}
 			id := v.ID(n)

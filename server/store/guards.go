@@ -56,7 +56,9 @@ func (j *validator) guardEngine(g *Guard, r engine.Reader) engine.Engine {
 		Limits: engine.Limits{Depth: guardDepth, Reads: guardReads, CaveatCost: guardCaveatCost}, Strict: j.tx.OldRules, RejectCycles: true,
 	}
 	if j.tx.OldGuards || j.tx.OldRules {
-		e.TopDown, e.Limits.Reads, e.Limits.CaveatCost = true, oldGuardReads, 0
+		e.TopDown = true
+		e.Limits.Reads = oldGuardReads
+		e.Limits.CaveatCost = 0
 	}
 	return e
 }

@@ -106,7 +106,8 @@ func (v view) timeAfter(rev, to Revision) (at time.Time, err error) {
 	var fault error
 	err = v.revisions(tableChanges, rev, to, func(next Revision) bool {
 		var first stored // the first chunk is enough for the time
-		if first, _, fault = v.get(chunkKey(tableChanges, next, 0)); fault == nil {
+		first, _, fault = v.get(chunkKey(tableChanges, next, 0))
+		if fault == nil {
 			at, fault = decodeRecordTime(next, first.value)
 		}
 		return false
@@ -135,7 +136,8 @@ func (s *Store) prune() error {
 		if err != nil {
 			return err
 		}
-		if done = rev >= limit; done {
+		done = rev >= limit
+		if done {
 			break
 		}
 		s.pruned = rev

@@ -132,7 +132,10 @@ func (s *state) relationships() int64 {
 
 // advance applies a record to the state.
 func (s *state) advance(r *RecordReader) {
-	s.head, s.floor, s.time, s.hash = r.Revision, r.Floor, r.Time.UnixMilli(), r.Hash
+	s.head = r.Revision
+	s.floor = r.Floor
+	s.time = r.Time.UnixMilli()
+	s.hash = r.Hash
 	t := tally{state: s}
 	for c := range r.Changes(allChanges) {
 		t.change(&c)
@@ -227,7 +230,9 @@ func decodeState(value []byte) (*state, error) {
 		return nil, fmt.Errorf("store metadata has format %d, but this version supports formats %d to %d", format, minStateFormat, maxStateFormat)
 	}
 	s := newState()
-	s.head, s.floor, s.time = Revision(d.Uvarint()), Revision(d.Uvarint()), d.Varint()
+	s.head = Revision(d.Uvarint())
+	s.floor = Revision(d.Uvarint())
+	s.time = d.Varint()
 	s.hash = d.hash()
 	for n := d.Count(); n > 0 && d.Err == nil; n-- {
 		k := Kind{Type: d.String(), Relation: d.String(), SubjectType: d.String(), SubjectRelation: d.String(), Caveat: d.String()}

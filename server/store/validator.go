@@ -240,7 +240,10 @@ func (j *validator) updates() error {
 			} else if u.Op == Create && c.has { // the target of a move
 				first.before(refusal{i, &AlreadyExistsError{Relationship: u.Relationship}})
 			}
-			c.stamped, c.Relationship, c.has, c.after = true, u.Relationship, u.Op != Delete, values[i]
+			c.stamped = true
+			c.Relationship = u.Relationship
+			c.has = u.Op != Delete
+			c.after = values[i]
 			j.named[n] = c
 		}
 		return first

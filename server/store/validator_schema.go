@@ -27,7 +27,11 @@ func (s *Store) JudgeSchema(tx *Transaction) (Revision, error) {
 	}
 	defer sn.Close()
 	alone := *tx // the log decides the conditions, and remembers the result under a retry key
-	alone.Preconditions, alone.DocumentPreconditions, alone.Guards, alone.Documents, alone.Tuples = nil, nil, nil, nil, nil
+	alone.Preconditions = nil
+	alone.DocumentPreconditions = nil
+	alone.Guards = nil
+	alone.Documents = nil
+	alone.Tuples = nil
 	_, err = sn.Judge(context.Background(), alone)
 	return sn.rev, err
 }

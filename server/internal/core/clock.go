@@ -64,7 +64,8 @@ func (s *Backend) SnapshotAt(ctx context.Context, rev store.Revision) (*replica.
 // restrictExpirations makes a view refuse what expirations could change, if the clock is disputed.
 // The view keeps its time, so it refuses even after the clock has been corrected.
 func (s *Backend) restrictExpirations(a *ReadView) {
-	if a.ClockFault = s.Replica.ClockFault(); a.ClockFault == nil {
+	a.ClockFault = s.Replica.ClockFault()
+	if a.ClockFault == nil {
 		return
 	}
 	a.alsoRefuse(func(r *schema.Relation) error {

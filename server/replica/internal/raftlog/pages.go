@@ -113,7 +113,9 @@ func (p *logPages) walk(root uint64, leaf func([]byte) error) error {
 			return err
 		}
 		order := binary.NativeEndian
-		flags, elements, further := order.Uint16(header[8:]), int(order.Uint16(header[10:])), uint64(order.Uint32(header[12:]))
+		flags := order.Uint16(header[8:])
+		elements := int(order.Uint16(header[10:]))
+		further := uint64(order.Uint32(header[12:]))
 		switch {
 		case flags == branchPage:
 			page, err := p.read(id, pageHeaderSize+elements*pageElementSize)

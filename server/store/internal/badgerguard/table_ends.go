@@ -33,13 +33,15 @@ const lengthSize = 4
 // is.
 func skipBack(r io.ReaderAt, end int64) (int64, error) {
 	var length [lengthSize]byte
-	if end -= int64(len(length)); end < 0 {
+	end -= int64(len(length))
+	if end < 0 {
 		return 0, io.ErrUnexpectedEOF
 	}
 	if _, err := r.ReadAt(length[:], end); err != nil {
 		return 0, err
 	}
-	if end -= int64(binary.BigEndian.Uint32(length[:])); end < 0 {
+	end -= int64(binary.BigEndian.Uint32(length[:]))
+	if end < 0 {
 		return 0, io.ErrUnexpectedEOF
 	}
 	return end, nil

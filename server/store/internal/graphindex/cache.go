@@ -84,7 +84,8 @@ func (c *resultCache) find(key cacheKey) any {
 func (c *resultCache) put(key cacheKey, value any, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if bytes += cacheEntryBytes; bytes <= c.maxBytes/2 {
+	bytes += cacheEntryBytes
+	if bytes <= c.maxBytes/2 {
 		c.insert(key, cacheEntry{value, bytes})
 	}
 }

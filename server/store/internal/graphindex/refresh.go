@@ -154,7 +154,8 @@ func (b *backlog) add(n int, changes func() []graph.Change, maxBytes int64) {
 	if b == nil {
 		return
 	}
-	if b.bytes += int64(n) * changeBytes; b.bytes > maxBytes {
+	b.bytes += int64(n) * changeBytes
+	if b.bytes > maxBytes {
 		b.abort(errBacklog)
 		return
 	}
