@@ -81,7 +81,7 @@ func TestPagesCostTheirRows(t *testing.T) {
 		}
 		return counted.reads + counted.entries
 	}
-	if flattened, paged := cost(1000), cost(7); paged > 2*flattened {
-		t.Errorf("one page takes %d reads, and pages of 7 rows take %d", flattened, paged)
+	if whole, paged := cost(1000), cost(7); paged > 2*whole {
+		t.Errorf("one page takes %d reads, and pages of 7 rows take %d", whole, paged)
 	}
 }

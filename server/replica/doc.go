@@ -17,12 +17,15 @@
 //
 // Replica wires the components (components.go), carries writes to the log, and delegates the rest.
 // No component holds the Replica. Each one's comment states its job and its locks. All may use
-// lifecycle, localMember and node, which is raft. Otherwise, dependencies go only to the right:
+// lifecycle, localMember and node, which is raft. Otherwise, a component holds only those to its right:
 //
 //	autopilot, timekeeper ─> membership ─> survey ─> peers ─> timelineWatch
-//	hashComparer, spaceWatch, graphWatch ─> survey
+//	hashComparer, graphWatch ─> survey
+//	spaceWatch ─> diskSpace, survey
 //	discovery ─> peers
 //	autopilot, readBarrier ─> progress
+//
+// What else a component needs, such as proposing a command, it receives as a function.
 //
 // The rules that need neither raft's node nor the log's commands are packages under internal:
 //
@@ -36,8 +39,10 @@
 //	membership     membership.go                             changes of members and of the leader
 //	autopilot      autopilot_policy.go                       when a new member gets its vote
 //	progress       progress.go           diskwatch           replacing a leader that cannot serve
-//	(verifier)     verify.go             verification        finding damage, and what follows from it
+//	elections      elections.go          raftfix             timeouts that allow for slow disks
 //	diskSpace      space_checks.go       retention           free space, and how much history is kept
+//
+// Package verification finds damage, and states what follows from it. verify.go wires it.
 //
 // # The path of a write
 //

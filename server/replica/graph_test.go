@@ -39,7 +39,7 @@ func TestMemberWithoutGraphIsHealthy(t *testing.T) {
 	r := open(t, Config{InMemory: true})
 	sample := &store.GraphStats{Enabled: true, Problem: "the disk is full"}
 	var m Member
-	for r.graph.sample.Load() != sample { // repeat if watchGraph replaced it
+	for r.graph.sample.Load() != sample { // repeat if graphWatch.run replaced it
 		r.graph.sample.Store(sample)
 		m = r.survey.askMembers(t.Context(), nil).Members[0]
 	}

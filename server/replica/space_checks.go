@@ -13,7 +13,7 @@ import (
 //   - A write needs its reserve on every voter that has not stopped. Only the leader knows of the others.
 //   - Deletes may use most of that reserve, and raising the floor outlasts them, so space can be freed.
 //
-// It has no lock: the store and the membership are read once for each decision.
+// It has no lock: the store and the survey are read once for each decision.
 type diskSpace struct {
 	store         *store.Store // set when it is opened
 	dir           string

@@ -21,7 +21,7 @@ import (
 //
 //   - Only voters of the leader's current configuration count, each at most once, and only in the
 //     leader's term. The asker therefore gets no heartbeat if it counts.
-//   - The asker has read its term after every read of its batch began (Replica.askLeader), and is on
+//   - The asker has read its term after every read of its batch began (readBarrier.askLeader), and is on
 //     the leader's timeline (service.asker). A member that votes for a later leader raises its term
 //     first, and the vote is durable, so a restart does not lower it again.
 //   - An asker counts only for its own request, which shares its confirmation with no other read.
@@ -29,7 +29,7 @@ import (
 //     confirmation has its own channel for them, which a sender takes before it sends.
 //   - No clock takes part in the proof. Time only decides which voters are asked, and when to give up.
 //
-// This proves only who leads. Replica.confirmed also waits until the commit index is applied.
+// This proves only who leads. readBarrier.confirmed also waits until the commit index is applied.
 
 // Asker is the member that has asked for a read index, with its term. The zero value is none.
 type Asker struct {
