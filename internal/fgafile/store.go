@@ -26,6 +26,9 @@ type Store struct {
 	Unnamed    bool     // the file gives no name, so Name is that of the file
 	Tests      []*Test  // Checks and Lists again, by test
 	TupleFiles []string // paths of the files that it includes
+
+	modelPath             string
+	modelLine, modelLines int // the line of an inline model's key, and its number of lines; otherwise 0
 }
 
 // Test is one entry under "tests".
@@ -118,13 +121,18 @@ func ReadStore(path string) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{Name: cmp.Or(file.Name, filepath.Base(path)), Unnamed: file.Name == ""}
-	switch inline := file.Model.Tag == "!!str" && file.Model.Value != ""; {
+	inline := file.Model.Tag == "!!str" && file.Model.Value != ""
+	switch {
 	case inline == (file.ModelFile != ""):
 		return nil, fmt.Errorf("%s needs either model or model_file", path)
 	case inline:
+		s.modelPath = path
+		s.modelLine = file.Model.Line
+		s.modelLines = strings.Count(file.Model.Value, "\n") + 1
 		s.Model, err = parseModel(path, file.Model.Line+1, file.Model.Value, false)
 	default:
-		s.Model, err = ReadModel(beside(path, file.ModelFile))
+		s.modelPath = beside(path, file.ModelFile)
+		s.Model, err = ReadModel(s.modelPath)
 	}
 	if err != nil {
 		return nil, err

@@ -67,6 +67,10 @@ type Suite struct {
 	Warnings      []Problem // do not make the suite fail
 	Errors        []Problem // make the suite unusable
 
+	// The file of the schema's text, and the place of a position in that text.
+	SchemaFile  string
+	SchemaPlace func(line, column int) Place
+
 	seen map[engine.Relationship]Place // place of each relationship, by key
 }
 
@@ -118,6 +122,8 @@ func (s *Suite) Compile(file, text string, at func(line, column int) Place) {
 		s.Warn(at(w.Pos.Line, w.Pos.Column), "%s", w.Msg)
 	}
 	s.Schema = compiled
+	s.SchemaFile = file
+	s.SchemaPlace = at
 }
 
 // Add adds a relationship. It is an error if the relationship is repeated, or if

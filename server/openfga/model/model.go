@@ -39,7 +39,7 @@ func Compile(source *fga.AuthorizationModel, prefix Prefix, conditions schema.Ca
 	if err != nil {
 		return nil, err
 	}
-	compiled, err := schema.CompileTree(translate(source, prefix), schema.Options{Caveats: conditions})
+	compiled, err := schema.CompileTree(Translate(source, prefix), schema.Options{Caveats: conditions})
 	if faults, ok := errors.AsType[syntax.ErrorList](err); ok { // a tree has no lines to point to
 		err = errors.New(prefix.Reword(faults[0].Msg))
 	}

@@ -8,6 +8,7 @@ import (
 	fga "github.com/openfga/api/proto/openfga/v1"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema/syntax"
 )
 
 // Text prints a model in OpenFGA's modelling language. The model need not be valid.
@@ -122,4 +123,9 @@ func (m *Model) retellExpression(typeName, expression string) string {
 		}
 	}
 	return strings.Join(words, " ")
+}
+
+// ExpressionText prints a part of the tree that Translate returned for a stored type, in the modeling language.
+func (m *Model) ExpressionText(storedType string, x syntax.Expr) string {
+	return m.retellExpression(m.prefix.Type(storedType), syntax.ExprString(x))
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/pemba-authz/pemba/schema/syntax"
 )
 
-// translate returns the tree of the schema for a valid model.
-func translate(m *fga.AuthorizationModel, prefix Prefix) *syntax.File {
+// Translate returns the tree of the schema for a valid model.
+func Translate(m *fga.AuthorizationModel, prefix Prefix) *syntax.File {
 	file := &syntax.File{}
 	for _, name := range sortedKeys(m.GetConditions()) {
 		c := m.GetConditions()[name]

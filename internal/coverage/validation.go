@@ -1,0 +1,149 @@
+package coverage
+
+import (
+	"context"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/schema/syntax"
+	"github.com/pemba-authz/pemba/server/suite"
+	"github.com/pemba-authz/pemba/server/table"
+	"github.com/pemba-authz/pemba/server/typed"
+)
+
+var schemaLanguage = language{
+	caveat:     "caveat",
+	operators:  map[byte]string{'+': "+", '&': "&", '-': "-"},
+	typeName:   func(name string) string { return name },
+	operand:    func(_ string, x syntax.Expr) string { return syntax.ExprString(x) },
+	isRelation: func(*syntax.Permission) bool { return false },
+}
+
+// OfValidation returns the Suite of a validation file without errors. e is its engine, and file
+// names it in proposals.
+func OfValidation(s *suite.Suite, e engine.Engine, file string) (*Suite, error) {
+	sections := map[engine.State]string{engine.Yes: "assertTrue", engine.No: "assertFalse", engine.Conditional: "assertCaveated"}
+	return ofSuite(s, e, format{contexts: true, conditional: true, relations: true, propose: func(q question, answer engine.State) *Proposal {
+		text := engine.Relationship{Resource: q.resource, Relation: q.permission, Subject: q.subject}.String()
+		if len(q.context) > 0 {
+			text = "'" + strings.ReplaceAll(text+" with "+contextText(q.context), "'", "''") + "'"
+		}
+		return &Proposal{File: file, Section: sections[answer], Text: "- " + text}
+	}})
+}
+
+// OfDecisions returns the Suite of a decision table without errors, whose content is data.
+func OfDecisions(s *suite.Suite, e engine.Engine, data []byte) (*Suite, error) {
+	columns := []string{"resource", "permission", "subject", "expected"}
+	reader := table.Reader{Known: func(name string) bool { return slices.Contains(columns, typed.Fold(name)) }}
+	t, err := reader.Read(data)
+	if err != nil {
+		return nil, err
+	}
+	return ofSuite(s, e, format{conditional: true, relations: true, propose: func(q question, answer engine.State) *Proposal {
+		values := []string{q.resource.String(), q.permission, q.subject.String(), suite.Word(answer)}
+		row := make([]string, len(t.Head))
+		for i, name := range t.Head {
+			if column := slices.Index(columns, typed.Fold(name)); column >= 0 {
+				row[i] = values[column]
+			}
+		}
+		var text strings.Builder
+		w := csv.NewWriter(&text)
+		w.Comma = t.Separator
+		_ = w.WriteAll([][]string{row}) // the separator is one that was read, and a Builder cannot fail
+		return &Proposal{File: s.File, Text: strings.TrimSuffix(text.String(), "\n")}
+	}})
+}
+
+// OfSchema returns the Suite of a file that has a schema, but cannot have expectations.
+func OfSchema(s *suite.Suite, e engine.Engine) (*Suite, error) { return ofSuite(s, e, format{}) }
+
+func ofSuite(s *suite.Suite, e engine.Engine, proposals format) (*Suite, error) {
+	f := &fixture{reader: e.Reader, objects: objectsOf(s.Relationships), format: proposals}
+	for _, c := range s.Claims {
+		q := question{c.Resource, c.Permission, c.Subject, c.Context}
+		f.addContext(c.Context)
+		f.expect(s.Schema.Relation(c.Resource.Type, c.Permission), func(ctx context.Context, e engine.Engine) (string, error) {
+			answer, err := q.check(ctx, e)
+			return suite.Word(answer.State), err
+		})
+	}
+	for _, set := range s.Sets {
+		f.expect(s.Schema.Relation(set.Resource.Type, set.Permission), func(ctx context.Context, e engine.Engine) (string, error) {
+			return askSet(ctx, e, set)
+		})
+	}
+	out := &Suite{engine: e, language: schemaLanguage, tree: &syntax.File{}, fixtures: []*fixture{f}}
+	root := parseSource(s.SchemaFile, s.Schema.Source())
+	root.place = func(pos syntax.Pos) suite.Place { return s.SchemaPlace(pos.Line, pos.Column) }
+	return out, out.addSource(s, root, "", map[string]bool{})
+}
+
+// askSet returns the lines of an expected set.
+func askSet(ctx context.Context, e engine.Engine, set suite.SetClaim) (lines string, _ error) {
+	alone := &suite.Suite{Sets: []suite.SetClaim{set}}
+	for outcome, err := range alone.Run(ctx, e) {
+		if err != nil {
+			return "", err
+		}
+		if outcome.Failure != "" && len(outcome.Absent)+len(outcome.Surplus) == 0 {
+			return "", errors.New(outcome.Failure)
+		}
+		lines = strings.Join(outcome.Found, "\n")
+	}
+	return lines, nil
+}
+
+// addSource adds a text after its imports. name is its path as the compiler resolves it.
+func (s *Suite) addSource(from *suite.Suite, src *source, name string, seen map[string]bool) error {
+	for _, decl := range src.tree.Decls {
+		imported, ok := decl.(*syntax.Import)
+		if !ok {
+			continue
+		}
+		next := path.Join(path.Dir(name), imported.Path)
+		if seen[next] {
+			continue
+		}
+		seen[next] = true
+		file := from.Files.Path(from.SchemaFile, next)
+		text, err := from.Files.Open(file)
+		if err == nil {
+			err = s.addSource(from, parseSource(file, string(text)), next, seen)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	s.sources = append(s.sources, src)
+	s.tree.Decls = append(s.tree.Decls, src.tree.Decls...)
+	return nil
+}
+
+// parseSource parses a text that has compiled.
+func parseSource(file, text string) *source {
+	tree, _ := syntax.Parse(text)
+	src := &source{file: file, tree: tree, place: placeIn(file)}
+	for _, c := range tree.Comments {
+		for i, line := range strings.Split(strings.TrimSuffix(c.Text, "*/"), "\n") {
+			pos := syntax.Pos{Line: c.Pos.Line + i, Column: c.Pos.Column}
+			src.comments = append(src.comments, comment{pos: pos, text: strings.TrimLeft(line, " \t/*"), own: c.Own})
+		}
+	}
+	return src
+}
+
+func placeIn(file string) func(syntax.Pos) suite.Place {
+	return func(pos syntax.Pos) suite.Place { return suite.Place{File: file, Line: pos.Line, Column: pos.Column} }
+}
+
+func contextText(values map[string]any) string {
+	text, _ := json.Marshal(values) // they were decoded from JSON
+	return string(text)
+}
