@@ -35,6 +35,10 @@ func project(t *testing.T) string {
 			t.Fatal(err)
 		}
 	}
+	const untested = "schema: |\n  definition user {}\n  definition document {\n    relation viewer: user\n    permission view = viewer\n  }\n"
+	if err := os.WriteFile(filepath.Join(dir, "untested.yaml"), []byte(untested), 0o644); err != nil {
+		t.Fatal(err)
+	}
 	return dir
 }
 
@@ -75,7 +79,7 @@ func TestGitHubAction(t *testing.T) {
 	run := func(inputs map[string]string) (string, error) {
 		env := []string{"GITHUB_ACTION_PATH=" + folder}
 		for name, value := range action.Runs.Steps[0].Env {
-			input := regexp.MustCompile(`^\$\{\{ inputs\.(\w+) \}\}$`).FindStringSubmatch(value)
+			input := regexp.MustCompile(`^\$\{\{ inputs\.([\w-]+) \}\}$`).FindStringSubmatch(value)
 			if input == nil || action.Inputs[input[1]] == nil {
 				t.Fatalf("%s is %s", name, value)
 			}
@@ -106,6 +110,13 @@ func TestGitHubAction(t *testing.T) {
 	if len(shown) != 5 || shown[1] != "not good.yaml" || shown[2] != "8" || !strings.Contains(shown[4], "expected deny, got allow") {
 		t.Errorf("%q is shown of\n%s", shown, out)
 	}
+	for minimum, passes := range map[string]bool{"0": true, "50": false} {
+		out, err := run(map[string]string{"files": "untested.yaml", "version": version, "releases": at, "min-coverage": minimum})
+		shown := regexp.MustCompile("(?m)" + matcher.ProblemMatcher[1].Pattern[0].Regexp).FindStringSubmatch(out)
+		if (err == nil) != passes || len(shown) != 5 || shown[2] != "5" {
+			t.Errorf("minimum %s: %v, and %q is shown of\n%s", minimum, err, shown, out)
+		}
+	}
 	for want, inputs := range map[string]map[string]string{
 		"There is no pemba_9.9.9": {"files": ".", "version": "9.9.9", "releases": at},
 		"No files are named":      {"files": "\n", "version": version, "releases": at},
@@ -134,13 +145,17 @@ func TestGitLabTemplate(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir, at := project(t), releases(t)
-	for files, holds := range map[string]bool{"good.yaml": true, "good.yaml 'not good.yaml'": false} {
+	for files, holds := range map[string]bool{"good.yaml": true, "good.yaml 'not good.yaml'": false, "untested.yaml": false} {
 		named := version
 		if holds {
 			named = "v" + version // as the tag is called
 		}
 		given := map[string]string{"files": files, "version": named, "stage": "test", "releases": at}
-		filled := regexp.MustCompile(`\$\[\[ inputs\.(\w+) \]\]`).ReplaceAllStringFunc(body, func(use string) string {
+		measures := files == "untested.yaml"
+		if measures {
+			given["min-coverage"] = "50"
+		}
+		filled := regexp.MustCompile(`\$\[\[ inputs\.([\w-]+) \]\]`).ReplaceAllStringFunc(body, func(use string) string {
 			name := strings.Fields(use)[1][len("inputs."):]
 			if _, ok := spec.Spec.Inputs[name]; !ok {
 				t.Fatalf("there is no input %s", name)
@@ -161,6 +176,10 @@ func TestGitLabTemplate(t *testing.T) {
 		}
 		report, err := os.ReadFile(filepath.Join(dir, job.Artifacts.Reports["junit"]))
 		if err != nil || strings.Contains(string(report), "<failure") == holds {
+			t.Errorf("%s: %v\n%s", files, err, report)
+		}
+		report, err = os.ReadFile(filepath.Join(dir, job.Artifacts.Reports["codequality"]))
+		if err != nil || !json.Valid(report) || strings.Contains(string(report), `"begin": 5`) != measures {
 			t.Errorf("%s: %v\n%s", files, err, report)
 		}
 	}

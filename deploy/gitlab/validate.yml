@@ -10,6 +10,9 @@ spec:
       description: Files to validate, or directories of them, with spaces between
     version:
       description: Version of Pemba, such as 0.10.0
+    min-coverage:
+      description: Annotates the rules that no test protects, and fails below this percentage; 0 only annotates
+      default: ""
     stage:
       default: test
     releases:
@@ -24,8 +27,11 @@ pemba-validate:
     - version=$[[ inputs.version ]]; version=${version#v}; name=pemba_${version}_linux_$processor
     - for file in "$name.tar.gz" SHA256SUMS; do wget -q -O "/tmp/$file" "$[[ inputs.releases ]]/v$version/$file"; done
     - (cd /tmp && grep " $name.tar.gz\$" SHA256SUMS | sha256sum -c && tar -xzf "$name.tar.gz")
-    - /tmp/$name/pemba validate -o junit $[[ inputs.files ]] > pemba-validate.xml || { code=$?; "/tmp/$name/pemba" validate $[[ inputs.files ]] || true; exit $code; }
+    - minimum="$[[ inputs.min-coverage ]]"; validate() { "/tmp/$name/pemba" validate ${minimum:+"--min-coverage=$minimum"} "$@" $[[ inputs.files ]]; }
+    - if [ -n "$minimum" ]; then validate -o codequality > pemba-coverage.json || true; else echo '[]' > pemba-coverage.json; fi
+    - validate -o junit > pemba-validate.xml || { code=$?; validate || true; exit $code; }
   artifacts:
     when: always
     reports:
       junit: pemba-validate.xml
+      codequality: pemba-coverage.json

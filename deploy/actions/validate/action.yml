@@ -15,6 +15,9 @@ inputs:
   version:
     description: Version of Pemba, such as 0.10.0
     required: true
+  min-coverage:
+    description: Annotates the rules that no test protects, and fails below this percentage; 0 only annotates
+    default: ""
   releases:
     description: Where releases are, for machines that reach only a mirror
     default: https://github.com/pemba-authz/pemba/releases/download
@@ -25,5 +28,6 @@ runs:
       env:
         FILES: ${{ inputs.files }}
         VERSION: ${{ inputs.version }}
+        MIN_COVERAGE: ${{ inputs.min-coverage }}
         RELEASES: ${{ inputs.releases }}
       run: sh "$GITHUB_ACTION_PATH/validate.sh"

@@ -43,4 +43,4 @@ END
 [ $# -gt 0 ] || fail "No files are named: give the input files"
 
 echo "::add-matcher::$GITHUB_ACTION_PATH/matcher.json"
-"$folder/$name/pemba" validate -- "$@"
+"$folder/$name/pemba" validate ${MIN_COVERAGE:+"--min-coverage=$MIN_COVERAGE"} -- "$@"

@@ -20,6 +20,8 @@ var nonEmptyFlags = []string{
 	// They limit a grant or a key, or require authentication.
 	"caveat", "expiration-time", "expires-at", "documents", "stores", "types", "writes",
 	"grpc-preshared-key", "key-file", "tls-client-ca", "trust-addresses",
+	// It sets a threshold.
+	"min-coverage",
 	// They select a time.
 	"at", "from", "history", "revision", "since", "to", "until",
 	// They select a target.

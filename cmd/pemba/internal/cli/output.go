@@ -20,13 +20,13 @@ import (
 
 var formats = []string{"auto", "table", "json", "jsonl", "yaml", "csv"}
 
-// ExtraFormat is the annotation of a command that prints one format more.
+// ExtraFormat is the annotation of a command that prints further formats, separated by spaces.
 const ExtraFormat = "format"
 
 func (a *App) checkFormat(c *cobra.Command) error {
 	known := formats
 	if extra := c.Annotations[ExtraFormat]; extra != "" {
-		known = append(slices.Clone(known), extra)
+		known = slices.Concat(known, strings.Fields(extra))
 	}
 	if !slices.Contains(known, a.Format) {
 		return Usagef("-o %s: the formats are %s", a.Format, strings.Join(known, ", "))

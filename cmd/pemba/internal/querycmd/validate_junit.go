@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/pemba-authz/pemba/internal/coverage"
 )
 
 // The part of the JUnit format that build servers read.
@@ -21,6 +23,7 @@ type (
 		Tests    int         `xml:"tests,attr"`
 		Failures int         `xml:"failures,attr"`
 		Errors   int         `xml:"errors,attr"`
+		Skipped  int         `xml:"skipped,attr,omitempty"`
 		Time     string      `xml:"time,attr"` // seconds
 		Cases    []junitCase `xml:"testcase"`
 	}
@@ -29,6 +32,7 @@ type (
 		Name    string      `xml:"name,attr"`
 		Failure *junitFault `xml:"failure,omitempty"`
 		Error   *junitFault `xml:"error,omitempty"`
+		Skipped *junitFault `xml:"skipped,omitempty"`
 	}
 	junitFault struct {
 		Message string `xml:"message,attr"`
@@ -36,7 +40,35 @@ type (
 	}
 )
 
-func printJUnit(w io.Writer, reports []report) error {
+func (all *junitSuites) add(s junitSuite) {
+	s.Tests = len(s.Cases)
+	all.Tests += s.Tests
+	all.Failures += s.Failures
+	all.Errors += s.Errors
+	all.Suites = append(all.Suites, s)
+}
+
+// junit has a case for each rule. An untested one fails only if the minimum is missed, so that the
+// report agrees with the exit code.
+func (c *coverageResult) junit() junitSuite {
+	s := junitSuite{Name: "coverage", Time: fmt.Sprintf("%.3f", c.took.Seconds())}
+	for _, it := range c.items() {
+		one := junitCase{Class: "coverage", Name: it.name()}
+		fault := &junitFault{Message: it.Message, Text: it.advice()}
+		switch {
+		case c.belowMinimum() && (it.Result == string(coverage.Untested) || it.Coverage != nil):
+			one.Failure = fault
+			s.Failures++
+		case it.Result != string(coverage.Tested) && it.Coverage == nil:
+			one.Skipped = fault
+			s.Skipped++
+		}
+		s.Cases = append(s.Cases, one)
+	}
+	return s
+}
+
+func printJUnit(w io.Writer, reports []report, covered *coverageResult) error {
 	var all junitSuites
 	for _, r := range reports {
 		s := junitSuite{Name: r.file, Time: fmt.Sprintf("%.3f", r.took.Round(time.Millisecond).Seconds())}
@@ -53,11 +85,10 @@ func printJUnit(w io.Writer, reports []report) error {
 			}
 			s.Cases = append(s.Cases, c)
 		}
-		s.Tests = len(s.Cases)
-		all.Tests += s.Tests
-		all.Failures += s.Failures
-		all.Errors += s.Errors
-		all.Suites = append(all.Suites, s)
+		all.add(s)
+	}
+	if covered != nil {
+		all.add(covered.junit())
 	}
 	if _, err := io.WriteString(w, xml.Header); err != nil {
 		return err

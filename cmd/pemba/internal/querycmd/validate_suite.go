@@ -14,8 +14,7 @@ import (
 // runSuite answers every claim of a suite without errors, and explains those that
 // do not hold.
 func runSuite(ctx context.Context, s *suite.Suite, now time.Time) ([]outcome, error) {
-	e := s.Engine(now)
-	e.Limits.CaveatCost = server.DefaultCaveatCost
+	e := suiteEngine(s, now)
 	outcomes := make([]outcome, 0, len(s.Claims)+len(s.Sets))
 	for o, err := range s.Run(ctx, e) {
 		if err != nil {
@@ -36,6 +35,12 @@ func runSuite(ctx context.Context, s *suite.Suite, now time.Time) ([]outcome, er
 		}
 	}
 	return outcomes, nil
+}
+
+func suiteEngine(s *suite.Suite, now time.Time) engine.Engine {
+	e := s.Engine(now)
+	e.Limits.CaveatCost = server.DefaultCaveatCost
+	return e
 }
 
 func marked(mark string, lines []string) []string {
