@@ -39,3 +39,19 @@ func TestDocsModels(t *testing.T) {
 		}
 	}
 }
+
+// TestExamplesAreCovered requires a test for every rule of every example.
+func TestExamplesAreCovered(t *testing.T) {
+	files := []string{"../../examples/models"}
+	for _, pattern := range []string{"*.zed", "*_test.yaml"} {
+		found, err := filepath.Glob("../../examples/*/" + pattern)
+		if err != nil || len(found) == 0 {
+			t.Fatalf("%s: %v, %v", pattern, found, err)
+		}
+		files = append(files, found...)
+	}
+	out, err := exec.CommandContext(t.Context(), "pemba", append([]string{"validate", "--min-coverage=100"}, files...)...).CombinedOutput()
+	if err != nil || strings.Contains(string(out), "EXEMPTION") {
+		t.Fatalf("%v\n%s", err, out)
+	}
+}

@@ -18,10 +18,12 @@ relationships: |-
   forum:general#banned@user:eve
   post:hello#forum@forum:general
   post:hello#author@user:eve
+  post:draft#author@user:bo
 assertions:
   assertTrue:
     - forum:general#view@user:ana
     - post:hello#view@user:ana
+    - post:draft#view@user:bo # his own, in no forum yet
   assertFalse:
     - forum:general#view@user:eve # despite the wildcard
     - post:hello#view@user:eve # despite being the author

@@ -30,6 +30,7 @@ assertions:
   assertTrue:
     - document:plan#view@user:ana
     - document:plan#view@user:bo
+    - tenant:acme#access@user:ana # an administrator needs no membership
   assertFalse:
     - document:plan#view@user:cy # a member without a grant
     - document:plan#view@user:eve # a grant without membership

@@ -14,10 +14,12 @@ relationships: |-
   document:handbook#viewer@user:*
   document:homepage#viewer@user:*
   document:homepage#viewer@anonymous:*
+  document:draft#editor@user:ana
 assertions:
   assertTrue:
     - document:handbook#view@user:eve
     - document:homepage#view@anonymous:visitor
+    - document:draft#view@user:ana # through edit
   assertFalse:
     - document:handbook#view@anonymous:visitor
     - document:homepage#edit@user:eve

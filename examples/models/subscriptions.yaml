@@ -54,14 +54,22 @@ relationships: |-
   subscription:trial#company@company:acme
   subscription:trial#active@user:*[expiration:2020-01-01T00:00:00Z]
   subscription:trial#seat@user:bo
+  model:costs#subscription@subscription:pro
+  model:costs#viewer@user:bo
+  model:salaries#subscription@subscription:pro
 assertions:
   assertTrue:
     - diagram:funnel#edit@user:bo
     - diagram:funnel#view@user:bo
     - model:sales#share@user:ana
+    - model:costs#view@user:bo
+    - company:acme#access@user:ana # an administrator needs no membership
   assertFalse:
     - diagram:funnel#view@user:ana # no seat or role
     - diagram:funnel#view@user:cy # no seat
     - diagram:funnel#view@user:eve # not in the company
     - model:sales#share@user:bo
+    - model:sales#edit@user:cy # an editor without a seat
+    - model:costs#edit@user:bo # only a viewer
+    - model:salaries#view@user:bo # a seat without a role
     - subscription:trial#access@user:bo # expired

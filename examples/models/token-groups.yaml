@@ -14,9 +14,11 @@ schema: |-
 relationships: |-
   document:handbook#viewer@group:engineering#member
   document:handbook#banned@group:contractors#member
+  document:handbook#viewer@group:contractors#member
 assertions:
   assertTrue:
     - document:handbook#view@group:engineering#member
   assertFalse:
     - document:handbook#view@group:sales#member
+    - document:handbook#view@group:contractors#member # the ban overrides the grant
     - document:handbook#view@user:bo # without the groups of his token
