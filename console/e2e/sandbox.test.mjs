@@ -52,3 +52,37 @@ export const sandbox = () => scenario(['--bootstrap', join(repository, 'testdata
   await go(page, '/workbench/sandbox?new', 'Sandbox')
   await until(async () => (await page.locator('.cm-content').textContent()).trim() === '', () => 'it does not begin empty')
 })
+
+export const coverage = () => scenario([], async ({ page }) => {
+  await go(page, '/workbench/sandbox', 'Sandbox')
+  await page.getByRole('button', { name: 'Measure coverage' }).click()
+  const section = page.getByRole('region', { name: 'Coverage' })
+  const tested = async () => Number(/(\d+) of/.exec(await section.getByRole('status').textContent())[1])
+  const marks = page.locator('.app-untested')
+  await marks.first().waitFor()
+  const before = await tested()
+  assert.match(await marks.first().evaluate((mark) => getComputedStyle(mark).textDecorationStyle), /dotted/)
+
+  // A mark in the editor and an entry of the list select each other.
+  await marks.first().click()
+  const open = section.getByRole('listitem').filter({ has: page.getByRole('button', { expanded: true }) })
+  assert.ok((await open.textContent()).includes(await marks.first().textContent()))
+  for (const rule of await section.getByRole('button', { name: /No test fails if/ }).all()) {
+    await rule.click()
+    await until(async () => (await rule.getAttribute('aria-expanded')) === 'true', () => 'the rule is not selected')
+    if (await section.getByRole('button', { name: 'Add expectation' }).isVisible()) break
+  }
+  await audit(page, 'sandbox-coverage')
+  const proposed = await open.getByText(/^- /).textContent()
+  await section.getByRole('button', { name: 'Add expectation' }).click()
+  await page.getByText('5 passed, 0 failed').waitFor()
+  assert.ok(await tested() > before)
+  await page.getByRole('tab', { name: 'Assertions' }).click()
+  await page.locator('.cm-content').getByText(proposed.slice(2)).waitFor()
+
+  await page.locator('.cm-content').click()
+  await page.keyboard.press('Control+a')
+  await page.keyboard.insertText('assertTrue: [document:budget#view@user:nobody]')
+  await page.getByRole('button', { name: 'Measure coverage' }).click()
+  await section.getByText('Coverage is measured when all expectations pass.').waitFor()
+})

@@ -10,7 +10,7 @@ export const filesOf = (f: SandboxFilesJson | undefined): Files => ({
   schemaText: f?.schemaText ?? '', relationships: f?.relationships ?? '', assertions: f?.assertions ?? '', expectedRelations: f?.expectedRelations ?? '',
 })
 
-export const useRunSandbox = () => useMutation({ mutationFn: (files: Files) => post<RunSandboxResponseJson>(path + 'run', { files }) })
+export const useRunSandbox = () => useMutation({ mutationFn: (request: { files: Files; coverage: boolean }) => post<RunSandboxResponseJson>(path + 'run', request) })
 export const useStartSandbox = () => useMutation({ mutationFn: () => post<StartSandboxResponseJson>(path + 'start', { consistency: consistency() }) })
 export const useImportSandbox = () => useMutation({ mutationFn: (file: string) => post<ImportSandboxResponseJson>(path + 'import', { file }) })
 export const useExportSandbox = () => useMutation({ mutationFn: (files: Files) => post<ExportSandboxResponseJson>(path + 'export', { files }) })

@@ -85,7 +85,10 @@ func (s *sandboxService) RunSandbox(ctx context.Context, r *consolev1.RunSandbox
 				resp.Failed++
 			}
 		}
-		return nil
+		if r.Coverage && resp.Failed == 0 {
+			resp.Coverage, err = b.coverage(ctx, e)
+		}
+		return err
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf16"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -56,5 +57,41 @@ func TestLineRoom(t *testing.T) {
 		if len(some) != test.some || more != test.more || room.lines != test.lines-test.some || room.bytes != test.bytes-10*test.some {
 			t.Errorf("%v: %d lines and %d more, room for %v", test, len(some), more, room)
 		}
+	}
+}
+
+func TestSandboxCoverage(t *testing.T) {
+	s := newSandboxService(newAPI(t))
+	files := &consolev1.SandboxFiles{
+		SchemaText:    "definition user {} // é😀\ndefinition doc {\n relation reader: user\n relation banned: user\n permission view = reader - banned\n}",
+		Relationships: "doc:a#reader@user:ana\ndoc:a#reader@user:eve\ndoc:a#banned@user:eve",
+		Assertions:    "assertTrue: [doc:a#view@user:ana]",
+	}
+	run := func(coverage bool) *consolev1.SandboxCoverage {
+		resp, err := s.RunSandbox(t.Context(), &consolev1.RunSandboxRequest{Files: files, Coverage: coverage})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return resp.Coverage
+	}
+	got := run(true)
+	if got.GetPercent() != 50 || len(got.Rules) != 1 {
+		t.Fatalf("the coverage is %v", got)
+	}
+	rule := got.Rules[0]
+	marked := string(utf16.Decode(utf16.Encode([]rune(files.SchemaText))[rule.Range.From:rule.Range.To]))
+	if marked != "banned" || !rule.Restriction {
+		t.Errorf("%q is marked for %v", marked, rule)
+	}
+	files.Assertions += "\n" + rule.Section + ":\n" + rule.Expectation
+	if got := run(true); got.GetPercent() != 100 {
+		t.Errorf("with the proposal, the coverage is %v", got)
+	}
+	if got := run(false); got != nil {
+		t.Errorf("unasked, the coverage is %v", got)
+	}
+	files.Relationships = ""
+	if got := run(true); got != nil {
+		t.Errorf("although an assertion fails, the coverage is %v", got)
 	}
 }

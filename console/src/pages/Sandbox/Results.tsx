@@ -1,4 +1,4 @@
-import { useState } from 'react'
+import { useState, type ReactNode } from 'react'
 import { Alert, Badge, Button, Group, Stack, Text, Title } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { checkSandbox } from '../../api/sandbox'
@@ -17,7 +17,7 @@ import { Problems } from '../Schema/Problems'
 const t = texts.sandbox
 
 /** Results is what became of the assertions and expected relations of files; old is whether one was changed since. */
-export function Results({ files, run, old, busy, onGo }: { files: Files; run: RunSandboxResponseJson | undefined; old: boolean; busy: boolean; onGo: (p: SandboxProblemJson) => void }) {
+export function Results({ files, run, old, busy, onGo, children }: { files: Files; run: RunSandboxResponseJson | undefined; old: boolean; busy: boolean; onGo: (p: SandboxProblemJson) => void; children?: ReactNode }) {
   const [asked, setAsked] = useState<string>()
   if (busy) return <Loading rows={4} label={t.running} />
   if (!run) return <Empty kind="nothing" title={t.never}>{t.neverHint}</Empty>
@@ -33,6 +33,7 @@ export function Results({ files, run, old, busy, onGo }: { files: Files; run: Ru
           <Problems problems={problems.flatMap((p) => (p.problem ? [p.problem] : []))} onGo={(q) => { const p = problems.find((x) => x.problem === q); if (p) onGo(p) }} />
         </section>
       )}
+      {children}
       <section aria-labelledby="sandbox-results">
         <Group justify="space-between">
           <Title order={2} size="h5" id="sandbox-results">{t.results}</Title>

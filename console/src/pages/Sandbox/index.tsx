@@ -3,7 +3,8 @@ import { Alert, Button, FileButton, Group, Paper, Tabs, Text } from '@mantine/co
 import { getRouteApi } from '@tanstack/react-router'
 import { yaml } from '../../schema/yaml'
 import { filesOf, useExportSandbox, useImportSandbox, useRunSandbox, useStartSandbox } from '../../api/sandbox'
-import type { SandboxFileJson, SandboxProblemJson } from '../../api/gen/pemba/console/v1/sandbox_pb'
+import type { SandboxFileJson, SandboxProblemJson, UntestedRuleJson } from '../../api/gen/pemba/console/v1/sandbox_pb'
+import { announce } from '../../components/Announcer'
 import { Confirm } from '../../components/Confirm'
 import { Refused } from '../../components/Failure'
 import { Leaving } from '../../components/Leaving'
@@ -13,6 +14,8 @@ import { texts } from '../../lib/texts'
 import { Editor, type Handle } from '../../schema/Editor'
 import { schemaSupport } from '../../schema/language'
 import { emptyFiles, exampleFiles, type Files } from '../../schema/sandboxExample'
+import { addExpectation } from './addExpectation'
+import { Coverage } from './Coverage'
 import { Results } from './Results'
 
 const route = getRouteApi('/shell/workbench/sandbox')
@@ -37,6 +40,7 @@ export function Sandbox() {
   const [round, setRound] = useState(0) // a new editor for each
   const [asking, setAsking] = useState<'live' | 'clear'>()
   const [opening, setOpening] = useState<File>()
+  const [selected, setSelected] = useState<UntestedRuleJson>()
   const editor = useRef<Handle>(null)
   const sameAgain = useRef<() => void>(null) // lets one choose a file twice
   const run = useRunSandbox()
@@ -44,11 +48,12 @@ export function Sandbox() {
   const load = useImportSandbox()
   const save = useExportSandbox()
   const forget = () => { for (const one of [run, start, load, save]) one.reset() } // of an action before
-  const again = () => {
+  const runFiles = (next: Files, coverage: boolean) => {
     forget()
-    setEntered(files)
-    run.mutate(files)
+    setEntered(next)
+    run.mutate({ files: next, coverage })
   }
+  const again = () => runFiles(files, false)
   const show = (key: Key) => {
     setEntered(files)
     setTab(key)
@@ -86,13 +91,36 @@ export function Sandbox() {
     // The editor of the other file stands there only after this.
     setTimeout(() => editor.current?.goTo(p.problem?.range?.from ?? 0, p.problem?.range?.to))
   }
+  const rules = run.data?.coverage?.rules
+  const showRule = (rule: UntestedRuleJson) => {
+    setSelected(rule)
+    show('schemaText')
+    setTimeout(() => editor.current?.goTo(rule.range?.from ?? 0, rule.range?.to))
+  }
+  const addProposal = (rule: UntestedRuleJson) => {
+    const next = { ...files, assertions: addExpectation(files.assertions, rule.section ?? '', rule.expectation ?? '') }
+    setFiles(next)
+    if (tab === 'assertions') editor.current?.replace(next.assertions)
+    runFiles(next, true)
+    announce(t.coverage.added)
+  }
   const dirty = !same(files, kept)
-  const ran = run.variables ?? files
+  const ran = run.variables?.files ?? files
   const current = order.find((o) => o.key === tab)
   const fitting = entered[tab] === ran[tab] // else the places are those of another text
   const marks = useMemo(() => (run.data?.problems ?? []).filter((p) => fitting && p.file === current?.file && p.problem?.range).map(({ problem: p }) => ({
     from: p?.range?.from ?? 0, to: p?.range?.to ?? 0, severity: p?.severity === 'SEVERITY_ERROR' ? ('error' as const) : ('warning' as const), message: p?.message ?? '',
   })), [run.data, current, fitting])
+  const diagnostics = useMemo(() => [...marks, ...(fitting && tab === 'schemaText' ? rules ?? [] : []).map((r) => ({
+    from: r.range?.from ?? 0, to: r.range?.to ?? 0, severity: 'info' as const, markClass: 'app-untested', message: r.sentence ?? '',
+  }))], [marks, rules, fitting, tab])
+  // A group contains its operands, so the shortest rule at the cursor is meant.
+  const selectRuleAt = (at: number) => {
+    if (tab !== 'schemaText' || files.schemaText !== ran.schemaText) return
+    const length = (r: UntestedRuleJson) => (r.range?.to ?? 0) - (r.range?.from ?? 0)
+    const around = (rules ?? []).filter((r) => (r.range?.from ?? 0) <= at && at <= (r.range?.to ?? 0))
+    setSelected((now) => (now && now.range?.to === at && around.includes(now) ? now : around.sort((a, b) => length(a) - length(b))[0] ?? now))
+  }
   const failed = [{ of: run, what: t.run }, { of: start, what: t.live }, { of: load, what: t.open }, { of: save, what: t.save }].find((a) => a.of.isError)
   const count = (file: SandboxFileJson) => (run.data?.problems ?? []).filter((p) => p.file === file).length
   return (
@@ -102,6 +130,7 @@ export function Sandbox() {
         <FileButton resetRef={sameAgain} onChange={choose} accept=".yaml,.yml">{(props) => <Button {...props} variant="default" loading={load.isPending}>{t.open}</Button>}</FileButton>
         <Button variant="default" onClick={() => { store().catch(() => undefined) }} loading={save.isPending}>{t.save}</Button>
         <Button variant="default" onClick={() => setAsking('clear')}>{t.clear}</Button>
+        <Button variant="default" onClick={() => runFiles(files, true)} disabled={run.isPending}>{t.measure}</Button>
         <Button onClick={again} loading={run.isPending}>{t.run}</Button>
       </>
     }>
@@ -112,7 +141,7 @@ export function Sandbox() {
           {order.map((o) => (
             <Tabs.Panel key={o.key} value={o.key} className="app-sandbox-panel">
               <Paper withBorder className="app-schema-editor app-fill">
-                <Editor key={`${o.key} ${round}`} ref={editor} label={o.label} value={files[o.key]} onChange={(v) => setFiles((f) => ({ ...f, [o.key]: v }))} diagnostics={marks}
+                <Editor key={`${o.key} ${round}`} ref={editor} label={o.label} value={files[o.key]} onChange={(v) => setFiles((f) => ({ ...f, [o.key]: v }))} diagnostics={diagnostics} onCursor={selectRuleAt}
                   extensions={o.key === 'schemaText' ? [schemaSupport()] : o.key === 'relationships' ? [] : [yaml]} />
               </Paper>
             </Tabs.Panel>
@@ -122,7 +151,11 @@ export function Sandbox() {
         <div className="app-sandbox-results">
           {start.isSuccess && !start.data.files?.schemaText && <Alert color="yellow" variant="light" mb="xs" title={t.noLive} />}
           {failed && <Refused error={failed.of.error} what={failed.what} permission={texts.workbench.permission} />}
-          {!failed && <Results files={ran} run={run.data} old={!same(files, ran)} busy={run.isPending} onGo={go} />}
+          {!failed && (
+            <Results files={ran} run={run.data} old={!same(files, ran)} busy={run.isPending} onGo={go}>
+              {run.variables?.coverage && <Coverage coverage={run.data?.coverage} selected={selected} old={!same(files, ran)} onSelect={showRule} onAdd={addProposal} />}
+            </Results>
+          )}
         </div>
       </div>
       <Confirm opened={asking === 'live'} onClose={() => setAsking(undefined)} title={t.live} action={t.live} danger={false} stored={false} onConfirm={copyLiveSchema}>{t.liveEffect}</Confirm>

@@ -244,8 +244,10 @@ func (x *StartSandboxResponse) GetFiles() *SandboxFiles {
 }
 
 type RunSandboxRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Files         *SandboxFiles          `protobuf:"bytes,1,opt,name=files,proto3" json:"files,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Files *SandboxFiles          `protobuf:"bytes,1,opt,name=files,proto3" json:"files,omitempty"`
+	// coverage also asks which rules of the schema no expectation protects.
+	Coverage      bool `protobuf:"varint,2,opt,name=coverage,proto3" json:"coverage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -287,14 +289,23 @@ func (x *RunSandboxRequest) GetFiles() *SandboxFiles {
 	return nil
 }
 
+func (x *RunSandboxRequest) GetCoverage() bool {
+	if x != nil {
+		return x.Coverage
+	}
+	return false
+}
+
 type RunSandboxResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// problems are at most 1,000. If one of them is an error, nothing was run.
 	Problems []*SandboxProblem `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
 	// results are the assertions in their order, then the expected relations.
-	Results       []*SandboxResult `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
-	Passed        uint32           `protobuf:"varint,3,opt,name=passed,proto3" json:"passed,omitempty"`
-	Failed        uint32           `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"`
+	Results []*SandboxResult `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
+	Passed  uint32           `protobuf:"varint,3,opt,name=passed,proto3" json:"passed,omitempty"`
+	Failed  uint32           `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"`
+	// coverage is set if it was requested, and all assertions and expected relations passed.
+	Coverage      *SandboxCoverage `protobuf:"bytes,5,opt,name=coverage,proto3" json:"coverage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -357,6 +368,192 @@ func (x *RunSandboxResponse) GetFailed() uint32 {
 	return 0
 }
 
+func (x *RunSandboxResponse) GetCoverage() *SandboxCoverage {
+	if x != nil {
+		return x.Coverage
+	}
+	return nil
+}
+
+// SandboxCoverage is what `pemba validate --coverage` reports.
+type SandboxCoverage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// percent is the share of the tested among the tested and untested rules, rounded down.
+	Percent  float64 `protobuf:"fixed64,1,opt,name=percent,proto3" json:"percent,omitempty"`
+	Tested   uint32  `protobuf:"varint,2,opt,name=tested,proto3" json:"tested,omitempty"`
+	Untested uint32  `protobuf:"varint,3,opt,name=untested,proto3" json:"untested,omitempty"`
+	Exempt   uint32  `protobuf:"varint,4,opt,name=exempt,proto3" json:"exempt,omitempty"`
+	// rules are the first 1,000 untested rules, restrictions first.
+	Rules []*UntestedRule `protobuf:"bytes,5,rep,name=rules,proto3" json:"rules,omitempty"`
+	// notes name the rules that count neither way, and the exemptions without effect; at most 1,000.
+	Notes         []string `protobuf:"bytes,6,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SandboxCoverage) Reset() {
+	*x = SandboxCoverage{}
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SandboxCoverage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SandboxCoverage) ProtoMessage() {}
+
+func (x *SandboxCoverage) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SandboxCoverage.ProtoReflect.Descriptor instead.
+func (*SandboxCoverage) Descriptor() ([]byte, []int) {
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *SandboxCoverage) GetPercent() float64 {
+	if x != nil {
+		return x.Percent
+	}
+	return 0
+}
+
+func (x *SandboxCoverage) GetTested() uint32 {
+	if x != nil {
+		return x.Tested
+	}
+	return 0
+}
+
+func (x *SandboxCoverage) GetUntested() uint32 {
+	if x != nil {
+		return x.Untested
+	}
+	return 0
+}
+
+func (x *SandboxCoverage) GetExempt() uint32 {
+	if x != nil {
+		return x.Exempt
+	}
+	return 0
+}
+
+func (x *SandboxCoverage) GetRules() []*UntestedRule {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+func (x *SandboxCoverage) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+// UntestedRule is an operand or a caveat without which all expectations still hold.
+type UntestedRule struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// range is its place in the schema.
+	Range *Range `protobuf:"bytes,1,opt,name=range,proto3" json:"range,omitempty"`
+	// restriction is whether a mistake in it would grant access.
+	Restriction bool `protobuf:"varint,2,opt,name=restriction,proto3" json:"restriction,omitempty"`
+	// sentence says which change no test notices.
+	Sentence string `protobuf:"bytes,3,opt,name=sentence,proto3" json:"sentence,omitempty"`
+	// expectation is a YAML list item that would notice it, and section its list in the
+	// assertions, such as "assertFalse". It records today's behavior, which may be wrong.
+	Expectation string `protobuf:"bytes,4,opt,name=expectation,proto3" json:"expectation,omitempty"`
+	Section     string `protobuf:"bytes,5,opt,name=section,proto3" json:"section,omitempty"`
+	// reason says why there is no expectation.
+	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UntestedRule) Reset() {
+	*x = UntestedRule{}
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UntestedRule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UntestedRule) ProtoMessage() {}
+
+func (x *UntestedRule) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UntestedRule.ProtoReflect.Descriptor instead.
+func (*UntestedRule) Descriptor() ([]byte, []int) {
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *UntestedRule) GetRange() *Range {
+	if x != nil {
+		return x.Range
+	}
+	return nil
+}
+
+func (x *UntestedRule) GetRestriction() bool {
+	if x != nil {
+		return x.Restriction
+	}
+	return false
+}
+
+func (x *UntestedRule) GetSentence() string {
+	if x != nil {
+		return x.Sentence
+	}
+	return ""
+}
+
+func (x *UntestedRule) GetExpectation() string {
+	if x != nil {
+		return x.Expectation
+	}
+	return ""
+}
+
+func (x *UntestedRule) GetSection() string {
+	if x != nil {
+		return x.Section
+	}
+	return ""
+}
+
+func (x *UntestedRule) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // SandboxProblem is a problem in one of the files.
 type SandboxProblem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -368,7 +565,7 @@ type SandboxProblem struct {
 
 func (x *SandboxProblem) Reset() {
 	*x = SandboxProblem{}
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[5]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -380,7 +577,7 @@ func (x *SandboxProblem) String() string {
 func (*SandboxProblem) ProtoMessage() {}
 
 func (x *SandboxProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[5]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -393,7 +590,7 @@ func (x *SandboxProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxProblem.ProtoReflect.Descriptor instead.
 func (*SandboxProblem) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{5}
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SandboxProblem) GetFile() SandboxFile {
@@ -444,7 +641,7 @@ type SandboxResult struct {
 
 func (x *SandboxResult) Reset() {
 	*x = SandboxResult{}
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[6]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -456,7 +653,7 @@ func (x *SandboxResult) String() string {
 func (*SandboxResult) ProtoMessage() {}
 
 func (x *SandboxResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[6]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -469,7 +666,7 @@ func (x *SandboxResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxResult.ProtoReflect.Descriptor instead.
 func (*SandboxResult) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{6}
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SandboxResult) GetFile() SandboxFile {
@@ -578,7 +775,7 @@ type CheckSandboxRequest struct {
 
 func (x *CheckSandboxRequest) Reset() {
 	*x = CheckSandboxRequest{}
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[7]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -590,7 +787,7 @@ func (x *CheckSandboxRequest) String() string {
 func (*CheckSandboxRequest) ProtoMessage() {}
 
 func (x *CheckSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[7]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -603,7 +800,7 @@ func (x *CheckSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckSandboxRequest.ProtoReflect.Descriptor instead.
 func (*CheckSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{7}
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CheckSandboxRequest) GetFiles() *SandboxFiles {
@@ -646,7 +843,7 @@ type CheckSandboxResponse struct {
 
 func (x *CheckSandboxResponse) Reset() {
 	*x = CheckSandboxResponse{}
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[8]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -658,7 +855,7 @@ func (x *CheckSandboxResponse) String() string {
 func (*CheckSandboxResponse) ProtoMessage() {}
 
 func (x *CheckSandboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[8]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -671,7 +868,7 @@ func (x *CheckSandboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckSandboxResponse.ProtoReflect.Descriptor instead.
 func (*CheckSandboxResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{8}
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CheckSandboxResponse) GetProblems() []*SandboxProblem {
@@ -698,7 +895,7 @@ type ImportSandboxRequest struct {
 
 func (x *ImportSandboxRequest) Reset() {
 	*x = ImportSandboxRequest{}
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[9]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -710,7 +907,7 @@ func (x *ImportSandboxRequest) String() string {
 func (*ImportSandboxRequest) ProtoMessage() {}
 
 func (x *ImportSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[9]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -723,7 +920,7 @@ func (x *ImportSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSandboxRequest.ProtoReflect.Descriptor instead.
 func (*ImportSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{9}
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ImportSandboxRequest) GetFile() string {
@@ -742,7 +939,7 @@ type ImportSandboxResponse struct {
 
 func (x *ImportSandboxResponse) Reset() {
 	*x = ImportSandboxResponse{}
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[10]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -754,7 +951,7 @@ func (x *ImportSandboxResponse) String() string {
 func (*ImportSandboxResponse) ProtoMessage() {}
 
 func (x *ImportSandboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[10]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -767,7 +964,7 @@ func (x *ImportSandboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSandboxResponse.ProtoReflect.Descriptor instead.
 func (*ImportSandboxResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{10}
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ImportSandboxResponse) GetFiles() *SandboxFiles {
@@ -786,7 +983,7 @@ type ExportSandboxRequest struct {
 
 func (x *ExportSandboxRequest) Reset() {
 	*x = ExportSandboxRequest{}
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[11]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -798,7 +995,7 @@ func (x *ExportSandboxRequest) String() string {
 func (*ExportSandboxRequest) ProtoMessage() {}
 
 func (x *ExportSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[11]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -811,7 +1008,7 @@ func (x *ExportSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportSandboxRequest.ProtoReflect.Descriptor instead.
 func (*ExportSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{11}
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ExportSandboxRequest) GetFiles() *SandboxFiles {
@@ -830,7 +1027,7 @@ type ExportSandboxResponse struct {
 
 func (x *ExportSandboxResponse) Reset() {
 	*x = ExportSandboxResponse{}
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[12]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -842,7 +1039,7 @@ func (x *ExportSandboxResponse) String() string {
 func (*ExportSandboxResponse) ProtoMessage() {}
 
 func (x *ExportSandboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[12]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -855,7 +1052,7 @@ func (x *ExportSandboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportSandboxResponse.ProtoReflect.Descriptor instead.
 func (*ExportSandboxResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{12}
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExportSandboxResponse) GetFile() string {
@@ -881,14 +1078,30 @@ const file_pemba_console_v1_sandbox_proto_rawDesc = "" +
 	"\x13StartSandboxRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\"L\n" +
 	"\x14StartSandboxResponse\x124\n" +
-	"\x05files\x18\x01 \x01(\v2\x1e.pemba.console.v1.SandboxFilesR\x05files\"I\n" +
+	"\x05files\x18\x01 \x01(\v2\x1e.pemba.console.v1.SandboxFilesR\x05files\"e\n" +
 	"\x11RunSandboxRequest\x124\n" +
-	"\x05files\x18\x01 \x01(\v2\x1e.pemba.console.v1.SandboxFilesR\x05files\"\xbd\x01\n" +
+	"\x05files\x18\x01 \x01(\v2\x1e.pemba.console.v1.SandboxFilesR\x05files\x12\x1a\n" +
+	"\bcoverage\x18\x02 \x01(\bR\bcoverage\"\xfc\x01\n" +
 	"\x12RunSandboxResponse\x12<\n" +
 	"\bproblems\x18\x01 \x03(\v2 .pemba.console.v1.SandboxProblemR\bproblems\x129\n" +
 	"\aresults\x18\x02 \x03(\v2\x1f.pemba.console.v1.SandboxResultR\aresults\x12\x16\n" +
 	"\x06passed\x18\x03 \x01(\rR\x06passed\x12\x16\n" +
-	"\x06failed\x18\x04 \x01(\rR\x06failed\"x\n" +
+	"\x06failed\x18\x04 \x01(\rR\x06failed\x12=\n" +
+	"\bcoverage\x18\x05 \x01(\v2!.pemba.console.v1.SandboxCoverageR\bcoverage\"\xc3\x01\n" +
+	"\x0fSandboxCoverage\x12\x18\n" +
+	"\apercent\x18\x01 \x01(\x01R\apercent\x12\x16\n" +
+	"\x06tested\x18\x02 \x01(\rR\x06tested\x12\x1a\n" +
+	"\buntested\x18\x03 \x01(\rR\buntested\x12\x16\n" +
+	"\x06exempt\x18\x04 \x01(\rR\x06exempt\x124\n" +
+	"\x05rules\x18\x05 \x03(\v2\x1e.pemba.console.v1.UntestedRuleR\x05rules\x12\x14\n" +
+	"\x05notes\x18\x06 \x03(\tR\x05notes\"\xcf\x01\n" +
+	"\fUntestedRule\x12-\n" +
+	"\x05range\x18\x01 \x01(\v2\x17.pemba.console.v1.RangeR\x05range\x12 \n" +
+	"\vrestriction\x18\x02 \x01(\bR\vrestriction\x12\x1a\n" +
+	"\bsentence\x18\x03 \x01(\tR\bsentence\x12 \n" +
+	"\vexpectation\x18\x04 \x01(\tR\vexpectation\x12\x18\n" +
+	"\asection\x18\x05 \x01(\tR\asection\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"x\n" +
 	"\x0eSandboxProblem\x121\n" +
 	"\x04file\x18\x01 \x01(\x0e2\x1d.pemba.console.v1.SandboxFileR\x04file\x123\n" +
 	"\aproblem\x18\x02 \x01(\v2\x19.pemba.console.v1.ProblemR\aproblem\"\x9d\x03\n" +
@@ -951,7 +1164,7 @@ func file_pemba_console_v1_sandbox_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_console_v1_sandbox_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_console_v1_sandbox_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_pemba_console_v1_sandbox_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_pemba_console_v1_sandbox_proto_goTypes = []any{
 	(SandboxFile)(0),              // 0: pemba.console.v1.SandboxFile
 	(*SandboxFiles)(nil),          // 1: pemba.console.v1.SandboxFiles
@@ -959,52 +1172,58 @@ var file_pemba_console_v1_sandbox_proto_goTypes = []any{
 	(*StartSandboxResponse)(nil),  // 3: pemba.console.v1.StartSandboxResponse
 	(*RunSandboxRequest)(nil),     // 4: pemba.console.v1.RunSandboxRequest
 	(*RunSandboxResponse)(nil),    // 5: pemba.console.v1.RunSandboxResponse
-	(*SandboxProblem)(nil),        // 6: pemba.console.v1.SandboxProblem
-	(*SandboxResult)(nil),         // 7: pemba.console.v1.SandboxResult
-	(*CheckSandboxRequest)(nil),   // 8: pemba.console.v1.CheckSandboxRequest
-	(*CheckSandboxResponse)(nil),  // 9: pemba.console.v1.CheckSandboxResponse
-	(*ImportSandboxRequest)(nil),  // 10: pemba.console.v1.ImportSandboxRequest
-	(*ImportSandboxResponse)(nil), // 11: pemba.console.v1.ImportSandboxResponse
-	(*ExportSandboxRequest)(nil),  // 12: pemba.console.v1.ExportSandboxRequest
-	(*ExportSandboxResponse)(nil), // 13: pemba.console.v1.ExportSandboxResponse
-	(*v1.Consistency)(nil),        // 14: authzed.api.v1.Consistency
-	(*Problem)(nil),               // 15: pemba.console.v1.Problem
-	(Answer)(0),                   // 16: pemba.console.v1.Answer
-	(*structpb.Struct)(nil),       // 17: google.protobuf.Struct
-	(*v11.ExplainResponse)(nil),   // 18: pemba.v1.ExplainResponse
+	(*SandboxCoverage)(nil),       // 6: pemba.console.v1.SandboxCoverage
+	(*UntestedRule)(nil),          // 7: pemba.console.v1.UntestedRule
+	(*SandboxProblem)(nil),        // 8: pemba.console.v1.SandboxProblem
+	(*SandboxResult)(nil),         // 9: pemba.console.v1.SandboxResult
+	(*CheckSandboxRequest)(nil),   // 10: pemba.console.v1.CheckSandboxRequest
+	(*CheckSandboxResponse)(nil),  // 11: pemba.console.v1.CheckSandboxResponse
+	(*ImportSandboxRequest)(nil),  // 12: pemba.console.v1.ImportSandboxRequest
+	(*ImportSandboxResponse)(nil), // 13: pemba.console.v1.ImportSandboxResponse
+	(*ExportSandboxRequest)(nil),  // 14: pemba.console.v1.ExportSandboxRequest
+	(*ExportSandboxResponse)(nil), // 15: pemba.console.v1.ExportSandboxResponse
+	(*v1.Consistency)(nil),        // 16: authzed.api.v1.Consistency
+	(*Range)(nil),                 // 17: pemba.console.v1.Range
+	(*Problem)(nil),               // 18: pemba.console.v1.Problem
+	(Answer)(0),                   // 19: pemba.console.v1.Answer
+	(*structpb.Struct)(nil),       // 20: google.protobuf.Struct
+	(*v11.ExplainResponse)(nil),   // 21: pemba.v1.ExplainResponse
 }
 var file_pemba_console_v1_sandbox_proto_depIdxs = []int32{
-	14, // 0: pemba.console.v1.StartSandboxRequest.consistency:type_name -> authzed.api.v1.Consistency
+	16, // 0: pemba.console.v1.StartSandboxRequest.consistency:type_name -> authzed.api.v1.Consistency
 	1,  // 1: pemba.console.v1.StartSandboxResponse.files:type_name -> pemba.console.v1.SandboxFiles
 	1,  // 2: pemba.console.v1.RunSandboxRequest.files:type_name -> pemba.console.v1.SandboxFiles
-	6,  // 3: pemba.console.v1.RunSandboxResponse.problems:type_name -> pemba.console.v1.SandboxProblem
-	7,  // 4: pemba.console.v1.RunSandboxResponse.results:type_name -> pemba.console.v1.SandboxResult
-	0,  // 5: pemba.console.v1.SandboxProblem.file:type_name -> pemba.console.v1.SandboxFile
-	15, // 6: pemba.console.v1.SandboxProblem.problem:type_name -> pemba.console.v1.Problem
-	0,  // 7: pemba.console.v1.SandboxResult.file:type_name -> pemba.console.v1.SandboxFile
-	16, // 8: pemba.console.v1.SandboxResult.expected:type_name -> pemba.console.v1.Answer
-	16, // 9: pemba.console.v1.SandboxResult.answer:type_name -> pemba.console.v1.Answer
-	1,  // 10: pemba.console.v1.CheckSandboxRequest.files:type_name -> pemba.console.v1.SandboxFiles
-	17, // 11: pemba.console.v1.CheckSandboxRequest.context:type_name -> google.protobuf.Struct
-	6,  // 12: pemba.console.v1.CheckSandboxResponse.problems:type_name -> pemba.console.v1.SandboxProblem
-	18, // 13: pemba.console.v1.CheckSandboxResponse.explanation:type_name -> pemba.v1.ExplainResponse
-	1,  // 14: pemba.console.v1.ImportSandboxResponse.files:type_name -> pemba.console.v1.SandboxFiles
-	1,  // 15: pemba.console.v1.ExportSandboxRequest.files:type_name -> pemba.console.v1.SandboxFiles
-	2,  // 16: pemba.console.v1.SandboxService.StartSandbox:input_type -> pemba.console.v1.StartSandboxRequest
-	4,  // 17: pemba.console.v1.SandboxService.RunSandbox:input_type -> pemba.console.v1.RunSandboxRequest
-	8,  // 18: pemba.console.v1.SandboxService.CheckSandbox:input_type -> pemba.console.v1.CheckSandboxRequest
-	10, // 19: pemba.console.v1.SandboxService.ImportSandbox:input_type -> pemba.console.v1.ImportSandboxRequest
-	12, // 20: pemba.console.v1.SandboxService.ExportSandbox:input_type -> pemba.console.v1.ExportSandboxRequest
-	3,  // 21: pemba.console.v1.SandboxService.StartSandbox:output_type -> pemba.console.v1.StartSandboxResponse
-	5,  // 22: pemba.console.v1.SandboxService.RunSandbox:output_type -> pemba.console.v1.RunSandboxResponse
-	9,  // 23: pemba.console.v1.SandboxService.CheckSandbox:output_type -> pemba.console.v1.CheckSandboxResponse
-	11, // 24: pemba.console.v1.SandboxService.ImportSandbox:output_type -> pemba.console.v1.ImportSandboxResponse
-	13, // 25: pemba.console.v1.SandboxService.ExportSandbox:output_type -> pemba.console.v1.ExportSandboxResponse
-	21, // [21:26] is the sub-list for method output_type
-	16, // [16:21] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	8,  // 3: pemba.console.v1.RunSandboxResponse.problems:type_name -> pemba.console.v1.SandboxProblem
+	9,  // 4: pemba.console.v1.RunSandboxResponse.results:type_name -> pemba.console.v1.SandboxResult
+	6,  // 5: pemba.console.v1.RunSandboxResponse.coverage:type_name -> pemba.console.v1.SandboxCoverage
+	7,  // 6: pemba.console.v1.SandboxCoverage.rules:type_name -> pemba.console.v1.UntestedRule
+	17, // 7: pemba.console.v1.UntestedRule.range:type_name -> pemba.console.v1.Range
+	0,  // 8: pemba.console.v1.SandboxProblem.file:type_name -> pemba.console.v1.SandboxFile
+	18, // 9: pemba.console.v1.SandboxProblem.problem:type_name -> pemba.console.v1.Problem
+	0,  // 10: pemba.console.v1.SandboxResult.file:type_name -> pemba.console.v1.SandboxFile
+	19, // 11: pemba.console.v1.SandboxResult.expected:type_name -> pemba.console.v1.Answer
+	19, // 12: pemba.console.v1.SandboxResult.answer:type_name -> pemba.console.v1.Answer
+	1,  // 13: pemba.console.v1.CheckSandboxRequest.files:type_name -> pemba.console.v1.SandboxFiles
+	20, // 14: pemba.console.v1.CheckSandboxRequest.context:type_name -> google.protobuf.Struct
+	8,  // 15: pemba.console.v1.CheckSandboxResponse.problems:type_name -> pemba.console.v1.SandboxProblem
+	21, // 16: pemba.console.v1.CheckSandboxResponse.explanation:type_name -> pemba.v1.ExplainResponse
+	1,  // 17: pemba.console.v1.ImportSandboxResponse.files:type_name -> pemba.console.v1.SandboxFiles
+	1,  // 18: pemba.console.v1.ExportSandboxRequest.files:type_name -> pemba.console.v1.SandboxFiles
+	2,  // 19: pemba.console.v1.SandboxService.StartSandbox:input_type -> pemba.console.v1.StartSandboxRequest
+	4,  // 20: pemba.console.v1.SandboxService.RunSandbox:input_type -> pemba.console.v1.RunSandboxRequest
+	10, // 21: pemba.console.v1.SandboxService.CheckSandbox:input_type -> pemba.console.v1.CheckSandboxRequest
+	12, // 22: pemba.console.v1.SandboxService.ImportSandbox:input_type -> pemba.console.v1.ImportSandboxRequest
+	14, // 23: pemba.console.v1.SandboxService.ExportSandbox:input_type -> pemba.console.v1.ExportSandboxRequest
+	3,  // 24: pemba.console.v1.SandboxService.StartSandbox:output_type -> pemba.console.v1.StartSandboxResponse
+	5,  // 25: pemba.console.v1.SandboxService.RunSandbox:output_type -> pemba.console.v1.RunSandboxResponse
+	11, // 26: pemba.console.v1.SandboxService.CheckSandbox:output_type -> pemba.console.v1.CheckSandboxResponse
+	13, // 27: pemba.console.v1.SandboxService.ImportSandbox:output_type -> pemba.console.v1.ImportSandboxResponse
+	15, // 28: pemba.console.v1.SandboxService.ExportSandbox:output_type -> pemba.console.v1.ExportSandboxResponse
+	24, // [24:29] is the sub-list for method output_type
+	19, // [19:24] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_pemba_console_v1_sandbox_proto_init() }
@@ -1019,7 +1238,7 @@ func file_pemba_console_v1_sandbox_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_console_v1_sandbox_proto_rawDesc), len(file_pemba_console_v1_sandbox_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

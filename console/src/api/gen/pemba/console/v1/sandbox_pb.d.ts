@@ -7,7 +7,7 @@
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { Consistency, ConsistencyJson } from "../../../authzed/api/v1/permission_service_pb";
-import type { Answer, AnswerJson, Problem, ProblemJson } from "./common_pb";
+import type { Answer, AnswerJson, Problem, ProblemJson, Range, RangeJson } from "./common_pb";
 import type { StructJson } from "@bufbuild/protobuf/wkt";
 import type { ExplainResponse, ExplainResponseJson } from "../../v1/explain_service_pb";
 
@@ -150,6 +150,13 @@ export declare type RunSandboxRequest = Message<"pemba.console.v1.RunSandboxRequ
    * @generated from field: pemba.console.v1.SandboxFiles files = 1;
    */
   files?: SandboxFiles;
+
+  /**
+   * coverage also asks which rules of the schema no expectation protects.
+   *
+   * @generated from field: bool coverage = 2;
+   */
+  coverage: boolean;
 };
 
 /**
@@ -160,6 +167,13 @@ export declare type RunSandboxRequestJson = {
    * @generated from field: pemba.console.v1.SandboxFiles files = 1;
    */
   files?: SandboxFilesJson;
+
+  /**
+   * coverage also asks which rules of the schema no expectation protects.
+   *
+   * @generated from field: bool coverage = 2;
+   */
+  coverage?: boolean;
 };
 
 /**
@@ -195,6 +209,13 @@ export declare type RunSandboxResponse = Message<"pemba.console.v1.RunSandboxRes
    * @generated from field: uint32 failed = 4;
    */
   failed: number;
+
+  /**
+   * coverage is set if it was requested, and all assertions and expected relations passed.
+   *
+   * @generated from field: pemba.console.v1.SandboxCoverage coverage = 5;
+   */
+  coverage?: SandboxCoverage;
 };
 
 /**
@@ -224,6 +245,13 @@ export declare type RunSandboxResponseJson = {
    * @generated from field: uint32 failed = 4;
    */
   failed?: number;
+
+  /**
+   * coverage is set if it was requested, and all assertions and expected relations passed.
+   *
+   * @generated from field: pemba.console.v1.SandboxCoverage coverage = 5;
+   */
+  coverage?: SandboxCoverageJson;
 };
 
 /**
@@ -231,6 +259,200 @@ export declare type RunSandboxResponseJson = {
  * Use `create(RunSandboxResponseSchema)` to create a new message.
  */
 export declare const RunSandboxResponseSchema: GenMessage<RunSandboxResponse, {jsonType: RunSandboxResponseJson}>;
+
+/**
+ * SandboxCoverage is what `pemba validate --coverage` reports.
+ *
+ * @generated from message pemba.console.v1.SandboxCoverage
+ */
+export declare type SandboxCoverage = Message<"pemba.console.v1.SandboxCoverage"> & {
+  /**
+   * percent is the share of the tested among the tested and untested rules, rounded down.
+   *
+   * @generated from field: double percent = 1;
+   */
+  percent: number;
+
+  /**
+   * @generated from field: uint32 tested = 2;
+   */
+  tested: number;
+
+  /**
+   * @generated from field: uint32 untested = 3;
+   */
+  untested: number;
+
+  /**
+   * @generated from field: uint32 exempt = 4;
+   */
+  exempt: number;
+
+  /**
+   * rules are the first 1,000 untested rules, restrictions first.
+   *
+   * @generated from field: repeated pemba.console.v1.UntestedRule rules = 5;
+   */
+  rules: UntestedRule[];
+
+  /**
+   * notes name the rules that count neither way, and the exemptions without effect; at most 1,000.
+   *
+   * @generated from field: repeated string notes = 6;
+   */
+  notes: string[];
+};
+
+/**
+ * SandboxCoverage is what `pemba validate --coverage` reports.
+ *
+ * @generated from message pemba.console.v1.SandboxCoverage
+ */
+export declare type SandboxCoverageJson = {
+  /**
+   * percent is the share of the tested among the tested and untested rules, rounded down.
+   *
+   * @generated from field: double percent = 1;
+   */
+  percent?: number | "NaN" | "Infinity" | "-Infinity";
+
+  /**
+   * @generated from field: uint32 tested = 2;
+   */
+  tested?: number;
+
+  /**
+   * @generated from field: uint32 untested = 3;
+   */
+  untested?: number;
+
+  /**
+   * @generated from field: uint32 exempt = 4;
+   */
+  exempt?: number;
+
+  /**
+   * rules are the first 1,000 untested rules, restrictions first.
+   *
+   * @generated from field: repeated pemba.console.v1.UntestedRule rules = 5;
+   */
+  rules?: UntestedRuleJson[];
+
+  /**
+   * notes name the rules that count neither way, and the exemptions without effect; at most 1,000.
+   *
+   * @generated from field: repeated string notes = 6;
+   */
+  notes?: string[];
+};
+
+/**
+ * Describes the message pemba.console.v1.SandboxCoverage.
+ * Use `create(SandboxCoverageSchema)` to create a new message.
+ */
+export declare const SandboxCoverageSchema: GenMessage<SandboxCoverage, {jsonType: SandboxCoverageJson}>;
+
+/**
+ * UntestedRule is an operand or a caveat without which all expectations still hold.
+ *
+ * @generated from message pemba.console.v1.UntestedRule
+ */
+export declare type UntestedRule = Message<"pemba.console.v1.UntestedRule"> & {
+  /**
+   * range is its place in the schema.
+   *
+   * @generated from field: pemba.console.v1.Range range = 1;
+   */
+  range?: Range;
+
+  /**
+   * restriction is whether a mistake in it would grant access.
+   *
+   * @generated from field: bool restriction = 2;
+   */
+  restriction: boolean;
+
+  /**
+   * sentence says which change no test notices.
+   *
+   * @generated from field: string sentence = 3;
+   */
+  sentence: string;
+
+  /**
+   * expectation is a YAML list item that would notice it, and section its list in the
+   * assertions, such as "assertFalse". It records today's behavior, which may be wrong.
+   *
+   * @generated from field: string expectation = 4;
+   */
+  expectation: string;
+
+  /**
+   * @generated from field: string section = 5;
+   */
+  section: string;
+
+  /**
+   * reason says why there is no expectation.
+   *
+   * @generated from field: string reason = 6;
+   */
+  reason: string;
+};
+
+/**
+ * UntestedRule is an operand or a caveat without which all expectations still hold.
+ *
+ * @generated from message pemba.console.v1.UntestedRule
+ */
+export declare type UntestedRuleJson = {
+  /**
+   * range is its place in the schema.
+   *
+   * @generated from field: pemba.console.v1.Range range = 1;
+   */
+  range?: RangeJson;
+
+  /**
+   * restriction is whether a mistake in it would grant access.
+   *
+   * @generated from field: bool restriction = 2;
+   */
+  restriction?: boolean;
+
+  /**
+   * sentence says which change no test notices.
+   *
+   * @generated from field: string sentence = 3;
+   */
+  sentence?: string;
+
+  /**
+   * expectation is a YAML list item that would notice it, and section its list in the
+   * assertions, such as "assertFalse". It records today's behavior, which may be wrong.
+   *
+   * @generated from field: string expectation = 4;
+   */
+  expectation?: string;
+
+  /**
+   * @generated from field: string section = 5;
+   */
+  section?: string;
+
+  /**
+   * reason says why there is no expectation.
+   *
+   * @generated from field: string reason = 6;
+   */
+  reason?: string;
+};
+
+/**
+ * Describes the message pemba.console.v1.UntestedRule.
+ * Use `create(UntestedRuleSchema)` to create a new message.
+ */
+export declare const UntestedRuleSchema: GenMessage<UntestedRule, {jsonType: UntestedRuleJson}>;
 
 /**
  * SandboxProblem is a problem in one of the files.

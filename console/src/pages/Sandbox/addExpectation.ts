@@ -1,0 +1,23 @@
+/** addExpectation returns the YAML of the assertions with one more item, such as "- a#b@c", in a list. */
+export function addExpectation(assertions: string, section: string, item: string): string {
+  const flow = new RegExp(`^[^#\\n]*?["']?${section}["']?\\s*:\\s*\\[`, 'm').exec(assertions)
+  if (flow) {
+    const end = flow.index + flow[0].length
+    const value = item.slice('- '.length)
+    const quoted = value.startsWith("'") ? value : `'${value}'`
+    const separator = /^\s*\]/.test(assertions.slice(end)) ? '' : ', '
+    return assertions.slice(0, end) + quoted + separator + assertions.slice(end)
+  }
+  const lines = assertions.trim() === '' ? [] : assertions.trimEnd().split('\n')
+  const indentOf = (line = '') => /^ */.exec(line)?.[0] ?? ''
+  const hasContent = (line: string) => /^\s*[^#\s]/.test(line)
+  const key = lines.findIndex((line) => new RegExp(`^ *["']?${section}["']?\\s*:\\s*(#.*)?$`).test(line))
+  if (key < 0) {
+    const indent = indentOf(lines.find(hasContent))
+    return [...lines, `${indent}${section}:`, `${indent}  ${item}`, ''].join('\n')
+  }
+  const next = lines.slice(key + 1).find(hasContent)
+  const indent = next?.trimStart().startsWith('-') ? indentOf(next) : indentOf(lines[key]) + '  '
+  lines.splice(key + 1, 0, indent + item)
+  return [...lines, ''].join('\n')
+}

@@ -1,0 +1,47 @@
+package consoleapi
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/coverage"
+	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
+	"github.com/pemba-authz/pemba/server/suite"
+)
+
+// coverage measures a sandbox whose expectations all hold.
+func (b *sandbox) coverage(ctx context.Context, e engine.Engine) (*consolev1.SandboxCoverage, error) {
+	s, err := coverage.OfValidation(b.Suite, e, suite.PartAssertions)
+	if err != nil {
+		return nil, err
+	}
+	report, err := coverage.Measure(ctx, []*coverage.Suite{s}, coverage.Options{})
+	if err != nil {
+		return nil, err
+	}
+	out := &consolev1.SandboxCoverage{
+		Percent: report.Percent(), Tested: uint32(report.Count(coverage.Tested)),
+		Untested: uint32(report.Count(coverage.Untested)), Exempt: uint32(report.Count(coverage.Exempt)),
+	}
+	in := newRanges(b.files.SchemaText)
+	for _, r := range report.Rules {
+		if r.Verdict == coverage.Inconclusive {
+			out.Notes = append(out.Notes, fmt.Sprintf("Line %d: %s", r.At.Line, r.Sentence()))
+		}
+		if r.Verdict != coverage.Untested || len(out.Rules) == maxProblems {
+			continue
+		}
+		rule := &consolev1.UntestedRule{Range: in.between(r.Start, r.End), Restriction: r.Kind != coverage.Grant, Sentence: r.Sentence(), Reason: r.Reason}
+		if r.Proposal != nil {
+			rule.Expectation = r.Proposal.Text
+			rule.Section = r.Proposal.Section
+		}
+		out.Rules = append(out.Rules, rule)
+	}
+	for _, p := range report.Problems {
+		out.Notes = append(out.Notes, fmt.Sprintf("Line %d: %s", p.At.Line, p.Msg))
+	}
+	out.Notes = out.Notes[:min(len(out.Notes), maxProblems)]
+	return out, nil
+}
