@@ -175,7 +175,7 @@ func TestGitLabTemplate(t *testing.T) {
 			t.Errorf("%s: %v\n%s", files, err, out)
 		}
 		report, err := os.ReadFile(filepath.Join(dir, job.Artifacts.Reports["junit"]))
-		if err != nil || strings.Contains(string(report), "<failure") == holds {
+		if err != nil || strings.Contains(string(report), "<failure") == (holds || measures) {
 			t.Errorf("%s: %v\n%s", files, err, report)
 		}
 		report, err = os.ReadFile(filepath.Join(dir, job.Artifacts.Reports["codequality"]))

@@ -27,9 +27,10 @@ pemba-validate:
     - version=$[[ inputs.version ]]; version=${version#v}; name=pemba_${version}_linux_$processor
     - for file in "$name.tar.gz" SHA256SUMS; do wget -q -O "/tmp/$file" "$[[ inputs.releases ]]/v$version/$file"; done
     - (cd /tmp && grep " $name.tar.gz\$" SHA256SUMS | sha256sum -c && tar -xzf "$name.tar.gz")
-    - minimum="$[[ inputs.min-coverage ]]"; validate() { "/tmp/$name/pemba" validate ${minimum:+"--min-coverage=$minimum"} "$@" $[[ inputs.files ]]; }
-    - if [ -n "$minimum" ]; then validate -o codequality > pemba-coverage.json || true; else echo '[]' > pemba-coverage.json; fi
+    - minimum="$[[ inputs.min-coverage ]]"; validate() { "/tmp/$name/pemba" validate "$@" $[[ inputs.files ]]; }
+    - echo '[]' > pemba-coverage.json
     - validate -o junit > pemba-validate.xml || { code=$?; validate || true; exit $code; }
+    - test -z "$minimum" || validate --min-coverage "$minimum" -o codequality > pemba-coverage.json || validate --min-coverage "$minimum"
   artifacts:
     when: always
     reports:

@@ -47,23 +47,22 @@ type Rule struct {
 	Kind       Kind
 	Owner      string // "type#permission", or the name of a caveat
 	Text       string // of the operand, or the name of a caveat
+	Change     string // completes "no test fails if"
 	Verdict    Verdict
 
 	Reason   string    // why it is Exempt or Inconclusive, or why an Untested one has no Proposal
 	Proposal *Proposal // only if it is Untested
-
-	change string // completes "no test fails if"
 }
 
 // Sentence states the verdict.
 func (r *Rule) Sentence() string {
 	switch r.Verdict {
 	case Tested:
-		return "a test fails if " + r.change
+		return "a test fails if " + r.Change
 	case Inconclusive:
-		return fmt.Sprintf("nothing can be measured if %s: %s", r.change, r.Reason)
+		return fmt.Sprintf("nothing can be measured if %s: %s", r.Change, r.Reason)
 	}
-	return "no test fails if " + r.change
+	return "no test fails if " + r.Change
 }
 
 // Proposal is an expectation that holds today, and fails on the mutant of a rule.

@@ -64,7 +64,7 @@ func exemptionsOf(src *source, mutations []*mutation) []*exemption {
 func (e *exemption) apply() string {
 	parts := exemptionForm.FindStringSubmatch(e.text)
 	if parts == nil {
-		return fmt.Sprintf("the exemption has no reason: write \"%[1]s: REASON\" or \"%[1]s `OPERAND`: REASON\"", exemptionMark)
+		return fmt.Sprintf("the exemption is not understood, or has no reason: write \"%[1]s: REASON\" or \"%[1]s `OPERAND`: REASON\"", exemptionMark)
 	}
 	if len(e.rules) == 0 {
 		return "the exemption is not beside a rule: put it on the rule's line, or directly above"
@@ -113,7 +113,7 @@ func exempt(rules []*Rule, reason string) int {
 // isNamed accepts the operand in backticks, also with its operator, as the report quotes it.
 func (r *Rule) isNamed(quoted string) bool {
 	compact := func(text string) string { return strings.Join(strings.Fields(text), "") }
-	return compact(quoted) == compact("`"+r.Text+"`") || strings.HasPrefix(compact(r.change), compact(quoted))
+	return compact(quoted) == compact("`"+r.Text+"`") || strings.HasPrefix(compact(r.Change), compact(quoted))
 }
 
 func quoteRules(rules []*Rule) string {

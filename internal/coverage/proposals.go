@@ -1,10 +1,13 @@
 package coverage
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
@@ -18,20 +21,32 @@ const maxContexts = 16
 
 // propose sets Proposal or Reason. mutants has the mutant of each use.
 func (r *sharedRule) propose(ctx context.Context, mutants []*schema.Schema) {
-	r.Reason = "no test file uses this schema"
+	var isUsed, hasTestFile bool
+	var undecided string
 	for i, use := range r.uses {
+		isUsed = isUsed || len(use.mutation.changed) > 0
 		for _, f := range use.run.fixtures {
 			if f.format.propose == nil {
 				continue
 			}
+			hasTestFile = true
 			s := &search{run: use.run, fixture: f, mutant: use.run.engineOf(f, mutants[i])}
 			r.Proposal = s.find(ctx, use.mutation)
 			if r.Proposal != nil {
-				r.Reason = ""
 				return
 			}
-			r.Reason = "the relationships of the tests lack a case in which it matters: add one, unless the rule is redundant"
+			undecided = cmp.Or(undecided, s.undecided)
 		}
+	}
+	switch {
+	case !hasTestFile:
+		r.Reason = "no test file uses this schema"
+	case !isUsed:
+		r.Reason = "nothing in the schema uses it"
+	case undecided != "":
+		r.Reason = undecided
+	default:
+		r.Reason = "the relationships of the tests lack a case in which it matters: add one, unless the rule is redundant"
 	}
 }
 
@@ -43,6 +58,9 @@ type search struct {
 
 	// conditional is the first difference with a conditional answer. A definite one is clearer.
 	conditional *Proposal
+
+	// undecided describes such a difference if the format cannot express it.
+	undecided string
 }
 
 // subjectKind is a type, or a userset of it.
@@ -61,7 +79,13 @@ func (s *search) find(ctx context.Context, m *mutation) *Proposal {
 	sets := s.setsToCompare(m)
 	for _, usersets := range []bool{false, true} { // applications rarely check usersets
 		for _, set := range sets {
-			for _, kind := range subjectKinds(s.engine.Schema, set, usersets) {
+			if s.kinds[set] == nil {
+				s.kinds[set] = subjectKinds(s.engine.Schema, set)
+			}
+			for _, kind := range s.kinds[set] {
+				if (kind.relation != "") != usersets {
+					continue
+				}
 				for _, id := range s.fixture.objects[set.Type.Name] {
 					resource := engine.Object{Type: set.Type.Name, ID: id}
 					if p := s.compare(ctx, resource, set.Name, kind); p != nil || ctx.Err() != nil {
@@ -92,11 +116,11 @@ func (s *search) setsToCompare(m *mutation) []*schema.Relation {
 	return sets
 }
 
-// subjectKinds returns the types or the usersets that the relations below a set allow.
-func subjectKinds(s *schema.Schema, set *schema.Relation, usersets bool) []subjectKind {
+// subjectKinds returns the types and the usersets that the relations below a set allow.
+func subjectKinds(s *schema.Schema, set *schema.Relation) []subjectKind {
 	var kinds []subjectKind
 	add := func(kind subjectKind) {
-		if (kind.relation != "") == usersets && !slices.Contains(kinds, kind) {
+		if !slices.Contains(kinds, kind) {
 			kinds = append(kinds, kind)
 		}
 	}
@@ -207,6 +231,7 @@ func (s *search) try(ctx context.Context, q question) (definite *Proposal, missi
 	if err != nil {
 		return nil, nil
 	}
+	missing = slices.Compact(slices.Sorted(slices.Values(slices.Concat(before.Missing, after.Missing))))
 	format := s.fixture.format
 	switch {
 	case before.State == after.State:
@@ -214,8 +239,13 @@ func (s *search) try(ctx context.Context, q question) (definite *Proposal, missi
 		return format.propose(q, before.State), nil
 	case format.conditional && s.conditional == nil:
 		s.conditional = format.propose(q, before.State)
+	case s.undecided == "":
+		q.resource.Type = s.language.typeName(q.resource.Type)
+		q.subject.Type = s.language.typeName(q.subject.Type)
+		s.undecided = fmt.Sprintf("it matters for %s#%s@%s, depending on %s: add that check, with a context in which it decides",
+			q.resource, q.permission, q.subject, strings.Join(missing, ", "))
 	}
-	return nil, slices.Concat(before.Missing, after.Missing)
+	return nil, missing
 }
 
 // extremes has a low and a high value of each type of parameter. Most conditions compare a

@@ -1,6 +1,7 @@
 package querycmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -112,6 +113,8 @@ type coverageItem struct {
 	Reason   string         `json:"reason,omitempty"`
 	Proposal *proposalJSON  `json:"proposal,omitempty"`
 	Coverage *coverageTotal `json:"coverage,omitempty"`
+
+	change string
 }
 
 type proposalJSON struct {
@@ -140,7 +143,7 @@ func (c *coverageResult) items() []coverageItem {
 			if r.Verdict == verdict {
 				items = append(items, coverageItem{
 					File: r.At.File, Line: r.At.Line, Column: r.At.Column, Result: string(r.Verdict), Message: r.Sentence(),
-					Kind: r.Kind, Owner: r.Owner, Rule: r.Text, Reason: r.Reason, Proposal: (*proposalJSON)(r.Proposal),
+					Kind: r.Kind, Owner: r.Owner, Rule: r.Text, Reason: r.Reason, Proposal: (*proposalJSON)(r.Proposal), change: r.Change,
 				})
 			}
 		}
@@ -179,7 +182,7 @@ func (it *coverageItem) name() string {
 	if it.Coverage != nil {
 		return "total"
 	}
-	return strings.TrimSpace(fmt.Sprintf("%s %s %s", it.place(), it.Owner, it.Rule))
+	return fmt.Sprintf("%s %s", it.place(), cmp.Or(it.change, it.Result))
 }
 
 // advice returns the proposal or the reason of a rule.

@@ -33,6 +33,7 @@ type (
 		Failure *junitFault `xml:"failure,omitempty"`
 		Error   *junitFault `xml:"error,omitempty"`
 		Skipped *junitFault `xml:"skipped,omitempty"`
+		Output  string      `xml:"system-out,omitempty"`
 	}
 	junitFault struct {
 		Message string `xml:"message,attr"`
@@ -54,6 +55,9 @@ func (c *coverageResult) junit() junitSuite {
 	s := junitSuite{Name: "coverage", Time: fmt.Sprintf("%.3f", c.took.Seconds())}
 	for _, it := range c.items() {
 		one := junitCase{Class: "coverage", Name: it.name()}
+		if it.Coverage != nil {
+			one.Output = it.Message
+		}
 		fault := &junitFault{Message: it.Message, Text: it.advice()}
 		switch {
 		case c.belowMinimum() && (it.Result == string(coverage.Untested) || it.Coverage != nil):
