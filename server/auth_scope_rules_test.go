@@ -70,3 +70,23 @@ func TestScopeLimitsDeleteCascade(t *testing.T) {
 	}
 	s.Must("both", "/DeleteCascade", request)
 }
+
+// Both calls name objects, so they need every type that they could reach.
+func TestScopeLimitsCallsWithinATenant(t *testing.T) {
+	s := servertest.StartScopeServer(t, nil, "reads types=user,one/* writes=one/page", "one types=user,one/* writes=one/*")
+	s.Must("root", "/WriteSchema", fmt.Sprintf("schema: %q", servertest.ScopeSchema+"definition one/page { relation doc: one/doc }"))
+	s.Must("root", "/WriteRelationships", servertest.TouchText("one/doc:a#viewer@user:ana")+servertest.TouchText("marker/doc:a#marker_viewer@user:ana"))
+	const cascade = "object { object_type: 'one/doc' object_id: 'a' } relations: 'one/page#doc'"
+	const membership = "membership { member { object_type: 'user' object_id: 'ana' } within { " + cascade + " } }"
+	if _, err := s.Ask("reads", "/DeleteWithin", membership); status.Code(err) != codes.PermissionDenied {
+		t.Errorf("a key that cannot write one/doc: %v", err)
+	}
+	if responses := fmt.Sprint(s.Must("one", "/DeleteWithin", membership)); strings.Contains(responses, "marker") {
+		t.Errorf("the result has foreign names: %s", responses)
+	}
+	s.Must("reads", "/ReadCascade", "cascade { "+cascade+" }")
+	s.Must("root", "/WriteSchema", fmt.Sprintf("schema: %q", servertest.ScopeSchema+"definition one/page { relation doc: one/doc }\ndefinition marker/link { relation page: one/page }"))
+	if _, err := s.Ask("reads", "/ReadCascade", "cascade { "+cascade+" }"); status.Code(err) != codes.PermissionDenied || strings.Contains(err.Error(), "marker") {
+		t.Errorf("%v, want PermissionDenied without foreign names", err)
+	}
+}

@@ -30,6 +30,8 @@ var isolationVariants = map[protoreflect.Name][]string{
 	"PlanUndo":      {`"selection": {"revisions": [{"first": FIRST, "last": LAST}]}`},
 	"Undo":          {`"selection": {"revisions": [{"first": FIRST, "last": LAST}]}`},
 	"DeleteCascade": {`"cascade": {"object": $R, "relations": ["TYPE#VIEWER"]}`},
+	"ReadCascade":   {`"cascade": {"object": $R, "relations": ["TYPE#VIEWER"]}`},
+	"DeleteWithin":  {`"membership": {"member": $R, "within": {"object": $R, "relations": ["TYPE#VIEWER"]}}`},
 
 	"DeleteTuplesCascade":       {`"store_id": "STORE", "object": "user:cy", "relations": ["doc#viewer"]`},
 	"StreamDeleteTuplesCascade": {`"store_id": "STORE", "object": "user:cy", "relations": ["doc#viewer"]`},

@@ -27,10 +27,10 @@ var wantedRoles = map[string]string{
 		ExperimentalCountRelationships GetDocument ListDocuments Explain Expand Status GetAutopilot StateHash
 		DiagnoseModel ParseStoreFile DiagnoseSchema ReviewSchema ListSchemas DiffSchemas DescribeRelation ListAssertions RunAssertions ReadHistory ListChanges FindChange PlanUndo
 		StartSandbox RunSandbox CheckSandbox ImportSandbox ExportSandbox ReadSeries ReadFollowed ListRows WatchRows
-		DescribeStore ExplainCheck WatchStore ListSuspensions PlanReplacement PlanWrite`,
+		DescribeStore ExplainCheck WatchStore ListSuspensions PlanReplacement PlanWrite ReadCascade`,
 	"write": `WriteRelationships DeleteRelationships ImportBulkRelationships BulkImportRelationships
 		Undo EndChange ExperimentalRegisterRelationshipCounter ExperimentalUnregisterRelationshipCounter
-		WriteDocument DeleteDocument WriteTransaction DeleteObject DeleteMatching DeleteCascade WriteBulk ReplaceRelationships ImportUpdates SaveAssertions DeleteAssertions ReplaceTuples DeleteTuples StreamDeleteTuples WriteTuples MoveRelationships
+		WriteDocument DeleteDocument WriteTransaction DeleteObject DeleteMatching DeleteCascade DeleteWithin WriteBulk ReplaceRelationships ImportUpdates SaveAssertions DeleteAssertions ReplaceTuples DeleteTuples StreamDeleteTuples WriteTuples MoveRelationships
 		DeleteTuplesCascade StreamDeleteTuplesCascade WriteSourceRound WriteSourceBulk`,
 	"admin": `WriteFollowed WriteSchema WriteSchemaText RenameRelations Remove Promote Demote TransferLeader Drain Join SetAutopilot
 		ExportDocuments RestoreDocuments ImportTransaction ImportStore ImportModel ImportChanges EndSuspension

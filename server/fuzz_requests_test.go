@@ -95,6 +95,8 @@ func (r *requestMaker) wanted(f protoreflect.FieldDescriptor) bool {
 		return r.chance(25)
 	case name == "model_id", name == "excluded_subjects", name == "expected_digest", f.FullName() == "pemba.v1.PlanWriteRequest.cascade", f.FullName() == "pemba.v1.CompareAccessRequest.cursor":
 		return r.chance(3)
+	case f.FullName() == "pemba.v1.PlanWriteRequest.membership": // it excludes the other fields
+		return r.chance(3)
 	case f.Parent().Name() == "CompareAccessRequest": // all are optional, and few combinations are valid
 		return r.chance(15)
 	case f.Parent().Name() == "ProposedWrite", f.FullName() == "pemba.v1.ProposedSchema.renames":

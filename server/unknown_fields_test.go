@@ -113,6 +113,7 @@ func TestUnknownFieldsOfWrites(t *testing.T) {
 		{write, "top", `"ifVersion":0`, guard},
 		{remove, "top", `"expectedDigest":"0a"`, guard},
 		{object, "top", `"digest":"0a"`, guard},
+		{object, "top", `"within":{"objectType":"org","objectId":"acme"}`, "it looks like a filter"},
 		{guarded, "top", `"require":[{}]`, guard},
 		{guarded, "top", `"forbid":[{}]`, guard},
 		{object, "top", `"optional_preconditions":[{}]`, guard},

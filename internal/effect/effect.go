@@ -279,3 +279,32 @@ func (a *analysis) isEmptyExpr(x schema.Expr) bool {
 	}
 	return false
 }
+
+// Bans returns the relations and permissions that only restrict access: an exclusion subtracts them,
+// and they add to no permission but those that are subtracted too. So "banned" is one, also if it is
+// subtracted through "permission blocked = banned + parent->blocked", although a check of that
+// permission succeeds because of it.
+func Bans(s *schema.Schema) map[*schema.Relation]bool {
+	bans := Model{}.analyze(s.Relations()...).sets(s, narrows)
+	checked := slices.DeleteFunc(slices.Clone(s.Relations()), func(r *schema.Relation) bool { return !r.IsPermission() || bans[r] })
+	for granting := range (Model{}).analyze(checked...).sets(s, widens) {
+		delete(bans, granting)
+	}
+	return bans
+}
+
+// sets returns the relations and permissions that have a use.
+func (a *analysis) sets(s *schema.Schema, u use) map[*schema.Relation]bool {
+	found := map[*schema.Relation]bool{}
+	for v := range a.visited {
+		if v.use&u != 0 {
+			found[v.relation] = true
+		}
+	}
+	for k, uses := range a.kinds { // the left side of an arrow is not visited
+		if uses&u != 0 {
+			found[s.Relation(k.Type, k.Relation)] = true
+		}
+	}
+	return found
+}

@@ -33,6 +33,9 @@ type Config struct {
 	// Spares reports whether a relationship of the root belongs to another owner, and stays.
 	Spares func(*engine.Relationship) bool
 
+	// Member, unless it is nil, limits what is deleted to one subject's relationships. See member.go.
+	Member *Member
+
 	// Scan, unless it is nil, yields the relationships that have an object as their resource or subject.
 	// Otherwise the schemas must allow all that is stored, which the models of a store need not.
 	Scan func(o engine.Object, asSubject bool) iter.Seq2[engine.Relationship, error]
@@ -156,10 +159,11 @@ func (s *Set) keep(first engine.Relationship) {
 
 // Rescues reports whether a relationship gives a surviving parent to an object that would be deleted.
 func (s *Set) Rescues(r *engine.Relationship) bool {
-	return s.namesParent(r) && r.Trait.Alive(s.Now) && r.Resource != s.Root && !s.Has(r.Subject.Object) && s.Has(r.Resource)
+	return s.NamesParent(r) && r.Trait.Alive(s.Now) && r.Resource != s.Root && !s.Has(r.Subject.Object) && s.Has(r.Resource)
 }
 
-func (s *Set) namesParent(r *engine.Relationship) bool {
+// NamesParent reports whether a relationship is a link of the cascade.
+func (s *Set) NamesParent(r *engine.Relationship) bool {
 	return slices.ContainsFunc(s.parents.byResource[r.Resource.Type], func(k effect.Kind) bool { return k.Relation == r.Relation })
 }
 
@@ -174,6 +178,9 @@ func (s *Set) Has(o engine.Object) bool {
 
 // Deletes reports whether a relationship is deleted.
 func (s *Set) Deletes(r engine.Relationship) bool {
+	if s.Member != nil {
+		return s.Member.selects(&r) && s.Has(r.Resource)
+	}
 	return (s.Has(r.Resource) || s.Has(r.Subject.Object)) && !s.spares(&r)
 }
 
@@ -184,6 +191,9 @@ func (s *Set) spares(r *engine.Relationship) bool {
 // Each calls visit once for every deleted relationship, and counts by type the deleted objects
 // that have any. own is false if the relationship's resource survives.
 func (s *Set) Each(visit func(r engine.Relationship, own bool) error) (map[string]uint64, error) {
+	if s.Member != nil {
+		return nil, s.eachOfMember(visit)
+	}
 	objects := map[string]uint64{}
 	s.Unlinked = 0
 	for n, kept := range s.kept {
@@ -199,7 +209,7 @@ func (s *Set) Each(visit func(r engine.Relationship, own bool) error) (map[strin
 					continue
 				}
 				exists = true
-				linked = linked || (own && s.namesParent(&r) && r.Trait.Alive(s.Now))
+				linked = linked || (own && s.NamesParent(&r) && r.Trait.Alive(s.Now))
 				if !own && s.Has(r.Resource) {
 					continue
 				}

@@ -72,7 +72,7 @@ func (e Editor) then(next Editor) Editor {
 // an object of the journal.
 func (s *Set) Changed(r *engine.Relationship, by Editor) bool {
 	n, listed := s.journal.Find(r.Resource.String())
-	if listed && s.namesParent(r) {
+	if listed && s.NamesParent(r) {
 		s.editors[n] = s.editors[n].then(by)
 	}
 	return listed || r.Resource == s.Root

@@ -5,7 +5,7 @@
 // caller has confirmed, writes it in a safe order (change.go, with package bulk), and asks for a new
 // plan if concurrent writes have made it outdated.
 //
-// The operations are in import.go, replace.go, delete.go, cascade.go, moves.go and undo.go.
+// The operations are in import.go, replace.go, delete.go, cascade.go, member.go, moves.go and undo.go.
 // plan_write.go and preview.go serve their dry runs.
 //
 // Invariants:

@@ -55,8 +55,8 @@ func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *
 			c.After.Schema = v.proposed.Schema()
 		}
 		return err
-	case *pembav1.CompareAccessRequest_Cascade:
-		v.cascade, err = s.proposeCascade(ctx, v.before.Snap, r.StoreId, after.Cascade, c)
+	case *pembav1.CompareAccessRequest_Cascade, *pembav1.CompareAccessRequest_Membership:
+		v.cascade, err = s.proposeCascade(ctx, v.before.Snap, r, c)
 		return err
 	case *pembav1.CompareAccessRequest_NoAccess:
 		c.After = accessdiff.NoAccess(c.Before.Now)

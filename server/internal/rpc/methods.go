@@ -234,6 +234,8 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 	"pemba.v1.TransactionService": {
 		"WriteTransaction":  {RoleWrite, ruleFor(transactionRule), Writes | ClockAware | ChangesMatches},
 		"DeleteCascade":     {RoleWrite, ruleFor(deleteCascadeRule), Writes | NoTimeout | ChangesMatches},
+		"DeleteWithin":      {RoleWrite, ruleFor(deleteWithinRule), Writes | NoTimeout | ChangesMatches},
+		"ReadCascade":       {RoleRead, ruleFor(readCascadeRule), 0},
 		"DeleteMatching":    {RoleWrite, ruleFor(deleteMatchingRule), Writes | LongRunning | ClockAware | ChangesMatches},
 		"DeleteObject":      {RoleWrite, ruleFor(deleteObjectRule), Writes | LongRunning | ClockAware | ChangesMatches},
 		"ImportTransaction": {RoleAdmin, nil, Writes},

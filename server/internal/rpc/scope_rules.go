@@ -189,8 +189,25 @@ func deleteObjectRule(s *scope.Scope, at place, r *pembav1.DeleteObjectRequest) 
 }
 
 func deleteCascadeRule(s *scope.Scope, at place, r *pembav1.DeleteCascadeRequest) error {
-	c := r.GetCascade()
+	return cascadeRule(s, at, r.GetCascade())
+}
+
+func cascadeRule(s *scope.Scope, at place, c *pembav1.Cascade) error {
 	return cmp.Or(typeRule(s, at, c.GetObject().GetObjectType()), eachInScope(s, "relation", c.GetRelations(), restrictionRule))
+}
+
+func deleteWithinRule(s *scope.Scope, at place, r *pembav1.DeleteWithinRequest) error {
+	return membershipRule(s, at, r.GetMembership())
+}
+
+func membershipRule(s *scope.Scope, at place, m *pembav1.Membership) error {
+	return cmp.Or(typeRule(s, at, m.GetMember().GetObjectType()), cascadeRule(s, at, m.GetWithin()))
+}
+
+// readCascadeRule leaves the types that refer to the cascade's objects to the handler.
+func readCascadeRule(s *scope.Scope, at place, r *pembav1.ReadCascadeRequest) error {
+	f := r.GetFilter()
+	return cmp.Or(cascadeRule(s, at, r.GetCascade()), restrictionRule(s, at, f.GetResourceType()), restrictionRule(s, at, f.GetOptionalSubjectFilter().GetSubjectType()))
 }
 
 func importUpdatesRule(s *scope.Scope, at place, r *pembav1.ImportUpdatesRequest) error {
@@ -232,7 +249,10 @@ func optionalFilterRule(s *scope.Scope, at place, f *v1.RelationshipFilter) erro
 func compareRule(s *scope.Scope, at place, r *pembav1.CompareAccessRequest) error {
 	var cascade error
 	if c := r.GetCascade(); c != nil {
-		cascade = deleteCascadeRule(s, at, &pembav1.DeleteCascadeRequest{Cascade: c})
+		cascade = cascadeRule(s, at, c)
+	}
+	if m := r.GetMembership(); m != nil {
+		cascade = membershipRule(s, at, m)
 	}
 	return cmp.Or(cascade, undoRule(s, at, r.GetUndo()),
 		restrictionRule(s, at, r.Resource), restrictionRule(s, at, r.Subject), eachInScope(s, "permission", r.Permissions, restrictionRule),
@@ -241,7 +261,10 @@ func compareRule(s *scope.Scope, at place, r *pembav1.CompareAccessRequest) erro
 
 func planWriteRule(s *scope.Scope, at place, r *pembav1.PlanWriteRequest) error {
 	if r.Cascade != nil {
-		return deleteCascadeRule(s, at, &pembav1.DeleteCascadeRequest{Cascade: r.Cascade})
+		return cascadeRule(s, at, r.Cascade)
+	}
+	if r.Membership != nil {
+		return membershipRule(s, at, r.Membership)
 	}
 	return cmp.Or(schemaRule(s, at, r), proposedWriteRule(s, at, r.Write))
 }

@@ -50,7 +50,8 @@ func (all subjectDeletions) of(r *Record, in store.Namespace) (d SubjectDeletion
 func deletedSubject(r *Record, in store.Namespace) (d SubjectDeletion, found bool) {
 	for _, deletion := range r.deletions() {
 		f := deletion.Filter
-		if f.Namespace != in || !coversSubject(f) {
+		offboards := coversSubject(f) || removesMember(r, deletion)
+		if f.Namespace != in || !offboards {
 			continue
 		}
 		if r.Label.ID != 0 && r.Count(store.Select(f))[store.Create] > 0 { // a replacement gave it new relationships
@@ -74,6 +75,11 @@ func coversSubject(f store.Filter) bool {
 		return false
 	}
 	return f.Subject.ID != "" || (f.ResourceType == "" && f.Relation == "")
+}
+
+// removesMember recognizes the filters with which the removal of a member covers a tenant's objects.
+func removesMember(r *Record, d store.Deletion) bool {
+	return r.Label.ID != 0 && d.More && d.Filter.Subject != nil && d.Filter.Subject.ID != ""
 }
 
 // trackSubjectDeletion leaves out the unselected rest of a selected command, which is part of the mistake.

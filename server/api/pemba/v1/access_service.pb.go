@@ -88,7 +88,9 @@ type PlanWriteRequest struct {
 	// cascade replaces write. It is the dry run of DeleteCascade, for a key that may only read.
 	Cascade *Cascade `protobuf:"bytes,3,opt,name=cascade,proto3" json:"cascade,omitempty"`
 	// skip_refused leaves out the updates that TransactionService.ImportUpdates would skip.
-	SkipRefused   bool `protobuf:"varint,4,opt,name=skip_refused,json=skipRefused,proto3" json:"skip_refused,omitempty"`
+	SkipRefused bool `protobuf:"varint,4,opt,name=skip_refused,json=skipRefused,proto3" json:"skip_refused,omitempty"`
+	// membership replaces write. It is the dry run of DeleteWithin.
+	Membership    *Membership `protobuf:"bytes,5,opt,name=membership,proto3" json:"membership,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -151,10 +153,17 @@ func (x *PlanWriteRequest) GetSkipRefused() bool {
 	return false
 }
 
+func (x *PlanWriteRequest) GetMembership() *Membership {
+	if x != nil {
+		return x.Membership
+	}
+	return nil
+}
+
 type PlanWriteResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Plan          *ChangePlan            `protobuf:"bytes,1,opt,name=plan,proto3" json:"plan,omitempty"`
-	Cascade       *CascadePlan           `protobuf:"bytes,2,opt,name=cascade,proto3" json:"cascade,omitempty"` // for a cascade
+	Cascade       *CascadePlan           `protobuf:"bytes,2,opt,name=cascade,proto3" json:"cascade,omitempty"` // for a cascade or a membership
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -215,6 +224,7 @@ type CompareAccessRequest struct {
 	//	*CompareAccessRequest_Schema
 	//	*CompareAccessRequest_Write
 	//	*CompareAccessRequest_Cascade
+	//	*CompareAccessRequest_Membership
 	//	*CompareAccessRequest_Undo
 	//	*CompareAccessRequest_Model
 	//	*CompareAccessRequest_NoAccess
@@ -329,6 +339,15 @@ func (x *CompareAccessRequest) GetCascade() *Cascade {
 	if x != nil {
 		if x, ok := x.After.(*CompareAccessRequest_Cascade); ok {
 			return x.Cascade
+		}
+	}
+	return nil
+}
+
+func (x *CompareAccessRequest) GetMembership() *Membership {
+	if x != nil {
+		if x, ok := x.After.(*CompareAccessRequest_Membership); ok {
+			return x.Membership
 		}
 	}
 	return nil
@@ -472,6 +491,10 @@ type CompareAccessRequest_Cascade struct {
 	Cascade *Cascade `protobuf:"bytes,25,opt,name=cascade,proto3,oneof"`
 }
 
+type CompareAccessRequest_Membership struct {
+	Membership *Membership `protobuf:"bytes,26,opt,name=membership,proto3,oneof"`
+}
+
 type CompareAccessRequest_Undo struct {
 	Undo *UndoSelection `protobuf:"bytes,13,opt,name=undo,proto3,oneof"`
 }
@@ -492,6 +515,8 @@ func (*CompareAccessRequest_Schema) isCompareAccessRequest_After() {}
 func (*CompareAccessRequest_Write) isCompareAccessRequest_After() {}
 
 func (*CompareAccessRequest_Cascade) isCompareAccessRequest_After() {}
+
+func (*CompareAccessRequest_Membership) isCompareAccessRequest_After() {}
 
 func (*CompareAccessRequest_Undo) isCompareAccessRequest_After() {}
 
@@ -1792,21 +1817,27 @@ var File_pemba_v1_access_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1apemba/v1/change_plan.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\xd0\x01\n" +
+	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1apemba/v1/change_plan.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\x86\x02\n" +
 	"\x10PlanWriteRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x12-\n" +
 	"\x05write\x18\x02 \x01(\v2\x17.pemba.v1.ProposedWriteR\x05write\x12+\n" +
 	"\acascade\x18\x03 \x01(\v2\x11.pemba.v1.CascadeR\acascade\x12!\n" +
-	"\fskip_refused\x18\x04 \x01(\bR\vskipRefused\"n\n" +
+	"\fskip_refused\x18\x04 \x01(\bR\vskipRefused\x124\n" +
+	"\n" +
+	"membership\x18\x05 \x01(\v2\x14.pemba.v1.MembershipR\n" +
+	"membership\"n\n" +
 	"\x11PlanWriteResponse\x12(\n" +
 	"\x04plan\x18\x01 \x01(\v2\x14.pemba.v1.ChangePlanR\x04plan\x12/\n" +
-	"\acascade\x18\x02 \x01(\v2\x15.pemba.v1.CascadePlanR\acascade\"\xc5\x06\n" +
+	"\acascade\x18\x02 \x01(\v2\x15.pemba.v1.CascadePlanR\acascade\"\xfd\x06\n" +
 	"\x14CompareAccessRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x129\n" +
 	"\brevision\x18\x02 \x01(\v2\x1b.authzed.api.v1.ConsistencyH\x00R\brevision\x122\n" +
 	"\x06schema\x18\x03 \x01(\v2\x18.pemba.v1.ProposedSchemaH\x00R\x06schema\x12/\n" +
 	"\x05write\x18\x04 \x01(\v2\x17.pemba.v1.ProposedWriteH\x00R\x05write\x12-\n" +
-	"\acascade\x18\x19 \x01(\v2\x11.pemba.v1.CascadeH\x00R\acascade\x12-\n" +
+	"\acascade\x18\x19 \x01(\v2\x11.pemba.v1.CascadeH\x00R\acascade\x126\n" +
+	"\n" +
+	"membership\x18\x1a \x01(\v2\x14.pemba.v1.MembershipH\x00R\n" +
+	"membership\x12-\n" +
 	"\x04undo\x18\r \x01(\v2\x17.pemba.v1.UndoSelectionH\x00R\x04undo\x12\x16\n" +
 	"\x05model\x18\x0f \x01(\tH\x00R\x05model\x121\n" +
 	"\tno_access\x18\x14 \x01(\v2\x12.pemba.v1.NoAccessH\x00R\bnoAccess\x12 \n" +
@@ -1998,73 +2029,76 @@ var file_pemba_v1_access_service_proto_goTypes = []any{
 	nil,                                            // 19: pemba.v1.ModelPlan.RevivedTuplesEntry
 	(*v1.Consistency)(nil),                         // 20: authzed.api.v1.Consistency
 	(*Cascade)(nil),                                // 21: pemba.v1.Cascade
-	(*ChangePlan)(nil),                             // 22: pemba.v1.ChangePlan
-	(*CascadePlan)(nil),                            // 23: pemba.v1.CascadePlan
-	(*UndoSelection)(nil),                          // 24: pemba.v1.UndoSelection
-	(*structpb.Struct)(nil),                        // 25: google.protobuf.Struct
-	(*v1.RelationshipUpdate)(nil),                  // 26: authzed.api.v1.RelationshipUpdate
-	(*v1.RelationshipFilter)(nil),                  // 27: authzed.api.v1.RelationshipFilter
-	(*v1.Precondition)(nil),                        // 28: authzed.api.v1.Precondition
-	(*v1.ObjectReference)(nil),                     // 29: authzed.api.v1.ObjectReference
-	(v1.CheckPermissionResponse_Permissionship)(0), // 30: authzed.api.v1.CheckPermissionResponse.Permissionship
-	(*v1.Relationship)(nil),                        // 31: authzed.api.v1.Relationship
-	(*ExplainResponse)(nil),                        // 32: pemba.v1.ExplainResponse
-	(*v1.ZedToken)(nil),                            // 33: authzed.api.v1.ZedToken
-	(*timestamppb.Timestamp)(nil),                  // 34: google.protobuf.Timestamp
+	(*Membership)(nil),                             // 22: pemba.v1.Membership
+	(*ChangePlan)(nil),                             // 23: pemba.v1.ChangePlan
+	(*CascadePlan)(nil),                            // 24: pemba.v1.CascadePlan
+	(*UndoSelection)(nil),                          // 25: pemba.v1.UndoSelection
+	(*structpb.Struct)(nil),                        // 26: google.protobuf.Struct
+	(*v1.RelationshipUpdate)(nil),                  // 27: authzed.api.v1.RelationshipUpdate
+	(*v1.RelationshipFilter)(nil),                  // 28: authzed.api.v1.RelationshipFilter
+	(*v1.Precondition)(nil),                        // 29: authzed.api.v1.Precondition
+	(*v1.ObjectReference)(nil),                     // 30: authzed.api.v1.ObjectReference
+	(v1.CheckPermissionResponse_Permissionship)(0), // 31: authzed.api.v1.CheckPermissionResponse.Permissionship
+	(*v1.Relationship)(nil),                        // 32: authzed.api.v1.Relationship
+	(*ExplainResponse)(nil),                        // 33: pemba.v1.ExplainResponse
+	(*v1.ZedToken)(nil),                            // 34: authzed.api.v1.ZedToken
+	(*timestamppb.Timestamp)(nil),                  // 35: google.protobuf.Timestamp
 }
 var file_pemba_v1_access_service_proto_depIdxs = []int32{
 	20, // 0: pemba.v1.PlanWriteRequest.consistency:type_name -> authzed.api.v1.Consistency
 	6,  // 1: pemba.v1.PlanWriteRequest.write:type_name -> pemba.v1.ProposedWrite
 	21, // 2: pemba.v1.PlanWriteRequest.cascade:type_name -> pemba.v1.Cascade
-	22, // 3: pemba.v1.PlanWriteResponse.plan:type_name -> pemba.v1.ChangePlan
-	23, // 4: pemba.v1.PlanWriteResponse.cascade:type_name -> pemba.v1.CascadePlan
-	20, // 5: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
-	20, // 6: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
-	5,  // 7: pemba.v1.CompareAccessRequest.schema:type_name -> pemba.v1.ProposedSchema
-	6,  // 8: pemba.v1.CompareAccessRequest.write:type_name -> pemba.v1.ProposedWrite
-	21, // 9: pemba.v1.CompareAccessRequest.cascade:type_name -> pemba.v1.Cascade
-	24, // 10: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
-	4,  // 11: pemba.v1.CompareAccessRequest.no_access:type_name -> pemba.v1.NoAccess
-	25, // 12: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
-	8,  // 13: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
-	26, // 14: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	27, // 15: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	8,  // 16: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
-	28, // 17: pemba.v1.ProposedWrite.preconditions:type_name -> authzed.api.v1.Precondition
-	7,  // 18: pemba.v1.ProposedWrite.import:type_name -> pemba.v1.ProposedImport
-	10, // 19: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
-	11, // 20: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
-	12, // 21: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
-	0,  // 22: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
-	29, // 23: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
-	29, // 24: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
-	30, // 25: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	30, // 26: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	31, // 27: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
-	32, // 28: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
-	32, // 29: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
-	12, // 30: pemba.v1.AccessProgress.partial:type_name -> pemba.v1.AccessSummary
-	33, // 31: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
-	33, // 32: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
-	17, // 33: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
-	16, // 34: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
-	13, // 35: pemba.v1.AccessSummary.totals:type_name -> pemba.v1.AccessTotal
-	14, // 36: pemba.v1.AccessSummary.coverage:type_name -> pemba.v1.AccessCoverage
-	0,  // 37: pemba.v1.AccessTotal.kind:type_name -> pemba.v1.AccessDifference.Kind
-	34, // 38: pemba.v1.AccessCoverage.before_time:type_name -> google.protobuf.Timestamp
-	34, // 39: pemba.v1.AccessCoverage.after_time:type_name -> google.protobuf.Timestamp
-	15, // 40: pemba.v1.AccessCoverage.related:type_name -> pemba.v1.RelatedComparison
-	18, // 41: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
-	19, // 42: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
-	3,  // 43: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
-	1,  // 44: pemba.v1.AccessService.PlanWrite:input_type -> pemba.v1.PlanWriteRequest
-	9,  // 45: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
-	2,  // 46: pemba.v1.AccessService.PlanWrite:output_type -> pemba.v1.PlanWriteResponse
-	45, // [45:47] is the sub-list for method output_type
-	43, // [43:45] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	22, // 3: pemba.v1.PlanWriteRequest.membership:type_name -> pemba.v1.Membership
+	23, // 4: pemba.v1.PlanWriteResponse.plan:type_name -> pemba.v1.ChangePlan
+	24, // 5: pemba.v1.PlanWriteResponse.cascade:type_name -> pemba.v1.CascadePlan
+	20, // 6: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
+	20, // 7: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
+	5,  // 8: pemba.v1.CompareAccessRequest.schema:type_name -> pemba.v1.ProposedSchema
+	6,  // 9: pemba.v1.CompareAccessRequest.write:type_name -> pemba.v1.ProposedWrite
+	21, // 10: pemba.v1.CompareAccessRequest.cascade:type_name -> pemba.v1.Cascade
+	22, // 11: pemba.v1.CompareAccessRequest.membership:type_name -> pemba.v1.Membership
+	25, // 12: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
+	4,  // 13: pemba.v1.CompareAccessRequest.no_access:type_name -> pemba.v1.NoAccess
+	26, // 14: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
+	8,  // 15: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
+	27, // 16: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	28, // 17: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	8,  // 18: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
+	29, // 19: pemba.v1.ProposedWrite.preconditions:type_name -> authzed.api.v1.Precondition
+	7,  // 20: pemba.v1.ProposedWrite.import:type_name -> pemba.v1.ProposedImport
+	10, // 21: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
+	11, // 22: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
+	12, // 23: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
+	0,  // 24: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
+	30, // 25: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
+	30, // 26: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
+	31, // 27: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	31, // 28: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	32, // 29: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
+	33, // 30: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
+	33, // 31: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
+	12, // 32: pemba.v1.AccessProgress.partial:type_name -> pemba.v1.AccessSummary
+	34, // 33: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
+	34, // 34: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
+	17, // 35: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
+	16, // 36: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
+	13, // 37: pemba.v1.AccessSummary.totals:type_name -> pemba.v1.AccessTotal
+	14, // 38: pemba.v1.AccessSummary.coverage:type_name -> pemba.v1.AccessCoverage
+	0,  // 39: pemba.v1.AccessTotal.kind:type_name -> pemba.v1.AccessDifference.Kind
+	35, // 40: pemba.v1.AccessCoverage.before_time:type_name -> google.protobuf.Timestamp
+	35, // 41: pemba.v1.AccessCoverage.after_time:type_name -> google.protobuf.Timestamp
+	15, // 42: pemba.v1.AccessCoverage.related:type_name -> pemba.v1.RelatedComparison
+	18, // 43: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
+	19, // 44: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
+	3,  // 45: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
+	1,  // 46: pemba.v1.AccessService.PlanWrite:input_type -> pemba.v1.PlanWriteRequest
+	9,  // 47: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
+	2,  // 48: pemba.v1.AccessService.PlanWrite:output_type -> pemba.v1.PlanWriteResponse
+	47, // [47:49] is the sub-list for method output_type
+	45, // [45:47] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_access_service_proto_init() }
@@ -2081,6 +2115,7 @@ func file_pemba_v1_access_service_proto_init() {
 		(*CompareAccessRequest_Schema)(nil),
 		(*CompareAccessRequest_Write)(nil),
 		(*CompareAccessRequest_Cascade)(nil),
+		(*CompareAccessRequest_Membership)(nil),
 		(*CompareAccessRequest_Undo)(nil),
 		(*CompareAccessRequest_Model)(nil),
 		(*CompareAccessRequest_NoAccess)(nil),

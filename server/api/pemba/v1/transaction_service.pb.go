@@ -1857,11 +1857,13 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\rDocumentClass\x12\x1e\n" +
 	"\x1aDOCUMENT_CLASS_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13DOCUMENT_CLASS_OPEN\x10\x01\x12\x19\n" +
-	"\x15DOCUMENT_CLASS_SEALED\x10\x022\x87\b\n" +
+	"\x15DOCUMENT_CLASS_SEALED\x10\x022\xfe\t\n" +
 	"\x12TransactionService\x12\x82\x01\n" +
 	"\x10WriteTransaction\x12!.pemba.v1.WriteTransactionRequest\x1a\".pemba.v1.WriteTransactionResponse\"'\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/pemba/v1/transactions/write\x12r\n" +
 	"\fDeleteObject\x12\x1d.pemba.v1.DeleteObjectRequest\x1a\x1e.pemba.v1.DeleteObjectResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/objects/delete\x12\x7f\n" +
-	"\rDeleteCascade\x12\x1e.pemba.v1.DeleteCascadeRequest\x1a\x1f.pemba.v1.DeleteCascadeResponse\"+\x82\xd3\xe4\x93\x02%:\x01*\" /pemba/v1/objects/delete-cascade0\x01\x12\x86\x01\n" +
+	"\rDeleteCascade\x12\x1e.pemba.v1.DeleteCascadeRequest\x1a\x1f.pemba.v1.DeleteCascadeResponse\"+\x82\xd3\xe4\x93\x02%:\x01*\" /pemba/v1/objects/delete-cascade0\x01\x12|\n" +
+	"\fDeleteWithin\x12\x1d.pemba.v1.DeleteWithinRequest\x1a\x1f.pemba.v1.DeleteCascadeResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/pemba/v1/objects/delete-within0\x01\x12w\n" +
+	"\vReadCascade\x12\x1c.pemba.v1.ReadCascadeRequest\x1a\x1d.pemba.v1.ReadCascadeResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/pemba/v1/objects/read-cascade0\x01\x12\x86\x01\n" +
 	"\x11ImportTransaction\x12\".pemba.v1.ImportTransactionRequest\x1a#.pemba.v1.ImportTransactionResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/transactions/import\x12H\n" +
 	"\tWriteBulk\x12\x1a.pemba.v1.WriteBulkRequest\x1a\x1b.pemba.v1.WriteBulkResponse(\x010\x01\x12O\n" +
 	"\x14ReplaceRelationships\x12\x18.pemba.v1.ReplaceRequest\x1a\x19.pemba.v1.ReplaceResponse(\x010\x01\x12J\n" +
@@ -1920,7 +1922,10 @@ var file_pemba_v1_transaction_service_proto_goTypes = []any{
 	(*v1.SubjectReference)(nil),           // 33: authzed.api.v1.SubjectReference
 	(*structpb.Value)(nil),                // 34: google.protobuf.Value
 	(*DeleteCascadeRequest)(nil),          // 35: pemba.v1.DeleteCascadeRequest
-	(*DeleteCascadeResponse)(nil),         // 36: pemba.v1.DeleteCascadeResponse
+	(*DeleteWithinRequest)(nil),           // 36: pemba.v1.DeleteWithinRequest
+	(*ReadCascadeRequest)(nil),            // 37: pemba.v1.ReadCascadeRequest
+	(*DeleteCascadeResponse)(nil),         // 38: pemba.v1.DeleteCascadeResponse
+	(*ReadCascadeResponse)(nil),           // 39: pemba.v1.ReadCascadeResponse
 }
 var file_pemba_v1_transaction_service_proto_depIdxs = []int32{
 	23, // 0: pemba.v1.DeleteMatchingRequest.delete:type_name -> authzed.api.v1.DeleteRelationshipsRequest
@@ -1964,23 +1969,27 @@ var file_pemba_v1_transaction_service_proto_depIdxs = []int32{
 	16, // 38: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
 	21, // 39: pemba.v1.TransactionService.DeleteObject:input_type -> pemba.v1.DeleteObjectRequest
 	35, // 40: pemba.v1.TransactionService.DeleteCascade:input_type -> pemba.v1.DeleteCascadeRequest
-	14, // 41: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
-	7,  // 42: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
-	10, // 43: pemba.v1.TransactionService.ReplaceRelationships:input_type -> pemba.v1.ReplaceRequest
-	10, // 44: pemba.v1.TransactionService.PlanReplacement:input_type -> pemba.v1.ReplaceRequest
-	4,  // 45: pemba.v1.TransactionService.ImportUpdates:input_type -> pemba.v1.ImportUpdatesRequest
-	3,  // 46: pemba.v1.TransactionService.DeleteMatching:input_type -> pemba.v1.DeleteMatchingRequest
-	17, // 47: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
-	22, // 48: pemba.v1.TransactionService.DeleteObject:output_type -> pemba.v1.DeleteObjectResponse
-	36, // 49: pemba.v1.TransactionService.DeleteCascade:output_type -> pemba.v1.DeleteCascadeResponse
-	15, // 50: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
-	9,  // 51: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
-	12, // 52: pemba.v1.TransactionService.ReplaceRelationships:output_type -> pemba.v1.ReplaceResponse
-	12, // 53: pemba.v1.TransactionService.PlanReplacement:output_type -> pemba.v1.ReplaceResponse
-	5,  // 54: pemba.v1.TransactionService.ImportUpdates:output_type -> pemba.v1.ImportUpdatesResponse
-	9,  // 55: pemba.v1.TransactionService.DeleteMatching:output_type -> pemba.v1.WriteBulkResponse
-	47, // [47:56] is the sub-list for method output_type
-	38, // [38:47] is the sub-list for method input_type
+	36, // 41: pemba.v1.TransactionService.DeleteWithin:input_type -> pemba.v1.DeleteWithinRequest
+	37, // 42: pemba.v1.TransactionService.ReadCascade:input_type -> pemba.v1.ReadCascadeRequest
+	14, // 43: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
+	7,  // 44: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
+	10, // 45: pemba.v1.TransactionService.ReplaceRelationships:input_type -> pemba.v1.ReplaceRequest
+	10, // 46: pemba.v1.TransactionService.PlanReplacement:input_type -> pemba.v1.ReplaceRequest
+	4,  // 47: pemba.v1.TransactionService.ImportUpdates:input_type -> pemba.v1.ImportUpdatesRequest
+	3,  // 48: pemba.v1.TransactionService.DeleteMatching:input_type -> pemba.v1.DeleteMatchingRequest
+	17, // 49: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
+	22, // 50: pemba.v1.TransactionService.DeleteObject:output_type -> pemba.v1.DeleteObjectResponse
+	38, // 51: pemba.v1.TransactionService.DeleteCascade:output_type -> pemba.v1.DeleteCascadeResponse
+	38, // 52: pemba.v1.TransactionService.DeleteWithin:output_type -> pemba.v1.DeleteCascadeResponse
+	39, // 53: pemba.v1.TransactionService.ReadCascade:output_type -> pemba.v1.ReadCascadeResponse
+	15, // 54: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
+	9,  // 55: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
+	12, // 56: pemba.v1.TransactionService.ReplaceRelationships:output_type -> pemba.v1.ReplaceResponse
+	12, // 57: pemba.v1.TransactionService.PlanReplacement:output_type -> pemba.v1.ReplaceResponse
+	5,  // 58: pemba.v1.TransactionService.ImportUpdates:output_type -> pemba.v1.ImportUpdatesResponse
+	9,  // 59: pemba.v1.TransactionService.DeleteMatching:output_type -> pemba.v1.WriteBulkResponse
+	49, // [49:60] is the sub-list for method output_type
+	38, // [38:49] is the sub-list for method input_type
 	38, // [38:38] is the sub-list for extension type_name
 	38, // [38:38] is the sub-list for extension extendee
 	0,  // [0:38] is the sub-list for field type_name

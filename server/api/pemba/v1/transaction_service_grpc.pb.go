@@ -25,6 +25,8 @@ const (
 	TransactionService_WriteTransaction_FullMethodName     = "/pemba.v1.TransactionService/WriteTransaction"
 	TransactionService_DeleteObject_FullMethodName         = "/pemba.v1.TransactionService/DeleteObject"
 	TransactionService_DeleteCascade_FullMethodName        = "/pemba.v1.TransactionService/DeleteCascade"
+	TransactionService_DeleteWithin_FullMethodName         = "/pemba.v1.TransactionService/DeleteWithin"
+	TransactionService_ReadCascade_FullMethodName          = "/pemba.v1.TransactionService/ReadCascade"
 	TransactionService_ImportTransaction_FullMethodName    = "/pemba.v1.TransactionService/ImportTransaction"
 	TransactionService_WriteBulk_FullMethodName            = "/pemba.v1.TransactionService/WriteBulk"
 	TransactionService_ReplaceRelationships_FullMethodName = "/pemba.v1.TransactionService/ReplaceRelationships"
@@ -53,6 +55,11 @@ type TransactionServiceClient interface {
 	// interrupted one. It is unfinished unless a response has complete. After that, a repetition with
 	// the same idempotency key deletes nothing, and sends only that response.
 	DeleteCascade(ctx context.Context, in *DeleteCascadeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteCascadeResponse], error)
+	// DeleteWithin removes a member from an object and those that belong to it, such as a tenant.
+	// It is written like DeleteCascade. Its last plan deletes nothing, and says what the member keeps.
+	DeleteWithin(ctx context.Context, in *DeleteWithinRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteCascadeResponse], error)
+	// ReadCascade returns the unexpired relationships that DeleteCascade would delete, at one revision.
+	ReadCascade(ctx context.Context, in *ReadCascadeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadCascadeResponse], error)
 	// ImportTransaction writes a schema, relationships and the progress of an import at one
 	// revision. Only its size limits the number of updates: a transaction that is too large
 	// for the log fails with OUT_OF_RANGE. It needs the role admin.
@@ -125,6 +132,44 @@ func (c *transactionServiceClient) DeleteCascade(ctx context.Context, in *Delete
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type TransactionService_DeleteCascadeClient = grpc.ServerStreamingClient[DeleteCascadeResponse]
 
+func (c *transactionServiceClient) DeleteWithin(ctx context.Context, in *DeleteWithinRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteCascadeResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[1], TransactionService_DeleteWithin_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[DeleteWithinRequest, DeleteCascadeResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type TransactionService_DeleteWithinClient = grpc.ServerStreamingClient[DeleteCascadeResponse]
+
+func (c *transactionServiceClient) ReadCascade(ctx context.Context, in *ReadCascadeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadCascadeResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[2], TransactionService_ReadCascade_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ReadCascadeRequest, ReadCascadeResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type TransactionService_ReadCascadeClient = grpc.ServerStreamingClient[ReadCascadeResponse]
+
 func (c *transactionServiceClient) ImportTransaction(ctx context.Context, in *ImportTransactionRequest, opts ...grpc.CallOption) (*ImportTransactionResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ImportTransactionResponse)
@@ -137,7 +182,7 @@ func (c *transactionServiceClient) ImportTransaction(ctx context.Context, in *Im
 
 func (c *transactionServiceClient) WriteBulk(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteBulkRequest, WriteBulkResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[1], TransactionService_WriteBulk_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[3], TransactionService_WriteBulk_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +195,7 @@ type TransactionService_WriteBulkClient = grpc.BidiStreamingClient[WriteBulkRequ
 
 func (c *transactionServiceClient) ReplaceRelationships(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ReplaceRequest, ReplaceResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[2], TransactionService_ReplaceRelationships_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[4], TransactionService_ReplaceRelationships_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +208,7 @@ type TransactionService_ReplaceRelationshipsClient = grpc.BidiStreamingClient[Re
 
 func (c *transactionServiceClient) PlanReplacement(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ReplaceRequest, ReplaceResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[3], TransactionService_PlanReplacement_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &TransactionService_ServiceDesc.Streams[5], TransactionService_PlanReplacement_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -214,6 +259,11 @@ type TransactionServiceServer interface {
 	// interrupted one. It is unfinished unless a response has complete. After that, a repetition with
 	// the same idempotency key deletes nothing, and sends only that response.
 	DeleteCascade(*DeleteCascadeRequest, grpc.ServerStreamingServer[DeleteCascadeResponse]) error
+	// DeleteWithin removes a member from an object and those that belong to it, such as a tenant.
+	// It is written like DeleteCascade. Its last plan deletes nothing, and says what the member keeps.
+	DeleteWithin(*DeleteWithinRequest, grpc.ServerStreamingServer[DeleteCascadeResponse]) error
+	// ReadCascade returns the unexpired relationships that DeleteCascade would delete, at one revision.
+	ReadCascade(*ReadCascadeRequest, grpc.ServerStreamingServer[ReadCascadeResponse]) error
 	// ImportTransaction writes a schema, relationships and the progress of an import at one
 	// revision. Only its size limits the number of updates: a transaction that is too large
 	// for the log fails with OUT_OF_RANGE. It needs the role admin.
@@ -255,6 +305,12 @@ func (UnimplementedTransactionServiceServer) DeleteObject(context.Context, *Dele
 }
 func (UnimplementedTransactionServiceServer) DeleteCascade(*DeleteCascadeRequest, grpc.ServerStreamingServer[DeleteCascadeResponse]) error {
 	return status.Error(codes.Unimplemented, "method DeleteCascade not implemented")
+}
+func (UnimplementedTransactionServiceServer) DeleteWithin(*DeleteWithinRequest, grpc.ServerStreamingServer[DeleteCascadeResponse]) error {
+	return status.Error(codes.Unimplemented, "method DeleteWithin not implemented")
+}
+func (UnimplementedTransactionServiceServer) ReadCascade(*ReadCascadeRequest, grpc.ServerStreamingServer[ReadCascadeResponse]) error {
+	return status.Error(codes.Unimplemented, "method ReadCascade not implemented")
 }
 func (UnimplementedTransactionServiceServer) ImportTransaction(context.Context, *ImportTransactionRequest) (*ImportTransactionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportTransaction not implemented")
@@ -341,6 +397,28 @@ func _TransactionService_DeleteCascade_Handler(srv interface{}, stream grpc.Serv
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type TransactionService_DeleteCascadeServer = grpc.ServerStreamingServer[DeleteCascadeResponse]
+
+func _TransactionService_DeleteWithin_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(DeleteWithinRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(TransactionServiceServer).DeleteWithin(m, &grpc.GenericServerStream[DeleteWithinRequest, DeleteCascadeResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type TransactionService_DeleteWithinServer = grpc.ServerStreamingServer[DeleteCascadeResponse]
+
+func _TransactionService_ReadCascade_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(ReadCascadeRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(TransactionServiceServer).ReadCascade(m, &grpc.GenericServerStream[ReadCascadeRequest, ReadCascadeResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type TransactionService_ReadCascadeServer = grpc.ServerStreamingServer[ReadCascadeResponse]
 
 func _TransactionService_ImportTransaction_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ImportTransactionRequest)
@@ -449,6 +527,16 @@ var TransactionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "DeleteCascade",
 			Handler:       _TransactionService_DeleteCascade_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "DeleteWithin",
+			Handler:       _TransactionService_DeleteWithin_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "ReadCascade",
+			Handler:       _TransactionService_ReadCascade_Handler,
 			ServerStreams: true,
 		},
 		{

@@ -7,7 +7,7 @@
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { CheckPermissionResponse_Permissionship, CheckPermissionResponse_PermissionshipJson, Consistency, ConsistencyJson, Precondition, PreconditionJson, RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
-import type { Cascade, CascadeJson, CascadePlan, CascadePlanJson } from "./cascade_pb";
+import type { Cascade, CascadeJson, CascadePlan, CascadePlanJson, Membership, MembershipJson } from "./cascade_pb";
 import type { ChangePlan, ChangePlanJson } from "./change_plan_pb";
 import type { UndoSelection, UndoSelectionJson } from "./change_service_pb";
 import type { StructJson, Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
@@ -50,6 +50,13 @@ export declare type PlanWriteRequest = Message<"pemba.v1.PlanWriteRequest"> & {
    * @generated from field: bool skip_refused = 4;
    */
   skipRefused: boolean;
+
+  /**
+   * membership replaces write. It is the dry run of DeleteWithin.
+   *
+   * @generated from field: pemba.v1.Membership membership = 5;
+   */
+  membership?: Membership;
 };
 
 /**
@@ -83,6 +90,13 @@ export declare type PlanWriteRequestJson = {
    * @generated from field: bool skip_refused = 4;
    */
   skipRefused?: boolean;
+
+  /**
+   * membership replaces write. It is the dry run of DeleteWithin.
+   *
+   * @generated from field: pemba.v1.Membership membership = 5;
+   */
+  membership?: MembershipJson;
 };
 
 /**
@@ -101,7 +115,7 @@ export declare type PlanWriteResponse = Message<"pemba.v1.PlanWriteResponse"> & 
   plan?: ChangePlan;
 
   /**
-   * for a cascade
+   * for a cascade or a membership
    *
    * @generated from field: pemba.v1.CascadePlan cascade = 2;
    */
@@ -118,7 +132,7 @@ export declare type PlanWriteResponseJson = {
   plan?: ChangePlanJson;
 
   /**
-   * for a cascade
+   * for a cascade or a membership
    *
    * @generated from field: pemba.v1.CascadePlan cascade = 2;
    */
@@ -171,6 +185,12 @@ export declare type CompareAccessRequest = Message<"pemba.v1.CompareAccessReques
      */
     value: Cascade;
     case: "cascade";
+  } | {
+    /**
+     * @generated from field: pemba.v1.Membership membership = 26;
+     */
+    value: Membership;
+    case: "membership";
   } | {
     /**
      * @generated from field: pemba.v1.UndoSelection undo = 13;
@@ -319,6 +339,11 @@ export declare type CompareAccessRequestJson = {
    * @generated from field: pemba.v1.Cascade cascade = 25;
    */
   cascade?: CascadeJson;
+
+  /**
+   * @generated from field: pemba.v1.Membership membership = 26;
+   */
+  membership?: MembershipJson;
 
   /**
    * @generated from field: pemba.v1.UndoSelection undo = 13;

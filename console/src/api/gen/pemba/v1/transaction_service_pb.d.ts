@@ -11,7 +11,7 @@ import type { DeleteRelationshipsRequest, DeleteRelationshipsRequestJson, Precon
 import type { ObjectReference, ObjectReferenceJson, Relationship, RelationshipJson, RelationshipUpdate, RelationshipUpdate_Operation, RelationshipUpdate_OperationJson, RelationshipUpdateJson, SubjectReference, SubjectReferenceJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
 import type { ChangePlan, ChangePlanJson } from "./change_plan_pb";
 import type { StructJson, Value, ValueJson } from "@bufbuild/protobuf/wkt";
-import type { DeleteCascadeRequestSchema, DeleteCascadeResponseSchema } from "./cascade_pb";
+import type { DeleteCascadeRequestSchema, DeleteCascadeResponseSchema, DeleteWithinRequestSchema, ReadCascadeRequestSchema, ReadCascadeResponseSchema } from "./cascade_pb";
 
 /**
  * Describes the file pemba/v1/transaction_service.proto.
@@ -1734,6 +1734,27 @@ export declare const TransactionService: GenService<{
     methodKind: "server_streaming";
     input: typeof DeleteCascadeRequestSchema;
     output: typeof DeleteCascadeResponseSchema;
+  },
+  /**
+   * DeleteWithin removes a member from an object and those that belong to it, such as a tenant.
+   * It is written like DeleteCascade. Its last plan deletes nothing, and says what the member keeps.
+   *
+   * @generated from rpc pemba.v1.TransactionService.DeleteWithin
+   */
+  deleteWithin: {
+    methodKind: "server_streaming";
+    input: typeof DeleteWithinRequestSchema;
+    output: typeof DeleteCascadeResponseSchema;
+  },
+  /**
+   * ReadCascade returns the unexpired relationships that DeleteCascade would delete, at one revision.
+   *
+   * @generated from rpc pemba.v1.TransactionService.ReadCascade
+   */
+  readCascade: {
+    methodKind: "server_streaming";
+    input: typeof ReadCascadeRequestSchema;
+    output: typeof ReadCascadeResponseSchema;
   },
   /**
    * ImportTransaction writes a schema, relationships and the progress of an import at one

@@ -1,0 +1,60 @@
+package pembaapi
+
+import (
+	"cmp"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+	"github.com/pemba-authz/pemba/server/internal/largechange"
+	"github.com/pemba-authz/pemba/server/internal/wire"
+)
+
+// DeleteWithin implements pemba.v1. It is not a field of DeleteObject or DeleteCascade, because an
+// older server could ignore the field, and delete the member everywhere, or the whole tenant.
+func (t *transactionService) DeleteWithin(r *pembav1.DeleteWithinRequest, stream pembav1.TransactionService_DeleteWithinServer) error {
+	c, err := toMembership(r.Membership)
+	if err != nil {
+		return err
+	}
+	if r.DryRun {
+		return previewCascade(stream.Context(), t.runner, c, stream.Send)
+	}
+	return deleteCascade(stream.Context(), t.runner, c, r.ExpectedDigest, stream.Send)
+}
+
+func toMembership(m *pembav1.Membership) (largechange.Cascade, error) {
+	member, memberErr := wire.ToObject(m.GetMember(), "membership.member")
+	root, rootErr := wire.ToObject(m.GetWithin().GetObject(), "membership.within.object")
+	c := largechange.Cascade{Root: root, Relations: m.GetWithin().GetRelations(), Member: member}
+	return c, cmp.Or(memberErr, rootErr, checkCascadeRelations(c.Relations))
+}
+
+// cascadeRequest has a cascade or a membership.
+type cascadeRequest interface {
+	GetCascade() *pembav1.Cascade
+	GetMembership() *pembav1.Membership
+}
+
+func toSelected(storeID string, r cascadeRequest) (largechange.Cascade, error) {
+	switch {
+	case r.GetMembership() == nil:
+		return toCascade(storeID, r.GetCascade())
+	case storeID != "":
+		return largechange.Cascade{}, wire.Invalid("a membership is for the main schema: in a store, use DeleteTuples with the user, for each object")
+	}
+	return toMembership(r.GetMembership())
+}
+
+func fromMemberKeeps(keeps *largechange.MemberKeeps) (*pembav1.MemberPlan, error) {
+	if keeps == nil {
+		return nil, nil
+	}
+	bans, bansErr := fromGroups(nil, keeps.Bans)
+	shared, sharedErr := fromGroups(nil, keeps.Shared)
+	plan := &pembav1.MemberPlan{Bans: bans, Shared: shared, Unreached: keeps.Unreached}
+	for _, r := range keeps.Remaining {
+		plan.Remaining = append(plan.Remaining, &pembav1.RemainingAccess{
+			Permission: r.Permission.String(), Objects: r.Count, ExampleIds: r.Examples, Subtracted: r.Subtracted,
+		})
+	}
+	return plan, cmp.Or(bansErr, sharedErr)
+}
