@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -317,83 +316,6 @@ func preconditions(mustMatch, mustNotMatch []string) ([]*v1.Precondition, error)
 }
 
 const filterArgs = "RESOURCE_TYPE[:ID] [RELATION] [SUBJECT_TYPE[:ID[#RELATION]]]"
-
-func readCommand(a *cli.App) *cobra.Command {
-	var at, subject string
-	var limit int
-	c := &cobra.Command{
-		Use:   "read " + filterArgs,
-		Short: "Print stored relationships",
-		Long: `Prints the stored relationships that match and have not expired. An ID that ends with %
-matches every id with that prefix, and every encoded id whose text has it.`,
-		Example: "  pemba relationship read document:plan\n  pemba relationship read document viewer user:ana\n  pemba relationship read @user:ana",
-		Args:    cli.RangeArgs(1, 3, filterArgs),
-		RunE: func(c *cobra.Command, args []string) error {
-			f, err := filterOf(args, subject)
-			if err != nil {
-				return err
-			}
-			return a.WithClientAt(c.Context(), at, func(cl *cli.Client, at string) error {
-				p := a.List(relationshipColumns...)
-				for r, err := range matching(c.Context(), cl, f, at) {
-					if err != nil {
-						return err
-					}
-					if limit > 0 && p.Items == limit {
-						a.Note("there are more than %d: --limit shows only the first", limit)
-						break
-					}
-					if err := p.Add(relationshipItem(r)); err != nil {
-						return err
-					}
-				}
-				if p.Items == 0 {
-					if err := checkMatchable(c.Context(), cl, "", at, f.RelationshipFilter, "@"); err != nil {
-						return err
-					}
-				}
-				return p.Close()
-			})
-		},
-		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg, cli.RelationArg, cli.SubjectArg),
-	}
-	cli.AtFlag(c, &at)
-	c.Flags().IntVar(&limit, "limit", 0, "print at most this many (0: all)")
-	c.Flags().StringVar(&subject, "subject-filter", "", "select by subject, as SUBJECT_TYPE[:ID[#RELATION]], without naming a relation")
-	return c
-}
-
-// matching gives the relationships that a filter selects, as long as it is asked
-// for them.
-func matching(ctx context.Context, c *cli.Client, f filter, at string) iter.Seq2[engine.Relationship, error] {
-	return func(yield func(engine.Relationship, error) bool) {
-		ctx, cancel := context.WithCancel(withEncodedIDs(ctx, f.RelationshipFilter, false))
-		defer cancel()
-		for _, spelling := range spellings(f.RelationshipFilter, false) {
-			stream, err := c.Permissions.ReadRelationships(ctx, &v1.ReadRelationshipsRequest{
-				Consistency: cli.ConsistencyAt(at), RelationshipFilter: spelling,
-			})
-			for err == nil {
-				var r *v1.ReadRelationshipsResponse
-				if r, err = stream.Recv(); err != nil {
-					break
-				}
-				at = r.GetReadAt().GetToken()
-				if !yield(cli.RelationshipFrom(r.GetRelationship()), nil) {
-					return
-				}
-			}
-			if !errors.Is(err, io.EOF) {
-				yield(engine.Relationship{}, err)
-				return
-			}
-			header, _ := stream.Header() // the call has succeeded
-			if !ignoredEncodedIDs(ctx, header) {
-				return // only an older server needs a read for each spelling
-			}
-		}
-	}
-}
 
 var relationshipColumns = []string{"resource", "relation", "subject", "caveat", "context", "expires"}
 

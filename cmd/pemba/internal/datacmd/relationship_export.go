@@ -14,31 +14,41 @@ import (
 
 func exportCommand(a *cli.App) *cobra.Command {
 	var at string
+	var within withinFlags
 	c := &cobra.Command{
 		Use:   "export [FILE]",
 		Short: "Print all relationships of a revision",
 		Long: `Prints every stored relationship that has not expired, in the text form, or in the format
-of -o; import reads them all. A FILE is written atomically; - is standard output.`,
-		Example: "  pemba relationship export relationships.txt\n  pemba relationship export -o jsonl",
+of -o; import reads them all. A FILE is written atomically; - is standard output.
+
+--within exports one tenant: what delete-object with the same --cascade would delete. It names the
+shared objects and outside groups because of which a copy would give other answers.`,
+		Example: "  pemba relationship export relationships.txt\n  pemba relationship export -o jsonl\n  pemba relationship export acme.txt --within tenant:acme --cascade document#tenant",
 		Args:    cli.RangeArgs(0, 1, "at most one FILE"),
 		RunE: func(c *cobra.Command, args []string) error {
+			tenant, err := within.read()
+			if err != nil {
+				return err
+			}
 			return a.WithClientAt(c.Context(), at, func(cl *cli.Client, at string) error {
 				if len(args) == 0 || args[0] == "-" {
-					return export(c.Context(), a, cl, at)
+					return export(c.Context(), a, cl, at, tenant)
 				}
 				return backup.Whole(args[0], func(f io.Writer) error {
 					into := *a
 					into.Stdout = f
-					return export(c.Context(), &into, cl, at)
+					return export(c.Context(), &into, cl, at, tenant)
 				})
 			})
 		},
 	}
 	cli.AtFlag(c, &at)
+	within.declare(c)
 	return c
 }
 
-func export(ctx context.Context, a *cli.App, cl *cli.Client, at string) error {
+// export prints all relationships if tenant is nil.
+func export(ctx context.Context, a *cli.App, cl *cli.Client, at string, tenant *tenantRead) error {
 	stored, err := cl.SchemaText(ctx, at) // and the revision, which exports do not tell
 	if err != nil {
 		return err
@@ -49,7 +59,12 @@ func export(ctx context.Context, a *cli.App, cl *cli.Client, at string) error {
 	}
 	defer bar.Finish()
 	p := a.List(relationshipColumns...)
-	for r, err := range cl.Exported(ctx, cmp.Or(at, stored.ReadAt)) { // at may also carry a time
+	at = cmp.Or(at, stored.ReadAt) // at may also carry a time
+	relationships := cl.Exported(ctx, at)
+	if tenant != nil {
+		relationships = tenant.relationships(ctx, cl, at)
+	}
+	for r, err := range relationships {
 		if err != nil {
 			return err
 		}
@@ -62,6 +77,9 @@ func export(ctx context.Context, a *cli.App, cl *cli.Client, at string) error {
 		return err
 	}
 	bar.Finish()
+	if tenant != nil {
+		tenant.noteDifferences(a)
+	}
 	a.Note("exported %s at revision %s", plural.Count(p.Items, "relationship"), cl.Number(ctx, stored.ReadAt))
 	return nil
 }
