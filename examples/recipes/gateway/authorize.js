@@ -1,0 +1,23 @@
+const permissions = { GET: "view", HEAD: "view", POST: "edit", PUT: "edit", DELETE: "manage" };
+
+async function authorize(r) {
+  const user = r.variables.remote_user;
+  const project = r.variables.checked_path.split("/")[2];
+  const permission = permissions[r.variables.request_method];
+  if (!user || !project || !permission) return r.return(403);
+  const body = JSON.stringify({
+    subject: { type: "user", id: user },
+    action: { name: permission },
+    resource: { type: "project", id: project },
+  });
+  try {
+    const reply = await r.subrequest("/evaluation", { method: "POST", body });
+    if (reply.status !== 200) throw new Error(`Pemba answered ${reply.status}`);
+    r.return(JSON.parse(reply.responseText).decision === true ? 204 : 403);
+  } catch (error) {
+    r.error(`authorization failed: ${error}`);
+    r.return(500);
+  }
+}
+
+export default { authorize };
