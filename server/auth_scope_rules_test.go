@@ -81,12 +81,23 @@ func TestScopeLimitsCallsWithinATenant(t *testing.T) {
 	if _, err := s.Ask("reads", "/DeleteWithin", membership); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("a key that cannot write one/doc: %v", err)
 	}
+	dryRun := membership + " dry_run: true"
+	if _, err := s.Ask("reads", "/DeleteWithin", strings.Replace(dryRun, "'ana'", "'nobody'", 1)); status.Code(err) != codes.PermissionDenied {
+		t.Errorf("the refusal depends on the data: %v", err)
+	}
 	if responses := fmt.Sprint(s.Must("one", "/DeleteWithin", membership)); strings.Contains(responses, "marker") {
 		t.Errorf("the result has foreign names: %s", responses)
 	}
 	s.Must("reads", "/ReadCascade", "cascade { "+cascade+" }")
-	s.Must("root", "/WriteSchema", fmt.Sprintf("schema: %q", servertest.ScopeSchema+"definition one/page { relation doc: one/doc }\ndefinition marker/link { relation page: one/page }"))
+	s.Must("root", "/WriteSchema", fmt.Sprintf("schema: %q", servertest.ScopeSchema+"definition one/page { relation doc: one/doc }\ndefinition marker/link { relation page: one/page\npermission use = page->doc }"))
 	if _, err := s.Ask("reads", "/ReadCascade", "cascade { "+cascade+" }"); status.Code(err) != codes.PermissionDenied || strings.Contains(err.Error(), "marker") {
 		t.Errorf("%v, want PermissionDenied without foreign names", err)
+	}
+	s.Must("root", "/WriteRelationships", servertest.TouchText("one/page:p#doc@one/doc:a")+
+		servertest.TouchText("marker/link:l#page@one/page:p")+servertest.TouchText("one/doc:b#viewer@user:ana"))
+	for key, shown := range map[string]bool{"root": true, "one": false} {
+		if responses := fmt.Sprint(s.Must(key, "/DeleteWithin", dryRun)); strings.Contains(responses, "marker/link") != shown {
+			t.Errorf("%s gets %s", key, responses)
+		}
 	}
 }

@@ -280,12 +280,17 @@ func (a *analysis) isEmptyExpr(x schema.Expr) bool {
 	return false
 }
 
+// Subtracted returns the relations and permissions that an exclusion subtracts, directly or through others.
+func Subtracted(s *schema.Schema) map[*schema.Relation]bool {
+	return Model{}.analyze(s.Relations()...).sets(s, narrows)
+}
+
 // Bans returns the relations and permissions that only restrict access: an exclusion subtracts them,
 // and they add to no permission but those that are subtracted too. So "banned" is one, also if it is
 // subtracted through "permission blocked = banned + parent->blocked", although a check of that
 // permission succeeds because of it.
 func Bans(s *schema.Schema) map[*schema.Relation]bool {
-	bans := Model{}.analyze(s.Relations()...).sets(s, narrows)
+	bans := Subtracted(s)
 	checked := slices.DeleteFunc(slices.Clone(s.Relations()), func(r *schema.Relation) bool { return !r.IsPermission() || bans[r] })
 	for granting := range (Model{}).analyze(checked...).sets(s, widens) {
 		delete(bans, granting)

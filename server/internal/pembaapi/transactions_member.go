@@ -50,11 +50,13 @@ func fromMemberKeeps(keeps *largechange.MemberKeeps) (*pembav1.MemberPlan, error
 	}
 	bans, bansErr := fromGroups(nil, keeps.Bans)
 	shared, sharedErr := fromGroups(nil, keeps.Shared)
-	plan := &pembav1.MemberPlan{Bans: bans, Shared: shared, Unreached: keeps.Unreached}
+	unfollowed, unfollowedErr := fromGroups(nil, keeps.Unfollowed)
+	lifted, liftedErr := fromGroups(nil, keeps.Lifted)
+	plan := &pembav1.MemberPlan{Bans: bans, Shared: shared, Unreached: keeps.Unreached, Unfollowed: unfollowed, Lifted: lifted}
 	for _, r := range keeps.Remaining {
 		plan.Remaining = append(plan.Remaining, &pembav1.RemainingAccess{
 			Permission: r.Permission.String(), Objects: r.Count, ExampleIds: r.Examples, Subtracted: r.Subtracted,
 		})
 	}
-	return plan, cmp.Or(bansErr, sharedErr)
+	return plan, cmp.Or(bansErr, sharedErr, unfollowedErr, liftedErr)
 }

@@ -78,6 +78,8 @@ func coversSubject(f store.Filter) bool {
 }
 
 // removesMember recognizes the filters with which the removal of a member covers a tenant's objects.
+// They name a subject, and stand for more than one transaction of a labelled change. A plain
+// cascade's filters that name a subject have no resource, so coversSubject recognizes those.
 func removesMember(r *Record, d store.Deletion) bool {
 	return r.Label.ID != 0 && d.More && d.Filter.Subject != nil && d.Filter.Subject.ID != ""
 }

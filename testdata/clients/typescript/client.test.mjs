@@ -285,7 +285,7 @@ test("a member leaves a tenant, and keeps her bans", async () => {
   const shared = [doc("within"), "viewer", ["group#member", "within"]];
   await pemba.touch([team, "member", user("mo")], shared, [doc("within"), "owner", user("mo")], [doc("within"), "banned", user("mo")], [doc("beyond"), "owner", user("mo")]);
   const { token, ...result } = await pemba.deleteWithin(user("mo"), team, "document#viewer");
-  assert.deepEqual(result, { deleted: 2, bans: { "document#banned": 1 }, shared: {}, unreached: {}, remaining: {} });
+  assert.deepEqual(result, { deleted: 2, bans: { "document#banned": 1 }, shared: {}, unreached: {}, unfollowed: {}, remaining: {} });
   assert.deepEqual(await pemba.atLeast(token).checkEach([doc("within"), "share", user("mo")], [doc("beyond"), "share", user("mo")]), [false, true]);
   await assert.rejects(pemba.deleteWithin(user("mo"), team), { code: "INVALID_ARGUMENT" });
 });

@@ -547,7 +547,14 @@ type MemberPlan struct {
 	Unreached map[string]uint64 `protobuf:"bytes,3,rep,name=unreached,proto3" json:"unreached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// remaining is the access to the cascade's objects, and to shared ones, that is left after the
 	// delete. It is set in a dry run, and in the last plan of a delete.
-	Remaining     []*RemainingAccess `protobuf:"bytes,4,rep,name=remaining,proto3" json:"remaining,omitempty"`
+	Remaining []*RemainingAccess `protobuf:"bytes,4,rep,name=remaining,proto3" json:"remaining,omitempty"`
+	// unfollowed lead from other objects to the cascade's, through relations that an arrow follows but
+	// the cascade does not name. The member keeps all relationships on those objects and below them.
+	// It is empty if the member has no relationships outside the cascade.
+	Unfollowed []*RelationshipGroup `protobuf:"bytes,5,rep,name=unfollowed,proto3" json:"unfollowed,omitempty"`
+	// lifted are not kept. This plan deletes them because they can grant access, but an exclusion
+	// subtracts their relation too. So a ban may be gone if the member returns.
+	Lifted        []*RelationshipGroup `protobuf:"bytes,6,rep,name=lifted,proto3" json:"lifted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -606,6 +613,20 @@ func (x *MemberPlan) GetUnreached() map[string]uint64 {
 func (x *MemberPlan) GetRemaining() []*RemainingAccess {
 	if x != nil {
 		return x.Remaining
+	}
+	return nil
+}
+
+func (x *MemberPlan) GetUnfollowed() []*RelationshipGroup {
+	if x != nil {
+		return x.Unfollowed
+	}
+	return nil
+}
+
+func (x *MemberPlan) GetLifted() []*RelationshipGroup {
+	if x != nil {
+		return x.Lifted
 	}
 	return nil
 }
@@ -1006,13 +1027,17 @@ const file_pemba_v1_cascade_proto_rawDesc = "" +
 	"membership\x18\x01 \x01(\v2\x14.pemba.v1.MembershipR\n" +
 	"membership\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12'\n" +
-	"\x0fexpected_digest\x18\x03 \x01(\tR\x0eexpectedDigest\"\xac\x02\n" +
+	"\x0fexpected_digest\x18\x03 \x01(\tR\x0eexpectedDigest\"\x9e\x03\n" +
 	"\n" +
 	"MemberPlan\x12/\n" +
 	"\x04bans\x18\x01 \x03(\v2\x1b.pemba.v1.RelationshipGroupR\x04bans\x123\n" +
 	"\x06shared\x18\x02 \x03(\v2\x1b.pemba.v1.RelationshipGroupR\x06shared\x12A\n" +
 	"\tunreached\x18\x03 \x03(\v2#.pemba.v1.MemberPlan.UnreachedEntryR\tunreached\x127\n" +
-	"\tremaining\x18\x04 \x03(\v2\x19.pemba.v1.RemainingAccessR\tremaining\x1a<\n" +
+	"\tremaining\x18\x04 \x03(\v2\x19.pemba.v1.RemainingAccessR\tremaining\x12;\n" +
+	"\n" +
+	"unfollowed\x18\x05 \x03(\v2\x1b.pemba.v1.RelationshipGroupR\n" +
+	"unfollowed\x123\n" +
+	"\x06lifted\x18\x06 \x03(\v2\x1b.pemba.v1.RelationshipGroupR\x06lifted\x1a<\n" +
 	"\x0eUnreachedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x8f\x01\n" +
@@ -1110,23 +1135,25 @@ var file_pemba_v1_cascade_proto_depIdxs = []int32{
 	8,  // 15: pemba.v1.MemberPlan.shared:type_name -> pemba.v1.RelationshipGroup
 	15, // 16: pemba.v1.MemberPlan.unreached:type_name -> pemba.v1.MemberPlan.UnreachedEntry
 	9,  // 17: pemba.v1.MemberPlan.remaining:type_name -> pemba.v1.RemainingAccess
-	20, // 18: pemba.v1.RelationshipGroup.examples:type_name -> authzed.api.v1.Relationship
-	22, // 19: pemba.v1.ReadCascadeRequest.consistency:type_name -> authzed.api.v1.Consistency
-	0,  // 20: pemba.v1.ReadCascadeRequest.cascade:type_name -> pemba.v1.Cascade
-	23, // 21: pemba.v1.ReadCascadeRequest.filter:type_name -> authzed.api.v1.RelationshipFilter
-	20, // 22: pemba.v1.ReadCascadeResponse.relationships:type_name -> authzed.api.v1.Relationship
-	12, // 23: pemba.v1.ReadCascadeResponse.summary:type_name -> pemba.v1.CascadeSummary
-	19, // 24: pemba.v1.CascadeSummary.read_at:type_name -> authzed.api.v1.ZedToken
-	16, // 25: pemba.v1.CascadeSummary.objects:type_name -> pemba.v1.CascadeSummary.ObjectsEntry
-	17, // 26: pemba.v1.CascadeSummary.kept:type_name -> pemba.v1.CascadeSummary.KeptEntry
-	20, // 27: pemba.v1.CascadeSummary.kept_by:type_name -> authzed.api.v1.Relationship
-	8,  // 28: pemba.v1.CascadeSummary.outbound:type_name -> pemba.v1.RelationshipGroup
-	8,  // 29: pemba.v1.CascadeSummary.inbound:type_name -> pemba.v1.RelationshipGroup
-	30, // [30:30] is the sub-list for method output_type
-	30, // [30:30] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	8,  // 18: pemba.v1.MemberPlan.unfollowed:type_name -> pemba.v1.RelationshipGroup
+	8,  // 19: pemba.v1.MemberPlan.lifted:type_name -> pemba.v1.RelationshipGroup
+	20, // 20: pemba.v1.RelationshipGroup.examples:type_name -> authzed.api.v1.Relationship
+	22, // 21: pemba.v1.ReadCascadeRequest.consistency:type_name -> authzed.api.v1.Consistency
+	0,  // 22: pemba.v1.ReadCascadeRequest.cascade:type_name -> pemba.v1.Cascade
+	23, // 23: pemba.v1.ReadCascadeRequest.filter:type_name -> authzed.api.v1.RelationshipFilter
+	20, // 24: pemba.v1.ReadCascadeResponse.relationships:type_name -> authzed.api.v1.Relationship
+	12, // 25: pemba.v1.ReadCascadeResponse.summary:type_name -> pemba.v1.CascadeSummary
+	19, // 26: pemba.v1.CascadeSummary.read_at:type_name -> authzed.api.v1.ZedToken
+	16, // 27: pemba.v1.CascadeSummary.objects:type_name -> pemba.v1.CascadeSummary.ObjectsEntry
+	17, // 28: pemba.v1.CascadeSummary.kept:type_name -> pemba.v1.CascadeSummary.KeptEntry
+	20, // 29: pemba.v1.CascadeSummary.kept_by:type_name -> authzed.api.v1.Relationship
+	8,  // 30: pemba.v1.CascadeSummary.outbound:type_name -> pemba.v1.RelationshipGroup
+	8,  // 31: pemba.v1.CascadeSummary.inbound:type_name -> pemba.v1.RelationshipGroup
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_cascade_proto_init() }

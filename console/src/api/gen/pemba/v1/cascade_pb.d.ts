@@ -558,6 +558,23 @@ export declare type MemberPlan = Message<"pemba.v1.MemberPlan"> & {
    * @generated from field: repeated pemba.v1.RemainingAccess remaining = 4;
    */
   remaining: RemainingAccess[];
+
+  /**
+   * unfollowed lead from other objects to the cascade's, through relations that an arrow follows but
+   * the cascade does not name. The member keeps all relationships on those objects and below them.
+   * It is empty if the member has no relationships outside the cascade.
+   *
+   * @generated from field: repeated pemba.v1.RelationshipGroup unfollowed = 5;
+   */
+  unfollowed: RelationshipGroup[];
+
+  /**
+   * lifted are not kept. This plan deletes them because they can grant access, but an exclusion
+   * subtracts their relation too. So a ban may be gone if the member returns.
+   *
+   * @generated from field: repeated pemba.v1.RelationshipGroup lifted = 6;
+   */
+  lifted: RelationshipGroup[];
 };
 
 /**
@@ -595,6 +612,23 @@ export declare type MemberPlanJson = {
    * @generated from field: repeated pemba.v1.RemainingAccess remaining = 4;
    */
   remaining?: RemainingAccessJson[];
+
+  /**
+   * unfollowed lead from other objects to the cascade's, through relations that an arrow follows but
+   * the cascade does not name. The member keeps all relationships on those objects and below them.
+   * It is empty if the member has no relationships outside the cascade.
+   *
+   * @generated from field: repeated pemba.v1.RelationshipGroup unfollowed = 5;
+   */
+  unfollowed?: RelationshipGroupJson[];
+
+  /**
+   * lifted are not kept. This plan deletes them because they can grant access, but an exclusion
+   * subtracts their relation too. So a ban may be gone if the member returns.
+   *
+   * @generated from field: repeated pemba.v1.RelationshipGroup lifted = 6;
+   */
+  lifted?: RelationshipGroupJson[];
 };
 
 /**
