@@ -89,6 +89,7 @@ func TestGatewayRecipe(t *testing.T) {
 		{"cy:secret", "GET", "/projects/apollo/issues?open", 200, "/projects/apollo/issues?open"},
 		{"bo:secret", "POST", "/projects/apollo", 200, "/projects/apollo"},
 		{"cy:secret", "GET", "/projects/gemini/../apollo", 200, "/projects/apollo"},
+		{"cy:secret", "GET", "/projects/apollo/..;/gemini", 403, ""},
 		{"cy:secret", "GET", "/projects/apollo/..%2Fgemini", 403, ""},
 		{"cy:secret", "POST", "/projects/apollo", 403, ""},
 		{"eve%40example.com:secret", "GET", "/projects/apollo", 403, ""},

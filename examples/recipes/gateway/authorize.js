@@ -5,6 +5,7 @@ async function authorize(r) {
   const project = r.variables.checked_path.split("/")[2];
   const permission = permissions[r.variables.request_method];
   if (!user || !project || !permission) return r.return(403);
+  if (/[;\\]/.test(r.variables.checked_path)) return r.return(403);
   const body = JSON.stringify({
     subject: { type: "user", id: user },
     action: { name: permission },
