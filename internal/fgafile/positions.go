@@ -70,8 +70,8 @@ func modelFiles(path string) ([]string, error) {
 }
 
 var (
-	declarationStart       = regexp.MustCompile(`^\s*(?:extend\s+)?(type|define|condition)\s+([^\s:(]+)\s*:?`)
-	operandToken = regexp.MustCompile(`[\[\]]|[^\s()\[\],]+`)
+	declarationStart = regexp.MustCompile(`^\s*(?:extend\s+)?(type|define|condition)\s+([^\s:(]+)\s*:?`)
+	operandToken     = regexp.MustCompile(`[\[\]]|[^\s()\[\],]+`)
 )
 
 // scan reads the modeling language. If count is not 0, the model has that many lines after the line skip.
