@@ -143,10 +143,12 @@ func TestEverySchemaCompiles(t *testing.T) {
 // repositorySchemas returns the valid schemas in examples and testdata, by file name.
 func repositorySchemas(t *testing.T) map[string]*schema.Schema {
 	texts := repositoryTexts(t)
-	texts["examples/reports/reports.zed"] = texts["testdata/portal/schema.zed"] + texts["examples/reports/reports.zed"] // it extends the portal's
 	schemas := map[string]*schema.Schema{}
 	caveats := caveat.New()
 	for name, text := range texts {
+		if name == "examples/reports/reports.zed" { // it extends the portal's
+			text = texts["testdata/portal/schema.zed"] + text
+		}
 		var validation struct{ Schema string }
 		if yaml.Unmarshal([]byte(text), &validation) == nil && validation.Schema != "" {
 			text = validation.Schema
