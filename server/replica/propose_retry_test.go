@@ -34,9 +34,8 @@ func TestPlannedLeaderChangesFailNoQueuedWrite(t *testing.T) {
 			for range 2 {
 				time.Sleep(leastPatience + time.Second)
 				leader := g.leader()
-				if leader.Status().WaitingWrites == 0 {
-					t.Fatalf("writes of %v: none is queued", cost)
-				}
+				// A transfer tests nothing unless a write is queued.
+				g.until(fmt.Sprintf("a write of %v is queued", cost), func() bool { return leader.Status().WaitingWrites > 0 })
 				if _, err := leader.TransferLeader(t.Context(), ""); err != nil {
 					t.Fatal(err)
 				}
