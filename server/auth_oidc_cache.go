@@ -50,11 +50,14 @@ func newTokenCache() tokenCache {
 func (i *issuer) verify(ctx context.Context, token string) (*validToken, error) {
 	hash := sha256.Sum256([]byte(token))
 	cached, found := i.tokens.Get(hash)
-	if found && cached.keysVersion == i.keys.current(ctx).version && cached.coversTime(i.now()) {
-		return cached, nil
+	version := i.keys.version() // keys that arrive during a verification only cause another one
+	// An outdated entry leaves the renewal to the verification, so that the call does not wait for it twice.
+	if found && cached.holds(version, i.now()) {
+		version = i.keys.current(ctx).version
+		if cached.holds(version, i.now()) {
+			return cached, nil
+		}
 	}
-	// Keys that arrive during the verification only cause another one.
-	version := i.keys.version()
 	verified, err := i.verifyUncached(ctx, token)
 	if err != nil {
 		return nil, err
@@ -65,8 +68,8 @@ func (i *issuer) verify(ctx context.Context, token string) (*validToken, error) 
 	return valid, nil
 }
 
-// coversTime is false before the verification, because a clock that was set back may precede the
+// holds is false before the verification, because a clock that was set back may precede the
 // token's "nbf".
-func (t *validToken) coversTime(now time.Time) bool {
-	return !now.Before(t.verified) && now.Before(t.expiry)
+func (t *validToken) holds(keysVersion int, now time.Time) bool {
+	return t.keysVersion == keysVersion && !now.Before(t.verified) && now.Before(t.expiry)
 }
