@@ -133,11 +133,16 @@ func subjectKinds(s *schema.Schema, set *schema.Relation) []subjectKind {
 			}
 			add(kind)
 		}
-		if slices.ContainsFunc(engine.Leaves(r), func(x schema.Expr) bool { _, self := x.(*schema.Self); return self }) {
+		if slices.ContainsFunc(engine.Leaves(r), isSelf) {
 			add(subjectKind{typeName: r.Type.Name})
 		}
 	}
 	return kinds
+}
+
+func isSelf(x schema.Expr) bool {
+	_, self := x.(*schema.Self)
+	return self
 }
 
 // compare returns a proposal with a definite answer about one object, or nil.
