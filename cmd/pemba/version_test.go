@@ -15,7 +15,7 @@ func TestVersion(t *testing.T) {
 	const examples = `pemba[-_:]|x64-|[@/]v|version: |Pemba, such as `
 	for glob, prefix := range map[string]string{
 		"deploy/helm/pemba/Chart.yaml":       `\nversion: |appVersion: "`,
-		"deploy/kubernetes/*.yaml":           `newTag: |/version: "|pemba:`,
+		"deploy/kubernetes/*.yaml":           `newTag: |/version: "?|pemba:`,
 		"deploy/actions/validate/action.yml": examples,
 		"deploy/gitlab/validate.yml":         examples,
 		"docs/start/install.md":              examples,
