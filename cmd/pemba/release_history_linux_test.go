@@ -1,9 +1,11 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"log/slog"
 	"net"
+	"reflect"
 	"regexp"
 	"strings"
 	"sync"
@@ -12,10 +14,14 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/server"
+	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	"github.com/pemba-authz/pemba/server/portal"
 	"github.com/pemba-authz/pemba/server/replica"
 	"github.com/pemba-authz/pemba/server/store"
@@ -67,6 +73,61 @@ func TestReleasedCascades(t *testing.T) {
 			})
 		})
 	}
+}
+
+// revisionIn returns the revision of a result that the release has printed as JSON.
+func (w released) revisionIn(file string) string {
+	var result struct{ Revision string }
+	w.ok(json.Unmarshal([]byte(w.read(file)), &result))
+	return result.Revision
+}
+
+// TestReleasedRemoval lists a member's removal from a tenant, and undoes all its transactions.
+func TestReleasedRemoval(t *testing.T) {
+	eachCopy(t, "removal.zip", func(w released, dir string) {
+		w.serve("--data-dir", dir, "--raft-addr", "127.0.0.1:0", "--retention", century)
+		w.hasAllRelationships()
+		if dir != "data" { // a restore has no history to undo
+			return
+		}
+
+		// Later releases may print further fields.
+		var got, want []struct {
+			Revision, Deleted int
+			Metadata          map[string]string
+			Examples          []struct {
+				Operation    string
+				Relationship struct{ Resource, Relation, Subject string }
+			}
+		}
+		listed := w.exits(0, []string{"relationship", "changes", "--kind", "deleted", "-o", "json"})
+		w.ok(json.Unmarshal([]byte(listed), &got))
+		w.ok(json.Unmarshal([]byte(w.read("changes.json")), &want))
+		if len(want) < 3 {
+			w.Fatalf("the fixture has %d revisions, want the mistake and several of the removal", len(want))
+		}
+		if !reflect.DeepEqual(got, want) {
+			w.Errorf("the changes are %+v, want %+v", got, want)
+		}
+
+		w.run("relationship", "undo", w.revisionIn("removed.json"), "--whole", "--yes")
+		w.exports("before-removal.txt")
+		w.prints("allow", "check", "doc:a1", "view", "user:cy")
+		w.prints("deny", "check", "doc:a3", "view", "user:cy")
+	})
+}
+
+// TestReleasedRemovalOutlastsUndo undoes a mistake that preceded a member's removal. Cy's grant in
+// that tenant was already missing, so only the removal's recorded filters keep it from returning.
+func TestReleasedRemovalOutlastsUndo(t *testing.T) {
+	eachRelease(t, "removal.zip", func(w released) {
+		w.serve("--data-dir", "data", "--raft-addr", "127.0.0.1:0", "--retention", century)
+		w.exits(6, []string{"relationship", "undo", w.revisionIn("mistake.json"), "--yes"},
+			"doc:a2#viewer@user:cy", "deleted the relationships of user:cy")
+		w.prints("deny", "check", "doc:a2", "view", "user:cy")
+		w.prints("allow", "check", "doc:a2", "view", "user:ana")
+		w.prints("allow", "check", "doc:g1", "view", "user:cy")
+	})
 }
 
 // serveAfter serves the directory data in this process, with a clock that starts some time after
@@ -143,4 +204,31 @@ func TestReleasedRetainedRoles(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestReleasedSessions signs out of a browser's newest session. That must also end the session
+// which it replaced, but not that of another browser.
+func TestReleasedSessions(t *testing.T) {
+	eachRelease(t, "sessions.zip", func(w released) {
+		w.serveAfter(time.Minute, true)
+		conn, err := grpc.NewClient(w.endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()))
+		w.ok(err)
+		w.Cleanup(func() { w.ok(conn.Close()) })
+		sessions := portalv1.NewSessionServiceClient(conn)
+		as := func(file string) context.Context {
+			return metadata.AppendToOutgoingContext(w.Context(), "authorization", "Bearer "+strings.TrimSpace(w.read(file)))
+		}
+		answers := func(want codes.Code, files ...string) {
+			for _, file := range files {
+				if _, err := sessions.GetMe(as(file), &portalv1.GetMeRequest{}); status.Code(err) != want {
+					w.Errorf("the session in %s: %v, want %v", file, err, want)
+				}
+			}
+		}
+		answers(codes.OK, "replaced.txt", "newest.txt", "other.txt")
+		_, err = sessions.SignOut(as("newest.txt"), &portalv1.SignOutRequest{})
+		w.ok(err)
+		answers(codes.Unauthenticated, "replaced.txt", "newest.txt")
+		answers(codes.OK, "other.txt")
+	})
 }

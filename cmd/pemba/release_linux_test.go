@@ -52,6 +52,9 @@ var firstRelease = map[string]string{
 	"pinned-keys.zip":  "0.9.0",
 	"store.zip":        "0.9.0",
 	"store-source.zip": "0.9.0",
+	"removal.zip":      "0.10.0",
+	"sessions.zip":     "0.10.0",
+	"source-times.zip": "0.10.0",
 }
 
 func eachRelease(t *testing.T, archive string, run func(released)) {
@@ -328,5 +331,20 @@ func TestReleasedDerivedSets(t *testing.T) {
 		if strings.Contains(sync.stderr.String(), "loaded") {
 			w.Errorf("the upgrade loaded all rows:\n%s", &sync.stderr)
 		}
+	})
+}
+
+// TestReleasedContextTimes migrates a view so that a checked rule depends on the time zone. That
+// must block the rule. If setup's record of the check were lost, it would cause only a warning.
+func TestReleasedContextTimes(t *testing.T) {
+	eachRelease(t, "source-times.zip", func(w released) {
+		w.url = startPostgres(w)
+		w.session().exec(w.read(filepath.Join(w.fixtures, "source-times.sql")))
+		w.connect()
+		w.serve("--data-dir", "data", "--raft-addr", "127.0.0.1:0", "--retention", century)
+		w.dial()
+		w.run(w.command("follow", "app", "--once", "--replace")...) // a dump is another database
+		w.hasAllRelationships()
+		w.blocks("depends on the connection's time zone", "CREATE OR REPLACE VIEW deadline AS SELECT plain::timestamptz AS zoned FROM contract")
 	})
 }

@@ -405,3 +405,77 @@ pemba backup create single.backup
 stop
 python3 -m zipfile -c "$out/store-source.zip" data continuous single.backup app.yaml
 dump >"$out/store-source.sql"
+rm -r data continuous single.backup
+
+# A mistaken delete in two tenants, and then Cy's removal from one of them in several transactions.
+cat >schema.zed <<'END'
+definition user {}
+definition tenant { relation member: user }
+definition doc {
+    relation tenant: tenant
+    relation viewer: user
+    relation editor: user
+    relation banned: user
+    permission view = (viewer + editor + tenant->member) - banned
+}
+END
+pemba schema write schema.zed --data-dir data
+serve --data-dir data --backup-to continuous --max-import-relationships 2
+await_full_backup
+pemba relationship touch doc:a{1,2,3}#tenant@tenant:acme doc:g1#tenant@tenant:globex tenant:acme#member@user:cy
+pemba relationship touch doc:a1#{viewer,editor}@user:cy doc:{a2,g1}#viewer@user:cy doc:a2#viewer@user:ana doc:a3#banned@user:cy
+pemba relationship delete doc:{a2,g1}#viewer@user:cy doc:a2#viewer@user:ana -o json >mistake.json
+pemba relationship export >before-removal.txt
+pemba relationship delete-object user:cy --within tenant:acme --cascade doc#tenant --yes -o json >removed.json
+pemba relationship changes --kind deleted -o json >changes.json
+pemba backup create single.backup
+pemba relationship export >relationships.txt
+stop
+python3 -m zipfile -c "$out/removal.zip" data continuous single.backup {mistake,removed,changes}.json {before-removal,relationships}.txt
+rm -r data continuous single.backup
+
+# A portal in which one browser has signed in twice, and another once.
+serve --data-dir data --portal --dns-server 127.0.0.1:9 --grpc-preshared-key secret-key-of-operator
+link=$(PEMBA_TOKEN=secret-key-of-operator pemba company create Acme --admin ada@acme.example --given-name Ada | grep -o 'http[^ ]*/invite/[^ ]*')
+pemba login "$PEMBA_ENDPOINT" --insecure --link "$link" --password-stdin <<<'korrekt Pferd 77 Klammer'
+sign_in() {
+    curl -fsS -o /dev/null -D - "http://${http#http://}/portal/v1/session" -H "Origin: http://${http#http://}" "$@" \
+        -d '{"email": "ada@acme.example", "password": "korrekt Pferd 77 Klammer"}' | grep -o 'pemba_session_[a-z0-9]*'
+}
+sign_in >replaced.txt
+sign_in -H "Cookie: __Host-session=$(<replaced.txt)" >newest.txt
+sign_in >other.txt
+stop
+now >time.txt
+python3 -m zipfile -c "$out/sessions.zip" data {replaced,newest,other,time}.txt
+rm -r data config
+
+# A source whose context has a time that setup has checked.
+cat >schema.zed <<'END'
+caveat until(now timestamp, ends timestamp) { now < ends }
+definition user {}
+definition document { relation viewer: user with until }
+END
+cat >app.yaml <<'END'
+name: app
+rules:
+  - gives: document#viewer@user
+    query: |
+      SELECT doc AS resource, login AS subject, 'until' AS condition,
+        jsonb_build_object('ends', (TABLE deadline)) AS context
+      FROM viewers
+END
+sql "SET client_min_messages = warning; DROP SCHEMA pemba_app CASCADE; DROP TABLE viewers, bans;
+    CREATE TABLE viewers (doc text, login text, PRIMARY KEY (doc, login));
+    CREATE TABLE contract (id int PRIMARY KEY, zoned timestamptz, plain timestamp);
+    CREATE VIEW deadline AS SELECT zoned FROM contract;
+    INSERT INTO viewers VALUES ('plan', 'ana');
+    INSERT INTO contract VALUES (1, '2040-01-01Z', '2040-01-01')"
+serve --data-dir data
+pemba schema write schema.zed
+pemba source setup app.yaml --url "$database"
+pemba source follow app --url "$database" --once
+pemba relationship export >relationships.txt
+stop
+python3 -m zipfile -c "$out/source-times.zip" data relationships.txt
+dump >"$out/source-times.sql"
