@@ -21,6 +21,8 @@ type untyped interface {
 	SetIfAbsent(key, value any) (any, bool)
 	Invalidate(key any) (any, bool)
 	All() iter.Seq2[any, any]
+	EstimatedSize() int
+	WeightedSize() uint64
 	load(ctx context.Context, key any, find func() (any, error)) (any, error)
 }
 
@@ -43,6 +45,12 @@ func (c Cache[K, V]) Get(key K) (V, bool) {
 
 // Set keeps a value.
 func (c Cache[K, V]) Set(key K, value V) { c.held.Set(key, value) }
+
+// Len returns the number of entries, which may include some that are being evicted.
+func (c Cache[K, V]) Len() int { return c.held.EstimatedSize() }
+
+// Weight returns the total weight of the values.
+func (c Cache[K, V]) Weight() uint64 { return c.held.WeightedSize() }
 
 // DeleteFunc removes the entries for which del returns true. It may also remove a value that has
 // replaced one of them meanwhile.

@@ -85,11 +85,13 @@ func (in *tupleImporter) prepareModel(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	in.source, in.model, err = in.service.parseModel(in.first.Model, id, in.prefix)
+	source, compiled, err := in.service.parseModel(ctx, in.first.Model, id)
 	if err != nil {
 		return err
 	}
-	in.models = append(in.models, in.model.Schema)
+	in.source = source
+	in.model = compiled.withID(id)
+	in.models = append(in.models, in.service.inStore(compiled, in.prefix).Schema)
 	in.modelLast = in.Newest == ""
 	if !in.modelLast {
 		in.excluding = effect.Model{Schemas: in.models}.Excluding()

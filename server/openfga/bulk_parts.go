@@ -45,12 +45,11 @@ func (s *Service) NewPartWriter(ctx context.Context, snap *replica.Snapshot, id,
 			return nil, err
 		}
 	}
-	newest, err := v.findModel(ctx, v.Newest)
+	newest, err := v.findStoredModel(ctx, v.Newest)
 	if err != nil {
 		return nil, err
 	}
-	state := &State{ID: id, Prefix: v.prefix, Namespace: v.Space.namespace(), Model: newest, service: s, known: known}
-	return &PartWriter{State: state, Models: w.models, Journals: v.Space.journals(), writer: w, outdated: outdated}, nil
+	return &PartWriter{State: v.stateWith(newest), Models: w.models, Journals: v.Space.journals(), writer: w, outdated: outdated}, nil
 }
 
 // Commit writes a transaction whose updates are tuples with stored names.

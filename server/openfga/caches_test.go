@@ -12,7 +12,7 @@ func TestCachesFollowTheMemoryLimit(t *testing.T) {
 	c := newCaches(limit)
 	for i := range entries {
 		c.stores.Set(strconv.Itoa(i), &knownStore{})
-		c.models.Set(modelKey{id: strconv.Itoa(i)}, compiledModel{bytes: modelBytes})
+		c.models.Set(digest{byte(i), byte(i >> 8)}, compiledModel{bytes: modelBytes})
 	}
 	testenv.Eventually(t, "the caches are within their shares of the limit", func() bool {
 		var stores, models int
@@ -20,7 +20,7 @@ func TestCachesFollowTheMemoryLimit(t *testing.T) {
 			if _, ok := c.stores.Get(strconv.Itoa(i)); ok {
 				stores += bytesPerStore
 			}
-			if _, ok := c.models.Get(modelKey{id: strconv.Itoa(i)}); ok {
+			if _, ok := c.models.Get(digest{byte(i), byte(i >> 8)}); ok {
 				models += modelBytes
 			}
 		}

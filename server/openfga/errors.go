@@ -115,17 +115,17 @@ func failedCondition(r reason.Reason, format string, args ...any) error {
 }
 
 // unanswered converts an error of the engine.
-func (v *view) unanswered(err error) error {
+func unanswered(err error) error {
 	evaluation, failed := errors.AsType[*caveat.EvalError](err)
 	switch {
 	case errtype.Is[*engine.DepthError](err):
-		return refuse(fga.ErrorCode_authorization_model_resolution_too_complex, "Authorization Model resolution required too many rewrite rules to be resolved: %s", v.prefix.Reword(err.Error()))
+		return refuse(fga.ErrorCode_authorization_model_resolution_too_complex, "Authorization Model resolution required too many rewrite rules to be resolved: %s", sharedPrefix.Reword(err.Error()))
 	case errtype.Is[*engine.LimitError](err):
-		return refuse(fga.InternalErrorCode_resource_exhausted, "%s", v.prefix.Reword(err.Error()))
+		return refuse(fga.InternalErrorCode_resource_exhausted, "%s", sharedPrefix.Reword(err.Error()))
 	case failed && evaluation.ExceedsCost():
-		return failedCondition(reason.ConditionCost, "%s", v.prefix.Reword(err.Error()))
+		return failedCondition(reason.ConditionCost, "%s", sharedPrefix.Reword(err.Error()))
 	case failed, errtype.Is[*caveat.ParamError](err):
-		return failedCondition(reason.Condition, "%s", v.prefix.Reword(err.Error()))
+		return failedCondition(reason.Condition, "%s", sharedPrefix.Reword(err.Error()))
 	}
 	return err
 }

@@ -41,7 +41,7 @@ func (s *Service) Expand(ctx context.Context, r *fga.ExpandRequest) (*fga.Expand
 	}
 	defer done()
 	e := &expansion{view: v, question: q, engine: v.engine(&q), on: key.GetObject() + "#"}
-	root, err := e.node(ctx, v.model.Rewrite(v.prefix.Type(q.object.Type), q.relation))
+	root, err := e.node(ctx, v.model.Rewrite(sharedPrefix.Type(q.object.Type), q.relation))
 	return &fga.ExpandResponse{Tree: &fga.UsersetTree{Root: root}}, err
 }
 
@@ -97,7 +97,7 @@ func (e *expansion) leaf(ctx context.Context, x *fga.Userset) (*fga.UsersetTree_
 
 // users returns the sorted users of those tuples of a relation that the model allows.
 func (e *expansion) users(ctx context.Context, relation string) (users []string, err error) {
-	direct := e.model.Direct(e.prefix.Type(e.object.Type), relation)
+	direct := e.model.Direct(sharedPrefix.Type(e.object.Type), relation)
 	most, seen := cmp.Or(e.engine.Limits.Candidates, engine.DefaultCandidates), map[engine.Subject]bool{}
 	for _, a := range direct.Allowed {
 		user := engine.Subject{Object: engine.Object{Type: a.Type.Name}}
@@ -112,11 +112,11 @@ func (e *expansion) users(ctx context.Context, relation string) (users []string,
 				return nil, err
 			}
 			if e.read += len(page); e.read > most {
-				return nil, e.unanswered(&engine.LimitError{What: "tuples", Limit: int64(most), Setting: e.engine.Limits.CandidatesSetting})
+				return nil, unanswered(&engine.LimitError{What: "tuples", Limit: int64(most), Setting: e.engine.Limits.CandidatesSetting})
 			}
 			for _, entry := range page {
 				if user.ID = entry.ID; engine.Conforms(direct, &user, entry.Trait) {
-					users = append(users, e.prefix.Type(user.String()))
+					users = append(users, sharedPrefix.Type(user.String()))
 				}
 			}
 		}

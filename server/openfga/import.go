@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/pemba-authz/pemba/internal/errtype"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/oversize"
 	"github.com/pemba-authz/pemba/server/store"
@@ -66,8 +67,10 @@ func (s *Service) ImportModel(ctx context.Context, r *pembav1.ImportModelRequest
 		return nil, err
 	}
 	resp := &pembav1.ImportModelResponse{}
-	if err := s.checkModel(m); err != nil {
+	if _, err := s.compile(ctx, m); errtype.Is[invalidModel](err) {
 		resp.Invalid = err.Error()
+	} else if err != nil {
+		return nil, err
 	}
 	var check ownedCheck
 	return resp, s.update(ctx, r.GetStoreId(), func(v *view) error {

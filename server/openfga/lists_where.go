@@ -17,7 +17,7 @@ import (
 // The response has it too, unless the server is older and has ignored it.
 const headerWhere = "pemba-where"
 
-// where returns the filter of a list of objects with names as they are stored, or nil. It confirms
+// where returns the filter of a list of objects with the names of the shared model, or nil. It confirms
 // the header, so a stream must call it before the first response.
 func (v *view) where(ctx context.Context, objectType string) (*engine.ResourceFilter, error) {
 	values := incoming.Values(ctx, headerWhere)
@@ -64,11 +64,14 @@ func (q *question) objectCandidates(ctx context.Context, e *engine.Engine) (*eng
 	return e.ResourceCandidatesWhere(ctx, q.object.Type, q.relation, q.user, *q.where)
 }
 
-// listName identifies a list in its page tokens. No name or id contains a tab.
-func (q *question) listName() string {
-	name := engine.Relationship{Resource: q.object, Relation: q.relation, Subject: q.user}.String()
+// listName identifies a list in its page tokens. It has stored names, so that no other store accepts
+// them. No name or id contains a tab.
+func (v *view) listName(q *question) string {
+	name := v.storedNames(engine.Relationship{Resource: q.object, Relation: q.relation, Subject: q.user}).String()
 	if q.where == nil {
 		return name
 	}
-	return name + "\t" + q.where.String()
+	where := *q.where
+	where.Subject.Type = v.prefixes().StoredType(where.Subject.Type)
+	return name + "\t" + where.String()
 }

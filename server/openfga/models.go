@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pemba-authz/pemba/internal/errtype"
 	"github.com/pemba-authz/pemba/server/internal/oversize"
-	"github.com/pemba-authz/pemba/server/openfga/model"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -21,8 +21,8 @@ func (s *Service) WriteAuthorizationModel(ctx context.Context, r *fga.WriteAutho
 	if err := s.checkModelSize(m); err != nil {
 		return nil, err
 	}
-	if err := s.checkModel(m); err != nil {
-		return nil, refuse(fga.ErrorCode_invalid_authorization_model, "%v", err)
+	if _, err := s.compileNew(ctx, m); err != nil {
+		return nil, err
 	}
 	var check ownedCheck
 	err := s.update(ctx, r.GetStoreId(), func(v *view) (err error) {
@@ -38,23 +38,29 @@ func (s *Service) WriteAuthorizationModel(ctx context.Context, r *fga.WriteAutho
 }
 
 // parseModel validates a model in JSON as WriteAuthorizationModel would.
-func (s *Service) parseModel(text, id string, prefix model.Prefix) (*fga.AuthorizationModel, *model.Model, error) {
+func (s *Service) parseModel(ctx context.Context, text, id string) (*fga.AuthorizationModel, compiledModel, error) {
 	source := &fga.AuthorizationModel{}
 	if err := protojson.Unmarshal([]byte(text), source); err != nil {
-		return nil, nil, invalid("the model is not the JSON of an authorization model: %v", err)
+		return nil, compiledModel{}, invalid("the model is not the JSON of an authorization model: %v", err)
 	}
 	source.Id = id
 	err := cmp.Or(s.checkModelSize(source), Validate(&fga.WriteAuthorizationModelRequest{
 		StoreId: id, SchemaVersion: source.SchemaVersion, TypeDefinitions: source.TypeDefinitions, Conditions: source.Conditions,
 	}))
 	if err != nil {
-		return nil, nil, err
+		return nil, compiledModel{}, err
 	}
-	compiled, err := model.Compile(source, prefix, s.conditions)
-	if err != nil {
-		return nil, nil, refuse(fga.ErrorCode_invalid_authorization_model, "%v", err)
+	compiled, err := s.compileNew(ctx, source)
+	return source, compiled, err
+}
+
+// compileNew is compile for a model that the caller has sent.
+func (s *Service) compileNew(ctx context.Context, source *fga.AuthorizationModel) (compiledModel, error) {
+	m, err := s.compile(ctx, source)
+	if errtype.Is[invalidModel](err) {
+		err = refuse(fga.ErrorCode_invalid_authorization_model, "%v", err)
 	}
-	return source, compiled, nil
+	return m, err
 }
 
 func (s *Service) checkModelSize(m *fga.AuthorizationModel) error {
@@ -65,12 +71,6 @@ func (s *Service) checkModelSize(m *fga.AuthorizationModel) error {
 		return oversize.Mark(refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d bytes; at most %d are allowed (--openfga-max-model-bytes)", n, s.limits.ModelBytes))
 	}
 	return nil
-}
-
-// checkModel returns the first fault of a model, which is the same in every store.
-func (s *Service) checkModel(m *fga.AuthorizationModel) error {
-	_, err := model.Compile(m, space("").prefix(), s.conditions)
-	return err
 }
 
 // idAfter returns an id that is greater than another, even if a faster clock made that one.

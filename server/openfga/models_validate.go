@@ -3,6 +3,8 @@ package openfga
 import (
 	"github.com/oklog/ulid/v2"
 	fga "github.com/openfga/api/proto/openfga/v1"
+
+	"github.com/pemba-authz/pemba/server/openfga/model"
 )
 
 // ValidateModel returns the reason why WriteAuthorizationModel would refuse a model, in any store.
@@ -12,7 +14,7 @@ func (s *Service) ValidateModel(m *fga.AuthorizationModel) error {
 	if err := s.checkModelSize(m); err != nil {
 		return err
 	}
-	if err := s.checkModel(m); err != nil {
+	if _, err := model.Compile(m, sharedPrefix, s.conditions); err != nil { // drafts stay out of the cache
 		return err
 	}
 	if len(m.TypeDefinitions) == 0 {

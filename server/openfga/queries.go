@@ -32,15 +32,14 @@ func (s *Service) OpenQueries(ctx context.Context, storeID, modelID, token strin
 	if err != nil {
 		return Queries{}, err
 	}
-	t, err := s.StateAt(ctx, snap, storeID, modelID)
-	if err == nil && t.Model == nil {
+	v, err := s.viewAt(ctx, snap, storeID, modelID)
+	if err == nil && v.model == nil {
 		err = errToken
 	}
 	if err != nil {
 		snap.Close()
 		return Queries{}, err
 	}
-	v := &view{knownStore: t.known, service: s, snap: snap, model: t.Model}
 	v.guardStale(ctx)
 	return Queries{v}, nil
 }
@@ -53,7 +52,7 @@ func (s Queries) Token() string { return s.v.snap.Token() }
 
 // Relations returns the names of a type's relations; none for an unknown type.
 func (s Queries) Relations(typeName string) (names []string) {
-	if t := s.v.model.Schema.Type(string(s.v.prefix) + typeName); t != nil {
+	if t := s.v.model.Schema.Type(string(sharedPrefix) + typeName); t != nil {
 		for _, r := range t.Members {
 			if r.IsPermission() {
 				names = append(names, r.Name)
@@ -96,7 +95,9 @@ func (s Queries) Check(ctx context.Context, r *pembav1.StoreQuery) (engine.Answe
 	if err != nil {
 		return engine.Answer{}, err
 	}
-	return s.v.decide(ctx, batchCall, &q)
+	checker := s.v.engine(&q).Checker(ctx, q.user)
+	defer checker.Release()
+	return s.v.decide(ctx, batchCall, &q, checker)
 }
 
 // Search calls found for each certain or conditional result after a place. size is the number of results
@@ -120,12 +121,12 @@ func (s Queries) Search(ctx context.Context, r *pembav1.StoreQuery, after string
 		return found(result, place)
 	}
 	if q.object.ID == "" {
-		return s.v.unanswered(forEach(e.LookupResources(ctx, q.object.Type, q.relation, q.user, after), func(o engine.Resource) error {
+		return unanswered(forEach(e.LookupResources(ctx, q.object.Type, q.relation, q.user, after), func(o engine.Resource) error {
 			return take(engine.SubjectResult{ID: o.ID, State: o.State, Missing: o.Missing}, o.Place())
 		}))
 	}
 	record.Call = "lookup_subjects"
-	return s.v.unanswered(forEach(e.LookupSubjects(ctx, q.object, q.relation, q.user.Type, "", after), func(u engine.SubjectResult) error {
+	return unanswered(forEach(e.LookupSubjects(ctx, q.object, q.relation, q.user.Type, "", after), func(u engine.SubjectResult) error {
 		return take(u, u.Place())
 	}))
 }

@@ -4,7 +4,8 @@
 // model turns each of its models into a schema for the engine. The server identifies callers
 // and limits calls before they arrive here.
 //
-// Start with view.go, which finds the revision, the store and the model of a call. Each group
+// Start with view.go, which finds the revision, the store and the model of a call, and with
+// models_shared.go, which says how stores share a model but never an answer. Each group
 // of calls has a file. errors.go has OpenFGA's codes, and http.go their form over HTTP.
 // tools.go, import.go, bulk*.go and tuple_*.go answer pemba.v1.StoreService. state*.go open a store to
 // the features that it shares with the main schema, and source_*.go to PostgreSQL sources.
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
+	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -65,7 +67,7 @@ func (l Limits) WithDefaults() Limits {
 	}
 }
 
-// Config configures a Service. Only Limits, Decisions, LocalReads, MaxContextualTuples and
+// Config configures a Service. Only Limits, Decisions, Metrics, LocalReads, MaxContextualTuples and
 // MemoryLimit may be zero.
 type Config struct {
 	Host      Host
@@ -75,6 +77,7 @@ type Config struct {
 	Limits    Limits
 	Engine    engine.Engine // the Limits and Pause of every question
 	Decisions *decisions.Log
+	Metrics   prometheus.Registerer
 
 	LocalReads bool // the default consistency is MINIMIZE_LATENCY
 
@@ -109,6 +112,9 @@ func New(c Config) *Service {
 		config: c, host: c.Host, limits: limits, conditions: caveat.NewOpenFGA(uint64(limits.ConditionCost)),
 		caches:  newCaches(c.MemoryLimit),
 		deleted: make(chan struct{}, 1), stop: stop, stopped: make(chan struct{}),
+	}
+	if c.Metrics != nil {
+		s.registerMetrics(c.Metrics)
 	}
 	go s.keepPurging(ctx)
 	return s

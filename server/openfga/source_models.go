@@ -11,6 +11,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/effect"
+	"github.com/pemba-authz/pemba/internal/errtype"
 	"github.com/pemba-authz/pemba/internal/sourcestate"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/openfga/model"
@@ -41,11 +42,13 @@ func (c *ownedCheck) run(ctx context.Context, v *view, source *fga.Authorization
 	if err != nil || len(owners) == 0 || source.GetId() < v.Newest {
 		return nil, err
 	}
-	next, err := model.Compile(source, v.prefix, v.service.conditions)
-	if err != nil {
+	next, err := v.service.compile(ctx, source)
+	if errtype.Is[invalidModel](err) {
 		return nil, invalid("a store with a source needs a valid model: %v", err)
+	} else if err != nil {
+		return nil, err
 	}
-	return c.runCompiled(ctx, v, next.Schema, owners)
+	return c.runCompiled(ctx, v, v.service.inStore(next, v.prefix).Schema, owners)
 }
 
 func (c *ownedCheck) runCompiled(ctx context.Context, v *view, next *schema.Schema, owners map[sourcestate.Gives]string) ([]store.DocumentPrecondition, error) {
@@ -86,7 +89,7 @@ func (c *ownedCheck) runCompiled(ctx context.Context, v *view, next *schema.Sche
 // narrowedKinds returns the owned kinds for which a model drops a condition. It refuses a model that
 // removes one of them.
 func (v *view) narrowedKinds(ctx context.Context, next *schema.Schema, owners map[sourcestate.Gives]string) ([]sourcestate.Gives, error) {
-	current, err := v.findModel(ctx, v.Newest)
+	current, err := v.findStoredModel(ctx, v.Newest)
 	if err != nil {
 		return nil, err
 	}

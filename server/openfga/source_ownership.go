@@ -36,12 +36,12 @@ func (s *Service) PrepareClaim(ctx context.Context, snap *replica.Snapshot, id s
 		return nil, store.DocumentUpdate{}, err
 	}
 	v := &view{knownStore: known, service: s, snap: snap}
-	newest, err := v.findModel(ctx, v.Newest)
+	newest, err := v.findStoredModel(ctx, v.Newest)
 	if err != nil {
 		return nil, store.DocumentUpdate{}, err
 	}
 	rewrite, err := put(v.key, v.storeDocument, v.version)
-	return &State{ID: id, Prefix: v.prefix, Namespace: v.Space.namespace(), Model: newest, service: s, known: known}, rewrite, err
+	return v.stateWith(newest), rewrite, err
 }
 
 func (v *view) checkOwner(r *engine.Relationship) error {

@@ -41,37 +41,69 @@ func (s *Service) StateAt(ctx context.Context, snap *replica.Snapshot, id, model
 	if s == nil {
 		return nil, errNoStores
 	}
+	v, err := s.viewAt(ctx, snap, id, modelID)
+	if err != nil {
+		return nil, err
+	}
+	return v.state(ctx)
+}
+
+// viewAt is StateAt for a call of this package. It leaves snap open if it fails.
+func (s *Service) viewAt(ctx context.Context, snap *replica.Snapshot, id, modelID string) (*view, error) {
 	now, err := s.answering(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	known, err := s.findStore(snap.Snapshot, id)
-	if isNotFound(err) || err == nil && known.Space != now.Space {
+	if isNotFound(err) || (err == nil && known.Space != now.Space) {
 		return nil, absentAt(id, snap)
 	} else if err != nil {
 		return nil, err
 	}
-	return s.stateOf(ctx, snap, known, modelID)
+	return s.viewOf(ctx, snap, known, modelID)
 }
 
 func absentAt(id string, snap *replica.Snapshot) error {
 	return refuse(fga.NotFoundErrorCode_store_id_not_found, "store '%s' did not exist at revision %d", id, snap.Revision())
 }
 
-func (s *Service) stateOf(ctx context.Context, snap *replica.Snapshot, known *knownStore, modelID string) (_ *State, err error) {
-	v, id := &view{knownStore: known, service: s, snap: snap}, known.id
+func (s *Service) stateOf(ctx context.Context, snap *replica.Snapshot, known *knownStore, modelID string) (*State, error) {
+	v, err := s.viewOf(ctx, snap, known, modelID)
+	if err != nil {
+		return nil, err
+	}
+	return v.state(ctx)
+}
+
+func (s *Service) viewOf(ctx context.Context, snap *replica.Snapshot, known *knownStore, modelID string) (_ *view, err error) {
+	v := &view{knownStore: known, service: s, snap: snap}
 	if v.Suspended != "" {
-		return nil, unavailable(reason.Suspended, "store '%s' was suspended at revision %d: %s", id, snap.Revision(), v.Suspended)
+		return nil, unavailable(reason.Suspended, "store '%s' was suspended at revision %d: %s", v.id, snap.Revision(), v.Suspended)
 	}
 	if modelID > v.Newest && IsID(modelID) { // the cache of models knows no revisions
-		return nil, refuse(fga.ErrorCode_authorization_model_not_found, "Authorization Model '%s' not found in store '%s' at revision %d", modelID, id, snap.Revision())
+		return nil, refuse(fga.ErrorCode_authorization_model_not_found, "Authorization Model '%s' not found in store '%s' at revision %d", modelID, v.id, snap.Revision())
 	}
-	if modelID = cmp.Or(modelID, v.Newest); modelID != "" {
-		if v.model, err = v.findModel(ctx, modelID); err != nil {
-			return nil, err
-		}
+	modelID = cmp.Or(modelID, v.Newest)
+	if modelID != "" {
+		v.model, err = v.findModel(ctx, modelID)
 	}
-	return &State{ID: id, Prefix: v.prefix, Namespace: v.Space.namespace(), Model: v.model, service: s, known: v.knownStore}, nil
+	return v, err
+}
+
+// state returns the store with the view's model, if it has one.
+func (v *view) state(ctx context.Context) (*State, error) {
+	if v.model == nil {
+		return v.stateWith(nil), nil
+	}
+	stored, err := v.findStoredModel(ctx, v.model.ID)
+	if err != nil {
+		return nil, err
+	}
+	return v.stateWith(stored), nil
+}
+
+func (v *view) stateWith(stored *model.Model) *State {
+	return &State{ID: v.id, Prefix: v.prefix, Namespace: v.Space.namespace(), Model: stored, service: v.service, known: v.knownStore}
 }
 
 // answering returns the current state of a store, unless it is deleted or suspended.

@@ -79,11 +79,13 @@ func (t *State) Propose(ctx context.Context, tx store.Transaction) (replica.Resu
 }
 
 // WithModel returns the state after writing a model, given as JSON. It stores nothing.
-func (t *State) WithModel(text string) (_ *State, err error) {
-	next := *t
-	if _, next.Model, err = t.service.parseModel(text, t.ID, t.Prefix); err != nil { // the size limit includes an id
+func (t *State) WithModel(text string) (*State, error) {
+	_, compiled, err := t.service.parseModel(context.Background(), text, t.ID) // the size limit includes an id
+	if err != nil {
 		return nil, err
 	}
+	next := *t
+	next.Model = t.service.inStore(compiled, t.Prefix).withID(t.ID)
 	return &next, nil
 }
 

@@ -78,7 +78,7 @@ func (s *Service) Explain(ctx context.Context, r *pembav1.ExplainCheckRequest) (
 func (v *view) explain(ctx context.Context, q *question, remedies int) (*Explanation, error) {
 	e, begun := v.engine(q), v.service.config.Decisions.Begin()
 	answer, root, err := e.Explain(ctx, q.object, q.relation, q.user)
-	err = v.unanswered(err)
+	err = unanswered(err)
 	v.decided(ctx, q, decisions.Record{Time: begun, Call: "explain", State: answer.State, Missing: answer.Missing}, err)
 	x := &Explanation{Answer: answer, Root: root, Token: v.snap.Token(), Revision: v.snap.Revision(), Prefix: v.prefix}
 	switch {
@@ -88,12 +88,12 @@ func (v *view) explain(ctx context.Context, q *question, remedies int) (*Explana
 		x.Remedies, err = e.Remedies(ctx, q.object, q.relation, q.user, root, remedies)
 	}
 	if err != nil {
-		return nil, v.unanswered(err)
+		return nil, unanswered(err)
 	}
 	v.model.Retell(root, q.contextual)
 	for _, remedy := range x.Remedies {
 		for i := range remedy {
-			remedy[i].Relationship = v.prefix.Plain(remedy[i].Relationship)
+			remedy[i].Relationship = sharedPrefix.Plain(remedy[i].Relationship)
 		}
 	}
 	return x, nil

@@ -87,12 +87,13 @@ func (v *view) everywhere(f *pembav1.TupleFilter) ([]store.Filter, error) {
 // checkDefined refuses a misspelled filter, which would leave the tuples that it was meant to revoke.
 // Every model counts, so that the tuples of an older one can be deleted.
 func (v *view) checkDefined(ctx context.Context, f store.Filter) error {
-	name := undefinedName(v.model.Schema, f)
+	name := v.undefinedName(v.model.Schema, f)
 	if name == "" {
 		return nil
 	}
-	models, err := v.models(ctx)
-	if err != nil || slices.ContainsFunc(models, func(s *schema.Schema) bool { return undefinedName(s, f) == "" }) {
+	defined := false
+	err := v.eachModel(ctx, "", func(_ string, m compiledModel) { defined = defined || v.undefinedName(m.Schema, f) == "" })
+	if err != nil || defined {
 		return err
 	}
 	if name == f.Relation {
@@ -102,20 +103,21 @@ func (v *view) checkDefined(ctx context.Context, f store.Filter) error {
 	return invalid("a filter can match no tuple in any model of the store: check the name '%.300s'", v.prefix.Type(name))
 }
 
-// undefinedName returns a name of a filter that a model lacks, or "".
-func undefinedName(s *schema.Schema, f store.Filter) string {
+// undefinedName returns a name of a filter that a shared model lacks, or "".
+func (v *view) undefinedName(s *schema.Schema, f store.Filter) string {
+	resourceType := v.sharedType(f.ResourceType)
 	isFiltered := func(r *schema.Relation) bool {
-		return r.Name == f.Relation && (f.ResourceType == "" || f.ResourceType == r.Type.Name)
+		return r.Name == f.Relation && (resourceType == "" || resourceType == r.Type.Name)
 	}
 	switch user := f.Subject; {
-	case f.ResourceType != "" && s.Type(f.ResourceType) == nil:
+	case resourceType != "" && s.Type(resourceType) == nil:
 		return f.ResourceType
 	case f.Relation != "" && !slices.ContainsFunc(s.Relations(), isFiltered):
 		return f.Relation
 	case user == nil:
-	case s.Type(user.Type) == nil:
+	case s.Type(v.sharedType(user.Type)) == nil:
 		return user.Type
-	case user.Relation != nil && *user.Relation != "" && s.Relation(user.Type, *user.Relation) == nil:
+	case user.Relation != nil && *user.Relation != "" && s.Relation(v.sharedType(user.Type), *user.Relation) == nil:
 		return *user.Relation
 	}
 	return ""

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server/store"
@@ -50,7 +51,7 @@ func (v *view) remainingUsersets(ctx context.Context, f store.Filter, models []*
 		return nil, nil
 	}
 	user := f.Subject
-	for _, relation := range usersetRelations(models, user.Type) {
+	for _, relation := range usersetRelations(models, v.prefix.Type(user.Type)) {
 		f.Subject = &store.SubjectFilter{Type: user.Type, ID: user.ID, Relation: &relation}
 		for r, err := range v.snap.Relationships(ctx, f, nil) {
 			if err != nil {
@@ -86,13 +87,14 @@ func (v *view) unselectedUsersets(ctx context.Context, filters []store.Filter) (
 	return slices.Compact(all), nil
 }
 
-// usersetRelations returns the relations of a type that any model allows in a userset.
+// usersetRelations returns the relations of a type that any model allows in a userset. The type
+// has no prefix, and the models may have any.
 func usersetRelations(models []*schema.Schema, typeName string) []string {
 	names := map[string]bool{}
 	for _, s := range models {
 		for _, r := range s.Relations() {
 			for _, a := range r.Allowed {
-				if a.Type.Name == typeName && a.Relation != nil {
+				if _, name, _ := strings.Cut(a.Type.Name, ":"); name == typeName && a.Relation != nil {
 					names[a.Relation.Name] = true
 				}
 			}
@@ -101,9 +103,11 @@ func usersetRelations(models []*schema.Schema, typeName string) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// allowsObjects reports whether a relation takes subjects of a type without a relation.
+// allowsObjects reports whether a relation takes subjects of a type without a relation. The names
+// are stored ones.
 func (v *view) allowsObjects(resourceType, relation, subjectType string) bool {
-	r := v.model.Schema.Relation(resourceType, relation)
+	r := v.model.Schema.Relation(v.sharedType(resourceType), relation)
+	subjectType = v.sharedType(subjectType)
 	return r != nil && slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return a.Type.Name == subjectType && a.Relation == nil })
 }
 

@@ -4,6 +4,7 @@ package upstream
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pemba-authz/pemba/schema"
@@ -15,7 +16,7 @@ type Copy struct {
 
 	AsOf      time.Time       // it has all changes until then; zero if unknown
 	StaleAt   time.Time       // after which it must not decide access; zero for never
-	Relations map[string]bool // that it fills, as "document#viewer"; nil for all
+	Relations map[string]bool // that it fills, as "document#viewer" without the prefix of a store; nil for all
 
 	// A source must not be set up beside an import that is at work.
 	Heartbeat  time.Time // AsOf of an import that follows, even if clients write to Pemba too
@@ -30,8 +31,11 @@ func (c *Copy) Stale(now time.Time) bool { return c.Limited() && now.After(c.Sta
 
 // Feeds reports whether r depends on the copy. If r is nil, it reports whether everything does.
 func (c *Copy) Feeds(s *schema.Schema, r *schema.Relation) bool {
-	fills := func(r *schema.Relation) bool { return c.Relations[r.String()] }
-	return c.Relations == nil || r != nil && (fills(r) || slices.ContainsFunc(s.Needs(r), fills))
+	fills := func(r *schema.Relation) bool {
+		prefix := strings.IndexByte(r.Type.Name, ':') + 1 // of a store's model, whether shared or not
+		return c.Relations[r.String()[prefix:]]
+	}
+	return c.Relations == nil || (r != nil && (fills(r) || slices.ContainsFunc(s.Needs(r), fills)))
 }
 
 // Clock fails while the cluster disputes this node's time.

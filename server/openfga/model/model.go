@@ -3,8 +3,8 @@
 //
 // A relation r of a model becomes the permission r. If tuples can be written to it, they are
 // kept in the relation "r:", which stands in the permission where the model has […]. So
-// tuples keep their keys when a later model computes more. Every type gets the prefix of its
-// store.
+// tuples keep their keys when a later model computes more. Every type gets a prefix: that of its
+// store, or one that stands for any store.
 //
 // rules.go says what a model must be, translate.go builds its schema, and text.go prints it.
 // names.go and context.go read and write tuples; model.go validates them against a model.
@@ -49,11 +49,20 @@ func Compile(source *fga.AuthorizationModel, prefix Prefix, conditions schema.Ca
 	for _, c := range compiled.Caveats() {
 		c.Program = unpacking{c.Program}
 	}
-	m := &Model{ID: source.GetId(), Schema: compiled, prefix: prefix, definitions: defs, types: map[string]*schema.Type{}}
+	return newModel(source.GetId(), compiled, prefix, defs), nil
+}
+
+func newModel(id string, compiled *schema.Schema, prefix Prefix, defs definitions) *Model {
+	m := &Model{ID: id, Schema: compiled, prefix: prefix, definitions: defs, types: make(map[string]*schema.Type, len(defs))}
 	for name := range defs {
 		m.types[name] = compiled.Type(string(prefix) + name)
 	}
-	return m, nil
+	return m
+}
+
+// WithPrefix returns what Compile would for another prefix, at a fraction of the cost.
+func (m *Model) WithPrefix(prefix Prefix) *Model {
+	return newModel(m.ID, m.Schema.ReplacePrefix(string(m.prefix), string(prefix)), prefix, m.definitions)
 }
 
 // NotFoundError means that a model does not define a type, or a relation of it.
