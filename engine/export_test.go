@@ -27,3 +27,6 @@ func (e *Engine) PruneEarly(variant uint64) {
 func (e *Engine) Tune(random *rand.Rand) {
 	e.tuning = new(thresholds.DrawEvaluator(random))
 }
+
+// Far reports whether some candidates were found beyond the depth limit.
+func (c *SubjectCandidates) Far() bool { return c.candidates.far }

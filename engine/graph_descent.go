@@ -40,6 +40,7 @@ type collection struct {
 	exhaustive        bool // the wildcard is a result, so the others are exactly those that the walk names
 	races             map[raceKey]*downRace
 	operands          map[operandKey]*operand
+	switches          map[switchKey]switchState
 	deepest, reusedAt int // their sum bounds the hops to any set
 }
 
@@ -212,16 +213,16 @@ func (c *collector) add(t *term, at pendingSet) {
 	}
 }
 
-// addIntersection needs no race if wildcards decide all operands but one.
+// addIntersection needs no race if switches decide all operands but one.
 func (c *collector) addIntersection(t *term, at pendingSet) {
 	var undecided *term
 	count := 0
 	for i := 0; i < len(t.of) && !c.exhaustive && at.level != mentioned; i++ {
-		on, known := c.switchOf(t.of[i], at)
-		if known && !on {
+		level := c.switchOf(t, i, at)
+		if level == absent {
 			return
 		}
-		if !known {
+		if level != certain {
 			undecided = t.of[i]
 			count++
 		}
