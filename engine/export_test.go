@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"math/rand/v2"
 
 	"github.com/pemba-authz/pemba/internal/thresholds"
@@ -30,3 +31,21 @@ func (e *Engine) Tune(random *rand.Rand) {
 
 // Far reports whether some candidates were found beyond the depth limit.
 func (c *SubjectCandidates) Far() bool { return c.candidates.far }
+
+// PlanProbe returns a function that answers checks on one evaluator, and identifies the plan of each.
+func PlanProbe(ctx context.Context, e *Engine) func(Object, string, Subject) (any, State) {
+	g := evaluators.New().(*evaluator)
+	return func(resource Object, relation string, subject Subject) (any, State) {
+		source := e.graphSource()
+		g.begin(ctx, e, source, source.View(), subject)
+		c := e.Checker(ctx, subject)
+		c.evaluator = g
+		c.chained = true // so that it ignores the result cache
+		answer, err := c.Check(resource, relation)
+		if err != nil {
+			panic(err)
+		}
+		g.reset()
+		return g.plan, answer.State
+	}
+}

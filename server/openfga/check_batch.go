@@ -160,6 +160,9 @@ func (s *setting) matches(item *fga.BatchCheckItem) bool {
 }
 
 func sameTuple(a, b *fga.TupleKey) bool {
+	if a == b {
+		return true
+	}
 	x, y := a.GetCondition(), b.GetCondition()
 	return a.GetObject() == b.GetObject() && a.GetRelation() == b.GetRelation() && a.GetUser() == b.GetUser() &&
 		(x == nil) == (y == nil) && x.GetName() == y.GetName() && sameContext(x.GetContext(), y.GetContext())

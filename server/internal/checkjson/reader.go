@@ -13,6 +13,7 @@ import (
 	"strconv"
 
 	"github.com/go-json-experiment/json/jsontext"
+	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/protobuf/types/known/structpb"
 )
 
@@ -27,6 +28,10 @@ type Reader struct {
 	rest     []byte
 	depth    int
 	declined bool
+
+	// See itemTuples.
+	lastTuples *fga.ContextualTupleKeys
+	lastText   []byte
 }
 
 // Parse calls read, and reports whether that understood the whole text.

@@ -1,6 +1,8 @@
 package checkjson
 
 import (
+	"bytes"
+
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/protobuf/proto"
@@ -107,7 +109,7 @@ var (
 	}
 	batchItem = Object[fga.BatchCheckItem]{
 		field("tuple_key", func(r *Reader, m *fga.BatchCheckItem) { m.TupleKey = checkedTuple.Read(r) }),
-		field("contextual_tuples", func(r *Reader, m *fga.BatchCheckItem) { m.ContextualTuples = contextualTuples.Read(r) }),
+		field("contextual_tuples", func(r *Reader, m *fga.BatchCheckItem) { m.ContextualTuples = r.itemTuples() }),
 		field("context", func(r *Reader, m *fga.BatchCheckItem) { m.Context = r.context() }),
 		field("correlation_id", func(r *Reader, m *fga.BatchCheckItem) { m.CorrelationId = r.Text() }),
 	}
@@ -130,6 +132,20 @@ var (
 		field("context", func(r *Reader, m *fga.RelationshipCondition) { m.Context = r.context() }),
 	}
 )
+
+// itemTuples reads the contextual tuples of a batch's item. Items often repeat those of the previous
+// one, and then share its message. The text of an object is complete, so a prefix identifies it.
+func (r *Reader) itemTuples() *fga.ContextualTupleKeys {
+	r.peek()
+	if r.lastTuples != nil && bytes.HasPrefix(r.rest, r.lastText) {
+		r.take(len(r.lastText))
+		return r.lastTuples
+	}
+	start := r.rest
+	r.lastTuples = contextualTuples.Read(r)
+	r.lastText = start[:len(start)-len(r.rest)]
+	return r.lastTuples
+}
 
 func (r *Reader) preference() fga.ConsistencyPreference {
 	number, known := fga.ConsistencyPreference_value[string(r.unquoted())]

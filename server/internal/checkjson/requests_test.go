@@ -29,7 +29,7 @@ var samples = []string{
 	`{"consistency":{"minimize_latency":false}}`,
 	`{"consistency":{"at_exact_snapshot":{"token":"t"},"fullyConsistent":null}}`,
 	`{` + sampleStoreQuestion + `,"store_id":"s","authorization_model_id":"m","consistency":"HIGHER_CONSISTENCY","trace":true}`,
-	`{"checks":[{` + sampleStoreQuestion + `,"correlation_id":"1"}],"store_id":"s","authorization_model_id":"m","consistency":"MINIMIZE_LATENCY"}`,
+	`{"checks":[{` + sampleStoreQuestion + `,"correlation_id":"1"},{` + sampleStoreQuestion + `}],"store_id":"s","authorization_model_id":"m","consistency":"MINIMIZE_LATENCY"}`,
 }
 
 // compareParsers reads a text as each request, and reports whether any was understood.

@@ -2,6 +2,7 @@ package model
 
 import (
 	"encoding/json"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -158,5 +159,17 @@ func TestContextRoundTrip(t *testing.T) {
 		if got, err := testPrefix.TupleKey(r); err != nil || !proto.Equal(got, key) {
 			t.Errorf("%s: read back as %.200v, %v", name, got, err)
 		}
+	}
+}
+
+func TestWithPrefixEqualsCompile(t *testing.T) {
+	shared, err := compile(documents)
+	must(t, err)
+	want, err := Compile(transformer.MustTransformDSLToProto(documents), "other/", caveat.NewOpenFGA(100))
+	must(t, err)
+	got := shared.WithPrefix("other/")
+	want.Schema.Caveat("small").Program = got.Schema.Caveat("small").Program // programs are not comparable
+	if !reflect.DeepEqual(got.types, want.types) || got.Direct("doc", "viewer").Type.Name != "other/doc" {
+		t.Error("the copy differs from the model that is compiled with its prefix")
 	}
 }
