@@ -1,5 +1,5 @@
-// Package checkjson reads and writes the JSON of checks without reflection, which would cost more
-// than their evaluation.
+// Package checkjson reads and writes the JSON of checks, and writes that of streamed results,
+// without reflection, which would cost more than their evaluation.
 //
 // Two parsers must never disagree about a question, so this one has only two outcomes: the result
 // that the general parser would return, or declining the text. It declines whatever is malformed,

@@ -89,6 +89,9 @@ var responseBuffers = mem.NewTieredBufferPool(4<<10, 16<<10, 32<<10, 64<<10, 128
 
 // Marshal implements encoding.CodecV2.
 func (c envelopeCodec) Marshal(v any) (mem.BufferSlice, error) {
+	if buf, ok := marshalObject(v); ok {
+		return mem.BufferSlice{mem.SliceBuffer(buf)}, nil
+	}
 	m, ok := v.(generated)
 	if !ok || hasValues(v) {
 		if m, ok := v.(proto.Message); ok {

@@ -206,6 +206,8 @@ func encodedSize(m any) int {
 		return m.SizeVT()
 	case *fga.CheckResponse: // close enough, and needs no reflection
 		return len(m.Resolution)
+	case *fga.StreamedListObjectsResponse: // likewise
+		return len(m.Object)
 	case proto.Message:
 		return proto.Size(m)
 	}

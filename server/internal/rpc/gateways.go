@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/server/internal/grpcconn"
@@ -31,12 +33,22 @@ func (s *Server) LinkGateway(ctx context.Context, d *grpc.StreamDesc, conn *grpc
 	if w, ok := ctx.Value(unread.WriterKey{}).(*unread.Writer); ok {
 		s.gateways.writers.Store(number, w)
 		context.AfterFunc(ctx, func() { s.gateways.writers.Delete(number) })
+		if isList(d, method) {
+			w.Batch()
+			options = append(options, grpc.ForceCodecV2(resultCodec{encoding.GetCodecV2(proto.Name)}))
+		}
 	}
 	stream, err := next(metadata.AppendToOutgoingContext(ctx, gatewayHeader, number), d, conn, method, options...)
 	if err != nil {
 		return nil, err
 	}
 	return gatewayStream{stream}, nil
+}
+
+// isList reports whether a stream only returns the results of one request, and then ends. The
+// clients of other streams wait for each message: a change, a receipt or a report of progress.
+func isList(d *grpc.StreamDesc, method string) bool {
+	return d.ServerStreams && !d.ClientStreams && !PolicyOf(method).Has(Watches|Writes|ReportsProgress)
 }
 
 // gatewayStream explains a reset of the pipe's stream, which means nothing to a client of HTTP.

@@ -17,22 +17,23 @@ type Policy struct {
 type Trait uint32
 
 const (
-	Writes       Trait = 1 << iota // changes state, so it is logged and refuses unknown fields that could restrain it
-	Strict                         // is logged like a write, and likewise refuses misspelled JSON fields
-	Decides                        // evaluates permissions, so it fails on a stale or incomplete copy
-	Checks                         // only checks, so it usually needs little memory and is the last to be refused
-	ServesSets                     // feeds copies of permissions, so it is UNAVAILABLE on a stale copy
-	Watches                        // counts against Limits.Watches, and lasts until the server drains
-	LongRunning                    // is admitted as a unary call, even if it reports progress, but has the timeout of streams
-	NoTimeout                      // lasts as long as its input
-	Paced                          // waits for the key's rate, because a client cannot repeat one message
-	Anonymous                      // precedes a session
-	Guessable                      // could be used to guess secrets, so it is limited per address
-	AnyRole                        // accepts keys of every role
-	ClockAware                     // see core.Call.ClockAware
-	LargePages                     // streams messages of megabytes, so it reserves memory first
-	Diagnoses                      // helps to find the cause of a memory shortage, so it is served during one
-	AwaitsSource                   // is a write whose plan depends on what a source has written, so it waits for that source's token
+	Writes          Trait = 1 << iota // changes state, so it is logged and refuses unknown fields that could restrain it
+	Strict                            // is logged like a write, and likewise refuses misspelled JSON fields
+	Decides                           // evaluates permissions, so it fails on a stale or incomplete copy
+	Checks                            // only checks, so it usually needs little memory and is the last to be refused
+	ServesSets                        // feeds copies of permissions, so it is UNAVAILABLE on a stale copy
+	Watches                           // counts against Limits.Watches, and lasts until the server drains
+	LongRunning                       // is admitted as a unary call, even if it reports progress, but has the timeout of streams
+	NoTimeout                         // lasts as long as its input
+	Paced                             // waits for the key's rate, because a client cannot repeat one message
+	Anonymous                         // precedes a session
+	Guessable                         // could be used to guess secrets, so it is limited per address
+	AnyRole                           // accepts keys of every role
+	ClockAware                        // see core.Call.ClockAware
+	LargePages                        // streams messages of megabytes, so it reserves memory first
+	Diagnoses                         // helps to find the cause of a memory shortage, so it is served during one
+	AwaitsSource                      // is a write whose plan depends on what a source has written, so it waits for that source's token
+	ReportsProgress                   // streams its progress, although it writes nothing
 
 	// The headers that select data. CheckSelectors enforces these traits.
 
@@ -138,7 +139,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"ListUsers":               {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt},
 	},
 	"pemba.v1.AccessService": {
-		"CompareAccess": {RoleRead, storeOr(ruleFor(compareRule)), Decides},
+		"CompareAccess": {RoleRead, storeOr(ruleFor(compareRule)), Decides | ReportsProgress},
 		"PlanWrite":     {RoleRead, ruleFor(planWriteRule), LongRunning},
 	},
 	"pemba.v1.BackupService": {
@@ -254,7 +255,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 	"pemba.console.v1.BackupService": {
 		"ListBackups":  {RoleAdmin, nil, 0},
 		"TakeBackup":   {RoleAdmin, nil, Writes},
-		"VerifyBackup": {RoleAdmin, nil, Strict},
+		"VerifyBackup": {RoleAdmin, nil, Strict | ReportsProgress},
 	},
 	"pemba.console.v1.HistoryService": {
 		"ReadHistory": {RoleRead, ruleFor(resourceRule), 0},

@@ -39,6 +39,7 @@ type Writer struct {
 	written int
 	largest int // write since the last flush
 	entry   Entry
+	batch   *batch // nil unless Batch was called
 
 	moves  atomic.Int64
 	bytes  atomic.Int64 // 0 between writes
@@ -84,7 +85,14 @@ func (w *Writer) Charge(o Owner) { w.owner.Store(&o) }
 func (w *Writer) Moves() int64 { return w.moves.Load() }
 
 // Write implements http.ResponseWriter.
-func (w *Writer) Write(p []byte) (written int, err error) {
+func (w *Writer) Write(p []byte) (int, error) {
+	if w.batch != nil {
+		return w.batch.write(p)
+	}
+	return w.write(p)
+}
+
+func (w *Writer) write(p []byte) (written int, err error) {
 	w.written += len(p)
 	w.largest = max(w.largest, len(p))
 	if w.written <= Small || len(p) == 0 {
@@ -103,6 +111,13 @@ func (w *Writer) Write(p []byte) (written int, err error) {
 
 // FlushError is called by http.ResponseController.
 func (w *Writer) FlushError() error {
+	if w.batch != nil {
+		return w.batch.flushSoon()
+	}
+	return w.flush()
+}
+
+func (w *Writer) flush() error {
 	w.beginWait()
 	defer w.bytes.Store(0)
 	err := http.NewResponseController(w.ResponseWriter).Flush()
@@ -121,13 +136,20 @@ func (w *Writer) beginWait() {
 	if w.entry.Response == nil {
 		w.entry.Response = httpResponse{w}
 	}
-	w.bytes.Store(httpCopies*int64(w.largest) + httpOverhead)
+	bytes := httpCopies*int64(w.largest) + httpOverhead
+	if w.batch != nil {
+		bytes += pieceSize
+	}
+	w.bytes.Store(bytes)
 	w.ledger.Add(&w.entry)
 }
 
 // Finish ends the use of the ResponseWriter. net/http then still writes the few kilobytes that it
 // has buffered, which gets a deadline.
 func (w *Writer) Finish() {
+	if w.batch != nil {
+		w.batch.finish()
+	}
 	if w.entry.Response == nil {
 		return
 	}
