@@ -97,6 +97,7 @@ type Service struct {
 
 	caches
 	suspended suspendedStores
+	byName    storeNames
 
 	deleted chan struct{} // wakes the purge
 	stop    context.CancelFunc

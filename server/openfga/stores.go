@@ -95,15 +95,21 @@ func (s *Service) ListStores(ctx context.Context, r *fga.ListStoresRequest) (*fg
 	}
 	defer snap.Close()
 	s.setHeaders(ctx, "", "", snap.Token())
-	resp, sc := &fga.ListStoresResponse{}, keyscope.Of(ctx)
-	for found, err := range storesAfter(ctx, snap.Snapshot, after[0]) {
+	size := pageSize(r.GetPageSize())
+	stores := storesAfter(ctx, snap.Snapshot, after[0])
+	if r.GetName() != "" {
+		stores = s.byName.storesAfter(ctx, snap.Snapshot, r.GetName(), after[0], size+1) // one more shows that a page follows
+	}
+	resp := &fga.ListStoresResponse{}
+	sc := keyscope.Of(ctx)
+	for found, err := range stores {
 		if err != nil {
 			return nil, err
 		}
-		if !sc.Store(found.id) || r.GetName() != "" && r.GetName() != found.Name {
+		if !sc.Store(found.id) || (r.GetName() != "" && r.GetName() != found.Name) {
 			continue
 		}
-		if n := len(resp.Stores); n == pageSize(r.GetPageSize()) {
+		if n := len(resp.Stores); n == size {
 			resp.ContinuationToken = newToken("stores", resp.Stores[n-1].Id)
 			break
 		}

@@ -21,6 +21,7 @@ type database struct {
 
 	graph     *graphindex.Index
 	documents *documentChanges // nil without a graph
+	stores    *storeLog
 	moves     atomic.Pointer[cachedMoves]
 	requests  *requestIndex
 
@@ -76,6 +77,7 @@ func (d *database) start(at *state) {
 	}
 	d.readers.forget(d.backend)
 	d.requests = newRequestIndex(at.head, d.store.config.memTable)
+	d.stores = &storeLog{from: at.head, through: at.head}
 	d.graph = d.store.newGraph(d.backend)
 	if d.graph.Enabled() {
 		d.documents = &documentChanges{from: at.head, seed: maphash.MakeSeed()}

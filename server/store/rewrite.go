@@ -195,6 +195,7 @@ func (d *database) successor(o identity, b *backend) *database {
 	next := d.store.newDatabase(o, b)
 	next.graph = d.graph
 	next.documents = d.documents
+	next.stores = d.stores
 	next.requests = d.requests
 	next.filter = d.filter
 	next.unfiltered = d.unfiltered
