@@ -126,8 +126,12 @@ func overBothProtocols(t *testing.T, write func(*testing.T, *Writer), read func(
 				defer w.Finish()
 				write(t, w)
 			}))
-			server.EnableHTTP2 = protocol == "HTTP/2.0"
-			server.StartTLS()
+			if protocol == "HTTP/2.0" {
+				server.EnableHTTP2 = true
+				server.StartTLS()
+			} else {
+				server.Start() // closing a blocked connection of TLS would take seconds
+			}
 			defer server.Close()
 			resp, err := server.Client().Get(server.URL)
 			if err != nil || resp.Proto != protocol {
