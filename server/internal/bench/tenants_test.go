@@ -8,6 +8,7 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/server/internal/servertest"
@@ -31,45 +32,53 @@ func BenchmarkTenantKeys(b *testing.B) {
 	contest(b, 32, with("unscoped", "", 10), with("scoped10", words, 10), with("scoped10000", words, 10_000))
 }
 
-// BenchmarkTenantStores checks in one store and across 1,000, each with its own key and the
-// portal's model. It also reports the heap that a store keeps after use.
+// BenchmarkTenantStores checks among ten stores and among 1,000, each with its own key. All have the
+// same model, of which 1,000 compiled copies would not fit the cache. It also reports the heap that a
+// store keeps after use.
 func BenchmarkTenantStores(b *testing.B) {
-	const stores = 1000
+	const (
+		stores = 1000
+		few    = 10
+	)
+	size := workspaceSize{folders: 6, teams: 4, users: 4}
 	n := servertest.StartNode(b)
-	admin, model := fga.NewOpenFGAServiceClient(n.Conn), modelOf(b, benchSchema(b), "")
-	heap := func() float64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.GC() // empties the pools
-		runtime.ReadMemStats(&m)
-		return float64(m.HeapAlloc)
-	}
+	admin := fga.NewOpenFGAServiceClient(n.Conn)
+	model := workspaceModel(6)
+	tuples := size.tuples()
 	var ids, scopes []string
 	for range stores {
 		id := newBenchStore(b, admin, model)
-		writes := &fga.WriteRequestWrites{TupleKeys: []*fga.TupleKey{{Object: "document:plan", Relation: "viewer", User: "user:ana"}}}
-		if _, err := admin.Write(b.Context(), &fga.WriteRequest{StoreId: id, Writes: writes}); err != nil {
-			b.Fatal(err)
-		}
-		ids, scopes = append(ids, id), append(scopes, "stores="+id)
+		writeTuples(b, admin, id, tuples)
+		ids = append(ids, id)
+		scopes = append(scopes, "stores="+id)
 	}
 	keys, auth := servertest.TeamKeys(b, scopes...)
-	before := heap()
+	before := liveHeap()
 	client := fga.NewOpenFGAServiceClient(servertest.SecondServer(b, n.Replica, auth))
-	unused := heap()
-	check := func(i int) (int, error) {
-		_, err := client.Check(keys[i], &fga.CheckRequest{StoreId: ids[i], TupleKey: &fga.CheckRequestTupleKey{Object: "document:plan", Relation: "view", User: "user:ana"}})
+	check := func(store int, random *rand.Rand) (int, error) {
+		question := mayRead(anyOf(random, "folder", size.folders), anyOf(random, "user", size.users))
+		_, err := client.Check(keys[store], &fga.CheckRequest{StoreId: ids[store], TupleKey: question})
 		return 1, err
 	}
-	for i := range stores {
-		if _, err := check(i); err != nil {
+	random := rand.New(rand.NewPCG(1, 2))
+	for store := range stores {
+		if _, err := check(store, random); err != nil {
 			b.Fatal(err)
 		}
 	}
-	used := heap()
+	used := liveHeap()
 	contest(b, 32,
-		contender{"one", func(*rand.Rand) (int, error) { return check(0) }},
-		contender{"thousand", func(random *rand.Rand) (int, error) { return check(random.IntN(stores)) }})
-	b.ReportMetric((unused-before)/stores, "B/unused-store")
+		contender{"ten", func(random *rand.Rand) (int, error) { return check(random.IntN(few), random) }},
+		contender{"thousand", func(random *rand.Rand) (int, error) { return check(random.IntN(stores), random) }})
+	b.ReportMetric(float64(proto.Size(model)), "B/model")
 	b.ReportMetric((used-before)/stores, "B/idle-store")
+}
+
+// liveHeap returns the bytes that survive a collection.
+func liveHeap() float64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.GC() // empties the pools
+	runtime.ReadMemStats(&m)
+	return float64(m.HeapAlloc)
 }
