@@ -27,3 +27,13 @@ func TestCachesFollowTheMemoryLimit(t *testing.T) {
 		return stores > 0 && stores <= limit/16 && models > 0 && models <= limit/4
 	})
 }
+
+func TestAsManyCopiesFitAsModels(t *testing.T) {
+	const limit, modelBytes = 4 << 20, 100 << 10
+	const fitting = limit / 4 / modelBytes
+	c := newCaches(limit)
+	for i := range 10 * fitting {
+		c.copies.Set(copyKey{digest: digest{byte(i)}}, compiledModel{bytes: modelBytes / copiesPerModel})
+	}
+	testenv.Eventually(t, "the surplus is evicted", func() bool { return c.copies.Len() == fitting })
+}
