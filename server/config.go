@@ -45,6 +45,9 @@ type Config struct {
 	// from this node's state, which may lack acknowledged writes.
 	LocalReads bool
 
+	// ConsistentReads makes a read in SpiceDB's API fully consistent if it omits its consistency.
+	ConsistentReads bool
+
 	Backups Backups // where this node keeps backups
 
 	Decisions *decisions.Log // nil: decisions are not logged

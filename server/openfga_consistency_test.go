@@ -79,3 +79,55 @@ func TestDefaultConsistency(t *testing.T) {
 		})
 	}
 }
+
+// TestConsistentReads also asks a node without a quorum.
+func TestConsistentReads(t *testing.T) {
+	for _, consistent := range []bool{false, true} {
+		t.Run(fmt.Sprint("consistent=", consistent), func(t *testing.T) {
+			t.Parallel()
+			all := servertest.StartCluster(t, 2, func(c *server.Config) {
+				c.ConsistentReads = consistent
+				c.LocalReads = true
+			})
+			all[0].WriteSchema("definition user {\n\trelation boss: user\n\tpermission manage = boss\n}")
+			side, err := all[0].Server.NewHTTP(server.HTTPConfig{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = side.Close() }()
+			all[1].Stop()
+
+			var running sync.WaitGroup
+			defer running.Wait()
+			ask := func(path, body string, answers bool) {
+				running.Go(func() {
+					w := httptest.NewRecorder()
+					r := httptest.NewRequest(http.MethodPost, "http://127.0.0.1"+path, strings.NewReader(body))
+					r.Header.Set("Content-Type", "application/json")
+					side.ServeHTTP(w, r)
+					if (answers && w.Code != http.StatusOK) || (!answers && w.Code < 500) {
+						t.Errorf("%s %s: %d %s", path, body, w.Code, w.Body)
+					}
+				})
+			}
+			const resource = `"resource":{"objectType":"user","objectId":"al"},"permission":"manage"`
+			const subject = `"subject":{"object":{"objectType":"user","objectId":"jo"}}`
+			for path, fields := range map[string]string{
+				"/v1/permissions/check":        resource + "," + subject,
+				"/v1/permissions/checkbulk":    `"items":[{` + resource + "," + subject + `}]`,
+				"/v1/permissions/expand":       resource,
+				"/v1/permissions/resources":    `"resourceObjectType":"user","permission":"manage",` + subject,
+				"/v1/permissions/subjects":     resource + `,"subjectObjectType":"user"`,
+				"/v1/relationships/read":       `"relationshipFilter":{"resourceType":"user"}`,
+				"/v1/relationships/exportbulk": `"optionalLimit":1`,
+				"/pemba/v1/contextual/explain": resource + "," + subject,
+			} {
+				ask(path, "{"+fields+"}", !consistent)
+				ask(path, `{"consistency":{"minimizeLatency":true},`+fields+"}", true)
+			}
+			for _, path := range []string{"evaluation", "search/subject", "search/resource", "search/action"} { // --local-reads decides
+				ask("/access/v1/"+path, `{"subject":{"type":"user","id":"jo"},"action":{"name":"boss"},"resource":{"type":"user","id":"al"}}`, true)
+			}
+		})
+	}
+}

@@ -15,7 +15,7 @@ import (
 // DefaultConsistency applies to AuthZEN, whose clients cannot choose one, and to stores.
 func (s *Backend) DefaultConsistency() *v1.Consistency {
 	if s.LocalReads {
-		return nil
+		return wire.MinimizeLatency
 	}
 	return wire.FullyConsistent
 }

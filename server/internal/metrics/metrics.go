@@ -32,6 +32,7 @@ type Set struct {
 	checks   [3]prometheus.Counter               // by engine.State
 	answers  [checkMethods][3]prometheus.Counter // by method and engine.State
 	failed   prometheus.Counter
+	batches  [batchMethods]batchItems
 	reads    prometheus.Histogram
 	depth    prometheus.Histogram
 	Denials  *prometheus.CounterVec
@@ -110,6 +111,7 @@ func New(counted func(method string) bool) *Set {
 			m.answers[method][state] = answers.WithLabelValues(CheckMethod(method).String(), permissionship)
 		}
 	}
+	m.registerBatches()
 	m.Registry.MustRegister(
 		m.started, m.handled, m.seconds, results, answers, m.failed, m.reads, m.depth, m.Denials, m.Refused, m.Waited,
 		m.LookedUp, m.LookupCandidates, m.LookupChecks, m.LookupReads, m.Watchers, m.WatchSends, m.UnansweredSets,

@@ -37,3 +37,6 @@ func ToCheck(r checkParts) (CheckQuestion, error) {
 
 // FullyConsistent is the consistency that includes all earlier writes.
 var FullyConsistent = &v1.Consistency{Requirement: &v1.Consistency_FullyConsistent{FullyConsistent: true}}
+
+// MinimizeLatency asks for the node's local state, whatever the default. It must not be changed.
+var MinimizeLatency = &v1.Consistency{Requirement: &v1.Consistency_MinimizeLatency{MinimizeLatency: true}}

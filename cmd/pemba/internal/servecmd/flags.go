@@ -178,6 +178,7 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 	}
 	var names []error
 	s.server.LocalReads = f.openFGA.localReads
+	s.server.ConsistentReads = f.cluster.consistentReads
 	s.server.OpenFGA, names = f.openFGA.config()
 	faults = append(faults, names...)
 	s.authZEN, names = f.authZEN.config()

@@ -16,7 +16,7 @@ var topics = []struct{ title, patterns string }{
 	{"Authentication and TLS", "allow-unauthenticated grpc-preshared-key key-file oidc-* tls-*"},
 	{"Storage", "data-dir in-memory cache-size retention* disk-* min-free-disk verify-*"},
 	{"Cluster", "bootstrap-expect join node-name non-voter raft-* peer-* election-timeout max-clock-skew max-cluster-version max-log-size"},
-	{"Consistency", "max-staleness local-reads max-token-wait mismatch-*"},
+	{"Consistency", "consistent-reads max-staleness local-reads max-token-wait mismatch-*"},
 	{"Backup", "backup-* bootstrap-new-cluster"},
 	{"Monitoring", "log-* decision-log* metrics-* otlp-* trace-* slow-request"},
 	{"Limits", "max-* memory-limit request-timeout stream-* *-per-call"},
