@@ -27,6 +27,7 @@
 // # Reading order
 //
 // network.go has the network and its configuration. accept.go and dial.go make connections,
-// tls.go decides whom to trust, and conn.go is a connection. log.go passes connections to
-// raft, calls.go to gRPC. read_stream.go is a shortcut for the most frequent call. stats.go counts.
+// last_known.go makes them while DNS is down, tls.go decides whom to trust, and conn.go is a
+// connection. log.go passes connections to raft, calls.go to gRPC. read_stream.go is a shortcut
+// for the most frequent call. stats.go counts.
 package peer

@@ -22,6 +22,12 @@ const (
 	dialGarbage   cause = "dial_garbage"   // another protocol answered
 )
 
+// Events that are logged like failures, but not counted.
+const (
+	dnsDown      cause = "dns_down"
+	streamSilent cause = "stream_silent"
+)
+
 // allCauses returns all causes.
 func allCauses() []cause {
 	return []cause{acceptError, acceptTLS, acceptSilent, acceptGarbage, dialConnect, dialTLS, dialSilent, dialGarbage}
@@ -38,7 +44,7 @@ type Stats struct {
 
 	CertificateExpires time.Time // of this member; zero without TLS
 	AuthorityExpires   time.Time // of the authority that issued it
-	FilesInvalid       bool      // the TLS files cannot be loaded, and earlier ones are in use
+	FilesInvalid       bool      // the TLS files cannot be loaded or were refused, and earlier ones are in use
 }
 
 // Traffic counts the connections of one kind and their bytes.
