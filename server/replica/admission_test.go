@@ -195,6 +195,26 @@ func TestQueuedWritesLeaveChecksAlone(t *testing.T) {
 	})
 }
 
+// A leader without a backlog is not blamed for one.
+func TestLostReadRequestGivesItsCause(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		g.found(3)
+		follower := g.follower()
+		propose(t, g.leader(), Proposal{Tx: schemaOf(testSchema)})
+		synctest.Wait()
+		lost := make(chan struct{})
+		defer close(lost)
+		follower.reads.readRequests.Question = func() (store.Revision, error) {
+			<-lost
+			return 0, ErrClosed
+		}
+		err := follower.reads.newest(t.Context())
+		if e, ok := errors.AsType[*UnavailableError](err); !ok || !strings.Contains(e.Msg, "did not respond in time") {
+			t.Errorf("a consistent read: %v", err)
+		}
+	})
+}
+
 func TestStagingWaitsForItsBytes(t *testing.T) {
 	r := &Replica{admission: newAdmission()}
 	if !r.admission.staging.TryAcquire(maxStagingBytes) {

@@ -2,9 +2,9 @@ package peer
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -88,13 +88,13 @@ func TestReadStreamDropsAbandonedResponse(t *testing.T) {
 
 func TestReadStreamFallsBack(t *testing.T) {
 	limits := defaultTimes()
-	limits.ping = time.Second
-	limits.silence = 2 * time.Second
+	limits.silence = 2 * patience // a call must not wait for this
+	log := &logged{}
 	release := make(chan struct{})
 	defer close(release)
 	first := make(chan struct{}, 1)
 	first <- struct{}{}
-	a := start(t, Config{times: limits}, nil)
+	a := start(t, Config{times: limits, Logger: log.logger()}, nil)
 	b := start(t, Config{times: limits}, echoTerm(func() {
 		select {
 		case <-first:
@@ -110,6 +110,9 @@ func TestReadStreamFallsBack(t *testing.T) {
 	awaitStream(t, a, b.Address())
 	if echoes(t, a, b.Address(), 0) {
 		t.Error("a silent stream has carried a call")
+	}
+	if !strings.Contains(log.String(), "no response on the connection for consistent reads") {
+		t.Errorf("the log does not give the cause: %s", log)
 	}
 	awaitStream(t, a, b.Address())
 }
