@@ -28,6 +28,7 @@ var faults = []fault{
 	{kind: "pause", needs: 1, do: paused},
 	{kind: "restart", needs: 1, do: restarted},
 	{kind: "isolate leader", needs: 3, lonely: true, do: isolated},
+	{kind: "isolate leader and follower", needs: 4, lonely: true, do: isolatedTogether},
 	{kind: "one-way partition", needs: 3, lonely: true, do: oneWay},
 	{kind: "inbound blocked", needs: 3, lonely: true, do: inboundBlocked.strike},
 	{kind: "outbound blocked", needs: 3, lonely: true, do: outboundBlocked.strike},
@@ -127,6 +128,48 @@ func isolated(ctx context.Context, n *nemesis, _ int) error {
 	})
 }
 
+// isolatedTogether cuts the leader off with the read replicas and as many followers as leave the
+// others a majority: one of five voters. A leader that counted one of them twice would confirm stale
+// reads. They are paused until the majority has acknowledged writes, because the leader would
+// otherwise step down before there is anything to miss.
+func isolatedTogether(ctx context.Context, n *nemesis, _ int) error {
+	leader, err := n.cluster.leader(ctx)
+	if err != nil {
+		return err
+	}
+	voters := len(n.cluster.nodes) - n.cluster.setting.replicas
+	minority := map[int]bool{leader: true}
+	for len(minority) < (voters-1)/2 {
+		minority[n.intn(voters)] = true
+	}
+	for replica := voters; replica < len(n.cluster.nodes); replica++ {
+		minority[replica] = true
+	}
+	signal := func(s syscall.Signal) error {
+		var errs []error
+		for node := range minority {
+			errs = append(errs, n.cluster.nodes[node].signal(s))
+		}
+		return errors.Join(errs...)
+	}
+	hold := func() error {
+		err := signal(syscall.SIGSTOP)
+		if err == nil {
+			// Another fault may cost the others their majority, so the writes are not required.
+			bounded, cancel := context.WithTimeout(ctx, 10*time.Second)
+			missed := n.writes(bounded, 10)
+			cancel()
+			n.recorder.fault("the minority resumes; the others have written: %t", missed == nil)
+		}
+		if err := errors.Join(err, signal(syscall.SIGCONT)); err != nil {
+			return err
+		}
+		return wait(ctx, n.hold())
+	}
+	rules := []faulty.Rules{cut, hole}[n.intn(2)]
+	return n.while(hold, func(from, to int) (faulty.Rules, bool) { return rules, minority[from] != minority[to] })
+}
+
 // oneWay swallows what one node sends, or what it is sent, on the connections
 // that either side made.
 func oneWay(ctx context.Context, n *nemesis, victim int) error {
@@ -179,6 +222,11 @@ func transferred(ctx context.Context, n *nemesis, victim int) error {
 
 // during has rules for links for a while, and takes them back.
 func (n *nemesis) during(ctx context.Context, hold time.Duration, rules func(from, to int) (faulty.Rules, bool)) error {
+	return n.while(func() error { return wait(ctx, hold) }, rules)
+}
+
+// while has rules for links until hold returns.
+func (n *nemesis) while(hold func() error, rules func(from, to int) (faulty.Rules, bool)) error {
 	nodes := len(n.cluster.nodes)
 	each := func(f func(from, to int) error) error {
 		var faults []error
@@ -198,7 +246,7 @@ func (n *nemesis) during(ctx context.Context, hold time.Duration, rules func(fro
 		return nil
 	})
 	if err == nil {
-		err = wait(ctx, hold)
+		err = hold()
 	}
 	heal := each(func(from, to int) error { return n.cluster.links.set(from, to, faulty.Rules{}) })
 	if err := errors.Join(err, heal); err != nil {

@@ -62,6 +62,21 @@ func TestRound(t *testing.T) {
 	})
 }
 
+// TestMinority cuts off the leader of five voters together with a follower and a read replica.
+func TestMinority(t *testing.T) {
+	testenv.Long(t, "injects faults")
+	course := func(ctx context.Context, n *nemesis) error {
+		if err := n.writes(ctx, 20); err != nil {
+			return err
+		}
+		return isolatedTogether(ctx, n, 0)
+	}
+	play(t, round{
+		setting: setting{nodes: 6, replicas: 1, plain: true}, seed: seedOf(t), course: course,
+		writers: 8, readers: 8, operations: 1_000, limit: 5 * time.Minute,
+	})
+}
+
 // TestLong is what make chaos runs: rounds on several kinds of cluster in turn,
 // each with a seed of its own, for PEMBA_CHAOS, a duration. Without that it is one
 // short round of five nodes.
