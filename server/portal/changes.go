@@ -159,5 +159,8 @@ var unchanging = []string{reading, "session.begin", "service.enter"}
 
 // changes reports whether the recorded action changed anything.
 func (e *auditEntry) changes() bool {
+	if e.doc.Action == actionSignOut && e.doc.Sentence == signedOut {
+		return false // as frequent as a sign-in, and no reason for every open page to reload
+	}
 	return e.doc.Result == resultAllowed && !slices.ContainsFunc(unchanging, func(begin string) bool { return strings.HasPrefix(e.doc.Action, begin) })
 }

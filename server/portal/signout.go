@@ -1,6 +1,7 @@
 package portal
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -9,26 +10,68 @@ import (
 	"github.com/pemba-authz/pemba/server/portal/session"
 )
 
+const (
+	actionSignOut = "session.end"
+	signedOut     = "signed out"
+)
+
 // SignOut ends every session of the caller's browser, or revokes the token that the call came with.
 func (s *sessionService) SignOut(ctx context.Context, _ *portalv1.SignOutRequest) (*portalv1.SignOutResponse, error) {
 	if CallerOf(ctx).Session == "" && !browser.HasCookie(ctx) {
 		return nil, &Refusal{Fault: NotSignedIn, Msg: "nobody is signed in"}
 	}
 	var ending []*session.Session
+	var entries []pendingNote
 	written, err := s.act(ctx, func(v *view, a *action) (err error) {
-		a.name = "session.end"
+		a.name = actionSignOut
 		a.system = true
 		a.quiet = true
 		ending, err = v.sessionsToSignOut(ctx)
+		if err != nil {
+			return err
+		}
+		entries = v.signOutEntries(ending)
 		a.unchanged = len(ending) == 0
 		a.document(browser.End(ending)...)
-		return err
+		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
+	for _, e := range entries {
+		s.notes.add(e.company, e.entry)
+	}
 	s.announceSignOut(ending)
 	return &portalv1.SignOutResponse{WrittenAt: written.WrittenAt}, nil
+}
+
+// signOutEntries returns an audit entry for each user whose sessions a sign-out ends. The sessions
+// name the users, because a browser whose newest session has expired calls as nobody.
+func (v *view) signOutEntries(ending []*session.Session) []pendingNote {
+	var entries []pendingNote
+	seen := map[emailDoc]bool{}
+	for _, s := range ending {
+		who := emailDoc{Company: s.Company, User: s.User}
+		if s.User == "" || seen[who] { // a key has no audit log
+			continue
+		}
+		seen[who] = true
+		var d userDoc
+		if version, err := v.document(userKey(s.Company, s.User), &d); err != nil || version == 0 {
+			continue // an erased user stays out of the log
+		}
+		e := v.entry(actionSignOut, user(s.User).String(), d.name())
+		e.Actor = s.User
+		e.ActorName = d.name()
+		e.ActorEmail = d.Email
+		e.Result = resultAllowed
+		e.Sentence = signedOut
+		if s.User != cmp.Or(v.caller.User, ending[0].User) {
+			e.Sentence = "was signed out by another user of the same browser"
+		}
+		entries = append(entries, pendingNote{s.Company, e})
+	}
+	return entries
 }
 
 // sessionsToSignOut returns the sessions that the caller's sign-out ends. Some may be repeated.
