@@ -8,10 +8,13 @@ import { App } from './App'
 import { get } from './api/client'
 import { isApiError } from './api/errors'
 import { meQuery } from './api/me'
+import { onLeave } from './api/owner'
 import { watchInput } from './api/presence'
 import { hasEnded } from './api/session'
+import { conceal } from './lib/conceal'
 import { nonce } from './lib/nonce'
 import { makeRouter } from './routes'
+import { watchOwner } from './shell/watchOwner'
 
 setNonce(nonce())
 const root = document.getElementById('root')
@@ -41,7 +44,14 @@ watchInput(() => {
 // A newer server has newer files: those of this page are gone.
 window.addEventListener('vite:preloadError', () => window.location.reload())
 
-createRoot(root).render(
+const pages = createRoot(root)
+onLeave(() => {
+  conceal()
+  pages.unmount()
+})
+watchOwner()
+
+pages.render(
   <StrictMode>
     <App client={client} router={makeRouter()} />
   </StrictMode>,

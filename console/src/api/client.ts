@@ -2,6 +2,7 @@
 // through the hooks beside it.
 import { ApiError, offline, type Status } from './errors'
 import { learn, portalToken } from './freshness'
+import { forever, hasLeft } from './owner'
 import { reportsUse } from './presence'
 import { sessionEnded } from './session'
 
@@ -36,6 +37,7 @@ function hasIdPrefix(value: unknown): boolean {
 
 /** send is for callers that need the headers of an answer, or get no body. */
 export async function send(method: Method, path: string, body: unknown, o: Options): Promise<Response> {
+  if (hasLeft()) await forever() // the cookie may be the next user's
   const headers: Record<string, string> = { ...o.headers }
   if (body !== undefined) headers['Content-Type'] = 'application/json'
   if (!reportsUse()) headers['Pemba-Passive'] = 'true'

@@ -6,6 +6,7 @@ import { isApiError } from './errors'
 import type { ServiceJson } from './gen/pemba/portal/v1/common_pb'
 import type { GetMeResponse_AccessJson, GetMeResponseJson } from './gen/pemba/portal/v1/session_pb'
 import type { StatusResponseJson } from './gen/pemba/v1/cluster_pb'
+import { claim } from './owner'
 
 export type Access = 'none' | 'read' | 'write' | 'admin'
 
@@ -81,6 +82,7 @@ export const meQuery = queryOptions({
   queryFn: async ({ signal }): Promise<Me> => {
     try {
       const answer = await get<GetMeResponseJson>('/portal/v1/me', { signal })
+      await claim(answer)
       readAt(answer.readAt?.token ?? '')
       return understand(answer)
     } catch (e) {

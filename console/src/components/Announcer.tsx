@@ -1,5 +1,6 @@
 import { useSyncExternalStore } from 'react'
 import { VisuallyHidden } from '@mantine/core'
+import { onSession } from '../api/session'
 import { toast } from './toast'
 
 // The two live regions of the console: one waits for its turn, one does not.
@@ -11,6 +12,13 @@ const subscribe = (f: () => void) => {
   listeners.add(f)
   return () => listeners.delete(f)
 }
+
+// What was said belongs to the session in which it was said.
+onSession(() => {
+  polite = ''
+  assertive = ''
+  changed()
+})
 
 /** announce says something to screen readers when they have a moment: counts, "saved". */
 export function announce(text: string): void {

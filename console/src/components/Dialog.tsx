@@ -9,6 +9,8 @@ type Props = {
   onClose?: () => void
   title: string
   size?: MantineSize | number
+  /** unconcealed stays visible while the rest of the document is concealed. */
+  unconcealed?: boolean
   children: ReactNode
 }
 
@@ -25,6 +27,8 @@ export function useUnsaved(yes: boolean): void {
 
 /** isOnTop tells whether no other dialog lies over one: a key closes the top layer alone. */
 function isOnTop(content: HTMLElement | null): boolean {
+  const unconcealed = document.querySelector('[data-unconcealed] [role=dialog]')
+  if (unconcealed) return unconcealed === content
   const all = document.querySelectorAll('[role=dialog][aria-modal=true]')
   return all.item(all.length - 1) === content
 }
@@ -33,7 +37,7 @@ function isOnTop(content: HTMLElement | null): boolean {
  * Dialog lies over the page. Mark what gets the focus with data-autofocus. Escape, and
  * the cross, ask first where input would be lost.
  */
-export function Dialog({ opened, onClose, title, size = 'md', children }: Props) {
+export function Dialog({ opened, onClose, title, size = 'md', unconcealed = false, children }: Props) {
   const [unsaved, setUnsaved] = useState(false)
   const content = useRef<HTMLDivElement>(null)
   const [asking, setAsking] = useState(false)
@@ -44,7 +48,7 @@ export function Dialog({ opened, onClose, title, size = 'md', children }: Props)
   }
   return (
     <>
-      <Modal.Root opened={opened} onClose={leave} closeOnEscape={!!onClose} closeOnClickOutside={false} size={size} centered returnFocus={false} transitionProps={{ duration: 0 }}>
+      <Modal.Root data-unconcealed={unconcealed || undefined} opened={opened} onClose={leave} closeOnEscape={!!onClose} closeOnClickOutside={false} size={size} centered returnFocus={false} transitionProps={{ duration: 0 }}>
         <Modal.Overlay />
         <Modal.Content ref={content}>
           <FocusBack />

@@ -1,5 +1,6 @@
 import { createContext, use, useEffect, useRef, type ReactNode } from 'react'
 import { Box, Group, Text, Title } from '@mantine/core'
+import { setTitle } from '../lib/conceal'
 import { texts } from '../lib/texts'
 
 /** Visits counts the pages that were opened since the console was loaded. */
@@ -17,7 +18,7 @@ export function Page({ title, trail, about, actions, fill, children }: { title: 
   const heading = useRef<HTMLHeadingElement>(null)
   const visits = use(Visits)
   useEffect(() => {
-    document.title = `${title} · ${texts.common.product}`
+    setTitle(`${title} · ${texts.common.product}`)
   }, [title])
   useEffect(() => {
     if (visits > 0) heading.current?.focus({ preventScroll: true })

@@ -61,7 +61,8 @@ export function SignInForm({ onDone, email: first = '', singleSignOn = false, wi
     try {
       if (key) await post<SignInResponseJson>('/portal/v1/session/key', { key: secret })
       else if (step === 'email') {
-        const attempt = { email, returnTo: returnTo ?? here() }
+        const sameUser = email.toLowerCase() === first.toLowerCase() // another must not arrive on this user's page
+        const attempt = { email, returnTo: returnTo ?? (sameUser ? here() : '/console/') }
         const begin = await post<BeginSignInResponseJson>('/portal/v1/session/begin', attempt)
         if (begin.redirect) {
           rememberAttempt(attempt)

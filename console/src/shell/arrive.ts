@@ -1,3 +1,4 @@
+import { tellOtherTabs } from '../api/owner'
 import { sessionBegan } from '../api/session'
 import { forgetPalette } from './paletteKey'
 
@@ -5,4 +6,5 @@ import { forgetPalette } from './paletteKey'
 export function arrive(): void {
   sessionBegan()
   forgetPalette()
+  tellOtherTabs()
 }

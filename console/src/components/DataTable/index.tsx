@@ -121,7 +121,7 @@ function Header<T extends RowData>({ header, sticky, column }: { header: string;
   const now = column.getIsSorted()
   return (
     <div role="columnheader" data-sticky={sticky} {...(now ? { 'aria-sort': now === 'asc' ? 'ascending' : 'descending' } : {})}>
-      <button type="button" className="dt-sort" onClick={column.getToggleSortingHandler()}>
+      <button type="button" className="dt-sort" data-purpose={texts.common.sortBy} onClick={column.getToggleSortingHandler()}>
         {header}<span aria-hidden>{now === 'asc' ? ' ▲' : now === 'desc' ? ' ▼' : ''}</span>
       </button>
     </div>

@@ -27,7 +27,7 @@ export type Heir = { successor: string; withoutOwner: boolean }
 export const noHeir: Heir = { successor: '', withoutOwner: false }
 
 /** PickHeir asks for it. candidates are those who own the subscriptions concerned; the first is suggested. */
-export function PickHeir({ candidates, value, onChange }: { candidates: readonly MemberJson[]; value: Heir; onChange: (heir: Heir) => void }) {
+export function PickHeir({ candidates, many = false, value, onChange }: { candidates: readonly MemberJson[]; many?: boolean; value: Heir; onChange: (heir: Heir) => void }) {
   const [picked, setPicked] = useState<MemberJson[]>([])
   const pick = (all: MemberJson[]) => {
     const last = all.slice(-1)
@@ -38,7 +38,7 @@ export function PickHeir({ candidates, value, onChange }: { candidates: readonly
     search === '' && candidates.length > 0 ? candidates : (await peopleAsMembers(search, signal)).filter((m) => m.active)
   return (
     <>
-      <MemberPicker label={t.heir} description={t.heirHint} value={picked} onChange={pick} of={`heirs ${candidates.map((c) => c.user).join()}`} search={find} />
+      <MemberPicker label={t.heir} description={many ? t.heirHintMany : t.heirHint} value={picked} onChange={pick} of={`heirs ${candidates.map((c) => c.user).join()}`} search={find} />
       {candidates[0] && picked.length === 0 && <Button size="compact-sm" variant="light" mr="auto" onClick={() => pick(candidates.slice(0, 1))}>{t.suggest(candidates[0].name ?? '')}</Button>}
       <Checkbox label={t.without} description={value.successor ? t.withoutSome : t.withoutAll} checked={value.withoutOwner} onChange={(e) => onChange({ ...value, withoutOwner: e.currentTarget.checked })} />
     </>

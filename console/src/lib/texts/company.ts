@@ -106,10 +106,13 @@ export const company = {
   },
   bulk: {
     label: 'Selected users', collecting: 'Finding matching users',
-    deactivate: 'Deactivate', group: 'Add to a group', service: 'Add to a service', titles: { deactivate: 'Deactivate users', group: 'Add users to a group', service: 'Add users to a service' },
+    activate: 'Activate', deactivate: 'Deactivate', group: 'Add to a group', service: 'Add to a service', titles: { activate: 'Activate users', deactivate: 'Deactivate users', group: 'Add users to a group', service: 'Add users to a service' },
     deactivateAbout: (n: string) => `${n} will lose all access until reactivated. Their roles are kept. Required users, such as the last administrator, are not deactivated. Sole owners of workspaces are skipped unless you choose an option below.`,
+    activateAbout: (n: string) => `${n} will be able to sign in again, with the roles that were kept. Ownership that was transferred does not return.`,
+    notYourself: 'Your own account is left out, because deactivating it would sign you out.',
+    already: { activate: (n: string) => `Left out: ${n} not deactivated.`, deactivate: (n: string) => `Left out: ${n} already deactivated.` },
     groupAbout: (n: string) => `${n} will get all of the group’s roles.`, serviceAbout: (n: string) => `${n} will be included in the service. Each uses one license.`,
-    results: { deactivate: 'Deactivated:', group: 'Added to the group:', service: 'Added to the service:' },
+    results: { activate: 'Activated:', deactivate: 'Deactivated:', group: 'Added to the group:', service: 'Added to the service:' },
     pickGroup: 'Group', pickService: 'Service', go: 'Apply', progress: (n: string, all: string) => `${n} of ${all}`, done: (n: string, all: string) => `${n} of ${all} done`, stopped: 'Stopped. The changes made so far are kept.',
   },
 } as const

@@ -11,7 +11,7 @@ export const portal = {
   handOver: { label: 'Links to send', title: (whom: string) => `Send the link to ${whom || 'them'} yourself`, about: 'No mail server is configured, so no email was sent. The link is shown only once.', unsent: 'No email was sent. Send the link yourself.', details: 'Details' },
   successors: {
     heirIn: (service: string) => `New owner in ${service}`, takesOver: (workspaces: string) => `Takes over ${workspaces}.`, choose: 'Choose an owner of the subscription',
-    heir: 'New owner', heirHint: 'Takes over wherever this user is the only owner or administrator.', suggest: (name: string) => `Transfer to ${name}`, without: 'Leave workspaces without an owner',
+    heir: 'New owner', heirHint: 'Takes over wherever this user is the only owner or administrator.', heirHintMany: 'Takes over wherever one of these users is the only owner or administrator.', suggest: (name: string) => `Transfer to ${name}`, without: 'Leave workspaces without an owner',
     withoutAll: 'Deactivate without transferring any workspaces. You can assign owners later, under “Without active owner”.',
     withoutSome: 'Skip workspaces that cannot be transferred to the new owner. You can assign owners later, under “Without active owner”.',
   },

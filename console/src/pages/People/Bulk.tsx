@@ -19,29 +19,32 @@ import { count, plural } from '../../lib/format'
 import { fullName, someNames, type Item } from '../../lib/items'
 import { texts } from '../../lib/texts'
 import { untouched, type Progress } from './bulk'
+import type { Targets } from './targets'
 import { useRun } from './useRun'
 
 const t = texts.company.bulk
 
-export type What = 'deactivate' | 'group' | 'service'
-type Props = { what: What; items: readonly Item[]; onStart: () => void; onClose: () => void }
+export type What = 'activate' | 'deactivate' | 'group' | 'service'
+type Props = Targets & { what: What; onStart: () => void; onClose: () => void }
 
 /** Bulk does one thing to many people, shows how far it is, and can be stopped. */
 export function Bulk(props: Props) {
   return <Dialog opened onClose={props.onClose} title={t.titles[props.what]} size="lg"><Body {...props} /></Dialog>
 }
 
-const about = { deactivate: t.deactivateAbout, group: t.groupAbout, service: t.serviceAbout }
+const about = { activate: t.activateAbout, deactivate: t.deactivateAbout, group: t.groupAbout, service: t.serviceAbout }
+const submit = { activate: t.activate, deactivate: t.deactivate, group: t.go, service: t.go }
 const members = (part: readonly Item[]): MemberJson[] => part.map((i) => ({ user: i.id }))
 
 /** actOn is how many people go into one call, and the call. */
 function actOn(what: What, target: string, heir: Heir, restoreRoles: boolean): [number, (part: Item[]) => Promise<WrittenJson>] {
+  if (what === 'activate') return [1, ([i]) => post(path('users', i?.id ?? '', 'activate'), {})]
   if (what === 'deactivate') return [1, ([i]) => post(path('users', i?.id ?? '', 'deactivate'), heir)]
   if (what === 'group') return [100, (part) => post(path('groups', target, 'members'), { add: members(part), restoreRoles })]
   return [100, (part) => post(path('subscriptions', target, 'users'), { members: members(part), role: 'user', restoreRoles })]
 }
 
-function Body({ what, items, onStart, onClose }: Props) {
+function Body({ what, items, leftOut, onStart, onClose }: Props) {
   const client = useQueryClient()
   const [target, setTarget] = useState('')
   const [heir, setHeir] = useState(noHeir)
@@ -52,24 +55,28 @@ function Body({ what, items, onStart, onClose }: Props) {
     const [size, act] = actOn(what, target, heir, restoreRoles)
     const effects: EffectJson[] = []
     await start(items, size, async (part) => effects.push(...((await act(part)).effects ?? [])))
-    if (effects.some((e) => e.restorable)) savedWith(t.titles[what], { effects })
+    if (effects.some((e) => e.restorable || what === 'activate')) savedWith(t.titles[what], { effects })
     await client.invalidateQueries({ queryKey: ['portal'] })
   }
   const danger = what === 'deactivate'
+  const adds = what === 'group' || what === 'service'
+  const notes = leftOut.map((text) => <Text key={text} size="sm" fw={600}>{text}</Text>)
   if (!progress) {
     return (
-      <DialogForm onSubmit={() => void run()} onCancel={onClose} action={danger ? t.deactivate : t.go} danger={danger} dirty={target !== '' || heir !== noHeir} busy={false} ready={danger || target !== ''}>
+      <DialogForm onSubmit={() => void run()} onCancel={onClose} action={submit[what]} danger={danger} dirty={target !== '' || heir !== noHeir} busy={false} ready={adds ? target !== '' : items.length > 0}>
+        {notes}
         <Affected title={about[what](plural(items.length, 'user'))} items={items} />
-        {danger && <PickHeir candidates={[]} value={heir} onChange={setHeir} />}
+        {danger && items.length > 0 && <PickHeir candidates={[]} many={items.length > 1} value={heir} onChange={setHeir} />}
         {what === 'group' && <PickGroup onPick={setTarget} />}
         {what === 'service' && <PickService onPick={setTarget} />}
-        {!danger && <Checkbox label={texts.removals.retained.restore} description={texts.removals.retained.restoreAbout} checked={restoreRoles} onChange={(e) => setRestoreRoles(e.currentTarget.checked)} />}
+        {adds && <Checkbox label={texts.removals.retained.restore} description={texts.removals.retained.restoreAbout} checked={restoreRoles} onChange={(e) => setRestoreRoles(e.currentTarget.checked)} />}
       </DialogForm>
     )
   }
   return (
     <Stack>
       <How what={what} items={items} progress={progress} />
+      {notes}
       <DialogButtons>
         {progress.finished
           ? <Button variant="default" data-autofocus onClick={onClose}>{texts.common.close}</Button>

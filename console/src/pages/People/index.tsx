@@ -27,6 +27,7 @@ import { Export } from './Export'
 import { readFilter } from './filter'
 import { Filters } from './Filters'
 import { InvitePeople } from './InvitePeople'
+import { targets, type Targets } from './targets'
 import { useActions } from './useActions'
 
 const t = texts.company
@@ -76,9 +77,10 @@ const item = (u: UserJson): Item => ({ id: u.id ?? '', name: userName(u), detail
 
 /** List stays mounted without rows, so that the selection outlasts a search that finds nobody. */
 function List({ users, filter, onOrder }: { users: Users; filter: Filter; onOrder: (order: string) => void }) {
+  const me = useMe()
   const go = useNavigate()
   const selection = useSelection(users.rows, item, { beyondRows: true })
-  const [doing, setDoing] = useState<{ what: What; items: Item[] }>()
+  const [doing, setDoing] = useState<{ what: What } & Targets>()
   const row = useActions()
   const all = useMutation({ mutationFn: () => everyone(filter, new AbortController().signal), onSuccess: selection.replace })
   const open = (u: UserJson) => void go({ to: '/people/$id', params: { id: u.id ?? '' } })
@@ -87,7 +89,7 @@ function List({ users, filter, onOrder }: { users: Users; filter: Filter; onOrde
       {row.failure && <Failure {...row.failure} />}
       {all.isError && <Failure error={all.error} what={t.bulk.collecting} retry={() => all.mutate()} />}
       <SelectionBar label={t.bulk.label} of={selection} all={{ total: users.total ?? users.rows.length, loading: all.isPending, onClick: () => all.mutate() }}>
-        <BulkActions onDo={(what) => setDoing({ what, items: selection.items })} />
+        <BulkActions users={selection.rows} onDo={(what) => setDoing({ what, ...targets(what, selection, me.person?.id) })} />
       </SelectionBar>
       {users.rows.length > 0 && (
         <DataTable label={t.pages.people} columns={columnsFor(filter.service)} rows={users.rows} rowKey={(u) => u.id ?? ''} rowName={userName}
