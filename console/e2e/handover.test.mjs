@@ -7,6 +7,7 @@ import { heading, press } from './sso/actions.mjs'
 export { world }
 
 const desktop = { width: 1360, height: 860 }
+const refusedToNextUser = /status of 40[03]/ // the page may read again before it learns of the change
 const ended = (page) => page.getByRole('dialog', { name: 'Your session has ended' })
 const visibleText = (page) => page.locator('body').innerText()
 const transition = (page, type) => page.evaluate((t) => window.dispatchEvent(new PageTransitionEvent(t, { persisted: true })), type)
@@ -91,7 +92,8 @@ export const endedSession = async ({ d, browser, as }) => {
   })
 }
 
-export const linkInAnotherTab = async ({ d, as }) => {
+export const linkInAnotherTab = async ({ d, browser, as }) => {
+  browser.expect(refusedToNextUser)
   const call = await caller(d, d.admin)
   const { link } = await call('POST users', { email: 'cai@harbour.example', givenName: 'Cai' })
   const page = await as(d.admin, '/people')
@@ -102,7 +104,8 @@ export const linkInAnotherTab = async ({ d, as }) => {
   await replaces(page, 'Home', () => second.locator('button[type=submit]').click())
 }
 
-export const operatorKey = async ({ d, as }) => {
+export const operatorKey = async ({ d, browser, as }) => {
+  browser.expect(refusedToNextUser)
   const page = await as(d.admin, '/people')
   const signInUnseen = async (path, body) => {
     await changeCookie(page, path, body)
@@ -113,7 +116,8 @@ export const operatorKey = async ({ d, as }) => {
 }
 
 /** Playwright turns the back/forward cache off, so its events are sent by hand. */
-export const restored = async ({ d, as }) => {
+export const restored = async ({ d, browser, as }) => {
+  browser.expect(refusedToNextUser)
   const page = await as(d.admin, '/people')
   await transition(page, 'pagehide')
   assert.equal((await visibleText(page)).trim(), '')

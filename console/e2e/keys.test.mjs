@@ -25,6 +25,13 @@ export const withAKey = () => scenario(['--grpc-preshared-key', 'a-key-of-an-adm
   await page.getByText('Access denied').waitFor()
   await audit(page, 'not-allowed')
 
+  // Another key has the same name here, but the page was the reader's.
+  await page.context().clearCookies()
+  await page.evaluate(() => window.dispatchEvent(new Event('focus')))
+  await page.getByRole('dialog', { name: 'Your session has ended' }).getByLabel('API key').first().fill('a-key-of-an-administrator')
+  if (await page.getByText('Access denied').isVisible()) throw new Error('the page shows after its session')
+  await Promise.all([page.waitForEvent('load'), page.keyboard.press('Enter')])
+
   await page.getByRole('button', { name: 'Account' }).click()
   await audit(page, 'account')
   await page.getByRole('button', { name: 'Sign out' }).click()

@@ -122,6 +122,6 @@ export const selection = async ({ d, browser, as }) => {
   await audit(page, 'people-bulk')
   await dialog.getByRole('button', { name: 'Deactivate', exact: true }).click()
   await dialog.getByText(/^\d+ of \d+ done$/).first().waitFor()
-  await dialog.getByText(/administrator/).first().waitFor() // the one who must stay
+  await dialog.getByText('Your own account is left out').waitFor()
   await audit(page, 'people-bulk-done')
 }

@@ -14,7 +14,6 @@ import { hasEnded } from './api/session'
 import { conceal } from './lib/conceal'
 import { nonce } from './lib/nonce'
 import { makeRouter } from './routes'
-import { watchOwner } from './shell/watchOwner'
 
 setNonce(nonce())
 const root = document.getElementById('root')
@@ -49,7 +48,6 @@ onLeave(() => {
   conceal()
   pages.unmount()
 })
-watchOwner()
 
 pages.render(
   <StrictMode>

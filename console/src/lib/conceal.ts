@@ -1,4 +1,4 @@
-// Hides everything that the document shows, and keeps its state. The rule in app.css covers
+// Hides everything that the document shows, and keeps its state. The rule in shell.css covers
 // the whole body, because dialogs, menus and toasts are drawn outside the page.
 import { texts } from './texts'
 
