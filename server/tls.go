@@ -34,6 +34,7 @@ type TLS struct {
 type loadedTLS struct {
 	*tls.Config
 	expires, clientCAExpires time.Time
+	clientCADigest           []byte
 }
 
 // NewTLS is LoadTLS for callers that do not monitor the certificates.
@@ -106,6 +107,7 @@ func (c TLSConfig) load() (loadedTLS, error) {
 			faults = append(faults, fmt.Errorf("TLS client CA %s: the file has no certificate in PEM format", c.ClientCA))
 		}
 		config.clientCAExpires = certwatch.AuthorityExpiry(pem, nil)
+		config.clientCADigest = digestOfAuthorities(pem)
 	}
 	return config, errors.Join(faults...)
 }

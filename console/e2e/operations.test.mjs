@@ -9,6 +9,7 @@ export const cluster = () => scenario([], async ({ page, browser, server }) => {
   assert.match(term, /^[1-9]\d*$/)
   await go(page, '/ops/cluster', 'Cluster')
   await page.locator('[data-health=good]').waitFor()
+  await page.getByRole('note', { name: 'Notes for production' }).getByText('There is no continuous backup').waitFor()
   await audit(page, 'cluster')
   await show(page, 'Replication')
   const columns = await page.getByRole('columnheader').allTextContents()

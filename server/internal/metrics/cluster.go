@@ -44,7 +44,7 @@ type clusterCollector struct {
 	readiness iter.Seq2[string, error]
 
 	checks, node, name, state *prometheus.Desc // of this node
-	full, age                 *prometheus.Desc
+	full, age, keys           *prometheus.Desc
 	whole                     []clusterGauge
 	each                      []memberGauge
 	build                     *prometheus.Desc
@@ -64,6 +64,7 @@ func NewClusterCollector(r *replica.Replica, version string, readiness iter.Seq2
 		state:  prometheus.NewDesc("pemba_raft_state", "1 for the node's current state.", []string{"state"}, nil),
 		full:   prometheus.NewDesc("pemba_store_nearly_full", "1 when writes are rejected because this node is low on disk space.", nil, nil),
 		age:    prometheus.NewDesc("pemba_cluster_status_age_seconds", "Age of the member metrics.", nil, nil),
+		keys:   prometheus.NewDesc("pemba_keys_differ", "1 while members of one --key-group have accepted different keys for 30 seconds or more.", nil, nil),
 		build:  prometheus.NewDesc("pemba_cluster_member_version_info", "Software version of a member; always 1.", []string{"member", "version"}, nil),
 	}
 	c.describeWhole()
@@ -137,7 +138,7 @@ func Bool(b bool) float64 {
 
 // Describe implements prometheus.Collector.
 func (c *clusterCollector) Describe(out chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{c.checks, c.node, c.name, c.state, c.full, c.age, c.build} {
+	for _, desc := range []*prometheus.Desc{c.checks, c.node, c.name, c.state, c.full, c.age, c.keys, c.build} {
 		out <- desc
 	}
 	for _, g := range c.whole {
@@ -162,6 +163,7 @@ func (c *clusterCollector) Collect(out chan<- prometheus.Metric) {
 		return
 	}
 	gauge(c.age, age.Seconds())
+	gauge(c.keys, Bool(count(cluster, func(m *replica.Member) bool { return m.KeysWarning != "" }) > 0))
 	for _, g := range c.whole {
 		gauge(g.desc, g.value(cluster))
 	}

@@ -46,6 +46,7 @@ func (s *clusterService) Status(ctx context.Context, _ *pembav1.StatusRequest) (
 			History: wire.ClusterName(o.History), Superseded: o.Superseded,
 		})
 	}
+	resp.Notes = memberNotes(c.Members)
 	if err := s.Replica.Serving(); err != nil {
 		resp.NotServing = err.Error()
 		return resp, nil
@@ -53,6 +54,9 @@ func (s *clusterService) Status(ctx context.Context, _ *pembav1.StatusRequest) (
 	// The status must also describe a node that cannot read its data.
 	if all, err := s.Suspensions(ctx); err == nil {
 		resp.Suspensions, resp.OmittedSuspensions = firstSuspensions(all)
+	}
+	if copies, err := s.UnlimitedCopies(ctx); err == nil && len(copies) > 0 {
+		resp.Notes = append(resp.Notes, stalenessNote(copies))
 	}
 	return resp, nil
 }
@@ -83,6 +87,7 @@ func memberMessage(m *replica.Member) *pembav1.Member {
 	to.GraphWarning = m.GraphWarning
 	to.BackupWarning = m.BackupWarning
 	to.ReloadWarning = m.ReloadWarning
+	to.KeysWarning = m.KeysWarning
 	to.DiskWarning = m.DiskWarning
 	if m.LogWrite > 0 {
 		to.LogWrite = durationpb.New(m.LogWrite)

@@ -31,6 +31,8 @@ type statusJSON struct {
 
 	Suspensions        []suspensionJSON `json:"suspensions,omitempty"`
 	OmittedSuspensions uint32           `json:"omittedSuspensions,omitempty"` // further suspended stores
+
+	Notes []string `json:"notes,omitempty"` // what production lacks; not faults
 }
 
 // suspensionJSON is a suspension, as data.
@@ -72,6 +74,26 @@ func reloadLines(members []*pembav1.Member) []string {
 		if w := m.GetReloadWarning(); w != "" {
 			lines = append(lines, fmt.Sprintf("warning  %s: %s", memberName(m), w))
 		}
+	}
+	return lines
+}
+
+// keyLines name the members whose keys differ from those of others.
+func keyLines(members []*pembav1.Member) []string {
+	var lines []string
+	for _, m := range members {
+		if w := m.GetKeysWarning(); w != "" {
+			lines = append(lines, fmt.Sprintf("warning  %s: %s", memberName(m), w))
+		}
+	}
+	return lines
+}
+
+// noteLines say what production lacks. That can be intended, so it does not affect --exit-status.
+func noteLines(s *pembav1.StatusResponse) []string {
+	var lines []string
+	for _, note := range s.GetNotes() {
+		lines = append(lines, "note     "+note)
 	}
 	return lines
 }
@@ -118,6 +140,7 @@ type memberJSON struct {
 	GraphWarning       string   `json:"graphWarning,omitempty"`
 	BackupWarning      string   `json:"backupWarning,omitempty"`
 	ReloadWarning      string   `json:"reloadWarning,omitempty"`
+	KeysWarning        string   `json:"keysWarning,omitempty"`
 	DiskWarning        string   `json:"diskWarning,omitempty"`
 	RoundTripSeconds   *float64 `json:"roundTripSeconds,omitempty"`
 	LogWriteSeconds    *float64 `json:"logWriteSeconds,omitempty"`
@@ -180,6 +203,8 @@ func memberHealth(m *pembav1.Member) string {
 		return "backup failing"
 	case m.GetLowOnMemory():
 		return "low on memory"
+	case m.GetKeysWarning() != "": // last, so that it hides no other fault during a rolling change of keys
+		return "keys differ"
 	}
 	return "ok"
 }
@@ -192,7 +217,7 @@ func memberData(s *pembav1.StatusResponse, m *pembav1.Member) memberJSON {
 		FreeBytes: m.GetFreeBytes(), TotalBytes: m.GetTotalBytes(), NearlyFull: m.GetNearlyFull(), LowOnMemory: m.GetLowOnMemory(),
 		Build: m.GetBuild(), MinVersion: m.GetMinVersion(), MaxVersion: m.GetMaxVersion(),
 		VersionLimit: m.GetVersionLimit(), CertificateExpiries: certificateExpiries(m), BackupWarning: m.GetBackupWarning(),
-		ReloadWarning: m.GetReloadWarning(), DiskWarning: m.GetDiskWarning(), AwaitsVote: m.GetAwaitsVote(),
+		ReloadWarning: m.GetReloadWarning(), KeysWarning: m.GetKeysWarning(), DiskWarning: m.GetDiskWarning(), AwaitsVote: m.GetAwaitsVote(),
 	}
 	if c := m.GetLastContact(); c != nil {
 		d.LastContactSeconds = new(c.AsDuration().Seconds())
@@ -229,6 +254,7 @@ func statusData(s *pembav1.StatusResponse) statusJSON {
 		d.Suspensions = append(d.Suspensions, suspensionData(one))
 	}
 	d.OmittedSuspensions = s.GetOmittedSuspensions()
+	d.Notes = s.GetNotes()
 	return d
 }
 
@@ -344,7 +370,7 @@ func statusText(s *pembav1.StatusResponse) string {
 	for _, x := range s.GetStrangers() {
 		line("warning  %s", strangerText(s, x))
 	}
-	for _, text := range slices.Concat(promotionLines(s), reloadLines(members), diskLines(members), suspensionLines(s), holdLines(s), certificateLines(members)) {
+	for _, text := range slices.Concat(promotionLines(s), reloadLines(members), keyLines(members), diskLines(members), suspensionLines(s), holdLines(s), certificateLines(members), noteLines(s)) {
 		line("%s", text)
 	}
 	line("")
@@ -430,7 +456,8 @@ func clusterStatusCommand(a *cli.App) *cobra.Command {
 		Long: `Queries every member, and prints the leader and the failure tolerance. For each member it
 prints the term, replication lag, last contact with the leader, clock skew, log write latency,
 oldest and newest readable revision, and free disk space. It also shows suspended permissions
-and stores.`,
+and stores, members whose keys differ, and notes on what production lacks, such as a backup.
+Notes do not affect --exit-status.`,
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return withCluster(c.Context(), a, func(cl *cli.Client) error {
@@ -448,7 +475,7 @@ and stores.`,
 			})
 		},
 	}
-	c.Flags().BoolVar(&exitStatus, "exit-status", false, "exit with 3 unless there is a leader, every member is healthy, none awaits its vote, a cluster of several voters can lose one, no known node serves another cluster or history, no key file or TLS file failed to reload, no continuous backup is failing and nothing is suspended")
+	c.Flags().BoolVar(&exitStatus, "exit-status", false, "exit with 3 unless there is a leader, every member is healthy, none awaits its vote, a cluster of several voters can lose one, no known node serves another cluster or history, no key file or TLS file failed to reload, no keys have differed between members for 30 seconds, no continuous backup is failing and nothing is suspended")
 	return c
 }
 
@@ -457,7 +484,7 @@ func printStatus(a *cli.App, s *pembav1.StatusResponse) error {
 		return a.One(nil, cli.Item{Text: statusText(s), Value: statusData(s)})
 	}
 	members := sortedMembers(s.GetMembers())
-	for _, text := range slices.Concat(promotionLines(s), reloadLines(members), diskLines(members), suspensionLines(s)) { // these have no column
+	for _, text := range slices.Concat(promotionLines(s), reloadLines(members), keyLines(members), diskLines(members), suspensionLines(s), noteLines(s)) { // these have no column
 		a.Note("%s", text)
 	}
 	for _, x := range s.GetStrangers() {
@@ -486,7 +513,10 @@ func wellStatus(s *pembav1.StatusResponse) bool {
 		}
 	}
 	for _, m := range s.GetMembers() {
-		if !m.GetHealthy() || m.GetNearlyFull() || m.GetLowOnMemory() || certificateExpired(m) || m.GetBackupWarning() != "" || m.GetReloadWarning() != "" {
+		if !m.GetHealthy() || m.GetNearlyFull() || m.GetLowOnMemory() || certificateExpired(m) {
+			return false
+		}
+		if m.GetBackupWarning() != "" || m.GetReloadWarning() != "" || m.GetKeysWarning() != "" {
 			return false
 		}
 	}

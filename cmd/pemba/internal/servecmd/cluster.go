@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/pflag"
 
@@ -30,6 +31,7 @@ type clusterFlags struct {
 	join            []string
 	nonVoter        bool
 	name            string
+	keyGroup        string
 	maxVersion      int
 
 	peerCert, peerKey, peerCA string
@@ -55,6 +57,7 @@ func (f *clusterFlags) declare(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&f.join, "join", nil, "raft address of another node, or dns:///NAME:PORT for all addresses of a name; may be repeated")
 	flags.BoolVar(&f.nonVoter, "non-voter", false, "run as a non-voting read replica")
 	flags.StringVar(&f.name, "node-name", "", "name of this node in lists and logs (default: the host name)")
+	flags.StringVar(&f.keyGroup, "key-group", "", "name for members that have their own keys on purpose; the status reports different keys only within a group (default: the group without a name)")
 	flags.IntVar(&f.maxVersion, "max-cluster-version", 0, "hold the cluster at this version during an upgrade, so that a rollback stays possible (default: it rises when all members are upgraded)")
 	flags.StringVar(&f.peerCert, "peer-cert", "", "PEM file of the certificate that this node presents to the others; reloaded when it changes")
 	flags.StringVar(&f.peerKey, "peer-key", "", "PEM file of the private key for --peer-cert")
@@ -114,7 +117,7 @@ const (
 // minVerify bounds --verify-every: below, one pass would follow the other.
 const minVerify = time.Minute
 
-// maxNodeName bounds --node-name, in bytes.
+// maxNodeName bounds --node-name and --key-group, in bytes.
 const maxNodeName = 128
 
 // faults names every fault of the flags. How a cluster would be founded does not matter
@@ -149,6 +152,9 @@ func (f *clusterFlags) faults(inMemory, begun bool) []error {
 	}
 	if f.maxClockSkew >= 0 && f.maxClockSkew < time.Second {
 		fault("--max-clock-skew: must be at least 1s, or off")
+	}
+	if len(f.keyGroup) > maxNodeName || !utf8.ValidString(f.keyGroup) {
+		fault("--key-group: must be UTF-8 text of at most %d bytes", maxNodeName)
 	}
 	if f.maxStaleness == 0 {
 		fault("--max-staleness: must be above 0; off disables the limit")

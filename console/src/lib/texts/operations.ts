@@ -17,6 +17,8 @@ export const operations = {
     started: 'The leader started',
     canLose: (n: number, voters: number) => (voters === 1 ? 'No redundancy: one node.' : `Can lose ${n} of ${plural(voters, 'voter')}.`),
     lowOnMemory: (names: string[]) => `Refusing requests for lack of memory: ${list(names)}.`,
+    keysDiffer: (names: string[]) => `Keys differ: ${list(names)}.`,
+    notes: 'Notes for production',
     sick: (names: string[]) => `Unhealthy: ${list(names)}.`,
     healthy: 'Healthy.',
     members: 'Members (scrollable)',

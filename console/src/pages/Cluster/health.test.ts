@@ -9,12 +9,15 @@ test('one sentence', () => {
   expect(judge({ leader: 'n1', failureTolerance: 1, members })).toEqual({ level: 'good', since: '2026-01-01T09:00:00Z', sentence: 'Healthy. Leader n1. Can lose 1 of 3 voters.' })
   expect(judge({ leader: 'n1', failureTolerance: 0, members: [member('n1'), member('n2'), member('n3', { healthy: false })] })).toMatchObject({ level: 'warning', sentence: 'Unhealthy: n3. Leader n1. Can lose 0 of 3 voters.' })
   expect(judge({ leader: 'n1', failureTolerance: 1, members: [member('n1'), member('n2'), member('n3', { lowOnMemory: true })] })).toMatchObject({ level: 'warning', sentence: 'Refusing requests for lack of memory: n3. Leader n1. Can lose 1 of 3 voters.' })
+  expect(judge({ leader: 'n1', members: [member('n1'), member('n2', { keysWarning: 'its keys differ' })] })).toMatchObject({ level: 'warning', sentence: expect.stringContaining('Keys differ: n2.') })
+  expect(judge({ leader: 'n1', members, notes: ['There is no continuous backup.'] }).level).toBe('good')
   expect(judge({ members })).toMatchObject({ level: 'bad', sentence: 'No leader is known.' })
   expect(judge({ notServing: 'the cluster has no leader at the moment', members }).advice).toContain('Restart the unreachable voters')
   expect(judge({ notServing: 'it was removed', leader: 'n1', members }).sentence).toContain('it was removed')
 })
 
 test('what is not wrong yet', () => {
+  expect(warnings({ members: [member('n1', { keysWarning: 'its keys differ' })] })).toEqual(['n1: its keys differ.'])
   expect(warnings({ members: [member('n1'), member('n2')] })).toEqual([])
   const found = warnings({ members: [member('n1'), member('n2', { build: 'v2', clockSkew: '-2.5s' })] })
   expect(found).toEqual(['The members run different builds: v1 and v2.', 'Clocks differ by up to 2.5 s: n2.'])

@@ -27,9 +27,11 @@ export function judge(s: StatusResponseJson): Verdict {
   const sick = members.filter((m) => !m.healthy).map((m) => nameOf(m, members))
   const rest = `${t.leader(nameOf(leader, members) || s.leader)} ${t.canLose(s.failureTolerance ?? 0, voters)}`
   const lowOnMemory = members.filter((m) => m.lowOnMemory).map((m) => nameOf(m, members))
+  const otherKeys = members.filter((m) => m.keysWarning).map((m) => nameOf(m, members))
   const problems: string[] = []
   if (sick.length > 0) problems.push(t.sick(sick))
   if (lowOnMemory.length > 0) problems.push(t.lowOnMemory(lowOnMemory))
+  if (otherKeys.length > 0) problems.push(t.keysDiffer(otherKeys))
   return problems.length > 0 ? { level: 'warning', sentence: `${problems.join(' ')} ${rest}`, ...since } : { level: 'good', sentence: `${t.healthy} ${rest}`, ...since }
 }
 
@@ -43,6 +45,7 @@ export function warnings(s: StatusResponseJson): string[] {
   for (const m of s.members ?? []) if (m.clockWarning) found.push(`${nameOf(m, s.members)}: ${m.clockWarning}.`)
   for (const m of s.members ?? []) if (m.backupWarning) found.push(`Continuous backup is failing on ${nameOf(m, s.members)}: ${m.backupWarning}.`)
   for (const m of s.members ?? []) if (m.reloadWarning) found.push(`${nameOf(m, s.members)}: ${m.reloadWarning}.`)
+  for (const m of s.members ?? []) if (m.keysWarning) found.push(`${nameOf(m, s.members)}: ${m.keysWarning}.`)
   for (const m of s.members ?? []) if (m.diskWarning) found.push(`The disk of ${nameOf(m, s.members)} is low on space: ${m.diskWarning}.`)
   return found
 }

@@ -1,5 +1,5 @@
 import { useState } from 'react'
-import { Alert, Stack } from '@mantine/core'
+import { Alert, List, Stack } from '@mantine/core'
 import { useCluster } from '../../api/cluster'
 import { atLeast, useMe } from '../../api/me'
 import { Refused } from '../../components/Failure'
@@ -37,6 +37,11 @@ export function Cluster() {
               title={<><span role="status">{verdict.sentence}</span> {verdict.since && <>{t.started} <Ago at={verdict.since} now={new Date(status.dataUpdatedAt)} />.</>}</>}>{verdict.advice}</Alert>
             {warnings(s).map((w) => <Alert key={w} variant="light" color="yellow" title={w} />)}
             <Members status={s} mayAct={mayAct} onAct={setAction} />
+            {s.notes && s.notes.length > 0 && (
+              <Alert variant="light" color="gray" role="note" title={t.notes}>
+                <List size="sm" spacing={4}>{s.notes.map((note) => <List.Item key={note} style={{ overflowWrap: 'anywhere' }}>{note}</List.Item>)}</List>
+              </Alert>
+            )}
             {(s.members?.length ?? 0) > 1 && <Compared status={s} time={status.dataUpdatedAt} />}
             <Activity member={here} />
           </>

@@ -97,8 +97,12 @@ type StatusResponse struct {
 	// not_serving is set.
 	Suspensions        []*Suspension `protobuf:"bytes,61,rep,name=suspensions,proto3" json:"suspensions,omitempty"`
 	OmittedSuspensions uint32        `protobuf:"varint,62,opt,name=omitted_suspensions,json=omittedSuspensions,proto3" json:"omitted_suspensions,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// notes are sentences for people about what a production cluster should have and this one
+	// lacks, such as a backup. They are not faults, and their wording may change. Members that do
+	// not answer, or run a release before 0.11.0, are not considered.
+	Notes         []string `protobuf:"bytes,63,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -227,6 +231,13 @@ func (x *StatusResponse) GetOmittedSuspensions() uint32 {
 		return x.OmittedSuspensions
 	}
 	return 0
+}
+
+func (x *StatusResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
 }
 
 // Stranger is a node of another cluster, or of another epoch of this one.
@@ -438,7 +449,11 @@ type Member struct {
 	// awaits_vote is set while the member is meant to vote, but its promotion is not complete. It
 	// does not affect healthy. It is not set for a demoted member or one with --non-voter, or if
 	// the server that answers runs a release before 0.10.0.
-	AwaitsVote    bool `protobuf:"varint,95,opt,name=awaits_vote,json=awaitsVote,proto3" json:"awaits_vote,omitempty"`
+	AwaitsVote bool `protobuf:"varint,95,opt,name=awaits_vote,json=awaitsVote,proto3" json:"awaits_vote,omitempty"`
+	// keys_warning names the members that accept other keys than this one, once a difference has
+	// lasted for 30 seconds. It does not affect healthy. It is empty if most members of its
+	// --key-group have the same keys as this one, or if it runs a release before 0.11.0.
+	KeysWarning   string `protobuf:"bytes,96,opt,name=keys_warning,json=keysWarning,proto3" json:"keys_warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -751,6 +766,13 @@ func (x *Member) GetAwaitsVote() bool {
 		return x.AwaitsVote
 	}
 	return false
+}
+
+func (x *Member) GetKeysWarning() string {
+	if x != nil {
+		return x.KeysWarning
+	}
+	return ""
 }
 
 // Autopilot has the settings for what the leader does with members automatically. They
@@ -1709,7 +1731,7 @@ var File_pemba_v1_cluster_proto protoreflect.FileDescriptor
 const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x16pemba/v1/cluster.proto\x12\bpemba.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a!pemba/v1/suspension_service.proto\"\x0f\n" +
-	"\rStatusRequest\"\x80\x04\n" +
+	"\rStatusRequest\"\x96\x04\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1f\n" +
 	"\vnot_serving\x18\x02 \x01(\tR\n" +
@@ -1726,7 +1748,8 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\tstrangers\x18\v \x03(\v2\x12.pemba.v1.StrangerR\tstrangers\x12\x18\n" +
 	"\ahistory\x18< \x01(\tR\ahistory\x126\n" +
 	"\vsuspensions\x18= \x03(\v2\x14.pemba.v1.SuspensionR\vsuspensions\x12/\n" +
-	"\x13omitted_suspensions\x18> \x01(\rR\x12omittedSuspensions\"\xe4\x01\n" +
+	"\x13omitted_suspensions\x18> \x01(\rR\x12omittedSuspensions\x12\x14\n" +
+	"\x05notes\x18? \x03(\tR\x05notes\"\xe4\x01\n" +
 	"\bStranger\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1738,7 +1761,7 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\ahistory\x18\b \x01(\tR\ahistory\x12\x1e\n" +
 	"\n" +
 	"superseded\x18\t \x01(\bR\n" +
-	"superseded\"\xbc\f\n" +
+	"superseded\"\xdf\f\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1789,7 +1812,8 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\x0ereload_warning\x18] \x01(\tR\rreloadWarning\x12!\n" +
 	"\fdisk_warning\x18^ \x01(\tR\vdiskWarning\x12\x1f\n" +
 	"\vawaits_vote\x18_ \x01(\bR\n" +
-	"awaitsVote\x1a9\n" +
+	"awaitsVote\x12!\n" +
+	"\fkeys_warning\x18` \x01(\tR\vkeysWarning\x1a9\n" +
 	"\vServesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ab\n" +

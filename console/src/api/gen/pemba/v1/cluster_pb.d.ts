@@ -136,6 +136,15 @@ export declare type StatusResponse = Message<"pemba.v1.StatusResponse"> & {
    * @generated from field: uint32 omitted_suspensions = 62;
    */
   omittedSuspensions: number;
+
+  /**
+   * notes are sentences for people about what a production cluster should have and this one
+   * lacks, such as a backup. They are not faults, and their wording may change. Members that do
+   * not answer, or run a release before 0.11.0, are not considered.
+   *
+   * @generated from field: repeated string notes = 63;
+   */
+  notes: string[];
 };
 
 /**
@@ -242,6 +251,15 @@ export declare type StatusResponseJson = {
    * @generated from field: uint32 omitted_suspensions = 62;
    */
   omittedSuspensions?: number;
+
+  /**
+   * notes are sentences for people about what a production cluster should have and this one
+   * lacks, such as a backup. They are not faults, and their wording may change. Members that do
+   * not answer, or run a release before 0.11.0, are not considered.
+   *
+   * @generated from field: repeated string notes = 63;
+   */
+  notes?: string[];
 };
 
 /**
@@ -669,6 +687,15 @@ export declare type Member = Message<"pemba.v1.Member"> & {
    * @generated from field: bool awaits_vote = 95;
    */
   awaitsVote: boolean;
+
+  /**
+   * keys_warning names the members that accept other keys than this one, once a difference has
+   * lasted for 30 seconds. It does not affect healthy. It is empty if most members of its
+   * --key-group have the same keys as this one, or if it runs a release before 0.11.0.
+   *
+   * @generated from field: string keys_warning = 96;
+   */
+  keysWarning: string;
 };
 
 /**
@@ -956,6 +983,15 @@ export declare type MemberJson = {
    * @generated from field: bool awaits_vote = 95;
    */
   awaitsVote?: boolean;
+
+  /**
+   * keys_warning names the members that accept other keys than this one, once a difference has
+   * lasted for 30 seconds. It does not affect healthy. It is empty if most members of its
+   * --key-group have the same keys as this one, or if it runs a release before 0.11.0.
+   *
+   * @generated from field: string keys_warning = 96;
+   */
+  keysWarning?: string;
 };
 
 /**
