@@ -154,7 +154,7 @@ func TestGuessesAtSignIn(t *testing.T) {
 }
 
 func TestGuessableKeyIgnoresRole(t *testing.T) {
-	for text, want := range map[string]bool{keyOf15: true, "admin=" + keyOf15: true, "admin=" + keyOf16: false, "x=" + keyOf15: false} {
+	for text, want := range map[string]bool{keyOf31: true, "admin=" + keyOf31: true, "admin=" + keyOf32: false, "x=" + keyOf31: false} {
 		if got := server.GuessableKey(text); got != want {
 			t.Errorf("%s: got %t, want %t", text, got, want)
 		}

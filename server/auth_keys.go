@@ -56,7 +56,7 @@ func (k *Key) proof() string {
 }
 
 // shortKey is the length in characters below which a plain key can be guessed.
-const shortKey = 16
+const shortKey = 32
 
 // cutRole splits ROLE=KEY. Any other text is a key with the role admin.
 func cutRole(text string) (Role, string) {
