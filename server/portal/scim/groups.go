@@ -15,7 +15,7 @@ type group struct {
 	ID          string   `json:"id"`
 	ExternalID  string   `json:"externalId,omitempty"`
 	DisplayName string   `json:"displayName"`
-	Members     []member `json:"members,omitempty"`
+	Members     []member `json:"members,omitzero"` // nil if not requested
 	Meta        *meta    `json:"meta,omitempty"`
 }
 
@@ -40,6 +40,9 @@ func (h *handler) group(g *portal.RosterGroup, members bool, called map[string]s
 			}
 		}
 		version = versionOf(out)
+		if out.Members == nil { // some clients take a missing list for unknown, and then add nobody
+			out.Members = []member{}
+		}
 		for i := range out.Members {
 			out.Members[i].Name = called[out.Members[i].Value]
 		}

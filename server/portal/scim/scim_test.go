@@ -168,7 +168,10 @@ func TestGroups(t *testing.T) {
 	o.is(o.ask("PATCH", "/Groups/"+id, `{`+patchOp+`, "Operations": [{"op": "add", "path": "members", "value": [{"value": "nobody"}]}]}`, 400), "scimType", "invalidValue")
 	o.ask("DELETE", "/Groups/"+id, "", 204)
 	o.ask("GET", "/Groups/"+id, "", 404)
-	o.ask("POST", "/Groups", `{"displayName": "Claims team"}`, 201)
+	empty := o.ask("POST", "/Groups", `{"displayName": "Claims team"}`, 201)
+	if members, ok := empty["members"].([]any); !ok || len(members) != 0 {
+		t.Errorf("an empty group has the members %v, want []", empty["members"])
+	}
 }
 
 // TestLeavers has people leave who alone own something.
