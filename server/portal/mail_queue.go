@@ -45,6 +45,7 @@ type mailDoc struct {
 	Note     string   `json:"note,omitempty"` // of the person who invites
 	By       string   `json:"by,omitempty"`   // id of that person
 	Occasion occasion `json:"occasion,omitempty"`
+	Urgent   bool     `json:"urgent,omitempty"` // somebody waits for it, so it is sent before the others
 
 	To      string `json:"to,omitempty"`
 	Subject string `json:"subject,omitempty"`
@@ -69,17 +70,23 @@ func (v *view) queueLink(ctx context.Context, a *action, userID, note string, on
 	if err != nil {
 		return err
 	}
-	if m == nil || version != 0 && on != invited {
+	if m != nil && version != 0 && on == forgot && old.Tries == 0 && !old.Urgent {
+		old.Urgent = true // the waiting invitation serves as the reset
+		a.document(at(version, putSealed(key, old)))
+		return nil
+	}
+	if m == nil || (version != 0 && on != invited) {
 		a.unchanged = true
 		return nil
 	}
 	a.document(at(version, putSealed(key, mailDoc{
 		Company: v.caller.Company, User: userID, Link: true, Note: note, By: v.caller.User, Occasion: on, Made: v.engine.Now, Next: v.engine.Now,
+		Urgent: on == forgot || m.kind == linkReset,
 	})))
 	return nil
 }
 
-// dueNow returns the keys of the mails that this member should send now.
+// dueNow returns the keys of the mails that this member should send now, urgent ones first.
 func (m *mailer) dueNow(ctx context.Context) ([]string, error) {
 	v, err := m.portal.readAt(ctx, replica.Consistency{Mode: replica.MinimizeLatency})
 	if err != nil {
@@ -90,7 +97,7 @@ func (m *mailer) dueNow(ctx context.Context) ([]string, error) {
 	if !m.portal.replica.Status().Leader {
 		since = since.Add(-mailOthers)
 	}
-	var due []string
+	var urgent, due []string
 	waiting := int64(0)
 	for doc, err := range v.snap.Documents(ctx, mailPrefix, "") {
 		if err != nil {
@@ -101,12 +108,16 @@ func (m *mailer) dueNow(ctx context.Context) ([]string, error) {
 			return nil, err
 		}
 		waiting++
-		if !d.Next.After(since) {
+		switch {
+		case d.Next.After(since):
+		case d.Urgent || d.Occasion == forgot: // older members do not set Urgent
+			urgent = append(urgent, doc.Key)
+		default:
 			due = append(due, doc.Key)
 		}
 	}
 	m.waiting.Store(waiting)
-	return due, nil
+	return append(urgent, due...), nil
 }
 
 // outgoing is a mail that is being sent.
@@ -209,13 +220,18 @@ func (v *view) introduce(m *message, d *mailDoc) error {
 
 // sendMails sends the due mails. If the mail server accepts nothing at all, the rest
 // waits for the next round.
+//
+// A long queue must not delay a password reset, so the queue is read again after a request
+// for a link, and every mailEvery for the resets that other members have queued.
 func (m *mailer) sendMails(ctx context.Context) error {
 	due, err := m.dueNow(ctx)
 	if err != nil || len(due) == 0 || m.portal.config.Mailer == nil {
 		return err
 	}
-	for _, key := range due {
-		mail, err := m.portal.takeMail(ctx, key)
+	read := time.Now()
+	for len(due) > 0 {
+		mail, err := m.portal.takeMail(ctx, due[0])
+		due = due[1:]
 		if err != nil {
 			return err
 		}
@@ -228,6 +244,12 @@ func (m *mailer) sendMails(ctx context.Context) error {
 		}
 		if problem != nil && !permanent(problem) {
 			return nil
+		}
+		if m.answerWaiting(ctx) || time.Since(read) >= mailEvery {
+			if due, err = m.dueNow(ctx); err != nil {
+				return err
+			}
+			read = time.Now()
 		}
 	}
 	return nil

@@ -90,9 +90,7 @@ func (m *mailer) run() {
 		case <-tick.C:
 			m.sendDue(ctx)
 		case address := <-m.asks:
-			if err := m.link(ctx, address); err != nil && ctx.Err() == nil {
-				m.portal.log.Error("a requested one-time link could not be created", "error", err)
-			}
+			m.answer(ctx, address)
 		case <-ctx.Done():
 			return
 		}
@@ -104,6 +102,27 @@ func (m *mailer) sendDue(ctx context.Context) {
 	err := m.sendMails(ctx)
 	if err != nil && ctx.Err() == nil && !errtype.Is[*replica.UnavailableError](err) {
 		m.portal.log.Error("queued mails could not be sent", "error", err)
+	}
+}
+
+// answerWaiting answers the requests for links that wait now, and reports whether there were
+// any. It leaves later ones, so that a flood of requests cannot stop the mails.
+func (m *mailer) answerWaiting(ctx context.Context) bool {
+	waiting := len(m.asks)
+	for range waiting {
+		select {
+		case address := <-m.asks:
+			m.answer(ctx, address)
+		default:
+		}
+	}
+	return waiting > 0
+}
+
+// answer answers a request for a link, and logs a failure.
+func (m *mailer) answer(ctx context.Context, address string) {
+	if err := m.link(ctx, address); err != nil && ctx.Err() == nil {
+		m.portal.log.Error("a requested one-time link could not be created", "error", err)
 	}
 }
 

@@ -13,7 +13,8 @@ import (
 )
 
 // acceptTimeout limits the wait for the reply to the message. It is long because servers
-// scan the message first, and giving up then causes a duplicate.
+// scan the message first, and giving up then causes a duplicate. The caller's context
+// may end the wait earlier.
 const acceptTimeout = 10 * time.Minute
 
 // transact runs one mail transaction. The library's own function hides the server's
