@@ -16,11 +16,13 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/grpc/stats"
+
+	"github.com/pemba-authz/pemba/internal/otlpaddr"
 )
 
 // TracingConfig configures the export of OpenTelemetry traces.
 type TracingConfig struct {
-	Endpoint string  // host:port of an OTLP collector, over gRPC
+	Endpoint string  // host:port, or http or https URL, of an OTLP collector, over gRPC
 	Insecure bool    // without TLS
 	Ratio    float64 // share of the traces to export, from 0 to 1, if the caller has not decided it
 	Version  string  // of the program
@@ -41,11 +43,11 @@ func NewTracing(ctx context.Context, c TracingConfig) (*Tracing, error) {
 	if c.Ratio < 0 || c.Ratio > 1 {
 		return nil, fmt.Errorf("tracing: the ratio %v is not between 0 and 1", c.Ratio)
 	}
-	options := []otlptracegrpc.Option{otlptracegrpc.WithEndpoint(c.Endpoint)}
-	if c.Insecure {
-		options = append(options, otlptracegrpc.WithInsecure())
+	address, err := otlpaddr.Parse(c.Endpoint, c.Insecure)
+	if err != nil {
+		return nil, fmt.Errorf("tracing: the endpoint: %w", err)
 	}
-	exporter, err := otlptracegrpc.New(ctx, options...)
+	exporter, err := otlptracegrpc.New(ctx, otlptracegrpc.WithEndpointURL(address.SchemeURL()), otlptracegrpc.WithEndpoint(address.Target))
 	if err != nil {
 		return nil, fmt.Errorf("tracing to %s: %w", c.Endpoint, err)
 	}

@@ -16,11 +16,13 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/internal/otlpaddr"
 )
 
 // OTLPConfig describes the OpenTelemetry collector that receives the decisions.
 type OTLPConfig struct {
-	Endpoint string             // host:port, over gRPC
+	Endpoint string             // host:port, or an http or https URL; over gRPC
 	Insecure bool               // without TLS
 	Resource *resource.Resource // describes this node
 }
@@ -40,15 +42,16 @@ const otlpTime = 10 * time.Second
 // ToOTLP returns a sink that sends to a collector. While the collector is down or
 // overloaded, records wait in the queue.
 func ToOTLP(ctx context.Context, c OTLPConfig) (Sink, error) {
+	address, err := otlpaddr.Parse(c.Endpoint, c.Insecure)
+	if err != nil {
+		return nil, fmt.Errorf("sending decisions: the endpoint: %w", err)
+	}
 	reconnect := backoff.DefaultConfig
 	reconnect.MaxDelay = maxRetry
 	options := []otlploggrpc.Option{
-		otlploggrpc.WithEndpoint(c.Endpoint), otlploggrpc.WithTimeout(otlpTime),
+		otlploggrpc.WithEndpointURL(address.SchemeURL()), otlploggrpc.WithEndpoint(address.Target), otlploggrpc.WithTimeout(otlpTime),
 		otlploggrpc.WithRetry(otlploggrpc.RetryConfig{}), // the Log retries
 		otlploggrpc.WithDialOption(grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: otlpTime})),
-	}
-	if c.Insecure {
-		options = append(options, otlploggrpc.WithInsecure())
 	}
 	exporter, err := otlploggrpc.New(ctx, options...)
 	if err != nil {

@@ -99,7 +99,7 @@ var openFGAServer = foreignServer{
 		{"shutdown-timeout", "use --shutdown-grace-period"},
 		{"check-*cache-* cache-controller-* cache-ttl-* *-iterator-*", "caches are exact and always on; use --cache-size"},
 		{"trace-enabled trace-otlp-endpoint", "use --otlp-endpoint"},
-		{"trace-otlp-tls-enabled", "TLS is on unless --otlp-insecure is given"},
+		{"trace-otlp-tls-enabled", "TLS is on unless --otlp-insecure is given or --otlp-endpoint is an http URL"},
 		{"trace-sample-ratio trace-sampler", "use --trace-ratio"},
 		{"trace-service-name trace-resource-attributes", "set OTEL_SERVICE_NAME or OTEL_RESOURCE_ATTRIBUTES"},
 		{"log-timestamp-format", "Pemba has no equivalent"},
