@@ -41,6 +41,9 @@ type Writer struct {
 	entry   Entry
 	batch   *batch // nil unless Batch was called
 
+	timed http.Request // the copy of request that has body
+	body  timedBody    // zero unless TimeBody replaced the body
+
 	moves  atomic.Int64
 	bytes  atomic.Int64 // 0 between writes
 	ending atomic.Bool
@@ -81,7 +84,7 @@ type Owner struct {
 // Charge attributes w to a call.
 func (w *Writer) Charge(o Owner) { w.owner.Store(&o) }
 
-// Moves returns a number that changes when the client reads.
+// Moves returns a number that changes when the client reads the response or sends the body.
 func (w *Writer) Moves() int64 { return w.moves.Load() }
 
 // Write implements http.ResponseWriter.
@@ -150,12 +153,16 @@ func (w *Writer) Finish() {
 	if w.batch != nil {
 		w.batch.finish()
 	}
-	if w.entry.Response == nil {
+	w.body.limitDiscard()
+	if w.entry.Response == nil && w.body.timer == nil {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.finished = true
+	if w.entry.Response == nil {
+		return
+	}
 	if !w.ending.Load() && w.request.Context().Err() == nil { // HTTP/2 would never stop the timer of a closed stream
 		_ = w.setDeadline(time.Now().Add(w.ledger.config.Lifetime)) // not every writer has deadlines
 	}

@@ -16,12 +16,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/pemba-authz/pemba/server/internal/unread"
 )
 
 // The gateways read neither the query of a write nor the body of a DELETE. So even a field that the
 // request has, such as ?dryRun=true, would be ignored there.
 
-// deleteBodyKey is the context key for the *bytes.Buffer with the body of a DELETE.
+// deleteBodyKey is the context key for the *deleteBody of a request.
 type deleteBodyKey struct{}
 
 // keepDeleteBody records the body of a DELETE while the gateway discards it, which precedes the call.
@@ -30,12 +32,18 @@ func keepDeleteBody(ctx context.Context, r *http.Request, body *BoundedBody) con
 	if r.Method != http.MethodDelete && !overridden {
 		return ctx
 	}
-	kept := new(bytes.Buffer)
+	kept := &deleteBody{from: body}
 	body.ReadCloser = struct {
 		io.Reader
 		io.Closer
 	}{io.TeeReader(body.ReadCloser, kept), body.ReadCloser}
 	return context.WithValue(ctx, deleteBodyKey{}, kept)
+}
+
+// deleteBody is what has been read of the body of a DELETE.
+type deleteBody struct {
+	bytes.Buffer
+	from *BoundedBody
 }
 
 // checkUnread refuses what a write must not ignore in its query, or in the body of a DELETE.
@@ -49,7 +57,10 @@ func checkUnread(ctx context.Context, request protoreflect.Message) error {
 			return refusal(fmt.Sprintf("query parameter %.200q", name), why, request.Descriptor())
 		}
 	}
-	if body, ok := ctx.Value(deleteBodyKey{}).(*bytes.Buffer); ok {
+	if body, ok := ctx.Value(deleteBodyKey{}).(*deleteBody); ok {
+		if stalled, ok := body.from.Fault.(*unread.StalledError); ok {
+			return stalled // the gateway ignores the error, but the missing part may forbid the delete
+		}
 		for name, value := range bodyFields(body.Bytes()) {
 			if why := objectionToUnread(request, name, value); why != "" {
 				return refusal(fmt.Sprintf("field %.200q in the body", name), why, request.Descriptor())
