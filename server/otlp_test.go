@@ -58,11 +58,14 @@ func exportSpan(t *testing.T, endpoint string, insecure bool) (stop func()) {
 	_, span := tracing.Tracer("test").Start(t.Context(), "a span")
 	span.End()
 	ctx, cancel := context.WithCancel(t.Context())
-	closed := make(chan error)
-	go func() { closed <- tracing.Shutdown(ctx) }()
+	closed := make(chan struct{})
+	go func() {
+		defer close(closed)
+		_ = tracing.Shutdown(ctx) // the span is lost
+	}()
 	return func() {
 		cancel()
-		<-closed // the span is lost
+		<-closed
 	}
 }
 
