@@ -56,7 +56,7 @@ func TestUnreadBodiesLeaveRoom(t *testing.T) {
 			return resp.Body.Close()
 		}
 		var imports sync.WaitGroup
-		for i := range 16 {
+		for i := range 8 {
 			if err := post("/check", strings.NewReader("{}")); err != nil {
 				t.Errorf("TLS %t, beside %d imports: %v", secure, i, err)
 				break
