@@ -70,7 +70,10 @@ func TestSourceLagMetric(t *testing.T) {
 			t.Errorf("with %s: %v", field, got)
 		}
 	}
-	h.Transact(t.Context(), codes.OK, servertest.SourceRequest(t, "app", version, servertest.OwnsViewers+`, "repaired": "1970-01-01T00:01:00Z"`))
+	h.Transact(t.Context(), codes.OK, servertest.SourceRequest(t, "app", version, servertest.OwnsViewers+`, "repaired": "1970-01-01T00:01:00Z", "kept": 2`))
+	if got := servertest.Scrape(t, p)["pemba_source_kept_relationships"].GetMetric(); len(got) != 1 || got[0].GetGauge().GetValue() != 2 {
+		t.Errorf("kept: %v", got)
+	}
 	if got := servertest.Scrape(t, p)["pemba_source_last_repair_timestamp_seconds"].GetMetric(); len(got) != 1 || got[0].GetGauge().GetValue() != 60 {
 		t.Errorf("last repair: %v", got)
 	}

@@ -92,7 +92,7 @@ func declaredMetrics(t *testing.T, sources []string) map[string]documentedMetric
 }
 
 func metricReference(t *testing.T, sources []string) string {
-	text := "# Metrics\n\nPrometheus metrics are served at `/metrics` on `--metrics-addr`. Some appear only when their feature is in use; `pemba_sync_*` come from `pemba sync`, and `pemba_source_*` other than the lag from `pemba source follow`. " +
+	text := "# Metrics\n\nPrometheus metrics are served at `/metrics` on `--metrics-addr`. Some appear only when their feature is in use; `pemba_sync_*` come from `pemba sync`, and `pemba_source_*` other than the lag, the last repair and the kept relationships from `pemba source follow`. " +
 		"A histogram has the series `_bucket`, `_sum` and `_count`. The standard `go_*` and `process_*` metrics are not listed. For alerts, see the [runbook](../operate/runbook.md).\n" +
 		"\n| Metric | Type | Labels | Description |\n|---|---|---|---|\n"
 	all := declaredMetrics(t, sources)

@@ -335,7 +335,7 @@ func TestReleasedDerivedSets(t *testing.T) {
 }
 
 // TestReleasedContextTimes migrates a view so that a checked rule depends on the time zone. That
-// must block the rule. If setup's record of the check were lost, it would cause only a warning.
+// must make its rows bad. If setup's record of the check were lost, it would cause only a warning.
 func TestReleasedContextTimes(t *testing.T) {
 	eachRelease(t, "source-times.zip", func(w released) {
 		w.url = startPostgres(w)
@@ -345,6 +345,9 @@ func TestReleasedContextTimes(t *testing.T) {
 		w.dial()
 		w.run(w.command("follow", "app", "--once", "--replace")...) // a dump is another database
 		w.hasAllRelationships()
-		w.blocks("depends on the connection's time zone", "CREATE OR REPLACE VIEW deadline AS SELECT plain::timestamptz AS zoned FROM contract")
+		before := w.stored()
+		w.exec("CREATE OR REPLACE VIEW deadline AS SELECT plain::timestamptz AS zoned FROM contract")
+		w.keeps(before)
+		w.gives("", "DELETE FROM viewers")
 	})
 }

@@ -14,47 +14,61 @@ func TestSourceAdoption(t *testing.T) {
 	appCases(t, map[string]func(*appWorld){
 		"bad_rows": (*appWorld).adoptedBadRows, "bad_tuples": (*appWorld).adoptedBadTuples,
 		"deadlines": (*appWorld).deadlines, "faulty_times": (*appWorld).faultyTimes, "earlier_times": (*appWorld).earlierTimes,
+		"context_types": (*appWorld).contextTypes,
 	})
 }
 
-// keeps requires that the first round is blocked, and leaves these relationships.
+// keeps requires that a round completes with these relationships, and that bad rows are reported.
 func (w *appWorld) keeps(want string, flags ...string) {
 	w.Helper()
 	const reason = "whose rows are bad"
-	w.refused(reason, w.command("follow", append([]string{"app", "--once", "--allow-deletes"}, flags...)...)...)
-	w.exits(3, []string{"source", "status"}, "blocked", reason)
+	w.run(w.command("follow", append([]string{"app", "--once"}, flags...)...)...)
+	w.exits(3, []string{"source", "status"}, "app: current", reason)
 	w.exits(3, w.command("verify", "app"), reason)
 	if got := w.stored(); got != want {
 		w.Fatalf("got %.500s, want %s", got, want)
 	}
 }
 
+func (w *appWorld) installByScript(rules string) {
+	w.Helper()
+	script, err := w.pemba(w.command("setup", w.file(rules), "--print-sql")...).Output()
+	w.ok(err)
+	w.exec(string(script))
+}
+
 func (w *appWorld) adoptedBadRows() {
+	const reason = "whose rows are bad"
 	w.withLevels()
 	w.change("document:1#viewer@user:a", "document:1#viewer@user:gone")
 	w.exec("INSERT INTO grants VALUES (1, 'a', 'unknown'); INSERT INTO grants SELECT 0, generate_series(1, 10001), 'unknown'")
-	w.run(w.command("setup", w.file(levelRules))...)
+	w.exits(4, w.command("setup", w.file(levelRules)), "nothing was changed", reason)
+	w.prints("there are no sources", "source", "status")
+	w.prints(reason, w.command("setup", w.file(levelRules), "--print-sql")...)
+	w.installByScript(levelRules)
 	w.keeps("1#viewer@a")
 	w.exec("UPDATE grants SET caveat = 'other' WHERE doc = 1; DELETE FROM grants WHERE doc = 0")
+	w.run(w.command("setup", w.file(levelRules))...) // unchanged
 	w.keeps("1#viewer@a")
 	w.gives("1#viewer@a 2#viewer@b", "UPDATE grants SET caveat = NULL; INSERT INTO grants VALUES (2, 'b')")
+	w.run("source", "status")
 
-	w.run(w.command("setup", w.file(strings.Replace(levelRules, "caveat,", "'unknown' AS caveat,", 1)))...)
-	w.keeps("1#viewer@a 2#viewer@b")
-
-	// An established rule revokes, also in a full comparison and beside a new rule.
-	w.exec("UPDATE grants SET caveat = 'unknown' WHERE doc = 2")
-	w.install(levelRules + "  - {gives: document#viewer@group#member, table: bans, resource: doc, subject: login}")
-	w.gives("1#viewer@a", "")
-	w.run(w.command("verify", "app")...)
-
+	w.refused(reason, w.command("setup", w.file(strings.Replace(levelRules, "caveat,", "'unknown' AS caveat,", 1)))...)
+	w.refused("division by zero", w.command("setup", w.file(strings.Replace(levelRules, "--", "WHERE 1 / (doc - 2) < 9 --", 1)))...)
 	w.change("group:g#member@user:c")
-	w.run(w.command("setup", w.file(levelRules+`  - {gives: group#member@user, query: "SELECT 'g' AS resource, 'c' AS subject, 'low' AS caveat FROM docs"}`))...)
-	w.keeps("1#viewer@a group:g#member@c")
-	w.install(levelRules)
+	w.refused(reason, w.command("setup", w.file(levelRules+`  - {gives: group#member@user, query: "SELECT 'g' AS resource, 'c' AS subject, 'low' AS caveat FROM docs"}`))...)
+	w.change("-group:g#member@user:c")
+	w.gives("1#viewer@a", "DELETE FROM grants WHERE doc = 2")
 
 	w.exec("UPDATE grants SET caveat = 'unknown'; UPDATE pemba_app.state SET id = DEFAULT")
-	w.keeps("1#viewer@a group:g#member@c", "--replace")
+	w.keeps("1#viewer@a", "--replace")
+	w.gives("", "DELETE FROM grants")
+
+	w.exec("INSERT INTO grants SELECT generate_series(1, 1001), 'a'")
+	w.ok(w.once())
+	emptied := w.file(strings.Replace(levelRules, "--", "WHERE doc < 0 --", 1))
+	w.refused("1001 of 1001", w.command("setup", emptied)...)
+	w.run(w.command("setup", emptied, "--allow-deletes")...)
 }
 
 func (w *appWorld) adoptedBadTuples() {
@@ -67,7 +81,8 @@ func (w *appWorld) adoptedBadTuples() {
 	rules := strings.Replace(fedRules, "table: viewers, resource: doc, subject: login",
 		`query: "SELECT doc AS resource, login AS subject, 'atLevel' AS condition FROM viewers"`, 1)
 	w.exits(3, w.dryRun(rules), "Pemba has doc:1#viewer@user:ana@x.org", "blocked: the first round")
-	w.run(w.command("setup", w.file(rules))...)
+	w.refused("whose rows are bad", w.command("setup", w.file(rules))...)
+	w.installByScript(rules)
 	w.keeps("")
 	w.exits(0, w.dryRun(fedRules))
 }
@@ -214,11 +229,15 @@ func (w *appWorld) earlierTimes() {
 	w.exec("CREATE VIEW ends AS SELECT zoned FROM acl")
 	rules := endsRules("(TABLE ends)")
 	w.install(rules)
-	w.blocks(zone, "CREATE OR REPLACE VIEW ends AS SELECT plain::timestamptz AS zoned FROM acl")
+	before := w.stored()
+	w.exec("CREATE OR REPLACE VIEW ends AS SELECT plain::timestamptz AS zoned FROM acl")
+	w.keeps(before)
+	w.exits(3, []string{"source", "status"}, zone)
 	w.refused(zone, w.command("setup", w.file(rules))...)
 
 	// An earlier release accepted this rule, and stored no such field.
 	w.exec("UPDATE pemba_app.state SET rules = rules::jsonb #- '{rules,0,context_checked}'")
+	w.exec("UPDATE acl SET doc = 2")
 	w.prints(zone, w.command("follow", "app", "--once")...)
 	w.exits(0, w.dryRun(rules), zone)
 	for range 2 {
@@ -227,4 +246,34 @@ func (w *appWorld) earlierTimes() {
 		w.prints(zone, "source", "status")
 	}
 	w.refused(zone, w.command("setup", w.file(endsRules("plain::timestamptz")))...)
+}
+
+// contextTypes migrates the columns of a context, under a rule as this and earlier releases store it.
+func (w *appWorld) contextTypes() {
+	const retype = "ALTER TABLE acl ALTER plain TYPE timestamptz"
+	migrate := func(statement string) error {
+		_, err := w.db.Exec(w.Context(), "SELECT pemba_app.suspend('acl'); "+statement+"; SELECT pemba_app.resume()")
+		return err
+	}
+	rollsBack := func() {
+		w.Helper()
+		if err := migrate(retype); err == nil || !strings.Contains(err.Error(), "acl.plain has changed from timestamp to timestamptz") {
+			w.Fatalf("the migration: %v", err)
+		}
+	}
+	w.withDeadlines()
+	w.exec("ALTER TABLE acl ADD hours int DEFAULT 0; INSERT INTO acl (doc, plain) VALUES (2, '2040-01-01')")
+	w.install(endsRules("(plain + hours * interval '1 hour') AT TIME ZONE 'UTC'"))
+	rollsBack()
+	w.ok(migrate("ALTER TABLE acl ALTER hours TYPE float8, ALTER day TYPE text"))
+	w.ok(w.once())
+
+	w.exec(`UPDATE pemba_app.state SET rules = rules::jsonb #- '{rules,0,context_checked}' #- '{rules,0,context_inputs}';
+		CREATE OR REPLACE FUNCTION pemba_app.resume() RETURNS void LANGUAGE sql AS 'DROP VIEW pemba_app.suspended'`)
+	w.ok(w.once())
+	rollsBack()
+
+	first, _, _ := strings.Cut(w.stored(), " ")
+	w.exec("SELECT pemba_app.suspend('acl'); " + retype + "; DROP VIEW pemba_app.suspended; DELETE FROM acl WHERE doc = 2")
+	w.keeps(first)
 }

@@ -83,7 +83,7 @@ func (w *appWorld) dryReport() {
 		"document#viewer@user: relationships: 801, missing: 1, surplus: 1, changed: 800, bad rows: 1\n",
 		"surplus: document:1#viewer@user:admin", "missing: document:1#viewer@user:new", "surplus: document:1#banned@user:eve",
 		`changed: document:1#viewer@user:a becomes document:1#viewer@user:a[low:{"n":1}]`,
-		`bad row: ("801", "a")`, "blocked: the first round would delete 1 relationships")
+		`bad row: ("801", "a")`, "blocked: the first round cannot update 1 relationships")
 	w.admin.exec("ROLLBACK")
 	reader.exits(3, reader.dryRun(levelRules, "-o", "csv"), "document#banned@user,1,1,1,0,0\n")
 	for _, format := range []string{"json", "jsonl"} {
@@ -109,7 +109,7 @@ func (w *appWorld) dryReport() {
 	reader.exits(3, reader.dryRun(strings.Replace(levelRules, "--", "WHERE doc = 1 --", 1)), "blocked: the round would delete 1100 of 1102")
 	w.exec("INSERT INTO bans VALUES (1, 'x')")
 	reader.exits(3, reader.dryRun(strings.Replace(levelRules, "table: bans, resource: doc, subject: login",
-		`query: "SELECT doc AS resource, login AS subject, 'unknown' AS caveat FROM bans"`, 1)), "whose omission could grant access")
+		`query: "SELECT doc AS resource, login AS subject, 'unknown' AS caveat FROM bans"`, 1)), "missing: document:1#banned@user:x")
 	reader.exits(4, reader.dryRun(strings.Replace(levelRules, "name: app", "name: other", 1)), `already owned by source "app"`)
 	elsewhere := w.at(w.admin.url + " dbname=postgres")
 	elsewhere.exits(4, elsewhere.dryRun(levelRules), "follows another database")

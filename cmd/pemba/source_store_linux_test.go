@@ -171,12 +171,12 @@ func TestSourceOfStore(t *testing.T) {
 	w.prints("bad rows: 2", "source", "status")
 	w.prints("relationships: 5, missing: 0, surplus: 0, pending: 0, bad rows: 2", w.command("verify", "app")...)
 
-	// A ban that the model does not allow holds back grants, but no revocation, until a model allows it.
+	// A ban that the model does not allow applies without its condition, until a model allows it.
 	w.exec("INSERT INTO blocks VALUES (3, 'cy', 'later', 2); INSERT INTO viewers VALUES (3, 'cy'); DELETE FROM teams")
-	w.refused("whose omission could grant access", w.command("follow", "app", "--once")...)
-	w.refused("blocked", "source", "status")
-	if got, err := w.tuples(); err != nil || strings.Contains(got, "user:cy") || strings.Contains(got, "#member@user:bo") {
-		t.Errorf("while the source is blocked: %s, %v", got, err)
+	w.ok(w.once())
+	w.exits(3, []string{"source", "status"}, "kept: 1")
+	if got, err := w.tuples(); err != nil || got != strings.Replace(w.answer(fedTuples), "?later2", "", 1) {
+		t.Errorf("with a bad ban: %s, %v", got, err)
 	}
 	w.ok(w.writeFedModel("user with atLevel]", "user with atLevel, user with later]", "condition ", "condition later(level: int) { level > 0 }\ncondition "))
 	w.feeds("")

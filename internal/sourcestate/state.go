@@ -60,6 +60,7 @@ type State struct {
 
 	Created time.Time `json:"created,omitzero"`  // the lag counts from here until a round is done: setup, or the first staleness limit
 	Problem string    `json:"problem,omitempty"` // why no round completes
+	Kept    int       `json:"kept,omitempty"`    // relationships that stay as they are, because their rows are bad
 
 	MaxStaleness time.Duration `json:"max_staleness,omitempty"` // the lag from which its relationships decide nothing; 0 for no limit
 	Repaired     time.Time     `json:"repaired,omitzero"`       // when a periodic comparison last found a difference

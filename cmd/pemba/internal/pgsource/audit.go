@@ -30,8 +30,13 @@ func (a *audit) startIfDue(ctx context.Context, f *Follower, rd *round) bool {
 	s := f.fork()
 	a.began = true
 	a.start(ctx, 0, func(ctx context.Context) {
-		if a.found, a.err = s.Verify(ctx); a.err == nil && a.found.differing != nil {
-			a.err = s.connected(ctx, func() error { return s.markRules(ctx, a.found.differing) })
+		a.found, a.err = s.Verify(ctx)
+		outdated := a.found.differing
+		if a.found.Kept != s.doc.Kept { // a bad row may have expired, which leaves no mark
+			outdated = s.Rules
+		}
+		if a.err == nil && outdated != nil {
+			a.err = s.connected(ctx, func() error { return s.markRules(ctx, outdated) })
 		}
 	})
 	return true

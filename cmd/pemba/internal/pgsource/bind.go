@@ -33,7 +33,7 @@ func (e *ruleError) Unwrap() error { return e.err }
 // bind makes the views and triggers of altered rules match what their queries mean now, and
 // marks these rules for a full comparison. A rule that fails does not affect the others.
 func (f *Follower) bind(ctx context.Context) error {
-	if !f.legacy && f.Format < currentFormat {
+	if !f.legacy && (f.Format < currentFormat || slices.ContainsFunc(f.Rules, (*rule).lacksContextInputs)) {
 		if err := f.reinstall(ctx, func(ctx context.Context, in *installer) error { return in.upgrade(ctx) }); err != nil {
 			return err
 		}
@@ -208,6 +208,19 @@ func (in *installer) rebindRule(ctx context.Context, r *rule) error {
 	return err
 }
 
+// contextInputs returns the columns of tables from which a rule computes its context.
+func (in *installer) contextInputs(ctx context.Context, r *rule) ([]typedInput, error) {
+	if r.Columns["context"] == "" {
+		return nil, nil
+	}
+	t := &tracer{followsRows: true}
+	if err := in.trace(ctx, t, r, "context"); err != nil {
+		return nil, err
+	}
+	inputs, err := in.inputs(ctx, t)
+	return append([]typedInput{}, inputs...), err
+}
+
 func createViewSQL(name, query string) string { return "CREATE VIEW " + name + " AS\n" + query + "\n" }
 
 // resolve compiles a rule's query again, and reports whether its view has another meaning.
@@ -312,6 +325,9 @@ func (in *installer) analyze(ctx context.Context, r *rule) (tables []dependency,
 		r.Unstable = cmp.Or(r.Unstable, unstableFunction(d.Definition))
 	}
 	if r.Expiration, _, err = in.traceExpiration(ctx, r); err != nil {
+		return nil, err
+	}
+	if r.ContextInputs, err = in.contextInputs(ctx, r); err != nil {
 		return nil, err
 	}
 	r.Watches, err = in.proveKeys(ctx, r, tables)

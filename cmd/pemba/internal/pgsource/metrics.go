@@ -16,7 +16,7 @@ func NewMetrics() *Metrics {
 		rounds:   prometheus.NewCounter(prometheus.CounterOpts{Name: "pemba_source_rounds_total", Help: "Completed rounds."}),
 		failures: prometheus.NewCounter(prometheus.CounterOpts{Name: "pemba_source_failures_total", Help: "Failed rounds and connection attempts."}),
 		repaired: prometheus.NewCounter(prometheus.CounterOpts{Name: "pemba_source_repaired_total", Help: "Relationships that the periodic comparison corrected, and no trigger had marked."}),
-		badRows:  prometheus.NewGauge(prometheus.GaugeOpts{Name: "pemba_source_bad_rows", Help: "Rows that are omitted because they give no valid relationship."}),
+		badRows:  prometheus.NewGauge(prometheus.GaugeOpts{Name: "pemba_source_bad_rows", Help: "Rows that give no valid relationship."}),
 	}
 	m.Registry.MustRegister(m.rounds, m.failures, m.repaired, m.badRows)
 	return m

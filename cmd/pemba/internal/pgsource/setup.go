@@ -43,6 +43,9 @@ func (s *Source) Setup(ctx context.Context, rules *Rules, rollBack bool) (script
 	if err := s.readSchema(ctx); err != nil {
 		return "", err
 	}
+	if err := s.tryRules(ctx, rules, rollBack); err != nil {
+		return "", err
+	}
 	var in *installer
 	install := func() error {
 		return s.alter(ctx, func(tx pgx.Tx) error {

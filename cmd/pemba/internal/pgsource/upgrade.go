@@ -11,7 +11,7 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgwriter"
 )
 
-// upgrade gives an installation of release 0.4 the current resume function. It locks no table of
+// upgrade gives an installation of an earlier release the current resume function. It locks no table of
 // the application and marks no rule. It also runs during a suspension, before that function is called.
 func (in *installer) upgrade(ctx context.Context) error {
 	if err := in.lockBinding(ctx); err != nil {
@@ -23,11 +23,24 @@ func (in *installer) upgrade(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	if err := in.upgradeExpirations(ctx); err != nil {
-		return err
+	if in.Format < currentFormat {
+		if err := in.upgradeExpirations(ctx); err != nil {
+			return err
+		}
+	}
+	for _, r := range in.Rules {
+		if !r.lacksContextInputs() {
+			continue
+		}
+		r.ContextInputs, err = in.contextInputs(ctx, r)
+		if err != nil && !errors.Is(err, pgx.ErrNoRows) { // a migration may have dropped the view
+			return err
+		}
 	}
 	return in.store(ctx)
 }
+
+func (r *rule) lacksContextInputs() bool { return r.Columns["context"] != "" && r.ContextInputs == nil }
 
 // upgradeLegacy prepares the first binding of an installation of release 0.3, which drops the
 // functions that hold its keys.

@@ -22,6 +22,7 @@ type Verification struct {
 	Surplus       int      `json:"surplus"`
 	Pending       int      `json:"pending"` // differences that the next round applies
 	BadRows       int      `json:"bad_rows"`
+	Kept          int      `json:"kept"` // bad rows whose relationships Pemba has
 	Examples      []string `json:"examples,omitempty"`
 	Blocked       []string `json:"blocked,omitempty"` // rules whose changes do not arrive
 
@@ -102,7 +103,12 @@ func (s *Source) verify(ctx context.Context, v *Verification) error {
 	v.Surplus = verdict.Surplus
 	v.BadRows = report.BadRows
 	v.Rules = report.Rules
-	v.Blocked = append(v.Blocked, rd.refusals()...)
+	for _, r := range rd.rules {
+		v.Kept += rd.kept[r.Gives].count
+		if err := rd.checkSafe(r); err != nil {
+			v.Blocked = append(v.Blocked, err.Error())
+		}
+	}
 	v.Examples = verdict.Examples
 	return err
 }
@@ -152,9 +158,6 @@ func (s *Source) readAll(ctx context.Context, rd *round) (at string, err error) 
 				if err := s.readMarks(ctx, tx, rd, s.doc.Position.Snapshot); err != nil {
 					return err
 				}
-			}
-			for _, r := range rd.rules {
-				s.protectIfFirst(rd, r, rd.altered[r.Gives] || s.unmarked(rd) != "")
 			}
 			rd.all = true
 			return s.readRows(ctx, tx, rd)

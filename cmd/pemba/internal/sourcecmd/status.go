@@ -23,7 +23,7 @@ const staleAfter = 30 * time.Second
 func statusCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show each source's lag, relationships and problems", Args: cli.ExactArgs(0, ""),
-		Long: "Exits with 3 if a source is blocked, stale or not loaded, or has suspended permissions.",
+		Long: "Exits with 3 if a source is blocked, stale or not loaded, has suspended permissions, or keeps relationships\nwhose rows are bad.",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
 				all, err := pgsource.List(c.Context(), cl)
@@ -97,6 +97,9 @@ func statusItem(name string, d pgsource.Document) (_ cli.Item, healthy bool) {
 	if d.BadRows > 0 {
 		lines = append(lines, fmt.Sprintf("bad rows: %d, such as %s", d.BadRows, d.BadRow))
 	}
+	if d.Kept > 0 {
+		lines = append(lines, keptText(d.Kept))
+	}
 	if d.Warning != "" {
 		lines = append(lines, "warning: "+d.Warning)
 	}
@@ -108,14 +111,19 @@ func statusItem(name string, d pgsource.Document) (_ cli.Item, healthy bool) {
 		Status string  `json:"state"`
 		Lag    float64 `json:"lag_seconds"`
 		pgsource.Document
-	}{name, state, lag.Seconds(), d}}, state == "current" || state == "applying"
+	}{name, state, lag.Seconds(), d}}, d.Kept == 0 && (state == "current" || state == "applying")
+}
+
+func keptText(count int) string {
+	return fmt.Sprintf("kept: %d relationships whose rows are bad; they stay as they are until you correct or delete the rows", count)
 }
 
 func verifyCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "verify NAME", Short: "Compare a source's queries with the stored relationships", Args: cli.ExactArgs(1, "NAME"),
-		Long: `Writes nothing, and exits with 3 if relationships are missing or surplus, or a rule is blocked.
-Changes that wait for the next round count as pending, so it can run beside pemba source follow.`,
+		Long: `Writes nothing, and exits with 3 if relationships are missing, surplus or kept for bad rows, or a
+rule is blocked. Changes that wait for the next round count as pending, so it can run beside
+pemba source follow.`,
 	}
 	s := newSource(a, c)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -127,10 +135,14 @@ Changes that wait for the next round count as pending, so it can run beside pemb
 			counts := []any{v.Relationships, v.Missing, v.Surplus, v.Pending, v.BadRows}
 			summary := fmt.Sprintf("relationships: %d, missing: %d, surplus: %d, pending: %d, bad rows: %d", counts...)
 			unsound := slices.DeleteFunc(slices.Clone(v.Rules), func(r *pgsource.RuleReport) bool { return r.Findings() == 0 })
-			lines := slices.Concat([]string{summary}, v.Blocked, ruleLines(unsound))
+			lines := []string{summary}
+			if v.Kept > 0 {
+				lines = append(lines, keptText(v.Kept))
+			}
+			lines = slices.Concat(lines, v.Blocked, ruleLines(unsound))
 			err = a.One([]string{"relationships", "missing", "surplus", "pending", "bad_rows"},
 				cli.Item{Text: strings.Join(lines, "\n  "), Cells: strings.Fields(fmt.Sprint(counts...)), Value: v})
-			if err == nil && v.Missing+v.Surplus+len(v.Blocked) > 0 {
+			if err == nil && v.Missing+v.Surplus+v.Kept+len(v.Blocked) > 0 {
 				return cli.ErrNegative
 			}
 			return err
