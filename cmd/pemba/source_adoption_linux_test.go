@@ -262,7 +262,7 @@ func (w *appWorld) contextTypes() {
 		}
 	}
 	w.withDeadlines()
-	w.exec("ALTER TABLE acl ADD hours int DEFAULT 0; INSERT INTO acl (doc, plain) VALUES (2, '2040-01-01')")
+	w.exec("DROP VIEW wrapped; ALTER TABLE acl ADD hours int DEFAULT 0; INSERT INTO acl (doc, plain) VALUES (2, '2040-01-01')")
 	w.install(endsRules("(plain + hours * interval '1 hour') AT TIME ZONE 'UTC'"))
 	rollsBack()
 	w.ok(migrate("ALTER TABLE acl ALTER hours TYPE float8, ALTER day TYPE text"))

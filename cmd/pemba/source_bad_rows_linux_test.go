@@ -114,8 +114,8 @@ func (w *appWorld) badRowHistory(seed uint64, store bool) {
 	m := &rowModel{limits: map[string]int{"viewer": 3}}
 	w.install(entryRules(m.limits, store))
 	census := map[string]int{}
-	for step := range appSize(80, 2000) {
-		if step%8 == 7 {
+	for step := range appSize(60, 2000) {
+		if step%3 == 2 {
 			census[w.changeRule(m, drawOne(r, "viewer", "banned"), drawOne(r, 1, 2, 3, 3), r.IntN(3) == 0, store)]++
 		}
 		for range 1 + r.IntN(3) {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 )
 
 // TestWhatABadRowStores puts the row behind more bad rows than a round records.
@@ -49,6 +51,23 @@ func TestWhichKindsOnlyBan(t *testing.T) {
 	writeModel("view: can-see", "view: can-see but not banned")
 	if f.onlyBans(banned) {
 		t.Error("it grants under an earlier model")
+	}
+}
+
+func TestABanWithExceptionsMayGrant(t *testing.T) {
+	compiled, err := cli.StoredSchema{Text: `definition user {}
+		definition doc {
+			relation member: user
+			relation viewer: user
+			relation banned: user
+			permission view = viewer - banned
+			permission request = member - view
+		}`}.Compile()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if usageOf(compiled).onlyBans(mustGive(t, "doc#viewer@user")) {
+		t.Error("a bad viewer would be stored without its caveat")
 	}
 }
 
