@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 	"github.com/pemba-authz/pemba/server/internal/servertest"
@@ -98,6 +100,52 @@ func TestModelsAndRoundsBothMakeProgress(t *testing.T) {
 			must(t, err)
 		}
 	}
+}
+
+// bulkAroundModel writes a model once the first of many parts has committed.
+func (f *feed) bulkAroundModel(model string) error {
+	stream, err := f.WriteSourceBulk(f.t.Context())
+	must(f.t, err)
+	var tuples []string
+	for i := range 500 {
+		tuples = append(tuples, fmt.Sprintf("doc:%d#viewer@user:u%d", i, f.version))
+	}
+	for _, r := range []*pembav1.WriteBulkRequest{{Options: &pembav1.WriteBulkOptions{Progress: f.document(), BatchSize: 1}}, {Updates: f.updates(tuples)}} {
+		must(f.t, stream.Send(&pembav1.WriteSourceBulkRequest{StoreId: f.storeID, Request: r}))
+	}
+	must(f.t, stream.CloseSend())
+	written := false
+	for {
+		r, err := stream.Recv()
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		f.version = max(f.version, r.Revision)
+		if r.Written > 0 && !written {
+			_, err := f.writeModel(f.t.Context(), f.storeID, parseModel(f.t, model))
+			must(f.t, err)
+			written = true
+		}
+	}
+}
+
+func TestLargeRoundSurvivesOnlyRepeatedModel(t *testing.T) {
+	n := start(t, server.Config{})
+	earlier := strings.Replace(sourcedModel, "owner", "author", 1)
+	f := n.claim(t, n.newStore(t, earlier), "doc#viewer@user")
+	testenv.Eventually(t, "the return to an earlier model overtakes a round", func() bool {
+		_, err := n.writeModel(t.Context(), f.storeID, parseModel(t, sourcedModel))
+		must(t, err)
+		must(t, f.bulkAroundModel(sourcedModel))
+		err = f.bulkAroundModel(earlier)
+		if err != nil {
+			wantText(t, "an earlier model", err, "different model")
+		}
+		return err != nil
+	})
 }
 
 func TestCascadeWaitsForTheSource(t *testing.T) {
