@@ -35,7 +35,7 @@ func (s *lossyServer) expectNoCommand(advice string) {
 // expectKept requires that the advice describes the deletion of a subject, and suggests nothing.
 func (s *lossyServer) expectKept(advice, subject string) {
 	s.Helper()
-	described := regexp.MustCompile(`revision \d+.* deleted the relationships of ` + subject + `$`)
+	described := regexp.MustCompile(`revision \d+.* deleted the relationships of ` + subject + `\n.*add its revision to the selection.*$`)
 	if !described.MatchString(advice) || printedUndo.MatchString(advice) || strings.Contains(advice, "--ineffective") {
 		s.Errorf("want the deletion of %s, and no command: %s", subject, advice)
 	}
@@ -228,5 +228,22 @@ func TestUnsafePlanIsNotSuggested(t *testing.T) {
 	wider.summary.Unsafe = &pembav1.UnsafeUndo{}
 	if wider.improves() {
 		t.Error("a plan that withholds its grants is suggested")
+	}
+}
+
+func TestUndoOfRepeatedDeleteNamesNextStep(t *testing.T) {
+	s := startLossyServer(t)
+	s.must("delete-object document:a --yes", "")
+	first := s.node.Replica.Head()
+	s.must("delete-object document:a --yes", "")
+	_, err := s.run(fmt.Sprintf("undo %d --yes", first), "")
+	if cli.ExitCode(err) != cli.ExitConflict {
+		t.Fatalf("want a conflict, got %v", err)
+	}
+	s.expectKept(err.Error(), "document:a")
+	retry := regexp.MustCompile(`revision (\d+).* deleted the`).FindStringSubmatch(err.Error())[1]
+	s.must(fmt.Sprintf("undo %d %s --yes", first, retry), "")
+	if got := s.must("read document:a", ""); !strings.Contains(got, "ana") {
+		t.Errorf("the advised undo has restored only %s", got)
 	}
 }
