@@ -16,6 +16,7 @@ import (
 type parsedQuery struct {
 	tree      *node
 	relations []string // that the query itself names
+	keyword   string   // see connectionKeyword
 }
 
 // queryParser checks rules as setup does, but without creating their views. Any role can have
@@ -115,6 +116,7 @@ func (p *queryParser) analyze(ctx context.Context, r *rule) (tables []dependency
 			tables = append(tables, d)
 		}
 		r.Unstable = cmp.Or(r.Unstable, unstableFunction(d.Definition))
+		r.parsed.keyword = cmp.Or(r.parsed.keyword, findKeyword(d.Definition))
 	}
 	// A plan spells functions as the definition of a view does.
 	rows, _ := p.tx.Query(ctx, "EXPLAIN (VERBOSE, COSTS off) SELECT * FROM "+p.from(r)) // CollectRows returns the error
@@ -123,6 +125,7 @@ func (p *queryParser) analyze(ctx context.Context, r *rule) (tables []dependency
 		return nil, err
 	}
 	r.Unstable = cmp.Or(r.Unstable, unstableFunction(strings.Join(plan, "\n")))
+	r.parsed.keyword = cmp.Or(r.parsed.keyword, findKeyword(strings.Join(plan, "\n")))
 	r.Expiration, _, err = p.traceExpiration(ctx, r)
 	return tables, err
 }

@@ -26,6 +26,8 @@ type installer struct {
 	tx       pgx.Tx
 	script   []string
 	warnings []string
+
+	former []*rule // that this setup replaces
 }
 
 // Setup installs or replaces the rules, claims their relationships, and returns its SQL.
