@@ -23,7 +23,10 @@ func (all searchScenarios) run(t *testing.T, url string) {
 }
 
 func plainSearchScenarios() searchScenarios {
-	return searchScenarios{"encoded-ids": searchEncodedIDs, "long-ids": searchLongIDs, "rewritten": searchRewritten, "deleted": searchDeleted, "upgrade": searchUpgrade, "epoch": searchEpoch}
+	return searchScenarios{
+		"encoded-ids": searchEncodedIDs, "long-ids": searchLongIDs, "rewritten": searchRewritten, "deleted": searchDeleted, "upgrade": searchUpgrade, "epoch": searchEpoch,
+		"field-loss": searchFieldLoss, "field-loss-recreated": searchFieldLossRecreated,
+	}
 }
 
 func TestOpenSearchStandIn(t *testing.T) {
@@ -38,6 +41,7 @@ func TestRealOpenSearch(t *testing.T) {
 	searchScenarios{
 		"rollover": searchRollover, "reindex": searchReindex, "routing": searchRouting, "blocked": searchBlocked, "closed": searchClosed,
 		"refused": searchRefused, "stale": searchStale, "takeover": searchTakeover, "pages": searchPages, "invalid-ids": searchInvalidIDs,
+		"field-loss-mappings": searchFieldLossMappings, "field-loss-rollover": searchFieldLossRollover, "field-loss-template": searchFieldLossTemplate,
 		"faults-plain": func(w *searchWorld) {
 			w.plainDocuments()
 			searchUnderFaults(w, 2, allSearchFaults()...)

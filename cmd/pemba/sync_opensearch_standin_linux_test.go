@@ -27,6 +27,7 @@ type searchIndex struct {
 	name          string
 	seqNo         float64
 	properties    object
+	source        any               // of the mapping
 	docs, visible map[string]object // by id
 }
 
@@ -102,12 +103,13 @@ func (s *searchServer) answer(call string, path []string, scroll bool, body []ob
 		index = &searchIndex{name: path[0], properties: object{}, docs: map[string]object{}}
 		s.indexes[path[0]] = index
 		body[0], _ = body[0]["mappings"].(object)
+		index.source = body[0]["_source"]
 	case index == nil:
 		return refusal{http.StatusNotFound, "index_not_found_exception"}
 	}
 	switch {
 	case call == "GET _mapping":
-		return object{index.name: object{"mappings": object{"properties": index.properties}}}
+		return object{index.name: object{"mappings": object{"properties": index.properties, "_source": index.source}}}
 	case call == "GET docs":
 		primary := object{"routing": object{"primary": true}, "seq_no": object{"global_checkpoint": index.seqNo}}
 		return object{"_shards": object{}, "indices": object{index.name: object{"shards": object{"0": []any{primary}}}}}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"path"
 	"slices"
 	"time"
 )
@@ -29,26 +28,19 @@ func (l *layout) direct() bool { return len(l.indexes) == 1 && !l.routed }
 func (x *Indexes) creates(c *collection) bool { return c.direct() && (c.own || !x.NoCreate) }
 
 type mapping struct {
-	Routing struct{ Required bool } `json:"_routing"`
-	Source  struct {
-		Enabled            *bool
-		Includes, Excludes []string
-	} `json:"_source"`
+	Routing    struct{ Required bool } `json:"_routing"`
+	Source     sourceFilter            `json:"_source"`
+	Dynamic    any
 	DataStream *struct{} `json:"_data_stream_timestamp"`
 	Properties map[string]object
 }
 
 // check refuses an index in which a field could not be read back or updated.
 func (m *mapping) check(index, field string) error {
-	matches := func(pattern string) bool {
-		ok, err := path.Match(pattern, field)
-		return err == nil && ok
-	}
-	s := &m.Source
 	switch {
 	case m.DataStream != nil:
 		return fmt.Errorf("%s belongs to a data stream, which is append-only; use an index or an alias", index)
-	case s.Enabled != nil && !*s.Enabled, slices.ContainsFunc(s.Excludes, matches), len(s.Includes) > 0 && !slices.ContainsFunc(s.Includes, matches):
+	case !m.Source.keeps(field):
 		return fmt.Errorf("the index %s does not keep %s in _source, so revocations could not be applied; reindex with a mapping that does", index, field)
 	}
 	return nil
@@ -71,13 +63,19 @@ func (c *collection) properties() map[string]object {
 func (x *Indexes) prepare(ctx context.Context, c *collection, create bool) error {
 	var found map[string]struct{ Mappings mapping }
 	err := x.call(ctx, http.MethodGet, pathOf(c.name, "_mapping"), nil, &found)
-	if statusOf(err) == http.StatusForbidden || err == nil && len(found) == 0 {
+	forbidden := statusOf(err) == http.StatusForbidden
+	if forbidden && !c.own && !x.AllowFieldLoss {
+		x.warnOnce("cannot read the mapping of %s (indices:admin/mappings/get), so it is unknown whether writing permissions erases fields that are not in _source", c.name)
+	}
+	if forbidden || (err == nil && len(found) == 0) {
 		// Without the right to read mappings, assume one index; _mget fails if there are more.
-		c.indexes, c.mapped = []string{c.name}, nil
+		c.indexes = []string{c.name}
+		c.mapped = nil
 		err = x.putMapping(ctx, c.name, c.properties())
 	}
 	if isMissingIndex(err) {
-		if c.layout = (layout{}); !create && !c.own {
+		c.layout = layout{}
+		if !create && !c.own {
 			return nil
 		}
 		c.indexes = []string{c.name}
@@ -87,14 +85,17 @@ func (x *Indexes) prepare(ctx context.Context, c *collection, create bool) error
 		return err
 	}
 	if indexes := slices.Sorted(maps.Keys(found)); !slices.Equal(indexes, c.indexes) {
-		c.indexes, c.compared = indexes, time.Time{}
+		c.indexes = indexes
+		c.compared = time.Time{}
 	}
 	c.mapped = map[string]bool{}
 	for _, index := range c.indexes {
 		m := found[index].Mappings
 		c.routed = c.routed || m.Routing.Required
+		x.protect(c, index, &m)
 		failed := x.mapFields(ctx, c, index, &m)
-		c.mapped[index], err = failed == nil, cmp.Or(err, failed)
+		c.mapped[index] = failed == nil
+		err = cmp.Or(err, failed)
 	}
 	if c.own && !c.direct() {
 		return fmt.Errorf("%s must be a single index without custom routing; choose another --prefix", c.name)

@@ -58,14 +58,12 @@ func (x *Indexes) Load(ctx context.Context) (setrows.Load, error) {
 	if err != nil {
 		return nil, err
 	}
-	// An unsuitable index is refused at the start. Later it must not stop revocations in others.
-	for _, c := range next {
-		if err := x.prepare(ctx, c, !x.NoCreate && x.collections.named(c.name) == nil); err != nil && x.collections == nil {
-			return nil, err
-		}
-	}
-	written, current := x.fieldsOf(stored.Follow), x.fieldsOf(x.Follow)
+	written := x.fieldsOf(stored.Follow)
 	maps.Copy(written, stored.Fields)
+	if err := x.prepareAll(ctx, next, written); err != nil {
+		return nil, err
+	}
+	current := x.fieldsOf(x.Follow)
 	for _, set := range slices.Sorted(maps.Keys(written)) {
 		if current[set] == "" {
 			x.log("%s is no longer followed: emptying its field in %s", set, written[set])
@@ -84,6 +82,33 @@ func (x *Indexes) Load(ctx context.Context) (setrows.Load, error) {
 		return nil, setrows.ErrAgain
 	}
 	return &load{x, next, stored}, nil
+}
+
+// prepareAll refuses an unsuitable index at the start. Later it must not stop revocations in others.
+func (x *Indexes) prepareAll(ctx context.Context, all collections, written map[string]string) error {
+	if x.collections != nil {
+		if x.writer.mustLoad { // another process may have synced more indexes
+			if err := x.readSynced(ctx, written); err != nil {
+				return err
+			}
+		}
+		for _, c := range all {
+			_ = x.prepare(ctx, c, !x.NoCreate && x.collections.named(c.name) == nil) // compare meets the failure again
+		}
+		return nil
+	}
+	if err := x.refuseFieldLoss(ctx, all, written); err != nil {
+		return err
+	}
+	if err := x.readSynced(ctx, written); err != nil {
+		return err
+	}
+	for _, c := range all {
+		if err := x.prepare(ctx, c, !x.NoCreate); err != nil {
+			return err
+		}
+	}
+	return x.refuseFieldLoss(ctx, all, written) // a created index may have got its _source from a template
 }
 
 // Add implements setrows.Load.

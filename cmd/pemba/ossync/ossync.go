@@ -43,6 +43,8 @@ type Config struct {
 	CheckEvery   time.Duration // minimum time between checks for documents that others wrote
 	MaxStaleness time.Duration // if positive, Query matches nothing once the heartbeat is older
 
+	AllowFieldLoss bool // write to indexes in which that erases the fields outside _source
+
 	StoreIDs bool // Query is for an OpenFGA store, whose ids are not encoded
 
 	// ListRows reads the rows at a token. Verify needs it. A load uses it to tell new objects
@@ -76,6 +78,10 @@ type Indexes struct {
 	checked     time.Time        // end of the last comparison; zero after a failure
 	waits       map[waiter]wait  // who was left behind by the last step
 	maxChecks   int              // checksPerStep, except in tests
+
+	synced    []string        // the indexes that the status lists
+	protected map[string]bool // indexes that get only revocations (source.go)
+	warned    map[string]bool // by message
 }
 
 // Open connects to OpenSearch.
@@ -85,12 +91,17 @@ func Open(ctx context.Context, c *Config) (*Indexes, error) {
 		return nil, err
 	}
 	x := &Indexes{Config: c, client: cl, writer: writer{id: rand.Text()}, maxChecks: checksPerStep}
+	x.protected = map[string]bool{}
+	x.warned = map[string]bool{}
 	x.skip = func(what string) { x.log("skipped %s", what) }
 	err = x.call(ctx, http.MethodGet, "/", nil, nil)
+	if statusOf(err) == http.StatusForbidden { // the role need not allow that, but it must allow this
+		_, err = x.readStatus(ctx)
+	}
 	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
 		err = fmt.Errorf("%w (--opensearch-ca names the certificates to trust)", err)
 	} else if status := statusOf(err); status == http.StatusUnauthorized || status == http.StatusForbidden {
-		err = fmt.Errorf("%w (check the user in --url and its password; AWS request signing is not supported)", err)
+		err = fmt.Errorf("%w (check the user in --url, its password and its role; AWS request signing is not supported)", err)
 	}
 	return x, err
 }
@@ -110,6 +121,15 @@ func (x *Indexes) Close() error {
 func (c *Config) log(format string, args ...any) {
 	if c.Log != nil {
 		c.Log(format, args...)
+	}
+}
+
+// warnOnce logs a condition that every comparison may meet again.
+func (x *Indexes) warnOnce(format string, args ...any) {
+	message := fmt.Sprintf(format, args...)
+	if !x.warned[message] {
+		x.warned[message] = true
+		x.log("warning: %s", message)
 	}
 }
 

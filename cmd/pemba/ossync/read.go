@@ -119,16 +119,18 @@ func (x *Indexes) scan(ctx context.Context, c *collection, s search, f func(*hit
 	if err := x.call(ctx, http.MethodPost, path, body, &p); err != nil {
 		return err
 	}
-	scroll, total, read := p.ScrollID, p.Hits.Total.Value, 0
-	defer func() { // if this fails, the scroll expires
-		_ = x.send(ctx, http.MethodDelete, "/_search/scroll", object{"scroll_id": []string{scroll}}, nil)
-	}()
+	scroll := p.ScrollID
+	total := p.Hits.Total.Value
+	read := 0
+	defer func() { x.clearScroll(ctx, scroll) }()
 	for {
-		partial, scroll = cmp.Or(partial, p.check(c.name)), cmp.Or(p.ScrollID, scroll)
+		partial = cmp.Or(partial, p.check(c.name))
+		scroll = cmp.Or(p.ScrollID, scroll)
 		for i := range p.Hits.Hits {
 			f(&p.Hits.Hits[i])
 		}
-		if read += len(p.Hits.Hits); len(p.Hits.Hits) == 0 || read == total {
+		read += len(p.Hits.Hits)
+		if len(p.Hits.Hits) == 0 || read == total {
 			break
 		}
 		if err := x.keepAlive(ctx); err != nil {
@@ -143,6 +145,15 @@ func (x *Indexes) scan(ctx context.Context, c *collection, s search, f func(*hit
 		return cmp.Or(partial, fmt.Errorf("%w: the scroll of %s returned %d of %d documents", errIncomplete, c.name, read, total))
 	}
 	return partial
+}
+
+// clearScroll reports only a refusal, which will recur. After any failure, the scroll expires.
+func (x *Indexes) clearScroll(ctx context.Context, id string) {
+	err := x.send(ctx, http.MethodDelete, "/_search/scroll", object{"scroll_id": []string{id}}, nil)
+	if status := statusOf(err); status == http.StatusForbidden || status == http.StatusMethodNotAllowed {
+		x.warnOnce("clearing a scroll was refused with status %d, so each stays open for a minute, and searches fail if they reach "+
+			"search.max_open_scroll_context; allow DELETE /_search/scroll (the cluster permission indices:data/read/scroll/clear)", status)
+	}
 }
 
 // fetch returns all copies of some documents. With an error, it returns those that it could read.

@@ -196,10 +196,14 @@ func (x *Indexes) commit(ctx context.Context, heartbeat time.Time) error {
 	s.Source.Kept = position{Follow: x.Follow, Revision: x.at.Revision, Token: x.at.Token, Time: x.at.Time, Epoch: s.Source.Kept.Epoch, Fields: x.fieldsOf(x.Follow)}
 	s.Source.Indexes = nil
 	for _, c := range x.collections {
-		if c.retired = nil; !c.own {
-			s.Source.Indexes = append(s.Source.Indexes, c.indexes...)
+		c.retired = nil
+		for _, index := range c.indexes {
+			if !c.own && !x.protected[index] {
+				s.Source.Indexes = append(s.Source.Indexes, index)
+			}
 		}
 	}
+	x.synced = s.Source.Indexes
 	if !heartbeat.IsZero() {
 		s.Source.Heartbeat = heartbeat.UTC().Truncate(time.Millisecond)
 	}

@@ -113,6 +113,10 @@ func (w *flush) read(ctx context.Context, c *collection, moves []*move) error {
 		h.Source = nil
 		switch {
 		case h.absent && !c.own && !(w.creates(c) && c.create[h.ID]):
+		case w.spares(m, h):
+			if !h.values.equal(m.want) {
+				w.refuse(m, fmt.Errorf("writing %s in %s would erase fields that are not in _source", h.ID, h.Index))
+			}
 		case len(h.values) == 0 && c.mapped != nil && !c.mapped[h.Index]: // a write would map the fields as text
 			m.unmapped = true
 		default:
@@ -121,7 +125,7 @@ func (w *flush) read(ctx context.Context, c *collection, moves []*move) error {
 	}
 	for _, m := range moves {
 		// A subject that cannot be written lags, and others may depend on its new entries.
-		if err != nil && (!c.direct() || !answered[m.id]) || m.unmapped && c.own {
+		if (err != nil && (!c.direct() || !answered[m.id])) || (m.unmapped && c.own) {
 			w.markUnread(m)
 		}
 	}

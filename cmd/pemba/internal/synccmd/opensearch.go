@@ -35,6 +35,7 @@ field, and is not found until the next check (--check-every) restores it.`
 	c.Flags().StringVar(&config.CAFile, "opensearch-ca", "", "PEM file with the certificates to trust for OpenSearch (default: the system's)")
 	c.Flags().StringVar(&config.PasswordFile, "password-file", "", "file with the password of the user in --url")
 	c.Flags().BoolVar(&config.NoCreate, "no-create", false, "never create the application's indexes or documents")
+	c.Flags().BoolVar(&config.AllowFieldLoss, "allow-field-loss", false, "sync an index that keeps fields out of _source, although each update erases them from the document")
 	c.Flags().DurationVar(&config.CheckEvery, "check-every", time.Second, "how often to check the documents that the application has written")
 	c.Flags().DurationVar(&config.MaxStaleness, "max-staleness", 0, "with --print-query: the filter matches nothing once the heartbeat is older (needs OpenSearch 3.2)")
 	c.PreRunE = func(*cobra.Command, []string) error {
