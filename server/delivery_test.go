@@ -258,14 +258,31 @@ func TestUnreadHTTP2ConnectionIsClosed(t *testing.T) {
 	w.post(t, c, "/v1/watch", `{"optionalUpdateKinds": ["WATCH_KIND_INCLUDE_CHECKPOINTS"]}`)
 	deaf.Store(true)
 	const reads = 7
-	for range reads {
-		go func() {
-			if resp, err := c.Post(w.URL+exportPath, "application/json", strings.NewReader(exportBody)); err == nil {
-				_ = resp.Body.Close() // it was not read
-			}
-		}()
+	sent := 0
+	exceedAllowance := func() {
+		sent += reads
+		for range reads {
+			go func() {
+				if resp, err := c.Post(w.URL+exportPath, "application/json", strings.NewReader(exportBody)); err == nil {
+					_ = resp.Body.Close() // it was not read
+				}
+			}()
+		}
 	}
-	testenv.Eventually(t, "the handlers return", func() bool { return w.returned.Load() > reads })
+	exceedAllowance()
+	again := time.NewTicker(10 * time.Second)
+	defer again.Stop()
+	testenv.Eventually(t, "the handlers return", func() bool {
+		returned := int(w.returned.Load())
+		select {
+		case <-again.C:
+			if returned <= sent { // the excess was reset before the socket was full, and the rest may stay
+				exceedAllowance()
+			}
+		default:
+		}
+		return returned > sent
+	})
 }
 
 // slowReader passes at most 800 KiB a second for some time, so that a page outlasts the idle timeout.
