@@ -44,7 +44,7 @@ var auditActions = []struct{ names, meaning string }{
 	{"scim.token.create scim.token.revoke", "a token for the company's directory was created or revoked"},
 	{"scim.token.list", "SCIM tokens were listed; only refusals are recorded"},
 	{"service.enter", "a user entered the portal of a service"},
-	{"session.begin session.end", "a user signed in, or was refused for the recorded reason; a user signed out, or sessions were ended"},
+	{"session.begin session.end", "a user signed in, or was refused for the recorded reason; a user signed out, or sessions were ended. `pemba login` records both, because it needs its session only to obtain a token"},
 	{"signing_keys.replace", "an operator replaced the signing keys of the identity provider"},
 	{"subscription.create subscription.licences", "a subscription was sold, or its number of licenses changed"},
 	{"subscription.end subscription.resume", "an operator ended or resumed a subscription"},

@@ -250,7 +250,7 @@ func TestSecrets(t *testing.T) {
 }
 
 // notSecret are the flags and variables that only sound as if they carried a secret.
-const notSecret = `--key-column --key-type --mismatch-zed-token-behavior --issuer --portal-url --workspace-url --diagram-url
+const notSecret = `--key-column --key-group --key-type --mismatch-zed-token-behavior --issuer --portal-url --workspace-url --diagram-url
 	--redirect-url --logout-url --backchannel-logout-url INVALID_TOKEN KEY_RATE_EXCEEDED`
 
 // TestSecretsArePlanted fails if TestSecrets omits a flag or variable that may carry a secret.

@@ -69,6 +69,9 @@ func (w *appWorld) adoptedBadRows() {
 	emptied := w.file(strings.Replace(levelRules, "--", "WHERE doc < 0 --", 1))
 	w.refused("1001 of 1001", w.command("setup", emptied)...)
 	w.run(w.command("setup", emptied, "--allow-deletes")...)
+	w.run(w.command("remove", "app")...)
+	w.run(w.command("setup", emptied)...) // a new source has nothing to stop
+	w.refused("1001 of 1001", w.command("follow", "app", "--once")...)
 }
 
 func (w *appWorld) adoptedBadTuples() {

@@ -58,6 +58,9 @@ func (s *Source) firstRoundProblems(ctx context.Context, rules *Rules) ([]string
 	s.installation = installation{}
 	_ = s.connected(ctx, func() error { return s.load(ctx) }) // without an installation, every rule is new
 	installed := s.Rules
+	if len(installed) == 0 { // no running source is stopped, and follow asks for the confirmation
+		s.ExpectDeletes = true
+	}
 	copied := *rules // a dry run modifies them
 	copied.rules = nil
 	for _, r := range rules.rules {
