@@ -53,13 +53,16 @@ func (m *rowModel) next(limits map[string]int) (stored map[string]int, kept int,
 		switch {
 		case slices.Min(all) == slices.Max(all) && all[0] != 3:
 			stored[name] = all[0]
-		case had:
-			stored[name] = before
-			stale[id.relation] = true
-			kept++
 		case id.relation == "banned":
 			stored[name] = 0
+			stale[id.relation] = stale[id.relation] || had
 			kept++
+		case had:
+			stale[id.relation] = true
+			if slices.Contains(all, before) || slices.Min(all) == 3 {
+				stored[name] = before
+				kept++
+			}
 		}
 	}
 	return stored, kept, stale

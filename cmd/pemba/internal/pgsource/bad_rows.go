@@ -16,6 +16,9 @@ import (
 // has for its ids, and the round goes on. If Pemba has nothing, a grant is omitted, and a ban is
 // stored without a condition. Only if neither is safe does the round fail.
 //
+// Keeping would hide a revocation in two cases. A ban with a condition may have been extended, so
+// it counts as new. And a grant is deleted once none of its conflicting duplicates has its condition.
+//
 // A row is in the scope of a round whenever it changes, so keeping needs no state: the round that
 // finds the row corrected or deleted replaces or deletes the relationship.
 
@@ -32,15 +35,21 @@ type badRow struct {
 
 // keptRows describes the bad rows of a rule whose relationships Pemba had before the round.
 type keptRows struct {
-	count   int
-	example string // the reason of one
+	count    int    // of those that the round keeps
+	replaced int    // of those that it replaces or deletes
+	example  string // the reason of one
 }
 
 // addBadRow spools the row for compare, which passes it to settleBadRow.
-func (rd *round) addBadRow(r *rule, k key, relationship engine.Relationship, cause error) {
+func (rd *round) addBadRow(r *rule, v *row, relationship engine.Relationship, cause error) {
+	k := v.key
 	reason := strings.ToValidUTF8(fmt.Sprintf("(%.80q, %.80q): %.300v", k.resource, k.subject, cause), "?")
 	relationship.Trait = nil
-	rd.rows.add(relationship.String() + badRowMark + reason)
+	parts := []string{reason}
+	if r.contextFault == "" { // otherwise no row has the stored context
+		parts = append(parts, v.variants(r.Gives)...)
+	}
+	rd.rows.add(relationship.String() + badRowMark + strings.Join(parts, variantMark))
 	if len(rd.bad) < maxBadRows {
 		rd.bad = append(rd.bad, badRow{k, r.Gives.String(), reason})
 	}
@@ -49,13 +58,22 @@ func (rd *round) addBadRow(r *rule, k key, relationship engine.Relationship, cau
 // settleBadRow decides what Pemba stores for a bad row, and visits the difference if there is one.
 func (s *Source) settleBadRow(rd *round, d difference, visit func(difference)) {
 	g := sourcestate.GivesOf(d.wanted)
+	excluding := s.excluding[effect.Kind(g)]
+	onlyBans := excluding && s.onlyBans(g)
 	switch {
-	case d.stored != nil:
-		rd.countKept(g, d.badRow)
-	case !s.excluding[effect.Kind(g)] || s.unreachable(*d.wanted):
+	case d.stored != nil && !excluding && s.superseded(d):
+		rd.countStored(g, d.badRow, false)
+		visit(difference{stored: d.stored, line: d.stored.String()})
 		return
-	case s.onlyBans(g) && s.validate(*d.wanted) == nil:
-		visit(difference{wanted: d.wanted, line: d.line})
+	case d.stored != nil && (!onlyBans || d.stored.Trait == nil):
+		rd.countStored(g, d.badRow, true)
+	case !excluding || s.unreachable(*d.wanted):
+		return
+	case onlyBans && s.validate(*d.wanted) == nil:
+		if d.stored != nil {
+			rd.countStored(g, d.badRow, false)
+		}
+		visit(difference{stored: d.stored, wanted: d.wanted, line: d.line})
 	default:
 		if rd.unsafe == nil {
 			rd.unsafe = map[sourcestate.Gives]string{}
@@ -80,11 +98,35 @@ func least(example, other string) string {
 	return min(example, other)
 }
 
-func (rd *round) countKept(g sourcestate.Gives, reason string) {
+func (rd *round) countStored(g sourcestate.Gives, reason string, kept bool) {
 	if rd.kept == nil {
 		rd.kept = map[sourcestate.Gives]keptRows{}
 	}
-	rd.kept[g] = keptRows{rd.kept[g].count + 1, least(rd.kept[g].example, reason)}
+	rows := rd.kept[g]
+	if kept {
+		rows.count++
+	} else {
+		rows.replaced++
+	}
+	rows.example = least(rows.example, reason)
+	rd.kept[g] = rows
+}
+
+// superseded reports whether a bad row consists of duplicates of which none has the stored caveat and context.
+func (s *Source) superseded(d difference) bool {
+	stored := *d.stored
+	stored.Trait = nil
+	if t := d.stored.Trait; t != nil && t.Caveat != "" {
+		stored.Trait = &engine.Trait{Caveat: t.Caveat, Context: t.Context}
+	}
+	text := stored.String()
+	for _, line := range d.variants {
+		variant, err := parse(line)
+		if err != nil || line == text || !s.keepSpellings(&difference{stored: &stored, wanted: &variant}) {
+			return false
+		}
+	}
+	return len(d.variants) > 0
 }
 
 // onlyBans reports whether adding a relationship of a kind can grant nothing, under any model.

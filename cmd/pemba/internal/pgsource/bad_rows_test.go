@@ -30,12 +30,59 @@ func TestWhatABadRowStores(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		rd.addBadRow(f.Rules[c.rule], key{r.Resource.ID, r.Subject.ID}, r, errors.New("misspelled"))
+		rd.addBadRow(f.Rules[c.rule], &row{key: key{r.Resource.ID, r.Subject.ID}}, r, errors.New("misspelled"))
 		var updates string
 		_, err = f.compare(t.Context(), "", rd, func(d difference) { updates += d.update() })
 		refusal := rd.checkSafe(f.Rules[c.rule])
 		if err != nil || updates != spelled(c.update) || (len(rd.keeping) == 1) != c.keeps || (refusal != nil) != c.refused {
 			t.Errorf("%s: updates %q, keeping %v, refusal %v, error %v", c.row, updates, rd.keeping, refusal, err)
+		}
+	}
+}
+
+func TestKeepingHidesNoRevocation(t *testing.T) {
+	const share = "doc:d#viewer@user:u"
+	const ban = "doc:d#banned@user:u"
+	const lock = "doc:d#locked@user:u"
+	const first = `[until:{"end":"2040-01-01T00:00:00Z"}]`
+	compiled, err := cli.StoredSchema{Text: `caveat until(now timestamp, end timestamp) { now < end }
+		definition user {}
+		definition doc {
+			relation viewer: user with until
+			relation banned: user | user with until
+			relation locked: user with until
+			permission view = viewer - banned - locked
+		}`}.Compile()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &Source{}
+	s.usage = usageOf(compiled)
+	for _, c := range []struct {
+		ids, update string
+		ends        []string
+		refused     bool
+	}{
+		{share, "", []string{"2040-01-01T01:00:00+01:00", "2050-01-01T00:00:00Z"}, false},
+		{share, "-" + share, []string{"2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z"}, false},
+		{ban, ban, []string{"2040-01-01T00:00:00Z", "2050-01-01T00:00:00Z"}, false},
+		{lock, "", []string{"2040-01-01T00:00:00Z", "2050-01-01T00:00:00Z"}, true},
+	} {
+		stored, err := parse(c.ids + first)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wanted := stored
+		wanted.Trait = nil
+		d := difference{stored: &stored, wanted: &wanted, line: c.ids, badRow: "duplicates"}
+		for _, end := range c.ends {
+			d.variants = append(d.variants, c.ids+`[until:{"end":"`+end+`"}]`)
+		}
+		var rd round
+		var updates string
+		s.settleBadRow(&rd, d, func(d difference) { updates += d.update() })
+		if updates != c.update || (len(rd.unsafe) > 0) != c.refused {
+			t.Errorf("%s until %v: updates %q, refusals %v", c.ids, c.ends, updates, rd.unsafe)
 		}
 	}
 }

@@ -30,17 +30,22 @@ func queryDigests(rules []*rule) (all []string) {
 // another query wrote those, so the likely mistake is the rule.
 func (rd *round) checkKept(r *rule) error {
 	kept := rd.kept[r.Gives]
-	if kept.count == 0 {
+	count := kept.count + kept.replaced
+	if count == 0 {
 		return nil
 	}
 	return fmt.Errorf("the first round cannot update %d relationships %s whose rows are bad, such as %s; "+
-		"correct the rule or the rows, or exclude the rows from the rule if their relationships should be deleted", kept.count, r.Gives, kept.example)
+		"correct the rule or the rows, or exclude the rows from the rule if their relationships should be deleted", count, r.Gives, kept.example)
 }
 
 // tryRules refuses rules whose first round would fail or keep a relationship. A script may be meant
 // for another database, so for one it only warns.
 func (s *Source) tryRules(ctx context.Context, rules *Rules, forScript bool) error {
 	reasons, err := s.fork().firstRoundProblems(ctx, rules)
+	if err != nil && forScript && ctx.Err() == nil {
+		s.Reporter.Note("warning: the rules were not tried: %v", err)
+		return nil
+	}
 	if err != nil {
 		return err
 	}
