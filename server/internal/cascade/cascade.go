@@ -3,7 +3,7 @@
 // An object is reached if a parent relation leads from it to the root, or to another reached
 // object. It is kept if it also has a parent that is not reached, or is kept. The root and all other
 // reached objects are deleted, so objects that only belong to each other in a cycle are too.
-// An expired relationship names no parent.
+// An expired relationship names no parent. Objects can also be reached from an owner: see owned.go.
 package cascade
 
 import (
@@ -29,6 +29,7 @@ type Config struct {
 	Now     time.Time
 	Root    engine.Object
 	Parents []*schema.Relation
+	Owning  []*schema.Relation // their subjects belong to their resource; not for a store
 
 	// Spares reports whether a relationship of the root belongs to another owner, and stays.
 	Spares func(*engine.Relationship) bool
@@ -51,18 +52,25 @@ type Set struct {
 	Kept   map[string]uint64     // by type
 	KeptBy []engine.Relationship // the parents of the first kept objects
 
+	Shared   map[string]uint64     // the objects that are kept because of owned.go, by type
+	SharedBy []engine.Relationship // a reference to each of the first
+	Owned    map[string]uint64     // the objects of the set that an owner has led to, by type
+
 	// Unlinked counts the deleted objects that only the journal leads to. Each sets it.
 	Unlinked uint64
 
 	journal spool.Dictionary // until Find
-	editors []Editor         // who has last decided the parents of each object, by number in the journal
+	listed  []journalEntry   // by number in the journal
 
 	reached   spool.Dictionary // the root, those of the journal, and then the others
 	journaled int
-	kept      []bool // by number
 
-	all, parents kinds
-	err          error
+	// By number. All but the first may be shorter, and then lack only false values.
+	kept, owned    []bool
+	shared, beyond []bool // of the kept ones; see listShared
+
+	all, parents, owning kinds
+	err                  error
 }
 
 // kinds lists the kinds of relationships by the type at either end.
@@ -89,7 +97,10 @@ func New(c Config) *Set {
 	for _, one := range c.Schemas {
 		relations = append(relations, one.Relations()...)
 	}
-	s := &Set{Config: c, Kept: map[string]uint64{}, all: kindsOf(relations), parents: kindsOf(c.Parents)}
+	s := &Set{
+		Config: c, Kept: map[string]uint64{}, Shared: map[string]uint64{}, Owned: map[string]uint64{},
+		all: kindsOf(relations), parents: kindsOf(c.Parents), owning: kindsOf(c.Owning),
+	}
 	s.journal.Config = c.Scratch
 	s.reached.Config = c.Scratch
 	s.reached.Add(c.Root.String())
@@ -118,48 +129,81 @@ func (s *Set) object(n int) engine.Object {
 func (s *Set) Find() error {
 	s.reachJournal()
 	for n := 0; n < s.reached.Len() && s.Err() == nil; n++ {
-		for link := range s.toObject(s.parents, s.object(n)) {
-			if link.Trait.Alive(s.Now) {
-				s.reached.Add(link.Resource.String())
-			}
-		}
+		o := s.object(n)
+		s.eachChild(o, func(child engine.Object) { s.reached.Add(child.String()) })
+		s.eachOwned(o, func(owned engine.Object) { s.markOwned(s.reached.Add(owned.String())) })
 	}
 	s.kept = make([]bool, s.reached.Len())
 	for n := 1; n < len(s.kept) && s.Err() == nil; n++ {
 		for link := range s.fromObject(s.parents, s.object(n)) {
-			if s.Rescues(&link) {
-				s.keep(link)
+			s.keep(link)
+		}
+		if len(s.Owning) > 0 && !s.kept[n] {
+			if reference, isShared := s.sharing(uint32(n)); isShared {
+				s.keep(reference)
 			}
+		}
+	}
+	if len(s.Owning) > 0 && slices.Contains(s.kept, true) {
+		s.listShared()
+	}
+	for n, kept := range s.kept {
+		if !kept && s.isOwned(uint32(n)) {
+			s.Owned[s.object(n).Type]++
 		}
 	}
 	return s.Err()
 }
 
-// keep keeps the resource of a link, and everything that belongs to it.
+// eachChild visits the objects that name an object as their parent.
+func (s *Set) eachChild(o engine.Object, visit func(engine.Object)) {
+	for link := range s.toObject(s.parents, o) {
+		if link.Trait.Alive(s.Now) {
+			visit(link.Resource)
+		}
+	}
+}
+
+// keep keeps the object that a relationship rescues, if any, and then all that this one rescues.
 func (s *Set) keep(first engine.Relationship) {
 	var todo []uint32
 	add := func(link engine.Relationship) {
-		n, _ := s.reached.Find(link.Resource.String())
-		s.kept[n] = true
-		s.Kept[link.Resource.Type]++
-		if len(s.KeptBy) < maxExamples {
-			s.KeptBy = append(s.KeptBy, link.Key())
+		o, isRescued := s.Rescued(&link)
+		if !isRescued {
+			return
 		}
+		n, _ := s.reached.Find(o.String())
+		s.kept[n] = true
+		s.Kept[o.Type]++
+		s.KeptBy = withExample(s.KeptBy, link)
 		todo = append(todo, n)
 	}
 	add(first)
 	for ; len(todo) > 0; todo = todo[1:] {
-		for link := range s.toObject(s.parents, s.object(int(todo[0]))) {
-			if s.Rescues(&link) {
-				add(link)
+		o := s.object(int(todo[0]))
+		for link := range s.toObject(s.parents, o) {
+			add(link)
+		}
+		if len(s.Owning) > 0 {
+			for r := range s.fromObject(s.all, o) {
+				add(r)
 			}
 		}
 	}
 }
 
-// Rescues reports whether a relationship gives a surviving parent to an object that would be deleted.
+// Rescues reports whether a relationship makes an object survive that would be deleted.
 func (s *Set) Rescues(r *engine.Relationship) bool {
-	return s.NamesParent(r) && r.Trait.Alive(s.Now) && r.Resource != s.Root && !s.Has(r.Subject.Object) && s.Has(r.Resource)
+	_, isRescued := s.Rescued(r)
+	return isRescued
+}
+
+// Rescued returns that object: the resource, which gets a surviving parent, or the subject, which is shared.
+func (s *Set) Rescued(r *engine.Relationship) (_ engine.Object, isRescued bool) {
+	if s.NamesParent(r) && r.Trait.Alive(s.Now) && r.Resource != s.Root && !s.Has(r.Subject.Object) && s.Has(r.Resource) {
+		return r.Resource, true
+	}
+	return r.Subject.Object, s.shares(r)
 }
 
 // NamesParent reports whether a relationship is a link of the cascade.
@@ -169,7 +213,7 @@ func (s *Set) NamesParent(r *engine.Relationship) bool {
 
 // Has reports whether an object is deleted.
 func (s *Set) Has(o engine.Object) bool {
-	if s.parents.byResource[o.Type] == nil {
+	if s.parents.byResource[o.Type] == nil && s.owning.bySubject[o.Type] == nil {
 		return o == s.Root
 	}
 	n, reached := s.reached.Find(o.String())
@@ -209,7 +253,8 @@ func (s *Set) Each(visit func(r engine.Relationship, own bool) error) (map[strin
 					continue
 				}
 				exists = true
-				linked = linked || (own && s.NamesParent(&r) && r.Trait.Alive(s.Now))
+				isLink := (own && s.NamesParent(&r)) || (!own && s.NamesOwned(&r))
+				linked = linked || (isLink && r.Trait.Alive(s.Now))
 				if !own && s.Has(r.Resource) {
 					continue
 				}

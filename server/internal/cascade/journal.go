@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/spool"
@@ -14,13 +15,23 @@ import (
 // A safe order may delete an object's link to its parent before its other relationships, such as
 // its bans. After an interruption, nothing would lead to that object. So a cascade of several
 // transactions first stores its objects in a journal, and removes that after its last transaction.
-// A page of the journal is a document with an array of "TYPE:ID".
+// A page of the journal is a document with an array of "TYPE:ID". An owned object has ownedMark in
+// front, because a reference that is added later must still keep it once its owner's link is deleted.
 //
 // The journal speaks for an object only while the cascade was the last to change its parents. After
 // an undo, for example, its links decide again.
 
 // JournalPrefix begins the keys of all journals.
 const JournalPrefix = "pemba/cascades/"
+
+// ownedMark begins no type. Only cascades with owning relations use it, which older releases refuse.
+const ownedMark = ">"
+
+// journalEntry is the state of an object of the journal.
+type journalEntry struct {
+	editor Editor // who has last decided its parents or owners
+	owned  bool
+}
 
 // pageBytes leaves room for one more id in a document.
 const pageBytes = 40 << 10
@@ -37,9 +48,10 @@ func (s *Set) Resume(page []byte) error {
 	if err := json.Unmarshal(page, &objects); err != nil {
 		return fmt.Errorf("reading the journal of an interrupted cascade: %w", err)
 	}
-	for _, o := range objects {
-		if int(s.journal.Add(o)) == len(s.editors) {
-			s.editors = append(s.editors, ByCascade)
+	for _, text := range objects {
+		o, owned := strings.CutPrefix(text, ownedMark)
+		if int(s.journal.Add(o)) == len(s.listed) {
+			s.listed = append(s.listed, journalEntry{ByCascade, owned})
 		}
 	}
 	return s.Err()
@@ -73,16 +85,26 @@ func (e Editor) then(next Editor) Editor {
 func (s *Set) Changed(r *engine.Relationship, by Editor) bool {
 	n, listed := s.journal.Find(r.Resource.String())
 	if listed && s.NamesParent(r) {
-		s.editors[n] = s.editors[n].then(by)
+		s.listed[n].editor = s.listed[n].editor.then(by)
+	}
+	if s.NamesOwned(r) {
+		if n, ownedListed := s.journal.Find(r.Subject.Object.String()); ownedListed {
+			s.listed[n].editor = s.listed[n].editor.then(by)
+			return true
+		}
 	}
 	return listed || r.Resource == s.Root
 }
 
 // reachJournal adds the objects for which the journal still speaks.
 func (s *Set) reachJournal() {
-	for n, editor := range s.editors {
-		if editor == ByCascade {
-			s.reached.Add(s.journal.At(uint32(n)))
+	for n, entry := range s.listed {
+		if entry.editor != ByCascade {
+			continue
+		}
+		number := s.reached.Add(s.journal.At(uint32(n)))
+		if entry.owned {
+			s.markOwned(number)
 		}
 	}
 	s.journaled = s.reached.Len()
@@ -98,7 +120,7 @@ func (s *Set) NewPages() iter.Seq2[[]byte, error] {
 			for size := 0; size < pageBytes && s.journaled < len(s.kept); s.journaled++ {
 				if !s.kept[s.journaled] {
 					// The ids of a store can need escapes, which take up to six times the space.
-					o, _ := json.Marshal(s.reached.At(uint32(s.journaled))) // every string has an encoding
+					o, _ := json.Marshal(s.journalText(uint32(s.journaled))) // every string has an encoding
 					objects = append(objects, o)
 					size += len(o) + len(",")
 				}
@@ -108,4 +130,11 @@ func (s *Set) NewPages() iter.Seq2[[]byte, error] {
 			}
 		}
 	}
+}
+
+func (s *Set) journalText(n uint32) string {
+	if s.isOwned(n) {
+		return ownedMark + s.reached.At(n)
+	}
+	return s.reached.At(n)
 }

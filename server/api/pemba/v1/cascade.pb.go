@@ -28,8 +28,17 @@ const (
 type Cascade struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Object *v1.ObjectReference    `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"`
-	// relations lead from an object to its parent, as TYPE#RELATION; at least one.
-	Relations     []string `protobuf:"bytes,2,rep,name=relations,proto3" json:"relations,omitempty"`
+	// relations lead from an object to its parent, as TYPE#RELATION; at least one, unless owns is set.
+	Relations []string `protobuf:"bytes,2,rep,name=relations,proto3" json:"relations,omitempty"`
+	// owns are relations whose subjects belong to their resource, as TYPE#RELATION, such as
+	// project#binding. Such a subject is shared if an object outside the cascade refers to it. It is
+	// then kept, and nothing is followed through it. This is for the main schema only.
+	//
+	// With owns, relations must be empty, and parents takes its place. A server before 0.11.0 then
+	// refuses the request, which it would otherwise apply without owns.
+	Owns []string `protobuf:"bytes,3,rep,name=owns,proto3" json:"owns,omitempty"`
+	// parents is relations for a cascade with owns. It may be empty.
+	Parents       []string `protobuf:"bytes,4,rep,name=parents,proto3" json:"parents,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -74,6 +83,20 @@ func (x *Cascade) GetObject() *v1.ObjectReference {
 func (x *Cascade) GetRelations() []string {
 	if x != nil {
 		return x.Relations
+	}
+	return nil
+}
+
+func (x *Cascade) GetOwns() []string {
+	if x != nil {
+		return x.Owns
+	}
+	return nil
+}
+
+func (x *Cascade) GetParents() []string {
+	if x != nil {
+		return x.Parents
 	}
 	return nil
 }
@@ -247,7 +270,9 @@ type CascadePlan struct {
 	// have left the object since, so deleting them requires expected_digest.
 	Unlinked uint64 `protobuf:"varint,10,opt,name=unlinked,proto3" json:"unlinked,omitempty"`
 	// member is set by DeleteWithin, which deletes no objects.
-	Member        *MemberPlan `protobuf:"bytes,11,opt,name=member,proto3" json:"member,omitempty"`
+	Member *MemberPlan `protobuf:"bytes,11,opt,name=member,proto3" json:"member,omitempty"`
+	// ownership is set in the main schema.
+	Ownership     *Ownership `protobuf:"bytes,12,opt,name=ownership,proto3" json:"ownership,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -355,6 +380,13 @@ func (x *CascadePlan) GetUnlinked() uint64 {
 func (x *CascadePlan) GetMember() *MemberPlan {
 	if x != nil {
 		return x.Member
+	}
+	return nil
+}
+
+func (x *CascadePlan) GetOwnership() *Ownership {
+	if x != nil {
+		return x.Ownership
 	}
 	return nil
 }
@@ -554,7 +586,10 @@ type MemberPlan struct {
 	Unfollowed []*RelationshipGroup `protobuf:"bytes,5,rep,name=unfollowed,proto3" json:"unfollowed,omitempty"`
 	// lifted are not kept. This plan deletes them because they can grant access, but an exclusion
 	// subtracts their relation too. So a ban may be gone if the member returns.
-	Lifted        []*RelationshipGroup `protobuf:"bytes,6,rep,name=lifted,proto3" json:"lifted,omitempty"`
+	Lifted []*RelationshipGroup `protobuf:"bytes,6,rep,name=lifted,proto3" json:"lifted,omitempty"`
+	// unlinked are on objects that belong to no tenant: their type is in the cascade, but they have no
+	// parent or owner.
+	Unlinked      []*RelationshipGroup `protobuf:"bytes,7,rep,name=unlinked,proto3" json:"unlinked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -627,6 +662,13 @@ func (x *MemberPlan) GetUnfollowed() []*RelationshipGroup {
 func (x *MemberPlan) GetLifted() []*RelationshipGroup {
 	if x != nil {
 		return x.Lifted
+	}
+	return nil
+}
+
+func (x *MemberPlan) GetUnlinked() []*RelationshipGroup {
+	if x != nil {
+		return x.Unlinked
 	}
 	return nil
 }
@@ -900,6 +942,7 @@ type CascadeSummary struct {
 	Outbound []*RelationshipGroup `protobuf:"bytes,5,rep,name=outbound,proto3" json:"outbound,omitempty"`
 	// inbound lead from objects outside the cascade to its objects.
 	Inbound       []*RelationshipGroup `protobuf:"bytes,6,rep,name=inbound,proto3" json:"inbound,omitempty"`
+	Ownership     *Ownership           `protobuf:"bytes,7,opt,name=ownership,proto3" json:"ownership,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -976,14 +1019,97 @@ func (x *CascadeSummary) GetInbound() []*RelationshipGroup {
 	return nil
 }
 
+func (x *CascadeSummary) GetOwnership() *Ownership {
+	if x != nil {
+		return x.Ownership
+	}
+	return nil
+}
+
+// Ownership describes the objects to which a cascade's objects point.
+type Ownership struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// owned counts, by type, the cascade's objects that Cascade.owns has led to.
+	Owned map[string]uint64 `protobuf:"bytes,1,rep,name=owned,proto3" json:"owned,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// shared counts, by type, those that are kept because an object outside the cascade refers to them.
+	Shared map[string]uint64 `protobuf:"bytes,2,rep,name=shared,proto3" json:"shared,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// shared_by has, for the first 100 of them, such a reference.
+	SharedBy []*v1.Relationship `protobuf:"bytes,3,rep,name=shared_by,json=sharedBy,proto3" json:"shared_by,omitempty"`
+	// unowned lead to objects that stay although only the cascade's objects refer to them. Their
+	// relations may be missing from Cascade.owns.
+	Unowned       []*RelationshipGroup `protobuf:"bytes,4,rep,name=unowned,proto3" json:"unowned,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Ownership) Reset() {
+	*x = Ownership{}
+	mi := &file_pemba_v1_cascade_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Ownership) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Ownership) ProtoMessage() {}
+
+func (x *Ownership) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_cascade_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Ownership.ProtoReflect.Descriptor instead.
+func (*Ownership) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_cascade_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Ownership) GetOwned() map[string]uint64 {
+	if x != nil {
+		return x.Owned
+	}
+	return nil
+}
+
+func (x *Ownership) GetShared() map[string]uint64 {
+	if x != nil {
+		return x.Shared
+	}
+	return nil
+}
+
+func (x *Ownership) GetSharedBy() []*v1.Relationship {
+	if x != nil {
+		return x.SharedBy
+	}
+	return nil
+}
+
+func (x *Ownership) GetUnowned() []*RelationshipGroup {
+	if x != nil {
+		return x.Unowned
+	}
+	return nil
+}
+
 var File_pemba_v1_cascade_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_cascade_proto_rawDesc = "" +
 	"\n" +
-	"\x16pemba/v1/cascade.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1apemba/v1/change_plan.proto\"`\n" +
+	"\x16pemba/v1/cascade.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1apemba/v1/change_plan.proto\"\x8e\x01\n" +
 	"\aCascade\x127\n" +
 	"\x06object\x18\x01 \x01(\v2\x1f.authzed.api.v1.ObjectReferenceR\x06object\x12\x1c\n" +
-	"\trelations\x18\x02 \x03(\tR\trelations\"\x85\x01\n" +
+	"\trelations\x18\x02 \x03(\tR\trelations\x12\x12\n" +
+	"\x04owns\x18\x03 \x03(\tR\x04owns\x12\x18\n" +
+	"\aparents\x18\x04 \x03(\tR\aparents\"\x85\x01\n" +
 	"\x14DeleteCascadeRequest\x12+\n" +
 	"\acascade\x18\x01 \x01(\v2\x11.pemba.v1.CascadeR\acascade\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12'\n" +
@@ -994,7 +1120,7 @@ const file_pemba_v1_cascade_proto_rawDesc = "" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x1a\n" +
 	"\bcomplete\x18\x04 \x01(\bR\bcomplete\x127\n" +
 	"\n" +
-	"deleted_at\x18\x05 \x01(\v2\x18.authzed.api.v1.ZedTokenR\tdeletedAt\"\xf8\x04\n" +
+	"deleted_at\x18\x05 \x01(\v2\x18.authzed.api.v1.ZedTokenR\tdeletedAt\"\xab\x05\n" +
 	"\vCascadePlan\x12<\n" +
 	"\aobjects\x18\x01 \x03(\v2\".pemba.v1.CascadePlan.ObjectsEntryR\aobjects\x12$\n" +
 	"\rrelationships\x18\x02 \x01(\x04R\rrelationships\x123\n" +
@@ -1007,7 +1133,8 @@ const file_pemba_v1_cascade_proto_rawDesc = "" +
 	"\asevered\x18\t \x03(\v2\x16.pemba.v1.SeveredLinksR\asevered\x12\x1a\n" +
 	"\bunlinked\x18\n" +
 	" \x01(\x04R\bunlinked\x12,\n" +
-	"\x06member\x18\v \x01(\v2\x14.pemba.v1.MemberPlanR\x06member\x1a:\n" +
+	"\x06member\x18\v \x01(\v2\x14.pemba.v1.MemberPlanR\x06member\x121\n" +
+	"\townership\x18\f \x01(\v2\x13.pemba.v1.OwnershipR\townership\x1a:\n" +
 	"\fObjectsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a7\n" +
@@ -1027,7 +1154,7 @@ const file_pemba_v1_cascade_proto_rawDesc = "" +
 	"membership\x18\x01 \x01(\v2\x14.pemba.v1.MembershipR\n" +
 	"membership\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12'\n" +
-	"\x0fexpected_digest\x18\x03 \x01(\tR\x0eexpectedDigest\"\x9e\x03\n" +
+	"\x0fexpected_digest\x18\x03 \x01(\tR\x0eexpectedDigest\"\xd7\x03\n" +
 	"\n" +
 	"MemberPlan\x12/\n" +
 	"\x04bans\x18\x01 \x03(\v2\x1b.pemba.v1.RelationshipGroupR\x04bans\x123\n" +
@@ -1037,7 +1164,8 @@ const file_pemba_v1_cascade_proto_rawDesc = "" +
 	"\n" +
 	"unfollowed\x18\x05 \x03(\v2\x1b.pemba.v1.RelationshipGroupR\n" +
 	"unfollowed\x123\n" +
-	"\x06lifted\x18\x06 \x03(\v2\x1b.pemba.v1.RelationshipGroupR\x06lifted\x1a<\n" +
+	"\x06lifted\x18\x06 \x03(\v2\x1b.pemba.v1.RelationshipGroupR\x06lifted\x127\n" +
+	"\bunlinked\x18\a \x03(\v2\x1b.pemba.v1.RelationshipGroupR\bunlinked\x1a<\n" +
 	"\x0eUnreachedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x8f\x01\n" +
@@ -1062,18 +1190,31 @@ const file_pemba_v1_cascade_proto_rawDesc = "" +
 	"\bown_only\x18\x04 \x01(\bR\aownOnly\"\x8d\x01\n" +
 	"\x13ReadCascadeResponse\x12B\n" +
 	"\rrelationships\x18\x01 \x03(\v2\x1c.authzed.api.v1.RelationshipR\rrelationships\x122\n" +
-	"\asummary\x18\x02 \x01(\v2\x18.pemba.v1.CascadeSummaryR\asummary\"\xd8\x03\n" +
+	"\asummary\x18\x02 \x01(\v2\x18.pemba.v1.CascadeSummaryR\asummary\"\x8b\x04\n" +
 	"\x0eCascadeSummary\x121\n" +
 	"\aread_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x12?\n" +
 	"\aobjects\x18\x02 \x03(\v2%.pemba.v1.CascadeSummary.ObjectsEntryR\aobjects\x126\n" +
 	"\x04kept\x18\x03 \x03(\v2\".pemba.v1.CascadeSummary.KeptEntryR\x04kept\x125\n" +
 	"\akept_by\x18\x04 \x03(\v2\x1c.authzed.api.v1.RelationshipR\x06keptBy\x127\n" +
 	"\boutbound\x18\x05 \x03(\v2\x1b.pemba.v1.RelationshipGroupR\boutbound\x125\n" +
-	"\ainbound\x18\x06 \x03(\v2\x1b.pemba.v1.RelationshipGroupR\ainbound\x1a:\n" +
+	"\ainbound\x18\x06 \x03(\v2\x1b.pemba.v1.RelationshipGroupR\ainbound\x121\n" +
+	"\townership\x18\a \x01(\v2\x13.pemba.v1.OwnershipR\townership\x1a:\n" +
 	"\fObjectsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a7\n" +
 	"\tKeptEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xe1\x02\n" +
+	"\tOwnership\x124\n" +
+	"\x05owned\x18\x01 \x03(\v2\x1e.pemba.v1.Ownership.OwnedEntryR\x05owned\x127\n" +
+	"\x06shared\x18\x02 \x03(\v2\x1f.pemba.v1.Ownership.SharedEntryR\x06shared\x129\n" +
+	"\tshared_by\x18\x03 \x03(\v2\x1c.authzed.api.v1.RelationshipR\bsharedBy\x125\n" +
+	"\aunowned\x18\x04 \x03(\v2\x1b.pemba.v1.RelationshipGroupR\aunowned\x1a8\n" +
+	"\n" +
+	"OwnedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a9\n" +
+	"\vSharedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01B:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
 
@@ -1089,7 +1230,7 @@ func file_pemba_v1_cascade_proto_rawDescGZIP() []byte {
 	return file_pemba_v1_cascade_proto_rawDescData
 }
 
-var file_pemba_v1_cascade_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_pemba_v1_cascade_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_pemba_v1_cascade_proto_goTypes = []any{
 	(*Cascade)(nil),               // 0: pemba.v1.Cascade
 	(*DeleteCascadeRequest)(nil),  // 1: pemba.v1.DeleteCascadeRequest
@@ -1104,56 +1245,66 @@ var file_pemba_v1_cascade_proto_goTypes = []any{
 	(*ReadCascadeRequest)(nil),    // 10: pemba.v1.ReadCascadeRequest
 	(*ReadCascadeResponse)(nil),   // 11: pemba.v1.ReadCascadeResponse
 	(*CascadeSummary)(nil),        // 12: pemba.v1.CascadeSummary
-	nil,                           // 13: pemba.v1.CascadePlan.ObjectsEntry
-	nil,                           // 14: pemba.v1.CascadePlan.KeptEntry
-	nil,                           // 15: pemba.v1.MemberPlan.UnreachedEntry
-	nil,                           // 16: pemba.v1.CascadeSummary.ObjectsEntry
-	nil,                           // 17: pemba.v1.CascadeSummary.KeptEntry
-	(*v1.ObjectReference)(nil),    // 18: authzed.api.v1.ObjectReference
-	(*v1.ZedToken)(nil),           // 19: authzed.api.v1.ZedToken
-	(*v1.Relationship)(nil),       // 20: authzed.api.v1.Relationship
-	(*ChangePlan)(nil),            // 21: pemba.v1.ChangePlan
-	(*v1.Consistency)(nil),        // 22: authzed.api.v1.Consistency
-	(*v1.RelationshipFilter)(nil), // 23: authzed.api.v1.RelationshipFilter
+	(*Ownership)(nil),             // 13: pemba.v1.Ownership
+	nil,                           // 14: pemba.v1.CascadePlan.ObjectsEntry
+	nil,                           // 15: pemba.v1.CascadePlan.KeptEntry
+	nil,                           // 16: pemba.v1.MemberPlan.UnreachedEntry
+	nil,                           // 17: pemba.v1.CascadeSummary.ObjectsEntry
+	nil,                           // 18: pemba.v1.CascadeSummary.KeptEntry
+	nil,                           // 19: pemba.v1.Ownership.OwnedEntry
+	nil,                           // 20: pemba.v1.Ownership.SharedEntry
+	(*v1.ObjectReference)(nil),    // 21: authzed.api.v1.ObjectReference
+	(*v1.ZedToken)(nil),           // 22: authzed.api.v1.ZedToken
+	(*v1.Relationship)(nil),       // 23: authzed.api.v1.Relationship
+	(*ChangePlan)(nil),            // 24: pemba.v1.ChangePlan
+	(*v1.Consistency)(nil),        // 25: authzed.api.v1.Consistency
+	(*v1.RelationshipFilter)(nil), // 26: authzed.api.v1.RelationshipFilter
 }
 var file_pemba_v1_cascade_proto_depIdxs = []int32{
-	18, // 0: pemba.v1.Cascade.object:type_name -> authzed.api.v1.ObjectReference
+	21, // 0: pemba.v1.Cascade.object:type_name -> authzed.api.v1.ObjectReference
 	0,  // 1: pemba.v1.DeleteCascadeRequest.cascade:type_name -> pemba.v1.Cascade
 	3,  // 2: pemba.v1.DeleteCascadeResponse.plan:type_name -> pemba.v1.CascadePlan
-	19, // 3: pemba.v1.DeleteCascadeResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
-	13, // 4: pemba.v1.CascadePlan.objects:type_name -> pemba.v1.CascadePlan.ObjectsEntry
-	14, // 5: pemba.v1.CascadePlan.kept:type_name -> pemba.v1.CascadePlan.KeptEntry
-	20, // 6: pemba.v1.CascadePlan.kept_by:type_name -> authzed.api.v1.Relationship
-	21, // 7: pemba.v1.CascadePlan.change:type_name -> pemba.v1.ChangePlan
+	22, // 3: pemba.v1.DeleteCascadeResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
+	14, // 4: pemba.v1.CascadePlan.objects:type_name -> pemba.v1.CascadePlan.ObjectsEntry
+	15, // 5: pemba.v1.CascadePlan.kept:type_name -> pemba.v1.CascadePlan.KeptEntry
+	23, // 6: pemba.v1.CascadePlan.kept_by:type_name -> authzed.api.v1.Relationship
+	24, // 7: pemba.v1.CascadePlan.change:type_name -> pemba.v1.ChangePlan
 	4,  // 8: pemba.v1.CascadePlan.severed:type_name -> pemba.v1.SeveredLinks
 	7,  // 9: pemba.v1.CascadePlan.member:type_name -> pemba.v1.MemberPlan
-	20, // 10: pemba.v1.SeveredLinks.examples:type_name -> authzed.api.v1.Relationship
-	18, // 11: pemba.v1.Membership.member:type_name -> authzed.api.v1.ObjectReference
-	0,  // 12: pemba.v1.Membership.within:type_name -> pemba.v1.Cascade
-	5,  // 13: pemba.v1.DeleteWithinRequest.membership:type_name -> pemba.v1.Membership
-	8,  // 14: pemba.v1.MemberPlan.bans:type_name -> pemba.v1.RelationshipGroup
-	8,  // 15: pemba.v1.MemberPlan.shared:type_name -> pemba.v1.RelationshipGroup
-	15, // 16: pemba.v1.MemberPlan.unreached:type_name -> pemba.v1.MemberPlan.UnreachedEntry
-	9,  // 17: pemba.v1.MemberPlan.remaining:type_name -> pemba.v1.RemainingAccess
-	8,  // 18: pemba.v1.MemberPlan.unfollowed:type_name -> pemba.v1.RelationshipGroup
-	8,  // 19: pemba.v1.MemberPlan.lifted:type_name -> pemba.v1.RelationshipGroup
-	20, // 20: pemba.v1.RelationshipGroup.examples:type_name -> authzed.api.v1.Relationship
-	22, // 21: pemba.v1.ReadCascadeRequest.consistency:type_name -> authzed.api.v1.Consistency
-	0,  // 22: pemba.v1.ReadCascadeRequest.cascade:type_name -> pemba.v1.Cascade
-	23, // 23: pemba.v1.ReadCascadeRequest.filter:type_name -> authzed.api.v1.RelationshipFilter
-	20, // 24: pemba.v1.ReadCascadeResponse.relationships:type_name -> authzed.api.v1.Relationship
-	12, // 25: pemba.v1.ReadCascadeResponse.summary:type_name -> pemba.v1.CascadeSummary
-	19, // 26: pemba.v1.CascadeSummary.read_at:type_name -> authzed.api.v1.ZedToken
-	16, // 27: pemba.v1.CascadeSummary.objects:type_name -> pemba.v1.CascadeSummary.ObjectsEntry
-	17, // 28: pemba.v1.CascadeSummary.kept:type_name -> pemba.v1.CascadeSummary.KeptEntry
-	20, // 29: pemba.v1.CascadeSummary.kept_by:type_name -> authzed.api.v1.Relationship
-	8,  // 30: pemba.v1.CascadeSummary.outbound:type_name -> pemba.v1.RelationshipGroup
-	8,  // 31: pemba.v1.CascadeSummary.inbound:type_name -> pemba.v1.RelationshipGroup
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	13, // 10: pemba.v1.CascadePlan.ownership:type_name -> pemba.v1.Ownership
+	23, // 11: pemba.v1.SeveredLinks.examples:type_name -> authzed.api.v1.Relationship
+	21, // 12: pemba.v1.Membership.member:type_name -> authzed.api.v1.ObjectReference
+	0,  // 13: pemba.v1.Membership.within:type_name -> pemba.v1.Cascade
+	5,  // 14: pemba.v1.DeleteWithinRequest.membership:type_name -> pemba.v1.Membership
+	8,  // 15: pemba.v1.MemberPlan.bans:type_name -> pemba.v1.RelationshipGroup
+	8,  // 16: pemba.v1.MemberPlan.shared:type_name -> pemba.v1.RelationshipGroup
+	16, // 17: pemba.v1.MemberPlan.unreached:type_name -> pemba.v1.MemberPlan.UnreachedEntry
+	9,  // 18: pemba.v1.MemberPlan.remaining:type_name -> pemba.v1.RemainingAccess
+	8,  // 19: pemba.v1.MemberPlan.unfollowed:type_name -> pemba.v1.RelationshipGroup
+	8,  // 20: pemba.v1.MemberPlan.lifted:type_name -> pemba.v1.RelationshipGroup
+	8,  // 21: pemba.v1.MemberPlan.unlinked:type_name -> pemba.v1.RelationshipGroup
+	23, // 22: pemba.v1.RelationshipGroup.examples:type_name -> authzed.api.v1.Relationship
+	25, // 23: pemba.v1.ReadCascadeRequest.consistency:type_name -> authzed.api.v1.Consistency
+	0,  // 24: pemba.v1.ReadCascadeRequest.cascade:type_name -> pemba.v1.Cascade
+	26, // 25: pemba.v1.ReadCascadeRequest.filter:type_name -> authzed.api.v1.RelationshipFilter
+	23, // 26: pemba.v1.ReadCascadeResponse.relationships:type_name -> authzed.api.v1.Relationship
+	12, // 27: pemba.v1.ReadCascadeResponse.summary:type_name -> pemba.v1.CascadeSummary
+	22, // 28: pemba.v1.CascadeSummary.read_at:type_name -> authzed.api.v1.ZedToken
+	17, // 29: pemba.v1.CascadeSummary.objects:type_name -> pemba.v1.CascadeSummary.ObjectsEntry
+	18, // 30: pemba.v1.CascadeSummary.kept:type_name -> pemba.v1.CascadeSummary.KeptEntry
+	23, // 31: pemba.v1.CascadeSummary.kept_by:type_name -> authzed.api.v1.Relationship
+	8,  // 32: pemba.v1.CascadeSummary.outbound:type_name -> pemba.v1.RelationshipGroup
+	8,  // 33: pemba.v1.CascadeSummary.inbound:type_name -> pemba.v1.RelationshipGroup
+	13, // 34: pemba.v1.CascadeSummary.ownership:type_name -> pemba.v1.Ownership
+	19, // 35: pemba.v1.Ownership.owned:type_name -> pemba.v1.Ownership.OwnedEntry
+	20, // 36: pemba.v1.Ownership.shared:type_name -> pemba.v1.Ownership.SharedEntry
+	23, // 37: pemba.v1.Ownership.shared_by:type_name -> authzed.api.v1.Relationship
+	8,  // 38: pemba.v1.Ownership.unowned:type_name -> pemba.v1.RelationshipGroup
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_cascade_proto_init() }
@@ -1168,7 +1319,7 @@ func file_pemba_v1_cascade_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_cascade_proto_rawDesc), len(file_pemba_v1_cascade_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -27,11 +27,30 @@ export declare type Cascade = Message<"pemba.v1.Cascade"> & {
   object?: ObjectReference;
 
   /**
-   * relations lead from an object to its parent, as TYPE#RELATION; at least one.
+   * relations lead from an object to its parent, as TYPE#RELATION; at least one, unless owns is set.
    *
    * @generated from field: repeated string relations = 2;
    */
   relations: string[];
+
+  /**
+   * owns are relations whose subjects belong to their resource, as TYPE#RELATION, such as
+   * project#binding. Such a subject is shared if an object outside the cascade refers to it. It is
+   * then kept, and nothing is followed through it. This is for the main schema only.
+   *
+   * With owns, relations must be empty, and parents takes its place. A server before 0.11.0 then
+   * refuses the request, which it would otherwise apply without owns.
+   *
+   * @generated from field: repeated string owns = 3;
+   */
+  owns: string[];
+
+  /**
+   * parents is relations for a cascade with owns. It may be empty.
+   *
+   * @generated from field: repeated string parents = 4;
+   */
+  parents: string[];
 };
 
 /**
@@ -46,11 +65,30 @@ export declare type CascadeJson = {
   object?: ObjectReferenceJson;
 
   /**
-   * relations lead from an object to its parent, as TYPE#RELATION; at least one.
+   * relations lead from an object to its parent, as TYPE#RELATION; at least one, unless owns is set.
    *
    * @generated from field: repeated string relations = 2;
    */
   relations?: string[];
+
+  /**
+   * owns are relations whose subjects belong to their resource, as TYPE#RELATION, such as
+   * project#binding. Such a subject is shared if an object outside the cascade refers to it. It is
+   * then kept, and nothing is followed through it. This is for the main schema only.
+   *
+   * With owns, relations must be empty, and parents takes its place. A server before 0.11.0 then
+   * refuses the request, which it would otherwise apply without owns.
+   *
+   * @generated from field: repeated string owns = 3;
+   */
+  owns?: string[];
+
+  /**
+   * parents is relations for a cascade with owns. It may be empty.
+   *
+   * @generated from field: repeated string parents = 4;
+   */
+  parents?: string[];
 };
 
 /**
@@ -283,6 +321,13 @@ export declare type CascadePlan = Message<"pemba.v1.CascadePlan"> & {
    * @generated from field: pemba.v1.MemberPlan member = 11;
    */
   member?: MemberPlan;
+
+  /**
+   * ownership is set in the main schema.
+   *
+   * @generated from field: pemba.v1.Ownership ownership = 12;
+   */
+  ownership?: Ownership;
 };
 
 /**
@@ -365,6 +410,13 @@ export declare type CascadePlanJson = {
    * @generated from field: pemba.v1.MemberPlan member = 11;
    */
   member?: MemberPlanJson;
+
+  /**
+   * ownership is set in the main schema.
+   *
+   * @generated from field: pemba.v1.Ownership ownership = 12;
+   */
+  ownership?: OwnershipJson;
 };
 
 /**
@@ -575,6 +627,14 @@ export declare type MemberPlan = Message<"pemba.v1.MemberPlan"> & {
    * @generated from field: repeated pemba.v1.RelationshipGroup lifted = 6;
    */
   lifted: RelationshipGroup[];
+
+  /**
+   * unlinked are on objects that belong to no tenant: their type is in the cascade, but they have no
+   * parent or owner.
+   *
+   * @generated from field: repeated pemba.v1.RelationshipGroup unlinked = 7;
+   */
+  unlinked: RelationshipGroup[];
 };
 
 /**
@@ -629,6 +689,14 @@ export declare type MemberPlanJson = {
    * @generated from field: repeated pemba.v1.RelationshipGroup lifted = 6;
    */
   lifted?: RelationshipGroupJson[];
+
+  /**
+   * unlinked are on objects that belong to no tenant: their type is in the cascade, but they have no
+   * parent or owner.
+   *
+   * @generated from field: repeated pemba.v1.RelationshipGroup unlinked = 7;
+   */
+  unlinked?: RelationshipGroupJson[];
 };
 
 /**
@@ -918,6 +986,11 @@ export declare type CascadeSummary = Message<"pemba.v1.CascadeSummary"> & {
    * @generated from field: repeated pemba.v1.RelationshipGroup inbound = 6;
    */
   inbound: RelationshipGroup[];
+
+  /**
+   * @generated from field: pemba.v1.Ownership ownership = 7;
+   */
+  ownership?: Ownership;
 };
 
 /**
@@ -963,6 +1036,11 @@ export declare type CascadeSummaryJson = {
    * @generated from field: repeated pemba.v1.RelationshipGroup inbound = 6;
    */
   inbound?: RelationshipGroupJson[];
+
+  /**
+   * @generated from field: pemba.v1.Ownership ownership = 7;
+   */
+  ownership?: OwnershipJson;
 };
 
 /**
@@ -970,4 +1048,82 @@ export declare type CascadeSummaryJson = {
  * Use `create(CascadeSummarySchema)` to create a new message.
  */
 export declare const CascadeSummarySchema: GenMessage<CascadeSummary, {jsonType: CascadeSummaryJson}>;
+
+/**
+ * Ownership describes the objects to which a cascade's objects point.
+ *
+ * @generated from message pemba.v1.Ownership
+ */
+export declare type Ownership = Message<"pemba.v1.Ownership"> & {
+  /**
+   * owned counts, by type, the cascade's objects that Cascade.owns has led to.
+   *
+   * @generated from field: map<string, uint64> owned = 1;
+   */
+  owned: { [key: string]: bigint };
+
+  /**
+   * shared counts, by type, those that are kept because an object outside the cascade refers to them.
+   *
+   * @generated from field: map<string, uint64> shared = 2;
+   */
+  shared: { [key: string]: bigint };
+
+  /**
+   * shared_by has, for the first 100 of them, such a reference.
+   *
+   * @generated from field: repeated authzed.api.v1.Relationship shared_by = 3;
+   */
+  sharedBy: Relationship[];
+
+  /**
+   * unowned lead to objects that stay although only the cascade's objects refer to them. Their
+   * relations may be missing from Cascade.owns.
+   *
+   * @generated from field: repeated pemba.v1.RelationshipGroup unowned = 4;
+   */
+  unowned: RelationshipGroup[];
+};
+
+/**
+ * Ownership describes the objects to which a cascade's objects point.
+ *
+ * @generated from message pemba.v1.Ownership
+ */
+export declare type OwnershipJson = {
+  /**
+   * owned counts, by type, the cascade's objects that Cascade.owns has led to.
+   *
+   * @generated from field: map<string, uint64> owned = 1;
+   */
+  owned?: { [key: string]: string };
+
+  /**
+   * shared counts, by type, those that are kept because an object outside the cascade refers to them.
+   *
+   * @generated from field: map<string, uint64> shared = 2;
+   */
+  shared?: { [key: string]: string };
+
+  /**
+   * shared_by has, for the first 100 of them, such a reference.
+   *
+   * @generated from field: repeated authzed.api.v1.Relationship shared_by = 3;
+   */
+  sharedBy?: RelationshipJson[];
+
+  /**
+   * unowned lead to objects that stay although only the cascade's objects refer to them. Their
+   * relations may be missing from Cascade.owns.
+   *
+   * @generated from field: repeated pemba.v1.RelationshipGroup unowned = 4;
+   */
+  unowned?: RelationshipGroupJson[];
+};
+
+/**
+ * Describes the message pemba.v1.Ownership.
+ * Use `create(OwnershipSchema)` to create a new message.
+ */
+export declare const OwnershipSchema: GenMessage<Ownership, {jsonType: OwnershipJson}>;
 

@@ -1,0 +1,179 @@
+package cascade
+
+import (
+	"slices"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/effect"
+)
+
+// An owning relation is a link that points down: its subjects belong to its resource, as a project's
+// role bindings do. Such an object does not name its tenant, so only the references to it can show
+// whose it is.
+//
+// Invariants:
+//
+//   - An owned object is shared, and so kept, if a surviving object has any relationship to it.
+//   - Any object is shared if a surviving object owns it, however it was reached.
+//   - What only a shared object leads to is neither deleted nor listed.
+//
+// So naming a relation by mistake, such as that to a global role, takes nothing that another tenant uses.
+
+// NamesOwned reports whether a relationship is a link from an owner. A wildcard is no object, and
+// another tenant is never owned, except by its own type, as in a hierarchy of organizations.
+func (s *Set) NamesOwned(r *engine.Relationship) bool {
+	isTenant := r.Subject.Type == s.Root.Type && r.Resource.Type != s.Root.Type
+	return !r.Subject.IsWildcard() && !isTenant &&
+		slices.ContainsFunc(s.owning.byResource[r.Resource.Type], func(k effect.Kind) bool { return k.Relation == r.Relation })
+}
+
+// eachOwned visits the objects that an object owns.
+func (s *Set) eachOwned(o engine.Object, visit func(engine.Object)) {
+	if s.owning.byResource[o.Type] == nil {
+		return
+	}
+	for link := range s.fromObject(s.owning, o) {
+		if link.Trait.Alive(s.Now) && s.NamesOwned(&link) {
+			visit(link.Subject.Object)
+		}
+	}
+}
+
+func (s *Set) markOwned(n uint32) {
+	if missing := int(n) + 1 - len(s.owned); missing > 0 {
+		s.owned = append(s.owned, make([]bool, missing)...)
+	}
+	s.owned[n] = true
+}
+
+func (s *Set) isOwned(n uint32) bool { return n > 0 && int(n) < len(s.owned) && s.owned[n] }
+
+// shares reports whether a relationship of a surviving object keeps its subject, which would be deleted.
+func (s *Set) shares(r *engine.Relationship) bool {
+	if s.owning.bySubject[r.Subject.Type] == nil || !s.Has(r.Subject.Object) {
+		return false
+	}
+	n, _ := s.reached.Find(r.Subject.Object.String())
+	return n > 0 && s.isReference(r, n)
+}
+
+// isReference reports whether a relationship to the reached object n shares it.
+func (s *Set) isReference(r *engine.Relationship, n uint32) bool {
+	return r.Trait.Alive(s.Now) && (s.isOwned(n) || s.NamesOwned(r)) && !s.Has(r.Resource)
+}
+
+// sharing returns a relationship that shares a reached object, if there is one.
+func (s *Set) sharing(n uint32) (_ engine.Relationship, found bool) {
+	o := s.object(int(n))
+	if s.owning.bySubject[o.Type] != nil {
+		for r := range s.toObject(s.all, o) {
+			if s.isReference(&r, n) {
+				return r, true
+			}
+		}
+	}
+	return engine.Relationship{}, false
+}
+
+// listShared lists the kept objects again, without those that only a shared object leads to.
+func (s *Set) listShared() {
+	clear(s.Kept)
+	s.KeptBy = nil
+	s.beyond = slices.Clone(s.kept)
+	var todo []uint32
+	add := func(o engine.Object) {
+		if n, _ := s.reached.Find(o.String()); s.beyond[n] {
+			s.beyond[n] = false
+			todo = append(todo, n)
+		}
+	}
+	for n := 0; n < len(s.kept) && s.Err() == nil; n++ {
+		if !s.kept[n] {
+			s.eachChild(s.object(n), add)
+			s.eachOwned(s.object(n), add)
+		}
+	}
+	var shared []uint32
+	for i := 0; i < len(todo) && s.Err() == nil; i++ {
+		o := s.object(int(todo[i]))
+		if reference, isShared := s.sharing(todo[i]); isShared {
+			shared = append(shared, todo[i])
+			s.Shared[o.Type]++
+			s.SharedBy = withExample(s.SharedBy, reference)
+			continue
+		}
+		s.listKept(o)
+		s.eachChild(o, add)
+		s.eachOwned(o, add)
+	}
+	s.shared = make([]bool, len(s.kept))
+	for _, n := range shared {
+		s.shared[n] = true
+	}
+}
+
+// listKept lists an object that has a surviving parent.
+func (s *Set) listKept(o engine.Object) {
+	s.Kept[o.Type]++
+	for link := range s.fromObject(s.parents, o) {
+		if link.Trait.Alive(s.Now) && !s.Has(link.Subject.Object) {
+			s.KeptBy = withExample(s.KeptBy, link)
+			return
+		}
+	}
+}
+
+func withExample(examples []engine.Relationship, r engine.Relationship) []engine.Relationship {
+	if len(examples) == maxExamples {
+		return examples
+	}
+	return append(examples, r.Key())
+}
+
+// Unowned yields the links to objects that were not reached, although only objects of the set refer to
+// them, and they have relationships of their own. Their relation probably ought to be an owning one.
+// It considers only relations through which access flows: by an arrow or a userset.
+func (s *Set) Unowned(yield func(engine.Relationship) bool) {
+	links := kinds{byResource: map[string][]effect.Kind{}}
+	for _, k := range (effect.Model{Schemas: s.Schemas}).Links().Kinds {
+		link := engine.Relationship{Resource: engine.Object{Type: k.Type}, Relation: k.Relation}
+		if !s.NamesParent(&link) && !s.NamesOwned(&link) {
+			links.byResource[k.Type] = append(links.byResource[k.Type], k)
+		}
+	}
+	const maxRemembered = 10_000 // many links may lead to one object
+	exclusive := map[engine.Object]bool{}
+	for n, kept := range s.kept {
+		if kept {
+			continue
+		}
+		for link := range s.fromObject(links, s.object(n)) {
+			o := link.Subject.Object
+			if !link.Trait.Alive(s.Now) || link.Subject.IsWildcard() || s.Reaches(o) {
+				continue
+			}
+			if _, known := exclusive[o]; !known {
+				if len(exclusive) == maxRemembered {
+					clear(exclusive)
+				}
+				exclusive[o] = s.isExclusive(o)
+			}
+			if exclusive[o] && !yield(link) {
+				return
+			}
+		}
+	}
+}
+
+// isExclusive reports whether an object has relationships, and no surviving object refers to it.
+func (s *Set) isExclusive(o engine.Object) bool {
+	for r := range s.ofObject(o, true) {
+		if r.Trait.Alive(s.Now) && r.Resource != o && !s.Has(r.Resource) {
+			return false
+		}
+	}
+	for range s.ofObject(o, false) {
+		return true
+	}
+	return false
+}
