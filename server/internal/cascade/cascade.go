@@ -70,7 +70,10 @@ type Set struct {
 	shared, beyond []bool // of the kept ones; see listShared
 
 	all, parents, owning kinds
+	toTenants            kinds // those whose subject has the type of the root
 	err                  error
+
+	watch watch
 }
 
 // kinds lists the kinds of relationships by the type at either end.
@@ -100,6 +103,10 @@ func New(c Config) *Set {
 	s := &Set{
 		Config: c, Kept: map[string]uint64{}, Shared: map[string]uint64{}, Owned: map[string]uint64{},
 		all: kindsOf(relations), parents: kindsOf(c.Parents), owning: kindsOf(c.Owning),
+	}
+	s.toTenants.byResource = map[string][]effect.Kind{}
+	for _, k := range s.all.bySubject[c.Root.Type] {
+		s.toTenants.byResource[k.Type] = append(s.toTenants.byResource[k.Type], k)
 	}
 	s.journal.Config = c.Scratch
 	s.reached.Config = c.Scratch
@@ -184,6 +191,11 @@ func (s *Set) keep(first engine.Relationship) {
 		for link := range s.toObject(s.parents, o) {
 			add(link)
 		}
+		if len(s.Owning) > 0 && o.Type == s.Root.Type {
+			for r := range s.toObject(s.all, o) {
+				add(r)
+			}
+		}
 		if len(s.Owning) > 0 {
 			for r := range s.fromObject(s.all, o) {
 				add(r)
@@ -192,15 +204,13 @@ func (s *Set) keep(first engine.Relationship) {
 	}
 }
 
-// Rescues reports whether a relationship makes an object survive that would be deleted.
-func (s *Set) Rescues(r *engine.Relationship) bool {
-	_, isRescued := s.Rescued(r)
-	return isRescued
-}
-
-// Rescued returns that object: the resource, which gets a surviving parent, or the subject, which is shared.
+// Rescued returns the object that a relationship makes survive, although it would be deleted: the resource,
+// which gets a surviving parent, or either end, which is shared.
 func (s *Set) Rescued(r *engine.Relationship) (_ engine.Object, isRescued bool) {
 	if s.NamesParent(r) && r.Trait.Alive(s.Now) && r.Resource != s.Root && !s.Has(r.Subject.Object) && s.Has(r.Resource) {
+		return r.Resource, true
+	}
+	if s.hasOwned(r.Resource) && s.namesOtherTenant(r) {
 		return r.Resource, true
 	}
 	return r.Subject.Object, s.shares(r)
@@ -225,7 +235,8 @@ func (s *Set) Deletes(r engine.Relationship) bool {
 	if s.Member != nil {
 		return s.Member.selects(&r) && s.Has(r.Resource)
 	}
-	return (s.Has(r.Resource) || s.Has(r.Subject.Object)) && !s.spares(&r)
+	// A reference from outside to an owned object of the set has expired, and may be another tenant's.
+	return (s.Has(r.Resource) || (s.Has(r.Subject.Object) && !s.hasOwned(r.Subject.Object))) && !s.spares(&r)
 }
 
 func (s *Set) spares(r *engine.Relationship) bool {
@@ -249,7 +260,7 @@ func (s *Set) Each(visit func(r engine.Relationship, own bool) error) (map[strin
 		linked := n == 0
 		for _, own := range []bool{true, false} {
 			for r := range s.ofObject(o, !own) {
-				if s.spares(&r) {
+				if s.spares(&r) || (!own && s.isOwned(uint32(n)) && !s.Has(r.Resource)) {
 					continue
 				}
 				exists = true
@@ -273,10 +284,13 @@ func (s *Set) Each(visit func(r engine.Relationship, own bool) error) (map[strin
 	return objects, s.Err()
 }
 
-// Descendants yields the deleted objects other than the root, and whether each can be a subject.
+// Descendants yields the deleted objects other than the root, and whether each can lose relationships
+// of other objects as their subject. An owned one cannot: they would have shared it.
 func (s *Set) Descendants(yield func(o engine.Object, subject bool) bool) {
 	for n := 1; n < len(s.kept); n++ {
-		if o := s.object(n); !s.kept[n] && !yield(o, s.all.bySubject[o.Type] != nil) {
+		o := s.object(n)
+		isSubject := s.all.bySubject[o.Type] != nil && !s.isOwned(uint32(n))
+		if !s.kept[n] && !yield(o, isSubject) {
 			return
 		}
 	}

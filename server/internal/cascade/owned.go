@@ -1,6 +1,7 @@
 package cascade
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -14,6 +15,7 @@ import (
 // Invariants:
 //
 //   - An owned object is shared, and so kept, if a surviving object has any relationship to it.
+//     It is also shared if it names another tenant, as that tenant's user or team may.
 //   - Any object is shared if a surviving object owns it, however it was reached.
 //   - What only a shared object leads to is neither deleted nor listed.
 //
@@ -72,7 +74,36 @@ func (s *Set) sharing(n uint32) (_ engine.Relationship, found bool) {
 			}
 		}
 	}
+	if s.isOwned(n) {
+		for r := range s.fromObject(s.toTenants, o) {
+			if s.namesOtherTenant(&r) {
+				return r, true
+			}
+		}
+	}
 	return engine.Relationship{}, false
+}
+
+// namesOtherTenant reports whether a relationship has a surviving object of the root's type as its
+// subject. A grant to that tenant's members, which is a userset, does not count.
+func (s *Set) namesOtherTenant(r *engine.Relationship) bool {
+	isTenant := r.Subject.Type == s.Root.Type && r.Subject.Relation == "" && !r.Subject.IsWildcard()
+	return isTenant && r.Trait.Alive(s.Now) && !s.Has(r.Subject.Object)
+}
+
+// hasOwned reports whether an object is deleted, and an owner has led to it.
+func (s *Set) hasOwned(o engine.Object) bool {
+	if s.owning.bySubject[o.Type] == nil {
+		return false
+	}
+	n, reached := s.reached.Find(o.String())
+	return reached && s.isOwned(n) && !s.kept[n]
+}
+
+// OwnsAny reports whether an object owns another.
+func (s *Set) OwnsAny(o engine.Object) (found bool) {
+	s.eachOwned(o, func(engine.Object) { found = true })
+	return found
 }
 
 // listShared lists the kept objects again, without those that only a shared object leads to.
@@ -132,48 +163,62 @@ func withExample(examples []engine.Relationship, r engine.Relationship) []engine
 
 // Unowned yields the links to objects that were not reached, although only objects of the set refer to
 // them, and they have relationships of their own. Their relation probably ought to be an owning one.
-// It considers only relations through which access flows: by an arrow or a userset.
-func (s *Set) Unowned(yield func(engine.Relationship) bool) {
+// It considers only relations through which access flows, by an arrow or a userset, to a type that matters.
+func (s *Set) Unowned(matters func(subjectType string) bool) iter.Seq[engine.Relationship] {
 	links := kinds{byResource: map[string][]effect.Kind{}}
 	for _, k := range (effect.Model{Schemas: s.Schemas}).Links().Kinds {
 		link := engine.Relationship{Resource: engine.Object{Type: k.Type}, Relation: k.Relation}
-		if !s.NamesParent(&link) && !s.NamesOwned(&link) {
+		if k.SubjectType != s.Root.Type && matters(k.SubjectType) && !s.NamesParent(&link) && !s.NamesOwned(&link) {
 			links.byResource[k.Type] = append(links.byResource[k.Type], k)
 		}
 	}
-	const maxRemembered = 10_000 // many links may lead to one object
-	exclusive := map[engine.Object]bool{}
-	for n, kept := range s.kept {
-		if kept {
-			continue
+	return func(yield func(engine.Relationship) bool) {
+		if len(links.byResource) == 0 {
+			return
 		}
-		for link := range s.fromObject(links, s.object(n)) {
-			o := link.Subject.Object
-			if !link.Trait.Alive(s.Now) || link.Subject.IsWildcard() || s.Reaches(o) {
+		exclusive := map[engine.Object]bool{}
+		for n, kept := range s.kept {
+			if kept {
 				continue
 			}
-			if _, known := exclusive[o]; !known {
-				if len(exclusive) == maxRemembered {
-					clear(exclusive)
+			for link := range s.fromObject(links, s.object(n)) {
+				if s.isUnowned(&link, exclusive) && !yield(link) {
+					return
 				}
-				exclusive[o] = s.isExclusive(o)
-			}
-			if exclusive[o] && !yield(link) {
-				return
 			}
 		}
 	}
 }
 
-// isExclusive reports whether an object has relationships, and no surviving object refers to it.
+// isUnowned remembers the results of isExclusive, because many links may lead to one object.
+func (s *Set) isUnowned(link *engine.Relationship, exclusive map[engine.Object]bool) bool {
+	const maxRemembered = 10_000
+	o := link.Subject.Object
+	if !link.Trait.Alive(s.Now) || link.Subject.IsWildcard() || s.Reaches(o) {
+		return false
+	}
+	if _, known := exclusive[o]; !known {
+		if len(exclusive) == maxRemembered {
+			clear(exclusive)
+		}
+		exclusive[o] = s.isExclusive(o)
+	}
+	return exclusive[o]
+}
+
+// isExclusive reports whether an object has relationships, and would not be shared if it were owned.
 func (s *Set) isExclusive(o engine.Object) bool {
 	for r := range s.ofObject(o, true) {
 		if r.Trait.Alive(s.Now) && r.Resource != o && !s.Has(r.Resource) {
 			return false
 		}
 	}
-	for range s.ofObject(o, false) {
-		return true
+	exists := false
+	for r := range s.ofObject(o, false) {
+		if s.namesOtherTenant(&r) {
+			return false
+		}
+		exists = true
 	}
-	return false
+	return exists
 }

@@ -20,16 +20,20 @@ type CascadeSummary struct {
 	KeptBy        []engine.Relationship
 	Outbound      Links // to the groups and parents outside it
 	Inbound       Links // of objects outside it
+	Ownership     *Ownership
 }
 
 // ReadCascade visits the unexpired relationships that a cascade in the main schema would delete,
 // including those that only their owner could. own is false if the resource is outside the cascade.
 func (s *Runner) ReadCascade(ctx context.Context, snap *replica.Snapshot, now time.Time, c Cascade, visit func(r engine.Relationship, own bool) error) (*CascadeSummary, error) {
-	target, err := s.namesInSchema(snap, c)
+	target, err := s.namesInSchema(ctx, snap, c)
 	if err != nil {
 		return nil, err
 	}
 	if err := target.checkReadable(scope.Of(ctx)); err != nil {
+		return nil, err
+	}
+	if err := s.checkSourcesCurrent(ctx, &target); err != nil {
 		return nil, err
 	}
 	done, err := s.Work(ctx, core.LongWork)
@@ -45,7 +49,7 @@ func (s *Runner) ReadCascade(ctx context.Context, snap *replica.Snapshot, now ti
 	if err := set.Find(); err != nil {
 		return nil, err
 	}
-	summary := &CascadeSummary{Kept: set.Kept, KeptBy: set.KeptBy, Outbound: Links{}, Inbound: Links{}}
+	summary := &CascadeSummary{Kept: set.Kept, KeptBy: set.KeptBy, Outbound: Links{}, Inbound: Links{}, Ownership: target.ownership(ctx, set)}
 	links := effect.Model{Schemas: target.schemas}.Links()
 	summary.Objects, err = set.Each(func(r engine.Relationship, own bool) error {
 		switch {
@@ -61,9 +65,9 @@ func (s *Runner) ReadCascade(ctx context.Context, snap *replica.Snapshot, now ti
 	return summary, err
 }
 
-// checkReadable requires that a key may read every type that can refer to an object of the cascade.
+// checkReadable requires that a key may read every type that can refer to the root or a child.
 func (t *cascadeTarget) checkReadable(key *scope.Scope) error {
-	types := t.types()
+	types := append(t.childTypes(), t.schemas[0].Type(t.root.Type))
 	for _, r := range t.schemas[0].Relations() {
 		if !key.Type(r.Type.Name) && slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return slices.Contains(types, a.Type) }) {
 			return key.RefuseType("other types can refer to the objects of %s", t.root)

@@ -84,6 +84,7 @@ func fromCascadeSummary(s *largechange.CascadeSummary) (*pembav1.CascadeSummary,
 	keptBy, keptErr := fromLinks(nil, s.KeptBy)
 	outbound, outboundErr := fromGroups(nil, s.Outbound)
 	inbound, inboundErr := fromGroups(nil, s.Inbound)
-	summary := &pembav1.CascadeSummary{Objects: s.Objects, Kept: s.Kept, KeptBy: keptBy, Outbound: outbound, Inbound: inbound}
-	return summary, cmp.Or(keptErr, outboundErr, inboundErr)
+	ownership, ownershipErr := fromOwnership(s.Ownership)
+	summary := &pembav1.CascadeSummary{Objects: s.Objects, Kept: s.Kept, KeptBy: keptBy, Outbound: outbound, Inbound: inbound, Ownership: ownership}
+	return summary, cmp.Or(keptErr, outboundErr, inboundErr, ownershipErr)
 }

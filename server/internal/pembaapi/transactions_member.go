@@ -24,8 +24,8 @@ func (t *transactionService) DeleteWithin(r *pembav1.DeleteWithinRequest, stream
 func toMembership(m *pembav1.Membership) (largechange.Cascade, error) {
 	member, memberErr := wire.ToObject(m.GetMember(), "membership.member")
 	root, rootErr := wire.ToObject(m.GetWithin().GetObject(), "membership.within.object")
-	c := largechange.Cascade{Root: root, Relations: m.GetWithin().GetRelations(), Member: member}
-	return c, cmp.Or(memberErr, rootErr, checkCascadeRelations(c.Relations))
+	c, relationsErr := withRelations(largechange.Cascade{Root: root, Member: member}, m.GetWithin())
+	return c, cmp.Or(memberErr, rootErr, relationsErr)
 }
 
 // cascadeRequest has a cascade or a membership.
@@ -52,11 +52,12 @@ func fromMemberKeeps(keeps *largechange.MemberKeeps) (*pembav1.MemberPlan, error
 	shared, sharedErr := fromGroups(nil, keeps.Shared)
 	unfollowed, unfollowedErr := fromGroups(nil, keeps.Unfollowed)
 	lifted, liftedErr := fromGroups(nil, keeps.Lifted)
-	plan := &pembav1.MemberPlan{Bans: bans, Shared: shared, Unreached: keeps.Unreached, Unfollowed: unfollowed, Lifted: lifted}
+	unlinked, unlinkedErr := fromGroups(nil, keeps.Unlinked)
+	plan := &pembav1.MemberPlan{Bans: bans, Shared: shared, Unreached: keeps.Unreached, Unfollowed: unfollowed, Lifted: lifted, Unlinked: unlinked}
 	for _, r := range keeps.Remaining {
 		plan.Remaining = append(plan.Remaining, &pembav1.RemainingAccess{
 			Permission: r.Permission.String(), Objects: r.Count, ExampleIds: r.Examples, Subtracted: r.Subtracted,
 		})
 	}
-	return plan, cmp.Or(bansErr, sharedErr, unfollowedErr, liftedErr)
+	return plan, cmp.Or(bansErr, sharedErr, unfollowedErr, liftedErr, unlinkedErr)
 }

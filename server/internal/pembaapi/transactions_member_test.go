@@ -377,5 +377,9 @@ func TestUndoTreatsARemovalAsAnOffboardingWithinTheTenant(t *testing.T) {
 		t.Errorf("the removal is not named as the deletion of a subject: %v", plan)
 	}
 	s.Require(runUndo(t.Context(), s, mistake))
+	if s.MayView("folder:other", "user:bo") {
+		t.Error("the record is by type, so the undo must also skip the grant in the other tenant")
+	}
+	s.Write("folder:other#viewer@user:bo")
 	requireOnlyKept(s)
 }

@@ -193,7 +193,8 @@ func deleteCascadeRule(s *scope.Scope, at place, r *pembav1.DeleteCascadeRequest
 }
 
 func cascadeRule(s *scope.Scope, at place, c *pembav1.Cascade) error {
-	return cmp.Or(typeRule(s, at, c.GetObject().GetObjectType()), eachInScope(s, "relation", c.GetRelations(), restrictionRule))
+	return cmp.Or(typeRule(s, at, c.GetObject().GetObjectType()), eachInScope(s, "relation", c.GetRelations(), restrictionRule),
+		eachInScope(s, "parent relation", c.GetParents(), restrictionRule), eachInScope(s, "owning relation", c.GetOwns(), restrictionRule))
 }
 
 func deleteWithinRule(s *scope.Scope, at place, r *pembav1.DeleteWithinRequest) error {

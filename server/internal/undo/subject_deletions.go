@@ -77,9 +77,10 @@ func coversSubject(f store.Filter) bool {
 	return f.Subject.ID != "" || (f.ResourceType == "" && f.Relation == "")
 }
 
-// removesMember recognizes the filters with which the removal of a member covers a tenant's objects.
-// They name a subject, and stand for more than one transaction of a labelled change. A plain
-// cascade's filters that name a subject have no resource, so coversSubject recognizes those.
+// removesMember recognizes the filters with which the removal of a member covers a tenant, and
+// up to 0.10.0 each of its objects. They name a subject, and stand for more than one transaction of a
+// labelled change. A plain cascade's filters that name a subject have no resource, so coversSubject
+// recognizes those.
 func removesMember(r *Record, d store.Deletion) bool {
 	return r.Label.ID != 0 && d.More && d.Filter.Subject != nil && d.Filter.Subject.ID != ""
 }
