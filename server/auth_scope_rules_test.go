@@ -71,6 +71,32 @@ func TestScopeLimitsDeleteCascade(t *testing.T) {
 	s.Must("both", "/DeleteCascade", request)
 }
 
+func TestScopeLimitsOwnedTypes(t *testing.T) {
+	s := servertest.StartScopeServer(t, nil, "books types=user,one/book writes=one/book",
+		"reads types=user,one/* writes=one/book", "one types=user,one/* writes=one/*")
+	s.Must("root", "/WriteSchema", fmt.Sprintf("schema: %q", servertest.ScopeSchema+`
+		definition one/book {
+			relation doc: one/doc
+			relation note: marker/doc
+			permission read = doc->view + note->marker_view
+		}
+		definition marker/link { relation doc: one/doc }`))
+	s.Must("root", "/WriteRelationships", servertest.TouchText("one/book:b#doc@one/doc:a")+servertest.TouchText("marker/link:l#doc@one/doc:a")+
+		servertest.TouchText("one/book:b#note@marker/doc:n")+servertest.TouchText("marker/doc:n#marker_viewer@user:ana"))
+	const cascade = "cascade { object { object_type: 'one/book' object_id: 'b' } owns: 'one/book#doc' }"
+	for key, method := range map[string]string{"books": "/ReadCascade", "reads": "/DeleteCascade"} {
+		if _, err := s.Ask(key, method, cascade); status.Code(err) != codes.PermissionDenied {
+			t.Errorf("%s with the key %s: %v", method, key, err)
+		}
+	}
+	for key, shown := range map[string]bool{"root": true, "one": false} {
+		responses := fmt.Sprint(s.Must(key, "/PlanWrite", cascade))
+		if strings.Contains(responses, "marker/link") != shown || strings.Contains(responses, "unowned") != shown {
+			t.Errorf("the key %s gets %s", key, responses)
+		}
+	}
+}
+
 // Both calls name objects, so they need every type that they could reach.
 func TestScopeLimitsCallsWithinATenant(t *testing.T) {
 	s := servertest.StartScopeServer(t, nil, "reads types=user,one/* writes=one/page", "one types=user,one/* writes=one/*")

@@ -128,6 +128,8 @@ func TestUnknownFieldsOfWrites(t *testing.T) {
 		{object, "?", "dryRun", dryRun},
 		{object, "?", "a=%zz;options[dry_run]=1", dryRun},
 		{object, "?", "dryRun=false&preview=&utm_source=a&X-Amz-Expires=60", ""},
+		{cascade, "top", `"member":{"objectType":"user","objectId":"bo"}`, "it looks like a filter"},
+		{cascade, "top", `"membership":{"member":{"objectType":"user","objectId":"bo"}}`, "it looks like a filter"},
 		{cascade, "?", "dryRun=true", unread},
 		{cascade, "?", "dry-run=all", "did you mean"},
 		{remove, "?", "optionalLimit=1", unread},

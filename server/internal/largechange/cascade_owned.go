@@ -41,6 +41,17 @@ func (t *cascadeTarget) ownedTypes() []*schema.Type {
 	return distinctTypes(types)
 }
 
+// references returns the relations that can refer to an owned object, which include the owning ones.
+func (t *cascadeTarget) references() (all []*schema.Relation) {
+	owned := t.ownedTypes()
+	for _, r := range t.schemas[0].Relations() {
+		if slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return !a.Wildcard && slices.Contains(owned, a.Type) }) {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
 // checkOwnedInScope covers the types that a request does not name, but whose objects a result does.
 func (t *cascadeTarget) checkOwnedInScope(key *scope.Scope) error {
 	for _, r := range t.owning {

@@ -134,7 +134,11 @@ func (m *tenantModel) where(keep func(engine.Relationship) bool) []engine.Relati
 
 // viewers returns "folder@user" for each check of view that succeeds.
 func viewers(t *testing.T, all []engine.Relationship) map[string]bool {
-	file, _ := syntax.Parse(tenantSchema)
+	return viewersIn(t, tenantSchema, all)
+}
+
+func viewersIn(t *testing.T, schema string, all []engine.Relationship) map[string]bool {
+	file, _ := syntax.Parse(schema)
 	reference, err := enginetest.NewReference(file, all, nil, servertest.StartOfTime)
 	if err != nil {
 		t.Fatal(err)
@@ -346,6 +350,42 @@ func TestRemovalEndsInABusyTenant(t *testing.T) {
 	_, err := removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{})
 	s.Require(err)
 	requireOnlyKept(s)
+}
+
+// Other users keep moving folders on which Bo has nothing into new ones, or move his away.
+func TestRemovalPlansAgainOnlyForMovesThatConcernIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		moves []string
+		kept  []string
+	}{
+		"unrelated":           {moves: []string{"folder:new#org@org:acme", "folder:idle#parent@folder:new"}},
+		"of the parent":       {[]string{"folder:top#org@org:globex"}, []string{"folder:z#viewer@user:bo"}},
+		"below one that left": {[]string{"folder:idle#org@org:globex", "folder:z#parent@folder:idle"}, []string{"folder:z#viewer@user:bo"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := startTenants(t, 4, append(bosFolders(), "folder:idle#org@org:acme", "folder:top#org@org:acme", "folder:z#parent@folder:top", "folder:z#viewer@user:bo")...)
+			beforeTransaction(s, 1, func(context.Context) { s.Write(c.moves...) })
+			responses, err := removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{})
+			s.Require(err)
+			requireOnlyKept(s, c.kept...)
+			plans := slices.DeleteFunc(responses, func(r *pembav1.DeleteCascadeResponse) bool { return r.Plan.GetRelationships() == 0 })
+			if c.kept == nil && len(plans) != 1 {
+				t.Errorf("it has made %d plans that delete something", len(plans))
+			}
+		})
+	}
+}
+
+func TestUndoDoesNotReadmitAMemberThroughADetachedObject(t *testing.T) {
+	s := startTenants(t, 4, bosFolders()...)
+	mistake := deleteByMistake(s, "folder:lost#org@org:acme", "folder:lost#viewer@user:bo")
+	_, err := removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{})
+	s.Require(err)
+	s.Require(runUndo(t.Context(), s, mistake))
+	requireOnlyKept(s)
+	if !s.MayView("folder:lost", "user:ana") {
+		t.Error("the link is not restored")
+	}
 }
 
 func TestRemovalIsRefusedBeforeItWrites(t *testing.T) {
