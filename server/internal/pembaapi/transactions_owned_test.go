@@ -475,3 +475,50 @@ func TestExpiredReferenceNeitherSharesNorIsDeleted(t *testing.T) {
 		t.Errorf("want the binding, and nothing of the report: %v", plan)
 	}
 }
+
+func TestUndoneDeletionForgetsItsOwnedObjects(t *testing.T) {
+	lines := []string{"org:acme#binding@binding:b"}
+	for i := range 8 {
+		lines = append(lines, fmt.Sprint("binding:b#subject@user:", i))
+	}
+	s := startBindings(t, lines...)
+	start := s.Replica.Head()
+	_, err := deleteOwning(interrupted(t.Context(), s, 4), s, owning(s))
+	s.Fails(err, codes.Canceled, "")
+	undoRevisions(s, &pembav1.RevisionRange{First: uint64(start + 1), Last: uint64(s.Replica.Head())})
+	s.Require(writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, "-"+lines[0]))
+	_, err = deleteOwning(t.Context(), s, owning(s))
+	s.Require(err)
+	if left := storedAtHead(s); len(left) != 8 {
+		t.Errorf("want all of the binding, which has left the tenant: %s", left)
+	}
+}
+
+func TestRemovalKeepsAnOwnedObjectThatIsSharedMeanwhile(t *testing.T) {
+	for _, late := range []string{"folder:z#org@org:globex", "team:t#org@org:globex", "team:other#member@team:t#member"} {
+		s := startBindings(t, "folder:z#org@org:acme", "folder:z#binding@binding:z", "binding:z#subject@team:t#member", "team:t#member@user:bo")
+		for i := range 5 { // these go first: a transaction that is already proposed cannot be stopped
+			s.Write(fmt.Sprintf("binding:a#subject@team:%d#member", i), fmt.Sprintf("team:%d#member@user:bo", i), "org:acme#binding@binding:a")
+		}
+		beforeTransaction(s, 1, func(context.Context) { s.Write(late) })
+		_, err := removeWithin(s, "user:bo", owning(s, "binding#subject"), &pembav1.DeleteWithinRequest{})
+		s.Require(err)
+		left := slices.DeleteFunc(storedAtHead(s), func(r engine.Relationship) bool { return r.Subject.Object != boObject })
+		if fmt.Sprint(left) != "[team:t#member@user:bo]" {
+			t.Errorf("after %s, Bo has %s", late, left)
+		}
+	}
+}
+
+func TestOwnedObjectThatNamesAKeptTenantIsShared(t *testing.T) {
+	s := servertest.StartStepper(t, 4)
+	s.WriteSchema("definition team { relation org: org }\ndefinition org {\nrelation parent: org\nrelation team: team\n}")
+	s.Write("org:joint#parent@org:globex", "team:t#org@org:joint")
+	others := storedAtHead(s)
+	s.Write("org:unit#parent@org:acme", "org:joint#parent@org:unit", "org:acme#team@team:t")
+	_, err := deleteOwning(t.Context(), s, &pembav1.Cascade{Object: servertest.Object(s, "org:acme"), Parents: []string{"org#parent"}, Owns: []string{"org#team"}})
+	s.Require(err)
+	if left := storedAtHead(s); !slices.Equal(left, others) {
+		t.Errorf("it leaves %s, want %s", left, others)
+	}
+}
