@@ -21,8 +21,8 @@ func exportCommand(a *cli.App) *cobra.Command {
 		Long: `Prints every stored relationship that has not expired, in the text form, or in the format
 of -o; import reads them all. A FILE is written atomically; - is standard output.
 
---within exports one tenant: what delete-object with the same --cascade would delete. It names the
-shared objects and outside groups because of which a copy would give other answers.`,
+--within exports one tenant: what delete-object with the same --cascade and --owns would delete.
+It names the shared objects and outside groups because of which a copy would give other answers.`,
 		Example: "  pemba relationship export relationships.txt\n  pemba relationship export -o jsonl\n  pemba relationship export acme.txt --within tenant:acme --cascade document#tenant",
 		Args:    cli.RangeArgs(0, 1, "at most one FILE"),
 		RunE: func(c *cobra.Command, args []string) error {
