@@ -280,12 +280,27 @@ test("a cascade keeps what has another parent", async () => {
   await assert.rejects(pemba.deleteCascade(user("leaver")), { code: "INVALID_ARGUMENT" });
 });
 
+test("a tenant owns the groups to which it points", async () => {
+  const grant = (id, group) => [doc(id), "viewer", ["group#member", group]];
+  const member = (group, id) => [["group", group], "member", user(id)];
+  await pemba.touch(grant("owning", "owned"), grant("owning", "common"), grant("foreign", "common"));
+  await pemba.touch(member("owned", "ola"), member("owned", "pia"), member("common", "ola"));
+  const owns = { owns: "document#viewer" };
+  const removed = await pemba.deleteWithin(user("ola"), doc("owning"), owns);
+  assert.deepEqual([removed.deleted, removed.ownership], [1, { owned: { group: 1 }, shared: { group: 1 }, unowned: {} }]);
+  const deleted = await pemba.deleteCascade(doc("owning"), owns);
+  assert.deepEqual([deleted.deleted, deleted.ownership], [3, removed.ownership]);
+  assert.equal(await pemba.atLeast(deleted.token).check(doc("foreign"), "view", user("ola")), true);
+  await assert.rejects(pemba.deleteCascade(doc("owning"), { own: "document#viewer" }), { code: "INVALID_ARGUMENT" });
+});
+
 test("a member leaves a tenant, and keeps her bans", async () => {
   const team = ["group", "within"];
   const shared = [doc("within"), "viewer", ["group#member", "within"]];
   await pemba.touch([team, "member", user("mo")], shared, [doc("within"), "owner", user("mo")], [doc("within"), "banned", user("mo")], [doc("beyond"), "owner", user("mo")]);
-  const { token, ...result } = await pemba.deleteWithin(user("mo"), team, "document#viewer");
+  const { token, ownership, lifted, unlinked, ...result } = await pemba.deleteWithin(user("mo"), team, "document#viewer");
   assert.deepEqual(result, { deleted: 2, bans: { "document#banned": 1 }, shared: {}, unreached: {}, unfollowed: {}, remaining: {} });
+  assert.deepEqual([ownership.owned, lifted, unlinked], [{}, {}, { "document#owner": 1 }]);
   assert.deepEqual(await pemba.atLeast(token).checkEach([doc("within"), "share", user("mo")], [doc("beyond"), "share", user("mo")]), [false, true]);
   await assert.rejects(pemba.deleteWithin(user("mo"), team), { code: "INVALID_ARGUMENT" });
 });

@@ -17,6 +17,7 @@ pemba.deleteObject(bo);
 // @ts-expect-error settle takes the promise of a write, not its result
 settle(await pemba.touch([doc, "viewer", bo]));
 pemba.deleteCascade(bo, "document#viewer");
+pemba.deleteCascade(bo, "document#viewer", { owns: "document#viewer" });
 // @ts-expect-error a permission names no parent
 pemba.deleteCascade(bo, "document#view");
 for await (const id of pemba.lookupResources("document", "view", bo)) id satisfies string;
