@@ -16,6 +16,9 @@ import (
 // njsModule is where Debian installs it.
 const njsModule = "/usr/lib/nginx/modules/ngx_http_js_module.so"
 
+// overrideHeaders change the method or the path in some frameworks. Every request of the test has them.
+var overrideHeaders = []string{"X-HTTP-Method-Override", "X-HTTP-Method", "X-Method-Override", "X-Original-URL", "X-Rewrite-URL"}
+
 // startGateway runs the recipe's files in nginx, before an application that echoes the path.
 func startGateway(t *testing.T, pembaAddress, key string) string {
 	t.Helper()
@@ -23,7 +26,14 @@ func startGateway(t *testing.T, pembaAddress, key string) string {
 		t.Skipf("%v: install nginx with njs", err)
 	}
 	application := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.WriteString(w, "served "+r.RequestURI) // the test reads the result
+		served := r.RequestURI
+		for _, name := range overrideHeaders {
+			served += r.Header.Get(name)
+		}
+		if user, _, _ := r.BasicAuth(); r.Header.Get("Remote-User") != user {
+			served += " to another user"
+		}
+		_, _ = io.WriteString(w, "served "+served) // the test reads the result
 	}))
 	t.Cleanup(application.Close)
 	address := freeAddress(t)
@@ -61,6 +71,10 @@ func throughGateway(t *testing.T, address, credentials, method, path string) (st
 	if err != nil {
 		t.Fatal(err)
 	}
+	for _, name := range overrideHeaders {
+		request.Header.Set(name, " with "+name)
+	}
+	request.Header.Set("Remote-User", "root")
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		t.Fatal(err)
@@ -76,7 +90,7 @@ func throughGateway(t *testing.T, address, credentials, method, path string) (st
 func TestGatewayRecipe(t *testing.T) {
 	t.Parallel()
 	node := start(t, []string{
-		"serve", "--in-memory", "-o", "jsonl", "--bootstrap", "../examples/models/roles.yaml", "--grpc-preshared-key", testKey,
+		"serve", "--in-memory", "-o", "jsonl", "--bootstrap", "../examples/recipes/gateway/projects.yaml", "--grpc-preshared-key", testKey,
 		"--grpc-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0", "--metrics-addr", "127.0.0.1:0",
 	}, nil)
 	pembaAddress := strings.TrimPrefix(node.HTTP, "http://")
@@ -95,6 +109,14 @@ func TestGatewayRecipe(t *testing.T) {
 		{"eve%40example.com:secret", "GET", "/projects/apollo", 403, ""},
 		{"ana:secret", "PATCH", "/projects/apollo", 403, ""},
 		{"ana:secret", "GET", "/projects/", 403, ""},
+		{"bo:secret", "DELETE", "/projects/apollo", 403, ""},
+		{"bo:secret", "POST", "/projects/apollo?_method=DELETE", 403, ""},
+		{"bo:secret", "POST", "/projects/apollo?a=%ff&%5F%6dethod=DELETE", 403, ""},
+		{"bo:secret", "POST", "/projects/apollo?a;.method=DELETE", 403, ""},
+		{"bo:secret", "POST", "/projects/apollo?_method[]=DELETE", 403, ""},
+		{"cy:secret", "GET", "/projects/apollo?_method=PUT", 403, ""},
+		{"ana:secret", "POST", "/projects/apollo?_method=DELETE", 200, "/projects/apollo?_method=DELETE"},
+		{"bo:secret", "POST", "/projects/apollo?payment_method=card", 200, "/projects/apollo?payment_method=card"},
 		{"ana:wrong", "GET", "/projects/apollo", 401, ""},
 		{"ana:secret", "GET", "/evaluation", 404, ""},
 	} {
@@ -102,6 +124,8 @@ func TestGatewayRecipe(t *testing.T) {
 			t.Errorf("%+v: status %d, and %q was served", c, status, served)
 		}
 	}
+
+	strangersAtGateway(t, pembaAddress, gateway)
 
 	other := func(answer http.HandlerFunc) string {
 		s := httptest.NewServer(answer)
@@ -119,6 +143,58 @@ func TestGatewayRecipe(t *testing.T) {
 	} {
 		if status, served := throughGateway(t, address, "ana:secret", "GET", "/projects/apollo"); status != 500 || served != "" {
 			t.Errorf("with %s: status %d, and %q was served", fault, status, served)
+		}
+	}
+}
+
+// strangersAtGateway acts as a second tenant that chooses Acme's ids, and as a removed member.
+func strangersAtGateway(t *testing.T, pembaAddress, gateway string) {
+	t.Helper()
+	post := func(path, body string) string {
+		request, err := http.NewRequestWithContext(t.Context(), "POST", "http://"+pembaAddress+path, strings.NewReader(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		request.Header.Set("Authorization", "Bearer "+testKey)
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer, err := io.ReadAll(response.Body)
+		if err := errors.Join(err, response.Body.Close()); err != nil {
+			t.Fatal(err)
+		}
+		return string(answer)
+	}
+	write := func(want, operation string, relationships ...string) {
+		var updates []string
+		for _, r := range relationships {
+			f := strings.FieldsFunc(r, func(c rune) bool { return strings.ContainsRune(":#@", c) })
+			updates = append(updates, fmt.Sprintf(`{"operation": "OPERATION_%s", "relationship": {"resource": {"objectType": %q, "objectId": %q},
+				"relation": %q, "subject": {"object": {"objectType": %q, "objectId": %q}}}}`, operation, f[0], f[1], f[2], f[3], f[4]))
+		}
+		if answer := post("/v1/relationships/write", `{"updates": [`+strings.Join(updates, ",")+`]}`); !strings.Contains(answer, want) {
+			t.Fatalf("%s %s: %s, want %s", operation, relationships, answer, want)
+		}
+	}
+	expect := func(want int, user, method, project string) {
+		if status, _ := throughGateway(t, gateway, user+":secret", method, "/projects/"+project); status != want {
+			t.Errorf("%s of %s by %s: status %d, want %d", method, project, user, status, want)
+		}
+	}
+
+	// Bo is removed from Acme, though his role is forgotten, and founds Globex.
+	write("writtenAt", "DELETE", "org:acme#member@user:bo")
+	write("writtenAt", "CREATE", "org:globex#member@user:bo")
+	write("single_org", "CREATE", "project:apollo#org@org:globex", "project:apollo#admin@user:bo")
+	for _, id := range []string{"zeus", "Apollo", "=_apollo=2ejson"} {
+		write("writtenAt", "CREATE", "project:"+id+"#org@org:globex", "project:"+id+"#admin@user:bo")
+	}
+	expect(200, "bo", "GET", "zeus")
+	expect(403, "ana", "GET", "zeus")
+	for _, method := range []string{"GET", "HEAD", "POST", "PUT", "DELETE"} {
+		for _, project := range []string{"apollo", "Apollo", "apollo.json", "zeus/../apollo", "zeus/%2e%2e/apollo", "zeus/..;/apollo", "zeus/..%5Capollo"} {
+			expect(403, "bo", method, project)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func TestDocsModels(t *testing.T) {
 
 // TestExamplesAreCovered requires a test for every rule of every example.
 func TestExamplesAreCovered(t *testing.T) {
-	files := []string{"../../examples/models", "../../examples/recipes/agents.yaml"}
+	files := []string{"../../examples/models", "../../examples/recipes/agents.yaml", "../../examples/recipes/gateway/projects.yaml"}
 	for _, pattern := range []string{"*.zed", "*_test.yaml"} {
 		found, err := filepath.Glob("../../examples/*/" + pattern)
 		if err != nil || len(found) == 0 {
