@@ -1,14 +1,20 @@
 # An agent that acts for a user. See docs/build/agents.md.
 schema: |-
+  use constraint
   use expiration
 
   definition user {}
 
   definition task {}
 
+  definition org {}
+
   definition folder {
+    relation org: org
     relation viewer: user
     relation scope: task with expiration
+    constraint has_org = at_least_one(org)
+    constraint single_org = at_most_one(org)
   }
 
   definition document {
@@ -16,8 +22,13 @@ schema: |-
     relation viewer: user
     permission view = viewer + folder->viewer
     permission in_scope = folder->scope
+    constraint has_folder = at_least_one(folder)
+    constraint single_folder = at_most_one(folder)
   }
 relationships: |-
+  folder:support#org@org:acme
+  folder:finance#org@org:acme
+  folder:legal#org@org:acme
   folder:support#viewer@user:ana
   folder:finance#viewer@user:ana
   document:faq#folder@folder:support
