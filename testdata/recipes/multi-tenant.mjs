@@ -72,6 +72,13 @@ await refused(invite(acme, cy, address(cy), day));
 await pemba.touch([acme, "owner", cy]);
 await refused(useOwn(own));
 
+// A removal that would leave access fails, and keeps the membership.
+const schema = readFileSync("examples/recipes/organizations.zed", "utf8");
+await pemba.writeSchema(schema.replace("permission deploy =", "relation guest: user:*\npermission deploy = guest +"));
+await pemba.touch([apollo, "guest", ["user:*"]]);
+assert.throws(() => remove(bo), { status: 3 });
+assert.equal(await pemba.check(acme, "member", bo), true);
+
 // Whoever takes the ids of a deleted organization inherits no member, grant or invitation.
 await pemba.deleteCascade(acme, "invitation#org", "role#org", "project#org");
 await refused(createIn(acme, ana, apollo));
