@@ -39,7 +39,9 @@ func TestCommandsUseOneTimeParser(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if call := parser.Find(text); call != nil && !strings.HasSuffix(name, "_test.go") {
+		// spellings.go compares the values of a caveat's context, whose syntax is the engine's.
+		exempt := strings.HasSuffix(name, "_test.go") || filepath.Base(name) == "spellings.go"
+		if call := parser.Find(text); call != nil && !exempt {
 			t.Errorf("%s calls %s): use package moment", name, call)
 		}
 	}
