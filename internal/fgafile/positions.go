@@ -38,15 +38,19 @@ func (s *Store) ModelPositions() ([]Positions, error) {
 		if err != nil {
 			return nil, err
 		}
-		p := Positions{File: file, Start: syntax.Pos{Line: max(s.modelLine, 1), Column: 1}, Declarations: map[string]Declaration{}}
-		if isJSON(string(data)) && s.modelLine == 0 {
-			p.scanJSON(string(data))
-		} else {
-			p.scan(string(data), s.modelLine, s.modelLines)
-		}
-		all = append(all, p)
+		all = append(all, s.positionsIn(file, string(data)))
 	}
 	return all, nil
+}
+
+func (s *Store) positionsIn(file, text string) Positions {
+	p := Positions{File: file, Start: syntax.Pos{Line: max(s.modelLine, 1), Column: 1}, Declarations: map[string]Declaration{}}
+	if isJSON(text) && s.modelLine == 0 {
+		p.scanJSON(text)
+	} else {
+		p.scan(text, s.modelLine, s.modelLines)
+	}
+	return p
 }
 
 // modelFiles returns the modules of an fga.mod, or else the path itself.

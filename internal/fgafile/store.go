@@ -90,17 +90,21 @@ type test struct {
 
 // IsStore reports whether a file is meant as a store file, by its keys or else its name.
 func IsStore(path string) bool {
-	name := strings.ToLower(path)
-	ext := filepath.Ext(name)
+	ext := strings.ToLower(filepath.Ext(path))
 	if ext != ".yaml" && ext != ".yml" {
 		return false
 	}
+	data, _ := textfile.ReadFile(path) // its reader reports the error
+	return isStoreText(path, string(data))
+}
+
+func isStoreText(path, text string) bool {
 	var keys map[string]yaml.Node
-	if data, err := textfile.ReadFile(path); err == nil {
-		_ = yaml.Unmarshal(data, &keys) // its reader reports the error
-	}
+	_ = yaml.Unmarshal([]byte(text), &keys) // its reader reports the error
 	has := func(key string) bool { _, ok := keys[key]; return ok }
-	return !has("schema") && !has("schemaFile") && (has("model") || has("model_file") || strings.HasSuffix(name, ".fga"+ext))
+	name := strings.ToLower(path)
+	named := strings.HasSuffix(name, ".fga.yaml") || strings.HasSuffix(name, ".fga.yml")
+	return !has("schema") && !has("schemaFile") && (has("model") || has("model_file") || named)
 }
 
 // ReadStore reads a store file and the files that it names. A store without a name is
@@ -121,20 +125,7 @@ func ReadStore(path string) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{Name: cmp.Or(file.Name, filepath.Base(path)), Unnamed: file.Name == ""}
-	inline := file.Model.Tag == "!!str" && file.Model.Value != ""
-	switch {
-	case inline == (file.ModelFile != ""):
-		return nil, fmt.Errorf("%s needs either model or model_file", path)
-	case inline:
-		s.modelPath = path
-		s.modelLine = file.Model.Line
-		s.modelLines = strings.Count(file.Model.Value, "\n") + 1
-		s.Model, err = parseModel(path, file.Model.Line+1, file.Model.Value, false)
-	default:
-		s.modelPath = beside(path, file.ModelFile)
-		s.Model, err = ReadModel(s.modelPath)
-	}
-	if err != nil {
+	if err := s.readModel(path, file.Model, file.ModelFile); err != nil {
 		return nil, err
 	}
 	if s.Tuples, err = s.readTuples(path, file.Sources); err != nil {
@@ -150,6 +141,24 @@ func ReadStore(path string) (*Store, error) {
 		}
 	}
 	return s, nil
+}
+
+// readModel reads the model that a store file contains or names.
+func (s *Store) readModel(path string, text yaml.Node, file string) (err error) {
+	inline := text.Tag == "!!str" && text.Value != ""
+	switch {
+	case inline == (file != ""):
+		return fmt.Errorf("%s needs either model or model_file", path)
+	case inline:
+		s.modelPath = path
+		s.modelLine = text.Line
+		s.modelLines = strings.Count(text.Value, "\n") + 1
+		s.Model, err = parseModel(path, text.Line+1, text.Value, false)
+	default:
+		s.modelPath = beside(path, file)
+		s.Model, err = ReadModel(s.modelPath)
+	}
+	return err
 }
 
 func (s *Store) readTuples(path string, t tupleSources) ([]*fga.TupleKey, error) {
