@@ -12,6 +12,7 @@ import (
 
 // The text format shortens what exceeds these limits.
 const (
+	maxDetailed    = 10  // edits of one direction
 	maxNames       = 6   // in a list
 	maxTypes       = 5   // lines for a list of permissions
 	maxDeclaration = 100 // bytes
@@ -36,9 +37,18 @@ func printAccess(a *cli.App, r *accessReport) error {
 
 func (r *accessReport) text() string {
 	var blocks []string
+	count := map[string]int{}
 	for _, e := range r.Edits {
 		head := fmt.Sprintf("%s: %s: %s", placeIn(e.File)(e.Line, e.Column), e.Direction, e.Message)
-		blocks = append(blocks, strings.Join(append([]string{head}, r.details(e)...), "\n  "))
+		count[e.Direction]++
+		switch {
+		case count[e.Direction] <= maxDetailed:
+			blocks = append(blocks, strings.Join(append([]string{head}, r.details(e)...), "\n  "))
+		case count[e.Direction] == maxDetailed+1:
+			blocks = append(blocks, "Further edits, with details in -o json:\n"+head)
+		default:
+			blocks[len(blocks)-1] += "\n" + head
+		}
 	}
 	if len(r.Added) > 0 {
 		blocks = append(blocks, strings.Join(permissionLines("New, and not compared:", r.Added), "\n"))

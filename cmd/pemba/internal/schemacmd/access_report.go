@@ -27,7 +27,7 @@ var directionNames = [...]string{witness.Gain: directionGain, witness.Loss: dire
 
 // accessReport is the result of schema diff --access. All names are those in the user's files.
 type accessReport struct {
-	Edits       []*accessEdit      `json:"edits"`
+	Edits       []*accessEdit      `json:"edits"`       // by direction, and then the farthest-reaching first
 	Permissions []accessPermission `json:"permissions"` // that both schemas have
 	Added       []string           `json:"added"`
 	Removed     []string           `json:"removed"`
@@ -48,7 +48,7 @@ type accessEdit struct {
 	Before string `json:"before,omitempty"` // the declaration
 	After  string `json:"after,omitempty"`
 
-	Permissions []string         `json:"permissions"`        // the nearest to the edit first
+	Permissions []string         `json:"permissions"`        // that of the clearest example first, then the nearest
 	Examples    []*accessExample `json:"examples,omitempty"` // one for each permission, unless it is removed or undecided
 }
 
@@ -71,6 +71,7 @@ type accessExample struct {
 	Relationships []exampleRelationship `json:"relationships"`
 	Violations    []string              `json:"violations,omitempty"` // of constraints
 
+	subjectType   string
 	isConditional bool
 }
 
@@ -80,6 +81,9 @@ type exampleRelationship struct {
 }
 
 func diffAccess(ctx context.Context, a *cli.App, before, after *source, failOn []string) error {
+	if len(before.schema.Types()) == 0 { // a failed export leaves such a file, and would pass every gate
+		a.Note("warning: %s defines nothing, so every permission is new and none is compared", before.file)
+	}
 	progress, finish := comparisonProgress(a)
 	found, err := witness.New(before.schema, after.schema, after.openFGA).Report(ctx, progress)
 	finish()
@@ -152,8 +156,11 @@ func newAccessReport(before, after *source, found *witness.Report) *accessReport
 	b.addRemoved(found.Removed)
 	for key, e := range b.edits {
 		e.Message = e.message(key.reason)
+		e.moveClearestFirst()
 	}
-	slices.SortStableFunc(b.Edits, func(x, y *accessEdit) int { return cmp.Compare(x.Direction, y.Direction) })
+	slices.SortStableFunc(b.Edits, func(x, y *accessEdit) int {
+		return cmp.Or(cmp.Compare(x.Direction, y.Direction), len(y.Permissions)-len(x.Permissions), cmp.Compare(x.File, y.File), x.Line-y.Line)
+	})
 	return b.accessReport
 }
 
@@ -203,7 +210,7 @@ func (b *reportBuilder) example(x *witness.Example) *accessExample {
 	out := &accessExample{
 		Resource: check.Resource.String(), Permission: check.Relation, Subject: check.Subject.String(),
 		Before: suite.Word(x.Before), After: suite.Word(x.After), Relationships: []exampleRelationship{},
-		isConditional: x.Before == engine.Conditional || x.After == engine.Conditional,
+		subjectType: x.Subject.Type, isConditional: x.Before == engine.Conditional || x.After == engine.Conditional,
 	}
 	for _, r := range x.Relationships {
 		shown := exampleRelationship{Relationship: b.after.plain(r.Relationship).String()}
@@ -269,6 +276,26 @@ func (b *reportBuilder) addRemoved(removed []witness.Set) {
 		e.Before = ""
 		e.Permissions = append(e.Permissions, b.before.name(set))
 	}
+}
+
+// moveClearestFirst selects the example that stands for all. Its subject has the most frequent type,
+// because an edit of a relation such as parent is about the users that it lets in, and not about the
+// parents. Among those, it has the fewest relationships, and is the nearest.
+func (e *accessEdit) moveClearestFirst() {
+	if len(e.Examples) == 0 {
+		return
+	}
+	frequency := map[string]int{}
+	for _, x := range e.Examples {
+		frequency[x.subjectType]++
+	}
+	clearest := slices.MinFunc(e.Examples, func(x, y *accessExample) int {
+		return cmp.Or(frequency[y.subjectType]-frequency[x.subjectType], len(x.Violations)-len(y.Violations), len(x.Relationships)-len(y.Relationships))
+	})
+	i := slices.Index(e.Examples, clearest)
+	permission := e.Permissions[i]
+	e.Examples = slices.Insert(slices.Delete(e.Examples, i, i+1), 0, clearest)
+	e.Permissions = slices.Insert(slices.Delete(e.Permissions, i, i+1), 0, permission)
 }
 
 func (e *accessEdit) message(reason string) string {

@@ -59,18 +59,19 @@ func diffFiles(ctx context.Context, a *cli.App, oldName, newName string, flags d
 	if flags.access && oldName == cli.StdinName && newName == cli.StdinName {
 		return cli.Usagef("only one of OLD and NEW can be -")
 	}
-	after, err := readSource(a, newName)
+	after, err := readSource(a, newName, flags.access)
 	if err != nil {
 		return err
 	}
-	before, err := readSource(a, oldName)
+	before, err := readSource(a, oldName, flags.access)
 	if err != nil {
 		return err
 	}
 	if before.openFGA != after.openFGA {
-		model, other := before, after
+		model := before
+		other := after
 		if after.openFGA {
-			model, other = after, before
+			model, other = other, model
 		}
 		if len(other.schema.Types()) > 0 {
 			return cli.Refusedf("%s is an OpenFGA model and %s is a schema: both must be in the same language", model.file, other.file)

@@ -83,14 +83,18 @@ func lintText(name, text string) []finding {
 }
 
 func lintModel(file, text string) []finding {
-	_, err := modelSource(file, text)
+	var warnings []suite.Problem
+	m, err := readModel(file, text)
+	if err == nil {
+		warnings, err = m.warnings()
+	}
 	if fault, ok := errors.AsType[*fgafile.SyntaxError](err); ok {
 		return findingsOf("error", suite.Problem{At: placeIn(fault.File)(fault.Line, fault.Column), Msg: fault.Msg})
 	}
 	if err != nil {
 		return findingsOf("error", suite.Problem{At: suite.Place{File: file}, Msg: strings.TrimPrefix(err.Error(), file+": ")})
 	}
-	return nil
+	return findingsOf("warning", warnings...)
 }
 
 func findingsOf(severity string, problems ...suite.Problem) []finding {
