@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/schema"
@@ -52,10 +53,20 @@ func subjectsOf(schemas ...*schema.Schema) []Set {
 		subjects = append(subjects, subject)
 	}
 	slices.SortFunc(subjects, func(a, b Set) int {
-		isUserset := func(s Set) int { return min(len(s.Name), 1) }
-		return cmp.Or(isUserset(a)-isUserset(b), uses[b]-uses[a], cmp.Compare(a.String(), b.String()))
+		return cmp.Or(subjectRank(a)-subjectRank(b), uses[b]-uses[a], cmp.Compare(a.String(), b.String()))
 	})
 	return subjects
+}
+
+// subjectRank orders subjects by how readily a reviewer understands an example about them.
+func subjectRank(s Set) int {
+	switch {
+	case s.Name != "":
+		return 2
+	case strings.HasSuffix(s.Type, "user"): // a type may have a prefix
+		return 0
+	}
+	return 1
 }
 
 // Finding is the result for one set and direction. If it is the zero Finding, no relationships cause
