@@ -8,18 +8,6 @@ import (
 	"github.com/pemba-authz/pemba/server/replica/internal/timeline"
 )
 
-// current returns an error if the cluster has a newer history than this directory.
-func (f *files) current(c *Config) error {
-	if c.InMemory {
-		return nil
-	}
-	ours, err := f.timeline()
-	if err != nil {
-		return err
-	}
-	return recordsOf(c.Dir).CheckEpoch(ours.Epoch)
-}
-
 // loadFormer reads the addresses of members that were left behind, and adds those
 // of the configuration.
 func (d *discovery) loadFormer() error {

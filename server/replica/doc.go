@@ -27,20 +27,21 @@
 //
 // What else a component needs, such as proposing a command, it receives as a function.
 //
-// The rules that need neither raft's node nor the log's commands are packages under internal:
+// A component's files begin with its name. The rules that need neither raft's node nor the log's
+// commands are packages under internal:
 //
 //	component      start at              packages            job
-//	readBarrier    read_index.go         reads               why a read is linearizable, or how stale
-//	timekeeper     clock.go              clocks              the time of commands, and disputed clocks
-//	discovery      bootstrap.go          bootstrap           founding and joining a cluster
-//	timelineWatch  timeline_conflict.go  timeline            restores, recoveries, and their conflicts
+//	readBarrier    read_barrier.go       reads               why a read is linearizable, or how stale
+//	timekeeper     timekeeper.go         clocks              the time of commands, and disputed clocks
+//	discovery      discovery.go          bootstrap           founding and joining a cluster
+//	timelineWatch  timeline_watch.go     timeline            restores, recoveries, and their conflicts
 //	peers          peers.go                                  calls to other nodes
-//	survey         members_health.go                         the health of the members
+//	survey         survey.go                                 the health of the members
 //	membership     membership.go                             changes of members and of the leader
 //	autopilot      autopilot_policy.go                       when a new member gets its vote
 //	progress       progress.go           diskwatch           replacing a leader that cannot serve
 //	elections      elections.go          raftfix             timeouts that allow for slow disks
-//	diskSpace      space_checks.go       retention           free space, and how much history is kept
+//	diskSpace      disk_space.go         retention           free space, and how much history is kept
 //
 // Package verification finds damage, and states what follows from it. verify.go wires it.
 //

@@ -1,11 +1,13 @@
 package replica
 
 import (
+	"errors"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
+	"github.com/pemba-authz/pemba/server/replica/internal/reads"
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -80,3 +82,39 @@ func (n *node) lead() (store.Revision, error) {
 
 // addressOf returns the address at which a member last answered.
 func (n *node) addressOf(s raft.Server) string { return string(n.link.places.of(s.ID, s.Address)) }
+
+// effective returns the last entry up to an index that the machine applies; 0 if a
+// snapshot has replaced it, which only contains applied entries.
+func (n *node) effective(index uint64) (uint64, error) {
+	for ; index > 0; index-- {
+		var l raft.Log
+		err := n.files.logs.GetLog(index, &l)
+		switch {
+		case errors.Is(err, raft.ErrLogNotFound):
+			return 0, nil
+		case err != nil:
+			return 0, err
+		case l.Type == raft.LogCommand || l.Type == raft.LogConfiguration:
+			return index, nil
+		}
+	}
+	return 0, nil
+}
+
+func (n *node) newQuorum(c *Config) *reads.Quorum {
+	return reads.NewQuorum(reads.QuorumConfig{
+		Self: n.id, Members: n.servers, Timeout: c.confirmTimeout(), Heartbeat: n.sendHeartbeat,
+		Term: func() uint64 { return n.raft.CurrentTerm() },
+	})
+}
+
+// sendHeartbeat reports whether a voter is in a term of this leader.
+func (n *node) sendHeartbeat(to raft.Server, term uint64) (bool, error) {
+	if _, err := n.lead(); err != nil { // a former leader must not delay the election
+		return false, err
+	}
+	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.id), Addr: n.link.EncodePeer(n.id, n.link.LocalAddr())}
+	var response raft.AppendEntriesResponse
+	err := n.link.AppendEntries(to.ID, to.Address, &raft.AppendEntriesRequest{RPCHeader: header, Term: term}, &response)
+	return err == nil && response.Term == term, err
+}

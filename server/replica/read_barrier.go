@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 	"github.com/pemba-authz/pemba/server/replica/internal/reads"
 	"github.com/pemba-authz/pemba/server/store"
@@ -21,7 +19,7 @@ import (
 //  1. The read joins a batch whose request is not sent yet (askIndex).
 //  2. The leader notes its commit index, which covers everything acknowledged so far (confirmCommit).
 //  3. A majority confirms that it still leads, so no later leader has committed more (reads.Quorum).
-//  4. This node waits until it has applied that index (catchUp, in staleness.go).
+//  4. This node waits until it has applied that index (catchUp, in read_barrier_staleness.go).
 //
 // Its only locks are those of package reads.
 type readBarrier struct {
@@ -36,7 +34,7 @@ type readBarrier struct {
 
 	confirmations     reads.Batches // on the leader: confirms its term
 	readRequests      reads.Batches // on a follower: asks the leader, for consistent reads
-	freshnessRequests reads.Batches // the same for staleness.go
+	freshnessRequests reads.Batches // the same for read_barrier_staleness.go
 	applied           atomic.Uint64 // the last entry that is completely applied
 	headWaiters       *reads.Waiters
 
@@ -209,24 +207,6 @@ func (b *readBarrier) confirmCommit(ctx context.Context, from reads.Asker) (stor
 	return store.Revision(last), nil
 }
 
-// effective returns the last entry up to an index that the machine applies; 0 if a
-// snapshot has replaced it, which only contains applied entries.
-func (n *node) effective(index uint64) (uint64, error) {
-	for ; index > 0; index-- {
-		var l raft.Log
-		err := n.files.logs.GetLog(index, &l)
-		switch {
-		case errors.Is(err, raft.ErrLogNotFound):
-			return 0, nil
-		case err != nil:
-			return 0, err
-		case l.Type == raft.LogCommand || l.Type == raft.LogConfiguration:
-			return index, nil
-		}
-	}
-	return 0, nil
-}
-
 // appliedIndex returns the last entry that the machine is done with. Raft's own index also counts
 // those that it has only handed over.
 func (b *readBarrier) appliedIndex() uint64 {
@@ -236,24 +216,6 @@ func (b *readBarrier) appliedIndex() uint64 {
 		return dispatched
 	}
 	return applied
-}
-
-func (n *node) newQuorum(c *Config) *reads.Quorum {
-	return reads.NewQuorum(reads.QuorumConfig{
-		Self: n.id, Members: n.servers, Timeout: c.confirmTimeout(), Heartbeat: n.sendHeartbeat,
-		Term: func() uint64 { return n.raft.CurrentTerm() },
-	})
-}
-
-// sendHeartbeat reports whether a voter is in a term of this leader.
-func (n *node) sendHeartbeat(to raft.Server, term uint64) (bool, error) {
-	if _, err := n.lead(); err != nil { // a former leader must not delay the election
-		return false, err
-	}
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.id), Addr: n.link.EncodePeer(n.id, n.link.LocalAddr())}
-	var response raft.AppendEntriesResponse
-	err := n.link.AppendEntries(to.ID, to.Address, &raft.AppendEntriesRequest{RPCHeader: header, Term: term}, &response)
-	return err == nil && response.Term == term, err
 }
 
 // await waits until the head has reached a revision, but not longer than

@@ -3,8 +3,6 @@ package replica
 import (
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/pemba-authz/pemba/server/store"
 )
 
@@ -118,15 +116,4 @@ func (w *spaceWatch) othersHaveRoom() bool {
 		}
 	}
 	return c.Quorum > 0 && able >= c.Quorum
-}
-
-func (r *Replica) newDiskSpace() *diskSpace {
-	return &diskSpace{
-		dir: r.config.Dir, minFree: r.config.minFree(), members: r.survey.recent, deletedBytes: r.deletedBytes,
-		stop: r.stop, compacting: func() bool { return r.Compaction().Running },
-		isReadReplica: func() bool {
-			self, ok := r.node.server(r.id)
-			return ok && self.Suffrage != raft.Voter
-		},
-	}
 }

@@ -282,3 +282,15 @@ func (e *encoder) stage(st *stage) {
 func (d *decoder) stage() *stage {
 	return &stage{id: d.Uvarint(), time: d.Varint(), parts: d.number(), updates: [][]engine.Relationship{d.relationships()}}
 }
+
+// resetTime sets the log's time, and limits the times by which remembered state ages.
+func (s *state) resetTime(ms int64) {
+	s.time = ms
+	s.retries.clampTimes(ms, s.version)
+	for _, known := range s.sessions {
+		known.time = min(known.time, ms)
+	}
+	for _, st := range s.stages.byID {
+		st.time = min(st.time, ms)
+	}
+}

@@ -28,25 +28,6 @@ func (sv *survey) meantToVote(id string, nonVoter bool) bool {
 	return !nonVoter && !slices.Contains(sv.settings().held, id)
 }
 
-// hasCommittedVote reports whether this node votes in a committed membership. Raft shows only the
-// newest membership, which a new leader may discard.
-//
-// Once true, the result holds for as long as the node is a voter, so that another member's change
-// does not affect it. A vote from before the start counts: the node is not ready until a leader
-// has confirmed its state.
-func (n *node) hasCommittedVote() bool {
-	self, member := n.server(n.id)
-	if !member || self.Suffrage != raft.Voter {
-		n.voteCommitted.Store(false)
-		return false
-	}
-	// Raft stores a membership before it shows it, so this index is not older than self.
-	if n.raft.CommitIndex() >= n.membershipIndex.Load() {
-		n.voteCommitted.Store(true)
-	}
-	return n.voteCommitted.Load()
-}
-
 // membershipLog records the index of the newest membership that is appended to the log.
 type membershipLog struct {
 	raft.LogStore
