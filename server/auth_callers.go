@@ -244,12 +244,12 @@ func (s *Server) portalCaller(ctx context.Context, method string) (*portal.Calle
 // relationships. Others get their answer without one.
 func (s *Server) mayTrace(ctx context.Context) bool {
 	c := core.CallOf(ctx)
-	return s.config.Auth == nil || c != nil && Role(c.Role) >= RoleRead
+	return s.config.Auth == nil || (c != nil && Role(c.Role) >= RoleRead)
 }
 
 // openTo reports whether a portal method needs no proof on a server without
 // authentication. This holds for the methods of operators, because all other calls
 // of operators are open there too. Without the portal it also holds for GetMe.
 func (s *Server) openTo(method string) bool {
-	return strings.HasPrefix(method, operatorPrefix) || s.config.Portal == nil && method == portalv1.SessionService_GetMe_FullMethodName
+	return strings.HasPrefix(method, operatorPrefix) || (s.config.Portal == nil && method == portalv1.SessionService_GetMe_FullMethodName)
 }

@@ -120,7 +120,7 @@ const hashPrefix = "sha256:"
 func checkKeyName(name string) error {
 	ok := name != "" && len(name) <= 64
 	for _, c := range name {
-		ok = ok && (c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.ContainsRune("-_.@", c))
+		ok = ok && ((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || strings.ContainsRune("-_.@", c))
 	}
 	if !ok {
 		return fmt.Errorf("%q is not a valid key name: 1 to 64 letters, digits and -_.@", name)

@@ -78,7 +78,7 @@ func streamError(cause error, method string, req any) error {
 
 // recheckIfOld is recheck for a unary call, which is usually over before that is due.
 func (s *Server) recheckIfOld(ctx context.Context) error {
-	if c := core.CallOf(ctx); c == nil || !c.Stream && time.Since(c.Start) < recheckInterval {
+	if c := core.CallOf(ctx); c == nil || (!c.Stream && time.Since(c.Start) < recheckInterval) {
 		return nil
 	}
 	return s.recheck(ctx)

@@ -41,7 +41,7 @@ func needs(method string) Role { return Role(rpc.PolicyOf(method).Role) }
 // isAdmin is for handlers whose required role depends on stored data.
 func (s *Server) isAdmin(ctx context.Context) bool {
 	c := core.CallOf(ctx)
-	return s.config.Auth == nil || c != nil && Role(c.Role) >= RoleAdmin
+	return s.config.Auth == nil || (c != nil && Role(c.Role) >= RoleAdmin)
 }
 
 // hasTrait returns a function that reports whether a method has any of the traits.

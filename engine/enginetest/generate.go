@@ -232,7 +232,7 @@ func (g *generator) allow(typeName string, r *syntax.Relation) {
 		switch {
 		case !tree && len(r.Allowed) == 0 && g.chance(50):
 			// A plain user type, because otherwise too little is granted.
-		case tree && g.chance(90) || g.chance(12):
+		case (tree && g.chance(90)) || g.chance(12):
 			a.Type.Name = pick(g, g.objects)
 			if tree && g.chance(10) {
 				g.userset(a, r.Name.Name)

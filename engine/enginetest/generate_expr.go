@@ -16,7 +16,7 @@ func (g *generator) permission(typeName, name string) syntax.Expr {
 	// Permissions that refer only to each other are refused. Adding a relation to
 	// this one breaks every such cycle that it is in.
 	relations := slices.DeleteFunc(slices.Clone(g.members[typeName]), func(n string) bool {
-		return g.relation[member{typeName, n}] == nil || g.levelled && g.levels[n] > g.levels[name]
+		return g.relation[member{typeName, n}] == nil || (g.levelled && g.levels[n] > g.levels[name])
 	})
 	if len(relations) == 0 {
 		return &syntax.Nil{}
@@ -57,7 +57,7 @@ func (g *generator) expr(typeName string, level, depth int) syntax.Expr {
 	}
 	x := &syntax.Binary{X: g.expr(typeName, level, depth-1)}
 	switch n := g.IntN(100); {
-	case n < 64 || g.levelled && level == 0 && n >= 82:
+	case n < 64 || (g.levelled && level == 0 && n >= 82):
 		x.Op = '+'
 	case n < 82:
 		x.Op = '&'

@@ -218,7 +218,7 @@ func (r *Reference) solve(subject engine.Subject) []possible {
 			}
 			refined = false
 			for _, n := range g.nodes {
-				refined, estimate[n] = refined || g.cyclic && estimate[n] != values[n], values[n]
+				refined, estimate[n] = refined || (g.cyclic && estimate[n] != values[n]), values[n]
 			}
 		}
 	}

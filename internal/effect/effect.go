@@ -255,7 +255,7 @@ func (a *analysis) isEmptyArrow(x *schema.ArrowExpr) bool {
 	for i, allowed := range x.Left.Allowed {
 		target := x.Targets[i]
 		// Without a target, "all" may ignore the link.
-		if a.has(AllowedKind(x.Left, allowed)) && (target == nil && x.All || target != nil && !a.isEmpty(target)) {
+		if a.has(AllowedKind(x.Left, allowed)) && ((target == nil && x.All) || (target != nil && !a.isEmpty(target))) {
 			return false
 		}
 	}

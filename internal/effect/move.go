@@ -44,9 +44,9 @@ func (m move) has(r *schema.Relation) bool {
 // action returns what the move does to the relationships of one subject type.
 func (m move) action(r *schema.Relation, a *schema.Allowed) Action {
 	switch {
-	case r == m.from || m.subjects && a.Relation == m.from:
+	case r == m.from || (m.subjects && a.Relation == m.from):
 		return Remove
-	case m.has(r) || m.subjects && a.Relation == m.to:
+	case m.has(r) || (m.subjects && a.Relation == m.to):
 		return Add
 	}
 	return 0
@@ -150,7 +150,7 @@ func (u union) add(x schema.Expr) bool {
 		if u.has(x.Left) {
 			u.terms[x.Left]["->"+x.Right] = true
 		}
-		return x.All && u.has(x.Left) || slices.ContainsFunc(x.Targets, func(target *schema.Relation) bool {
+		return (x.All && u.has(x.Left)) || slices.ContainsFunc(x.Targets, func(target *schema.Relation) bool {
 			if u.has(target) && !u.has(x.Left) && !x.All {
 				return u.addSet(target, x.Left.Name+"->")
 			}
@@ -165,6 +165,6 @@ func (u union) addSet(r *schema.Relation, term string) bool {
 		u.terms[r][term] = true
 	}
 	return slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool {
-		return u.subjects && a.Relation == u.from || u.setDistinguishes(a.Relation)
+		return (u.subjects && a.Relation == u.from) || u.setDistinguishes(a.Relation)
 	})
 }

@@ -30,7 +30,7 @@ func Replacing(before, after *engine.Trait) Action {
 func exceeds(a, b *engine.Trait) Action {
 	a, b = cmp.Or(a, &engine.Trait{}), cmp.Or(b, &engine.Trait{})
 	sameCaveat := a.Caveat == b.Caveat && (len(a.Context)+len(b.Context) == 0 || reflect.DeepEqual(a.Context, b.Context))
-	if b.Caveat != "" && !sameCaveat || !b.Expires.IsZero() && (a.Expires.IsZero() || a.Expires.After(b.Expires)) {
+	if (b.Caveat != "" && !sameCaveat) || (!b.Expires.IsZero() && (a.Expires.IsZero() || a.Expires.After(b.Expires))) {
 		return 1
 	}
 	return 0
@@ -178,7 +178,7 @@ func precedes(c *schema.Constraint, a, b Class) bool {
 		return a.Action == Remove && b.Action == Add && covers(a) && covers(b)
 	}
 	if covers(b) {
-		return b.Action == Remove && (covers(a) && a.Action == Add || !covers(a) && a.Action == Remove)
+		return b.Action == Remove && ((covers(a) && a.Action == Add) || (!covers(a) && a.Action == Remove))
 	}
 	return b.Action == Add && covers(a) && a.Action == Add
 }

@@ -30,16 +30,16 @@ var ID = Code{"=_", '=', func(b byte) bool { return b != '=' && isIDByte(b) },
 
 // Action encodes action names as permission names: "GET" is the permission
 // "enc__47_45_54".
-var Action = Code{"enc_", '_', func(b byte) bool { return 'a' <= b && b <= 'z' || '0' <= b && b <= '9' },
+var Action = Code{"enc_", '_', func(b byte) bool { return ('a' <= b && b <= 'z') || ('0' <= b && b <= '9') },
 	func(s string) bool { return engine.CheckRelationName(s) == nil }}
 
 func isIDByte(b byte) bool {
-	return 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z' || '0' <= b && b <= '9' || strings.IndexByte("/_|-=+", b) >= 0
+	return ('a' <= b && b <= 'z') || ('A' <= b && b <= 'Z') || ('0' <= b && b <= '9') || strings.IndexByte("/_|-=+", b) >= 0
 }
 
 // Encode returns the stored form of a name.
 func (c Code) Encode(name string) string {
-	if c.prefix == "" || c.accept(name) && !strings.HasPrefix(name, c.prefix) {
+	if c.prefix == "" || (c.accept(name) && !strings.HasPrefix(name, c.prefix)) {
 		return name
 	}
 	var b strings.Builder

@@ -28,7 +28,7 @@ var copyPattern = regexp.MustCompile(`^\d+-\d+$`)
 
 // ParseToken parses the text of a token.
 func ParseToken(text string) (Token, error) {
-	if f := strings.SplitN(text, ".", 6); (len(f) == 5 || len(f) == 6 && copyPattern.MatchString(f[5])) && f[0]+"." == TokenPrefix {
+	if f := strings.SplitN(text, ".", 6); (len(f) == 5 || (len(f) == 6 && copyPattern.MatchString(f[5]))) && f[0]+"." == TokenPrefix {
 		start, badStart := strconv.ParseUint(f[2], 10, 63)
 		at, badTime := strconv.ParseUint(f[3], 10, 63)
 		xid, badXID := strconv.ParseUint(f[4], 10, 64)

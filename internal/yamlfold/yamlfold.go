@@ -97,7 +97,7 @@ type scanner struct {
 func (s *scanner) next() rune {
 	r, size := utf8.DecodeRuneInString(s.rest)
 	s.rest = s.rest[size:]
-	if strings.ContainsRune("\n\u0085\u2028\u2029", r) || r == '\r' && !strings.HasPrefix(s.rest, "\n") {
+	if strings.ContainsRune("\n\u0085\u2028\u2029", r) || (r == '\r' && !strings.HasPrefix(s.rest, "\n")) {
 		s.line++
 	}
 	return r

@@ -202,7 +202,7 @@ func (b *Reader) end(end End) error {
 		return fmt.Errorf("the backup is damaged: it has %s, but its last line says %d", plural.Count(b.Read.Relationships, "relationship"), end.Relationships)
 	case end.Documents != b.Read.Documents:
 		return fmt.Errorf("the backup is damaged: it has %s, but its last line says %d", plural.Count(b.Read.Documents, "document"), end.Documents)
-	case !b.Closed && end.Sealed != b.Read.Sealed || b.parts != (end.Sealed > 0):
+	case (!b.Closed && end.Sealed != b.Read.Sealed) || b.parts != (end.Sealed > 0):
 		return fmt.Errorf("the backup is damaged: it has %s, but its last line says %d", plural.Count(b.Read.Sealed, "sealed document"), end.Sealed)
 	case end.SHA256 != b.sum.String():
 		return errors.New("the backup is damaged: its checksum is wrong")

@@ -156,5 +156,5 @@ func (d *document) all() span {
 
 // inSchema reports whether a line belongs to the schema.
 func (d *document) inSchema(line int) bool {
-	return !d.suite || d.schema.text != "" && line >= d.schema.line && line <= d.schema.line+strings.Count(d.schema.text, "\n")
+	return !d.suite || (d.schema.text != "" && line >= d.schema.line && line <= d.schema.line+strings.Count(d.schema.text, "\n"))
 }

@@ -9,7 +9,7 @@ type position struct {
 }
 
 func (p position) before(other position) bool {
-	return p.Line < other.Line || p.Line == other.Line && p.Character < other.Character
+	return p.Line < other.Line || (p.Line == other.Line && p.Character < other.Character)
 }
 
 type span struct {

@@ -125,7 +125,7 @@ func (t *State) Plan(ctx context.Context, snap *store.Snapshot, next *State) (*p
 func (t *State) countExclusive(ctx context.Context, snap *store.Snapshot, other *State, counts map[string]uint64) error {
 	for _, own := range t.Schema().Relations() {
 		theirs := other.Schema().Relation(own.Type.Name, own.Name)
-		if own.IsPermission() || theirs != nil && model.SameTuples(own, theirs) {
+		if own.IsPermission() || (theirs != nil && model.SameTuples(own, theirs)) {
 			continue
 		}
 		for r, err := range snap.Relationships(ctx, store.Filter{Namespace: t.Namespace, ResourceType: own.Type.Name, Relation: own.Name}, nil) {

@@ -32,7 +32,7 @@ func (s *Service) StatesAt(ctx context.Context, snaps [2]*replica.Snapshot, id, 
 		}
 	}
 	last := 1 // the side that has every model
-	if known[1] == nil || known[0] != nil && snaps[0].Revision() > snaps[1].Revision() {
+	if known[1] == nil || (known[0] != nil && snaps[0].Revision() > snaps[1].Revision()) {
 		last = 0
 	}
 	other := 1 - last

@@ -323,7 +323,7 @@ func affected(list List, old, new *schema.Schema) List {
 	for _, p := range list {
 		before, _, err := p.relation(old)
 		after, _, err2 := p.relation(new)
-		if (err == nil) != (err2 == nil) || err == nil && (concerns(changes, before) || concerns(changes, after)) {
+		if (err == nil) != (err2 == nil) || (err == nil && (concerns(changes, before) || concerns(changes, after))) {
 			out = append(out, p)
 		}
 	}

@@ -42,7 +42,7 @@ func clean(field, text string, least, most int, forbidden func(rune) bool) (stri
 // bidirectional reports whether a character turns the direction of what follows:
 // with them a name can look like another one.
 func bidirectional(r rune) bool {
-	return r >= '\u202a' && r <= '\u202e' || r >= '\u2066' && r <= '\u2069'
+	return (r >= '\u202a' && r <= '\u202e') || (r >= '\u2066' && r <= '\u2069')
 }
 
 // maxEmail bounds an e-mail address, in bytes (RFC 5321, 4.5.3.1.3).

@@ -36,7 +36,7 @@ const auditScan = 50_000
 func (v *view) auditEntries(ctx context.Context, before uint64, visit func(*auditEntry) (more bool)) error {
 	chain := auditChain(v.caller.Company)
 	state, ok, err := v.snap.Chain(chain)
-	if err != nil || !ok || before > 0 && before <= state.First {
+	if err != nil || !ok || (before > 0 && before <= state.First) {
 		return err
 	}
 	key := ""

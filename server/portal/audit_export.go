@@ -232,7 +232,7 @@ func (v *view) expired(ctx context.Context) (uint64, error) {
 		if link.Time.After(v.engine.Now) { // dated by a wrong clock: it is removed with the next record
 			continue
 		}
-		if !link.Time.Before(limit) || link.Number == state.Next-1 || through > 0 && link.Number >= state.First+retainBatch {
+		if !link.Time.Before(limit) || link.Number == state.Next-1 || (through > 0 && link.Number >= state.First+retainBatch) {
 			break
 		}
 		through = link.Number

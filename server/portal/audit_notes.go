@@ -54,7 +54,7 @@ func newNotes(p *Portal) *notes {
 // refused notes that the caller of ctx was refused an action.
 func (n *notes) refused(ctx context.Context, a *action, err error) {
 	r, ok := errors.AsType[*Refusal](err)
-	if !ok || r.Fault != NotAllowed && r.Fault != Rule {
+	if !ok || (r.Fault != NotAllowed && r.Fault != Rule) {
 		return
 	}
 	c := CallerOf(ctx)

@@ -108,7 +108,7 @@ func (w *changeWatch) news(ctx context.Context, v *view, answer *portalv1.WatchC
 	changed, newest, record := false, w.number, uint64(0)
 	err := v.auditEntries(ctx, 0, func(e *auditEntry) bool {
 		newest = max(newest, e.Number)
-		if e.Number <= w.number || w.number == 0 && e.Revision <= w.since {
+		if e.Number <= w.number || (w.number == 0 && e.Revision <= w.since) {
 			return false
 		}
 		if record == 0 && !strings.HasPrefix(e.doc.Action, reading) {

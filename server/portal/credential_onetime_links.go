@@ -147,7 +147,7 @@ func (v *view) planLink(ctx context.Context, a *action, userID, token string, on
 	if err != nil {
 		return nil, err
 	}
-	if on == forgot && now.Sub(old.Made) < linkPause || on == reinvited && (version != 0 || password.Hash != "") {
+	if (on == forgot && now.Sub(old.Made) < linkPause) || (on == reinvited && (version != 0 || password.Hash != "")) {
 		return nil, nil
 	}
 	d := userLinkDoc{Hash: hashSecret(token), Kind: linkActivation, Made: now, Expires: now.Add(policies.link()), Mailed: v.portal.config.Mailer != nil}

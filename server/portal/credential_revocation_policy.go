@@ -78,7 +78,7 @@ func (v *view) passwordOnly(s *session.Session) (bool, error) {
 		return false, err
 	}
 	d, _, err := v.factors(s.Company, s.User)
-	older := d.Secret != "" && d.Since.Before(s.Begun) || slices.ContainsFunc(d.Passkeys, func(k passkeyDoc) bool { return k.Made.Before(s.Begun) })
+	older := (d.Secret != "" && d.Since.Before(s.Begun)) || slices.ContainsFunc(d.Passkeys, func(k passkeyDoc) bool { return k.Made.Before(s.Begun) })
 	return !older, err
 }
 

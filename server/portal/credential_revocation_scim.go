@@ -92,7 +92,7 @@ func (v *view) revokeScimTokens(ctx context.Context, a *action, creator string) 
 	}
 	for _, id := range all {
 		d, err := v.validScimToken(ctx, id)
-		if errors.Is(err, errScimToken) || err == nil && d.Creator != creator {
+		if errors.Is(err, errScimToken) || (err == nil && d.Creator != creator) {
 			continue
 		}
 		if err != nil {

@@ -68,7 +68,7 @@ func isDirectoryExport(head []string) bool {
 		return slices.ContainsFunc(head, func(name string) bool { return columnKey(name) == key })
 	}
 	google := slices.ContainsFunc(head, func(name string) bool { return strings.EqualFold(name, "Email Address [Required]") })
-	return google || has("userprincipalname") && has("displayname")
+	return google || (has("userprincipalname") && has("displayname"))
 }
 
 // cellsOf returns the cells of a column, of the rows that can be read.

@@ -88,7 +88,7 @@ func (im *importing) failDoubtfulGrants(v *view) error {
 	}
 	for _, row := range im.rows {
 		line := cmp.Or(mentions[row.user], mentions[strings.ToLower(row.previous)], mentions[strings.ToLower(row.doc.Email)])
-		if row.done || row.user == "" || line == 0 && row.doubt == nil {
+		if row.done || row.user == "" || (line == 0 && row.doubt == nil) {
 			continue
 		}
 		active, err := v.active(row.user)
@@ -145,7 +145,7 @@ func (im *importing) failNameConflicts(v *view) error {
 	asTitle := map[string][]*importRow{}
 	asGroup := map[string][]*importRow{}
 	for _, row := range im.rows {
-		if row.done || row.user != "" && !im.request.Update {
+		if row.done || (row.user != "" && !im.request.Update) {
 			continue
 		}
 		var groups []string

@@ -53,7 +53,7 @@ func exactCell(s string) string {
 // marked reports whether exactCell puts the spreadsheet's text mark (') before a text. A
 // text that already looks marked gets another mark.
 func marked(s string) bool {
-	return computed(s) || rewritten(s) || strings.HasPrefix(s, "'") && marked(s[1:])
+	return computed(s) || rewritten(s) || (strings.HasPrefix(s, "'") && marked(s[1:]))
 }
 
 // textOfCell returns the text of a cell that exactCell or a person may have marked. ok is

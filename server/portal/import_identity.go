@@ -24,7 +24,7 @@ func (row *importRow) guardIdentity(v *view, part *action) error {
 		return err
 	}
 	reactivates := !active && row.active != nil && *row.active
-	if active && row.leaves() || !reactivates && row.doc.GivenName == "" {
+	if (active && row.leaves()) || (!reactivates && row.doc.GivenName == "") {
 		return nil
 	}
 	b, err := v.absenceOf(row.user)

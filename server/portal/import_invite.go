@@ -49,7 +49,7 @@ func (im *importing) invites(v *view, row *importRow) (bool, error) {
 		return false, nil
 	}
 	id := row.result.UserId
-	if active, err := v.active(id); err != nil || !active && row.active == nil {
+	if active, err := v.active(id); err != nil || (!active && row.active == nil) {
 		return false, err
 	}
 	if seen, err := v.document(seenKey(v.caller.Company, id), &seenDoc{}); err != nil || seen != 0 {

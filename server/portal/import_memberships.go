@@ -124,7 +124,7 @@ func (p *importPlan) group(ctx context.Context, name, title string) (*importGrou
 		p.groups[key] = g
 	}
 	planned := p.states[key]
-	if g.create != nil && (planned != nil && planned.changed || strings.EqualFold(name, title)) {
+	if g.create != nil && ((planned != nil && planned.changed) || strings.EqualFold(name, title)) {
 		return nil, groupIsTitle(name)
 	}
 	return g, nil

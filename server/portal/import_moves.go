@@ -59,7 +59,7 @@ func (im *importing) awaited() map[string][]string {
 func (im *importing) withdrawTitles(ctx context.Context, v *view) error {
 	var failed, bare []*importRow
 	for _, row := range im.rows {
-		if !row.unlicensed && !row.otherName || row.user == "" || !slices.Contains(row.has, "job_title") {
+		if (!row.unlicensed && !row.otherName) || row.user == "" || !slices.Contains(row.has, "job_title") {
 			continue
 		}
 		leaves, err := v.leavesGroups(row.user, row.doc.JobTitle)

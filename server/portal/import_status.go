@@ -71,7 +71,7 @@ func findStatusColumns(t *table.Table, columns, guesses map[string]string) statu
 			_, ok := userstatus.Read(c.kind, label, cell, typed.Truth)
 			return ok
 		})
-		hasFlag = hasFlag || understood[i] && !strings.HasSuffix(columnKey(label), "status")
+		hasFlag = hasFlag || (understood[i] && !strings.HasSuffix(columnKey(label), "status"))
 		found[i] = c
 	}
 	hasNamed := slices.Contains(understood, true)

@@ -24,7 +24,7 @@ func (p *Portal) watchDeletions() {
 	p.deletionsDue.Store(true)
 	for led := false; ; {
 		leads := p.Leads()
-		if p.deletionsDue.Swap(false) || leads && !led {
+		if p.deletionsDue.Swap(false) || (leads && !led) {
 			if err := p.finishDeletions(p.ctx); err != nil && p.ctx.Err() == nil {
 				p.log.Warn("deleted users, deleted groups or expired roles could not be cleaned up; retrying", "error", err)
 				p.deletionsDue.Store(true)

@@ -150,7 +150,7 @@ func (x *eraser) redact(d *entryDoc, s scope) error {
 		d.ActorName, d.ActorEmail = erasedName, ""
 	}
 	unmatched := d.unmatchedSignIn() && x.replace(d.Sentence, s) != d.Sentence
-	if d.Actor == x.id || unmatched || own && d.Actor == "" { // a failed sign-in has no actor
+	if d.Actor == x.id || unmatched || (own && d.Actor == "") { // a failed sign-in has no actor
 		d.Address, d.Agent = "", ""
 	}
 	if own {

@@ -65,7 +65,7 @@ type scope struct {
 func (x *eraser) replace(text string, s scope) string {
 	var hidden []bool // by byte
 	for _, a := range x.aliases {
-		if a.Part && !s.parts || oneWord(a.Text) && !s.words {
+		if (a.Part && !s.parts) || (oneWord(a.Text) && !s.words) {
 			continue
 		}
 		for from, to := range occurrences(text, a.Text) {

@@ -35,7 +35,7 @@ func (d *userDoc) parts() []alias {
 func (e *entryDoc) aliases() map[string][]alias {
 	all := map[string][]alias{e.Actor: {{Text: e.ActorName}, {Text: e.ActorEmail}}}
 	id, ok := strings.CutPrefix(e.Target, "user:")
-	if !ok || e.Result == resultRefused && strings.HasSuffix(e.Action, "user.create") { // that id never became a user
+	if !ok || (e.Result == resultRefused && strings.HasSuffix(e.Action, "user.create")) { // that id never became a user
 		return all
 	}
 	all[id] = append(all[id], alias{Text: e.TargetName})

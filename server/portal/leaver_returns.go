@@ -41,7 +41,7 @@ func (w *licenseCount) enters(sub string, who engine.Subject) (*returner, error)
 		return nil, err
 	}
 	l, err := w.leaving(leaver{sub, who})
-	if err != nil || l.empty() && l.retention.version == 0 {
+	if err != nil || (l.empty() && l.retention.version == 0) {
 		return nil, err
 	}
 	was, err := w.belongsTo(sub, who)
@@ -60,7 +60,7 @@ func (w *licenseCount) enters(sub string, who engine.Subject) (*returner, error)
 	if w.unexpired(l.retention.retentionDoc) {
 		// Who succeeds a leaver as owner of the subscription has not been moved back.
 		succeeds := w.touches(subscription(sub), roleOwner, who)
-		r.restored = a.restores || w.byDirectory(a) && !succeeds
+		r.restored = a.restores || (w.byDirectory(a) && !succeeds)
 		r.restorable = !w.byDirectory(a)
 	}
 	l.roles = slices.DeleteFunc(l.roles, func(h held) bool {
@@ -90,7 +90,7 @@ func (w *licenseCount) admit(ctx context.Context, returners []*returner) error {
 		cleared = append(cleared, r)
 		size += len(r.roles) + len(r.locks)
 	}
-	fits := size == 0 || size <= clearedAtOnce && len(a.tx.Documents) < retainedAtOnce
+	fits := size == 0 || (size <= clearedAtOnce && len(a.tx.Documents) < retainedAtOnce)
 	successions, err := w.forfeit(ctx, returners)
 	if err != nil {
 		return err

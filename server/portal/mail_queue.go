@@ -158,7 +158,7 @@ func (p *Portal) takeMail(ctx context.Context, key string) (*outgoing, error) {
 			if err != nil {
 				return err
 			}
-			if m == nil || m.kind == linkSignIn && d.Occasion == forgot {
+			if m == nil || (m.kind == linkSignIn && d.Occasion == forgot) {
 				*a = action{name: a.name, system: true, quiet: true}
 				a.document(at(version, drop(key)))
 				return nil

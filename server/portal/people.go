@@ -157,7 +157,7 @@ func (f *peopleFilter) selects(r *personRow) bool {
 			return false
 		}
 	case roleOwner, roleViewer:
-		if !f.grouped[r.id] && (f.in && r.roles[f.sub] != f.role || !f.in && !r.hasRole(f.role)) {
+		if !f.grouped[r.id] && ((f.in && r.roles[f.sub] != f.role) || (!f.in && !r.hasRole(f.role))) {
 			return false
 		}
 	}

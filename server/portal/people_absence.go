@@ -142,7 +142,7 @@ func (v *view) acceptEdit(a *action, id string, c *userChange) error {
 	if err != nil {
 		return err
 	}
-	if active, err := v.active(id); err != nil || active && b.version == 0 {
+	if active, err := v.active(id); err != nil || (active && b.version == 0) {
 		return err
 	}
 	if c.given != nil && *c.given != b.user.GivenName {

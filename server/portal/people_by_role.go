@@ -209,7 +209,7 @@ func (q *roleQuery) counts(on engine.Object, s engine.Subject) (bool, error) {
 		return role == roleUser, err
 	case "model", "project":
 		row := q.directory.workspaces[q.caller.Company][on.ID]
-		if row == nil || q.sub != "" && row.doc.Subscription != q.sub {
+		if row == nil || (q.sub != "" && row.doc.Subscription != q.sub) {
 			return false, nil
 		}
 		if s.Type == "user" { // retained roles have their own list

@@ -8,7 +8,7 @@ import (
 
 // countGroups makes the service and role of a filter match access through groups too.
 func (v *view) countGroups(ctx context.Context, f *peopleFilter) error {
-	if f.role == roleOwner || !f.in && f.role != roleViewer {
+	if f.role == roleOwner || (!f.in && f.role != roleViewer) {
 		return nil // groups cannot change the result
 	}
 	subs, err := v.bought()

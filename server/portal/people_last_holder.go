@@ -35,7 +35,7 @@ func (v *view) otherHolder(on engine.Object, relation, userID string) (string, e
 		if err != nil {
 			return "", err
 		}
-		if active, err := v.active(me); err != nil || has && active {
+		if active, err := v.active(me); err != nil || (has && active) {
 			return me, err
 		}
 	}

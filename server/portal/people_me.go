@@ -313,7 +313,7 @@ func (v *view) planEnd(ctx context.Context, a *action, userID, id, but string) e
 	if err != nil {
 		return err
 	}
-	if found == nil || found.User != userID || found.Company != of || found.Machine && but != "" {
+	if found == nil || found.User != userID || found.Company != of || (found.Machine && but != "") {
 		return notFound("session", id)
 	}
 	a.sentence = "ended a session of " + v.person(userID)

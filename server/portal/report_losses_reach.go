@@ -153,7 +153,7 @@ func (c *comparison) placeOf(on engine.Object) (*place, error) {
 		}
 	} else {
 		sub, err := c.single(on, "subscription", "subscription")
-		if err != nil || !c.reached[on] && !c.reached[subscription(sub)] {
+		if err != nil || (!c.reached[on] && !c.reached[subscription(sub)]) {
 			return nil, err
 		}
 		p.sub, err = c.placeOf(subscription(sub))

@@ -111,8 +111,8 @@ func (r *Roster) Groups(ctx context.Context, q RosterGroupQuery, skip, most int)
 			return nil, 0, err
 		}
 		_, _, id := splitKey(doc.Key)
-		if d.Subscription != "" || d.Removed || q.ID != "" && q.ID != id || q.Name != "" && !strings.EqualFold(q.Name, d.Name) ||
-			q.ExternalID != "" && q.ExternalID != d.ExternalID {
+		if d.Subscription != "" || d.Removed || (q.ID != "" && q.ID != id) || (q.Name != "" && !strings.EqualFold(q.Name, d.Name)) ||
+			(q.ExternalID != "" && q.ExternalID != d.ExternalID) {
 			continue
 		}
 		g := &RosterGroup{ID: id, Name: d.Name, ExternalID: d.ExternalID, Created: d.Created}

@@ -379,7 +379,7 @@ func (v *view) moveUserName(a *action, id, from, to string) error {
 	if err != nil {
 		return err
 	}
-	if version != 0 || has != 0 && addressed.Company == of && addressed.User != id {
+	if version != 0 || (has != 0 && addressed.Company == of && addressed.User != id) {
 		return &Refusal{Fault: Taken, Field: "user_name", Rule: "5", Msg: fmt.Sprintf("user_name: %s is taken by another user", to)}
 	}
 	a.document(at(0, put(userNameKey(of, to), emailDoc{of, id})))

@@ -95,7 +95,7 @@ func (v *view) needsLicense(ctx context.Context, sub string, who engine.Subject,
 			return false, err
 		}
 		in, err := v.belongsTo(sub, subject(user(id), ""))
-		if err != nil || active && !in {
+		if err != nil || (active && !in) {
 			return err == nil, err
 		}
 	}

@@ -30,7 +30,7 @@ func (v *view) rolesThroughGroups(ctx context.Context, sub string) (map[string]s
 // higherSubscriptionRole combines a direct role with one through groups, which is never
 // owner. Either may be empty.
 func higherSubscriptionRole(direct, grouped string) string {
-	if direct == "" || direct == roleUser && grouped != "" {
+	if direct == "" || (direct == roleUser && grouped != "") {
 		return grouped
 	}
 	return direct

@@ -102,7 +102,7 @@ func (w *licenseCount) affected() ([]string, error) {
 func (w *licenseCount) graph(changes, depends bool) error {
 	key := groupGraphKey(w.caller.Company)
 	written := slices.ContainsFunc(w.action.tx.Documents, func(u store.DocumentUpdate) bool { return u.Key == key })
-	if written || !changes && !depends {
+	if written || (!changes && !depends) {
 		return nil
 	}
 	var d groupGraphDoc

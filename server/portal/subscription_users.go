@@ -82,7 +82,7 @@ func (l *listing) included(ctx context.Context, sub string, filter *peopleFilter
 	rows := make([]sorted[includedRow], 0, len(people))
 	for id, p := range people {
 		has := higherSubscriptionRole(p.roles[sub], grouped[id])
-		if has == "" || role != "" && has != role || !filter.selects(p) {
+		if has == "" || (role != "" && has != role) || !filter.selects(p) {
 			continue
 		}
 		rows = append(rows, sorted[includedRow]{p.byName, id, includedRow{subject(user(id), ""), p.roles[sub]}})
@@ -127,7 +127,7 @@ func (l *listing) subscriptionUser(sub string, row includedRow, allowed []string
 		return u, nil
 	}
 	for _, permission := range allowed {
-		if permission == "set_owner" && (row.subject.Type != "user" || row.role != roleOwner && row.subject.ID == l.caller.User) {
+		if permission == "set_owner" && (row.subject.Type != "user" || (row.role != roleOwner && row.subject.ID == l.caller.User)) {
 			continue // groups are never owners, and nobody makes themselves one
 		}
 		u.Allowed = append(u.Allowed, permission)

@@ -77,7 +77,7 @@ func (p *Portal) readAt(ctx context.Context, c replica.Consistency) (*view, erro
 		return nil, err
 	}
 	s, err := snap.Schema()
-	if errors.Is(err, store.ErrNoSchema) || err == nil && s.Type("company") == nil {
+	if errors.Is(err, store.ErrNoSchema) || (err == nil && s.Type("company") == nil) {
 		err = &replica.UnavailableError{Msg: notInstalled, RetryAfter: installRetry}
 	}
 	if err != nil {

@@ -109,7 +109,7 @@ func first[T any](rows []sorted[T], n int, after *sorted[T], backward bool) []so
 	var last *sorted[T] // the last of n rows found so far; rows after it are not needed
 	for i := range rows {
 		r := &rows[i]
-		if after != nil && !after.before(r, backward) || last != nil && !r.before(last, backward) {
+		if (after != nil && !after.before(r, backward)) || (last != nil && !r.before(last, backward)) {
 			continue
 		}
 		if found = append(found, *r); len(found) == 2*n {

@@ -103,7 +103,7 @@ func (s *workspaceService) ListWorkspaces(ctx context.Context, r *portalv1.ListW
 	all := l.directory.workspaces[l.caller.Company]
 	rows := make([]sorted[*workspaceRow], 0, len(all))
 	for id, row := range all {
-		if row.doc.Subscription != r.SubscriptionId || readable != nil && !readable[id] || !strings.Contains(row.search, search) {
+		if row.doc.Subscription != r.SubscriptionId || (readable != nil && !readable[id]) || !strings.Contains(row.search, search) {
 			continue
 		}
 		if r.OnlyInactiveOwners {

@@ -125,7 +125,7 @@ func (s *workspaceService) ListAccess(ctx context.Context, r *portalv1.ListAcces
 		if err := v.howEntryWorks(entry, on, d.Subscription, h.who, roles); err != nil {
 			return nil, err
 		}
-		if h.role != roleOwner || powers && !lastOwner(h.who, owners, all) {
+		if h.role != roleOwner || (powers && !lastOwner(h.who, owners, all)) {
 			for _, permission := range []string{"change_user_role", "remove_user"} {
 				if slices.Contains(resp.Allowed, permission) {
 					entry.Allowed = append(entry.Allowed, permission)

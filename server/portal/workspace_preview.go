@@ -65,7 +65,7 @@ func (c *accessPlan) previewRoles(ctx context.Context, resp *portalv1.PreviewAcc
 	for _, u := range c.action.tx.Updates {
 		who := u.Relationship.Subject
 		role := u.Relationship.Relation
-		if u.Relationship.Resource != c.on || u.Op == store.Delete && c.given[who] != "" {
+		if u.Relationship.Resource != c.on || (u.Op == store.Delete && c.given[who] != "") {
 			continue
 		}
 		users, err := c.usersOf(ctx, who)

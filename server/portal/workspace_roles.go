@@ -200,7 +200,7 @@ func (c *accessPlan) regrant(ctx context.Context, who engine.Subject, role, was 
 	if err := c.within(ctx, name, who, true); err != nil {
 		return err
 	}
-	c.handsOver = c.handsOver || was == roleOwner && role != roleOwner
+	c.handsOver = c.handsOver || (was == roleOwner && role != roleOwner)
 	c.replace(who, role, was)
 	return nil
 }
@@ -379,7 +379,7 @@ func (c *accessPlan) finish(ctx context.Context, message string) error {
 		return c.reportRemaining(ctx, a, c.on, c.removals...)
 	}
 	owned := c.handsOver || slices.Contains(slices.Collect(maps.Values(c.roles)), roleOwner)
-	if !owned || c.owners == 0 && c.removesOwner {
+	if !owned || (c.owners == 0 && c.removesOwner) {
 		return ruleViolation("12", "%s would be left without an owner; make another user owner first", c.view.called(c.on))
 	}
 	if err := c.reportGroupRoles(); err != nil {
@@ -430,7 +430,7 @@ func (c *accessPlan) checkAbsent(ctx context.Context) error {
 		return nil
 	}
 	// The answer describes the member's groups, which readers of a workspace may not see.
-	if may, err := c.may(ctx, c.on, "remove_user"); err != nil || !may && !c.ended {
+	if may, err := c.may(ctx, c.on, "remove_user"); err != nil || (!may && !c.ended) {
 		return err
 	}
 	after := c.view.afterAction(c.action)

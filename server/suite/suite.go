@@ -174,7 +174,7 @@ func (s *Suite) placeOf(v engine.Violation) Place {
 		return slices.ContainsFunc(v.Constraint.Relations, func(x *schema.Relation) bool { return x.Name == r.Relation })
 	}
 	for _, r := range s.Relationships {
-		if r.Resource == v.Resource && (len(v.Subjects) == 0 || slices.Contains(v.Subjects, r.Subject) && named(r)) {
+		if r.Resource == v.Resource && (len(v.Subjects) == 0 || (slices.Contains(v.Subjects, r.Subject) && named(r))) {
 			at = s.seen[r.Key()]
 		}
 	}

@@ -117,7 +117,7 @@ func deref(n *yaml.Node) *yaml.Node {
 
 // empty reports whether a node is absent, null or {}.
 func empty(n *yaml.Node) bool {
-	return n == nil || n.Kind == yaml.ScalarNode && n.Tag == "!!null" || n.Kind == yaml.MappingNode && len(n.Content) == 0
+	return n == nil || (n.Kind == yaml.ScalarNode && n.Tag == "!!null") || (n.Kind == yaml.MappingNode && len(n.Content) == 0)
 }
 
 // entries calls f for each key of a mapping. The value may be an alias. A repeated key

@@ -90,7 +90,7 @@ func (v *Validation) refuseUnread(assertions map[string]*yaml.Node) {
 		if isSet(key) || namesRelationships(key, value) {
 			return true
 		}
-		return hasExpectationLine(key) || hasExpectationLine(value.Value) || resembles(key, assertionKeys) && len(value.Content) > 0
+		return hasExpectationLine(key) || hasExpectationLine(value.Value) || (resembles(key, assertionKeys) && len(value.Content) > 0)
 	})
 }
 

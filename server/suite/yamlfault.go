@@ -76,7 +76,7 @@ type mender struct {
 // misplaced reports whether the text at which parsing stopped is valid, but not at
 // this place.
 func misplaced(msg string) bool {
-	return strings.HasPrefix(msg, "did not find expected") && !strings.Contains(msg, "character") && !strings.Contains(msg, "comment") ||
+	return (strings.HasPrefix(msg, "did not find expected") && !strings.Contains(msg, "character") && !strings.Contains(msg, "comment")) ||
 		strings.HasPrefix(msg, "mapping values are not allowed") || strings.HasPrefix(msg, "found unexpected end of stream")
 }
 
@@ -256,7 +256,7 @@ func completed(line string, _ []int) []change {
 // or 0.
 func controlCharacter(data []byte) int {
 	i := bytes.IndexFunc(data, func(r rune) bool {
-		return r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0x7f || r == 0xfffe || r == 0xffff
+		return (r < ' ' && r != '\t' && r != '\n' && r != '\r') || r == 0x7f || r == 0xfffe || r == 0xffff
 	})
 	if i < 0 {
 		return 0

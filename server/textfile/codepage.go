@@ -194,7 +194,7 @@ func (w *beside) shape() int {
 			odd += 3
 		}
 	}
-	if latin && (w.before >= utf8.RuneSelf && w.after >= utf8.RuneSelf || strings.ContainsRune(`{}[]\^_~<>$`, w.after)) {
+	if latin && ((w.before >= utf8.RuneSelf && w.after >= utf8.RuneSelf) || strings.ContainsRune(`{}[]\^_~<>$`, w.after)) {
 		odd += 2
 	}
 	return odd
@@ -205,7 +205,7 @@ func (w *beside) shape() int {
 // apart.
 func (w *beside) sound() int {
 	before, kind, after := soundOf(w.before), soundOf(w.r), soundOf(w.after)
-	heap := kind == vowel && before == vowel && after == vowel || kind == consonant && before == consonant && after != vowel
+	heap := (kind == vowel && before == vowel && after == vowel) || (kind == consonant && before == consonant && after != vowel)
 	if !unicode.Is(unicode.Latin, w.r) {
 		return one(heap)
 	}

@@ -66,25 +66,25 @@ func hidden(r rune) bool {
 	case '\u00ad', '\u034f', '\u180e', '\u200b', '\ufeff', '\u3164', '\uffa0':
 		return true
 	}
-	return r >= '\u2060' && r <= '\u2064' || r >= '\U000e0000' && r <= '\U000e007f'
+	return (r >= '\u2060' && r <= '\u2064') || (r >= '\U000e0000' && r <= '\U000e007f')
 }
 
 // joiner reports whether a character controls how its neighbours are drawn. It has
 // a meaning in some scripts and in emoji. In other scripts it is useless, and
 // usually a remnant of copied text.
-func joiner(r rune) bool { return r >= '\u200c' && r <= '\u200f' || r == '\u061c' }
+func joiner(r rune) bool { return (r >= '\u200c' && r <= '\u200f') || r == '\u061c' }
 
 // joins reports whether a character belongs to a script in which joiners have a
 // meaning.
 func joins(r rune) bool {
-	return (r >= '\u0590' && r < '\u1e00' || r >= '\u2600' && r != utf8.RuneError) && !hidden(r) && !joiner(r)
+	return ((r >= '\u0590' && r < '\u1e00') || (r >= '\u2600' && r != utf8.RuneError)) && !hidden(r) && !joiner(r)
 }
 
 // embeds reports whether a character changes the direction of the text after it.
 // Around a text, it is a remnant of copying. Inside a text, it can make a name look
 // like another one.
 func embeds(r rune) bool {
-	return r >= '\u202a' && r <= '\u202e' || r >= '\u2066' && r <= '\u2069'
+	return (r >= '\u202a' && r <= '\u202e') || (r >= '\u2066' && r <= '\u2069')
 }
 
 // letters replaces letters that Unicode does not decompose, and typographic quotes,

@@ -97,7 +97,7 @@ type answer struct {
 	source, pemba string
 }
 
-func (a answer) open() bool { return !a.asked || a.source != "" && a.source != a.pemba }
+func (a answer) open() bool { return !a.asked || (a.source != "" && a.source != a.pemba) }
 
 func (v *Verdict) add(ctx context.Context, checks []Check, answers []answer) {
 	for i, a := range answers {

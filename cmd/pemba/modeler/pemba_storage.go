@@ -53,7 +53,7 @@ func mark(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte
 // other users away, but not another window of the same user.
 func (p *pemba) save(ctx context.Context, id, content, encoding, shown string) error {
 	stored, err := p.diagram(ctx, id)
-	if err != nil || stored.Content == content && stored.Encoding == encoding {
+	if err != nil || (stored.Content == content && stored.Encoding == encoding) {
 		return err
 	}
 	if shown != "" && shown != mark(stored.Content) {

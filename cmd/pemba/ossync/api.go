@@ -71,7 +71,7 @@ type client struct {
 
 func newClient(c *Config) (*client, error) {
 	u, err := url.Parse(c.URL)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.RawQuery != "" || u.Fragment != "" {
+	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") || u.RawQuery != "" || u.Fragment != "" {
 		// The parser's error would quote the password.
 		return nil, errors.New("--url must have the form https://USER:PASSWORD@HOST:PORT, with special characters percent-encoded")
 	}

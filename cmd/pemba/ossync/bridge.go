@@ -154,7 +154,7 @@ func (k *checker) assess(groups [][]*move, field string, is, want entries) (r ri
 				c := m.course()
 				public := is.meets(field, c.now, false)
 				// If the document changes too, subjects that do not change are at risk as well.
-				if !is.equal(want) || public == is.meets(field, c.want, false) && public != is.meets(field, c.midway, false) {
+				if !is.equal(want) || (public == is.meets(field, c.want, false) && public != is.meets(field, c.midway, false)) {
 					return risk{detour: true}
 				}
 			} else if wrong, _ := k.answers(m, field, is, want); wrong && !slices.Contains(r.subjects, m) {

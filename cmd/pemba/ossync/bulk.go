@@ -24,7 +24,7 @@ func (ch *change) lines(c *collection, conditional bool) lines {
 	if ch.Routing != "" {
 		target["routing"] = ch.Routing
 	}
-	if ch.next == nil || conditional && ch.Term > 0 {
+	if ch.next == nil || (conditional && ch.Term > 0) {
 		target["if_seq_no"] = ch.SeqNo
 		target["if_primary_term"] = ch.Term
 	} else {

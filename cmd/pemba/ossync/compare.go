@@ -130,7 +130,7 @@ func (x *Indexes) compareWritten(ctx context.Context, c *collection, now map[sha
 }
 
 func (c *collection) inspect(h *hit) {
-	c.routed = c.routed || !c.own && h.Routing != ""
+	c.routed = c.routed || (!c.own && h.Routing != "")
 	delete(c.create, h.ID)
 	if !maps.Equal(c.decode(h.Source), c.want(h.ID)) {
 		c.dirty[h.ID] = true

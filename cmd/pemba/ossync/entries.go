@@ -118,6 +118,6 @@ func (e entries) meets(field string, subject entries, except bool) bool {
 func (e entries) admits(field, subject string, own, everybody entries) bool {
 	return e[entry{field: field, name: subject}] ||
 		e.meets(field, own, false) ||
-		e[entry{field: field, name: wildcardOf(subject)}] && !e[entry{field, subject, true}] ||
-		e.meets(field, everybody, false) && !e.meets(field, own, true)
+		(e[entry{field: field, name: wildcardOf(subject)}] && !e[entry{field, subject, true}]) ||
+		(e.meets(field, everybody, false) && !e.meets(field, own, true))
 }

@@ -168,7 +168,7 @@ func (w *flush) hidesDocument(m *move, is, next entries) bool {
 				return is.admits(field, subject.id, own, all.now) && !next.admits(field, subject.id, own, all.now)
 			}
 			if subject.unread { // it may be in any set, and excepted from any
-				return unlinks || is.admits(field, subject.id, nil, nil) && !next.admits(field, subject.id, nil, nil)
+				return unlinks || (is.admits(field, subject.id, nil, nil) && !next.admits(field, subject.id, nil, nil))
 			}
 			return slices.ContainsFunc(subject.possible(), hides)
 		})
@@ -204,11 +204,11 @@ func changedNames(is, next entries) map[string]bool {
 
 // forced returns the entries of an overdue document: all its revocations, and the grants that are safe.
 func (w *flush) forced(m *move, h *hit) entries {
-	if !m.stuck || !w.overdue(m.c, m.id) || h.absent && m.kind == ofDocuments {
+	if !m.stuck || !w.overdue(m.c, m.id) || (h.absent && m.kind == ofDocuments) {
 		return h.values
 	}
 	// A grant may be why its write failed.
-	return h.values.toward(m.want, func(e entry, grants bool) bool { return !grants || !m.failed && w.mayGrant(m, e) })
+	return h.values.toward(m.want, func(e entry, grants bool) bool { return !grants || (!m.failed && w.mayGrant(m, e)) })
 }
 
 // noteWaits records who is left behind by this step.

@@ -110,7 +110,7 @@ func (x *Indexes) mapFields(ctx context.Context, c *collection, index string, m 
 			return err
 		}
 		// Terms lookups read the index of subjects from _source, so its types do not matter.
-		if is := m.Properties[field]; c.own && is != nil || len(is) == 1 && is["type"] == "keyword" {
+		if is := m.Properties[field]; (c.own && is != nil) || (len(is) == 1 && is["type"] == "keyword") {
 			delete(missing, field)
 		}
 	}

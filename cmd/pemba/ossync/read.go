@@ -60,7 +60,7 @@ func (x *Indexes) refresh(ctx context.Context, c *collection) error {
 	}
 	err := x.call(ctx, http.MethodPost, pathOf(c.name, "_refresh"), nil, &done)
 	// The total includes unassigned replicas, which serve no searches.
-	if s := &done.Shards; err == nil && (s.Failed > 0 || s.Total > 0 && s.Successful == 0) {
+	if s := &done.Shards; err == nil && (s.Failed > 0 || (s.Total > 0 && s.Successful == 0)) {
 		err = s.failure("refresh", c.name)
 	}
 	c.refreshErr = err

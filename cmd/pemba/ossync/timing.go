@@ -107,7 +107,7 @@ func (t *timetable) split(m *move, alone bool) {
 	for e, grants := range is.differences(m.want) {
 		needs[t.required(m, e, grants)] = true
 	}
-	unsteady := needs[early] && needs[late] || m.kind == ofWildcards && !alone
+	unsteady := (needs[early] && needs[late]) || (m.kind == ofWildcards && !alone)
 	m.midway = is.toward(m.want, func(e entry, grants bool) bool {
 		when := t.required(m, e, grants)
 		if when == anytime {

@@ -226,7 +226,7 @@ func (w *flush) changes(moves []*move, v wave) (changes []*change) {
 				own = append(own, &change{hit: h, move: m, next: next})
 			}
 		}
-		if w.displaced || !w.forcing && slices.ContainsFunc(own, func(ch *change) bool { return w.held(m, ch.hit, ch.next) }) {
+		if w.displaced || (!w.forcing && slices.ContainsFunc(own, func(ch *change) bool { return w.held(m, ch.hit, ch.next) })) {
 			w.stick(m)
 		} else {
 			changes = append(changes, own...)

@@ -276,5 +276,5 @@ func (t *Tables) readRows(ctx context.Context, tx pgx.Tx) (map[setrows.Key]engin
 func (t *Tables) Has(r *setrows.Row) bool {
 	set := setrows.TypeOf(r.Set)
 	linked := t.Linked[set] || derivedset.Is(r.Set.Relation)
-	return r.Subject.Relation == "" && linked || slices.ContainsFunc(t.Roots, func(root setrows.Root) bool { return root.Set == set })
+	return (r.Subject.Relation == "" && linked) || slices.ContainsFunc(t.Roots, func(root setrows.Root) bool { return root.Set == set })
 }

@@ -65,7 +65,7 @@ func overlayOf(dir, root string, bugs, patches []Patch) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if n == 0 || n > 1 && i < len(bugs) {
+		if n == 0 || (n > 1 && i < len(bugs)) {
 			return "", fmt.Errorf("%s contains %q %d times: update the patch to match the source", p.Dir, p.Old, n)
 		}
 	}

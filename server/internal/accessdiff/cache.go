@@ -180,10 +180,10 @@ func (c *cache) shrink(limit int) {
 	for _, rec := range c.records {
 		c.chargeRecord(rec)
 		rec.evicted = c.bytes > limit-reserved
-		brokenCycle = brokenCycle || rec.evicted && rec.cyclic
+		brokenCycle = brokenCycle || (rec.evicted && rec.cyclic)
 	}
 	// Evaluating part of a cycle again would add its length to the heights of the other part.
-	evicted := func(rec *record) bool { return rec.evicted || rec.cyclic && brokenCycle }
+	evicted := func(rec *record) bool { return rec.evicted || (rec.cyclic && brokenCycle) }
 	c.records = slices.DeleteFunc(c.records, evicted)
 	for typeName, byID := range c.byType {
 		kept := map[string]*record{} // deleting from a map frees no memory

@@ -40,7 +40,7 @@ func (r *run) formula(k *subjectKind, side int, q *schema.Relation) *formula {
 		f.earlier = r.formula(k, before, r.Before.Schema.Relation(q.Type.Name, q.Name))
 	}
 	// Under OpenFGA's rules, a cycle through an exclusion counts even if the subject cannot be in it.
-	if f.own || q.Reaches(k.Type, k.relations[side]) || r.sides[side].OpenFGA && q.Unstratified && q.Recursive {
+	if f.own || q.Reaches(k.Type, k.relations[side]) || (r.sides[side].OpenFGA && q.Unstratified && q.Recursive) {
 		f.slot = r.slots[q.Type.Name]
 		r.slots[q.Type.Name]++
 	}
@@ -218,7 +218,7 @@ func (e *evaluation) through(via *schema.Relation, all bool, as role, target fun
 
 // operand evaluates a set behind an edge, and records the dependency.
 func (e *evaluation) operand(f *formula, link edge, hops int32, as role) *value {
-	if f == nil || f.slot < 0 || link.held == nil && !e.f.relation.Unstratified {
+	if f == nil || f.slot < 0 || (link.held == nil && !e.f.relation.Unstratified) {
 		return nil
 	}
 	work := e.work

@@ -142,7 +142,7 @@ func (r *run) trim() bool {
 func (r *run) held(f *formula, o *object, subject engine.Subject, t *engine.Trait) *value {
 	e := r.sides[f.side]
 	switch o.stored = true; {
-	case !t.Alive(e.Now) || e.OpenFGA && !engine.Conforms(f.relation, &subject, t):
+	case !t.Alive(e.Now) || (e.OpenFGA && !engine.Conforms(f.relation, &subject, t)):
 		return nil
 	case t == nil || t.Caveat == "":
 		return allAllowed

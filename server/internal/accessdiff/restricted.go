@@ -52,7 +52,7 @@ func (r *run) findAccessible(targets [][]target, resume engine.Object) {
 	available := r.maxBytes() / 4
 	for _, ofType := range targets {
 		typeName := ofType[0].Type
-		if typeName < resume.Type || r.reached != nil && reached[typeName] == 0 {
+		if typeName < resume.Type || (r.reached != nil && reached[typeName] == 0) {
 			continue
 		}
 		s := resourceSearch{run: r, ids: map[string]bool{}, available: available, alternative: reached[typeName]}
@@ -97,7 +97,7 @@ func (s *resourceSearch) add(side int, t *target) bool {
 		if !s.continues(err) {
 			return false
 		}
-		if s.ids[found.ID] || s.reached != nil && !s.reached[engine.Object{Type: t.Type, ID: found.ID}] {
+		if s.ids[found.ID] || (s.reached != nil && !s.reached[engine.Object{Type: t.Type, ID: found.ID}]) {
 			continue
 		}
 		s.ids[found.ID] = true
@@ -118,7 +118,7 @@ func (r *run) continues(err error) bool {
 // askEngine returns the outcomes of one selected subject, or false if the sets have to be evaluated.
 func (q *question) askEngine() (sides [2]partition, ok bool) {
 	_, narrowed := q.accessible[q.target.Type]
-	if q.Subject.ID == "" || !narrowed && q.run.Resource.ID == "" {
+	if q.Subject.ID == "" || (!narrowed && q.run.Resource.ID == "") {
 		return sides, false
 	}
 	return q.askBothSides(q.target, q.checkSubject)

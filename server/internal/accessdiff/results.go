@@ -41,7 +41,7 @@ func (r *run) compareResource(found []Change, resource engine.Object, targets []
 	}
 	r.release(o)
 	_, narrowed := r.accessible[resource.Type]
-	stored := o.stored || narrowed && resource != r.Subject // access to another object takes a relationship
+	stored := o.stored || (narrowed && resource != r.Subject) // access to another object takes a relationship
 	if len(found) > 0 && !stored && r.Resource.ID == "" {
 		if ok, err := r.exists(resource); !ok {
 			return nil, err
@@ -103,7 +103,7 @@ func (q *question) evaluateSets(o *object) (sides [2]partition, ok bool) {
 	}
 	unknown = q.and(unknown, q.subjects.selected)
 	if unknown != nobody {
-		mayDiffer := q.below(forChanges).changed || q.reachDiffers(q.target) || tooDeep && q.probeDiffers()
+		mayDiffer := q.below(forChanges).changed || q.reachDiffers(q.target) || (tooDeep && q.probeDiffers())
 		if !mayDiffer {
 			return sides, false
 		}

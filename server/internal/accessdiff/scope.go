@@ -66,7 +66,7 @@ func (c *Comparison) selection() map[Name]bool {
 		used := c.usedByPermissions(e.Schema)
 		for _, q := range e.Schema.Relations() {
 			switch n := nameOf(q); {
-			case !c.visible(n.Type) || c.Resource.Type != "" && c.Resource.Type != n.Type:
+			case !c.visible(n.Type) || (c.Resource.Type != "" && c.Resource.Type != n.Type):
 			case len(c.Permissions) > 0:
 				if slices.Contains(c.Permissions, n) || slices.Contains(c.Permissions, c.Successor(n)) {
 					selected[n] = true
@@ -153,7 +153,7 @@ func (r *run) reschedules(c engine.Relationship) bool {
 	was, _, errBefore := r.Before.Reader.Find(c.Resource, c.Relation, c.Subject)
 	is, stored, errAfter := r.After.Reader.Find(c.Resource, c.Relation, c.Subject)
 	never := &engine.Trait{}
-	return errBefore != nil || errAfter != nil || stored && is.Alive(r.After.Now) && !cmp.Or(was, never).Expires.Equal(cmp.Or(is, never).Expires)
+	return errBefore != nil || errAfter != nil || (stored && is.Alive(r.After.Now) && !cmp.Or(was, never).Expires.Equal(cmp.Or(is, never).Expires))
 }
 
 // findAffected finds the relations and permissions that the change can reach in either schema.
@@ -247,7 +247,7 @@ func (r *run) target(n Name, k *subjectKind) (t target, reachable bool) {
 	var relations [2]*schema.Relation
 	for side, e := range r.sides {
 		q := e.Schema.Relation(n.Type, t.names[side])
-		relations[side], reachable = q, reachable || q != nil && q.Reaches(k.Type, k.relations[side])
+		relations[side], reachable = q, reachable || (q != nil && q.Reaches(k.Type, k.relations[side]))
 	}
 	for side := 0; reachable && side < len(relations); side++ {
 		t.formulas[side] = r.formula(k, side, relations[side])

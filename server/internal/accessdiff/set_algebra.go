@@ -133,7 +133,7 @@ func (g *algebra) merge(op bitOperator, a, b *members) *members {
 		var n uint32
 		var flips uint64
 		switch {
-		case len(y) == 0 || len(x) > 0 && x[0] < y[0]:
+		case len(y) == 0 || (len(x) > 0 && x[0] < y[0]):
 			n, x = x[0], x[1:]
 			flips = 0b10
 		case len(x) == 0 || y[0] < x[0]:

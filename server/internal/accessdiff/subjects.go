@@ -117,7 +117,7 @@ func (r *run) findKinds() {
 	edited := r.editedSubjects()
 	for _, name := range r.subjectNames() {
 		ids := edited[name]
-		if !r.visible(name.Type) || r.Subject.Type != "" && r.Subject.Type != name.Type || edited != nil && ids == nil {
+		if !r.visible(name.Type) || (r.Subject.Type != "" && r.Subject.Type != name.Type) || (edited != nil && ids == nil) {
 			continue
 		}
 		k := &subjectKind{Name: name, relations: [2]string{name.Relation, r.Successor(name).Relation}, ids: r.newDictionary(), selected: everybody}

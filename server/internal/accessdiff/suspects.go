@@ -42,7 +42,7 @@ type vertex struct {
 func (r *run) unaffected(k vertexKey) bool {
 	name := k.names[before]
 	return k.purpose == forChanges && name == k.names[after] &&
-		(!r.affected[Name{k.object.Type, name}] || r.reached != nil && !r.reached[k.object])
+		(!r.affected[Name{k.object.Type, name}] || (r.reached != nil && !r.reached[k.object]))
 }
 
 func (r *run) expand(k vertexKey) (x expansion, err error) {

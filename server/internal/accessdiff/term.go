@@ -181,7 +181,7 @@ func (b *termReader) addSet(t *term, q *schema.Relation) error {
 func (b *termReader) addRelation(t *term, q *schema.Relation) error {
 	onlyEdits := b.purpose == forChanges && b.edits != nil
 	for _, kind := range subjectKinds(q) {
-		if kind.Relation != "" || kind == b.kind.Name && !onlyEdits {
+		if kind.Relation != "" || (kind == b.kind.Name && !onlyEdits) {
 			if err := b.addList(t, q, kind, kind.Relation); err != nil {
 				return err
 			}
@@ -231,7 +231,7 @@ func (b *termReader) addList(t *term, q *schema.Relation, kind Name, linked stri
 
 func (b *termReader) addRelationship(t *term, q *schema.Relation, s engine.Subject, trait *engine.Trait, linked string) error {
 	e := b.sides[b.side]
-	if !trait.Alive(e.Now) || e.OpenFGA && !engine.Conforms(q, &s, trait) || linked == "" && !b.wants(s) {
+	if !trait.Alive(e.Now) || (e.OpenFGA && !engine.Conforms(q, &s, trait)) || (linked == "" && !b.wants(s)) {
 		return nil
 	}
 	a := atom{kind: direct, object: s.Object, relation: linked}

@@ -43,7 +43,7 @@ func (r *authZENRequest) page() (searchPage, error) {
 	}
 	before, err := strconv.Atoi(text)
 	switch {
-	case err != nil || before < 0 || before > maxPage || place == "" && before > 0:
+	case err != nil || before < 0 || before > maxPage || (place == "" && before > 0):
 		return p, errMalformedPage
 	case before > 0 && r.Page.Limit == nil:
 		p.limit = before

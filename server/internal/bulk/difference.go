@@ -93,7 +93,7 @@ func (d *Difference) merge(ctx context.Context, stored, wanted *Set, pause func(
 			d.Checksum = crc32.Update(d.Checksum, crc32.IEEETable, after)
 		}
 		err := cmp.Or(storedErr, wantedErr, pause(ctx))
-		if err != nil || before == nil && after == nil {
+		if err != nil || (before == nil && after == nil) {
 			return err
 		}
 		order = compareKeys(before, after)

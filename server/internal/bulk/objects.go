@@ -130,7 +130,7 @@ func (b graphBuilder) nodeOf(o engine.Object) (int32, error) {
 		return n, nil
 	}
 	count := len(b.nodes)
-	if count >= b.maxObjects || count%objectsPerCheck == objectsPerCheck-1 && b.plan.lacksMemory() {
+	if count >= b.maxObjects || (count%objectsPerCheck == objectsPerCheck-1 && b.plan.lacksMemory()) {
 		return 0, errTooManyObjects
 	}
 	return b.add(o), b.ctx.Err()

@@ -145,7 +145,7 @@ func NewPlan(ctx context.Context, input *Spool, c Config) (*Plan, error) {
 		if err := cmp.Or(ctx.Err(), r.decode(&u)); err != nil {
 			return err
 		}
-		if input.mixed || u.Op == store.Touch && variable[effect.KindOf(&u.Relationship)] {
+		if input.mixed || (u.Op == store.Touch && variable[effect.KindOf(&u.Relationship)]) {
 			return byKey.add(r)
 		}
 		return p.add(r, &u)

@@ -91,7 +91,7 @@ func encode(buffer record, op store.Op, relationship *engine.Relationship) (reco
 func (s *Spool) Add(updates ...store.Update) error {
 	for i := range updates {
 		u := &updates[i]
-		s.mixed = s.mixed || len(s.buffer) > 0 && s.buffer[opOffset] != byte(u.Op)
+		s.mixed = s.mixed || (len(s.buffer) > 0 && s.buffer[opOffset] != byte(u.Op))
 		r, err := encode(s.buffer, u.Op, &u.Relationship)
 		if err != nil {
 			return err
@@ -173,7 +173,7 @@ func (s *Spool) EachPart(visit func(part []store.Update, whole bool) error) erro
 			return err
 		}
 		within := len(part) > 0 && part[len(part)-1].Relationship.Resource == u.Relationship.Resource
-		if !within && (continued || size >= PartBytes/2) || size >= PartBytes/2+PartBytes {
+		if (!within && (continued || size >= PartBytes/2)) || size >= PartBytes/2+PartBytes {
 			if err := visit(part, !continued && !within); err != nil {
 				return err
 			}

@@ -57,7 +57,7 @@ func (p *Plan) handOut(part []store.Update) {
 func (p *Plan) ValidFor(now effect.Model) bool {
 	next := effect.Model{Schemas: now.Schemas, Stored: maps.Clone(p.Stored), Suspended: p.Suspended}
 	for k := range now.Stored {
-		expected := p.written.kinds[k] || p.units != nil && p.units.during[k]
+		expected := p.written.kinds[k] || (p.units != nil && p.units.during[k])
 		if !expected {
 			next.Stored[k] = true
 		}
@@ -104,7 +104,7 @@ func (p *Plan) Tolerates(now engine.Reader, written *engine.Relationship) (bool,
 		link := pending[len(pending)-1]
 		pending = pending[:len(pending)-1]
 		from, known := u.index[link.Resource]
-		if known && u.nodes[from].unit != unit || u.current <= u.watchedUntil && u.watched[link.Resource] {
+		if (known && u.nodes[from].unit != unit) || (u.current <= u.watchedUntil && u.watched[link.Resource]) {
 			return false, nil
 		}
 		if !known {

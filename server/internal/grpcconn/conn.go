@@ -72,7 +72,7 @@ func (c *Conn) announce(streams []*Stream) {
 }
 
 func (c *Conn) mustInsert() bool {
-	return c.out.between && (len(c.unannounced) > 0 || c.goAwayWanted && !c.goAwaySent)
+	return c.out.between && (len(c.unannounced) > 0 || (c.goAwayWanted && !c.goAwaySent))
 }
 
 func (c *Conn) insert() error {

@@ -106,7 +106,7 @@ func (s *Stream) Queued() (bytes, moves int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	blocked := s.blockedBy%2 == 1 && s.blockedBy == s.conn.writes.Load()
-	if s.conn.closed.Load() || s.forgotten && !blocked {
+	if s.conn.closed.Load() || (s.forgotten && !blocked) {
 		return 0, s.moves
 	}
 	return s.bytes, s.moves

@@ -160,7 +160,7 @@ func Shorten(v any) any {
 	case map[string]any:
 		for key, value := range v {
 			part, ok := value.(map[string]any)
-			if ok && len(part) == 1 && part["token"] != nil || key == "duration" || key == "micros" || key == "schemaUsed" {
+			if (ok && len(part) == 1 && part["token"] != nil) || key == "duration" || key == "micros" || key == "schemaUsed" {
 				delete(v, key)
 				continue
 			}

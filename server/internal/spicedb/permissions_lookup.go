@@ -153,7 +153,7 @@ func (p *permissionsService) lookUpSubjects(ctx context.Context, r *v1.LookupSub
 			return err
 		}
 		wildcard := subject.ID == engine.Wildcard
-		if wildcard && r.WildcardOption == v1.LookupSubjectsRequest_WILDCARD_OPTION_EXCLUDE_WILDCARDS || !prefix.Matches(subject.ID) {
+		if (wildcard && r.WildcardOption == v1.LookupSubjectsRequest_WILDCARD_OPTION_EXCLUDE_WILDCARDS) || !prefix.Matches(subject.ID) {
 			continue
 		}
 		if err := l.count(); err != nil {

@@ -98,7 +98,7 @@ func parseStartingKey(key string) (set, subject engine.SetRef, err error) {
 	setText, subjectText, isRow := strings.Cut(key, "@")
 	set = parseSetRef(setText)
 	subject = parseSetRef(subjectText)
-	if set.Object.ID == "" || isRow != (set.Relation != "") || isRow && subject.Object.ID == "" {
+	if set.Object.ID == "" || isRow != (set.Relation != "") || (isRow && subject.Object.ID == "") {
 		return set, subject, wire.InvalidCursor("the starting key of the cursor does not name an object or a row; pass the cursor exactly as received")
 	}
 	return set, subject, nil

@@ -150,7 +150,7 @@ func (s *schemaService) DiffSchema(ctx context.Context, r *v1.DiffSchemaRequest)
 	for _, c := range schema.Diff(a.Engine.Schema, other) {
 		name := schemapart.Changed(c)
 		omitted := c.Kind == schema.DefinitionRemoved || c.Kind == schema.CaveatRemoved
-		if !visible(name) || omitted && !sc.Writes(name, "") { // a write would keep it
+		if !visible(name) || (omitted && !sc.Writes(name, "")) { // a write would keep it
 			continue
 		}
 		if d := fromChange(c); d != nil {

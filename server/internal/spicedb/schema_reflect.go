@@ -85,7 +85,7 @@ func (s schemaFilters) selectMember(r *schema.Relation) bool {
 		}
 		return f.GetOptionalCaveatNameFilter() == "" &&
 			strings.HasPrefix(r.Type.Name, f.GetOptionalDefinitionNameFilter()) &&
-			(wanted != "" && strings.HasPrefix(r.Name, wanted) || wanted == "" && other == "")
+			((wanted != "" && strings.HasPrefix(r.Name, wanted)) || (wanted == "" && other == ""))
 	})
 }
 

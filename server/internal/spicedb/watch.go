@@ -303,7 +303,7 @@ func (w *watcher) sendUpdates(ctx context.Context, record *store.RecordReader) e
 			u.Operation = v1.RelationshipUpdate_OPERATION_DELETE
 		}
 		n := updateSize(u)
-		if len(part) == maxWatchUpdates || len(part) > 0 && size+n > maxWatchBytes {
+		if len(part) == maxWatchUpdates || (len(part) > 0 && size+n > maxWatchBytes) {
 			if err := w.sendWithMetadata(&v1.WatchResponse{Updates: part}, record); err != nil {
 				return err
 			}

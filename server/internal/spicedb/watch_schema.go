@@ -50,7 +50,7 @@ func (w *watcher) advanceSchema(rev store.Revision) error {
 // removedFrom returns t or a member of it, if the watch names it and next retires it.
 func (w *watcher) removedFrom(t *schema.Type, next *schema.Schema) string {
 	namesType := func(f store.Filter) bool {
-		return f.ResourceType == t.Name || f.Subject != nil && f.Subject.Type == t.Name
+		return f.ResourceType == t.Name || (f.Subject != nil && f.Subject.Type == t.Name)
 	}
 	if next.Type(t.Name) == nil && (w.types[t.Name] || slices.ContainsFunc(w.filters, namesType)) {
 		return t.Name
@@ -66,7 +66,7 @@ func (w *watcher) removedFrom(t *schema.Type, next *schema.Schema) string {
 		}
 		if old := t.Relation(*f.Subject.Relation); old != nil {
 			r := next.Relation(t.Name, old.Name)
-			if r == nil || r.IsPermission() && !isSubject(next, r) && (!old.IsPermission() || isSubject(w.schema, old)) {
+			if r == nil || (r.IsPermission() && !isSubject(next, r) && (!old.IsPermission() || isSubject(w.schema, old))) {
 				return old.String()
 			}
 		}

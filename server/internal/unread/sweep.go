@@ -234,7 +234,7 @@ func (l *Ledger) closeBlocked() {
 	for _, e := range l.entries {
 		conn := e.state.Conn
 		bytes, ok := blocked[conn]
-		if !ok || bytes < closeBytes && e.ending < l.config.IdleTimeout {
+		if !ok || (bytes < closeBytes && e.ending < l.config.IdleTimeout) {
 			continue
 		}
 		delete(blocked, conn)

@@ -87,7 +87,7 @@ func (e *NotFoundError) Error() string {
 // The error is a *NotFoundError.
 func (m *Model) Type(name, relation string) (string, error) {
 	t := m.types[name]
-	if t == nil || relation != "" && m.Rewrite(name, relation) == nil {
+	if t == nil || (relation != "" && m.Rewrite(name, relation) == nil) {
 		return "", m.definitions.find(name, relation)
 	}
 	return t.Name, nil

@@ -58,7 +58,7 @@ func ParseObject(text string) (engine.Object, error) {
 func ParseUser(text string) (engine.Subject, error) {
 	object, relation, isSet := strings.Cut(text, "#")
 	typeName, id, _ := strings.Cut(object, ":")
-	if !isName(typeName) || !isName(id) || isSet && (!isName(relation) || id == engine.Wildcard) || longer(text, maxUser) {
+	if !isName(typeName) || !isName(id) || (isSet && (!isName(relation) || id == engine.Wildcard)) || longer(text, maxUser) {
 		return engine.Subject{}, fmt.Errorf("the user %.600q is malformed: write type:id, type:id#relation or type:*, at most %d characters without spaces", text, maxUser)
 	}
 	return engine.Subject{Object: engine.Object{Type: typeName, ID: id}, Relation: relation}, nil

@@ -51,7 +51,7 @@ func subjects(references []*fga.RelationReference, prefix Prefix) (out []*syntax
 		if conditions[a.GetType()] == nil {
 			conditions[a.GetType()] = map[string]bool{}
 		}
-		if a.GetCondition() != "" || a.GetRelation() == "" && a.GetWildcard() == nil {
+		if a.GetCondition() != "" || (a.GetRelation() == "" && a.GetWildcard() == nil) {
 			conditions[a.GetType()][a.GetCondition()] = true
 		}
 	}

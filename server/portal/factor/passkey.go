@@ -24,7 +24,7 @@ func NewPasskeys(publicURL string) (*Passkeys, error) {
 	if err != nil {
 		return nil, fmt.Errorf("parsing the portal URL: %w", err)
 	}
-	if _, err := netip.ParseAddr(u.Hostname()); err == nil || u.Scheme != "https" && u.Hostname() != "localhost" {
+	if _, err := netip.ParseAddr(u.Hostname()); err == nil || (u.Scheme != "https" && u.Hostname() != "localhost") {
 		return nil, ErrAddress
 	}
 	party, err := webauthn.New(&webauthn.Config{

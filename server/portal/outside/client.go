@@ -36,7 +36,7 @@ func newHTTP(loopback bool) *http.Client {
 				return err
 			}
 			ip := at.Addr().Unmap()
-			if ip.IsLoopback() && loopback || ip.IsGlobalUnicast() && !ip.IsLoopback() && !ip.IsLinkLocalUnicast() {
+			if (ip.IsLoopback() && loopback) || (ip.IsGlobalUnicast() && !ip.IsLoopback() && !ip.IsLinkLocalUnicast()) {
 				return nil
 			}
 			return errAddress

@@ -32,7 +32,7 @@ func Names(issuer, said string) bool {
 			continue
 		}
 		// Scheme and host must be equal, and so must an organisation's id.
-		if i < 3 || other || guid.MatchString(a[i]) || b[i] != tenant && !guid.MatchString(b[i]) {
+		if i < 3 || other || guid.MatchString(a[i]) || (b[i] != tenant && !guid.MatchString(b[i])) {
 			return false
 		}
 		other = true
@@ -53,7 +53,7 @@ func (k *known) gave(id *oidc.IDToken) bool {
 		return err == nil && guid.MatchString(of.Tenant) && id.Issuer == strings.Replace(k.issuer, tenant, of.Tenant, 1)
 	}
 	// Google sometimes omits the scheme.
-	return id.Issuer == k.issuer || k.issuer == googleIssuer && id.Issuer == "accounts.google.com"
+	return id.Issuer == k.issuer || (k.issuer == googleIssuer && id.Issuer == "accounts.google.com")
 }
 
 // entraTenant returns the tenant of a single-tenant issuer of Microsoft Entra ID, otherwise "".

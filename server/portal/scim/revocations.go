@@ -69,7 +69,7 @@ func (h *handler) changeUser(r *http.Request, e edit) (*portal.RosterUser, error
 		}
 		return err
 	})
-	if !permanent(err) || lostTitle == "" || !wasActive && otherPerson(err) {
+	if !permanent(err) || lostTitle == "" || (!wasActive && otherPerson(err)) {
 		return u, err
 	}
 	withdrawn, failure := h.roster.WithdrawTitle(r.Context(), id, lostTitle)

@@ -69,7 +69,7 @@ func (f *filter) checkOperand(name string) error {
 	switch {
 	case f.operator == "pr":
 	case name == "active" || name == "emails.primary":
-		if _, ok := truth(f.value); !ok || f.operator != "eq" && f.operator != "ne" {
+		if _, ok := truth(f.value); !ok || (f.operator != "eq" && f.operator != "ne") {
 			return invalidFilter("%s is a boolean; use eq or ne with true or false", name)
 		}
 	case !isText:

@@ -63,7 +63,7 @@ func readMarkers(ctx context.Context, in objects.Store, history string) (all []m
 // furthest returns the marker that reaches furthest; the zero value if there is none.
 func furthest(markers ...marker) (top marker) {
 	for _, m := range markers {
-		if m.Revision > top.Revision || m.Revision == top.Revision && m.Confirmed > top.Confirmed {
+		if m.Revision > top.Revision || (m.Revision == top.Revision && m.Confirmed > top.Confirmed) {
 			top = m
 		}
 	}

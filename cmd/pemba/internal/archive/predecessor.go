@@ -58,7 +58,7 @@ func (s *PredecessorSearch) Find(ctx context.Context) (found []Predecessor, err 
 	}
 	for _, p := range all {
 		cluster := clusterOf(p.History)
-		if p.Named = slices.Contains(names[cluster], s.Name); p.Named || len(names[cluster]) == 0 && !running[cluster] {
+		if p.Named = slices.Contains(names[cluster], s.Name); p.Named || (len(names[cluster]) == 0 && !running[cluster]) {
 			found = append(found, p)
 		}
 	}

@@ -211,7 +211,7 @@ func (r *replay) load(ctx context.Context, full object) error {
 }
 
 func (r *replay) reached() bool {
-	return r.next.Revision > 0 || r.time.IsZero() && r.Revision >= r.include
+	return r.next.Revision > 0 || (r.time.IsZero() && r.Revision >= r.include)
 }
 
 // advance applies segments up to the target.

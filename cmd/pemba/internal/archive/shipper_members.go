@@ -77,7 +77,7 @@ func (s *Shipper) resume(ctx context.Context, source store.Shipping) error {
 			return err
 		}
 		top := furthest(markers...)
-		if found == agrees && top.Revision > after.Revision || found == unknown && len(branches) == 1 {
+		if (found == agrees && top.Revision > after.Revision) || (found == unknown && len(branches) == 1) {
 			history, after = name, top.Point
 		}
 	}
@@ -119,7 +119,7 @@ func (s *Shipper) survey(ctx context.Context) error {
 		for _, m := range markers {
 			seen[m.Checksum] = true
 			alive := found != diverged && m.Node != s.node && !s.tail.seen[m.Checksum]
-			covered = covered || alive && (!s.active || m.Leader || m.Node < s.node)
+			covered = covered || (alive && (!s.active || m.Leader || m.Node < s.node))
 		}
 	}
 	if s.tail.seen != nil {

@@ -67,7 +67,7 @@ At the cutover, --finish ends the migration.`,
 				return err
 			}
 			if c.Flags().Changed("max-staleness") {
-				if least := max(leastImportStaleness, 4*f.interval); !f.follow || staleness != 0 && staleness < least {
+				if least := max(leastImportStaleness, 4*f.interval); !f.follow || (staleness != 0 && staleness < least) {
 					return cli.Usagef("--max-staleness %v: requires --follow, and must be 0 or, with this --interval, at least %v", staleness, least)
 				}
 				f.staleness = &staleness

@@ -96,10 +96,10 @@ func transient(err error, n int) bool {
 		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 		return !untrusted && !errors.Is(err, http.ErrSchemeMismatch) && !errors.Is(err, errReplaced)
 	}
-	return r.StatusCode >= 499 && r.StatusCode != http.StatusNotImplemented || // 499 is nginx's
+	return (r.StatusCode >= 499 && r.StatusCode != http.StatusNotImplemented) || // 499 is nginx's
 		r.StatusCode == http.StatusRequestTimeout || r.StatusCode == http.StatusTooManyRequests ||
 		slices.Contains([]string{"BadDigest", "ExpiredToken", "IncompleteBody", "InternalError", "OperationAborted", "RequestTimeout", "SlowDown", "Throttling"}, r.Code) ||
-		r.Region != "" && n == 1 // the client may have just learned the bucket's region
+		(r.Region != "" && n == 1) // the client may have just learned the bucket's region
 }
 
 // progressReader counts each read as progress.

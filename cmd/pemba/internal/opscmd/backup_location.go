@@ -21,7 +21,7 @@ import (
 // isLocation reports whether an argument names a location of continuous backup, not a file.
 func isLocation(name string) bool {
 	info, err := os.Stat(name)
-	return name != "-" && (err == nil && info.IsDir() || err != nil && objects.IsURL(name))
+	return name != "-" && ((err == nil && info.IsDir()) || (err != nil && objects.IsURL(name)))
 }
 
 // readCatalogs lists one history of a location, or all if history is "". There is at least one.

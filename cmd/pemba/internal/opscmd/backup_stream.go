@@ -89,7 +89,7 @@ func copyInput(a *cli.App, to io.Writer, name string) error {
 // isStream reports whether a backup can be read only once.
 func isStream(name string) bool {
 	info, err := os.Stat(name)
-	return name == "-" || err == nil && !info.Mode().IsRegular()
+	return name == "-" || (err == nil && !info.Mode().IsRegular())
 }
 
 // spoolBackup copies a stream into a directory, because a backup is checked before it is restored.

@@ -30,7 +30,7 @@ func (f *Follower) checkClone(ctx context.Context) error {
 		return nil
 	}
 	if !f.Replace || !moved { // a new id requires admin, so a mere restore must not get one
-		if found, err := f.hasRival(ctx); err != nil || !found && !moved {
+		if found, err := f.hasRival(ctx); err != nil || (!found && !moved) {
 			return err
 		} else if !found {
 			return f.errMoved()

@@ -91,7 +91,7 @@ func (s *Source) errMoved() error {
 
 // loadBoth reads the document and the state, again if a follower's rounds came between them.
 func (s *Source) loadBoth(ctx context.Context) (err error) {
-	for attempt := 0; err == nil && (attempt == 0 || attempt < 50 && !s.hasLastRound()); attempt++ {
+	for attempt := 0; err == nil && (attempt == 0 || (attempt < 50 && !s.hasLastRound())); attempt++ {
 		_, err = s.readDocument(ctx)
 		err = cmp.Or(err, s.load(ctx))
 	}

@@ -103,7 +103,7 @@ func (s *Source) readMarks(ctx context.Context, tx pgx.Tx, rd *round, since sour
 		}
 		for _, w := range r.Watches {
 			marks, marked := keys[w.entry()]
-			if marked && len(marks) == 0 || keys[unkeyed(w.Table)] != nil {
+			if (marked && len(marks) == 0) || keys[unkeyed(w.Table)] != nil {
 				sc.add(key{})
 			} else if err := w.resolve(ctx, tx, marks, sc); err != nil {
 				return &ruleError{r, err}
@@ -125,7 +125,7 @@ func (w watch) resolve(ctx context.Context, tx pgx.Tx, marks []key, sc scope) (e
 		} else {
 			err = find(tx)
 		}
-		if len(marks) > maxMarks || err != nil && w.Declared && !pgwriter.Transient(err) {
+		if len(marks) > maxMarks || (err != nil && w.Declared && !pgwriter.Transient(err)) {
 			sc.add(key{})
 			return nil
 		}

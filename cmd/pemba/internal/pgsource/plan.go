@@ -92,7 +92,7 @@ func (p *plan) mergePartitions(first int) []*scan {
 		alias, numbered := strings.CutSuffix(strings.TrimRight(s.alias, "0123456789"), "_")
 		filter, _ := tokenize(s.filter).requalify(s.alias, identifier(alias))
 		merged := &scan{table: s.table, alias: alias, filter: filter}
-		if !numbered || len(s.table.Partitions) == 1 || parent != nil && *parent != *merged {
+		if !numbered || len(s.table.Partitions) == 1 || (parent != nil && *parent != *merged) {
 			return nil
 		}
 		parent = merged
@@ -118,7 +118,7 @@ var plainColumn = regexp.MustCompile(`^\(?` + rowAlias + `\.(\w+|"[^"]+")(\)::[a
 // equatesTexts reports whether equal values of a type may have different texts. The planner moves
 // a condition on the text below a grouping, although the other rows of the group matter too.
 func (d *dependency) equatesTexts(family string) bool {
-	return family == "numeric" || strings.HasSuffix(family, ".citext") || (d.Nondeterministic || d.Collated) && (family == "text" || family == "bpchar")
+	return family == "numeric" || strings.HasSuffix(family, ".citext") || ((d.Nondeterministic || d.Collated) && (family == "text" || family == "bpchar"))
 }
 
 // own returns an expression in terms of rowAlias, or "" unless it is a function of the row that
@@ -126,12 +126,12 @@ func (d *dependency) equatesTexts(family string) bool {
 func (s *scan) own(x expression) string {
 	text, columns := x.requalify(s.alias, rowAlias)
 	// A plan omits collations, and the names of aliased columns are not the table's.
-	if s.table.Aliased || s.table.Collated && !plainColumn.MatchString(text) {
+	if s.table.Aliased || (s.table.Collated && !plainColumn.MatchString(text)) {
 		return ""
 	}
 	if len(columns) == 0 || slices.Contains(x, "$") || slices.ContainsFunc(columns, func(c string) bool {
 		family := s.table.Types[c]
-		return s.grouped && s.table.equatesTexts(family) || !isIDType(family) && !slices.Contains([]string{"bool", "numeric", "jsonb"}, family)
+		return (s.grouped && s.table.equatesTexts(family)) || (!isIDType(family) && !slices.Contains([]string{"bool", "numeric", "jsonb"}, family))
 	}) {
 		return ""
 	}

@@ -99,7 +99,7 @@ func (in *installer) declareEntries(ctx context.Context, r *rule) error {
 		if err != nil {
 			return err
 		}
-		if d.Table == "" || e.Resource+e.Key != "" && columns[0] == "" || e.Subject != "" && columns[1] == "" || e.Key != "" && find == "" {
+		if d.Table == "" || (e.Resource+e.Key != "" && columns[0] == "") || (e.Subject != "" && columns[1] == "") || (e.Key != "" && find == "") {
 			return nil
 		}
 		if e.Key != "" {

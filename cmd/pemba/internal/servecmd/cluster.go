@@ -165,7 +165,7 @@ func (f *clusterFlags) faults(inMemory, begun bool) []error {
 	if f.diskStallExit >= 0 && f.diskStallExit <= f.diskStall {
 		fault("--disk-stall-exit %v: must be above --disk-stall-timeout, which is %v; off disables it", f.diskStallExit, f.diskStall)
 	}
-	if f.verifyEvery < 0 || f.verifyEvery > 0 && f.verifyEvery < minVerify {
+	if f.verifyEvery < 0 || (f.verifyEvery > 0 && f.verifyEvery < minVerify) {
 		fault("--verify-every %v: must be 0, for never, or at least %v", f.verifyEvery, minVerify)
 	}
 	if err := replica.CheckMaxVersion(f.maxVersion); err != nil && f.maxVersion != 0 {

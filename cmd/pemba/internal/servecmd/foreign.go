@@ -70,9 +70,9 @@ func foreignGuides(command string, flags []string) string {
 		return !slices.ContainsFunc(flags, func(name string) bool { return p.advice(name) == "" })
 	}
 	switch s, o := hasAll(spiceDBServer), hasAll(openFGAServer); {
-	case command == "run" || o && !s:
+	case command == "run" || (o && !s):
 		return openFGAServer.guide
-	case command == "datastore" || s && !o:
+	case command == "datastore" || (s && !o):
 		return spiceDBServer.guide
 	}
 	return spiceDBServer.guide + " or " + openFGAServer.guide
@@ -89,7 +89,7 @@ func WithForeignAdvice(err error, c *cobra.Command, args []string) error {
 		return cli.Usagef("unknown command %q: pemba serve maintains its own storage, so remove this step; pemba import copies the data of SpiceDB or OpenFGA (see %s)", args[0], foreignGuides(args[0], nil))
 	case args[0] == "run":
 		err = errors.New(`unknown command "run": OpenFGA's run is pemba serve`)
-	case c.Name() != "serve" && c.Name() != "serve-testing" || !cli.Is[*pflag.NotExistError](err):
+	case (c.Name() != "serve" && c.Name() != "serve-testing") || !cli.Is[*pflag.NotExistError](err):
 		return err
 	}
 	serve, _, _ := c.Root().Find([]string{"serve"})

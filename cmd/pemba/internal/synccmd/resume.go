@@ -30,7 +30,7 @@ func (r resumable[T]) run(ctx context.Context) error {
 	loop := retry.Loop{
 		MaxAttempts: streamAttempts,
 		Retryable: func(err error) bool {
-			return liveness.Lost(err) || !received && cli.IsCode(err, codes.Unavailable)
+			return liveness.Lost(err) || (!received && cli.IsCode(err, codes.Unavailable))
 		},
 		Notify: func(err error, _ time.Duration) { r.lost(err) },
 		// The session observes the delay that a server requests, and counts it toward oncePatience.

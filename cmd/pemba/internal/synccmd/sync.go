@@ -165,7 +165,7 @@ func (s *syncer) warnOfStaleRows(err error) {
 }
 
 func (s *syncer) retries(err error) bool {
-	return retry.Transient(err) || s.keeper.lost(err) || s.started && !s.flags.once && !retry.RefusedKey(err)
+	return retry.Transient(err) || s.keeper.lost(err) || (s.started && !s.flags.once && !retry.RefusedKey(err))
 }
 
 // session is one connection to each side.
@@ -173,7 +173,7 @@ func (s *syncer) session(ctx context.Context) (err error) {
 	if err := s.plan(ctx); err != nil {
 		return err
 	}
-	if s.fault != nil && (s.flags.print || s.flags.verify && s.head.gone != nil) {
+	if s.fault != nil && (s.flags.print || (s.flags.verify && s.head.gone != nil)) {
 		return s.fault
 	}
 	if s.flags.print {

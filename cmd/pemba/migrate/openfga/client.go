@@ -44,7 +44,7 @@ type Source struct {
 
 // NewSource checks an access. It does not connect yet.
 func NewSource(ctx context.Context, a Access, transport http.RoundTripper) (*Source, error) {
-	if u, err := url.Parse(a.URL); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.User != nil || u.RawQuery != "" {
+	if u, err := url.Parse(a.URL); err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") || u.User != nil || u.RawQuery != "" {
 		return nil, errors.New("--api-url must be the address of OpenFGA's HTTP API, such as http://openfga:8080")
 	}
 	// A redirect would take the token to another host.

@@ -193,7 +193,7 @@ func (s *store) repair(b *batch) {
 	for k := range s.recheck {
 		equal = equal && c.changed[k]
 	}
-	b.after.Unchecked = b.after.Unchecked && !equal || s.lostBan() != ""
+	b.after.Unchecked = (b.after.Unchecked && !equal) || s.lostBan() != ""
 	b.after.Copying = b.after.Copying && !equal
 }
 

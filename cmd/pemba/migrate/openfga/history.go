@@ -42,7 +42,7 @@ func (h *history) balance() (n int) {
 // addsUp reports whether the changes are possible in some order.
 func (h *history) addsUp() bool {
 	n := h.balance()
-	return n == 0 || n == 1 && !h.stored || n == -1 && h.stored
+	return n == 0 || (n == 1 && !h.stored) || (n == -1 && h.stored)
 }
 
 // replayed returns the tuple that the changes leave in their given order.
@@ -59,7 +59,7 @@ func (h *history) outcome(r *reading) (tuple *fga.TupleKey, ok bool) {
 	if r.holds(h) && !r.refused {
 		return r.tuple, true
 	}
-	if n := h.balance(); n < 0 || n == 0 && !h.stored {
+	if n := h.balance(); n < 0 || (n == 0 && !h.stored) {
 		return nil, true
 	}
 	for _, k := range h.latest {

@@ -65,7 +65,7 @@ func (l *lagReport) run(ctx context.Context) {
 		applied := l.followed.Load()
 		line, idle := l.describe()
 		line += fmt.Sprintf("; %d applied since the copy", applied)
-		if idle && line != told || !idle && (wasIdle || time.Since(toldAt) >= lagEvery) {
+		if (idle && line != told) || (!idle && (wasIdle || time.Since(toldAt) >= lagEvery)) {
 			told, toldAt, wasIdle = line, time.Now(), idle
 			l.Reporter.Note("%s", line)
 		}

@@ -218,7 +218,7 @@ func (s *store) round(ctx context.Context) error {
 	if err := s.open(ctx); err != nil {
 		return err
 	}
-	if s.replaying() || s.CompareEvery > 0 && time.Since(s.comparedAt) >= s.CompareEvery {
+	if s.replaying() || (s.CompareEvery > 0 && time.Since(s.comparedAt) >= s.CompareEvery) {
 		if err := s.awaitTurn(ctx); err != nil {
 			return err
 		}
@@ -248,7 +248,7 @@ func (m *Import) findStores(ctx context.Context) (deleted []*store, err error) {
 		delete(known, id)
 	}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(m.Stores))) {
-		if m.stores == nil || known[id] != nil && !known[id].deleted.Load() {
+		if m.stores == nil || (known[id] != nil && !known[id].deleted.Load()) {
 			keep(id, nil)
 		}
 	}

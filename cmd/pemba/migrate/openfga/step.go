@@ -216,7 +216,7 @@ func (s *store) apply(ctx context.Context, st *step) error {
 		s.correct(b, st.histories[k], st.readings[k])
 	}
 	added := len(s.addedModels()) > 0
-	b.after.Unchecked = b.after.Unchecked || added && b.after.Lossy // what was left out may now be a ban
+	b.after.Unchecked = b.after.Unchecked || (added && b.after.Lossy) // what was left out may now be a ban
 	if s.scan != nil {
 		s.repair(b)
 	}
@@ -252,7 +252,7 @@ func (s *store) correct(b *batch, h *history, r *reading) {
 	}
 	if s.scan != nil {
 		certain, again := s.scan.changed[k]
-		s.scan.changed[k] = certain || !again && s.scan.restEqual || r.holds(h) || h.balance() != 0
+		s.scan.changed[k] = certain || (!again && s.scan.restEqual) || r.holds(h) || h.balance() != 0
 		delete(s.scan.lost, k)
 	}
 	if tuple != nil && h.unstorable[text(tuple)] != "" {

@@ -55,7 +55,7 @@ func (b *batch) add(k *fga.TupleKey, remove bool, at *timestamppb.Timestamp) {
 func fitting[M proto.Message](messages []M, most int) int {
 	bytes := 0
 	for i, m := range messages {
-		if bytes += proto.Size(m); i == most || i > 0 && bytes > batchBytes {
+		if bytes += proto.Size(m); i == most || (i > 0 && bytes > batchBytes) {
 			return i
 		}
 	}

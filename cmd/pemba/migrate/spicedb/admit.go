@@ -88,7 +88,7 @@ func hasNames(s *schema.Schema, r *v1.Relationship) bool {
 
 func checkIDs(r *v1.Relationship) error {
 	err, subject := engine.CheckObjectID(r.GetResource().GetObjectId()), r.GetSubject().GetObject().GetObjectId()
-	if err != nil || subject == engine.Wildcard && r.Subject.OptionalRelation == "" {
+	if err != nil || (subject == engine.Wildcard && r.Subject.OptionalRelation == "") {
 		return err
 	}
 	return engine.CheckObjectID(subject)

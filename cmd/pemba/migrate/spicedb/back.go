@@ -50,7 +50,7 @@ func (m *Import) endImport(ctx context.Context) error {
 
 // writeBack writes a schema or updates to SpiceDB, which has no call for both.
 func (m *Import) writeBack(ctx context.Context, text *string, updates []*v1.RelationshipUpdate) error {
-	if text != nil && len(updates) > 0 || len(updates) > spiceDBUpdates {
+	if (text != nil && len(updates) > 0) || len(updates) > spiceDBUpdates {
 		return errNotAtomic
 	}
 	return m.backoff().Do(ctx, func() (err error) {

@@ -115,7 +115,7 @@ func (m *Import) compare(ctx context.Context, found *findings) (*difference, err
 }
 
 func (m *Import) copyAtOnce(ctx context.Context, d *difference, final *schema.Schema, done state) error {
-	if d.missing.kept.bytes+d.surplus.kept.bytes > atomicBytes || m.Back && len(retypedCaveats(m.stored, final)) > 0 {
+	if d.missing.kept.bytes+d.surplus.kept.bytes > atomicBytes || (m.Back && len(retypedCaveats(m.stored, final)) > 0) {
 		return errNotAtomic
 	}
 	var all batch

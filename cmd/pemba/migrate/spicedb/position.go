@@ -127,7 +127,7 @@ func (p position) includes(q position) bool {
 		return !slices.ContainsFunc(p.seen.Pending, q.seen.has)
 	}
 	a, b := decimal(revisionOf(p.token)), decimal(revisionOf(q.token))
-	return p.token == q.token || a != nil && b != nil && a.Cmp(b) >= 0
+	return p.token == q.token || (a != nil && b != nil && a.Cmp(b) >= 0)
 }
 
 // decimal parses the revisions of the datastores that number them. It returns nil for others.

@@ -80,7 +80,7 @@ func fits(s *schema.Schema, r *v1.Relationship) (asItIs, byKey bool) {
 		return relation.Allows(subject.GetObjectType(), r.GetSubject().GetOptionalRelation(), subject.GetObjectId() == engine.Wildcard, caveat, expiration)
 	}
 	byKey = slices.ContainsFunc(relation.Allowed, func(a *schema.Allowed) bool {
-		return allows("", a.Expiration) || a.Caveat != nil && allows(a.Caveat.Name, a.Expiration)
+		return allows("", a.Expiration) || (a.Caveat != nil && allows(a.Caveat.Name, a.Expiration))
 	})
 	return allows(r.GetOptionalCaveat().GetCaveatName(), r.GetOptionalExpiresAt() != nil), byKey
 }

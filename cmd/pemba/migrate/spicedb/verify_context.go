@@ -48,7 +48,7 @@ func sampleContexts(s *schema.Schema, from *v1.Relationship, missing []string, s
 		slices.Sort(g.known) // a check that is repeated gets the same contexts
 		for i, made := range contexts {
 			for _, p := range c.Params {
-				if own && stored.GetFields()[p.Name] == nil || !own && made.Fields[p.Name] == nil && slices.Contains(missing, p.Name) {
+				if (own && stored.GetFields()[p.Name] == nil) || (!own && made.Fields[p.Name] == nil && slices.Contains(missing, p.Name)) {
 					made.Fields[p.Name] = g.value(p.Type, i == 0)
 				}
 			}

@@ -85,7 +85,7 @@ func (w *watcher) stream(ctx context.Context) error {
 		}
 		open = transaction{append(open.updates, r.GetUpdates()...), open.newSchema || r.GetSchemaUpdated(), r.GetIsCheckpoint(), positionOf(token)}
 		// A SpiceDB without checkpoints never splits a revision.
-		if checkpoints = checkpoints || open.checkpoint; open.checkpoint || !checkpoints && revisionOf(token) != "" {
+		if checkpoints = checkpoints || open.checkpoint; open.checkpoint || (!checkpoints && revisionOf(token) != "") {
 			w.send(ctx, &open)
 		}
 	}
