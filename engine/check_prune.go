@@ -100,7 +100,8 @@ func (w *walk) eachCandidate(s *source, subject Subject, page []Entry, more bool
 				if stop, err := w.visit(s, &subject, &rest[0], f); stop || err != nil {
 					return err
 				}
-				rest, ids = rest[1:], ids[1:]
+				rest = rest[1:]
+				ids = ids[1:]
 			}
 		}
 		if !more {

@@ -79,7 +79,8 @@ func (s *Set) Section(subjectType, relation string) *Section {
 
 // Search returns the index of an id among the entries, or where it would be.
 func (c *Section) Search(id string) int {
-	from, to := 0, len(c.Entries)
+	from := 0
+	to := len(c.Entries)
 	for from < to {
 		if middle := int(uint(from+to) / 2); c.Entries[middle].ID < id {
 			from = middle + 1

@@ -16,14 +16,16 @@ type LookupCost struct {
 // collected records the cost of finding candidates.
 func (c *LookupCost) collected(candidates, reads int) {
 	if c != nil {
-		c.Candidates, c.Finding = candidates, reads
+		c.Candidates = candidates
+		c.Finding = reads
 	}
 }
 
 // recalled records that an earlier request had found the candidates.
 func (c *LookupCost) recalled(candidates int) {
 	if c != nil {
-		c.Candidates, c.Cached = candidates, true
+		c.Candidates = candidates
+		c.Cached = true
 	}
 }
 
@@ -35,6 +37,7 @@ func (c *LookupCost) checked(id string, reads int) {
 	c.Checks++
 	c.Checking += reads
 	if c.Slowest == "" || reads > c.SlowestReads {
-		c.Slowest, c.SlowestReads = id, reads
+		c.Slowest = id
+		c.SlowestReads = reads
 	}
 }

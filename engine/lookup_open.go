@@ -38,7 +38,8 @@ func (p *passed) over(id string, err error) bool {
 		return false
 	}
 	if p.id == "" {
-		p.id, p.err = id, err
+		p.id = id
+		p.err = err
 	}
 	return true
 }

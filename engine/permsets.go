@@ -183,7 +183,8 @@ func (r *SetReader) checker(s Subject) *Checker {
 // walk returns the walk of the subject's checker, to read relationships.
 func (r *SetReader) walk(s Subject) *walk {
 	w := r.checker(s).generalWalk()
-	w.reads, w.deepest = 0, 0
+	w.reads = 0
+	w.deepest = 0
 	return w
 }
 

@@ -70,7 +70,8 @@ func (g *ground) explore(root node) error {
 	var calls, open []int
 	entered := 0
 	enter := func(i int) error {
-		calls, open = append(calls, i), append(open, i)
+		calls = append(calls, i)
+		open = append(open, i)
 		entered++
 		g.sets[i].number, g.sets[i].low = entered, entered
 		return g.read(i)

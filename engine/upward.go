@@ -51,7 +51,8 @@ func (h *holding) eachHolder(r Reader, beforeRead func() error, f func(Entry) er
 		}
 		page, more, err := h.holders(r, after)
 		for i := 0; err == nil && i < len(page); i++ {
-			after, err = page[i].ID, f(page[i])
+			after = page[i].ID
+			err = f(page[i])
 		}
 		if err != nil || !more {
 			return err

@@ -130,7 +130,8 @@ func validate(s *schema.Schema, r Relationship, rules valueRules) error {
 	var caveatName string
 	var expires bool
 	if r.Trait != nil {
-		caveatName, expires = r.Trait.Caveat, !r.Trait.Expires.IsZero()
+		caveatName = r.Trait.Caveat
+		expires = !r.Trait.Expires.IsZero()
 	}
 	if !relation.Allows(r.Subject.Type, r.Subject.Relation, r.Subject.IsWildcard(), caveatName, expires) {
 		return subjectTypeError(relation, r.Subject, caveatName, expires)

@@ -101,10 +101,12 @@ func (l *linker) expr(x Expr) int {
 // best is the cheapest operand to enter an intersection by. One is enough, because
 // a subject of the intersection is in every operand.
 func (l *linker) best(x *Intersection) (best Expr, least int) {
-	best, least = x.Of[0], l.expr(x.Of[0])
+	best = x.Of[0]
+	least = l.expr(x.Of[0])
 	for _, y := range x.Of[1:] {
 		if cost := l.expr(y); cost < least {
-			best, least = y, cost
+			best = y
+			least = cost
 		}
 	}
 	return best, least

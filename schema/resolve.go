@@ -143,7 +143,8 @@ func (c *compiler) membersOf(p *partial) (members []source, whole bool) {
 	if !p.expanded {
 		p.open = true
 		p.members, p.whole = c.expand(p.u, p.decl.Members)
-		p.open, p.expanded = false, true
+		p.open = false
+		p.expanded = true
 	}
 	return p.members, p.whole
 }

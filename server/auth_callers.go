@@ -73,7 +73,8 @@ func (s *Server) authenticateShared(ctx context.Context, method string) error {
 		return err
 	}
 	c := core.CallOf(ctx)
-	c.Caller, c.Role = who.Name, uint8(who.Role)
+	c.Caller = who.Name
+	c.Role = uint8(who.Role)
 	return who.allows(method)
 }
 
@@ -197,7 +198,8 @@ func (s *Server) authenticatePortal(ctx context.Context, method string) (context
 		call.Caller = c.Operator
 	}
 	c.Address, c.Agent, c.RequestID = from.String(), agent(ctx), call.ID
-	c.AtLeast, c.RetryKey = wire.Header(ctx, wire.AtLeastHeader), name
+	c.AtLeast = wire.Header(ctx, wire.AtLeastHeader)
+	c.RetryKey = name
 	return portal.WithCaller(ctx, c), nil
 }
 

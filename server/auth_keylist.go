@@ -25,7 +25,8 @@ func (s keyService) ListKeys(context.Context, *pembav1.ListKeysRequest) (*pembav
 	file := s.auth.file.Get()
 	resp := &pembav1.ListKeysResponse{FileValid: s.auth.file.Valid()}
 	for _, k := range file.keys {
-		w, n := k.scope.Words(), k.shared
+		w := k.scope.Words()
+		n := k.shared
 		key := &pembav1.ApiKey{
 			Name: k.Name, Role: k.Role.String(), OidcSubject: k.subject,
 			Types: w.Types, Writes: w.Writes, Stores: w.Stores, Documents: w.Documents, Rate: uint32(k.own.rate.Load()),

@@ -149,7 +149,8 @@ func (s *Server) renew(l *lease) {
 func (all *leases) release(key leaseKey, l *lease) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if l.streams--; l.streams > 0 {
+	l.streams--
+	if l.streams > 0 {
 		return
 	}
 	l.timer.Stop()

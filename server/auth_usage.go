@@ -43,7 +43,8 @@ type lineUsage struct {
 
 // attach gives keys their state, and forgets that of removed keys.
 func (u *keyUsage) attach(keys []*Key) {
-	next, lowest := keyUsage{map[string]*nameUsage{}, map[keyID]*lineUsage{}}, map[string]int{}
+	next := keyUsage{map[string]*nameUsage{}, map[keyID]*lineUsage{}}
+	lowest := map[string]int{}
 	for _, k := range keys {
 		k.shared = cmp.Or(next.names[k.Name], u.names[k.Name], &nameUsage{})
 		k.own = cmp.Or(u.lines[k.keyID], &lineUsage{})

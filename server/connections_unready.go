@@ -80,7 +80,8 @@ func (s *Server) watchReadiness() {
 	r := &s.reconnects
 	var since, due time.Time
 	for s.sleep(readinessInterval) {
-		reason, now := s.reconnectReason(), time.Now()
+		reason := s.reconnectReason()
+		now := time.Now()
 		switch {
 		case reason == nil:
 			since = time.Time{}

@@ -47,7 +47,8 @@ func (i *inside) answers() error {
 	ctx, cancel := context.WithTimeout(context.Background(), insideTimeout)
 	defer cancel()
 	_, err := healthv1.NewHealthClient(conn).Check(ctx, &healthv1.HealthCheckRequest{Service: insideService})
-	if i.err = nil; err != nil {
+	i.err = nil
+	if err != nil {
 		i.err = fmt.Errorf("the self-test request got no response within %v: %w", insideTimeout, err)
 		i.failures.Add(1)
 	} else {

@@ -40,7 +40,8 @@ func (c *keyCollector) Collect(out chan<- prometheus.Metric) {
 	}
 	out <- prometheus.MustNewConstMetric(c.valid, prometheus.GaugeValue, valid)
 	for name, k := range expiries {
-		counts, until := k.shared, k.until
+		counts := k.shared
+		until := k.until
 		for outcome, n := range map[string]uint64{"allowed": counts.allowed.Load(), "refused": counts.refused.Load(), "limited": counts.limited.Load(), "expired": counts.expired.Load()} {
 			out <- prometheus.MustNewConstMetric(c.calls, prometheus.CounterValue, float64(n), name, outcome)
 		}

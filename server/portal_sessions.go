@@ -107,7 +107,8 @@ func (k *sessionService) GetMe(ctx context.Context, r *portalv1.GetMeRequest) (*
 		}
 		return resp, err
 	}
-	c, status := portal.CallerOf(ctx), s.backend.Replica.Status()
+	c := portal.CallerOf(ctx)
+	status := s.backend.Replica.Status()
 	resp := &portalv1.GetMeResponse{
 		Operator: c.Operator, Workbench: portal.AccessOf(c.Role), Operations: portal.AccessOf(c.Role),
 		Build: s.config.Version, Node: status.ID,

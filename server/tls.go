@@ -71,7 +71,8 @@ func LoadTLS(c TLSConfig) (*TLS, error) {
 		if c.ClientCA == "" {
 			return current.Get().Config, nil
 		}
-		socket, config := hello.Conn, current.Get().Clone()
+		socket := hello.Conn
+		config := current.Get().Clone()
 		if counted, ok := socket.(*countedConn); ok {
 			socket = counted.Conn
 		}

@@ -65,15 +65,19 @@ func (c Compiler) newParamType(t schema.ParamType) (*paramType, error) {
 		p.coerce = toAny
 		p.item = toAnyOrNull
 	case "bool":
-		p.cel, p.coerce = cel.BoolType, toBool
+		p.cel = cel.BoolType
+		p.coerce = toBool
 	case "string":
-		p.cel, p.coerce = cel.StringType, toString
+		p.cel = cel.StringType
+		p.coerce = toString
 	case "int":
-		p.cel, p.coerce = cel.IntType, toInt
+		p.cel = cel.IntType
+		p.coerce = toInt
 	case "uint":
 		p.cel, p.coerce = cel.IntType, toUint // not CEL's uint, which could not be compared with 42, only with 42u
 	case "double":
-		p.cel, p.coerce = cel.DoubleType, toDouble
+		p.cel = cel.DoubleType
+		p.coerce = toDouble
 	case "bytes":
 		p.cel, p.coerce = cel.BytesType, text("bytes in padded base64", decodeBytes)
 	case "duration":
@@ -218,7 +222,8 @@ func coerceFields(fields map[string]any, coerce func(any) (ref.Val, *mismatch)) 
 	for key, field := range fields {
 		val, bad := coerce(field)
 		if bad != nil && (worst == nil || key < worstKey) {
-			worst, worstKey = bad, key
+			worst = bad
+			worstKey = key
 		}
 		vals[key] = val
 	}

@@ -31,7 +31,8 @@ func Companies(n int) iter.Seq[engine.Relationship] {
 	return func(yield func(engine.Relationship) bool) {
 		for c := range n {
 			m := &maker{yield: yield, company: c}
-			if m.make(); m.stopped {
+			m.make()
+			if m.stopped {
 				return
 			}
 		}

@@ -293,7 +293,8 @@ func (g *generator) untaint() {
 		for m, r := range g.relation {
 			for _, a := range r.Allowed {
 				if !tainted[m] && (a.Wildcard || taints(a)) {
-					tainted[m], again = true, true
+					tainted[m] = true
+					again = true
 				}
 			}
 		}

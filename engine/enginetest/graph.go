@@ -26,7 +26,8 @@ type group struct {
 // build computes the nodes of all objects, their dependencies and their groups, and
 // drops all values.
 func (r *Reference) build() {
-	r.nodes, r.index = nil, map[node]int{}
+	r.nodes = nil
+	r.index = map[node]int{}
 	r.values = map[engine.Subject][]possible{}
 	objects := slices.SortedFunc(maps.Keys(r.objects), func(a, b engine.Object) int {
 		return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.ID, b.ID))
@@ -76,7 +77,8 @@ func (r *Reference) linksOf(links []link, x syntax.Expr, o engine.Object, minus 
 
 // connect finds the groups with Tarjan's algorithm, dependencies first.
 func (r *Reference) connect() {
-	r.groups, r.in = nil, make([]int, len(r.nodes))
+	r.groups = nil
+	r.in = make([]int, len(r.nodes))
 	order, low := make([]int, len(r.nodes)), make([]int, len(r.nodes)) // from 1
 	open := make([]bool, len(r.nodes))
 	var stack []int
@@ -84,7 +86,9 @@ func (r *Reference) connect() {
 	var visit func(n int)
 	visit = func(n int) {
 		count++
-		order[n], low[n], open[n] = count, count, true
+		order[n] = count
+		low[n] = count
+		open[n] = true
 		stack = append(stack, n)
 		for _, l := range r.links[n] {
 			if order[l.to] == 0 {

@@ -202,7 +202,8 @@ func (r *Reference) place(resource engine.Object, relation string) int {
 // solve computes every set for one subject. The right sides of exclusions read the previous
 // estimate, which starts as "anything": this is the alternating fixpoint.
 func (r *Reference) solve(subject engine.Subject) []possible {
-	values, estimate := slices.Repeat([]possible{only(No)}, len(r.nodes)), slices.Repeat([]possible{anything}, len(r.nodes))
+	values := slices.Repeat([]possible{only(No)}, len(r.nodes))
+	estimate := slices.Repeat([]possible{anything}, len(r.nodes))
 	for _, g := range r.groups {
 		for refined := true; refined; {
 			for _, n := range g.nodes {
@@ -218,7 +219,8 @@ func (r *Reference) solve(subject engine.Subject) []possible {
 			}
 			refined = false
 			for _, n := range g.nodes {
-				refined, estimate[n] = refined || (g.cyclic && estimate[n] != values[n]), values[n]
+				refined = refined || (g.cyclic && estimate[n] != values[n])
+				estimate[n] = values[n]
 			}
 		}
 	}
@@ -292,7 +294,8 @@ func (r *Reference) arrow(x *syntax.Arrow, o engine.Object, values []possible) p
 		if target := (node{f.subject.Object, x.Right.Name}); r.has(target) {
 			v = both(f.caveat, values[r.index[target]])
 		}
-		some, every = either(some, v), both(every, v)
+		some = either(some, v)
+		every = both(every, v)
 	}
 	if x.Op == syntax.ArrowAll && len(facts) > 0 {
 		return every

@@ -36,7 +36,8 @@ func (s *shrinker) try(w World) bool {
 	if !s.fails(w) {
 		return false
 	}
-	s.World, s.progress = w, true
+	s.World = w
+	s.progress = true
 	return true
 }
 
@@ -101,7 +102,8 @@ func (s *shrinker) traits() {
 			if a != nil && a.Caveat != nil && a.Caveat.Name == name {
 				a.Caveat = nil
 			} else if t != nil && t.Caveat == name {
-				t.Caveat, t.Context = "", nil
+				t.Caveat = ""
+				t.Context = nil
 			}
 		})
 	}
@@ -135,7 +137,8 @@ func (s *shrinker) strip(change func(*engine.Trait, *syntax.Allowed)) {
 			return again
 		})
 	})
-	if w.Schema = Print(file); w.Schema != s.Schema {
+	w.Schema = Print(file)
+	if w.Schema != s.Schema {
 		s.try(w)
 	}
 }
@@ -163,7 +166,8 @@ func (s *shrinker) schema() {
 		}
 		cuts[i]()
 		w := s.World
-		if w.Schema = Print(file); w.Schema == s.Schema || !s.try(w) {
+		w.Schema = Print(file)
+		if w.Schema == s.Schema || !s.try(w) {
 			i++
 		}
 	}

@@ -54,7 +54,8 @@ func (m move) action(r *schema.Relation, a *schema.Allowed) Action {
 
 // isMonotonic reports whether every batch changes a permission in the same direction.
 func (m move) isMonotonic(root *schema.Relation) bool {
-	adding, sum := Model{}.analyze(root).kinds, use(0)
+	adding := Model{}.analyze(root).kinds
+	sum := use(0)
 	for _, r := range m.schema.Relations() {
 		for _, a := range r.Allowed {
 			sum |= Class{Kind: AllowedKind(r, a), Action: m.action(r, a)}.use(adding)
@@ -74,8 +75,10 @@ func (m move) combines(root *schema.Relation) bool {
 			for _, a := range r.Allowed {
 				n = max(n, min(int(m.action(r, a)), 1)+needs[a.Relation])
 			}
-			if n = min(n, 2); n > needs[r] {
-				needs[r], grew = n, true
+			n = min(n, 2)
+			if n > needs[r] {
+				needs[r] = n
+				grew = true
 			}
 		}
 	}

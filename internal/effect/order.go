@@ -28,7 +28,8 @@ func Replacing(before, after *engine.Trait) Action {
 
 // exceeds returns 1 if a can hold while b does not.
 func exceeds(a, b *engine.Trait) Action {
-	a, b = cmp.Or(a, &engine.Trait{}), cmp.Or(b, &engine.Trait{})
+	a = cmp.Or(a, &engine.Trait{})
+	b = cmp.Or(b, &engine.Trait{})
 	sameCaveat := a.Caveat == b.Caveat && (len(a.Context)+len(b.Context) == 0 || reflect.DeepEqual(a.Context, b.Context))
 	if (b.Caveat != "" && !sameCaveat) || (!b.Expires.IsZero() && (a.Expires.IsZero() || a.Expires.After(b.Expires))) {
 		return 1
@@ -161,7 +162,8 @@ func (g *graph) constrain(i int, constraints []*schema.Constraint) {
 	for _, c := range constraints {
 		for k, first := range g.classes {
 			if first.Type == g.classes[i].Type && precedes(c, first, g.classes[i]) {
-				if g.after[i] = append(g.after[i], k); c.Kind != schema.Exclusive {
+				g.after[i] = append(g.after[i], k)
+				if c.Kind != schema.Exclusive {
 					g.counted[[2]int{i, k}] = true
 				}
 			}
@@ -193,7 +195,8 @@ func (g *graph) phases() []Phase {
 		}
 	}) {
 		slices.Sort(nodes)
-		depth, p := 0, g.phaseOf(nodes)
+		depth := 0
+		p := g.phaseOf(nodes)
 		for _, i := range nodes {
 			for _, k := range g.after[i] {
 				depth = max(depth, end[k])
@@ -224,7 +227,8 @@ func insert(phases []Phase, p Phase) []Phase {
 
 func (g *graph) phaseOf(nodes []int) Phase {
 	n, _ := slices.BinarySearch(nodes, len(g.classes))
-	p, sum := Phase{Free: len(nodes) == 1}, use(0)
+	p := Phase{Free: len(nodes) == 1}
+	sum := use(0)
 	for _, i := range nodes[:n] {
 		p.Classes = append(p.Classes, g.classes[i])
 		for _, k := range nodes {
@@ -238,6 +242,7 @@ func (g *graph) phaseOf(nodes []int) Phase {
 	for _, k := range nodes[n:] {
 		p.Permissions = append(p.Permissions, g.roots[k-len(g.classes)].String())
 	}
-	p.BySubject, p.ByResource = sum&shared == 0, sum&remote == 0
+	p.BySubject = sum&shared == 0
+	p.ByResource = sum&remote == 0
 	return p
 }

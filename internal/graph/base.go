@@ -118,7 +118,8 @@ func (b *Base) CheckSum() error {
 	var sum uint32
 	for rest := b.data[:n-4]; len(rest) > 0; { // in parts, because the assembly cannot be preempted
 		part := min(len(rest), bufferSize)
-		sum, rest = updateSum(sum, rest[:part]), rest[part:]
+		sum = updateSum(sum, rest[:part])
+		rest = rest[part:]
 	}
 	if sum != binary.NativeEndian.Uint32(b.data[n-4:]) {
 		return errors.New("the graph file has a wrong checksum")
@@ -183,7 +184,8 @@ func hashID(seed uint64, typeFirst Node, id string) uint32 {
 }
 
 func (b *Base) id(n Node) string {
-	k, i := &b.blocks[n>>blockBits], n%blockNodes
+	k := &b.blocks[n>>blockBits]
+	i := n % blockNodes
 	return k.text[k.ends[i]:k.ends[i+1]]
 }
 
@@ -227,7 +229,8 @@ func (b *Base) after(s Span, id string) Node {
 }
 
 func (b *Base) rows(d Direction, n Node) (*side, []rowRef) {
-	s, i := &b.blocks[n>>blockBits].sides[d], n%blockNodes
+	s := &b.blocks[n>>blockBits].sides[d]
+	i := n % blockNodes
 	return s, s.rows[s.starts[i]:s.starts[i+1]]
 }
 

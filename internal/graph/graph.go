@@ -70,7 +70,8 @@ func (o object) compare(p object) int {
 }
 
 func (c *Change) ends(d Direction) (from, to object) {
-	from, to = object{c.Type, c.Resource}, object{c.SubjectType, c.Subject}
+	from = object{c.Type, c.Resource}
+	to = object{c.SubjectType, c.Subject}
 	if d == Up {
 		return to, from
 	}

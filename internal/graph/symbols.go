@@ -82,14 +82,16 @@ func (s *symbols[K]) add(key K) uint32 {
 	}
 	s.tail = append(s.tail, key)
 	if len(s.tail) == symbolChunk {
-		s.chunks, s.tail = append(s.chunks, (*[symbolChunk]K)(s.tail)), make([]K, 0, symbolChunk)
+		s.chunks = append(s.chunks, (*[symbolChunk]K)(s.tail))
+		s.tail = make([]K, 0, symbolChunk)
 	}
 	s.insert(s.hash(key)<<32 | uint64(n+1))
 	return n
 }
 
 func (s *symbols[K]) insert(slot uint64) {
-	i, mask := slot>>32, uint64(len(s.slots)-1)
+	i := slot >> 32
+	mask := uint64(len(s.slots) - 1)
 	for s.slots[i&mask].Load() != 0 {
 		i++
 	}

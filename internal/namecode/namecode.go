@@ -64,7 +64,8 @@ func (c Code) Decode(stored string) string {
 	var name []byte
 	for len(rest) > 0 {
 		if rest[0] != c.escape {
-			name, rest = append(name, rest[0]), rest[1:]
+			name = append(name, rest[0])
+			rest = rest[1:]
 			continue
 		}
 		if len(rest) < 3 {
@@ -74,7 +75,8 @@ func (c Code) Decode(stored string) string {
 		if err != nil {
 			return stored
 		}
-		name, rest = append(name, b...), rest[3:]
+		name = append(name, b...)
+		rest = rest[3:]
 	}
 	if c.Encode(string(name)) != stored {
 		return stored

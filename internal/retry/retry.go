@@ -48,7 +48,10 @@ type Loop struct {
 }
 
 // Reset restarts the pauses and limits. An attempt calls it when it has made progress.
-func (l *Loop) Reset() { l.failures, l.waited = 0, 0 }
+func (l *Loop) Reset() {
+	l.failures = 0
+	l.waited = 0
+}
 
 // Failures returns the number of consecutive failures, including the one being handled.
 func (l *Loop) Failures() int { return l.failures }
@@ -56,7 +59,8 @@ func (l *Loop) Failures() int { return l.failures }
 // Run calls attempt until it succeeds. It returns the last error if that is not retryable or
 // a limit is reached, and the error of ctx or Wait if one of them prevents a retry.
 func (l *Loop) Run(ctx context.Context, attempt func() error) error {
-	retryable, wait := l.Retryable, l.Wait
+	retryable := l.Retryable
+	wait := l.Wait
 	if retryable == nil {
 		retryable = Transient
 	}

@@ -24,7 +24,8 @@ func Complete(text string, o schema.Options) (s *schema.Schema, own Names, err e
 }
 
 func placeholders(part *schema.Schema) string {
-	types, caveats := map[string]map[string]bool{}, map[string]bool{}
+	types := map[string]map[string]bool{}
+	caveats := map[string]bool{}
 	for _, r := range part.Relations() {
 		for _, a := range r.Allowed {
 			if a.Caveat != nil && !defines(part, a.Caveat.Name) {

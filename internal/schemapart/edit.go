@@ -12,7 +12,8 @@ import (
 // positions, and returns the names of those that remain. A text with syntax errors is unchanged.
 func Only(text string, selected Names) (_ string, names []string) {
 	file, faults := syntax.Parse(text)
-	out, start := []byte(text), 0
+	out := []byte(text)
+	start := 0
 	for _, d := range file.Decls {
 		end := max(start, endOf(d))
 		if name := declared(d).Name; name != "" && selected(name) {
@@ -24,7 +25,8 @@ func Only(text string, selected Names) (_ string, names []string) {
 				}
 			}
 		}
-		if start = end; len(faults) == 0 && strings.HasPrefix(text[end:], ";") {
+		start = end
+		if len(faults) == 0 && strings.HasPrefix(text[end:], ";") {
 			start++
 		}
 	}

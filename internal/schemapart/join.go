@@ -167,7 +167,8 @@ func (j *joiner) ownFaults(faults syntax.ErrorList, start int) error {
 	hidden := func(name string) bool { return defines(j.stored, name) && !j.Sees(name) }
 	var own syntax.ErrorList
 	for _, e := range faults {
-		if e.Pos.Offset -= start; e.Pos.Offset < 0 || e.Pos.Offset > len(j.text) {
+		e.Pos.Offset -= start
+		if e.Pos.Offset < 0 || e.Pos.Offset > len(j.text) {
 			continue
 		}
 		if e.Pos.Line == 1 {

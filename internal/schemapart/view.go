@@ -44,7 +44,8 @@ func declarations(s *schema.Schema) (map[string]string, error) {
 	if len(faults) > 0 { // the faults may quote any team's text
 		return nil, tooLarge()
 	}
-	texts, start := map[string]string{}, 0
+	texts := map[string]string{}
+	start := 0
 	for _, d := range file.Decls {
 		if name := declared(d).Name; name != "" {
 			texts[name] = strings.TrimSpace(text[start:endOf(d)])

@@ -25,7 +25,8 @@ func (c *Corpus) Add(args ...any) {
 
 // Fuzz is testing.F.Fuzz. The mutations run in the subtest of the first input.
 func (c *Corpus) Fuzz(target any) {
-	left, fn := number(c, "PEMBA_MUTATIONS", 0), reflect.ValueOf(target)
+	left := number(c, "PEMBA_MUTATIONS", 0)
+	fn := reflect.ValueOf(target)
 	if left == 0 {
 		c.F.Fuzz(target)
 		return
@@ -79,9 +80,11 @@ func mutate(r *rand.Rand, data, donor []byte) []byte {
 	case 1:
 		to = len(data)
 	case 2:
-		insert, to = []byte{byte(r.Uint32())}, min(from+1, len(data))
+		insert = []byte{byte(r.Uint32())}
+		to = min(from+1, len(data))
 	case 3:
-		insert, to = []byte{edges[r.IntN(len(edges))]}, min(from+r.IntN(2), len(data))
+		insert = []byte{edges[r.IntN(len(edges))]}
+		to = min(from+r.IntN(2), len(data))
 	case 4:
 		insert = slices.Repeat(data[from:to], 2+r.IntN(8))
 	case 5:

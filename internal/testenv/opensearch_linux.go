@@ -48,7 +48,8 @@ func OpenSearch(t testing.TB) string {
 	ports := freePorts(t, 2)
 	server := searchCommand(t, ports[0], ports[1])
 	var log strings.Builder
-	server.Stdout, server.Stderr = &log, &log
+	server.Stdout = &log
+	server.Stderr = &log
 	Bind(server)
 	if err := server.Start(); err != nil {
 		t.Fatal(err)
@@ -57,7 +58,8 @@ func OpenSearch(t testing.TB) string {
 	exited := make(chan struct{})
 	go func() { exit = server.Wait(); close(exited) }()
 	t.Cleanup(func() { <-exited })
-	url, deadline := fmt.Sprintf("http://127.0.0.1:%d", ports[0]), time.After(5*waitTimeout)
+	url := fmt.Sprintf("http://127.0.0.1:%d", ports[0])
+	deadline := time.After(5 * waitTimeout)
 	for !succeeds(t, http.MethodGet, url+"/_cluster/health?wait_for_status=yellow", "") {
 		select {
 		case <-exited:

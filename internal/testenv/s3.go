@@ -29,14 +29,17 @@ func S3(t testing.TB) string {
 		"-master.peers=none", "-master.telemetry=false", "-master.volumeSizeLimitMB=64", "-volume.max=32", "-volume.minFreeSpace=0",
 		"-s3.port.iceberg=0", "-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock",
 	}
-	ports, urls := freePorts(t, 8), map[string]string{}
+	ports := freePorts(t, 8)
+	urls := map[string]string{}
 	for i, part := range []string{"master", "volume", "filer", "s3"} {
 		args = append(args, fmt.Sprintf("-%s.port=%d", part, ports[2*i]), fmt.Sprintf("-%s.port.grpc=%d", part, ports[2*i+1]))
 		urls[part] = fmt.Sprintf("http://127.0.0.1:%d", ports[2*i])
 	}
 	var log strings.Builder
 	weed := exec.CommandContext(t.Context(), "weed", args...)
-	weed.Dir, weed.Env, weed.Stderr = dir, []string{"HOME=" + dir}, &log
+	weed.Dir = dir
+	weed.Env = []string{"HOME=" + dir}
+	weed.Stderr = &log
 	Bind(weed)
 	if err := weed.Start(); err != nil {
 		t.Fatal(err)

@@ -144,13 +144,15 @@ func Nearest(name string, known []string) string {
 	if len(name) > maxPath {
 		return ""
 	}
-	best, limit := "", min(3, max(1, len(name)/3))
+	best := ""
+	limit := min(3, max(1, len(name)/3))
 	for _, k := range known {
 		if k == name || len(k) > maxPath || abs(len(k)-len(name)) > limit {
 			continue
 		}
 		if d := distance(name, k, limit); d <= limit {
-			best, limit = k, d-1
+			best = k
+			limit = d - 1
 		}
 	}
 	return best

@@ -18,7 +18,8 @@ type checksum struct {
 const checksumBuffer = 256 << 10
 
 func (c *checksum) addLine(text []byte) {
-	if c.lines = append(append(c.lines, text...), '\n'); len(c.lines) >= checksumBuffer {
+	c.lines = append(append(c.lines, text...), '\n')
+	if len(c.lines) >= checksumBuffer {
 		c.flush()
 	}
 }

@@ -27,7 +27,8 @@ type Relationship struct {
 func RelationshipData(r engine.Relationship) Relationship {
 	data := Relationship{Resource: r.Resource.String(), Relation: r.Relation, Subject: r.Subject.String()}
 	if t := r.Trait; t != nil {
-		data.Caveat, data.Context = t.Caveat, t.Context
+		data.Caveat = t.Caveat
+		data.Context = t.Context
 		if !t.Expires.IsZero() {
 			data.Expires = t.Expires.Format(time.RFC3339Nano)
 		}

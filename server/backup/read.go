@@ -143,7 +143,8 @@ var errCutShort = errors.New("the backup is truncated: its last line is missing"
 
 // entry reads the current line, which has a relationship or a document.
 func (b *Reader) entry() (r engine.Relationship, isDocument bool, err error) {
-	if isDocument = bytes.HasPrefix(b.text, []byte(`{"document":`)); isDocument {
+	isDocument = bytes.HasPrefix(b.text, []byte(`{"document":`))
+	if isDocument {
 		err = b.document(b.text)
 	} else {
 		b.Read.Relationships++

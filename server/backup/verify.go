@@ -25,7 +25,8 @@ func Verify(name string, lines *Reader) (Head, End, error) {
 
 // VerifyStream is Verify for an open backup.
 func VerifyStream(f io.Reader, lines *Reader) (Head, End, error) {
-	j, records := &judge{lines: lines}, chains{}
+	j := &judge{lines: lines}
+	records := chains{}
 	lines.Documents = records.add
 	head, end, err := check(f, lines, j.add)
 	if err == nil {

@@ -49,7 +49,8 @@ func (f *file) reopen() error {
 	if f.to != nil {
 		err = f.to.Close()
 	}
-	f.to, f.torn = next, false
+	f.to = next
+	f.torn = false
 	return err
 }
 

@@ -164,10 +164,12 @@ func (l *Log) dropWaiting() (n uint64) {
 func (l *Log) report() {
 	var reported uint64
 	for pause, open := time.Second, true; open; {
-		open, pause = l.pause(pause), time.Second
+		open = l.pause(pause)
+		pause = time.Second
 		if lost := l.full.Load() + l.failed.Load(); lost > reported {
 			l.config.Dropped(lost - reported)
-			reported, pause = lost, time.Minute
+			reported = lost
+			pause = time.Minute
 		}
 	}
 }

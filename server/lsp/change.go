@@ -59,7 +59,8 @@ func newFault(before, after syntax.ErrorList) string {
 	}
 	for _, f := range after {
 		of := sort{f.Kind, f.Code}
-		if known[of]--; known[of] < 0 {
+		known[of]--
+		if known[of] < 0 {
 			return f.Msg
 		}
 	}

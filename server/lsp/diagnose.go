@@ -61,7 +61,8 @@ func (s *server) problems(ctx context.Context, d *document) []diagnostic {
 		severity := severityError
 		switch {
 		case err == nil:
-			faults, severity = compiled.Warnings(), severityWarning
+			faults = compiled.Warnings()
+			severity = severityWarning
 		case !errors.As(err, &faults):
 			add(span{}, severityError, "", err.Error(), "")
 		}

@@ -97,7 +97,8 @@ func (d *document) byteAt(p position) int {
 	if p.Line < 0 || p.Line >= len(d.lines) {
 		return 0
 	}
-	text, n := d.lines[p.Line], 0
+	text := d.lines[p.Line]
+	n := 0
 	for at, c := range text {
 		if n >= p.Character {
 			return at

@@ -115,7 +115,8 @@ func (n *names) of(p position, tied bool) []place {
 		}
 		for _, place := range n.places {
 			if shared[place.Start] && !wanted[place.symbol] {
-				wanted[place.symbol], grown = true, true
+				wanted[place.symbol] = true
+				grown = true
 			}
 		}
 	}

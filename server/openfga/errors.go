@@ -134,7 +134,8 @@ func unanswered(err error) error {
 // if the server has refused the caller's token, otherwise 0.
 func Status(err error, denied fga.AuthErrorCode) error {
 	p := status.Convert(err).Proto()
-	if p.Code = int32(denied); denied == 0 {
+	p.Code = int32(denied)
+	if denied == 0 {
 		p.Code = int32(codeOf(err))
 	}
 	return status.ErrorProto(p)

@@ -98,7 +98,8 @@ func (e *expansion) leaf(ctx context.Context, x *fga.Userset) (*fga.UsersetTree_
 // users returns the sorted users of those tuples of a relation that the model allows.
 func (e *expansion) users(ctx context.Context, relation string) (users []string, err error) {
 	direct := e.model.Direct(sharedPrefix.Type(e.object.Type), relation)
-	most, seen := cmp.Or(e.engine.Limits.Candidates, engine.DefaultCandidates), map[engine.Subject]bool{}
+	most := cmp.Or(e.engine.Limits.Candidates, engine.DefaultCandidates)
+	seen := map[engine.Subject]bool{}
 	for _, a := range direct.Allowed {
 		user := engine.Subject{Object: engine.Object{Type: a.Type.Name}}
 		if a.Relation != nil {
@@ -111,11 +112,13 @@ func (e *expansion) users(ctx context.Context, relation string) (users []string,
 			if err = cmp.Or(err, e.engine.Pause(ctx)); err != nil {
 				return nil, err
 			}
-			if e.read += len(page); e.read > most {
+			e.read += len(page)
+			if e.read > most {
 				return nil, unanswered(&engine.LimitError{What: "tuples", Limit: int64(most), Setting: e.engine.Limits.CandidatesSetting})
 			}
 			for _, entry := range page {
-				if user.ID = entry.ID; engine.Conforms(direct, &user, entry.Trait) {
+				user.ID = entry.ID
+				if engine.Conforms(direct, &user, entry.Trait) {
 					users = append(users, sharedPrefix.Type(user.String()))
 				}
 			}

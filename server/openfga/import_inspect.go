@@ -28,7 +28,8 @@ func (v *view) inspect(ctx context.Context, modelID string, r *pembav1.DescribeS
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		key, report := tupleKey(t), &pembav1.TupleReport{}
+		key := tupleKey(t)
+		report := &pembav1.TupleReport{}
 		reports[i] = report
 		stored, err := v.storable(key)
 		if err != nil {

@@ -127,7 +127,8 @@ func (s *Service) ReadAuthorizationModels(ctx context.Context, r *fga.ReadAuthor
 		return nil, err
 	}
 	defer v.close(ctx)
-	last, before := token[0], ""
+	last := token[0]
+	before := ""
 	if last != "" {
 		before = v.Space.model(last)
 	}
@@ -148,7 +149,8 @@ func (s *Service) ReadAuthorizationModels(ctx context.Context, r *fga.ReadAuthor
 		if err != nil {
 			return nil, err
 		}
-		resp.AuthorizationModels, last = append(resp.AuthorizationModels, m), id
+		resp.AuthorizationModels = append(resp.AuthorizationModels, m)
+		last = id
 	}
 	return resp, nil
 }

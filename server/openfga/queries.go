@@ -73,12 +73,14 @@ func (s Queries) question(r *pembav1.StoreQuery) (q question, err error) {
 	if q.user.Type, err = s.v.model.Type(r.GetUserType(), ""); err != nil {
 		return q, err
 	}
-	if q.object.ID = r.GetObjectId(); q.object.ID != "" {
+	q.object.ID = r.GetObjectId()
+	if q.object.ID != "" {
 		if _, err := model.ParseObject(r.GetObjectType() + ":" + q.object.ID); err != nil {
 			return q, invalid("%v", err)
 		}
 	}
-	if q.user.ID = r.GetUserId(); q.user.ID != "" { // an id must not pass for a userset
+	q.user.ID = r.GetUserId()
+	if q.user.ID != "" { // an id must not pass for a userset
 		if u, err := model.ParseUser(r.GetUserType() + ":" + q.user.ID); err != nil || u.Relation != "" || u.IsWildcard() {
 			return q, invalid("the user id %.600q is malformed: it must not be '*', contain spaces, ':' or '#', or exceed 512 characters with its type", q.user.ID)
 		}

@@ -180,7 +180,8 @@ func (t *State) Narrow(r *store.Record) *store.Record {
 	models := t.known.Space.models()
 	own.Schema = slices.ContainsFunc(r.Documents, func(d store.DocumentChange) bool { return strings.HasPrefix(d.Key, models) })
 	if own.Schema || len(own.Changes) > 0 {
-		own.Actor, own.Metadata = r.Actor, r.Metadata
+		own.Actor = r.Actor
+		own.Metadata = r.Metadata
 	}
 	return own
 }

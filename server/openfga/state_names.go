@@ -51,7 +51,8 @@ func (t *State) StoredFilter(f store.Filter) (_ store.Filter, err error) {
 	parts := f.ResourceType + f.ResourceID + f.ResourceIDPrefix
 	f.Namespace, f.ResourceType = t.Namespace, t.StoredType(f.ResourceType)
 	if s := f.Subject; s != nil {
-		if parts += s.Type + s.ID; s.Relation != nil {
+		parts += s.Type + s.ID
+		if s.Relation != nil {
 			parts += *s.Relation
 		}
 		f.Subject = &store.SubjectFilter{Type: t.StoredType(s.Type), ID: s.ID, Relation: s.Relation}

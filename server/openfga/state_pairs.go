@@ -50,7 +50,8 @@ func (s *Service) StatesAt(ctx context.Context, snaps [2]*replica.Snapshot, id, 
 	}
 	states[last].deleted = deleted
 	states[other] = new(*states[last])
-	if states[other].Empty = known[other] == nil || known[other].Newest == ""; states[other].Empty {
+	states[other].Empty = known[other] == nil || known[other].Newest == ""
+	if states[other].Empty {
 		return states, nil
 	}
 	then, err := s.stateOf(ctx, snaps[other], known[other], "")
@@ -66,7 +67,8 @@ func (s *Service) ChangedStores(ctx context.Context, older, newer *replica.Snaps
 	if s == nil || older.Revision() == newer.Revision() {
 		return nil, nil
 	}
-	stores, key := map[string][2]storeDocument{}, keyscope.Of(ctx)
+	stores := map[string][2]storeDocument{}
+	key := keyscope.Of(ctx)
 	for i, snap := range []*replica.Snapshot{older, newer} {
 		for found, err := range storesAfter(ctx, snap.Snapshot, "") {
 			if err := cmp.Or(err, s.config.Engine.Pause(ctx)); err != nil {

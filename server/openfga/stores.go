@@ -16,7 +16,8 @@ import (
 
 // CreateStore creates an empty store.
 func (s *Service) CreateStore(ctx context.Context, r *fga.CreateStoreRequest) (*fga.CreateStoreResponse, error) {
-	id, now := ulid.Make().String(), s.config.Now().UTC()
+	id := ulid.Make().String()
+	now := s.config.Now().UTC()
 	if err := s.create(ctx, id, storeDocument{Name: r.GetName(), Created: now, Updated: now}); err != nil {
 		return nil, err
 	}

@@ -109,7 +109,8 @@ func inBatches[T, U any](items iter.Seq2[T, error], update func(T) U, write func
 		if err != nil {
 			return err
 		}
-		if batch = append(batch, update(item)); len(batch) == deleteBatch {
+		batch = append(batch, update(item))
+		if len(batch) == deleteBatch {
 			if err := write(batch); err != nil {
 				return err
 			}

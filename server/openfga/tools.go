@@ -22,7 +22,8 @@ func (s *Service) DescribeStore(ctx context.Context, r *pembav1.DescribeStoreReq
 	}
 	defer v.close(ctx)
 	resp := &pembav1.DescribeStoreResponse{Name: v.Name, Tuples: uint64(v.snap.CountTuples(v.Space.namespace())), ModelId: cmp.Or(r.GetModelId(), v.Newest)}
-	resp.ImportState, resp.Mirror = v.importState(), v.Mirror
+	resp.ImportState = v.importState()
+	resp.Mirror = v.Mirror
 	if len(r.GetInspect()) > 0 {
 		if resp.Reports, err = v.inspect(ctx, resp.ModelId, r); err != nil {
 			return nil, err
@@ -76,14 +77,16 @@ func (s *Service) Explain(ctx context.Context, r *pembav1.ExplainCheckRequest) (
 }
 
 func (v *view) explain(ctx context.Context, q *question, remedies int) (*Explanation, error) {
-	e, begun := v.engine(q), v.service.config.Decisions.Begin()
+	e := v.engine(q)
+	begun := v.service.config.Decisions.Begin()
 	answer, root, err := e.Explain(ctx, q.object, q.relation, q.user)
 	err = unanswered(err)
 	v.decided(ctx, q, decisions.Record{Time: begun, Call: "explain", State: answer.State, Missing: answer.Missing}, err)
 	x := &Explanation{Answer: answer, Root: root, Token: v.snap.Token(), Revision: v.snap.Revision(), Prefix: v.prefix}
 	switch {
 	case root != nil && errtype.Is[*refusal](err): // the steps show where it failed
-		x.Undecided, err = err.Error(), nil
+		x.Undecided = err.Error()
+		err = nil
 	case err == nil && answer.State == engine.No && remedies > 0:
 		x.Remedies, err = e.Remedies(ctx, q.object, q.relation, q.user, root, remedies)
 	}

@@ -148,7 +148,8 @@ func (f *Follower) Next(ctx context.Context, idle time.Duration) (*Step, error) 
 	if f.before != nil {
 		f.before.Close()
 	}
-	f.before, f.view = f.view, after
+	f.before = f.view
+	f.view = after
 	step, err := f.compare(ctx)
 	f.stepped = time.Now()
 	return step, err
@@ -256,7 +257,8 @@ func (f *Follower) changed(ctx context.Context) ([]engine.Relationship, error) {
 			return nil, err
 		}
 		for c := range record.Changes(selector) {
-			if written[c.Relationship.Key()] = true; len(written) > most {
+			written[c.Relationship.Key()] = true
+			if len(written) > most {
 				return nil, &engine.LimitError{What: "changed relationships in one comparison", Limit: int64(most)}
 			}
 			if c.Op != store.Delete {

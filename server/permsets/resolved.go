@@ -72,7 +72,8 @@ func (f *finder) search(ctx context.Context, v *View, enough func(searched int) 
 				return false, err
 			}
 			f.last = o.ID
-			if n++; n%atLeast == 0 && enough(n) {
+			n++
+			if n%atLeast == 0 && enough(n) {
 				return false, nil
 			}
 		}

@@ -145,7 +145,8 @@ func (s *Source) newView(snap *replica.Snapshot, list List) (v *View, err error)
 	if s.Store != nil {
 		owner, err = s.Store(snap)
 	} else if owner.Schema, err = snap.Schema(); errors.Is(err, store.ErrNoSchema) {
-		owner.Schema, err = &schema.Schema{}, nil
+		owner.Schema = &schema.Schema{}
+		err = nil
 	}
 	if err != nil {
 		return nil, err

@@ -280,9 +280,12 @@ func (v *view) record(ctx context.Context, a *action) (store.ChainRecord, error)
 	}
 	r := v.entry(a.name, a.target.String(), a.called)
 	if a.actor != nil {
-		r.ActorName, r.ActorEmail = a.actor.name(), a.actor.Email
+		r.ActorName = a.actor.name()
+		r.ActorEmail = a.actor.Email
 	}
-	r.Service, r.Sentence, r.Result = a.service, a.sentence, resultAllowed
+	r.Service = a.service
+	r.Sentence = a.sentence
+	r.Result = resultAllowed
 	var err error
 	if r.Before, err = asJSON(a.before); err != nil {
 		return store.ChainRecord{}, err

@@ -95,6 +95,7 @@ func under(prefix string, err error) error {
 		return err
 	}
 	out := *r
-	out.Field, out.Msg = prefix+r.Field, prefix+r.Msg
+	out.Field = prefix + r.Field
+	out.Msg = prefix + r.Msg
 	return &out
 }

@@ -89,7 +89,8 @@ func (v *view) auditPage(ctx context.Context, p *portalv1.Paging, before, first 
 	}
 	var out []*portalv1.AuditRecord
 	var next string
-	seen, last := 0, uint64(0)
+	seen := 0
+	last := uint64(0)
 	err = v.auditEntries(ctx, before, func(e *auditEntry) bool {
 		past := e.Number < first
 		switch {
@@ -99,7 +100,8 @@ func (v *view) auditPage(ctx context.Context, p *portalv1.Paging, before, first 
 			next = cursorAfter("", strconv.FormatUint(last, 10))
 			return false
 		}
-		seen, last = seen+1, e.Number
+		seen = seen + 1
+		last = e.Number
 		if fits(e) {
 			out = append(out, v.auditMessage(e))
 		}

@@ -247,7 +247,8 @@ func (s *auditService) Explain(ctx context.Context, r *portalv1.ExplainRequest) 
 	who := v.person(r.UserId)
 	has, lacks := "has", "does not have"
 	if v.present != nil {
-		has, lacks = "had", "did not have"
+		has = "had"
+		lacks = "did not have"
 	}
 	if resp.Holds {
 		resp.Sentence = fmt.Sprintf("%s %s the permission %s on %s: %s.", who, has, r.Permission, v.called(on), reason(resp.Why))
@@ -299,7 +300,8 @@ func reason(steps []*portalv1.Step) string {
 		if rest, ok := strings.CutPrefix(sentence, "The "); ok {
 			sentence = "the " + rest
 		}
-		words, set = append(words, sentence), steps[next].Subject
+		words = append(words, sentence)
+		set = steps[next].Subject
 	}
 	return enumerate(words, "and")
 }

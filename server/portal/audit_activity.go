@@ -36,7 +36,8 @@ func (s *auditService) GetActivity(ctx context.Context, _ *portalv1.GetActivityR
 		if old && len(resp.Changes) == activityChanges {
 			return false
 		}
-		if seen++; seen > activityScan {
+		seen++
+		if seen > activityScan {
 			if !old {
 				resp.CountedSince = timestamppb.New(e.Time)
 			}

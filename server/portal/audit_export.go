@@ -89,13 +89,15 @@ func (x *auditExport) page(ctx context.Context, first bool) (lines []string, err
 	seen := 0
 	var fault error
 	err = v.auditEntries(ctx, x.before, func(e *auditEntry) bool {
-		if x.done = e.Number < x.filter.first; x.done {
+		x.done = e.Number < x.filter.first
+		if x.done {
 			return false
 		}
 		if len(lines) == exportLines || seen == exportRecords {
 			return false
 		}
-		seen, x.before = seen+1, e.Number
+		seen = seen + 1
+		x.before = e.Number
 		if x.filter.fits(e) {
 			var line string
 			line, fault = exportedRecord(x.format, v.auditMessage(e), &e.doc)
@@ -143,7 +145,8 @@ func (v *view) verifyAudit(ctx context.Context) (*portalv1.VerifyAuditResponse, 
 		return &portalv1.VerifyAuditResponse{}, err
 	}
 	resp := &portalv1.VerifyAuditResponse{First: state.First}
-	number, previous := state.First, state.FloorHash
+	number := state.First
+	previous := state.FloorHash
 	var redactions store.RedactionCheck
 	for doc, err := range v.snap.Documents(ctx, chain+"/", auditKey(chain, state.First-1)) {
 		if err != nil {
@@ -164,18 +167,21 @@ func (v *view) verifyAudit(ctx context.Context) (*portalv1.VerifyAuditResponse, 
 			resp.FaultAt = number
 			return resp, nil
 		}
-		if resp.FaultAt, resp.Fault = redactions.Add(&link); resp.Fault != "" {
+		resp.FaultAt, resp.Fault = redactions.Add(&link)
+		if resp.Fault != "" {
 			return resp, nil
 		}
 		if link.RedactedBy != 0 {
 			resp.Redacted++
 		}
 		resp.Records, resp.Last, resp.Head = resp.Records+1, link.Number, link.Hash().String()
-		number, previous = number+1, link.Hash()
+		number = number + 1
+		previous = link.Hash()
 	}
 	resp.FaultAt, resp.Fault = redactions.End()
 	if previous != state.LastHash {
-		resp.Fault, resp.FaultAt = "the newest record is missing", number
+		resp.Fault = "the newest record is missing"
+		resp.FaultAt = number
 	}
 	return resp, nil
 }

@@ -29,7 +29,8 @@ func newAuditFilter(r *portalv1.ListAuditRecordsRequest) (*auditFilter, error) {
 			f.parts = append(f.parts, auditPart{name, fits})
 		}
 	}
-	service, search := serviceID(r.Service), typed.Fold(strings.TrimSpace(r.Search))
+	service := serviceID(r.Service)
+	search := typed.Fold(strings.TrimSpace(r.Search))
 	if r.Result != "" && r.Result != resultAllowed && r.Result != resultRefused {
 		return nil, invalid("result", "%.40q is unknown; use allowed, refused or empty", r.Result)
 	}
@@ -60,7 +61,9 @@ func newAuditFilter(r *portalv1.ListAuditRecordsRequest) (*auditFilter, error) {
 		d := &e.doc
 		return strings.Contains(typed.Fold(strings.Join([]string{d.ActorName, d.ActorEmail, d.TargetName, d.Sentence, d.Reason, d.Action}, "\n")), search)
 	})
-	f.since, f.until, f.excluded = since, until, make([]int, len(f.parts))
+	f.since = since
+	f.until = until
+	f.excluded = make([]int, len(f.parts))
 	return f, nil
 }
 
@@ -78,10 +81,12 @@ func (f *auditFilter) fits(e *auditEntry) bool {
 
 // excludingMost names the part that excluded most records; "": none did.
 func (f *auditFilter) excludingMost() string {
-	most, name := 0, ""
+	most := 0
+	name := ""
 	for i, n := range f.excluded {
 		if n > most {
-			most, name = n, f.parts[i].name
+			most = n
+			name = f.parts[i].name
 		}
 	}
 	return name

@@ -85,7 +85,10 @@ func (n *notes) refused(ctx context.Context, a *action, err error) {
 			e.TargetName = v.called(target)
 		}
 	}
-	e.Service, e.Result, e.Reason, e.Sentence = a.service, resultRefused, r.Msg, a.sentence
+	e.Service = a.service
+	e.Result = resultRefused
+	e.Reason = r.Msg
+	e.Sentence = a.sentence
 	if r.Permission != "" {
 		e.Permission = r.Resource.String() + "#" + r.Permission
 	}
@@ -206,13 +209,15 @@ func (n *notes) flush(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	rest, size := n.take(), notesBatch
+	rest := n.take()
+	size := notesBatch
 	for len(rest) > 0 {
 		part := rest[:min(len(rest), size)]
 		err := n.write(ctx, part)
 		switch {
 		case err == nil:
-			rest, size = rest[len(part):], notesBatch
+			rest = rest[len(part):]
+			size = notesBatch
 		case unwritable(err) && len(part) == 1:
 			n.portal.log.Error("an audit record was refused and is lost", "error", err)
 			rest = rest[1:]

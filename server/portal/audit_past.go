@@ -39,7 +39,8 @@ func (v *view) earlier(ctx context.Context, text string) (*view, error) {
 	if err != nil {
 		return nil, invalid("at", "%v", err)
 	}
-	r, token := v.portal.replica, m.Token
+	r := v.portal.replica
+	token := m.Token
 	if at, ok := m.At(v.engine.Now); ok {
 		if token, err = r.TokenAt(ctx, at, v.engine.Now); err != nil {
 			return nil, err

@@ -57,12 +57,14 @@ func (v *view) entry(action, target, called string) *entryDoc {
 	if c.User != "" {
 		var d userDoc
 		if _, err := v.document(userKey(c.Company, c.User), &d); err == nil {
-			e.ActorName, e.ActorEmail = d.name(), d.Email
+			e.ActorName = d.name()
+			e.ActorEmail = d.Email
 		}
 	} else if c.Scim != "" {
 		e.Actor, e.ActorName = c.id(), v.called(scimToken(c.Scim))
 	} else if c.Operator != "" {
-		e.Actor, e.ActorName = "key:"+c.Operator, "the operator "+c.Operator
+		e.Actor = "key:" + c.Operator
+		e.ActorName = "the operator " + c.Operator
 	}
 	return e
 }

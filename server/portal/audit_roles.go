@@ -37,7 +37,8 @@ func (a *action) roleChanges() []*roleChange {
 		c := seen[key]
 		if c == nil {
 			c = new(key)
-			seen[key], out = c, append(out, c)
+			seen[key] = c
+			out = append(out, c)
 		}
 		if u.Op == store.Delete {
 			c.before = r.Relation
@@ -55,7 +56,8 @@ func (v *view) recordRoles(ctx context.Context, a *action) error {
 		part := &action{name: "workspace.access", on: a.on, permission: a.permission, system: a.system, actor: a.actor, company: a.company, target: c.on}
 		var w workspaceDoc
 		if c.on.Type == "subscription" {
-			part.name, w.Subscription = "subscription.role.set", c.on.ID
+			part.name = "subscription.role.set"
+			w.Subscription = c.on.ID
 		} else if _, err := v.document(workspaceKey(v.caller.Company, c.on.ID), &w); err != nil {
 			return err
 		}
@@ -63,7 +65,8 @@ func (v *view) recordRoles(ctx context.Context, a *action) error {
 		if _, err := v.document(subscriptionKey(v.caller.Company, w.Subscription), &sub); err != nil {
 			return err
 		}
-		part.called, part.service = w.Name, sub.Service
+		part.called = w.Name
+		part.service = sub.Service
 		part.sentence = fmt.Sprintf("made %s %s of %s", v.called(c.who.Object), c.after, v.called(c.on))
 		if c.after == "" {
 			part.sentence = fmt.Sprintf("removed %s as %s of %s", v.called(c.who.Object), c.before, v.called(c.on))

@@ -46,7 +46,8 @@ func (v *view) auditRuns(ctx context.Context, chain string) ([]auditRun, error) 
 			t.runs = append(t.runs, auditRun{first: link.Number, earliest: link.Time})
 		}
 		run := &t.runs[len(t.runs)-1]
-		run.next, run.latest = link.Number+1, link.Time
+		run.next = link.Number + 1
+		run.latest = link.Time
 	}
 	return slices.Clone(t.runs), nil
 }

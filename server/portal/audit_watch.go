@@ -105,7 +105,9 @@ func (v *view) lasts(ctx context.Context) error {
 // news reports whether any new audit record is about a change. If the caller may read the
 // log, it also fills in the number of the newest record.
 func (w *changeWatch) news(ctx context.Context, v *view, answer *portalv1.WatchChangesResponse) (bool, error) {
-	changed, newest, record := false, w.number, uint64(0)
+	changed := false
+	newest := w.number
+	record := uint64(0)
 	err := v.auditEntries(ctx, 0, func(e *auditEntry) bool {
 		newest = max(newest, e.Number)
 		if e.Number <= w.number || (w.number == 0 && e.Revision <= w.since) {

@@ -52,14 +52,17 @@ func (v *view) step(r engine.Relationship) *portalv1.Step {
 // sentence describes a relationship in words.
 func (v *view) sentence(r engine.Relationship) string {
 	on := v.called(r.Resource)
-	who, is := v.called(r.Subject.Object), "is"
+	who := v.called(r.Subject.Object)
+	is := "is"
 	switch {
 	case r.Subject.IsWildcard():
 		who = "everybody"
 	case r.Subject.Relation != "" && r.Subject.Type == "group":
-		who, is = "the members of "+who, "are"
+		who = "the members of " + who
+		is = "are"
 	case r.Subject.Relation != "":
-		who, is = "the holders of "+who, "are"
+		who = "the holders of " + who
+		is = "are"
 	}
 	switch r.Relation {
 	case "company", "subscription", "model", "service":

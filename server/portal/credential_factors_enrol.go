@@ -138,14 +138,16 @@ func (s *factorService) AddMyFactor(ctx context.Context, r *portalv1.AddMyFactor
 	written, err := s.change(ctx, "factor.add", func(v *view, a *action, d *factorsDoc) error {
 		given = nil
 		if d.none() {
-			given, d.Recovery = codes, hashes
+			given = codes
+			d.Recovery = hashes
 		}
 		if err := v.adds(a, d, r, name); err != nil {
 			return err
 		}
 		method, what := "otp", "An authenticator app"
 		if r.Passkey != "" {
-			method, what = "swk", "A passkey"
+			method = "swk"
+			what = "A passkey"
 		}
 		text := what + " was added to your account as a second factor. If you did not add it, ask an administrator of your company to reset your second factor, and change your password."
 		if err := v.alert(a, "A second factor was added", text, v.caller.User); err != nil {
@@ -158,7 +160,8 @@ func (s *factorService) AddMyFactor(ctx context.Context, r *portalv1.AddMyFactor
 		if err != nil {
 			return err
 		}
-		t.Enrol, t.Proved = false, []string{method}
+		t.Enrol = false
+		t.Proved = []string{method}
 		a.document(at(version, putSealed(ticketKey(r.Ticket), t)))
 		return nil
 	})
@@ -186,7 +189,9 @@ func (v *view) adds(a *action, d *factorsDoc, r *portalv1.AddMyFactorRequest, na
 		if !ok {
 			return invalid("code", "the code is wrong; enter the app's current code, and check the clock of your device")
 		}
-		d.Secret, d.Step, d.Since = begun.Secret, step, v.engine.Now
+		d.Secret = begun.Secret
+		d.Step = step
+		d.Since = v.engine.Now
 		a.sentence = "set up one-time codes as second factor"
 		return nil
 	}

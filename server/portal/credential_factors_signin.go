@@ -83,7 +83,8 @@ func (p *Portal) second(ctx context.Context, who *account, by string) (*portalv1
 		if err != nil {
 			return err
 		}
-		if a.unchanged = d.none() && !who.policies.SecondFactor; a.unchanged {
+		a.unchanged = d.none() && !who.policies.SecondFactor
+		if a.unchanged {
 			return nil
 		}
 		t := ticketDoc{Company: who.Company, User: who.User, Begun: v.engine.Now, By: by, Enrol: d.none()}
@@ -133,7 +134,8 @@ func (s *factorService) CompleteSignIn(ctx context.Context, r *portalv1.Complete
 			return nil, err
 		}
 		a.document(at(version, drop(ticketKey(r.Ticket))))
-		if methods = t.Proved; len(methods) == 0 {
+		methods = t.Proved
+		if len(methods) == 0 {
 			methods, err = v.provesSecond(a, t, r)
 		}
 		return append([]string{"pwd", methodMFA}, methods...), err

@@ -77,7 +77,9 @@ func (p *Portal) sendLink(ctx context.Context, company, userID, note string, on 
 	ctx = WithCaller(ctx, inviter)
 	if p.config.Mailer != nil {
 		_, err := p.act(ctx, func(v *view, a *action) error {
-			a.name, a.system, a.quiet = "link.send", true, true
+			a.name = "link.send"
+			a.system = true
+			a.quiet = true
 			return v.queueLink(ctx, a, userID, note, on)
 		})
 		p.mailer.wake()
@@ -86,7 +88,9 @@ func (p *Portal) sendLink(ctx context.Context, company, userID, note string, on 
 	token := newLinkToken()
 	var m *message
 	_, err = p.act(ctx, func(v *view, a *action) error {
-		a.name, a.system, a.quiet = "link.send", true, true
+		a.name = "link.send"
+		a.system = true
+		a.quiet = true
 		var err error
 		m, err = v.planLink(ctx, a, userID, token, on)
 		a.unchanged = m == nil || m.kind == linkSignIn
@@ -348,7 +352,8 @@ func (v *view) planRedeem(ctx context.Context, a *action, r *portalv1.RedeemLink
 		return err
 	}
 	if u.GivenName != names.GivenName || u.Surname != names.Surname {
-		u.GivenName, u.Surname = names.GivenName, names.Surname
+		u.GivenName = names.GivenName
+		u.Surname = names.Surname
 		a.document(at(version, put(userKey(l.Company, l.User), u)))
 	}
 	e, err := v.revoke(ctx, a, l.Company, l.User, "", signInCredentials(r.RevokeTokens)...)

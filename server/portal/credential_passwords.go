@@ -77,7 +77,8 @@ func (h *hasher) hash(ctx context.Context, password string) (string, error) {
 func (h *hasher) matches(ctx context.Context, password, hash string) (bool, error) {
 	nobody := hash == "" || len(password) > maxPassword
 	if nobody {
-		hash, password = h.dummy(), "?"
+		hash = h.dummy()
+		password = "?"
 	}
 	if err := h.enter(ctx); err != nil {
 		return false, err

@@ -136,7 +136,8 @@ func (v *view) sessionUnrevoked(a *action, s *session.Session) error {
 // within returns the view with its caller placed in a company, for operators, who act in
 // any. The result must not be closed.
 func (v *view) within(company string) *view {
-	in, c := *v, *v.caller
+	in := *v
+	c := *v.caller
 	c.Company, in.caller = company, &c
 	return &in
 }
@@ -147,7 +148,8 @@ func (v *view) within(company string) *view {
 func (v *view) revokeImplied(ctx context.Context, a *action) error {
 	ending := map[string][]credentialKind{} // by "company/user"
 	for _, u := range a.tx.Updates {
-		r, deleted := u.Relationship, u.Op == store.Delete
+		r := u.Relationship
+		deleted := u.Op == store.Delete
 		if r.Resource.Type != "company" || r.Subject.Type != "user" {
 			continue
 		}
@@ -189,7 +191,8 @@ func (a *action) mergeRevocations() {
 			return false
 		}
 		repeated := seen[u.Key]
-		if seen[u.Key] = true; repeated && u.IfVersion != nil {
+		seen[u.Key] = true
+		if repeated && u.IfVersion != nil {
 			a.requireVersion(u.Key, *u.IfVersion)
 		}
 		return repeated

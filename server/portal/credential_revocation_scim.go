@@ -21,7 +21,8 @@ func (v *view) scimCreator(ctx context.Context, id string, d *scimTokenDoc, crea
 	creator := d.Successor
 	state, _, err := v.snap.Chain(auditChain(v.caller.Company))
 	for low, high := state.First, state.Next; err == nil && low < high; {
-		middle, early := low+(high-low)/2, false
+		middle := low + (high-low)/2
+		early := false
 		err = v.auditEntries(ctx, middle+1, func(e *auditEntry) bool {
 			if e.doc.Action == "scim.token.create" && e.doc.Target == scimToken(id).String() {
 				creator = e.doc.Actor

@@ -33,7 +33,8 @@ func (s *sessionService) CreateMyToken(ctx context.Context, r *portalv1.CreateMy
 	if days > maxDays {
 		return nil, invalid("days", "%d exceeds the maximum token lifetime of %d days", days, maxDays)
 	}
-	c, now := CallerOf(ctx), s.now()
+	c := CallerOf(ctx)
+	now := s.now()
 	resp := &portalv1.CreateMyTokenResponse{ExpiresAt: timestamppb.New(now.Add(time.Duration(days) * 24 * time.Hour))}
 	written, err := s.answer(ctx, nil, func(v *view, a *action) error {
 		if err := errors.Join(v.own(ctx, a, "token.create"), v.inPerson()); err != nil {
@@ -54,7 +55,8 @@ func (s *sessionService) CreateMyToken(ctx context.Context, r *portalv1.CreateMy
 			User: c.User, Company: c.Company, Machine: true, Name: name, Begun: now, Expires: resp.ExpiresAt.AsTime(),
 			Address: cutText(c.Address, 64), Agent: cutText(c.Agent, 200), By: from.By, Methods: from.Methods, Authenticator: from.Authenticator,
 		})
-		resp.Token, resp.Id = token, id
+		resp.Token = token
+		resp.Id = id
 		a.sentence = fmt.Sprintf("created the machine token “%s”, valid for %d days", name, days)
 		a.after = map[string]any{"token": id, "name": name, "expires": resp.ExpiresAt.AsTime()}
 		a.document(updates...)

@@ -22,15 +22,19 @@ func (s *diagramService) CreateDiagram(ctx context.Context, r *portalv1.CreateDi
 	made := created{newID()}
 	written, err := s.answer(ctx, &made, func(v *view, a *action) error {
 		id := made.ID
-		a.name, a.permission, a.service = "diagram.create", "create_diagram", "modeler"
+		a.name = "diagram.create"
+		a.permission = "create_diagram"
+		a.service = "modeler"
 		on, w, err := v.model(r.WorkspaceId)
 		if err != nil {
 			return err
 		}
 		a.on, a.target, a.called = on, diagram(id), name
-		c, now := v.caller.Company, v.engine.Now
+		c := v.caller.Company
+		now := v.engine.Now
 		d := diagramDoc{Workspace: r.WorkspaceId, Name: name, Created: now, Changed: now, ChangedBy: v.caller.User}
-		a.sentence, a.after = fmt.Sprintf("created the diagram “%s” in %s", name, w.described()), map[string]any{"name": name}
+		a.sentence = fmt.Sprintf("created the diagram “%s” in %s", name, w.described())
+		a.after = map[string]any{"name": name}
 		a.document(at(0, put(diagramKey(c, id), d)))
 		if err := v.replaceContent(ctx, a, id, content); err != nil {
 			return err
@@ -75,12 +79,15 @@ func (s *diagramService) Save(ctx context.Context, r *portalv1.SaveRequest) (*po
 		}
 	}
 	written, err := s.act(ctx, func(v *view, a *action) error {
-		a.name, a.permission, a.service = "diagram.save", "save", "modeler"
+		a.name = "diagram.save"
+		a.permission = "save"
+		a.service = "modeler"
 		on, d, version, err := v.findDiagram(r.Id)
 		if err != nil {
 			return err
 		}
-		a.on, a.called = on, d.Name
+		a.on = on
+		a.called = d.Name
 		if err := v.need(ctx, on, "check_out"); err != nil {
 			return err
 		}
@@ -95,10 +102,12 @@ func (s *diagramService) Save(ctx context.Context, r *portalv1.SaveRequest) (*po
 		}
 		a.sentence = fmt.Sprintf("saved the diagram “%s”", d.Name)
 		if r.Name != nil && d.Name != name {
-			a.before, a.after = map[string]any{"name": d.Name}, map[string]any{"name": name}
+			a.before = map[string]any{"name": d.Name}
+			a.after = map[string]any{"name": name}
 			d.Name = name
 		}
-		d.Changed, d.ChangedBy = v.engine.Now, v.caller.User
+		d.Changed = v.engine.Now
+		d.ChangedBy = v.caller.User
 		a.document(at(version, put(diagramKey(v.caller.Company, r.Id), d)))
 		return v.replaceContent(ctx, a, r.Id, content)
 	})
@@ -126,12 +135,15 @@ func (v *view) holdsLock(on engine.Object) error {
 // DeleteDiagram deletes a diagram, unless another user has checked it out.
 func (s *diagramService) DeleteDiagram(ctx context.Context, r *portalv1.DeleteDiagramRequest) (*portalv1.Written, error) {
 	return s.act(ctx, func(v *view, a *action) error {
-		a.name, a.permission, a.service = "diagram.delete", "delete", "modeler"
+		a.name = "diagram.delete"
+		a.permission = "delete"
+		a.service = "modeler"
 		on, d, _, err := v.findDiagram(r.Id)
 		if err != nil {
 			return err
 		}
-		a.on, a.called = on, d.Name
+		a.on = on
+		a.called = d.Name
 		if err := v.need(ctx, on, a.permission); err != nil {
 			return err
 		}
@@ -145,7 +157,8 @@ func (s *diagramService) DeleteDiagram(ctx context.Context, r *portalv1.DeleteDi
 		if holder != "" && holder != v.caller.User {
 			return ruleViolation("15", "%s is checked out by %s; it must be checked in before it can be deleted", v.called(on), v.person(holder))
 		}
-		a.sentence, a.before = fmt.Sprintf("deleted the diagram “%s”", d.Name), map[string]any{"name": d.Name}
+		a.sentence = fmt.Sprintf("deleted the diagram “%s”", d.Name)
+		a.before = map[string]any{"name": d.Name}
 		if holder == "" {
 			v.relyOnNoLock(a, on)
 		}

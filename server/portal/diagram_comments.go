@@ -88,12 +88,15 @@ func (s *diagramService) AddComment(ctx context.Context, r *portalv1.AddCommentR
 	var made createdComment
 	unique := newID()[:8]
 	written, err := s.answer(ctx, &made, func(v *view, a *action) error {
-		a.name, a.permission, a.service = "diagram.comment", "comment", "modeler"
+		a.name = "diagram.comment"
+		a.permission = "comment"
+		a.service = "modeler"
 		on, d, _, err := v.findDiagram(r.Id)
 		if err != nil {
 			return err
 		}
-		a.on, a.called = on, d.Name
+		a.on = on
+		a.called = d.Name
 		now := v.engine.Now
 		id := now.Format(sortableTime) + "-" + unique
 		a.sentence = fmt.Sprintf("commented on the diagram “%s”", d.Name)
@@ -132,12 +135,15 @@ func (s *diagramService) SetAudience(ctx context.Context, r *portalv1.SetAudienc
 		return nil, invalid("members", "the list has %d entries; at most %d are allowed", n, maxAudience)
 	}
 	return s.act(ctx, func(v *view, a *action) error {
-		a.name, a.permission, a.service = "diagram.audience", "check_out", "modeler"
+		a.name = "diagram.audience"
+		a.permission = "check_out"
+		a.service = "modeler"
 		on, d, version, err := v.findDiagram(r.Id)
 		if err != nil {
 			return err
 		}
-		a.on, a.called = on, d.Name
+		a.on = on
+		a.called = d.Name
 		if err := v.need(ctx, on, a.permission); err != nil {
 			return err
 		}
@@ -161,7 +167,8 @@ func (s *diagramService) SetAudience(ctx context.Context, r *portalv1.SetAudienc
 		}
 		// Writing the diagram makes simultaneous calls conflict: the later one replaces
 		// the audience of the earlier one instead of adding to it.
-		d.Changed, d.ChangedBy = v.engine.Now, v.caller.User
+		d.Changed = v.engine.Now
+		d.ChangedBy = v.caller.User
 		a.document(at(version, put(diagramKey(v.caller.Company, r.Id), d)))
 		if err := v.replaceAudience(a, on, wanted); err != nil || a.unchanged {
 			return err

@@ -14,12 +14,15 @@ import (
 // special about it.
 func (s *diagramService) step(ctx context.Context, id, name, permission, sentence string, change func(v *view, a *action, on engine.Object, d *diagramDoc) error) (*portalv1.Written, error) {
 	return s.act(ctx, func(v *view, a *action) error {
-		a.name, a.permission, a.service = name, permission, "modeler"
+		a.name = name
+		a.permission = permission
+		a.service = "modeler"
 		on, d, version, err := v.findDiagram(id)
 		if err != nil {
 			return err
 		}
-		a.on, a.called = on, d.Name
+		a.on = on
+		a.called = d.Name
 		a.sentence = fmt.Sprintf("%s the diagram “%s”", sentence, d.Name)
 		was := d
 		if err := change(v, a, on, &d); err != nil {
@@ -77,20 +80,24 @@ func (v *view) lock(ctx context.Context, a *action, on engine.Object, d *diagram
 	default:
 		return ruleViolation("15", "%s is checked out by %s; an owner can force a check-in", v.called(on), v.person(holder))
 	}
-	d.CheckedOut, d.Offline = v.engine.Now, offline
+	d.CheckedOut = v.engine.Now
+	d.Offline = offline
 	return nil
 }
 
 // CheckIn releases the caller's own lock.
 func (s *diagramService) CheckIn(ctx context.Context, r *portalv1.CheckInRequest) (*portalv1.Written, error) {
 	return s.act(ctx, func(v *view, a *action) error {
-		a.name, a.service = "diagram.check_in", "modeler"
+		a.name = "diagram.check_in"
+		a.service = "modeler"
 		on, d, version, err := v.findDiagram(r.Id)
 		if err != nil {
 			return err
 		}
 		// Users who may no longer edit can still check in what they have checked out.
-		a.on, a.called, a.permission = on, d.Name, "checked_out_by"
+		a.on = on
+		a.called = d.Name
+		a.permission = "checked_out_by"
 		if err := v.needs(ctx, a, on, "view"); err != nil {
 			return err
 		}
@@ -134,7 +141,8 @@ func (s *diagramService) ForceCheckIn(ctx context.Context, r *portalv1.ForceChec
 		a.requireRelationship(on, "checked_out_by", subject(user(holder), ""), true)
 		a.relation(store.Delete, on, "checked_out_by", subject(user(holder), ""))
 		a.relation(store.Create, on, "checked_out_by", subject(user(v.caller.User), ""))
-		d.CheckedOut, d.Offline = v.engine.Now, false
+		d.CheckedOut = v.engine.Now
+		d.Offline = false
 		return nil
 	})
 }

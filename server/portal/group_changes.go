@@ -32,7 +32,8 @@ func (s *groupService) CreateGroup(ctx context.Context, r *portalv1.CreateGroupR
 	made := createdGroup{created: created{newID()}}
 	written, err := s.answer(ctx, &made, func(v *view, a *action) error {
 		id := made.ID
-		a.name, a.permission = "group.create", "manage_groups"
+		a.name = "group.create"
+		a.permission = "manage_groups"
 		home, err := v.groupHome(r.SubscriptionId)
 		if err != nil {
 			return err
@@ -43,7 +44,8 @@ func (s *groupService) CreateGroup(ctx context.Context, r *portalv1.CreateGroupR
 		}
 		d := groupDoc{Name: name, Description: description, Subscription: r.SubscriptionId, Created: v.engine.Now}
 		made.Group = d
-		a.sentence, a.after = fmt.Sprintf("created the group “%s”", name), d
+		a.sentence = fmt.Sprintf("created the group “%s”", name)
+		a.after = d
 		if err := v.takeGroupName(a, name, id); err != nil {
 			return err
 		}
@@ -87,7 +89,8 @@ func (s *groupService) UpdateGroup(ctx context.Context, r *portalv1.UpdateGroupR
 		}
 	}
 	return s.act(ctx, func(v *view, a *action) error {
-		a.name, a.permission = "group.edit", "manage"
+		a.name = "group.edit"
+		a.permission = "manage"
 		on, d, version, err := v.findGroup(r.Id)
 		if err != nil {
 			return err
@@ -110,7 +113,9 @@ func (s *groupService) UpdateGroup(ctx context.Context, r *portalv1.UpdateGroupR
 		if err := v.moveGroupName(a, r.Id, was.Name, d.Name); err != nil {
 			return err
 		}
-		a.before, a.after, a.called = was, d, d.Name
+		a.before = was
+		a.after = d
+		a.called = d.Name
 		a.sentence = fmt.Sprintf("changed the group “%s”", was.Name)
 		a.document(at(version, put(groupKey(v.caller.Company, r.Id), d)))
 		return nil
@@ -120,12 +125,14 @@ func (s *groupService) UpdateGroup(ctx context.Context, r *portalv1.UpdateGroupR
 // DeleteGroup deletes a group that has no members and is not used anywhere.
 func (s *groupService) DeleteGroup(ctx context.Context, r *portalv1.DeleteGroupRequest) (*portalv1.Written, error) {
 	return s.act(ctx, func(v *view, a *action) error {
-		a.name, a.permission = "group.delete", "manage"
+		a.name = "group.delete"
+		a.permission = "manage"
 		on, d, version, err := v.findGroup(r.Id)
 		if err != nil {
 			return err
 		}
-		a.on, a.called = on, d.Name
+		a.on = on
+		a.called = d.Name
 		if err := v.need(ctx, on, a.permission); err != nil {
 			return err
 		}

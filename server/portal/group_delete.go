@@ -21,7 +21,8 @@ func (p *Portal) deleteGroup(ctx context.Context, id string) error {
 		var d groupDoc
 		version, err := v.document(groupKey(v.caller.Company, id), &d)
 		v.followUp(a, "group.clear", group(id))
-		if a.unchanged = version == 0; a.unchanged {
+		a.unchanged = version == 0
+		if a.unchanged {
 			return err
 		}
 		a.called = d.Name
@@ -65,7 +66,8 @@ func (v *view) emptiesGroup(a *action, id string) error {
 
 // dropsGroup plans to delete a group that is empty and unused.
 func (v *view) dropsGroup(a *action, id string, d groupDoc, version store.Revision) error {
-	a.sentence, a.before = fmt.Sprintf("deleted the group “%s”", d.Name), d
+	a.sentence = fmt.Sprintf("deleted the group “%s”", d.Name)
+	a.before = d
 	a.removeAll(group(id))
 	a.tx.Preconditions = append(a.tx.Preconditions, store.Precondition{Filter: store.Filter{ResourceType: "group", ResourceID: id, Relation: "direct_member"}})
 	a.document(at(version, drop(groupKey(v.caller.Company, id))))

@@ -20,7 +20,8 @@ func (v *view) takeGroupName(a *action, name, id string) error {
 	case claim.Title != "" && !claim.DirectoryTitle && v.caller.Scim == "":
 		return &Refusal{Fault: Taken, Field: "name", Rule: "10", Msg: fmt.Sprintf("name: “%s” is a job title; choose another name for a group of its holders", name)}
 	}
-	claim.Group, claim.DirectoryGroup = id, v.caller.Scim != ""
+	claim.Group = id
+	claim.DirectoryGroup = v.caller.Scim != ""
 	a.document(at(version, claim.update(key)))
 	return nil
 }
@@ -30,7 +31,8 @@ func (v *view) releaseGroupName(a *action, name string) error {
 	key := groupNameKey(v.caller.Company, name)
 	var claim groupNameDoc
 	version, err := v.document(key, &claim)
-	claim.Group, claim.DirectoryGroup = "", false
+	claim.Group = ""
+	claim.DirectoryGroup = false
 	a.document(at(version, claim.update(key)))
 	return err
 }

@@ -28,9 +28,11 @@ const inviteTimeout = 2 * time.Minute
 // says why, and does not stop the others. If the call ends early, the rows written so far
 // remain, and the same file can be imported again with update.
 func (s *peopleService) ImportUsers(ctx context.Context, r *portalv1.ImportUsersRequest) (*portalv1.ImportUsersResponse, error) {
-	field, file := "csv", []byte(r.Csv)
+	field := "csv"
+	file := []byte(r.Csv)
 	if len(r.File) > 0 {
-		field, file = "file", r.File
+		field = "file"
+		file = r.File
 		if r.Csv != "" {
 			return nil, invalid(field, "set either file or csv, not both")
 		}

@@ -163,7 +163,8 @@ const listSeparators = ";|\n"
 func listed(cell, separators string) []string {
 	var names []string
 	for name := range strings.FieldsFuncSeq(cell, func(r rune) bool { return strings.ContainsRune(separators, r) }) {
-		if name = strings.TrimSpace(name); name != "" {
+		name = strings.TrimSpace(name)
+		if name != "" {
 			names = append(names, name)
 		}
 	}

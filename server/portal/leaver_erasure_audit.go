@@ -45,15 +45,18 @@ func (e *erasure) redactLogs(ctx context.Context) error {
 // redactSome plans the next batch of redactions, and returns the last key that it checked.
 func (e *erasure) redactSome(ctx context.Context, v *view, tx *store.Transaction, of string) (last string, more bool, err error) {
 	var batch []store.Redaction
-	last, size := e.checked[of], 0
+	last = e.checked[of]
+	size := 0
 	for doc, err := range v.snap.Documents(ctx, auditChain(of)+"/", last) {
 		if err != nil {
 			return "", false, err
 		}
-		if more = len(batch) == erasureBatch || size > erasureBytes; more {
+		more = len(batch) == erasureBatch || size > erasureBytes
+		if more {
 			break
 		}
-		if last = doc.Key; of != e.company && !bytes.Contains(doc.Value, []byte(e.id)) {
+		last = doc.Key
+		if of != e.company && !bytes.Contains(doc.Value, []byte(e.id)) {
 			continue
 		}
 		record, err := readEntry(doc)
@@ -70,7 +73,8 @@ func (e *erasure) redactSome(ctx context.Context, v *view, tx *store.Transaction
 		if err := v.attested(of, record); err != nil {
 			return "", false, err
 		}
-		batch, size = append(batch, store.Redaction{Number: record.Number, Value: value}), size+len(value)
+		batch = append(batch, store.Redaction{Number: record.Number, Value: value})
+		size = size + len(value)
 		tx.DocumentPreconditions = append(tx.DocumentPreconditions, store.DocumentPrecondition{Key: doc.Key, Version: doc.Version})
 	}
 	if len(batch) == 0 {
@@ -147,11 +151,13 @@ func (x *eraser) redact(d *entryDoc, s scope) error {
 	own := d.Target == user(x.id).String()
 	_, ofUser := d.aliases()[strings.TrimPrefix(d.Target, "user:")]
 	if d.Actor == x.id {
-		d.ActorName, d.ActorEmail = erasedName, ""
+		d.ActorName = erasedName
+		d.ActorEmail = ""
 	}
 	unmatched := d.unmatchedSignIn() && x.replace(d.Sentence, s) != d.Sentence
 	if d.Actor == x.id || unmatched || (own && d.Actor == "") { // a failed sign-in has no actor
-		d.Address, d.Agent = "", ""
+		d.Address = ""
+		d.Agent = ""
 	}
 	if own {
 		d.TargetName = erasedName
@@ -222,7 +228,8 @@ func (v *view) withoutErased(tx *store.Transaction, note pendingNote) (*entryDoc
 	}
 	d := *note.entry
 	if d.Result == resultRefused && d.Actor != "" { // it may name anybody, and the erased names are no longer known
-		d.Sentence, d.Reason = "", erasedText
+		d.Sentence = ""
+		d.Reason = erasedText
 	}
 	if d.unmatchedSignIn() {
 		d.Sentence = outsideFailure

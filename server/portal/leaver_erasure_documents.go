@@ -38,9 +38,11 @@ func (e *erasure) rewrite(ctx context.Context, prefix string, change documentRew
 		after := last
 		err := e.commit(ctx, func(v *view, tx *store.Transaction) error {
 			size := 0
-			last, more = after, false
+			last = after
+			more = false
 			for doc, err := range v.snap.Documents(ctx, prefix, after) {
-				if more = len(tx.Documents) >= erasureBatch || size > erasureBytes; more || err != nil {
+				more = len(tx.Documents) >= erasureBatch || size > erasureBytes
+				if more || err != nil {
 					return err
 				}
 				updates, err := change(v, doc)
@@ -49,7 +51,8 @@ func (e *erasure) rewrite(ctx context.Context, prefix string, change documentRew
 				}
 				for _, u := range updates {
 					if !slices.ContainsFunc(tx.Documents, func(other store.DocumentUpdate) bool { return other.Key == u.Key }) {
-						tx.Documents, size = append(tx.Documents, u), size+len(u.Value)
+						tx.Documents = append(tx.Documents, u)
+						size = size + len(u.Value)
 					}
 				}
 				last = doc.Key

@@ -189,7 +189,8 @@ func mapStrings(value []byte, change func(member, text string) string) ([]byte, 
 		}
 		return node
 	}
-	if root = walk("", root); !changed {
+	root = walk("", root)
+	if !changed {
 		return value, nil
 	}
 	return json.Marshal(root)

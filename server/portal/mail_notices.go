@@ -31,7 +31,8 @@ type gift struct {
 
 // shares fills in the notice about roles on a workspace.
 func (n *notice) shares(v *view, sub string, on engine.Object, name string, given map[engine.Subject]string) {
-	n.given, n.Path = nil, ""
+	n.given = nil
+	n.Path = ""
 	n.title = fmt.Sprintf("“%s” was shared with you", name)
 	if len(given) > 0 {
 		n.Path = "/console/services/" + sub + "/workspaces/" + on.ID
@@ -48,7 +49,8 @@ func (n *notice) shares(v *view, sub string, on engine.Object, name string, give
 // includes fills in the notice about users and groups that were included in a
 // subscription.
 func (n *notice) includes(v *view, sub, service, role string, members []engine.Subject) {
-	n.given, n.Path = nil, "/console/services/"+sub
+	n.given = nil
+	n.Path = "/console/services/" + sub
 	n.title = "You can use " + serviceName(service)
 	for _, who := range members {
 		words := fmt.Sprintf("included you in %s as %s", v.called(subscription(sub)), subscriptionRoleName(role))

@@ -133,7 +133,10 @@ func (p *Portal) takeMail(ctx context.Context, key string) (*outgoing, error) {
 	var out *outgoing
 	token := newLinkToken()
 	written, err := p.act(ctx, func(v *view, a *action) error {
-		a.name, a.system, a.quiet, out = "link.send", true, true, nil
+		a.name = "link.send"
+		a.system = true
+		a.quiet = true
+		out = nil
 		var d mailDoc
 		version, err := v.document(key, &d)
 		if err != nil || version == 0 || d.Next.After(v.engine.Now) {
@@ -196,7 +199,8 @@ func (v *view) mailWanted(d *mailDoc) (bool, error) {
 	if holder.User != "" && holder.User != d.User {
 		return false, nil
 	}
-	if d.Company = cmp.Or(d.Company, holder.Company); d.Company == "" {
+	d.Company = cmp.Or(d.Company, holder.Company)
+	if d.Company == "" {
 		return true, nil
 	}
 	left, err := v.has(company(d.Company), "deactivated", subject(user(d.User), ""))
@@ -209,7 +213,8 @@ func (v *view) introduce(m *message, d *mailDoc) error {
 	if _, err := v.document(companyKey(d.Company), &c); err != nil {
 		return err
 	}
-	m.note, m.companyName = d.Note, c.Name
+	m.note = d.Note
+	m.companyName = c.Name
 	var by userDoc
 	_, err := v.document(userKey(d.Company, d.By), &by)
 	if by.Email != "" {
@@ -281,7 +286,8 @@ func permanent(err error) bool {
 func (p *Portal) sentMail(ctx context.Context, mail *outgoing, problem error) error {
 	patience := mailTimeout
 	if ctx.Err() != nil { // the portal is closed
-		ctx, patience = context.WithoutCancel(ctx), time.Second
+		ctx = context.WithoutCancel(ctx)
+		patience = time.Second
 	}
 	ctx, end := context.WithTimeout(ctx, patience)
 	defer end()

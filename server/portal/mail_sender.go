@@ -180,9 +180,11 @@ func (m *message) text() string {
 	case linkReset:
 		what = "Choose a new password for " + m.portalName() + " here:"
 	case notified:
-		what, end = m.what+" It opens here:", "Sign in with your email address."
+		what = m.what + " It opens here:"
+		end = "Sign in with your email address."
 	case linkSignIn:
-		what, end = m.invitation()+" Sign in with your email address here:", "Your company signs you in: you do not need a separate password."
+		what = m.invitation() + " Sign in with your email address here:"
+		end = "Your company signs you in: you do not need a separate password."
 	}
 	if m.note != "" {
 		what = m.note + "\n\n" + what

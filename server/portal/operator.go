@@ -30,7 +30,8 @@ func (v *view) operates(ctx context.Context, a *action) error {
 		a.system = true
 		return nil
 	}
-	a.on, a.permission = installation, "operate"
+	a.on = installation
+	a.permission = "operate"
 	if err := v.need(ctx, a.on, a.permission); err != nil {
 		return err
 	}
@@ -75,7 +76,8 @@ func (s *operatorService) CreateCompany(ctx context.Context, r *portalv1.CreateC
 		if err := v.operates(ctx, a); err != nil {
 			return err
 		}
-		a.company, made.At = id, v.engine.Now
+		a.company = id
+		made.At = v.engine.Now
 		return v.foundCompany(a, id, name, made.ID, first)
 	})
 	if err != nil {
@@ -107,8 +109,11 @@ func (v *view) foundCompany(a *action, id, name, userID string, first *userDoc) 
 		}
 		return &Refusal{Fault: Taken, Field: "id", Msg: fmt.Sprintf("id: the company %q already exists; choose another id", id)}
 	}
-	c, now := company(id), v.engine.Now
-	a.target, a.called, a.after = c, name, map[string]any{"name": name, "administrator": first.Email}
+	c := company(id)
+	now := v.engine.Now
+	a.target = c
+	a.called = name
+	a.after = map[string]any{"name": name, "administrator": first.Email}
 	a.sentence = fmt.Sprintf("created the company “%s” with the administrator %s", name, first.name())
 	a.document(at(0, put(companyKey(id), companyDoc{Name: name, Created: now})))
 	if err := v.addPerson(a, id, userID, first); err != nil {
@@ -226,7 +231,8 @@ func (s *operatorService) CreateSubscription(ctx context.Context, r *portalv1.Cr
 	if r.Licences == 0 {
 		return nil, invalid("licences", "must be at least 1")
 	}
-	id, ownerEmail := r.CompanyId+"-"+service, typed.Clean(r.OwnerEmail)
+	id := r.CompanyId + "-" + service
+	ownerEmail := typed.Clean(r.OwnerEmail)
 	written, err := s.act(ctx, func(v *view, a *action) error {
 		a.name = "subscription.create"
 		if err := v.operates(ctx, a); err != nil {
@@ -333,7 +339,8 @@ func (s *operatorService) SetOperator(ctx context.Context, r *portalv1.SetOperat
 		if who.User == v.caller.User && r.Role == "operator" {
 			return ruleViolation("12", "nobody can make themselves an operator")
 		}
-		a.unchanged, a.before = true, map[string]any{"role": ""}
+		a.unchanged = true
+		a.before = map[string]any{"role": ""}
 		for _, role := range roles {
 			has, err := v.has(installation, role, subject(user(who.User), ""))
 			if err != nil {
@@ -353,7 +360,8 @@ func (s *operatorService) SetOperator(ctx context.Context, r *portalv1.SetOperat
 			a.relation(op, installation, role, subject(user(who.User), ""))
 		}
 		a.after = map[string]any{"role": r.Role}
-		a.called, a.sentence = address, fmt.Sprintf("made %s %s of the installation", address, r.Role)
+		a.called = address
+		a.sentence = fmt.Sprintf("made %s %s of the installation", address, r.Role)
 		if r.Role == "" {
 			a.sentence = fmt.Sprintf("removed the operator or observer role of %s", address)
 		}

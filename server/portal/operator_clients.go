@@ -108,7 +108,8 @@ func (s *settingsService) SaveClient(ctx context.Context, r *portalv1.SaveClient
 		return nil, err
 	}
 	caller := CallerOf(ctx)
-	made, secret := savedClient{created: created{r.Id}}, ""
+	made := savedClient{created: created{r.Id}}
+	secret := ""
 	if r.Id == "" {
 		made.ID = caller.Company + "." + d.Service + "." + newID()[:10]
 	}
@@ -118,7 +119,8 @@ func (s *settingsService) SaveClient(ctx context.Context, r *portalv1.SaveClient
 	written, err := s.answer(ctx, &made, func(v *view, a *action) error {
 		id := made.ID
 		a.called, a.sentence = d.Name, fmt.Sprintf("saved the portal “%s” of %s", d.Name, serviceName(d.Service))
-		a.service, a.after = d.Service, d
+		a.service = d.Service
+		a.after = d
 		if err := v.begin(ctx, a, "client.save", v.company(), "manage_identity_providers"); err != nil {
 			return err
 		}
@@ -143,7 +145,8 @@ func (s *settingsService) SaveClient(ctx context.Context, r *portalv1.SaveClient
 			if err := v.limitClients(ctx); err != nil {
 				return err
 			}
-			old.Created, old.Algorithm = v.engine.Now, "RS256"
+			old.Created = v.engine.Now
+			old.Algorithm = "RS256"
 		default:
 			a.before = old
 		}
@@ -163,7 +166,8 @@ func (s *settingsService) SaveClient(ctx context.Context, r *portalv1.SaveClient
 	if err != nil {
 		return nil, err
 	}
-	d.Created, d.Algorithm = made.At, made.Algorithm
+	d.Created = made.At
+	d.Algorithm = made.Algorithm
 	if written.again && secret != "" {
 		return nil, errOnce("the client " + made.ID)
 	}
@@ -282,7 +286,9 @@ func (s *settingsService) DeleteClient(ctx context.Context, r *portalv1.DeleteCl
 		if version == 0 {
 			return notFound("client", r.Id)
 		}
-		a.called, a.service, a.before = old.Name, old.Service, old
+		a.called = old.Name
+		a.service = old.Service
+		a.before = old
 		a.sentence = fmt.Sprintf("deleted the portal “%s” of %s", old.Name, serviceName(old.Service))
 		gone := drop(clientKey(v.caller.Company, r.Id))
 		a.document(at(version, gone), drop(clientSecretKey(v.caller.Company, r.Id)))
@@ -345,7 +351,8 @@ type Entrant struct {
 // returns a *Refusal, which the audit log records.
 func (p *Portal) Enter(ctx context.Context, userID string, c *ServiceClient) (*Entrant, error) {
 	caller := *CallerOf(ctx)
-	caller.User, caller.Company = userID, c.Company
+	caller.User = userID
+	caller.Company = c.Company
 	ctx = WithCaller(ctx, &caller)
 	v, err := p.read(ctx)
 	if err != nil {
@@ -384,7 +391,8 @@ func (p *Portal) Enter(ctx context.Context, userID string, c *ServiceClient) (*E
 // Entered records in the audit log that a user entered the portal of a service.
 func (p *Portal) Entered(ctx context.Context, e *Entrant, c *ServiceClient) {
 	caller := *CallerOf(ctx)
-	caller.User, caller.Company = e.User, e.Company
+	caller.User = e.User
+	caller.Company = e.Company
 	v, err := p.read(WithCaller(ctx, &caller))
 	if err != nil {
 		p.log.Warn("an audit record could not be written", "error", err)
@@ -392,7 +400,9 @@ func (p *Portal) Entered(ctx context.Context, e *Entrant, c *ServiceClient) {
 	}
 	defer v.close()
 	note := v.entry("service.enter", "subscription:"+e.Subscription, c.Name)
-	note.Service, note.Result, note.Sentence = c.Service, resultAllowed, "entered "+c.Name
+	note.Service = c.Service
+	note.Result = resultAllowed
+	note.Sentence = "entered " + c.Name
 	p.notes.add(e.Company, note)
 }
 

@@ -62,9 +62,12 @@ func (p *Portal) makeFirstRun(ctx context.Context) (string, error) {
 	code := strings.ToLower(rand.Text())
 	made := false
 	_, err := p.act(WithCaller(ctx, &Caller{}), func(v *view, a *action) error {
-		a.name, a.system, a.quiet = "first-run.offer", true, true
+		a.name = "first-run.offer"
+		a.system = true
+		a.quiet = true
 		waiting, err := v.empty(ctx)
-		made, a.unchanged = waiting, !waiting
+		made = waiting
+		a.unchanged = !waiting
 		a.document(putSealed(firstRunPrefix+p.node(), firstRunDoc{hashSecret(code)}))
 		return err
 	})
@@ -263,7 +266,8 @@ func (v *view) planFounding(ctx context.Context, a *action, f *founding) error {
 		}
 		bought = append(bought, fmt.Sprintf("%s (%d licenses)", serviceName(b.Service), b.Licences))
 	}
-	a.service, a.actor = "", f.First
+	a.service = ""
+	a.actor = f.First
 	if err := v.foundCompany(a, f.Company, f.Name, f.User, f.First); err != nil {
 		return err
 	}

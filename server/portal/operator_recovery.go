@@ -84,7 +84,8 @@ func (v *view) planRecovery(ctx context.Context, a *action, id, address string) 
 	if err != nil {
 		return err
 	}
-	a.before, a.after = map[string]any{"administrator": was}, map[string]any{"administrator": true}
+	a.before = map[string]any{"administrator": was}
+	a.after = map[string]any{"administrator": true}
 	a.relation(store.Touch, v.company(), "administrator", subject(a.target, ""))
 	a.document(drop(factorsKey(of, id)), drop(enrolKey(of, id)), drop(attemptsKey(address)))
 	if _, had, err := v.password(of, id); err != nil {
@@ -111,7 +112,8 @@ const SigningKeysName = "keys"
 // request, and creates new ones when there are none.
 func (s *operatorService) ReplaceSigningKeys(ctx context.Context, _ *portalv1.ReplaceSigningKeysRequest) (*portalv1.Written, error) {
 	written, err := s.act(ctx, func(v *view, a *action) error {
-		a.name, a.sentence = "signing_keys.replace", "replaced the signing keys of the identity provider"
+		a.name = "signing_keys.replace"
+		a.sentence = "replaced the signing keys of the identity provider"
 		if err := v.operates(ctx, a); err != nil {
 			return err
 		}

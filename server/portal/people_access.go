@@ -106,7 +106,8 @@ func (l *listing) accessOf(ctx context.Context, userID string) ([]accessLine, er
 		if err != nil {
 			return nil, err
 		}
-		if lines = append(lines, more...); len(lines) > maxAccess || ctx.Err() != nil {
+		lines = append(lines, more...)
+		if len(lines) > maxAccess || ctx.Err() != nil {
 			return lines, ctx.Err()
 		}
 	}

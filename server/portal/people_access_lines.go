@@ -36,7 +36,8 @@ func (l *listing) inherits(lines []accessLine) ([]accessLine, error) {
 		for _, row := range l.workspacesOf(from.on.ID) {
 			line := l.inheritedLine(&from, engine.Object{Type: row.doc.Kind, ID: row.id}, "subscription", role)
 			line.sub = from.on.ID
-			if lines = append(lines, line); len(lines) > maxAccess {
+			lines = append(lines, line)
+			if len(lines) > maxAccess {
 				return lines, nil
 			}
 		}

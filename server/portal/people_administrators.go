@@ -69,7 +69,8 @@ func (s *peopleService) IncludeAdministrator(ctx context.Context, r *portalv1.In
 		if r.UserId == v.caller.User {
 			return ruleViolation("12", "nobody can make themselves an administrator; ask another administrator")
 		}
-		if a.unchanged = has; has {
+		a.unchanged = has
+		if has {
 			return nil
 		}
 		if active, err := v.active(r.UserId); err != nil {
@@ -78,7 +79,8 @@ func (s *peopleService) IncludeAdministrator(ctx context.Context, r *portalv1.In
 			return ruleViolation("6", "%s is not active; activate the user first", v.person(r.UserId))
 		}
 		a.requirePermission(r.UserId, v.company(), "active_user", true)
-		a.before, a.after = map[string]any{"administrator": false}, map[string]any{"administrator": true}
+		a.before = map[string]any{"administrator": false}
+		a.after = map[string]any{"administrator": true}
 		a.relation(store.Create, v.company(), "administrator", subject(a.target, ""))
 		return nil
 	})
@@ -91,7 +93,8 @@ func (s *peopleService) RemoveAdministrator(ctx context.Context, r *portalv1.Rem
 		if err != nil {
 			return err
 		}
-		if a.unchanged = !has; !has {
+		a.unchanged = !has
+		if !has {
 			return nil
 		}
 		ok, err := v.another(a, v.company(), "administrator", r.UserId)
@@ -101,7 +104,8 @@ func (s *peopleService) RemoveAdministrator(ctx context.Context, r *portalv1.Rem
 		if !ok {
 			return ruleViolation("12", "%s is the only active administrator of the company; include another one first", v.person(r.UserId))
 		}
-		a.before, a.after = map[string]any{"administrator": true}, map[string]any{"administrator": false}
+		a.before = map[string]any{"administrator": true}
+		a.after = map[string]any{"administrator": false}
 		a.relation(store.Delete, v.company(), "administrator", subject(a.target, ""))
 		return v.reportRemaining(ctx, a, v.company(), removal{subject(a.target, ""), roleUser})
 	})

@@ -63,7 +63,8 @@ func (s *peopleService) ListUsersByRole(ctx context.Context, r *portalv1.ListUse
 				resp.Page.Next = cursorAfter(lastName, lastAt)
 				return resp, nil
 			}
-			lastName, lastAt = row.byName, at
+			lastName = row.byName
+			lastAt = at
 			resp.Holders = append(resp.Holders, &portalv1.RoleHolder{
 				Person: row.person(), Role: r.Role, Resource: h.on.String(), ResourceName: l.called(h.on), Through: h.through,
 			})
@@ -145,7 +146,9 @@ func (q *roleQuery) from(name string) iter.Seq[*personRow] {
 
 // groups finds the groups of the company that have the role, and who is in them.
 func (q *roleQuery) groups(ctx context.Context) error {
-	q.ofGroup, q.inGroups, q.groupName = map[string][]engine.Object{}, map[string][]string{}, map[string]string{}
+	q.ofGroup = map[string][]engine.Object{}
+	q.inGroups = map[string][]string{}
+	q.groupName = map[string]string{}
 	for id, err := range q.resources(subject(q.company(), ""), "group", "company") {
 		if err != nil {
 			return err

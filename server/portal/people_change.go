@@ -24,7 +24,8 @@ func (d *userDoc) details(title, manager string) error {
 	if d.JobTitle, err = line("job_title", title, 0, maxTitle); err != nil {
 		return err
 	}
-	if d.ManagerEmail = ""; strings.TrimSpace(manager) != "" {
+	d.ManagerEmail = ""
+	if strings.TrimSpace(manager) != "" {
 		d.ManagerEmail, err = email("manager_email", manager)
 	}
 	return err
@@ -54,7 +55,8 @@ func (s *peopleService) CreateUser(ctx context.Context, r *portalv1.CreateUserRe
 	if err != nil {
 		return nil, err
 	}
-	id, made := answer.ID, &answer.User
+	id := answer.ID
+	made := &answer.User
 	resp := &portalv1.CreateUserResponse{WrittenAt: written.WrittenAt, Audit: written.Audit}
 	resp.User = &portalv1.User{
 		Id: id, Email: made.Email, GivenName: made.GivenName, Surname: made.Surname, JobTitle: made.JobTitle, ManagerEmail: made.ManagerEmail,
@@ -254,7 +256,8 @@ func (v *view) edits(a *action, t *titles, id string, c *userChange, version sto
 	a.document(at(has, put(userKey(v.caller.Company, id), d)))
 	old, now := map[string]any{}, map[string]any{}
 	names := differences(&before, &d, old, now)
-	a.before, a.after = old, now
+	a.before = old
+	a.after = now
 	return names, nil
 }
 
@@ -268,7 +271,8 @@ func differences(a, b *userDoc, old, now map[string]any) []string {
 	} {
 		if f.a != f.b {
 			names = append(names, f.name)
-			old[f.name], now[f.name] = f.a, f.b
+			old[f.name] = f.a
+			now[f.name] = f.b
 		}
 	}
 	return names

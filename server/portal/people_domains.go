@@ -149,7 +149,8 @@ func (s *settingsService) ProveDomain(ctx context.Context, r *portalv1.ProveDoma
 		}
 	}
 	return s.act(ctx, func(v *view, a *action) error {
-		a.called, a.sentence = domain, fmt.Sprintf("proved by a DNS record that the domain %s belongs to the company", domain)
+		a.called = domain
+		a.sentence = fmt.Sprintf("proved by a DNS record that the domain %s belongs to the company", domain)
 		if err := v.begin(ctx, a, "domain.prove", v.company(), "manage_identity_providers"); err != nil {
 			return err
 		}
@@ -226,7 +227,8 @@ func (s *settingsService) ReleaseDomain(ctx context.Context, r *portalv1.Release
 		if version == 0 || old.Company != v.caller.Company {
 			return notFound("proved domain", r.Domain)
 		}
-		a.called, a.before = r.Domain, old
+		a.called = r.Domain
+		a.before = old
 		a.sentence = fmt.Sprintf("released the domain %s, which the company had proved", r.Domain)
 		a.document(at(version, drop(provedKey(strings.ToLower(r.Domain)))))
 		return nil
@@ -264,7 +266,8 @@ func (s *operatorService) SetDomain(ctx context.Context, r *portalv1.SetDomainRe
 			a.unchanged = true
 			return nil
 		}
-		a.before, a.sentence = old, fmt.Sprintf("withdrew the company's proof of the domain %s", domain)
+		a.before = old
+		a.sentence = fmt.Sprintf("withdrew the company's proof of the domain %s", domain)
 		a.document(at(version, drop(provedKey(domain))))
 		return nil
 	})

@@ -45,7 +45,8 @@ func (v *view) displace(a *action, holder emailDoc) error {
 	if d.UserName == "" { // their directory must still find them, to deactivate them
 		a.document(put(userNameKey(of, lost), holder))
 	}
-	d.Email, d.UserName = id+"@address.invalid", cmp.Or(d.UserName, lost)
+	d.Email = id + "@address.invalid"
+	d.UserName = cmp.Or(d.UserName, lost)
 	a.document(at(version, put(userKey(of, id), d)), at(0, put(emailKey(d.Email), holder)), put(verifiedKey(of, id), verifiedDoc{}))
 	e := &entryDoc{
 		Action: "user.address_lost", ActorName: portalActor, Target: user(id).String(), TargetName: d.name(), Result: resultAllowed,

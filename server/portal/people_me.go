@@ -76,7 +76,8 @@ func (v *view) describeMe(ctx context.Context, resp *portalv1.GetMeResponse) err
 	if _, err = v.document(companyKey(c.Company), &of); err != nil {
 		return err
 	}
-	resp.CompanyId, resp.CompanyName = c.Company, of.Name
+	resp.CompanyId = c.Company
+	resp.CompanyName = of.Name
 	if resp.CompanyPermissions, err = v.allowed(ctx, v.company(), v.permissions("company")...); err != nil {
 		return err
 	}
@@ -170,11 +171,13 @@ func (s *sessionService) UpdateMe(ctx context.Context, r *portalv1.UpdateMeReque
 		if err != nil {
 			return err
 		}
-		if a.unchanged = u.GivenName == given && u.Surname == surname; a.unchanged {
+		a.unchanged = u.GivenName == given && u.Surname == surname
+		if a.unchanged {
 			return nil
 		}
 		a.before = map[string]any{"given_name": u.GivenName, "surname": u.Surname}
-		u.GivenName, u.Surname = given, surname
+		u.GivenName = given
+		u.Surname = surname
 		a.after = map[string]any{"given_name": u.GivenName, "surname": u.Surname}
 		a.sentence = "changed their name to " + u.name()
 		a.document(at(version, put(key, u)))

@@ -54,7 +54,8 @@ func (v *view) legacy(ctx context.Context, roles []lastRole, r *portalv1.Deactiv
 				return nil, err
 			}
 			if !owned {
-				l.workspaces, l.subs[on] = append(l.workspaces, on), sub
+				l.workspaces = append(l.workspaces, on)
+				l.subs[on] = sub
 			}
 		}
 	}
@@ -187,7 +188,8 @@ func (v *view) inheritsRole(ctx context.Context, a *action, who engine.Subject, 
 // their roles as data. As when a user is removed, the successor must own the subscription
 // (rule 8), or become its owner in the same transaction.
 func (v *view) inheritsWorkspaces(a *action, l *legacy) error {
-	who, owns := subject(user(l.successor), ""), map[string]bool{}
+	who := subject(user(l.successor), "")
+	owns := map[string]bool{}
 	for _, role := range l.roles {
 		owns[role.on.ID] = true
 	}

@@ -190,7 +190,8 @@ func (r *Roster) CreateGroup(ctx context.Context, g RosterGroup) (*RosterGroup, 
 	}
 	id := newID()
 	_, err = r.portal.act(ctx, func(v *view, a *action) error {
-		a.target, a.called = group(id), name
+		a.target = group(id)
+		a.called = name
 		a.sentence = fmt.Sprintf("created the group “%s”", name)
 		if err := v.begin(ctx, a, "group.create", v.company(), "manage_groups"); err != nil {
 			return err

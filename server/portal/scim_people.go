@@ -156,7 +156,8 @@ func (r *Roster) CreateUser(ctx context.Context, u RosterUser) (*RosterUser, err
 	if err := r.portal.freeClaims(ctx, emailKey(u.Email), emailKey(u.UserName), userNameKey(CallerOf(ctx).Company, u.UserName)); err != nil {
 		return nil, err
 	}
-	id, silent := newID(), false
+	id := newID()
+	silent := false
 	_, err := r.portal.act(ctx, func(v *view, a *action) error {
 		var token scimTokenDoc
 		if _, err := v.document(scimTokenKey(v.caller.Company, v.caller.Scim), &token); err != nil {
@@ -274,7 +275,8 @@ func (v *view) rosterChange(u *RosterUser) (*userChange, error) {
 		name = ""
 	}
 	external, err := line("external_id", u.ExternalID, 0, maxEmail)
-	c.userName, c.externalID = &name, &external
+	c.userName = &name
+	c.externalID = &external
 	return c, err
 }
 

@@ -93,7 +93,10 @@ func (r *Roster) describe(ctx context.Context, id string, change func(*RosterUse
 			func(u *RosterUser) { u.GivenName = want.GivenName },
 			func(u *RosterUser) { u.Surname = want.Surname },
 			func(u *RosterUser) { u.JobTitle = want.JobTitle },
-			func(u *RosterUser) { u.Manager, u.ManagerEmail = want.Manager, want.ManagerEmail },
+			func(u *RosterUser) {
+				u.Manager = want.Manager
+				u.ManagerEmail = want.ManagerEmail
+			},
 		} {
 			if err = r.amend(ctx, id, set); rejected(err) {
 				problems = errors.Join(problems, err)

@@ -120,7 +120,8 @@ func (s *scimService) CreateScimToken(ctx context.Context, r *portalv1.CreateSci
 	}
 	id, secret := newID(), strings.ToLower(rand.Text())
 	written, err := s.answer(ctx, nil, func(v *view, a *action) error {
-		a.target, a.called = scimToken(id), name
+		a.target = scimToken(id)
+		a.called = name
 		a.sentence = fmt.Sprintf("created the SCIM token “%s”", name)
 		if err := v.begin(ctx, a, "scim.token.create", v.company(), "manage_identity_providers"); err != nil {
 			return err
@@ -201,7 +202,9 @@ func (s *scimService) RevokeScimToken(ctx context.Context, r *portalv1.RevokeSci
 		if version == 0 {
 			return notFound("SCIM token", r.Id)
 		}
-		a.called, a.before, a.sentence = d.Name, d, fmt.Sprintf("revoked the SCIM token “%s”", d.Name)
+		a.called = d.Name
+		a.before = d
+		a.sentence = fmt.Sprintf("revoked the SCIM token “%s”", d.Name)
 		a.requireVersion(scimTokenKey(of, r.Id), version)
 		v.deleteScimToken(a, r.Id)
 		return nil

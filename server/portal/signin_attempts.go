@@ -37,7 +37,8 @@ func (d *attemptsDoc) failed(now time.Time, policies *policiesDoc) {
 	if now.Sub(d.Last) >= policies.forget() {
 		d.Count = 0
 	}
-	d.Count, d.Last = d.Count+1, now
+	d.Count = d.Count + 1
+	d.Last = now
 	if d.Count >= policies.Failures {
 		d.Count, d.Until = 0, now.Add(policies.lockout())
 	}

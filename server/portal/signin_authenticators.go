@@ -161,7 +161,8 @@ func (p *Portal) newAuthenticator(r *portalv1.SaveAuthenticatorRequest) (*authen
 	}
 	slices.Sort(d.Domains)
 	d.Domains = slices.Compact(d.Domains)
-	if d.Trust = trusts[r.AddressTrust]; d.Trust == "" && r.AddressTrust != portalv1.AddressTrust_ADDRESS_TRUST_UNSPECIFIED {
+	d.Trust = trusts[r.AddressTrust]
+	if d.Trust == "" && r.AddressTrust != portalv1.AddressTrust_ADDRESS_TRUST_UNSPECIFIED {
 		return nil, invalid("address_trust", "%d is unknown; use one of the API's values", r.AddressTrust)
 	}
 	return d, nil
@@ -439,7 +440,8 @@ func (s *settingsService) DeleteAuthenticator(ctx context.Context, r *portalv1.D
 		if version == 0 {
 			return notFound("authenticator", r.Id)
 		}
-		a.called, a.before = old.Name, old
+		a.called = old.Name
+		a.before = old
 		a.sentence = fmt.Sprintf("deleted the identity provider “%s”", old.Name)
 		if err := v.planClaims(ctx, a, r.Id, &old, &authenticatorDoc{}); err != nil {
 			return err

@@ -16,7 +16,9 @@ const maxMembers = 100
 // begin names an action and refuses callers who may not do it, before it checks anything
 // else.
 func (v *view) begin(ctx context.Context, a *action, name string, on engine.Object, permission string) error {
-	a.name, a.on, a.permission = name, on, permission
+	a.name = name
+	a.on = on
+	a.permission = permission
 	return v.need(ctx, on, permission)
 }
 
@@ -287,16 +289,20 @@ func (s *subscriptionService) SetSwitches(ctx context.Context, r *portalv1.SetSw
 			if wanted[i] == nil || *wanted[i] == on {
 				continue
 			}
-			before[name], after[name] = on, *wanted[i]
-			op, word := store.Delete, "off"
+			before[name] = on
+			after[name] = *wanted[i]
+			op := store.Delete
+			word := "off"
 			if *wanted[i] {
-				op, word = store.Touch, "on"
+				op = store.Touch
+				word = "on"
 			}
 			words = append(words, name+" "+word)
 			a.relation(op, sub, name, everybody)
 		}
 		a.unchanged = len(words) == 0
-		a.before, a.after = before, after
+		a.before = before
+		a.after = after
 		a.sentence = fmt.Sprintf("turned %s in %s", enumerate(words, "and"), v.called(sub))
 		return nil
 	})

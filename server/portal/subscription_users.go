@@ -123,7 +123,8 @@ func (l *listing) subscriptionUser(sub string, row includedRow, allowed []string
 	}
 	u := &portalv1.SubscriptionUser{Member: m, Role: row.role, Groups: in.groups, GroupRole: in.role}
 	if row.role == "" { // there is no entry to change or remove
-		u.Role, u.Indirect = in.role, true
+		u.Role = in.role
+		u.Indirect = true
 		return u, nil
 	}
 	for _, permission := range allowed {

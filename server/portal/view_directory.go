@@ -224,7 +224,9 @@ func (c *changes) relationship(v *view, r *engine.Relationship) error {
 
 // load reads everything from the store.
 func (d *directory) load(ctx context.Context, v *view) error {
-	d.people, d.workspaces, d.companies = map[string]map[string]*personRow{}, map[string]map[string]*workspaceRow{}, map[string]string{}
+	d.people = map[string]map[string]*personRow{}
+	d.workspaces = map[string]map[string]*workspaceRow{}
+	d.companies = map[string]string{}
 	for doc, err := range v.snap.Documents(ctx, DocumentPrefix+"c/", "") {
 		if err != nil {
 			return err

@@ -153,19 +153,23 @@ func (v *view) member(s engine.Subject) (*portalv1.Member, error) {
 			return nil, err
 		}
 		m.Member = &portalv1.Member_User{User: s.ID}
-		m.Name, m.Email, m.Active = strings.TrimSpace(p.GivenName+" "+p.Surname), p.Email, p.Active
+		m.Name = strings.TrimSpace(p.GivenName + " " + p.Surname)
+		m.Email = p.Email
+		m.Active = p.Active
 	case "group":
 		var d groupDoc
 		if _, err := v.document(groupKey(v.caller.Company, s.ID), &d); err != nil {
 			return nil, err
 		}
-		m.Member, m.Name = &portalv1.Member_Group{Group: s.ID}, d.Name
+		m.Member = &portalv1.Member_Group{Group: s.ID}
+		m.Name = d.Name
 	case "job_title":
 		var d titleDoc
 		if _, err := v.document(titleKey(v.caller.Company, s.ID), &d); err != nil {
 			return nil, err
 		}
-		m.Member, m.Name = &portalv1.Member_JobTitle{JobTitle: s.ID}, d.Name
+		m.Member = &portalv1.Member_JobTitle{JobTitle: s.ID}
+		m.Name = d.Name
 	}
 	return m, nil
 }

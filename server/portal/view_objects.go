@@ -27,7 +27,8 @@ func (s *auditService) ListObjects(ctx context.Context, r *portalv1.ListObjectsR
 		return nil, err
 	}
 	defer l.close()
-	of, all := []string{l.caller.Company}, true
+	of := []string{l.caller.Company}
+	all := true
 	if l.caller.Admin {
 		of = slices.Sorted(maps.Keys(l.directory.companies))
 	} else if all, err = l.may(ctx, l.company(), "read_audit"); err == nil && !all {
@@ -126,7 +127,8 @@ func (l *listing) named(of string, o engine.Object) (*portalv1.NamedObject, erro
 		}
 	case "user":
 		if row := l.directory.people[of][o.ID]; row != nil {
-			n.Name, n.About = row.doc.name(), row.doc.Email
+			n.Name = row.doc.name()
+			n.About = row.doc.Email
 		}
 	case "model", "project":
 		if row := l.directory.workspaces[of][o.ID]; row != nil && row.doc.Kind == o.Type {

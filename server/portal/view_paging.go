@@ -112,7 +112,8 @@ func first[T any](rows []sorted[T], n int, after *sorted[T], backward bool) []so
 		if (after != nil && !after.before(r, backward)) || (last != nil && !r.before(last, backward)) {
 			continue
 		}
-		if found = append(found, *r); len(found) == 2*n {
+		found = append(found, *r)
+		if len(found) == 2*n {
 			sort()
 			kept := found[n-1]
 			last = &kept

@@ -106,7 +106,8 @@ func (s *workspaceService) UpdateWorkspace(ctx context.Context, r *portalv1.Upda
 		}
 	}
 	return s.act(ctx, func(v *view, a *action) error {
-		a.name, a.permission = "workspace.edit", "edit_info"
+		a.name = "workspace.edit"
+		a.permission = "edit_info"
 		on, d, version, err := v.findWorkspace(r.Id)
 		if err != nil {
 			return err
@@ -141,12 +142,14 @@ func (s *workspaceService) UpdateWorkspace(ctx context.Context, r *portalv1.Upda
 // DeleteWorkspace deletes a workspace with its diagrams in one transaction.
 func (s *workspaceService) DeleteWorkspace(ctx context.Context, r *portalv1.DeleteWorkspaceRequest) (*portalv1.Written, error) {
 	return s.act(ctx, func(v *view, a *action) error {
-		a.name, a.permission = "workspace.delete", "delete"
+		a.name = "workspace.delete"
+		a.permission = "delete"
 		on, d, version, err := v.findWorkspace(r.Id)
 		if err != nil {
 			return err
 		}
-		a.on, a.called = on, d.Name
+		a.on = on
+		a.called = d.Name
 		if err := v.need(ctx, on, a.permission); err != nil {
 			return err
 		}

@@ -29,8 +29,10 @@ func (s *workspaceService) SetOwner(ctx context.Context, r *portalv1.SetOwnerReq
 			return nil, err
 		}
 		resp.Workspaces += gets.Workspaces
-		resp.WrittenAt, resp.Audit = written.WrittenAt, max(resp.Audit, written.Audit)
-		more, ctx = gets.More, further(ctx)
+		resp.WrittenAt = written.WrittenAt
+		resp.Audit = max(resp.Audit, written.Audit)
+		more = gets.More
+		ctx = further(ctx)
 	}
 	if resp.Workspaces > 0 {
 		s.tell(after(ctx, &portalv1.Written{WrittenAt: resp.WrittenAt}), &notice{
@@ -52,8 +54,10 @@ func (v *view) setsOwner(ctx context.Context, a *action, r *portalv1.SetOwnerReq
 	if err != nil {
 		return err
 	}
-	sub, who := subscription(r.SubscriptionId), subject(user(r.UserId), "")
-	a.service, a.target = service, who.Object
+	sub := subscription(r.SubscriptionId)
+	who := subject(user(r.UserId), "")
+	a.service = service
+	a.target = who.Object
 	if err := v.begin(ctx, a, "workspace.owner.set", sub, "manage_settings"); err != nil {
 		return err
 	}

@@ -117,7 +117,8 @@ func (i *Inspection) readRivals(dir string) error {
 	if err != nil {
 		return err
 	}
-	i.Rival, i.unused = conflict.GetHistory().GetEpoch(), unused
+	i.Rival = conflict.GetHistory().GetEpoch()
+	i.unused = unused
 	i.former, err = recordsOf(dir).Former()
 	if address := conflict.GetStanding().GetAddress(); address != "" {
 		i.former = append(i.former, address)

@@ -62,7 +62,8 @@ func (r *Replica) identify(f *files) error {
 		id = string(newID())
 		err = durable.WriteFile(name, []byte(id+"\n"))
 	case errors.Is(err, fs.ErrNotExist):
-		id, err = firstID, nil
+		id = firstID
+		err = nil
 	case err == nil && !validID(id):
 		err = fmt.Errorf("%s contains %.80q, which is not a node id", name, text)
 	}

@@ -50,8 +50,10 @@ func (r *Replica) boundLog() {
 // truncateLog takes a snapshot after a quarter of the bound, and keeps half of the bound for
 // members that lag. The rest is room for what arrives meanwhile.
 func (r *Replica) truncateLog() error {
-	n, limit := r.node, r.config.maxLogBytes()
-	log, snapshot := n.files.sized, &n.files.snapshots.newest
+	n := r.node
+	limit := r.config.maxLogBytes()
+	log := n.files.sized
+	snapshot := &n.files.snapshots.newest
 	applied := func() uint64 { return min(n.raft.AppliedIndex(), r.machine.index.Load()) }
 	if log.Bytes(snapshot.Load(), applied()) >= min(limit/4, maxReplayBytes) {
 		if err := n.snapshot(); err != nil {

@@ -69,7 +69,8 @@ func inWords(l *raft.Log) Entry {
 	case raft.LogCommand:
 		c, err := decodeCommand(l.Data)
 		if err != nil {
-			e.Kind, e.Err = "unknown", err
+			e.Kind = "unknown"
+			e.Err = err
 			return e
 		}
 		e.Time = time.UnixMilli(c.time).UTC()

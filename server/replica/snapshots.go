@@ -260,7 +260,8 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return nil, nil, err
 	}
 	if f.index == 0 {
-		f.head, f.index = s.first, meta.Index
+		f.head = s.first
+		f.index = meta.Index
 	}
 	return meta, pendingDump(func() (io.ReadCloser, int64, error) { return s.complete(f) }), nil
 }

@@ -79,7 +79,8 @@ func (t *transfers) setBusy(id raft.ServerID, busy bool) {
 // so the data is dumped only for one that answers heartbeats.
 func (t *transfers) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) (err error) {
 	t.mu.Lock()
-	if err = t.unreachable[id]; err == nil {
+	err = t.unreachable[id]
+	if err == nil {
 		t.receivers[id] = receiver{index: args.LastLogIndex}
 	}
 	t.mu.Unlock()
@@ -101,7 +102,8 @@ func (t *transfers) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 			return fmt.Errorf("writing a full snapshot for another member: %w", err)
 		}
 		defer func() { _ = whole.Close() }() // a temporary file
-		data, request.Size = whole, size
+		data = whole
+		request.Size = size
 	}
 	return t.raftTransport.InstallSnapshot(id, target, &request, resp, data)
 }

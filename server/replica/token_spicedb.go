@@ -51,7 +51,8 @@ func isSpiceDBToken(token string) bool {
 		return ok && found && revision.kind == protowire.VarintType
 	}
 	inner, ok := wireFields(text.bytes)
-	revision, datastore := inner[spiceRevision], inner[spiceDatastore]
+	revision := inner[spiceRevision]
+	datastore := inner[spiceDatastore]
 	return ok && revision.kind == protowire.BytesType && isSpiceDBRevision(string(revision.bytes)) &&
 		len(datastore.bytes) <= maxDatastoreID && isPrintable(datastore.bytes)
 }

@@ -38,7 +38,8 @@ func (v view) versions(floor func() Revision, visit func(*version) error) error 
 		if err != nil {
 			return err
 		}
-		last.key, last.rev = append(last.key[:0], s.key()...), rev
+		last.key = append(last.key[:0], s.key()...)
+		last.rev = rev
 		last.value = value
 		last.mark = s.mark()
 		last.remove = s.removed()
@@ -208,7 +209,8 @@ func (w *bulk) send() error {
 		return err
 	}
 	full := w.buffer
-	w.buffer, w.other = w.other, full
+	w.buffer = w.other
+	w.other = full
 	w.buffer.Reset()
 	return w.writing.start(func() error { return w.stream.Write(full) })
 }

@@ -110,7 +110,8 @@ type RedactionCheck struct {
 // Add takes the next record. It returns the number of a faulty record and its fault, or 0 and "".
 func (c *RedactionCheck) Add(l *Link) (number uint64, fault string) {
 	if c.waiting == nil {
-		c.first, c.waiting = l.Number, map[uint64]Attestation{}
+		c.first = l.Number
+		c.waiting = map[uint64]Attestation{}
 	}
 	for _, a := range l.Redacts {
 		switch found := c.waiting[a.Number]; {

@@ -101,7 +101,10 @@ func encodeRecord(r *Record, changes []*change) ([]byte, error) {
 // decodeRecordTime reads only the time of a record.
 func decodeRecordTime(rev Revision, value []byte) (time.Time, error) {
 	d := newDecoder(value)
-	f, _, _, at := d.Byte(), d.Byte(), d.Uvarint(), d.Varint()
+	f := d.Byte()
+	_ = d.Byte()
+	_ = d.Uvarint()
+	at := d.Varint()
 	if d.Err != nil || f != recordFormat {
 		return time.Time{}, fmt.Errorf("record of revision %d is malformed", rev)
 	}
@@ -111,7 +114,11 @@ func decodeRecordTime(rev Revision, value []byte) (time.Time, error) {
 // decodeRecordFloor reads only the floor of a record.
 func decodeRecordFloor(rev Revision, value []byte) (Revision, error) {
 	d := newDecoder(value)
-	f, _, _, _, floor := d.Byte(), d.Byte(), d.Uvarint(), d.Varint(), d.Uvarint()
+	f := d.Byte()
+	_ = d.Byte()
+	_ = d.Uvarint()
+	_ = d.Varint()
+	floor := d.Uvarint()
 	if d.Err != nil || f != recordFormat {
 		return 0, fmt.Errorf("record of revision %d is malformed", rev)
 	}

@@ -45,7 +45,8 @@ func (d *directory) durable() (Revision, error) {
 	if err != nil {
 		return 0, describe(d.path, err)
 	}
-	rev, name := Revision(0), databaseDir
+	rev := Revision(0)
+	name := databaseDir
 	if n, err := fmt.Sscanf(string(text), checkpointFormat, &rev, &name); err != nil && n != 1 {
 		return 0, &CorruptError{Dir: d.path, Msg: fmt.Sprintf("%s says %.80q", checkpointFile, text)}
 	}

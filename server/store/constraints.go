@@ -179,7 +179,8 @@ func (j *validator) walkAfter(prefix []byte, visit func(engine.Relationship) boo
 		stored := key != nil
 		for _, layer := range layers {
 			if len(layer) > 0 && (key == nil || bytes.Compare(layer[0].key, key) < 0) {
-				key, stored = layer[0].key, false
+				key = layer[0].key
+				stored = false
 			}
 		}
 		if key == nil {
@@ -188,7 +189,8 @@ func (j *validator) walkAfter(prefix []byte, visit func(engine.Relationship) boo
 		var c *change // the newest change of the key
 		for i, layer := range layers {
 			if len(layer) > 0 && bytes.Equal(layer[0].key, key) {
-				c, layers[i] = layer[0], layer[1:]
+				c = layer[0]
+				layers[i] = layer[1:]
 			}
 		}
 		if c != nil && c.has && !visit(c.Relationship) {

@@ -130,7 +130,8 @@ func (f *Filter) append(buf []byte) []byte {
 	for _, part := range []string{f.ResourceType, f.ResourceID, f.ResourceIDPrefix, f.Relation} {
 		buf = appendString(buf, part)
 	}
-	s, relation := f.Subject, ""
+	s := f.Subject
+	relation := ""
 	if s == nil {
 		s = &SubjectFilter{}
 	}

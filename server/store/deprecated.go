@@ -51,7 +51,8 @@ func (sn *Snapshot) Holders(subjectType, subjectRelation string, ids []string, r
 		if err != nil {
 			return nil, err
 		}
-		pages, entries = append(pages, engine.Page{Entries: page, More: more}), entries+len(page)
+		pages = append(pages, engine.Page{Entries: page, More: more})
+		entries = entries + len(page)
 	}
 	return pages, nil
 }

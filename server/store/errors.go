@@ -67,7 +67,8 @@ type UpdateError struct {
 }
 
 func (e *UpdateError) Error() string {
-	name, what := e.Update.Relationship.Key().String(), e.Err.Error()
+	name := e.Update.Relationship.Key().String()
+	what := e.Err.Error()
 	return fmt.Sprintf("%s %s: %s", e.Update.Op, name, strings.TrimPrefix(what, name+": "))
 }
 

@@ -141,7 +141,8 @@ func (sn *Snapshot) cachePage(hash uint64, c *cachedPage) {
 }
 
 func rowPage(v *graph.View, row *graph.Row, after string, limit int) (page []engine.Entry, more bool, err error) {
-	capacity, size := min(row.MaxLen(), limit), 0
+	capacity := min(row.MaxLen(), limit)
+	size := 0
 	if after != "" {
 		row.Seek(after)
 	}
@@ -159,7 +160,8 @@ func rowPage(v *graph.View, row *graph.Row, after string, limit int) (page []eng
 				break
 			}
 			id := v.ID(n)
-			page, size = append(page, engine.Entry{ID: id, Trait: (*engine.Trait)(fields)}), size+len(id)
+			page = append(page, engine.Entry{ID: id, Trait: (*engine.Trait)(fields)})
+			size = size + len(id)
 		}
 	}
 	var ids strings.Builder // the page outlives the mapping

@@ -166,7 +166,8 @@ func (w *rewrite) catchUp(head Revision) (int, error) {
 
 // install makes the copy the current database.
 func (w *rewrite) install() error {
-	s, old := w.store, w.source.db
+	s := w.store
+	old := w.source.db
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := errors.Join(s.finishWriting(), w.ctx.Err()); err != nil {

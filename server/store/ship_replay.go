@@ -50,7 +50,8 @@ func (s *Store) ReplayFrom(first, second io.Reader, accept func(Point) bool) (la
 	defer s.mu.Unlock()
 	s.db().graph.Close() // deltas bypass it
 	var counters []byte
-	in, again := &deltaReader{from: first}, &deltaReader{from: second}
+	in := &deltaReader{from: first}
+	again := &deltaReader{from: second}
 	for in.more() {
 		d, err := in.delta()
 		if err != nil {
@@ -67,7 +68,8 @@ func (s *Store) ReplayFrom(first, second io.Reader, accept func(Point) bool) (la
 		case !accept(d.Point):
 			return last, nil
 		}
-		d.counters, counters = counters, nil
+		d.counters = counters
+		counters = nil
 		if err := s.replay(d, again); err != nil {
 			return last, err
 		}
@@ -147,14 +149,16 @@ func (b *backend) writeDelta(d *delta, entries []entry, in *deltaReader) error {
 		if in.err != nil {
 			break
 		}
-		value, remove := bytes.Clone(c.after), c.op == Delete
+		value := bytes.Clone(c.after)
+		remove := c.op == Delete
 		entries = append(entries,
 			entry{key: bytes.Clone(c.key), value: value, remove: remove}, entry{key: reverseKey(nil, &r), value: value, remove: remove})
 		if in.offset()-start >= maxChunk {
 			if err := b.await(b.startParts(d.Revision, entries)); err != nil {
 				return err
 			}
-			entries, start = nil, in.offset()
+			entries = nil
+			start = in.offset()
 		}
 	}
 	if in.err != nil || len(entries) == 0 {

@@ -237,7 +237,8 @@ func decodeState(value []byte) (*state, error) {
 	for n := d.Count(); n > 0 && d.Err == nil; n-- {
 		k := Kind{Type: d.String(), Relation: d.String(), SubjectType: d.String(), SubjectRelation: d.String(), Caveat: d.String()}
 		f := d.Byte()
-		k.Wildcard, k.Expires = f&1 != 0, f&2 != 0
+		k.Wildcard = f&1 != 0
+		k.Expires = f&2 != 0
 		s.counts[k] = d.Varint()
 	}
 	for n := d.Count(); n > 0 && d.Err == nil; n-- {

@@ -45,9 +45,11 @@ func (sn *Snapshot) RevisionAt(ctx context.Context, at time.Time) (Revision, err
 		case h.Revision == 0:
 			high = middle - 1
 		case h.Time.After(at):
-			earliest, high = h.Time, middle-1
+			earliest = h.Time
+			high = middle - 1
 		default:
-			found, low = h.Revision, h.Revision+1
+			found = h.Revision
+			low = h.Revision + 1
 		}
 	}
 	if found == 0 {

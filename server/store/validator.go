@@ -215,7 +215,8 @@ func (j *validator) updates() error {
 		return ErrNoSchema
 	}
 	keys, values, refused := j.prepare()
-	order, all := keysort.Ascending(keys), make([]change, len(keys))
+	order := keysort.Ascending(keys)
+	all := make([]change, len(keys))
 	j.named = make([]*change, len(keys), len(keys)+len(j.byKey))
 	firsts := sections(len(keys), func(from, to int) (first refusal) {
 		g := j.db.backend.gaps(j.view.revision(), to-from)
@@ -283,7 +284,8 @@ func (j *validator) prepare() (keys, values [][]byte, refused refusal) {
 		before = j.schema
 	}
 	updates := j.tx.Updates
-	keys, values = make([][]byte, len(updates)), make([][]byte, len(updates))
+	keys = make([][]byte, len(updates))
+	values = make([][]byte, len(updates))
 	firsts := sections(len(updates), func(from, to int) refusal {
 		keysOf(keys[from:to], func(i int) *engine.Relationship { return &updates[from+i].Relationship }, forwardKey)
 		for i := from; i < to; i++ {
@@ -298,7 +300,8 @@ func (j *validator) prepare() (keys, values [][]byte, refused refusal) {
 		refused.before(first)
 	}
 	if refused.err != nil {
-		keys, values = keys[:refused.update], values[:refused.update]
+		keys = keys[:refused.update]
+		values = values[:refused.update]
 	}
 	return keys, values, refused
 }
@@ -360,7 +363,8 @@ func (j *validator) change(key []byte) *change {
 func (j *validator) stored(c *change, absent bool) error {
 	for _, f := range slices.Backward(j.in) {
 		if p := f.validator.change(c.key); p != nil {
-			c.had, c.before = p.has, p.after
+			c.had = p.has
+			c.before = p.after
 			if p.has {
 				c.Before = p.Relationship.Trait
 			}
@@ -374,7 +378,8 @@ func (j *validator) stored(c *change, absent bool) error {
 	if err != nil || !had {
 		return err
 	}
-	c.had, c.before = true, found.value
+	c.had = true
+	c.before = found.value
 	c.Before, err = decodeTrait(found.value)
 	return err
 }

@@ -34,7 +34,8 @@ func (s *Suite) ReadParts(p Parts) {
 	number := 0
 	for line := range strings.Lines(normalizeNewlines(strings.TrimPrefix(p.Relationships, textfile.Mark))) {
 		number++
-		if line = strings.TrimSpace(line); NoRelationship(line) {
+		line = strings.TrimSpace(line)
+		if NoRelationship(line) {
 			continue
 		}
 		at := Place{PartRelationships, number, 0}
@@ -72,7 +73,8 @@ func (s *Suite) readPart(name, text string, read func(*Validation, *yaml.Node)) 
 // blank reports whether a YAML text has only comments.
 func blank(text string) bool {
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
+		line = strings.TrimSpace(line)
+		if line != "" && !strings.HasPrefix(line, "#") {
 			return false
 		}
 	}

@@ -65,7 +65,8 @@ func (c *Claim) judge(ctx context.Context, e engine.Engine) (Outcome, error) {
 		o.Failure = err.Error()
 		return o, nil
 	}
-	o.Answered, o.Answer = true, answer
+	o.Answered = true
+	o.Answer = answer
 	if answer.State != c.Want {
 		o.Failure = fmt.Sprintf("expected %s, got %s", Word(c.Want), Describe(answer))
 	}

@@ -55,7 +55,8 @@ func (s *Suite) OpenValidation(data []byte) (v *Validation, ok bool) {
 	root, ok := v.document(data)
 	if ok {
 		before := len(s.Errors)
-		if v.keys = v.mapping(root, Keys...); len(v.keys) == 0 && len(s.Errors) == before {
+		v.keys = v.mapping(root, Keys...)
+		if len(v.keys) == 0 && len(s.Errors) == before {
 			v.Fail(v.at(root), "this is not a validation file: it has none of the keys %s", strings.Join(Keys, ", "))
 		}
 		v.dropBlank("schemaFile", "schema")
@@ -249,7 +250,8 @@ func (v *Validation) ReadRelationships() {
 }
 
 func (v *Validation) readRelationships() {
-	inline, file := v.keys["relationships"], v.keys["relationshipsFile"]
+	inline := v.keys["relationships"]
+	file := v.keys["relationshipsFile"]
 	if !empty(inline) && !empty(file) {
 		v.Fail(v.at(file), "the file has both relationships and relationshipsFile: keep one")
 		return

@@ -40,7 +40,8 @@ func YAMLFault(data []byte, err error) (line int, msg string) {
 	if fault == nil {
 		return line, msg
 	}
-	stopped, context := max(fault.Mark.Line, 1), fault.ContextMark.Line
+	stopped := max(fault.Mark.Line, 1)
+	context := fault.ContextMark.Line
 	switch {
 	case fault.ContextMsg == "while scanning a simple key":
 		return context, msg + ": a colon is missing at its end, or a dash and a space before it"
@@ -132,7 +133,8 @@ type change struct{ text, advice string }
 
 // good reports whether the text can be parsed if line n is replaced.
 func (m *mender) good(n int, text string) bool {
-	if m.tries--; m.tries < 0 {
+	m.tries--
+	if m.tries < 0 {
 		return false
 	}
 	old := m.lines[n-1]
@@ -219,7 +221,8 @@ func outdented(line string, indents []int) []change {
 
 // completed returns a line with characters that may be missing.
 func completed(line string, _ []int) []change {
-	before, text := line[:indent(line)], strings.TrimSpace(line)
+	before := line[:indent(line)]
+	text := strings.TrimSpace(line)
 	var changes []change
 	add := func(text, advice string) { changes = append(changes, change{before + text, advice}) }
 	for _, quote := range []string{`"`, "'"} {

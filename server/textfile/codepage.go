@@ -125,7 +125,8 @@ func lettersOf(data []byte) []byte {
 // differ returns an error that shows the first line that two code pages decode
 // differently.
 func differ(a, b reading) error {
-	as, bs := strings.Split(a.text, "\n"), strings.Split(b.text, "\n")
+	as := strings.Split(a.text, "\n")
+	bs := strings.Split(b.text, "\n")
 	for i := range as {
 		if as[i] != bs[i] {
 			return fmt.Errorf("its encoding is ambiguous: the text could be %.80q (%s) or %.80q (%s); save it as “CSV UTF-8”", strings.TrimSpace(as[i]), a.name, strings.TrimSpace(bs[i]), b.name)
@@ -165,7 +166,8 @@ type beside struct{ first, before, r, after rune }
 
 // sign rates a symbol. In normal text, symbols are at the edges of words.
 func (w *beside) sign() int {
-	before, after := unicode.IsLetter(w.before), unicode.IsLetter(w.after)
+	before := unicode.IsLetter(w.before)
+	after := unicode.IsLetter(w.after)
 	is := func(signs string) bool { return strings.ContainsRune(signs, w.r) }
 	switch {
 	case is("’\u00a0"), before && after && is("·"), !before && is("“‘„«"), !after && is("”»®™°§"), !(before && after) && is("–—…€"):
@@ -204,7 +206,9 @@ func (w *beside) shape() int {
 // has a consonant. Where both have the same kind, the neighbours tell the languages
 // apart.
 func (w *beside) sound() int {
-	before, kind, after := soundOf(w.before), soundOf(w.r), soundOf(w.after)
+	before := soundOf(w.before)
+	kind := soundOf(w.r)
+	after := soundOf(w.after)
 	heap := (kind == vowel && before == vowel && after == vowel) || (kind == consonant && before == consonant && after != vowel)
 	if !unicode.Is(unicode.Latin, w.r) {
 		return one(heap)

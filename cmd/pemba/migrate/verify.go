@@ -28,14 +28,16 @@ func (v *Verdict) Same() bool { return v.Missing+v.Surplus+v.Different == 0 }
 
 // AddMissing counts something that only the source has.
 func (v *Verdict) AddMissing(text string) {
-	if v.Missing++; v.Missing <= mostExamples {
+	v.Missing++
+	if v.Missing <= mostExamples {
 		v.Examples = append(v.Examples, "only at the source: "+text)
 	}
 }
 
 // AddSurplus counts something that only Pemba has.
 func (v *Verdict) AddSurplus(text string) {
-	if v.Surplus++; v.Surplus <= mostExamples {
+	v.Surplus++
+	if v.Surplus <= mostExamples {
 		v.Examples = append(v.Examples, "only in Pemba: "+text)
 	}
 }
@@ -108,10 +110,12 @@ func (v *Verdict) add(ctx context.Context, checks []Check, answers []answer) {
 		case Allow:
 			v.Allowed++
 		}
-		if v.Checks++; a.source == a.pemba {
+		v.Checks++
+		if a.source == a.pemba {
 			continue
 		}
-		if v.Different++; v.Different <= mostExamples {
+		v.Different++
+		if v.Different <= mostExamples {
 			example := checks[i].Text + ": the source says " + a.source + ", Pemba says " + a.pemba
 			if explain := checks[i].Explain; explain != nil {
 				example += "\n" + explain(ctx)
@@ -131,9 +135,11 @@ type Sample[T any] struct {
 
 // Add offers an item.
 func (s *Sample[T]) Add(item T) {
-	if s.seen++; len(s.Items) < s.Size {
+	s.seen++
+	if len(s.Items) < s.Size {
 		s.Items = append(s.Items, item)
-		i, last := rand.IntN(s.seen), s.seen-1
+		i := rand.IntN(s.seen)
+		last := s.seen - 1
 		s.Items[i], s.Items[last] = item, s.Items[i]
 	} else if i := rand.IntN(s.seen); i < s.Size {
 		s.Items[i] = item
@@ -151,7 +157,8 @@ func Draw[S any](n int, subjects []S, check func(item int, subject S) Check) (ch
 			subject = Pick(subjects)
 		}
 		if c := check(item, subject); !drawn[c.Text] {
-			drawn[c.Text], checks = true, append(checks, c)
+			drawn[c.Text] = true
+			checks = append(checks, c)
 		}
 	}
 	return checks

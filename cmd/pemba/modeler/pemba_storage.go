@@ -160,7 +160,8 @@ func whole[T any](ask func(at *portalv1.Paging) ([]T, *portalv1.Page, error)) ([
 			return nil, err
 		}
 		all = append(all, rows...)
-		if at.Cursor = page.GetNext(); at.Cursor == "" {
+		at.Cursor = page.GetNext()
+		if at.Cursor == "" {
 			return all, nil
 		}
 	}

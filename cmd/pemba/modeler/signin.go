@@ -104,7 +104,8 @@ func (s *signIns) begin(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, http.StatusServiceUnavailable, "The identity provider cannot be reached at the moment. Try again.")
 		return
 	}
-	state, p := rand.Text(), pending{oauth2.GenerateVerifier(), rand.Text(), r.URL.RequestURI(), time.Now()}
+	state := rand.Text()
+	p := pending{oauth2.GenerateVerifier(), rand.Text(), r.URL.RequestURI(), time.Now()}
 	if r.Method != http.MethodGet {
 		p.returnTo = "/"
 	}

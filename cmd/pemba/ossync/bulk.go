@@ -62,7 +62,8 @@ func (x *Indexes) bulk(ctx context.Context, c *collection, changes []*change, co
 		err = fmt.Errorf("%w: %d results for %d writes to %s", errIncomplete, len(done.Items), len(changes), c.name)
 	}
 	for i, ch := range changes {
-		if ch.err = err; err != nil {
+		ch.err = err
+		if err != nil {
 			continue
 		}
 		r := cmp.Or(done.Items[i].Update, done.Items[i].Delete)

@@ -79,13 +79,17 @@ func (x *Indexes) record(all collections, r *setrows.Row) {
 		case r.Subject.Relation == "":
 			values[exception] = true
 		}
-		if c.rows[id] = values; c.own {
+		c.rows[id] = values
+		if c.own {
 			c.trackException(id, member.name, values[exception])
 		}
 		if len(id) > maxID {
 			x.recordOversize(c, id, exception)
-		} else if c.dirty[id] = true; !known && !c.own && creatable {
-			c.create[id] = true
+		} else {
+			c.dirty[id] = true
+			if !known && !c.own && creatable {
+				c.create[id] = true
+			}
 		}
 		if len(values) == 0 {
 			delete(c.rows, id)
@@ -102,8 +106,11 @@ func (c *collection) trackException(subject, set string, excepted bool) {
 			c.excepted[set] = map[string]bool{}
 		}
 		c.excepted[set][subject] = true
-	} else if delete(c.excepted[set], subject); len(c.excepted[set]) == 0 {
-		delete(c.excepted, set)
+	} else {
+		delete(c.excepted[set], subject)
+		if len(c.excepted[set]) == 0 {
+			delete(c.excepted, set)
+		}
 	}
 	if subject == wildcardOf(subject) {
 		maps.Copy(c.dirty, c.excepted[set])
@@ -117,7 +124,8 @@ func (x *Indexes) recordOversize(c *collection, id string, exception entry) {
 	} else if !c.oversize[id] && len(c.rows[id]) > 0 {
 		x.skip(what)
 	}
-	if c.oversize[id] = true; c.own {
+	c.oversize[id] = true
+	if c.own {
 		c.dirty[wildcardOf(id)] = true
 	}
 }
@@ -133,7 +141,8 @@ func (c *collection) want(id string) entries {
 		return c.rows[id]
 	}
 	// An exception to a set without a wildcard would hide documents that are public through another set.
-	want, everybody := maps.Clone(c.rows[id]), c.rows[wildcardOf(id)]
+	want := maps.Clone(c.rows[id])
+	everybody := c.rows[wildcardOf(id)]
 	maps.DeleteFunc(want, func(e entry, _ bool) bool { return e.except && !everybody[entry{field: e.field, name: e.name}] })
 	if id != wildcardOf(id) {
 		return want

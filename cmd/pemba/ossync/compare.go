@@ -93,7 +93,8 @@ func (x *Indexes) compare(ctx context.Context, c *collection) error {
 func (x *Indexes) compareAll(ctx context.Context, c *collection, now map[shard]int64) error {
 	seen := make(map[string]bool, len(c.rows))
 	err := cmp.Or(x.refresh(ctx, c), x.scan(ctx, c, search{query: object{"match_all": object{}}}, func(h *hit) {
-		if c.inspect(h); c.rows[h.ID] != nil {
+		c.inspect(h)
+		if c.rows[h.ID] != nil {
 			seen[h.ID] = true
 		}
 	}))

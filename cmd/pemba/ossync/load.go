@@ -14,10 +14,12 @@ import (
 // plan returns empty collections for what is followed.
 func (x *Indexes) plan() (all collections, err error) {
 	subjects := all.add(x.subjects())
-	subjects.own, subjects.fields = true, []string{setsField}
+	subjects.own = true
+	subjects.fields = []string{setsField}
 	for i := range x.Roots {
 		root := &x.Roots[i]
-		c, field := all.add(x.indexOf(root.Object())), FieldOf(root.Set)
+		c := all.add(x.indexOf(root.Object()))
+		field := FieldOf(root.Set)
 		if c.own || strings.ContainsAny(c.name, "*,") || strings.HasPrefix(c.name, "_") {
 			return nil, fmt.Errorf("--index %s=%s: name one index or alias of the application", root.Object(), c.name)
 		}

@@ -102,7 +102,8 @@ func (s *search) request(c *collection) (path string, body object) {
 	if c.segments {
 		preference = append(preference, "_primary")
 	}
-	if path = pathOf(c.name, "_search") + "?scroll=1m"; preference != nil {
+	path = pathOf(c.name, "_search") + "?scroll=1m"
+	if preference != nil {
 		path += "&preference=" + url.QueryEscape(strings.Join(preference, "|"))
 	}
 	body = object{"size": batchSize, "sort": []string{"_doc"}, "seq_no_primary_term": true, "query": s.query}
@@ -162,7 +163,8 @@ func (x *Indexes) fetch(ctx context.Context, c *collection, ids []string) (hits 
 		err = cmp.Or(x.refresh(ctx, c), x.scan(ctx, c, search{query: idsQuery(ids)}, func(h *hit) { hits = append(hits, h) }))
 		return hits, err
 	}
-	docs, fields := make([]object, len(ids)), c.sourceFields()
+	docs := make([]object, len(ids))
+	fields := c.sourceFields()
 	for i, id := range ids {
 		docs[i] = object{"_index": c.indexes[0], "_id": id, "_source": fields}
 	}

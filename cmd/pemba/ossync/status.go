@@ -85,7 +85,8 @@ func (x *Indexes) writeStatus(ctx context.Context, s *storedStatus, refresh bool
 	} else if s.Term > 0 {
 		path += fmt.Sprintf("&if_seq_no=%d&if_primary_term=%d", s.SeqNo, s.Term)
 	}
-	s.Source.Kept.Writer, x.writer.touched = x.writer.id, time.Now()
+	s.Source.Kept.Writer = x.writer.id
+	x.writer.touched = time.Now()
 	return x.call(ctx, http.MethodPut, path, s.Source, nil)
 }
 
@@ -146,7 +147,8 @@ func (x *Indexes) awaitTurn(ctx context.Context) (position, error) {
 		case x.writer.displaced == 0:
 			return position{}, fmt.Errorf("another process keeps %s in %s; stop it, or use another --prefix", s.Source.Kept.Follow, x.subjects())
 		default:
-			s, changed = now, time.Now()
+			s = now
+			changed = time.Now()
 		}
 	}
 	return s.Source.Kept, nil
@@ -173,7 +175,8 @@ func (x *Indexes) keepAlive(ctx context.Context) error {
 	if errors.Is(err, errDisplaced) {
 		return err
 	}
-	if x.writer.touched = time.Now(); err == nil && s.Found {
+	x.writer.touched = time.Now()
+	if err == nil && s.Found {
 		_ = x.writeStatus(ctx, &s, false)
 	}
 	return nil

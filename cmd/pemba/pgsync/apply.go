@@ -53,8 +53,11 @@ type columns struct {
 }
 
 func (c *columns) add(object, subjectType string, set engine.SetRef, state engine.State) {
-	c.object, c.subjectType = append(c.object, object), append(c.subjectType, subjectType)
-	c.typ, c.id, c.relation = append(c.typ, set.Object.Type), append(c.id, set.Object.ID), append(c.relation, set.Relation)
+	c.object = append(c.object, object)
+	c.subjectType = append(c.subjectType, subjectType)
+	c.typ = append(c.typ, set.Object.Type)
+	c.id = append(c.id, set.Object.ID)
+	c.relation = append(c.relation, set.Relation)
 	c.states = append(c.states, int16(state))
 }
 
@@ -101,7 +104,8 @@ func (t *Tables) queueTable(b *pgx.Batch, table string, gone bool, c *columns) {
 		t.name("sets") + " s USING (type, object_id, relation)"
 	own, columns := "", "id, set_id"
 	if table == "members" {
-		own, columns = " AND x.type = r.subject_type", "type, id, set_id"
+		own = " AND x.type = r.subject_type"
+		columns = "type, id, set_id"
 	}
 	if gone {
 		b.Queue("DELETE FROM "+t.name(table)+" x USING (SELECT r.*, s.id AS set_id"+from+") r WHERE x.id = r.id AND x.set_id = r.set_id"+own,

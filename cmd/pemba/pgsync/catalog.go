@@ -91,7 +91,8 @@ func (t *Tables) prepare(ctx context.Context) (state, error) {
 	if err != nil {
 		return s, err
 	}
-	t.token, t.kept = s.Token, map[[2]string]kept{}
+	t.token = s.Token
+	t.kept = map[[2]string]kept{}
 	for set, linked := range t.Linked {
 		object, relation, _ := strings.Cut(set, "#")
 		t.kept[[2]string{object, relation}] = kept{linked: linked}
@@ -148,7 +149,8 @@ func (t *Tables) assignTables(ctx context.Context, tx pgx.Tx, stored string) err
 	t.exists = map[string]bool{}
 	taken := map[string]bool{}
 	for name, text := range comments {
-		t.exists[name], taken[name] = true, text != comment
+		t.exists[name] = true
+		taken[name] = text != comment
 	}
 	for _, name := range []string{"sets", "members"} {
 		if taken[name] && stored == "" {
@@ -169,7 +171,8 @@ func (t *Tables) assignTables(ctx context.Context, tx pgx.Tx, stored string) err
 			for taken[name] {
 				name = hashed(name, r.Set+name)
 			}
-			t.tables[r.Set], taken[name] = name, true
+			t.tables[r.Set] = name
+			taken[name] = true
 		}
 	}
 	return nil

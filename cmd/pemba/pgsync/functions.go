@@ -58,7 +58,8 @@ func (t *Tables) expand(script string, pairs ...string) string {
 	replacer := strings.NewReplacer(append(pairs, "{schema}", pgx.Identifier{t.schema}.Sanitize())...)
 	parts := strings.Split(script, "$$")
 	for i := range parts {
-		if parts[i] = replacer.Replace(parts[i]); i%2 == 1 {
+		parts[i] = replacer.Replace(parts[i])
+		if i%2 == 1 {
 			parts[i] = literal(parts[i])
 		}
 	}

@@ -96,7 +96,8 @@ func (l *load) readSets(ctx context.Context, tx pgx.Tx) error {
 	var id int32
 	var set engine.SetRef
 	_, err = pgx.ForEachRow(rows, []any{&id, &set.Object.Type, &set.Object.ID, &set.Relation}, func() error {
-		l.sets[set], l.last = setNumber{id: id}, max(l.last, id)
+		l.sets[set] = setNumber{id: id}
+		l.last = max(l.last, id)
 		return nil
 	})
 	return err
@@ -107,7 +108,8 @@ func (l *load) Add(ctx context.Context, rows []setrows.Row) error {
 	for i := range rows {
 		r := &rows[i]
 		l.tables.place(r, func(table, object, subjectType string, set engine.SetRef) {
-			id, line := l.set(set), l.waiting[table]
+			id := l.set(set)
+			line := l.waiting[table]
 			if table == "members" {
 				line = appendText(line, subjectType, '\t')
 			}
@@ -197,7 +199,8 @@ func (l *load) Finish(ctx context.Context, p setrows.Position) error {
 	if err != nil {
 		return err
 	}
-	t.token, t.recorded = p.Token, ""
+	t.token = p.Token
+	t.recorded = ""
 	for _, table := range t.names() {
 		if !t.exists[table] { // enables index-only scans; after a failure, autovacuum does it
 			_ = t.conn.Maintain(ctx, "VACUUM (SKIP_LOCKED) "+t.name(table))
@@ -209,7 +212,9 @@ func (l *load) Finish(ctx context.Context, p setrows.Position) error {
 
 // queueMerge makes a table equal to its staging table.
 func (t *Tables) queueMerge(b *pgx.Batch, table string) {
-	live, staged, shape := t.name(table), t.name(staging+table), layoutOf(table)
+	live := t.name(table)
+	staged := t.name(staging + table)
+	shape := layoutOf(table)
 	insert := "INSERT INTO " + live + " (" + shape.columns + ") SELECT * FROM " + staged + " s"
 	if t.exists[table] {
 		same := "(x." + strings.ReplaceAll(shape.columns, ", ", ", x.") + ") = (s." + strings.ReplaceAll(shape.columns, ", ", ", s.") + ")"

@@ -31,7 +31,8 @@ func (t *Tables) recordSources(ctx context.Context) error {
 		t.recorded = t.token
 		return nil
 	}
-	b, table := &pgx.Batch{}, t.name(sourcesTable)
+	b := &pgx.Batch{}
+	table := t.name(sourcesTable)
 	b.Queue("DELETE FROM " + table)
 	for name, p := range positions {
 		snapshot, err := p.Snapshot.MarshalText()
@@ -52,7 +53,8 @@ func (t *Tables) recordSources(ctx context.Context) error {
 		return tx.SendBatch(ctx, b).Close()
 	})
 	if err == nil {
-		t.recorded, t.exists[sourcesTable] = t.token, true
+		t.recorded = t.token
+		t.exists[sourcesTable] = true
 	}
 	return err
 }

@@ -45,7 +45,8 @@ type Row struct {
 // Latest returns the last row for each key. Rows of several revisions are applied together,
 // and one that was added and then removed must end up removed.
 func Latest(rows []Row) []Row {
-	latest, at := make([]Row, 0, len(rows)), make(map[Key]int, len(rows))
+	latest := make([]Row, 0, len(rows))
+	at := make(map[Key]int, len(rows))
 	for _, r := range rows {
 		if i, seen := at[r.Key]; seen {
 			latest[i] = r

@@ -26,7 +26,8 @@ func Permissions(follow string) []string {
 func OtherOwner(stored, wanted string) (name string, differs bool) {
 	_, was, _ := strings.Cut(stored, storeMark)
 	_, is, _ := strings.Cut(wanted, storeMark)
-	if name = "the main schema"; was != "" {
+	name = "the main schema"
+	if was != "" {
 		name = "store " + was
 	}
 	return name, stored != "" && was != is

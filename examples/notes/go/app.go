@@ -25,7 +25,8 @@ type app struct {
 }
 
 func newApp(pemba *client.Client) http.Handler {
-	a, mux := &app{pemba: pemba}, http.NewServeMux()
+	a := &app{pemba: pemba}
+	mux := http.NewServeMux()
 	mux.HandleFunc("POST /notes", a.create)
 	mux.HandleFunc("GET /notes", a.list)
 	mux.HandleFunc("GET /notes/{id}", a.show)

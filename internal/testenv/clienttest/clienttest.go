@@ -130,7 +130,8 @@ func (s suite) transactions() {
 	token := s.written(s.c.Touch(s.ctx,
 		viewer("plan", client.Subject{Type: "group", ID: "staff", Relation: "member"}),
 		client.Relationship{Resource: group, Relation: "member", Subject: user("ana")}))
-	ana, bo := []client.Query{canView("plan", "ana")}, []client.Query{canView("plan", "bo")}
+	ana := []client.Query{canView("plan", "ana")}
+	bo := []client.Query{canView("plan", "bo")}
 	s.expect(true, nil)(s.c.AtLeast(token).Allowed(s.ctx, ana[0]))
 
 	grant := []client.Relationship{viewer("plan", user("bo"))}
@@ -215,7 +216,8 @@ func (s suite) pagination() {
 		if err != nil {
 			s.Fatal(err)
 		}
-		if got = append(got, id); len(got) == 1 {
+		got = append(got, id)
+		if len(got) == 1 {
 			s.fault()
 			s.written(s.c.Delete(s.ctx, viewer(want[1200], user("flo"))))
 		}

@@ -60,10 +60,12 @@ func New(name string, n int) *Shape {
 	s := &Shape{name: name, pages: 10, people: 10 * n, random: rand.New(rand.NewPCG(1, 0)), added: map[engine.Relationship]bool{}}
 	switch name {
 	case "flat": // pages shared with single users
-		s.pages, s.people = n, 100
+		s.pages = n
+		s.people = 100
 		s.scatter(10*n, "page#viewer@person", n, s.people)
 	case "drive": // nested spaces, shared with nested departments
-		s.pages, s.people = 10*n, 3*n
+		s.pages = 10 * n
+		s.people = 3 * n
 		s.departments(n, 6, 0)
 		for i := 1; i < n; i++ {
 			s.add("space#parent@space", i, (i-1)/4)
@@ -84,7 +86,8 @@ func New(name string, n int) *Shape {
 		s.scatter(s.pages, "page#viewer@unit#member", s.pages, 1)
 		s.scatter(n, "page#banned@unit#member", s.pages, n)
 	case "joiners": // the subject's side is the wide one: few users, each in many teams
-		s.pages, s.people = 500, 20
+		s.pages = 500
+		s.people = 20
 		s.scatter(4*n, "unit#member@person", 4*n, s.people)
 		s.scatter(40*s.pages, "page#viewer@unit#member", s.pages, 8*n)
 	default:
@@ -115,7 +118,8 @@ func (s *Shape) Churn(r *rand.Rand) []engine.Relationship {
 
 // bindings puts n grants of custom roles on one space. Half of the roles may view.
 func (s *Shape) bindings(n int) {
-	s.pages, s.people = 2000, 2*n
+	s.pages = 2000
+	s.people = 2 * n
 	for role := range 10 {
 		r := s.relationship("custom_role#may_view@person", role, 0)
 		r.Subject.ID = engine.Wildcard
@@ -153,7 +157,8 @@ func (s *Shape) scatter(n int, kind string, resources, subjects int) {
 
 func (s *Shape) add(kind string, resource, subject int) {
 	if r := s.relationship(kind, resource, subject); !s.added[r] {
-		s.added[r], s.Relationships = true, append(s.Relationships, r)
+		s.added[r] = true
+		s.Relationships = append(s.Relationships, r)
 	}
 }
 

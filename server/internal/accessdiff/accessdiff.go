@@ -262,7 +262,8 @@ func (r *run) eachEntry(read func(from string) ([]engine.Entry, bool, error), f 
 		}
 		page, more, err := read(from)
 		for i := 0; err == nil && i < len(page); i++ {
-			from, err = page[i].ID, f(page[i])
+			from = page[i].ID
+			err = f(page[i])
 		}
 		if err != nil || !more {
 			return err

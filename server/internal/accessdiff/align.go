@@ -93,14 +93,17 @@ func (x *expansion) matchAtoms(was, is []atom, compare func(a, b atom) int) (onl
 	for len(was) > 0 && len(is) > 0 {
 		switch order := compare(was[0], is[0]); {
 		case order < 0:
-			onlyWas, was = append(onlyWas, was[0]), was[1:]
+			onlyWas = append(onlyWas, was[0])
+			was = was[1:]
 		case order > 0:
-			onlyIs, is = append(onlyIs, is[0]), is[1:]
+			onlyIs = append(onlyIs, is[0])
+			is = is[1:]
 		default:
 			if was[0].kind == link {
 				x.next = append(x.next, vertexKey{purpose: forChanges, object: was[0].object, names: [2]string{was[0].relation, is[0].relation}})
 			}
-			was, is = was[1:], is[1:]
+			was = was[1:]
+			is = is[1:]
 		}
 	}
 	return append(onlyWas, was...), append(onlyIs, is...)

@@ -66,11 +66,13 @@ func (r *run) radius(first int, towards bool) int32 {
 	next := make([][]dependency, len(component))
 	for i, f := range component {
 		for _, d := range f.inner {
-			from, to := i, d.index-first
+			from := i
+			to := d.index - first
 			if towards {
 				from, to = to, from
 			}
-			if d.index = to; d.held {
+			d.index = to
+			if d.held {
 				next[from] = append(next[from], d)
 			}
 		}
@@ -80,7 +82,8 @@ func (r *run) radius(first int, towards bool) int32 {
 	for queue := []int{0}; len(queue) > 0; queue = queue[1:] {
 		for _, d := range next[queue[0]] {
 			if distance := distances[queue[0]] + d.hops; distance < distances[d.index] {
-				distances[d.index], queue = distance, append(queue, d.index)
+				distances[d.index] = distance
+				queue = append(queue, d.index)
 			}
 		}
 	}

@@ -46,7 +46,8 @@ func (r *run) formula(k *subjectKind, side int, q *schema.Relation) *formula {
 	}
 	for _, a := range q.Allowed {
 		if a.Relation == nil && k.Name == (Name{Type: a.Type.Name}) {
-			f.allowsNamed, f.allowsWildcard = f.allowsNamed || !a.Wildcard, f.allowsWildcard || a.Wildcard
+			f.allowsNamed = f.allowsNamed || !a.Wildcard
+			f.allowsWildcard = f.allowsWildcard || a.Wildcard
 		}
 	}
 	k.formulas[side][q.Index] = f
@@ -112,8 +113,10 @@ const cellsPerStep = 8
 func (r *run) update(at int) bool {
 	e := evaluation{r, r.stack[at].formula, r.stack[at].object, at}
 	r.stack[at].inner = nil
-	v, c := e.members(), r.stack[at].cell()
-	if v = r.union(c.value, v); v == c.value {
+	v := e.members()
+	c := r.stack[at].cell()
+	v = r.union(c.value, v)
+	if v == c.value {
 		return false
 	}
 	c.value = v
@@ -184,7 +187,8 @@ func (e *evaluation) expression(x schema.Expr, as role) (v *value) {
 			v = e.intersection(v, e.expression(x.Of[i], max(as, narrows)))
 		}
 	case *schema.Exclusion:
-		if v = e.expression(x.Base, max(as, narrows)); !e.decided(v) {
+		v = e.expression(x.Base, max(as, narrows))
+		if !e.decided(v) {
 			v = e.exclusion(v, e.expression(x.Minus, excludes))
 		}
 	}
@@ -195,9 +199,11 @@ func (e *evaluation) sibling(q *schema.Relation) *formula { return e.formula(e.f
 
 // through returns the union, or with all the intersection, of the sets behind a relation's subjects.
 func (e *evaluation) through(via *schema.Relation, all bool, as role, target func(allowed int) *schema.Relation) *value {
-	values, combine := make([]*value, 0, 8), e.union
+	values := make([]*value, 0, 8)
+	combine := e.union
 	if all {
-		as, combine = max(as, narrows), e.intersection
+		as = max(as, narrows)
+		combine = e.intersection
 	}
 	for i, kind := range subjectKinds(via) {
 		f := e.sibling(target(i))

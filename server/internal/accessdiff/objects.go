@@ -151,7 +151,8 @@ func (r *run) held(f *formula, o *object, subject engine.Subject, t *engine.Trai
 	if c == nil {
 		r.fail(&CaveatError{engine.Relationship{Resource: o.Object, Relation: f.relation.Name, Subject: subject, Trait: t}})
 	}
-	if r.fail(r.step()); r.err != nil {
+	r.fail(r.step())
+	if r.err != nil {
 		return nil
 	}
 	switch verdict, _, err := e.Evaluate(c, t.Context); {
@@ -203,7 +204,8 @@ var errLongRow = errors.New("finding the selected subjects is cheaper")
 
 // named returns the value of the relationships that name objects of the formula's kind.
 func (r *run) named(f *formula, o *object) (v *value) {
-	k, read := f.kind, 0
+	k := f.kind
+	read := 0
 	var allowed, conditional, unknown []uint32
 	add := func(s engine.Subject, t *engine.Trait) {
 		if s.IsWildcard() {

@@ -116,7 +116,8 @@ func (r *run) resourceSources(typeName string) (ids []string, indexes []engine.E
 // eachResource calls f for the resources after resume that may have differences, in order.
 func (r *run) eachResource(targets [][]target, resume engine.Object, f func(engine.Object, []target) error) error {
 	for _, ofType := range targets {
-		typeName, from := ofType[0].Type, ""
+		typeName := ofType[0].Type
+		from := ""
 		if typeName < resume.Type {
 			continue
 		} else if typeName == resume.Type {
@@ -153,7 +154,8 @@ func (r *run) eachOfType(typeName, from string, f func(engine.Object) error) err
 				ids = append(ids, page...)
 			}
 		}
-		if ids = sortedSet(ids); len(ids) == 0 {
+		ids = sortedSet(ids)
+		if len(ids) == 0 {
 			return nil
 		} else if err := r.pause(); err != nil {
 			return err

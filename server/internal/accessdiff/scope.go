@@ -260,7 +260,8 @@ func (r *run) reachDiffers(t *target) bool {
 	if t.formulas[before] == nil {
 		return true
 	}
-	q, k := t.formulas[before].relation, t.kind
+	q := t.formulas[before].relation
+	k := t.kind
 	return r.Before.Schema != r.After.Schema && slices.ContainsFunc(append(r.Before.Schema.Needs(q), q), func(was *schema.Relation) bool {
 		is := r.After.Schema.Relation(was.Type.Name, was.Name)
 		return is != nil && was.Reaches(k.Type, k.relations[before]) != is.Reaches(k.Type, k.relations[after])

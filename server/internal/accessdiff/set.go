@@ -146,7 +146,8 @@ func (s set) charge() (bytes int) {
 	if m == nil || m.charged {
 		return 0
 	}
-	if m.charged = true; m.base != nil && !m.base.charged {
+	m.charged = true
+	if m.base != nil && !m.base.charged {
 		m.base.charged, bytes = true, 8*cap(m.base.words)
 	}
 	return bytes + entryBytes + 4*cap(m.toggled)

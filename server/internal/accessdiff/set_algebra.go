@@ -58,7 +58,8 @@ func (g *algebra) packed(m *members) *members {
 	case n > g.maxToggled && 64*n > int(m.toggled[n-1]):
 		b := &bitmap{}
 		b.add(m)
-		m.base, m.toggled = b, nil
+		m.base = b
+		m.toggled = nil
 		g.memoBytes += 8 * cap(b.words)
 	case m.base != nil && m.size < n:
 		m.base, m.toggled = nil, slices.Collect(m.all)
@@ -134,13 +135,16 @@ func (g *algebra) merge(op bitOperator, a, b *members) *members {
 		var flips uint64
 		switch {
 		case len(y) == 0 || (len(x) > 0 && x[0] < y[0]):
-			n, x = x[0], x[1:]
+			n = x[0]
+			x = x[1:]
 			flips = 0b10
 		case len(x) == 0 || y[0] < x[0]:
-			n, y = y[0], y[1:]
+			n = y[0]
+			y = y[1:]
 			flips = 0b01
 		default:
-			n, x = x[0], x[1:]
+			n = x[0]
+			x = x[1:]
 			y = y[1:]
 			flips = 0b11
 		}

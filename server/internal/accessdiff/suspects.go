@@ -77,7 +77,8 @@ func (r *run) summarize(k vertexKey) *vertex {
 	x, err := r.expand(k)
 	r.fail(err)
 	v := &vertex{summary: summary{changed: x.changed}, low: position}
-	r.vertices[k], r.open = v, append(r.open, v)
+	r.vertices[k] = v
+	r.open = append(r.open, v)
 	numbers := make([]uint32, len(x.subjects))
 	for i, s := range x.subjects {
 		numbers[i], _ = k.kind.number(s.ID)
@@ -86,14 +87,18 @@ func (r *run) summarize(k vertexKey) *vertex {
 	for _, next := range x.next {
 		next.kind = k.kind
 		below := r.summarize(next)
-		if v.changed, sets = v.changed || below.changed, append(sets, below.subjects); !below.done {
+		v.changed = v.changed || below.changed
+		sets = append(sets, below.subjects)
+		if !below.done {
 			v.low = min(v.low, below.low)
 		}
 	}
 	v.subjects = reduce(sets, r.or)
-	if r.charge(nil, vertexBytes+v.subjects.charge()); v.low == position {
+	r.charge(nil, vertexBytes+v.subjects.charge())
+	if v.low == position {
 		for _, member := range r.open[position:] {
-			member.summary, member.done = v.summary, true
+			member.summary = v.summary
+			member.done = true
 		}
 		r.open = r.open[:position]
 	}

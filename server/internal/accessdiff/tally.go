@@ -61,7 +61,8 @@ type resources struct {
 
 func (r *resources) count(o engine.Object) {
 	if o != r.last {
-		r.Resources, r.last = r.Resources+1, o
+		r.Resources = r.Resources + 1
+		r.last = o
 	}
 }
 
@@ -87,12 +88,14 @@ func (u *subjectUnion) add(s set) uint64 {
 
 // addMembers does not read a bitmap again, because many resources may share a large one.
 func (u *subjectUnion) addMembers(m *members) {
-	if u.recent = m; m.base == nil {
+	u.recent = m
+	if m.base == nil {
 		u.named.add(m)
 		return
 	} else if m.base != u.base {
 		u.named.add(m)
-		u.base, u.missing = m.base, append(u.missing[:0], m.toggled...)
+		u.base = m.base
+		u.missing = append(u.missing[:0], m.toggled...)
 	}
 	for _, n := range m.toggled {
 		u.named.addWord(int(n/64), (1-m.base.bit(n))<<(n%64))
@@ -108,7 +111,8 @@ func (u *subjectUnion) addMembers(m *members) {
 // Add counts a change, and returns the count of its permission.
 func (t *Tally) Add(c *Change) *Count {
 	if t.counts == nil {
-		t.counts, t.totals = map[Name]*Count{}, map[totalKey]*Total{}
+		t.counts = map[Name]*Count{}
+		t.totals = map[totalKey]*Total{}
 	}
 	name := Name{c.Resource.Type, c.Permission}
 	count := t.counts[name]
@@ -116,7 +120,8 @@ func (t *Tally) Add(c *Change) *Count {
 		count = &Count{Name: name, byKind: map[*subjectKind]*subjectUnion{}}
 		t.counts[name] = count
 	}
-	if count.count(c.Resource); count.byKind[c.subjects] == nil {
+	count.count(c.Resource)
+	if count.byKind[c.subjects] == nil {
 		count.byKind[c.subjects] = &subjectUnion{}
 	}
 	for _, x := range c.classes {
@@ -137,7 +142,8 @@ func (t *Tally) Add(c *Change) *Count {
 func (n *Count) add(c *Change, x class) {
 	size := x.subjects.listed.len()
 	if x.subjects.complement {
-		size, n.Everybody = 1, true
+		size = 1
+		n.Everybody = true
 	}
 	n.Differences[x.kind] += uint64(size)
 	n.Subjects += n.byKind[c.subjects].add(x.subjects)

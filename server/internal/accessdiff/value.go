@@ -38,7 +38,8 @@ func (v value) shared(a, b *value) *value {
 // pairwise applies an operation to the allowed and to the possible subjects.
 func pairwise(op func(a, b set) set, a, b *value, unknown set) value {
 	v := value{allowed: op(a.allowed, b.allowed), unknown: unknown}
-	if v.possible = v.allowed; a.possible != a.allowed || b.possible != b.allowed {
+	v.possible = v.allowed
+	if a.possible != a.allowed || b.possible != b.allowed {
 		v.possible = op(a.possible, b.possible)
 	}
 	return v

@@ -38,7 +38,8 @@ func (r *authZENRequest) page() (searchPage, error) {
 	}
 	text, place, marked := strings.Cut(r.Page.Token, ".")
 	if !marked {
-		p.place, p.old = r.Page.Token, r.Page.Token != ""
+		p.place = r.Page.Token
+		p.old = r.Page.Token != ""
 		return p, nil
 	}
 	before, err := strconv.Atoi(text)

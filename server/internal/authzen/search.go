@@ -60,7 +60,8 @@ func collect(p searchPage, next func(*found) (any, *v1.Cursor, error)) (*found, 
 			page.Page.NextToken = p.next(after.GetToken())
 			return page.counted(), nil
 		}
-		page.Results, after = append(page.Results, result), cursor
+		page.Results = append(page.Results, result)
+		after = cursor
 	}
 }
 
@@ -252,7 +253,8 @@ func (z *API) searchAction(ctx context.Context, r *authZENRequest) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	page, place := &found{Results: []any{}}, p.place
+	page := &found{Results: []any{}}
+	place := p.place
 	for i, d := range decisions[:len(actions)] {
 		if !d.Decision {
 			missing, _ := d.Context[missingContext].([]string)

@@ -38,7 +38,9 @@ func (z *API) addressed(r *http.Request) *API {
 	}
 	own := *z
 	own.store = &storeClient{queries: z.queries, id: id, model: r.Header.Get(headerModel)}
-	own.permissions, own.ids, own.actions.code = own.store, namecode.Code{}, namecode.Code{}
+	own.permissions = own.store
+	own.ids = namecode.Code{}
+	own.actions.code = namecode.Code{}
 	return &own
 }
 

@@ -285,8 +285,10 @@ func (p *Plan) group(phase int, key func(record) []byte) (largest size, _ error)
 	}
 	var group size
 	err := p.sorted[phase].each(func(r record, last bool) error {
-		if group = group.plus(size{1, len(r)}); last {
-			largest, group = size{max(largest.updates, group.updates), max(largest.bytes, group.bytes)}, size{}
+		group = group.plus(size{1, len(r)})
+		if last {
+			largest = size{max(largest.updates, group.updates), max(largest.bytes, group.bytes)}
+			group = size{}
 		}
 		return nil
 	})
@@ -295,7 +297,8 @@ func (p *Plan) group(phase int, key func(record) []byte) (largest size, _ error)
 
 // scan visits the records of a phase, and says after which a transaction may end.
 func (p *Plan) scan(phase int, visit func(r record, mayEnd bool) error) error {
-	selected, remaining := make([]bool, len(p.classes)), 0
+	selected := make([]bool, len(p.classes))
+	remaining := 0
 	for _, c := range p.phases[phase].Classes {
 		selected[p.index[c]] = true
 		remaining += p.sizes[p.index[c]].updates

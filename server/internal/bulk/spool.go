@@ -64,7 +64,8 @@ func (r record) decode(u *store.Update) error {
 		*field, rest, _ = strings.Cut(rest, "\x00")
 	}
 	trait, err := graph.Trait(rest).Decode()
-	u.Op, u.Relationship.Trait = store.Op(r[opOffset]), (*engine.Trait)(trait)
+	u.Op = store.Op(r[opOffset])
+	u.Relationship.Trait = (*engine.Trait)(trait)
 	return err
 }
 

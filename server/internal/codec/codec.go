@@ -123,7 +123,8 @@ func (d *Decoder) Moment() time.Time {
 	if !d.Bool() {
 		return time.Time{}
 	}
-	seconds, nanos := d.Varint(), d.Uvarint()
+	seconds := d.Varint()
+	nanos := d.Uvarint()
 	if nanos >= uint64(time.Second) {
 		d.Fail("a timestamp has %d nanoseconds", nanos)
 		return time.Time{}

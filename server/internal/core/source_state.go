@@ -64,7 +64,8 @@ type sourceAt struct {
 
 // Sources returns the ownership at this node's head.
 func (s *Backend) Sources() (*Sources, error) {
-	known, head := s.sources.Load(), s.Replica.Head()
+	known := s.sources.Load()
+	head := s.Replica.Head()
 	if known != nil && known.Revision == head {
 		return known, nil
 	} else if head == 0 {

@@ -87,7 +87,8 @@ func (g *Gate) Waiting(yield func(engine.Object, *schema.Constraint) bool) {
 }
 
 func (g *Gate) release(w *waiting) (together, rest []engine.Relationship) {
-	together, rest = w.together, w.rest
+	together = w.together
+	rest = w.rest
 	g.held -= len(together) + len(rest)
 	*w = waiting{}
 	return together, rest

@@ -211,7 +211,8 @@ func (c *clusterCollector) ask() (*replica.Cluster, time.Duration) {
 		ctx, cancel := context.WithTimeout(context.Background(), memberWait)
 		defer cancel()
 		if found, err := c.replica.Cluster(ctx); err == nil {
-			c.last, c.asked = found, time.Now()
+			c.last = found
+			c.asked = time.Now()
 		}
 	}
 	return c.last, time.Since(c.asked)

@@ -152,7 +152,8 @@ func quantile(before, after *[timeClasses]uint64, share float64) *durationpb.Dur
 	want := uint64(math.Ceil(share * float64(all)))
 	var seen uint64
 	for class := range after {
-		if seen += after[class] - before[class]; seen >= want {
+		seen += after[class] - before[class]
+		if seen >= want {
 			bound := shortestCheck * math.Pow(longerClass, float64(class))
 			return durationpb.New(time.Duration(bound * float64(time.Second)))
 		}

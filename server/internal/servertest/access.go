@@ -34,7 +34,8 @@ func (h *Harness) CompareAccess(r *pembav1.CompareAccessRequest) (found []*pemba
 	for err == nil {
 		var m *pembav1.CompareAccessResponse
 		if m, err = stream.Recv(); err == nil {
-			found, summary = append(found, m.Differences...), m.Summary
+			found = append(found, m.Differences...)
+			summary = m.Summary
 		}
 	}
 	if summary == nil {

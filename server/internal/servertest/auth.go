@@ -57,7 +57,8 @@ func TeamKeys(t testing.TB, scopes ...string) ([]context.Context, func(*server.C
 		if err != nil {
 			t.Fatal(err)
 		}
-		callers, lines = append(callers, As(t.Context(), key)), fmt.Appendln(lines, line, words)
+		callers = append(callers, As(t.Context(), key))
+		lines = fmt.Appendln(lines, line, words)
 	}
 	file := filepath.Join(t.TempDir(), "keys")
 	if err := os.WriteFile(file, lines, 0o600); err != nil {

@@ -74,7 +74,8 @@ func FindMethod(t testing.TB, name string) protoreflect.MethodDescriptor {
 	t.Helper()
 	of, method, qualified := strings.Cut(name, ".")
 	if !qualified {
-		of, method = "", name
+		of = ""
+		method = name
 	}
 	for _, service := range Services {
 		if of != "" && string(service.Name()) != of {

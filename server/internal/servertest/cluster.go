@@ -27,7 +27,8 @@ func StartCluster(t testing.TB, members int, change func(*server.Config), config
 		if err != nil {
 			t.Fatal(err)
 		}
-		networks, join = append(networks, n), append(join, n.Address())
+		networks = append(networks, n)
+		join = append(join, n.Address())
 	}
 	var all []*Harness
 	for i, n := range networks {

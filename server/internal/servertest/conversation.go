@@ -31,7 +31,8 @@ func (c *Conversation) Number(text string) string {
 		parts := versionText.FindStringSubmatch(s)
 		i := slices.Index(c.versions, parts[2])
 		if i < 0 {
-			i, c.versions = len(c.versions), append(c.versions, parts[2])
+			i = len(c.versions)
+			c.versions = append(c.versions, parts[2])
 		}
 		return fmt.Sprintf("%sv%d", parts[1], i+1)
 	})

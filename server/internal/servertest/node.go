@@ -54,7 +54,8 @@ func StartNodeWith(t testing.TB, c replica.Config) *Node {
 	}
 	n := &Node{log: &LogBuffer{}}
 	logger := slog.New(slog.NewTextHandler(n.log, nil))
-	c.Dir, c.Logger = t.TempDir(), logger
+	c.Dir = t.TempDir()
+	c.Logger = logger
 	r, err := replica.Open(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)

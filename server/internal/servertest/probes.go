@@ -46,7 +46,8 @@ func (p RPCProbe) with(form string, fields ...string) []RPCProbe {
 // At returns p at a past revision, if it has that form.
 func (p RPCProbe) At(token string) []RPCProbe {
 	if strings.HasPrefix(p.Path, "/openfga.") {
-		p.Form, p.Header = "past revision", []string{"pemba-at", token}
+		p.Form = "past revision"
+		p.Header = []string{"pemba-at", token}
 		return []RPCProbe{p}
 	}
 	zed := `{"token": "` + token + `"}`
@@ -71,7 +72,8 @@ func (s *Crossing) Send(key string, p RPCProbe) (first string, header metadata.M
 	ctx, cancel := context.WithCancel(s.Ctx)
 	defer cancel()
 	stream := s.Begin(ctx, key, p)
-	if header, _ = stream.Header(); header != nil && strings.Contains(p.Path, "/Watch") && key == "baseline" {
+	header, _ = stream.Header()
+	if header != nil && strings.Contains(p.Path, "/Watch") && key == "baseline" {
 		return "", header, nil
 	}
 	resp := NewMessage(s, s.Methods[p.Path].Output())
@@ -102,7 +104,8 @@ func StartCrossing(t *testing.T) *Crossing {
 	s.Must("root", "/Write", in+"writes { tuple_keys { object: 'doc:1' relation: 'viewer' user: 'user:ana' } }")
 	s.Must("root", "/WriteFollowed", "follow { resource_type: 'one/doc' permission: 'view' subject_type: 'user' }")
 	s.Must("root", "/SaveAssertions", "set { name: 'set' assertions { text: 'one/doc:1#view@user:bo' expected: 1 } }")
-	start, revision := s.Head(), fmt.Sprint(uint64(s.Replica.Head()))
+	start := s.Head()
+	revision := fmt.Sprint(uint64(s.Replica.Head()))
 	s.Must("root", "/WriteRelationships", TouchText("one/doc:1#editor@user:cy"))
 	for _, path := range slices.Sorted(maps.Keys(s.Methods)) {
 		for _, n := range [][3]string{{"one/doc", "view", ""}, {"doc", "viewer", s.StoreID}} {
@@ -143,7 +146,8 @@ func (s *Crossing) addForms(p RPCProbe, past string) {
 		forms = append(forms, p.with("cursor", `"optionalCursor": `+m[1], `"optionalStartingAfterCursor": `+m[1])...)
 	}
 	for _, next := range header.Get("pemba-next") {
-		p.Form, p.Header = "cursor", []string{"pemba-limit", "1", "pemba-next", next}
+		p.Form = "cursor"
+		p.Header = []string{"pemba-limit", "1", "pemba-next", next}
 		forms = append(forms, p)
 	}
 	for _, form := range forms {

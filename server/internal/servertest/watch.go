@@ -26,7 +26,8 @@ func (h *Harness) Watched(t testing.TB, request *v1.WatchRequest, enough func([]
 		if err != nil {
 			return all, err
 		}
-		if all = append(all, resp); enough(all) {
+		all = append(all, resp)
+		if enough(all) {
 			return all, nil
 		}
 	}

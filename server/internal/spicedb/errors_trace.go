@@ -121,7 +121,8 @@ func (p *permissionsService) withCycle(ctx context.Context, a *core.ReadView, q 
 	}
 	var text strings.Builder
 	for _, set := range cycleIn(root, nil) {
-		if fmt.Fprintf(&text, "cycle_members:%q ", set); text.Len() > maxErrorTrace {
+		fmt.Fprintf(&text, "cycle_members:%q ", set)
+		if text.Len() > maxErrorTrace {
 			return err
 		}
 	}

@@ -120,7 +120,8 @@ func (b *bulk) convert(items []*v1.CheckBulkPermissionsRequestItem) error {
 					return fmt.Errorf("item %d: %w", i, err)
 				}
 				if latest == 1 {
-					known, b.groups = make(map[bulkKey]int, len(items)), slices.Grow(b.groups, len(items)-i)
+					known = make(map[bulkKey]int, len(items))
+					b.groups = slices.Grow(b.groups, len(items)-i)
 					known[b.groups[0].key] = 0
 				}
 				if latest > 0 {
@@ -131,7 +132,8 @@ func (b *bulk) convert(items []*v1.CheckBulkPermissionsRequestItem) error {
 			latest = at
 		}
 		g := &b.groups[latest]
-		b.items[g.last].next, g.last = i, i
+		b.items[g.last].next = i
+		g.last = i
 	}
 	return nil
 }
@@ -177,7 +179,8 @@ func (b *bulk) answerGroup(ctx context.Context, a *core.ReadView, g *bulkGroup) 
 	checker := a.Engine.Checker(ctx, g.key.subject)
 	defer checker.Release()
 	for i := g.first; ; i = b.items[i].next {
-		if b.begun++; b.begun%bulkPause == 0 {
+		b.begun++
+		if b.begun%bulkPause == 0 {
 			if err := a.Engine.Pause(ctx); err != nil {
 				return err
 			}
@@ -265,7 +268,8 @@ func (b *bulk) explainItem(ctx context.Context, a *core.ReadView, checker *engin
 	}
 	b.left -= answer.Reads
 	trace.SchemaUsed = b.source
-	if b.schema += len(trace.SchemaUsed); b.schema > len(trace.SchemaUsed) && b.schema > maxTracedSchemas {
+	b.schema += len(trace.SchemaUsed)
+	if b.schema > len(trace.SchemaUsed) && b.schema > maxTracedSchemas {
 		trace.SchemaUsed = "" // the same as in the first trace
 	}
 	return answer, trace, nil

@@ -147,7 +147,8 @@ func (p *permissionsService) lookUpSubjects(ctx context.Context, r *v1.LookupSub
 	}
 	ctx, end := l.checking(ctx)
 	defer end()
-	concrete, at := uint32(0), &lookedUp{a.Token(), cursors}
+	concrete := uint32(0)
+	at := &lookedUp{a.Token(), cursors}
 	for subject, err := range found.WithPrefixes(prefix.Stored()...).Results(ctx, &a.Engine, after) {
 		if err != nil {
 			return err
@@ -165,7 +166,8 @@ func (p *permissionsService) lookUpSubjects(ctx context.Context, r *v1.LookupSub
 		if wildcard {
 			continue
 		}
-		if concrete++; concrete == r.OptionalConcreteLimit {
+		concrete++
+		if concrete == r.OptionalConcreteLimit {
 			return nil
 		}
 	}

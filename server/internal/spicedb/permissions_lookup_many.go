@@ -58,7 +58,8 @@ func fromFoundSubjects(found []engine.SubjectResult) []*pembav1.FoundSubject {
 	if len(found) == 0 {
 		return nil
 	}
-	all, list := make([]pembav1.FoundSubject, len(found)), make([]*pembav1.FoundSubject, len(found))
+	all := make([]pembav1.FoundSubject, len(found))
+	list := make([]*pembav1.FoundSubject, len(found))
 	for i := range found {
 		one := &all[i]
 		one.Id, one.Permissionship, one.PartialCaveatInfo = found[i].ID, wire.FromFoundState(found[i].State), wire.FromMissing(found[i].Missing)
@@ -78,7 +79,8 @@ type gathered[R any] struct {
 
 func (g *gathered[R]) add(found R, at *lookedUp) error {
 	if len(g.found) == 0 {
-		g.first, g.at = time.Now(), at
+		g.first = time.Now()
+		g.at = at
 	}
 	g.found = append(g.found, found)
 	if len(g.found) < mostFound && time.Since(g.first) < longestWait {

@@ -37,7 +37,8 @@ func (s *API) newSearch(a *core.ReadView, limit uint32, question func(id string)
 	l := &search{API: s, asked: a, limit: limit, question: question, begun: time.Now()}
 	a.Engine.Cost = &l.cost
 	// count enforces the limit, with an error that suggests pagination.
-	if l.most = a.Engine.Limits.Candidates; l.most <= 0 {
+	l.most = a.Engine.Limits.Candidates
+	if l.most <= 0 {
 		l.most = defaultResults
 	}
 	a.Engine.Limits.Candidates = engine.MostSets

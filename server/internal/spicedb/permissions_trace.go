@@ -115,7 +115,8 @@ func (t *tracer) set(s *engine.Step) *v1.CheckDebugTrace {
 	} else {
 		out.TraceOperationId = t.id(s)
 		sub := &v1.CheckDebugTrace_SubProblems{}
-		if t.steps(out, sub, s.Steps); len(sub.Traces) > 0 {
+		t.steps(out, sub, s.Steps)
+		if len(sub.Traces) > 0 {
 			out.Resolution = &v1.CheckDebugTrace_SubProblems_{SubProblems: sub}
 		}
 	}

@@ -97,7 +97,8 @@ const maxSetRows = 100_000
 // LookupPermissionSets lists rows of one revision. Callers call again with the cursor of
 // the last row, until nothing comes.
 func (s *materializeService) LookupPermissionSets(r *materialize.LookupPermissionSetsRequest, out grpc.ServerStreamingServer[materialize.LookupPermissionSetsResponse]) error {
-	cursor, limit := r.OptionalStartingAfterCursor, r.Limit
+	cursor := r.OptionalStartingAfterCursor
+	limit := r.Limit
 	if cursor != nil {
 		if limit != 0 && limit != cursor.Limit {
 			return wire.Invalid("the cursor was issued with the limit %d, not %d", cursor.Limit, limit)
@@ -200,7 +201,9 @@ func compareSetChanges(a, b *materialize.PermissionSetChange) int {
 }
 
 func namesOf(c *materialize.PermissionSetChange) []string {
-	p, s, m := c.ParentSet, c.GetChildSet(), c.GetChildMember()
+	p := c.ParentSet
+	s := c.GetChildSet()
+	m := c.GetChildMember()
 	return []string{
 		p.ObjectType, p.ObjectId, p.PermissionOrRelation,
 		s.GetObjectType(), s.GetObjectId(), s.GetPermissionOrRelation(), m.GetObjectType(), m.GetObjectId(),
@@ -260,7 +263,8 @@ func (c *completions) due(step *permsets.Step, changes int, pause time.Duration)
 		c.owed = true
 		return false
 	}
-	c.told, c.owed = time.Now(), false
+	c.told = time.Now()
+	c.owed = false
 	return true
 }
 
@@ -326,7 +330,8 @@ func certainChanges(ctx context.Context, step *permsets.Step, token *v1.ZedToken
 	var out []*materialize.PermissionSetChange
 	excepted := map[engine.SetRef]bool{} // sets whose wildcards may have other exceptions
 	for row, c := range step.Changes.Members {
-		had, has := c.Had && c.Before == engine.Yes, c.Has && c.After == engine.Yes
+		had := c.Had && c.Before == engine.Yes
+		has := c.Has && c.After == engine.Yes
 		switch {
 		case row.Member.ID == engine.Wildcard, c.Had && !had, c.Has && !has:
 			excepted[row.Set] = true

@@ -302,7 +302,8 @@ func responses(view *permsets.View, step *permsets.Step) func(func(*pembav1.Watc
 		var rows []*pembav1.PermissionSetRow
 		rebuild := ""
 		if step != nil {
-			rows, rebuild = plainRows(view, fromChanges(&step.Changes)), string(step.Rebuild)
+			rows = plainRows(view, fromChanges(&step.Changes))
+			rebuild = string(step.Rebuild)
 		}
 		for {
 			part := rows[:min(len(rows), rowsOfMessage)]

@@ -40,7 +40,8 @@ func (r *repeatable) received(message []*v1.Relationship) {
 		return
 	}
 	r.message = nil
-	if r.messages++; r.messages == 1 {
+	r.messages++
+	if r.messages == 1 {
 		r.message = message
 	}
 }

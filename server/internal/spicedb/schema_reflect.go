@@ -79,7 +79,8 @@ func (s schemaFilters) selectCaveat(name string) bool {
 
 func (s schemaFilters) selectMember(r *schema.Relation) bool {
 	return s.match(func(f *v1.ReflectionSchemaFilter) bool {
-		wanted, other := f.GetOptionalRelationNameFilter(), f.GetOptionalPermissionNameFilter()
+		wanted := f.GetOptionalRelationNameFilter()
+		other := f.GetOptionalPermissionNameFilter()
 		if r.IsPermission() {
 			wanted, other = other, wanted
 		}

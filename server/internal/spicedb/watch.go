@@ -307,12 +307,14 @@ func (w *watcher) sendUpdates(ctx context.Context, record *store.RecordReader) e
 			if err := w.sendWithMetadata(&v1.WatchResponse{Updates: part}, record); err != nil {
 				return err
 			}
-			part, size = nil, 0
+			part = nil
+			size = 0
 			if err := w.awaitTurn(ctx); err != nil {
 				return err
 			}
 		}
-		part, size = append(part, u), size+n
+		part = append(part, u)
+		size = size + n
 	}
 	if len(part) == 0 {
 		return nil

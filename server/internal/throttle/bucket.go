@@ -43,6 +43,7 @@ func (b *Bucket) Refund(units int) {
 
 func (b *Bucket) refill(now time.Time, rate float64) {
 	if now.After(b.at) {
-		b.used, b.at = max(b.used-now.Sub(b.at).Seconds()*rate, 0), now
+		b.used = max(b.used-now.Sub(b.at).Seconds()*rate, 0)
+		b.at = now
 	}
 }

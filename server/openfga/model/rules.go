@@ -229,7 +229,8 @@ func (r *rules) checkCycle(s set, open map[set]bool) error {
 func (r *rules) entered() map[set]bool {
 	e := &entries{rules: r, found: map[set]bool{}}
 	for before := -1; len(e.found) > before; {
-		before, e.visited = len(e.found), map[set]bool{}
+		before = len(e.found)
+		e.visited = map[set]bool{}
 		for _, s := range r.sets {
 			e.enters(s)
 		}

@@ -86,7 +86,9 @@ func referenceText(typeName, relation string, wildcard bool, condition string) s
 func (m *Model) Retell(s *engine.Step, contextual []engine.Relationship) {
 	if len(s.Steps) == 1 && s.Kind == engine.StepSet && s.Steps[0].Relation == s.Relation+directMark {
 		only := s.Steps[0] // a relation that is nothing but […] needs one step, not two
-		s.Steps, s.LeftOut, s.Reason = only.Steps, only.LeftOut, only.Reason
+		s.Steps = only.Steps
+		s.LeftOut = only.LeftOut
+		s.Reason = only.Reason
 	}
 	s.Resource.Type, s.Reason = m.prefix.Type(s.Resource.Type), m.prefix.Reword(s.Reason)
 	if s.Kind == engine.StepSet {

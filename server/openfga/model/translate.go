@@ -69,7 +69,8 @@ func subjects(references []*fga.RelationReference, prefix Prefix) (out []*syntax
 				subject.Caveat = new(ident(condition))
 			}
 			if text := referenceText(a.GetType(), a.GetRelation(), subject.Wildcard, condition); !seen[text] {
-				seen[text], out = true, append(out, subject)
+				seen[text] = true
+				out = append(out, subject)
 			}
 		}
 	}

@@ -79,7 +79,8 @@ func NewRecoveryCodes() (codes, hashes []string) {
 
 // Recovery returns the index of a recovery code's hash; -1: the code is wrong.
 func Recovery(code string, hashes []string) int {
-	mine, found := []byte(hash(compact(code))), -1
+	mine := []byte(hash(compact(code)))
+	found := -1
 	for i, kept := range hashes {
 		if subtle.ConstantTimeCompare([]byte(kept), mine) == 1 {
 			found = i

@@ -33,8 +33,10 @@ func (p *Provider) describe(w http.ResponseWriter, r *http.Request) {
 	d.ResponseTypesSupported, d.ResponseModesSupported = []string{string(oidc.ResponseTypeCode)}, responseModes()
 	d.GrantTypesSupported = []oidc.GrantType{oidc.GrantTypeCode, oidc.GrantTypeRefreshToken}
 	d.ACRValuesSupported = []string{oneFactor, twoFactors}
-	d.IntrospectionEndpointAuthSigningAlgValuesSupported, d.RevocationEndpointAuthSigningAlgValuesSupported = nil, nil
-	d.BackChannelLogoutSupported, d.BackChannelLogoutSessionSupported = true, true
+	d.IntrospectionEndpointAuthSigningAlgValuesSupported = nil
+	d.RevocationEndpointAuthSigningAlgValuesSupported = nil
+	d.BackChannelLogoutSupported = true
+	d.BackChannelLogoutSessionSupported = true
 	writeJSON(w, http.StatusOK, description{d, true, []string{oidc.PromptNone, oidc.PromptLogin, oidc.PromptConsent, oidc.PromptSelectAccount}})
 }
 

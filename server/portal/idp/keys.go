@@ -126,7 +126,8 @@ func (a *signingKeys) advance(of jose.SignatureAlgorithm, now, confirmed time.Ti
 		err = add(later(last.Add(keyTime), now.Add(keyNotice)))
 	}
 	for a.retired(0, confirmed, hintTime) {
-		a.Keys, changed = slices.Delete(a.Keys, 0, 1), true
+		a.Keys = slices.Delete(a.Keys, 0, 1)
+		changed = true
 	}
 	return changed, err
 }

@@ -179,7 +179,11 @@ func (p *Provider) enter(w http.ResponseWriter, r *http.Request, request *authRe
 	}
 	code := rand.Text() + rand.Text()
 	if err == nil {
-		request.User, request.Session, request.SignedIn, request.Methods, request.Complete = caller.User, caller.Session, since, caller.Methods, true
+		request.User = caller.User
+		request.Session = caller.Session
+		request.SignedIn = since
+		request.Methods = caller.Methods
+		request.Complete = true
 		err = p.store.keepRequest(ctx, request)
 	}
 	if err == nil {

@@ -129,7 +129,8 @@ func (s *storage) CreateAccessAndRefreshTokens(ctx context.Context, r op.TokenRe
 		name = r.name
 		secret, err = s.renew(ctx, r)
 	case *authRequest:
-		name, secret = familyOf(r.User, r.code), rand.Text()+rand.Text()
+		name = familyOf(r.User, r.code)
+		secret = rand.Text() + rand.Text()
 		err = s.vault.Put(ctx, name, family{
 			User: r.User, Client: r.Client, Session: r.Session, Company: client.Company, Scopes: r.Scopes, Methods: r.Methods,
 			SignedIn: r.SignedIn, Begun: s.now(), Newest: hashed(secret),

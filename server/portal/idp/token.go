@@ -237,8 +237,12 @@ func (p *Provider) introspect(w http.ResponseWriter, r *http.Request) {
 			describe(&info, e, scopes(claims))
 			said.SetUserInfo(&info)
 			said.Active, said.ClientID, said.Scope, said.TokenType = true, clientID, scopes(claims), oidc.BearerToken
-			said.Issuer, said.Audience, said.JWTID = claims.Issuer, claims.Audience, claims.JWTID
-			said.Expiration, said.IssuedAt, said.NotBefore = claims.Expiration, claims.IssuedAt, claims.NotBefore
+			said.Issuer = claims.Issuer
+			said.Audience = claims.Audience
+			said.JWTID = claims.JWTID
+			said.Expiration = claims.Expiration
+			said.IssuedAt = claims.IssuedAt
+			said.NotBefore = claims.NotBefore
 		}
 	}
 	writeJSON(w, http.StatusOK, said)

@@ -35,7 +35,8 @@ func ascii(text string) bool {
 // a domain. So it is the host name if that has a domain, and otherwise the domain of the
 // sender's address.
 func helloName(host, domain string) string {
-	if host = strings.Trim(host, "."); strings.Contains(host, ".") {
+	host = strings.Trim(host, ".")
+	if strings.Contains(host, ".") {
 		return host
 	}
 	return domain

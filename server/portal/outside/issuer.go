@@ -22,7 +22,8 @@ var guid = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{1
 // the slash at the end of Auth0's issuer, and Microsoft Entra ID may be entered with the
 // name of an organisation but answers with its id.
 func Names(issuer, said string) bool {
-	a, b := strings.Split(strings.TrimSuffix(issuer, "/"), "/"), strings.Split(strings.TrimSuffix(said, "/"), "/")
+	a := strings.Split(strings.TrimSuffix(issuer, "/"), "/")
+	b := strings.Split(strings.TrimSuffix(said, "/"), "/")
 	if len(a) != len(b) {
 		return false
 	}

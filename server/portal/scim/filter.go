@@ -135,7 +135,8 @@ func (s *scanner) unit() (*filter, error) {
 
 // inner parses a filter in parentheses or brackets, up to the closing one.
 func (s *scanner) inner(end string) (*filter, error) {
-	if s.depth++; s.depth > maxDepth {
+	s.depth++
+	if s.depth > maxDepth {
 		return nil, s.fail("parentheses are nested more than %d levels deep", maxDepth)
 	}
 	f, err := s.or()
@@ -297,7 +298,8 @@ func compare(operator string, has, want any, exact bool) bool {
 		}
 	}
 	if !exact {
-		a, b = strings.ToLower(a), strings.ToLower(b)
+		a = strings.ToLower(a)
+		b = strings.ToLower(b)
 	}
 	switch operator {
 	case "co":

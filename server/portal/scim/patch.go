@@ -40,7 +40,8 @@ func (step *operation) read(item any) error {
 	if err != nil {
 		return err
 	}
-	if step.name = strings.ToLower(name); step.name != "add" && step.name != "replace" && step.name != "remove" {
+	step.name = strings.ToLower(name)
+	if step.name != "add" && step.name != "replace" && step.name != "remove" {
 		return &fault{http.StatusBadRequest, "invalidSyntax", "op: must be add, replace or remove"}
 	}
 	if step.path, err = fields.text("path"); err != nil {
@@ -119,7 +120,8 @@ func (a attributes) apply(step operation) error {
 	var first error
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		part := step
-		part.path, part.value = strings.TrimPrefix(step.path+":"+name, ":"), fields[name]
+		part.path = strings.TrimPrefix(step.path+":"+name, ":")
+		part.value = fields[name]
 		first = cmp.Or(first, a.apply(part))
 	}
 	return first
@@ -133,7 +135,8 @@ func (a attributes) change(name string, p path, value any) error {
 			inner = attributes{}
 			a[enterprise] = inner
 		}
-		a, p.extension = inner, false
+		a = inner
+		p.extension = false
 	}
 	switch {
 	case p.where != nil:
@@ -216,7 +219,8 @@ func valuesIn(a attributes, attribute string) map[any]bool {
 // it adds an item that matches, because directories set emails[type eq "work"].value even
 // for users without such an address.
 func (a attributes) changeWhere(name string, p path, value any) error {
-	all, met := slices.Clone(a.values(p.attribute)), false
+	all := slices.Clone(a.values(p.attribute))
+	met := false
 	meets := func(v any) bool {
 		inner, ok := v.(attributes)
 		return ok && p.where.holds(inner)

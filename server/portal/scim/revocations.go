@@ -119,7 +119,8 @@ func removedMembers(g *portal.RosterGroup, a attributes) map[string]bool {
 	if a["members"] == nil || checkMembers(a["members"]) != nil {
 		return nil
 	}
-	listed, out := valuesIn(a, "members"), map[string]bool{}
+	listed := valuesIn(a, "members")
+	out := map[string]bool{}
 	for _, m := range g.Members {
 		if !listed[m.ID] {
 			out[m.ID] = true

@@ -107,7 +107,8 @@ func takeUser(u *portal.RosterUser, a attributes) error {
 	}
 	var problems []error
 	take := func(field *string, value string, err error) {
-		if problems = append(problems, err); err == nil {
+		problems = append(problems, err)
+		if err == nil {
 			*field = value
 		}
 	}
@@ -134,9 +135,11 @@ func takeUser(u *portal.RosterUser, a attributes) error {
 // is the primary address, else the work address, else the first one. If there is none,
 // the userName must be an address.
 func addressOf(a attributes, userName string) (string, error) {
-	best, found := 0, ""
+	best := 0
+	found := ""
 	for _, v := range a.values("emails") {
-		weight, address := 1, v
+		weight := 1
+		address := v
 		if inner, ok := v.(attributes); ok {
 			address = inner["value"]
 			if is, _ := truth(inner["primary"]); is {
@@ -150,7 +153,8 @@ func addressOf(a attributes, userName string) (string, error) {
 			return "", invalidValue("emails: an address must be a string")
 		}
 		if strings.TrimSpace(text) != "" && weight > best {
-			best, found = weight, strings.TrimSpace(text)
+			best = weight
+			found = strings.TrimSpace(text)
 		}
 	}
 	if found != "" {
@@ -186,10 +190,13 @@ func takeName(u *portal.RosterUser, a attributes) error {
 			return err
 		}
 	}
-	if whole = strings.TrimSpace(strings.TrimSuffix(whole, u.Surname)); whole == "" {
-		whole, u.Surname = u.Surname, ""
+	whole = strings.TrimSpace(strings.TrimSuffix(whole, u.Surname))
+	if whole == "" {
+		whole = u.Surname
+		u.Surname = ""
 	}
-	if u.GivenName = whole; whole == "" {
+	u.GivenName = whole
+	if whole == "" {
 		u.GivenName, _, _ = strings.Cut(u.UserName, "@")
 	}
 	return nil
@@ -211,8 +218,10 @@ func takeManager(u *portal.RosterUser, a attributes) error {
 			return invalidValue("manager: its value is not the id of a user")
 		}
 	}
-	u.Manager, u.ManagerEmail = "", ""
-	if text = strings.TrimSpace(text); strings.Contains(text, "@") {
+	u.Manager = ""
+	u.ManagerEmail = ""
+	text = strings.TrimSpace(text)
+	if strings.Contains(text, "@") {
 		u.ManagerEmail = text
 	} else {
 		u.Manager = text

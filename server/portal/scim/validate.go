@@ -109,10 +109,12 @@ func (a attributes) checkNames(critical string) error {
 // resembles reports whether two names differ by at most two adjacent characters.
 func resembles(a, b string) bool {
 	for a != "" && b != "" && a[0] == b[0] {
-		a, b = a[1:], b[1:]
+		a = a[1:]
+		b = b[1:]
 	}
 	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
-		a, b = a[:len(a)-1], b[:len(b)-1]
+		a = a[:len(a)-1]
+		b = b[:len(b)-1]
 	}
 	return len(a) <= 2 && len(b) <= 2
 }

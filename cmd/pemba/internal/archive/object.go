@@ -56,7 +56,8 @@ func (o object) name() string {
 }
 
 func parseObject(dir, name string) (object, bool) {
-	o, second := object{dir: dir}, int64(0)
+	o := object{dir: dir}
+	second := int64(0)
 	_, err := fmt.Sscanf(name, nameFormat, &o.Revision, &second, &o.Millis, &o.Hash[0], &o.Hash[1], &o.ending)
 	if dir == fullDir {
 		o.taken = time.UnixMilli(second)

@@ -47,7 +47,8 @@ func (s *PredecessorSearch) Find(ctx context.Context) (found []Predecessor, err 
 				continue
 			}
 		}
-		cluster, end := clusterOf(history), furthest(markers...)
+		cluster := clusterOf(history)
+		end := furthest(markers...)
 		if first, seen := s.first[history]; seen {
 			running[cluster] = running[cluster] || end.until().After(first.until())
 		} else if len(markers) > 0 {
@@ -58,7 +59,8 @@ func (s *PredecessorSearch) Find(ctx context.Context) (found []Predecessor, err 
 	}
 	for _, p := range all {
 		cluster := clusterOf(p.History)
-		if p.Named = slices.Contains(names[cluster], s.Name); p.Named || (len(names[cluster]) == 0 && !running[cluster]) {
+		p.Named = slices.Contains(names[cluster], s.Name)
+		if p.Named || (len(names[cluster]) == 0 && !running[cluster]) {
 			found = append(found, p)
 		}
 	}

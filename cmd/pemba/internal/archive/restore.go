@@ -106,7 +106,8 @@ func (c *Catalog) Verify(ctx context.Context, into *store.Store, key backup.Key)
 			if i+1 < len(c.fulls) {
 				err = fmt.Errorf("revisions %d to %d were %w: %w", max(full.Revision, r.Revision), c.fulls[i+1].Revision, ErrUnverified, err)
 			}
-			faults, err = append(faults, err), nil
+			faults = append(faults, err)
+			err = nil
 		}
 		if e, ok := errors.AsType[*Error](err); ok && e.Last.Revision > 0 && i+1 < len(c.fulls) {
 			// The usual advice, to restore e.Last, would discard the later revisions.
@@ -169,7 +170,8 @@ func (r *replay) open(ctx context.Context, o object) (*transfer, error) {
 
 func (t *transfer) Read(p []byte) (int, error) {
 	n, err := t.ReadCloser.Read(p)
-	if t.left -= int64(n); err == io.EOF && t.left > 0 {
+	t.left -= int64(n)
+	if err == io.EOF && t.left > 0 {
 		err = fmt.Errorf("the download of %s ended %d bytes early", t.name, t.left)
 	}
 	if err != nil && err != io.EOF {
@@ -264,7 +266,8 @@ func (r *replay) apply(d download) error {
 		}
 		return r.next.Revision == 0
 	})
-	r.Point, r.written = cmp.Or(last, r.Point), header.Written
+	r.Point = cmp.Or(last, r.Point)
+	r.written = header.Written
 	if err == nil && r.next.Revision == 0 && r.Point != d.Point {
 		err = fmt.Errorf("it ends with revision %d", r.Revision)
 	}
@@ -300,7 +303,8 @@ func (d download) readers(key backup.Key) (header Header, deltas [2]io.Reader, e
 func (r *replay) downloads(ctx context.Context) iter.Seq[download] {
 	continues := func(o object, rev store.Revision) bool { return o.from <= rev && rev < o.Revision }
 	return func(yield func(download) bool) {
-		segments, ready := r.catalog.segments, map[int]*download{}
+		segments := r.catalog.segments
+		ready := map[int]*download{}
 		for i, o := range segments {
 			if r.reached() || ctx.Err() != nil {
 				return

@@ -123,7 +123,8 @@ func (s *Shipper) Close() {
 
 func (s *Shipper) runChanges(ctx context.Context) {
 	for {
-		began, pause := time.Now(), min(s.Interval, leaderPoll)
+		began := time.Now()
+		pause := min(s.Interval, leaderPoll)
 		if s.replica.Leading() {
 			s.setActive(true)
 		}
@@ -170,7 +171,8 @@ func (s *Shipper) runFull(ctx context.Context) {
 		began := time.Now()
 		pause = min(auditIntervals*s.Interval, s.FullEvery)
 		err := s.maintain(ctx)
-		if s.report(ctx, fullTask, err); err != nil {
+		s.report(ctx, fullTask, err)
+		if err != nil {
 			pause = max(s.Interval, 4*time.Since(began)) // limits the load of attempts that fail late
 		}
 	}

@@ -149,7 +149,8 @@ func (s *Shipper) mark(ctx context.Context, m marker, began time.Time) (err erro
 	}
 	s.tail.written, s.tail.marked, s.tail.markedAt = s.tail.attempted, began, m.Point
 	s.update(func() {
-		if s.status.LastChanges = s.Now(); m.Confirmed != 0 && s.chain.restorable {
+		s.status.LastChanges = s.Now()
+		if m.Confirmed != 0 && s.chain.restorable {
 			s.safe = began
 		}
 	})

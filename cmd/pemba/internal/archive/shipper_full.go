@@ -73,7 +73,8 @@ func (s *Shipper) maintain(ctx context.Context) error {
 
 func (s *Shipper) noteBase(c *chain, base *object) {
 	s.update(func() {
-		if c.restorable = base != nil; c.restorable {
+		c.restorable = base != nil
+		if c.restorable {
 			s.status.LastFull = base.taken
 		}
 	})
@@ -82,10 +83,12 @@ func (s *Shipper) noteBase(c *chain, base *object) {
 // baseOf returns the newest full backup and the size of the segments after it, or nil if they do
 // not reach the end of the chain with the current key.
 func (s *Shipper) baseOf(ctx context.Context, c chain) (base *object, replay int64, err error) {
-	ending, latest := endingFor(s.Key), s.Now().Add(clockTolerance)
+	ending := endingFor(s.Key)
+	latest := s.Now().Add(clockTolerance)
 	unusable := func(o object) bool { return o.ending != ending || o.bytes == 0 || o.taken.After(latest) }
 	fulls, err := listObjects(ctx, s.To, c.history, fullDir, 0)
-	if fulls = slices.DeleteFunc(fulls, unusable); err != nil || len(fulls) == 0 {
+	fulls = slices.DeleteFunc(fulls, unusable)
+	if err != nil || len(fulls) == 0 {
 		return nil, 0, err
 	}
 	base = &fulls[len(fulls)-1]
@@ -103,7 +106,8 @@ func (s *Shipper) baseOf(ctx context.Context, c chain) (base *object, replay int
 	a.segments += len(segments)
 	segments = slices.DeleteFunc(segments, unusable)
 	a.end = reach(a.end, segments)
-	if a.gap = a.end.Revision < c.end.Revision; a.gap {
+	a.gap = a.end.Revision < c.end.Revision
+	if a.gap {
 		return nil, 0, nil
 	}
 	for _, o := range segments {
@@ -125,7 +129,9 @@ func (s *Shipper) takeFull(ctx context.Context, history string) (object, error) 
 		return object{}, err
 	}
 	o := object{Point: image.Point, dir: fullDir, taken: s.Now(), ending: endingFor(s.Key)}
-	name, header, sum := path.Join(history, o.name()), s.header(o), sha256.New()
+	name := path.Join(history, o.name())
+	header := s.header(o)
+	sum := sha256.New()
 	err = s.stream(ctx, name, func(w io.Writer) error {
 		defer image.Close()
 		return pack(io.MultiWriter(w, sum), s.Key, header, func(w io.Writer) error { return image.Write(ctx, w) })
@@ -157,7 +163,8 @@ func (s *Shipper) prune(ctx context.Context, history string, verified object) er
 	if err != nil || len(fulls) == 0 {
 		return err
 	}
-	keep, now := int((s.Retention-1)/s.FullEvery)+2, s.Now()
+	keep := int((s.Retention-1)/s.FullEvery) + 2
+	now := s.Now()
 	oldest := fulls[0]
 	for _, o := range fulls[:max(len(fulls)-keep+1, 0)] {
 		if o.taken.After(now.Add(clockTolerance)) {

@@ -70,7 +70,8 @@ func (s *Shipper) resume(ctx context.Context, source store.Shipping) error {
 		return err
 	}
 	confirmed := s.confirm(ctx) // after reading the markers, so that none of this cluster is ahead
-	history, after := "", store.Point{}
+	history := ""
+	after := store.Point{}
 	for name, markers := range branches {
 		found, err := compare(source, markers)
 		if err != nil {
@@ -78,7 +79,8 @@ func (s *Shipper) resume(ctx context.Context, source store.Shipping) error {
 		}
 		top := furthest(markers...)
 		if (found == agrees && top.Revision > after.Revision) || (found == unknown && len(branches) == 1) {
-			history, after = name, top.Point
+			history = name
+			after = top.Point
 		}
 	}
 	switch {
@@ -107,7 +109,8 @@ func (s *Shipper) survey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	seen, covered := map[uint32]bool{}, false
+	seen := map[uint32]bool{}
+	covered := false
 	for name, markers := range branches {
 		found, err := compare(source, markers)
 		if err != nil {

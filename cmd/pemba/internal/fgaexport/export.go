@@ -41,7 +41,8 @@ func (e *Export) Write(ctx context.Context, to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	e.ModelID, source.Id = source.Id, ""
+	e.ModelID = source.Id
+	source.Id = ""
 	compiled, err := model.Compile(source, "~:", caveat.NewOpenFGA(uint64(openfga.Limits{}.WithDefaults().ConditionCost)))
 	if err != nil {
 		return fmt.Errorf("model %s: %w", e.ModelID, err)
@@ -106,7 +107,8 @@ func (e *Export) writeTuples(ctx context.Context, w io.Writer, m *model.Model) e
 				return err
 			}
 		}
-		if r.ContinuationToken = page.GetContinuationToken(); r.ContinuationToken == "" {
+		r.ContinuationToken = page.GetContinuationToken()
+		if r.ContinuationToken == "" {
 			return nil
 		}
 	}

@@ -230,7 +230,8 @@ func importSpiceDB(ctx context.Context, a *cli.App, source *spicedb.Source, f sp
 
 // moveSpiceDB copies, verifies and follows, in either direction.
 func moveSpiceDB(ctx context.Context, a *cli.App, cl *cli.Client, m *spicedb.Import, f migrationFlags, reporter *migrationReporter) error {
-	m.Reporter, m.Forever = reporter, f.follow
+	m.Reporter = reporter
+	m.Forever = f.follow
 	m.Explain = func(ctx context.Context, q *v1.CheckPermissionRequest) string {
 		return querycmd.ExplanationText(querycmd.Explain(ctx, cl, querycmd.Question{Resource: cli.ObjectOf(q.Resource), Permission: q.Permission, Subject: cli.SubjectOf(q.Subject)}, "", q.Context))
 	}
@@ -277,10 +278,13 @@ func copySpiceDB(ctx context.Context, a *cli.App, m *spicedb.Import, complete bo
 		}
 		reporter.finish()
 	}
-	verdict, cell := verdictText(done.Verification, plural.Count(done.Relationships, "relationship")), verdictCell(done.Verification)
-	if done.Quarantined = m.Quarantined(); done.Quarantined > 0 {
+	verdict := verdictText(done.Verification, plural.Count(done.Relationships, "relationship"))
+	cell := verdictCell(done.Verification)
+	done.Quarantined = m.Quarantined()
+	if done.Quarantined > 0 {
 		verdict = strings.NewReplacer("verified:", "otherwise equal:", "the source had no answer", "one side had no answer").Replace(verdict)
-		verdict, cell = fmt.Sprintf("INCOMPLETE: %s quarantined; %s", plural.Count(done.Quarantined, "relationship"), verdict), "different"
+		verdict = fmt.Sprintf("INCOMPLETE: %s quarantined; %s", plural.Count(done.Quarantined, "relationship"), verdict)
+		cell = "different"
 	}
 	if m.Back {
 		verdict = strings.NewReplacer(" only in Pemba", " only in SpiceDB", ", Pemba says ", ", SpiceDB says ").Replace(verdict)

@@ -56,7 +56,9 @@ func openBucket(location string) (Store, error) {
 
 // credentialsFrom has no fallback to a metadata service: the operator must ask for that.
 func credentialsFrom(source string) (*credentials.Credentials, error) {
-	id, secret, file := os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY"), os.Getenv("AWS_SHARED_CREDENTIALS_FILE")
+	id := os.Getenv("AWS_ACCESS_KEY_ID")
+	secret := os.Getenv("AWS_SECRET_ACCESS_KEY")
+	file := os.Getenv("AWS_SHARED_CREDENTIALS_FILE")
 	switch {
 	case source == "role":
 		return credentials.NewIAM(""), nil

@@ -78,7 +78,8 @@ func (d *download) connect(ctx context.Context, progress func()) error {
 	}
 	switch d.body = body; {
 	case d.offset == 0:
-		d.etag, d.size = info.ETag, info.Size
+		d.etag = info.ETag
+		d.size = info.Size
 	case info.ETag != d.etag:
 		err = errReplaced
 	case header.Get("Content-Range") == "": // a proxy ignored the range

@@ -82,7 +82,8 @@ func (b *bucket) putParts(ctx context.Context, key, id string, data []byte, rest
 		if err != nil {
 			return err
 		}
-		parts, size = append(parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag}), size+part.Size
+		parts = append(parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag})
+		size = size + part.Size
 	}
 	return b.retry(ctx, key, completeTime, func(ctx context.Context, _ func()) error {
 		_, err := b.client.CompleteMultipartUpload(ctx, b.name, key, id, parts, minio.PutObjectOptions{})

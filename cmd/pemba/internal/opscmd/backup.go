@@ -107,10 +107,12 @@ func writeBackup(ctx context.Context, a *cli.App, cl *cli.Client, f io.Writer, a
 	if err != nil {
 		return backupJSON{}, err
 	}
-	at, stores := cmp.Or(at, page.GetReadAt().GetToken()), len(page.GetDocuments()) > 0
+	at = cmp.Or(at, page.GetReadAt().GetToken())
+	stores := len(page.GetDocuments()) > 0
 	stored, err := cl.SchemaText(ctx, at)
 	if stores && cli.IsCode(err, codes.NotFound) { // stores need no schema
-		stored, err = cli.StoredSchema{ReadAt: at}, nil
+		stored = cli.StoredSchema{ReadAt: at}
+		err = nil
 	}
 	if err != nil {
 		return backupJSON{}, err
@@ -128,7 +130,8 @@ func writeBackup(ctx context.Context, a *cli.App, cl *cli.Client, f io.Writer, a
 	if err != nil {
 		return backupJSON{}, err
 	}
-	head.Cluster, head.Epoch = status.GetCluster(), status.GetEpoch()
+	head.Cluster = status.GetCluster()
+	head.Epoch = status.GetEpoch()
 	bar := a.Progress(-1, "exporting")
 	defer bar.Finish()
 	w := backup.NewWriter(f)

@@ -35,7 +35,8 @@ type backupOpener func(work func() (string, error)) (*backupSource, error)
 
 // newBackupOpener checks the arguments of a restore before the target is touched.
 func newBackupOpener(a *cli.App, c *cobra.Command, name string, key backup.Key, f pointFlags) (backupOpener, error) {
-	ctx, targeted := c.Context(), f.at != ""
+	ctx := c.Context()
+	targeted := f.at != ""
 	open := func(dir string) (*backupSource, error) { return spoolBackup(ctx, a, name, dir, key) }
 	switch {
 	case isLocation(name):

@@ -129,7 +129,8 @@ func (s *backupSchedule) note(began time.Time, every time.Duration, failed error
 	} else {
 		s.status.LastFull = said.LastRun
 	}
-	said.LastSuccess, said.Failures = s.status.LastFull, s.status.Failures
+	said.LastSuccess = s.status.LastFull
+	said.Failures = s.status.Failures
 	s.mu.Unlock()
 	if err := backup.WriteSchedule(s.dir, said); err != nil {
 		s.log.Warn("cannot save the schedule state", "error", err)

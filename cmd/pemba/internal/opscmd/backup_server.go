@@ -143,7 +143,8 @@ func verifyThere(ctx context.Context, a *cli.App, cl *cli.Client, names []string
 		text := fmt.Sprintf("%s holds %s and %s", name, plural.Count(int(d.Relationships), "relationship"), plural.Count(int(d.Documents), "document"))
 		switch {
 		case d.Error != "":
-			bad, text = true, name+": "+d.Error
+			bad = true
+			text = name + ": " + d.Error
 		case last.GetSealedUnopened():
 			text += "; sealed documents were not verified, because the server has no key to decrypt them"
 		}

@@ -100,7 +100,10 @@ func verifyBackup(ctx context.Context, a *cli.App, name, history string, key bac
 	d := verifiedBackupJSON{File: name}
 	err := readStream(ctx, a, name, func(r io.Reader) error {
 		head, end, err := backup.VerifyStream(r, &backup.Reader{Key: key})
-		d.Revision, d.Relationships, d.Documents, d.Sealed = head.Name(), end.Relationships, end.Documents, end.Sealed
+		d.Revision = head.Name()
+		d.Relationships = end.Relationships
+		d.Documents = end.Documents
+		d.Sealed = end.Sealed
 		return err
 	})
 	if cli.Is[*os.PathError](err) || errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) || errors.Is(err, context.Canceled) {

@@ -370,7 +370,8 @@ member is promoted after it has been healthy for --stabilization. With
 				if err != nil {
 					return err
 				}
-				p, changed := r.GetAutopilot(), false
+				p := r.GetAutopilot()
+				changed := false
 				for flag, set := range map[string]func(){
 					"cleanup-dead-after": func() { p.CleanupDeadAfter = durationpb.New(dead) },
 					"min-quorum":         func() { p.MinQuorum = quorum },

@@ -141,7 +141,8 @@ func whoAnswers(ctx context.Context, addresses []string) []string {
 		asked.Go(func() {
 			dialer := net.Dialer{Timeout: answerTimeout}
 			conn, err := dialer.DialContext(ctx, "tcp", address)
-			if answers[i] = err == nil; err == nil {
+			answers[i] = err == nil
+			if err == nil {
 				_ = conn.Close() // nothing was said
 			}
 		})

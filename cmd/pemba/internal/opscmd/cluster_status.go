@@ -268,7 +268,11 @@ func statusCells(s *pembav1.StatusResponse, m *pembav1.Member, people bool) []st
 	if !m.GetReachable() {
 		return append(cells, "", "", "", "", "", "", "", "", "", m.GetAddress())
 	}
-	term, contact, clock, write, free := "", "", "", "", ""
+	term := ""
+	contact := ""
+	clock := ""
+	write := ""
+	free := ""
 	if m.GetTerm() > 0 {
 		term = fmt.Sprint(m.GetTerm())
 	}
@@ -319,7 +323,8 @@ func sizeText(n uint64) string {
 	if n < 1<<10 {
 		return fmt.Sprintf("%d B", n)
 	}
-	f, at := float64(n)/(1<<10), 0
+	f := float64(n) / (1 << 10)
+	at := 0
 	for ; f >= 1<<10 && at < len(units)-1; at++ {
 		f /= 1 << 10
 	}

@@ -160,7 +160,8 @@ func printLog(a *cli.App, dir string, from uint64, limit int) error {
 		if err := out.Add(entryItem(e)); err != nil {
 			return err
 		}
-		if n++; n == limit {
+		n++
+		if n == limit {
 			break
 		}
 	}

@@ -54,7 +54,11 @@ func factsText(d *consolev1.DescribeNodeResponse) string {
 	line := func(name, format string, args ...any) {
 		_, _ = fmt.Fprintf(w, "%s\t%s\n", name, fmt.Sprintf(format, args...))
 	}
-	build, run, raft, db, cache := d.GetBuild(), d.GetRuntime(), d.GetRaft(), d.GetDatabase(), d.GetCache()
+	build := d.GetBuild()
+	run := d.GetRuntime()
+	raft := d.GetRaft()
+	db := d.GetDatabase()
+	cache := d.GetCache()
 	line("node", "%s %s", d.GetNode(), d.GetName())
 	line("build", "%s %s %s", build.GetVersion(), build.GetGoVersion(), build.GetPlatform())
 	line("started", "%s", run.GetStarted().AsTime().Format(time.RFC3339))

@@ -51,12 +51,15 @@ func (a *audit) conclude(f *Follower, rd *round) {
 		if a.err != nil || a.found.Blocked != nil {
 			a.notBefore = time.Now().Add(min(auditRetry, f.VerifyEvery))
 			f.Reporter.Note("warning: the periodic comparison will be repeated: %v", cmp.Or(a.err, errAltered))
-		} else if rd.compared = rd.next.Position.Time; a.found.unexplained > 0 {
-			a.repaired = rd.compared
-			f.Metrics.repaired.Add(float64(a.found.unexplained))
-			f.Reporter.Note("warning: the periodic comparison repairs %d relationships that no trigger had marked, such as %s", a.found.unexplained, a.found.Examples[0])
 		} else {
-			f.Reporter.Note("the periodic comparison found no difference")
+			rd.compared = rd.next.Position.Time
+			if a.found.unexplained > 0 {
+				a.repaired = rd.compared
+				f.Metrics.repaired.Add(float64(a.found.unexplained))
+				f.Reporter.Note("warning: the periodic comparison repairs %d relationships that no trigger had marked, such as %s", a.found.unexplained, a.found.Examples[0])
+			} else {
+				f.Reporter.Note("the periodic comparison found no difference")
+			}
 		}
 	}
 	if a.repaired.After(rd.next.Repaired) {

@@ -230,7 +230,8 @@ func (in *installer) resolve(ctx context.Context, r *rule) (replace bool, err er
 	if err := in.tx.QueryRow(ctx, definition, in.view(r)).Scan(&was); err != nil {
 		return false, err
 	}
-	if r.Query = cmp.Or(r.Query, strings.TrimSuffix(was, ";")); r.Query == "" {
+	r.Query = cmp.Or(r.Query, strings.TrimSuffix(was, ";"))
+	if r.Query == "" {
 		return false, errors.New("its view is missing: run pemba source setup again")
 	}
 	err = in.trial(ctx, func() error {
@@ -239,7 +240,9 @@ func (in *installer) resolve(ctx context.Context, r *rule) (replace bool, err er
 		}
 		return in.tx.QueryRow(ctx, definition, in.view(&rule{})).Scan(&is)
 	})
-	if r.Renamed, r.Fallback = err != nil, ""; err == nil || pgwriter.Transient(err) {
+	r.Renamed = err != nil
+	r.Fallback = ""
+	if err == nil || pgwriter.Transient(err) {
 		return was != is, err
 	}
 	if was != "" && slices.Contains(undefinedNames, pgwriter.Code(err)) {

@@ -140,9 +140,12 @@ var implicitColumns = regexp.MustCompile(`(?i)\b(natural|table)\b|\*\s*(,|from\b
 
 // inspect requires the search path of the installation.
 func (s *Source) inspect(ctx context.Context, tx pgx.Tx, rules []*rule) ([]inspection, error) {
-	all, versions, allColumns := make([]inspection, len(rules)), make([][]byte, len(rules)), make([]bool, len(rules))
+	all := make([]inspection, len(rules))
+	versions := make([][]byte, len(rules))
+	allColumns := make([]bool, len(rules))
 	for i, r := range rules {
-		if allColumns[i] = r.Renamed || r.WholeRows || implicitColumns.MatchString(r.Query); !r.Renamed {
+		allColumns[i] = r.Renamed || r.WholeRows || implicitColumns.MatchString(r.Query)
+		if !r.Renamed {
 			continue
 		}
 		all[i].warning = fmt.Sprintf("the rule for %s follows objects that were renamed: update the rules file, and run pemba source setup", r.Gives)

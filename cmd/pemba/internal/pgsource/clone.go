@@ -56,7 +56,8 @@ func (f *Follower) checkClone(ctx context.Context) error {
 // One round may be a displaced follower's last; a second must come from another database.
 func (f *Follower) hasRival(ctx context.Context) (bool, error) {
 	for rounds, written := 0, time.Now(); time.Since(written) < rivalSilence; {
-		version, nonce := f.version, f.doc.Nonce
+		version := f.version
+		nonce := f.doc.Nonce
 		if err := retry.Sleep(ctx, 5*pollEvery); err != nil {
 			return false, err
 		}
@@ -67,7 +68,8 @@ func (f *Follower) hasRival(ctx context.Context) (bool, error) {
 			written = time.Now()
 		}
 		if f.doc.Nonce != nonce && f.doc.Nonce != "" {
-			if rounds++; rounds == 2 {
+			rounds++
+			if rounds == 2 {
 				return true, nil
 			}
 		}

@@ -77,7 +77,8 @@ func (p *plan) watchesOf(t *dependency) (watches []watch, complete bool) {
 func (s *Source) probeSQL(r *rule, exact bool) string {
 	var conditions []string
 	for _, column := range idColumns {
-		family, collation := r.Columns[column], ""
+		family := r.Columns[column]
+		collation := ""
 		if family == "" {
 			continue
 		} else if family != "bigint" && family != "uuid" && !exact {
@@ -85,7 +86,8 @@ func (s *Source) probeSQL(r *rule, exact bool) string {
 		}
 		left := column
 		if family != "bigint" && family != "uuid" && family != "bpchar" {
-			left, family = column+"::text", "text"
+			left = column + "::text"
+			family = "text"
 		}
 		conditions = append(conditions, s.sql("%s%s = @.any_%s(NULL::%s)", left, collation, column, family))
 	}
@@ -109,10 +111,13 @@ func (in *installer) proveByJoin(ctx context.Context, j join) bool {
 	w := watch{Table: j.dependent.table.Name, Gives: driver.Gives}
 	var matched []string
 	for _, sides := range equalities(j.condition) {
-		key, other := j.dependent.own(sides[0]), j.driver.own(sides[1])
+		key := j.dependent.own(sides[0])
+		other := j.driver.own(sides[1])
 		if n := len(matched); n < len(w.Keys) && plainColumn.MatchString(key) && plainColumn.MatchString(other) && infallible(other) {
 			if family := in.typeOf(ctx, w.Table, key); slices.Contains([]string{"text", "bigint", "uuid", "bpchar"}, family) {
-				w.Keys[n], w.Types[n], matched = key, family, append(matched, other)
+				w.Keys[n] = key
+				w.Types[n] = family
+				matched = append(matched, other)
 			}
 		}
 	}

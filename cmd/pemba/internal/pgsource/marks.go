@@ -56,7 +56,9 @@ func (s *Source) markRules(ctx context.Context, rules []*rule) (err error) {
 // pendingMarks returns the keys of some rules by entry. If there are too many, those of the
 // largest entries are replaced by an empty list.
 func (s *Source) pendingMarks(ctx context.Context, tx pgx.Tx, rules []*rule, since sourcestate.Snapshot) (keys map[int][]key, err error) {
-	entries, keys, n := []int{markAltered}, map[int][]key{}, 0
+	entries := []int{markAltered}
+	keys = map[int][]key{}
+	n := 0
 	for _, r := range rules {
 		for _, w := range r.Watches {
 			entries = append(entries, w.entry(), unkeyed(w.Table))
@@ -70,7 +72,8 @@ func (s *Source) pendingMarks(ctx context.Context, tx pgx.Tx, rules []*rule, sin
 			var entry int
 			var k key
 			_, err := pgx.ForEachRow(rows, []any{&entry, &k.resource, &k.subject}, func() error {
-				keys[entry], n = append(keys[entry], k), n+1
+				keys[entry] = append(keys[entry], k)
+				n = n + 1
 				return nil
 			})
 			return err
@@ -83,7 +86,9 @@ func (s *Source) pendingMarks(ctx context.Context, tx pgx.Tx, rules []*rule, sin
 		for _, entry := range entries {
 			delete(keys, entry)
 		}
-		entries, keys[largest], n = slices.DeleteFunc(entries, func(e int) bool { return e == largest }), []key{}, 0
+		entries = slices.DeleteFunc(entries, func(e int) bool { return e == largest })
+		keys[largest] = []key{}
+		n = 0
 	}
 	return keys, err
 }
@@ -94,7 +99,8 @@ func (s *Source) readMarks(ctx context.Context, tx pgx.Tx, rd *round, since sour
 	if err != nil {
 		return err
 	}
-	rd.marked, rd.altered = map[sourcestate.Gives]scope{}, map[sourcestate.Gives]bool{}
+	rd.marked = map[sourcestate.Gives]scope{}
+	rd.altered = map[sourcestate.Gives]bool{}
 	for _, r := range rd.rules {
 		sc := scope{}
 		rd.marked[r.Gives], rd.altered[r.Gives] = sc, slices.Contains(keys[markAltered], key{resource: strconv.Itoa(r.Number)})
@@ -143,12 +149,15 @@ func (w watch) find(ctx context.Context, tx pgx.Tx, marks []key) (ids []key, _ e
 	var first, second []string
 	for _, k := range marks {
 		if fits(k.resource, w.Types[0]) && fits(k.subject, w.Types[1]) {
-			first, second = append(first, k.resource), append(second, k.subject)
+			first = append(first, k.resource)
+			second = append(second, k.subject)
 		}
 	}
-	arrays, args := "$1::"+w.Types[0]+"[]", []any{first}
+	arrays := "$1::" + w.Types[0] + "[]"
+	args := []any{first}
 	if w.Keys[1] != "" {
-		arrays, args = arrays+", $2::"+w.Types[1]+"[]", append(args, second)
+		arrays = arrays + ", $2::" + w.Types[1] + "[]"
+		args = append(args, second)
 	}
 	found, err := collect[struct{ Resource, Subject string }](ctx, tx, fmt.Sprintf(`SELECT DISTINCT coalesce(r::text, '') COLLATE "C", coalesce(s::text, '') COLLATE "C"
 		FROM (%sSELECT * FROM unnest(%s)%s) ids (r, s) LIMIT %d`, w.Find, arrays, strings.Repeat(")", w.Joins), maxMarks+1), args...)

@@ -44,7 +44,8 @@ type plan struct {
 
 // add returns the scans below a node whose rows affect only the output rows that carry their columns.
 func (p *plan) add(n planNode) (local []*scan) {
-	first, below := len(p.scans), map[string][]*scan{}
+	first := len(p.scans)
+	below := map[string][]*scan{}
 	for _, child := range n.Plans {
 		below[child.Role] = append(below[child.Role], p.add(child)...)
 	}
@@ -61,7 +62,8 @@ func (p *plan) add(n planNode) (local []*scan) {
 	case "Nested Loop":
 		for _, o := range outer {
 			for _, i := range inner {
-				if p.joins = append(p.joins, join{i, o, n.JoinFilter}); n.Join == "Inner" || n.Join == "Semi" {
+				p.joins = append(p.joins, join{i, o, n.JoinFilter})
+				if n.Join == "Inner" || n.Join == "Semi" {
 					p.joins = append(p.joins, join{o, i, n.JoinFilter})
 				}
 			}

@@ -174,7 +174,8 @@ func (p *parser) rule(n *yaml.Node) *rule {
 func (p *parser) shortRule(r *rule, n *yaml.Node) {
 	fields := p.fields(n, "gives", "table", "resource", "subject", "expires", "where")
 	e := p.addEntry(r, fields["table"])
-	if e.resource = p.required(n, fields, "resource"); !r.Gives.Wildcard || fields["subject"] != nil {
+	e.resource = p.required(n, fields, "resource")
+	if !r.Gives.Wildcard || fields["subject"] != nil {
 		e.subject = p.required(n, fields, "subject")
 	}
 	r.written.short, r.written.expires, r.written.where = true, p.text(fields["expires"]), p.statement(fields["where"])

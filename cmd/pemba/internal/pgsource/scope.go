@@ -50,15 +50,18 @@ func (sc scope) conditions(resourceType, subjectType string) (conditions []strin
 		case k.resource == "":
 			subjects = append(subjects, k.subject)
 		default:
-			left, right = append(left, k.resource), append(right, k.subject)
+			left = append(left, k.resource)
+			right = append(right, k.subject)
 		}
 	}
 	resource, subject := "resource", "subject"
 	if resourceType == "enum" {
-		resource, resourceType = "resource::text", "text"
+		resource = "resource::text"
+		resourceType = "text"
 	}
 	if subjectType == "enum" {
-		subject, subjectType = "subject::text", "text"
+		subject = "subject::text"
+		subjectType = "text"
 	}
 	array := func(values []string, of string) string {
 		args = append(args, values)

@@ -129,10 +129,12 @@ func (s *Source) withClaim(ctx context.Context, newID bool, install func() error
 	if failed == nil {
 		return s.claim(ctx) // a follower may have claimed the former rules meanwhile
 	}
-	if ctx = context.WithoutCancel(ctx); before.ID == "" {
+	ctx = context.WithoutCancel(ctx)
+	if before.ID == "" {
 		err = s.Release(ctx)
 	} else {
-		s.id, s.database = before.ID, before.Database
+		s.id = before.ID
+		s.database = before.Database
 		err = s.own(ctx, before.Owns)
 	}
 	if err != nil {

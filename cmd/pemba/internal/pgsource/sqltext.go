@@ -27,7 +27,8 @@ func (x expression) split(operator string) (operands []expression) {
 			depth--
 		case operator:
 			if depth == 1 {
-				operands, start = append(operands, x[start:i-1]), i+2
+				operands = append(operands, x[start:i-1])
+				start = i + 2
 			}
 		}
 		if depth == 0 && (i < len(x)-1 || operands == nil) {

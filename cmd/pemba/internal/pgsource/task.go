@@ -17,7 +17,8 @@ type task struct {
 func (t *task) start(ctx context.Context, delay time.Duration, f func(context.Context)) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
-	t.cancel, t.done = cancel, done
+	t.cancel = cancel
+	t.done = done
 	go func() {
 		defer close(done)
 		defer cancel()
@@ -47,7 +48,9 @@ func (t *task) stop() {
 // fork returns a copy for a task. It has no connection, and reports nothing.
 func (s *Source) fork() *Source {
 	c := *s
-	c.db, c.watchdog, c.Reporter = nil, nil, silent{}
+	c.db = nil
+	c.watchdog = nil
+	c.Reporter = silent{}
 	return &c
 }
 

@@ -29,7 +29,8 @@ func tablesOf(rules []*rule) map[string]*table {
 			if !slices.ContainsFunc(t.watches, func(o watch) bool { return o.Keys == w.Keys }) {
 				t.watches = append(t.watches, w)
 			}
-			t.columns, t.wholeRows = append(t.columns, r.Reads[w.Table]...), t.wholeRows || r.WholeRows
+			t.columns = append(t.columns, r.Reads[w.Table]...)
+			t.wholeRows = t.wholeRows || r.WholeRows
 		}
 	}
 	return tables
@@ -54,12 +55,16 @@ func (in *installer) updateTriggers(ctx context.Context, rules []*rule, prune, l
 		return err
 	}
 	var statements, getting, losing []string
-	needed, kept, last := tablesOf(in.Rules), map[string]installedTriggers{}, 0
+	needed := tablesOf(in.Rules)
+	kept := map[string]installedTriggers{}
+	last := 0
 	for _, t := range found {
-		if last = t.N; len(t.Tables) == 1 && needed[t.Tables[0]] != nil && kept[t.Tables[0]].N == 0 {
+		last = t.N
+		if len(t.Tables) == 1 && needed[t.Tables[0]] != nil && kept[t.Tables[0]].N == 0 {
 			kept[t.Tables[0]] = t
 		} else if prune {
-			statements, losing = append(statements, in.dropFunctionsSQL(fmt.Sprintf("(mark|key)_%d", t.N))), append(losing, in.sql("@.mark_%d", t.N))
+			statements = append(statements, in.dropFunctionsSQL(fmt.Sprintf("(mark|key)_%d", t.N)))
+			losing = append(losing, in.sql("@.mark_%d", t.N))
 		}
 	}
 	if in.legacy { // its functions are numbered differently
@@ -72,7 +77,8 @@ func (in *installer) updateTriggers(ctx context.Context, rules []*rule, prune, l
 			t.N = last
 		}
 		if create, label := in.triggerSQL(t.N, needed[name]); label != t.Label || lockAll {
-			statements, getting = slices.Concat(statements, []string{in.dropFunctionsSQL(fmt.Sprint("key_", t.N))}, create), append(getting, name)
+			statements = slices.Concat(statements, []string{in.dropFunctionsSQL(fmt.Sprint("key_", t.N))}, create)
+			getting = append(getting, name)
 		}
 	}
 	if statements == nil {
@@ -95,13 +101,16 @@ func (s *Source) triggerSQL(n int, t *table) (statements []string, label string)
 				name := s.sql("@.key_%d_%d", n, len(keys))
 				body, _ := tokenize(key).requalify(rowAlias, "($1)")
 				statements = append(statements, fmt.Sprintf("CREATE FUNCTION %s(%s) RETURNS text LANGUAGE sql STABLE RETURN (%s)::text", name, t.name, body))
-				keys, calls = append(keys, key), append(calls, name)
+				keys = append(keys, key)
+				calls = append(calls, name)
 			}
 			values[i] = fmt.Sprint("new_", slices.Index(keys, key))
 		}
 		rows = append(rows, fmt.Sprintf("(%d, %s, %s, xid)", w.entry(), values[0], values[1]))
 	}
-	mark, onRows, onUpdate := s.sql("@.mark_%d()", n), s.sql(`"@:%d:rows"`, n), s.sql(`"@:%d:update"`, n)
+	mark := s.sql("@.mark_%d()", n)
+	onRows := s.sql(`"@:%d:rows"`, n)
+	onUpdate := s.sql(`"@:%d:update"`, n)
 	statements = append(statements,
 		"CREATE OR REPLACE FUNCTION "+mark+s.markBody(t, calls, strings.Join(rows, ", ")),
 		// Only the table's owner may attach the function, as creating a partition does.

@@ -22,7 +22,8 @@ func companyRecoverCommand(a *cli.App) *cobra.Command {
 machine tokens and SCIM tokens. The link that sets a new password is mailed to the user, or
 printed if there is no mail server. Verify who is asking before you run this.`, cli.ExactArgs(2, "COMPANY EMAIL"),
 		func(ctx context.Context, p *Client, args []string) error {
-			r.CompanyId, r.Email = args[0], args[1]
+			r.CompanyId = args[0]
+			r.Email = args[1]
 			done, err := p.Operators.RecoverAdministrator(ctx, &r)
 			if err != nil {
 				return err
@@ -42,7 +43,9 @@ func companyDomainCommand(a *cli.App) *cobra.Command {
 	var no bool
 	c := ask(a, "domain COMPANY DOMAIN", "Confirm that an email domain belongs to a company", `A company can also prove this itself, with a DNS record: pemba settings domains prove.`, cli.ExactArgs(2, "COMPANY DOMAIN"),
 		func(ctx context.Context, p *Client, args []string) error {
-			r.CompanyId, r.Domain, r.Proved = args[0], args[1], !no
+			r.CompanyId = args[0]
+			r.Domain = args[1]
+			r.Proved = !no
 			w, err := p.Operators.SetDomain(ctx, &r)
 			if err != nil {
 				return err

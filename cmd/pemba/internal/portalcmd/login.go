@@ -141,7 +141,8 @@ func login(ctx context.Context, a *cli.App, f *loginFlags) error {
 		if err != nil || present.Endpoint != t.Endpoint {
 			name = strings.NewReplacer(":", "_", "[", "", "]", "").Replace(t.Endpoints()[0])
 		}
-		c.Contexts[name], c.Current = t.Access, name
+		c.Contexts[name] = t.Access
+		c.Current = name
 		a.Note("signed in to %s as %s; the token is saved in the context %s", t.Endpoint, f.email, name)
 		return nil
 	})
@@ -160,7 +161,8 @@ func withAccess(ctx context.Context, a *cli.App, at cli.Access, f func(*Client) 
 func prompt(a *cli.App, in *bufio.Reader, text string) (string, error) {
 	_, _ = fmt.Fprint(a.Stderr, text)
 	answer, err := in.ReadString('\n')
-	if answer = strings.TrimRight(answer, "\r\n"); answer == "" {
+	answer = strings.TrimRight(answer, "\r\n")
+	if answer == "" {
 		if err == nil || errors.Is(err, io.EOF) {
 			err = cli.Usagef("nothing was entered")
 		}
@@ -218,7 +220,8 @@ func WhoamiCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			who, services := personWords(me.GetPerson()), []string{}
+			who := personWords(me.GetPerson())
+			services := []string{}
 			if me.GetOperator() != "" {
 				who = "the operator " + me.GetOperator()
 			}

@@ -278,7 +278,8 @@ func (p *Client) member(ctx context.Context, sub, word string) (*portalv1.Member
 func (p *Client) heirs(ctx context.Context, sub string, words []string) ([]string, error) {
 	var ids []string
 	for _, word := range words {
-		id, err := "", error(nil)
+		id := ""
+		err := error(nil)
 		if sub == "" {
 			id, err = p.user(ctx, word)
 		} else {

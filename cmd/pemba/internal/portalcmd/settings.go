@@ -45,7 +45,8 @@ func policiesCommand(a *cli.App) *cobra.Command {
 				if err := protojson.Unmarshal([]byte(fmt.Sprintf("{%q:%s}", name, text)), patch); err != nil {
 					return cli.Usagef("--set %q: there is no such policy, or its value is neither a number nor true or false", change)
 				}
-				into, from := r.GetPolicies().ProtoReflect(), patch.ProtoReflect()
+				into := r.GetPolicies().ProtoReflect()
+				from := patch.ProtoReflect()
 				field := into.Descriptor().Fields().ByTextName(name)
 				into.Set(field, from.Get(field))
 			}
@@ -118,7 +119,8 @@ func authenticatorSaveCommand(a *cli.App) *cobra.Command {
 
 After a change of --issuer, active users are matched by address again at their next
 sign-in. Deactivated users keep their link: if one returns, run "pemba user unlink".`, cli.ExactArgs(1, "NAME"), func(ctx context.Context, p *Client, args []string) error {
-		r.Name, r.Enabled = args[0], !disabled
+		r.Name = args[0]
+		r.Enabled = !disabled
 		var err error
 		if r.AddressTrust, err = parseTrust(trust, r.Id == ""); err != nil {
 			return err
@@ -230,7 +232,8 @@ func clientSaveCommand(a *cli.App) *cobra.Command {
 			if algorithm != "" && (!ok || number == 0) {
 				return cli.Usagef("--algorithm %q: must be RS256 or ES256", algorithm)
 			}
-			r.Name, r.SigningAlgorithm = args[1], portalv1.SigningAlgorithm(number)
+			r.Name = args[1]
+			r.SigningAlgorithm = portalv1.SigningAlgorithm(number)
 			made, err := p.Settings.SaveClient(ctx, &r)
 			if err != nil {
 				return err

@@ -140,7 +140,8 @@ func userCreateCommand(a *cli.App) *cobra.Command {
 	var groups []string
 	c := ask(a, "create EMAIL", "Create a user", "The user gets a link to set a password, unless --no-invitation or --inactive is given.", cli.ExactArgs(1, "EMAIL"),
 		func(ctx context.Context, p *Client, args []string) error {
-			r.Email, r.Groups = args[0], nil
+			r.Email = args[0]
+			r.Groups = nil
 			for _, word := range groups {
 				id, err := p.group(ctx, word)
 				if err != nil {
@@ -184,7 +185,8 @@ you own the subscription, or to a successor.`, nil)
 			"job-title": {&r.JobTitle, &title}, "manager": {&r.ManagerEmail, &manager},
 		} {
 			if c.Flags().Changed(name) {
-				*field.to, changed = field.value, true
+				*field.to = field.value
+				changed = true
 			}
 		}
 		if !changed {

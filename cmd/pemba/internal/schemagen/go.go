@@ -98,7 +98,8 @@ func (g *goFile) relationship(typ string, r *schema.Relation) {
 }
 
 func (g *goFile) queries(typ string, r *schema.Relation) {
-	method, lookup := "Can"+exported(r.Name), plural(typ)+"With"+exported(r.Name)
+	method := "Can" + exported(r.Name)
+	lookup := plural(typ) + "With" + exported(r.Name)
 	g.declare(typ+"."+method, declaration(r))
 	g.declare(lookup, declaration(r))
 	param := g.sealed(typ+method, r, checkable(r, g.subjects))

@@ -44,7 +44,8 @@ func (r *bootstrapReader) compileSchemas() string {
 	var uses strings.Builder
 	texts := make([]string, len(r.schemas))
 	for i, part := range r.schemas {
-		if texts[i] = part.text; i > 0 {
+		texts[i] = part.text
+		if i > 0 {
 			texts[i] = moveUses(part.text, &uses)
 		}
 	}
@@ -64,12 +65,14 @@ func (r *bootstrapReader) placeFaults(faults syntax.ErrorList, head string) {
 		var own syntax.ErrorList
 		for ; len(faults) > 0 && (faults[0].Pos.Offset < end.Offset || i == len(r.schemas)-1); faults = faults[1:] {
 			e := faults[0]
-			if e.Pos.Line -= start.Line - 1; part.expanded || e.Pos.Line < 1 {
+			e.Pos.Line -= start.Line - 1
+			if part.expanded || e.Pos.Line < 1 {
 				e.Pos = syntax.Pos{}
 			}
 			own = append(own, e)
 		}
-		r.File, start = part.file, end
+		r.File = part.file
+		start = end
 		r.CompileSchema = func(string, string) (*schema.Schema, error) { return nil, own }
 		part.read()
 	}

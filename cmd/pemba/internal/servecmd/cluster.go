@@ -65,7 +65,8 @@ func (f *clusterFlags) declare(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.peerInsecure, "peer-insecure", false, "connect nodes without certificates on an address that is not loopback: anyone who reaches it controls the cluster")
 	flags.DurationVar(&f.electionTimeout, "election-timeout", 750*time.Millisecond, "time without leader contact before an election starts; must be the same on all nodes")
 	flags.StringVar(&f.minFree, "min-free-disk", "256MiB", "free space below which only deletes are accepted")
-	f.maxStaleness, f.diskStallExit = replica.DefaultMaxStaleness, replica.DefaultDiskStallExit
+	f.maxStaleness = replica.DefaultMaxStaleness
+	f.diskStallExit = replica.DefaultDiskStallExit
 	f.maxClockSkew = replica.DefaultMaxClockSkew
 	flags.Var((*durationOrOff)(&f.maxClockSkew), "max-clock-skew", "maximum clock skew from the majority, above which the node refuses requests that depend on time; off: trust the clock, also for deleting expired data")
 	flags.BoolVar(&f.consistentReads, "consistent-reads", false, "make reads in SpiceDB's API fully consistent unless they specify a consistency; they then need a quorum")
@@ -230,8 +231,14 @@ func anyHost(addr string) bool {
 // settle tells the replica what the flags say.
 func (f *clusterFlags) settle(c *replica.Config) error {
 	c.MaxClockSkew = f.maxClockSkew
-	c.MaxStaleness, c.DiskStall, c.DiskStallExit = f.maxStaleness, f.diskStall, f.diskStallExit
-	c.RaftAddr, c.Join, c.Expect, c.NonVoter, c.ElectionTimeout = f.raft, f.join, f.expect, f.nonVoter, f.electionTimeout
+	c.MaxStaleness = f.maxStaleness
+	c.DiskStall = f.diskStall
+	c.DiskStallExit = f.diskStallExit
+	c.RaftAddr = f.raft
+	c.Join = f.join
+	c.Expect = f.expect
+	c.NonVoter = f.nonVoter
+	c.ElectionTimeout = f.electionTimeout
 	c.MaxVersion = cmp.Or(f.maxVersion, -1)
 	c.Name, c.BuildVersion = f.nodeName(), cli.BuildVersion().Version
 	free, err := cli.ParseSize("min-free-disk", f.minFree)
@@ -239,7 +246,8 @@ func (f *clusterFlags) settle(c *replica.Config) error {
 		return cli.Usagef("--min-free-disk %q: must be a number with KiB, MiB or GiB, such as 256MiB", f.minFree)
 	}
 	c.Store.MinFree = uint64(max(free, 1)) // 0 would be the store's own default
-	if c.VerifyEvery = f.verifyEvery; c.VerifyEvery == 0 {
+	c.VerifyEvery = f.verifyEvery
+	if c.VerifyEvery == 0 {
 		c.VerifyEvery = -1
 	}
 	if c.VerifyRate, err = cli.ParseSize("verify-rate", f.verifyRate); err != nil || f.verifyRate == "" {

@@ -83,8 +83,11 @@ func runDemo(ctx context.Context, a *cli.App, f *demoFlags) (err error) {
 	serve.inMemory = true
 	serve.portal.on = true
 	serve.cacheSize = a.CacheSize
-	serve.retention, serve.retentionRevisions = a.Retention, a.RetentionRevisions
-	serve.grpcAddr, serve.httpAddr, serve.metricsAddr = f.grpcAddr, f.httpAddr, f.metricsAddr
+	serve.retention = a.Retention
+	serve.retentionRevisions = a.RetentionRevisions
+	serve.grpcAddr = f.grpcAddr
+	serve.httpAddr = f.httpAddr
+	serve.metricsAddr = f.metricsAddr
 	dir, err := os.MkdirTemp("", "pemba-demo-")
 	if err != nil {
 		return err
@@ -203,7 +206,8 @@ func (d *demo) startModeler(ctx context.Context, publicURL, key string) (stop fu
 	if err := c.Start(); err != nil {
 		return nil, fmt.Errorf("starting Modeler Services: %w", err)
 	}
-	serves, ended := make(chan struct{}), make(chan error, 1)
+	serves := make(chan struct{})
+	ended := make(chan error, 1)
 	go func() {
 		d.passOn(said, func() { close(serves) })
 		ended <- c.Wait()

@@ -249,7 +249,8 @@ func (d *demo) model1(ctx context.Context) error {
 // models makes the other models.
 func (d *demo) models(ctx context.Context) error {
 	return d.by(ctx, d.owner, func(ctx context.Context, p *portalcmd.Client) error {
-		d.modelIDs, d.edits = []string{d.model}, map[string]string{}
+		d.modelIDs = []string{d.model}
+		d.edits = map[string]string{}
 		for i := 1; i < d.size.models; i++ {
 			name := demoModelName(i)
 			made, err := p.Workspaces.CreateWorkspace(ctx, &portalv1.CreateWorkspaceRequest{SubscriptionId: "harbour-modeler", Name: name, Description: "How we handle " + strings.ToLower(name) + "."})
@@ -277,7 +278,8 @@ func (d *demo) draw(ctx context.Context) error {
 	d.diagrams = map[string][]demoDiagram{}
 	return d.by(ctx, d.owner, func(ctx context.Context, p *portalcmd.Client) error {
 		for i := range d.size.diagrams {
-			process, set := demoProcesses[i%len(demoProcesses)], i/len(demoProcesses)
+			process := demoProcesses[i%len(demoProcesses)]
+			set := i / len(demoProcesses)
 			if round := set / len(d.modelIDs); round > 0 {
 				process.name = fmt.Sprintf("%s %d", process.name, round+1)
 			}
@@ -304,7 +306,8 @@ func (d *demo) registerClient(ctx context.Context) error {
 		made, err := p.Settings.SaveClient(ctx, &portalv1.SaveClientRequest{
 			Service: portalv1.Service_SERVICE_MODELER, Name: "Modeler Services", RedirectUrls: []string{url + "/callback"}, LogoutUrls: []string{url + "/"}, PortalUrl: url + "/",
 		})
-		d.clientID, d.clientSecret = made.GetClient().GetId(), made.GetSecret()
+		d.clientID = made.GetClient().GetId()
+		d.clientSecret = made.GetSecret()
 		return err
 	})
 }

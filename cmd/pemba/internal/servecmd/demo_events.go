@@ -23,7 +23,10 @@ const demoNewcomers = 2
 // events returns what happens besides the daily work, by how many days ago; at most three
 // things a day. They leave an old invitation, models without an owner and few licences.
 func (d *demo) events() map[int][]demoEvent {
-	admin, owner, editor, colleague := &d.admin, &d.owner, &d.editor, &d.staff[1]
+	admin := &d.admin
+	owner := &d.owner
+	editor := &d.editor
+	colleague := &d.staff[1]
 	return map[int][]demoEvent{
 		36: {{owner, startsProject("automation", "Invoice matching")}},
 		33: {{owner, d.delegates}},

@@ -83,7 +83,8 @@ func (d *demo) onboard(ctx context.Context, p *portalcmd.Client) error {
 		}
 	}
 	// The last one will leave the company, and so has no part in the daily work.
-	d.leaver, d.staff = d.staff[len(d.staff)-1], d.staff[:len(d.staff)-1]
+	d.leaver = d.staff[len(d.staff)-1]
+	d.staff = d.staff[:len(d.staff)-1]
 	return nil
 }
 

@@ -28,7 +28,8 @@ type demoPerson struct{ id, email, given, surname, title, department string }
 func demoPeople(n int) []demoPerson {
 	out := make([]demoPerson, n)
 	for i := range out {
-		given, surname := demoGiven[i%len(demoGiven)], demoSurnames[(i*7+i/len(demoGiven))%len(demoSurnames)]
+		given := demoGiven[i%len(demoGiven)]
+		surname := demoSurnames[(i*7+i/len(demoGiven))%len(demoSurnames)]
 		local := strings.ToLower(given + "." + surname)
 		if i >= len(demoGiven)*len(demoSurnames) {
 			local = fmt.Sprintf("%s.%d", local, i)

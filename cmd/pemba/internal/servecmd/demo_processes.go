@@ -55,7 +55,8 @@ func (d demoProcess) content() string {
 		for i, name := range names {
 			kind := []bpmn.Kind{last, bpmn.Automatic, bpmn.UserTask}[min(2, len(names)-1-i)]
 			p.Steps = append(p.Steps, bpmn.Step{Kind: kind, Name: name, Column: p.Steps[after].Column + 1, Row: row, After: after, If: answer})
-			after, answer = len(p.Steps)-1, ""
+			after = len(p.Steps) - 1
+			answer = ""
 		}
 		return after
 	}

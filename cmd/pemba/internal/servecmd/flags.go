@@ -194,7 +194,8 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 	} else if s.server.TLS != nil {
 		s.tls = s.server.TLS.Config
 	}
-	if s.first, err = readBootstrap(ctx, f.bootstrap); ctx.Err() != nil {
+	s.first, err = readBootstrap(ctx, f.bootstrap)
+	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	} else if err != nil {
 		faults = append(faults, err)

@@ -31,7 +31,10 @@ func acceptSpiceDBFlags(c *cobra.Command) {
 		}
 		return nil
 	})
-	flags.VisitAll(func(f *pflag.Flag) { f.Hidden, f.Usage = true, "as in SpiceDB" })
+	flags.VisitAll(func(f *pflag.Flag) {
+		f.Hidden = true
+		f.Usage = "as in SpiceDB"
+	})
 }
 
 // advice returns what replaces a flag, or a variable without its prefix; "" if it is unknown.

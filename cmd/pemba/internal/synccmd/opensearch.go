@@ -19,7 +19,8 @@ func syncOpenSearchCommand(a *cli.App) *cobra.Command {
 	k := &searchKeeper{}
 	config := &k.config
 	c := f.command(a, &keeper{attach: k.attach, open: k.open, lost: k.lost, query: config.Query}, "print-query")
-	c.Use, c.Short = "opensearch", "Synchronize permission sets to OpenSearch"
+	c.Use = "opensearch"
+	c.Short = "Synchronize permission sets to OpenSearch"
 	c.Long = `Keeps a field with permission sets in the documents of an OpenSearch index, and an index of
 the sets that each subject is in, so that a filter finds the documents on which a subject
 has a permission. It compares all documents when it starts, then applies every change until
@@ -63,7 +64,8 @@ type searchKeeper struct {
 }
 
 func (k *searchKeeper) attach(s *syncer) {
-	k.syncer, k.config.Log = s, s.app.Note
+	k.syncer = s
+	k.config.Log = s.app.Note
 	s.rebuild = cmp.Or(s.rebuild, "the process started")
 	k.config.ListRows = func(ctx context.Context, token string, f func([]setrows.Row) error) error {
 		_, err := s.rows(ctx, token, f)

@@ -164,7 +164,8 @@ func (s *syncer) planAt(ctx context.Context, token string) (syncPlan, error) {
 func (p *syncPlan) root(set string) *setrows.Root {
 	i := slices.IndexFunc(p.followed.Roots, func(root setrows.Root) bool { return root.Set == set })
 	if i < 0 {
-		i, p.followed.Roots = len(p.followed.Roots), append(p.followed.Roots, setrows.Root{Set: set})
+		i = len(p.followed.Roots)
+		p.followed.Roots = append(p.followed.Roots, setrows.Root{Set: set})
 	}
 	return &p.followed.Roots[i]
 }

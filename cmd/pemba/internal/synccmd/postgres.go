@@ -41,7 +41,9 @@ func syncPostgresCommand(a *cli.App) *cobra.Command {
 			return listing.Query(schema, root, subjectType), nil
 		},
 	}, "print-sql")
-	c.Use, c.Short, c.Long = "postgres", "Synchronize permission sets to PostgreSQL", syncPostgresHelp
+	c.Use = "postgres"
+	c.Short = "Synchronize permission sets to PostgreSQL"
+	c.Long = syncPostgresHelp
 	c.Example = "  pemba sync postgres --url postgres://app@db/app --follow document#view@user --max-staleness 1m\n  pemba sync postgres --follow document#view@user --print-sql --table files --key-type uuid"
 	flags := c.Flags()
 	flags.StringVar(&url, "url", "", "address of the database, as postgres://USER:PASSWORD@HOST/DATABASE")

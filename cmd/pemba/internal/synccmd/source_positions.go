@@ -32,7 +32,8 @@ func (s *sourcePositions) PositionsAt(ctx context.Context, token string) (map[st
 	request := &pembav1.ListDocumentsRequest{Consistency: cli.ConsistencyAt(token), Prefix: sourcestate.Prefix}
 	for {
 		page, err := s.cl.Documents.ListDocuments(ctx, request)
-		if s.denied = cli.IsCode(err, codes.PermissionDenied); s.denied {
+		s.denied = cli.IsCode(err, codes.PermissionDenied)
+		if s.denied {
 			s.app.Note("wait_for cannot confirm the tokens of sources; if you use them, add documents=%s to the key and restart sync", sourcestate.Prefix)
 		}
 		if err != nil {
@@ -47,7 +48,8 @@ func (s *sourcePositions) PositionsAt(ctx context.Context, token string) (map[st
 				all[strings.TrimPrefix(d.Key, sourcestate.Prefix)] = state.Position
 			}
 		}
-		if request.OptionalCursor = page.AfterResultCursor; request.OptionalCursor == nil {
+		request.OptionalCursor = page.AfterResultCursor
+		if request.OptionalCursor == nil {
 			return all, true
 		}
 	}

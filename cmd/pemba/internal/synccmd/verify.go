@@ -50,7 +50,8 @@ func (s *syncer) verify(ctx context.Context, token string) error {
 	one, all := "table", "tables"
 	if v, ok := s.target.(rowVerifier); ok {
 		compare = v.Verify
-		one, all = "index", "indexes"
+		one = "index"
+		all = "indexes"
 	}
 	differ := 0
 	err = compare(ctx, at, func(row setrows.Key, stored, want string) {

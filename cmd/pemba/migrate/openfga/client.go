@@ -98,7 +98,8 @@ func route(request any) (path string, body []byte, err error) {
 	case *fga.ReadAssertionsRequest:
 		path += "/assertions/" + url.PathEscape(r.AuthorizationModelId)
 	case *fga.ReadChangesRequest:
-		if path += "/changes" + page(r.PageSize.GetValue(), r.ContinuationToken); r.StartTime != nil {
+		path += "/changes" + page(r.PageSize.GetValue(), r.ContinuationToken)
+		if r.StartTime != nil {
 			path += "&start_time=" + url.QueryEscape(r.StartTime.AsTime().Format(time.RFC3339))
 		}
 	case *fga.ReadRequest:

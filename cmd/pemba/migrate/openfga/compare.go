@@ -45,11 +45,13 @@ func (s *store) compare(ctx context.Context) (*comparison, error) {
 	c.sample.Size, c.ignored.Size = s.Checks, pageSize
 	s.scan, s.Ignored = c, nil
 	err := s.findDifferences(ctx, c)
-	if c.done = err == nil; c.done {
+	c.done = err == nil
+	if c.done {
 		err = s.resolve(ctx, c)
 	}
 	for try := 0; err == nil && s.progress.Unchecked && c.differences() == 0 && s.lostBan() == ""; try++ {
-		if err = errBusy; try < mostTries*mostTries { // some key has changed at every reading
+		err = errBusy
+		if try < mostTries*mostTries { // some key has changed at every reading
 			err = s.advance(ctx)
 		}
 	}
@@ -142,7 +144,8 @@ func (s *store) examine(ctx context.Context, c *comparison, stored *migrate.Inve
 		case name != "" && proto.Size(k.GetCondition()) > proto.Size(c.largest[name].GetCondition()):
 			c.largest[name] = k
 		}
-		if c.sample.Add(k); !stored.Tick(text(k)) {
+		c.sample.Add(k)
+		if !stored.Tick(text(k)) {
 			c.missing[key(k)] = page[i]
 		}
 	}

@@ -42,7 +42,8 @@ func (c contexts) draw(own *fga.RelationshipCondition) *structpb.Struct {
 	if len(c.conditions) == 0 {
 		return nil
 	}
-	values, stored := map[string]*structpb.Value{}, scalars(own.GetContext().AsMap())
+	values := map[string]*structpb.Value{}
+	stored := scalars(own.GetContext().AsMap())
 	for _, name := range append(slices.Collect(maps.Keys(c.conditions)), own.GetName()) {
 		for param, t := range c.conditions[name].GetParameters() {
 			values[param] = drawValue(t, slices.Concat(c.literals[name], stored, []string{"1"}))

@@ -32,7 +32,8 @@ func (r *reading) holds(h *history) bool { return r != nil && r.after == len(h.c
 // balance returns the number of writes minus that of deletes.
 func (h *history) balance() (n int) {
 	for _, c := range h.changes {
-		if n++; removes(c) {
+		n++
+		if removes(c) {
 			n -= 2
 		}
 	}
@@ -107,7 +108,8 @@ func (s *store) readKeys(ctx context.Context, histories []*history, readings map
 				}
 				return page.GetContinuationToken(), err
 			})
-			if r.refused = invalid(err) && h.unstorable != nil; r.refused {
+			r.refused = invalid(err) && h.unstorable != nil
+			if r.refused {
 				return nil
 			}
 			return err

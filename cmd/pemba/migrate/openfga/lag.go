@@ -29,7 +29,8 @@ func (s *store) stand(at time.Time, busy bool) {
 	next := &standing{at: at, busy: busy}
 	switch n := len(s.models); {
 	case s.state.GetSuspended() != "":
-		next.at, next.problem = s.standing.Load().at, "it is suspended: "+s.state.GetSuspended()
+		next.at = s.standing.Load().at
+		next.problem = "it is suspended: " + s.state.GetSuspended()
 	case s.differs:
 		next.problem = "its tuples differ from the source's"
 	case n > 0 && s.models[n-1].invalid != "" && !s.models[n-1].refused:
@@ -60,13 +61,17 @@ type lagReport struct {
 const lagEvery = 5 * time.Second
 
 func (l *lagReport) run(ctx context.Context) {
-	told, toldAt, wasIdle := "", time.Time{}, true
+	told := ""
+	toldAt := time.Time{}
+	wasIdle := true
 	for retry.Sleep(ctx, min(l.Interval, time.Second)) == nil {
 		applied := l.followed.Load()
 		line, idle := l.describe()
 		line += fmt.Sprintf("; %d applied since the copy", applied)
 		if (idle && line != told) || (!idle && (wasIdle || time.Since(toldAt) >= lagEvery)) {
-			told, toldAt, wasIdle = line, time.Now(), idle
+			told = line
+			toldAt = time.Now()
+			wasIdle = idle
 			l.Reporter.Note("%s", line)
 		}
 	}
@@ -75,15 +80,21 @@ func (l *lagReport) run(ctx context.Context) {
 // describe bounds the age of the oldest change that is not applied.
 func (l *lagReport) describe() (line string, idle bool) {
 	listed := l.listed.Load()
-	oldest, where, busy := listed.at, "the list of stores", listed.beforeCopy
-	problems, example := 0, ""
+	oldest := listed.at
+	where := "the list of stores"
+	busy := listed.beforeCopy
+	problems := 0
+	example := ""
 	for _, s := range listed.stores {
 		st := s.standing.Load()
-		if busy = busy || st.busy; st.at.Before(oldest) {
-			oldest, where = st.at, "store "+s.ID
+		busy = busy || st.busy
+		if st.at.Before(oldest) {
+			oldest = st.at
+			where = "store " + s.ID
 		}
 		if st.problem != "" {
-			problems, example = problems+1, s.ID+": "+st.problem
+			problems = problems + 1
+			example = s.ID + ": " + st.problem
 		}
 	}
 	switch lag := time.Since(oldest); {

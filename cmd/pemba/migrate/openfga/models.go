@@ -66,7 +66,8 @@ func (s *store) importModels(ctx context.Context) error {
 			s.Reporter.Note("warning: model %s of store %s is kept, but cannot be evaluated: %s", id, s.ID, why)
 		}
 		s.models = append(s.models, &model{id: id, invalid: imported.GetInvalid()})
-		s.Models, s.newest = len(s.models), max(s.newest, id)
+		s.Models = len(s.models)
+		s.newest = max(s.newest, id)
 		s.Reporter.Progress("models copied", 1)
 	}
 	s.pending = nil
@@ -93,11 +94,14 @@ func (s *store) syncAssertions(ctx context.Context) error {
 
 // newModels returns the models that this run has not copied yet, newest first.
 func (s *store) newModels(ctx context.Context) (added []*fga.AuthorizationModel, err error) {
-	size, newest := int32(20), ""
+	size := int32(20)
+	newest := ""
 	if n := len(s.pending); n > 0 {
-		size, newest = 1, s.pending[n-1].GetId()
+		size = 1
+		newest = s.pending[n-1].GetId()
 	} else if len(s.models) > 0 { // usually there is no new one, and models are large
-		size, newest = 1, s.models[len(s.models)-1].id
+		size = 1
+		newest = s.models[len(s.models)-1].id
 	}
 	err = pages(func(token string) (string, error) {
 		page, err := s.from.ReadAuthorizationModels(ctx, &fga.ReadAuthorizationModelsRequest{StoreId: s.ID, PageSize: wrapperspb.Int32(size), ContinuationToken: token})

@@ -23,18 +23,22 @@ func (m *Import) Copy(ctx context.Context) ([]Result, error) {
 	if err := m.reportOrphans(ctx); err != nil {
 		m.Reporter.Note("warning: cannot tell whether the source has deleted stores: %v", err)
 	}
-	results, failures := make([]Result, len(m.stores)), make([]error, len(m.stores))
+	results := make([]Result, len(m.stores))
+	failures := make([]error, len(m.stores))
 	var copying, running sync.WaitGroup
 	copied := make(chan struct{})
 	for i, s := range m.stores {
 		copying.Add(1)
 		running.Go(func() {
 			err := s.copy(ctx)
-			if results[i] = s.Result; err != nil {
-				results[i].Error, failures[i] = err.Error(), fmt.Errorf("store %s %q: %w", s.ID, s.Name, err)
+			results[i] = s.Result
+			if err != nil {
+				results[i].Error = err.Error()
+				failures[i] = fmt.Errorf("store %s %q: %w", s.ID, s.Name, err)
 				s.fail(err)
 			}
-			if copying.Done(); m.Forever {
+			copying.Done()
+			if m.Forever {
 				s.follow(ctx, copied)
 			}
 		})
@@ -134,7 +138,8 @@ func (m *Import) Follow(ctx context.Context, interval time.Duration) error {
 	defer cancel()
 	m.Interval = interval
 	m.followed.Store(0)
-	lag, stops := &lagReport{Import: m}, map[*store]context.CancelFunc{}
+	lag := &lagReport{Import: m}
+	stops := map[*store]context.CancelFunc{}
 	lag.listed.Store(&listing{at: m.listedAt, stores: m.stores, beforeCopy: true})
 	running.Go(func() { lag.run(ctx) })
 	loop := retry.Loop{
@@ -200,7 +205,8 @@ func (s *store) follow(ctx context.Context, stop <-chan struct{}) {
 			told = ""
 			continue
 		}
-		if s.fail(err); err.Error() != told {
+		s.fail(err)
+		if err.Error() != told {
 			told = err.Error()
 			s.Reporter.Note("warning: store %s is not up to date: %v", s.ID, err)
 		}
@@ -236,7 +242,9 @@ func (s *store) round(ctx context.Context) error {
 
 // findStores updates the list of stores, and returns those that the source has deleted.
 func (m *Import) findStores(ctx context.Context) (deleted []*store, err error) {
-	known, now, asked := map[string]*store{}, []*store{}, time.Now()
+	known := map[string]*store{}
+	now := []*store{}
+	asked := time.Now()
 	for _, s := range m.stores {
 		known[s.ID] = s
 	}
@@ -261,7 +269,8 @@ func (m *Import) findStores(ctx context.Context) (deleted []*store, err error) {
 			keep(original.GetId(), original)
 		}
 	}
-	m.stores, m.listedAt = now, asked
+	m.stores = now
+	m.listedAt = asked
 	return slices.Collect(maps.Values(known)), nil
 }
 

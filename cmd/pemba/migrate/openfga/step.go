@@ -209,7 +209,8 @@ func (st *step) unread(first bool) (unread []*history) {
 
 // apply writes a step.
 func (s *store) apply(ctx context.Context, st *step) error {
-	b, unsettled := &st.batch, st.ids(st.settled)
+	b := &st.batch
+	unsettled := st.ids(st.settled)
 	b.after = s.progress
 	b.after.Token, b.after.Ahead = s.tokenAt(&st.window, st.settled), aheadOf(unsettled)
 	for _, k := range slices.Sorted(maps.Keys(st.histories)) {

@@ -50,7 +50,8 @@ func (s *store) verify(ctx context.Context, c *comparison) error {
 				return err
 			}
 		case !newest.refused:
-			v.Checks, v.Different = 1, 1
+			v.Checks = 1
+			v.Different = 1
 			v.Examples = append(v.Examples, "only the source can use the newest model, "+newest.id+": "+newest.invalid)
 		}
 	}

@@ -111,13 +111,18 @@ func (s *store) extend(ctx context.Context, w *window) error {
 			for _, id := range page.ids {
 				s.seen[id] = cmp.Or(s.seen[id], time.Now())
 			}
-			if w.pages, w.complete = append(w.pages, page), len(page.ids) < pageSize; w.complete {
+			w.pages = append(w.pages, page)
+			w.complete = len(page.ids) < pageSize
+			if w.complete {
 				return nil
 			}
 			continue
 		}
-		w.pages, w.settled, w.complete = append(w.pages, page), w.settled+1, false
-		changes, bytes = changes+len(page.ids), bytes+page.bytes
+		w.pages = append(w.pages, page)
+		w.settled = w.settled + 1
+		w.complete = false
+		changes = changes + len(page.ids)
+		bytes = bytes + page.bytes
 		if changes+pageSize > batches*batchChanges || bytes+2*page.bytes > batches*batchBytes {
 			return nil
 		}

@@ -55,7 +55,8 @@ func (b *batch) add(k *fga.TupleKey, remove bool, at *timestamppb.Timestamp) {
 func fitting[M proto.Message](messages []M, most int) int {
 	bytes := 0
 	for i, m := range messages {
-		if bytes += proto.Size(m); i == most || (i > 0 && bytes > batchBytes) {
+		bytes += proto.Size(m)
+		if i == most || (i > 0 && bytes > batchBytes) {
 			return i
 		}
 	}
@@ -158,7 +159,9 @@ func (s *store) write(ctx context.Context, b batch) error {
 		s.opened = false // the batch may be written or not
 		return err
 	}
-	s.saved, s.progress, s.state = string(encoded), b.after, cmp.Or(b.state, s.state)
+	s.saved = string(encoded)
+	s.progress = b.after
+	s.state = cmp.Or(b.state, s.state)
 	s.Changes += len(b.changes)
 	s.Reporter.Progress("changes applied", len(b.changes))
 	return nil

@@ -45,7 +45,8 @@ func (m *Import) admit(r *v1.Relationship, found *findings) *v1.Relationship {
 	case expired(r):
 		return nil
 	case m.Back:
-		if forSpiceDB(r); mayExceedIndex(r) {
+		forSpiceDB(r)
+		if mayExceedIndex(r) {
 			m.warnOnce(r, "some contexts are large, and %s", indexLimit)
 		}
 		return r
@@ -82,12 +83,14 @@ func plainSubject(r *v1.Relationship) {
 // hasNames reports whether a schema defines the relation and the subject of a relationship.
 func hasNames(s *schema.Schema, r *v1.Relationship) bool {
 	relation := s.Relation(r.GetResource().GetObjectType(), r.GetRelation())
-	subject, set := r.GetSubject().GetObject().GetObjectType(), r.GetSubject().GetOptionalRelation()
+	subject := r.GetSubject().GetObject().GetObjectType()
+	set := r.GetSubject().GetOptionalRelation()
 	return relation != nil && !relation.IsPermission() && s.Type(subject) != nil && (set == "" || s.Relation(subject, set) != nil)
 }
 
 func checkIDs(r *v1.Relationship) error {
-	err, subject := engine.CheckObjectID(r.GetResource().GetObjectId()), r.GetSubject().GetObject().GetObjectId()
+	err := engine.CheckObjectID(r.GetResource().GetObjectId())
+	subject := r.GetSubject().GetObject().GetObjectId()
 	if err != nil || (subject == engine.Wildcard && r.Subject.OptionalRelation == "") {
 		return err
 	}
@@ -128,13 +131,15 @@ func (m *Import) adaptContext(r *v1.Relationship, c *schema.Caveat) error {
 		return err
 	}
 	for name, v := range values {
-		p, large := c.Param(name), false
+		p := c.Param(name)
+		large := false
 		if p == nil {
 			m.warnOnce(r, "caveat %s has no parameter %q, so its stored values have no effect and are left out", c.Name, name)
 			delete(values, name)
 			continue
 		}
-		if values[name] = exactNumbers(v, &large); large && strings.Contains(p.Type.String(), "int") {
+		values[name] = exactNumbers(v, &large)
+		if large && strings.Contains(p.Type.String(), "int") {
 			m.warnOnce(r, "parameter %s of caveat %s has integers beyond 2^53. They are imported, but writes and checks must send them to Pemba as strings", name, c.Name)
 		}
 		if err := c.Program.CheckContext(map[string]any{name: values[name]}, true); err != nil {

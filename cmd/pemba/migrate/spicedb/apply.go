@@ -45,7 +45,8 @@ func (f *follower) apply(ctx context.Context, changes batch, newSchema bool) (er
 		return recopy("the new schema affects stored contexts")
 	}
 	var updates []*v1.RelationshipUpdate
-	found, before := f.newFindings(true), len(f.held)
+	found := f.newFindings(true)
+	before := len(f.held)
 	for _, u := range changes.updates {
 		r := u.GetRelationship()
 		delete(f.held, key(r))

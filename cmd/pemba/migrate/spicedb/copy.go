@@ -51,12 +51,15 @@ type difference struct {
 // Copy makes Pemba's schema and relationships those of the source. It returns how many
 // relationships it wrote and deleted.
 func (m *Import) Copy(ctx context.Context) (written, deleted int, err error) {
-	found, began := m.newFindings(true), time.Now()
+	found := m.newFindings(true)
+	began := time.Now()
 	d, err := m.compare(ctx, found)
 	if err != nil {
 		return 0, 0, err
 	}
-	m.scanTime, m.obstacles, m.held = time.Since(began), found.obstacles, found.held
+	m.scanTime = time.Since(began)
+	m.obstacles = found.obstacles
+	m.held = found.held
 	// Once there was a complete copy, following must deliver revocations whatever else comes.
 	following := m.Forever && m.state.source == m.Source.Name && m.state.position.token != ""
 	if m.obstacles > 0 && !m.Quarantine && !following {
@@ -161,7 +164,8 @@ func (m *Import) suspend(ctx context.Context, s *schema.Schema) error {
 		return err
 	}
 	next := m.state
-	next.source, next.complete = m.Source.Name, false
+	next.source = m.Source.Name
+	next.complete = false
 	return m.commit(ctx, s, nil, next)
 }
 
@@ -169,7 +173,8 @@ func (m *Import) writeAll(ctx context.Context, s *side, update func(*v1.Relation
 	var b batch
 	err := s.each(func(r *v1.Relationship) error {
 		m.Reporter.Progress("relationships copied", 1)
-		if b.add(update(r)); !b.full() {
+		b.add(update(r))
+		if !b.full() {
 			return nil
 		}
 		updates := b.updates

@@ -74,9 +74,14 @@ func (m *Import) Limit() time.Duration {
 // stamped completes a state that is about to be written. It also returns the revision after
 // which no other client may have written, or 0 if such writes are to be replaced.
 func (m *Import) stamped(next state) (state, uint64) {
-	next.exported, next.finished, next.following, next.limit, next.checked = false, false, m.Forever, 0, 0
+	next.exported = false
+	next.finished = false
+	next.following = m.Forever
+	next.limit = 0
+	next.checked = 0
 	if m.state.ended() == nil && m.Source.conn != nil {
-		next.following, next.limit = m.Forever || m.state.following, m.state.limit
+		next.following = m.Forever || m.state.following
+		next.limit = m.state.limit
 	}
 	if m.MaxStaleness != nil {
 		next.limit = *m.MaxStaleness

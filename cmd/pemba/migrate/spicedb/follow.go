@@ -143,7 +143,8 @@ func (f *follower) copyAgain(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if f.applied += written + deleted; written+deleted > 0 {
+	f.applied += written + deleted
+	if written+deleted > 0 {
 		return nil
 	}
 	f.reportWaiting(now.readAt)
@@ -151,7 +152,9 @@ func (f *follower) copyAgain(ctx context.Context) error {
 }
 
 func (f *follower) follow(ctx context.Context) error {
-	f.next, f.goals, f.changed = f.state, nil, time.Now()
+	f.next = f.state
+	f.goals = nil
+	f.changed = time.Now()
 	f.postponed = make(chan transaction, 1)
 	transactions := make(chan transaction, 256)
 	w := &watcher{f.Source, f.backoff(), f.state.position, transactions}
@@ -227,7 +230,8 @@ func (f *follower) step(ctx context.Context, changes batch, schemaAt string) err
 	switch quiet, patience := time.Since(f.changed), max(staleAfter, 10*f.scanTime)+2*f.interval; {
 	case !idle:
 		err = f.apply(ctx, changes, schemaAt != "")
-		f.saved, f.changed = time.Now(), time.Now()
+		f.saved = time.Now()
+		f.changed = time.Now()
 	case !sameSchema && min(quiet, time.Since(f.next.current)) > announceWithin+2*f.interval:
 		return recopy("the watch did not report the source's new schema")
 	case min(quiet, time.Since(f.next.current)) > patience:
@@ -271,7 +275,8 @@ func (f *follower) reportWaiting(current time.Time) {
 		return
 	}
 	line := fmt.Sprintf("waiting for changes; %d applied so far; current as of %s", f.applied, timeText(current))
-	if f.told = f.applied; len(f.held) > 0 {
+	f.told = f.applied
+	if len(f.held) > 0 {
 		line += fmt.Sprintf("; %d quarantined", len(f.held))
 	}
 	f.Reporter.Note("%s", line)
@@ -279,7 +284,8 @@ func (f *follower) reportWaiting(current time.Time) {
 
 func (f *follower) reportStale() {
 	if at := f.next.current; !at.IsZero() && time.Since(at) > staleAfter+2*f.interval && time.Since(f.reported) > staleAfter {
-		f.told, f.reported = -1, time.Now()
+		f.told = -1
+		f.reported = time.Now()
 		f.Reporter.Note("%s is stale: it may lack changes since %s", f.target(), timeText(at))
 	}
 }

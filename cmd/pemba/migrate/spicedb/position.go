@@ -56,7 +56,8 @@ func (p position) exact() string {
 }
 
 func positionOf(token string) position {
-	p, revision := position{token: token}, revisionOf(token)
+	p := position{token: token}
+	revision := revisionOf(token)
 	message, err := base64.StdEncoding.DecodeString(revision)
 	if err != nil || len(message) == 0 || message[0] != byte(protowire.EncodeTag(1, protowire.VarintType)) {
 		return p
@@ -70,7 +71,8 @@ func positionOf(token string) position {
 		if n <= 0 {
 			return position{token: token}
 		}
-		p.seen.Pending, rest = append(p.seen.Pending, base+offset), rest[n:]
+		p.seen.Pending = append(p.seen.Pending, base+offset)
+		rest = rest[n:]
 	}
 	slices.Sort(p.seen.Pending)
 	return p
@@ -126,7 +128,8 @@ func (p position) includes(q position) bool {
 		}
 		return !slices.ContainsFunc(p.seen.Pending, q.seen.has)
 	}
-	a, b := decimal(revisionOf(p.token)), decimal(revisionOf(q.token))
+	a := decimal(revisionOf(p.token))
+	b := decimal(revisionOf(q.token))
 	return p.token == q.token || (a != nil && b != nil && a.Cmp(b) >= 0)
 }
 

@@ -17,7 +17,8 @@ import (
 
 // key identifies a relationship, whatever its caveat and expiration.
 func key(r *v1.Relationship) string {
-	resource, subject := r.GetResource(), r.GetSubject().GetObject()
+	resource := r.GetResource()
+	subject := r.GetSubject().GetObject()
 	k := resource.GetObjectType() + ":" + resource.GetObjectId() + "#" + r.GetRelation() + "@" + subject.GetObjectType() + ":" + subject.GetObjectId()
 	if relation := r.GetSubject().GetOptionalRelation(); relation != "" {
 		k += "#" + relation

@@ -130,7 +130,8 @@ func suspended(s *schema.Schema) (*schema.Schema, error) {
 	}
 	return edited(s, func(draft *schema.Schema) string {
 		for _, r := range draft.Relations() {
-			if r.Type.Constraints = nil; r.IsPermission() {
+			r.Type.Constraints = nil
+			if r.IsPermission() {
 				r.Expr = &schema.Nil{}
 			}
 		}
@@ -146,7 +147,8 @@ func withPlaceholders(s *schema.Schema, held map[string]*v1.Relationship) (*sche
 	return edited(s, func(draft *schema.Schema) string {
 		for _, k := range slices.Sorted(maps.Keys(held)) {
 			r := held[k]
-			relation, subject := draft.Relation(r.Resource.ObjectType, r.Relation), r.Subject.Object
+			relation := draft.Relation(r.Resource.ObjectType, r.Relation)
+			subject := r.Subject.Object
 			a := &schema.Allowed{
 				Type: draft.Type(subject.ObjectType), Relation: draft.Relation(subject.ObjectType, r.Subject.OptionalRelation),
 				Wildcard: subject.ObjectId == engine.Wildcard, Caveat: &schema.Caveat{Name: quarantineCaveat}, Expiration: r.OptionalExpiresAt != nil,
@@ -171,7 +173,8 @@ func withoutCaveats(s *schema.Schema, names ...string) (*schema.Schema, error) {
 				return a.Caveat != nil && slices.Contains(names, a.Caveat.Name)
 			})
 			if len(kept) == 0 && !r.IsPermission() { // a relation needs a subject type
-				kept, r.Allowed[0].Caveat = r.Allowed[:1], nil
+				kept = r.Allowed[:1]
+				r.Allowed[0].Caveat = nil
 			}
 			r.Allowed = kept
 		}

@@ -88,7 +88,8 @@ func (s *Source) readBackup(ctx context.Context, _ *migrate.Backoff, f visitor) 
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.Name, err)
 	}
-	s.Schema, s.noExpirations = backup.Schema, !backup.Expirations
+	s.Schema = backup.Schema
+	s.noExpirations = !backup.Expirations
 	for ctx.Err() == nil {
 		r, err := backup.Next()
 		if errors.Is(err, io.EOF) {

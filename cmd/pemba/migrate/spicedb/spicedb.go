@@ -133,7 +133,8 @@ func (m *Import) inventory(ctx context.Context, each func(*v1.Relationship)) (*m
 func (m *Import) eachMissing(ctx context.Context, stored *migrate.Inventory, progress string, found *findings, f visitor) error {
 	return m.Source.each(ctx, m.backoff(), func(r *v1.Relationship) error {
 		m.Reporter.Progress(progress, 1)
-		if r = m.admit(r, found); r == nil || stored.Tick(text(r)) {
+		r = m.admit(r, found)
+		if r == nil || stored.Tick(text(r)) {
 			return nil
 		}
 		return f(r)

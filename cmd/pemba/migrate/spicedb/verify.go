@@ -27,8 +27,10 @@ import (
 // checks with a running source. It also returns the number of relationships in Pemba.
 func (m *Import) Verify(ctx context.Context, n int) (*migrate.Verdict, int, error) {
 	ctx = metadata.AppendToOutgoingContext(ctx, importstate.VerifyHeader, "true")
-	v, sample := &migrate.Verdict{}, &migrate.Sample[*v1.Relationship]{Size: n}
-	caveated, found := &migrate.Sample[*v1.Relationship]{Size: n/8 + 1}, m.newFindings(m.obstacles == 0)
+	v := &migrate.Verdict{}
+	sample := &migrate.Sample[*v1.Relationship]{Size: n}
+	caveated := &migrate.Sample[*v1.Relationship]{Size: n/8 + 1}
+	found := m.newFindings(m.obstacles == 0)
 	if err := m.loadSchema(ctx); err != nil {
 		return nil, 0, err
 	}
@@ -40,7 +42,8 @@ func (m *Import) Verify(ctx context.Context, n int) (*migrate.Verdict, int, erro
 		v.AddMissing("its schema; `pemba schema diff` compares it with Pemba's")
 	}
 	stored, count, err := m.inventory(ctx, func(r *v1.Relationship) {
-		if sample.Add(r); r.GetOptionalCaveat() != nil {
+		sample.Add(r)
+		if r.GetOptionalCaveat() != nil {
 			caveated.Add(r)
 		}
 	})
@@ -118,7 +121,8 @@ func (m *Import) descend(ctx context.Context, s *v1.SubjectReference) *v1.Object
 // check compares Pemba's answer with the one that is wanted, or else with the source's.
 // Where both are conditional, it asks again with contexts derived from a relationship.
 func (m *Import) check(a Assertion, from *v1.Relationship) migrate.Check {
-	q, seed := proto.CloneOf(a.Check), rand.Uint64()
+	q := proto.CloneOf(a.Check)
+	seed := rand.Uint64()
 	return migrate.Check{
 		Text:    key(&v1.Relationship{Resource: q.Resource, Relation: q.Permission, Subject: q.Subject}),
 		Explain: func(ctx context.Context) string { return m.Explain(ctx, q) },
@@ -155,8 +159,10 @@ type reply struct {
 }
 
 func (m *Import) askBoth(ctx context.Context, q *v1.CheckPermissionRequest, want string) (source, target reply, err error) {
-	if source.word = want; want == "" {
-		if source, err = m.ask(ctx, m.Source.conn, m.Source.snapshot(), q); source.word == "" {
+	source.word = want
+	if want == "" {
+		source, err = m.ask(ctx, m.Source.conn, m.Source.snapshot(), q)
+		if source.word == "" {
 			return source, target, err
 		}
 	}

@@ -31,7 +31,8 @@ var literal = regexp.MustCompile(`"[^"\\]*"|\b\d+(\.\d+)?\b`)
 // sampleContexts makes up contexts for the caveats that have a missing parameter. To reach
 // both answers, their values come from a stored context and from the caveats' literals.
 func sampleContexts(s *schema.Schema, from *v1.Relationship, missing []string, seed uint64) []*structpb.Struct {
-	contexts, random := make([]*structpb.Struct, contextsPerCheck), rand.New(rand.NewPCG(seed, 0))
+	contexts := make([]*structpb.Struct, contextsPerCheck)
+	random := rand.New(rand.NewPCG(seed, 0))
 	for i := range contexts {
 		contexts[i] = &structpb.Struct{Fields: map[string]*structpb.Value{}}
 	}
@@ -39,7 +40,8 @@ func sampleContexts(s *schema.Schema, from *v1.Relationship, missing []string, s
 		if !slices.ContainsFunc(missing, func(name string) bool { return c.Param(name) != nil }) {
 			continue
 		}
-		own, g := c.Name == from.GetOptionalCaveat().GetCaveatName(), valueSource{Rand: random}
+		own := c.Name == from.GetOptionalCaveat().GetCaveatName()
+		g := valueSource{Rand: random}
 		stored := from.GetOptionalCaveat().GetContext()
 		eachScalar(structpb.NewStructValue(stored), func(v *structpb.Value) { g.known = append(g.known, fmt.Sprint(v.AsInterface())) })
 		for _, found := range literal.FindAllString(c.Program.Canonical(), -1) {

@@ -85,7 +85,8 @@ func (w *watcher) stream(ctx context.Context) error {
 		}
 		open = transaction{append(open.updates, r.GetUpdates()...), open.newSchema || r.GetSchemaUpdated(), r.GetIsCheckpoint(), positionOf(token)}
 		// A SpiceDB without checkpoints never splits a revision.
-		if checkpoints = checkpoints || open.checkpoint; open.checkpoint || (!checkpoints && revisionOf(token) != "") {
+		checkpoints = checkpoints || open.checkpoint
+		if open.checkpoint || (!checkpoints && revisionOf(token) != "") {
 			w.send(ctx, &open)
 		}
 	}
@@ -94,10 +95,12 @@ func (w *watcher) stream(ctx context.Context) error {
 // send passes a transaction on, without its changes if it is a repetition, and clears it.
 func (w *watcher) send(ctx context.Context, t *transaction) {
 	if t.position.seen != nil && w.position.includes(t.position) {
-		t.updates, t.newSchema = nil, false
+		t.updates = nil
+		t.newSchema = false
 	}
 	w.position = w.position.advance(t.position)
-	if t.position = w.position; ctx.Err() == nil { // nothing may follow a transaction that was dropped
+	t.position = w.position
+	if ctx.Err() == nil { // nothing may follow a transaction that was dropped
 		select {
 		case w.out <- *t:
 		case <-ctx.Done():

@@ -59,14 +59,16 @@ func NewReader(in io.Reader) (*Reader, error) {
 	meta := map[string]string{}
 	for n := r.file.long(); n != 0; n = r.file.long() {
 		if n < 0 { // the size in bytes follows
-			n, _ = -n, r.file.long()
+			n = -n
+			_ = r.file.long()
 		}
 		for ; n > 0 && r.file.err == nil; n-- {
 			key := r.file.text()
 			meta[key] = r.file.text()
 		}
 	}
-	if r.marker = r.file.fixed(markerSize); r.file.err != nil {
+	r.marker = r.file.fixed(markerSize)
+	if r.file.err != nil {
 		return nil, r.damaged(r.file.err)
 	}
 	if err := r.useFormat(meta["avro.schema"], meta["avro.codec"]); err != nil {
@@ -76,7 +78,8 @@ func NewReader(in io.Reader) (*Reader, error) {
 	if err != nil {
 		return nil, r.damaged(err)
 	}
-	if r.Schema = r.block.text(); kind != schemaFields || r.block.err != nil {
+	r.Schema = r.block.text()
+	if kind != schemaFields || r.block.err != nil {
 		return nil, r.damaged(errors.New("it does not begin with a schema"))
 	}
 	return r, nil
@@ -98,9 +101,11 @@ func (r *Reader) useFormat(records, codec string) error {
 		if kind != schemaFields && kind != relationshipFields && kind != expiringFields {
 			return fmt.Errorf("its records have the fields %q, which this version of Pemba does not know; import from the running SpiceDB instead", kind)
 		}
-		r.kinds, r.Expirations = append(r.kinds, kind), r.Expirations || kind == expiringFields
+		r.kinds = append(r.kinds, kind)
+		r.Expirations = r.Expirations || kind == expiringFields
 	}
-	if r.compressed = codec == "snappy"; !r.compressed && codec != "null" && codec != "" {
+	r.compressed = codec == "snappy"
+	if !r.compressed && codec != "null" && codec != "" {
 		return fmt.Errorf("it is compressed with %q; zed uses snappy", codec)
 	}
 	return nil
@@ -214,7 +219,8 @@ type decoder struct {
 
 // ok keeps an error, and reports whether there was none.
 func (d *decoder) ok(err error) bool {
-	if d.err = err; errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	d.err = err
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		d.err = errCut
 	}
 	return err == nil

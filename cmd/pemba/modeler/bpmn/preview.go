@@ -51,7 +51,8 @@ func Preview(file string) string {
 	root.index(kinds)
 	var plane element
 	for _, diagram := range root.all("BPMNDiagram") {
-		if plane = diagram.first("BPMNPlane"); len(plane.Children) > 0 {
+		plane = diagram.first("BPMNPlane")
+		if len(plane.Children) > 0 {
 			break
 		}
 	}
@@ -61,9 +62,15 @@ func Preview(file string) string {
 	for i, shape := range plane.all("BPMNShape") {
 		b := shape.first("Bounds")
 		if i == 0 {
-			left, top, right, bottom = b.X, b.Y, b.X, b.Y
+			left = b.X
+			top = b.Y
+			right = b.X
+			bottom = b.Y
 		}
-		left, top, right, bottom = min(left, b.X), min(top, b.Y), max(right, b.X+b.Width), max(bottom, b.Y+b.Height)
+		left = min(left, b.X)
+		top = min(top, b.Y)
+		right = max(right, b.X+b.Width)
+		bottom = max(bottom, b.Y+b.Height)
 		d.shape(kinds[shape.Shows], b)
 	}
 	for _, edge := range plane.all("BPMNEdge") {

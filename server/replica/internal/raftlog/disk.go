@@ -46,7 +46,8 @@ func (l *diskLog) DeleteRange(first, last uint64) error {
 		return err
 	}
 	beginning := first <= begins
-	first, last = max(first, begins), min(last, ends)
+	first = max(first, begins)
+	last = min(last, ends)
 	for first <= last {
 		from, to := first, last
 		if last-first >= pieceEntries {

@@ -52,7 +52,8 @@ func (p *logPages) check() error {
 	if older.transaction+1 != newer.transaction {
 		return fmt.Errorf("its meta pages belong to non-consecutive transactions %d and %d: the latest writes may be missing", older.transaction, newer.transaction)
 	}
-	p.end, p.seen = newer.pages, map[uint64]bool{}
+	p.end = newer.pages
+	p.seen = map[uint64]bool{}
 	return p.tables(newer.root)
 }
 
@@ -62,7 +63,8 @@ func (p *logPages) meta(id int) (*logMeta, error) {
 	if _, err := p.file.ReadAt(b, int64(id*p.size+pageHeaderSize)); err != nil {
 		return nil, err
 	}
-	at, order := len(b)-8, binary.NativeEndian
+	at := len(b) - 8
+	order := binary.NativeEndian
 	sum := fnv.New64a()
 	sum.Write(b[:at])
 	if order.Uint32(b) != boltMagic || order.Uint32(b[4:]) != boltVersion || order.Uint64(b[at:]) != sum.Sum64() {

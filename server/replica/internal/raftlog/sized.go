@@ -147,7 +147,8 @@ func (l *Sized) DeleteRange(first, last uint64) error {
 // dropFrom forgets the entries from an index on. The caller holds mu.
 func (l *Sized) dropFrom(index uint64) {
 	if n := l.sizes.upTo(index - 1); n < len(l.sizes) {
-		l.sizes, l.cached = l.sizes[:n], nil
+		l.sizes = l.sizes[:n]
+		l.cached = nil
 	}
 }
 

@@ -111,7 +111,8 @@ func (w *Watch) Open(db *badger.DB) error {
 	if _, err := list.next(); err != nil {
 		return errors.Join(err, list.close())
 	}
-	w.db, w.list = db, list
+	w.db = db
+	w.list = list
 	close(w.opened)
 	return nil
 }

@@ -50,7 +50,8 @@ type CacheStats struct {
 
 // seen keeps the two latest tags of each slot.
 func (c *resultCache) seen(k cacheKey) bool {
-	slot, tag := &c.recent[k.key%uint64(len(c.recent))], uint16(k.key>>48+k.revision)
+	slot := &c.recent[k.key%uint64(len(c.recent))]
+	tag := uint16(k.key>>48 + k.revision)
 	tags := slot.Load()
 	if uint16(tags) == tag || uint16(tags>>16) == tag {
 		return true
@@ -111,7 +112,8 @@ func (g *generation) remove(key cacheKey) {
 func (c *resultCache) clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.young, c.old = generation{}, generation{}
+	c.young = generation{}
+	c.old = generation{}
 }
 
 func (c *resultCache) stats() CacheStats {

@@ -47,7 +47,8 @@ func openFile(path string) (_ *file, err error) {
 	if f.handle, err = os.Open(path); err != nil {
 		return nil, err
 	}
-	f.path, f.opened = path, time.Now()
+	f.path = path
+	f.opened = time.Now()
 	if f.info, err = f.handle.Stat(); err == nil {
 		f.mapping, err = z.Mmap(f.handle, false, f.info.Size())
 	}

@@ -111,7 +111,8 @@ func (o *output) writeFile(p []byte) (err error) {
 		if o.handle, err = os.CreateTemp(c.Dir, fmt.Sprintf("%020d-*%s", o.revision, fileSuffix)); err != nil {
 			return err
 		}
-		p, o.memory = append(o.memory, p...), nil
+		p = append(o.memory, p...)
+		o.memory = nil
 	}
 	if _, err := o.handle.Write(p); err != nil || o.size%syncBytes >= int64(len(p)) {
 		return err
