@@ -174,7 +174,8 @@ func (r *SetReader) checker(s Subject) *Checker {
 			r.checkers = map[Subject]*Checker{}
 		}
 		c = r.Engine.Checker(r.ctx, s)
-		c.chained, r.checkers[s] = true, c
+		c.chained = true
+		r.checkers[s] = c
 	}
 	c.ctx = r.ctx
 	return c

@@ -170,12 +170,14 @@ func (w *walk) held(t *Trait, s *source, subject *Subject) (value, error) {
 		if w.engine.Strict {
 			return value{}, failed.failed
 		}
-		failed.until, w.failed = v.until, true
+		failed.until = v.until
+		w.failed = true
 		return failed, nil
 	}
 	switch verdict {
 	case schema.False:
-		v.truth, v.most = no, no
+		v.truth = no
+		v.most = no
 	case schema.Unknown:
 		v.truth = conditional
 		v.most = conditional

@@ -73,7 +73,8 @@ func (g *ground) explore(root node) error {
 		calls = append(calls, i)
 		open = append(open, i)
 		entered++
-		g.sets[i].number, g.sets[i].low = entered, entered
+		g.sets[i].number = entered
+		g.sets[i].low = entered
 		return g.read(i)
 	}
 	if err := enter(g.add(root)); err != nil {

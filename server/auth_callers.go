@@ -197,7 +197,9 @@ func (s *Server) authenticatePortal(ctx context.Context, method string) (context
 	case c.Operator != "":
 		call.Caller = c.Operator
 	}
-	c.Address, c.Agent, c.RequestID = from.String(), agent(ctx), call.ID
+	c.Address = from.String()
+	c.Agent = agent(ctx)
+	c.RequestID = call.ID
 	c.AtLeast = wire.Header(ctx, wire.AtLeastHeader)
 	c.RetryKey = name
 	return portal.WithCaller(ctx, c), nil

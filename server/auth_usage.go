@@ -48,7 +48,8 @@ func (u *keyUsage) attach(keys []*Key) {
 	for _, k := range keys {
 		k.shared = cmp.Or(next.names[k.Name], u.names[k.Name], &nameUsage{})
 		k.own = cmp.Or(u.lines[k.keyID], &lineUsage{})
-		next.names[k.Name], next.lines[k.keyID] = k.shared, k.own
+		next.names[k.Name] = k.shared
+		next.lines[k.keyID] = k.own
 		if k.rate > 0 {
 			lowest[k.Name] = min(k.rate, cmp.Or(lowest[k.Name], k.rate))
 		}

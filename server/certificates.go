@@ -24,11 +24,13 @@ func (c Certificates) Expiries() map[string]time.Time {
 	all := map[string]time.Time{}
 	if c.API != nil {
 		loaded := c.API.current.Get()
-		all[certwatch.KindAPI], all[certwatch.KindClientCA] = loaded.expires, loaded.clientCAExpires
+		all[certwatch.KindAPI] = loaded.expires
+		all[certwatch.KindClientCA] = loaded.clientCAExpires
 	}
 	if c.Network != nil {
 		stats := c.Network.Stats()
-		all[certwatch.KindPeer], all[certwatch.KindPeerCA] = stats.CertificateExpires, stats.AuthorityExpires
+		all[certwatch.KindPeer] = stats.CertificateExpires
+		all[certwatch.KindPeerCA] = stats.AuthorityExpires
 	}
 	maps.DeleteFunc(all, func(_ string, at time.Time) bool { return at.IsZero() })
 	return all

@@ -40,7 +40,9 @@ func (s *Server) browserSession(r *http.Request) (*portal.Caller, time.Time, err
 	if c.User == "" { // an operator who came with a key belongs to no company
 		return nil, time.Time{}, portal.ErrEnded
 	}
-	c.Address, c.Agent, c.RequestID = from.String(), r.UserAgent(), r.Header.Get(requestIDHeader)
+	c.Address = from.String()
+	c.Agent = r.UserAgent()
+	c.RequestID = r.Header.Get(requestIDHeader)
 	since, err := s.config.Portal.AuthTime(r.Context(), c)
 	return c, since, err
 }

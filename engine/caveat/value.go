@@ -74,18 +74,24 @@ func (c Compiler) newParamType(t schema.ParamType) (*paramType, error) {
 		p.cel = cel.IntType
 		p.coerce = toInt
 	case "uint":
-		p.cel, p.coerce = cel.IntType, toUint // not CEL's uint, which could not be compared with 42, only with 42u
+		// not CEL's uint, which could not be compared with 42, only with 42u
+		p.cel = cel.IntType
+		p.coerce = toUint
 	case "double":
 		p.cel = cel.DoubleType
 		p.coerce = toDouble
 	case "bytes":
-		p.cel, p.coerce = cel.BytesType, text("bytes in padded base64", decodeBytes)
+		p.cel = cel.BytesType
+		p.coerce = text("bytes in padded base64", decodeBytes)
 	case "duration":
-		p.cel, p.coerce = cel.DurationType, text(`duration such as "1h30m"`, parseDuration)
+		p.cel = cel.DurationType
+		p.coerce = text(`duration such as "1h30m"`, parseDuration)
 	case "timestamp":
-		p.cel, p.coerce = cel.TimestampType, text("timestamp in RFC 3339", parseTimestamp)
+		p.cel = cel.TimestampType
+		p.coerce = text("timestamp in RFC 3339", parseTimestamp)
 	case "ipaddress":
-		p.cel, p.coerce = ipType(), text("ipaddress", parseIP)
+		p.cel = ipType()
+		p.coerce = text("ipaddress", parseIP)
 	default:
 		return nil, fmt.Errorf("unknown type %q", t.Name)
 	}

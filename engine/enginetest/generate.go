@@ -107,7 +107,8 @@ func ident(name string) syntax.Ident { return syntax.Ident{Name: name} }
 
 // schema generates the tree of a schema.
 func (g *generator) schema() *syntax.File {
-	g.self, g.expiring = g.chance(40), g.chance(60)
+	g.self = g.chance(40)
+	g.expiring = g.chance(60)
 	typechecked, shared := g.chance(10), g.chance(15)
 	var f syntax.File
 	use := func(flag string, on bool) {

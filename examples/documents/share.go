@@ -48,7 +48,9 @@ func (a *application) check(ctx context.Context, document, user, token string) (
 
 // serveShare shares a document, and redirects to the recipient's list.
 func (a *application) serveShare(w http.ResponseWriter, r *http.Request) {
-	document, from, to := r.FormValue("document"), r.FormValue("user"), r.FormValue("with") // yours takes the user from the session
+	document := r.FormValue("document")
+	from := r.FormValue("user") // yours takes the user from the session
+	to := r.FormValue("with")
 	if document == "" || from == "" || to == "" {
 		http.Error(w, "Specify document, user and with.", http.StatusBadRequest)
 		return

@@ -87,7 +87,8 @@ func searchCommand(t testing.TB, httpPort, transportPort int) *exec.Cmd {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
 	c := exec.CommandContext(t.Context(), "opensearch")
-	c.Dir, c.Env = dir, append(os.Environ(), "OPENSEARCH_PATH_CONF="+dir, "OPENSEARCH_TMPDIR="+dir)
+	c.Dir = dir
+	c.Env = append(os.Environ(), "OPENSEARCH_PATH_CONF="+dir, "OPENSEARCH_TMPDIR="+dir)
 	if os.Getuid() == 0 { // OpenSearch refuses to run as root
 		const nobody = 65534
 		c.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}

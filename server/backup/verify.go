@@ -85,7 +85,8 @@ func (j *judge) add(r engine.Relationship) error {
 	case j.any && c < 0:
 		return fmt.Errorf("line %d: %s comes after %s: the lines are not in order", line, r.Key(), j.last)
 	}
-	j.any, j.last = true, r.Key()
+	j.any = true
+	j.last = r.Key()
 	if err := engine.Validate(j.schema, r); err != nil {
 		j.fault(fmt.Errorf("line %d: %w", line, err))
 		return nil

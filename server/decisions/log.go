@@ -258,7 +258,8 @@ func (l *Log) write(lines []line) bool {
 		if err != nil && !l.failing && l.config.Failing != nil {
 			l.config.Failing(err)
 		}
-		switch l.failing = err != nil; {
+		l.failing = err != nil
+		switch {
 		case err == nil:
 			l.written.Add(l.writing.Swap(0))
 			return true

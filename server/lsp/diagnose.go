@@ -23,7 +23,8 @@ func (s *server) diagnose(ctx context.Context) {
 		for uri, d := range s.taken() {
 			found := map[string]any{"uri": uri, "diagnostics": []diagnostic{}}
 			if d != nil {
-				found["version"], found["diagnostics"] = d.version, s.problems(ctx, d)
+				found["version"] = d.version
+				found["diagnostics"] = s.problems(ctx, d)
 			}
 			if ctx.Err() != nil || s.conn.Notify(ctx, "textDocument/publishDiagnostics", found) != nil {
 				return

@@ -35,7 +35,8 @@ func newDocument(uri string, version int, text string) *document {
 	d := &document{uri: uri, path: pathOf(uri), version: version, text: text, lines: lineEnd.Split(text, -1), schema: part{text: text}}
 	switch strings.ToLower(filepath.Ext(d.path)) {
 	case ".yaml", ".yml":
-		d.suite, d.schema = true, schemaBlock(d.lines)
+		d.suite = true
+		d.schema = schemaBlock(d.lines)
 	}
 	return d
 }

@@ -140,7 +140,9 @@ func (t *State) Schema() *schema.Schema {
 // Engine returns an engine that evaluates the model on r, with OpenFGA's semantics.
 func (t *State) Engine(r engine.Reader) engine.Engine {
 	e := t.service.config.Engine
-	e.OpenFGA, e.Schema, e.Reader = true, t.Schema(), r
+	e.OpenFGA = true
+	e.Schema = t.Schema()
+	e.Reader = r
 	return e
 }
 

@@ -94,7 +94,8 @@ func (t *State) Plan(ctx context.Context, snap *store.Snapshot, next *State) (*p
 	p := &pembav1.ModelPlan{IgnoredTuples: map[string]uint64{}, RevivedTuples: map[string]uint64{}}
 	var before map[string]string
 	if t.Model != nil {
-		p.ModelId, before = t.Model.ID, t.Model.Declarations()
+		p.ModelId = t.Model.ID
+		before = t.Model.Declarations()
 	}
 	for name, text := range next.Model.Declarations() {
 		if was, ok := before[name]; !ok {

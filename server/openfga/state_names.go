@@ -49,7 +49,8 @@ func (t *State) StoredFilter(f store.Filter) (_ store.Filter, err error) {
 		return f, nil
 	}
 	parts := f.ResourceType + f.ResourceID + f.ResourceIDPrefix
-	f.Namespace, f.ResourceType = t.Namespace, t.StoredType(f.ResourceType)
+	f.Namespace = t.Namespace
+	f.ResourceType = t.StoredType(f.ResourceType)
 	if s := f.Subject; s != nil {
 		parts += s.Type + s.ID
 		if s.Relation != nil {

@@ -55,7 +55,8 @@ func (s *Service) UpdateStore(ctx context.Context, r *fga.UpdateStoreRequest) (*
 	var doc storeDocument
 	err := s.update(ctx, r.GetStoreId(), func(v *view) error {
 		doc = v.storeDocument
-		doc.Name, doc.Updated = r.GetName(), s.config.Now().UTC()
+		doc.Name = r.GetName()
+		doc.Updated = s.config.Now().UTC()
 		return v.save(ctx, doc)
 	})
 	if err != nil {

@@ -336,7 +336,8 @@ func affected(list List, old, new *schema.Schema) List {
 func concerns(changes []schema.Change, r *schema.Relation) bool {
 	made := map[string]bool{}
 	for _, below := range engine.MadeOf(r) {
-		made[below.String()], made[below.Type.Name] = true, true
+		made[below.String()] = true
+		made[below.Type.Name] = true
 		for _, a := range below.Allowed {
 			if a.Caveat != nil {
 				made["caveat "+a.Caveat.Name] = true

@@ -18,7 +18,8 @@ type Store struct {
 func (l List) In(n store.Namespace) List {
 	l = slices.Clone(l)
 	for i := range l {
-		l[i].ResourceType, l[i].SubjectType = string(n)+l[i].ResourceType, string(n)+l[i].SubjectType
+		l[i].ResourceType = string(n) + l[i].ResourceType
+		l[i].SubjectType = string(n) + l[i].SubjectType
 	}
 	return l
 }

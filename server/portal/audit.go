@@ -213,7 +213,9 @@ func (s *auditService) openAudit(ctx context.Context, v *view, name, sentence st
 	}
 	if note {
 		e := v.entry(name, a.on.String(), "the audit log")
-		e.Sentence, e.Result, e.Permission = sentence, resultAllowed, a.on.String()+"#"+a.permission
+		e.Sentence = sentence
+		e.Result = resultAllowed
+		e.Permission = a.on.String() + "#" + a.permission
 		s.notes.add(v.caller.Company, e)
 	}
 	return nil

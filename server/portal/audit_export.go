@@ -174,7 +174,9 @@ func (v *view) verifyAudit(ctx context.Context) (*portalv1.VerifyAuditResponse, 
 		if link.RedactedBy != 0 {
 			resp.Redacted++
 		}
-		resp.Records, resp.Last, resp.Head = resp.Records+1, link.Number, link.Hash().String()
+		resp.Records = resp.Records + 1
+		resp.Last = link.Number
+		resp.Head = link.Hash().String()
 		number = number + 1
 		previous = link.Hash()
 	}

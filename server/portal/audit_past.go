@@ -104,7 +104,8 @@ func (v *view) addAuthors(steps []*portalv1.Step) error {
 			return err
 		}
 		if ok {
-			s.WrittenBy, s.WriteTime = v.author(h.Actor), timestamppb.New(h.Time)
+			s.WrittenBy = v.author(h.Actor)
+			s.WriteTime = timestamppb.New(h.Time)
 		}
 	}
 	return nil

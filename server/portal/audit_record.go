@@ -61,7 +61,8 @@ func (v *view) entry(action, target, called string) *entryDoc {
 			e.ActorEmail = d.Email
 		}
 	} else if c.Scim != "" {
-		e.Actor, e.ActorName = c.id(), v.called(scimToken(c.Scim))
+		e.Actor = c.id()
+		e.ActorName = v.called(scimToken(c.Scim))
 	} else if c.Operator != "" {
 		e.Actor = "key:" + c.Operator
 		e.ActorName = "the operator " + c.Operator

@@ -68,7 +68,11 @@ func (p *Portal) second(ctx context.Context, who *account, by string) (*portalv1
 	ticket := strings.ToLower(rand.Text())
 	var out *portalv1.SecondFactor
 	_, err := p.act(ctx, func(v *view, a *action) error {
-		a.name, a.on, a.permission, a.quiet, out = "session.begin", company(who.Company), "sign_in", true, nil
+		a.name = "session.begin"
+		a.on = company(who.Company)
+		a.permission = "sign_in"
+		a.quiet = true
+		out = nil
 		may, err := v.may(ctx, a.on, a.permission)
 		if err != nil {
 			return err

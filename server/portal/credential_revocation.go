@@ -138,7 +138,8 @@ func (v *view) sessionUnrevoked(a *action, s *session.Session) error {
 func (v *view) within(company string) *view {
 	in := *v
 	c := *v.caller
-	c.Company, in.caller = company, &c
+	c.Company = company
+	in.caller = &c
 	return &in
 }
 

@@ -29,7 +29,9 @@ func (s *diagramService) CreateDiagram(ctx context.Context, r *portalv1.CreateDi
 		if err != nil {
 			return err
 		}
-		a.on, a.target, a.called = on, diagram(id), name
+		a.on = on
+		a.target = diagram(id)
+		a.called = name
 		c := v.caller.Company
 		now := v.engine.Now
 		d := diagramDoc{Workspace: r.WorkspaceId, Name: name, Created: now, Changed: now, ChangedBy: v.caller.User}

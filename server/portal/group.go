@@ -104,7 +104,8 @@ func (s *groupService) ListGroups(ctx context.Context, r *portalv1.ListGroupsReq
 			return nil, err
 		}
 	}
-	resp.Groups, resp.Page = page, v.page(next, total)
+	resp.Groups = page
+	resp.Page = v.page(next, total)
 	return resp, nil
 }
 

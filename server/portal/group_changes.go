@@ -38,7 +38,9 @@ func (s *groupService) CreateGroup(ctx context.Context, r *portalv1.CreateGroupR
 		if err != nil {
 			return err
 		}
-		a.on, a.target, a.called = home, group(id), name
+		a.on = home
+		a.target = group(id)
+		a.called = name
 		if err := v.need(ctx, home, a.permission); err != nil {
 			return err
 		}

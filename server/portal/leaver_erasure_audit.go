@@ -117,7 +117,9 @@ func (x *eraser) redacted(record *auditEntry) ([]byte, error) {
 		return nil, err
 	}
 	if len(value) > store.MaxRecord { // the placeholder is longer than a very short name
-		d.Before, d.After, d.Sentence = nil, nil, cutText(d.Sentence, maxOrigin)
+		d.Before = nil
+		d.After = nil
+		d.Sentence = cutText(d.Sentence, maxOrigin)
 		return json.Marshal(d)
 	}
 	return value, nil
@@ -164,7 +166,8 @@ func (x *eraser) redact(d *entryDoc, s scope) error {
 	} else {
 		d.TargetName = x.replace(d.TargetName, s)
 	}
-	d.Sentence, d.Reason = x.replace(d.Sentence, s), x.replace(d.Reason, s)
+	d.Sentence = x.replace(d.Sentence, s)
+	d.Reason = x.replace(d.Reason, s)
 	if own {
 		d.dropRejected()
 	}

@@ -170,7 +170,9 @@ func (p *Portal) takeMail(ctx context.Context, key string) (*outgoing, error) {
 				return err
 			}
 			m.with(v.portal.linkURL(m, token))
-			mail.To, mail.Subject, mail.Text = m.to, m.subject(), m.text()
+			mail.To = m.to
+			mail.Subject = m.subject()
+			mail.Text = m.text()
 		}
 		d.Next = v.engine.Now.Add(mailPauses[min(d.Tries, len(mailPauses)-1)])
 		d.Tries++

@@ -335,7 +335,8 @@ func (s *operatorService) SetOperator(ctx context.Context, r *portalv1.SetOperat
 		} else if version == 0 {
 			return invalid("email", "no user has the address %.200q; create the user first", address)
 		}
-		a.company, a.target = who.Company, user(who.User)
+		a.company = who.Company
+		a.target = user(who.User)
 		if who.User == v.caller.User && r.Role == "operator" {
 			return ruleViolation("12", "nobody can make themselves an operator")
 		}

@@ -118,7 +118,8 @@ func (s *settingsService) SaveClient(ctx context.Context, r *portalv1.SaveClient
 	}
 	written, err := s.answer(ctx, &made, func(v *view, a *action) error {
 		id := made.ID
-		a.called, a.sentence = d.Name, fmt.Sprintf("saved the portal “%s” of %s", d.Name, serviceName(d.Service))
+		a.called = d.Name
+		a.sentence = fmt.Sprintf("saved the portal “%s” of %s", d.Name, serviceName(d.Service))
 		a.service = d.Service
 		a.after = d
 		if err := v.begin(ctx, a, "client.save", v.company(), "manage_identity_providers"); err != nil {
@@ -153,7 +154,9 @@ func (s *settingsService) SaveClient(ctx context.Context, r *portalv1.SaveClient
 		if r.SigningAlgorithm == portalv1.SigningAlgorithm_SIGNING_ALGORITHM_UNSPECIFIED {
 			d.Algorithm = old.Algorithm
 		}
-		d.Created, made.At, made.Algorithm = old.Created, old.Created, d.Algorithm
+		d.Created = old.Created
+		made.At = old.Created
+		made.Algorithm = d.Algorithm
 		a.document(at(version, put(clientKey(caller.Company, id), d)))
 		switch {
 		case secret != "":

@@ -78,7 +78,8 @@ func (v *view) recoveredUser(a *action, address string, r *portalv1.RecoverAdmin
 
 func (v *view) planRecovery(ctx context.Context, a *action, id, address string) error {
 	of := v.caller.Company
-	a.company, a.target = of, user(id)
+	a.company = of
+	a.target = user(id)
 	a.sentence = "restored administrator access for " + a.called + " and reset their credentials"
 	was, err := v.has(v.company(), "administrator", subject(a.target, ""))
 	if err != nil {

@@ -82,7 +82,9 @@ type createdUser struct {
 
 // planUser plans a new user, in groups from the start.
 func (v *view) planUser(ctx context.Context, a *action, id string, d *userDoc, r *portalv1.CreateUserRequest) error {
-	a.target, a.called, a.sentence = user(id), d.name(), fmt.Sprintf("created the user %s (%s)", d.name(), d.Email)
+	a.target = user(id)
+	a.called = d.name()
+	a.sentence = fmt.Sprintf("created the user %s (%s)", d.name(), d.Email)
 	if err := v.begin(ctx, a, "user.create", v.company(), "create_user"); err != nil {
 		return err
 	}

@@ -88,7 +88,9 @@ func (s *settingsService) ListDomains(ctx context.Context, _ *portalv1.ListDomai
 	for domain, authenticator := range taken {
 		d := &portalv1.Domain{Domain: domain, AuthenticatorId: authenticator}
 		if by, ok := proved[domain]; ok {
-			d.Proved, d.ProvedBy, d.ProvedAt = true, by.By, timestamppb.New(by.At)
+			d.Proved = true
+			d.ProvedBy = by.By
+			d.ProvedAt = timestamppb.New(by.At)
 		}
 		d.RecordName, d.RecordValue = s.proof(of, domain)
 		resp.Domains = append(resp.Domains, d)
@@ -252,7 +254,9 @@ func (s *operatorService) SetDomain(ctx context.Context, r *portalv1.SetDomainRe
 			}
 			return &Refusal{Fault: NotFound, Msg: fmt.Sprintf("there is no company %.64q", r.CompanyId)}
 		}
-		a.company, a.target, a.called = r.CompanyId, company(r.CompanyId), domain
+		a.company = r.CompanyId
+		a.target = company(r.CompanyId)
+		a.called = domain
 		if r.Proved {
 			a.sentence = fmt.Sprintf("confirmed that the domain %s belongs to the company", domain)
 			return v.planProof(ctx, a, r.CompanyId, domain, "operator")

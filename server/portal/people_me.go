@@ -139,7 +139,9 @@ func (v *view) own(ctx context.Context, a *action, name string) error {
 	if v.caller.User == "" {
 		return v.nobody()
 	}
-	a.on, a.permission, a.target = v.company(), "sign_in", user(v.caller.User)
+	a.on = v.company()
+	a.permission = "sign_in"
+	a.target = user(v.caller.User)
 	return v.need(ctx, a.on, a.permission)
 }
 

@@ -112,7 +112,8 @@ func (v *view) rosterUser(id string, d *userDoc, active bool) (*RosterUser, erro
 		return nil, err
 	}
 	if who.Company == v.caller.Company {
-		u.Manager, u.ManagerName = who.User, v.person(who.User)
+		u.Manager = who.User
+		u.ManagerName = v.person(who.User)
 	}
 	return u, nil
 }

@@ -175,7 +175,9 @@ func (r *Roster) RemoveUser(ctx context.Context, id string, check func(*RosterUs
 		if wasActive {
 			a.sentence += "; the directory deleted them"
 		} else {
-			a.name, a.target, a.sentence = "user.delete", user(id), "deleted the user "+v.person(id)
+			a.name = "user.delete"
+			a.target = user(id)
+			a.sentence = "deleted the user " + v.person(id)
 		}
 		a.after = joined(a.after, map[string]any{"directory_state": "deleted"})
 		_, err = v.retires(ctx, a, id)

@@ -40,7 +40,8 @@ func (d *attemptsDoc) failed(now time.Time, policies *policiesDoc) {
 	d.Count = d.Count + 1
 	d.Last = now
 	if d.Count >= policies.Failures {
-		d.Count, d.Until = 0, now.Add(policies.lockout())
+		d.Count = 0
+		d.Until = now.Add(policies.lockout())
 	}
 }
 

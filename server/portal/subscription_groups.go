@@ -62,7 +62,8 @@ func (v *view) inclusionOf(sub string, who engine.Subject) (inclusion, error) {
 		if err != nil {
 			return in, err
 		}
-		in.groups, in.role = append(in.groups, m), higherSubscriptionRole(in.role, role)
+		in.groups = append(in.groups, m)
+		in.role = higherSubscriptionRole(in.role, role)
 	}
 	return in, nil
 }

@@ -28,7 +28,9 @@ func (s *subscriptionService) CreateSubscriptionUser(ctx context.Context, r *por
 		if err != nil {
 			return err
 		}
-		a.service, a.target, a.called = bought.Service, user(id), d.name()
+		a.service = bought.Service
+		a.target = user(id)
+		a.called = d.name()
 		sub := subscription(r.Id)
 		if err := v.begin(ctx, a, "subscription.user.create", sub, "create_new_user"); err != nil {
 			return err

@@ -141,7 +141,8 @@ func (l *listing) named(of string, o engine.Object) (*portalv1.NamedObject, erro
 	case "diagram":
 		var d diagramDoc
 		_, err = l.document(diagramKey(of, o.ID), &d)
-		n.Name, n.About = d.Name, l.workspaceName(of, d.Workspace)
+		n.Name = d.Name
+		n.About = l.workspaceName(of, d.Workspace)
 	case "group":
 		var d groupDoc
 		_, err = l.document(groupKey(of, o.ID), &d)

@@ -80,7 +80,8 @@ func (c *Config) founding(version int) []*command {
 	all := []*command{{kind: kindFound, cluster: cmp.Or(c.Cluster, randomID()), version: version, secret: secretFor(version), time: now}}
 	if c.Epoch > 1 {
 		// The first entry has the whole identity, so that no member ever takes itself for epoch 1.
-		all[0].epoch, all[0].lineage = c.Epoch, cmp.Or(c.Lineage, Lineage{ID: randomID(), Supersedes: c.Epoch - 1})
+		all[0].epoch = c.Epoch
+		all[0].lineage = cmp.Or(c.Lineage, Lineage{ID: randomID(), Supersedes: c.Epoch - 1})
 		all[0].version = max(all[0].version, formatLineage)
 		all = append(all, &command{kind: kindEpoch, epoch: c.Epoch, time: now})
 	}

@@ -132,10 +132,12 @@ func refusalOf(err error) (*refusalForm, error) {
 	}
 	switch {
 	case form.Kind == "" && inner == nil:
-		form.Kind, form.Text = plain, err.Error()
+		form.Kind = plain
+		form.Text = err.Error()
 		return form, nil
 	case form.Kind == "":
-		form.Kind, form.Text = wrapped, err.Error()
+		form.Kind = wrapped
+		form.Text = err.Error()
 	case isTyped(err):
 		var fault error
 		form.Value, fault = json.Marshal(value)

@@ -66,6 +66,7 @@ func (d *decoder) settings() (s settings) {
 		Stabilization: time.Duration(d.Varint()), MaxLastContact: time.Duration(d.Varint()),
 	}
 	s.autopilot.MaxTrailing = d.Uvarint()
-	s.held, s.removed = list(d, d.String), list(d, d.String)
+	s.held = list(d, d.String)
+	s.removed = list(d, d.String)
 	return s
 }

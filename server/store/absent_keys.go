@@ -78,6 +78,8 @@ func (g *gaps) look(key []byte) bool {
 		}
 	}
 	g.seeks++
-	g.known, g.from, g.to = true, append(g.from[:0], key...), g.walk.present(key, g.rev, gapsVersion)
+	g.known = true
+	g.from = append(g.from[:0], key...)
+	g.to = g.walk.present(key, g.rev, gapsVersion)
 	return g.covers(key)
 }

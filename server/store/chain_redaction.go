@@ -80,7 +80,8 @@ func (j *validator) redact(r *ChainRecord, first uint64, by *Link) error {
 			return j.store.corrupt(fmt.Sprintf("document %q is not a record of its chain", key), err)
 		}
 		l.Original = l.Hash()
-		l.RedactedBy, l.Record = by.Number, compact.Bytes()
+		l.RedactedBy = by.Number
+		l.Record = compact.Bytes()
 		value := l.encode()
 		if len(value) > MaxDocument {
 			return refuse(fmt.Sprintf("it would take %d bytes; at most %d are allowed", len(value), MaxDocument))

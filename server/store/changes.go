@@ -145,7 +145,8 @@ type encodedChange struct {
 }
 
 func (d *decoder) change() (c encodedChange) {
-	c.op, c.key = Op(d.Byte()), d.Bytes()
+	c.op = Op(d.Byte())
+	c.key = d.Bytes()
 	if c.op != Create {
 		c.before = d.Bytes()
 	}

@@ -62,7 +62,8 @@ func (s *Store) openDatabase(o identity) (*database, error) {
 
 func (s *Store) newDatabase(o identity, b *backend) *database {
 	d := &database{store: s, identity: o, backend: b}
-	d.readers.open, d.readers.idle.L = map[Revision]int{}, &d.readers.mu
+	d.readers.open = map[Revision]int{}
+	d.readers.idle.L = &d.readers.mu
 	return d
 }
 

@@ -34,7 +34,8 @@ func KindOf(r *engine.Relationship) Kind {
 		SubjectType: r.Subject.Type, SubjectRelation: r.Subject.Relation, Wildcard: r.Subject.IsWildcard(),
 	}
 	if r.Trait != nil {
-		k.Caveat, k.Expires = r.Trait.Caveat, !r.Trait.Expires.IsZero()
+		k.Caveat = r.Trait.Caveat
+		k.Expires = !r.Trait.Expires.IsZero()
 	}
 	return k
 }

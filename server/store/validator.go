@@ -69,7 +69,8 @@ func (s *Store) newValidator(rev Revision, tx *Transaction) *validator {
 			Hash: s.state.hash, Actor: tx.Actor, Metadata: tx.Metadata, Label: tx.Label, Expiry: len(tx.Expired) > 0,
 		},
 	}
-	j.outcome.Revision, j.outcome.Time = rev, j.record.Time
+	j.outcome.Revision = rev
+	j.outcome.Time = j.record.Time
 	return j
 }
 
@@ -394,7 +395,8 @@ func (j *validator) settle() error {
 		}
 		switch {
 		case !c.has:
-			c.Op, c.Relationship.Trait = Delete, c.Before
+			c.Op = Delete
+			c.Relationship.Trait = c.Before
 			if c.stamped || j.record.Expiry || c.Before.Alive(j.now) { // see filterDeletes
 				j.outcome.Deleted++
 			}

@@ -104,7 +104,8 @@ func (x *Indexes) compareAll(ctx context.Context, c *collection, now map[shard]i
 		}
 	}
 	if err == nil {
-		c.checkpoints, c.compared = now, time.Now()
+		c.checkpoints = now
+		c.compared = time.Now()
 	}
 	return err
 }

@@ -49,11 +49,13 @@ func (m *mapping) check(index, field string) error {
 func (c *collection) properties() map[string]object {
 	properties := map[string]object{}
 	for _, f := range c.fields {
-		properties[f], properties[notField(f)] = object{"type": "keyword"}, object{"type": "keyword"}
+		properties[f] = object{"type": "keyword"}
+		properties[notField(f)] = object{"type": "keyword"}
 	}
 	if c.own {
 		properties["kept"] = object{"type": "object", "enabled": false}
-		properties["heartbeat"], properties["indexes"] = object{"type": "date"}, object{"type": "keyword"}
+		properties["heartbeat"] = object{"type": "date"}
+		properties["indexes"] = object{"type": "keyword"}
 	}
 	return properties
 }

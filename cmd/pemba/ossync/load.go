@@ -135,7 +135,11 @@ func (l *load) Finish(ctx context.Context, p setrows.Position) error {
 	if l.collections == nil || l.writer.mustLoad {
 		l.previous = l.from
 	}
-	l.collections, l.loaded, l.at, l.checked, l.writer.mustLoad = l.next, l.Followed, p, time.Time{}, false
+	l.collections = l.next
+	l.loaded = l.Followed
+	l.at = p
+	l.checked = time.Time{}
+	l.writer.mustLoad = false
 	l.loads++
 	return l.step(ctx, time.Time{})
 }

@@ -191,7 +191,9 @@ func (x *Indexes) fetch(ctx context.Context, c *collection, ids []string) (hits 
 			err = fmt.Errorf("%w: cannot read %s in %s: %s: %s", errIncomplete, ids[i], c.name, d.Error.Type, d.Error.Reason)
 			continue
 		}
-		d.Index, d.ID, d.absent = c.indexes[0], ids[i], !*d.Found
+		d.Index = c.indexes[0]
+		d.ID = ids[i]
+		d.absent = !*d.Found
 		hits = append(hits, &d.hit)
 	}
 	return hits, err

@@ -72,7 +72,9 @@ func (x *Indexes) ownStatus(ctx context.Context) (storedStatus, error) {
 		if !x.writer.touched.IsZero() {
 			x.writer.displaced++
 		}
-		x.writer.mustLoad, x.writer.touched, err = true, time.Time{}, errDisplaced
+		x.writer.mustLoad = true
+		x.writer.touched = time.Time{}
+		err = errDisplaced
 	}
 	return s, err
 }
@@ -160,7 +162,8 @@ func (x *Indexes) claim(ctx context.Context, fields map[string]string) error {
 	if err != nil {
 		return err
 	}
-	s.Source.Kept.Fields, s.Source.Kept.Epoch = fields, rand.Text()
+	s.Source.Kept.Fields = fields
+	s.Source.Kept.Epoch = rand.Text()
 	x.writer.mayGrant = false // revocations of the previous writer may not be searchable yet
 	return x.writeStatus(ctx, &s, false)
 }

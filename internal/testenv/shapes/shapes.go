@@ -175,7 +175,9 @@ func (s *Shape) relationship(kind string, resource, subject int) engine.Relation
 
 func (s *Shape) object(typeName string, i int) engine.Object {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d", s.name, typeName, i))
-	sum[6], sum[8] = sum[6]&0x0f|0x40, sum[8]&0x3f|0x80 // version and variant
+	// version and variant
+	sum[6] = sum[6]&0x0f | 0x40
+	sum[8] = sum[8]&0x3f | 0x80
 	h := hex.EncodeToString(sum[:16])
 	return engine.Object{Type: typeName, ID: h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]}
 }

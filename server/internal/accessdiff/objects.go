@@ -141,7 +141,8 @@ func (r *run) trim() bool {
 // held returns the value of a relationship's trait.
 func (r *run) held(f *formula, o *object, subject engine.Subject, t *engine.Trait) *value {
 	e := r.sides[f.side]
-	switch o.stored = true; {
+	o.stored = true
+	switch {
 	case !t.Alive(e.Now) || (e.OpenFGA && !engine.Conforms(f.relation, &subject, t)):
 		return nil
 	case t == nil || t.Caveat == "":

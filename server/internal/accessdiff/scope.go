@@ -160,7 +160,8 @@ func (r *run) reschedules(c engine.Relationship) bool {
 func (r *run) findAffected() {
 	changed := r.redefined()
 	for _, m := range r.Renamings {
-		changed[Name{m.Type, m.From}], changed[Name{m.Type, m.To}] = true, true
+		changed[Name{m.Type, m.From}] = true
+		changed[Name{m.Type, m.To}] = true
 	}
 	r.listed = len(changed) == 0 && !r.Unlisted
 	if r.listed {
@@ -247,7 +248,8 @@ func (r *run) target(n Name, k *subjectKind) (t target, reachable bool) {
 	var relations [2]*schema.Relation
 	for side, e := range r.sides {
 		q := e.Schema.Relation(n.Type, t.names[side])
-		relations[side], reachable = q, reachable || (q != nil && q.Reaches(k.Type, k.relations[side]))
+		relations[side] = q
+		reachable = reachable || (q != nil && q.Reaches(k.Type, k.relations[side]))
 	}
 	for side := 0; reachable && side < len(relations); side++ {
 		t.formulas[side] = r.formula(k, side, relations[side])

@@ -148,7 +148,8 @@ func (s set) charge() (bytes int) {
 	}
 	m.charged = true
 	if m.base != nil && !m.base.charged {
-		m.base.charged, bytes = true, 8*cap(m.base.words)
+		m.base.charged = true
+		bytes = 8 * cap(m.base.words)
 	}
 	return bytes + entryBytes + 4*cap(m.toggled)
 }

@@ -62,7 +62,8 @@ func (g *algebra) packed(m *members) *members {
 		m.toggled = nil
 		g.memoBytes += 8 * cap(b.words)
 	case m.base != nil && m.size < n:
-		m.base, m.toggled = nil, slices.Collect(m.all)
+		m.toggled = slices.Collect(m.all)
+		m.base = nil
 	}
 	return m
 }
@@ -190,7 +191,8 @@ func (g *algebra) mergeBitmaps(op bitOperator, a, b *bitmap) *bitmap {
 		c.words[i] = op.apply(a.word(i), b.word(i))
 		c.size += bits.OnesCount64(c.words[i])
 	}
-	switch g.memoBytes += entryBytes + 8*len(c.words); {
+	g.memoBytes += entryBytes + 8*len(c.words)
+	switch {
 	case c.size == 0:
 		c = nil
 	case c.size == a.size:

@@ -265,7 +265,8 @@ func (z *API) searchAction(ctx context.Context, r *authZENRequest) (any, error) 
 			page.Page.NextToken = p.next(place)
 			break
 		}
-		page.Results, place = append(page.Results, foundAction{actions[i]}), r.actionPlace(actions[i])
+		page.Results = append(page.Results, foundAction{actions[i]})
+		place = r.actionPlace(actions[i])
 	}
 	return page.counted(), nil
 }

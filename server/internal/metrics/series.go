@@ -127,7 +127,8 @@ func (s *Series) add(at time.Time, status replica.Status) {
 		FailuresPerSecond: float64(n.failures-b.failures) / seconds, WritesPerSecond: float64(n.head-min(b.head, n.head)) / seconds,
 		Head: n.head, Lag: status.LastIndex - min(status.Applied, status.LastIndex),
 	}
-	p.CheckP50, p.CheckP99 = quantile(&b.times, &n.times, 0.50), quantile(&b.times, &n.times, 0.99)
+	p.CheckP50 = quantile(&b.times, &n.times, 0.50)
+	p.CheckP99 = quantile(&b.times, &n.times, 0.99)
 	if all := n.hits + n.misses - b.hits - b.misses; all > 0 {
 		p.CacheHitRatio = proto.Float64(float64(n.hits-b.hits) / float64(all))
 	}

@@ -35,7 +35,8 @@ func (p RPCProbe) String() string {
 func (p RPCProbe) with(form string, fields ...string) []RPCProbe {
 	for _, field := range fields {
 		if part := p.Request.ProtoReflect().New().Interface(); protojson.Unmarshal([]byte("{"+field+"}"), part) == nil {
-			p.Form, p.Request = form, proto.Clone(p.Request)
+			p.Form = form
+			p.Request = proto.Clone(p.Request)
 			proto.Merge(p.Request, part)
 			return []RPCProbe{p}
 		}

@@ -27,7 +27,8 @@ type Stepper struct {
 func StartStepper(t *testing.T, maxAtomic int) *Stepper {
 	s := &Stepper{SpanProcessor: sdktrace.NewSimpleSpanProcessor(tracetest.NewNoopExporter())}
 	s.Harness = StartSmall(t, maxAtomic, func(c *server.Config) {
-		c.Limits.Delete, c.Tracing = 2, sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(s))
+		c.Limits.Delete = 2
+		c.Tracing = sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(s))
 	})
 	return s
 }

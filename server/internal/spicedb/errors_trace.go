@@ -113,7 +113,9 @@ func (p *permissionsService) withCycle(ctx context.Context, a *core.ReadView, q 
 		return err
 	}
 	e := a.Engine
-	e.Limits.Depth, e.Limits.Reads, e.Cost = deeper*deep.Limit, maxTracedReads, nil
+	e.Limits.Depth = deeper * deep.Limit
+	e.Limits.Reads = maxTracedReads
+	e.Cost = nil
 	stranger := engine.Subject{Object: engine.Object{Type: q.Subject.Type, ID: nobody}, Relation: q.Subject.Relation}
 	_, root, _ := e.Explain(ctx, q.Resource, q.Permission, stranger) // on an error, the steps until then are good enough
 	if root == nil {

@@ -101,7 +101,8 @@ func (p *permissionsService) lookUpResources(ctx context.Context, r *v1.LookupRe
 func (p *permissionsService) LookupSubjects(r *v1.LookupSubjectsRequest, out grpc.ServerStreamingServer[v1.LookupSubjectsResponse]) error {
 	return p.lookUpSubjects(out.Context(), r, func(found engine.SubjectResult, at *lookedUp) error {
 		resp := wire.FromFoundSubject(found)
-		resp.LookedUpAt, resp.AfterResultCursor = at.token, at.cursors.At(found.Place())
+		resp.LookedUpAt = at.token
+		resp.AfterResultCursor = at.cursors.At(found.Place())
 		return out.Send(resp)
 	})
 }

@@ -35,7 +35,9 @@ func (l *lookupService) LookupResources(r *v1.LookupResourcesRequest, out grpc.S
 		all := make([]pembav1.FoundResource, len(found))
 		for i := range found {
 			one := &all[i]
-			one.Id, one.Permissionship, one.PartialCaveatInfo = found[i].ID, wire.FromFoundState(found[i].State), wire.FromMissing(found[i].Missing)
+			one.Id = found[i].ID
+			one.Permissionship = wire.FromFoundState(found[i].State)
+			one.PartialCaveatInfo = wire.FromMissing(found[i].Missing)
 			resp.Resources[i] = one
 		}
 		return out.Send(resp)
@@ -62,7 +64,9 @@ func fromFoundSubjects(found []engine.SubjectResult) []*pembav1.FoundSubject {
 	list := make([]*pembav1.FoundSubject, len(found))
 	for i := range found {
 		one := &all[i]
-		one.Id, one.Permissionship, one.PartialCaveatInfo = found[i].ID, wire.FromFoundState(found[i].State), wire.FromMissing(found[i].Missing)
+		one.Id = found[i].ID
+		one.Permissionship = wire.FromFoundState(found[i].State)
+		one.PartialCaveatInfo = wire.FromMissing(found[i].Missing)
 		one.Excluded = fromFoundSubjects(found[i].Excluded)
 		list[i] = one
 	}

@@ -75,7 +75,8 @@ func (s *API) explain(ctx context.Context, a *core.ReadView, q wire.CheckQuestio
 // truncatedTrace has only the answer, and says so in its source.
 func truncatedTrace(e *engine.Engine, q wire.CheckQuestion, a engine.Answer) *v1.DebugInformation {
 	check := newTracer(e, q.Subject).set(&engine.Step{Resource: q.Resource, Relation: q.Permission, State: a.State, Missing: a.Missing})
-	check.Source, check.OptionalExpiresAt = "pemba:truncated", wire.FromTime(a.Until)
+	check.Source = "pemba:truncated"
+	check.OptionalExpiresAt = wire.FromTime(a.Until)
 	return &v1.DebugInformation{Check: check}
 }
 
@@ -275,7 +276,8 @@ func (s *API) slowTrace(ctx context.Context, a *core.ReadView, q wire.CheckQuest
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), core.SlowTraceTime)
 	defer cancel()
 	again := *a
-	again.Engine.Limits.Reads, again.Engine.Cost = core.SlowTraceReads, nil
+	again.Engine.Limits.Reads = core.SlowTraceReads
+	again.Engine.Cost = nil
 	_, trace, err := s.explain(ctx, &again, q)
 	if err != nil {
 		return "none: " + err.Error()

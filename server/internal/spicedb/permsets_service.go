@@ -76,7 +76,8 @@ func (s *permissionSetsService) ReadFollowed(ctx context.Context, r *pembav1.Rea
 			f.Fault = owner.reword(err.Error())
 		}
 		if err := mayRevealSets(ctx, a.Engine.Schema, permsets.List{p}); err != nil && r.StoreId == "" {
-			f.Resolved, f.Fault = nil, err.Error()
+			f.Resolved = nil
+			f.Fault = err.Error()
 		}
 		resp.Followed = append(resp.Followed, f)
 	}
@@ -369,13 +370,17 @@ func makeRows(n int) *rowMaker {
 
 func (m *rowMaker) add(set, subject engine.SetRef, state pembav1.RowState) {
 	row := &m.rows[len(m.out)]
-	row.Set, row.Subject, row.State = m.set(2*len(m.out), &set), m.set(2*len(m.out)+1, &subject), state
+	row.Set = m.set(2*len(m.out), &set)
+	row.Subject = m.set(2*len(m.out)+1, &subject)
+	row.State = state
 	m.out = append(m.out, row)
 }
 
 func (m *rowMaker) set(i int, s *engine.SetRef) *v1.SubjectReference {
-	m.objects[i].ObjectType, m.objects[i].ObjectId = s.Object.Type, s.Object.ID
-	m.sets[i].Object, m.sets[i].OptionalRelation = &m.objects[i], s.Relation
+	m.objects[i].ObjectType = s.Object.Type
+	m.objects[i].ObjectId = s.Object.ID
+	m.sets[i].Object = &m.objects[i]
+	m.sets[i].OptionalRelation = s.Relation
 	return &m.sets[i]
 }
 

@@ -155,7 +155,8 @@ func plainType(view *permsets.View, stored string) string {
 func plainRows(view *permsets.View, rows []*pembav1.PermissionSetRow) []*pembav1.PermissionSetRow {
 	for _, row := range rows {
 		set, subject := row.Set.Object, row.Subject.Object
-		set.ObjectType, subject.ObjectType = plainType(view, set.ObjectType), plainType(view, subject.ObjectType)
+		set.ObjectType = plainType(view, set.ObjectType)
+		subject.ObjectType = plainType(view, subject.ObjectType)
 	}
 	return rows
 }

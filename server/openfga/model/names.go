@@ -98,7 +98,8 @@ func (p Prefix) Relationship(key *fga.TupleKey) (r engine.Relationship, err erro
 	if r.Relation, err = ParseRelation(key.GetRelation()); err != nil {
 		return r, invalidTuple(key, err)
 	}
-	r.Resource.Type, r.Subject.Type = string(p)+r.Resource.Type, string(p)+r.Subject.Type
+	r.Resource.Type = string(p) + r.Resource.Type
+	r.Subject.Type = string(p) + r.Subject.Type
 	if c := key.GetCondition(); c != nil {
 		r.Trait = &engine.Trait{Caveat: c.GetName()}
 		r.Trait.Context, err = storedValues(c.GetContext())
@@ -108,7 +109,8 @@ func (p Prefix) Relationship(key *fga.TupleKey) (r engine.Relationship, err erro
 
 // Plain returns a stored relationship with the names of the model.
 func (p Prefix) Plain(r engine.Relationship) engine.Relationship {
-	r.Resource.Type, r.Subject.Type = p.Type(r.Resource.Type), p.Type(r.Subject.Type)
+	r.Resource.Type = p.Type(r.Resource.Type)
+	r.Subject.Type = p.Type(r.Subject.Type)
 	r.Relation = strings.TrimSuffix(r.Relation, directMark)
 	if r.Trait != nil {
 		r.Trait = &engine.Trait{Caveat: r.Trait.Caveat, Context: unpack(r.Trait.Context)}
@@ -118,7 +120,9 @@ func (p Prefix) Plain(r engine.Relationship) engine.Relationship {
 
 // StoredKey is the inverse of Plain, for a relationship without its condition.
 func (p Prefix) StoredKey(r engine.Relationship) engine.Relationship {
-	r.Resource.Type, r.Subject.Type, r.Relation = string(p)+r.Resource.Type, string(p)+r.Subject.Type, r.Relation+directMark
+	r.Resource.Type = string(p) + r.Resource.Type
+	r.Subject.Type = string(p) + r.Subject.Type
+	r.Relation = r.Relation + directMark
 	return r.Key()
 }
 

@@ -90,7 +90,8 @@ func (m *Model) Retell(s *engine.Step, contextual []engine.Relationship) {
 		s.LeftOut = only.LeftOut
 		s.Reason = only.Reason
 	}
-	s.Resource.Type, s.Reason = m.prefix.Type(s.Resource.Type), m.prefix.Reword(s.Reason)
+	s.Resource.Type = m.prefix.Type(s.Resource.Type)
+	s.Reason = m.prefix.Reword(s.Reason)
 	if s.Kind == engine.StepSet {
 		s.Relation = strings.TrimSuffix(s.Relation, directMark)
 	} else {

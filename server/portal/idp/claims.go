@@ -30,7 +30,8 @@ func describe(to *oidc.UserInfo, e *portal.Entrant, scopes []string) {
 	to.Subject = e.User
 	if slices.Contains(scopes, oidc.ScopeProfile) {
 		to.Name = strings.TrimSpace(e.GivenName + " " + e.Surname)
-		to.GivenName, to.FamilyName = e.GivenName, e.Surname
+		to.GivenName = e.GivenName
+		to.FamilyName = e.Surname
 	}
 	if slices.Contains(scopes, oidc.ScopeEmail) {
 		to.Email = e.Email

@@ -30,7 +30,8 @@ func responseModes() []string {
 func (p *Provider) describe(w http.ResponseWriter, r *http.Request) {
 	d := op.CreateDiscoveryConfig(op.ContextWithIssuer(r.Context(), p.config.Portal.Issuer()), p.provider, p.store)
 	d.DeviceAuthorizationEndpoint = ""
-	d.ResponseTypesSupported, d.ResponseModesSupported = []string{string(oidc.ResponseTypeCode)}, responseModes()
+	d.ResponseTypesSupported = []string{string(oidc.ResponseTypeCode)}
+	d.ResponseModesSupported = responseModes()
 	d.GrantTypesSupported = []oidc.GrantType{oidc.GrantTypeCode, oidc.GrantTypeRefreshToken}
 	d.ACRValuesSupported = []string{oneFactor, twoFactors}
 	d.IntrospectionEndpointAuthSigningAlgValuesSupported = nil

@@ -152,7 +152,8 @@ func (s *storage) renew(ctx context.Context, r *refreshRequest) (string, error) 
 		r.Seed = rand.Text()
 	}
 	next := r.after(r.secret)
-	r.Newest, r.Renewed = hashed(next), s.now()
+	r.Newest = hashed(next)
+	r.Renewed = s.now()
 	err := s.vault.Put(ctx, r.name, r.family, r.version)
 	if !errors.Is(err, portal.ErrStale) {
 		return next, err

@@ -236,7 +236,10 @@ func (p *Provider) introspect(w http.ResponseWriter, r *http.Request) {
 			var info oidc.UserInfo
 			describe(&info, e, scopes(claims))
 			said.SetUserInfo(&info)
-			said.Active, said.ClientID, said.Scope, said.TokenType = true, clientID, scopes(claims), oidc.BearerToken
+			said.Active = true
+			said.ClientID = clientID
+			said.Scope = scopes(claims)
+			said.TokenType = oidc.BearerToken
 			said.Issuer = claims.Issuer
 			said.Audience = claims.Audience
 			said.JWTID = claims.JWTID

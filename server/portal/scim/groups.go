@@ -36,7 +36,8 @@ func (h *handler) group(g *portal.RosterGroup, members bool, called map[string]s
 			out.Members = append(out.Members, member{Value: m.ID, Ref: h.url("Users", m.ID), Type: "User"})
 			if m.Group {
 				last := &out.Members[len(out.Members)-1]
-				last.Type, last.Ref = "Group", h.url("Groups", m.ID)
+				last.Type = "Group"
+				last.Ref = h.url("Groups", m.ID)
 			}
 		}
 		version = versionOf(out)

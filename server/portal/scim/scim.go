@@ -105,7 +105,8 @@ func (h *handler) signed(serve answer) http.Handler {
 		if err != nil {
 			return nil, err
 		}
-		c.Agent, c.RequestID = r.UserAgent(), r.Header.Get("X-Request-Id")
+		c.Agent = r.UserAgent()
+		c.RequestID = r.Header.Get("X-Request-Id")
 		if h.Address != nil {
 			c.Address = h.Address(r)
 		}

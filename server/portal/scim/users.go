@@ -52,7 +52,8 @@ func (h *handler) user(u *portal.RosterUser) *user {
 		Schemas: []string{userSchema}, ID: u.ID, ExternalID: u.ExternalID, UserName: u.UserName, Title: u.JobTitle,
 		Emails: []email{{u.Email, "work", true}}, Active: u.Active,
 	}
-	out.Name.GivenName, out.Name.FamilyName = u.GivenName, u.Surname
+	out.Name.GivenName = u.GivenName
+	out.Name.FamilyName = u.Surname
 	out.Name.Formatted = strings.TrimSpace(u.GivenName + " " + u.Surname)
 	out.DisplayName = out.Name.Formatted
 	if u.ManagerEmail != "" {

@@ -34,7 +34,9 @@ func (s *PredecessorSearch) Find(ctx context.Context) (found []Predecessor, err 
 		s.first = map[string]marker{}
 	}
 	var all []Predecessor
-	names, running := map[string][]string{}, map[string]bool{} // by cluster
+	// by cluster
+	names := map[string][]string{}
+	running := map[string]bool{}
 	for _, history := range histories {
 		markers, _, err := readMarkers(ctx, s.In, history)
 		if err != nil {

@@ -208,7 +208,8 @@ func (r *replay) load(ctx context.Context, full object) error {
 	if err != nil {
 		return r.fault(ctx, full, err)
 	}
-	r.Point, r.Header = full.Point, header
+	r.Point = full.Point
+	r.Header = header
 	return nil
 }
 

@@ -147,7 +147,9 @@ func (s *Shipper) mark(ctx context.Context, m marker, began time.Time) (err erro
 	if err := s.put(ctx, markerName(s.chain.history, s.node), s.tail.attempted); err != nil {
 		return err
 	}
-	s.tail.written, s.tail.marked, s.tail.markedAt = s.tail.attempted, began, m.Point
+	s.tail.written = s.tail.attempted
+	s.tail.marked = began
+	s.tail.markedAt = m.Point
 	s.update(func() {
 		s.status.LastChanges = s.Now()
 		if m.Confirmed != 0 && s.chain.restorable {

@@ -152,7 +152,8 @@ func spiceDBFile(ctx context.Context, a *cli.App, name string, instead *schema.S
 		return nil, err
 	}
 	start, err := io.ReadAll(io.LimitReader(file, int64(len(zedbackup.Magic))))
-	switch err = errors.Join(err, file.Close()); {
+	err = errors.Join(err, file.Close())
+	switch {
 	case err != nil:
 		return nil, err
 	case size < 0:

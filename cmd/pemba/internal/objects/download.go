@@ -76,7 +76,8 @@ func (d *download) connect(ctx context.Context, progress func()) error {
 	if err != nil {
 		return err
 	}
-	switch d.body = body; {
+	d.body = body
+	switch {
 	case d.offset == 0:
 		d.etag = info.ETag
 		d.size = info.Size
@@ -94,7 +95,8 @@ func (d *download) Read(p []byte) (n int, err error) {
 	}
 	err = d.withBody(func() (err error) {
 		n, err = d.body.Read(p)
-		switch d.offset += int64(n); {
+		d.offset += int64(n)
+		switch {
 		case d.offset == d.size, err == io.EOF && d.size < 0:
 			d.err = io.EOF
 		case n == 0:

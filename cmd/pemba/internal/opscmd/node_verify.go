@@ -98,7 +98,8 @@ func printVerification(a *cli.App, r *consolev1.VerifyResponse, last bool) error
 	}
 	text := "node " + d.Node + " has not verified its data yet"
 	if r.GetFinished() != nil {
-		d.Finished, d.Took = r.GetFinished().AsTime().Format(time.RFC3339), r.GetTook().AsDuration().Round(time.Millisecond).String()
+		d.Finished = r.GetFinished().AsTime().Format(time.RFC3339)
+		d.Took = r.GetTook().AsDuration().Round(time.Millisecond).String()
 		text = fmt.Sprintf("no corruption found on node %s: %s at revision %d, state hash %s\nverified %s in %s", d.Node, plural.Count(int(d.Relationships), "relationship"), d.Revision, d.StateHash, d.Finished, d.Took)
 	}
 	if d.Damage != "" {

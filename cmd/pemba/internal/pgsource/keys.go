@@ -99,7 +99,9 @@ func (in *installer) proveByFilter(ctx context.Context, s *scan) {
 	for _, sides := range equalities(s.filter) {
 		for i, column := range idColumns {
 			if key := s.own(sides[0]); key != "" && strings.HasPrefix(sides[1].String(), in.sql("@.any_%s(", column)) && in.typeOf(ctx, s.table.Name, key) != "" {
-				w.Keys[i], w.Gives[i], s.watch = key, true, &w
+				w.Keys[i] = key
+				w.Gives[i] = true
+				s.watch = &w
 			}
 		}
 	}
@@ -130,7 +132,8 @@ func (in *installer) proveByJoin(ctx context.Context, j join) bool {
 		selected = selected[:1]
 	}
 	w.Find = driver.Find + fmt.Sprintf("SELECT %s FROM %s %s WHERE (%s) IN (", strings.Join(selected, ", "), driver.Table, rowAlias, strings.Join(matched, ", "))
-	w.Joins, j.dependent.watch = driver.Joins+1, &w
+	w.Joins = driver.Joins + 1
+	j.dependent.watch = &w
 	return true
 }
 

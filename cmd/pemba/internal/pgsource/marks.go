@@ -103,7 +103,8 @@ func (s *Source) readMarks(ctx context.Context, tx pgx.Tx, rd *round, since sour
 	rd.altered = map[sourcestate.Gives]bool{}
 	for _, r := range rd.rules {
 		sc := scope{}
-		rd.marked[r.Gives], rd.altered[r.Gives] = sc, slices.Contains(keys[markAltered], key{resource: strconv.Itoa(r.Number)})
+		rd.marked[r.Gives] = sc
+		rd.altered[r.Gives] = slices.Contains(keys[markAltered], key{resource: strconv.Itoa(r.Number)})
 		if r.Unstable != "" {
 			sc.add(key{})
 		}

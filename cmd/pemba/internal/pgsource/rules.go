@@ -178,7 +178,9 @@ func (p *parser) shortRule(r *rule, n *yaml.Node) {
 	if !r.Gives.Wildcard || fields["subject"] != nil {
 		e.subject = p.required(n, fields, "subject")
 	}
-	r.written.short, r.written.expires, r.written.where = true, p.text(fields["expires"]), p.statement(fields["where"])
+	r.written.short = true
+	r.written.expires = p.text(fields["expires"])
+	r.written.where = p.statement(fields["where"])
 }
 
 func (p *parser) addEntry(r *rule, table *yaml.Node) *entry {

@@ -64,7 +64,8 @@ func (x expression) requalify(alias, with string) (text string, columns []string
 	for i := 0; i+2 < len(x); i++ {
 		isName := (i > 0 && x[i-1] == ":") || (i+3 < len(x) && x[i+3] == "(") // of a type or function
 		if x[i+1] == "." && unquote(x[i]) == alias && !isName {
-			x[i], columns = with, append(columns, unquote(x[i+2]))
+			x[i] = with
+			columns = append(columns, unquote(x[i+2]))
 		}
 	}
 	return x.String(), columns

@@ -240,7 +240,8 @@ func (f *clusterFlags) settle(c *replica.Config) error {
 	c.NonVoter = f.nonVoter
 	c.ElectionTimeout = f.electionTimeout
 	c.MaxVersion = cmp.Or(f.maxVersion, -1)
-	c.Name, c.BuildVersion = f.nodeName(), cli.BuildVersion().Version
+	c.Name = f.nodeName()
+	c.BuildVersion = cli.BuildVersion().Version
 	free, err := cli.ParseSize("min-free-disk", f.minFree)
 	if err != nil || f.minFree == "" {
 		return cli.Usagef("--min-free-disk %q: must be a number with KiB, MiB or GiB, such as 256MiB", f.minFree)

@@ -116,7 +116,8 @@ func runDemo(ctx context.Context, a *cli.App, f *demoFlags) (err error) {
 	if f.history {
 		clock.behind.Store(int64(demoDays * demoDay))
 	}
-	s.replica.Now, s.server.Now = clock.now, clock.now
+	s.replica.Now = clock.now
+	s.server.Now = clock.now
 	s.replica.MaxClockSkew = -1 // the demo's clock jumps on purpose
 	n := &daemon{log: log, grace: serve.grace}
 	if err := n.start(ctx, &serve, s); err != nil {

@@ -142,7 +142,8 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 	faults = append(faults, f.checkObservation()...)
 	faults = append(faults, f.originFaults()...)
 	faults = append(faults, f.decisions.faults(f.otlpEndpoint)...)
-	f.limits.Engine, f.limits.Import = f.engine, f.maxImport
+	f.limits.Engine = f.engine
+	f.limits.Import = f.maxImport
 	if f.limits.Memory, err = memoryLimit(f.memory); err != nil {
 		faults = append(faults, err)
 	}

@@ -42,8 +42,10 @@ func (s *store) compare(ctx context.Context) (*comparison, error) {
 		missing: map[string]*fga.Tuple{}, surplus: map[string]*fga.Tuple{}, lost: map[string]*fga.TupleKey{},
 		changed: map[string]bool{}, largest: map[string]*fga.TupleKey{},
 	}
-	c.sample.Size, c.ignored.Size = s.Checks, pageSize
-	s.scan, s.Ignored = c, nil
+	c.sample.Size = s.Checks
+	c.ignored.Size = pageSize
+	s.scan = c
+	s.Ignored = nil
 	err := s.findDifferences(ctx, c)
 	c.done = err == nil
 	if c.done {
@@ -185,7 +187,8 @@ func (s *store) repair(b *batch) {
 		}
 		clear(c.missing)
 		clear(c.surplus)
-		b.after.Repaired, b.after.Unchecked = time.Now(), b.after.Unchecked || !c.done
+		b.after.Repaired = time.Now()
+		b.after.Unchecked = b.after.Unchecked || !c.done
 	}
 	if !c.done {
 		return

@@ -212,7 +212,8 @@ func (s *store) apply(ctx context.Context, st *step) error {
 	b := &st.batch
 	unsettled := st.ids(st.settled)
 	b.after = s.progress
-	b.after.Token, b.after.Ahead = s.tokenAt(&st.window, st.settled), aheadOf(unsettled)
+	b.after.Token = s.tokenAt(&st.window, st.settled)
+	b.after.Ahead = aheadOf(unsettled)
 	for _, k := range slices.Sorted(maps.Keys(st.histories)) {
 		s.correct(b, st.histories[k], st.readings[k])
 	}

@@ -98,7 +98,8 @@ func (f *follower) resume() error {
 	case plain != f.stored:
 		return recopy("the copy has quarantined relationships")
 	}
-	f.schema, f.held = plain, map[string]*v1.Relationship{}
+	f.schema = plain
+	f.held = map[string]*v1.Relationship{}
 	return nil
 }
 
@@ -138,7 +139,8 @@ func (f *follower) copyAgain(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.Source, f.Quarantine = now, true
+	f.Source = now
+	f.Quarantine = true
 	written, deleted, err := f.Copy(ctx)
 	if err != nil {
 		return err
@@ -202,7 +204,8 @@ func (f *follower) gather(ctx context.Context, transactions <-chan transaction) 
 			for i, g := range f.goals {
 				f.goals[i].passed = g.passed || g.position.token == t.position.token
 			}
-			f.next.position, f.announces = t.position, f.announces || t.checkpoint
+			f.next.position = t.position
+			f.announces = f.announces || t.checkpoint
 			f.applied += len(t.updates)
 			if f.Back && t.newSchema {
 				return changes, schemaAt
@@ -237,7 +240,8 @@ func (f *follower) step(ctx context.Context, changes batch, schemaAt string) err
 	case min(quiet, time.Since(f.next.current)) > patience:
 		return recopy("the watch does not reach the source's newest revision")
 	case f.saveDue():
-		f.saved, err = time.Now(), f.commit(ctx, f.stored, nil, f.next)
+		f.saved = time.Now()
+		err = f.commit(ctx, f.stored, nil, f.next)
 	}
 	if err != nil {
 		return err
@@ -263,7 +267,8 @@ func (f *follower) reach(now *Source) bool {
 	f.goals = append(f.goals[:min(len(f.goals), mostGoals)], goal{position: positionOf(now.revision.GetToken()), at: now.readAt, applied: f.applied})
 	for i, g := range slices.Backward(f.goals) {
 		if g.passed || f.next.position.includes(g.position) {
-			f.next.current, f.goals = g.at, f.goals[i+1:]
+			f.next.current = g.at
+			f.goals = f.goals[i+1:]
 			return g.applied == f.applied
 		}
 	}

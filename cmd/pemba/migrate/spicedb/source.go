@@ -131,7 +131,8 @@ func export(ctx context.Context, conn grpc.ClientConnInterface, at *v1.Consisten
 				return nil
 			} else if err == nil {
 				b.Reset()
-				request.OptionalCursor, stopped = page.GetAfterResultCursor(), visit(page.GetRelationships(), f)
+				request.OptionalCursor = page.GetAfterResultCursor()
+				stopped = visit(page.GetRelationships(), f)
 			}
 		}
 		return err
