@@ -219,7 +219,7 @@ func call[T any](ctx context.Context, c *Client, attempt func(grpc.ClientConnInt
 // retryable is narrower than retry.Transient: a request that exceeds a limit would do so again.
 func retryable(err error) bool {
 	code := status.Code(err)
-	return code == codes.Unavailable || code == codes.ResourceExhausted && retry.RequestedPause(err) > 0
+	return code == codes.Unavailable || (code == codes.ResourceExhausted && retry.RequestedPause(err) > 0)
 }
 
 // detail returns an entry of an error's metadata, or "".

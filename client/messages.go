@@ -82,7 +82,7 @@ func (r Relationship) message() (*v1.Relationship, error) {
 func (f Filter) message() (*v1.RelationshipFilter, error) {
 	resource := *cmp.Or(f.ResourceID, new(""))
 	subject := *cmp.Or(f.SubjectID, new(""))
-	if f.ResourceID != nil && resource == "" || f.SubjectID != nil && subject == "" {
+	if (f.ResourceID != nil && resource == "") || (f.SubjectID != nil && subject == "") {
 		return nil, invalid("an ID in the filter is empty; omit it to match all")
 	}
 	m := &v1.RelationshipFilter{ResourceType: f.ResourceType, OptionalResourceId: resource, OptionalRelation: f.Relation}
@@ -116,7 +116,8 @@ func relationshipOf(m *v1.Relationship) Relationship {
 		Subject:  Subject{Type: subject.GetObjectType(), ID: subject.GetObjectId(), Relation: m.GetSubject().GetOptionalRelation()},
 	}
 	if r.Subject.ID == engine.Wildcard {
-		r.Subject.ID, r.Subject.Wildcard = "", true
+		r.Subject.ID = ""
+		r.Subject.Wildcard = true
 	}
 	if caveat := m.GetOptionalCaveat(); caveat != nil {
 		r = r.With(caveat.CaveatName, valuesOf(caveat.Context))

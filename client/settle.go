@@ -125,7 +125,7 @@ func (w *keyedWrite) run(ctx context.Context) (result written, doubt bool, err e
 	result, err = call(ctx, w.client, func(conn grpc.ClientConnInterface) (written, error) {
 		active := ctx.Err() == nil
 		result, err := w.send(ctx, conn)
-		doubt = doubt || active && lacksVerdict(err)
+		doubt = doubt || (active && lacksVerdict(err))
 		return result, err
 	})
 	return result, doubt, err
@@ -151,7 +151,7 @@ func lacksVerdict(err error) bool {
 
 // mayGetResult excludes CANCELLED, which is the error of a closed client.
 func mayGetResult(err error) bool {
-	return retryable(err) || lacksVerdict(err) && status.Code(err) != codes.Canceled
+	return retryable(err) || (lacksVerdict(err) && status.Code(err) != codes.Canceled)
 }
 
 // refusedByLog recognizes the refusals that a write with a key can get only from the log. Others,

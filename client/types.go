@@ -31,7 +31,8 @@ type Relationship struct {
 
 // With returns r with a caveat.
 func (r Relationship) With(caveat string, values Values) Relationship {
-	r.Caveat, r.Context = caveat, values
+	r.Caveat = caveat
+	r.Context = values
 	if values == nil {
 		r.Context = Values{} // so that an empty name is refused, rather than unconditional
 	}

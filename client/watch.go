@@ -73,7 +73,7 @@ func (c *Client) watch(ctx context.Context, after Token, filters []Filter, repor
 				w.refused = true
 				continue
 			}
-			if errors.Is(err, errStalled) || err == nil && !w.report(change) {
+			if errors.Is(err, errStalled) || (err == nil && !w.report(change)) {
 				continue
 			}
 			// Without a token, the caller's next watch would skip the changes during the outage.

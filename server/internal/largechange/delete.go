@@ -263,7 +263,7 @@ func (d *deleter) allowsAnyOrder(ctx context.Context) (bool, error) {
 		return slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool {
 			k := effect.AllowedKind(r, a)
 			return slices.ContainsFunc(d.filters, func(f store.Filter) bool {
-				return core.Reaches(&f, sourcestate.Gives(k)) && (excluding[k] || f.Relation == "" && requiresRelationship(r.Type))
+				return core.Reaches(&f, sourcestate.Gives(k)) && (excluding[k] || (f.Relation == "" && requiresRelationship(r.Type)))
 			})
 		})
 	}), nil

@@ -14,7 +14,8 @@ import (
 // it would not see the revocations under those names.
 func checkNotRenamed(b *core.Backend, v *core.ReadView, since store.Revision, plan *undo.Plan) error {
 	revisions, err := v.Snap.SchemaRevisions()
-	if revisions = slices.DeleteFunc(revisions, func(r store.Revision) bool { return r <= since }); err != nil || v.Store != nil || len(revisions) < 2 {
+	revisions = slices.DeleteFunc(revisions, func(r store.Revision) bool { return r <= since })
+	if err != nil || v.Store != nil || len(revisions) < 2 {
 		return err
 	}
 	named := map[*schema.Relation]bool{}
@@ -29,7 +30,8 @@ func checkNotRenamed(b *core.Backend, v *core.ReadView, since store.Revision, pl
 			return err
 		}
 		then, err := snap.Schema()
-		if snap.Close(); err != nil {
+		snap.Close()
+		if err != nil {
 			return err
 		}
 		for r := range named {

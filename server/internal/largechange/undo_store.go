@@ -41,7 +41,8 @@ func (s undoSource) onlySuspends(rev store.Revision) bool {
 			return false
 		}
 		stored, err := snap.Schema()
-		if snap.Close(); err != nil {
+		snap.Close()
+		if err != nil {
 			return false
 		}
 		texts[i] = s.backend.Unsuspended(stored).Source()

@@ -38,7 +38,7 @@ func (s *accessService) CompareAccess(r *pembav1.CompareAccessRequest, stream pe
 	if err != nil {
 		return err
 	}
-	listing := r.GetNoAccess() != nil || r.GetRevision() != nil && r.AllDifferences
+	listing := r.GetNoAccess() != nil || (r.GetRevision() != nil && r.AllDifferences)
 	slot, err := s.EnterComparison(ctx, listing)
 	if err != nil {
 		return err

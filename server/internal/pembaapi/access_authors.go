@@ -13,7 +13,8 @@ import (
 // addComparedAuthors is AddAuthors for one side of a comparison. A relationship whose caveat
 // or expiration is only proposed has no author.
 func addComparedAuthors(ctx context.Context, v *core.ReadView, side engine.Reader, steps []*pembav1.ExplainStep) error {
-	snap, key := v.Snap.Snapshot, engine.Relationship.Key
+	snap := v.Snap.Snapshot
+	key := engine.Relationship.Key
 	if v.Store != nil {
 		key = v.Store.Prefix.StoredKey
 	}

@@ -47,7 +47,7 @@ func (s *accessService) related(ctx context.Context, c *accessdiff.Comparison, r
 
 func (s *accessService) relatedStores(ctx context.Context, r *pembav1.CompareAccessRequest, snaps [2]*replica.Snapshot) (related []*pembav1.RelatedComparison, _ error) {
 	changed, err := s.Stores.ChangedStores(ctx, snaps[0], snaps[1])
-	if err != nil || len(r.Permissions) == 0 && r.Resource == "" && r.Subject == "" {
+	if err != nil || (len(r.Permissions) == 0 && r.Resource == "" && r.Subject == "") {
 		return changed, err
 	}
 	for _, one := range changed {

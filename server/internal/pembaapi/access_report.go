@@ -100,18 +100,22 @@ func (p *accessReport) progress() error {
 	for _, c := range m.Partial.Permissions {
 		m.Differences += c.Gained + c.Lost + c.Unsure
 	}
-	if p.counting = true; p.total != nil {
+	p.counting = true
+	if p.total != nil {
 		if total, err := p.total(); err == nil { // otherwise the comparison meets the same error
 			m.Total = total
 		}
 	}
-	p.counting, p.reported = false, time.Now()
+	p.counting = false
+	p.reported = time.Now()
 	return p.send(&pembav1.CompareAccessResponse{Progress: m})
 }
 
 func (p *accessReport) flush() error {
 	batch := p.batch
-	if p.batch, p.batchBytes = nil, 0; len(batch) == 0 {
+	p.batch = nil
+	p.batchBytes = 0
+	if len(batch) == 0 {
 		return nil
 	}
 	return p.send(&pembav1.CompareAccessResponse{Differences: batch})
@@ -228,8 +232,8 @@ func (p *accessReport) describeAccess(ctx context.Context, d *accessdiff.Differe
 // explain returns the explanation of one side, if it was requested. For the side that grants,
 // it also sets out.GrantedBy.
 func (p *accessReport) explain(ctx context.Context, in *openfga.State, e *engine.Engine, name accessdiff.Name, d *accessdiff.Difference, grants bool, out *pembav1.AccessDifference) (*pembav1.ExplainResponse, error) {
-	if !grants && !p.request.Explain || e.Schema.Relation(name.Type, name.Relation) == nil || e.Schema.Type(d.Subject.Type) == nil ||
-		d.Subject.Relation != "" && e.Schema.Relation(d.Subject.Type, d.Subject.Relation) == nil {
+	if (!grants && !p.request.Explain) || e.Schema.Relation(name.Type, name.Relation) == nil || e.Schema.Type(d.Subject.Type) == nil ||
+		(d.Subject.Relation != "" && e.Schema.Relation(d.Subject.Type, d.Subject.Relation) == nil) {
 		return nil, nil
 	}
 	answer, root, err := e.Explain(ctx, d.Resource, name.Relation, accessdiff.CheckedAs(d.Subject))

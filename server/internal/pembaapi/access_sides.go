@@ -28,7 +28,8 @@ const (
 
 // sides fills in the two states of a comparison, and what differs between them.
 func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *pembav1.CompareAccessRequest, write *store.Transaction, v *accessViews) (err error) {
-	c.Before, c.After = v.before.Engine, v.after.Engine
+	c.Before = v.before.Engine
+	c.After = v.after.Engine
 	// An overlay bypasses the result cache, which a comparison would flood.
 	c.Before.Reader, c.After.Reader = engine.Overlay(v.before.Snap, nil), engine.Overlay(v.after.Snap, nil)
 	c.Indexes = []engine.Enumerator{v.before.Snap}
@@ -40,7 +41,8 @@ func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *
 		c.Indexes = append(c.Indexes, v.after.Snap)
 		for side, in := range map[*engine.Engine]*openfga.State{&c.Before: v.before.Store, &c.After: v.after.Store} {
 			if in != nil && in.Empty { // its tuples may not have been purged yet
-				side.Reader, c.Unlisted = engine.NewMemory(), true
+				side.Reader = engine.NewMemory()
+				c.Unlisted = true
 				return nil
 			}
 		}
@@ -187,7 +189,7 @@ func proposeMoves(c *accessdiff.Comparison, moves []*pembav1.ProposedMove, renam
 			return wire.Invalid("%s: the target is a permission, which cannot hold relationships", name)
 		}
 		for k, other := range moves {
-			if other.ResourceType == m.ResourceType && (other.From == m.To || k != i && other.From == m.From) {
+			if other.ResourceType == m.ResourceType && (other.From == m.To || (k != i && other.From == m.From)) {
 				return wire.Invalid("%s: a name can be moved only once, and cannot also be a target", name)
 			}
 		}
@@ -221,7 +223,8 @@ func proposeDeletes(ctx context.Context, c *accessdiff.Comparison, v *core.ReadV
 func proposeUpdates(c *accessdiff.Comparison, updates []store.Update) {
 	var written, deleted []engine.Relationship
 	for _, u := range updates {
-		if c.Changed = append(c.Changed, u.Relationship); u.Op == store.Delete {
+		c.Changed = append(c.Changed, u.Relationship)
+		if u.Op == store.Delete {
 			deleted = append(deleted, u.Relationship)
 		} else {
 			written = append(written, u.Relationship)

@@ -86,7 +86,8 @@ func (s *accessService) previewStoreWrite(ctx context.Context, v *core.ReadView,
 		if slices.ContainsFunc(tx.Deletes, func(d store.FilterDelete) bool { return d.Filter.Matches(&r) }) {
 			tuples = append(tuples, store.TupleUpdate{Op: store.Delete, Relationship: r, Lenient: true})
 		}
-		named[r.Key()], tx.Updates = true, append(tx.Updates, u)
+		named[r.Key()] = true
+		tx.Updates = append(tx.Updates, u)
 		tuples = append(tuples, store.TupleUpdate{Op: u.Op, Relationship: r, Lenient: u.Op == store.Delete && !w.GetAtomic()})
 	}
 	if err := s.validateTuples(ctx, v, tx); err != nil {

@@ -94,7 +94,7 @@ func (s *changeService) list(ctx context.Context, v *core.ReadView, req *pembav1
 		if err := cmp.Or(err, core.Pause(ctx)); err != nil {
 			return err
 		}
-		if uint64(head.Revision) < req.FromRevision || req.Since != nil && head.Time.Before(req.Since.AsTime()) {
+		if uint64(head.Revision) < req.FromRevision || (req.Since != nil && head.Time.Before(req.Since.AsTime())) {
 			break
 		}
 		work++
@@ -165,7 +165,7 @@ func listsRecord(req *pembav1.ListChangesRequest, r *undo.Record, counts [store.
 	case pembav1.ListChangesRequest_KIND_DELETED:
 		return has(store.Delete)
 	}
-	return has(store.Create) || has(store.Touch) || has(store.Delete) || req.Filter == nil && undo.Visible(r)
+	return has(store.Create) || has(store.Touch) || has(store.Delete) || (req.Filter == nil && undo.Visible(r))
 }
 
 // summarize returns nil for a revision that the request does not list.
@@ -202,7 +202,9 @@ func (s *changeService) summarize(in *openfga.State, req *pembav1.ListChangesReq
 		}
 		out.Examples, size = append(out.Examples, u), size+proto.Size(u)
 	}
-	out.Created, out.Replaced, out.Deleted = counts[store.Create], counts[store.Touch], counts[store.Delete]
+	out.Created = counts[store.Create]
+	out.Replaced = counts[store.Touch]
+	out.Deleted = counts[store.Delete]
 	if len(r.Metadata) > 0 {
 		out.Metadata, err = wire.FromMetadata(r.Metadata)
 	}

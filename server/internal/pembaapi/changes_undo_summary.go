@@ -88,7 +88,7 @@ func unsafeUndo(ctx context.Context, in *openfga.State, plan *undo.Plan, asked *
 		return nil
 	}
 	out := &pembav1.UnsafeUndo{}
-	if key := scope.Of(ctx); in != nil || key.Type(gain.Resource.Type) && key.Type(gain.Subject.Type) {
+	if key := scope.Of(ctx); in != nil || (key.Type(gain.Resource.Type) && key.Type(gain.Subject.Type)) {
 		out.Resource = &v1.ObjectReference{ObjectType: in.PlainType(gain.Resource.Type), ObjectId: gain.Resource.ID}
 		out.Permission = gain.Permission
 		out.Subject = &v1.ObjectReference{ObjectType: in.PlainType(gain.Subject.Type), ObjectId: gain.Subject.ID}

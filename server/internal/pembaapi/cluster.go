@@ -307,7 +307,8 @@ func autopilotOf(m *pembav1.Autopilot) (replica.Autopilot, error) {
 		if d.from == nil {
 			continue
 		}
-		if *d.to = d.from.AsDuration(); d.from.CheckValid() != nil || *d.to < 0 || *d.to == math.MaxInt64 {
+		*d.to = d.from.AsDuration()
+		if d.from.CheckValid() != nil || *d.to < 0 || *d.to == math.MaxInt64 {
 			return a, wire.Invalid("%s must be a duration of 0 or more", d.name)
 		}
 	}

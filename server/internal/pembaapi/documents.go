@@ -72,7 +72,7 @@ func (d *documentService) ListDocuments(ctx context.Context, r *pembav1.ListDocu
 			continue
 		}
 		size += len(doc.Key) + len(doc.Value)
-		if n := len(resp.Documents); n == limit || n > 0 && size > MaxDocumentsBytes {
+		if n := len(resp.Documents); n == limit || (n > 0 && size > MaxDocumentsBytes) {
 			resp.AfterResultCursor = cursors.At(resp.Documents[n-1].Key)
 			break
 		}

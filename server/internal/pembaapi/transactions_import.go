@@ -31,7 +31,8 @@ func (t *transactionService) ImportTransaction(ctx context.Context, r *pembav1.I
 	if err != nil {
 		return nil, fmt.Errorf("progress: %w", err)
 	}
-	tx.Schema, tx.Documents = r.Schema, []store.DocumentUpdate{progress}
+	tx.Schema = r.Schema
+	tx.Documents = []store.DocumentUpdate{progress}
 	result, err := t.ProposeOnce(core.WithWriter(ctx, core.ByImport), tx, r.IdempotencyKey)
 	_, forLog := errors.AsType[*replica.TooLargeError](err)
 	if _, forStore := errors.AsType[*store.TransactionTooBigError](err); forLog || forStore {

@@ -43,7 +43,8 @@ type Server struct {
 
 // NewBackend completes c with the default limits, and with what depends on the table of RPCs.
 func NewBackend(c core.Config) *core.Backend {
-	c.Limits, c.Access.Evaluates = c.Limits.WithDefaults(), evaluates
+	c.Limits = c.Limits.WithDefaults()
+	c.Access.Evaluates = evaluates
 	return core.New(c, metrics.New(func(method string) bool { return needs(method) != RoleNone }))
 }
 

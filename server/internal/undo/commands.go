@@ -226,7 +226,7 @@ func (c *commands) read(ctx context.Context, src Source, config *Config) error {
 		if err := reader.Err(); err != nil {
 			return err
 		}
-		if l.ID == 0 || c.wanted[l.ID] == 0 && !c.wantsAll() {
+		if l.ID == 0 || (c.wanted[l.ID] == 0 && !c.wantsAll()) {
 			continue
 		}
 		if ended := open[l.ID]; ended != nil && !ended.label.More && l.First {

@@ -82,7 +82,7 @@ func (y *replay) keepChanges(r *Record, by cause, own bool) {
 		}
 		was := e.have
 		e.have = y.after(c)
-		decided := !r.Expiry && !y.spared.match(e.key) && (!own || !y.widest && e.have.action(e.want, r.Time) != 0)
+		decided := !r.Expiry && !y.spared.match(e.key) && (!own || (!y.widest && e.have.action(e.want, r.Time) != 0))
 		if decided {
 			e.moved = false
 			y.cover(e, was, by)

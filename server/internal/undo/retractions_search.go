@@ -42,7 +42,7 @@ func (p *Plan) mayBeRetracted(ctx context.Context, src Source, revisions []store
 			return false, err
 		}
 		r := &Record{RecordReader: reader}
-		if r.Len == 0 || r.label().More || r.Label.ID != 0 && !r.Label.First || len(changed)+r.Len > maxRelevant {
+		if r.Len == 0 || r.label().More || (r.Label.ID != 0 && !r.Label.First) || len(changed)+r.Len > maxRelevant {
 			return true, nil
 		}
 		if p.deletesMissingResource(r) {

@@ -385,7 +385,7 @@ func commonGain(a, b *accessdiff.Change) (subject engine.Object, found bool) {
 	}
 	for sides[0].named.ID != "" || sides[1].named.ID != "" {
 		first, second := &sides[0], &sides[1]
-		if first.named.ID == "" || second.named.ID != "" && second.named.ID < first.named.ID {
+		if first.named.ID == "" || (second.named.ID != "" && second.named.ID < first.named.ID) {
 			first, second = second, first
 		}
 		if second.includes(first.named) {

@@ -74,7 +74,8 @@ func (s *Selection) excludes(subject engine.Object) bool {
 func (s *Selection) Revisions() string {
 	parts := make([]string, len(s.Ranges))
 	for i, r := range s.Ranges {
-		if parts[i] = fmt.Sprint(r.First); r.Last > r.First {
+		parts[i] = fmt.Sprint(r.First)
+		if r.Last > r.First {
 			parts[i] += fmt.Sprint("..", r.Last)
 		}
 	}

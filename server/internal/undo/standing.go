@@ -74,7 +74,7 @@ type standingUndo struct {
 // another standing undo. Call it before each transaction, so that an interruption loses nothing, and
 // at the end.
 func (p *Plan) RecordSelection(ctx context.Context, t Target) error {
-	if p.recorded || !p.hasCovered() && len(p.standing) == 0 {
+	if p.recorded || (!p.hasCovered() && len(p.standing) == 0) {
 		return nil
 	}
 	p.recorded = true

@@ -201,7 +201,7 @@ func (p *Plan) inheritFrom(joint, planned *view) {
 		}
 		difference := planned.stateOf(e, j.have).action(joint.stateOf(j, j.have), joint.now)
 		grants := p.grants(&j.key, difference)
-		if difference == 0 || !grants && !joint.applies(j) { // skipReinstated handles the latter
+		if difference == 0 || (!grants && !joint.applies(j)) { // skipReinstated handles the latter
 			continue
 		}
 		if prefix := relationKey(j.key); !bytes.Equal(prefix, relation) {
@@ -209,7 +209,7 @@ func (p *Plan) inheritFrom(joint, planned *view) {
 			incomplete = p.lacksGrant(joint, planned, relation)
 		}
 		isOwn := e.want.equal(j.want)
-		if grants || difference&effect.Remove != 0 && (incomplete || !isOwn) || !p.mayInherit(e) {
+		if grants || (difference&effect.Remove != 0 && (incomplete || !isOwn)) || !p.mayInherit(e) {
 			p.noteUnfinished(j)
 			continue
 		}

@@ -33,7 +33,7 @@ func (p *Plan) checkUnlinked(ctx context.Context, src Source) error {
 		}
 		before := latest[r.Actor]
 		isLarge := r.Len > maxOrdinaryChanges
-		if r.Len == 0 || r.Expiry || !isLarge && !before.isLast || len(r.Deletions()) > 0 { // filters link a delete
+		if r.Len == 0 || r.Expiry || (!isLarge && !before.isLast) || len(r.Deletions()) > 0 { // filters link a delete
 			continue
 		}
 		if r.Time.Sub(before.time) < maxPartInterval && s.includes(before.revision, r.Actor) != s.includes(r.Revision, r.Actor) {

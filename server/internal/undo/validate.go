@@ -43,7 +43,7 @@ func (p *Plan) Validate(src engine.Reader, maxBytes int, dryRun func([]store.Upd
 	}
 	for u, size := range p.sizedUpdates {
 		complete := u.Relationship.Resource != resource
-		if bytes > maxBytes || complete && (divided || bytes > maxBytes/2) {
+		if bytes > maxBytes || (complete && (divided || bytes > maxBytes/2)) {
 			if err := flush(complete); err != nil {
 				return err
 			}

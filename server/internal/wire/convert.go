@@ -165,8 +165,8 @@ func checkCaveatName(name string) error {
 	ok := name != "" && len(name) <= most
 	for i := 0; ok && i < len(name); i++ {
 		c := name[i]
-		ok = 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '_' ||
-			i > 0 && (c == '/' || c == '|' || c == '-')
+		ok = ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9') || c == '_' ||
+			(i > 0 && (c == '/' || c == '|' || c == '-'))
 	}
 	if !ok {
 		return Invalid("%.80q is not a caveat name: 1 to %d letters, digits and _ / | -", name, most)

@@ -171,7 +171,7 @@ func ParseCursor(r PagedRequest, text string) (*Cursors, string, error) {
 		return nil, "", InvalidCursor("the cursor is too long to come from this server")
 	}
 	buf, err := base64.RawURLEncoding.Strict().DecodeString(text)
-	if err != nil || len(buf) < 1+digestSize+checksumSize || buf[0] != cursorFormat && buf[0] != signedFormat {
+	if err != nil || len(buf) < 1+digestSize+checksumSize || (buf[0] != cursorFormat && buf[0] != signedFormat) {
 		return nil, "", ErrMalformedCursor
 	}
 	buf, sum := buf[:len(buf)-checksumSize], buf[len(buf)-checksumSize:]
@@ -191,7 +191,8 @@ func ParseCursor(r PagedRequest, text string) (*Cursors, string, error) {
 	if m <= 0 || size > uint64(len(rest)-n-m) {
 		return nil, "", ErrMalformedCursor
 	}
-	token, place := rest[n+m:n+m+int(size)], rest[n+m+int(size):]
+	token := rest[n+m : n+m+int(size)]
+	place := rest[n+m+int(size):]
 	c := newCursors(r, requested, time.UnixMicro(micros).UTC(), string(token))
 	if buf[0] == signedFormat {
 		if len(place) < signatureSize {

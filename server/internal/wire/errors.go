@@ -77,7 +77,8 @@ func Shorten(msg string) string {
 	kept := 0
 	for size := 0; ; {
 		_, n := utf8.DecodeRuneInString(msg[kept:])
-		if size += headerSize(msg[kept : kept+n]); size > MaxMessage {
+		size += headerSize(msg[kept : kept+n])
+		if size > MaxMessage {
 			break
 		}
 		kept += n
@@ -166,7 +167,8 @@ func (v *Verdict) addUpdate(err error) {
 	}
 	switch r := &e.Update.Relationship; v.Reason {
 	case v1.ErrorReason_ERROR_REASON_CAVEAT_PARAMETER_TYPE_ERROR:
-		v.metadata["definition_name"], v.metadata["relation_name"] = r.Resource.Type, r.Relation
+		v.metadata["definition_name"] = r.Resource.Type
+		v.metadata["relation_name"] = r.Relation
 	case v1.ErrorReason_ERROR_REASON_MAX_RELATIONSHIP_CONTEXT_SIZE:
 		v.metadata["relationship"] = r.Key().String()
 	}

@@ -71,12 +71,15 @@ func schemaVerdict(faults syntax.ErrorList) Verdict {
 	at := faults[0]
 	for _, f := range faults {
 		if f.Kind == syntax.ParseError {
-			v.Code, v.Reason, at = codes.InvalidArgument, v1.ErrorReason_ERROR_REASON_SCHEMA_PARSE_ERROR, f
+			v.Code = codes.InvalidArgument
+			v.Reason = v1.ErrorReason_ERROR_REASON_SCHEMA_PARSE_ERROR
+			at = f
 			break
 		}
 	}
 	if at.Pos.IsValid() { // clients count from 0
-		line, column := strconv.Itoa(at.Pos.Line-1), strconv.Itoa(at.Pos.Column-1)
+		line := strconv.Itoa(at.Pos.Line - 1)
+		column := strconv.Itoa(at.Pos.Column - 1)
 		v.metadata = map[string]string{
 			"start_line_number": line, "start_column_position": column,
 			"end_line_number": line, "end_column_position": column, "source_code": at.Source,

@@ -65,7 +65,8 @@ func brokenRule(m protoreflect.Message, err error) error {
 		if rule.Cause() == nil || field.Message() == nil || !value.IsValid() {
 			return &FieldError{strings.Join(path, "."), fieldFault(field, value, rule.Reason())}
 		}
-		m, err = value.Message(), rule.Cause()
+		m = value.Message()
+		err = rule.Cause()
 	}
 }
 
@@ -78,7 +79,8 @@ func fieldOf(d protoreflect.MessageDescriptor, name string) (protoreflect.FieldD
 		if err != nil {
 			return nil, -1
 		}
-		name, index = bare, n
+		name = bare
+		index = n
 	}
 	for i := range d.Fields().Len() {
 		f := d.Fields().Get(i)

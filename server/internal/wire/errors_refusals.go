@@ -36,7 +36,9 @@ func (e *SchemaConflictError) Error() string {
 func (e *SchemaConflictError) metadata() map[string]string {
 	m := map[string]string{"revision": strconv.FormatUint(uint64(e.Err.Have), 10)}
 	if v := e.Version; v.GetRecorded() {
-		m["actor"], m["reason"], m["time"] = v.Actor, v.Reason, moment.Format(v.Time.AsTime())
+		m["actor"] = v.Actor
+		m["reason"] = v.Reason
+		m["time"] = moment.Format(v.Time.AsTime())
 	}
 	return m
 }

@@ -14,7 +14,8 @@ import (
 func WriteJSON(w http.ResponseWriter, code int, v any) {
 	text, err := json.Marshal(v)
 	if err != nil {
-		code, text = http.StatusInternalServerError, []byte(`"the response cannot be encoded as JSON"`)
+		code = http.StatusInternalServerError
+		text = []byte(`"the response cannot be encoded as JSON"`)
 	}
 	WriteText(w, code, text)
 }

@@ -12,7 +12,8 @@ import (
 // protojson gives only the position of those. at is the path to the message, ending in a dot.
 func misshapenField(m protoreflect.MessageDescriptor, object map[string]any, at string) error {
 	for _, name := range slices.Sorted(maps.Keys(object)) {
-		f, value := fieldByName(m, name), object[name]
+		f := fieldByName(m, name)
+		value := object[name]
 		if f == nil || value == nil {
 			continue
 		}

@@ -74,7 +74,7 @@ func refuseContextualField(m protoreflect.MessageDescriptor, at, name string, va
 	if !strings.HasPrefix(fieldSpellings(name)[0], "contextual") || m.ParentFile().Package() == "openfga.v1" {
 		return nil
 	}
-	if list, isList := value.([]any); value == nil || isList && len(list) == 0 {
+	if list, isList := value.([]any); value == nil || (isList && len(list) == 0) {
 		return nil
 	}
 	for _, known := range contextualFields() {
@@ -200,12 +200,14 @@ func fieldSpellings(name string) [3]string {
 // makes two texts equal.
 func oneEditApart(a, b string) bool {
 	for a != "" && b != "" && a[0] == b[0] {
-		a, b = a[1:], b[1:]
+		a = a[1:]
+		b = b[1:]
 	}
 	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
-		a, b = a[:len(a)-1], b[:len(b)-1]
+		a = a[:len(a)-1]
+		b = b[:len(b)-1]
 	}
-	return max(len(a), len(b)) <= 1 || len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
+	return max(len(a), len(b)) <= 1 || (len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0])
 }
 
 // requestsOf returns a function that finds the request messages of some methods, once.

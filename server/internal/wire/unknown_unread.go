@@ -86,7 +86,7 @@ func objectionToUnread(request protoreflect.Message, name string, value any) str
 	}
 	outside := place{filter: filterOf(request)} // proxies add parameters, so not even a flat filter extends to them
 	why := outside.objection(m, map[string]any{name: value}, name)
-	if f != nil && (why != "" || hasValue(value) && !parseFieldName(name).annotates()) {
+	if f != nil && (why != "" || (hasValue(value) && !parseFieldName(name).annotates())) {
 		return "a write reads only its path and, unless it is a DELETE, its body"
 	}
 	return why

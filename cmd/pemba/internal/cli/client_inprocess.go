@@ -40,7 +40,7 @@ func (a *App) WithNode(ctx context.Context, dir string, create bool, f func(*Nod
 	}
 	if !create {
 		switch entries, err := os.ReadDir(dir); {
-		case errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0:
+		case errors.Is(err, fs.ErrNotExist) || (err == nil && len(entries) == 0):
 			return fmt.Errorf("there is no store in %s: `pemba schema write FILE --data-dir %s` creates one", dir, dir)
 		case err != nil:
 			return fmt.Errorf("data directory %s: %w", dir, err)

@@ -59,8 +59,10 @@ func (s *pacedStream) SendMsg(m any) error {
 }
 
 func (s *pacedStream) RecvMsg(m any) error {
-	request, refused := s.request, false
-	if s.request = nil; request == nil {
+	request := s.request
+	refused := false
+	s.request = nil
+	if request == nil {
 		return s.ClientStream.RecvMsg(m)
 	}
 	return paced(s.ctx, func() error {

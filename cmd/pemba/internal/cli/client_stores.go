@@ -44,7 +44,8 @@ func (c *Client) AllStores(ctx context.Context) (all []*fga.Store, err error) {
 	for r := (&fga.ListStoresRequest{}); ; {
 		page, err := c.OpenFGA.ListStores(ctx, r)
 		all = append(all, page.GetStores()...)
-		if r.ContinuationToken = page.GetContinuationToken(); r.ContinuationToken == "" {
+		r.ContinuationToken = page.GetContinuationToken()
+		if r.ContinuationToken == "" {
 			return all, err
 		}
 	}

@@ -136,7 +136,8 @@ func (a *App) named() (target, error) {
 			given = append(given, "--"+flag)
 		}
 	}
-	endpoint, dir := os.Getenv("PEMBA_ENDPOINT"), os.Getenv("PEMBA_DATA_DIR")
+	endpoint := os.Getenv("PEMBA_ENDPOINT")
+	dir := os.Getenv("PEMBA_DATA_DIR")
 	switch {
 	case len(given) > 1:
 		return target{}, Usagef("%s name different stores: specify only one", strings.Join(given, " and "))
@@ -145,7 +146,8 @@ func (a *App) named() (target, error) {
 	case a.Root.PersistentFlags().Changed("context"):
 		return contextTarget(a.Context)
 	case a.Root.PersistentFlags().Changed("data-dir"):
-		endpoint, dir = "", a.DataDir
+		endpoint = ""
+		dir = a.DataDir
 	}
 	switch {
 	case endpoint != "" && dir != "":
@@ -205,7 +207,9 @@ func parseEndpoint(text string) (string, error) {
 	}
 	host, port, err := net.SplitHostPort(text)
 	if addr := new(net.AddrError); errors.As(err, &addr) && addr.Err == "missing port in address" {
-		host, port, err = strings.Trim(text, "[]"), defaultPort, nil
+		host = strings.Trim(text, "[]")
+		port = defaultPort
+		err = nil
 	}
 	if err != nil || host == "" || strings.ContainsAny(host, " /@") {
 		return "", Usagef("endpoint %q: must be HOST:PORT, such as localhost:%s", text, defaultPort)

@@ -68,7 +68,8 @@ func memoryLimitFiles(root fs.FS) []string {
 		switch controllers {
 		case "": // version 2
 		case "memory":
-			mount, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
+			mount = "sys/fs/cgroup/memory"
+			file = "memory.limit_in_bytes"
 		default:
 			continue
 		}

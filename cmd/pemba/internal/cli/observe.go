@@ -19,7 +19,7 @@ func NewLogger(out io.Writer, levelName, format string) *slog.Logger {
 		level = slog.LevelInfo
 	}
 	options := &slog.HandlerOptions{Level: level}
-	if format == "json" || format == "auto" && !IsTerminal(out) {
+	if format == "json" || (format == "auto" && !IsTerminal(out)) {
 		return slog.New(slog.NewJSONHandler(out, options))
 	}
 	return slog.New(slog.NewTextHandler(out, options))

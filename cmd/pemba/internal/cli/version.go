@@ -65,14 +65,17 @@ func BuildVersion() versionJSON {
 		}
 	}
 	if Release.Version != "" {
-		v.Version, v.Revision, v.Modified = Release.Version, Release.Revision, false
+		v.Version = Release.Version
+		v.Revision = Release.Revision
+		v.Modified = false
 	}
 	return v
 }
 
 // versionFlag makes "pemba --version" an alias of "pemba version".
 func (a *App) versionFlag(root *cobra.Command) {
-	wanted, run := root.Flags().Bool("version", false, "print the version"), root.RunE
+	wanted := root.Flags().Bool("version", false, "print the version")
+	run := root.RunE
 	root.RunE = func(c *cobra.Command, args []string) error {
 		if *wanted && len(args) == 0 {
 			return VersionCommand(a).RunE(c, nil)

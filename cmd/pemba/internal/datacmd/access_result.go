@@ -31,13 +31,17 @@ func newAccessResult(target *pembav1.RelatedComparison) *accessResult {
 }
 
 func (r *accessResult) reset() {
-	r.total, r.continued, r.examples, r.seen = &pembav1.AccessSummary{}, map[string]bool{}, nil, map[string]int{}
+	r.total = &pembav1.AccessSummary{}
+	r.continued = map[string]bool{}
+	r.examples = nil
+	r.seen = map[string]int{}
 }
 
 func (r *accessResult) addExample(d *pembav1.AccessDifference) {
 	j := differenceData(d)
 	key := fmt.Sprint(j.countedName(), j.rank())
-	if r.seen[key]++; r.seen[key] <= keptExamples {
+	r.seen[key]++
+	if r.seen[key] <= keptExamples {
 		r.examples = append(r.examples, j)
 	}
 }
@@ -56,7 +60,8 @@ func totalKey(t *pembav1.AccessTotal) string {
 // addSummary makes the summary of the latest call the total, by adding the earlier counts.
 func (r *accessResult) addSummary(s *pembav1.AccessSummary) {
 	s.Resources += r.total.Resources
-	s.ModelPlan, s.Coverage = cmp.Or(r.total.ModelPlan, s.ModelPlan), cmp.Or(r.total.Coverage, s.Coverage)
+	s.ModelPlan = cmp.Or(r.total.ModelPlan, s.ModelPlan)
+	s.Coverage = cmp.Or(r.total.Coverage, s.Coverage)
 	for _, earlier := range r.total.Permissions {
 		i, found := findCount(s, earlier)
 		if !found {
@@ -64,7 +69,10 @@ func (r *accessResult) addSummary(s *pembav1.AccessSummary) {
 			continue
 		}
 		c := s.Permissions[i]
-		c.Gained, c.Lost, c.Unsure, c.Resources = c.Gained+earlier.Gained, c.Lost+earlier.Lost, c.Unsure+earlier.Unsure, c.Resources+earlier.Resources
+		c.Gained = c.Gained + earlier.Gained
+		c.Lost = c.Lost + earlier.Lost
+		c.Unsure = c.Unsure + earlier.Unsure
+		c.Resources = c.Resources + earlier.Resources
 		c.Subjects, c.Everybody, r.continued[countedName(c)] = max(c.Subjects, earlier.Subjects), c.Everybody || earlier.Everybody, true
 		c.Fingerprint ^= earlier.Fingerprint
 	}
@@ -77,7 +85,8 @@ func (r *accessResult) addSummary(s *pembav1.AccessSummary) {
 		t := s.Totals[i]
 		r.continued[totalKey(t)] = t.Subjects+earlier.Subjects > uint64(len(t.SubjectIds)+len(earlier.SubjectIds))
 		ids := sortedUnion(t.SubjectIds, earlier.SubjectIds)
-		t.Subjects, t.SubjectIds = max(t.Subjects, earlier.Subjects, uint64(len(ids))), ids[:min(len(ids), keptExamples)]
+		t.Subjects = max(t.Subjects, earlier.Subjects, uint64(len(ids)))
+		t.SubjectIds = ids[:min(len(ids), keptExamples)]
 		t.Everybody, t.Permissions, t.Resources = t.Everybody || earlier.Everybody, sortedUnion(t.Permissions, earlier.Permissions), t.Resources+earlier.Resources
 	}
 	slices.SortFunc(s.Totals, func(a, b *pembav1.AccessTotal) int { return cmp.Compare(totalKey(a), totalKey(b)) })
@@ -108,7 +117,8 @@ func (r *accessResult) name() string {
 	if r.target.StoreName != "" {
 		text += fmt.Sprintf(" (%s)", r.target.StoreName)
 	}
-	before, after := r.total.Coverage.GetBeforeModelId(), r.total.Coverage.GetAfterModelId()
+	before := r.total.Coverage.GetBeforeModelId()
+	after := r.total.Coverage.GetAfterModelId()
 	switch id := cmp.Or(r.target.ModelId, before, after); {
 	case r.newest != nil:
 		text += ", earlier model " + id

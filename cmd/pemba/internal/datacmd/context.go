@@ -115,7 +115,7 @@ func warnOfOverrides(a *cli.App, server cli.Access) {
 
 func checkContextName(name string) error {
 	for _, r := range name {
-		if !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("._-", r)) {
+		if !(('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z') || ('0' <= r && r <= '9') || strings.ContainsRune("._-", r)) {
 			return cli.Usagef("context name %q: must contain only letters, digits and . _ -", name)
 		}
 	}
@@ -225,7 +225,9 @@ var contextColumns = []string{"current", "name", "endpoint", "token", "transport
 func contextItem(c cli.Contexts, name string) cli.Item {
 	server := c.Contexts[name]
 	data := contextJSON{name, server.Endpoint, name == c.Current, server.Token != "", server.Insecure, server.CA, server.Cert, server.Key}
-	mark, token, transport := "", "without a token", "TLS"
+	mark := ""
+	token := "without a token"
+	transport := "TLS"
 	if data.Current {
 		mark = "*"
 	}

@@ -26,7 +26,9 @@ written as comments. A FILE is written atomically.`,
 		Example: "  pemba export openfga docs.fga.yaml --store docs\n  pemba export openfga --store docs --at 2h",
 		Args:    cli.RangeArgs(0, 1, "at most one FILE"),
 	}
-	withStore, e, at := inStore(a, c), &fgaexport.Export{}, ""
+	withStore := inStore(a, c)
+	e := &fgaexport.Export{}
+	at := ""
 	cli.AtFlag(c, &at)
 	c.Flags().StringVar(&e.ModelID, "model-id", "", "id of the model (default: the newest)")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -35,7 +37,8 @@ written as comments. A FILE is written atomically.`,
 		}
 		ctx := c.Context()
 		return withStore(func(cl *cli.Client, id string) (err error) {
-			e.Client, e.StoreID = cl.OpenFGA, id
+			e.Client = cl.OpenFGA
+			e.StoreID = id
 			if e.Name, e.Token, err = storeNow(ctx, cl, id); err == nil && at != "" {
 				e.Token, err = cl.Token(ctx, "--at", at)
 			}

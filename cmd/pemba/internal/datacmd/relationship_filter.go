@@ -71,7 +71,7 @@ func parseFilter(text string) (filter, error) {
 		}
 		f.OptionalSubjectFilter = s
 	}
-	if text == "" || typeName == "" && !hasSubject {
+	if text == "" || (typeName == "" && !hasSubject) {
 		return filter{}, cli.Usagef("%q is an empty filter: specify at least one part of a relationship, such as document:plan#viewer@user:ana", text)
 	}
 	return f, nil

@@ -93,7 +93,8 @@ func printHistory(ctx context.Context, a *cli.App, cl *cli.Client, req *consolev
 		if at := page.GetRetainedSince(); at != nil {
 			since = at.AsTime().Format(time.RFC3339)
 		}
-		if req.OptionalCursor = page.GetAfterResultCursor(); req.OptionalCursor == nil {
+		req.OptionalCursor = page.GetAfterResultCursor()
+		if req.OptionalCursor == nil {
 			return since, nil
 		}
 	}

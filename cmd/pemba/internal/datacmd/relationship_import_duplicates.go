@@ -62,7 +62,7 @@ func allowsTrait(s *schema.Schema, r *engine.Relationship) bool {
 	}
 	relation, err := engine.Resolve(s, r.Resource.Type, r.Relation)
 	return err == nil && slices.ContainsFunc(relation.Allowed, func(a *schema.Allowed) bool {
-		if a.Caveat == nil && !a.Expiration || a.Type.Name != r.Subject.Type || a.Wildcard != r.Subject.IsWildcard() {
+		if (a.Caveat == nil && !a.Expiration) || a.Type.Name != r.Subject.Type || a.Wildcard != r.Subject.IsWildcard() {
 			return false
 		}
 		if a.Relation == nil {

@@ -48,7 +48,9 @@ func checkMatchable(ctx context.Context, cl *cli.Client, storeID, at string, f *
 		return fmt.Sprintf("%q", name)
 	}
 	const never = "the filter can never match: "
-	typeName, relation, subjectType := f.ResourceType, f.OptionalRelation, f.OptionalSubjectFilter.GetSubjectType()
+	typeName := f.ResourceType
+	relation := f.OptionalRelation
+	subjectType := f.OptionalSubjectFilter.GetSubjectType()
 	switch {
 	case len(shapes) == 0 || allows(typeName, relation, subjectType):
 		return nil
@@ -112,7 +114,8 @@ func modelShapes(ctx context.Context, cl *cli.Client, storeID string) (shapes []
 				}
 			}
 		}
-		if req.ContinuationToken = page.GetContinuationToken(); req.ContinuationToken == "" {
+		req.ContinuationToken = page.GetContinuationToken()
+		if req.ContinuationToken == "" {
 			return shapes
 		}
 	}

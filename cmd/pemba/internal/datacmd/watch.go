@@ -79,7 +79,7 @@ func (f *watchFlags) request() (*v1.WatchRequest, error) {
 		},
 	}
 	for _, name := range f.types {
-		if err := checkNames(name, "", false); err != nil && f.store == "" || strings.ContainsAny(name, ":#@ ") {
+		if err := checkNames(name, "", false); (err != nil && f.store == "") || strings.ContainsAny(name, ":#@ ") {
 			return nil, cli.Usagef("--type %q is not a type name", name)
 		}
 	}
@@ -122,9 +122,10 @@ func watch(ctx context.Context, a *cli.App, cl *cli.Client, storeID string, requ
 		request.OptionalStartCursor = &v1.ZedToken{Token: token}
 	}
 	w := &watcher{app: a, out: a.List(), request: request, storeID: storeID}
-	loop, reported := retry.Loop{Retryable: w.resumes}, ""
+	loop := retry.Loop{Retryable: w.resumes}
+	reported := ""
 	loop.Notify = func(err error, pause time.Duration) {
-		if loop.Failures() == 1 || pause >= retry.MaxPause && cli.Message(err) != reported { // such as a certificate that is now refused
+		if loop.Failures() == 1 || (pause >= retry.MaxPause && cli.Message(err) != reported) { // such as a certificate that is now refused
 			reported = cli.Message(err)
 			a.Note("pemba: %s; reconnecting", reported)
 		}
@@ -172,7 +173,7 @@ type watcher struct {
 // resumes reports whether to reconnect after an error. An idle watch can lose its server
 // before the first response.
 func (w *watcher) resumes(err error) bool {
-	return liveness.Lost(err) || w.received > 0 && retry.Unanswered(err) || w.opened && retry.Transient(err)
+	return liveness.Lost(err) || (w.received > 0 && retry.Unanswered(err)) || (w.opened && retry.Transient(err))
 }
 
 func (w *watcher) open(ctx context.Context, cl *cli.Client) (v1.WatchService_WatchClient, error) {
@@ -230,7 +231,8 @@ func (w *watcher) show(r *v1.WatchResponse) error {
 
 // event prints one event, unless an earlier connection did.
 func (w *watcher) event(e watchJSON) error {
-	if w.printed++; w.printed <= w.skip {
+	w.printed++
+	if w.printed <= w.skip {
 		return nil
 	}
 	return w.out.Add(e.item(w.app.Palette()))
