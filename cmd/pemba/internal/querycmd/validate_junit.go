@@ -41,6 +41,14 @@ type (
 	}
 )
 
+// newJUnitFault repeats the message in the text, because GitLab shows only the text.
+func newJUnitFault(message, detail string) *junitFault {
+	if detail == "" {
+		return &junitFault{Message: message, Text: message}
+	}
+	return &junitFault{Message: message, Text: message + "\n" + detail}
+}
+
 func (all *junitSuites) add(s junitSuite) {
 	s.Tests = len(s.Cases)
 	all.Tests += s.Tests
@@ -58,7 +66,7 @@ func (c *coverageResult) junit() junitSuite {
 		if it.Coverage != nil {
 			one.Output = it.Message
 		}
-		fault := &junitFault{Message: it.Message, Text: it.advice()}
+		fault := newJUnitFault(it.Message, it.advice())
 		switch {
 		case c.belowMinimum() && (it.Result == string(coverage.Untested) || it.Coverage != nil):
 			one.Failure = fault
@@ -78,7 +86,7 @@ func printJUnit(w io.Writer, reports []report, covered *coverageResult) error {
 		s := junitSuite{Name: r.file, Time: fmt.Sprintf("%.3f", r.took.Round(time.Millisecond).Seconds())}
 		for _, o := range r.outcomes {
 			c := junitCase{Class: r.file, Name: o.at.String() + " " + o.name}
-			fault := &junitFault{Message: o.failure, Text: o.detail}
+			fault := newJUnitFault(o.failure, o.detail)
 			switch o.result() {
 			case "fail":
 				c.Failure = fault
