@@ -91,7 +91,7 @@ func diffAccess(ctx context.Context, a *cli.App, before, after *source, failOn [
 		return err
 	}
 	report := newAccessReport(before, after, found)
-	if err := printAccess(a, report); err != nil {
+	if err := printOrAnnotate(a, report, after, failOn); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(report.Edits, func(e *accessEdit) bool { return e.fails(failOn) }) {

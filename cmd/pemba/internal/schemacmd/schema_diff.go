@@ -30,7 +30,10 @@ be schemas, validation files, or OpenFGA's models, fga.mod files and store files
 a server. It shows an example for each edit by which a subject gains or loses a permission.
 Every other permission is proved unchanged, or reported as undecided with the reason. A new
 permission is only listed, and a removed one is a loss. The exit code is 0, unless --fail-on
-is given: then it is 3 for the differences that it names, and for an undecided permission.`,
+is given: then it is 3 for the differences that it names, and for an undecided permission.
+
+To annotate the edits in CI, -o also takes github, and codequality for GitLab. Both imply
+--access, and print the usual report on standard error.`,
 		Example: "  pemba schema diff old.zed schema.zed --access\n  pemba schema diff main/fga.mod fga.mod --fail-on gain",
 		Args:    cli.RangeArgs(1, 2, "[OLD] NEW"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -41,6 +44,7 @@ is given: then it is 3 for the differences that it names, and for an undecided p
 					return cli.Usagef("--fail-on %q: expected gain, loss or gain,loss", strings.Join(flags.failOn, ","))
 				}
 			}
+			flags.access = flags.access || a.Annotates()
 			switch {
 			case len(args) == 2:
 				return diffFiles(c.Context(), a, args[0], args[1], flags)
@@ -50,6 +54,7 @@ is given: then it is 3 for the differences that it names, and for an undecided p
 			return diffStored(c.Context(), a, args[0])
 		},
 	}
+	c.Annotations = map[string]string{cli.ExtraFormat: cli.AnnotationFormats}
 	c.Flags().BoolVar(&flags.access, "access", false, "show who could gain or lose a permission, for all possible relationships")
 	c.Flags().StringSliceVar(&flags.failOn, "fail-on", nil, "exit with 3 for these `DIFFERENCES` (gain, loss) or an undecided permission; implies --access")
 	return c
