@@ -18,6 +18,15 @@ inputs:
   min-coverage:
     description: Annotates the rules that no test protects, and fails below this percentage; 0 only annotates
     default: ""
+  compare:
+    description: Schema files, one on each line. Annotates the edits by which anyone gains or loses access, compared with the target branch
+    default: ""
+  fail-on:
+    description: Fails if the comparison finds a gain, a loss, or either (gain,loss), or cannot decide; empty only annotates
+    default: ""
+  target-branch:
+    description: Branch to compare with, instead of the target of the pull request or else the default branch
+    default: ""
   releases:
     description: Where releases are, for machines that reach only a mirror
     default: https://github.com/pemba-authz/pemba/releases/download
@@ -29,5 +38,10 @@ runs:
         FILES: ${{ inputs.files }}
         VERSION: ${{ inputs.version }}
         MIN_COVERAGE: ${{ inputs.min-coverage }}
+        COMPARE: ${{ inputs.compare }}
+        FAIL_ON: ${{ inputs.fail-on }}
+        TARGET_BRANCH: ${{ inputs.target-branch }}
+        DEFAULT_BRANCH: ${{ github.event.repository.default_branch }}
+        QUEUE_BASE: ${{ github.event.merge_group.base_sha }}
         RELEASES: ${{ inputs.releases }}
       run: sh "$GITHUB_ACTION_PATH/validate.sh"

@@ -1,10 +1,11 @@
 #!/bin/sh
 # Downloads the release VERSION from RELEASES, makes sure that it is the one that was
-# released, and validates FILES, which stand one on each line.
+# released, and validates FILES, which stand one on each line. With COMPARE, it also
+# runs compare.sh.
 set -eu
 
 fail() {
-	echo "::error::$*"
+	printf '::error::%s\n' "$*"
 	exit 1
 }
 
@@ -42,5 +43,22 @@ $FILES
 END
 [ $# -gt 0 ] || fail "No files are named: give the input files"
 
-echo "::add-matcher::$GITHUB_ACTION_PATH/matcher.json"
-"$folder/$name/pemba" validate ${MIN_COVERAGE:+"--min-coverage=$MIN_COVERAGE"} -- "$@"
+[ -z "${FAIL_ON:-}" ] || [ -n "${COMPARE:-}" ] || fail "fail-on needs the input compare, which names the schema"
+
+pemba=$folder/$name/pemba
+code=0
+# The comparison is first, because GitHub shows only the first annotations of a step.
+if [ -n "${COMPARE:-}" ]; then
+	sh "$GITHUB_ACTION_PATH/compare.sh" "$pemba" "$folder" || code=$?
+fi
+
+set -- ${MIN_COVERAGE:+"--min-coverage=$MIN_COVERAGE"} -- "$@"
+if "$pemba" validate --help | grep -qw github; then
+	"$pemba" validate -o github "$@" || code=$?
+else # an earlier release, which has no such format
+	echo "::add-matcher::$GITHUB_ACTION_PATH/matcher.json"
+	"$pemba" validate "$@" || code=$?
+	echo "::remove-matcher owner=pemba::"
+	echo "::remove-matcher owner=pemba-coverage::"
+fi
+exit "$code"
