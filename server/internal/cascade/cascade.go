@@ -70,7 +70,7 @@ type Set struct {
 	shared, beyond []bool // of the kept ones; see listShared
 
 	all, parents, owning kinds
-	toTenants            kinds // those whose subject has the type of the root
+	toTenants            kinds // see kindsToTenants
 	err                  error
 
 	watch watch
@@ -104,10 +104,7 @@ func New(c Config) *Set {
 		Config: c, Kept: map[string]uint64{}, Shared: map[string]uint64{}, Owned: map[string]uint64{},
 		all: kindsOf(relations), parents: kindsOf(c.Parents), owning: kindsOf(c.Owning),
 	}
-	s.toTenants.byResource = map[string][]effect.Kind{}
-	for _, k := range s.all.bySubject[c.Root.Type] {
-		s.toTenants.byResource[k.Type] = append(s.toTenants.byResource[k.Type], k)
-	}
+	s.toTenants = s.kindsToTenants()
 	s.journal.Config = c.Scratch
 	s.reached.Config = c.Scratch
 	s.reached.Add(c.Root.String())
@@ -233,7 +230,7 @@ func (s *Set) Has(o engine.Object) bool {
 // Deletes reports whether a relationship is deleted.
 func (s *Set) Deletes(r engine.Relationship) bool {
 	if s.Member != nil {
-		return s.Member.selects(&r) && s.Has(r.Resource)
+		return s.Member.selects(&r) && s.Has(r.Resource) && !s.IsOwnedMember(r.Resource)
 	}
 	// A reference from outside to an owned object of the set has expired, and may be another tenant's.
 	return (s.Has(r.Resource) || (s.Has(r.Subject.Object) && !s.hasOwned(r.Subject.Object))) && !s.spares(&r)

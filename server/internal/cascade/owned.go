@@ -2,6 +2,7 @@ package cascade
 
 import (
 	"iter"
+	"maps"
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -15,7 +16,8 @@ import (
 // Invariants:
 //
 //   - An owned object is shared, and so kept, if a surviving object has any relationship to it.
-//     It is also shared if it names another tenant, as that tenant's user or team may.
+//     It is also shared if it names another tenant, as that tenant's user or team may, or a parent
+//     that leads to one.
 //   - Any object is shared if a surviving object owns it, however it was reached.
 //   - What only a shared object leads to is neither deleted nor listed.
 //
@@ -84,11 +86,48 @@ func (s *Set) sharing(n uint32) (_ engine.Relationship, found bool) {
 	return engine.Relationship{}, false
 }
 
+// kindsToTenants returns the kinds whose subject has the type of the root, and those that arrows follow towards one.
+func (s *Set) kindsToTenants() kinds {
+	found := kinds{byResource: map[string][]effect.Kind{}}
+	for _, k := range s.all.bySubject[s.Root.Type] {
+		found.byResource[k.Type] = append(found.byResource[k.Type], k)
+	}
+	links := effect.Model{Schemas: s.Schemas}.Links().Kinds
+	for grown := true; grown; {
+		grown = false
+		for _, k := range links {
+			leads := k.SubjectRelation == "" && found.byResource[k.SubjectType] != nil
+			if leads && !slices.Contains(found.byResource[k.Type], k) {
+				found.byResource[k.Type] = append(found.byResource[k.Type], k)
+				grown = true
+			}
+		}
+	}
+	return found
+}
+
 // namesOtherTenant reports whether a relationship has a surviving object of the root's type as its
-// subject. A grant to that tenant's members, which is a userset, does not count.
+// subject, or an unreached one that leads to it. A grant to that tenant's members, which is a userset, does not count.
 func (s *Set) namesOtherTenant(r *engine.Relationship) bool {
-	isTenant := r.Subject.Type == s.Root.Type && r.Subject.Relation == "" && !r.Subject.IsWildcard()
-	return isTenant && r.Trait.Alive(s.Now) && !s.Has(r.Subject.Object)
+	seen := map[engine.Object]bool{}
+	for todo := []engine.Relationship{*r}; len(todo) > 0; todo = todo[1:] {
+		link := &todo[0]
+		o := link.Subject.Object
+		if link.Subject.Relation != "" || link.Subject.IsWildcard() || !link.Trait.Alive(s.Now) || seen[o] {
+			continue
+		}
+		if o.Type == s.Root.Type && !s.Has(o) {
+			return true
+		}
+		if !slices.Contains(s.toTenants.byResource[link.Resource.Type], effect.KindOf(link)) {
+			continue
+		}
+		seen[o] = true
+		if _, reached := s.reached.Find(o.String()); !reached {
+			todo = slices.AppendSeq(todo, s.fromObject(s.toTenants, o))
+		}
+	}
+	return false
 }
 
 // hasOwned reports whether an object is deleted, and an owner has led to it.
@@ -164,6 +203,7 @@ func withExample(examples []engine.Relationship, r engine.Relationship) []engine
 // Unowned yields the links to objects that were not reached, although only objects of the set refer to
 // them, and they have relationships of their own. Their relation probably ought to be an owning one.
 // It considers only relations through which access flows, by an arrow or a userset, to a type that matters.
+// It ends after maxExamples links of each relation and type of subject, which suffice as advice.
 func (s *Set) Unowned(matters func(subjectType string) bool) iter.Seq[engine.Relationship] {
 	links := kinds{byResource: map[string][]effect.Kind{}}
 	for _, k := range (effect.Model{Schemas: s.Schemas}).Links().Kinds {
@@ -173,20 +213,36 @@ func (s *Set) Unowned(matters func(subjectType string) bool) iter.Seq[engine.Rel
 		}
 	}
 	return func(yield func(engine.Relationship) bool) {
-		if len(links.byResource) == 0 {
-			return
-		}
 		exclusive := map[engine.Object]bool{}
-		for n, kept := range s.kept {
-			if kept {
+		open := kinds{byResource: maps.Clone(links.byResource)}
+		found := map[effect.Kind]int{}
+		for n := 0; n < len(s.kept) && len(open.byResource) > 0; n++ {
+			if s.kept[n] {
 				continue
 			}
-			for link := range s.fromObject(links, s.object(n)) {
-				if s.isUnowned(&link, exclusive) && !yield(link) {
+			for link := range s.fromObject(open, s.object(n)) {
+				k := effect.KindOf(&link)
+				if found[k] == maxExamples || !s.isUnowned(&link, exclusive) {
+					continue
+				}
+				if !yield(link) {
 					return
+				}
+				found[k]++
+				if found[k] == maxExamples {
+					open.remove(k)
 				}
 			}
 		}
+	}
+}
+
+// remove removes a kind from byResource, without changing a list that is being read.
+func (all kinds) remove(k effect.Kind) {
+	rest := slices.DeleteFunc(slices.Clone(all.byResource[k.Type]), func(other effect.Kind) bool { return other == k })
+	all.byResource[k.Type] = rest
+	if len(rest) == 0 {
+		delete(all.byResource, k.Type)
 	}
 }
 

@@ -522,3 +522,87 @@ func TestOwnedObjectThatNamesAKeptTenantIsShared(t *testing.T) {
 		t.Errorf("it leaves %s, want %s", left, others)
 	}
 }
+
+const departmentSchema = `definition user { relation self: user }
+	definition org { relation member: user }
+	definition department {
+		relation org: org
+		permission access = org->member
+	}
+	definition team {
+		relation department: department
+		relation member: user
+		relation maintainer: user
+		permission manage = maintainer + department->access
+	}
+	definition folder {
+		relation org: org
+		relation viewer: team#member
+		relation banned: team#member
+		permission view = (viewer + org->member) - banned
+	}`
+
+func startDepartments(t *testing.T, lines ...string) *servertest.Stepper {
+	s := servertest.StartStepper(t, 4)
+	s.WriteSchema(departmentSchema)
+	s.Write(lines...)
+	return s
+}
+
+func owningTeams(s *servertest.Stepper, more ...string) *pembav1.Cascade {
+	return &pembav1.Cascade{Object: servertest.Object(s, "org:acme"), Parents: []string{"folder#org"}, Owns: append(more, "folder#viewer")}
+}
+
+func TestOwnedObjectBelowAnotherTenantIsShared(t *testing.T) {
+	s := startDepartments(t, "team:g#department@department:g", "department:g#org@org:globex", "team:g#member@user:eve")
+	others := storedAtHead(s)
+	s.Write("folder:a#org@org:acme", "folder:a#viewer@team:g#member", "folder:a#viewer@team:a#member", "team:a#department@department:a")
+	_, err := deleteOwning(t.Context(), s, owningTeams(s))
+	s.Require(err)
+	if left := storedAtHead(s); !slices.Equal(left, others) {
+		t.Errorf("it leaves %s, want %s", left, others)
+	}
+}
+
+func TestRemovalReportsAccessToASharedObject(t *testing.T) {
+	s := startDepartments(t, "folder:a#org@org:acme", "folder:a#viewer@team:t#member", "folder:g#viewer@team:t#member", "team:t#maintainer@user:bo")
+	responses, err := removeWithin(s, "user:bo", owningTeams(s), &pembav1.DeleteWithinRequest{DryRun: true})
+	s.Require(err)
+	if remaining := responses[0].Plan.Member.Remaining; len(remaining) != 1 || remaining[0].Permission != "team#manage" {
+		t.Errorf("remaining: %v", remaining)
+	}
+}
+
+func TestRemovalKeepsTheAccountOfAnOwnedMember(t *testing.T) {
+	s := startDepartments(t, "folder:a#org@org:acme", "folder:a#viewer@team:t#member", "team:t#member@user:bo", "user:bo#self@user:bo")
+	_, err := removeWithin(s, "user:bo", owningTeams(s, "team#member"), &pembav1.DeleteWithinRequest{})
+	s.Require(err)
+	left := slices.DeleteFunc(storedAtHead(s), func(r engine.Relationship) bool { return r.Subject.Object != boObject })
+	if fmt.Sprint(left) != "[user:bo#self@user:bo]" {
+		t.Errorf("Bo has %s", left)
+	}
+}
+
+func TestUndoAfterARemovalRestoresABanInAnotherTenant(t *testing.T) {
+	s := startDepartments(t, "org:acme#member@user:bo", "org:globex#member@user:bo", "folder:g#org@org:globex", "folder:g#banned@team:g#member", "team:g#member@user:bo")
+	mistake := deleteByMistake(s, "org:globex#member@user:bo", "team:g#member@user:bo")
+	_, err := removeWithin(s, "user:bo", owningTeams(s), &pembav1.DeleteWithinRequest{})
+	s.Require(err)
+	s.Require(runUndo(t.Context(), s, mistake))
+	if left := storedAtHead(s); len(left) != 4 || s.MayView("folder:g", "user:bo") {
+		t.Errorf("want all of globex, with the ban: %s", left)
+	}
+}
+
+func TestAdviceOnOwningStopsAfterItsExamples(t *testing.T) {
+	s := startDepartments(t, "folder:a#org@org:acme", "folder:z#org@org:acme", "folder:z#banned@team:z#member", "team:z#member@user:bo")
+	for i := range 110 {
+		s.Write(fmt.Sprintf("folder:a#viewer@team:%d#member", i), fmt.Sprintf("team:%d#member@user:bo", i))
+	}
+	c := &pembav1.Cascade{Object: servertest.Object(s, "org:acme"), Relations: []string{"folder#org"}}
+	responses, err := removeWithin(s, "user:bo", c, &pembav1.DeleteWithinRequest{DryRun: true})
+	s.Require(err)
+	if groups := responses[0].Plan.Ownership.Unowned; len(groups) != 2 || groups[0].Relationships != 1 || groups[1].Relationships != 100 {
+		t.Errorf("unowned: %v", groups)
+	}
+}
