@@ -100,7 +100,7 @@ func (v *view) auditPage(ctx context.Context, p *portalv1.Paging, before, first 
 			next = cursorAfter("", strconv.FormatUint(last, 10))
 			return false
 		}
-		seen = seen + 1
+		seen++
 		last = e.Number
 		if fits(e) {
 			out = append(out, v.auditMessage(e))

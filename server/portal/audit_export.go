@@ -96,7 +96,7 @@ func (x *auditExport) page(ctx context.Context, first bool) (lines []string, err
 		if len(lines) == exportLines || seen == exportRecords {
 			return false
 		}
-		seen = seen + 1
+		seen++
 		x.before = e.Number
 		if x.filter.fits(e) {
 			var line string
@@ -174,10 +174,10 @@ func (v *view) verifyAudit(ctx context.Context) (*portalv1.VerifyAuditResponse, 
 		if link.RedactedBy != 0 {
 			resp.Redacted++
 		}
-		resp.Records = resp.Records + 1
+		resp.Records++
 		resp.Last = link.Number
 		resp.Head = link.Hash().String()
-		number = number + 1
+		number++
 		previous = link.Hash()
 	}
 	resp.FaultAt, resp.Fault = redactions.End()

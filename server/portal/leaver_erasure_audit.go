@@ -74,7 +74,7 @@ func (e *erasure) redactSome(ctx context.Context, v *view, tx *store.Transaction
 			return "", false, err
 		}
 		batch = append(batch, store.Redaction{Number: record.Number, Value: value})
-		size = size + len(value)
+		size += len(value)
 		tx.DocumentPreconditions = append(tx.DocumentPreconditions, store.DocumentPrecondition{Key: doc.Key, Version: doc.Version})
 	}
 	if len(batch) == 0 {

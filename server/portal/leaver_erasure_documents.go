@@ -52,7 +52,7 @@ func (e *erasure) rewrite(ctx context.Context, prefix string, change documentRew
 				for _, u := range updates {
 					if !slices.ContainsFunc(tx.Documents, func(other store.DocumentUpdate) bool { return other.Key == u.Key }) {
 						tx.Documents = append(tx.Documents, u)
-						size = size + len(u.Value)
+						size += len(u.Value)
 					}
 				}
 				last = doc.Key

@@ -37,7 +37,7 @@ func (d *attemptsDoc) failed(now time.Time, policies *policiesDoc) {
 	if now.Sub(d.Last) >= policies.forget() {
 		d.Count = 0
 	}
-	d.Count = d.Count + 1
+	d.Count++
 	d.Last = now
 	if d.Count >= policies.Failures {
 		d.Count = 0

@@ -52,7 +52,7 @@ func (sn *Snapshot) Holders(subjectType, subjectRelation string, ids []string, r
 			return nil, err
 		}
 		pages = append(pages, engine.Page{Entries: page, More: more})
-		entries = entries + len(page)
+		entries += len(page)
 	}
 	return pages, nil
 }

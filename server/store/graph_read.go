@@ -161,7 +161,7 @@ func rowPage(v *graph.View, row *graph.Row, after string, limit int) (page []eng
 			}
 			id := v.ID(n)
 			page = append(page, engine.Entry{ID: id, Trait: (*engine.Trait)(fields)})
-			size = size + len(id)
+			size += len(id)
 		}
 	}
 	var ids strings.Builder // the page outlives the mapping

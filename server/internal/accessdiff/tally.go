@@ -61,7 +61,7 @@ type resources struct {
 
 func (r *resources) count(o engine.Object) {
 	if o != r.last {
-		r.Resources = r.Resources + 1
+		r.Resources++
 		r.last = o
 	}
 }

@@ -33,7 +33,7 @@ func (c *Call) noteDeletions(tx *store.Transaction, rev store.Revision, count in
 	if d.filter == "" && len(tx.Deletes) > 0 {
 		d.filter = tx.Deletes[0].Filter.String()
 	}
-	d.count = d.count + count
+	d.count += count
 	d.last = rev
 	c.Deletions.Store(d)
 }

@@ -31,7 +31,8 @@ func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *
 	c.Before = v.before.Engine
 	c.After = v.after.Engine
 	// An overlay bypasses the result cache, which a comparison would flood.
-	c.Before.Reader, c.After.Reader = engine.Overlay(v.before.Snap, nil), engine.Overlay(v.after.Snap, nil)
+	c.Before.Reader = engine.Overlay(v.before.Snap, nil)
+	c.After.Reader = engine.Overlay(v.after.Snap, nil)
 	c.Indexes = []engine.Enumerator{v.before.Snap}
 	if err := listChecked(ctx, c, v); err != nil {
 		return err

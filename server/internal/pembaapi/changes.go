@@ -200,7 +200,8 @@ func (s *changeService) summarize(in *openfga.State, req *pembav1.ListChangesReq
 		if err != nil {
 			return nil, err
 		}
-		out.Examples, size = append(out.Examples, u), size+proto.Size(u)
+		out.Examples = append(out.Examples, u)
+		size += proto.Size(u)
 	}
 	out.Created = counts[store.Create]
 	out.Replaced = counts[store.Touch]

@@ -135,7 +135,8 @@ func Explained(ctx context.Context, e *engine.Engine, q wire.CheckQuestion, reme
 	case err != nil:
 		return nil, err
 	default:
-		resp.Permissionship, resp.PartialCaveatInfo = wire.FromState(answer.State), wire.FromMissing(answer.Missing)
+		resp.Permissionship = wire.FromState(answer.State)
+		resp.PartialCaveatInfo = wire.FromMissing(answer.Missing)
 		resp.ExpiresAt = wire.FromTime(answer.Until)
 	}
 	if resp.Steps, resp.StepsLeftOut, err = FromSteps(root); err != nil {

@@ -314,7 +314,7 @@ func (w *watcher) sendUpdates(ctx context.Context, record *store.RecordReader) e
 			}
 		}
 		part = append(part, u)
-		size = size + n
+		size += n
 	}
 	if len(part) == 0 {
 		return nil

@@ -144,7 +144,8 @@ func inUseMetadata(e *store.SchemaInUseError) map[string]string {
 	if t := c.Example.Trait; t != nil && t.Caveat != "" {
 		m["caveat_name"] = t.Caveat
 	}
-	m["relationship_count"], m["conflict_count"] = strconv.FormatInt(c.Count, 10), strconv.Itoa(len(e.Conflicts))
+	m["relationship_count"] = strconv.FormatInt(c.Count, 10)
+	m["conflict_count"] = strconv.Itoa(len(e.Conflicts))
 	return m
 }
 

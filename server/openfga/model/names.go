@@ -122,7 +122,7 @@ func (p Prefix) Plain(r engine.Relationship) engine.Relationship {
 func (p Prefix) StoredKey(r engine.Relationship) engine.Relationship {
 	r.Resource.Type = string(p) + r.Resource.Type
 	r.Subject.Type = string(p) + r.Subject.Type
-	r.Relation = r.Relation + directMark
+	r.Relation += directMark
 	return r.Key()
 }
 

@@ -69,11 +69,13 @@ func (r *accessResult) addSummary(s *pembav1.AccessSummary) {
 			continue
 		}
 		c := s.Permissions[i]
-		c.Gained = c.Gained + earlier.Gained
-		c.Lost = c.Lost + earlier.Lost
-		c.Unsure = c.Unsure + earlier.Unsure
-		c.Resources = c.Resources + earlier.Resources
-		c.Subjects, c.Everybody, r.continued[countedName(c)] = max(c.Subjects, earlier.Subjects), c.Everybody || earlier.Everybody, true
+		c.Gained += earlier.Gained
+		c.Lost += earlier.Lost
+		c.Unsure += earlier.Unsure
+		c.Resources += earlier.Resources
+		c.Subjects = max(c.Subjects, earlier.Subjects)
+		c.Everybody = c.Everybody || earlier.Everybody
+		r.continued[countedName(c)] = true
 		c.Fingerprint ^= earlier.Fingerprint
 	}
 	for _, earlier := range r.total.Totals {
@@ -87,7 +89,9 @@ func (r *accessResult) addSummary(s *pembav1.AccessSummary) {
 		ids := sortedUnion(t.SubjectIds, earlier.SubjectIds)
 		t.Subjects = max(t.Subjects, earlier.Subjects, uint64(len(ids)))
 		t.SubjectIds = ids[:min(len(ids), keptExamples)]
-		t.Everybody, t.Permissions, t.Resources = t.Everybody || earlier.Everybody, sortedUnion(t.Permissions, earlier.Permissions), t.Resources+earlier.Resources
+		t.Everybody = t.Everybody || earlier.Everybody
+		t.Permissions = sortedUnion(t.Permissions, earlier.Permissions)
+		t.Resources += earlier.Resources
 	}
 	slices.SortFunc(s.Totals, func(a, b *pembav1.AccessTotal) int { return cmp.Compare(totalKey(a), totalKey(b)) })
 	r.total = s

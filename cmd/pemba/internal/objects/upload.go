@@ -83,7 +83,7 @@ func (b *bucket) putParts(ctx context.Context, key, id string, data []byte, rest
 			return err
 		}
 		parts = append(parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag})
-		size = size + part.Size
+		size += part.Size
 	}
 	return b.retry(ctx, key, completeTime, func(ctx context.Context, _ func()) error {
 		_, err := b.client.CompleteMultipartUpload(ctx, b.name, key, id, parts, minio.PutObjectOptions{})

@@ -73,7 +73,7 @@ func (s *Source) pendingMarks(ctx context.Context, tx pgx.Tx, rules []*rule, sin
 			var k key
 			_, err := pgx.ForEachRow(rows, []any{&entry, &k.resource, &k.subject}, func() error {
 				keys[entry] = append(keys[entry], k)
-				n = n + 1
+				n++
 				return nil
 			})
 			return err

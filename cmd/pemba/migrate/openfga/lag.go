@@ -93,7 +93,7 @@ func (l *lagReport) describe() (line string, idle bool) {
 			where = "store " + s.ID
 		}
 		if st.problem != "" {
-			problems = problems + 1
+			problems++
 			example = s.ID + ": " + st.problem
 		}
 	}

@@ -119,10 +119,10 @@ func (s *store) extend(ctx context.Context, w *window) error {
 			continue
 		}
 		w.pages = append(w.pages, page)
-		w.settled = w.settled + 1
+		w.settled++
 		w.complete = false
-		changes = changes + len(page.ids)
-		bytes = bytes + page.bytes
+		changes += len(page.ids)
+		bytes += page.bytes
 		if changes+pageSize > batches*batchChanges || bytes+2*page.bytes > batches*batchBytes {
 			return nil
 		}
