@@ -12,6 +12,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -70,7 +71,7 @@ type Set struct {
 	shared, beyond []bool // of the kept ones; see listShared
 
 	all, parents, owning kinds
-	toTenants            kinds // see kindsToTenants
+	toTenants            func() kinds
 	err                  error
 
 	watch watch
@@ -104,7 +105,7 @@ func New(c Config) *Set {
 		Config: c, Kept: map[string]uint64{}, Shared: map[string]uint64{}, Owned: map[string]uint64{},
 		all: kindsOf(relations), parents: kindsOf(c.Parents), owning: kindsOf(c.Owning),
 	}
-	s.toTenants = s.kindsToTenants()
+	s.toTenants = sync.OnceValue(s.kindsToTenants)
 	s.journal.Config = c.Scratch
 	s.reached.Config = c.Scratch
 	s.reached.Add(c.Root.String())

@@ -77,7 +77,7 @@ func (s *Set) sharing(n uint32) (_ engine.Relationship, found bool) {
 		}
 	}
 	if s.isOwned(n) {
-		for r := range s.fromObject(s.toTenants, o) {
+		for r := range s.fromObject(s.toTenants(), o) {
 			if s.namesOtherTenant(&r) {
 				return r, true
 			}
@@ -86,13 +86,24 @@ func (s *Set) sharing(n uint32) (_ engine.Relationship, found bool) {
 	return engine.Relationship{}, false
 }
 
-// kindsToTenants returns the kinds whose subject has the type of the root, and those that arrows follow towards one.
+// kindsToTenants returns the kinds whose subject has the type of the root, and those that lead to one as a link
+// to a parent does: an arrow follows them, or no permission uses them. A grant to a user is neither.
 func (s *Set) kindsToTenants() kinds {
 	found := kinds{byResource: map[string][]effect.Kind{}}
 	for _, k := range s.all.bySubject[s.Root.Type] {
 		found.byResource[k.Type] = append(found.byResource[k.Type], k)
 	}
-	links := effect.Model{Schemas: s.Schemas}.Links().Kinds
+	model := effect.Model{Schemas: s.Schemas}
+	links := slices.Clone(model.Links().Kinds)
+	granting := model.Granting()
+	excluding := model.Excluding()
+	for _, typeName := range slices.Sorted(maps.Keys(s.all.byResource)) {
+		for _, k := range s.all.byResource[typeName] {
+			if !granting[k] && !excluding[k] {
+				links = append(links, k)
+			}
+		}
+	}
 	for grown := true; grown; {
 		grown = false
 		for _, k := range links {
@@ -119,12 +130,12 @@ func (s *Set) namesOtherTenant(r *engine.Relationship) bool {
 		if o.Type == s.Root.Type && !s.Has(o) {
 			return true
 		}
-		if !slices.Contains(s.toTenants.byResource[link.Resource.Type], effect.KindOf(link)) {
+		if !slices.Contains(s.toTenants().byResource[link.Resource.Type], effect.KindOf(link)) {
 			continue
 		}
 		seen[o] = true
 		if _, reached := s.reached.Find(o.String()); !reached {
-			todo = slices.AppendSeq(todo, s.fromObject(s.toTenants, o))
+			todo = slices.AppendSeq(todo, s.fromObject(s.toTenants(), o))
 		}
 	}
 	return false

@@ -35,7 +35,7 @@ func (s *Set) Watch(first engine.Object) {
 			for r := range s.toObject(s.all, o) {
 				add(r.Resource)
 			}
-			for r := range s.fromObject(s.toTenants, o) {
+			for r := range s.fromObject(s.toTenants(), o) {
 				add(r.Subject.Object)
 			}
 		}

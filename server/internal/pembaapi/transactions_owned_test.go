@@ -525,15 +525,12 @@ func TestOwnedObjectThatNamesAKeptTenantIsShared(t *testing.T) {
 
 const departmentSchema = `definition user { relation self: user }
 	definition org { relation member: user }
-	definition department {
-		relation org: org
-		permission access = org->member
-	}
+	definition department { relation org: org }
 	definition team {
 		relation department: department
 		relation member: user
 		relation maintainer: user
-		permission manage = maintainer + department->access
+		permission manage = maintainer + department->org
 	}
 	definition folder {
 		relation org: org
