@@ -80,6 +80,22 @@ export const coverage = () => scenario([], async ({ page }) => {
   await page.getByRole('tab', { name: 'Assertions' }).click()
   await page.locator('.cm-content').getByText(proposed.slice(2)).waitFor()
 
+  // A case brings its relationships, also into their open editor.
+  const withExpectation = await tested()
+  for (const rule of await section.getByRole('button', { name: /No test fails if/ }).all()) {
+    await rule.click()
+    await until(async () => (await rule.getAttribute('aria-expanded')) === 'true', () => 'the rule is not selected')
+    if (await section.getByRole('button', { name: 'Add case' }).isVisible()) break
+  }
+  await audit(page, 'sandbox-coverage-case')
+  const relationship = await open.getByText(/^\w+:case\d/).first().textContent()
+  await page.getByRole('tab', { name: 'Relationships' }).click()
+  await section.getByRole('button', { name: 'Add case' }).click()
+  await page.getByText('6 passed, 0 failed').waitFor()
+  assert.ok(await tested() > withExpectation)
+  await page.locator('.cm-content').getByText(relationship).waitFor()
+
+  await page.getByRole('tab', { name: 'Assertions' }).click()
   await page.locator('.cm-content').click()
   await page.keyboard.press('Control+a')
   await page.keyboard.insertText('assertTrue: [document:budget#view@user:nobody]')

@@ -4,7 +4,8 @@
 // mutant is the schema without it, and the rule is tested if some expectation fails on that mutant.
 //
 // validation.go and openfga.go turn a test file into a Suite. rules.go lists the mutations of its
-// syntax tree, measure.go runs them, proposals.go looks for the missing expectation, and
+// syntax tree, measure.go runs them, proposals.go looks for the missing expectation in the file's
+// relationships, cases.go for new relationships or a proof that the rule is redundant, and
 // exemptions.go reads the comments that exempt a rule.
 package coverage
 
@@ -37,6 +38,7 @@ const (
 	Tested       Verdict = "tested"
 	Untested     Verdict = "untested"
 	Exempt       Verdict = "exempt"       // untested, with a comment that says why
+	Redundant    Verdict = "redundant"    // the mutant answers every check alike, whatever the relationships
 	Inconclusive Verdict = "inconclusive" // the mutant does not compile, or causes only errors
 )
 
@@ -54,11 +56,16 @@ type Rule struct {
 	Proposal *Proposal // only if it is Untested
 }
 
+// NoTestFile is the Reason of the rules of a schema without tests.
+const NoTestFile = "no test file uses this schema"
+
 // Sentence states the verdict.
 func (r *Rule) Sentence() string {
 	switch r.Verdict {
 	case Tested:
 		return "a test fails if " + r.Change
+	case Redundant:
+		return "no answer can change if " + r.Change
 	case Inconclusive:
 		return fmt.Sprintf("nothing can be measured if %s: %s", r.Change, r.Reason)
 	}
@@ -70,11 +77,28 @@ type Proposal struct {
 	File    string
 	Section string // where it belongs in the file; "" for the end of a decision table
 	Text    string // one line, in the format of the file
+
+	// Relationships are lines to add with Text, unless that includes them or needs none. Their
+	// objects occur in no suite and no other proposal, so they change no other answer.
+	Relationships []string
+
+	// RelationshipsFile is where they belong, or "" for the relationships in File.
+	RelationshipsFile string
+}
+
+// Permission is the declaration of a permission.
+type Permission struct {
+	At   suite.Place
+	Name string // "type#permission"
 }
 
 // Report is the coverage of the schemas of some suites.
 type Report struct {
 	Rules []*Rule // by Kind, then by place
+
+	// NeverDenied are the permissions of which all expectations, if there are any, are grants. However
+	// many of their rules are tested, they could grant to everyone.
+	NeverDenied []Permission
 
 	// Problems are the exemptions that are not needed or not understood.
 	Problems []suite.Problem

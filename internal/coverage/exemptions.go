@@ -86,7 +86,7 @@ func (e *exemption) apply() string {
 }
 
 func exemptOne(rules []*Rule, reason string) (problem string) {
-	untested := slices.DeleteFunc(slices.Clone(rules), func(r *Rule) bool { return r.Verdict != Untested })
+	untested := slices.DeleteFunc(slices.Clone(rules), func(r *Rule) bool { return !r.canBeExempt() })
 	if len(untested) > 1 {
 		return fmt.Sprintf("the exemption could mean %s: name the operand, as in \"%s `%s`: REASON\"", quoteRules(untested), exemptionMark, untested[0].Text)
 	}
@@ -100,7 +100,7 @@ func exemptOne(rules []*Rule, reason string) (problem string) {
 func exempt(rules []*Rule, reason string) int {
 	n := 0
 	for _, r := range rules {
-		if r.Verdict == Untested {
+		if r.canBeExempt() {
 			r.Verdict = Exempt
 			r.Reason = reason
 			r.Proposal = nil
@@ -109,6 +109,10 @@ func exempt(rules []*Rule, reason string) int {
 	}
 	return n
 }
+
+// canBeExempt includes redundant rules. They need no exemption, but one that they have must not pass
+// to an operand that is added later.
+func (r *Rule) canBeExempt() bool { return r.Verdict == Untested || r.Verdict == Redundant }
 
 // isNamed accepts the operand in backticks, also with its operator, as the report quotes it.
 func (r *Rule) isNamed(quoted string) bool {

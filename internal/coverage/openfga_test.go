@@ -47,7 +47,7 @@ func TestModelPositions(t *testing.T) {
 			if err := errors.Join(os.WriteFile(store, []byte(c.store), 0o600), os.WriteFile(filepath.Join(dir, c.file), []byte(c.model), 0o600)); err != nil {
 				t.Fatal(err)
 			}
-			s, err := OfStore(store, engine.Engine{})
+			s, err := OfStore(store, engine.Engine{}, 0)
 			if err != nil {
 				t.Fatal(err)
 			}

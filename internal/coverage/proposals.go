@@ -19,8 +19,8 @@ import (
 // maxContexts is the number of a file's own contexts that are tried for a conditional answer.
 const maxContexts = 16
 
-// propose sets Proposal or Reason. mutants has the mutant of each use.
-func (r *sharedRule) propose(ctx context.Context, mutants []*schema.Schema) {
+// propose sets Proposal or Reason, or finds the rule Redundant. mutants has the mutant of each use.
+func (r *sharedRule) propose(ctx context.Context, mutants []*schema.Schema, names *caseNames) {
 	var isUsed, hasTestFile bool
 	var undecided string
 	for i, use := range r.uses {
@@ -40,13 +40,14 @@ func (r *sharedRule) propose(ctx context.Context, mutants []*schema.Schema) {
 	}
 	switch {
 	case !hasTestFile:
-		r.Reason = "no test file uses this schema"
+		r.Reason = NoTestFile
 	case !isUsed:
 		r.Reason = "nothing in the schema uses it"
-	case undecided != "":
-		r.Reason = undecided
 	default:
-		r.Reason = "the relationships of the tests lack a case in which it matters: add one, unless the rule is redundant"
+		r.proposeCase(ctx, mutants, names)
+		if r.Reason != "" {
+			r.Reason = cmp.Or(undecided, r.Reason)
+		}
 	}
 }
 
@@ -55,6 +56,7 @@ type search struct {
 	*run
 	fixture *fixture
 	mutant  engine.Engine
+	added   []engine.Relationship // those of the fixture, if it is a new case
 
 	// conditional is the first difference with a conditional answer. A definite one is clearer.
 	conditional *Proposal
@@ -241,9 +243,9 @@ func (s *search) try(ctx context.Context, q question) (definite *Proposal, missi
 	switch {
 	case before.State == after.State:
 	case before.State != engine.Conditional && after.State != engine.Conditional:
-		return format.propose(q, before.State), nil
+		return format.propose(q, before.State, s.added), nil
 	case format.conditional && s.conditional == nil:
-		s.conditional = format.propose(q, before.State)
+		s.conditional = format.propose(q, before.State, s.added)
 	case s.undecided == "":
 		q.resource.Type = s.language.typeName(q.resource.Type)
 		q.subject.Type = s.language.typeName(q.subject.Type)

@@ -17,7 +17,7 @@ type Suite struct {
 	tree     *syntax.File  // of the whole schema; the sources share its nodes
 	sources  []*source
 	language language
-	fixtures []*fixture
+	fixtures []*fixture // the first has the relationships that all tests share
 }
 
 // source is one text of a schema. The positions in its tree are relative to that text.
@@ -44,6 +44,7 @@ type fixture struct {
 	reader       engine.Reader
 	objects      map[string][]string // sorted ids by type, of those that proposals may name
 	expectations []*expectation
+	askedIDs     []string // of the objects that the expectations name
 
 	format   format
 	contexts []map[string]any // of the expectations
@@ -55,8 +56,9 @@ type format struct {
 	conditional bool // an answer can be conditional
 	relations   bool // an expectation can name a relation
 
-	// propose is nil if the file cannot have expectations.
-	propose func(q question, answer engine.State) *Proposal
+	// propose is nil if the file cannot have expectations. added are the relationships that the
+	// fixture lacks.
+	propose func(q question, answer engine.State, added []engine.Relationship) *Proposal
 }
 
 // question is a check.
@@ -69,7 +71,8 @@ type question struct {
 
 // expectation is a question about a relation or permission.
 type expectation struct {
-	about *schema.Relation
+	about  *schema.Relation
+	isList bool
 
 	// ask returns the answer as a text that is the same for equal answers.
 	ask func(context.Context, engine.Engine) (string, error)
@@ -77,8 +80,15 @@ type expectation struct {
 	answer string // of the schema
 }
 
+// denies includes lists, which deny whatever they omit.
+func (x *expectation) denies() bool { return x.isList || x.answer == suite.Word(engine.No) }
+
 func (f *fixture) expect(about *schema.Relation, ask func(context.Context, engine.Engine) (string, error)) {
 	f.expectations = append(f.expectations, &expectation{about: about, ask: ask})
+}
+
+func (f *fixture) expectList(about *schema.Relation, ask func(context.Context, engine.Engine) (string, error)) {
+	f.expectations = append(f.expectations, &expectation{about: about, isList: true, ask: ask})
 }
 
 // addContext keeps the first few different contexts.

@@ -25,27 +25,29 @@ var schemaLanguage = language{
 }
 
 // OfValidation returns the Suite of a validation file without errors. e is its engine, and file
-// names it in proposals.
-func OfValidation(s *suite.Suite, e engine.Engine, file string) (*Suite, error) {
+// names it in proposals. relationshipsFile is "" if it has its relationships itself.
+func OfValidation(s *suite.Suite, e engine.Engine, file, relationshipsFile string) (*Suite, error) {
 	sections := map[engine.State]string{engine.Yes: "assertTrue", engine.No: "assertFalse", engine.Conditional: "assertCaveated"}
-	return ofSuite(s, e, format{contexts: true, conditional: true, relations: true, propose: func(q question, answer engine.State) *Proposal {
+	propose := func(q question, answer engine.State, added []engine.Relationship) *Proposal {
 		text := engine.Relationship{Resource: q.resource, Relation: q.permission, Subject: q.subject}.String()
 		if len(q.context) > 0 {
 			text = "'" + strings.ReplaceAll(text+" with "+contextText(q.context), "'", "''") + "'"
 		}
-		return &Proposal{File: file, Section: sections[answer], Text: "- " + text}
-	}})
+		p := &Proposal{File: file, Section: sections[answer], Text: "- " + text}
+		return p.with(added, relationshipsFile)
+	}
+	return ofSuite(s, e, format{contexts: true, conditional: true, relations: true, propose: propose})
 }
 
 // OfDecisions returns the Suite of a decision table without errors, whose content is data.
-func OfDecisions(s *suite.Suite, e engine.Engine, data []byte) (*Suite, error) {
+func OfDecisions(s *suite.Suite, e engine.Engine, data []byte, relationshipsFile string) (*Suite, error) {
 	columns := []string{"resource", "permission", "subject", "expected"}
 	reader := table.Reader{Known: func(name string) bool { return slices.Contains(columns, typed.Fold(name)) }}
 	t, err := reader.Read(data)
 	if err != nil {
 		return nil, err
 	}
-	return ofSuite(s, e, format{conditional: true, relations: true, propose: func(q question, answer engine.State) *Proposal {
+	propose := func(q question, answer engine.State, added []engine.Relationship) *Proposal {
 		values := []string{q.resource.String(), q.permission, q.subject.String(), suite.Word(answer)}
 		row := make([]string, len(t.Head))
 		for i, name := range t.Head {
@@ -57,8 +59,19 @@ func OfDecisions(s *suite.Suite, e engine.Engine, data []byte) (*Suite, error) {
 		w := csv.NewWriter(&text)
 		w.Comma = t.Separator
 		_ = w.WriteAll([][]string{row}) // the separator is one that was read, and a Builder cannot fail
-		return &Proposal{File: s.File, Text: strings.TrimSuffix(text.String(), "\n")}
-	}})
+		p := &Proposal{File: s.File, Text: strings.TrimSuffix(text.String(), "\n")}
+		return p.with(added, relationshipsFile)
+	}
+	return ofSuite(s, e, format{conditional: true, relations: true, propose: propose})
+}
+
+// with adds the relationships of a case.
+func (p *Proposal) with(added []engine.Relationship, file string) *Proposal {
+	for _, r := range added {
+		p.Relationships = append(p.Relationships, r.String())
+		p.RelationshipsFile = file
+	}
+	return p
 }
 
 // OfSchema returns the Suite of a file that has a schema, but cannot have expectations.
@@ -69,13 +82,15 @@ func ofSuite(s *suite.Suite, e engine.Engine, proposals format) (*Suite, error) 
 	for _, c := range s.Claims {
 		q := question{c.Resource, c.Permission, c.Subject, c.Context}
 		f.addContext(c.Context)
+		f.askedIDs = append(f.askedIDs, c.Resource.ID, c.Subject.ID)
 		f.expect(s.Schema.Relation(c.Resource.Type, c.Permission), func(ctx context.Context, e engine.Engine) (string, error) {
 			answer, err := q.check(ctx, e)
 			return suite.Word(answer.State), err
 		})
 	}
 	for _, set := range s.Sets {
-		f.expect(s.Schema.Relation(set.Resource.Type, set.Permission), func(ctx context.Context, e engine.Engine) (string, error) {
+		f.askedIDs = append(f.askedIDs, set.Resource.ID)
+		f.expectList(s.Schema.Relation(set.Resource.Type, set.Permission), func(ctx context.Context, e engine.Engine) (string, error) {
 			return askSet(ctx, e, set)
 		})
 	}

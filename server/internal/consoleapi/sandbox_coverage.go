@@ -12,7 +12,7 @@ import (
 
 // coverage measures a sandbox whose expectations all hold.
 func (b *sandbox) coverage(ctx context.Context, e engine.Engine) (*consolev1.SandboxCoverage, error) {
-	s, err := coverage.OfValidation(b.Suite, e, suite.PartAssertions)
+	s, err := coverage.OfValidation(b.Suite, e, suite.PartAssertions, "")
 	if err != nil {
 		return nil, err
 	}
@@ -23,19 +23,27 @@ func (b *sandbox) coverage(ctx context.Context, e engine.Engine) (*consolev1.San
 	out := &consolev1.SandboxCoverage{
 		Percent: report.Percent(), Tested: uint32(report.Count(coverage.Tested)),
 		Untested: uint32(report.Count(coverage.Untested)), Exempt: uint32(report.Count(coverage.Exempt)),
+		Redundant: uint32(report.Count(coverage.Redundant)),
+	}
+	for _, p := range report.NeverDenied[:min(len(report.NeverDenied), maxProblems)] {
+		out.NeverDenied = append(out.NeverDenied, p.Name)
 	}
 	in := newRanges(b.files.SchemaText)
 	for _, r := range report.Rules {
-		if r.Verdict == coverage.Inconclusive {
+		if r.Verdict == coverage.Inconclusive || r.Verdict == coverage.Redundant {
 			out.Notes = append(out.Notes, fmt.Sprintf("Line %d: %s", r.At.Line, r.Sentence()))
 		}
 		if r.Verdict != coverage.Untested || len(out.Rules) == maxProblems {
 			continue
 		}
 		rule := &consolev1.UntestedRule{Range: in.between(r.Start, r.End), Restriction: r.Kind != coverage.Grant, Sentence: r.Sentence(), Reason: r.Reason}
-		if r.Proposal != nil {
-			rule.Expectation = r.Proposal.Text
-			rule.Section = r.Proposal.Section
+		switch p := r.Proposal; {
+		case p == nil:
+		case len(p.Relationships) > 0:
+			rule.NewCase = &consolev1.SandboxCase{Relationships: p.Relationships, Expectation: p.Text, Section: p.Section}
+		default:
+			rule.Expectation = p.Text
+			rule.Section = p.Section
 		}
 		out.Rules = append(out.Rules, rule)
 	}

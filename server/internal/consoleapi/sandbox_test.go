@@ -90,6 +90,20 @@ func TestSandboxCoverage(t *testing.T) {
 	if got := run(false); got != nil {
 		t.Errorf("unasked, the coverage is %v", got)
 	}
+	files.Relationships = "doc:a#reader@user:ana"
+	files.Assertions = "assertTrue: [doc:a#view@user:ana]"
+	got = run(true)
+	if len(got.GetRules()) != 1 || got.Rules[0].NewCase == nil || len(got.NeverDenied) != 1 {
+		t.Fatalf("without a banned reader, the coverage is %v", got)
+	}
+	added := got.Rules[0].NewCase
+	for _, line := range added.Relationships {
+		files.Relationships += "\n" + line
+	}
+	files.Assertions += "\n" + added.Section + ":\n" + added.Expectation
+	if got := run(true); got.GetPercent() != 100 || len(got.NeverDenied) != 0 {
+		t.Errorf("with the case, the coverage is %v", got)
+	}
 	files.Relationships = ""
 	if got := run(true); got != nil {
 		t.Errorf("although an assertion fails, the coverage is %v", got)

@@ -68,7 +68,7 @@ func (f *coverageFlags) run(ctx context.Context, a *cli.App, reports []report) (
 
 func (r report) coverageSuite(now time.Time) (*coverage.Suite, error) {
 	if r.suite == nil {
-		return coverage.OfStore(r.file, engine.Engine{Now: now})
+		return coverage.OfStore(r.file, engine.Engine{Now: now}, conditionCost)
 	}
 	e := suiteEngine(r.suite, now)
 	switch extension(r.file) {
@@ -77,11 +77,11 @@ func (r report) coverageSuite(now time.Time) (*coverage.Suite, error) {
 		if err != nil {
 			return nil, err
 		}
-		return coverage.OfDecisions(r.suite, e, data)
+		return coverage.OfDecisions(r.suite, e, data, r.relationshipsFile)
 	case ".zed", ".txt":
 		return coverage.OfSchema(r.suite, e)
 	}
-	return coverage.OfValidation(r.suite, e, r.file)
+	return coverage.OfValidation(r.suite, e, r.file, r.relationshipsFile)
 }
 
 // coverageResult is nil if no coverage was measured.
@@ -111,8 +111,12 @@ type coverageItem struct {
 	Owner    string         `json:"owner,omitempty"`
 	Rule     string         `json:"rule,omitempty"`
 	Reason   string         `json:"reason,omitempty"`
-	Proposal *proposalJSON  `json:"proposal,omitempty"`
+	Proposal *proposalJSON  `json:"-"`
 	Coverage *coverageTotal `json:"coverage,omitempty"`
+
+	// Proposal is one of these, so that a program can add the text of any "proposal" by itself.
+	Sufficient        *proposalJSON `json:"proposal,omitempty"`
+	WithRelationships *proposalJSON `json:"case,omitempty"`
 
 	change string
 }
@@ -121,6 +125,9 @@ type proposalJSON struct {
 	File    string `json:"file"`
 	Section string `json:"section,omitempty"`
 	Text    string `json:"text"`
+
+	Relationships     []string `json:"relationships,omitempty"`
+	RelationshipsFile string   `json:"relationships_file,omitempty"`
 }
 
 type coverageTotal struct {
@@ -130,6 +137,28 @@ type coverageTotal struct {
 	Untested     int     `json:"untested"`
 	Exempt       int     `json:"exempt"`
 	Inconclusive int     `json:"inconclusive"`
+	Redundant    int     `json:"redundant,omitempty"`
+
+	NeverDenied []permissionJSON `json:"never_denied,omitempty"`
+}
+
+type permissionJSON struct {
+	File       string `json:"file"`
+	Line       int    `json:"line"`
+	Permission string `json:"permission"`
+}
+
+func itemOf(r *coverage.Rule) coverageItem {
+	it := coverageItem{
+		File: r.At.File, Line: r.At.Line, Column: r.At.Column, Result: string(r.Verdict), Message: r.Sentence(),
+		Kind: r.Kind, Owner: r.Owner, Rule: r.Text, Reason: r.Reason, Proposal: (*proposalJSON)(r.Proposal), change: r.Change,
+	}
+	if it.Proposal != nil && len(it.Proposal.Relationships) > 0 {
+		it.WithRelationships = it.Proposal
+	} else {
+		it.Sufficient = it.Proposal
+	}
+	return it
 }
 
 // items lists the untested rules first, and the total last.
@@ -138,13 +167,10 @@ func (c *coverageResult) items() []coverageItem {
 		return nil
 	}
 	var items []coverageItem
-	for _, verdict := range []coverage.Verdict{coverage.Untested, coverage.Inconclusive, coverage.Exempt, coverage.Tested} {
+	for _, verdict := range []coverage.Verdict{coverage.Untested, coverage.Inconclusive, coverage.Redundant, coverage.Exempt, coverage.Tested} {
 		for _, r := range c.Rules {
 			if r.Verdict == verdict {
-				items = append(items, coverageItem{
-					File: r.At.File, Line: r.At.Line, Column: r.At.Column, Result: string(r.Verdict), Message: r.Sentence(),
-					Kind: r.Kind, Owner: r.Owner, Rule: r.Text, Reason: r.Reason, Proposal: (*proposalJSON)(r.Proposal), change: r.Change,
-				})
+				items = append(items, itemOf(r))
 			}
 		}
 	}
@@ -153,7 +179,10 @@ func (c *coverageResult) items() []coverageItem {
 	}
 	total := &coverageTotal{
 		Percent: c.Percent(), Minimum: c.minimum, Tested: c.Count(coverage.Tested), Untested: c.Count(coverage.Untested),
-		Exempt: c.Count(coverage.Exempt), Inconclusive: c.Count(coverage.Inconclusive),
+		Exempt: c.Count(coverage.Exempt), Inconclusive: c.Count(coverage.Inconclusive), Redundant: c.Count(coverage.Redundant),
+	}
+	for _, p := range c.NeverDenied {
+		total.NeverDenied = append(total.NeverDenied, permissionJSON{File: p.At.File, Line: p.At.Line, Permission: p.Name})
 	}
 	return append(items, coverageItem{Result: resultCoverage, Message: total.String(), Coverage: total})
 }
@@ -162,6 +191,9 @@ func (t *coverageTotal) String() string {
 	text := fmt.Sprintf("%v %% (%d of %s tested", t.Percent, t.Tested, plural.Count(t.Tested+t.Untested, "rule"))
 	if t.Exempt > 0 {
 		text += fmt.Sprintf("; %d more exempt", t.Exempt)
+	}
+	if t.Redundant > 0 {
+		text += fmt.Sprintf("; %d more redundant", t.Redundant)
 	}
 	if t.Inconclusive > 0 {
 		text += fmt.Sprintf("; %d more inconclusive", t.Inconclusive)
@@ -187,55 +219,8 @@ func (it *coverageItem) name() string {
 
 // advice returns the proposal or the reason of a rule.
 func (it *coverageItem) advice() string {
-	p := it.Proposal
-	switch {
-	case p == nil:
+	if it.Proposal == nil {
 		return it.Reason
-	case p.Section == "":
-		return fmt.Sprintf("if today's answer is right, add this row to %s:\n  %s", p.File, p.Text)
 	}
-	return fmt.Sprintf("if today's answer is right, add this to %s in %s:\n  %s", p.Section, p.File, p.Text)
-}
-
-// text is for people.
-func (c *coverageResult) text(color cli.Palette) string {
-	var out strings.Builder
-	var section string
-	proposed := false
-	items := c.items()
-	total := items[len(items)-1]
-	for _, it := range items[:len(items)-1] {
-		if it.Result == string(coverage.Tested) || it.Result == string(coverage.Exempt) {
-			continue
-		}
-		if heading := it.heading(); heading != section {
-			section = heading
-			fmt.Fprintf(&out, "\n%s:\n", heading)
-		}
-		fmt.Fprintf(&out, "%s %s: %s\n", color.Bad(strings.ToUpper(it.Result)), it.place(), it.Message)
-		if it.Result == string(coverage.Untested) {
-			fmt.Fprintln(&out, cli.Indent(it.advice(), "     "))
-		}
-		proposed = proposed || it.Proposal != nil
-	}
-	if section != "" {
-		out.WriteString("\n")
-	}
-	if proposed {
-		out.WriteString("A proposed expectation records today's behavior, which may be wrong. Confirm it before you add it.\n")
-	}
-	fmt.Fprintf(&out, "coverage: %s\n", total.Message)
-	return out.String()
-}
-
-func (it *coverageItem) heading() string {
-	switch {
-	case it.Result == resultExemption:
-		return "Exemptions without effect"
-	case it.Result == string(coverage.Inconclusive):
-		return "Rules that count neither way"
-	case it.Kind == coverage.Grant:
-		return "Untested grants"
-	}
-	return "Untested restrictions, where a mistake would grant access"
+	return "if today's answer is right, " + additionsText(additionsOf(it.Proposal))
 }

@@ -20,7 +20,7 @@ func extension(name string) string { return strings.ToLower(filepath.Ext(name)) 
 type inputFile struct {
 	path   string
 	flags  validateFlags
-	nested bool // found in a subdirectory of an argument
+	nested bool // found in a subdirectory of an argument, or a model found in any directory
 }
 
 // skippedFile is a file or directory that is not validated.
@@ -49,10 +49,10 @@ func findFiles(ctx context.Context, args []string, flags validateFlags) (*fileSe
 		case err != nil:
 		case info.IsDir():
 			err = s.addTree(ctx, arg)
-		case slices.Contains(suiteExtensions, extension(arg)):
+		case slices.Contains(suiteExtensions, extension(arg)) || isModelFile(arg):
 			s.files = append(s.files, inputFile{path: arg, flags: flags})
 		default:
-			err = cli.Usagef("%s: the file extension must be %s", arg, strings.Join(suiteExtensions, ", "))
+			err = cli.Usagef("%s: the file extension must be %s, or that of an OpenFGA model (.fga, fga.mod)", arg, strings.Join(suiteExtensions, ", "))
 		}
 		if err != nil {
 			return nil, err
@@ -119,7 +119,8 @@ func (s *fileSearch) addDirectory(ctx context.Context, dir inputFile) error {
 	for _, entry := range entries {
 		child := inputFile{path: filepath.Join(dir.path, entry.Name()), flags: flags, nested: true}
 		info, err := os.Stat(child.path)
-		candidate := slices.Contains(suiteExtensions, extension(child.path))
+		isModel := isModelFile(child.path)
+		candidate := isModel || slices.Contains(suiteExtensions, extension(child.path))
 		switch {
 		case entry.Name() == ".git":
 		case entry.Name() == "node_modules":
@@ -128,7 +129,7 @@ func (s *fileSearch) addDirectory(ctx context.Context, dir inputFile) error {
 			s.skip(child.path, s.addDirectory(ctx, child))
 		case err == nil && info.IsDir():
 			s.links = append(s.links, child)
-		case candidate && !dir.nested:
+		case candidate && !dir.nested && !isModel:
 			child.nested = false
 			s.files = append(s.files, child)
 		case err != nil || !candidate:

@@ -12,7 +12,8 @@ import (
 // includeRecorder records the imported schemas and the relationship files of a suite.
 type includeRecorder struct {
 	suite.Files
-	paths []string
+	paths         []string
+	relationships string // the last of paths that has relationships
 }
 
 func recordIncludes(s *suite.Suite) *includeRecorder {
@@ -30,6 +31,7 @@ func recordIncludes(s *suite.Suite) *includeRecorder {
 func (r *includeRecorder) ReadRelationships(s *suite.Suite, path string, data []byte) {
 	if path != s.File {
 		r.paths = append(r.paths, path)
+		r.relationships = path
 	}
 	r.Files.ReadRelationships(s, path, data)
 }

@@ -52,7 +52,7 @@ func recognize(path string) (bool, error) {
 	if strings.HasPrefix(filepath.Base(path), "._") { // macOS's metadata for the file of that name
 		return false, nil
 	}
-	if testFileName.MatchString(path) {
+	if testFileName.MatchString(path) || isModelFile(path) {
 		return true, nil
 	}
 	switch extension(path) {

@@ -21,6 +21,9 @@ export function Coverage({ coverage, selected, old, onSelect, onAdd }: Props) {
   const tested = coverage?.tested ?? 0
   const rules = coverage?.rules ?? []
   const total = t.total(String(coverage?.percent ?? 0), count(tested), plural(tested + (coverage?.untested ?? 0), 'rule'))
+  const exempt = coverage?.exempt ? t.exempt(count(coverage.exempt)) : ''
+  const redundant = coverage?.redundant ? t.redundant(count(coverage.redundant)) : ''
+  const neverDenied = (coverage?.neverDenied ?? []).map((name) => `\`${name}\``).join(', ')
   return (
     <section aria-labelledby="sandbox-coverage">
       <Group justify="space-between">
@@ -28,7 +31,7 @@ export function Coverage({ coverage, selected, old, onSelect, onAdd }: Props) {
           {t.title}
         </Title>
         <Text size="sm" role="status">
-          {coverage ? total + (coverage.exempt ? t.exempt(count(coverage.exempt)) : '') : t.needsPassing}
+          {coverage ? total + exempt + redundant : t.needsPassing}
         </Text>
       </Group>
       {rules.length > 0 && (
@@ -42,10 +45,24 @@ export function Coverage({ coverage, selected, old, onSelect, onAdd }: Props) {
         ))}
         {coverage?.notes?.map((note, i) => (
           <li key={i} className="app-change">
-            <Text size="sm">{note}</Text>
+            <Text size="sm">
+              <Sentence text={note} />
+            </Text>
           </li>
         ))}
+        {neverDenied && (
+          <li className="app-change">
+            <Text size="sm">
+              <Sentence text={t.neverDenied(neverDenied)} />
+            </Text>
+          </li>
+        )}
       </ul>
+      {coverage && (
+        <Text size="xs" c="dimmed">
+          <Sentence text={t.limit} />
+        </Text>
+      )}
     </section>
   )
 }
@@ -55,6 +72,7 @@ function Rule({ rule, open, old, onSelect, onAdd }: { rule: UntestedRuleJson; op
   useEffect(() => {
     if (open) item.current?.scrollIntoView({ block: 'nearest' })
   }, [open])
+  const { section = '', expectation } = rule.newCase ?? rule
   return (
     <li className="app-change" ref={item}>
       <UnstyledButton aria-expanded={open} onClick={() => onSelect(rule)}>
@@ -67,19 +85,24 @@ function Rule({ rule, open, old, onSelect, onAdd }: { rule: UntestedRuleJson; op
           </Text>
         </Group>
       </UnstyledButton>
-      {open && !rule.expectation && (
+      {open && !expectation && (
         <Text size="sm" mt={4}>
           <Sentence text={rule.reason ?? ''} />
         </Text>
       )}
-      {open && rule.expectation && (
+      {open && expectation && (
         <Stack gap={4} mt={4} align="flex-start">
-          <Text size="sm">{t.confirm(rule.section ?? '')}</Text>
+          <Text size="sm">{rule.newCase ? t.confirmCase(section) : t.confirm(section)}</Text>
+          {rule.newCase?.relationships?.map((line) => (
+            <Text key={line} size="sm" className="app-mono">
+              {line}
+            </Text>
+          ))}
           <Text size="sm" className="app-mono">
-            {rule.expectation}
+            {expectation}
           </Text>
           <Button size="compact-sm" variant="default" disabled={old} onClick={() => onAdd(rule)}>
-            {t.add}
+            {rule.newCase ? t.addCase : t.add}
           </Button>
         </Stack>
       )}

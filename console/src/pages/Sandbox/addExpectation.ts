@@ -21,3 +21,10 @@ export function addExpectation(assertions: string, section: string, item: string
   lines.splice(key + 1, 0, indent + item)
   return [...lines, ''].join('\n')
 }
+
+/** addRelationships returns the text of the relationships with more lines at its end. */
+export function addRelationships(relationships: string, lines: string[]): string {
+  if (lines.length === 0) return relationships
+  const separator = relationships === '' || relationships.endsWith('\n') ? '' : '\n'
+  return `${relationships}${separator}${lines.join('\n')}\n`
+}

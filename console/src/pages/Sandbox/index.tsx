@@ -14,7 +14,7 @@ import { texts } from '../../lib/texts'
 import { Editor, type Handle } from '../../schema/Editor'
 import { schemaSupport } from '../../schema/language'
 import { emptyFiles, exampleFiles, type Files } from '../../schema/sandboxExample'
-import { addExpectation } from './addExpectation'
+import { addExpectation, addRelationships } from './addExpectation'
 import { Coverage } from './Coverage'
 import { Results } from './Results'
 
@@ -98,11 +98,16 @@ export function Sandbox() {
     setTimeout(() => editor.current?.goTo(rule.range?.from ?? 0, rule.range?.to))
   }
   const addProposal = (rule: UntestedRuleJson) => {
-    const next = { ...files, assertions: addExpectation(files.assertions, rule.section ?? '', rule.expectation ?? '') }
+    const { section = '', expectation = '' } = rule.newCase ?? rule
+    const next = {
+      ...files,
+      relationships: addRelationships(files.relationships, rule.newCase?.relationships ?? []),
+      assertions: addExpectation(files.assertions, section, expectation),
+    }
     setFiles(next)
-    if (tab === 'assertions') editor.current?.replace(next.assertions)
+    if (next[tab] !== files[tab]) editor.current?.replace(next[tab])
     runFiles(next, true)
-    announce(t.coverage.added)
+    announce(rule.newCase ? t.coverage.addedCase : t.coverage.added)
   }
   const dirty = !same(files, kept)
   const ran = run.variables?.files ?? files

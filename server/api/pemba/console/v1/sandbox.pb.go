@@ -386,7 +386,11 @@ type SandboxCoverage struct {
 	// rules are the first 1,000 untested rules, restrictions first.
 	Rules []*UntestedRule `protobuf:"bytes,5,rep,name=rules,proto3" json:"rules,omitempty"`
 	// notes name the rules that count neither way, and the exemptions without effect; at most 1,000.
-	Notes         []string `protobuf:"bytes,6,rep,name=notes,proto3" json:"notes,omitempty"`
+	Notes []string `protobuf:"bytes,6,rep,name=notes,proto3" json:"notes,omitempty"`
+	// redundant is the number of rules whose removal changes no answer, whatever the relationships.
+	Redundant uint32 `protobuf:"varint,7,opt,name=redundant,proto3" json:"redundant,omitempty"`
+	// never_denied are the first 1,000 permissions that no expectation denies, as "document#view".
+	NeverDenied   []string `protobuf:"bytes,8,rep,name=never_denied,json=neverDenied,proto3" json:"never_denied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -463,6 +467,20 @@ func (x *SandboxCoverage) GetNotes() []string {
 	return nil
 }
 
+func (x *SandboxCoverage) GetRedundant() uint32 {
+	if x != nil {
+		return x.Redundant
+	}
+	return 0
+}
+
+func (x *SandboxCoverage) GetNeverDenied() []string {
+	if x != nil {
+		return x.NeverDenied
+	}
+	return nil
+}
+
 // UntestedRule is an operand or a caveat without which all expectations still hold.
 type UntestedRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -476,8 +494,10 @@ type UntestedRule struct {
 	// assertions, such as "assertFalse". It records today's behavior, which may be wrong.
 	Expectation string `protobuf:"bytes,4,opt,name=expectation,proto3" json:"expectation,omitempty"`
 	Section     string `protobuf:"bytes,5,opt,name=section,proto3" json:"section,omitempty"`
-	// reason says why there is no expectation.
-	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	// reason says why there is neither an expectation nor a new case.
+	Reason string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	// new_case replaces expectation and section if the sandbox lacks the relationships for a test.
+	NewCase       *SandboxCase `protobuf:"bytes,7,opt,name=new_case,json=newCase,proto3" json:"new_case,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -554,6 +574,77 @@ func (x *UntestedRule) GetReason() string {
 	return ""
 }
 
+func (x *UntestedRule) GetNewCase() *SandboxCase {
+	if x != nil {
+		return x.NewCase
+	}
+	return nil
+}
+
+// SandboxCase is an expectation with the relationships that it needs. Its objects are new, so it
+// changes no other answer.
+type SandboxCase struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// relationships are lines to add to those of the sandbox.
+	Relationships []string `protobuf:"bytes,1,rep,name=relationships,proto3" json:"relationships,omitempty"`
+	// expectation and section are as in UntestedRule.
+	Expectation   string `protobuf:"bytes,2,opt,name=expectation,proto3" json:"expectation,omitempty"`
+	Section       string `protobuf:"bytes,3,opt,name=section,proto3" json:"section,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SandboxCase) Reset() {
+	*x = SandboxCase{}
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SandboxCase) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SandboxCase) ProtoMessage() {}
+
+func (x *SandboxCase) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SandboxCase.ProtoReflect.Descriptor instead.
+func (*SandboxCase) Descriptor() ([]byte, []int) {
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *SandboxCase) GetRelationships() []string {
+	if x != nil {
+		return x.Relationships
+	}
+	return nil
+}
+
+func (x *SandboxCase) GetExpectation() string {
+	if x != nil {
+		return x.Expectation
+	}
+	return ""
+}
+
+func (x *SandboxCase) GetSection() string {
+	if x != nil {
+		return x.Section
+	}
+	return ""
+}
+
 // SandboxProblem is a problem in one of the files.
 type SandboxProblem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -565,7 +656,7 @@ type SandboxProblem struct {
 
 func (x *SandboxProblem) Reset() {
 	*x = SandboxProblem{}
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[7]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -577,7 +668,7 @@ func (x *SandboxProblem) String() string {
 func (*SandboxProblem) ProtoMessage() {}
 
 func (x *SandboxProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[7]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -590,7 +681,7 @@ func (x *SandboxProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxProblem.ProtoReflect.Descriptor instead.
 func (*SandboxProblem) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{7}
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SandboxProblem) GetFile() SandboxFile {
@@ -641,7 +732,7 @@ type SandboxResult struct {
 
 func (x *SandboxResult) Reset() {
 	*x = SandboxResult{}
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[8]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -653,7 +744,7 @@ func (x *SandboxResult) String() string {
 func (*SandboxResult) ProtoMessage() {}
 
 func (x *SandboxResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[8]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -666,7 +757,7 @@ func (x *SandboxResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxResult.ProtoReflect.Descriptor instead.
 func (*SandboxResult) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{8}
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SandboxResult) GetFile() SandboxFile {
@@ -775,7 +866,7 @@ type CheckSandboxRequest struct {
 
 func (x *CheckSandboxRequest) Reset() {
 	*x = CheckSandboxRequest{}
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[9]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -787,7 +878,7 @@ func (x *CheckSandboxRequest) String() string {
 func (*CheckSandboxRequest) ProtoMessage() {}
 
 func (x *CheckSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[9]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -800,7 +891,7 @@ func (x *CheckSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckSandboxRequest.ProtoReflect.Descriptor instead.
 func (*CheckSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{9}
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CheckSandboxRequest) GetFiles() *SandboxFiles {
@@ -843,7 +934,7 @@ type CheckSandboxResponse struct {
 
 func (x *CheckSandboxResponse) Reset() {
 	*x = CheckSandboxResponse{}
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[10]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -855,7 +946,7 @@ func (x *CheckSandboxResponse) String() string {
 func (*CheckSandboxResponse) ProtoMessage() {}
 
 func (x *CheckSandboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[10]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -868,7 +959,7 @@ func (x *CheckSandboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckSandboxResponse.ProtoReflect.Descriptor instead.
 func (*CheckSandboxResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{10}
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CheckSandboxResponse) GetProblems() []*SandboxProblem {
@@ -895,7 +986,7 @@ type ImportSandboxRequest struct {
 
 func (x *ImportSandboxRequest) Reset() {
 	*x = ImportSandboxRequest{}
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[11]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -907,7 +998,7 @@ func (x *ImportSandboxRequest) String() string {
 func (*ImportSandboxRequest) ProtoMessage() {}
 
 func (x *ImportSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[11]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -920,7 +1011,7 @@ func (x *ImportSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSandboxRequest.ProtoReflect.Descriptor instead.
 func (*ImportSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{11}
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ImportSandboxRequest) GetFile() string {
@@ -939,7 +1030,7 @@ type ImportSandboxResponse struct {
 
 func (x *ImportSandboxResponse) Reset() {
 	*x = ImportSandboxResponse{}
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[12]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -951,7 +1042,7 @@ func (x *ImportSandboxResponse) String() string {
 func (*ImportSandboxResponse) ProtoMessage() {}
 
 func (x *ImportSandboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[12]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -964,7 +1055,7 @@ func (x *ImportSandboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSandboxResponse.ProtoReflect.Descriptor instead.
 func (*ImportSandboxResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{12}
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ImportSandboxResponse) GetFiles() *SandboxFiles {
@@ -983,7 +1074,7 @@ type ExportSandboxRequest struct {
 
 func (x *ExportSandboxRequest) Reset() {
 	*x = ExportSandboxRequest{}
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[13]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -995,7 +1086,7 @@ func (x *ExportSandboxRequest) String() string {
 func (*ExportSandboxRequest) ProtoMessage() {}
 
 func (x *ExportSandboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[13]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1008,7 +1099,7 @@ func (x *ExportSandboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportSandboxRequest.ProtoReflect.Descriptor instead.
 func (*ExportSandboxRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{13}
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExportSandboxRequest) GetFiles() *SandboxFiles {
@@ -1027,7 +1118,7 @@ type ExportSandboxResponse struct {
 
 func (x *ExportSandboxResponse) Reset() {
 	*x = ExportSandboxResponse{}
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[14]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1039,7 +1130,7 @@ func (x *ExportSandboxResponse) String() string {
 func (*ExportSandboxResponse) ProtoMessage() {}
 
 func (x *ExportSandboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[14]
+	mi := &file_pemba_console_v1_sandbox_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1052,7 +1143,7 @@ func (x *ExportSandboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportSandboxResponse.ProtoReflect.Descriptor instead.
 func (*ExportSandboxResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{14}
+	return file_pemba_console_v1_sandbox_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ExportSandboxResponse) GetFile() string {
@@ -1087,21 +1178,28 @@ const file_pemba_console_v1_sandbox_proto_rawDesc = "" +
 	"\aresults\x18\x02 \x03(\v2\x1f.pemba.console.v1.SandboxResultR\aresults\x12\x16\n" +
 	"\x06passed\x18\x03 \x01(\rR\x06passed\x12\x16\n" +
 	"\x06failed\x18\x04 \x01(\rR\x06failed\x12=\n" +
-	"\bcoverage\x18\x05 \x01(\v2!.pemba.console.v1.SandboxCoverageR\bcoverage\"\xc3\x01\n" +
+	"\bcoverage\x18\x05 \x01(\v2!.pemba.console.v1.SandboxCoverageR\bcoverage\"\x84\x02\n" +
 	"\x0fSandboxCoverage\x12\x18\n" +
 	"\apercent\x18\x01 \x01(\x01R\apercent\x12\x16\n" +
 	"\x06tested\x18\x02 \x01(\rR\x06tested\x12\x1a\n" +
 	"\buntested\x18\x03 \x01(\rR\buntested\x12\x16\n" +
 	"\x06exempt\x18\x04 \x01(\rR\x06exempt\x124\n" +
 	"\x05rules\x18\x05 \x03(\v2\x1e.pemba.console.v1.UntestedRuleR\x05rules\x12\x14\n" +
-	"\x05notes\x18\x06 \x03(\tR\x05notes\"\xcf\x01\n" +
+	"\x05notes\x18\x06 \x03(\tR\x05notes\x12\x1c\n" +
+	"\tredundant\x18\a \x01(\rR\tredundant\x12!\n" +
+	"\fnever_denied\x18\b \x03(\tR\vneverDenied\"\x89\x02\n" +
 	"\fUntestedRule\x12-\n" +
 	"\x05range\x18\x01 \x01(\v2\x17.pemba.console.v1.RangeR\x05range\x12 \n" +
 	"\vrestriction\x18\x02 \x01(\bR\vrestriction\x12\x1a\n" +
 	"\bsentence\x18\x03 \x01(\tR\bsentence\x12 \n" +
 	"\vexpectation\x18\x04 \x01(\tR\vexpectation\x12\x18\n" +
 	"\asection\x18\x05 \x01(\tR\asection\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\"x\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x128\n" +
+	"\bnew_case\x18\a \x01(\v2\x1d.pemba.console.v1.SandboxCaseR\anewCase\"o\n" +
+	"\vSandboxCase\x12$\n" +
+	"\rrelationships\x18\x01 \x03(\tR\rrelationships\x12 \n" +
+	"\vexpectation\x18\x02 \x01(\tR\vexpectation\x12\x18\n" +
+	"\asection\x18\x03 \x01(\tR\asection\"x\n" +
 	"\x0eSandboxProblem\x121\n" +
 	"\x04file\x18\x01 \x01(\x0e2\x1d.pemba.console.v1.SandboxFileR\x04file\x123\n" +
 	"\aproblem\x18\x02 \x01(\v2\x19.pemba.console.v1.ProblemR\aproblem\"\x9d\x03\n" +
@@ -1164,7 +1262,7 @@ func file_pemba_console_v1_sandbox_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_console_v1_sandbox_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pemba_console_v1_sandbox_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_pemba_console_v1_sandbox_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_pemba_console_v1_sandbox_proto_goTypes = []any{
 	(SandboxFile)(0),              // 0: pemba.console.v1.SandboxFile
 	(*SandboxFiles)(nil),          // 1: pemba.console.v1.SandboxFiles
@@ -1174,56 +1272,58 @@ var file_pemba_console_v1_sandbox_proto_goTypes = []any{
 	(*RunSandboxResponse)(nil),    // 5: pemba.console.v1.RunSandboxResponse
 	(*SandboxCoverage)(nil),       // 6: pemba.console.v1.SandboxCoverage
 	(*UntestedRule)(nil),          // 7: pemba.console.v1.UntestedRule
-	(*SandboxProblem)(nil),        // 8: pemba.console.v1.SandboxProblem
-	(*SandboxResult)(nil),         // 9: pemba.console.v1.SandboxResult
-	(*CheckSandboxRequest)(nil),   // 10: pemba.console.v1.CheckSandboxRequest
-	(*CheckSandboxResponse)(nil),  // 11: pemba.console.v1.CheckSandboxResponse
-	(*ImportSandboxRequest)(nil),  // 12: pemba.console.v1.ImportSandboxRequest
-	(*ImportSandboxResponse)(nil), // 13: pemba.console.v1.ImportSandboxResponse
-	(*ExportSandboxRequest)(nil),  // 14: pemba.console.v1.ExportSandboxRequest
-	(*ExportSandboxResponse)(nil), // 15: pemba.console.v1.ExportSandboxResponse
-	(*v1.Consistency)(nil),        // 16: authzed.api.v1.Consistency
-	(*Range)(nil),                 // 17: pemba.console.v1.Range
-	(*Problem)(nil),               // 18: pemba.console.v1.Problem
-	(Answer)(0),                   // 19: pemba.console.v1.Answer
-	(*structpb.Struct)(nil),       // 20: google.protobuf.Struct
-	(*v11.ExplainResponse)(nil),   // 21: pemba.v1.ExplainResponse
+	(*SandboxCase)(nil),           // 8: pemba.console.v1.SandboxCase
+	(*SandboxProblem)(nil),        // 9: pemba.console.v1.SandboxProblem
+	(*SandboxResult)(nil),         // 10: pemba.console.v1.SandboxResult
+	(*CheckSandboxRequest)(nil),   // 11: pemba.console.v1.CheckSandboxRequest
+	(*CheckSandboxResponse)(nil),  // 12: pemba.console.v1.CheckSandboxResponse
+	(*ImportSandboxRequest)(nil),  // 13: pemba.console.v1.ImportSandboxRequest
+	(*ImportSandboxResponse)(nil), // 14: pemba.console.v1.ImportSandboxResponse
+	(*ExportSandboxRequest)(nil),  // 15: pemba.console.v1.ExportSandboxRequest
+	(*ExportSandboxResponse)(nil), // 16: pemba.console.v1.ExportSandboxResponse
+	(*v1.Consistency)(nil),        // 17: authzed.api.v1.Consistency
+	(*Range)(nil),                 // 18: pemba.console.v1.Range
+	(*Problem)(nil),               // 19: pemba.console.v1.Problem
+	(Answer)(0),                   // 20: pemba.console.v1.Answer
+	(*structpb.Struct)(nil),       // 21: google.protobuf.Struct
+	(*v11.ExplainResponse)(nil),   // 22: pemba.v1.ExplainResponse
 }
 var file_pemba_console_v1_sandbox_proto_depIdxs = []int32{
-	16, // 0: pemba.console.v1.StartSandboxRequest.consistency:type_name -> authzed.api.v1.Consistency
+	17, // 0: pemba.console.v1.StartSandboxRequest.consistency:type_name -> authzed.api.v1.Consistency
 	1,  // 1: pemba.console.v1.StartSandboxResponse.files:type_name -> pemba.console.v1.SandboxFiles
 	1,  // 2: pemba.console.v1.RunSandboxRequest.files:type_name -> pemba.console.v1.SandboxFiles
-	8,  // 3: pemba.console.v1.RunSandboxResponse.problems:type_name -> pemba.console.v1.SandboxProblem
-	9,  // 4: pemba.console.v1.RunSandboxResponse.results:type_name -> pemba.console.v1.SandboxResult
+	9,  // 3: pemba.console.v1.RunSandboxResponse.problems:type_name -> pemba.console.v1.SandboxProblem
+	10, // 4: pemba.console.v1.RunSandboxResponse.results:type_name -> pemba.console.v1.SandboxResult
 	6,  // 5: pemba.console.v1.RunSandboxResponse.coverage:type_name -> pemba.console.v1.SandboxCoverage
 	7,  // 6: pemba.console.v1.SandboxCoverage.rules:type_name -> pemba.console.v1.UntestedRule
-	17, // 7: pemba.console.v1.UntestedRule.range:type_name -> pemba.console.v1.Range
-	0,  // 8: pemba.console.v1.SandboxProblem.file:type_name -> pemba.console.v1.SandboxFile
-	18, // 9: pemba.console.v1.SandboxProblem.problem:type_name -> pemba.console.v1.Problem
-	0,  // 10: pemba.console.v1.SandboxResult.file:type_name -> pemba.console.v1.SandboxFile
-	19, // 11: pemba.console.v1.SandboxResult.expected:type_name -> pemba.console.v1.Answer
-	19, // 12: pemba.console.v1.SandboxResult.answer:type_name -> pemba.console.v1.Answer
-	1,  // 13: pemba.console.v1.CheckSandboxRequest.files:type_name -> pemba.console.v1.SandboxFiles
-	20, // 14: pemba.console.v1.CheckSandboxRequest.context:type_name -> google.protobuf.Struct
-	8,  // 15: pemba.console.v1.CheckSandboxResponse.problems:type_name -> pemba.console.v1.SandboxProblem
-	21, // 16: pemba.console.v1.CheckSandboxResponse.explanation:type_name -> pemba.v1.ExplainResponse
-	1,  // 17: pemba.console.v1.ImportSandboxResponse.files:type_name -> pemba.console.v1.SandboxFiles
-	1,  // 18: pemba.console.v1.ExportSandboxRequest.files:type_name -> pemba.console.v1.SandboxFiles
-	2,  // 19: pemba.console.v1.SandboxService.StartSandbox:input_type -> pemba.console.v1.StartSandboxRequest
-	4,  // 20: pemba.console.v1.SandboxService.RunSandbox:input_type -> pemba.console.v1.RunSandboxRequest
-	10, // 21: pemba.console.v1.SandboxService.CheckSandbox:input_type -> pemba.console.v1.CheckSandboxRequest
-	12, // 22: pemba.console.v1.SandboxService.ImportSandbox:input_type -> pemba.console.v1.ImportSandboxRequest
-	14, // 23: pemba.console.v1.SandboxService.ExportSandbox:input_type -> pemba.console.v1.ExportSandboxRequest
-	3,  // 24: pemba.console.v1.SandboxService.StartSandbox:output_type -> pemba.console.v1.StartSandboxResponse
-	5,  // 25: pemba.console.v1.SandboxService.RunSandbox:output_type -> pemba.console.v1.RunSandboxResponse
-	11, // 26: pemba.console.v1.SandboxService.CheckSandbox:output_type -> pemba.console.v1.CheckSandboxResponse
-	13, // 27: pemba.console.v1.SandboxService.ImportSandbox:output_type -> pemba.console.v1.ImportSandboxResponse
-	15, // 28: pemba.console.v1.SandboxService.ExportSandbox:output_type -> pemba.console.v1.ExportSandboxResponse
-	24, // [24:29] is the sub-list for method output_type
-	19, // [19:24] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	18, // 7: pemba.console.v1.UntestedRule.range:type_name -> pemba.console.v1.Range
+	8,  // 8: pemba.console.v1.UntestedRule.new_case:type_name -> pemba.console.v1.SandboxCase
+	0,  // 9: pemba.console.v1.SandboxProblem.file:type_name -> pemba.console.v1.SandboxFile
+	19, // 10: pemba.console.v1.SandboxProblem.problem:type_name -> pemba.console.v1.Problem
+	0,  // 11: pemba.console.v1.SandboxResult.file:type_name -> pemba.console.v1.SandboxFile
+	20, // 12: pemba.console.v1.SandboxResult.expected:type_name -> pemba.console.v1.Answer
+	20, // 13: pemba.console.v1.SandboxResult.answer:type_name -> pemba.console.v1.Answer
+	1,  // 14: pemba.console.v1.CheckSandboxRequest.files:type_name -> pemba.console.v1.SandboxFiles
+	21, // 15: pemba.console.v1.CheckSandboxRequest.context:type_name -> google.protobuf.Struct
+	9,  // 16: pemba.console.v1.CheckSandboxResponse.problems:type_name -> pemba.console.v1.SandboxProblem
+	22, // 17: pemba.console.v1.CheckSandboxResponse.explanation:type_name -> pemba.v1.ExplainResponse
+	1,  // 18: pemba.console.v1.ImportSandboxResponse.files:type_name -> pemba.console.v1.SandboxFiles
+	1,  // 19: pemba.console.v1.ExportSandboxRequest.files:type_name -> pemba.console.v1.SandboxFiles
+	2,  // 20: pemba.console.v1.SandboxService.StartSandbox:input_type -> pemba.console.v1.StartSandboxRequest
+	4,  // 21: pemba.console.v1.SandboxService.RunSandbox:input_type -> pemba.console.v1.RunSandboxRequest
+	11, // 22: pemba.console.v1.SandboxService.CheckSandbox:input_type -> pemba.console.v1.CheckSandboxRequest
+	13, // 23: pemba.console.v1.SandboxService.ImportSandbox:input_type -> pemba.console.v1.ImportSandboxRequest
+	15, // 24: pemba.console.v1.SandboxService.ExportSandbox:input_type -> pemba.console.v1.ExportSandboxRequest
+	3,  // 25: pemba.console.v1.SandboxService.StartSandbox:output_type -> pemba.console.v1.StartSandboxResponse
+	5,  // 26: pemba.console.v1.SandboxService.RunSandbox:output_type -> pemba.console.v1.RunSandboxResponse
+	12, // 27: pemba.console.v1.SandboxService.CheckSandbox:output_type -> pemba.console.v1.CheckSandboxResponse
+	14, // 28: pemba.console.v1.SandboxService.ImportSandbox:output_type -> pemba.console.v1.ImportSandboxResponse
+	16, // 29: pemba.console.v1.SandboxService.ExportSandbox:output_type -> pemba.console.v1.ExportSandboxResponse
+	25, // [25:30] is the sub-list for method output_type
+	20, // [20:25] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_pemba_console_v1_sandbox_proto_init() }
@@ -1238,7 +1338,7 @@ func file_pemba_console_v1_sandbox_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_console_v1_sandbox_proto_rawDesc), len(file_pemba_console_v1_sandbox_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

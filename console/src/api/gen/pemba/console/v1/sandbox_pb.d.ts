@@ -301,6 +301,20 @@ export declare type SandboxCoverage = Message<"pemba.console.v1.SandboxCoverage"
    * @generated from field: repeated string notes = 6;
    */
   notes: string[];
+
+  /**
+   * redundant is the number of rules whose removal changes no answer, whatever the relationships.
+   *
+   * @generated from field: uint32 redundant = 7;
+   */
+  redundant: number;
+
+  /**
+   * never_denied are the first 1,000 permissions that no expectation denies, as "document#view".
+   *
+   * @generated from field: repeated string never_denied = 8;
+   */
+  neverDenied: string[];
 };
 
 /**
@@ -344,6 +358,20 @@ export declare type SandboxCoverageJson = {
    * @generated from field: repeated string notes = 6;
    */
   notes?: string[];
+
+  /**
+   * redundant is the number of rules whose removal changes no answer, whatever the relationships.
+   *
+   * @generated from field: uint32 redundant = 7;
+   */
+  redundant?: number;
+
+  /**
+   * never_denied are the first 1,000 permissions that no expectation denies, as "document#view".
+   *
+   * @generated from field: repeated string never_denied = 8;
+   */
+  neverDenied?: string[];
 };
 
 /**
@@ -393,11 +421,18 @@ export declare type UntestedRule = Message<"pemba.console.v1.UntestedRule"> & {
   section: string;
 
   /**
-   * reason says why there is no expectation.
+   * reason says why there is neither an expectation nor a new case.
    *
    * @generated from field: string reason = 6;
    */
   reason: string;
+
+  /**
+   * new_case replaces expectation and section if the sandbox lacks the relationships for a test.
+   *
+   * @generated from field: pemba.console.v1.SandboxCase new_case = 7;
+   */
+  newCase?: SandboxCase;
 };
 
 /**
@@ -441,11 +476,18 @@ export declare type UntestedRuleJson = {
   section?: string;
 
   /**
-   * reason says why there is no expectation.
+   * reason says why there is neither an expectation nor a new case.
    *
    * @generated from field: string reason = 6;
    */
   reason?: string;
+
+  /**
+   * new_case replaces expectation and section if the sandbox lacks the relationships for a test.
+   *
+   * @generated from field: pemba.console.v1.SandboxCase new_case = 7;
+   */
+  newCase?: SandboxCaseJson;
 };
 
 /**
@@ -453,6 +495,66 @@ export declare type UntestedRuleJson = {
  * Use `create(UntestedRuleSchema)` to create a new message.
  */
 export declare const UntestedRuleSchema: GenMessage<UntestedRule, {jsonType: UntestedRuleJson}>;
+
+/**
+ * SandboxCase is an expectation with the relationships that it needs. Its objects are new, so it
+ * changes no other answer.
+ *
+ * @generated from message pemba.console.v1.SandboxCase
+ */
+export declare type SandboxCase = Message<"pemba.console.v1.SandboxCase"> & {
+  /**
+   * relationships are lines to add to those of the sandbox.
+   *
+   * @generated from field: repeated string relationships = 1;
+   */
+  relationships: string[];
+
+  /**
+   * expectation and section are as in UntestedRule.
+   *
+   * @generated from field: string expectation = 2;
+   */
+  expectation: string;
+
+  /**
+   * @generated from field: string section = 3;
+   */
+  section: string;
+};
+
+/**
+ * SandboxCase is an expectation with the relationships that it needs. Its objects are new, so it
+ * changes no other answer.
+ *
+ * @generated from message pemba.console.v1.SandboxCase
+ */
+export declare type SandboxCaseJson = {
+  /**
+   * relationships are lines to add to those of the sandbox.
+   *
+   * @generated from field: repeated string relationships = 1;
+   */
+  relationships?: string[];
+
+  /**
+   * expectation and section are as in UntestedRule.
+   *
+   * @generated from field: string expectation = 2;
+   */
+  expectation?: string;
+
+  /**
+   * @generated from field: string section = 3;
+   */
+  section?: string;
+};
+
+/**
+ * Describes the message pemba.console.v1.SandboxCase.
+ * Use `create(SandboxCaseSchema)` to create a new message.
+ */
+export declare const SandboxCaseSchema: GenMessage<SandboxCase, {jsonType: SandboxCaseJson}>;
 
 /**
  * SandboxProblem is a problem in one of the files.

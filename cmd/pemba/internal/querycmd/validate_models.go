@@ -1,0 +1,47 @@
+package querycmd
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+
+	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/fgafile"
+	"github.com/pemba-authz/pemba/server/openfga"
+	"github.com/pemba-authz/pemba/server/openfga/model"
+)
+
+// conditionCost is the limit under which the tests of store files run.
+var conditionCost = uint64(openfga.Limits{}.WithDefaults().ConditionCost)
+
+// isModelFile reports whether a file is an OpenFGA model, or a part of one.
+func isModelFile(path string) bool { return fgafile.IsModelFile(path) }
+
+// withoutNamedModels leaves out the models and modules that are validated as part of another file.
+func withoutNamedModels(files []inputFile) []inputFile {
+	if !slices.ContainsFunc(files, func(f inputFile) bool { return isModelFile(f.path) }) {
+		return files
+	}
+	named := map[string]bool{}
+	for _, f := range files {
+		if filepath.Base(f.path) == "fga.mod" || fgafile.IsStore(f.path) {
+			for _, path := range fgafile.ModelFilesOf(f.path) {
+				named[realPath(path)] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(files, func(f inputFile) bool { return isModelFile(f.path) && named[realPath(f.path)] })
+}
+
+// reportOnModel compiles an OpenFGA model that has no store file.
+func reportOnModel(ctx context.Context, name string) (report, error) {
+	r := report{file: name}
+	source, err := fgafile.ReadModel(name)
+	if err == nil {
+		_, err = model.Compile(source, "", caveat.NewOpenFGA(conditionCost))
+	}
+	if err != nil {
+		r.outcomes = []outcome{fileError(name, err)}
+	}
+	return r, ctx.Err()
+}
