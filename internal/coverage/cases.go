@@ -23,7 +23,30 @@ const (
 	onlyViolated = "the case that was found violates a constraint: add one that does not, or exempt the rule"
 	neverFalse   = "no values were found that make it false: add an expectation in which it denies"
 	onlyUntested = "it matters only in a schema that no test file uses"
+	outOfTime    = "the time to find new relationships is used up: add the proposals so far, or run `pemba validate --coverage`"
 )
+
+// caseMaker has what the cases of all rules share.
+type caseMaker struct {
+	names    *caseNames
+	timeLeft time.Duration
+}
+
+// propose is proposeCase within the time that is left.
+func (m *caseMaker) propose(ctx context.Context, r *sharedRule, mutants []*schema.Schema) {
+	if m.timeLeft <= 0 {
+		r.Reason = outOfTime
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.timeLeft)
+	defer cancel()
+	start := time.Now()
+	r.proposeCase(ctx, mutants, m.names)
+	m.timeLeft -= time.Since(start)
+	if r.Reason != "" && ctx.Err() != nil {
+		r.Reason = outOfTime
+	}
+}
 
 // proposeCase sets Proposal or Reason, or finds the rule Redundant.
 func (r *sharedRule) proposeCase(ctx context.Context, mutants []*schema.Schema, names *caseNames) {
@@ -67,8 +90,12 @@ func (c *caseSearch) find(ctx context.Context) (*Proposal, string) {
 	case c.mutation.permission == nil:
 		return c.findForCaveat(ctx)
 	}
+	original, err := c.unchanged()
+	if err != nil {
+		return nil, err.Error()
+	}
 	// The changed permissions are compared, not those that use them: an expectation can name any.
-	comparison := witness.New(c.engine.Schema, c.mutant, c.engine.OpenFGA)
+	comparison := witness.New(original, c.mutant, c.engine.OpenFGA)
 	directions := []witness.Direction{witness.Loss, witness.Gain}
 	if c.mutation.rule.Kind != Grant {
 		slices.Reverse(directions)

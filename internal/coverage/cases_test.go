@@ -264,6 +264,20 @@ definition doc {
 	}
 }
 
+// A search that is cut short proves nothing.
+func TestCaseTime(t *testing.T) {
+	s := newSuite("")
+	s.ReadParts(suite.Parts{Schema: "definition user {}\ndefinition doc {\nrelation owner: user\nrelation viewer: user\npermission view = viewer + owner\n}"})
+	measured, err := OfValidation(s, s.Engine(time.Now()), "", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	report, err := Measure(t.Context(), []*Suite{measured}, Options{CaseTime: time.Nanosecond})
+	if err != nil || report.Count(Untested) != 2 || report.Rules[1].Reason != outOfTime {
+		t.Errorf("%v\n%s", err, describe(report))
+	}
+}
+
 func TestNeverDenied(t *testing.T) {
 	report := measureParts(t, suite.Parts{
 		Schema: `definition user {}

@@ -20,7 +20,7 @@ import (
 const maxContexts = 16
 
 // propose sets Proposal or Reason, or finds the rule Redundant. mutants has the mutant of each use.
-func (r *sharedRule) propose(ctx context.Context, mutants []*schema.Schema, names *caseNames) {
+func (r *sharedRule) propose(ctx context.Context, mutants []*schema.Schema, cases *caseMaker) {
 	var isUsed, hasTestFile bool
 	var undecided string
 	for i, use := range r.uses {
@@ -44,7 +44,7 @@ func (r *sharedRule) propose(ctx context.Context, mutants []*schema.Schema, name
 	case !isUsed:
 		r.Reason = "nothing in the schema uses it"
 	default:
-		r.proposeCase(ctx, mutants, names)
+		cases.propose(ctx, r, mutants)
 		if r.Reason != "" {
 			r.Reason = cmp.Or(undecided, r.Reason)
 		}

@@ -91,6 +91,11 @@ func (f *fixture) expectList(about *schema.Relation, ask func(context.Context, e
 	f.expectations = append(f.expectations, &expectation{about: about, isList: true, ask: ask})
 }
 
+func (f *fixture) has(o engine.Object) bool {
+	_, found := slices.BinarySearch(f.objects[o.Type], o.ID)
+	return found
+}
+
 // addContext keeps the first few different contexts.
 func (f *fixture) addContext(values map[string]any) {
 	if len(values) == 0 || len(f.contexts) == maxContexts {

@@ -86,7 +86,7 @@ func (s *sandboxService) RunSandbox(ctx context.Context, r *consolev1.RunSandbox
 			}
 		}
 		if r.Coverage && resp.Failed == 0 {
-			resp.Coverage, err = b.coverage(ctx, e)
+			resp.Coverage, err = b.coverage(ctx, e, s.Limits.Sandbox)
 		}
 		return err
 	})

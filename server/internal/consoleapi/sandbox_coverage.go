@@ -3,6 +3,7 @@ package consoleapi
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/coverage"
@@ -10,13 +11,14 @@ import (
 	"github.com/pemba-authz/pemba/server/suite"
 )
 
-// coverage measures a sandbox whose expectations all hold.
-func (b *sandbox) coverage(ctx context.Context, e engine.Engine) (*consolev1.SandboxCoverage, error) {
+// coverage measures a sandbox whose expectations all hold. The search for new relationships gets only
+// a part of the time limit, so that it does not cost the verdicts.
+func (b *sandbox) coverage(ctx context.Context, e engine.Engine, limit time.Duration) (*consolev1.SandboxCoverage, error) {
 	s, err := coverage.OfValidation(b.Suite, e, suite.PartAssertions, "")
 	if err != nil {
 		return nil, err
 	}
-	report, err := coverage.Measure(ctx, []*coverage.Suite{s}, coverage.Options{})
+	report, err := coverage.Measure(ctx, []*coverage.Suite{s}, coverage.Options{CaseTime: limit / 4})
 	if err != nil {
 		return nil, err
 	}

@@ -25,7 +25,7 @@ func (c *coverageResult) text(color cli.Palette) string {
 	w.neverDenied(total.Coverage.NeverDenied)
 	w.WriteString("\n")
 	w.advice(untested)
-	fmt.Fprintf(w, "coverage: %s\n", total.Message)
+	fmt.Fprintf(&w.Builder, "coverage: %s\n", total.Message)
 	return w.String()
 }
 
@@ -38,7 +38,7 @@ type coverageWriter struct {
 func (w *coverageWriter) section(heading string) {
 	if heading != w.heading {
 		w.heading = heading
-		fmt.Fprintf(w, "\n%s:\n", heading)
+		fmt.Fprintf(&w.Builder, "\n%s:\n", heading)
 	}
 }
 
@@ -47,7 +47,7 @@ func (w *coverageWriter) item(it coverageItem) {
 	if it.Result != string(coverage.Redundant) {
 		word = w.color.Bad(word)
 	}
-	fmt.Fprintf(w, "%s %s: %s\n", word, it.place(), it.Message)
+	fmt.Fprintf(&w.Builder, "%s %s: %s\n", word, it.place(), it.Message)
 }
 
 func (w *coverageWriter) list(heading string, items []coverageItem) {
@@ -73,11 +73,11 @@ func (w *coverageWriter) untested(items []coverageItem) {
 			if it.Proposal != nil {
 				additions = append(additions, additionsOf(it.Proposal)...)
 			} else if it.Reason != coverage.NoTestFile {
-				fmt.Fprintln(w, cli.Indent(it.Reason, indent))
+				fmt.Fprintln(&w.Builder, cli.Indent(it.Reason, indent))
 			}
 		}
 		if len(additions) > 0 {
-			fmt.Fprintln(w, cli.Indent("for "+rules[0].Owner+", "+additionsText(additions), indent))
+			fmt.Fprintln(&w.Builder, cli.Indent("for "+rules[0].Owner+", "+additionsText(additions), indent))
 		}
 	}
 }
@@ -95,7 +95,7 @@ func (w *coverageWriter) neverDenied(permissions []permissionJSON) {
 			_, name, _ := strings.Cut(p.Permission, "#")
 			names = append(names, name)
 		}
-		fmt.Fprintf(w, "  %s in %s: %s\n", typeOf(group[0])[1], group[0].File, strings.Join(names, ", "))
+		fmt.Fprintf(&w.Builder, "  %s in %s: %s\n", typeOf(group[0])[1], group[0].File, strings.Join(names, ", "))
 	}
 }
 
@@ -103,7 +103,7 @@ func (w *coverageWriter) neverDenied(permissions []permissionJSON) {
 func (w *coverageWriter) advice(untested []coverageItem) {
 	for _, rules := range groupBy(untested, func(it coverageItem) string { return it.File }) {
 		if slices.ContainsFunc(rules, func(it coverageItem) bool { return it.Reason == coverage.NoTestFile }) {
-			fmt.Fprintf(w, "%s: %s\n", rules[0].File, coverage.NoTestFile)
+			fmt.Fprintf(&w.Builder, "%s: %s\n", rules[0].File, coverage.NoTestFile)
 		}
 	}
 	if slices.ContainsFunc(untested, func(it coverageItem) bool { return it.Proposal != nil }) {
