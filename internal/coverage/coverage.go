@@ -5,9 +5,9 @@
 //
 // validation.go and openfga.go turn a test file into a Suite. rules.go lists the mutations of its
 // syntax tree, measure.go runs them on the part of the schema that excerpt.go selects,
-// proposals.go looks for the missing expectation in the file's
-// relationships, cases.go for new relationships or a proof that the rule is redundant, and
-// exemptions.go reads the comments that exempt a rule.
+// proposals.go looks for the missing expectation in the file's relationships, cases.go for new
+// relationships or a proof that the rule is redundant, and exemptions.go reads the comments that
+// exempt a rule.
 package coverage
 
 import (
