@@ -62,7 +62,8 @@ func writeTar(w io.Writer, when time.Time, entries []entry) error {
 		e := &entries[i]
 		h := &tar.Header{Name: e.name, Mode: e.mode, ModTime: when, Uid: e.uid, Gid: e.uid, Typeflag: tar.TypeReg, Format: tar.FormatPAX}
 		if e.dir {
-			h.Typeflag, h.Name = tar.TypeDir, e.name+"/"
+			h.Typeflag = tar.TypeDir
+			h.Name = e.name + "/"
 		} else {
 			in, size, err := e.open()
 			if err != nil {
@@ -195,9 +196,11 @@ func (r *release) archives(context.Context) error {
 				entries = append(entries, r.projectFile(name, "deploy/systemd/"+unit, 0o644))
 			}
 		}
-		write, ending := r.tarGz, ".tar.gz"
+		write := r.tarGz
+		ending := ".tar.gz"
 		if p.os == "windows" {
-			write, ending = r.zip, ".zip"
+			write = r.zip
+			ending = ".zip"
 		}
 		if err := write(name+ending, entries); err != nil {
 			return err

@@ -95,7 +95,8 @@ func run(ctx context.Context, o order, rest ...string) error {
 	if len(rest) > 0 {
 		return fmt.Errorf("unknown argument %q: see -help for the flags", rest[0])
 	}
-	r, out := &release{root: o.root, main: cmp.Or(o.main, "./cmd/pemba"), level: o.level}, o.out
+	r := &release{root: o.root, main: cmp.Or(o.main, "./cmd/pemba"), level: o.level}
+	out := o.out
 	var err error
 	if r.version, err = parseVersion(o.version); err != nil {
 		return err
@@ -183,7 +184,7 @@ func parsePlatforms(text string) ([]platform, error) {
 // replaceable refuses to replace a directory that is not an earlier release.
 func replaceable(out string) error {
 	entries, err := os.ReadDir(out)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && len(entries) == 0) {
 		return nil
 	}
 	if err != nil {

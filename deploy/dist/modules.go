@@ -46,7 +46,8 @@ func (r *release) readModules(ctx context.Context) error {
 			return fmt.Errorf("listing what is in the binary for %s: %w\n%s", p, err, &faults)
 		}
 		for line := range strings.Lines(string(out)) {
-			if line = strings.TrimSpace(line); line != "" {
+			line = strings.TrimSpace(line)
+			if line != "" {
 				lines[line] = true
 			}
 		}

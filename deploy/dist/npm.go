@@ -51,7 +51,9 @@ func (r *release) npm(context.Context) error {
 		name := "pemba-" + system + "-" + processor
 		main.Optional[npmScope+name] = r.version
 		one := r.npmPackage(name, "The binary of Pemba for "+system+" on "+processor)
-		one.OS, one.CPU, one.PreferUnplug = []string{system}, []string{processor}, true
+		one.OS = []string{system}
+		one.CPU = []string{processor}
+		one.PreferUnplug = true
 		err := r.writeNPM(name, one,
 			entry{name: p.program(), mode: 0o755, from: r.binary(p)}, entry{name: noticesFile, mode: 0o644, text: r.notices})
 		if err != nil {

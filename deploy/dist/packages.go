@@ -56,7 +56,8 @@ func (r *release) pack(format string, p platform, contents files.Contents) error
 			RPM: nfpm.RPM{Compression: compression, BuildHost: "localhost", Group: "System Environment/Daemons", Summary: description},
 		},
 	}
-	if info.Depends = []string{"passwd"}; format == "rpm" {
+	info.Depends = []string{"passwd"}
+	if format == "rpm" {
 		info.Depends = []string{"(shadow-utils or shadow)"} // as Fedora and as SUSE calls it
 	}
 	packager, err := nfpm.Get(format)
@@ -147,7 +148,8 @@ func (r *release) completion(ctx context.Context, shell string) (string, error) 
 	}
 	c := r.goCommand(ctx, here, "run", "./cmd/pemba", "completion", shell)
 	if _, err := os.Stat(binary); err == nil {
-		c.Path, c.Args = binary, []string{"pemba", "completion", shell}
+		c.Path = binary
+		c.Args = []string{"pemba", "completion", shell}
 	}
 	out, err := c.Output()
 	return string(out), err

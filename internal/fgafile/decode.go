@@ -31,7 +31,8 @@ func decodeYAML(path string, data []byte, into any) error {
 	err := decoder.Decode(into)
 	for err == nil {
 		var more any
-		if err = decoder.Decode(&more); more != nil {
+		err = decoder.Decode(&more)
+		if more != nil {
 			return fmt.Errorf("%s has several YAML documents; remove the --- between them", path)
 		}
 	}

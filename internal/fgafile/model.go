@@ -29,7 +29,8 @@ func ReadModel(path string) (*fga.AuthorizationModel, error) {
 func parseModel(path string, line int, text string, modular bool) (model *fga.AuthorizationModel, err error) {
 	defer func() { // the library walks the trees of broken texts too, and may miss a node there
 		if recover() != nil {
-			model, err = nil, fmt.Errorf("%s:%d: the model has a syntax error that the parser cannot locate", path, line)
+			model = nil
+			err = fmt.Errorf("%s:%d: the model has a syntax error that the parser cannot locate", path, line)
 		}
 	}()
 	switch {

@@ -41,13 +41,18 @@ func Outline(text string) []schema.Symbol {
 		s.Declaration = strings.Join(strings.Fields(code.String()), " ")
 		at := s.Pos
 		for _, m := range reference.FindAllStringSubmatchIndex(code.String(), -1) {
-			kind, from, to := schema.SymbolDefinition, m[2], m[3]
+			kind := schema.SymbolDefinition
+			from := m[2]
+			to := m[3]
 			if from < 0 {
-				kind, from, to = schema.SymbolCaveat, m[4], m[5]
+				kind = schema.SymbolCaveat
+				from = m[4]
+				to = m[5]
 			}
 			name := code.String()[from:to]
 			at = at.After(text[at.Offset : s.Pos.Offset+from])
-			s.Kind, uses[kind][name] = schema.SymbolRelation, append(uses[kind][name], at)
+			s.Kind = schema.SymbolRelation
+			uses[kind][name] = append(uses[kind][name], at)
 		}
 	}
 	for i, s := range symbols {
@@ -58,21 +63,26 @@ func Outline(text string) []schema.Symbol {
 
 // declarations returns every relation as a permission, and no uses.
 func declarations(text string) (symbols []schema.Symbol) {
-	next, parent := syntax.Pos{Line: 1, Column: 1}, -1
+	next := syntax.Pos{Line: 1, Column: 1}
+	parent := -1
 	for line := range strings.Lines(text) {
-		at, code := next, uncommented(line)
+		at := next
+		code := uncommented(line)
 		next = at.After(line)
 		if m := declaration.FindStringSubmatchIndex(code); m != nil {
 			s := schema.Symbol{Name: code[m[4]:m[5]], Parent: -1, Declaration: code[m[2]:m[5]], Pos: at.After(code[:m[2]]), NamePos: at.After(code[:m[4]])}
 			switch keyword := code[m[2]:m[3]]; {
 			case keyword == "type":
-				s.Kind, parent = schema.SymbolDefinition, len(symbols)
+				s.Kind = schema.SymbolDefinition
+				parent = len(symbols)
 			case keyword == "condition":
-				s.Kind, parent = schema.SymbolCaveat, -1
+				s.Kind = schema.SymbolCaveat
+				parent = -1
 			case parent < 0:
 				continue
 			default:
-				s.Kind, s.Parent = schema.SymbolPermission, parent
+				s.Kind = schema.SymbolPermission
+				s.Parent = parent
 			}
 			symbols = append(symbols, s)
 		}

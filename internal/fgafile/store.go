@@ -171,7 +171,8 @@ func (s *Store) readTuples(path string, t tupleSources) ([]*fga.TupleKey, error)
 		if err != nil {
 			return nil, err
 		}
-		all, s.TupleFiles = append(all, more...), append(s.TupleFiles, beside(path, name))
+		all = append(all, more...)
+		s.TupleFiles = append(s.TupleFiles, beside(path, name))
 	}
 	return all, nil
 }
@@ -190,7 +191,8 @@ func (s *Store) addTest(path string, line int, t test) error {
 	}
 	own := &Test{Name: t.Name, Line: line, Tuples: tuples}
 	for i, c := range t.Check {
-		users, objects := oneAndMany(c.User, c.Users), oneAndMany(c.Object, c.Objects)
+		users := oneAndMany(c.User, c.Users)
+		objects := oneAndMany(c.Object, c.Objects)
 		if len(users) == 0 || len(objects) == 0 {
 			return fmt.Errorf("%s: check %d needs a user and an object", path, i+1)
 		}
@@ -220,6 +222,8 @@ func (s *Store) addTest(path string, line int, t test) error {
 			}})
 		}
 	}
-	s.Tests, s.Checks, s.Lists = append(s.Tests, own), append(s.Checks, own.Checks...), append(s.Lists, own.Lists...)
+	s.Tests = append(s.Tests, own)
+	s.Checks = append(s.Checks, own.Checks...)
+	s.Lists = append(s.Lists, own.Lists...)
 	return nil
 }

@@ -66,9 +66,11 @@ func tooComplex(text string) (line int, excess string) {
 			case '\f':
 				return line, "the line contains a form feed; remove it"
 			case '(':
-				depth, breaks = depth+1, 0
+				depth++
+				breaks = 0
 			case ')':
-				depth, breaks = max(depth-1, 0), 0
+				depth = max(depth-1, 0)
+				breaks = 0
 			default:
 				breaks = 0
 			}

@@ -76,7 +76,9 @@ func (c *client) spell(t types.Type) (string, bool) {
 
 func (c *client) object(o types.Object, aliased bool) {
 	c.label = fullName(o)
-	name, t, params := c.qualify(o.Pkg().Path(), o.Name()), o.Type(), ""
+	name := c.qualify(o.Pkg().Path(), o.Name())
+	t := o.Type()
+	params := ""
 	_, variable := o.(*types.Var)
 	if generic, ok := t.(interface{ TypeParams() *types.TypeParamList }); ok && !variable && generic.TypeParams().Len() > 0 {
 		var args []types.Type
@@ -86,9 +88,12 @@ func (c *client) object(o types.Object, aliased bool) {
 			if !ok {
 				return // left to apidiff
 			}
-			args, name, params = append(args, p), name+p.String()+",", params+p.String()+" "+constraint+","
+			args = append(args, p)
+			name = name + p.String() + ","
+			params = params + p.String() + " " + constraint + ","
 		}
-		name, params = name+"]", "["+params+"]"
+		name = name + "]"
+		params = "[" + params + "]"
 		t, _ = types.Instantiate(nil, t, args, false) // fails only when it validates
 	}
 	c.line("func _%s() {", params)
@@ -200,7 +205,8 @@ func fields(t types.Type, all []*types.Var) []*types.Var {
 			if slices.Contains(all, f) {
 				continue
 			}
-			if all = append(all, f); f.Embedded() {
+			all = append(all, f)
+			if f.Embedded() {
 				all = fields(f.Type(), all)
 			}
 		}

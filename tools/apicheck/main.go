@@ -84,7 +84,8 @@ func load(dir string) (*apidiff.Module, error) {
 			return nil, fmt.Errorf("loading %s: %w", dir, p.Errors[0])
 		}
 		if p.Name != "main" && !internal(p.PkgPath) {
-			m.Path, m.Packages = p.Module.Path, append(m.Packages, p.Types)
+			m.Path = p.Module.Path
+			m.Packages = append(m.Packages, p.Types)
 		}
 	}
 	if len(m.Packages) == 0 {
@@ -116,14 +117,16 @@ func exported(m *apidiff.Module) (all []types.Object) {
 // releasedNames maps each current alias, and its target, to the type that the same name
 // denotes in the release.
 func releasedNames(release, current *apidiff.Module) map[string]string {
-	before, names := map[string]types.Type{}, map[string]string{}
+	before := map[string]types.Type{}
+	names := map[string]string{}
 	for _, o := range exported(release) {
 		before[fullName(o)] = types.Unalias(o.Type())
 	}
 	for _, o := range exported(current) {
 		old, _ := before[fullName(o)].(*types.Named)
 		if target := aliasTarget(o); old != nil && target != nil && strings.HasPrefix(fullName(old.Obj()), release.Path) {
-			names[fullName(o)], names[fullName(target)] = fullName(old.Obj()), fullName(old.Obj())
+			names[fullName(o)] = fullName(old.Obj())
+			names[fullName(target)] = fullName(old.Obj())
 		}
 	}
 	return names
@@ -161,6 +164,7 @@ func onlyMoved(report, module string, names map[string]string) bool {
 		moved = moved || names[name] != ""
 		return cmp.Or(names[name], name)
 	}
-	from, to := typeName.ReplaceAllStringFunc(m[3], normalize), typeName.ReplaceAllStringFunc(m[4], normalize)
+	from := typeName.ReplaceAllStringFunc(m[3], normalize)
+	to := typeName.ReplaceAllStringFunc(m[4], normalize)
 	return moved && from == to
 }

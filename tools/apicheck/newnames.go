@@ -21,7 +21,7 @@ var publicPackages = []string{
 func public(dir string) bool {
 	return slices.ContainsFunc(publicPackages, func(pattern string) bool {
 		parent, recursive := strings.CutSuffix(pattern, "/...")
-		return dir == parent || recursive && strings.HasPrefix(dir, parent+"/")
+		return dir == parent || (recursive && strings.HasPrefix(dir, parent+"/"))
 	})
 }
 

@@ -18,7 +18,8 @@ type storeTypes object
 // describeStores adds OpenFGA's API. It reads only the structure of the descriptors: their
 // annotations document another server's limits and flags.
 func describeStores(all object) {
-	paths, types := all["paths"].(object), storeTypes(all["definitions"].(object))
+	paths := all["paths"].(object)
+	types := storeTypes(all["definitions"].(object))
 	types["openfga.v1.Error"] = objectOf(object{"code": object{"type": "string"}, "message": object{"type": "string"}})
 	all["tags"] = append(list(all["tags"]), object{"name": "OpenFGAService", "description": "OpenFGA's API: stores with their own models and tuples."})
 	methods := fga.File_openfga_v1_openfga_service_proto.Services().ByName("OpenFGAService").Methods()
@@ -57,7 +58,8 @@ func (t storeTypes) parameters(fields protoreflect.FieldDescriptors, path string
 			body[f.JSONName()] = t.field(f)
 		default:
 			query := t.field(f)
-			query["name"], query["in"] = f.TextName(), "query"
+			query["name"] = f.TextName()
+			query["in"] = "query"
 			all = append(all, query)
 		}
 	}

@@ -40,7 +40,7 @@ func checkSetName(name string) error {
 	ok := name != "" && len(name) <= maxSetName
 	for i := 0; ok && i < len(name); i++ {
 		c := name[i]
-		ok = 'a' <= c && c <= 'z' || '0' <= c && c <= '9' || i > 0 && (c == '-' || c == '_' || c == '.')
+		ok = ('a' <= c && c <= 'z') || ('0' <= c && c <= '9') || (i > 0 && (c == '-' || c == '_' || c == '.'))
 	}
 	if !ok {
 		return wire.Invalid("%.80q is not a valid assertion set name: 1 to %d of a to z, 0 to 9, -, _ and ., starting with a letter or digit", name, maxSetName)
@@ -154,7 +154,8 @@ func judgeAssertion(ctx context.Context, e engine.Engine, a *consolev1.Assertion
 	if err == nil {
 		var answer engine.Answer
 		if answer, err = e.Check(ctx, q.Resource, q.Permission, q.Subject); err == nil {
-			out.Answer, out.Missing = fromAnswer(answer.State), answer.Missing
+			out.Answer = fromAnswer(answer.State)
+			out.Missing = answer.Missing
 			out.Passed = out.Answer == a.Expected
 			return out, nil
 		}

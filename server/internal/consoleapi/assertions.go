@@ -44,13 +44,14 @@ func (s *assertionService) ListAssertions(ctx context.Context, r *consolev1.List
 	defer a.Close()
 	limit := cmp.Or(int(r.OptionalLimit), pembaapi.DefaultDocuments)
 	resp := &consolev1.ListAssertionsResponse{ReadAt: a.Token()}
-	size, last := 0, ""
+	size := 0
+	last := ""
 	for doc, err := range a.Snap.Documents(ctx, assertionsPrefix, after) {
 		if err != nil {
 			return nil, err
 		}
 		size += len(doc.Key) + len(doc.Value)
-		if n := len(resp.Sets); n == limit || n > 0 && size > pembaapi.MaxDocumentsBytes {
+		if n := len(resp.Sets); n == limit || (n > 0 && size > pembaapi.MaxDocumentsBytes) {
 			resp.AfterResultCursor = cursors.At(last)
 			break
 		}
@@ -136,16 +137,19 @@ func (s *assertionService) RunAssertions(ctx context.Context, r *consolev1.RunAs
 // bytes than one answer may have.
 func (s *API) named(ctx context.Context, a *core.ReadView, names []string) ([]*consolev1.AssertionSet, error) {
 	var sets []*consolev1.AssertionSet
-	left, bytes := s.Limits.Checks, maxRunBytes
+	left := s.Limits.Checks
+	bytes := maxRunBytes
 	add := func(doc store.Document) error {
 		set := s.fromSet(doc)
 		if set.Fault != "" {
 			return status.Errorf(codes.FailedPrecondition, "the assertions %q cannot be read: %s", set.Name, set.Fault)
 		}
-		if left -= len(set.Assertions); left < 0 {
+		left -= len(set.Assertions)
+		if left < 0 {
 			return wire.Invalid("the sets have more than %d assertions, the limit of one request: run fewer sets, by name", s.Limits.Checks)
 		}
-		if bytes -= len(doc.Value); bytes < 0 {
+		bytes -= len(doc.Value)
+		if bytes < 0 {
 			return wire.Invalid("the sets have more than %d bytes, the limit of one request: run fewer sets, by name", maxRunBytes)
 		}
 		sets = append(sets, set)

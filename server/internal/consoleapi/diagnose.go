@@ -50,7 +50,8 @@ func (t *schemaTools) DiagnoseSchema(_ context.Context, r *consolev1.DiagnoseSch
 		resp.Problems = in.problems(consolev1.Problem_SEVERITY_ERROR, faults)
 	}
 	if n := len(resp.Problems); n > maxProblems {
-		resp.Problems, resp.MoreProblems = resp.Problems[:maxProblems], uint32(n-maxProblems)
+		resp.Problems = resp.Problems[:maxProblems]
+		resp.MoreProblems = uint32(n - maxProblems)
 	}
 	resp.Symbols, resp.MoreSymbols, resp.UsesCut = in.symbols(schema.Outline(in.text))
 	if formatted, err := syntax.Format(r.SchemaText); err == nil {
@@ -80,7 +81,8 @@ func (r *ranges) problems(severity consolev1.Problem_Severity, found syntax.Erro
 // symbols converts declarations, and reports what the limits omit.
 func (r *ranges) symbols(symbols []schema.Symbol) (converted []*consolev1.Symbol, more uint32, usesCut bool) {
 	if n := len(symbols); n > maxSymbols {
-		symbols, more = symbols[:maxSymbols], uint32(n-maxSymbols)
+		symbols = symbols[:maxSymbols]
+		more = uint32(n - maxSymbols)
 	}
 	uses := maxUses
 	for _, s := range symbols {
@@ -92,7 +94,8 @@ func (r *ranges) symbols(symbols []schema.Symbol) (converted []*consolev1.Symbol
 			out.Parent = new(uint32(s.Parent))
 		}
 		if len(s.Used) > uses {
-			s.Used, usesCut = slices.Clip(s.Used[:uses]), true
+			s.Used = slices.Clip(s.Used[:uses])
+			usesCut = true
 		}
 		uses -= len(s.Used)
 		for _, at := range s.Used {

@@ -132,7 +132,9 @@ func (s *API) events(a *core.ReadView, events []store.Event) ([]*consolev1.Histo
 			return nil, err
 		}
 		if head.Revision != 0 {
-			to.Recorded, to.Time, to.Actor = true, wire.FromTime(head.Time), head.Actor
+			to.Recorded = true
+			to.Time = wire.FromTime(head.Time)
+			to.Actor = head.Actor
 			if len(head.Metadata) > 0 {
 				if to.Metadata, err = wire.FromMetadata(head.Metadata); err != nil {
 					return nil, err

@@ -96,7 +96,8 @@ func (r *ranges) modelProblem(message string, symbols []schema.Symbol) *consolev
 	p.Range = r.between(s.NamePos, start)
 	if m := unknownName.FindStringSubmatch(message); m != nil {
 		p.Code = "unknown-name"
-		name, body := m[1], r.text[start.Offset:s.End.Offset]
+		name := m[1]
+		body := r.text[start.Offset:s.End.Offset]
 		var found []int
 		for _, word := range modelName.FindAllStringIndex(body, -1) {
 			if body[word[0]:word[1]] == name {
@@ -105,7 +106,8 @@ func (r *ranges) modelProblem(message string, symbols []schema.Symbol) *consolev
 		}
 		if len(found) == 1 { // of several, some may be correct
 			at := start.After(body[:found[0]])
-			p.Range, p.Suggestion = r.between(at, at.After(name)), m[2]
+			p.Range = r.between(at, at.After(name))
+			p.Suggestion = m[2]
 		}
 	}
 	return p
@@ -118,9 +120,11 @@ func symbolOf(message string, symbols []schema.Symbol) (found *schema.Symbol) {
 		return nil
 	}
 	for i, s := range symbols {
-		head, relation := s, ""
+		head := s
+		relation := ""
 		if s.Parent >= 0 {
-			head, relation = symbols[s.Parent], s.Name
+			head = symbols[s.Parent]
+			relation = s.Name
 		}
 		if relation == m[1] && head.Name == m[3] && (head.Kind == schema.SymbolCaveat) == (m[2] == "condition") {
 			found = &symbols[i]

@@ -34,8 +34,11 @@ func verificationMessage(node string, v *replica.Verification) *consolev1.Verify
 		m.Every = durationpb.New(v.Every)
 	}
 	if !v.Finished.IsZero() {
-		m.Finished, m.Took = timestamppb.New(v.Finished), durationpb.New(v.Took)
-		m.Revision, m.StateHash, m.Relationships = uint64(v.Revision), v.Hash.String(), uint64(v.Relationships)
+		m.Finished = timestamppb.New(v.Finished)
+		m.Took = durationpb.New(v.Took)
+		m.Revision = uint64(v.Revision)
+		m.StateHash = v.Hash.String()
+		m.Relationships = uint64(v.Relationships)
 	}
 	return m
 }

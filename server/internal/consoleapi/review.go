@@ -37,7 +37,8 @@ func (t *schemaTools) ReviewSchema(ctx context.Context, r *consolev1.ReviewSchem
 	}
 	resp := &consolev1.ReviewSchemaResponse{ReadAt: live.Token()}
 	if len(r.Parts) > 0 {
-		resp.JoinedText, resp.Notes = new(""), plan.Overrides
+		resp.JoinedText = new("")
+		resp.Notes = plan.Overrides
 	}
 	if text.Source() == r.SchemaText {
 		resp.Warnings = newRanges(r.SchemaText).problems(consolev1.Problem_SEVERITY_WARNING, text.Warnings())
@@ -80,7 +81,8 @@ func (v *review) decide(ctx context.Context, s *API, plan core.SchemaPlan, resp 
 	switch verdict.Code() {
 	case codes.OK:
 	case codes.InvalidArgument, codes.FailedPrecondition, codes.PermissionDenied, codes.NotFound:
-		resp.Blocked, resp.SuggestedRenames = true, v.suggestRenames()
+		resp.Blocked = true
+		resp.SuggestedRenames = v.suggestRenames()
 	default:
 		return verdict.Err()
 	}
@@ -140,7 +142,8 @@ type review struct {
 // The overlay keeps results for a discarded schema out of the result cache.
 func (v *review) under() engine.Engine {
 	e := v.Engine
-	e.Schema, e.Reader = v.text, engine.Overlay(v.Snap, nil)
+	e.Schema = v.text
+	e.Reader = engine.Overlay(v.Snap, nil)
 	if len(v.renames) > 0 {
 		renamings := make([]engine.Renaming, len(v.renames))
 		for i, m := range v.renames {

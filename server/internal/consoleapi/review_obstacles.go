@@ -217,7 +217,8 @@ func (v *review) violators(ctx context.Context, found map[*schema.Constraint]*co
 			if err != nil {
 				return err
 			}
-			if o.Examples = append(o.Examples, example); len(o.Examples) == reviewExamples {
+			o.Examples = append(o.Examples, example)
+			if len(o.Examples) == reviewExamples {
 				break
 			}
 		}

@@ -92,7 +92,7 @@ func (v *review) onlyIn(s, other *schema.Schema) map[string][]*schema.Relation {
 	byShape := map[string][]*schema.Relation{}
 	for _, r := range s.Relations() {
 		mentions := func(m store.Move) bool { return m.Type == r.Type.Name && (m.From == r.Name || m.To == r.Name) }
-		if o := other.Relation(r.Type.Name, r.Name); o != nil && o.IsPermission() == r.IsPermission() || slices.ContainsFunc(v.renames, mentions) {
+		if o := other.Relation(r.Type.Name, r.Name); (o != nil && o.IsPermission() == r.IsPermission()) || slices.ContainsFunc(v.renames, mentions) {
 			continue
 		}
 		var subjects []string

@@ -151,7 +151,8 @@ func (b *sandbox) sound() bool { return len(b.faults) == 0 && len(b.Errors) == 0
 func (b *sandbox) engine(s *API) engine.Engine {
 	e := b.Engine(s.Now())
 	e.Limits = engine.Limits{Reads: sandboxReads, Candidates: sandboxCandidates}
-	e.Limits.CandidateBytes, e.Limits.CandidateBytesSetting = s.Limits.Engine.CandidateBytes, s.Limits.Engine.CandidateBytesSetting
+	e.Limits.CandidateBytes = s.Limits.Engine.CandidateBytes
+	e.Limits.CandidateBytesSetting = s.Limits.Engine.CandidateBytesSetting
 	return e
 }
 

@@ -115,7 +115,8 @@ func (r *lineRanges) at(line, column int) (*consolev1.Range, string) {
 	if column > 0 {
 		before = text
 		for i := range text {
-			if column--; column == 0 {
+			column--
+			if column == 0 {
 				before = text[:i]
 				break
 			}
@@ -133,7 +134,8 @@ func fromOutcome(o *suite.Outcome, room *lineRoom) *consolev1.SandboxResult {
 	if o.Claim != nil {
 		out.Expected = fromAnswer(o.Claim.Want)
 		if o.Answered {
-			out.Answer, out.Missing = fromAnswer(o.Answer.State), o.Answer.Missing
+			out.Answer = fromAnswer(o.Answer.State)
+			out.Missing = o.Answer.Missing
 		}
 		return out
 	}
@@ -142,6 +144,8 @@ func fromOutcome(o *suite.Outcome, room *lineRoom) *consolev1.SandboxResult {
 		out.MoreLines += uint32(more)
 		return some
 	}
-	out.Absent, out.Surplus, out.Found = cut(o.Absent), cut(o.Surplus), cut(o.Found)
+	out.Absent = cut(o.Absent)
+	out.Surplus = cut(o.Surplus)
+	out.Found = cut(o.Found)
 	return out
 }

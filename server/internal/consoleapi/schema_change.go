@@ -15,32 +15,42 @@ func fromSchemaChange(c *schema.Change) *consolev1.SchemaChange {
 	}
 	switch c.Kind {
 	case schema.RelationAdded, schema.PermissionAdded:
-		out.Name, out.After = c.Relation.Name, c.Relation.Declaration()
+		out.Name = c.Relation.Name
+		out.After = c.Relation.Declaration()
 	case schema.RelationRemoved, schema.PermissionRemoved:
-		out.Name, out.Before = c.Relation.Name, c.Relation.Declaration()
+		out.Name = c.Relation.Name
+		out.Before = c.Relation.Declaration()
 	case schema.RelationDocChanged, schema.PermissionDocChanged:
 		out.Name = c.Relation.Name
 	case schema.SubjectTypeAdded:
-		out.Name, out.After = c.Relation.Name, c.Allowed.String()
+		out.Name = c.Relation.Name
+		out.After = c.Allowed.String()
 	case schema.SubjectTypeRemoved:
-		out.Name, out.Before = c.Relation.Name, c.Allowed.String()
+		out.Name = c.Relation.Name
+		out.Before = c.Allowed.String()
 	case schema.PermissionExprChanged:
-		out.Name, out.After = c.Relation.Name, schema.ExprString(c.Relation.Expr)
+		out.Name = c.Relation.Name
+		out.After = schema.ExprString(c.Relation.Expr)
 	case schema.ConstraintAdded, schema.ConstraintChanged:
-		out.Name, out.After = c.Constraint.Name, c.Constraint.String()
+		out.Name = c.Constraint.Name
+		out.After = c.Constraint.String()
 	case schema.ConstraintRemoved:
-		out.Name, out.Before = c.Constraint.Name, c.Constraint.String()
+		out.Name = c.Constraint.Name
+		out.Before = c.Constraint.String()
 	case schema.CaveatAdded, schema.CaveatRemoved, schema.CaveatDocChanged:
 		out.Name = c.Caveat.Name
 	case schema.CaveatExprChanged:
-		out.Name, out.After = c.Caveat.Name, c.Caveat.Program.Canonical()
+		out.Name = c.Caveat.Name
+		out.After = c.Caveat.Program.Canonical()
 	case schema.ParameterAdded, schema.ParameterTypeChanged:
-		out.Name, out.After = c.Caveat.Name, c.Param.Name+" "+c.Param.Type.String()
+		out.Name = c.Caveat.Name
+		out.After = c.Param.Name + " " + c.Param.Type.String()
 		if c.Before != "" {
 			out.Before = c.Param.Name + " " + c.Before
 		}
 	case schema.ParameterRemoved:
-		out.Name, out.Before = c.Caveat.Name, c.Param.Name+" "+c.Param.Type.String()
+		out.Name = c.Caveat.Name
+		out.Before = c.Param.Name + " " + c.Param.Type.String()
 	}
 	return out
 }

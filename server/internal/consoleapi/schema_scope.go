@@ -19,7 +19,8 @@ import (
 // visibleChanges returns the differences in the definitions and caveats that the caller may read.
 func visibleChanges(ctx context.Context, from, to *schema.Schema) []schema.Change {
 	key := scope.Of(ctx)
-	was, is := schemapart.Visible(from, key.Type), schemapart.Visible(to, key.Type)
+	was := schemapart.Visible(from, key.Type)
+	is := schemapart.Visible(to, key.Type)
 	return slices.DeleteFunc(schema.Diff(from, to), func(c schema.Change) bool { return !was(schemapart.Changed(c)) && !is(schemapart.Changed(c)) })
 }
 
@@ -38,7 +39,8 @@ func visibleText(ctx context.Context, s *schema.Schema) (string, error) {
 // visibleVersion describes the last of some revisions, or returns nil if it does not concern the
 // caller. Another's name and reason are withheld unless the write stayed within the key's part.
 func (t *schemaTools) visibleVersion(ctx context.Context, snap *replica.Snapshot, revisions []store.Revision) (*consolev1.SchemaVersion, error) {
-	key, last := scope.Of(ctx), len(revisions)-1
+	key := scope.Of(ctx)
+	last := len(revisions) - 1
 	v, _, err := t.schemaVersion(snap, revisions[last])
 	if err != nil || key.AllTypes() {
 		return v, err
@@ -57,7 +59,8 @@ func (t *schemaTools) visibleVersion(ctx context.Context, snap *replica.Snapshot
 			return nil, nil
 		}
 		if previous == 0 || slices.ContainsFunc(schema.Diff(from, to), func(c schema.Change) bool { return !key.Writes(schemapart.Changed(c), "") }) {
-			v.Actor, v.Reason = "", ""
+			v.Actor = ""
+			v.Reason = ""
 		}
 	}
 	text, err := visibleText(ctx, to)
@@ -68,7 +71,8 @@ func (t *schemaTools) visibleVersion(ctx context.Context, snap *replica.Snapshot
 // reviewedSets returns the assertions of a review. A scoped key gets only the checks of the
 // definitions that it may write, without the names and notes that others gave them.
 func (s *API) reviewedSets(ctx context.Context, a *core.ReadView) ([]*consolev1.AssertionSet, error) {
-	key, own := scope.Of(ctx), &consolev1.AssertionSet{}
+	key := scope.Of(ctx)
+	own := &consolev1.AssertionSet{}
 	if key == nil {
 		return s.named(ctx, a, nil)
 	}
@@ -78,7 +82,8 @@ func (s *API) reviewedSets(ctx context.Context, a *core.ReadView) ([]*consolev1.
 		}
 		for _, one := range s.fromSet(doc).Assertions {
 			if q, err := parseAssertion(one.Text); err == nil && key.Writes(q.Resource.Type, "") && key.Type(q.Subject.Type) {
-				one.Note, own.Assertions = "", append(own.Assertions, one)
+				one.Note = ""
+				own.Assertions = append(own.Assertions, one)
 			}
 		}
 		if len(own.Assertions) > s.Limits.Checks {

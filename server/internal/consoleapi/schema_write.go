@@ -59,7 +59,9 @@ func (t *schemaTools) schemaVersion(snap *replica.Snapshot, rev store.Revision) 
 	if err != nil || !ok {
 		return v, text, err
 	}
-	v.Recorded, v.Time, v.Actor = true, wire.FromTime(head.Time), head.Actor
+	v.Recorded = true
+	v.Time = wire.FromTime(head.Time)
+	v.Actor = head.Actor
 	if reason, ok := head.Metadata[core.ReasonKey].(string); ok {
 		v.Reason = reason
 	}

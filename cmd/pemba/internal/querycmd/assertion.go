@@ -58,13 +58,15 @@ func printSets(ctx context.Context, a *cli.App, cl *cli.Client, out *cli.Printer
 		}
 		for _, s := range page.GetSets() {
 			d := setJSON{s.GetName(), s.GetDescription(), len(s.GetAssertions()), s.GetVersion(), s.GetFault()}
-			n, version := strconv.Itoa(d.Assertions), strconv.FormatUint(d.Version, 10)
+			n := strconv.Itoa(d.Assertions)
+			version := strconv.FormatUint(d.Version, 10)
 			it := cli.Item{Text: cli.Words(d.Name, n, d.Description, d.Fault), Cells: []string{d.Name, n, d.Description, version, d.Fault}, Value: d}
 			if err := out.Add(it); err != nil {
 				return err
 			}
 		}
-		if req.OptionalCursor = page.GetAfterResultCursor(); req.OptionalCursor == nil {
+		req.OptionalCursor = page.GetAfterResultCursor()
+		if req.OptionalCursor == nil {
 			return nil
 		}
 	}
@@ -130,7 +132,8 @@ func printResults(a *cli.App, results []*consolev1.AssertionResult) error {
 		got := d.Error
 		if o.GetAnswer() != consolev1.Answer_ANSWER_UNSPECIFIED {
 			d.Answer = suite.Word(answers[o.GetAnswer()])
-			if got = d.Answer; len(d.Missing) > 0 {
+			got = d.Answer
+			if len(d.Missing) > 0 {
 				got += ": " + strings.Join(d.Missing, ", ") + " missing"
 			}
 		}

@@ -102,7 +102,7 @@ func openSteps(s *engine.Step) *engine.Step {
 	short := *s
 	short.Steps = nil
 	for _, below := range s.Steps {
-		if below.Undecided || below.Kind == engine.StepFollow && len(below.Steps) > 0 && below.Steps[0].Undecided {
+		if below.Undecided || (below.Kind == engine.StepFollow && len(below.Steps) > 0 && below.Steps[0].Undecided) {
 			short.Steps = append(short.Steps, openSteps(below))
 		}
 	}
@@ -209,11 +209,11 @@ func aliased(s *engine.Step) *engine.Step {
 // onlyStep returns the step that stands alone below a set or an arrow and says
 // the same, nil when there is none.
 func onlyStep(s *engine.Step) *engine.Step {
-	if len(s.Steps) != 1 || s.Kind != engine.StepSet && s.Kind != engine.StepArrow {
+	if len(s.Steps) != 1 || (s.Kind != engine.StepSet && s.Kind != engine.StepArrow) {
 		return nil
 	}
 	only := s.Steps[0]
-	if only.State == s.State || only.Kind == engine.StepFollow && only.State == engine.Yes {
+	if only.State == s.State || (only.Kind == engine.StepFollow && only.State == engine.Yes) {
 		return only
 	}
 	return nil

@@ -128,7 +128,8 @@ func foundSubject(kind engine.Subject, r *v1.LookupSubjectsResponse) lookupResul
 }
 
 func resolvedSubject(kind engine.Subject, s *v1.ResolvedSubject) lookupResult {
-	if kind.ID = s.GetSubjectObjectId(); kind.IsWildcard() {
+	kind.ID = s.GetSubjectObjectId()
+	if kind.IsWildcard() {
 		kind.Relation = ""
 	}
 	return lookupResult{

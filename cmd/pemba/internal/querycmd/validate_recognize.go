@@ -104,7 +104,7 @@ func isDecisionTable(text string) bool {
 		count := func(columns ...string) int {
 			return len(slices.DeleteFunc(slices.Clone(cells), func(cell string) bool { return !resembles(cell, columns...) }))
 		}
-		if count("expected") > 0 && count("resource", "permission", "subject") >= 2 || decisionRow.MatchString(strings.Join(cells, " ")) {
+		if (count("expected") > 0 && count("resource", "permission", "subject") >= 2) || decisionRow.MatchString(strings.Join(cells, " ")) {
 			return true
 		}
 	}
@@ -139,7 +139,7 @@ func isTestYAML(data []byte) bool {
 			}
 		}
 		// Without the space after its colons, a whole file is one scalar.
-		if hasAssertionList(root) || root.Kind == yaml.ScalarNode && isMalformedTest(root.Value) {
+		if hasAssertionList(root) || (root.Kind == yaml.ScalarNode && isMalformedTest(root.Value)) {
 			return true
 		}
 	}

@@ -59,7 +59,8 @@ func printSchemas(ctx context.Context, a *cli.App, cl *cli.Client, out *cli.Prin
 				return err
 			}
 		}
-		if req.OptionalCursor = page.GetAfterResultCursor(); req.OptionalCursor == nil {
+		req.OptionalCursor = page.GetAfterResultCursor()
+		if req.OptionalCursor == nil {
 			return nil
 		}
 	}
