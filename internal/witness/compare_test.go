@@ -77,6 +77,11 @@ func TestReport(t *testing.T) {
 		"a refactoring of a recursive permission": {
 			edits: []string{"(viewer + edit + guest + parent->view) - banned", "(parent->view - banned) + (guest + viewer + owner + parent->edit - banned)"},
 		},
+		"a relation that no permission uses": {
+			setup: []string{"// more", "relation admin: user\nrelation auditor: user"},
+			edits: []string{"admin: user", "admin: user | user:*", "relation auditor: user", ""},
+			want:  "gain by doc#admin: doc:d1#admin@user:u1 doc:d1#admin@user:*(refused)\nadded [], removed [doc#auditor]",
+		},
 		"a redundant arrow": {edits: []string{"owner + parent->edit", "owner + parent->owner + parent->edit"}},
 		"a wider permission": {
 			edits: []string{"owner + parent->edit", "owner + viewer + parent->edit"},

@@ -11,7 +11,8 @@ import (
 // Report is the comparison of all permissions.
 type Report struct {
 	// Permissions are those that both schemas have, in the order of the later one. In one of the
-	// schemas, each may be a relation.
+	// schemas, each may be a relation. A relation that no permission uses is probably checked directly,
+	// so it counts as a permission if an edit can affect it, or it is removed.
 	Permissions []*Permission
 
 	Added, Removed []Set // permissions
@@ -38,18 +39,21 @@ type Effect struct {
 func (c *Comparison) Report(ctx context.Context, progress func(done, total int)) (*Report, error) {
 	report := &Report{}
 	found := map[Set]*Permission{}
+	usedBefore := usedByPermissions(c.before)
+	usedAfter := usedByPermissions(c.after)
 	for _, r := range c.after.Relations() {
 		before := c.before.Relation(r.Type.Name, r.Name)
+		standsAlone := !usedAfter[setOf(r)] && c.earlier.affected[setOf(r)]
 		switch {
 		case before == nil && r.IsPermission():
 			report.Added = append(report.Added, setOf(r))
-		case before != nil && (before.IsPermission() || r.IsPermission()):
+		case before != nil && (before.IsPermission() || r.IsPermission() || standsAlone):
 			found[setOf(r)] = &Permission{Set: setOf(r)}
 			report.Permissions = append(report.Permissions, found[setOf(r)])
 		}
 	}
 	for _, r := range c.before.Relations() {
-		if r.IsPermission() && found[setOf(r)] == nil {
+		if (r.IsPermission() || !usedBefore[setOf(r)]) && c.after.Relation(r.Type.Name, r.Name) == nil {
 			report.Removed = append(report.Removed, setOf(r))
 		}
 	}
@@ -74,6 +78,24 @@ func (c *Comparison) Report(ctx context.Context, progress func(done, total int))
 		report.Effects = append(report.Effects, c.attribute(ctx, d, edits, found, advance)...)
 	}
 	return report, ctx.Err()
+}
+
+// usedByPermissions returns the permissions, and all that they refer to.
+func usedByPermissions(s *schema.Schema) map[Set]bool {
+	used := map[Set]bool{}
+	var visit func(Set)
+	visit = func(set Set) {
+		if r := s.Relation(set.Type, set.Name); r != nil && !used[set] {
+			used[set] = true
+			eachReference(r, visit)
+		}
+	}
+	for _, r := range s.Relations() {
+		if r.IsPermission() {
+			visit(setOf(r))
+		}
+	}
+	return used
 }
 
 // dependenciesFirst returns the sets of the later schema that an edit can affect.
