@@ -33,7 +33,7 @@ func TestPlanSurvivesUnrelatedKinds(t *testing.T) {
 		t.Helper()
 		e.Reader = x
 		for _, text := range contextual {
-			e.Reader = engine.Overlay(e.Reader, []engine.Relationship{relationship(t, text)})
+			e.Reader = engine.Overlay(e.Reader, []engine.Relationship{relationship(t, "%s", text)})
 		}
 		plan, got := ask(engine.Object{Type: "doc", ID: doc}, "view", engine.Subject{Object: engine.Object{Type: "user", ID: "jo"}})
 		if !slices.Contains(plans, plan) {

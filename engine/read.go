@@ -89,7 +89,7 @@ func (w *walk) eachTowards(s *source, a *schema.Allowed, c *candidateSets, f vis
 	if a.Relation != nil {
 		subject.Relation = a.Relation.Name
 	}
-	page := []Entry(nil)
+	var page []Entry
 	more := true
 	for len(page) > 0 || more {
 		if len(page) > 0 { // otherwise the list may be short or empty

@@ -43,6 +43,7 @@
 //	elections      elections.go          raftfix             timeouts that allow for slow disks
 //	diskSpace      disk_space.go         retention           free space, and how much history is kept
 //
+// Package compaction decides when to rewrite the database; compact.go does it.
 // Package verification finds damage, and states what follows from it. verify.go wires it.
 //
 // # The path of a write

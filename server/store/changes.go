@@ -102,8 +102,8 @@ func encodeRecord(r *Record, changes []*change) ([]byte, error) {
 func decodeRecordTime(rev Revision, value []byte) (time.Time, error) {
 	d := newDecoder(value)
 	f := d.Byte()
-	_ = d.Byte()
-	_ = d.Uvarint()
+	_ = d.Byte()    // flags
+	_ = d.Uvarint() // previous revision
 	at := d.Varint()
 	if d.Err != nil || f != recordFormat {
 		return time.Time{}, fmt.Errorf("record of revision %d is malformed", rev)
@@ -115,9 +115,9 @@ func decodeRecordTime(rev Revision, value []byte) (time.Time, error) {
 func decodeRecordFloor(rev Revision, value []byte) (Revision, error) {
 	d := newDecoder(value)
 	f := d.Byte()
-	_ = d.Byte()
-	_ = d.Uvarint()
-	_ = d.Varint()
+	_ = d.Byte()    // flags
+	_ = d.Uvarint() // previous revision
+	_ = d.Varint()  // time
 	floor := d.Uvarint()
 	if d.Err != nil || f != recordFormat {
 		return 0, fmt.Errorf("record of revision %d is malformed", rev)

@@ -89,10 +89,10 @@ func (c *client) object(o types.Object, aliased bool) {
 				return // left to apidiff
 			}
 			args = append(args, p)
-			name = name + p.String() + ","
-			params = params + p.String() + " " + constraint + ","
+			name += p.String() + ","
+			params += p.String() + " " + constraint + ","
 		}
-		name = name + "]"
+		name += "]"
 		params = "[" + params + "]"
 		t, _ = types.Instantiate(nil, t, args, false) // fails only when it validates
 	}

@@ -62,7 +62,7 @@ func (g *algebra) packed(m *members) *members {
 		m.toggled = nil
 		g.memoBytes += 8 * cap(b.words)
 	case m.base != nil && m.size < n:
-		m.toggled = slices.Collect(m.all)
+		m.toggled = slices.Collect(m.all) // this reads the base
 		m.base = nil
 	}
 	return m

@@ -215,7 +215,7 @@ func (b *backupDirectory) VerifyBackup(r *consolev1.VerifyBackupRequest, out grp
 
 // fileError converts an error of the directory to one for the caller.
 func fileError(err error) error {
-	path := (*fs.PathError)(nil)
+	var path *fs.PathError
 	switch {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return status.Errorf(codes.ResourceExhausted, "there is not enough space for the backup: %v", err)

@@ -34,9 +34,8 @@ func (s *PredecessorSearch) Find(ctx context.Context) (found []Predecessor, err 
 		s.first = map[string]marker{}
 	}
 	var all []Predecessor
-	// by cluster
-	names := map[string][]string{}
-	running := map[string]bool{}
+	names := map[string][]string{} // by cluster
+	running := map[string]bool{}   // likewise
 	for _, history := range histories {
 		markers, _, err := readMarkers(ctx, s.In, history)
 		if err != nil {

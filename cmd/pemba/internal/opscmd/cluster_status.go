@@ -268,11 +268,7 @@ func statusCells(s *pembav1.StatusResponse, m *pembav1.Member, people bool) []st
 	if !m.GetReachable() {
 		return append(cells, "", "", "", "", "", "", "", "", "", m.GetAddress())
 	}
-	term := ""
-	contact := ""
-	clock := ""
-	write := ""
-	free := ""
+	var term, contact, clock, write, free string
 	if m.GetTerm() > 0 {
 		term = fmt.Sprint(m.GetTerm())
 	}

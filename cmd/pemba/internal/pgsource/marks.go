@@ -157,7 +157,7 @@ func (w watch) find(ctx context.Context, tx pgx.Tx, marks []key) (ids []key, _ e
 	arrays := "$1::" + w.Types[0] + "[]"
 	args := []any{first}
 	if w.Keys[1] != "" {
-		arrays = arrays + ", $2::" + w.Types[1] + "[]"
+		arrays += ", $2::" + w.Types[1] + "[]"
 		args = append(args, second)
 	}
 	found, err := collect[struct{ Resource, Subject string }](ctx, tx, fmt.Sprintf(`SELECT DISTINCT coalesce(r::text, '') COLLATE "C", coalesce(s::text, '') COLLATE "C"

@@ -60,7 +60,10 @@ func (c *Conn) TryAcquire(ctx context.Context) (acquired bool, err error) {
 	renewing, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	done := make(chan struct{})
 	c.owner = owner
-	c.stop = func() { cancel(); <-done }
+	c.stop = func() {
+		cancel()
+		<-done
+	}
 	go func() {
 		defer close(done)
 		c.renew(renewing)

@@ -279,7 +279,7 @@ func (p *Client) heirs(ctx context.Context, sub string, words []string) ([]strin
 	var ids []string
 	for _, word := range words {
 		id := ""
-		err := error(nil)
+		var err error
 		if sub == "" {
 			id, err = p.user(ctx, word)
 		} else {
