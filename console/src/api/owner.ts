@@ -57,3 +57,9 @@ export function leave(to: string): void {
   }
   window.location.replace(to)
 }
+
+/** resetOwner is for unit tests, each of which stands for a new document. */
+export function resetOwner(): void {
+  owner = undefined
+  left = false
+}

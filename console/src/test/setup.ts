@@ -1,11 +1,13 @@
 import '@testing-library/jest-dom/vitest'
 import { cleanup, configure } from '@testing-library/react'
 import { afterEach } from 'vitest'
+import { resetOwner } from '../api/owner'
 
 // What is waited for comes, or the test fails: how long it takes is the machine's business.
 configure({ asyncUtilTimeout: 60_000 })
 
 afterEach(cleanup)
+afterEach(resetOwner)
 
 // What jsdom lacks of a browser.
 window.matchMedia ??= ((media: string) => ({
