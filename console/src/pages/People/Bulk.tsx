@@ -19,12 +19,11 @@ import { count, plural } from '../../lib/format'
 import { fullName, someNames, type Item } from '../../lib/items'
 import { texts } from '../../lib/texts'
 import { untouched, type Progress } from './bulk'
-import type { Targets } from './targets'
+import type { Targets, What } from './targets'
 import { useRun } from './useRun'
 
 const t = texts.company.bulk
 
-export type What = 'activate' | 'deactivate' | 'group' | 'service'
 type Props = Targets & { what: What; onStart: () => void; onClose: () => void }
 
 /** Bulk does one thing to many people, shows how far it is, and can be stopped. */

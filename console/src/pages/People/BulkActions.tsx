@@ -2,8 +2,7 @@ import type { UserJson } from '../../api/gen/pemba/portal/v1/people_pb'
 import { may, useMe } from '../../api/me'
 import { WriteButton } from '../../components/WriteButton'
 import { texts } from '../../lib/texts'
-import type { What } from './Bulk'
-import { isDeactivated } from './targets'
+import { isDeactivated, type What } from './targets'
 
 const t = texts.company.bulk
 

@@ -2,9 +2,10 @@ import type { UserJson } from '../../api/gen/pemba/portal/v1/people_pb'
 import { plural } from '../../lib/format'
 import type { Item } from '../../lib/items'
 import { texts } from '../../lib/texts'
-import type { What } from './Bulk'
 
 const t = texts.company.bulk
+
+export type What = 'activate' | 'deactivate' | 'group' | 'service'
 
 /** Targets are the selected users whom an action changes, and sentences about the others. */
 export type Targets = { items: readonly Item[]; leftOut: string[] }
