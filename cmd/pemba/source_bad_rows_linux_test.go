@@ -18,6 +18,7 @@ func TestSourceBadRows(t *testing.T) {
 		"store":  func(w *appWorld) { w.badRowHistory(2, true) },
 		"unsafe": (*appWorld).unsafeBan,
 		"lapsed": (*appWorld).lapsedBadRow,
+		"teams":  (*appWorld).supersededMembers,
 	})
 }
 
@@ -186,6 +187,36 @@ func (w *appWorld) unsafeBan() {
 	w.install(rules)
 	w.blocks(reason, "INSERT INTO entries VALUES ('banned', 1, 3), ('viewer', 1, 0)")
 	w.exits(3, w.command("verify", "app"), reason)
+}
+
+// supersededMembers replaces the rows of two teams' members by conflicting ones. Only the member
+// of the banned team stays, because deleting that relationship would lift a ban.
+func (w *appWorld) supersededMembers() {
+	w.run("schema", "write", w.file(`caveat atLevel(level int) { level > 1 }
+		definition user {}
+		definition team {
+			relation member: user with atLevel
+		}
+		definition document {
+			relation viewer: team#member
+			relation banned: team#member
+			permission view = viewer - banned
+		}`))
+	w.run("relationship", "touch", "document:1#viewer@team:granted#member", "document:1#banned@team:barred#member")
+	w.exec("CREATE TABLE members (team text, level int); INSERT INTO members VALUES ('granted', 2), ('barred', 2)")
+	w.install(`name: app
+rules:
+  - gives: team#member@user
+    query: SELECT team AS resource, 'a' AS subject, 'atLevel' AS caveat, jsonb_build_object('level', level) AS context FROM members
+`)
+	w.exec("INSERT INTO members SELECT team, generate_series(0, 1) FROM members")
+	w.keeps(w.stored())
+	w.exec("DELETE FROM members WHERE level = 2")
+	w.refused("whose omission could grant access", w.command("follow", "app", "--once")...)
+	got := w.stored()
+	if strings.Contains(got, "team:granted#member@") || !strings.Contains(got, "team:barred#member@") {
+		w.Errorf("got %s, want only the member of the banned team", got)
+	}
 }
 
 // lapsedBadRow has a bad row that leaves its view without a mark, as an expired one does.

@@ -17,7 +17,8 @@ import (
 // stored without a condition. Only if neither is safe does the round fail.
 //
 // Keeping would hide a revocation in two cases. A ban with a condition may have been extended, so
-// it counts as new. And a grant is deleted once none of its conflicting duplicates has its condition.
+// it counts as new. And a grant is kept only while one of its conflicting duplicates has its
+// condition. If it can also restrict access, deleting it is not safe either, so the round fails.
 //
 // A row is in the scope of a round whenever it changes, so keeping needs no state: the round that
 // finds the row corrected or deleted replaces or deletes the relationship.
@@ -60,13 +61,17 @@ func (s *Source) settleBadRow(rd *round, d difference, visit func(difference)) {
 	g := sourcestate.GivesOf(d.wanted)
 	excluding := s.excluding[effect.Kind(g)]
 	onlyBans := excluding && s.onlyBans(g)
+	keepable := d.stored != nil && !s.superseded(d)
+	if onlyBans {
+		keepable = d.stored != nil && d.stored.Trait == nil
+	}
 	switch {
-	case d.stored != nil && !excluding && s.superseded(d):
-		rd.countStored(g, d.badRow, false)
-		visit(difference{stored: d.stored, line: d.stored.String()})
-		return
-	case d.stored != nil && (!onlyBans || d.stored.Trait == nil):
+	case keepable:
 		rd.countStored(g, d.badRow, true)
+	case d.stored != nil && !excluding:
+		rd.countStored(g, d.badRow, false)
+		visit(deletionOf(d.stored))
+		return
 	case !excluding || s.unreachable(*d.wanted):
 		return
 	case onlyBans && s.validate(*d.wanted) == nil:
@@ -79,6 +84,9 @@ func (s *Source) settleBadRow(rd *round, d difference, visit func(difference)) {
 			rd.unsafe = map[sourcestate.Gives]string{}
 		}
 		rd.unsafe[g] = least(rd.unsafe[g], d.badRow)
+		if d.stored != nil && !onlyBans {
+			visit(deletionOf(d.stored)) // the round fails, but the revoker applies this if it lifts no ban
+		}
 		return
 	}
 	if len(rd.keeping) < maxBadRows {
@@ -88,6 +96,10 @@ func (s *Source) settleBadRow(rd *round, d difference, visit func(difference)) {
 		}
 		rd.keeping = append(rd.keeping, badRow{k.decoded(), g.String(), d.badRow + keptSuffix})
 	}
+}
+
+func deletionOf(stored *engine.Relationship) difference {
+	return difference{stored: stored, line: stored.String()}
 }
 
 // least picks an example that is the same in every attempt.

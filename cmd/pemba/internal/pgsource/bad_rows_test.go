@@ -44,12 +44,16 @@ func TestKeepingHidesNoRevocation(t *testing.T) {
 	const share = "doc:d#viewer@user:u"
 	const ban = "doc:d#banned@user:u"
 	const lock = "doc:d#locked@user:u"
+	const membership = "team:t#member@user:u"
 	const first = `[until:{"end":"2040-01-01T00:00:00Z"}]`
 	compiled, err := cli.StoredSchema{Text: `caveat until(now timestamp, end timestamp) { now < end }
 		definition user {}
+		definition team {
+			relation member: user with until
+		}
 		definition doc {
-			relation viewer: user with until
-			relation banned: user | user with until
+			relation viewer: user with until | team#member
+			relation banned: user | user with until | team#member
 			relation locked: user with until
 			permission view = viewer - banned - locked
 		}`}.Compile()
@@ -67,6 +71,8 @@ func TestKeepingHidesNoRevocation(t *testing.T) {
 		{share, "-" + share, []string{"2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z"}, false},
 		{ban, ban, []string{"2040-01-01T00:00:00Z", "2050-01-01T00:00:00Z"}, false},
 		{lock, "", []string{"2040-01-01T00:00:00Z", "2050-01-01T00:00:00Z"}, true},
+		{membership, "", []string{"2040-01-01T00:00:00Z", "2050-01-01T00:00:00Z"}, false},
+		{membership, "-" + membership, []string{"2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z"}, true},
 	} {
 		stored, err := parse(c.ids + first)
 		if err != nil {
