@@ -1,13 +1,17 @@
 import '@testing-library/jest-dom/vitest'
 import { cleanup, configure } from '@testing-library/react'
-import { afterEach } from 'vitest'
+import { afterEach, beforeEach } from 'vitest'
 import { resetOwner } from '../api/owner'
+import { sessionBegan } from '../api/session'
 
 // What is waited for comes, or the test fails: how long it takes is the machine's business.
 configure({ asyncUtilTimeout: 60_000 })
 
 afterEach(cleanup)
-afterEach(resetOwner)
+
+// Each test stands for a new document, but the files of a worker share their modules.
+beforeEach(resetOwner)
+beforeEach(sessionBegan)
 
 // What jsdom lacks of a browser.
 window.matchMedia ??= ((media: string) => ({
