@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"io"
 	"mime"
@@ -21,6 +22,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/pemba-authz/pemba/server/internal/checkjson"
+	"github.com/pemba-authz/pemba/server/internal/core"
 	"github.com/pemba-authz/pemba/server/internal/rpc"
 	"github.com/pemba-authz/pemba/server/internal/wire"
 	"github.com/pemba-authz/pemba/server/openfga"
@@ -35,6 +37,8 @@ type unaryRoutes struct {
 	direct *rpc.DirectCalls
 	routes map[unaryPath]unaryRoute
 	date   dateCache
+
+	storeHeaders map[string]string // the canonical form of each of OpenFGA's response headers
 }
 
 type unaryPath struct {
@@ -60,7 +64,10 @@ func (r unaryRoute) newRequest() proto.Message {
 }
 
 func (s *Server) newUnaryRoutes(direct *rpc.DirectCalls) *unaryRoutes {
-	u := &unaryRoutes{server: s, direct: direct, routes: map[unaryPath]unaryRoute{}}
+	u := &unaryRoutes{server: s, direct: direct, routes: map[unaryPath]unaryRoute{}, storeHeaders: map[string]string{}}
+	for _, name := range openfga.ResponseHeaders() {
+		u.storeHeaders[name] = http.CanonicalHeaderKey(name)
+	}
 	for method := range direct.Methods() {
 		u.add(method)
 	}
@@ -152,24 +159,38 @@ func (u *unaryHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	result, err := u.call(r, route, storeID, md)
-	ctx := r.Context()
-	if err != nil || result.Header != nil {
-		ctx = runtime.NewServerMetadataContext(ctx, runtime.ServerMetadata{HeaderMD: result.Header})
-	}
 	if err != nil {
-		runtime.HTTPError(ctx, u.gateway, u.json, w, r, err)
+		runtime.HTTPError(withHeader(r, result.Header), u.gateway, u.json, w, r, err)
 		return
 	}
 	w.Header()["Date"] = u.date.header(time.Now())
 	result.Call.SetStaleness(w.Header())
-	if result.Header == nil { // then the gateway would add nothing to the response of a check
-		if text, ok := checkjson.Marshal(result.Response); ok {
+	if result.Header == nil || storeID != "" { // then the gateway would add only these headers to the response of a check
+		text, ok := checkjson.Marshal(result.Response)
+		if ok {
+			u.copyStoreHeaders(w.Header(), result.Header)
 			w.Header()["Content-Type"] = []string{"application/json"}
 			_, _ = w.Write(text) // an error means that the client is gone
 			return
 		}
 	}
-	runtime.ForwardResponseMessage(ctx, u.gateway, u.json, w, r, result.Response, u.gateway.GetForwardResponseOptions()...)
+	runtime.ForwardResponseMessage(withHeader(r, result.Header), u.gateway, u.json, w, r, result.Response, u.gateway.GetForwardResponseOptions()...)
+}
+
+// withHeader returns the context in which the gateway finds the metadata of a response.
+func withHeader(r *http.Request, header metadata.MD) context.Context {
+	return runtime.NewServerMetadataContext(r.Context(), runtime.ServerMetadata{HeaderMD: header})
+}
+
+// copyStoreHeaders sets the headers that OpenFGA's gateway derives from the metadata of a response.
+func (u *unaryRoutes) copyStoreHeaders(to http.Header, from metadata.MD) {
+	for name, values := range from {
+		key, ok := u.storeHeaders[name]
+		if ok {
+			to[key] = slices.Clip(values)
+		}
+	}
+	core.CopyFreshness(to, from)
 }
 
 func (u *unaryHandler) call(r *http.Request, route unaryRoute, storeID string, md metadata.MD) (rpc.Result, error) {

@@ -140,6 +140,28 @@ func TestEveryRouteSeesTheProxiedAddress(t *testing.T) {
 	}
 }
 
+func TestStoreChecksHaveTheHeadersOfTheGateway(t *testing.T) {
+	b := startBothRoutes(t)
+	store := b.create("/stores", `{"name":"headers"}`, "id")
+	model := b.create("/stores/"+store+"/authorization-models", `{"schema_version":"1.1","type_definitions":[{"type":"user"},
+		{"type":"document","relations":{"viewer":{"this":{}}},"metadata":{"relations":{"viewer":
+			{"directly_related_user_types":[{"type":"user"}]}}}}]}`, "authorization_model_id")
+	const key = `"tuple_key":{"object":"document:1","relation":"viewer","user":"user:jo"}`
+	past := rootHeader()
+	past.Set("Pemba-At", b.Head())
+	for route, body := range map[string]string{
+		"/check":       `{` + key + `}`,
+		"/batch-check": `{"checks":[{` + key + `,"correlation_id":"1"}],"consistency":"HIGHER_CONSISTENCY"}`,
+	} {
+		for _, header := range []http.Header{rootHeader(), past} {
+			outcome, direct := b.compare("/stores/"+store+route, body, header)
+			if !direct || !strings.HasPrefix(outcome, "200 ") || !strings.Contains(outcome, model) {
+				t.Errorf("%s avoided the gateway: %t; outcome: %s", route, direct, outcome)
+			}
+		}
+	}
+}
+
 // TestRecordedClientsTakeTheFastPath replays what clients sent, directly and through the shipped nginx file.
 func TestRecordedClientsTakeTheFastPath(t *testing.T) {
 	b := startBothRoutes(t)

@@ -39,6 +39,8 @@ type timedBody struct {
 	w     *Writer
 	timer *time.Timer // nil before the first read over HTTP/2
 	err   error       // that ended the body, usually io.EOF
+
+	deadline time.Time // of an HTTP/1.1 connection
 }
 
 // TimeBody returns the request with a body that fails with a *StalledError. It changes a copy,
@@ -62,7 +64,16 @@ func (w *Writer) TimeBody() *http.Request {
 // reads the rest before it sends the response's header.
 func (b *timedBody) limitDiscard() {
 	if b.w != nil && b.err == nil && b.w.request.ProtoMajor == 1 {
-		b.setDeadline(time.Now().Add(b.timeout()))
+		b.extendDeadline()
+	}
+}
+
+// extendDeadline leaves a recent deadline as it is, because setting one is a noticeable part of a
+// check. In return, a stalled body may last 1 % longer than the timeout.
+func (b *timedBody) extendDeadline() {
+	if time.Until(b.deadline) < b.timeout() {
+		b.deadline = time.Now().Add(b.timeout()).Add(b.timeout() / 100)
+		b.setDeadline(b.deadline)
 	}
 }
 
@@ -89,7 +100,7 @@ func (b *timedBody) readConn(p []byte) (int, error) {
 	if b.w.request.ContentLength < 0 {
 		p = p[:min(len(p), chunkedRead)]
 	}
-	b.setDeadline(time.Now().Add(b.timeout()))
+	b.extendDeadline()
 	n, err := b.ReadCloser.Read(p)
 	if err == io.EOF {
 		b.setDeadline(time.Time{}) // net/http keeps reading, and would cancel the request at the deadline
