@@ -85,6 +85,7 @@ type sequence struct {
 	rules   []string                  // with $ and the slot for a relation
 	revoked map[string]store.Revision // by slotKey
 	done    []*pembav1.RevisionRange
+	undone  []*pembav1.RevisionRange
 }
 
 // operation is a change that may take several transactions.
@@ -233,10 +234,18 @@ func (s *sequence) undo() {
 			_, err = stream.Recv()
 		}
 		if errors.Is(err, io.EOF) {
+			s.undone = append(s.undone, selected)
 			return nil
 		}
 		return err
 	}})
+}
+
+// mayReverse reports whether an operation may reverse a revision. An undo also completes an earlier
+// one, if it removes the conflict that stopped it.
+func (s *sequence) mayReverse(op operation, revision uint64) bool {
+	contains := func(r *pembav1.RevisionRange) bool { return r.First <= revision && revision <= r.Last }
+	return op.undoes != nil && (contains(op.undoes) || slices.ContainsFunc(s.undone, contains))
 }
 
 func (s *sequence) nextName() (slot int, from, to string) {
@@ -373,7 +382,7 @@ func (s *sequence) verify(op operation, start, raced store.Revision, maySuspend 
 		for _, line := range at.lines {
 			if revoked := uint64(s.revoked[slotKey(line)]); revoked == 0 || revoked > uint64(rev) {
 				continue
-			} else if !hasKey(op.writes, line) && (revoked < op.undoes.GetFirst() || revoked > op.undoes.GetLast()) {
+			} else if !hasKey(op.writes, line) && !s.mayReverse(op, revoked) {
 				s.Fatalf("revision %d has %s, which revision %d revoked", rev, line, revoked)
 			}
 			delete(s.revoked, slotKey(line))

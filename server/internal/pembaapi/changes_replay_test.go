@@ -298,7 +298,7 @@ func (o *undoOracle) omitRepetitions(m *selectionMeaning) {
 			m.omitted[c] = true
 			m.whole[c] = true
 		}
-		if m.omitted[c] && c.input != "" {
+		if m.omitted[c] && effective && c.input != "" { // a run without effect has no repetitions of its own
 			inputs[c.input] = true
 		}
 		if m.omitted[c] && first == nil {
