@@ -19,6 +19,7 @@ func TestSourceBadRows(t *testing.T) {
 		"unsafe": (*appWorld).unsafeBan,
 		"lapsed": (*appWorld).lapsedBadRow,
 		"teams":  (*appWorld).supersededMembers,
+		"expiry": (*appWorld).shortenedShares,
 	})
 }
 
@@ -210,12 +211,46 @@ rules:
     query: SELECT team AS resource, 'a' AS subject, 'atLevel' AS caveat, jsonb_build_object('level', level) AS context FROM members
 `)
 	w.exec("INSERT INTO members SELECT team, generate_series(0, 1) FROM members")
-	w.keeps(w.stored())
+	before := w.stored()
+	w.refused("whose omission could grant access", w.command("follow", "app", "--once")...) // a duplicate may extend the ban
+	if w.stored() != before {
+		w.Errorf("got %s, want both members, whose rows remain", w.stored())
+	}
 	w.exec("DELETE FROM members WHERE level = 2")
 	w.refused("whose omission could grant access", w.command("follow", "app", "--once")...)
 	got := w.stored()
 	if strings.Contains(got, "team:granted#member@") || !strings.Contains(got, "team:barred#member@") {
 		w.Errorf("got %s, want only the member of the banned team", got)
+	}
+}
+
+// shortenedShares brings the expiration of two bad rows forward, which revokes only their shares.
+func (w *appWorld) shortenedShares() {
+	w.run("schema", "write", w.file(`use expiration
+		caveat atLevel(level int) { level > 1 }
+		definition user {}
+		definition document {
+			relation viewer: user with atLevel and expiration
+		}`))
+	w.exec(`CREATE TABLE loans (doc text, caveat text, level int, expires timestamptz);
+		INSERT INTO loans SELECT unnest('{duplicate,invalid,unchanged}'::text[]), 'atLevel', 2, '2140-01-01 00:00:00.123456Z'`)
+	w.install(`name: app
+rules:
+  - gives: document#viewer@user
+    query: SELECT doc AS resource, 'a' AS subject, expires, caveat, jsonb_build_object('level', level) AS context FROM loans
+`)
+	w.exec(`INSERT INTO loans SELECT doc, caveat, 0, '2150-01-01Z' FROM loans WHERE doc <> 'invalid';
+		UPDATE loans SET caveat = 'unknown' WHERE doc = 'invalid'`)
+	before := w.stored()
+	w.ok(w.once())
+	if w.stored() != before {
+		w.Fatalf("got %s, want all three shares", w.stored())
+	}
+	w.exec("UPDATE loans SET expires = '2130-01-01Z' WHERE level = 2 AND doc <> 'unchanged'")
+	w.ok(w.once())
+	got := w.stored()
+	if strings.Count(got, "#viewer@") != 1 || !strings.Contains(got, "unchanged#viewer@") {
+		w.Errorf("got %s, want only the unchanged share", got)
 	}
 }
 

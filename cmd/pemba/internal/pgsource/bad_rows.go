@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -16,9 +17,10 @@ import (
 // has for its ids, and the round goes on. If Pemba has nothing, a grant is omitted, and a ban is
 // stored without a condition. Only if neither is safe does the round fail.
 //
-// Keeping would hide a revocation in two cases. A ban with a condition may have been extended, so
-// it counts as new. And a grant is kept only while one of its conflicting duplicates has its
-// condition. If it can also restrict access, deleting it is not safe either, so the round fails.
+// Keeping would hide a revocation in two cases. A relationship that can restrict access and has a
+// condition may have been extended, so it counts as new. And a grant is kept only while the row, or
+// one of its conflicting duplicates, still supports it: see superseded. If it can also restrict
+// access, deleting it is not safe either, so the round fails.
 //
 // A row is in the scope of a round whenever it changes, so keeping needs no state: the round that
 // finds the row corrected or deleted replaces or deletes the relationship.
@@ -46,14 +48,32 @@ func (rd *round) addBadRow(r *rule, v *row, relationship engine.Relationship, ca
 	k := v.key
 	reason := strings.ToValidUTF8(fmt.Sprintf("(%.80q, %.80q): %.300v", k.resource, k.subject, cause), "?")
 	relationship.Trait = nil
-	parts := []string{reason}
-	if r.contextFault == "" { // otherwise no row has the stored context
-		parts = append(parts, v.variants(r.Gives)...)
-	}
-	rd.rows.add(relationship.String() + badRowMark + strings.Join(parts, variantMark))
+	rd.rows.add(relationship.String() + badRowMark + v.describe(r, reason))
 	if len(rd.bad) < maxBadRows {
 		rd.bad = append(rd.bad, badRow{k, r.Gives.String(), reason})
 	}
+}
+
+// describe returns what is spooled after the ids of a bad row.
+func (v *row) describe(r *rule, reason string) string {
+	var expires time.Time
+	var variants []string
+	if r.contextFault == "" { // otherwise its times may be shifted, and no row has the stored context
+		variants = v.variants(r.Gives)
+		if v.expires.Valid {
+			expires = time.UnixMicro(v.expires.Int64).UTC()
+		}
+	}
+	return strings.Join(append([]string{reason, expires.Format(time.RFC3339Nano)}, variants...), variantMark)
+}
+
+// parseBadRow reads the result of describe.
+func (d *difference) parseBadRow(text string) (err error) {
+	parts := strings.Split(text, variantMark)
+	d.badRow = parts[0]
+	d.variants = parts[2:]
+	d.expires, err = time.Parse(time.RFC3339Nano, parts[1])
+	return err
 }
 
 // settleBadRow decides what Pemba stores for a bad row, and visits the difference if there is one.
@@ -61,14 +81,12 @@ func (s *Source) settleBadRow(rd *round, d difference, visit func(difference)) {
 	g := sourcestate.GivesOf(d.wanted)
 	excluding := s.excluding[effect.Kind(g)]
 	onlyBans := excluding && s.onlyBans(g)
-	keepable := d.stored != nil && !s.superseded(d)
-	if onlyBans {
-		keepable = d.stored != nil && d.stored.Trait == nil
-	}
+	revoked := d.stored != nil && !onlyBans && s.superseded(d)
+	banMayLapse := d.stored != nil && excluding && d.stored.Trait != nil
 	switch {
-	case keepable:
+	case d.stored != nil && !revoked && !banMayLapse:
 		rd.countStored(g, d.badRow, true)
-	case d.stored != nil && !excluding:
+	case revoked && !excluding:
 		rd.countStored(g, d.badRow, false)
 		visit(deletionOf(d.stored))
 		return
@@ -84,7 +102,7 @@ func (s *Source) settleBadRow(rd *round, d difference, visit func(difference)) {
 			rd.unsafe = map[sourcestate.Gives]string{}
 		}
 		rd.unsafe[g] = least(rd.unsafe[g], d.badRow)
-		if d.stored != nil && !onlyBans {
+		if revoked {
 			visit(deletionOf(d.stored)) // the round fails, but the revoker applies this if it lifts no ban
 		}
 		return
@@ -124,21 +142,43 @@ func (rd *round) countStored(g sourcestate.Gives, reason string, kept bool) {
 	rd.kept[g] = rows
 }
 
-// superseded reports whether a bad row consists of duplicates of which none has the stored caveat and context.
+// superseded reports whether a bad row expires before the stored relationship, or consists of
+// duplicates of which none has its caveat and context, and lasts as long.
 func (s *Source) superseded(d difference) bool {
-	stored := *d.stored
-	stored.Trait = nil
-	if t := d.stored.Trait; t != nil && t.Caveat != "" {
-		stored.Trait = &engine.Trait{Caveat: t.Caveat, Context: t.Context}
+	stored, storedEnd := splitExpiration(*d.stored)
+	if endsBefore(d.expires, storedEnd) {
+		return true
 	}
-	text := stored.String()
 	for _, line := range d.variants {
-		variant, err := parse(line)
-		if err != nil || line == text || !s.keepSpellings(&difference{stored: &stored, wanted: &variant}) {
+		parsed, err := parse(line)
+		if err != nil {
+			return false
+		}
+		variant, end := splitExpiration(parsed)
+		isSame := variant.String() == stored.String() || !s.keepSpellings(&difference{stored: &stored, wanted: &variant})
+		if isSame && !endsBefore(end, storedEnd) {
 			return false
 		}
 	}
 	return len(d.variants) > 0
+}
+
+// splitExpiration returns a relationship without its expiration, and that time.
+func splitExpiration(r engine.Relationship) (engine.Relationship, time.Time) {
+	t := r.Trait
+	if t == nil {
+		return r, time.Time{}
+	}
+	r.Trait = nil
+	if t.Caveat != "" {
+		r.Trait = &engine.Trait{Caveat: t.Caveat, Context: t.Context}
+	}
+	return r, t.Expires
+}
+
+// endsBefore compares two expirations, of which zero is never.
+func endsBefore(a, b time.Time) bool {
+	return !a.IsZero() && (b.IsZero() || a.Before(b))
 }
 
 // onlyBans reports whether adding a relationship of a kind can grant nothing, under any model.

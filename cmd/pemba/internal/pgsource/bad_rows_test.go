@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgtype"
+
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 )
 
@@ -71,7 +73,7 @@ func TestKeepingHidesNoRevocation(t *testing.T) {
 		{share, "-" + share, []string{"2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z"}, false},
 		{ban, ban, []string{"2040-01-01T00:00:00Z", "2050-01-01T00:00:00Z"}, false},
 		{lock, "", []string{"2040-01-01T00:00:00Z", "2050-01-01T00:00:00Z"}, true},
-		{membership, "", []string{"2040-01-01T00:00:00Z", "2050-01-01T00:00:00Z"}, false},
+		{membership, "", []string{"2040-01-01T00:00:00Z", "2050-01-01T00:00:00Z"}, true},
 		{membership, "-" + membership, []string{"2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z"}, true},
 	} {
 		stored, err := parse(c.ids + first)
@@ -89,6 +91,48 @@ func TestKeepingHidesNoRevocation(t *testing.T) {
 		s.settleBadRow(&rd, d, func(d difference) { updates += d.update() })
 		if updates != c.update || (len(rd.unsafe) > 0) != c.refused {
 			t.Errorf("%s until %v: updates %q, refusals %v", c.ids, c.ends, updates, rd.unsafe)
+		}
+	}
+}
+
+func TestAShorterExpirationSupersedes(t *testing.T) {
+	g := mustGive(t, "doc#viewer@user")
+	const share = "doc:d#viewer@user:u[first]"
+	const until2040 = share + "[expiration:2040-01-01T00:00:00Z]"
+	year := func(n int) pgtype.Int8 {
+		return pgtype.Int8{Int64: time.Date(n, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro(), Valid: true}
+	}
+	var never pgtype.Int8
+	duplicates := func(first pgtype.Int8) row {
+		return row{caveats: []string{"first", "second"}, contexts: []string{"", ""}, expirations: []pgtype.Int8{first, never}}
+	}
+	for _, c := range []struct {
+		stored string
+		row    row
+		want   bool
+	}{
+		{until2040, row{expires: year(2039)}, true},
+		{until2040, row{expires: year(2040)}, false},
+		{until2040, row{expires: never}, false},
+		{share, row{expires: year(2040)}, true},
+		{until2040, duplicates(year(2039)), true},
+		{until2040, duplicates(year(2040)), false},
+		{until2040, duplicates(never), false},
+		{share, duplicates(year(2040)), true},
+	} {
+		stored, err := parse(c.stored)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.row.key = key{"d", "u"}
+		d := difference{stored: &stored}
+		err = d.parseBadRow(c.row.describe(&rule{Gives: g}, "invalid"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := new(Source).superseded(d)
+		if got != c.want {
+			t.Errorf("%s with the row %+v: superseded is %t", c.stored, c.row, got)
 		}
 	}
 }
