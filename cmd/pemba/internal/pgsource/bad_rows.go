@@ -3,6 +3,7 @@ package pgsource
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -56,24 +57,31 @@ func (rd *round) addBadRow(r *rule, v *row, relationship engine.Relationship, ca
 
 // describe returns what is spooled after the ids of a bad row.
 func (v *row) describe(r *rule, reason string) string {
-	var expires time.Time
+	var expires string
 	var variants []string
 	if r.contextFault == "" { // otherwise its times may be shifted, and no row has the stored context
 		variants = v.variants(r.Gives)
 		if v.expires.Valid {
-			expires = time.UnixMicro(v.expires.Int64).UTC()
+			expires = strconv.FormatInt(v.expires.Int64, 10)
 		}
 	}
-	return strings.Join(append([]string{reason, expires.Format(time.RFC3339Nano)}, variants...), variantMark)
+	return strings.Join(append([]string{reason, expires}, variants...), variantMark)
 }
 
 // parseBadRow reads the result of describe.
-func (d *difference) parseBadRow(text string) (err error) {
+func (d *difference) parseBadRow(text string) error {
 	parts := strings.Split(text, variantMark)
 	d.badRow = parts[0]
 	d.variants = parts[2:]
-	d.expires, err = time.Parse(time.RFC3339Nano, parts[1])
-	return err
+	if parts[1] == "" {
+		return nil
+	}
+	microseconds, err := strconv.ParseInt(parts[1], 10, 64)
+	if err != nil {
+		return err
+	}
+	d.expires = time.UnixMicro(microseconds)
+	return nil
 }
 
 // settleBadRow decides what Pemba stores for a bad row, and visits the difference if there is one.
