@@ -42,7 +42,7 @@ func (s *Service) BatchCheck(ctx context.Context, r *fga.BatchCheckRequest) (*fg
 		return nil, err
 	}
 	defer done()
-	b := &batch{view: v, settings: map[uint64]*setting{}}
+	b := &batch{view: v, tuples: v.reader(), settings: map[uint64]*setting{}}
 	defer b.releaseChecker()
 	for i, item := range r.GetChecks() {
 		allowed, err := b.check(ctx, item)
@@ -75,7 +75,8 @@ func (e *refusal) checkError() *fga.CheckError {
 // token in every item, which would cost more than the checks.
 type batch struct {
 	*view
-	settings map[uint64]*setting // by the hash of their contextual tuples; the latest of each
+	tuples   *storeReader
+	settings map[uint64]*setting // by their hash; the latest of each
 
 	// Consecutive items with one setting and user also share what the engine has found.
 	checker *engine.Checker
@@ -123,7 +124,7 @@ func (b *batch) settingOf(item *fga.BatchCheckItem) (*setting, error) {
 		return b.setting, nil
 	}
 	tuples := item.GetContextualTuples().GetTupleKeys()
-	hash := hashTuples(tuples)
+	hash := hashTuples(tuples) + hashContext(item.GetContext())
 	if known := b.settings[hash]; known.matches(item) {
 		return known, nil
 	}
@@ -131,7 +132,7 @@ func (b *batch) settingOf(item *fga.BatchCheckItem) (*setting, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &setting{item, q, b.engine(&q)}
+	s := &setting{item, q, b.engineOn(b.tuples, &q)}
 	if len(b.settings) < maxSettings {
 		b.settings[hash] = s
 	}
@@ -141,12 +142,26 @@ func (b *batch) settingOf(item *fga.BatchCheckItem) (*setting, error) {
 // maxSettings bounds the overlays that a batch keeps in memory.
 const maxSettings = 64
 
-var tupleSeed = maphash.MakeSeed()
+var settingSeed = maphash.MakeSeed()
 
 func hashTuples(tuples []*fga.TupleKey) uint64 {
 	var hash uint64
 	for _, t := range tuples {
-		hash += maphash.Comparable(tupleSeed, [...]string{t.GetObject(), t.GetRelation(), t.GetUser()})
+		hash += maphash.Comparable(settingSeed, [...]string{t.GetObject(), t.GetRelation(), t.GetUser()})
+	}
+	return hash
+}
+
+// hashContext ignores lists and maps, which matches compares.
+func hashContext(values *structpb.Struct) uint64 {
+	type field struct {
+		name, text string
+		number     float64
+		truth      bool
+	}
+	var hash uint64
+	for name, v := range values.GetFields() {
+		hash += maphash.Comparable(settingSeed, field{name, v.GetStringValue(), v.GetNumberValue(), v.GetBoolValue()})
 	}
 	return hash
 }
@@ -170,9 +185,18 @@ func sameTuple(a, b *fga.TupleKey) bool {
 
 func sameContext(a, b *structpb.Struct) bool {
 	return maps.EqualFunc(a.GetFields(), b.GetFields(), func(x, y *structpb.Value) bool {
-		if text := x.GetStringValue(); text != "" { // the common case, without reflection
-			return text == y.GetStringValue()
+		switch kind := x.GetKind().(type) { // the common cases, without reflection
+		case *structpb.Value_StringValue:
+			return sameKind(kind, y)
+		case *structpb.Value_BoolValue:
+			return sameKind(kind, y)
 		}
 		return proto.Equal(x, y)
 	})
+}
+
+// sameKind reports whether a value has the type and the content of kind.
+func sameKind[T comparable](kind *T, v *structpb.Value) bool {
+	other, ok := any(v.GetKind()).(*T)
+	return ok && *other == *kind
 }
