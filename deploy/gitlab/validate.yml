@@ -2,14 +2,14 @@
 # request. In .gitlab-ci.yml:
 #
 #     include:
-#       - remote: https://raw.githubusercontent.com/pemba-authz/pemba/v0.11.0/deploy/gitlab/validate.yml
-#         inputs: { version: 0.11.0, files: authorization }
+#       - remote: https://raw.githubusercontent.com/pemba-authz/pemba/v0.12.0/deploy/gitlab/validate.yml
+#         inputs: { version: 0.12.0, files: authorization }
 spec:
   inputs:
     files:
       description: Files to validate, or directories of them, with spaces between
     version:
-      description: Version of Pemba, such as 0.11.0
+      description: Version of Pemba, such as 0.12.0
     min-coverage:
       description: Annotates the rules that no test protects, and fails below this percentage; 0 only annotates
       default: ""

@@ -19,8 +19,8 @@ type release struct {
 	variable string // may name its binary
 }
 
-// lastRelease is 0.10.0.
-var lastRelease = release{commit: "5aeb527f", version: 11, variable: "PEMBA_CHAOS_LAST_RELEASE"}
+// lastRelease is 0.11.0.
+var lastRelease = release{commit: "c2f3f6be", version: 11, variable: "PEMBA_CHAOS_LAST_RELEASE"}
 
 // program returns the binary that the release's variable names, or a build of its commit.
 func (r release) program(t testing.TB) string {
