@@ -28,7 +28,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 
-	"github.com/pemba-authz/pemba/internal/retry"
+	"github.com/pemba-authz/pemba/internal/lib/retry"
 )
 
 // maxRetryWait exceeds the time that a cluster needs to recover from a fault on one node.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pemba-authz/pemba/internal/retry"
+	"github.com/pemba-authz/pemba/internal/lib/retry"
 )
 
 // failover is what one call has learned about the members.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/structvalue"
+	"github.com/pemba-authz/pemba/internal/protocol/relproto"
 )
 
 func (o Object) message() (*v1.ObjectReference, error) {
@@ -47,7 +47,7 @@ func (v Values) message() (*structpb.Struct, error) {
 	if err != nil {
 		return nil, invalid("invalid caveat context: %v", err)
 	}
-	converted, err := structvalue.Convert(values, structvalue.Number)
+	converted, err := relproto.Convert(values, relproto.Number)
 	return converted.GetStructValue(), err
 }
 
@@ -138,7 +138,7 @@ func valuesOf(s *structpb.Struct) map[string]any {
 }
 
 func valueOf(v *structpb.Value) any {
-	switch text := structvalue.ExactText(v); {
+	switch text := relproto.ExactText(v); {
 	case text != "":
 		return json.Number(text)
 	case v.GetStructValue() != nil:

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/pemba-authz/pemba/internal/retry"
+	"github.com/pemba-authz/pemba/internal/lib/retry"
 )
 
 // fakeConn answers every call with the result of a function.

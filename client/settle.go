@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/pemba-authz/pemba/internal/retry"
+	"github.com/pemba-authz/pemba/internal/lib/retry"
 )
 
 // A write is settled once the log has a result under its idempotency key, because every later copy

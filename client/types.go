@@ -3,7 +3,7 @@ package client
 import (
 	"time"
 
-	"github.com/pemba-authz/pemba/internal/namecode"
+	"github.com/pemba-authz/pemba/internal/protocol/objectid"
 )
 
 // Object is a resource. An empty ID and "*" are refused.
@@ -95,8 +95,8 @@ func EncodeID(text string) string {
 	if text == "" {
 		return ""
 	}
-	return namecode.ID.Encode(text)
+	return objectid.ID.Encode(text)
 }
 
 // DecodeID reverses EncodeID. It returns an ID that is not encoded unchanged.
-func DecodeID(id string) string { return namecode.ID.Decode(id) }
+func DecodeID(id string) string { return objectid.ID.Decode(id) }

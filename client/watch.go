@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/pemba-authz/pemba/internal/liveness"
-	"github.com/pemba-authz/pemba/internal/retry"
+	"github.com/pemba-authz/pemba/internal/lib/retry"
+	"github.com/pemba-authz/pemba/internal/protocol/liveness"
 )
 
 // Change is what one transaction changed. Expirations are not changes.

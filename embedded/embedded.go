@@ -21,10 +21,10 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/pemba-authz/pemba/client"
-	"github.com/pemba-authz/pemba/internal/logqueue"
-	"github.com/pemba-authz/pemba/server/inprocess"
-	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/embedded/internal/inprocess"
+	"github.com/pemba-authz/pemba/internal/lib/logqueue"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/store"
 )
 
 // Config holds the optional settings of a DB.

@@ -3,7 +3,7 @@ package engine
 import (
 	"slices"
 
-	"github.com/pemba-authz/pemba/internal/thresholds"
+	"github.com/pemba-authz/pemba/internal/lib/thresholds"
 	"github.com/pemba-authz/pemba/schema"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/engine/enginetest"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/testenv/enginetest"
 )
 
 // TestCompanies checks that the worlds for benchmarks have the described

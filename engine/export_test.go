@@ -4,7 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 
-	"github.com/pemba-authz/pemba/internal/thresholds"
+	"github.com/pemba-authz/pemba/internal/lib/thresholds"
 )
 
 // OwnThresholds gives the engine a copy of its thresholds, which the caller may change.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/engine/enginetest"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/testenv/enginetest"
 	"github.com/pemba-authz/pemba/internal/testenv/shapes"
 	"github.com/pemba-authz/pemba/schema"
 )

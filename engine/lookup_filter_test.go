@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/engine/enginetest"
+	"github.com/pemba-authz/pemba/internal/testenv/enginetest"
 )
 
 // filtered is a lookup with a filter.

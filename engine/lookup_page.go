@@ -4,7 +4,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/pemba-authz/pemba/internal/thresholds"
+	"github.com/pemba-authz/pemba/internal/lib/thresholds"
 )
 
 // A page has two plans. The collection finds all candidates, and its result is cached for the

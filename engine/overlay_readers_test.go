@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/engine/enginetest"
+	"github.com/pemba-authz/pemba/internal/testenv/enginetest"
 )
 
 // threeAtOnce returns pages of three entries.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/engine/enginetest"
+	"github.com/pemba-authz/pemba/internal/testenv/enginetest"
 )
 
 func TestMemoryIsAReader(t *testing.T) {

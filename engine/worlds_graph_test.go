@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/engine/enginetest"
 	"github.com/pemba-authz/pemba/internal/graph"
-	"github.com/pemba-authz/pemba/internal/thresholds"
+	"github.com/pemba-authz/pemba/internal/lib/thresholds"
+	"github.com/pemba-authz/pemba/internal/testenv/enginetest"
 	"github.com/pemba-authz/pemba/schema"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/engine/enginetest"
+	"github.com/pemba-authz/pemba/internal/testenv/enginetest"
 )
 
 // result is a result of either kind of lookup.

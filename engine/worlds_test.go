@@ -14,8 +14,8 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
-	"github.com/pemba-authz/pemba/engine/enginetest"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/testenv/enginetest"
 	"github.com/pemba-authz/pemba/schema"
 )
 

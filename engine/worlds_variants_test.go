@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/engine/enginetest"
+	"github.com/pemba-authz/pemba/internal/testenv/enginetest"
 	"github.com/pemba-authz/pemba/schema/syntax"
 )
 

@@ -24,9 +24,9 @@ import (
 
 	"github.com/pemba-authz/pemba/client"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 // Server is a running server with a store of its own. It is safe for concurrent use.

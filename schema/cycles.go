@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pemba-authz/pemba/internal/scc"
+	"github.com/pemba-authz/pemba/internal/lib/scc"
 	"github.com/pemba-authz/pemba/schema/syntax"
 )
 

@@ -9,15 +9,15 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/backend/throttle"
+	"github.com/pemba-authz/pemba/internal/portal"
+	"github.com/pemba-authz/pemba/internal/portal/browser"
+	"github.com/pemba-authz/pemba/internal/portal/session"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/service/rpc"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
-	"github.com/pemba-authz/pemba/server/internal/browser"
-	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/rpc"
-	"github.com/pemba-authz/pemba/server/internal/throttle"
-	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/portal"
-	"github.com/pemba-authz/pemba/server/portal/session"
-	"github.com/pemba-authz/pemba/server/replica"
 )
 
 const operatorPrefix = rpc.PortalPrefix + "OperatorService/"
@@ -47,7 +47,7 @@ func (s *Server) authenticate(ctx context.Context, method string) (context.Conte
 	if err := s.backend.CheckClock(ctx); err != nil { // neither acceptance nor expiry is certain
 		return ctx, err
 	}
-	if d, ok := errors.AsType[*wire.Denial](err); ok {
+	if d, ok := errors.AsType[*apiconv.Denial](err); ok {
 		err = httpDenial(ctx, err)
 		s.backend.Metrics.Denials.WithLabelValues(d.Why).Inc()
 	} else if rpc.OutOfScope(err) {
@@ -61,7 +61,7 @@ func (s *Server) authenticate(ctx context.Context, method string) (context.Conte
 // authenticateShared authenticates calls outside of the portal. It accepts a key, a
 // token of the issuer, a certificate or a session, if its role is high enough.
 func (s *Server) authenticateShared(ctx context.Context, method string) error {
-	token := wire.Header(ctx, "authorization")
+	token := apiconv.Header(ctx, "authorization")
 	var who Identity
 	var err error
 	if t := bearer(token); session.IsToken(t) {
@@ -72,7 +72,7 @@ func (s *Server) authenticateShared(ctx context.Context, method string) error {
 	if err != nil {
 		return err
 	}
-	c := core.CallOf(ctx)
+	c := backend.CallOf(ctx)
 	c.Caller = who.Name
 	c.Role = uint8(who.Role)
 	return who.allows(method)
@@ -81,7 +81,7 @@ func (s *Server) authenticateShared(ctx context.Context, method string) error {
 // reachRoles maps the access that a person has to the installation to a role.
 var reachRoles = [...]Role{portal.ReachNone: RoleNone, portal.ReachObserve: RoleRead, portal.ReachOperate: RoleAdmin}
 
-var errNoOperator = &wire.Denial{Code: codes.PermissionDenied, Why: "role",
+var errNoOperator = &apiconv.Denial{Code: codes.PermissionDenied, Why: "role",
 	Msg: "your session gives access to the Customer Portal only; this method is restricted to operators", Retry: 0}
 
 // sessionIdentity returns the name and role that a session, or a token of a
@@ -125,10 +125,10 @@ func (s *Server) signedIn(ctx context.Context, token string) (*portal.Caller, er
 // isAutomatic reports whether a call is made without a person's action. That includes every
 // watch, because clients reconnect by themselves.
 func isAutomatic(ctx context.Context) bool {
-	if c := core.CallOf(ctx); c != nil && rpc.PolicyOf(c.Method).Has(rpc.Watches) {
+	if c := backend.CallOf(ctx); c != nil && rpc.PolicyOf(c.Method).Has(rpc.Watches) {
 		return true
 	}
-	return wire.Header(ctx, wire.PassiveHeader) == "true"
+	return apiconv.Header(ctx, apiconv.PassiveHeader) == "true"
 }
 
 // findSession returns the owner of a session token and, if the session was started
@@ -176,7 +176,7 @@ func (s *Server) authenticatePortal(ctx context.Context, method string) (context
 			return ctx, err
 		}
 	}
-	ctx = browser.WithCookie(ctx, wire.Header(ctx, cookieMetadata))
+	ctx = browser.WithCookie(ctx, apiconv.Header(ctx, cookieMetadata))
 	c, err := s.portalCaller(ctx, method)
 	// A browser can sign out after its session has ended, because those that it replaced may be valid.
 	lateSignOut := method == portalv1.SessionService_SignOut_FullMethodName && errors.Is(err, portal.ErrEnded) && browser.HasCookie(ctx)
@@ -186,11 +186,11 @@ func (s *Server) authenticatePortal(ctx context.Context, method string) (context
 	case err != nil:
 		c = &portal.Caller{}
 	}
-	name := wire.Header(ctx, wire.IdempotencyKey)
-	if len(name) > wire.MaxIdempotencyKey {
-		return ctx, wire.Invalid("the idempotency key has %d bytes; at most %d are allowed", len(name), wire.MaxIdempotencyKey)
+	name := apiconv.Header(ctx, apiconv.IdempotencyKey)
+	if len(name) > apiconv.MaxIdempotencyKey {
+		return ctx, apiconv.Invalid("the idempotency key has %d bytes; at most %d are allowed", len(name), apiconv.MaxIdempotencyKey)
 	}
-	call := core.CallOf(ctx)
+	call := backend.CallOf(ctx)
 	switch {
 	case c.User != "":
 		call.Caller = personName(c)
@@ -200,17 +200,17 @@ func (s *Server) authenticatePortal(ctx context.Context, method string) (context
 	c.Address = from.String()
 	c.Agent = agent(ctx)
 	c.RequestID = call.ID
-	c.AtLeast = wire.Header(ctx, wire.AtLeastHeader)
+	c.AtLeast = apiconv.Header(ctx, apiconv.AtLeastHeader)
 	c.RetryKey = name
 	return portal.WithCaller(ctx, c), nil
 }
 
 // agent returns the name of the caller's program, as the program reports it.
 func agent(ctx context.Context) string {
-	if browser := wire.Header(ctx, wire.HTTPUserAgent); browser != "" {
+	if browser := apiconv.Header(ctx, apiconv.HTTPUserAgent); browser != "" {
 		return browser
 	}
-	return wire.Header(ctx, "user-agent")
+	return apiconv.Header(ctx, "user-agent")
 }
 
 // local is the name of the caller on a server without authentication.
@@ -219,7 +219,7 @@ const local = "local"
 // portalCaller returns the caller of a portal method. Sessions and tokens of
 // machines belong to people; keys belong to operators.
 func (s *Server) portalCaller(ctx context.Context, method string) (*portal.Caller, error) {
-	authorization := wire.Header(ctx, "authorization")
+	authorization := apiconv.Header(ctx, "authorization")
 	token := bearer(authorization)
 	// Browsers share cookies between the ports of a host, so a server on which nobody can sign in
 	// may receive the session of another.
@@ -247,7 +247,7 @@ func (s *Server) portalCaller(ctx context.Context, method string) (*portal.Calle
 // mayTrace reports whether the caller may see traces, which show the schema and
 // relationships. Others get their answer without one.
 func (s *Server) mayTrace(ctx context.Context) bool {
-	c := core.CallOf(ctx)
+	c := backend.CallOf(ctx)
 	return s.config.Auth == nil || (c != nil && Role(c.Role) >= RoleRead)
 }
 

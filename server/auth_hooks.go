@@ -6,9 +6,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/throttle"
-	"github.com/pemba-authz/pemba/server/portal"
+	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend/throttle"
+	"github.com/pemba-authz/pemba/internal/portal"
 )
 
 // callers implements rpc.Callers without exporting its methods from Server.
@@ -22,20 +22,20 @@ func (callers) Received(ctx context.Context, method string, req proto.Message) (
 	return portal.Asked(ctx, method, req)
 }
 
-func (s callers) Admit(ctx context.Context, c *core.Call, req any) error {
+func (s callers) Admit(ctx context.Context, c *backend.Call, req any) error {
 	if k := keyOf(c); k != nil {
 		return s.admitMessage(ctx, c, k, req)
 	}
 	return nil
 }
 
-func (s callers) Settle(c *core.Call, err error) {
+func (s callers) Settle(c *backend.Call, err error) {
 	if k := keyOf(c); k != nil {
 		s.settle(c, k, err)
 	}
 }
 
-func (s callers) Count(c *core.Call, err error) {
+func (s callers) Count(c *backend.Call, err error) {
 	if k := keyOf(c); k != nil {
 		s.countOutcome(k, err)
 	}

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
-	"github.com/pemba-authz/pemba/server/internal/wire"
 )
 
 // keyService is pemba.v1.KeyService.
@@ -32,11 +32,11 @@ func (s keyService) ListKeys(context.Context, *pembav1.ListKeysRequest) (*pembav
 			Types: w.Types, Writes: w.Writes, Stores: w.Stores, Documents: w.Documents, Rate: uint32(k.own.rate.Load()),
 			Allowed: n.allowed.Load(), Refused: n.refused.Load(), Limited: n.limited.Load(), Expired: n.expired.Load(),
 		}
-		if until := wire.FromTime(k.until); until.IsValid() { // the end of 9999-12-31 is not
+		if until := apiconv.FromTime(k.until); until.IsValid() { // the end of 9999-12-31 is not
 			key.Until = until
 		}
 		if last := k.own.last.Load(); last != 0 {
-			key.LastUsed = wire.FromTime(time.Unix(last, 0))
+			key.LastUsed = apiconv.FromTime(time.Unix(last, 0))
 		}
 		resp.Keys = append(resp.Keys, key)
 	}

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pemba-authz/pemba/internal/moment"
-	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/scope"
+	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/lib/timeparse"
+	"github.com/pemba-authz/pemba/internal/request/scope"
 )
 
 // Key is a preshared key. The server keeps only its hash.
@@ -41,7 +41,7 @@ func ParseKeyExpiry(text string) (time.Time, error) {
 	if day, err := time.Parse(time.DateOnly, text); err == nil && day.Year() > 1 {
 		return day.AddDate(0, 0, 1), nil
 	}
-	until, err := moment.ParseTime(text)
+	until, err := timeparse.ParseTime(text)
 	if err != nil {
 		return time.Time{}, errors.New("the expiry must be a date (YYYY-MM-DD) or an RFC 3339 timestamp (YYYY-MM-DDThh:mm:ssZ)")
 	}
@@ -71,7 +71,7 @@ func cutRole(text string) (Role, string) {
 // PlainKey parses a plain key: KEY has the role admin, ROLE=KEY has the given role.
 func PlainKey(text string) (Key, error) {
 	role, text := cutRole(text)
-	k := Key{Name: core.PresharedName, Role: role}
+	k := Key{Name: backend.PresharedName, Role: role}
 	if err := checkKey(text); err != nil {
 		return Key{}, err
 	}

@@ -5,7 +5,7 @@ import (
 	"crypto/sha256"
 	"time"
 
-	"github.com/pemba-authz/pemba/server/bounded"
+	"github.com/pemba-authz/pemba/internal/lib/bounded"
 )
 
 // Verifying a JWT costs more than a check, and a client sends the same one until it expires. So the

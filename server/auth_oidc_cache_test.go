@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/internal/backend"
 )
 
 // TestTokenCacheEqualsVerification gives two issuers the same seeded history of tokens, key rotations,
@@ -88,7 +88,7 @@ func TestKeyFileAppliesToCachedToken(t *testing.T) {
 			i.must(os.WriteFile(file, []byte(change.line+"\n"), 0o600))
 			time.Sleep(time.Minute)
 			for range 3 {
-				id, _ := auth.identify(context.WithValue(i.Context(), core.CallKey{}, &core.Call{}), token)
+				id, _ := auth.identify(context.WithValue(i.Context(), backend.CallKey{}, &backend.Call{}), token)
 				if id.Role != change.want {
 					i.Errorf("with the line %q, the role is %v", change.line, id.Role)
 				}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 )
 
 const rotatingURL = "http://issuer.test"
@@ -48,11 +48,11 @@ func (i *rotatingIssuer) RoundTrip(r *http.Request) (*http.Response, error) {
 	case r.URL.Path == "/keys":
 		i.fetches++
 		key := jose.JSONWebKey{Key: keyNamed(i.key).Public(), KeyID: i.key}
-		wire.WriteJSON(w, http.StatusOK, map[string]any{"keys": []any{map[string]string{"kty": "future"}, key}})
+		apiconv.WriteJSON(w, http.StatusOK, map[string]any{"keys": []any{map[string]string{"kty": "future"}, key}})
 	case i.noDiscovery:
 		w.WriteHeader(http.StatusBadGateway)
 	default:
-		wire.WriteJSON(w, http.StatusOK, map[string]any{
+		apiconv.WriteJSON(w, http.StatusOK, map[string]any{
 			"issuer": rotatingURL, "jwks_uri": rotatingURL + "/keys", "id_token_signing_alg_values_supported": []string{"EdDSA"},
 		})
 	}
@@ -126,7 +126,9 @@ func TestOIDCKeyRotation(t *testing.T) {
 		i.expect("old", errWrongToken)
 	})
 	runWithIssuer(t, "all keys withdrawn", func(i *rotatingIssuer) {
-		i.fault = func(w http.ResponseWriter, _ *http.Request) { wire.WriteText(w, http.StatusOK, []byte(`{"keys":[]}`)) }
+		i.fault = func(w http.ResponseWriter, _ *http.Request) {
+			apiconv.WriteText(w, http.StatusOK, []byte(`{"keys":[]}`))
+		}
 		time.Sleep(time.Hour)
 		i.expect("old", errWrongToken)
 	})
@@ -147,7 +149,7 @@ func TestOIDCOutage(t *testing.T) {
 	for name, fault := range map[string]http.HandlerFunc{
 		"error":      http.NotFound,
 		"page":       func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "maintenance", http.StatusOK) },
-		"other JSON": func(w http.ResponseWriter, _ *http.Request) { wire.WriteJSON(w, http.StatusOK, struct{}{}) },
+		"other JSON": func(w http.ResponseWriter, _ *http.Request) { apiconv.WriteJSON(w, http.StatusOK, struct{}{}) },
 		"hang":       func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
 	} {
 		runWithIssuer(t, name, func(i *rotatingIssuer) {

@@ -9,12 +9,12 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/peer"
 
-	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/rpc"
-	"github.com/pemba-authz/pemba/server/internal/scope"
-	"github.com/pemba-authz/pemba/server/internal/throttle"
-	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/portal/session"
+	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/backend/throttle"
+	"github.com/pemba-authz/pemba/internal/portal/session"
+	"github.com/pemba-authz/pemba/internal/request/scope"
+	"github.com/pemba-authz/pemba/internal/service/rpc"
 )
 
 // A call must not outlive its credential. Whatever lasts longer than recheckInterval is
@@ -36,16 +36,16 @@ func (s *Server) hasCredential(method string) bool {
 // recheck returns the error that the call of ctx would get if it began now. It does not
 // count as use of a session, or as a guess of a key.
 func (s *Server) recheck(ctx context.Context) error {
-	c := core.CallOf(ctx)
+	c := backend.CallOf(ctx)
 	if c == nil || !s.hasCredential(c.Method) {
 		return nil
 	}
 	// The handler may be reading c, and authentication writes to its call.
-	again := &core.CallContext{Context: session.Passive(ctx), Call: core.Call{ID: c.ID, Method: c.Method, Start: c.Start, ClockAware: c.ClockAware}}
+	again := &backend.CallContext{Context: session.Passive(ctx), Call: backend.Call{ID: c.ID, Method: c.Method, Start: c.Start, ClockAware: c.ClockAware}}
 	_, err := s.authenticate(again, c.Method)
-	if d, ok := errors.AsType[*wire.Denial](err); ok && d.Why == wire.ExpiredToken && c.Stream {
+	if d, ok := errors.AsType[*apiconv.Denial](err); ok && d.Why == apiconv.ExpiredToken && c.Stream {
 		// After this code, clients reconnect, and get a new token for that.
-		return &wire.Denial{Code: codes.Unavailable, Why: "expired_stream", Msg: d.Msg + "; reconnect with a new token", Retry: 0}
+		return &apiconv.Denial{Code: codes.Unavailable, Why: "expired_stream", Msg: d.Msg + "; reconnect with a new token", Retry: 0}
 	}
 	if now := again.Call.Scope; err == nil && !now.Covers(c.Scope) {
 		return &narrowedError{now.Refuse("had its scope narrowed during the call"), now}
@@ -61,7 +61,7 @@ type narrowedError struct {
 
 func (e *narrowedError) Unwrap() error { return e.error }
 
-var errNarrowed = &wire.Denial{Code: codes.Unavailable, Why: whyScope, Msg: "the scope of the key was narrowed; reconnect", Retry: 0}
+var errNarrowed = &apiconv.Denial{Code: codes.Unavailable, Why: whyScope, Msg: "the scope of the key was narrowed; reconnect", Retry: 0}
 
 // streamError turns the end of a lease into the error for one of its streams. req is the stream's
 // request, or nil. A read that may still be allowed is told to reconnect.
@@ -78,7 +78,7 @@ func streamError(cause error, method string, req any) error {
 
 // recheckIfOld is recheck for a unary call, which is usually over before that is due.
 func (s *Server) recheckIfOld(ctx context.Context) error {
-	if c := core.CallOf(ctx); c == nil || (!c.Stream && time.Since(c.Start) < recheckInterval) {
+	if c := backend.CallOf(ctx); c == nil || (!c.Stream && time.Since(c.Start) < recheckInterval) {
 		return nil
 	}
 	return s.recheck(ctx)
@@ -108,12 +108,12 @@ type lease struct {
 // lease returns a context that ends when the credential of a stream no longer allows it,
 // or cannot be verified. The stream calls release when it ends.
 func (s *Server) lease(ctx context.Context) (valid context.Context, release func()) {
-	c := core.CallOf(ctx)
+	c := backend.CallOf(ctx)
 	if c == nil || !s.hasCredential(c.Method) {
 		return context.Background(), func() {}
 	}
 	p, known := peer.FromContext(ctx)
-	key := leaseKey{wire.Header(ctx, "authorization"), c.Method, known && throttle.InProcess(p), c.Scope}
+	key := leaseKey{apiconv.Header(ctx, "authorization"), c.Method, known && throttle.InProcess(p), c.Scope}
 	s.leases.mu.Lock()
 	defer s.leases.mu.Unlock()
 	l := s.leases.open[key]
@@ -136,7 +136,7 @@ func (s *Server) renew(l *lease) {
 	defer cancel()
 	if err := s.recheck(ctx); err != nil {
 		l.end(err)
-	} else if k := keyOf(core.CallOf(ctx)); k != nil {
+	} else if k := keyOf(backend.CallOf(ctx)); k != nil {
 		k.own.last.Store(time.Now().Unix()) // or the key would seem safe to remove
 	}
 	s.leases.mu.Lock()

@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/rpc"
+	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/service/rpc"
 )
 
 // Role says which calls a caller may make. Each role includes the roles before it.
@@ -40,7 +40,7 @@ func needs(method string) Role { return Role(rpc.PolicyOf(method).Role) }
 
 // isAdmin is for handlers whose required role depends on stored data.
 func (s *Server) isAdmin(ctx context.Context) bool {
-	c := core.CallOf(ctx)
+	c := backend.CallOf(ctx)
 	return s.config.Auth == nil || (c != nil && Role(c.Role) >= RoleAdmin)
 }
 

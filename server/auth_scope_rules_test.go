@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/pemba-authz/pemba/server/internal/servertest"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 )
 
 // TestScopeLimitsDeletes uses a key that may read every relation but write only one.

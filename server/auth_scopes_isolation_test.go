@@ -22,7 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/pemba-authz/pemba/server/internal/servertest"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 )
 
 // isolationVariants are further requests of methods whose fields exclude each other.

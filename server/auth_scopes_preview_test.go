@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pemba-authz/pemba/server/internal/servertest"
-	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/internal/store"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 )
 
 // linkedPart depends on the second tenant, and linkedRest on the first.

@@ -12,16 +12,15 @@ import (
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/codes"
 
-	"github.com/pemba-authz/pemba/internal/errtype"
+	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/backend/throttle"
+	"github.com/pemba-authz/pemba/internal/lib/errtype"
+	"github.com/pemba-authz/pemba/internal/protocol/reason"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/service/rpc"
+	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
-	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/oversize"
-	"github.com/pemba-authz/pemba/server/internal/reason"
-	"github.com/pemba-authz/pemba/server/internal/rpc"
-	"github.com/pemba-authz/pemba/server/internal/throttle"
-	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 // keyUsage carries the state of keys over reloads of the key file, which never overlap.
@@ -61,7 +60,7 @@ func (u *keyUsage) attach(keys []*Key) {
 }
 
 // keyOf returns the line of the key file that authenticated a call, or nil.
-func keyOf(c *core.Call) *Key {
+func keyOf(c *backend.Call) *Key {
 	if c == nil {
 		return nil
 	}
@@ -72,7 +71,7 @@ func keyOf(c *core.Call) *Key {
 const whyKeyRate = "key_rate"
 
 // admitMessage applies a key's scope and rate to a request.
-func (s *Server) admitMessage(ctx context.Context, c *core.Call, k *Key, req any) error {
+func (s *Server) admitMessage(ctx context.Context, c *backend.Call, k *Key, req any) error {
 	if err := rpc.CheckScope(k.scope, c.Method, req); err != nil {
 		return err
 	}
@@ -94,7 +93,7 @@ func (s *Server) admitMessage(ctx context.Context, c *core.Call, k *Key, req any
 }
 
 // settle ends the accounting of a call. It pays in full, unless it was refused for its size.
-func (s *Server) settle(c *core.Call, k *Key, err error) {
+func (s *Server) settle(c *backend.Call, k *Key, err error) {
 	rate := int(k.own.rate.Load())
 	if rate == 0 {
 		return
@@ -115,7 +114,7 @@ func (s *Server) settle(c *core.Call, k *Key, err error) {
 // and the store are named by type, because a mark would not survive forwarding from the leader.
 func refundable(err error, unspent int) int {
 	switch {
-	case oversize.Is(err), errtype.Is[*replica.TooLargeError](err), errtype.Is[*replica.ImportTooLargeError](err):
+	case reason.IsOversize(err), errtype.Is[*replica.TooLargeError](err), errtype.Is[*replica.ImportTooLargeError](err):
 		return unspent
 	case errtype.Is[*store.TransactionTooBigError](err), errtype.Is[*store.ContextTooLargeError](err), errtype.Is[*store.DocumentTooLargeError](err):
 		return unspent - 1 // it may have taken a log entry, and the rate must bound those
@@ -153,7 +152,7 @@ func (s *Server) takeUnits(ctx context.Context, k *Key, units int, block bool) e
 			return nil
 		}
 		if !block {
-			return &wire.Denial{Code: codes.ResourceExhausted, Why: whyKeyRate, Reason: reason.KeyRate, Retry: wait,
+			return &apiconv.Denial{Code: codes.ResourceExhausted, Why: whyKeyRate, Reason: reason.KeyRate, Retry: wait,
 				Msg: fmt.Sprintf("the key %q exceeded its rate of %d per second; retry in %s", k.Name, rate, wait)}
 		}
 		select {
@@ -169,7 +168,7 @@ func (s *Server) takeUnits(ctx context.Context, k *Key, units int, block bool) e
 
 // charge counts the changed relationships for which the call's messages have not paid.
 func (s *Server) charge(ctx context.Context, changed int) {
-	c := core.CallOf(ctx)
+	c := backend.CallOf(ctx)
 	if k := keyOf(c); k != nil {
 		owed := min(changed, -int(c.Prepaid.Add(-int64(changed))))
 		if rate := int(k.own.rate.Load()); rate > 0 && owed > 0 {
@@ -180,7 +179,7 @@ func (s *Server) charge(ctx context.Context, changed int) {
 
 // awaitRate delays the next transaction of a call that was charged, until its key has no debt.
 func (s *Server) awaitRate(ctx context.Context) error {
-	if c := core.CallOf(ctx); keyOf(c) != nil && c.Prepaid.Load() < 0 {
+	if c := backend.CallOf(ctx); keyOf(c) != nil && c.Prepaid.Load() < 0 {
 		return s.takeUnits(ctx, keyOf(c), 0, true)
 	}
 	return nil
@@ -237,6 +236,6 @@ func (s *Server) countOutcome(k *Key, err error) {
 const whyScope = "scope"
 
 func overRate(err error) bool {
-	d, ok := errors.AsType[*wire.Denial](err)
+	d, ok := errors.AsType[*apiconv.Denial](err)
 	return ok && d.Why == whyKeyRate
 }

@@ -17,10 +17,10 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
 )
 
 func firstKey(s *servertest.ScopeServer) *pembav1.ApiKey {

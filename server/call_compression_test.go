@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
 )
 
 // s2Compressor appends a trailer, which fails a server that decompresses that far.

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
 )
 
 // TestLimits sends requests exactly at every limit, and just above it.

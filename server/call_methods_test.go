@@ -13,12 +13,12 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/pemba-authz/pemba/internal/importstate"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/importstate"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
-	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 )
 
 func catchUp(s *servertest.Crossing) {
@@ -104,7 +104,7 @@ func suspend(t *testing.T, s *servertest.Crossing, text string) {
 			s.Answers(t, p)
 		}
 	}
-	if _, err := s.Schemas.WriteSchema(metadata.AppendToOutgoingContext(servertest.As(s.Ctx, "root"), wire.SuspendHeader, "end"), &v1.WriteSchemaRequest{Schema: servertest.ScopeSchema}); err != nil {
+	if _, err := s.Schemas.WriteSchema(metadata.AppendToOutgoingContext(servertest.As(s.Ctx, "root"), apiconv.SuspendHeader, "end"), &v1.WriteSchemaRequest{Schema: servertest.ScopeSchema}); err != nil {
 		t.Fatal(err)
 	}
 	refusesAt(t, s, false, incomplete)
@@ -139,7 +139,7 @@ func TestEveryRPCInEveryState(t *testing.T) {
 			if servertest.IsAnonymous(p.Path) || strings.HasSuffix(p.Path, "/ListStores") || strings.HasSuffix(p.Path, "/ResolveRevision") {
 				continue
 			}
-			if _, _, err := s.Send("narrowed", p); err == nil || !strings.Contains(err.Error(), `the key "narrowed"`) && wire.Validate(p.Request) == nil {
+			if _, _, err := s.Send("narrowed", p); err == nil || !strings.Contains(err.Error(), `the key "narrowed"`) && apiconv.Validate(p.Request) == nil {
 				t.Errorf("%s: %v", p, err)
 			}
 		}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/pemba-authz/pemba/client"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
 )
 
 func TestClientResumesAStalledWatch(t *testing.T) {

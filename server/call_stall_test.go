@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/stats"
 	"google.golang.org/grpc/status"
 
-	"github.com/pemba-authz/pemba/server/internal/servertest"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 )
 
 // TestLeavesBeforeHeader cancels a watch and closes its connection just before the

@@ -8,9 +8,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/pemba-authz/pemba/internal/certwatch"
-	"github.com/pemba-authz/pemba/server/internal/metrics"
-	"github.com/pemba-authz/pemba/server/replica/peer"
+	"github.com/pemba-authz/pemba/internal/backend/metrics"
+	"github.com/pemba-authz/pemba/internal/lib/certwatch"
+	"github.com/pemba-authz/pemba/internal/replica/peer"
 )
 
 // Certificates reports on the certificates that a node has loaded. Either field may be nil.

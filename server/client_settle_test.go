@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/internal/testenv/clienttest"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 )
 
 // These scenarios of TestClientScenarios deliver a write after its caller has given up and reverted it.

@@ -9,12 +9,12 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/server/backup"
-	"github.com/pemba-authz/pemba/server/decisions"
-	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/portal"
-	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/replica/peer"
+	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backup"
+	"github.com/pemba-authz/pemba/internal/portal"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/replica/peer"
+	"github.com/pemba-authz/pemba/internal/request/decisionlog"
 )
 
 // Config configures a server. Replica is required; the zero value of every other
@@ -50,7 +50,7 @@ type Config struct {
 
 	Backups Backups // where this node keeps backups
 
-	Decisions *decisions.Log // nil: decisions are not logged
+	Decisions *decisionlog.Log // nil: decisions are not logged
 
 	DroppedLogLines func() uint64 // counts the lines that Logger has dropped, for metrics; nil if it drops none
 
@@ -157,10 +157,10 @@ func (b Backups) status() backup.Status {
 
 // DefaultContext is the default limit for the caveat context of a request, in
 // bytes. The evaluation of caveats has its own limit.
-const DefaultContext = core.DefaultContext
+const DefaultContext = backend.DefaultContext
 
 // DefaultCaveatCost is the default limit for one evaluation of a caveat, in CEL's units.
-const DefaultCaveatCost = core.DefaultCaveatCost
+const DefaultCaveatCost = backend.DefaultCaveatCost
 
 // Reserved is what only the Customer Portal may write. Callers of this package's
 // services may read it, count it, and use it in preconditions and guards.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/pemba-authz/pemba/server/internal/unread"
+	"github.com/pemba-authz/pemba/internal/request/unread"
 )
 
 // Connections limits how many connections several listeners have together. Each

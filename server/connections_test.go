@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/pemba-authz/pemba/internal/testenv"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 )
 
 // TestConnections opens more connections than the limit of open files allows. The

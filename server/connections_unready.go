@@ -13,11 +13,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 
-	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/grpcconn"
-	"github.com/pemba-authz/pemba/server/internal/rpc"
-	"github.com/pemba-authz/pemba/server/internal/unread"
-	"github.com/pemba-authz/pemba/server/internal/wire"
+	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/request/grpcconn"
+	"github.com/pemba-authz/pemba/internal/request/unread"
+	"github.com/pemba-authz/pemba/internal/service/rpc"
 )
 
 // A load balancer applies readiness only to new connections, so an unready node asks its clients
@@ -94,7 +94,7 @@ func (s *Server) watchReadiness() {
 			r.unready.Store(true)
 			round.reconnect()
 			s.sleep(readinessInterval) // so that watches resume on new connections
-			round.endWatches(&wire.Denial{Code: codes.Unavailable, Why: rpc.ErrDraining.Why, Retry: core.OverloadRetry,
+			round.endWatches(&apiconv.Denial{Code: codes.Unavailable, Why: rpc.ErrDraining.Why, Retry: backend.OverloadRetry,
 				Msg: "the node is not ready (" + reason.Error() + "); reconnect and resume the watch from the last token received"})
 		}
 	}

@@ -14,13 +14,13 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/replica/peer"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/internal/testenv/clienttest"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
-	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/replica/peer"
 )
 
 // laggingCluster returns a leader, a follower, and the link over which the follower receives the log.
@@ -140,7 +140,7 @@ func TestCursorWaitIsBounded(t *testing.T) {
 		servertest.Start(t, nil).Head():          codes.FailedPrecondition,
 	} {
 		r := &pembav1.ListDocumentsRequest{}
-		r.OptionalCursor = wire.NewCursors(r, h.Clock.Now(), token).At("a")
+		r.OptionalCursor = apiconv.NewCursors(r, h.Clock.Now(), token).At("a")
 		if _, err := pembav1.NewDocumentServiceClient(h.Conn).ListDocuments(t.Context(), r); status.Code(err) != want {
 			t.Errorf("got %v, want %v", err, want)
 		}

@@ -13,11 +13,11 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
 
+	"github.com/pemba-authz/pemba/internal/request/decisionlog"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
-	"github.com/pemba-authz/pemba/server/decisions"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
 )
 
 // lines is a log that a test reads after it is closed.
@@ -51,7 +51,7 @@ type decided struct {
 // answer as the caller got it.
 func TestDecisions(t *testing.T) {
 	var out lines
-	log, err := decisions.Open(decisions.Config{To: decisions.ToWriter(&out), Sample: 1, Paths: true})
+	log, err := decisionlog.Open(decisionlog.Config{To: decisionlog.ToWriter(&out), Sample: 1, Paths: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -159,7 +159,7 @@ func jsonOf(t *testing.T, v any) string {
 
 func TestDecisionsRecordContextual(t *testing.T) {
 	var out lines
-	log, err := decisions.Open(decisions.Config{To: decisions.ToWriter(&out), Sample: 1, Paths: true, Hide: []string{"user"}, Key: []byte("0123456789abcdef")})
+	log, err := decisionlog.Open(decisionlog.Config{To: decisionlog.ToWriter(&out), Sample: 1, Paths: true, Hide: []string{"user"}, Key: []byte("0123456789abcdef")})
 	if err != nil {
 		t.Fatal(err)
 	}

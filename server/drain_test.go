@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/pemba-authz/pemba/server/internal/servertest"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 )
 
 // TestStreamAfterClose has a stream arrive as late as a stopped gRPC server can deliver one. Its

@@ -19,15 +19,15 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema/syntax"
-	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 func TestStaleNodeHasReason(t *testing.T) {
-	s := &core.Backend{Config: core.Config{Log: slog.New(slog.DiscardHandler)}}
+	s := &backend.Backend{Config: backend.Config{Log: slog.New(slog.DiscardHandler)}}
 	err := s.Status(t.Context(), "method", &replica.UnavailableError{Msg: "m", RetryAfter: time.Second, Stale: true})
 	details := status.Convert(err).Details()
 	if status.Code(err) != codes.Unavailable || len(details) != 2 || details[0].(*errdetails.ErrorInfo).Reason != "STALE_NODE" {
@@ -56,7 +56,7 @@ func TestErrors(t *testing.T) {
 		{&replica.TokenError{Fault: replica.TokenGarbage}, codes.InvalidArgument, 0, nil},
 		{&replica.TokenError{Fault: replica.TokenOtherHistory}, codes.FailedPrecondition, 0, nil},
 		{&engine.OmittedError{Set: "doc:a#view"}, codes.FailedPrecondition, 0, nil},
-		{wire.ErrOtherCursor, codes.FailedPrecondition, v1.ErrorReason_ERROR_REASON_INVALID_CURSOR, nil},
+		{apiconv.ErrOtherCursor, codes.FailedPrecondition, v1.ErrorReason_ERROR_REASON_INVALID_CURSOR, nil},
 		{&replica.ImportLostError{}, codes.Aborted, 0, nil},
 		{&store.TransactionTooBigError{}, codes.InvalidArgument, 0, nil},
 		{&store.DiskFullError{}, codes.ResourceExhausted, 0, nil},
@@ -67,7 +67,7 @@ func TestErrors(t *testing.T) {
 		{syntax.ErrorList{{Kind: syntax.TypeError}}, codes.FailedPrecondition, v1.ErrorReason_ERROR_REASON_SCHEMA_TYPE_ERROR, nil},
 		{&store.DocumentVersionError{}, codes.FailedPrecondition, 0, nil},
 	} {
-		s := &core.Backend{Config: core.Config{Log: slog.New(slog.DiscardHandler)}}
+		s := &backend.Backend{Config: backend.Config{Log: slog.New(slog.DiscardHandler)}}
 		st := status.Convert(s.Status(context.Background(), "method", fmt.Errorf("doing: %w", c.err)))
 		var reason string
 		var retry *time.Duration
@@ -103,18 +103,18 @@ func TestRetries(t *testing.T) {
 	}{
 		{true, []error{
 			&replica.UnavailableError{}, &store.FutureRevisionError{}, &store.DiskFullError{}, &replica.ImportLostError{}, &store.SchemaMovedError{},
-			&store.SchemaVersionError{}, replica.ErrClosed, store.ErrClosed, core.ErrMemory, errTooManyFailures, context.DeadlineExceeded,
+			&store.SchemaVersionError{}, replica.ErrClosed, store.ErrClosed, backend.ErrMemory, errTooManyFailures, context.DeadlineExceeded,
 		}},
 		{false, []error{
 			&engine.DepthError{}, &engine.LimitError{}, &engine.CycleError{Path: []string{"a:b#c"}}, &engine.UnknownTypeError{}, &store.ExpiredRevisionError{},
 			&store.PreconditionError{}, &store.AlreadyExistsError{}, &store.DeleteLimitError{}, &store.ContextTooLargeError{}, &store.TransactionTooBigError{},
 			&store.DocumentTooLargeError{}, &store.TooManyGuardsError{}, &store.GuardError{}, &replica.TooLargeError{}, &replica.ImportTooLargeError{},
 			&replica.TokenError{Fault: replica.TokenSpiceDB}, &replica.TokenError{Fault: replica.TokenGarbage}, &replica.RetryMismatchError{},
-			wire.ErrOtherCursor, wire.ErrMalformedCursor, errWrongToken, errMissingToken, store.ErrNoSchema,
+			apiconv.ErrOtherCursor, apiconv.ErrMalformedCursor, errWrongToken, errMissingToken, store.ErrNoSchema,
 		}},
 	} {
 		for _, err := range c.errors {
-			s := &core.Backend{Config: core.Config{Log: slog.New(slog.DiscardHandler)}}
+			s := &backend.Backend{Config: backend.Config{Log: slog.New(slog.DiscardHandler)}}
 			if code := status.Code(s.Status(context.Background(), "method", err)); tried[code] != c.again {
 				t.Errorf("%T is %s: will it be tried again? %t, want %t", err, code, tried[code], c.again)
 			}
@@ -126,8 +126,8 @@ func TestRetries(t *testing.T) {
 // and that both the log and the caller get the request ID.
 func TestUnknownErrors(t *testing.T) {
 	var buf bytes.Buffer
-	s := &core.Backend{Config: core.Config{Log: slog.New(slog.NewTextHandler(&buf, nil))}}
-	ctx := context.WithValue(context.Background(), core.CallKey{}, &core.Call{ID: "r-1"})
+	s := &backend.Backend{Config: backend.Config{Log: slog.New(slog.NewTextHandler(&buf, nil))}}
+	ctx := context.WithValue(context.Background(), backend.CallKey{}, &backend.Call{ID: "r-1"})
 	st := status.Convert(s.Status(ctx, "/service/method", errors.New("a secret of the house")))
 	if st.Code() != codes.Internal || strings.Contains(st.Message(), "secret") || !strings.Contains(st.Message(), "r-1") {
 		t.Errorf("%s: %s", st.Code(), st.Message())
@@ -140,7 +140,7 @@ func TestUnknownErrors(t *testing.T) {
 // TestStoppedDatabase checks that a read which the end of the database cuts off can be tried
 // elsewhere, and that the caller does not learn the paths in the reason.
 func TestStoppedDatabase(t *testing.T) {
-	s := &core.Backend{Config: core.Config{Log: slog.New(slog.DiscardHandler)}}
+	s := &backend.Backend{Config: backend.Config{Log: slog.New(slog.DiscardHandler)}}
 	for op, want := range map[string]codes.Code{"writing": codes.Unavailable, "reading": codes.Internal} {
 		st := status.Convert(s.Status(t.Context(), "method", &store.StorageError{Op: op, Err: errors.New("open /secret: too many open files")}))
 		if st.Code() != want || strings.Contains(st.Message(), "secret") {
@@ -151,7 +151,7 @@ func TestStoppedDatabase(t *testing.T) {
 
 // TestForeignStatuses checks that statuses of gRPC itself are passed on.
 func TestForeignStatuses(t *testing.T) {
-	s := &core.Backend{Config: core.Config{Log: slog.New(slog.NewTextHandler(io.Discard, nil))}}
+	s := &backend.Backend{Config: backend.Config{Log: slog.New(slog.NewTextHandler(io.Discard, nil))}}
 	given := status.Error(codes.ResourceExhausted, "grpc: received message larger than max")
 	if got := s.Status(context.Background(), "m", given); !errors.Is(got, given) {
 		t.Errorf("%v", got)
@@ -176,14 +176,14 @@ func TestForeignStatuses(t *testing.T) {
 // the end of a line if possible, and never inside a character.
 func TestShorten(t *testing.T) {
 	for _, c := range []struct{ name, msg, want string }{
-		{"fits", strings.Repeat("x", wire.MaxMessage), strings.Repeat("x", wire.MaxMessage)},
-		{"one line", strings.Repeat("x", wire.MaxMessage+1), strings.Repeat("x", wire.MaxMessage) + "…"},
-		{"wide characters", strings.Repeat("ü", wire.MaxMessage), strings.Repeat("ü", wire.MaxMessage/6) + "…"},
-		{"no text", strings.Repeat("\xff", wire.MaxMessage), strings.Repeat("\xff", wire.MaxMessage/3) + "…"},
-		{"lines", strings.Repeat("a line of text\n", wire.MaxMessage), strings.Repeat("a line of text\n", wire.MaxMessage/17) +
-			fmt.Sprintf("… and %d more lines", wire.MaxMessage-wire.MaxMessage/17+1)},
+		{"fits", strings.Repeat("x", apiconv.MaxMessage), strings.Repeat("x", apiconv.MaxMessage)},
+		{"one line", strings.Repeat("x", apiconv.MaxMessage+1), strings.Repeat("x", apiconv.MaxMessage) + "…"},
+		{"wide characters", strings.Repeat("ü", apiconv.MaxMessage), strings.Repeat("ü", apiconv.MaxMessage/6) + "…"},
+		{"no text", strings.Repeat("\xff", apiconv.MaxMessage), strings.Repeat("\xff", apiconv.MaxMessage/3) + "…"},
+		{"lines", strings.Repeat("a line of text\n", apiconv.MaxMessage), strings.Repeat("a line of text\n", apiconv.MaxMessage/17) +
+			fmt.Sprintf("… and %d more lines", apiconv.MaxMessage-apiconv.MaxMessage/17+1)},
 	} {
-		if got := wire.Shorten(c.msg); got != c.want {
+		if got := apiconv.Shorten(c.msg); got != c.want {
 			t.Errorf("%s: %d bytes: …%q, want %d: …%q", c.name, len(got), got[max(0, len(got)-60):], len(c.want), c.want[max(0, len(c.want)-60):])
 		}
 	}
@@ -196,7 +196,7 @@ func TestUpdateAtFault(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &core.Backend{Config: core.Config{Log: slog.New(slog.DiscardHandler)}}
+	s := &backend.Backend{Config: backend.Config{Log: slog.New(slog.DiscardHandler)}}
 	for _, c := range []struct {
 		err  error
 		want map[string]string
@@ -219,10 +219,10 @@ func TestUpdateAtFault(t *testing.T) {
 // TestFullDisk checks that only authenticated callers learn the directory of a full
 // disk.
 func TestFullDisk(t *testing.T) {
-	s := &core.Backend{Config: core.Config{Log: slog.New(slog.DiscardHandler)}}
+	s := &backend.Backend{Config: backend.Config{Log: slog.New(slog.DiscardHandler)}}
 	full := &store.DiskFullError{Dir: "/srv/data-of-pemba", Free: 1, Need: 2}
 	for who, told := range map[string]bool{"": false, "ana": true} {
-		ctx := &core.CallContext{Context: t.Context(), Call: core.Call{Caller: who}}
+		ctx := &backend.CallContext{Context: t.Context(), Call: backend.Call{Caller: who}}
 		err := s.Status(ctx, "/method", fmt.Errorf("signing in: %w", full))
 		if strings.Contains(err.Error(), full.Dir) != told || status.Code(err) != codes.ResourceExhausted {
 			t.Errorf("%q is told %v", who, err)

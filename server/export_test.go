@@ -7,14 +7,14 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/internal/backend"
 )
 
 // BulkPauses answers the items of a bulk check, and returns how often it offered to let other
 // calls go first.
 func (s *Server) BulkPauses(ctx context.Context, items []*v1.CheckBulkPermissionsRequestItem) (pauses int, err error) {
 	s.backend.Engine.Pause = func(context.Context) error { pauses++; return nil }
-	defer func() { s.backend.Engine.Pause = core.Pause }()
+	defer func() { s.backend.Engine.Pause = backend.Pause }()
 	all := servicesByName{}
 	s.rpc.Register(all, s.Drain)
 	permissions := all[v1.PermissionsService_ServiceDesc.ServiceName].(v1.PermissionsServiceServer)
@@ -27,7 +27,7 @@ type servicesByName map[string]any
 func (s servicesByName) RegisterService(d *grpc.ServiceDesc, service any) { s[d.ServiceName] = service }
 
 // EngineLimits returns the limits of one check or lookup, with their defaults.
-func (l Limits) EngineLimits() engine.Limits { return core.Limits(l).WithDefaults().Engine }
+func (l Limits) EngineLimits() engine.Limits { return backend.Limits(l).WithDefaults().Engine }
 
 // ReconnectReason returns why clients are asked to reconnect.
 var ReconnectReason = (*Server).reconnectReason

@@ -27,9 +27,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
 )
 
 var randomSeed = flag.Uint64("requests-seed", 1, "of the random requests of TestRandomRequests")

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/rpc"
+	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/service/rpc"
 )
 
 // authZENConn implements authzen.Conn.
@@ -25,8 +25,8 @@ func (c authZENConn) Check(ctx context.Context, method string, request proto.Mes
 	}
 	md, _ := metadata.FromOutgoingContext(ctx)
 	result, err := c.direct.Call(metadata.NewOutgoingContext(ctx, nil), method, md, request)
-	if to, ok := ctx.Value(core.HeaderKey{}).(http.Header); ok && err == nil {
-		core.CopyFreshness(to, result.Header)
+	if to, ok := ctx.Value(backend.HeaderKey{}).(http.Header); ok && err == nil {
+		backend.CopyFreshness(to, result.Header)
 		result.Call.SetStaleness(to)
 	}
 	return result.Response, err

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
 )
 
 // eachProtocol runs a test over HTTP/1.1 and HTTP/2, with and without TLS.

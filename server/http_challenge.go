@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/peer"
 
-	"github.com/pemba-authz/pemba/server/internal/throttle"
-	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/portal/idp"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/backend/throttle"
+	"github.com/pemba-authz/pemba/internal/portal/idp"
 )
 
 // Over gRPC, a wrong or expired token is PERMISSION_DENIED, as in SpiceDB. Over
@@ -22,7 +22,7 @@ import (
 
 // httpDenial returns a denial with the code for callers over HTTP.
 func httpDenial(ctx context.Context, err error) error {
-	d, ok := errors.AsType[*wire.Denial](err)
+	d, ok := errors.AsType[*apiconv.Denial](err)
 	if p, known := peer.FromContext(ctx); !ok || !d.OfToken() || !known || !throttle.InProcess(p) {
 		return err
 	}

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
 )
 
 // openWatch opens a watch over HTTP and returns the status that it begins with.

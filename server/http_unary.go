@@ -21,11 +21,11 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"github.com/pemba-authz/pemba/server/internal/checkjson"
-	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/rpc"
-	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/openfga"
+	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/openfga"
+	"github.com/pemba-authz/pemba/internal/request/checkjson"
+	"github.com/pemba-authz/pemba/internal/service/rpc"
 )
 
 // unaryRoutes serves the unary RPCs whose request is the body of a POST. It replaces only the
@@ -153,7 +153,7 @@ func (u *unaryHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		u.serveGateway(w, r)
 		return
 	}
-	md, ordinary := wire.Metadata(r, u.passHeader)
+	md, ordinary := apiconv.Metadata(r, u.passHeader)
 	if !ordinary {
 		u.serveGateway(w, r)
 		return
@@ -190,7 +190,7 @@ func (u *unaryRoutes) copyStoreHeaders(to http.Header, from metadata.MD) {
 			to[key] = slices.Clip(values)
 		}
 	}
-	core.CopyFreshness(to, from)
+	backend.CopyFreshness(to, from)
 }
 
 func (u *unaryHandler) call(r *http.Request, route unaryRoute, storeID string, md metadata.MD) (rpc.Result, error) {

@@ -21,9 +21,9 @@ import (
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pemba-authz/pemba/internal/request/checkjson"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/internal/checkjson"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
 )
 
 // routeLog keeps the log line of the last call, and whether the gateway routed it.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
 )
 
 // TestMistakenRequests sends writes that would do more, or less, than was meant.

@@ -7,11 +7,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/pemba-authz/pemba/internal/request/decisionlog"
+	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/decisions"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 const filteredLookup = "resource_object_type: 'document' permission: 'view' subject `user:ana` where { relation: 'viewer' subject `user:bo` }"
@@ -30,7 +30,7 @@ func TestOtherLookupsRefuseAFilter(t *testing.T) {
 
 func TestDecisionsRecordAFilter(t *testing.T) {
 	var out lines
-	log, err := decisions.Open(decisions.Config{To: decisions.ToWriter(&out), Sample: 1, Hide: []string{"user"}, Key: []byte("0123456789abcdef")})
+	log, err := decisionlog.Open(decisionlog.Config{To: decisionlog.ToWriter(&out), Sample: 1, Hide: []string{"user"}, Key: []byte("0123456789abcdef")})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/pemba-authz/pemba/server/backup"
-	"github.com/pemba-authz/pemba/server/internal/metrics"
+	"github.com/pemba-authz/pemba/internal/backend/metrics"
+	"github.com/pemba-authz/pemba/internal/backup"
 )
 
 // MetricsHandler serves /metrics for Prometheus, /debug/pprof, and the health

@@ -9,9 +9,9 @@ import (
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc"
 
-	"github.com/pemba-authz/pemba/server/internal/core"
-	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/openfga"
+	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/openfga"
 )
 
 // OpenFGAConfig configures OpenFGA's API. The zero value serves it with OpenFGA's limits.
@@ -22,19 +22,19 @@ type OpenFGAConfig struct {
 
 func (s *Server) openFGAHandler(c HTTPConfig, conn *grpc.ClientConn, unary *unaryRoutes) (http.Handler, error) {
 	gateway, err := openfga.Gateway{
-		PassHeader: wire.PassHeader, Succeeded: core.TellStaleness, RetryAfter: wire.SetRetryAfter,
-		JSON: wire.NewRequestJSON(s.unknown, true), Wrap: unary.wrap,
+		PassHeader: apiconv.PassHeader, Succeeded: backend.TellStaleness, RetryAfter: apiconv.SetRetryAfter,
+		JSON: apiconv.NewRequestJSON(s.unknown, true), Wrap: unary.wrap,
 	}.Handler(conn)
-	return withCookies(wire.LimitBody(c.MaxBody, gateway)), err
+	return withCookies(apiconv.LimitBody(c.MaxBody, gateway)), err
 }
 
 func (s callers) OpenFGACode(ctx context.Context, err error) fga.AuthErrorCode {
 	var denied fga.AuthErrorCode
-	switch d, ok := errors.AsType[*wire.Denial](err); {
+	switch d, ok := errors.AsType[*apiconv.Denial](err); {
 	case d == errMissingToken:
 		denied = fga.AuthErrorCode_bearer_token_missing
 	case !ok || !d.OfToken():
-	case s.config.Auth.oidc != nil && strings.Count(wire.Header(ctx, "authorization"), ".") == 2: // it looks like a JWT
+	case s.config.Auth.oidc != nil && strings.Count(apiconv.Header(ctx, "authorization"), ".") == 2: // it looks like a JWT
 		denied = fga.AuthErrorCode_invalid_claims
 	default:
 		denied = fga.AuthErrorCode_unauthenticated

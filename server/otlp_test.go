@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/request/decisionlog"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/decisions"
 )
 
 // TestOTLPTransport checks from the first byte on the wire that only the configuration turns TLS off.
@@ -70,14 +70,14 @@ func exportSpan(t *testing.T, endpoint string, insecure bool) (stop func()) {
 }
 
 func exportDecision(t *testing.T, endpoint string, insecure bool) (stop func()) {
-	to, err := decisions.ToOTLP(t.Context(), decisions.OTLPConfig{Endpoint: endpoint, Insecure: insecure})
+	to, err := decisionlog.ToOTLP(t.Context(), decisionlog.OTLPConfig{Endpoint: endpoint, Insecure: insecure})
 	if err != nil {
 		t.Fatal(err)
 	}
-	log, err := decisions.Open(decisions.Config{To: to, Sample: 1})
+	log, err := decisionlog.Open(decisionlog.Config{To: to, Sample: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	log.Add(decisions.Record{})
+	log.Add(decisionlog.Record{})
 	return func() { _ = log.Close() } // the record is lost
 }

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/pemba-authz/pemba/server/internal/errorpage"
-	"github.com/pemba-authz/pemba/server/portal"
+	"github.com/pemba-authz/pemba/internal/portal"
+	"github.com/pemba-authz/pemba/internal/portal/browser"
 )
 
 // callback ends a sign-in by an outside authenticator, with which the browser comes
@@ -14,7 +14,7 @@ import (
 // that says that it failed.
 func (s *Server) callback(w http.ResponseWriter, r *http.Request) {
 	if err := s.visitors.Admit(s.fromHTTP(r), s.config.Now()); err != nil {
-		errorpage.Write(w, http.StatusTooManyRequests, err.Error())
+		browser.WriteErrorPage(w, http.StatusTooManyRequests, err.Error())
 		return
 	}
 	q := r.URL.Query()

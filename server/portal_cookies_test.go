@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
 )
 
 // A browser sends the demo's cookie to every port of the same host.

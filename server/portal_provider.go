@@ -9,10 +9,10 @@ import (
 
 	"github.com/rs/cors"
 
+	"github.com/pemba-authz/pemba/internal/portal"
+	"github.com/pemba-authz/pemba/internal/portal/idp"
+	"github.com/pemba-authz/pemba/internal/service/rpc"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
-	"github.com/pemba-authz/pemba/server/internal/rpc"
-	"github.com/pemba-authz/pemba/server/portal"
-	"github.com/pemba-authz/pemba/server/portal/idp"
 )
 
 // newProvider makes the identity provider of the portal.

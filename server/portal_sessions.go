@@ -7,14 +7,14 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/portal"
+	"github.com/pemba-authz/pemba/internal/portal/browser"
+	"github.com/pemba-authz/pemba/internal/portal/session"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/service/rpc"
+	"github.com/pemba-authz/pemba/internal/store"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
-	"github.com/pemba-authz/pemba/server/internal/browser"
-	"github.com/pemba-authz/pemba/server/internal/rpc"
-	"github.com/pemba-authz/pemba/server/internal/wire"
-	"github.com/pemba-authz/pemba/server/portal"
-	"github.com/pemba-authz/pemba/server/portal/session"
-	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 // sessionService is pemba.portal.v1.SessionService: of keys of the API it answers
@@ -63,7 +63,7 @@ func (k *sessionService) SignInWithKey(ctx context.Context, r *portalv1.SignInWi
 	if err != nil {
 		return nil, err
 	}
-	return &portalv1.SignInResponse{Token: token, ExpiresAt: timestamppb.New(now.Add(keySession)), WrittenAt: wire.FromToken(result.Token)}, nil
+	return &portalv1.SignInResponse{Token: token, ExpiresAt: timestamppb.New(now.Add(keySession)), WrittenAt: apiconv.FromToken(result.Token)}, nil
 }
 
 var (
@@ -155,5 +155,5 @@ func (k *sessionService) SignOut(ctx context.Context, r *portalv1.SignOutRequest
 	if err != nil {
 		return nil, err
 	}
-	return &portalv1.SignOutResponse{WrittenAt: wire.FromToken(result.Token)}, nil
+	return &portalv1.SignOutResponse{WrittenAt: apiconv.FromToken(result.Token)}, nil
 }

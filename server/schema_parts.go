@@ -3,7 +3,7 @@ package server
 import (
 	"context"
 
-	"github.com/pemba-authz/pemba/server/internal/core"
+	"github.com/pemba-authz/pemba/internal/backend"
 )
 
 // BootstrapSchema replaces the schema of c.Replica before it is served, except for the parts
@@ -15,17 +15,17 @@ func BootstrapSchema(ctx context.Context, c Config, text string) (bool, error) {
 	}
 	defer s.Close()
 	s.backend.Access.RecheckIfOld = func(context.Context) error { return nil } // there is no credential
-	ctx = &core.CallContext{Context: ctx, Call: core.Call{Caller: "bootstrap", Role: uint8(RoleAdmin)}}
-	result, err := s.backend.WriteSchema(ctx, core.SchemaWrite{Text: text, Bootstrap: true})
+	ctx = &backend.CallContext{Context: ctx, Call: backend.Call{Caller: "bootstrap", Role: uint8(RoleAdmin)}}
+	result, err := s.backend.WriteSchema(ctx, backend.SchemaWrite{Text: text, Bootstrap: true})
 	return err == nil && !result.Repeated, err
 }
 
 // scopedKeys implements core.Config.ScopedKeys.
-func (s *Server) scopedKeys() (keys []core.ScopedKey) {
+func (s *Server) scopedKeys() (keys []backend.ScopedKey) {
 	if a := s.config.Auth; a != nil && a.file != nil {
 		for _, k := range a.file.Get().keys {
 			if k.Role >= RoleWrite && !k.scope.Writes("", "") && len(k.scope.Writable()) > 0 {
-				keys = append(keys, core.ScopedKey{Name: k.Name, Admin: k.Role >= RoleAdmin, Writes: k.scope.Writable()})
+				keys = append(keys, backend.ScopedKey{Name: k.Name, Admin: k.Role >= RoleAdmin, Writes: k.scope.Writable()})
 			}
 		}
 	}

@@ -15,10 +15,10 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/pemba-authz/pemba/internal/portal"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
-	"github.com/pemba-authz/pemba/server/portal"
 )
 
 // acceptsSelector is the list in the manual. It does not use the table of RPCs, so that a wrong row fails.

@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
-	"github.com/pemba-authz/pemba/server/internal/servertest"
-	"github.com/pemba-authz/pemba/server/replica"
 )
 
 func startForTokens(t *testing.T, wait time.Duration, change func(*server.Config)) *servertest.Harness {

@@ -9,9 +9,9 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/pemba-authz/pemba/internal/certwatch"
-	"github.com/pemba-authz/pemba/server/reload"
-	"github.com/pemba-authz/pemba/server/textfile"
+	"github.com/pemba-authz/pemba/internal/format/textfile"
+	"github.com/pemba-authz/pemba/internal/lib/certwatch"
+	"github.com/pemba-authz/pemba/internal/lib/reload"
 )
 
 // TLSConfig names the PEM files for a listener. They are read again when they

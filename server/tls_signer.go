@@ -5,7 +5,7 @@ import (
 	"io"
 	"runtime"
 
-	"github.com/pemba-authz/pemba/server/internal/cpushare"
+	"github.com/pemba-authz/pemba/internal/lib/cpushare"
 )
 
 // queuedSigner limits the concurrent signatures of TLS handshakes, which are most of their cost. When

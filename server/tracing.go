@@ -17,7 +17,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/grpc/stats"
 
-	"github.com/pemba-authz/pemba/internal/otlpaddr"
+	"github.com/pemba-authz/pemba/internal/lib/netaddr"
 )
 
 // TracingConfig configures the export of OpenTelemetry traces.
@@ -43,7 +43,7 @@ func NewTracing(ctx context.Context, c TracingConfig) (*Tracing, error) {
 	if c.Ratio < 0 || c.Ratio > 1 {
 		return nil, fmt.Errorf("tracing: the ratio %v is not between 0 and 1", c.Ratio)
 	}
-	address, err := otlpaddr.Parse(c.Endpoint, c.Insecure)
+	address, err := netaddr.ParseCollector(c.Endpoint, c.Insecure)
 	if err != nil {
 		return nil, fmt.Errorf("tracing: the endpoint: %w", err)
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/servecmd"
+	"github.com/pemba-authz/pemba/internal/cli"
 )
 
 var writeReference = flag.Bool("write-reference", false, "regenerate docs/reference")

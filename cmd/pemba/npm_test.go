@@ -13,7 +13,7 @@ import (
 	"time"
 
 	pembaclient "github.com/pemba-authz/pemba/client"
-	"github.com/pemba-authz/pemba/internal/namecode"
+	"github.com/pemba-authz/pemba/internal/protocol/objectid"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
@@ -71,7 +71,7 @@ func idVectors(t *testing.T) []byte {
 	t.Helper()
 	names := []string{"", "=_", "=_a", "=_=4", "=_=2A", "=_=2a", "=_=61", "=_=zz", "%40", "\ufeffa", "日本😀", strings.Repeat("a", 1024), strings.Repeat("a", 1025)}
 	for r := range rune(300) {
-		names = append(names, string(r), "a="+string(r), "=_"+string(r), namecode.ID.Encode(string(r)))
+		names = append(names, string(r), "a="+string(r), "=_"+string(r), objectid.ID.Encode(string(r)))
 	}
 	var vectors [][3]string
 	for _, name := range names {

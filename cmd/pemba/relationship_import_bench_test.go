@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/clitest"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/testenv/clitest"
 )
 
 var benchScale = flag.Int("scale", 1, "multiplies the data of the benchmarks")

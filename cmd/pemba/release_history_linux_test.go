@@ -19,12 +19,12 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/pemba-authz/pemba/internal/portal"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/server"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
-	"github.com/pemba-authz/pemba/server/portal"
-	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 // undoCommand finds the revisions in the command that undoes a large change.

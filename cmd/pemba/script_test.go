@@ -17,7 +17,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/datacmd"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/relationshipcmd"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
@@ -262,15 +262,15 @@ func makeFile(ts *testscript.TestScript, neg bool, args []string) {
 	case "huge-line":
 		b.WriteString("document:plan#viewer@user:ana\ndocument:" + strings.Repeat("x", 2<<20) + "#viewer@user:ana\n")
 	case "two-batches":
-		for i := range datacmd.CreateBatch + 1 {
+		for i := range relationshipcmd.CreateBatch + 1 {
 			fmt.Fprintf(&b, "document:d%05d#viewer@user:u%d\n", i, i%100)
 		}
 	case "large-backup-with-a-line-twice":
 		b.WriteString(`{"pembaBackup":2,"revision":"AbC","schema":"definition user {} definition document { relation viewer: user }"}` + "\n")
-		for i := range datacmd.CreateBatch + 1 {
+		for i := range relationshipcmd.CreateBatch + 1 {
 			fmt.Fprintf(&b, `{"resource":"document:d%05d","relation":"viewer","subject":"user:ana"}`+"\n", max(i, 1))
 		}
-		fmt.Fprintf(&b, `{"relationships":%d,"sha256":"%x"}`+"\n", datacmd.CreateBatch+1, sha256.Sum256([]byte(b.String())))
+		fmt.Fprintf(&b, `{"relationships":%d,"sha256":"%x"}`+"\n", relationshipcmd.CreateBatch+1, sha256.Sum256([]byte(b.String())))
 	case "many":
 		for i := range 9000 {
 			b.WriteString("document:d" + string(rune('a'+i%26)) + strings.Repeat("x", i/26) + "#viewer@user:ana\n")

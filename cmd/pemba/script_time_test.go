@@ -7,7 +7,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/pemba-authz/pemba/internal/moment"
+	"github.com/pemba-authz/pemba/internal/lib/timeparse"
 )
 
 var writeTimes = regexp.MustCompile(`Written:\n(  .*\n)+|,\s+"written": \{[^}]*\}`)
@@ -31,7 +31,7 @@ func keepNow(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Check(err)
 		at = at.Add(offset)
 	}
-	ts.Setenv(args[0], moment.Format(at))
+	ts.Setenv(args[0], timeparse.Format(at))
 }
 
 // awaitTime returns when a time has passed: after TIME.

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pemba-authz/pemba/internal/logqueue"
+	"github.com/pemba-authz/pemba/internal/lib/logqueue"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgsource"
+	"github.com/pemba-authz/pemba/internal/connector/pgsource"
 )
 
 func TestSourceBadRows(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgsource"
+	"github.com/pemba-authz/pemba/internal/connector/pgsource"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 

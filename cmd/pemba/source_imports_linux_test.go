@@ -7,7 +7,7 @@ import (
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )

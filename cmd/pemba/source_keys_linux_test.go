@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/pemba-authz/pemba/internal/namecode"
+	"github.com/pemba-authz/pemba/internal/protocol/objectid"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
@@ -241,7 +241,7 @@ func (w *appWorld) equalsQuery(query, after string) map[string]bool {
 	var relation, resource, subject, differences string
 	var expires int64
 	_, err = pgx.ForEachRow(rows, []any{&relation, &resource, &subject, &expires}, func() error {
-		l := line(relation, namecode.ID.Encode(resource), namecode.ID.Encode(subject), expires)
+		l := line(relation, objectid.ID.Encode(resource), objectid.ID.Encode(subject), expires)
 		if want[l] = true; !got[l] {
 			differences += "missing: " + l
 		}

@@ -13,9 +13,9 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgsource"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgwriter"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/connector/pgsource"
+	"github.com/pemba-authz/pemba/internal/connector/pgwriter"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 

@@ -11,8 +11,8 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgsource"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/connector/pgsource"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/ossync"
+	"github.com/pemba-authz/pemba/internal/connector/searchsync"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
@@ -109,7 +109,7 @@ func TestSyncOpenSearch(t *testing.T) {
 	s.run(append(sync, "--once", "--rebuild")...)
 	s.run(append(sync, "--verify")...)
 
-	indexes, err := ossync.Open(t.Context(), &ossync.Config{URL: address, Prefix: "other"})
+	indexes, err := searchsync.Open(t.Context(), &searchsync.Config{URL: address, Prefix: "other"})
 	if err != nil {
 		t.Fatal(err)
 	}

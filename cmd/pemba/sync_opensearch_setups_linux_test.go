@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/namecode"
+	"github.com/pemba-authz/pemba/internal/protocol/objectid"
 	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
@@ -86,16 +86,16 @@ func searchInvalidIDs(w *searchWorld) {
 	defer w.do("PUT /_cluster/settings", `{"transient":{"search.allow_expensive_queries":null}}`)
 	w.finds("")
 	w.finds("*")
-	w.finds(namecode.ID.Encode("*"), "a")
+	w.finds(objectid.ID.Encode("*"), "a")
 	for _, unit := range []string{"x", "=", "@", "я", "語", "😀", "azAZ09/_|+-=.`{[:,"} {
 		longest := unit
-		for engine.CheckObjectID(namecode.ID.Encode(longest+unit)) == nil {
+		for engine.CheckObjectID(objectid.ID.Encode(longest+unit)) == nil {
 			longest += unit
 		}
 		w.finds(longest, "a")
-		w.finds(namecode.ID.Encode(longest), "a")
+		w.finds(objectid.ID.Encode(longest), "a")
 		w.finds(longest + unit)
-		w.finds(namecode.ID.Encode(longest + unit))
+		w.finds(objectid.ID.Encode(longest + unit))
 	}
 }
 

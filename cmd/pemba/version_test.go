@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli"
 )
 
 // TestVersion checks every copy of cli.Version. With -write-reference it updates them.

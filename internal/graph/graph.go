@@ -29,7 +29,7 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"github.com/pemba-authz/pemba/internal/thresholds"
+	"github.com/pemba-authz/pemba/internal/lib/thresholds"
 )
 
 // Node is the number of an object.

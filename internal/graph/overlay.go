@@ -3,7 +3,7 @@ package graph
 import (
 	"sync"
 
-	"github.com/pemba-authz/pemba/internal/thresholds"
+	"github.com/pemba-authz/pemba/internal/lib/thresholds"
 )
 
 // Overlay returns a Source in which private changes are applied; nil if under is nil. Of several

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/pemba-authz/pemba/internal/thresholds"
+	"github.com/pemba-authz/pemba/internal/lib/thresholds"
 )
 
 // Prefixes map the types that a schema names to those of one group of relationships, so that one

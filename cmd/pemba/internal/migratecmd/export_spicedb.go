@@ -12,14 +12,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/datacmd"
-	"github.com/pemba-authz/pemba/cmd/pemba/migrate/spicedb"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/relationshipcmd"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/connector/migrate/spicedb"
 )
 
 func ExportCommands(a *cli.App) *cobra.Command {
 	return cli.Group("export", "Migrate back to SpiceDB, or export an OpenFGA store", `Copies Pemba's data into another engine. To write relationships to a file, see
-pemba relationship export.`, exportSpiceDBCommand(a), datacmd.ExportStoreCommand(a))
+pemba relationship export.`, exportSpiceDBCommand(a), relationshipcmd.ExportStoreCommand(a))
 }
 
 func exportSpiceDBCommand(a *cli.App) *cobra.Command {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
-	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/connector/migrate"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
 )
 
 func ImportCommands(a *cli.App) *cobra.Command {
@@ -81,9 +81,9 @@ func verdictText(v *migrate.Verdict, stored string) string {
 	text := "verified: " + stored
 	if !v.Same() {
 		text = fmt.Sprintf("DIFFERENT: %s, %d only at the source, %d only in Pemba; different answers to %d of %s",
-			stored, v.Missing, v.Surplus, v.Different, plural.Count(v.Checks, "check"))
+			stored, v.Missing, v.Surplus, v.Different, humanize.Count(v.Checks, "check"))
 	} else if v.Checks > 0 {
-		text += fmt.Sprintf(", %s (%d allowed)", plural.Count(v.Checks, "check"), v.Allowed)
+		text += fmt.Sprintf(", %s (%d allowed)", humanize.Count(v.Checks, "check"), v.Allowed)
 	}
 	if v.Unanswered > 0 {
 		text += fmt.Sprintf("; the source had no answer to %d more", v.Unanswered)

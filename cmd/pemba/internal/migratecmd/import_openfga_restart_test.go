@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli"
 )
 
 // client changes a tuple of Ana in Pemba. The operation is "writes" or "deletes".

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/migrate/openfga"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/connector/migrate/openfga"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )

@@ -15,17 +15,17 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/querycmd"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/schemacmd"
-	"github.com/pemba-authz/pemba/cmd/pemba/migrate"
-	"github.com/pemba-authz/pemba/cmd/pemba/migrate/spicedb"
-	"github.com/pemba-authz/pemba/cmd/pemba/migrate/zedbackup"
-	"github.com/pemba-authz/pemba/internal/plural"
-	"github.com/pemba-authz/pemba/internal/relproto"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/connector/migrate"
+	"github.com/pemba-authz/pemba/internal/connector/migrate/spicedb"
+	"github.com/pemba-authz/pemba/internal/connector/migrate/zedbackup"
+	"github.com/pemba-authz/pemba/internal/format/validationfile"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
+	"github.com/pemba-authz/pemba/internal/protocol/relproto"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
-	"github.com/pemba-authz/pemba/server/suite"
 )
 
 // spiceDBFlags are the flags of pemba import spicedb.
@@ -196,7 +196,7 @@ func validationSource(a *cli.App, name string, instead *schema.Schema) (*spicedb
 		if check.Context, err = cli.StructOf(c.Context); err != nil {
 			return nil, err
 		}
-		source.Assertions = append(source.Assertions, spicedb.Assertion{Check: check, Want: suite.Word(c.Want)})
+		source.Assertions = append(source.Assertions, spicedb.Assertion{Check: check, Want: validationfile.Word(c.Want)})
 	}
 	return source, nil
 }
@@ -270,7 +270,7 @@ func copySpiceDB(ctx context.Context, a *cli.App, m *spicedb.Import, complete bo
 		if done.Written, done.Deleted, err = m.Copy(ctx); err != nil {
 			return fmt.Errorf("the copy is not complete: %w", err)
 		}
-		text = fmt.Sprintf("%s written, %d deleted", plural.Count(done.Written, "relationship"), done.Deleted)
+		text = fmt.Sprintf("%s written, %d deleted", humanize.Count(done.Written, "relationship"), done.Deleted)
 		reporter.finish()
 	}
 	if checks > 0 {
@@ -279,12 +279,12 @@ func copySpiceDB(ctx context.Context, a *cli.App, m *spicedb.Import, complete bo
 		}
 		reporter.finish()
 	}
-	verdict := verdictText(done.Verification, plural.Count(done.Relationships, "relationship"))
+	verdict := verdictText(done.Verification, humanize.Count(done.Relationships, "relationship"))
 	cell := verdictCell(done.Verification)
 	done.Quarantined = m.Quarantined()
 	if done.Quarantined > 0 {
 		verdict = strings.NewReplacer("verified:", "otherwise equal:", "the source had no answer", "one side had no answer").Replace(verdict)
-		verdict = fmt.Sprintf("INCOMPLETE: %s quarantined; %s", plural.Count(done.Quarantined, "relationship"), verdict)
+		verdict = fmt.Sprintf("INCOMPLETE: %s quarantined; %s", humanize.Count(done.Quarantined, "relationship"), verdict)
 		cell = "different"
 	}
 	if m.Back {

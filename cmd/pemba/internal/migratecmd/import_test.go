@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/datacmd"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/querycmd"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/relationshipcmd"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/schemacmd"
+	"github.com/pemba-authz/pemba/internal/cli"
 )
 
 // importRun is a command that runs in this process, beside its test.
@@ -31,7 +31,7 @@ func startImport(ctx context.Context, t *testing.T, address string, args ...stri
 	r := &importRun{T: t, interrupt: cancel, ended: make(chan int, 1), printed: make(chan struct{}, 1)}
 	a := &cli.App{Stdin: io.MultiReader(), Stdout: r, Stderr: r}
 	root := cli.Group("pemba", "", "", ImportCommands(a), ExportCommands(a),
-		querycmd.CheckCommand(a), datacmd.OpenFGACommands(a), datacmd.RelationshipCommands(a), schemacmd.SchemaCommands(a))
+		querycmd.CheckCommand(a), relationshipcmd.OpenFGACommands(a), relationshipcmd.RelationshipCommands(a), schemacmd.SchemaCommands(a))
 	a.SetRoot(root)
 	root.SetArgs(append([]string{"--endpoint", address, "--insecure"}, args...))
 	go func() {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/textfile"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
-	"github.com/pemba-authz/pemba/server/textfile"
 )
 
 func factorCommands(a *cli.App) *cobra.Command {

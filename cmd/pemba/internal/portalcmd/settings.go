@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -137,7 +137,7 @@ sign-in. Deactivated users keep their link: if one returns, run "pemba user unli
 			return err
 		}
 		if n := int(made.GetUsersToRelink()); n > 0 {
-			p.Note("the issuer has changed: %s will be linked again at their next sign-in", plural.Count(n, "user"))
+			p.Note("the issuer has changed: %s will be linked again at their next sign-in", humanize.Count(n, "user"))
 		}
 		return facts(p.App, made.GetAuthenticator(), []string{"authenticator", "redirect url"}, made.GetAuthenticator().GetId(), made.GetAuthenticator().GetRedirectUrl())
 	})

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/textform"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -284,7 +284,7 @@ func subscriptionRoleCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return did(p.App, w, "%s is now %s", args[1], textform.Indefinite(args[2]))
+			return did(p.App, w, "%s is now %s", args[1], humanize.Indefinite(args[2]))
 		})
 	c.Flags().BoolVar(&dry, "dry-run", false, "show the effects without applying them")
 	return c

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/textform"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -241,7 +241,7 @@ func (p *Client) changeRole(ctx context.Context, workspace, word, role string, d
 	case err != nil:
 		return err
 	case role != "":
-		return did(p.App, w, "%s is now %s of %s, and was %s", word, textform.Indefinite(role), workspace, textform.Indefinite(present))
+		return did(p.App, w, "%s is now %s of %s, and was %s", word, humanize.Indefinite(role), workspace, humanize.Indefinite(present))
 	case hasEffect(w, "role_kept") && !hasEffect(w, "access_lost"):
 		return did(p.App, w, "removed the role %s of %s on %s, but access remains:", present, word, workspace)
 	}

@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/validationfile"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
-	"github.com/pemba-authz/pemba/server/suite"
 )
 
 func AssertionCommands(a *cli.App) *cobra.Command {
@@ -123,7 +123,7 @@ func printResults(a *cli.App, results []*consolev1.AssertionResult) error {
 	for _, r := range results {
 		o := r.GetOutcome()
 		d := resultJSON{
-			Set: r.GetSet(), Text: r.GetAssertion().GetText(), Expected: suite.Word(answers[r.GetAssertion().GetExpected()]),
+			Set: r.GetSet(), Text: r.GetAssertion().GetText(), Expected: validationfile.Word(answers[r.GetAssertion().GetExpected()]),
 			Missing: o.GetMissing(), Error: o.GetError(), Passed: o.GetPassed(),
 		}
 		if values := r.GetAssertion().GetContext(); values != nil {
@@ -131,7 +131,7 @@ func printResults(a *cli.App, results []*consolev1.AssertionResult) error {
 		}
 		got := d.Error
 		if o.GetAnswer() != consolev1.Answer_ANSWER_UNSPECIFIED {
-			d.Answer = suite.Word(answers[o.GetAnswer()])
+			d.Answer = validationfile.Word(answers[o.GetAnswer()])
 			got = d.Answer
 			if len(d.Missing) > 0 {
 				got += ": " + strings.Join(d.Missing, ", ") + " missing"

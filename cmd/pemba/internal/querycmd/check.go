@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/relproto"
-	"github.com/pemba-authz/pemba/server/suite"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/validationfile"
+	"github.com/pemba-authz/pemba/internal/protocol/relproto"
 )
 
 // PermissionCommands repeats the questions under the names that users of zed
@@ -65,7 +65,7 @@ func ContextFlag(flag, text string) (*structpb.Struct, error) {
 	if text == "" {
 		return nil, nil
 	}
-	values, err := suite.ParseContext(text)
+	values, err := validationfile.ParseContext(text)
 	if err == nil {
 		var out *structpb.Struct
 		if out, err = cli.StructOf(values); err == nil {
@@ -194,7 +194,7 @@ func answer(ctx context.Context, c *cli.Client, q Question, at string, values *s
 // text is the result for people.
 func (r result) text(color cli.Palette) string {
 	paint := map[engine.State]func(string) string{engine.Yes: color.Good, engine.No: color.Bad, engine.Conditional: color.Maybe}
-	text := paint[r.answer.State](suite.Describe(r.answer))
+	text := paint[r.answer.State](validationfile.Describe(r.answer))
 	if r.steps == nil {
 		return text
 	}
@@ -252,7 +252,7 @@ func printAnswer(a *cli.App, q Question, r result) error {
 	}
 	data := answerJSON{
 		Resource: q.Resource.String(), Permission: q.Permission, Subject: q.Subject.String(),
-		Result: suite.Word(r.answer.State), Missing: r.answer.Missing, Revision: r.revision,
+		Result: validationfile.Word(r.answer.State), Missing: r.answer.Missing, Revision: r.revision,
 		Explanation: stepData(r.steps, r.authors), LeftOut: r.leftOut, WouldGrant: changeLines(r.nearest),
 	}
 	if !r.answer.Until.IsZero() {

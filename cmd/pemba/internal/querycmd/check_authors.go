@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/moment"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/timeparse"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -24,7 +24,7 @@ func authorsOf(steps []*pembav1.ExplainStep) authors {
 	out := authors{}
 	for _, s := range steps {
 		if w := s.GetWritten(); w != nil {
-			out[cli.RelationshipFrom(s.GetRelationship()).Key()] = &writtenJSON{w.GetRevision(), moment.Format(w.GetTime().AsTime()), w.GetActor()}
+			out[cli.RelationshipFrom(s.GetRelationship()).Key()] = &writtenJSON{w.GetRevision(), timeparse.Format(w.GetTime().AsTime()), w.GetActor()}
 		}
 	}
 	return out

@@ -8,11 +8,11 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/relproto"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/validationfile"
+	"github.com/pemba-authz/pemba/internal/protocol/relproto"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
-	"github.com/pemba-authz/pemba/server/suite"
 )
 
 // Explain asks a question and for the way to its answer.
@@ -314,7 +314,7 @@ func stepData(s *engine.Step, by authors) *stepJSON {
 		return nil
 	}
 	data := &stepJSON{
-		Kind: s.Kind.String(), Result: suite.Word(s.State), Relation: s.Relation,
+		Kind: s.Kind.String(), Result: validationfile.Word(s.State), Relation: s.Relation,
 		Stored: s.Stored, Written: by.of(s), Missing: s.Missing, Reason: s.Reason, Repeated: s.Repeated,
 	}
 	if s.Undecided {

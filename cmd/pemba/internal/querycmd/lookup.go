@@ -10,14 +10,13 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/idprefix"
-	"github.com/pemba-authz/pemba/internal/lookupcall"
-	"github.com/pemba-authz/pemba/internal/pagesize"
-	"github.com/pemba-authz/pemba/internal/relproto"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/validationfile"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
+	"github.com/pemba-authz/pemba/internal/protocol/objectid"
+	"github.com/pemba-authz/pemba/internal/protocol/relproto"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
-	"github.com/pemba-authz/pemba/server/suite"
 )
 
 func LookupResourcesCommand(a *cli.App) *cobra.Command {
@@ -42,7 +41,7 @@ func LookupResourcesCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			return lookup(c.Context(), a, &f, func(ctx context.Context, cl *cli.Client, at string, contextual []*v1.Relationship) (func() (lookupResult, error), error) {
-				stream, err := lookupcall.Resources(ctx, cl.Conn, &v1.LookupResourcesRequest{
+				stream, err := relproto.LookupResources(ctx, cl.Conn, &v1.LookupResourcesRequest{
 					Consistency: cli.ConsistencyAt(at), ResourceObjectType: args[0], Permission: args[1],
 					Subject: relproto.Subject(subject), Context: values, OptionalCursor: f.from(),
 				}, where, contextual)
@@ -172,7 +171,7 @@ type lookupJSON struct {
 }
 
 func (r lookupResult) data() lookupJSON {
-	data := lookupJSON{ID: r.id, Name: r.name, Result: suite.Word(r.state), Missing: r.missing}
+	data := lookupJSON{ID: r.id, Name: r.name, Result: validationfile.Word(r.state), Missing: r.missing}
 	for _, x := range r.excluded {
 		data.Excluded = append(data.Excluded, x.data())
 	}
@@ -211,19 +210,19 @@ func lookup(ctx context.Context, a *cli.App, f *lookupFlags, open func(ctx conte
 	case f.cursor != "" && f.at != "":
 		return cli.Usagef("--cursor and --at are mutually exclusive: a cursor continues at its own revision")
 	}
-	prefix := idprefix.Prefix(f.prefix)
+	prefix := objectid.Prefix(f.prefix)
 	if err := prefix.Check(); err != nil {
 		return cli.Usagef("--prefix: %w", err)
 	}
 	if prefix != "" {
-		ctx = metadata.AppendToOutgoingContext(ctx, idprefix.Header, f.prefix)
+		ctx = metadata.AppendToOutgoingContext(ctx, objectid.PrefixHeader, f.prefix)
 	}
 	contextual, err := f.relationships()
 	if err != nil {
 		return err
 	}
 	return a.WithClientAt(ctx, f.at, func(cl *cli.Client, at string) error {
-		ctx, cancel := context.WithCancel(pagesize.Expect(ctx, f.limit))
+		ctx, cancel := context.WithCancel(headers.ExpectPage(ctx, f.limit))
 		defer cancel() // ends a stream that the limit cuts off
 		next, err := open(ctx, cl, at, contextual)
 		if err != nil {
@@ -251,7 +250,7 @@ func lookup(ctx context.Context, a *cli.App, f *lookupFlags, open func(ctx conte
 				return err
 			}
 			last = r
-			if err := p.Add(cli.Item{Text: r.text(), Cells: []string{r.id, r.name, suite.Word(r.state), strings.Join(r.missing, " ")}, Value: r.data()}); err != nil {
+			if err := p.Add(cli.Item{Text: r.text(), Cells: []string{r.id, r.name, validationfile.Word(r.state), strings.Join(r.missing, " ")}, Value: r.data()}); err != nil {
 				return err
 			}
 		}

@@ -3,8 +3,8 @@ package querycmd
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/server/lsp"
+	"github.com/pemba-authz/pemba/internal/analysis/lsp"
+	"github.com/pemba-authz/pemba/internal/cli"
 )
 
 func LSPCommand(a *cli.App) *cobra.Command {

@@ -3,8 +3,8 @@ package querycmd
 import (
 	"strings"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/coverage"
+	"github.com/pemba-authz/pemba/internal/analysis/coverage"
+	"github.com/pemba-authz/pemba/internal/cli"
 )
 
 // printAnnotations marks the lines of failures, and of rules that no test protects.

@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/coverage"
-	"github.com/pemba-authz/pemba/internal/plural"
-	"github.com/pemba-authz/pemba/server/suite"
-	"github.com/pemba-authz/pemba/server/textfile"
+	"github.com/pemba-authz/pemba/internal/analysis/coverage"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/textfile"
+	"github.com/pemba-authz/pemba/internal/format/validationfile"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
 )
 
 // coverageFlags are --coverage and --min-coverage.
@@ -188,7 +188,7 @@ func (c *coverageResult) items() []coverageItem {
 }
 
 func (t *coverageTotal) String() string {
-	text := fmt.Sprintf("%v %% (%d of %s tested", t.Percent, t.Tested, plural.Count(t.Tested+t.Untested, "rule"))
+	text := fmt.Sprintf("%v %% (%d of %s tested", t.Percent, t.Tested, humanize.Count(t.Tested+t.Untested, "rule"))
 	if t.Exempt > 0 {
 		text += fmt.Sprintf("; %d more exempt", t.Exempt)
 	}
@@ -205,8 +205,8 @@ func (t *coverageTotal) String() string {
 	return text
 }
 
-func (it *coverageItem) place() suite.Place {
-	return suite.Place{File: it.File, Line: it.Line, Column: it.Column}
+func (it *coverageItem) place() validationfile.Place {
+	return validationfile.Place{File: it.File, Line: it.Line, Column: it.Column}
 }
 
 // name identifies a case in a JUnit report.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/coverage"
+	"github.com/pemba-authz/pemba/internal/analysis/coverage"
+	"github.com/pemba-authz/pemba/internal/cli"
 )
 
 // text is for people. CI jobs annotate the lines that begin with a verdict.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli"
 )
 
 var suiteExtensions = []string{".yaml", ".yml", ".csv", ".zed", ".txt"}

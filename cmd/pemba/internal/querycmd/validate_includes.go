@@ -3,20 +3,20 @@ package querycmd
 import (
 	"os"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/textfile"
+	"github.com/pemba-authz/pemba/internal/format/validationfile"
 	"github.com/pemba-authz/pemba/schema"
-	"github.com/pemba-authz/pemba/server/suite"
-	"github.com/pemba-authz/pemba/server/textfile"
 )
 
 // includeRecorder records the imported schemas and the relationship files of a suite.
 type includeRecorder struct {
-	suite.Files
+	validationfile.Files
 	paths         []string
 	relationships string // the last of paths that has relationships
 }
 
-func recordIncludes(s *suite.Suite) *includeRecorder {
+func recordIncludes(s *validationfile.Suite) *includeRecorder {
 	r := &includeRecorder{Files: s.Files}
 	s.Files = r
 	s.CompileSchema = func(file, text string) (*schema.Schema, error) {
@@ -28,7 +28,7 @@ func recordIncludes(s *suite.Suite) *includeRecorder {
 }
 
 // ReadRelationships implements suite.Files.
-func (r *includeRecorder) ReadRelationships(s *suite.Suite, path string, data []byte) {
+func (r *includeRecorder) ReadRelationships(s *validationfile.Suite, path string, data []byte) {
 	if path != s.File {
 		r.paths = append(r.paths, path)
 		r.relationships = path

@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/pemba-authz/pemba/internal/coverage"
+	"github.com/pemba-authz/pemba/internal/analysis/coverage"
 )
 
 // The part of the JUnit format that build servers read.

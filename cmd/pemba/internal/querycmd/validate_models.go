@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine/caveat"
-	"github.com/pemba-authz/pemba/internal/fgafile"
-	"github.com/pemba-authz/pemba/server/openfga"
-	"github.com/pemba-authz/pemba/server/openfga/model"
+	"github.com/pemba-authz/pemba/internal/format/fgafile"
+	"github.com/pemba-authz/pemba/internal/format/fgamodel"
+	"github.com/pemba-authz/pemba/internal/openfga"
 )
 
 // conditionCost is the limit under which the tests of store files run.
@@ -38,7 +38,7 @@ func reportOnModel(ctx context.Context, name string) (report, error) {
 	r := report{file: name}
 	source, err := fgafile.ReadModel(name)
 	if err == nil {
-		_, err = model.Compile(source, "", caveat.NewOpenFGA(conditionCost))
+		_, err = fgamodel.Compile(source, "", caveat.NewOpenFGA(conditionCost))
 	}
 	if err != nil {
 		r.outcomes = []outcome{fileError(name, err)}

@@ -12,11 +12,11 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/backup"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/textfile"
+	"github.com/pemba-authz/pemba/internal/format/validationfile"
 	"github.com/pemba-authz/pemba/schema/syntax"
-	"github.com/pemba-authz/pemba/server/backup"
-	"github.com/pemba-authz/pemba/server/suite"
-	"github.com/pemba-authz/pemba/server/textfile"
 )
 
 var (
@@ -82,7 +82,7 @@ func isRelationshipList(text string) bool {
 	var lines, relationships int
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
-		if suite.NoRelationship(line) {
+		if validationfile.NoRelationship(line) {
 			continue
 		}
 		lines++

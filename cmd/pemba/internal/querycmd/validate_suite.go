@@ -5,15 +5,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/validationfile"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/suite"
 )
 
 // runSuite answers every claim of a suite without errors, and explains those that
 // do not hold.
-func runSuite(ctx context.Context, s *suite.Suite, now time.Time) ([]outcome, error) {
+func runSuite(ctx context.Context, s *validationfile.Suite, now time.Time) ([]outcome, error) {
 	e := suiteEngine(s, now)
 	outcomes := make([]outcome, 0, len(s.Claims)+len(s.Sets))
 	for o, err := range s.Run(ctx, e) {
@@ -37,7 +37,7 @@ func runSuite(ctx context.Context, s *suite.Suite, now time.Time) ([]outcome, er
 	return outcomes, nil
 }
 
-func suiteEngine(s *suite.Suite, now time.Time) engine.Engine {
+func suiteEngine(s *validationfile.Suite, now time.Time) engine.Engine {
 	e := s.Engine(now)
 	e.Limits.CaveatCost = server.DefaultCaveatCost
 	return e
@@ -53,7 +53,7 @@ func marked(mark string, lines []string) []string {
 
 // outcome is what became of one claim.
 type outcome struct {
-	at      suite.Place
+	at      validationfile.Place
 	name    string
 	failure string // empty when it holds
 	detail  string // lines that explain the failure

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/server/suite"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/validationfile"
 )
 
 // printOrAnnotate writes a report in the format of -o, which may be one that marks lines in CI.
@@ -33,23 +33,23 @@ func printOrAnnotate(a *cli.App, r *accessReport, after *source, failOn []string
 
 // placeInNew returns the line to mark, which must be in the files under review. A removed
 // declaration is marked at the first one that its type still has, or else at the top of NEW.
-func (e *accessEdit) placeInNew(after *source) suite.Place {
+func (e *accessEdit) placeInNew(after *source) validationfile.Place {
 	if !e.InOld {
-		return suite.Place{File: e.File, Line: e.Line, Column: e.Column}
+		return validationfile.Place{File: e.File, Line: e.Line, Column: e.Column}
 	}
 	typeName, _, _ := strings.Cut(e.Name, "#")
-	var first suite.Place
+	var first validationfile.Place
 	for name, d := range after.declarations {
 		if strings.HasPrefix(name, typeName+"#") && (first.File == "" || isEarlier(d.at, first)) {
 			first = d.at
 		}
 	}
 	if first.File == "" {
-		return suite.Place{File: after.file}
+		return validationfile.Place{File: after.file}
 	}
 	return first
 }
 
-func isEarlier(x, y suite.Place) bool {
+func isEarlier(x, y validationfile.Place) bool {
 	return cmp.Or(cmp.Compare(x.File, y.File), cmp.Compare(x.Line, y.Line), cmp.Compare(x.Column, y.Column)) < 0
 }

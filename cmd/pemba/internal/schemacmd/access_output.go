@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
 )
 
 // The text format shortens what exceeds these limits.
@@ -184,7 +184,7 @@ func (r *accessReport) summary() string {
 		}
 	}
 	text := fmt.Sprintf("%s compared: %d widened, %d narrowed, %d undecided, %d unchanged.",
-		plural.Count(len(r.Permissions), "permission"), counts["gains"], counts["loses"], counts["undecided"], counts["unchanged"])
+		humanize.Count(len(r.Permissions), "permission"), counts["gains"], counts["loses"], counts["undecided"], counts["unchanged"])
 	if len(r.Added)+len(r.Removed) > 0 {
 		text += fmt.Sprintf(" %d new, %d removed.", len(r.Added), len(r.Removed))
 	}

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/plural"
-	"github.com/pemba-authz/pemba/internal/witness"
+	"github.com/pemba-authz/pemba/internal/analysis/witness"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/validationfile"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	"github.com/pemba-authz/pemba/schema"
-	"github.com/pemba-authz/pemba/server/suite"
 )
 
 // The directions of an accessEdit, in the order of the report.
@@ -209,7 +209,7 @@ func (b *reportBuilder) example(x *witness.Example) *accessExample {
 	check := b.after.plain(engine.Relationship{Resource: x.Resource, Relation: x.Permission, Subject: x.Subject})
 	out := &accessExample{
 		Resource: check.Resource.String(), Permission: check.Relation, Subject: check.Subject.String(),
-		Before: suite.Word(x.Before), After: suite.Word(x.After), Relationships: []exampleRelationship{},
+		Before: validationfile.Word(x.Before), After: validationfile.Word(x.After), Relationships: []exampleRelationship{},
 		subjectType: x.Subject.Type, isConditional: x.Before == engine.Conditional || x.After == engine.Conditional,
 	}
 	for _, r := range x.Relationships {
@@ -299,7 +299,7 @@ func (e *accessEdit) moveClearestFirst() {
 }
 
 func (e *accessEdit) message(reason string) string {
-	count := plural.Count(len(e.Permissions), "permission")
+	count := humanize.Count(len(e.Permissions), "permission")
 	switch {
 	case e.Direction == directionUndecided:
 		return fmt.Sprintf("%s may have changed: %s", count, reason)

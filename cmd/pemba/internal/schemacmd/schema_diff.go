@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/witness"
+	"github.com/pemba-authz/pemba/internal/analysis/witness"
+	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/schema"
 )
 

@@ -3,8 +3,8 @@ package schemacmd
 import (
 	"context"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/followed"
+	"github.com/pemba-authz/pemba/internal/backend/permsets"
+	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -16,7 +16,7 @@ func warnOfFollowed(ctx context.Context, a *cli.App, cl *cli.Client, compiled *s
 		return
 	}
 	for _, f := range r.GetFollowed() {
-		if _, _, err := cli.ResolveFollowed(compiled, f.GetPermission()); err != nil && !followed.IsEmpty(err) {
+		if _, _, err := cli.ResolveFollowed(compiled, f.GetPermission()); err != nil && !permsets.IsEmpty(err) {
 			a.Note("warning: the cluster follows %s, which this schema lacks: its copies will grant nothing", cli.FollowedName(f.GetPermission()))
 		}
 	}

@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/schemagen"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/schemacmd/schemagen"
+	"github.com/pemba-authz/pemba/internal/cli"
 )
 
 func schemaGenerateCommand(a *cli.App) *cobra.Command {

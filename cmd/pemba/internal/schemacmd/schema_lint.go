@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/fgafile"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/fgafile"
+	"github.com/pemba-authz/pemba/internal/format/validationfile"
 	"github.com/pemba-authz/pemba/schema/syntax"
-	"github.com/pemba-authz/pemba/server/suite"
 )
 
 // finding is one thing that lint found.
@@ -83,21 +83,21 @@ func lintText(name, text string) []finding {
 }
 
 func lintModel(file, text string) []finding {
-	var warnings []suite.Problem
+	var warnings []validationfile.Problem
 	m, err := readModel(file, text)
 	if err == nil {
 		warnings, err = m.warnings()
 	}
 	if fault, ok := errors.AsType[*fgafile.SyntaxError](err); ok {
-		return findingsOf("error", suite.Problem{At: placeIn(fault.File)(fault.Line, fault.Column), Msg: fault.Msg})
+		return findingsOf("error", validationfile.Problem{At: placeIn(fault.File)(fault.Line, fault.Column), Msg: fault.Msg})
 	}
 	if err != nil {
-		return findingsOf("error", suite.Problem{At: suite.Place{File: file}, Msg: strings.TrimPrefix(err.Error(), file+": ")})
+		return findingsOf("error", validationfile.Problem{At: validationfile.Place{File: file}, Msg: strings.TrimPrefix(err.Error(), file+": ")})
 	}
 	return findingsOf("warning", warnings...)
 }
 
-func findingsOf(severity string, problems ...suite.Problem) []finding {
+func findingsOf(severity string, problems ...validationfile.Problem) []finding {
 	var all []finding
 	for _, p := range problems {
 		all = append(all, finding{File: p.At.File, Line: p.At.Line, Column: p.At.Column, Severity: severity, Message: p.Msg})

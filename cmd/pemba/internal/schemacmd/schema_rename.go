@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/datacmd"
-	"github.com/pemba-authz/pemba/internal/plural"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/relationshipcmd"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
+	"github.com/pemba-authz/pemba/internal/store"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 // parseRenames parses the values of --rename.
@@ -21,7 +21,7 @@ func parseRenames(texts []string) ([]*pembav1.ProposedMove, error) {
 		if err != nil {
 			return nil, cli.Usagef("--rename: %v", err)
 		}
-		renames = append(renames, datacmd.ProposedMove(m))
+		renames = append(renames, relationshipcmd.ProposedMove(m))
 	}
 	return renames, nil
 }
@@ -29,7 +29,7 @@ func parseRenames(texts []string) ([]*pembav1.ProposedMove, error) {
 // renameLines returns what a review says about renames.
 func renameLines(review *consolev1.ReviewSchemaResponse) (lines []string) {
 	for _, r := range review.GetRenames() {
-		lines = append(lines, fmt.Sprintf("rename %s: %s to move", r.GetRename(), plural.Count(int(r.GetRelationships()), "relationship")))
+		lines = append(lines, fmt.Sprintf("rename %s: %s to move", r.GetRename(), humanize.Count(int(r.GetRelationships()), "relationship")))
 	}
 	for _, refusal := range review.GetRenameRefusals() {
 		lines = append(lines, "refused: "+refusal)

@@ -9,12 +9,12 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/archive"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/objects"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/opscmd"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/clustercmd"
+	"github.com/pemba-authz/pemba/internal/backup"
+	"github.com/pemba-authz/pemba/internal/backup/archive"
+	"github.com/pemba-authz/pemba/internal/backup/objstore"
+	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/backup"
 )
 
 const minBackupInterval = 100 * time.Millisecond
@@ -53,7 +53,7 @@ func (f *serveFlags) backups(log *slog.Logger) (server.Backups, *archive.Config,
 		}
 	}
 	if f.backup.key != "" {
-		b.Key, err = opscmd.ReadBackupKey(f.backup.key)
+		b.Key, err = clustercmd.ReadBackupKey(f.backup.key)
 		faults = append(faults, err)
 	} else if b.Packing.Encrypt {
 		faults = append(faults, errors.New("--backup-dir-encrypt needs --backup-key FILE, with a key from `pemba backup key`"))
@@ -71,8 +71,8 @@ func (f *serveFlags) backups(log *slog.Logger) (server.Backups, *archive.Config,
 		}
 	}
 	atLeast("backup-interval", c.Interval, minBackupInterval)
-	atLeast("backup-full-every", c.FullEvery, opscmd.MinBackupInterval)
-	atLeast("backup-retention", c.Retention, opscmd.MinBackupInterval)
+	atLeast("backup-full-every", c.FullEvery, clustercmd.MinBackupInterval)
+	atLeast("backup-retention", c.Retention, clustercmd.MinBackupInterval)
 	if f.portal.on && f.backup.key == "" {
 		faults = append(faults, errors.New("--backup-to with --portal needs --backup-key FILE, because accounts and signing keys leave the server only encrypted; `pemba backup key` creates one"))
 	}
@@ -81,10 +81,10 @@ func (f *serveFlags) backups(log *slog.Logger) (server.Backups, *archive.Config,
 
 // backupLocation does not require the location to be reachable: its outage must not keep a node
 // that has data from starting.
-func (f *serveFlags) backupLocation() (objects.Store, error) {
+func (f *serveFlags) backupLocation() (objstore.Store, error) {
 	to := f.backup.to
-	if objects.IsURL(to) {
-		return objects.Open(to)
+	if objstore.IsURL(to) {
+		return objstore.Open(to)
 	}
 	if info, err := os.Stat(to); err == nil && !info.IsDir() {
 		return nil, fmt.Errorf("%s is not a directory", to)
@@ -92,5 +92,5 @@ func (f *serveFlags) backupLocation() (objects.Store, error) {
 	if !f.inMemory && cli.IsInside(to, f.dataDir) {
 		return nil, fmt.Errorf("%s is inside the data directory, and would be lost with it; choose another disk", to)
 	}
-	return objects.Open(to)
+	return objstore.Open(to)
 }

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/archive"
+	"github.com/pemba-authz/pemba/internal/backup/archive"
 )
 
 // bootstrapGuard keeps lost disks from looking like a first start. It returns nil if the node

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/server/replica"
+	"github.com/pemba-authz/pemba/internal/replica"
 )
 
 func TestLargeBootstrapWritesBansFirst(t *testing.T) {

@@ -15,13 +15,13 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/hostname"
-	"github.com/pemba-authz/pemba/internal/moment"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/netaddr"
+	"github.com/pemba-authz/pemba/internal/lib/timeparse"
+	"github.com/pemba-authz/pemba/internal/portal"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/replica/peer"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/portal"
-	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/replica/peer"
 )
 
 // clusterFlags are the settings of a node among others, as they are given.
@@ -97,7 +97,7 @@ func (d *durationOrOff) Set(text string) error {
 		*d = -1
 		return nil
 	}
-	parsed, err := moment.ParseDuration(text)
+	parsed, err := timeparse.ParseDuration(text)
 	if err != nil || parsed < 0 {
 		return errors.New("must be a duration, such as 10s, or off")
 	}
@@ -225,7 +225,7 @@ func (f *clusterFlags) addressFaults() []error {
 // machine.
 func anyHost(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
-	return err == nil && hostname.Unspecified(host)
+	return err == nil && netaddr.Unspecified(host)
 }
 
 // settle tells the replica what the flags say.

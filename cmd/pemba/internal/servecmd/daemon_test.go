@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli"
 )
 
 // TestAbandon: a node that does not close ends its process and says where it hangs.

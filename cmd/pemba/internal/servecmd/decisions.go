@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/textfile"
+	decisionlog "github.com/pemba-authz/pemba/internal/request/decisionlog"
 	"github.com/pemba-authz/pemba/server"
-	decisionlog "github.com/pemba-authz/pemba/server/decisions"
-	"github.com/pemba-authz/pemba/server/textfile"
 )
 
 // decisionFlags are the settings of the decision log as they are given.

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/portalcmd"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/portal"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
-	"github.com/pemba-authz/pemba/server/portal"
 )
 
 // demoSize is how much is made.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/modeler"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/servecmd/modeler"
+	"github.com/pemba-authz/pemba/internal/cli"
 )
 
 // modelerFlags say whose portal the modeler is. Secrets come by the environment, where

@@ -1,6 +1,6 @@
 package servecmd
 
-import "github.com/pemba-authz/pemba/cmd/pemba/modeler/bpmn"
+import "github.com/pemba-authz/pemba/cmd/pemba/internal/servecmd/modeler/bpmn"
 
 // demoProcess is a process of the demo: work that leads to a question, and what follows
 // each answer. The last word of yes and of no is the outcome.

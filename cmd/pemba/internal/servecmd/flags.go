@@ -15,14 +15,14 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/archive"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/hostname"
+	"github.com/pemba-authz/pemba/internal/backup/archive"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/netaddr"
+	"github.com/pemba-authz/pemba/internal/portal"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/portal"
-	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 // serveFlags are the settings of a server as they are given. To add a flag, add a field
@@ -292,13 +292,13 @@ func (f *serveFlags) advertisesWildcard() bool {
 		return anyHost(f.httpAddr)
 	}
 	public, err := url.Parse(f.public)
-	return err == nil && public.Host != "" && hostname.Unspecified(public.Hostname())
+	return err == nil && public.Host != "" && netaddr.Unspecified(public.Hostname())
 }
 
 // loopback reports whether only this machine reaches an address.
 func loopback(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
-	return err == nil && hostname.Loopback(host)
+	return err == nil && netaddr.Loopback(host)
 }
 
 func (f *serveFlags) publicURL(secure bool, addr net.Addr) string {

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli"
 )
 
 // The commands, flags and variables of SpiceDB and OpenFGA are answered with Pemba's. Values

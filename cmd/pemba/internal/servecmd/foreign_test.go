@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli"
 )
 
 // TestForeignGuide checks that the manual has every row of each table, and that no row is

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/otlpaddr"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/netaddr"
 	"github.com/pemba-authz/pemba/server"
 )
 
@@ -39,7 +39,7 @@ func (f *serveFlags) tracing(ctx context.Context, instance string, log *slog.Log
 
 // warnOfPlainTextVariables names the variables that turn TLS off in other OpenTelemetry programs.
 func (f *serveFlags) warnOfPlainTextVariables(log *slog.Logger) {
-	address, err := otlpaddr.Parse(f.otlpEndpoint, f.otlpInsecure)
+	address, err := netaddr.ParseCollector(f.otlpEndpoint, f.otlpInsecure)
 	if err != nil || address.Insecure {
 		return
 	}
@@ -60,7 +60,7 @@ func (f *serveFlags) checkObservation() []error {
 	if f.traceRatio < 0 || f.traceRatio > 1 {
 		faults = append(faults, fmt.Errorf("--trace-ratio %v: must be between 0 and 1", f.traceRatio))
 	}
-	if _, err := otlpaddr.Parse(f.otlpEndpoint, f.otlpInsecure); err != nil {
+	if _, err := netaddr.ParseCollector(f.otlpEndpoint, f.otlpInsecure); err != nil {
 		faults = append(faults, fmt.Errorf("--otlp-endpoint: %w", err))
 	}
 	return append(faults, checkLevel(f.logLevel), checkLogFormat(f.logFormat))

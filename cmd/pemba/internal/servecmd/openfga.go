@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/openfga"
 )
 
 // openFGAFlags configure OpenFGA's API.

@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/pemba-authz/pemba/internal/format/textfile"
+	"github.com/pemba-authz/pemba/internal/format/validationfile"
 	"github.com/pemba-authz/pemba/schema/syntax"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/suite"
-	"github.com/pemba-authz/pemba/server/textfile"
 )
 
 // configFlag names the file of settings.
@@ -76,7 +76,7 @@ func settleFrom(name string, flags *pflag.FlagSet, given map[string]origin) []er
 		if errors.Is(err, io.EOF) {
 			return nil // an empty file says nothing
 		}
-		line, fault := suite.YAMLFault(data, err)
+		line, fault := validationfile.YAMLFault(data, err)
 		if strings.HasPrefix(fault, "unknown anchor") { // the message quotes the value, which may be a key
 			fault = "unknown anchor: quote a value that begins with *"
 		}

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/cli"
 )
 
 func TestFromHere(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgsource"
-	"github.com/pemba-authz/pemba/internal/textform"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/connector/pgsource"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
 )
 
 // dryRun prints what the first round would do, and returns cli.ErrNegative unless that is nothing.
@@ -40,7 +40,7 @@ func dryRun(ctx context.Context, a *cli.App, s *pgsource.Source, rules *pgsource
 
 // printAllFindings adds the field differences to the report's JSON, without holding it in memory.
 func printAllFindings(a *cli.App, report *pgsource.Report) error {
-	summary, err := textform.JSON(report)
+	summary, err := humanize.JSON(report)
 	if err != nil {
 		return err
 	}

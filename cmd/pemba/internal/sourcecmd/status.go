@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/pgsource"
-	"github.com/pemba-authz/pemba/internal/sourcestate"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/connector/pgsource"
+	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
 )
 
 // staleAfter is the lag at which the alert fires.

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
+	"github.com/pemba-authz/pemba/internal/connector/setrows"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/ossync"
-	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/connector/searchsync"
+	"github.com/pemba-authz/pemba/internal/connector/setrows"
 )
 
 func syncOpenSearchCommand(a *cli.App) *cobra.Command {
@@ -57,9 +57,9 @@ field, and is not found until the next check (--check-every) restores it.`
 // searchKeeper uses the same ossync.Indexes for all connections, so that the rows in memory
 // and the unfinished writes outlast a failure.
 type searchKeeper struct {
-	config  ossync.Config
+	config  searchsync.Config
 	syncer  *syncer
-	indexes *ossync.Indexes
+	indexes *searchsync.Indexes
 	loads   int // before this connection
 }
 
@@ -78,7 +78,7 @@ func (k *searchKeeper) open(ctx context.Context, _ func()) (setrows.Target, erro
 		if err := k.checkIndexTypes(); err != nil {
 			return nil, err
 		}
-		indexes, err := ossync.Open(ctx, &k.config)
+		indexes, err := searchsync.Open(ctx, &k.config)
 		if err != nil {
 			return nil, err
 		}
@@ -109,10 +109,10 @@ func (k *searchKeeper) checkIndexTypes() error {
 // revocations because of one index or a password that is being rotated.
 func (k *searchKeeper) lost(err error) bool {
 	if k.indexes == nil || k.indexes.Loads() == 0 || cli.Is[*cli.ServerError](err) {
-		return ossync.Lost(err)
+		return searchsync.Lost(err)
 	}
 	if k.indexes.Loads() > k.loads {
 		k.syncer.rebuild = ""
 	}
-	return !k.syncer.flags.once || ossync.Lost(err)
+	return !k.syncer.flags.once || searchsync.Lost(err)
 }

@@ -11,13 +11,12 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/followed"
+	"github.com/pemba-authz/pemba/internal/backend/permsets"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/connector/setrows"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
-	"github.com/pemba-authz/pemba/server/permsets"
 )
 
 // syncPlan is what a list of permissions means under the schema of one revision.
@@ -132,7 +131,7 @@ func (s *syncer) planAt(ctx context.Context, token string) (syncPlan, error) {
 		names = append(names, cli.FollowedName(f))
 		root.Subjects = append(root.Subjects, f.GetSubjectType())
 		r, t, err := cli.ResolveFollowed(compiled, f)
-		if followed.IsEmpty(err) {
+		if permsets.IsEmpty(err) {
 			p.empty = append(p.empty, cli.FollowedName(f))
 			continue
 		}

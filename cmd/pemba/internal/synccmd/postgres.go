@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/pgsync"
-	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/connector/pgsync"
+	"github.com/pemba-authz/pemba/internal/connector/setrows"
 )
 
 const syncPostgresHelp = `Creates tables of permission sets in a PostgreSQL database, and functions that query them.

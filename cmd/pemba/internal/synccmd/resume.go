@@ -7,9 +7,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/liveness"
-	"github.com/pemba-authz/pemba/internal/retry"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/retry"
+	"github.com/pemba-authz/pemba/internal/protocol/liveness"
 )
 
 // streamAttempts is the number of consecutive streams without a message after which a session ends.

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/client"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/clitest"
-	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/connector/setrows"
 	"github.com/pemba-authz/pemba/internal/testenv/clienttest"
+	"github.com/pemba-authz/pemba/internal/testenv/clitest"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 

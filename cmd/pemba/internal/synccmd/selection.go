@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
-	"github.com/pemba-authz/pemba/internal/followed"
+	"github.com/pemba-authz/pemba/internal/backend/permsets"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/connector/setrows"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -31,9 +31,9 @@ func (s *syncer) checkSelection(ctx context.Context) error {
 	}
 	for _, f := range s.wanted {
 		_, _, err := cli.ResolveFollowed(s.schema, f)
-		switch refusal := followed.Refusal(s.schema, err); {
+		switch refusal := permsets.FollowRefusal(s.schema, err); {
 		case refusal == nil, slices.Contains(stored, cli.FollowedName(f)):
-		case followed.IsEmpty(refusal):
+		case permsets.IsEmpty(refusal):
 			return cmp.Or(s.serverRefusal(ctx, f), cli.Refusedf("%w; correct or remove --follow %s", refusal, cli.FollowedName(f)))
 		default:
 			return cmp.Or(s.noSchema, refusal)

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/setrows"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/connector/setrows"
 )
 
 // planStoredRows replaces the plan by the one with which the rows at a token were written, and

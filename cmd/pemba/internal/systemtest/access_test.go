@@ -7,9 +7,9 @@ import (
 	materialize "github.com/authzed/authzed-go/proto/authzed/api/materialize/v0"
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/engine/enginetest"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/testenv/enginetest"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 

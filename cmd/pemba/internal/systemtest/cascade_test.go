@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/relproto"
+	"github.com/pemba-authz/pemba/internal/protocol/relproto"
 	"github.com/pemba-authz/pemba/internal/testenv/cascademodel"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )

@@ -7,9 +7,9 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/engine/enginetest"
-	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/store"
+	"github.com/pemba-authz/pemba/internal/testenv/enginetest"
 )
 
 // listing is a paginated read. Its result is that of the revision and the time of its first page.

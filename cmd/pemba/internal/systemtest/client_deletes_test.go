@@ -6,8 +6,8 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/cli"
 )
 
 func deleteRequest(f *v1.RelationshipFilter, limit uint32) *v1.DeleteRelationshipsRequest {

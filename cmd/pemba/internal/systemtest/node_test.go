@@ -12,16 +12,16 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/archive"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/objects"
+	"github.com/pemba-authz/pemba/internal/backup/archive"
+	"github.com/pemba-authz/pemba/internal/backup/objstore"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/thresholds"
+	"github.com/pemba-authz/pemba/internal/portal"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/replica/peer"
+	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv"
-	"github.com/pemba-authz/pemba/internal/thresholds"
 	"github.com/pemba-authz/pemba/server"
-	"github.com/pemba-authz/pemba/server/portal"
-	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/replica/peer"
-	"github.com/pemba-authz/pemba/server/store"
 )
 
 // settings are what a node is opened with.
@@ -79,7 +79,7 @@ func (w *world) open(s settings) *node {
 	n.closers = append(n.closers, n.replica.Close)
 
 	shipper := archive.Start(n.replica, archive.Config{
-		To: objects.Directory(w.location), Key: w.key, Logger: log, Now: w.now,
+		To: objstore.Directory(w.location), Key: w.key, Logger: log, Now: w.now,
 		Interval: 50 * time.Millisecond, FullEvery: oneOf[time.Duration](w.random, 2, 1000) * time.Hour, Retention: 10_000 * time.Hour,
 	})
 	n.stopBackup = sync.OnceFunc(shipper.Close)

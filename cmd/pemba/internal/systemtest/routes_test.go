@@ -14,12 +14,12 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/archive"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/objects"
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/server/replica"
-	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/internal/backup/archive"
+	"github.com/pemba-authz/pemba/internal/backup/objstore"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/store"
 )
 
 // The weight of a route is how often a history takes it.
@@ -213,7 +213,7 @@ func (w *world) fullBackup() []string {
 }
 
 func (w *world) restorable() (ranges []archive.Range) {
-	location := objects.Directory(w.location)
+	location := objstore.Directory(w.location)
 	histories, _ := archive.Histories(w.ctx, location) // there is none at first
 	for _, name := range histories {
 		ranges = append(ranges, must(archive.ReadCatalog(w.ctx, location, name)).Ranges()...)

@@ -14,12 +14,12 @@ import (
 	"filippo.io/age"
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/datacmd"
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/opscmd"
-	"github.com/pemba-authz/pemba/internal/thresholds"
-	"github.com/pemba-authz/pemba/server/backup"
-	"github.com/pemba-authz/pemba/server/store"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/clustercmd"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/relationshipcmd"
+	"github.com/pemba-authz/pemba/internal/backup"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/thresholds"
+	"github.com/pemba-authz/pemba/internal/store"
 )
 
 // world is one run of a history.
@@ -132,7 +132,7 @@ func (w *world) eventually(what string, holds func() bool) {
 func (w *world) command(args ...string) {
 	var output bytes.Buffer
 	a := &cli.App{Stdin: new(bytes.Buffer), Stdout: &output, Stderr: &output, Thresholds: thresholds.Draw(w.random)}
-	root := cli.Group("pemba", "", "", opscmd.BackupCommands(a), datacmd.RelationshipCommands(a))
+	root := cli.Group("pemba", "", "", clustercmd.BackupCommands(a), relationshipcmd.RelationshipCommands(a))
 	a.SetRoot(root)
 	root.SetArgs(args)
 	if err := root.ExecuteContext(w.ctx); err != nil {

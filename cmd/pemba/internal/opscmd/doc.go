@@ -1,3 +1,0 @@
-// Package opscmd holds the operator's commands: backup, cluster, debug, health, key and
-// node. Each file is named after its command.
-package opscmd

@@ -1,0 +1,143 @@
+package relationshipcmd
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/querycmd"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
+	"github.com/pemba-authz/pemba/internal/lib/timeparse"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+func accessListCommand(a *cli.App) *cobra.Command {
+	var at, caveatContext string
+	var store storeFlag
+	r := &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_NoAccess{NoAccess: &pembav1.NoAccess{}}}
+	c := &cobra.Command{
+		Use:   "list [--subject SUBJECT] [--resource RESOURCE]",
+		Short: "List what a subject may do, or who may do what on a resource",
+		Long: `Prints one row for each resource, permission and subject with access, whether it is direct
+or comes through groups and parents. Without --subject and --resource, it lists all access.
+
+Access is "allowed", "conditional" on caveat values that were not given, or "error" if the
+check has no result. TYPE:* stands for every subject of the type except those that the row
+names. -o csv is safe to open in a spreadsheet.
+
+OpenFGA stores are not included: --store lists every relation of one store instead.
+
+The exit code is 4 if the list is incomplete or has an error row.`,
+		Example: "  pemba access list --subject user:ana\n  pemba access list --resource document:plan --at 2h -o csv",
+		Args:    cli.ExactArgs(0, ""),
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			if r.ModelId != "" && store == "" {
+				return cli.Usagef("--model-id requires --store")
+			}
+			if r.Context, err = querycmd.ContextFlag("--caveat-context", caveatContext); err != nil {
+				return err
+			}
+			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+				token, err := cl.Token(c.Context(), "--at", at)
+				if err != nil {
+					return err
+				}
+				if r.StoreId, err = store.id(c.Context(), cl); err != nil {
+					return err
+				}
+				r.Consistency = cli.ConsistencyAt(token)
+				return listAccess(c.Context(), a, cl, r)
+			})
+		},
+	}
+	f := c.Flags()
+	f.StringVar(&r.Subject, "subject", "", "list only these subjects, as TYPE or TYPE:ID, with #RELATION for usersets")
+	f.StringVar(&r.Resource, "resource", "", "list only these resources, as TYPE or TYPE:ID")
+	f.StringArrayVar(&r.Permissions, "permission", nil, "list only this permission or relation, as TYPE#NAME (repeatable)")
+	f.BoolVar(&r.AllRelations, "all-relations", false, "also list the relations that permissions use, such as roles, memberships and bans")
+	c.MarkFlagsMutuallyExclusive("permission", "all-relations")
+	f.StringVar(&at, "at", "", "list past access: "+cli.RevisionForms)
+	f.StringVar(&caveatContext, "caveat-context", "", "values for caveats, as a JSON object")
+	store.declare(c)
+	f.StringVar(&r.ModelId, "model-id", "", "list access under this model of the store (default: the newest)")
+	return c
+}
+
+func listAccess(ctx context.Context, a *cli.App, cl *cli.Client, r *pembav1.CompareAccessRequest) error {
+	o := &accessRun{app: a, client: cl, request: r}
+	o.list = a.List("resource", "permission", "subject", "access", "missing_context", "exceptions", "reason")
+	unanswered := 0
+	o.item = func(_ *accessResult, d *pembav1.AccessDifference) cli.Item {
+		if d.Kind == pembav1.AccessDifference_KIND_UNSURE {
+			unanswered++
+		}
+		return accessItem(d)
+	}
+	err := o.compareAll(ctx)
+	if err != nil {
+		return err
+	}
+	if err := o.list.Close(); err != nil {
+		return err
+	}
+	summary := o.results[0].total
+	if summary.Coverage.GetScoped() {
+		a.Note("not listed: resources and subjects outside the types of this key")
+	}
+	rows := humanize.Count(o.list.Items, "row")
+	if !o.complete() {
+		return cli.Refusedf("the list is incomplete after %s: %s", rows, cmp.Or(o.limit(), "the server gave no reason"))
+	}
+	a.Note("%s at revision %d, as of %s", rows, summary.BeforeRevision, timeparse.Format(summary.Coverage.GetBeforeTime().AsTime()))
+	if o.list.Items == 0 && r.Subject != "" && !strings.Contains(r.Subject, "#") {
+		a.Note("for the access of a group's members, specify their relation, as in --subject group:staff#member")
+	}
+	if unanswered > 0 {
+		return cli.Refusedf(`the list is incomplete: access is unknown in %s, marked "error"`, humanize.Count(unanswered, "row"))
+	}
+	return nil
+}
+
+type accessJSON struct {
+	Resource       string   `json:"resource"`
+	Permission     string   `json:"permission"`
+	Subject        string   `json:"subject"`
+	Access         string   `json:"access"`
+	MissingContext []string `json:"missing_context,omitempty"`
+	Exceptions     []string `json:"exceptions,omitempty"`
+	Reason         string   `json:"reason,omitempty"`
+}
+
+// formulaStart matches where a spreadsheet would begin a formula. Only stores allow such names,
+// and ids with a semicolon.
+var formulaStart = regexp.MustCompile(`(^|;)("*[-=+@＝＋－＠])`)
+
+// accessItem returns a row, in whose cells an apostrophe precedes anything like a formula.
+func accessItem(d *pembav1.AccessDifference) cli.Item {
+	j := differenceData(d)
+	access := j.Before
+	if len(d.MissingContext) > 0 {
+		access += " on " + strings.Join(d.MissingContext, ", ")
+	}
+	except := ""
+	if len(j.Exceptions) > 0 {
+		except = "except " + strings.Join(j.Exceptions, ", ")
+	}
+	// A reason can quote stored context, and some spreadsheets also end a cell at these characters.
+	reason := strings.NewReplacer(";", " ", "\t", " ", "\r", " ", "\n", " ").Replace(j.Reason)
+	cells := []string{j.Resource, j.Permission, j.Subject, j.Before, strings.Join(d.MissingContext, " "), strings.Join(j.Exceptions, " "), reason}
+	for i, cell := range cells {
+		if cell != "" && (cell[0] < 'A' || cell[0] > 'z' || strings.Contains(cell, ";")) { // spares most cells the search
+			cells[i] = formulaStart.ReplaceAllString(cell, "${1}'${2}")
+		}
+	}
+	return cli.Item{
+		Text:  cli.Words(j.Resource, j.Permission, j.Subject, access, except, reason),
+		Cells: cells,
+		Value: accessJSON{j.Resource, j.Permission, j.Subject, j.Before, d.MissingContext, j.Exceptions, j.Reason},
+	}
+}

@@ -1,0 +1,166 @@
+package relationshipcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/pemba-authz/pemba/internal/store"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+func bulkDeleteCommand(a *cli.App) *cobra.Command {
+	var flags changeFlags
+	var count int64
+	var subject string
+	var mustMatch, mustNotMatch []string
+	c := &cobra.Command{
+		Use:   "bulk-delete " + filterArgs,
+		Short: "Delete all relationships that match",
+		Long: fmt.Sprintf(`Counts the relationships that match and have not expired, and deletes them once that is
+confirmed: by a "y" on a terminal, by --count with their number, by --confirm with the digest of a
+dry run, or by --yes. Only --yes also deletes matches that are written meanwhile. Up to %d are
+deleted atomically; larger deletes use several transactions, grants before exclusions.
+
+@SUBJECT_TYPE:ID selects the relationships of a subject, on resources of all types. To delete an
+object both as resource and as subject, use delete-object.`, store.MaxDelete),
+		Example: "  pemba relationship bulk-delete document:plan --count 3\n  pemba relationship bulk-delete @user:bo --dry-run",
+		Args:    cli.RangeArgs(1, 3, filterArgs),
+		RunE: func(c *cobra.Command, args []string) error {
+			f, err := filterOf(args, subject)
+			if err != nil {
+				return err
+			}
+			if err := checkPrefix(f.text); err != nil {
+				return err
+			}
+			conditions, err := preconditions(mustMatch, mustNotMatch)
+			if err != nil {
+				return err
+			}
+			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+				if err := checkPreconditions(c.Context(), cl, conditions); err != nil {
+					return err
+				}
+				conditions, err = spellPreconditions(c.Context(), cl, conditions)
+				if err != nil {
+					return err
+				}
+				run := &changeRun{app: a, client: cl, flags: &flags, name: "delete", done: "deleted", plansFirst: true}
+				if c.Flags().Changed("count") {
+					run.count = &count
+				}
+				return run.run(c.Context(), &filterDelete{changeRun: run, filter: f, conditions: conditions})
+			})
+		},
+		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg, cli.RelationArg, cli.SubjectArg),
+	}
+	cli.YesOrForceFlag(c, &flags.yes)
+	c.Flags().Int64Var(&count, "count", 0, "delete only if exactly this many match")
+	c.Flags().StringVar(&subject, "subject-filter", "", "select by subject, as SUBJECT_TYPE[:ID[#RELATION]], without naming a relation")
+	preconditionFlags(c, &mustMatch, &mustNotMatch)
+	flags.declare(c)
+	cli.SuspendFlag(c)
+	return c
+}
+
+// filterDelete is bulk-delete.
+type filterDelete struct {
+	*changeRun
+	filter     filter
+	conditions []*v1.Precondition
+
+	matches      int64 // of the latest plan
+	result       deletedJSON
+	transactions uint64
+}
+
+func (d *filterDelete) identity() (string, error) {
+	return requestIdentity("bulk-delete", d.filter.RelationshipFilter)
+}
+
+func (d *filterDelete) plan(ctx context.Context) (*proposal, error) {
+	f := d.filter
+	p, err := planWrite(ctx, d.client, &pembav1.ProposedWrite{Deletes: spellings(f.RelationshipFilter, false), Preconditions: d.conditions}, "")
+	if err == nil && p.count == 0 {
+		err = checkMatchable(ctx, d.client, "", "", f.RelationshipFilter, "@")
+	}
+	if err != nil {
+		return nil, err
+	}
+	d.matches = int64(p.count)
+	if p.count > 0 {
+		p.question = fmt.Sprintf("%s match %s", humanize.Count(p.count, "relationship"), f.text)
+		p.hint = fmt.Sprint("--count ", p.count)
+	}
+	if d.flags.enabled {
+		p.show = func() { d.app.Note("%s would be deleted", humanize.Count(p.count, "relationship")) }
+	}
+	return p, nil
+}
+
+func (d *filterDelete) write(ctx context.Context, digest string, w *written) error {
+	f := d.filter
+	bar := d.app.Progress(d.matches, "deleting")
+	defer bar.Finish()
+	request := &v1.DeleteRelationshipsRequest{RelationshipFilter: f.RelationshipFilter, OptionalPreconditions: d.conditions}
+	call, cancel := context.WithCancel(withEncodedIDs(ctx, f.RelationshipFilter, false))
+	defer cancel()
+	stream, err := d.client.StartBulk(call, &pembav1.WriteBulkOptions{Delete: request, ExpectedDigest: digest})
+	if err != nil {
+		return err
+	}
+	if err := confirmedEncodedIDs(call, stream.Header()); err != nil {
+		return err
+	}
+	done, err := stream.Run(nil, func(r *pembav1.WriteBulkResponse) {
+		bar.Set(int64(r.Written), max(d.matches, int64(r.Written)))
+		w.addBulk(r)
+	})
+	bar.Finish()
+	d.result = deletedJSON{Revision: fmt.Sprint(done.Revision), Deleted: int64(done.Written)}
+	d.transactions = done.Transactions
+	if err == nil {
+		return nil
+	}
+	d.app.NoteSuspension(ctx, d.client)
+	switch {
+	case cli.OutcomeUnknown(err):
+		return fmt.Errorf("stopped after at least %s; run the command again to continue: %w", humanize.Count(int(done.Written), "deletion"), err)
+	case done.Written > 0:
+		return fmt.Errorf("stopped after %s, the last at revision %d: %w", humanize.Count(int(done.Written), "deletion"), done.Revision, err)
+	}
+	return err
+}
+
+func (d *filterDelete) finish(ctx context.Context, w *written) error {
+	if err := printDeleted(d.app, d.result, w); err != nil || d.transactions == 0 {
+		return err
+	}
+	f := d.filter
+	return d.app.CheckChange(ctx, d.client, cli.Change{Large: d.transactions > 1, Writes: func(resourceType, relation string) bool {
+		return cmp.Or(f.ResourceType, resourceType) == resourceType && cmp.Or(f.OptionalRelation, relation) == relation
+	}})
+}
+
+// deletedJSON is what a bulk deletion answers with.
+type deletedJSON struct {
+	Revision string `json:"revision"` // the last
+	Deleted  int64  `json:"deleted"`
+	Warning  string `json:"warning,omitempty"` // that it gives access
+}
+
+func printDeleted(a *cli.App, d deletedJSON, w *written) error {
+	d.Warning = *w.gains
+	return a.One([]string{"revision", "deleted"}, cli.Item{
+		Text:  fmt.Sprintf("revision %s: %d deleted", d.Revision, d.Deleted),
+		Cells: []string{d.Revision, fmt.Sprint(d.Deleted)},
+		Value: d,
+	})
+}

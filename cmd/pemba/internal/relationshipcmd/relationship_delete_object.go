@@ -1,0 +1,152 @@
+package relationshipcmd
+
+import (
+	"context"
+	"fmt"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/spf13/cobra"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
+	"github.com/pemba-authz/pemba/internal/protocol/relproto"
+	"github.com/pemba-authz/pemba/internal/store"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+func deleteObjectCommand(a *cli.App) *cobra.Command {
+	var flags changeFlags
+	var links linkFlags
+	var within tenantFlag
+	var in storeFlag
+	guard := removalGuard{failOn: &flags.failOn}
+	c := &cobra.Command{
+		Use:   "delete-object TYPE:ID",
+		Short: "Delete an object as resource and as subject",
+		Long: fmt.Sprintf(`Deletes every relationship that has the object as its resource or as its subject, in one
+transaction. If there are more than %d, or if a constraint refuses, nothing is deleted.
+For a user of the Customer Portal, it deletes the relationships outside the portal's types.
+
+--cascade also deletes the objects that belong to it through a relation, recursively and at any
+size. An object that has a surviving parent is kept. A large cascade takes several transactions
+in a safe order; repeat the command to finish an interrupted one.
+
+--owns follows a relation in the other direction: its subjects belong to its resource, as a project's
+role bindings do. Such an object is kept if anything outside the tenant refers to it.
+
+--within removes the object from one tenant instead. It deletes the relationships that have it as their
+subject, on the tenant and on the objects that belong only to the tenant through --cascade and --owns.
+Its bans stay. With --fail-on remaining, it deletes nothing if the object would keep any access to them.
+
+With --store, it deletes the object's tuples in an OpenFGA store: as object, as user and in its
+usersets. Without --cascade, the server's --max-import-relationships limits that transaction.`, store.MaxDelete),
+		Example: "  pemba relationship delete-object user:bo --dry-run\n  pemba relationship delete-object group:staff --yes\n" +
+			"  pemba relationship delete-object tenant:acme --cascade folder#tenant --cascade document#folder\n" +
+			"  pemba relationship delete-object user:bo --within tenant:acme --cascade document#tenant\n" +
+			"  pemba relationship delete-object user:bo --within tenant:acme --cascade project#tenant --owns project#binding\n" +
+			"  pemba relationship delete-object folder:plans --store docs --cascade document#parent",
+		Args: cli.ExactArgs(1, "TYPE:ID"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if guard.remaining && within == "" {
+				return cli.Usagef("--fail-on remaining is for the removal of a member: add --within TYPE:ID; nothing was deleted")
+			}
+			if within != "" && in != "" {
+				return cli.Usagef("--within is for the main schema: in a store, run `pemba openfga tuple delete --store %s --user %s --object TYPE:ID` for each of the tenant's objects; nothing was deleted", in, args[0])
+			}
+			if len(links.owns) > 0 && in != "" {
+				return cli.Usagef("--owns is for the main schema: in a store, run delete-object for each owned object; nothing was deleted")
+			}
+			if within != "" {
+				return deleteMember(c.Context(), a, &flags, args[0], withinFlags{tenant: within, links: links}, guard.remaining)
+			}
+			if in != "" && c.Flags().Changed("cascade") {
+				return deleteStoreCascade(c.Context(), a, &flags, in, args[0], links.parents)
+			}
+			if in != "" {
+				return deleteStoreObject(c.Context(), a, &flags, in, args[0])
+			}
+			o, err := engine.ParseObject(args[0])
+			if err != nil {
+				return cli.Usagef("%w", err)
+			}
+			ctx := c.Context()
+			return a.WithClient(ctx, func(cl *cli.Client) error {
+				run := &changeRun{app: a, client: cl, flags: &flags, name: "delete", done: "deleted", plansFirst: !flags.yes}
+				if c.Flags().Changed("cascade") || c.Flags().Changed("owns") {
+					return run.run(ctx, newCascadeDelete(run, links.from(o)))
+				}
+				return run.run(ctx, &objectDelete{changeRun: run, object: o})
+			})
+		},
+		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg),
+	}
+	c.Flags().BoolVar(&flags.yes, "yes", false, "delete without confirmation")
+	c.Flags().StringSliceVar(&links.parents, "cascade", nil, "also delete the objects that belong to it through `TYPE#RELATION`; repeatable")
+	c.Flags().StringSliceVar(&links.owns, "owns", nil, "also delete the objects to which its objects point through `TYPE#RELATION`; repeatable")
+	c.Flags().Var(&within, "within", "only remove it from this tenant, `TYPE:ID`, and from what --cascade and --owns reach")
+	in.declare(c)
+	flags.declare(c)
+	guard.declare(c)
+	cli.SuspendFlag(c)
+	return c
+}
+
+// objectDelete is delete-object without --cascade.
+type objectDelete struct {
+	*changeRun
+	object engine.Object
+	result deletedJSON
+}
+
+func (d *objectDelete) proposed() *pembav1.ProposedWrite {
+	return &pembav1.ProposedWrite{Atomic: true, Deletes: objectFilters(d.object.Type, d.object.ID)}
+}
+
+// objectFilters select an object as resource and as subject.
+func objectFilters(typeName, id string) []*v1.RelationshipFilter {
+	return []*v1.RelationshipFilter{
+		{ResourceType: typeName, OptionalResourceId: id},
+		{OptionalSubjectFilter: &v1.SubjectFilter{SubjectType: typeName, OptionalSubjectId: id}},
+	}
+}
+
+func (d *objectDelete) identity() (string, error) {
+	return requestIdentity("delete-object", relproto.Object(d.object))
+}
+
+func (d *objectDelete) plan(ctx context.Context) (*proposal, error) {
+	p, err := planWrite(ctx, d.client, d.proposed(), "")
+	if err != nil {
+		return nil, err
+	}
+	p.question = fmt.Sprintf("%s will lose %s, as resource and as subject", d.object, humanize.Count(p.count, "relationship"))
+	return p, nil
+}
+
+func (d *objectDelete) write(ctx context.Context, digest string, w *written) error {
+	r, err := d.client.Transactions.DeleteObject(ctx, &pembav1.DeleteObjectRequest{Object: relproto.Object(d.object), ExpectedDigest: digest})
+	if err != nil {
+		return err
+	}
+	if r.KeptInPortal {
+		noteKeptInPortal(d.app, d.object)
+	}
+	d.result = deletedJSON{Revision: w.addToken(ctx, d.client, r.GetDeletedAt().GetToken()), Deleted: int64(r.Deleted)}
+	w.linked = true // it is one transaction, but --whole also covers its reruns
+	if r.Deleted == 0 {
+		w.revisions = nil
+	}
+	if w.before == nil {
+		w.before = func(ctx context.Context) *proposal { return planBefore(ctx, d.client, d.proposed(), w.first()) }
+	}
+	return nil
+}
+
+func (d *objectDelete) finish(_ context.Context, w *written) error {
+	return printDeleted(d.app, d.result, w)
+}
+
+func noteKeptInPortal(a *cli.App, o engine.Object) {
+	a.Note("%s keeps its roles in the Customer Portal; `pemba user deactivate` ends them", o)
+}

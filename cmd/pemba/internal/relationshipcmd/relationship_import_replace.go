@@ -1,0 +1,331 @@
+package relationshipcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
+	"github.com/pemba-authz/pemba/internal/protocol/objectid"
+	"github.com/pemba-authz/pemba/internal/store"
+	"github.com/pemba-authz/pemba/schema"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+// replaceFlags are --replace and the flags that require it.
+type replaceFlags struct {
+	filters                 []string
+	allowEmpty, failOnDrift bool
+}
+
+func (f *replaceFlags) declare(c *cobra.Command) {
+	c.Flags().StringArrayVar(&f.filters, "replace", nil, "make the relationships that match this filter, such as group#member, equal to the file (repeatable)")
+	c.Flags().BoolVar(&f.allowEmpty, "allow-empty", false, "with --replace, accept a file without relationships, which deletes all matches")
+	c.Flags().BoolVar(&f.failOnDrift, "fail-on-drift", false, "with --replace and --dry-run, exit with 3 if any relationship differs")
+	c.MarkFlagsMutuallyExclusive("replace", "create")
+	c.MarkFlagsMutuallyExclusive("replace", "resume")
+}
+
+func (f *replaceFlags) validate(c *cobra.Command, dryRun bool) error {
+	for _, name := range []string{"yes", "allow-empty", "fail-on-drift"} {
+		if c.Flags().Changed(name) && len(f.filters) == 0 {
+			return cli.Usagef("--%s requires --replace: nothing was written", name)
+		}
+	}
+	if f.failOnDrift && !dryRun {
+		return cli.Usagef("--fail-on-drift requires --dry-run: nothing was written")
+	}
+	return nil
+}
+
+const replacementName = "replacement"
+
+// replacement is import --replace.
+type replacement struct {
+	*changeRun
+	schema      *schema.Schema
+	input       *savedInput
+	options     *pembav1.ReplaceOptions
+	filters     []store.Filter // with both spellings of an id prefix
+	failOnDrift bool
+
+	listed       []*v1.RelationshipUpdate // by the latest call
+	unconfirmed  *pembav1.ReplaceResponse // the plan that the latest write did not carry out
+	result       replacedJSON
+	bar          *cli.Progress
+	barIsWriting bool
+}
+
+func replaceFrom(ctx context.Context, a *cli.App, name string, f ImportFlags, flags replaceFlags) (err error) {
+	run := &changeRun{app: a, flags: &f.change, name: replacementName, done: "written"}
+	r := &replacement{changeRun: run, failOnDrift: flags.failOnDrift, options: &pembav1.ReplaceOptions{
+		AllowEmpty: flags.allowEmpty, AllowDeletes: f.change.yes, BatchSize: uint32(min(f.batch, 1<<30)), ListLimit: maxDryImport + 1,
+		ListDeletes: true,
+	}}
+	for _, text := range flags.filters {
+		parsed, err := parseFilter(text)
+		if err := cmp.Or(err, checkPrefix(text)); err != nil {
+			return fmt.Errorf("--replace %w", err)
+		}
+		r.options.Filters = append(r.options.Filters, parsed.RelationshipFilter)
+		for _, spelling := range spellings(parsed.RelationshipFilter, false) {
+			r.filters = append(r.filters, matcherOf(spelling))
+		}
+	}
+	r.input, err = saveInput(ctx, a, name)
+	if err != nil {
+		return err
+	}
+	defer r.input.close()
+	return a.WithClient(ctx, func(cl *cli.Client) error {
+		r.client = cl
+		if err := r.readSchema(ctx); err != nil {
+			return err
+		}
+		return run.run(ctx, r)
+	})
+}
+
+// matcherOf lets the command name the line that no filter matches, which the server cannot.
+func matcherOf(f *v1.RelationshipFilter) store.Filter {
+	m := store.Filter{ResourceType: f.ResourceType, ResourceID: f.OptionalResourceId, ResourceIDPrefix: f.OptionalResourceIdPrefix, Relation: f.OptionalRelation}
+	if s := f.OptionalSubjectFilter; s != nil {
+		m.Subject = &store.SubjectFilter{Type: s.SubjectType, ID: s.OptionalSubjectId}
+		if s.OptionalRelation != nil {
+			m.Subject.Relation = &s.OptionalRelation.Relation
+		}
+	}
+	return m
+}
+
+func (r *replacement) readSchema(ctx context.Context) error {
+	for _, f := range r.options.Filters {
+		if err := checkMatchable(ctx, r.client, "", "", f, "@"); err != nil {
+			return fmt.Errorf("--replace: %w", err)
+		}
+	}
+	return whileOverloaded(ctx, func() (err error) {
+		r.schema, err = r.client.Schema(ctx)
+		return err
+	})
+}
+
+func (r *replacement) check(line engine.Relationship) error {
+	if err := refuseRoundedIDs(objectid.ID.Decode(line.Resource.ID), objectid.ID.Decode(line.Subject.ID)); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(r.filters, func(f store.Filter) bool { return f.Matches(&line) }) {
+		return fmt.Errorf("%s matches no filter of --replace: remove it, or add a filter for it", line.Key())
+	}
+	return engine.Validate(r.schema, line)
+}
+
+func (r *replacement) relationships(yield func(engine.Relationship, error) bool) {
+	empty := true
+	for line, err := range r.input.relationships(func() (*schema.Schema, error) { return r.schema, nil }, r.check) {
+		empty = false
+		if !yield(line, err) {
+			return
+		}
+	}
+	if empty && !r.options.AllowEmpty {
+		yield(engine.Relationship{}, cli.Refusedf("%s is empty, which would delete every match: pass --allow-empty if that is intended", cli.DisplayName(r.input.name)))
+	}
+}
+
+// call sends the whole input, as a dry run if w is nil. Its result is that of cli.Client.Replace.
+func (r *replacement) call(ctx context.Context, w *written) (last *pembav1.ReplaceResponse, err error) {
+	observe := func(m *pembav1.ReplaceResponse) {
+		r.observe(m)
+		if w != nil {
+			r.report(m, w)
+		}
+	}
+	ctx = metadata.AppendToOutgoingContext(ctx, objectid.EncodedHeader, "true")
+	err = whileOverloaded(ctx, func() (err error) {
+		r.listed = nil
+		last, err = r.client.Replace(ctx, cli.ReplaceCall{Options: r.options, DryRun: w == nil, Input: r.relationships, Response: observe})
+		r.bar.Finish()
+		r.bar = nil
+		r.barIsWriting = false
+		r.result.add(last)
+		return err
+	})
+	return last, err
+}
+
+func (r *replacement) observe(m *pembav1.ReplaceResponse) {
+	r.listed = append(r.listed, m.Updates...)
+	done := totalOf(m.Written)
+	total := max(totalOf(m.Difference), done)
+	switch {
+	case m.Token != nil:
+	case total == 0:
+		if r.bar == nil {
+			r.bar = r.app.Progress(-1, "comparing")
+		}
+		r.bar.Set(int64(m.Compared), -1)
+	case r.barIsWriting:
+		r.bar.Set(done, total)
+	default:
+		r.bar.Finish()
+		r.bar = r.app.Progress(total, "writing")
+		r.barIsWriting = true
+	}
+}
+
+func totalOf(c *pembav1.ReplaceCounts) int64 {
+	return int64(c.GetAdded() + c.GetChanged() + c.GetDeleted())
+}
+
+// report takes each response of a write. The first plan that is carried out describes the change.
+func (r *replacement) report(m *pembav1.ReplaceResponse, w *written) {
+	if m.Plan != nil && w.before == nil && !m.NeedsConfirmation {
+		w.planned(r.propose(m))
+	}
+	w.add(m.Revision)
+}
+
+func (r *replacement) identity() (string, error) {
+	name, err := requestIdentity(replacementName, &pembav1.ReplaceOptions{Filters: r.options.Filters})
+	if err != nil {
+		return "", err
+	}
+	return inputIdentity(name, r.input)
+}
+
+func (r *replacement) plan(ctx context.Context) (*proposal, error) {
+	last := r.unconfirmed
+	r.unconfirmed = nil
+	if last == nil {
+		r.options.ExpectedDigest = "" // a dry run would be refused for that of an outdated plan
+		var err error
+		last, err = r.call(ctx, nil)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return r.propose(last), nil
+}
+
+func (r *replacement) propose(m *pembav1.ReplaceResponse) *proposal {
+	listed := r.listed
+	p := &proposal{plan: m.Plan}
+	if n := p.plan.Deleted; n > 0 {
+		p.question = humanize.Count(n, "relationship") + " would be deleted"
+	}
+	p.access = func() (*pembav1.CompareAccessRequest, error) {
+		if len(listed) > maxDryImport {
+			return nil, errTooLargeToCompare
+		}
+		return r.compared(p.plan, listed), nil
+	}
+	p.deletes = func() (*pembav1.CompareAccessRequest, error) {
+		deletes := onlyDeletes(listed)
+		if uint64(len(deletes)) < p.plan.Deleted {
+			return nil, errTooLargeToCompare
+		}
+		return r.compared(p.plan, deletes), nil
+	}
+	p.judge = func(_ *pembav1.AccessSummary, err error) error {
+		if cli.TooLarge(err) {
+			err = fmt.Errorf("--dry-run sends the whole difference in one request: %w", err)
+		}
+		if r.failOnDrift && !isEmpty(p.plan) {
+			return &cli.CodedError{Code: cli.ExitNegative, Err: errors.Join(err, fmt.Errorf("the stored relationships differ from %s", cli.DisplayName(r.input.name)))}
+		}
+		return err
+	}
+	return p
+}
+
+var errTooLargeToCompare = cli.Refusedf("--dry-run and --fail-on compare access for at most %d updates: narrow the filters, or replace in a restored copy and run pemba access diff there", maxDryImport)
+
+func onlyDeletes(updates []*v1.RelationshipUpdate) []*v1.RelationshipUpdate {
+	return slices.DeleteFunc(slices.Clone(updates), func(u *v1.RelationshipUpdate) bool { return u.Operation != v1.RelationshipUpdate_OPERATION_DELETE })
+}
+
+func (r *replacement) compared(p *pembav1.ChangePlan, updates []*v1.RelationshipUpdate) *pembav1.CompareAccessRequest {
+	write := &pembav1.ProposedWrite{Import: &pembav1.ProposedImport{BatchSize: r.options.BatchSize}}
+	for _, u := range updates {
+		if u.Operation == v1.RelationshipUpdate_OPERATION_CREATE { // an expired version may be stored
+			u = &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: u.Relationship}
+		}
+		write.Updates = append(write.Updates, u)
+	}
+	return comparedWrite(p, write)
+}
+
+// write needs no plan first: without a digest or --yes, the server writes only a difference without deletes.
+func (r *replacement) write(ctx context.Context, digest string, w *written) error {
+	r.options.ExpectedDigest = digest
+	last, err := r.call(ctx, w)
+	if err != nil {
+		r.app.NoteSuspension(ctx, r.client)
+		if r.result.Transactions > 0 || (last != nil && (cli.OutcomeUnknown(err) || errors.Is(err, io.ErrUnexpectedEOF))) {
+			return fmt.Errorf("stopped after at least %s: %w (to continue, repeat the command)", humanize.Count(r.result.Transactions, "transaction"), err)
+		}
+		return fmt.Errorf("nothing was written: %w", err)
+	}
+	if last.NeedsConfirmation {
+		if r.result.Transactions > 0 { // a concurrent write has added the deletes halfway
+			r.app.NoteSuspension(ctx, r.client)
+		}
+		r.unconfirmed = last
+		return errUnconfirmed
+	}
+	r.result.Token = last.Token.GetToken()
+	r.result.Unchanged = last.Unchanged
+	return nil
+}
+
+func (r *replacement) finish(ctx context.Context, w *written) error {
+	r.result.Revision = r.client.Number(ctx, r.result.Token)
+	r.result.Warning = *w.gains
+	if err := r.result.print(r.app); err != nil {
+		return err
+	}
+	return r.app.CheckChange(ctx, r.client, cli.Change{Large: r.result.Transactions > 1, Writes: func(resourceType, relation string) bool {
+		return slices.ContainsFunc(r.filters, func(f store.Filter) bool {
+			return cmp.Or(f.ResourceType, resourceType) == resourceType && cmp.Or(f.Relation, relation) == relation
+		})
+	}})
+}
+
+// replacedJSON is the result of a replacement.
+type replacedJSON struct {
+	Revision     string `json:"revision"`
+	Token        string `json:"token"`
+	Transactions int    `json:"transactions"`
+	Added        uint64 `json:"added"`
+	Changed      uint64 `json:"changed"`
+	Deleted      uint64 `json:"deleted"`
+	Unchanged    uint64 `json:"unchanged"`
+	Warning      string `json:"warning,omitempty"` // that its deletes give access
+
+	RemainingUsersets []string `json:"remaining_usersets,omitempty"` // in a store
+}
+
+func (d *replacedJSON) add(last *pembav1.ReplaceResponse) {
+	d.Transactions += int(last.GetTransactions())
+	d.Added += last.GetWritten().GetAdded()
+	d.Changed += last.GetWritten().GetChanged()
+	d.Deleted += last.GetWritten().GetDeleted()
+}
+
+func (d *replacedJSON) print(a *cli.App) error {
+	return a.One([]string{"revision", "token", "transactions", "added", "changed", "deleted", "unchanged"}, cli.Item{
+		Text:  fmt.Sprintf("revision %s: %d added, %d changed, %d deleted, %d unchanged", d.Revision, d.Added, d.Changed, d.Deleted, d.Unchanged),
+		Cells: []string{d.Revision, d.Token, fmt.Sprint(d.Transactions), fmt.Sprint(d.Added), fmt.Sprint(d.Changed), fmt.Sprint(d.Deleted), fmt.Sprint(d.Unchanged)},
+		Value: d,
+	})
+}

@@ -1,0 +1,136 @@
+package relationshipcmd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"iter"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/cli"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+// withinFlags select a tenant and the objects that belong to it.
+type withinFlags struct {
+	tenant  tenantFlag
+	links   linkFlags
+	ownOnly bool
+}
+
+// tenantFlag is --within. It refuses a second value, because --cascade beside it is repeatable.
+type tenantFlag string
+
+func (t *tenantFlag) String() string { return string(*t) }
+
+func (*tenantFlag) Type() string { return "string" }
+
+func (t *tenantFlag) Set(value string) error {
+	if *t != "" {
+		return errors.New("it takes one tenant; run the command once for each")
+	}
+	*t = tenantFlag(value)
+	return nil
+}
+
+// declare adds the flags of a read.
+func (f *withinFlags) declare(c *cobra.Command) {
+	c.Flags().Var(&f.tenant, "within", "only what deleting this tenant, `TYPE:ID`, with --cascade and --owns would remove")
+	c.Flags().StringSliceVar(&f.links.parents, "cascade", nil, "with --within, the objects that belong to it through `TYPE#RELATION`; repeatable")
+	c.Flags().StringSliceVar(&f.links.owns, "owns", nil, "with --within, the objects to which its objects point through `TYPE#RELATION`; repeatable")
+	c.Flags().BoolVar(&f.ownOnly, "own-only", false, "with --within, leave out the relationships of other objects that refer to the tenant's")
+	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedName() == "store" {
+			return cli.Usagef("%s is for the main schema: export a whole store with `pemba export openfga`, or read its tuples with OpenFGA's Read", cli.Verb(c))
+		}
+		return c.Parent().FlagErrorFunc()(c, err)
+	})
+}
+
+// cascade returns nil without --within.
+func (f *withinFlags) cascade() (*pembav1.Cascade, error) {
+	switch {
+	case f.tenant == "" && (!f.links.isEmpty() || f.ownOnly):
+		return nil, cli.Usagef("--cascade, --owns and --own-only need the tenant: add --within TYPE:ID")
+	case f.tenant == "":
+		return nil, nil
+	case f.links.isEmpty():
+		return nil, cli.Usagef("--within needs the relations through which objects belong to the tenant: add each as --cascade TYPE#RELATION, or as --owns TYPE#RELATION if it points away from the tenant")
+	}
+	root, err := engine.ParseObject(f.tenant.String())
+	if err != nil {
+		return nil, cli.Usagef("--within: %w", err)
+	}
+	return f.links.from(root), nil
+}
+
+// tenantRead is one call of ReadCascade.
+type tenantRead struct {
+	request *pembav1.ReadCascadeRequest
+	summary *pembav1.CascadeSummary // once all is read
+}
+
+// read returns nil without --within.
+func (f *withinFlags) read() (*tenantRead, error) {
+	cascade, err := f.cascade()
+	if cascade == nil {
+		return nil, err
+	}
+	return &tenantRead{request: &pembav1.ReadCascadeRequest{Cascade: cascade, OwnOnly: f.ownOnly}}, nil
+}
+
+func (t *tenantRead) relationships(ctx context.Context, cl *cli.Client, at string) iter.Seq2[engine.Relationship, error] {
+	return func(yield func(engine.Relationship, error) bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		t.request.Consistency = cli.ConsistencyAt(at)
+		stream, err := cl.Transactions.ReadCascade(ctx, t.request)
+		for err == nil && t.summary == nil {
+			var page *pembav1.ReadCascadeResponse
+			page, err = stream.Recv()
+			for _, r := range page.GetRelationships() {
+				if !yield(cli.RelationshipFrom(r), nil) {
+					return
+				}
+			}
+			t.summary = page.GetSummary()
+		}
+		switch {
+		case errors.Is(err, io.EOF):
+			yield(engine.Relationship{}, io.ErrUnexpectedEOF)
+		case err != nil:
+			yield(engine.Relationship{}, err)
+		}
+	}
+}
+
+// noteEmpty warns of a tenant that is probably misspelled.
+func (t *tenantRead) noteEmpty(a *cli.App) {
+	if t.summary != nil && len(t.summary.Objects) == 0 {
+		a.Note("warning: %s has no relationships", cli.ObjectOf(t.request.Cascade.Object))
+	}
+}
+
+// noteDifferences says where a store with only these relationships would answer differently.
+func (t *tenantRead) noteDifferences(a *cli.App) {
+	t.noteEmpty(a)
+	if len(t.summary.Kept) > 0 {
+		a.Note("not exported, because they also belong to another parent: %s, such as", objectCounts(t.summary.Kept))
+	}
+	for _, r := range t.summary.KeptBy {
+		a.Note("  %s, whose %s is %s", cli.ObjectOf(r.GetResource()), r.Relation, cli.ObjectOf(r.GetSubject().GetObject()))
+	}
+	noteGroups(a, "these refer to groups or parents outside the tenant, whose grants and bans are not exported:", t.summary.Outbound)
+	noteOwnership(a, t.summary.Ownership)
+	if t.request.OwnOnly {
+		noteGroups(a, "not exported, because their resources are outside the tenant:", t.summary.Inbound)
+	} else {
+		noteGroups(a, "these are exported without the other relationships of their resources, which a constraint may require; --own-only leaves them out:", t.summary.Inbound)
+	}
+	for _, g := range t.summary.Inbound {
+		adviseCascade(a, t.request.Cascade, g.Relation, g.Examples)
+	}
+}

@@ -1,0 +1,71 @@
+// Package inprocess serves a replica to its own process, with the gRPC services of a server that
+// has the default configuration. Applications use it through package embedded.
+package inprocess
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc"
+
+	"github.com/pemba-authz/pemba/internal/lib/pipe"
+	"github.com/pemba-authz/pemba/internal/replica"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+// Conn is a grpc.ClientConnInterface. It runs checks in the caller's goroutine, and sends other
+// calls through an in-memory pipe. Both pass the interceptors of a server.
+type Conn struct {
+	api    *services
+	direct *grpc.UnaryClientInterceptor // a pointer, so that Conn remains comparable
+	pipe   *pipe.Pipe
+
+	running sync.RWMutex // held for reading during a check, which the gRPC server does not wait for
+	closed  bool
+}
+
+// Connect serves r until Close, which leaves r open. Calls need no key, because the caller can
+// read and write the data directory anyway.
+func Connect(r *replica.Replica, log *slog.Logger) (*Conn, error) {
+	api := newServices(r, log)
+	g := grpc.NewServer(append(api.Options(), grpc.WaitForHandlers(true))...)
+	direct := api.register(g)
+	p, err := pipe.Serve(g, "embedded")
+	if err != nil {
+		api.Close()
+		return nil, err
+	}
+	return &Conn{api: api, direct: &direct, pipe: p}, nil
+}
+
+// Invoke implements grpc.ClientConnInterface. The request of a check must be valid UTF-8.
+func (c *Conn) Invoke(ctx context.Context, method string, request, reply any, options ...grpc.CallOption) error {
+	if method == v1.PermissionsService_CheckPermission_FullMethodName || method == pembav1.ContextualService_CheckPermission_FullMethodName {
+		c.running.RLock()
+		defer c.running.RUnlock()
+		if !c.closed {
+			return (*c.direct)(ctx, method, request, reply, c.pipe.Conn, nil, options...)
+		}
+	}
+	return c.pipe.Conn.Invoke(ctx, method, request, reply, options...)
+}
+
+// NewStream implements grpc.ClientConnInterface.
+func (c *Conn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	return c.pipe.Conn.NewStream(ctx, desc, method, options...)
+}
+
+// Pipe returns a connection that sends checks through the pipe too.
+func (c *Conn) Pipe() grpc.ClientConnInterface { return c.pipe.Conn }
+
+// Close waits for checks, and cancels other calls.
+func (c *Conn) Close() error {
+	err := c.pipe.Close()
+	c.running.Lock()
+	c.closed = true
+	c.running.Unlock()
+	c.api.Close()
+	return err
+}

@@ -1,0 +1,267 @@
+package backend
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/codes"
+
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/importstate"
+	"github.com/pemba-authz/pemba/internal/protocol/reason"
+	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/request/upstream"
+	"github.com/pemba-authz/pemba/internal/store"
+	"github.com/pemba-authz/pemba/schema"
+)
+
+// Copies are the SpiceDB import and the sources at a revision. Its maps are by store, with "" for
+// the main schema.
+type Copies struct {
+	All map[string][]*upstream.Copy
+
+	limited  map[string][]*upstream.Copy
+	imported importstate.State
+	keys     []string // of the documents that describe them
+	revision store.Revision
+}
+
+func (s *Backend) headCopies() (*Copies, error) {
+	known := s.copies.Load()
+	head := s.Replica.Head()
+	if known != nil && known.revision == head {
+		return known, nil
+	} else if head == 0 {
+		return &Copies{}, nil
+	}
+	snap, err := s.Replica.AnyClock().SnapshotAt(head)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	if known, err = s.CopiesAt(snap); err == nil {
+		s.copies.Store(known)
+	}
+	return known, err
+}
+
+// CopiesAt reads the documents only if they may have changed.
+func (s *Backend) CopiesAt(snap *replica.Snapshot) (*Copies, error) {
+	known := s.copies.Load()
+	changed := func(key string) bool { return !snap.DocumentUnchanged(key, known.revision) }
+	if known == nil || known.revision > snap.Revision() || slices.ContainsFunc(known.keys, changed) {
+		return readCopies(snap)
+	}
+	next := *known
+	next.revision = snap.Revision()
+	return &next, nil
+}
+
+func readCopies(snap *replica.Snapshot) (*Copies, error) {
+	c := &Copies{
+		All: map[string][]*upstream.Copy{}, limited: map[string][]*upstream.Copy{},
+		revision: snap.Revision(), keys: []string{importstate.Key, store.ClaimsKey},
+	}
+	doc, _, err := snap.Document(importstate.Key)
+	if err != nil {
+		return nil, err
+	}
+	c.imported, _ = importstate.Parse(doc.Value) // no import wrote it, so it sets no limit
+	if at := c.imported; !at.CurrentAsOf.IsZero() && (at.Following || at.MaxStaleness > 0) {
+		c.add("", &upstream.Copy{
+			Name: "the copy of SpiceDB", AsOf: at.CurrentAsOf, Heartbeat: at.CurrentAsOf,
+			Remedy: "run `pemba import spicedb --follow`, or after the switch `pemba import spicedb --finish`",
+		}, time.Duration(at.MaxStaleness*float64(time.Second)))
+	}
+	if doc, _, err = snap.Document(store.ClaimsKey); err != nil {
+		return nil, err
+	}
+	listed := listedSources(doc.Value)
+	for _, name := range listed.Names {
+		c.keys = append(c.keys, sourcestate.Key(name))
+		state, err := readSource(snap, name)
+		if err != nil {
+			return nil, err
+		} else if state == nil {
+			continue
+		}
+		owned := map[string]bool{}
+		for _, g := range state.Owns {
+			stored := storedKind(listed.Prefixes[name], g)
+			owned[g.Type+"#"+stored.Relation] = true
+		}
+		copied := &upstream.Copy{Name: fmt.Sprintf("source %q", name), Remedy: "see `pemba source status`", AsOf: state.AsOf(), Relations: owned}
+		c.add(state.Store, copied, state.MaxStaleness)
+	}
+	return c, nil
+}
+
+func (c *Copies) add(storeID string, one *upstream.Copy, limit time.Duration) {
+	c.All[storeID] = append(c.All[storeID], one)
+	if limit > 0 {
+		one.StaleAt = one.AsOf.Add(limit)
+		c.limited[storeID] = append(c.limited[storeID], one)
+	}
+}
+
+// UnlimitedCopies names the sources and following imports that have no staleness limit, at this
+// node's newest revision.
+func (s *Backend) UnlimitedCopies(ctx context.Context) ([]string, error) {
+	copies, err := s.headCopies()
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, ofStore := range copies.All {
+		for _, c := range ofStore {
+			if !c.Limited() {
+				names = append(names, c.Name)
+			}
+		}
+	}
+	slices.Sort(names)
+	stores, err := s.Stores.UnlimitedImports(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range stores {
+		names = append(names, "the copy of OpenFGA's store "+id)
+	}
+	return names, nil
+}
+
+// copyGate decides which permissions may be evaluated at a time. The zero value allows all.
+type copyGate struct {
+	replica *replica.Replica
+	limited []*upstream.Copy
+	now     time.Time
+	code    codes.Code
+}
+
+// copyGate returns the gate of a store, or of the main schema if storeID is "".
+func (s *Backend) copyGate(storeID string) (copyGate, error) {
+	copies, err := s.headCopies()
+	if err != nil || len(copies.limited[storeID]) == 0 {
+		return copyGate{}, err
+	}
+	return copyGate{s.Replica, copies.limited[storeID], s.Clock(), codes.FailedPrecondition}, nil
+}
+
+// callGate returns the gate for a call that decides access or serves permission sets.
+func (s *Backend) callGate(ctx context.Context, storeID string, sets bool) (copyGate, error) {
+	gate, err := s.copyGate(storeID)
+	if sets || storeID != "" { // OpenFGA's clients take FAILED_PRECONDITION for their own mistake
+		gate.code = codes.Unavailable
+	}
+	if !gate.open() && apiconv.Header(ctx, importstate.VerifyHeader) != "" {
+		gate.limited = slices.DeleteFunc(slices.Clone(gate.limited), func(c *upstream.Copy) bool { return sets || c.Relations == nil })
+	}
+	return gate, err
+}
+
+// open reports cheaply that the gate refuses nothing.
+func (g copyGate) open() bool {
+	return !slices.ContainsFunc(g.limited, func(c *upstream.Copy) bool { return c.Stale(g.now) || g.replica.ClockFault() != nil })
+}
+
+// refuse fails if r depends on a stale copy; see upstream.Copy.Feeds for nil.
+func (g copyGate) refuse(current *schema.Schema, r *schema.Relation) error {
+	if g.open() {
+		return nil
+	}
+	for _, c := range g.limited {
+		if !c.Feeds(current, r) {
+			continue
+		}
+		if err := c.Check(g.replica, g.now, func() error {
+			return reason.StaleCopy.Errorf(g.code, "%s is stale: it may lack changes since %s, and --max-staleness is %gs; %s",
+				c.Name, c.AsOf.UTC().Format(time.RFC3339), c.StaleAt.Sub(c.AsOf).Seconds(), c.Remedy)
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckCurrent fails if storeID is "" and the whole main schema is a stale copy. Otherwise the views
+// that the call opens afterwards refuse the permissions that depend on a stale source.
+func (s *Backend) CheckCurrent(ctx context.Context, storeID string, consistency *v1.Consistency, sets bool) error {
+	gate, err := s.callGate(ctx, storeID, sets)
+	if err != nil || !gate.open() {
+		snap, err := s.Snapshot(ctx, consistency) // this node may only be behind
+		if err != nil {
+			return err
+		}
+		snap.Close()
+		if gate, err = s.callGate(ctx, storeID, sets); err != nil {
+			return err
+		}
+	}
+	if c := CallOf(ctx); c != nil {
+		c.copies = gate
+	}
+	return gate.refuse(nil, nil)
+}
+
+// CheckSetsCurrent fails if one of the permissions depends on a stale copy.
+func (s *Backend) CheckSetsCurrent(ctx context.Context, storeID string, current *schema.Schema, permissions []*schema.Relation) error {
+	gate, err := s.callGate(ctx, storeID, true)
+	if err != nil || gate.open() {
+		return err
+	}
+	for _, r := range permissions {
+		if err := gate.refuse(current, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// StaleGuard returns the result of CheckCurrent as an Engine.Refuse for a schema, or nil if it refuses nothing.
+func StaleGuard(ctx context.Context, current *schema.Schema) func(*schema.Relation) error {
+	c := CallOf(ctx)
+	if c == nil || c.copies.open() {
+		return nil
+	}
+	gate := c.copies
+	return func(r *schema.Relation) error { return gate.refuse(current, current.Relation(r.Type.Name, r.Name)) }
+}
+
+// restrictCopies applies the result of CheckCurrent to a view.
+func restrictCopies(ctx context.Context, a *ReadView) {
+	if refuse := StaleGuard(ctx, a.Engine.Schema); refuse != nil {
+		a.alsoRefuse(refuse)
+	}
+}
+
+// checkGuardsOnCopy refuses guards where a check would fail. A guard that must not hold would
+// otherwise pass because of what the copy lacks.
+func (a *admission) checkGuardsOnCopy(context.Context) error {
+	if len(a.tx.Guards) == 0 {
+		return nil
+	} else if err := a.SuspensionOf(a.stored).refuseAll(); err != nil {
+		return err
+	}
+	gate, err := a.copyGate("")
+	if err != nil || gate.open() {
+		return err
+	}
+	schemas := []*schema.Schema{a.stored}
+	if a.tx.Schema != nil {
+		if next, err := compileSchema(*a.tx.Schema); err == nil { // the store reports errors
+			schemas = append(schemas, next)
+		}
+	}
+	for _, s := range schemas {
+		for _, g := range a.tx.Guards {
+			if err := gate.refuse(s, s.Relation(g.Resource.Type, g.Permission)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,69 @@
+package backend
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// exemptions lists each use of a name that skips admission rules outside this package, by its file
+// below server/. A handler that needs a new entry probably needs a new admission rule instead.
+var exemptions = map[string][]string{
+	"server.go": {"WithWriter", "ByPortal"},
+	"internal/largechange/cascade_journal.go":  {"WithWriter", "ByCascade"},
+	"internal/largechange/moves.go":            {"WriteSuspension", "WithWriter", "ByMove"},
+	"internal/pembaapi/backup.go":              {"WithWriter", "ByRestore"},
+	"internal/pembaapi/transactions_import.go": {"WithWriter", "ByImport"},
+	"internal/rpc/openfga.go":                  {"WithWriter", "ByStore"},
+}
+
+// exemptionsIn returns the uses in a file, in order. A writer has no effect without WithWriter,
+// which is found under any import name.
+func exemptionsIn(file *ast.File) (names []string) {
+	for node := range ast.Preorder(file) {
+		selector, ok := node.(*ast.SelectorExpr)
+		if !ok {
+			continue
+		}
+		name := selector.Sel.Name
+		qualifier, ok := selector.X.(*ast.Ident)
+		isWriter := ok && qualifier.Name == "core" && strings.HasPrefix(name, "By")
+		if isWriter || name == "WithWriter" || name == "WriteSuspension" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// TestExemptionsAreConfined reads all product code that can import this package.
+func TestExemptionsAreConfined(t *testing.T) {
+	const server = "../.."
+	unseen := maps.Clone(exemptions)
+	err := fs.WalkDir(os.DirFS(server), ".", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || path.Dir(name) == "internal/core" {
+			return err
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path.Join(server, name), nil, parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+		if got, want := exemptionsIn(file), exemptions[name]; !slices.Equal(got, want) {
+			t.Errorf("server/%s skips admission rules with %v; exemptions lists %v", name, got, want)
+		}
+		delete(unseen, name)
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name := range unseen {
+		t.Errorf("exemptions lists server/%s, which does not exist", name)
+	}
+}

@@ -1,0 +1,61 @@
+package largechange
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/analysis/effect"
+	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/change/bulk"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/request/scope"
+	"github.com/pemba-authz/pemba/internal/store"
+	"github.com/pemba-authz/pemba/schema"
+)
+
+// plannedDeletes are the relationships that a plan deletes.
+type plannedDeletes struct {
+	kinds   map[effect.Kind]bool
+	filters []store.Filter                                    // that select them, if any
+	each    func(visit func(engine.Relationship) error) error // may visit others too
+
+	// For the tuples of a store.
+	models    []*schema.Schema
+	namespace store.Namespace
+}
+
+func spooledDeletes(kinds map[effect.Kind]bool, updates *bulk.Spool) plannedDeletes {
+	each := func(visit func(engine.Relationship) error) error {
+		return updates.EachPart(func(part []store.Update, _ bool) error {
+			for _, u := range part {
+				if u.Op != store.Delete {
+					continue
+				}
+				if err := visit(u.Relationship); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return plannedDeletes{kinds: kinds, each: each}
+}
+
+// deletesMayGrant is bulk.Deletes.MayGrant.
+func (s *Runner) deletesMayGrant(ctx context.Context, snap *replica.Snapshot, d plannedDeletes) (bool, error) {
+	model, _, err := s.modelAt(ctx, snap)
+	if err != nil {
+		return false, err
+	}
+	deletes := bulk.Deletes{Kinds: d.kinds, Filters: d.filters, Each: d.each, Model: model, Visible: scope.Of(ctx).Type}
+	if d.models != nil {
+		deletes.Model = effect.Model{Schemas: d.models}
+		deletes.Namespace = d.namespace
+		deletes.Visible = func(string) bool { return true } // a key has all of a store or nothing
+	}
+	deletes.EachMatch = func(f store.Filter, visit func(engine.Relationship) error) error {
+		return cmp.Or(eachMatch(ctx, snap, []store.Filter{f}, visit), backend.Pause(ctx))
+	}
+	return deletes.MayGrant()
+}

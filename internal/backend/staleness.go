@@ -1,0 +1,118 @@
+package backend
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/objectid"
+	"github.com/pemba-authz/pemba/internal/replica"
+)
+
+// StalenessKey is the metadata with the largest possible age of the state behind an
+// answer, in milliseconds: the state includes all writes that any member had
+// acknowledged that long before the read. It is in the trailer of a unary call, the
+// header of a stream, and the header of an HTTP response. An answer at a revision
+// that the caller chose does not have it.
+const StalenessKey = "pemba-staleness-ms"
+
+// stalenessHeader is the canonical form of StalenessKey in HTTP.
+const stalenessHeader = "Pemba-Staleness-Ms"
+
+var _ replica.Reader = (*Call)(nil)
+
+// Reads implements replica.Reader. If a call reads several states, the oldest
+// counts.
+func (c *Call) Reads(ctx context.Context, age time.Duration) {
+	ms := int64((age + time.Millisecond - 1) / time.Millisecond)
+	for {
+		old := c.Staleness.Load()
+		if old > ms {
+			return
+		}
+		if c.Staleness.CompareAndSwap(old, ms+1) {
+			if c.Stream && old == 0 {
+				// This fails after the first message, when the header can no longer
+				// change.
+				_ = grpc.SetHeader(ctx, metadata.MD{StalenessKey: {strconv.FormatInt(ms, 10)}})
+			}
+			return
+		}
+	}
+}
+
+// TellStaleness copies the staleness to the HTTP header.
+func TellStaleness(ctx context.Context, w http.ResponseWriter, _ proto.Message) error {
+	if md, ok := runtime.ServerMetadataFromContext(ctx); ok {
+		CopyFreshness(w.Header(), md.HeaderMD, md.TrailerMD)
+	}
+	return nil
+}
+
+// CopyFreshness copies the metadata that tell how old an answer is: its staleness, and the earlier
+// revision that the request selected.
+func CopyFreshness(to http.Header, from ...metadata.MD) {
+	for _, md := range from {
+		if values := md[StalenessKey]; len(values) > 0 {
+			to[stalenessHeader] = values[:1:1]
+		}
+		if values := md[apiconv.AtHeader]; len(values) > 0 {
+			to.Set(apiconv.AtHeader, values[0])
+		}
+	}
+}
+
+// SetStaleness writes the staleness of a finished unary call to an HTTP header. c may be nil.
+func (c *Call) SetStaleness(to http.Header) {
+	if c == nil {
+		return
+	}
+	if age := c.Staleness.Load(); age != 0 {
+		to[stalenessHeader] = []string{strconv.FormatInt(age-1, 10)}
+	}
+}
+
+// PassOut returns the name that metadata of a response has in the HTTP header.
+func PassOut(key string) (string, bool) {
+	if key == StalenessKey || key == objectid.EncodedHeader || key == apiconv.RetentionHeader {
+		return key, true
+	}
+	return runtime.MetadataHeaderPrefix + key, true
+}
+
+// HeaderKey is the context key for the header of the HTTP response.
+type HeaderKey struct{}
+
+// TellingConn is a connection that copies the freshness of each stream to the HTTP
+// header in its context.
+type TellingConn struct{ grpc.ClientConnInterface }
+
+// NewStream implements grpc.ClientConnInterface.
+func (c TellingConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	s, err := c.ClientConnInterface.NewStream(ctx, desc, method, opts...)
+	if to, ok := ctx.Value(HeaderKey{}).(http.Header); ok && err == nil {
+		s = &tellingStream{s, to}
+	}
+	return s, err
+}
+
+type tellingStream struct {
+	grpc.ClientStream
+	to http.Header
+}
+
+// RecvMsg implements grpc.ClientStream.
+func (s *tellingStream) RecvMsg(m any) error {
+	err := s.ClientStream.RecvMsg(m)
+	if md, fault := s.Header(); fault == nil { // the header is available after the first message
+		CopyFreshness(s.to, md)
+	}
+	return err
+}

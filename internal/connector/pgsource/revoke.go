@@ -1,0 +1,196 @@
+package pgsource
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/pemba-authz/pemba/internal/connector/pgwriter"
+	"github.com/pemba-authz/pemba/internal/lib/retry"
+	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
+)
+
+const (
+	slowRound   = 500 * time.Millisecond // after which revocations no longer wait for it
+	revokeEvery = 200 * time.Millisecond
+	revokeBytes = 512 << 10 // in one transaction
+)
+
+// revoker applies revocations rule by rule while a round is slow or cannot complete. It grants
+// nothing, confirms no token and deletes no mark.
+type revoker struct {
+	*Source
+	task
+	cursors      map[sourcestate.Gives]*cursor
+	allowDeletes bool
+
+	// Beside a slow round:
+	slow      *round
+	written   map[string]bool // relationships that are newer than its snapshot
+	byKind    bool            // decide only by the schema what is a revocation
+	usedGraph bool            // a decision relied on stored relationships
+}
+
+// cursor is the progress of a revoker for one rule since the last complete round.
+type cursor struct {
+	since   *sourcestate.Snapshot
+	whole   bool // the rule must be compared in full
+	guarded bool // against deleting most of it
+	retryAt time.Time
+}
+
+func (f *Follower) newRevoker() *revoker {
+	if f.cursors == nil || f.cursorsAt != f.doc.Done {
+		f.cursors = map[sourcestate.Gives]*cursor{}
+		f.cursorsAt = f.doc.Done
+	}
+	return &revoker{Source: f.fork(), cursors: f.cursors, allowDeletes: f.AllowDeletes}
+}
+
+// revokeBeside starts a revoker for a round that has taken its snapshot.
+func (f *Follower) revokeBeside(ctx context.Context, rd *round) {
+	v := f.newRevoker()
+	v.slow = rd
+	v.written = map[string]bool{}
+	v.byKind = f.byKind
+	f.revoker = v
+	v.start(ctx, slowRound, func(ctx context.Context) { v.run(ctx, time.Time{}) })
+}
+
+// stopRevoker precedes the follower's own writes, and returns what the revoker wrote.
+func (f *Follower) stopRevoker() *revoker {
+	v := cmp.Or(f.revoker, &revoker{})
+	v.stop()
+	if len(v.written) > 0 && v.version > f.version {
+		f.doc = v.doc
+		f.version = v.version
+		v.slow.next.Ahead = true
+	}
+	return v
+}
+
+// run makes at least one pass, and ends at a deadline unless that is zero. Rounds report the errors.
+func (v *revoker) run(ctx context.Context, deadline time.Time) {
+	defer v.disconnect()
+	for {
+		for _, whole := range []bool{false, true} { // full comparisons come last
+			for _, r := range v.Rules {
+				c := cmp.Or(v.cursors[r.Gives], &cursor{})
+				v.cursors[r.Gives] = c
+				if r.Fingerprint == "" || time.Now().Before(c.retryAt) || (whole && (!c.whole || (v.slow != nil && v.slow.scope(r).whole()))) {
+					continue
+				}
+				if err := v.pass(ctx, r, c, whole); ctx.Err() != nil || errors.Is(err, errNewRules) || errors.Is(err, pgwriter.ErrDisplaced) {
+					return
+				} else if err != nil {
+					c.retryAt = time.Now().Add(heartbeatEvery)
+					v.disconnect()
+				}
+			}
+		}
+		if (!deadline.IsZero() && time.Until(deadline) < revokeEvery) || retry.Sleep(ctx, revokeEvery) != nil {
+			return
+		}
+	}
+}
+
+// pass applies the revocations of one rule, at its marked keys or everywhere.
+func (v *revoker) pass(ctx context.Context, r *rule, c *cursor, whole bool) error {
+	if v.db == nil {
+		expected := v.database
+		if err := v.connect(ctx); err != nil {
+			return err
+		} else if err := v.identify(ctx); err != nil || v.database != expected {
+			return cmp.Or(err, pgwriter.ErrDisplaced)
+		}
+	}
+	rd := &round{rules: []*rule{r}}
+	defer rd.rows.close()
+	err := v.snapshot(ctx, rd, func(ctx context.Context, tx pgx.Tx) error {
+		if rd.unbound != nil || rd.number > v.stamped {
+			return cmp.Or(rd.unbound, pgwriter.ErrDisplaced)
+		}
+		if c.since == nil {
+			c.since = new(v.doc.Position.Snapshot)
+			if v.unmarked(rd) != "" {
+				*c = cursor{since: &sourcestate.Snapshot{}, whole: true, guarded: true}
+			}
+		}
+		if err := v.readMarks(ctx, tx, rd, *c.since); err != nil {
+			return err
+		}
+		c.whole = c.whole || rd.scope(r).whole()
+		c.guarded = c.guarded || rd.altered[r.Gives]
+		delete(rd.marked[r.Gives], key{})
+		rd.altered = nil
+		rd.all = whole
+		return v.readRows(ctx, tx, rd)
+	})
+	if err == nil && len(rd.scope(r)) > 0 {
+		err = v.revoke(ctx, rd, whole && c.guarded && !v.allowDeletes)
+	}
+	if err == nil {
+		c.since = new(rd.next.Position.Snapshot)
+		c.whole = c.whole && !whole
+	}
+	return err
+}
+
+// revoke writes those differences of a round that can only reduce access.
+func (v *revoker) revoke(ctx context.Context, rd *round, guarded bool) (err error) {
+	if err := v.readSchema(ctx); err != nil {
+		return err
+	}
+	var updates spool
+	defer updates.close()
+	p := newPolarity(v)
+	deleted := 0
+	stored, fault := v.compare(ctx, "", rd, func(d difference) {
+		if d.wanted == nil {
+			deleted++
+		}
+		if p.revokes(ctx, d) {
+			updates.add(d.update())
+		}
+	})
+	if err := cmp.Or(fault, p.err); err != nil || (guarded && deletesMost(deleted, stored[rd.rules[0].Gives])) {
+		return err
+	}
+	var lines []string
+	left := updates.lines
+	size := 0
+	return updates.each(func(line string) error {
+		lines = append(lines, line)
+		left--
+		size += len(line)
+		if left > 0 && size < revokeBytes && len(lines) < sourcestate.MaxUpdates {
+			return nil
+		}
+		err := v.writeAhead(ctx, lines)
+		lines = slices.Delete(lines, 0, len(lines))
+		size = 0
+		return cmp.Or(err, ctx.Err())
+	})
+}
+
+// writeAhead is not canceled, because an unknown outcome would fail the slow round.
+func (v *revoker) writeAhead(ctx context.Context, lines []string) (err error) {
+	updates := make([]*v1.RelationshipUpdate, len(lines))
+	for i := 0; i < len(lines) && err == nil; i++ {
+		updates[i], err = v.updateOf(lines[i])
+	}
+	doc := v.doc
+	doc.Ahead = true
+	if err == nil {
+		err = v.write(context.WithoutCancel(ctx), doc, nil, updates)
+	}
+	for i := 0; i < len(lines) && err == nil && v.slow != nil; i++ {
+		v.written[updatedKey(lines[i])] = true
+	}
+	return err
+}

@@ -1,0 +1,56 @@
+package table
+
+import (
+	"encoding/csv"
+	"errors"
+	"io"
+	"strings"
+
+	"github.com/pemba-authz/pemba/internal/format/normalize"
+)
+
+// record is a row as it is in the text.
+type record struct {
+	line  int // the first line is 1
+	cells []string
+	err   error
+	hides bool // its quote is not closed, so the rows below it were not read
+}
+
+// texts counts the cells that are not empty.
+func (r *record) texts() int {
+	n := 0
+	for _, cell := range r.cells {
+		if normalize.Clean(cell) != "" {
+			n++
+		}
+	}
+	return n
+}
+
+// scanner splits a text into records.
+type scanner struct {
+	text string
+	by   rune
+	rows *csv.Reader
+}
+
+func (s *scanner) begin() {
+	s.rows = csv.NewReader(strings.NewReader(s.text))
+	s.rows.Comma = s.by
+	s.rows.FieldsPerRecord = -1
+	s.rows.TrimLeadingSpace = s.by != '\t'
+}
+
+// next returns the next record, or nil at the end.
+func (s *scanner) next() *record {
+	cells, err := s.rows.Read()
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	if fault, ok := errors.AsType[*csv.ParseError](err); ok {
+		return &record{line: fault.StartLine, err: err, hides: fault.Line > fault.StartLine}
+	}
+	line, _ := s.rows.FieldPos(0)
+	return &record{line: line, cells: cells}
+}

@@ -1,0 +1,156 @@
+package openfga
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/oklog/ulid/v2"
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/pemba-authz/pemba/internal/lib/errtype"
+	"github.com/pemba-authz/pemba/internal/protocol/reason"
+	"github.com/pemba-authz/pemba/internal/store"
+)
+
+// WriteAuthorizationModel adds a model, which becomes the newest.
+func (s *Service) WriteAuthorizationModel(ctx context.Context, r *fga.WriteAuthorizationModelRequest) (*fga.WriteAuthorizationModelResponse, error) {
+	m := &fga.AuthorizationModel{Id: ulid.Make().String(), SchemaVersion: r.GetSchemaVersion(), TypeDefinitions: r.GetTypeDefinitions(), Conditions: r.GetConditions()}
+	if err := s.checkModelSize(m); err != nil {
+		return nil, err
+	}
+	if _, err := s.compileNew(ctx, m); err != nil {
+		return nil, err
+	}
+	var check ownedCheck
+	err := s.update(ctx, r.GetStoreId(), func(v *view) (err error) {
+		if m.Id, err = idAfter(v.Newest); err != nil {
+			return err
+		}
+		return v.addModel(ctx, m, &check)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &fga.WriteAuthorizationModelResponse{AuthorizationModelId: m.Id}, nil
+}
+
+// parseModel validates a model in JSON as WriteAuthorizationModel would.
+func (s *Service) parseModel(ctx context.Context, text, id string) (*fga.AuthorizationModel, compiledModel, error) {
+	source := &fga.AuthorizationModel{}
+	if err := protojson.Unmarshal([]byte(text), source); err != nil {
+		return nil, compiledModel{}, invalid("the model is not the JSON of an authorization model: %v", err)
+	}
+	source.Id = id
+	err := cmp.Or(s.checkModelSize(source), Validate(&fga.WriteAuthorizationModelRequest{
+		StoreId: id, SchemaVersion: source.SchemaVersion, TypeDefinitions: source.TypeDefinitions, Conditions: source.Conditions,
+	}))
+	if err != nil {
+		return nil, compiledModel{}, err
+	}
+	compiled, err := s.compileNew(ctx, source)
+	return source, compiled, err
+}
+
+// compileNew is compile for a model that the caller has sent.
+func (s *Service) compileNew(ctx context.Context, source *fga.AuthorizationModel) (compiledModel, error) {
+	m, err := s.compile(ctx, source)
+	if errtype.Is[invalidModel](err) {
+		err = refuse(fga.ErrorCode_invalid_authorization_model, "%v", err)
+	}
+	return m, err
+}
+
+func (s *Service) checkModelSize(m *fga.AuthorizationModel) error {
+	if n := len(m.TypeDefinitions); n > s.limits.TypesPerModel {
+		return reason.MarkOversize(refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d types; at most %d are allowed (--openfga-max-types-per-model)", n, s.limits.TypesPerModel))
+	}
+	if n := proto.Size(m); n > s.limits.ModelBytes {
+		return reason.MarkOversize(refuse(fga.ErrorCode_exceeded_entity_limit, "the model has %d bytes; at most %d are allowed (--openfga-max-model-bytes)", n, s.limits.ModelBytes))
+	}
+	return nil
+}
+
+// idAfter returns an id that is greater than another, even if a faster clock made that one.
+func idAfter(newest string) (string, error) {
+	id := ulid.Make()
+	if id.String() > newest {
+		return id.String(), nil
+	}
+	last, err := ulid.Parse(newest)
+	if err != nil || id.SetTime(last.Time()+1) != nil {
+		return "", invalid("cannot generate an id greater than that of the newest model, '%s'", newest)
+	}
+	return id.String(), nil
+}
+
+func (v *view) addModel(ctx context.Context, m *fga.AuthorizationModel, check *ownedCheck) error {
+	unchanged, err := check.run(ctx, v, m)
+	if err != nil {
+		return err
+	}
+	parts, err := putParts(v.Space.model(m.Id), m)
+	if err != nil {
+		return err
+	}
+	doc := v.storeDocument
+	doc.Newest = max(doc.Newest, m.Id)
+	update, err := put(v.key, doc, v.version)
+	if err != nil {
+		return err
+	}
+	_, err = v.propose(ctx, &store.Transaction{DocumentPreconditions: unchanged, Documents: append(parts, update)})
+	return err
+}
+
+// ReadAuthorizationModel returns a model as it was written.
+func (s *Service) ReadAuthorizationModel(ctx context.Context, r *fga.ReadAuthorizationModelRequest) (*fga.ReadAuthorizationModelResponse, error) {
+	v, err := s.openAt(ctx, scope{store: r.GetStoreId(), consistent: true}, "", s.openCurrent)
+	if err != nil {
+		return nil, err
+	}
+	defer v.close(ctx)
+	m, err := v.readModel(ctx, r.GetId())
+	return &fga.ReadAuthorizationModelResponse{AuthorizationModel: m}, err
+}
+
+// ReadAuthorizationModels lists the models of a store, the newest first.
+func (s *Service) ReadAuthorizationModels(ctx context.Context, r *fga.ReadAuthorizationModelsRequest) (*fga.ReadAuthorizationModelsResponse, error) {
+	token, err := parseToken(r.GetContinuationToken(), "models", 1)
+	if err != nil {
+		return nil, err
+	}
+	v, err := s.openAt(ctx, scope{store: r.GetStoreId(), consistent: true}, "", s.openCurrent)
+	if err != nil {
+		return nil, err
+	}
+	defer v.close(ctx)
+	last := token[0]
+	before := ""
+	if last != "" {
+		before = v.Space.model(last)
+	}
+	resp := &fga.ReadAuthorizationModelsResponse{}
+	for part, err := range v.snap.DocumentsBackward(ctx, v.Space.models(), before) {
+		if err != nil {
+			return nil, err
+		}
+		id, _, _ := strings.Cut(strings.TrimPrefix(part.Key, v.Space.models()), "/")
+		if id == last {
+			continue
+		}
+		if len(resp.AuthorizationModels) == pageSize(r.GetPageSize()) {
+			resp.ContinuationToken = newToken("models", last)
+			break
+		}
+		m, err := v.readModel(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		resp.AuthorizationModels = append(resp.AuthorizationModels, m)
+		last = id
+	}
+	return resp, nil
+}

@@ -1,0 +1,134 @@
+package openfga
+
+import (
+	"context"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/format/fgamodel"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/request/decisionlog"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+// Queries answers pemba.v1.StoreQueryService at one revision. It must be closed. A name that
+// the model lacks is a *model.NotFoundError.
+type Queries struct{ v *view }
+
+// OpenQueries opens a store at the revision that HeaderAt names, else at that of a cursor's token,
+// else at the current revision.
+func (s *Service) OpenQueries(ctx context.Context, storeID, modelID, token string) (Queries, error) {
+	if token == "" || header(ctx, HeaderAt) != "" {
+		v, err := s.openAt(ctx, scope{storeID, true, modelID, s.consistent(ctx, fga.ConsistencyPreference_UNSPECIFIED)}, "", s.openAnswering)
+		if err == nil && v.exact {
+			_ = grpc.SetHeader(ctx, metadata.Pairs(HeaderAt, v.revisionNumber())) // it fails only outside of a call, or when the caller has left
+		}
+		return Queries{v}, err
+	}
+	snap, err := s.config.Replica.AnyClock().Snapshot(ctx, replica.Consistency{Mode: replica.AtExactSnapshot, Token: token})
+	if err != nil {
+		return Queries{}, err
+	}
+	v, err := s.viewAt(ctx, snap, storeID, modelID)
+	if err == nil && v.model == nil {
+		err = errToken
+	}
+	if err != nil {
+		snap.Close()
+		return Queries{}, err
+	}
+	v.guardStale(ctx)
+	return Queries{v}, nil
+}
+
+// Close releases the snapshot.
+func (s Queries) Close() { s.v.snap.Close() }
+
+// Token returns the token of the revision.
+func (s Queries) Token() string { return s.v.snap.Token() }
+
+// Relations returns the names of a type's relations; none for an unknown type.
+func (s Queries) Relations(typeName string) (names []string) {
+	if t := s.v.model.Schema.Type(string(sharedPrefix) + typeName); t != nil {
+		for _, r := range t.Members {
+			if r.IsPermission() {
+				names = append(names, r.Name)
+			}
+		}
+	}
+	return names
+}
+
+func (s Queries) question(r *pembav1.StoreQuery) (q question, err error) {
+	q = question{relation: r.GetRelation(), values: fgamodel.Values(r.GetContext())}
+	if q.relation == "" {
+		return q, invalid("the relation is missing")
+	}
+	if q.object.Type, err = s.v.model.Type(r.GetObjectType(), q.relation); err != nil {
+		return q, err
+	}
+	if q.user.Type, err = s.v.model.Type(r.GetUserType(), ""); err != nil {
+		return q, err
+	}
+	q.object.ID = r.GetObjectId()
+	if q.object.ID != "" {
+		if _, err := fgamodel.ParseObject(r.GetObjectType() + ":" + q.object.ID); err != nil {
+			return q, invalid("%v", err)
+		}
+	}
+	q.user.ID = r.GetUserId()
+	if q.user.ID != "" { // an id must not pass for a userset
+		if u, err := fgamodel.ParseUser(r.GetUserType() + ":" + q.user.ID); err != nil || u.Relation != "" || u.IsWildcard() {
+			return q, invalid("the user id %.600q is malformed: it must not be '*', contain spaces, ':' or '#', or exceed 512 characters with its type", q.user.ID)
+		}
+	}
+	return q, nil
+}
+
+// Check answers a query that has both ids.
+func (s Queries) Check(ctx context.Context, r *pembav1.StoreQuery) (engine.Answer, error) {
+	if r.GetObjectId() == "" || r.GetUserId() == "" {
+		return engine.Answer{}, invalid("a check needs both object_id and user_id")
+	}
+	q, err := s.question(r)
+	if err != nil {
+		return engine.Answer{}, err
+	}
+	checker := s.v.engine(&q).Checker(ctx, q.user)
+	defer checker.Release()
+	return s.v.decide(ctx, batchCall, &q, checker)
+}
+
+// Search calls found for each certain or conditional result after a place. size is the number of results
+// that the caller expects to read; 0 for all.
+func (s Queries) Search(ctx context.Context, r *pembav1.StoreQuery, after string, size int, found func(result engine.SubjectResult, place string) error) (err error) {
+	if (r.GetObjectId() == "") == (r.GetUserId() == "") {
+		return invalid("a search needs either object_id or user_id")
+	}
+	q, err := s.question(r)
+	if err != nil {
+		return err
+	}
+	e := page{limit: size, after: after}.engine(s.v, &q)
+	e.WildcardExceptions = true
+	record := decisionlog.Record{Time: s.v.service.config.Decisions.Begin(), Call: "lookup_resources"}
+	defer func() { s.v.decided(ctx, &q, record, err) }()
+	take := func(result engine.SubjectResult, place string) error {
+		if result.State == engine.Yes {
+			record.Results++
+		}
+		return found(result, place)
+	}
+	if q.object.ID == "" {
+		return unanswered(forEach(e.LookupResources(ctx, q.object.Type, q.relation, q.user, after), func(o engine.Resource) error {
+			return take(engine.SubjectResult{ID: o.ID, State: o.State, Missing: o.Missing}, o.Place())
+		}))
+	}
+	record.Call = "lookup_subjects"
+	return unanswered(forEach(e.LookupSubjects(ctx, q.object, q.relation, q.user.Type, "", after), func(u engine.SubjectResult) error {
+		return take(u, u.Place())
+	}))
+}

@@ -1,0 +1,197 @@
+package openfga
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/pemba-authz/pemba/internal/replica"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+// Write and ReplaceTuples use the idempotency table of package replica, which applies at most one
+// transaction under a key.
+//
+//   - That key combines the caller's with a digest of the request. OpenFGA's SDKs send the same headers
+//     with each chunk of a large write, so a different request is another write, not an error.
+//   - The digest includes the model, so that every release finds the result of an identical request.
+//     A job that is retried after a restart may pin another model, so a request first looks for a result
+//     under each recent one. Only identical copies are recognized while the first is still in flight.
+//   - Any result under the key therefore belongs to the same request, even if a repetition has
+//     computed another transaction, or has failed before it proposed one.
+
+const headerIdempotencyKey = "idempotency-key"
+
+// retriedModels is how many of a store's newest models a retry's first attempt may have named.
+// Each costs a keyed request two hashes and a lookup.
+const retriedModels = 100
+
+// keyedRequest is a request with an idempotency key. It is nil for one without.
+type keyedRequest struct {
+	key, method, storeID, modelID string
+	content                       []string
+}
+
+// keyFor returns the key in the table that the request would have if it named a model.
+func (r *keyedRequest) keyFor(modelID string) string {
+	return requestKey(r.key, append([]string{r.method, r.storeID, modelID}, r.content...)...)
+}
+
+func keyedWrite(ctx context.Context, r *fga.WriteRequest) *keyedRequest {
+	key := header(ctx, headerIdempotencyKey)
+	if key == "" {
+		return nil
+	}
+	return &keyedRequest{key, "Write", r.GetStoreId(), r.GetAuthorizationModelId(), []string{
+		r.GetWrites().GetOnDuplicate(), digestSet(r.GetWrites().GetTupleKeys()),
+		r.GetDeletes().GetOnMissing(), digestSet(r.GetDeletes().GetTupleKeys()),
+	}}
+}
+
+// keyedReplacement returns nil for a dry run.
+func keyedReplacement(ctx context.Context, r *pembav1.ReplaceTuplesRequest) *keyedRequest {
+	key := header(ctx, headerIdempotencyKey)
+	if key == "" || r.DryRun {
+		return nil
+	}
+	return &keyedRequest{key, "ReplaceTuples", r.StoreId, r.ModelId, []string{r.ExpectedDigest, digestSet(r.Filters), digestSet(r.Tuples)}}
+}
+
+// keyInUse returns the key of an earlier attempt, if the table has a result under it followed by a
+// suffix, and otherwise the request's own. The view must be consistent.
+func (v *view) keyInUse(ctx context.Context, r *keyedRequest, suffix string) (string, error) {
+	if r == nil {
+		return "", nil
+	}
+	recent, err := v.recentModelIDs(ctx)
+	if err != nil {
+		return "", err
+	}
+	_, caller := v.service.host.Call(ctx)
+	for _, id := range append([]string{r.modelID, ""}, recent...) {
+		if key := r.keyFor(id); v.service.config.Replica.HasResult(caller, key+suffix) {
+			return key, nil
+		}
+	}
+	return r.keyFor(r.modelID), nil
+}
+
+// recentModelIDs returns the newest first. A new model changes the store's document, so the result
+// holds for as long as the knownStore does.
+func (v *view) recentModelIDs(ctx context.Context) ([]string, error) {
+	if known := v.recentModels.Load(); known != nil {
+		return *known, nil
+	}
+	var ids []string
+	for part, err := range v.snap.DocumentsBackward(ctx, v.Space.models(), "") {
+		if err != nil {
+			return nil, err
+		}
+		if id, first := strings.CutSuffix(strings.TrimPrefix(part.Key, v.Space.models()), partKey("/", 0)); first {
+			ids = append(ids, id)
+		}
+		if len(ids) == retriedModels {
+			break
+		}
+	}
+	v.recentModels.Store(&ids)
+	return ids, nil
+}
+
+// requestKey keeps the caller's key in front, because its prefix determines how long it is
+// remembered. No header can contain the separator.
+func requestKey(key string, request ...string) string {
+	return fmt.Sprintf("%s\x00%x", key, sha256.Sum256(fmt.Appendf(nil, "%q", request)))
+}
+
+// digestSet ignores the order, because a repeated job may read its rows in another one.
+func digestSet[M proto.Message](list []M) string {
+	encoded := make([]string, len(list))
+	for i, m := range list {
+		data, _ := proto.MarshalOptions{Deterministic: true}.Marshal(m) // it was decoded, so it can be encoded
+		encoded[i] = string(data)
+	}
+	slices.Sort(encoded)
+	sum := sha256.New()
+	for _, item := range encoded {
+		_, _ = fmt.Fprintf(sum, "%d:%s", len(item), item) // a hash never fails
+	}
+	return string(sum.Sum(nil))
+}
+
+// once calls write, unless a transaction has been committed under the key. It returns the result of
+// that transaction, whichever call proposed it. Without a key, the result is nil.
+func (v *view) once(ctx context.Context, key string, write func(context.Context) error) (*replica.Result, error) {
+	if key == "" {
+		return nil, write(ctx)
+	}
+	_, caller := v.service.host.Call(ctx)
+	first, committed := v.service.config.Replica.ResultOf(caller, key)
+	if !committed {
+		err := write(WithIdempotencyKey(ctx, key))
+		first, committed = v.service.config.Replica.ResultOf(caller, key) // another copy may have been faster
+		if !committed {
+			return nil, err
+		}
+	}
+	v.written = first.Token
+	return &first, nil
+}
+
+// attemptKey returns the key for the next attempt of a replacement, or that of the committed one.
+//
+// The table also remembers that an attempt was overtaken, so each needs its own key. They are
+// numbered, and a number is used only after all lower ones were refused. Hence at most one attempt
+// commits, even if copies of the request run on several members.
+func (v *view) attemptKey(ctx context.Context, r *keyedRequest) (string, error) {
+	request, err := v.keyInUse(ctx, r, "\x001")
+	if request == "" {
+		return "", err
+	}
+	s := v.service
+	_, caller := s.host.Call(ctx)
+	for n := 1; ; n++ {
+		key := fmt.Sprintf("%s\x00%d", request, n)
+		if !s.config.Replica.HasResult(caller, key) { // first, because a result never changes once it exists
+			return key, nil
+		}
+		if _, committed := s.config.Replica.ResultOf(caller, key); committed {
+			return key, nil
+		}
+	}
+}
+
+// committedResponse derives the response of a replacement from its recorded result, so that all
+// copies of the request return the same.
+func (v *view) committedResponse(ctx context.Context, r *pembav1.ReplaceTuplesRequest, first *replica.Result) (*pembav1.ReplaceTuplesResponse, error) {
+	distinct := map[[3]string]bool{}
+	for _, t := range r.Tuples {
+		distinct[[3]string{t.GetObject(), t.GetRelation(), t.GetUser()}] = true
+	}
+	resp := &pembav1.ReplaceTuplesResponse{
+		Added: uint64(first.Created), Changed: uint64(first.Touched), Deleted: uint64(first.Deleted),
+		Unchanged:  uint64(len(distinct) - first.Created - first.Touched),
+		ReplacedAt: &v1.ZedToken{Token: first.Token},
+	}
+	if resp.Added+resp.Changed+resp.Deleted > 0 {
+		resp.Revision = uint64(first.Revision)
+	}
+	then := *v
+	// A key can outlast the retention of its revision. The present usersets are then the best answer.
+	if snap, err := v.service.config.Replica.AnyClock().SnapshotAt(first.Revision); err == nil {
+		defer snap.Close()
+		then.snap = snap
+	}
+	filters, err := then.replaceFilters(ctx, r.Filters)
+	if err != nil {
+		return nil, err
+	}
+	resp.RemainingUsersets, err = then.unselectedUsersets(ctx, filters)
+	return resp, err
+}

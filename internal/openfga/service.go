@@ -1,0 +1,131 @@
+// Package openfga answers OpenFGA's API, openfga.v1.OpenFGAService, over gRPC and HTTP.
+//
+// A store is a namespace of tuples and a few documents, which documents.go lists. Package
+// model turns each of its models into a schema for the engine. The server identifies callers
+// and limits calls before they arrive here.
+//
+// Start with view.go, which finds the revision, the store and the model of a call, and with
+// models_shared.go, which says how stores share a model but never an answer. Each group
+// of calls has a file. errors.go has OpenFGA's codes, and http.go their form over HTTP.
+// tools.go, import.go, bulk*.go and tuple_*.go answer pemba.v1.StoreService. state*.go open a store to
+// the features that it shares with the main schema, and source_*.go to PostgreSQL sources.
+package openfga
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"strings"
+	"time"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/request/decisionlog"
+	"github.com/pemba-authz/pemba/internal/store"
+)
+
+// Host is what the service needs from the server that it is a part of.
+type Host interface {
+	// Snapshot returns a state that is fully consistent, or else at least as fresh as a
+	// token, or else the local one.
+	Snapshot(ctx context.Context, consistent bool, atLeast string) (*replica.Snapshot, error)
+
+	// Propose writes a transaction.
+	Propose(ctx context.Context, tx store.Transaction) (replica.Result, error)
+
+	// Work waits until the call may use a processor.
+	Work(ctx context.Context, long bool) (done func(), err error)
+
+	// SetHeader sets the header of the response, with what the server adds to it.
+	SetHeader(ctx context.Context, md metadata.MD)
+
+	// Call returns the request id and the name of the caller.
+	Call(ctx context.Context) (id, caller string)
+}
+
+// Limits are those of OpenFGA that can be set. A zero field means OpenFGA's default.
+type Limits struct {
+	TuplesPerWrite int
+	ChecksPerBatch int
+	TypesPerModel  int
+	ModelBytes     int
+	ConditionCost  int // of one evaluation, in CEL's units
+	ChangesPage    int // largest page_size of ReadChanges
+}
+
+// WithDefaults returns the limits with a value in every field.
+func (l Limits) WithDefaults() Limits {
+	return Limits{
+		TuplesPerWrite: cmp.Or(l.TuplesPerWrite, 100), ChecksPerBatch: cmp.Or(l.ChecksPerBatch, 50),
+		TypesPerModel: cmp.Or(l.TypesPerModel, 100), ModelBytes: cmp.Or(l.ModelBytes, 256<<10), ConditionCost: cmp.Or(l.ConditionCost, 100),
+		ChangesPage: cmp.Or(l.ChangesPage, 100),
+	}
+}
+
+// Config configures a Service. Only Limits, Decisions, Metrics, LocalReads, MaxContextualTuples and
+// MemoryLimit may be zero.
+type Config struct {
+	Host      Host
+	Replica   *replica.Replica // for work that no caller waits for
+	Logger    *slog.Logger
+	Now       func() time.Time
+	Limits    Limits
+	Engine    engine.Engine // the Limits and Pause of every question
+	Decisions *decisionlog.Log
+	Metrics   prometheus.Registerer
+
+	LocalReads bool // the default consistency is MINIMIZE_LATENCY
+
+	MaxContextualTuples int // of one query; 0 means OpenFGA's 100
+
+	MemoryLimit int64 // of the process, in bytes, which bounds the caches; 0 means none
+}
+
+// Service is openfga.v1.OpenFGAService. Its methods expect requests that have passed
+// Validate, and their errors must pass Status.
+type Service struct {
+	fga.UnimplementedOpenFGAServiceServer
+	config     Config
+	host       Host
+	limits     Limits
+	conditions caveat.Compiler
+
+	caches
+	suspended suspendedStores
+	byName    storeNames
+
+	deleted chan struct{} // wakes the purge
+	stop    context.CancelFunc
+	stopped chan struct{}
+}
+
+// New returns a service, which the caller must Close.
+func New(c Config) *Service {
+	c.MaxContextualTuples = cmp.Or(c.MaxContextualTuples, generatedTupleLimit)
+	limits := c.Limits.WithDefaults()
+	ctx, stop := context.WithCancel(context.Background())
+	s := &Service{
+		config: c, host: c.Host, limits: limits, conditions: caveat.NewOpenFGA(uint64(limits.ConditionCost)),
+		caches:  newCaches(c.MemoryLimit),
+		deleted: make(chan struct{}, 1), stop: stop, stopped: make(chan struct{}),
+	}
+	if c.Metrics != nil {
+		s.registerMetrics(c.Metrics)
+	}
+	go s.keepPurging(ctx)
+	return s
+}
+
+// Close ends the work in the background.
+func (s *Service) Close() {
+	s.stop()
+	<-s.stopped
+}
+
+// Serves reports whether a full method name belongs to OpenFGA's API.
+func Serves(method string) bool { return strings.HasPrefix(method, "/openfga.v1.") }

@@ -1,0 +1,265 @@
+package openfga
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+	"sync/atomic"
+
+	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/pemba-authz/pemba/internal/format/fgamodel"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/store"
+	"github.com/pemba-authz/pemba/schema"
+)
+
+// The headers of requests and responses, over gRPC and HTTP alike.
+const (
+	headerAtLeast = "pemba-at-least"
+	headerLimit   = "pemba-limit"
+	headerNext    = "pemba-next"
+	headerToken   = "pemba-zed-token"
+	headerStore   = "openfga-store-id"
+	headerModel   = "openfga-authorization-model-id"
+	headerRequest = "x-request-id"
+)
+
+func header(ctx context.Context, key string) string {
+	if values := headers.Values(ctx, key); len(values) > 0 {
+		return values[0]
+	}
+	return ""
+}
+
+// knownStore is a store as it was at a revision. It is immutable, except for its cache.
+type knownStore struct {
+	storeDocument
+	id, key        string
+	prefix         fgamodel.Prefix
+	seen           store.Revision
+	version, alive store.Revision // of its document, and of the one that writes rely on
+
+	recentModels atomic.Pointer[[]string] // see recentModelIDs
+}
+
+// view is what one call reads: a store at a revision, and a model if the call needs one. It
+// must be closed.
+type view struct {
+	*knownStore
+	service *Service
+	snap    *replica.Snapshot
+	model   *fgamodel.Model // with sharedPrefix
+	written string          // the token of what the call wrote
+	exact   bool            // the request named the revision
+
+	refuseStale func(*schema.Relation) error // see guardStale; usually nil
+}
+
+// scope says what to open.
+type scope struct {
+	store      string
+	withModel  bool
+	model      string // "" for the newest
+	consistent bool
+}
+
+// query is a request that is answered by a model.
+type query interface {
+	GetStoreId() string
+	GetAuthorizationModelId() string
+	GetConsistency() fga.ConsistencyPreference
+}
+
+func (s *Service) openQuery(ctx context.Context, r query) (*view, error) {
+	return s.openAt(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), s.consistent(ctx, r.GetConsistency())}, "", s.openAnswering)
+}
+
+// consistent reports whether a read must see every acknowledged write. That is the default,
+// because OpenFGA's servers share one database. Pemba-At-Least counts as a preference.
+func (s *Service) consistent(ctx context.Context, p fga.ConsistencyPreference) bool {
+	if p == fga.ConsistencyPreference_UNSPECIFIED {
+		return !s.config.LocalReads && header(ctx, headerAtLeast) == ""
+	}
+	return p != fga.ConsistencyPreference_MINIMIZE_LATENCY
+}
+
+// openStore and openModel are for calls whose clients cannot ask for consistency.
+func (s *Service) openStore(ctx context.Context, id string) (*view, error) {
+	return s.openCurrent(ctx, scope{store: id, consistent: true})
+}
+
+func (s *Service) openModel(ctx context.Context, storeID, modelID string) (*view, error) {
+	return s.openCurrent(ctx, scope{storeID, true, modelID, true})
+}
+
+// openCurrent opens the present state. See openAt for the calls that can use an earlier one.
+func (s *Service) openCurrent(ctx context.Context, want scope) (*view, error) {
+	snap, err := s.host.Snapshot(ctx, want.consistent, header(ctx, headerAtLeast))
+	if err != nil {
+		return nil, err
+	}
+	v := &view{service: s, snap: snap}
+	if v.knownStore, err = s.findStore(snap.Snapshot, want.store); err == nil && want.withModel {
+		v.model, err = v.findModel(ctx, cmp.Or(want.model, v.Newest))
+	}
+	if err == nil {
+		return v, nil
+	}
+	snap.Close()
+	if !want.consistent && isNotFound(err) { // it may have been created a moment ago, on another node
+		want.consistent = true
+		return s.openCurrent(ctx, want)
+	}
+	return nil, err
+}
+
+// close sets the headers of the response, and releases the snapshot.
+func (v *view) close(ctx context.Context) {
+	v.setHeaders(ctx)
+	v.snap.Close()
+}
+
+func (v *view) setHeaders(ctx context.Context) {
+	token := v.written
+	modelID := ""
+	if token == "" {
+		token = v.snap.Token()
+	}
+	if v.model != nil {
+		modelID = v.model.ID
+	}
+	md := responseHeaders(v.id, modelID, token)
+	if v.exact {
+		md[HeaderAt] = []string{v.revisionNumber()}
+	}
+	v.service.host.SetHeader(ctx, md)
+}
+
+func (v *view) revisionNumber() string { return strconv.FormatUint(uint64(v.snap.Revision()), 10) }
+
+func (s *Service) setHeaders(ctx context.Context, storeID, modelID, token string) {
+	s.host.SetHeader(ctx, responseHeaders(storeID, modelID, token))
+}
+
+func responseHeaders(storeID, modelID, token string) metadata.MD {
+	values := []string{storeID, modelID, token}
+	md := make(metadata.MD, len(values)+2)
+	for i, key := range [...]string{headerStore, headerModel, headerToken} {
+		if values[i] != "" {
+			md[key] = values[i : i+1 : i+1]
+		}
+	}
+	return md
+}
+
+func (s *Service) findStore(snap *store.Snapshot, id string) (*knownStore, error) {
+	cached, ok := s.stores.Get(id)
+	if ok && snap.DocumentUnchanged(cached.key, cached.seen) {
+		return cached, nil
+	}
+	if !IsID(id) {
+		return nil, invalid("the store id %.40q is not a ULID", id)
+	}
+	known := &knownStore{id: id, key: StoresPrefix + id, seen: snap.Revision()}
+	var err error
+	if known.version, err = get(snap, known.key, &known.storeDocument); err != nil {
+		return nil, err
+	}
+	if known.alive, err = get(snap, known.Space.alive(), new(bool)); err != nil {
+		return nil, err
+	}
+	if known.alive == 0 {
+		return nil, storeNotFound(id)
+	}
+	known.prefix = known.Space.prefix()
+	if !ok || cached.seen < known.seen { // a read of the past must not evict the present
+		s.stores.Set(id, known)
+	}
+	return known, nil
+}
+
+// readModel returns a model as it was written. The id is "" in a store that has none.
+func (v *view) readModel(ctx context.Context, id string) (*fga.AuthorizationModel, error) {
+	encoded, err := v.encodedModel(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	source := &fga.AuthorizationModel{}
+	return source, proto.Unmarshal(encoded, source)
+}
+
+func (v *view) encodedModel(ctx context.Context, id string) ([]byte, error) {
+	if id == "" {
+		return nil, refuse(fga.ErrorCode_latest_authorization_model_not_found, "No authorization models found for store '%s': write one first", v.id)
+	}
+	if !IsID(id) {
+		return nil, invalid("the model id %.40q is not a ULID", id)
+	}
+	encoded, err := readParts(ctx, v.snap.Snapshot, v.Space.model(id))
+	if len(encoded) == 0 && err == nil {
+		err = refuse(fga.ErrorCode_authorization_model_not_found, "Authorization Model '%s' not found in store '%s'", id, v.id)
+	}
+	return encoded, err
+}
+
+// propose is commit for every writer but an import.
+func (v *view) propose(ctx context.Context, tx *store.Transaction) (replica.Result, error) {
+	if v.Mirror && len(tx.Tuples) > 0 {
+		if err := v.service.endMirror(ctx, v.id); err != nil {
+			return replica.Result{}, err
+		}
+	}
+	return v.commit(ctx, tx)
+}
+
+// commit writes a transaction, unless the store has been deleted meanwhile. It amends tx in place,
+// because copies of a transaction would make each write grow its stack.
+func (v *view) commit(ctx context.Context, tx *store.Transaction) (replica.Result, error) {
+	tx.DocumentPreconditions = append([]store.DocumentPrecondition{{Key: v.Space.alive(), Version: v.alive}}, tx.DocumentPreconditions...)
+	tx.TupleLog = v.Space.changes()
+	result, err := v.service.host.Propose(ctx, *tx)
+	if e, ok := errors.AsType[*store.DocumentVersionError](err); ok && e.Key == v.Space.alive() {
+		return result, storeNotFound(v.id)
+	}
+	if e, ok := errors.AsType[*store.TupleError](err); ok {
+		return result, refusedTuple(v.keyOf(e.Relationship), e.Fault)
+	}
+	v.written = result.Token
+	return result, err
+}
+
+// isConflict reports whether another writer was faster.
+func isConflict(err error) bool {
+	_, ok := errors.AsType[*store.DocumentVersionError](err)
+	return ok
+}
+
+// update calls change with the newest state of a store, and again whenever another writer was
+// faster.
+func (s *Service) update(ctx context.Context, id string, change func(*view) error) error {
+	for {
+		v, err := s.openStore(ctx, id)
+		if err != nil {
+			return err
+		}
+		if err = change(v); !isConflict(err) {
+			v.close(ctx)
+			return err
+		}
+		v.snap.Close()
+	}
+}
+
+// save writes the document of the store together with others.
+func (v *view) save(ctx context.Context, doc storeDocument, others ...store.DocumentUpdate) error {
+	update, err := put(v.key, doc, v.version)
+	if err == nil {
+		_, err = v.propose(ctx, &store.Transaction{Documents: append(others, update)})
+	}
+	return err
+}

@@ -1,0 +1,95 @@
+// Package browser links the sessions of one browser, so that signing out ends all of them.
+//
+// A browser has one session cookie, which each sign-in replaces. Services may still use the
+// replaced session, so it stays valid under these invariants:
+//
+//   - The session in the cookie lists every earlier session of the browser that is still stored.
+//     The list is flat, so the end of one session does not hide another.
+//   - A listed session expires no later than the session that lists it, and so than the cookie.
+//   - A session's record is deleted only together with those that it lists.
+//
+// A member of 0.9.0 ignores the list, and drops it if it rewrites the record.
+package browser
+
+import (
+	"context"
+	"slices"
+
+	"github.com/pemba-authz/pemba/internal/portal/session"
+	"github.com/pemba-authz/pemba/internal/store"
+)
+
+// maxReplaced bounds the list in a session's record.
+const maxReplaced = 100
+
+type cookieKey struct{}
+
+// WithCookie returns the context of a request whose session cookie has a token; "": none.
+func WithCookie(ctx context.Context, token string) context.Context {
+	if token == "" {
+		return ctx
+	}
+	return context.WithValue(ctx, cookieKey{}, token)
+}
+
+// HasCookie reports whether a request has a session cookie, valid or not.
+func HasCookie(ctx context.Context) bool { return ctx.Value(cookieKey{}) != nil }
+
+// Sessions returns the stored sessions of a request's browser, newest first. They need not be
+// valid: the one in the cookie may have been idle while a service used an earlier one.
+func Sessions(ctx context.Context, state session.State) ([]*session.Session, error) {
+	token, _ := ctx.Value(cookieKey{}).(string)
+	s, err := session.Find(state, token)
+	if err != nil || s == nil || s.Machine {
+		return nil, err
+	}
+	return WithReplaced(state, s)
+}
+
+// WithReplaced returns a session and the stored ones that it replaced, newest first.
+func WithReplaced(state session.State, s *session.Session) ([]*session.Session, error) {
+	all := []*session.Session{s}
+	for _, id := range s.Replaced {
+		earlier, err := session.Get(state, id)
+		if err != nil {
+			return nil, err
+		}
+		if earlier != nil {
+			all = append(all, earlier)
+		}
+	}
+	return all, nil
+}
+
+// Begin is session.Begin for a session that replaces the cookie of a request. The updates also
+// end the browser's earlier sessions that the new one cannot list.
+func Begin(ctx context.Context, state session.State, r session.Record) (token string, updates []store.DocumentUpdate, err error) {
+	earlier, err := Sessions(ctx, state)
+	if err != nil {
+		return "", nil, err
+	}
+	var unlisted []*session.Session
+	for _, s := range earlier {
+		if len(r.Replaced) == maxReplaced || s.Expires.After(r.Expires) {
+			unlisted = append(unlisted, s)
+		} else {
+			r.Replaced = append(r.Replaced, s.ID)
+		}
+	}
+	token, _, updates = session.Begin(r)
+	return token, slices.Concat(updates, End(unlisted)), nil
+}
+
+// End returns the updates that end sessions. It skips repetitions, because a transaction may
+// update a document only once.
+func End(sessions []*session.Session) []store.DocumentUpdate {
+	var updates []store.DocumentUpdate
+	ended := map[string]bool{}
+	for _, s := range sessions {
+		if !ended[s.ID] {
+			ended[s.ID] = true
+			updates = append(updates, s.End()...)
+		}
+	}
+	return updates
+}

@@ -1,0 +1,135 @@
+package portal
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/pemba-authz/pemba/internal/portal/browser"
+	"github.com/pemba-authz/pemba/internal/portal/session"
+	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
+)
+
+const (
+	actionSignOut = "session.end"
+	signedOut     = "signed out"
+)
+
+// SignOut ends every session of the caller's browser, or revokes the token that the call came with.
+func (s *sessionService) SignOut(ctx context.Context, _ *portalv1.SignOutRequest) (*portalv1.SignOutResponse, error) {
+	if CallerOf(ctx).Session == "" && !browser.HasCookie(ctx) {
+		return nil, &Refusal{Fault: NotSignedIn, Msg: "nobody is signed in"}
+	}
+	var ending []*session.Session
+	var entries []pendingNote
+	written, err := s.act(ctx, func(v *view, a *action) (err error) {
+		a.name = actionSignOut
+		a.system = true
+		a.quiet = true
+		ending, err = v.sessionsToSignOut(ctx)
+		if err != nil {
+			return err
+		}
+		entries = v.signOutEntries(ending)
+		a.unchanged = len(ending) == 0
+		a.document(browser.End(ending)...)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		s.notes.add(e.company, e.entry)
+	}
+	s.announceSignOut(ending)
+	return &portalv1.SignOutResponse{WrittenAt: written.WrittenAt}, nil
+}
+
+// signOutEntries returns an audit entry for each user whose sessions a sign-out ends. The sessions
+// name the users, because a browser whose newest session has expired calls as nobody.
+func (v *view) signOutEntries(ending []*session.Session) []pendingNote {
+	var entries []pendingNote
+	seen := map[emailDoc]bool{}
+	for _, s := range ending {
+		who := emailDoc{Company: s.Company, User: s.User}
+		if s.User == "" || seen[who] { // a key has no audit log
+			continue
+		}
+		seen[who] = true
+		var d userDoc
+		if version, err := v.document(userKey(s.Company, s.User), &d); err != nil || version == 0 {
+			continue // an erased user stays out of the log
+		}
+		e := v.entry(actionSignOut, user(s.User).String(), d.name())
+		e.Actor = s.User
+		e.ActorName = d.name()
+		e.ActorEmail = d.Email
+		e.Result = resultAllowed
+		e.Sentence = signedOut
+		if s.User != cmp.Or(v.caller.User, ending[0].User) {
+			e.Sentence = "was signed out by another user of the same browser"
+		}
+		entries = append(entries, pendingNote{s.Company, e})
+	}
+	return entries
+}
+
+// sessionsToSignOut returns the sessions that the caller's sign-out ends. Some may be repeated.
+func (v *view) sessionsToSignOut(ctx context.Context) ([]*session.Session, error) {
+	all, err := browser.Sessions(ctx, v.snap)
+	if err != nil || v.caller.Session == "" {
+		return all, err
+	}
+	newest, err := v.sessionAndSuccessors(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range newest {
+		linked, err := browser.WithReplaced(v.snap, s)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, linked...)
+	}
+	return all, nil
+}
+
+// sessionAndSuccessors returns the caller's session, and those of the same user that replaced it.
+// A service may name a replaced session in a request that has no cookie.
+func (v *view) sessionAndSuccessors(ctx context.Context) ([]*session.Session, error) {
+	c := v.caller
+	all, err := session.Of(ctx, v.snap, c.Company, c.User)
+	if err != nil {
+		return nil, err
+	}
+	all = slices.DeleteFunc(all, func(s *session.Session) bool { return !slices.Contains(s.Replaced, c.Session) })
+	own, err := session.Get(v.snap, c.Session)
+	if own != nil {
+		all = append(all, own)
+	}
+	return all, err
+}
+
+// announceSignOut lets the services of ended sessions be told at once.
+func (p *Portal) announceSignOut(ended []*session.Session) {
+	announced := map[string]bool{}
+	for _, s := range ended {
+		if s.User == "" || announced[s.User] {
+			continue
+		}
+		announced[s.User] = true
+		select {
+		case p.left <- s.User:
+		default: // nobody listens
+		}
+	}
+}
+
+// endSession plans to end a session and those that it replaced, which no sign-out could find
+// afterwards. keep is the id of a session that stays, or "".
+func (v *view) endSession(a *action, s *session.Session, keep string) error {
+	all, err := browser.WithReplaced(v.snap, s)
+	all = slices.DeleteFunc(all, func(s *session.Session) bool { return s.ID == keep })
+	a.document(browser.End(all)...)
+	return err
+}

@@ -1,0 +1,19 @@
+// Package reason marks the errors that refuse a request for its size, whatever code its API
+// gives them. Such a request costs its key no rate, so a limit that is only found by evaluating
+// the request must not be marked.
+package reason
+
+import "errors"
+
+type marked struct{ error }
+
+func (m marked) Unwrap() error { return m.error }
+
+// Mark returns an error with the text and status of err, which must not be nil.
+func MarkOversize(err error) error { return marked{err} }
+
+// Is reports whether err is or wraps a result of Mark.
+func IsOversize(err error) bool {
+	_, ok := errors.AsType[marked](err)
+	return ok
+}

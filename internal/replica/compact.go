@@ -1,0 +1,79 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/pemba-authz/pemba/internal/replica/internal/compaction"
+	"github.com/pemba-authz/pemba/internal/store"
+)
+
+// Compaction is the state of the compactions of this member's database.
+type Compaction struct {
+	Running bool   // or requested
+	Runs    uint64 // that have ended since the start, whatever their result
+
+	// The rest describes the last run.
+	Error                   string // "" if it succeeded
+	BytesBefore, BytesAfter uint64 // of the database on disk
+	Floor                   store.Revision
+	Took                    time.Duration
+}
+
+// Compaction returns the current state.
+func (r *Replica) Compaction() Compaction { return Compaction(r.compactions.Status()) }
+
+// StartCompaction requests a compaction unless one is running. Compaction returns its result.
+func (r *Replica) StartCompaction() error {
+	if err := r.usable(); err != nil {
+		return err
+	}
+	r.compactions.Request()
+	return nil
+}
+
+func (r *Replica) runCompactions() {
+	r.compactions.Run(r.ctx, compaction.Config{
+		Store: r.store, Logger: r.config.Logger, Usable: r.usable, Rewrite: r.rewriteDatabase,
+		Prune: func(ctx context.Context) error {
+			if !r.node.established.Load() {
+				return nil
+			}
+			return r.MoveFloor(ctx)
+		},
+	})
+}
+
+// rewriteDatabase compacts the store, and returns its size before and after.
+func (r *Replica) rewriteDatabase(g store.Garbage) (before, after uint64, err error) {
+	before, err = r.store.DiskBytes()
+	if err := errors.Join(err, r.StartCompaction()); err != nil {
+		return 0, 0, err
+	}
+	reserve := reserveBesideCopy(r.space.own(), r.config.minFree(), r.store.RequiredSpace(), r.store.RequiredSpaceForDeletes())
+	if err := r.space.requireOwn(reserve + min(before, uint64(g.TotalBytes-g.Bytes))); err != nil {
+		return 0, 0, err
+	}
+	// The store keeps what a replay from the last snapshot would read.
+	if err := r.node.snapshot(); err != nil {
+		return 0, 0, err
+	}
+	if err := r.store.Compact(r.ctx); err != nil {
+		return 0, 0, err
+	}
+	after, err = r.store.DiskBytes()
+	return before, after, err
+}
+
+// reserveBesideCopy returns what a compaction must leave free: the space for the writes that are
+// still accepted. It may borrow what they leave for Badger's next compaction, which can wait.
+func reserveBesideCopy(s space, minFree, forWrites, forDeletes uint64) uint64 {
+	switch {
+	case s.below(forDeletes):
+		return minFree / deletingNeeds
+	case s.below(forWrites):
+		return forDeletes
+	}
+	return minFree
+}

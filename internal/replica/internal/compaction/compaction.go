@@ -1,0 +1,154 @@
+// Package compaction decides when a member rewrites its database, to free the space of pruned history.
+//
+// A compaction runs on request, or when the floor has passed enough history. Looking for garbage takes
+// a scan of all keys, so the pause between two scans grows with their duration. At most one runs.
+//
+// The only lock is that of Scheduler, which calls nothing while it holds it.
+package compaction
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/pemba-authz/pemba/internal/store"
+)
+
+// Config is what a Scheduler needs of its member.
+type Config struct {
+	Store  *store.Store
+	Logger *slog.Logger
+
+	Usable func() error
+
+	// Prune raises the floor before a requested compaction, if this member leads.
+	Prune func(context.Context) error
+
+	// Rewrite compacts the store if there is space for that, and returns its size before and after.
+	Rewrite func(store.Garbage) (before, after uint64, err error)
+}
+
+// Status is the state of the compactions. replica.Compaction describes the fields.
+type Status struct {
+	Running                 bool
+	Runs                    uint64
+	Error                   string
+	BytesBefore, BytesAfter uint64
+	Floor                   store.Revision
+	Took                    time.Duration
+}
+
+// Scheduler runs the compactions of a member. The zero value is ready.
+type Scheduler struct {
+	mu     sync.Mutex
+	status Status
+}
+
+// Status returns the current state.
+func (s *Scheduler) Status() Status {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.status
+}
+
+// Request asks for a compaction, unless one is running.
+func (s *Scheduler) Request() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status.Running = true
+}
+
+// Run compacts the database on request, and when the retention has freed enough, until ctx ends.
+func (s *Scheduler) Run(ctx context.Context, c Config) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	var pace reclaimPace
+	for {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+		requested := s.Status().Running
+		if !requested && c.Usable() != nil {
+			continue
+		}
+		if floor := c.Store.Floor(); floor > pace.floor {
+			pace.freed += max(c.Store.HistoryBytes(pace.floor, floor), 1)
+			pace.floor = floor
+		}
+		began := time.Now()
+		if !requested && !pace.due(began) {
+			continue
+		}
+		garbage, err := s.compact(ctx, &c, requested)
+		pace.ended = time.Now()
+		pace.took = time.Since(began)
+		pace.total = garbage.TotalBytes - garbage.Bytes
+		pace.failed = err != nil
+		if err == nil {
+			pace.freed = 0
+		} else if ctx.Err() == nil {
+			c.Logger.Warn("the database could not be compacted", "error", err)
+		}
+	}
+}
+
+// compact looks for garbage, and removes it if that is requested or worthwhile.
+func (s *Scheduler) compact(ctx context.Context, c *Config, requested bool) (g store.Garbage, err error) {
+	began := time.Now()
+	if requested {
+		err = c.Prune(ctx)
+	}
+	if err == nil {
+		g, err = c.Store.Garbage(ctx)
+	}
+	if !requested && (err != nil || !g.Worthwhile()) {
+		return g, err
+	}
+	result := Status{Runs: s.Status().Runs + 1, Floor: c.Store.Floor()}
+	if err == nil {
+		result.BytesBefore, result.BytesAfter, err = c.Rewrite(g)
+	}
+	result.Took = time.Since(began)
+	if err != nil {
+		result.Error = err.Error()
+	} else {
+		c.Logger.Info("the database was compacted", "bytes_before", result.BytesBefore, "bytes_after", result.BytesAfter, "took", result.Took.String())
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status = result
+	return g, err
+}
+
+// reclaimPace decides when to look for garbage, which takes a scan of all keys.
+type reclaimPace struct {
+	floor store.Revision
+	freed int64 // bytes of history that the floor has passed since the last scan
+
+	ended  time.Time     // of the last scan; zero for none
+	took   time.Duration // including the compaction that followed
+	total  int64         // bytes that it found
+	failed bool
+}
+
+const (
+	// The pause after a scan is between these multiples of its duration.
+	minReclaimPause, maxReclaimPause = 5, 2000
+
+	reclaimRetry = time.Minute
+)
+
+// due reports whether the pause is over. It is shorter the more of the database was freed.
+func (p *reclaimPace) due(now time.Time) bool {
+	if p.freed == 0 {
+		return false
+	}
+	pause := p.took * time.Duration(min(max(p.total/p.freed, minReclaimPause), maxReclaimPause))
+	if p.failed {
+		pause = max(pause, reclaimRetry, 100*p.took)
+	}
+	return now.Sub(p.ended) >= pause
+}

@@ -1,0 +1,59 @@
+package pembaapi
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pemba-authz/pemba/internal/replica"
+)
+
+// memberNotes say what the members lack for production. A member that is silent, or too old to
+// say, lacks nothing.
+func memberNotes(members []replica.Member) []string {
+	named := func(which func(*replica.Member) bool) []string {
+		var names []string
+		for i := range members {
+			if m := &members[i]; which(m) {
+				names = append(names, cmp.Or(m.Name, m.ID))
+			}
+		}
+		slices.Sort(names)
+		return names
+	}
+	var notes []string
+	add := func(format string, names []string) {
+		if len(names) > 0 {
+			notes = append(notes, fmt.Sprintf(format, firstNames(names)))
+		}
+	}
+	withoutBackup := named(func(m *replica.Member) bool { return m.Lacks.Backup })
+	if len(withoutBackup) == len(members) {
+		notes = append(notes, "There is no continuous backup. Set --backup-to on every member.")
+	} else {
+		add("--backup-to is not set on %s, so any continuous backup depends on the other members.", withoutBackup)
+	}
+	if len(members) > 1 {
+		add("--join is not set on %s. Without it, a member that loses its data directory can start a new, empty cluster.",
+			named(func(m *replica.Member) bool { return m.Lacks.Join }))
+	}
+	add("The portal cannot send mail on %s, so one-time links go to the log. Set --smtp-addr.",
+		named(func(m *replica.Member) bool { return m.Lacks.Mail }))
+	add("A change of keys has not reached all members yet: those of %s differ. This becomes a warning if it lasts.",
+		named(func(m *replica.Member) bool { return m.KeysPending }))
+	return notes
+}
+
+func stalenessNote(copies []string) string {
+	return fmt.Sprintf("There is no staleness limit for %s, so revoked access stays while the copying process is down. Pass --max-staleness to that process.", firstNames(copies))
+}
+
+// firstNames keeps a note short, even with thousands of imported stores.
+func firstNames(names []string) string {
+	const most = 10
+	if len(names) <= most {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+}

@@ -1,0 +1,425 @@
+package pembaapi_test
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/store"
+	"github.com/pemba-authz/pemba/internal/testenv"
+	"github.com/pemba-authz/pemba/internal/testenv/cascademodel"
+	"github.com/pemba-authz/pemba/internal/testenv/enginetest"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
+	"github.com/pemba-authz/pemba/schema/syntax"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+const tenantSchema = `use constraint
+definition user {}
+definition org {
+	relation owner: user
+	relation member: user
+	permission access = owner + member
+	constraint has_owner = at_least_one(owner)
+}
+definition team {
+	relation org: org
+	relation member: user | team#member
+}
+definition folder {
+	relation org: org
+	relation parent: folder
+	relation viewer: user | user:* | team#member
+	relation banned: user | team#member
+	permission blocked = banned + parent->blocked
+	permission view = (viewer + org->owner + parent->view) - blocked
+}`
+
+var tenantRelations = []string{"team#org", "folder#org", "folder#parent"}
+
+func acme(s *servertest.Stepper) *pembav1.Cascade {
+	return &pembav1.Cascade{Object: servertest.Object(s, "org:acme"), Relations: tenantRelations}
+}
+
+// removeBo returns the responses of the removal of user:bo from org:acme.
+func removeBo(ctx context.Context, s *servertest.Stepper, request *pembav1.DeleteWithinRequest) ([]*pembav1.DeleteCascadeResponse, error) {
+	request.Membership = &pembav1.Membership{Member: servertest.Object(s, "user:bo"), Within: acme(s)}
+	stream, err := pembav1.NewTransactionServiceClient(s.Conn).DeleteWithin(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	return servertest.Drain(stream)
+}
+
+func lastPlan(responses []*pembav1.DeleteCascadeResponse) (plan *pembav1.CascadePlan) {
+	for _, r := range responses {
+		plan = cmp.Or(r.Plan, plan)
+	}
+	return plan
+}
+
+func startTenants(t *testing.T, maxAtomic int, lines ...string) *servertest.Stepper {
+	s := servertest.StartStepper(t, maxAtomic)
+	s.WriteSchema(tenantSchema)
+	for _, line := range append([]string{"org:acme#owner@user:ana", "org:globex#owner@user:ana"}, lines...) {
+		s.Write(line)
+	}
+	return s
+}
+
+// randomTenants has nested folders and teams, bans, and objects with two tenants or none.
+func randomTenants(random *rand.Rand) []string {
+	pick := func(choices ...string) string { return choices[random.IntN(len(choices))] }
+	org := func() string { return pick("org:acme", "org:acme", "org:globex") }
+	user := func() string { return pick("user:bo", "user:bo", "user:cy") }
+	team := func() string { return fmt.Sprint("team:", random.IntN(4)) }
+	var lines []string
+	for i := range 4 {
+		own := fmt.Sprint("team:", i)
+		lines = append(lines, own+"#org@"+org(), own+"#member@"+pick(user(), user(), fmt.Sprintf("team:%d#member", (i+1)%5)))
+	}
+	for i := range 8 {
+		folder := fmt.Sprint("folder:", i)
+		for range pick("1", "1", "1", "22", "") {
+			if i > 1 && random.IntN(3) > 0 {
+				lines = append(lines, fmt.Sprintf("%s#parent@folder:%d", folder, random.IntN(i)))
+			} else {
+				lines = append(lines, folder+"#org@"+org())
+			}
+		}
+		lines = append(lines, folder+"#viewer@"+pick(user(), user(), user(), team()+"#member", "user:*"))
+		if random.IntN(3) == 0 {
+			lines = append(lines, folder+"#banned@"+pick(user(), user(), team()+"#member"))
+		}
+	}
+	return append(lines, "org:acme#member@user:bo", "org:globex#member@user:bo", org()+"#owner@"+user())
+}
+
+// tenantModel is the plain model of org:acme in some relationships.
+type tenantModel struct {
+	all      []engine.Relationship
+	deleted  func(engine.Relationship) bool // by a cascade
+	reached  map[engine.Object]bool
+	boObject engine.Object
+}
+
+func newTenantModel(all []engine.Relationship) *tenantModel {
+	root := engine.Object{Type: "org", ID: "acme"}
+	m := &tenantModel{all: all, deleted: cascademodel.Deleted(all, root, tenantRelations...), reached: map[engine.Object]bool{root: true}}
+	m.boObject = engine.Object{Type: "user", ID: "bo"}
+	for range all {
+		for _, r := range all {
+			if m.reached[r.Subject.Object] && slices.Contains(tenantRelations, r.Resource.Type+"#"+r.Relation) {
+				m.reached[r.Resource] = true
+			}
+		}
+	}
+	return m
+}
+
+func (m *tenantModel) owns(o engine.Object) bool { return m.deleted(engine.Relationship{Resource: o}) }
+
+func (m *tenantModel) where(keep func(engine.Relationship) bool) []engine.Relationship {
+	return slices.DeleteFunc(slices.Clone(m.all), func(r engine.Relationship) bool { return !keep(r) })
+}
+
+// viewers returns "folder@user" for each check of view that succeeds.
+func viewers(t *testing.T, all []engine.Relationship) map[string]bool {
+	return viewersIn(t, tenantSchema, all)
+}
+
+func viewersIn(t *testing.T, schema string, all []engine.Relationship) map[string]bool {
+	file, _ := syntax.Parse(schema)
+	reference, err := enginetest.NewReference(file, all, nil, servertest.StartOfTime)
+	if err != nil {
+		t.Fatal(err)
+	}
+	allowed := map[string]bool{}
+	for _, id := range reference.Objects("folder") {
+		for _, user := range []string{"ana", "bo", "cy"} {
+			if reference.Check(engine.Object{Type: "folder", ID: id}, "view", engine.Subject{Object: engine.Object{Type: "user", ID: user}}) == enginetest.Yes {
+				allowed[id+"@"+user] = true
+			}
+		}
+	}
+	return allowed
+}
+
+func storedAt(s *servertest.Stepper, revision store.Revision) (all []engine.Relationship) {
+	snap, err := s.Replica.SnapshotAt(revision)
+	s.Require(err)
+	defer snap.Close()
+	for r, err := range snap.Relationships(s.Context(), store.Filter{}, nil) {
+		s.Require(err)
+		all = append(all, r)
+	}
+	return all
+}
+
+func countGroups(groups []*pembav1.RelationshipGroup) (n int) {
+	for _, g := range groups {
+		n += int(g.Relationships)
+	}
+	return n
+}
+
+func TestCallsWithinATenantEqualModel(t *testing.T) {
+	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
+	for i := range testenv.Size(15, 200) {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			s := startTenants(t, 100, randomTenants(random)...)
+			m := newTenantModel(storedAtHead(s))
+			checkExport(t, s, m)
+			checkRemoval(t, s, m)
+		})
+	}
+}
+
+func checkExport(t *testing.T, s *servertest.Stepper, m *tenantModel) {
+	stream, err := pembav1.NewTransactionServiceClient(s.Conn).ReadCascade(t.Context(), &pembav1.ReadCascadeRequest{Cascade: acme(s)})
+	s.Require(err)
+	pages, err := servertest.Drain(stream)
+	s.Require(err)
+	var exported []engine.Relationship
+	for _, page := range pages {
+		for _, r := range page.Relationships {
+			relationship, err := apiconv.ToRelationship(r)
+			s.Require(err)
+			exported = append(exported, relationship)
+		}
+	}
+	want := m.where(m.deleted)
+	slices.SortFunc(exported, engine.Relationship.Compare)
+	slices.SortFunc(want, engine.Relationship.Compare)
+	if !slices.Equal(exported, want) {
+		t.Fatalf("exported %s, want %s", exported, want)
+	}
+	summary := pages[len(pages)-1].Summary
+	outbound := m.where(func(r engine.Relationship) bool {
+		return m.owns(r.Resource) && r.Subject.Type != "user" && !m.owns(r.Subject.Object)
+	})
+	if countGroups(summary.Outbound) != len(outbound) || countGroups(summary.Inbound) != len(want)-len(m.where(func(r engine.Relationship) bool { return m.owns(r.Resource) })) {
+		t.Fatalf("the summary of %s is %v", m.all, summary)
+	}
+	original := viewers(t, m.all)
+	copied := viewers(t, exported)
+	for _, side := range []map[string]bool{original, copied} {
+		for question := range side {
+			id, _, _ := strings.Cut(question, "@")
+			if len(outbound) == 0 && m.owns(engine.Object{Type: "folder", ID: id}) && original[question] != copied[question] {
+				t.Errorf("the copy of %s differs for %s", m.all, question)
+			}
+		}
+	}
+}
+
+func checkRemoval(t *testing.T, s *servertest.Stepper, m *tenantModel) {
+	ofBo := func(r engine.Relationship) bool { return r.Subject.Object == m.boObject }
+	want := m.where(func(r engine.Relationship) bool { return !ofBo(r) || !m.owns(r.Resource) || r.Relation == "banned" })
+	start := s.Replica.Head()
+	preview, err := removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{DryRun: true})
+	s.Require(err)
+	responses, err := removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{ExpectedDigest: preview[0].Plan.Change.Digest})
+	s.Require(err)
+	if left := storedAtHead(s); !slices.Equal(left, want) {
+		t.Fatalf("of %s, it leaves %s", m.all, left)
+	}
+	before := viewers(t, m.all)
+	after := viewers(t, want)
+	for revision := start + 1; revision < s.Replica.Head(); revision++ {
+		for question := range viewers(t, storedAt(s, revision)) {
+			if !before[question] && !after[question] {
+				t.Errorf("revision %d of %s allows %s", revision, m.all, question)
+			}
+		}
+	}
+	var remaining []string
+	for question := range after {
+		if id, isBo := strings.CutSuffix(question, "@bo"); isBo && m.reached[engine.Object{Type: "folder", ID: id}] {
+			remaining = append(remaining, id)
+		}
+	}
+	slices.Sort(remaining)
+	bans := m.where(func(r engine.Relationship) bool { return ofBo(r) && m.owns(r.Resource) && r.Relation == "banned" })
+	shared := m.where(func(r engine.Relationship) bool { return ofBo(r) && !m.owns(r.Resource) && m.reached[r.Resource] })
+	for _, keeps := range []*pembav1.MemberPlan{preview[0].Plan.Member, lastPlan(responses).Member} {
+		var listed []string
+		for _, access := range keeps.Remaining {
+			if access.Permission == "folder#view" {
+				listed = slices.Sorted(slices.Values(access.ExampleIds))
+			}
+		}
+		if !slices.Equal(listed, remaining) || countGroups(keeps.Bans) != len(bans) || countGroups(keeps.Shared) != len(shared) {
+			t.Errorf("in %s, Bo keeps %v", m.all, keeps)
+		}
+	}
+}
+
+// bosFolders gives Bo more than one transaction can delete.
+func bosFolders() []string {
+	lines := []string{"org:acme#member@user:bo", "org:globex#member@user:bo", "folder:other#org@org:globex", "folder:other#viewer@user:bo", "folder:0#banned@user:bo"}
+	for i := range 5 {
+		lines = append(lines, fmt.Sprintf("folder:%d#org@org:acme", i), fmt.Sprintf("folder:%d#viewer@user:bo", i))
+	}
+	return lines
+}
+
+// requireOnlyKept fails unless Bo has only the ban and the other tenant of bosFolders, and more.
+func requireOnlyKept(s *servertest.Stepper, more ...string) {
+	s.Helper()
+	got := map[string]bool{}
+	for _, r := range storedAtHead(s) {
+		if r.Subject.ID == "bo" {
+			got[r.String()] = true
+		}
+	}
+	want := slices.Sorted(slices.Values(append(more, "folder:0#banned@user:bo", "folder:other#viewer@user:bo", "org:globex#member@user:bo")))
+	if left := slices.Sorted(maps.Keys(got)); !slices.Equal(left, want) {
+		s.Fatalf("Bo has %s, want %s", left, want)
+	}
+}
+
+func TestRemovalIsFinishedAndUndone(t *testing.T) {
+	for stop := 1; stop <= 3; stop++ {
+		s := startTenants(t, 4, bosFolders()...)
+		all := storedAtHead(s)
+		removal := listedChanges(s, func() error {
+			_, err := removeBo(interrupted(t.Context(), s, stop), s, &pembav1.DeleteWithinRequest{})
+			s.Fails(err, codes.Canceled, "")
+			_, err = removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{})
+			return err
+		})
+		requireOnlyKept(s)
+		s.Require(runUndo(t.Context(), s, removal))
+		if restored := storedAtHead(s); !slices.Equal(restored, all) {
+			t.Fatalf("the undo restores %s", restored)
+		}
+	}
+}
+
+func TestRemovalMissesNoConcurrentShare(t *testing.T) {
+	for name, late := range map[string][]string{
+		"a share":                   {"folder:1#viewer@user:bo", "team:1#org@org:acme", "team:1#member@user:bo"},
+		"a new folder":              {"folder:new#viewer@user:bo", "folder:new#parent@folder:1"},
+		"a folder that is moved in": {"folder:private#org@org:acme"},
+	} {
+		for before := 1; before <= 3; before++ {
+			t.Run(fmt.Sprint(name, " ", before), func(t *testing.T) {
+				s := startTenants(t, 4, append(bosFolders(), "folder:private#viewer@user:bo")...)
+				beforeTransaction(s, before, func(context.Context) { s.Write(late...) })
+				_, err := removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{})
+				s.Require(err)
+				if len(late) == 1 {
+					requireOnlyKept(s)
+				} else {
+					requireOnlyKept(s, "folder:private#viewer@user:bo")
+				}
+			})
+		}
+	}
+}
+
+func TestConfirmedRemovalReportsAConcurrentShare(t *testing.T) {
+	s := startTenants(t, 4, append(bosFolders(), "folder:new#org@org:acme")...)
+	preview, err := removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{DryRun: true})
+	s.Require(err)
+	beforeTransaction(s, 2, func(context.Context) { s.Write("folder:new#viewer@user:bo") })
+	_, err = removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{ExpectedDigest: preview[0].Plan.Change.Digest})
+	s.Fails(err, codes.Aborted, "plan")
+	requireOnlyKept(s, "folder:new#viewer@user:bo")
+}
+
+// Other users keep creating folders, and Bo keeps getting shares in another tenant.
+func TestRemovalEndsInABusyTenant(t *testing.T) {
+	s := startTenants(t, 4, bosFolders()...)
+	var write func(context.Context)
+	write = func(context.Context) {
+		s.Write(fmt.Sprintf("folder:busy%d#org@org:acme", s.Replica.Head()), "folder:other#viewer@user:bo")
+		beforeTransaction(s, 1, write)
+	}
+	beforeTransaction(s, 1, write)
+	_, err := removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{})
+	s.Require(err)
+	requireOnlyKept(s)
+}
+
+// Other users keep moving folders on which Bo has nothing into new ones, or move his away.
+func TestRemovalPlansAgainOnlyForMovesThatConcernIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		moves []string
+		kept  []string
+	}{
+		"unrelated":           {moves: []string{"folder:new#org@org:acme", "folder:idle#parent@folder:new"}},
+		"of the parent":       {[]string{"folder:top#org@org:globex"}, []string{"folder:z#viewer@user:bo"}},
+		"below one that left": {[]string{"folder:idle#org@org:globex", "folder:z#parent@folder:idle"}, []string{"folder:z#viewer@user:bo"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := startTenants(t, 4, append(bosFolders(), "folder:idle#org@org:acme", "folder:top#org@org:acme", "folder:z#parent@folder:top", "folder:z#viewer@user:bo")...)
+			beforeTransaction(s, 1, func(context.Context) { s.Write(c.moves...) })
+			responses, err := removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{})
+			s.Require(err)
+			requireOnlyKept(s, c.kept...)
+			plans := slices.DeleteFunc(responses, func(r *pembav1.DeleteCascadeResponse) bool { return r.Plan.GetRelationships() == 0 })
+			if c.kept == nil && len(plans) != 1 {
+				t.Errorf("it has made %d plans that delete something", len(plans))
+			}
+		})
+	}
+}
+
+func TestUndoDoesNotReadmitAMemberThroughADetachedObject(t *testing.T) {
+	s := startTenants(t, 4, bosFolders()...)
+	mistake := deleteByMistake(s, "folder:lost#org@org:acme", "folder:lost#viewer@user:bo")
+	_, err := removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{})
+	s.Require(err)
+	s.Require(runUndo(t.Context(), s, mistake))
+	requireOnlyKept(s)
+	if !s.MayView("folder:lost", "user:ana") {
+		t.Error("the link is not restored")
+	}
+}
+
+func TestRemovalIsRefusedBeforeItWrites(t *testing.T) {
+	s := startTenants(t, 4, append(bosFolders(), "org:acme#owner@user:bo")...)
+	s.Require(writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, "-org:acme#owner@user:ana"))
+	s.Write("folder:child#parent@folder:1")
+	start := s.Replica.Head()
+	_, err := removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{})
+	s.Fails(err, codes.FailedPrecondition, "first give org:acme another owner")
+	stream, err := pembav1.NewTransactionServiceClient(s.Conn).DeleteWithin(t.Context(), &pembav1.DeleteWithinRequest{
+		Membership: &pembav1.Membership{Member: servertest.Object(s, "folder:1"), Within: acme(s)},
+	})
+	s.Require(err)
+	_, err = servertest.Drain(stream)
+	s.Fails(err, codes.InvalidArgument, "is the parent of folder:child")
+	if s.Replica.Head() != start {
+		t.Error("something was written")
+	}
+}
+
+func TestUndoTreatsARemovalAsAnOffboardingWithinTheTenant(t *testing.T) {
+	s := startTenants(t, 4, bosFolders()...)
+	mistake := deleteByMistake(s, "folder:0#banned@user:bo", "folder:3#viewer@user:bo", "folder:other#viewer@user:bo")
+	_, err := removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{})
+	s.Require(err)
+	plan, err := pembav1.NewChangeServiceClient(s.Conn).PlanUndo(t.Context(), &pembav1.PlanUndoRequest{Selection: mistake})
+	s.Require(err)
+	if deletions := plan.GetSummary().GetSubjectDeletions(); len(deletions) == 0 || deletions[0].Subject != "user:bo" {
+		t.Errorf("the removal is not named as the deletion of a subject: %v", plan)
+	}
+	s.Require(runUndo(t.Context(), s, mistake))
+	if s.MayView("folder:other", "user:bo") {
+		t.Error("the record is by type, so the undo must also skip the grant in the other tenant")
+	}
+	s.Write("folder:other#viewer@user:bo")
+	requireOnlyKept(s)
+}

@@ -1,0 +1,57 @@
+package rpc
+
+import (
+	"context"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	fga "github.com/openfga/api/proto/openfga/v1"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/openfga"
+	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
+	"github.com/pemba-authz/pemba/internal/service/pembaapi"
+	"github.com/pemba-authz/pemba/schema"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+// WriteSourceRound implements pemba.v1.
+func (s storeService) WriteSourceRound(ctx context.Context, r *pembav1.WriteSourceRoundRequest) (*pembav1.WriteTransactionResponse, error) {
+	return pembaapi.WriteSourceRound(ctx, s.server.backend, r)
+}
+
+// WriteSourceBulk implements pemba.v1.
+func (s storeService) WriteSourceBulk(stream pembav1.StoreService_WriteSourceBulkServer) error {
+	return pembaapi.WriteSourceBulk(s.server.backend, stream)
+}
+
+var _ openfga.SourceHost = openFGAHost{}
+
+func (h openFGAHost) CheckOwner(r *engine.Relationship) error { return h.backend.CheckOwner(r) }
+
+func (h openFGAHost) Owners(storeID string) (map[sourcestate.Gives]string, error) {
+	all, err := h.backend.Sources()
+	if err != nil {
+		return nil, err
+	}
+	return all.InStore(storeID), nil
+}
+
+func (openFGAHost) StaleGuard(ctx context.Context, model *schema.Schema) func(*schema.Relation) error {
+	return backend.StaleGuard(ctx, model)
+}
+
+// storeConsistency returns what a request to a store waits for before its source counts as stale.
+func (s *Server) storeConsistency(ctx context.Context, req any) *v1.Consistency {
+	if token := apiconv.Header(ctx, apiconv.AtLeastHeader); token != "" {
+		return atLeastAsFresh(token)
+	}
+	query, ok := req.(interface {
+		GetConsistency() fga.ConsistencyPreference
+	})
+	if ok && query.GetConsistency() == fga.ConsistencyPreference_MINIMIZE_LATENCY {
+		return nil
+	}
+	return s.backend.DefaultConsistency()
+}

@@ -1,0 +1,38 @@
+package rpc
+
+import (
+	"context"
+	"strings"
+
+	"github.com/pemba-authz/pemba/internal/backend"
+)
+
+// Role is server.Role, which documents the values.
+type Role uint8
+
+const (
+	RoleNone Role = iota
+	RoleCheck
+	RoleRead
+	RoleWrite
+	RoleAdmin
+)
+
+// RoleNames is indexed by Role.
+var RoleNames = [...]string{"none", "check", "read", "write", "admin"}
+
+func (r Role) String() string { return RoleNames[r] }
+
+func needs(method string) Role { return PolicyOf(method).Role }
+
+// PortalPrefix begins the methods of the Customer Portal.
+const PortalPrefix = "/pemba.portal.v1."
+
+// IsPortal reports whether a method belongs to the Customer Portal.
+func IsPortal(method string) bool { return strings.HasPrefix(method, PortalPrefix) }
+
+// evaluates reports whether the call of ctx evaluates permissions.
+func evaluates(ctx context.Context) bool {
+	c := backend.CallOf(ctx)
+	return c != nil && PolicyOf(c.Method).Has(Decides)
+}
