@@ -1,4 +1,4 @@
-// The ID encoding of internal/namecode. "Bytes" are strings with one character per byte.
+// The ID encoding of internal/protocol/objectid. "Bytes" are strings with one character per byte.
 
 /** @param {string} byte */
 const hex = (byte) => byte.charCodeAt(0).toString(16).padStart(2, "0");

@@ -88,7 +88,7 @@ func TestDocsAudit(t *testing.T) {
 		}
 	}
 	known := map[string]bool{"link.send": true} // which has no record of its own
-	files, err := filepath.Glob("../../server/portal/*.go")
+	files, err := filepath.Glob("../../internal/portal/*.go")
 	if err != nil {
 		t.Fatal(err)
 	}

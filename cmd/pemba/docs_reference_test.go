@@ -108,9 +108,9 @@ func configurationReference(t *testing.T, root *cobra.Command) string {
 // referenceSources returns the code that declares metrics and reasons. A running server
 // would expose only those of its configuration.
 func referenceSources(t *testing.T) (sources []string) {
-	for _, dir := range []string{"../../server", "internal/synccmd"} {
+	for _, dir := range []string{"../../server", "../../internal", "internal/synccmd"} {
 		err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
-			if filepath.Base(path) == "servertest" {
+			if filepath.Base(path) == "testenv" {
 				return fs.SkipDir
 			}
 			if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, ".pb.go") {

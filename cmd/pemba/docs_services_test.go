@@ -15,7 +15,7 @@ import (
 
 // TestDocsPermissionsByRole checks each cell of the tables in the services' guide against the portal's schema.
 func TestDocsPermissionsByRole(t *testing.T) {
-	text, err := os.ReadFile("../../server/portal/schema.zed")
+	text, err := os.ReadFile("../../internal/portal/schema.zed")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,13 +83,13 @@ func TestDocsPermissionsByRole(t *testing.T) {
 }
 
 func TestReportsExampleHasCurrentNames(t *testing.T) {
-	portal, portalErr := os.ReadFile("../../server/portal/schema.zed")
+	portal, portalErr := os.ReadFile("../../internal/portal/schema.zed")
 	own, ownErr := os.ReadFile("../../examples/reports/reports.zed")
 	generate := exec.CommandContext(t.Context(), "pemba", "schema", "generate", "-", "--lang", "go", "--package", "main")
 	generate.Stdin = bytes.NewReader(slices.Concat(portal, own))
 	want, generateErr := generate.Output()
 	got, readErr := os.ReadFile("../../examples/reports/authz.go")
 	if err := errors.Join(portalErr, ownErr, generateErr, readErr); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("examples/reports/authz.go is not generated from server/portal/schema.zed and reports.zed (error: %v)", err)
+		t.Errorf("examples/reports/authz.go is not generated from internal/portal/schema.zed and reports.zed (error: %v)", err)
 	}
 }

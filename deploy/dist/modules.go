@@ -61,7 +61,7 @@ func (r *release) readModules(ctx context.Context) error {
 		r.modules = append(r.modules, m)
 	}
 	slices.SortFunc(r.modules, func(a, b module) int { return cmp.Compare(a.path, b.path) })
-	packed, err := zip.OpenReader(filepath.Join(r.root, "cmd/pemba/modeler/libraries.zip"))
+	packed, err := zip.OpenReader(filepath.Join(r.root, "cmd/pemba/internal/servecmd/modeler/libraries.zip"))
 	if err != nil {
 		return err
 	}
@@ -139,7 +139,7 @@ func (r *release) parts() ([]cyclonedx.Component, error) {
 	for _, m := range r.modules {
 		parts = append(parts, component(cyclonedx.ComponentTypeLibrary, m.path, m.version, "golang", m.ids))
 	}
-	for _, dir := range []string{"console", "cmd/pemba/modeler/libraries"} {
+	for _, dir := range []string{"console", "cmd/pemba/internal/servecmd/modeler/libraries"} {
 		packages, err := locked(filepath.Join(r.root, dir, "package-lock.json"))
 		if err != nil {
 			return nil, err

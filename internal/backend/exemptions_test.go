@@ -13,15 +13,15 @@ import (
 	"testing"
 )
 
-// exemptions lists each use of a name that skips admission rules outside this package, by its file
-// below server/. A handler that needs a new entry probably needs a new admission rule instead.
+// exemptions lists each use of a name that skips admission rules outside this package, by its file.
+// A handler that needs a new entry probably needs a new admission rule instead.
 var exemptions = map[string][]string{
-	"server.go": {"WithWriter", "ByPortal"},
-	"internal/largechange/cascade_journal.go":  {"WithWriter", "ByCascade"},
-	"internal/largechange/moves.go":            {"WriteSuspension", "WithWriter", "ByMove"},
-	"internal/pembaapi/backup.go":              {"WithWriter", "ByRestore"},
-	"internal/pembaapi/transactions_import.go": {"WithWriter", "ByImport"},
-	"internal/rpc/openfga.go":                  {"WithWriter", "ByStore"},
+	"server/server.go": {"WithWriter", "ByPortal"},
+	"internal/backend/largechange/cascade_journal.go":  {"WithWriter", "ByCascade"},
+	"internal/backend/largechange/moves.go":            {"WriteSuspension", "WithWriter", "ByMove"},
+	"internal/service/pembaapi/backup.go":              {"WithWriter", "ByRestore"},
+	"internal/service/pembaapi/transactions_import.go": {"WithWriter", "ByImport"},
+	"internal/service/rpc/openfga.go":                  {"WithWriter", "ByStore"},
 }
 
 // exemptionsIn returns the uses in a file, in order. A writer has no effect without WithWriter,
@@ -34,7 +34,7 @@ func exemptionsIn(file *ast.File) (names []string) {
 		}
 		name := selector.Sel.Name
 		qualifier, ok := selector.X.(*ast.Ident)
-		isWriter := ok && qualifier.Name == "core" && strings.HasPrefix(name, "By")
+		isWriter := ok && qualifier.Name == "backend" && strings.HasPrefix(name, "By")
 		if isWriter || name == "WithWriter" || name == "WriteSuspension" {
 			names = append(names, name)
 		}
@@ -42,20 +42,23 @@ func exemptionsIn(file *ast.File) (names []string) {
 	return names
 }
 
-// TestExemptionsAreConfined reads all product code that can import this package.
+// TestExemptionsAreConfined reads all product code.
 func TestExemptionsAreConfined(t *testing.T) {
-	const server = "../.."
+	const root = "../.."
 	unseen := maps.Clone(exemptions)
-	err := fs.WalkDir(os.DirFS(server), ".", func(name string, _ fs.DirEntry, err error) error {
-		if err != nil || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || path.Dir(name) == "internal/core" {
+	err := fs.WalkDir(os.DirFS(root), ".", func(name string, _ fs.DirEntry, err error) error {
+		if path.Base(name) == "node_modules" {
+			return fs.SkipDir
+		}
+		if err != nil || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || path.Dir(name) == "internal/backend" {
 			return err
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), path.Join(server, name), nil, parser.SkipObjectResolution)
+		file, err := parser.ParseFile(token.NewFileSet(), path.Join(root, name), nil, parser.SkipObjectResolution)
 		if err != nil {
 			return err
 		}
 		if got, want := exemptionsIn(file), exemptions[name]; !slices.Equal(got, want) {
-			t.Errorf("server/%s skips admission rules with %v; exemptions lists %v", name, got, want)
+			t.Errorf("%s skips admission rules with %v; exemptions lists %v", name, got, want)
 		}
 		delete(unseen, name)
 		return nil
@@ -64,6 +67,6 @@ func TestExemptionsAreConfined(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name := range unseen {
-		t.Errorf("exemptions lists server/%s, which does not exist", name)
+		t.Errorf("exemptions lists %s, which does not exist", name)
 	}
 }

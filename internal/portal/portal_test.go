@@ -100,7 +100,7 @@ func TestSchema(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(text) != Schema {
-		t.Error("testdata/portal/schema.zed and server/portal/schema.zed differ: change both")
+		t.Error("testdata/portal/schema.zed and internal/portal/schema.zed differ: change both")
 	}
 }
 

@@ -38,7 +38,7 @@ func program(b *testing.B) string {
 		return binary
 	}
 	binary := filepath.Join(b.TempDir(), "pemba")
-	if out, err := exec.Command("go", "build", "-o", binary, "../../../cmd/pemba").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-o", binary, "../../cmd/pemba").CombinedOutput(); err != nil {
 		b.Fatalf("building pemba: %v\n%s", err, out)
 	}
 	return binary

@@ -22,10 +22,10 @@ const clockEnv = "PEMBA_CHAOS_CLOCK"
 // another, and write out tables so small that they are compacted in every round.
 // Flags for these would be a danger in production.
 var patches = []planted.Patch{
-	{Dir: "server/replica", Old: "c.Now = time.Now", New: skewedClock},
+	{Dir: "internal/replica", Old: "c.Now = time.Now", New: skewedClock},
 	{Dir: "server", Old: "c.Now = time.Now", New: skewedClock},
-	{Dir: "server/replica", Old: "c.DiskStall = cmp.Or(c.DiskStall, DefaultDiskStall)", New: hangingDisk},
-	{Dir: "server/replica", Old: "c.SnapshotEvery = 16_384", New: fmt.Sprintf(lowThresholds, logKept)},
+	{Dir: "internal/replica", Old: "c.DiskStall = cmp.Or(c.DiskStall, DefaultDiskStall)", New: hangingDisk},
+	{Dir: "internal/replica", Old: "c.SnapshotEvery = 16_384", New: fmt.Sprintf(lowThresholds, logKept)},
 }
 
 // logKept is how many entries are kept at least, and when there are as many more

@@ -138,7 +138,7 @@ func seedOf(t *testing.T) uint64 {
 // when less happened than was demanded.
 func play(t *testing.T, r round) {
 	t.Helper()
-	t.Logf("again: PEMBA_CHAOS_SEED=%d go test -count=1 -v -run '^%s$' ./server/chaos", r.seed, strings.Split(t.Name(), "/")[0])
+	t.Logf("again: PEMBA_CHAOS_SEED=%d go test -count=1 -v -run '^%s$' ./tests/chaos", r.seed, strings.Split(t.Name(), "/")[0])
 	c := newCluster(t, r.setting)
 	h, covered := r.play(t, c)
 	t.Log(covered)

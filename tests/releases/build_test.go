@@ -20,7 +20,7 @@ var (
 	newFlag     = flag.String("new-binary", "", "pemba of the working tree, instead of building it")
 )
 
-const repository = "../../.."
+const repository = "../.."
 
 // programs are the executables of one tree.
 type programs struct{ pemba, host string }

@@ -27,7 +27,7 @@ func writeOpenAPI(out *output) error {
 		if err != nil {
 			return err
 		}
-		if err := out.put("../server/internal/openapi/"+name, append(text, '\n')); err != nil {
+		if err := out.put("../internal/service/openapi/"+name, append(text, '\n')); err != nil {
 			return err
 		}
 	}

@@ -1,4 +1,4 @@
-// Encoded ids (=_…), as in internal/namecode. The console shows and accepts their text,
+// Encoded ids (=_…), as in internal/protocol/objectid. The console shows and accepts their text,
 // but its state, URLs, exports and commands hold the ids.
 
 const validId = /^[\w/|=+-]+$/

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/reflection"
 	"google.golang.org/protobuf/proto"
 
-	core "github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/lib/pipe"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/service/consoleapi"
@@ -24,18 +24,18 @@ import (
 // services are the gRPC services of a node, without authentication, HTTP and the portal.
 type services struct {
 	*rpc.Server
-	backend *core.Backend
+	backend *backend.Backend
 }
 
 func newServices(r *replica.Replica, log *slog.Logger) *services {
 	valid := func(context.Context) error { return nil }
 	allowed := func(context.Context) bool { return true }
-	b := rpc.NewBackend(core.Config{
+	b := rpc.NewBackend(backend.Config{
 		Replica: r, Log: log, Clock: time.Now,
-		ScopedKeys: func() []core.ScopedKey { return nil },
+		ScopedKeys: func() []backend.ScopedKey { return nil },
 		Revoked:    func(context.Context, *replica.Snapshot, store.Document) (bool, error) { return false, nil },
 		Mismatched: &replica.Consistency{Mode: replica.FullyConsistent},
-		Access: core.Access{
+		Access: backend.Access{
 			Recheck: valid, RecheckIfOld: valid, AwaitRate: valid, MayTrace: allowed, IsAdmin: allowed,
 			Charge: func(context.Context, int) {},
 		},
@@ -69,9 +69,9 @@ func (s *services) Close() {
 type owner struct{}
 
 func (owner) Authenticate(ctx context.Context, _ string) (context.Context, error) { return ctx, nil }
-func (owner) Admit(context.Context, *core.Call, any) error                        { return nil }
-func (owner) Settle(*core.Call, error)                                            {}
-func (owner) Count(*core.Call, error)                                             {}
+func (owner) Admit(context.Context, *backend.Call, any) error                     { return nil }
+func (owner) Settle(*backend.Call, error)                                         {}
+func (owner) Count(*backend.Call, error)                                          {}
 func (owner) Throttled(error) bool                                                { return false }
 func (owner) OpenFGACode(context.Context, error) fga.AuthErrorCode                { return 0 }
 func (owner) Lease(context.Context) (context.Context, func())                     { return context.Background(), func() {} }

@@ -408,7 +408,7 @@ func TestFormat(t *testing.T) {
 // cut off. None may fail.
 func TestAnywhere(t *testing.T) {
 	e := open(t)
-	portal, err := os.ReadFile(filepath.Join("..", "..", "testdata", "portal", "schema.zed"))
+	portal, err := os.ReadFile(filepath.Join("..", "..", "..", "testdata", "portal", "schema.zed"))
 	if err != nil {
 		t.Fatal(err)
 	}

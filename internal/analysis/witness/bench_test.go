@@ -47,7 +47,7 @@ definition org {
 
 // BenchmarkReport compares all permissions after one edit.
 func BenchmarkReport(b *testing.B) {
-	portal, err := os.ReadFile("../../server/portal/schema.zed")
+	portal, err := os.ReadFile("../../portal/schema.zed")
 	if err != nil {
 		b.Fatal(err)
 	}

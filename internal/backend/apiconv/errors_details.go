@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/pemba-authz/pemba/engine"
-	oversize "github.com/pemba-authz/pemba/internal/protocol/reason"
+	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema/syntax"
 )
@@ -217,16 +217,16 @@ func invalidFilter(f store.Filter, msg string) error {
 
 // Oversized is Invalid for a request that exceeds a limit on its size.
 func Oversized(format string, args ...any) error {
-	return &RequestError{Err: oversize.MarkOversize(fmt.Errorf(format, args...))}
+	return &RequestError{Err: reason.MarkOversize(fmt.Errorf(format, args...))}
 }
 
 // TooMany refuses a request with too many parts. what is the singular word for a
 // part.
-func TooMany(reason v1.ErrorReason, what string, count, limit int) error {
-	return &RequestError{reason, map[string]string{
+func TooMany(why v1.ErrorReason, what string, count, limit int) error {
+	return &RequestError{why, map[string]string{
 		what + "_count":                 strconv.Itoa(count),
 		"maximum_" + what + "s_allowed": strconv.Itoa(limit),
-	}, oversize.MarkOversize(fmt.Errorf("the request has %d %ss; at most %d are allowed", count, what, limit))}
+	}, reason.MarkOversize(fmt.Errorf("the request has %d %ss; at most %d are allowed", count, what, limit))}
 }
 
 // CheckLimit refuses an optional_limit that is too large.
@@ -245,11 +245,11 @@ func checkLimit(given uint32, limit int, advice string) error {
 	}
 	return &RequestError{v1.ErrorReason_ERROR_REASON_EXCEEDS_MAXIMUM_ALLOWABLE_LIMIT, map[string]string{
 		"limit_provided": strconv.FormatUint(uint64(given), 10), "maximum_limit_allowed": strconv.Itoa(limit),
-	}, oversize.MarkOversize(fmt.Errorf("the limit is %d; at most %d is allowed: %s", given, limit, advice))}
+	}, reason.MarkOversize(fmt.Errorf("the limit is %d; at most %d is allowed: %s", given, limit, advice))}
 }
 
 func tooLargeMetadata(size, limit int) error {
 	return &RequestError{v1.ErrorReason_ERROR_REASON_TRANSACTION_METADATA_TOO_LARGE, map[string]string{
 		"metadata_byte_size": strconv.Itoa(size), "maximum_allowed_metadata_byte_size": strconv.Itoa(limit),
-	}, oversize.MarkOversize(fmt.Errorf("the transaction metadata has %d bytes as JSON; at most %d are allowed", size, limit))}
+	}, reason.MarkOversize(fmt.Errorf("the transaction metadata has %d bytes as JSON; at most %d are allowed", size, limit))}
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"iter"
 
-	core "github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/change/bulk"
 	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/replica"
@@ -15,7 +15,7 @@ import (
 // undoSource is the undo.Source of a store, or of the main schema if in is nil.
 type undoSource struct {
 	*store.Snapshot
-	backend *core.Backend
+	backend *backend.Backend
 	in      *openfga.State
 }
 

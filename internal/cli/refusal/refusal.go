@@ -15,7 +15,7 @@ type Kind struct {
 	fragment string // of the message
 }
 
-// The reasons are those of server/internal/reason.
+// The reasons are those of internal/protocol/reason.
 var (
 	KeyRate        = Kind{reason: "KEY_RATE_EXCEEDED"}
 	InvalidToken   = Kind{reason: "INVALID_TOKEN"}

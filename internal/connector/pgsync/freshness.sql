@@ -17,7 +17,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION {schema}.assert_fresh(text) TO PUBLIC;
 
--- The format is that of server/replica/token.go.
+-- The format is that of internal/replica/token.go.
 CREATE OR REPLACE FUNCTION {schema}.parse_token(token text, OUT cluster_id bytea, OUT epoch numeric, OUT history bytea, OUT revision numeric)
 LANGUAGE plpgsql IMMUTABLE AS $$
 DECLARE b bytea; size int; crc bigint := 4294967295; pos int := 9; weight numeric;

@@ -12,7 +12,7 @@ import (
 // TestPartsAreTheFile splits validation files and joins them again. Their claims
 // and results must not change.
 func TestPartsAreTheFile(t *testing.T) {
-	files, err := filepath.Glob("../../testdata/corpus/*.yaml")
+	files, err := filepath.Glob("../../../testdata/corpus/*.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -124,7 +124,7 @@ func noLeaks(t *testing.T) {
 		stacks = nil
 		for s := range strings.SplitSeq(string(buf[:runtime.Stack(buf, true)]), "\n\n") {
 			if !strings.Contains(s, "testing.tRunner") &&
-				(strings.Contains(s, "server/replica/peer.") || strings.Contains(s, "hashicorp/raft.") || strings.Contains(s, "google.golang.org/grpc")) {
+				(strings.Contains(s, "internal/replica/peer.") || strings.Contains(s, "hashicorp/raft.") || strings.Contains(s, "google.golang.org/grpc")) {
 				stacks = append(stacks, s)
 			}
 		}

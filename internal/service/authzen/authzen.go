@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	core "github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/backend/throttle"
 	"github.com/pemba-authz/pemba/internal/protocol/objectid"
@@ -44,8 +44,8 @@ type API struct {
 	conn        Conn
 	permissions permissionsClient
 	queries     pembav1.StoreQueryServiceClient
-	store       *storeClient  // nil for the main schema
-	backend     *core.Backend // for its schema only; gRPC calls authenticate the caller
+	store       *storeClient     // nil for the main schema
+	backend     *backend.Backend // for its schema only; gRPC calls authenticate the caller
 }
 
 // Config configures the API. server.AuthZENConfig and server.HTTPConfig document the fields.
@@ -58,7 +58,7 @@ type Config struct {
 }
 
 // Conn leads to the gRPC side of the same server. It copies the freshness of each answer to the
-// HTTP header in the context (core.HeaderKey).
+// HTTP header in the context (backend.HeaderKey).
 type Conn interface {
 	grpc.ClientConnInterface // for streams
 
@@ -67,7 +67,7 @@ type Conn interface {
 }
 
 // New returns the API.
-func New(b *core.Backend, c Config, conn Conn) *API {
+func New(b *backend.Backend, c Config, conn Conn) *API {
 	return &API{
 		config: c, actions: newActionTable(c.Actions), ids: objectid.ID, backend: b, conn: conn,
 		queries: pembav1.NewStoreQueryServiceClient(conn), permissions: v1.NewPermissionsServiceClient(conn),
@@ -137,7 +137,7 @@ func errorDecision(code int, msg string) decision {
 func (z *API) handle(answer func(*API, context.Context, *authZENRequest) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		z := z.addressed(r)
-		ctx := metadata.NewOutgoingContext(context.WithValue(r.Context(), core.HeaderKey{}, w.Header()), passHeaders(r))
+		ctx := metadata.NewOutgoingContext(context.WithValue(r.Context(), backend.HeaderKey{}, w.Header()), passHeaders(r))
 		request, err := z.read(w, r)
 		var resp any
 		if err != nil && apiconv.BodyStatus(err) == 0 {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	core "github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/openfga"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -16,7 +16,7 @@ const maxSuspensions = 100
 // suspensionService is pemba.v1.SuspensionService.
 type suspensionService struct {
 	pembav1.UnimplementedSuspensionServiceServer
-	backend *core.Backend
+	backend *backend.Backend
 }
 
 // ListSuspensions implements pemba.v1.

@@ -8,7 +8,7 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
-	core "github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/backend/largechange"
 	"github.com/pemba-authz/pemba/internal/change/bulk"
@@ -33,7 +33,7 @@ func (t *transactionService) PlanReplacement(stream pembav1.TransactionService_P
 
 // replaceCall converts the messages of one stream.
 type replaceCall struct {
-	backend  *core.Backend
+	backend  *backend.Backend
 	stream   pembav1.TransactionService_ReplaceRelationshipsServer
 	dryRun   bool
 	received int

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/stats"
 
-	core "github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/largechange"
 	"github.com/pemba-authz/pemba/internal/backend/metrics"
 	"github.com/pemba-authz/pemba/internal/openfga"
@@ -29,7 +29,7 @@ type Config struct {
 // Server is safe for concurrent use.
 type Server struct {
 	config   Config
-	backend  *core.Backend
+	backend  *backend.Backend
 	runner   *largechange.Runner
 	callers  Callers
 	spiceDB  *spicedb.API
@@ -42,14 +42,14 @@ type Server struct {
 }
 
 // NewBackend completes c with the default limits, and with what depends on the table of RPCs.
-func NewBackend(c core.Config) *core.Backend {
+func NewBackend(c backend.Config) *backend.Backend {
 	c.Limits = c.Limits.WithDefaults()
 	c.Access.Evaluates = evaluates
-	return core.New(c, metrics.New(func(method string) bool { return needs(method) != RoleNone }))
+	return backend.New(c, metrics.New(func(method string) bool { return needs(method) != RoleNone }))
 }
 
 // New returns a server, and sets b.Stores.
-func New(b *core.Backend, callers Callers, c Config) *Server {
+func New(b *backend.Backend, callers Callers, c Config) *Server {
 	s := &Server{config: c, backend: b, callers: callers, runner: largechange.NewRunner(b), draining: make(chan struct{})}
 	s.spiceDB = spicedb.New(b, s.runner)
 	s.bursts.runQueue = runQueueLength

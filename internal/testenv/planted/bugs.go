@@ -80,7 +80,7 @@ var bugs = []Patch{
 		standing: standing{both(a.truth, b.truth), both(a.most, b.most), min(a.low, b.low)},`,
 	},
 	{ // the graph keeps deleted relationships
-		"server/store", `c.after, !c.has)`,
+		"internal/store", `c.after, !c.has)`,
 		`c.after, !c.has && plantedBug != "stale_cache")`,
 	},
 	{ // the delta ignores a new trait of an edge of the base
@@ -96,20 +96,20 @@ var bugs = []Patch{
 		`for m.shifts[i+1].from <= n && (plantedBug != "merge_shift" || m.shifts[i+1].from < n) {`,
 	},
 	{ // a merge loses the last writes before its end
-		"server/store", `if err := cmp.Or(ctx.Err(), apply(`,
+		"internal/store", `if err := cmp.Or(ctx.Err(), apply(`,
 		`if plantedBug == "lost_backlog" {
 		x.backlog.revisions = nil
 	}
 	if err := cmp.Or(ctx.Err(), apply(`,
 	},
 	{ // revisions are undone in the wrong order
-		"server/store", `slices.Reverse(undo)`,
+		"internal/store", `slices.Reverse(undo)`,
 		`if plantedBug != "rewind_order" {
 		slices.Reverse(undo)
 	}`,
 	},
 	{ // the graph file of another history is used
-		"server/store", `&& hash == at.Hash`,
+		"internal/store", `&& hash == at.Hash`,
 		`&& (hash == at.Hash || plantedBug == "foreign_file")`,
 	},
 	{ // a damaged graph file is used
@@ -117,23 +117,23 @@ var bugs = []Patch{
 		`if plantedBug != "damaged_file" && sum != binary.`,
 	},
 	{ // a graph file is used although the log leads to another state
-		"server/store", `&& at != newest.file.start {`,
+		"internal/store", `&& at != newest.file.start {`,
 		`&& at != newest.file.start && plantedBug != "diverged_file" {`,
 	},
 	{ // a compaction that lost tables is accepted
-		"server/store", `if made != announced {`,
+		"internal/store", `if made != announced {`,
 		`if made != announced && plantedBug != "lost_table" {`,
 	},
 	{ // the recomputed state hash is not compared
-		"server/store", `if v.got.hash != v.want.hash {`,
+		"internal/store", `if v.got.hash != v.want.hash {`,
 		`if v.got.hash != v.want.hash && plantedBug != "blind_verify" {`,
 	},
 	{ // a member continues although its cluster has a newer history
-		"server/replica", `if !theirs.Replaces(ours) {`,
+		"internal/replica", `if !theirs.Replaces(ours) {`,
 		`if plantedBug == "two_histories" || !theirs.Replaces(ours) {`,
 	},
 	{ // nothing notices that the disk hangs
-		"server/replica", `r.disk.Check(r.config.DiskStall)
+		"internal/replica", `r.disk.Check(r.config.DiskStall)
 	r.elections.pace()`,
 		`if plantedBug == "deaf_disk" {
 		return
@@ -142,18 +142,18 @@ var bugs = []Patch{
 	r.elections.pace()`,
 	},
 	{ // fully consistent reads return the local state
-		"server/replica", `if b.node.only() { // nothing to wait for, so no timer is needed`,
+		"internal/replica", `if b.node.only() { // nothing to wait for, so no timer is needed`,
 		`if plantedBug == "read_stale" {
 		return b.head(), nil
 	}
 	if b.node.only() { // nothing to wait for, so no timer is needed`,
 	},
 	{ // a member continues although its cluster has a newer history
-		"server/replica", `if f.config.Closed() || (old != nil && old.GetHistory().GetEpoch() >= c.GetHistory().GetEpoch()) {`,
+		"internal/replica", `if f.config.Closed() || (old != nil && old.GetHistory().GetEpoch() >= c.GetHistory().GetEpoch()) {`,
 		`if plantedBug == "two_histories" || f.config.Closed() || (old != nil && old.GetHistory().GetEpoch() >= c.GetHistory().GetEpoch()) {`,
 	},
 	{ // some entries are acknowledged but not applied; the first ones, which set a test up, are spared
-		"server/replica", `if err == nil {
+		"internal/replica", `if err == nil {
 		a, err = m.applyNew(store.Revision(l.Index), c, l.Data)`,
 		`if err == nil && plantedBug == "lost_entry" && l.Index > 30 && len(c.tx.Updates) > 0 && time.Now().UnixNano()%64 == 0 {
 		return &applied{outcome: store.Outcome{Revision: m.store.Head()}}
@@ -162,18 +162,18 @@ var bugs = []Patch{
 		a, err = m.applyNew(store.Revision(l.Index), c, l.Data)`,
 	},
 	{ // a repeated retry key is applied again
-		"server/replica", `if old := m.state.retries.find(c.key); old != nil {`,
+		"internal/replica", `if old := m.state.retries.find(c.key); old != nil {`,
 		`if old := m.state.retries.find(c.key); old != nil && plantedBug != "lost_retry" {`,
 	},
 	{ // some reads return a state from before the head
-		"server/replica", `if reader, ok := ctx.Value(ReaderKey{}).(Reader); ok {`,
+		"internal/replica", `if reader, ok := ctx.Value(ReaderKey{}).(Reader); ok {`,
 		`if plantedBug == "old_snapshot" && c.Mode == MinimizeLatency {
 		return r.SnapshotAt(r.Head() - min(r.Head()-1, store.Revision(time.Now().UnixNano()%8)))
 	}
 	if reader, ok := ctx.Value(ReaderKey{}).(Reader); ok {`,
 	},
 	{ // the age of the state that a reader gets is ignored
-		"server/replica", `if most <= 0 || age <= most {`,
+		"internal/replica", `if most <= 0 || age <= most {`,
 		`if most <= 0 || age <= most || plantedBug == "any_age" {`,
 	},
 	{ // a watch that continues from a cursor skips the revision after it
@@ -184,7 +184,7 @@ var bugs = []Patch{
 	}`,
 	},
 	{ // non-voters confirm the leader of a fully consistent read
-		"server/replica", `if s.Suffrage != raft.Voter {
+		"internal/replica", `if s.Suffrage != raft.Voter {
 			continue
 		}
 		voters++`,
@@ -194,23 +194,23 @@ var bugs = []Patch{
 		voters++`,
 	},
 	{ // a fully consistent read does not wait until the leader has applied what is committed
-		"server/replica", `if err == nil && level == allVisible {`,
+		"internal/replica", `if err == nil && level == allVisible {`,
 		`if err == nil && level == allVisible && plantedBug != "read_unapplied" {`,
 	},
 	{ // an import streams touches that change a caveat or an expiration
-		"server/internal/largechange", `len(bulk.KindsWithTraits(s)) == 0`,
+		"internal/backend/largechange", `len(bulk.KindsWithTraits(s)) == 0`,
 		`(len(bulk.KindsWithTraits(s)) == 0 || plantedBug == "streamed_traits")`,
 	},
 	{ // a change continues after its suspension was ended
-		"server/internal/largechange", `!state.Covers(plan.Suspended)`,
+		"internal/backend/largechange", `!state.Covers(plan.Suspended)`,
 		`!state.Covers(plan.Suspended) && plantedBug != "ended_suspension"`,
 	},
 	{ // an import may write what the portal manages
-		"server/internal/core", `, (*admission).checkReserved}`,
+		"internal/backend", `, (*admission).checkReserved}`,
 		` ^ map[string]Writer{"import_reserved": ByImport}[plantedBug], (*admission).checkReserved}`,
 	},
 	{ // an import may write the documents of OpenFGA stores
-		"server/internal/core", `, (*admission).checkStoreDocuments}`,
+		"internal/backend", `, (*admission).checkStoreDocuments}`,
 		` ^ map[string]Writer{"import_stores": ByImport}[plantedBug], (*admission).checkStoreDocuments}`,
 	},
 	{ // the client does not retry after a rate limit
@@ -222,34 +222,34 @@ var bugs = []Patch{
 		`status.Code(err) == codes.DeadlineExceeded && plantedBug != "deadline_stays"`,
 	},
 	{ // a restore does not read its directory back
-		"cmd/pemba/internal/opscmd", `return compareDirectory(`,
+		"cmd/pemba/internal/clustercmd", `return compareDirectory(`,
 		`if plantedBug == "restore_unverified" {
 		return nil
 	}
 	return compareDirectory(`,
 	},
 	{ // a member that installs a snapshot keeps its old idempotency table
-		"server/replica", `if err := m.store.Load(`,
+		"internal/replica", `if err := m.store.Load(`,
 		`if plantedBug == "install_old_keys" {
 		s.retries = m.state.retries
 	}
 	if err := m.store.Load(`,
 	},
 	{ // a member that installs a snapshot does not sign or verify cursors
-		"server/replica", `m.publish(s)`,
+		"internal/replica", `m.publish(s)`,
 		`if plantedBug != "install_unsigned" {
 		m.publish(s)
 	}`,
 	},
 	{ // a restarted member does not sign or verify cursors
-		"server/replica", `m.index.Store(at.index)`,
+		"internal/replica", `m.index.Store(at.index)`,
 		`m.index.Store(at.index)
 	if plantedBug == "restart_unsigned" {
 		m.secret.Store(nil)
 	}`,
 	},
 	{ // paginated deletes resume at their positions in the database that a snapshot replaced
-		"server/store", `d.loads = old.loads + 1`,
+		"internal/store", `d.loads = old.loads + 1`,
 		`d.loads = old.loads + 1
 	if plantedBug == "install_old_sweeps" {
 		kept := s.deleteCursors
@@ -265,18 +265,18 @@ var bugs = []Patch{
 }`,
 	},
 	{ // the writes of a batch without a response are reported as not applied
-		"server/replica", `unreachable(r.ctx, err, true)`,
+		"internal/replica", `unreachable(r.ctx, err, true)`,
 		`unreachable(r.ctx, err, plantedBug != "batch_not_applied")`,
 	},
 	{ // the vote on the journal's second page is lost
-		"server/replica/internal/raftlog", `if compareVotes(newest, stored) <= 0 {`,
+		"internal/replica/internal/raftlog", `if compareVotes(newest, stored) <= 0 {`,
 		`if plantedBug == "vote_page_ignored" {
 		newest = decodeVote(journal[:journalPage])
 	}
 	if compareVotes(newest, stored) <= 0 {`,
 	},
 	{ // entries are stored before their term
-		"server/replica", `votes.Log(`,
+		"internal/replica", `votes.Log(`,
 		`func(logs raft.LogStore) raft.LogStore {
 			if plantedBug == "term_unsaved" {
 				return logs
@@ -285,7 +285,7 @@ var bugs = []Patch{
 		}(`,
 	},
 	{ // a removal from a group ignores the roles of the enclosing groups
-		"server/portal", `above, err := r.routesAbove(subject(on, "member"))`,
+		"internal/portal", `above, err := r.routesAbove(subject(on, "member"))`,
 		`above, err := r.routesAbove(subject(on, "member"))
 	if err == nil && plantedBug == "enclosing_groups" {
 		above = above[:1]

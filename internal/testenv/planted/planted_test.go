@@ -29,7 +29,7 @@ func TestBugsApply(t *testing.T) {
 func TestShortTestsFindBugs(t *testing.T) {
 	testenv.Long(t, "builds each of these packages again")
 	for dir, finders := range map[string]map[string]string{
-		"server/replica": {
+		"internal/replica": {
 			"read_non_voters":   "TestReadIgnoresEarlierResponses",
 			"read_unapplied":    "TestReadWaitsForCommitIndex",
 			"install_old_keys":  "TestSnapshotsCarryClientState",
@@ -38,16 +38,16 @@ func TestShortTestsFindBugs(t *testing.T) {
 			"batch_not_applied": "TestUnansweredBatchIsInDoubt",
 			"term_unsaved":      "TestTermIsStoredWithItsEntries",
 		},
-		"server/replica/internal/raftlog": {"vote_page_ignored": "TestVoteJournal"},
-		"server/store":                    {"install_old_sweeps": "TestLoadRestartsPaginatedDeletes"},
-		"internal/graph":                  {"overlay_cached": "TestOverlaySharesNoResults", "merge_shift": "TestMergeRenumbers"},
-		"server/portal":                   {"enclosing_groups": "TestRemaining_AgreesWithEngine"},
-		"cmd/pemba/internal/opscmd":       {"restore_unverified": "TestRestoreComparesItsDirectory"},
-		"server/internal/largechange": {
+		"internal/replica/internal/raftlog": {"vote_page_ignored": "TestVoteJournal"},
+		"internal/store":                    {"install_old_sweeps": "TestLoadRestartsPaginatedDeletes"},
+		"internal/graph":                    {"overlay_cached": "TestOverlaySharesNoResults", "merge_shift": "TestMergeRenumbers"},
+		"internal/portal":                   {"enclosing_groups": "TestRemaining_AgreesWithEngine"},
+		"cmd/pemba/internal/clustercmd":     {"restore_unverified": "TestRestoreComparesItsDirectory"},
+		"internal/backend/largechange": {
 			"streamed_traits":  "TestImportOrdersChangedTraits",
 			"ended_suspension": "TestChangeStopsWithItsSuspension",
 		},
-		"server/internal/core": {
+		"internal/backend": {
 			"import_reserved": "TestAdmissionRules",
 			"import_stores":   "TestAdmissionRules",
 		},

@@ -38,7 +38,7 @@ func (c *Conversation) Number(text string) string {
 	})
 }
 
-// Run runs one command and returns its output. TestRPC in server/internal/spicedb lists the
+// Run runs one command and returns its output. TestRPC in internal/service/spicedb lists the
 // commands.
 func (c *Conversation) Run(t *testing.T, d *datadriven.TestData) string {
 	t.Helper()

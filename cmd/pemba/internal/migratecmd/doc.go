@@ -1,3 +1,3 @@
 // Package migratecmd holds pemba import and pemba export, the command line of
-// cmd/pemba/migrate.
+// internal/connector/migrate.
 package migratecmd

@@ -260,7 +260,7 @@ func TestImportSpiceDBVerifies(t *testing.T) {
 
 func zedBackup(t *testing.T, name string) []byte {
 	t.Helper()
-	data, err := os.ReadFile("../../migrate/zedbackup/testdata/" + name + ".avro")
+	data, err := os.ReadFile("../../../../internal/connector/migrate/zedbackup/testdata/" + name + ".avro")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/format/textfile"
-	decisionlog "github.com/pemba-authz/pemba/internal/request/decisionlog"
+	"github.com/pemba-authz/pemba/internal/request/decisionlog"
 	"github.com/pemba-authz/pemba/server"
 )
 

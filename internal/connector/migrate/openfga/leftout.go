@@ -9,7 +9,7 @@ import (
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 
-	fgamodel "github.com/pemba-authz/pemba/internal/format/fgamodel"
+	"github.com/pemba-authz/pemba/internal/format/fgamodel"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 

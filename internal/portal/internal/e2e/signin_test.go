@@ -317,7 +317,7 @@ func TestRule18LockoutTogether(t *testing.T) {
 }
 
 // TestNobodyIsTold proves that no answer tells whether somebody has an address, has a
-// password, or is active. server/portal counts the work, which is the same too.
+// password, or is active. internal/portal counts the work, which is the same too.
 func TestNobodyIsTold(t *testing.T) {
 	testenv.Long(t, "hashes many passwords")
 	f := open(t, true)

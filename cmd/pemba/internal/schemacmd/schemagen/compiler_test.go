@@ -171,7 +171,7 @@ func repositorySchemas(t *testing.T) map[string]*schema.Schema {
 
 // repositoryTexts returns the files, archive members and literals that may be schemas.
 func repositoryTexts(t *testing.T) map[string]string {
-	root, texts := os.DirFS("../../../.."), map[string]string{}
+	root, texts := os.DirFS("../../../../.."), map[string]string{}
 	literal := regexp.MustCompile(`(?m)(use \w+\n+|caveat .*\n+)*definition \w+ \{\}$(?s:.*?)^\}`)
 	visit := func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {

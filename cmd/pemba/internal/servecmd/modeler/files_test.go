@@ -17,6 +17,6 @@ func TestLibrariesAreNew(t *testing.T) {
 		t.Fatal(err)
 	}
 	if packed.Comment != fmt.Sprintf("%x", sha256.Sum256(lock)) {
-		t.Error("libraries.zip is older than libraries/package-lock.json: run `go generate ./cmd/pemba/modeler` and commit it")
+		t.Error("libraries.zip is older than libraries/package-lock.json: run `go generate ./cmd/pemba/internal/servecmd/modeler` and commit it")
 	}
 }

@@ -1,6 +1,6 @@
 // Libraries packs the npm packages that the pages of Modeler Services use into
 // libraries.zip, so that building Pemba needs no Node.js and browsers need no other host.
-// Run it with `go generate ./cmd/pemba/modeler`.
+// Run it with `go generate ./cmd/pemba/internal/servecmd/modeler`.
 package main
 
 import (
