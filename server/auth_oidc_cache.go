@@ -46,7 +46,7 @@ func newTokenCache() tokenCache {
 	})
 }
 
-// verify returns the content of a valid token, or a *wire.Denial.
+// verify returns the content of a valid token, or a *apiconv.Denial.
 func (i *issuer) verify(ctx context.Context, token string) (*validToken, error) {
 	hash := sha256.Sum256([]byte(token))
 	cached, found := i.tokens.Get(hash)

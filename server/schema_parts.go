@@ -20,7 +20,7 @@ func BootstrapSchema(ctx context.Context, c Config, text string) (bool, error) {
 	return err == nil && !result.Repeated, err
 }
 
-// scopedKeys implements core.Config.ScopedKeys.
+// scopedKeys implements backend.Config.ScopedKeys.
 func (s *Server) scopedKeys() (keys []backend.ScopedKey) {
 	if a := s.config.Auth; a != nil && a.file != nil {
 		for _, k := range a.file.Get().keys {

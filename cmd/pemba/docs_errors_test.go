@@ -24,7 +24,7 @@ func errorReference(t *testing.T, sources []string) string {
 		text += fmt.Sprintf("| %s | %d | %d | %s |\n", c, c, runtime.HTTPStatusFromCode(c), statusDescriptions[c])
 	}
 	const header = "| Reason | Status | Description |\n|---|---|---|\n"
-	// A reason without a code next to it is that of a wire.RequestError.
+	// A reason without a code next to it is that of a apiconv.RequestError.
 	api := reasonStatuses(all, `(?:codes\.(\w+)(?:, |\s+[\w.]+ :?= )|RequestError\{\s*(?:Reason:\s*)?|TooMany\()v1\.ErrorReason_(ERROR_REASON_\w+)`)
 	api["ERROR_REASON_UNSPECIFIED"] = "any"
 	for _, m := range regexp.MustCompile(`ErrorReason_(ERROR_REASON_\w+)`).FindAllStringSubmatch(all, -1) {

@@ -106,7 +106,7 @@ func ruleCases() []ruleCase {
 	}
 }
 
-// TestAdmissionRules crosses every writer with every rule. It tries each bit of core.Writer, so that
+// TestAdmissionRules crosses every writer with every rule. It tries each bit of backend.Writer, so that
 // it includes writers that are added later.
 func TestAdmissionRules(t *testing.T) {
 	cases := ruleCases()

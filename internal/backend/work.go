@@ -105,7 +105,7 @@ func whileAway(ctx context.Context, await func(context.Context) (*replica.Snapsh
 	return snap, err
 }
 
-// turnKey is the key of the *turns.Turn that the goroutine of a context may use.
+// turnKey is the key of the *fairqueue.Turn that the goroutine of a context may use.
 type turnKey struct{}
 
 // InBackground returns the context for a goroutine that runs while its call may take turns,

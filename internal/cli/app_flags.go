@@ -24,7 +24,7 @@ func YesOrForceFlag(c *cobra.Command, yes *bool) {
 	c.Flags().BoolVar(yes, "force", false, "alias of --yes")
 }
 
-// duration is pflag's duration with the syntax of moment.ParseDuration.
+// duration is pflag's duration with the syntax of timeparse.ParseDuration.
 type duration struct{ pflag.Value }
 
 func (d duration) Set(text string) error {

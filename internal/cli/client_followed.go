@@ -10,7 +10,7 @@ func FollowedName(p *pembav1.FollowedPermission) string {
 	return permsets.Permission{ResourceType: p.GetResourceType(), Permission: p.GetPermission(), SubjectType: p.GetSubjectType()}.String()
 }
 
-// ResolveFollowed is followed.Resolve for a permission of the API.
+// ResolveFollowed is permsets.ResolveFollowed for a permission of the API.
 func ResolveFollowed(compiled *schema.Schema, f *pembav1.FollowedPermission) (*schema.Relation, *schema.Type, error) {
 	return permsets.ResolveFollowed(compiled, f.GetResourceType(), f.GetPermission(), f.GetSubjectType())
 }

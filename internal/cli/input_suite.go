@@ -29,7 +29,7 @@ func NewSuite(file string) *validationfile.Suite {
 // suiteFiles opens what the file of a suite names.
 type suiteFiles struct{}
 
-// Path implements suite.Files.
+// Path implements validationfile.Files.
 func (suiteFiles) Path(from, name string) string {
 	if filepath.IsAbs(name) {
 		return name
@@ -37,10 +37,10 @@ func (suiteFiles) Path(from, name string) string {
 	return filepath.Join(filepath.Dir(from), name)
 }
 
-// Open implements suite.Files.
+// Open implements validationfile.Files.
 func (suiteFiles) Open(path string) ([]byte, error) { return textfile.ReadFile(path) }
 
-// ReadRelationships implements suite.Files: one relationship a line.
+// ReadRelationships implements validationfile.Files: one relationship a line.
 func (suiteFiles) ReadRelationships(s *validationfile.Suite, file string, data []byte) {
 	for l, err := range ReadLines(bytes.NewReader(data)) {
 		at := validationfile.Place{File: file, Line: l.Number}

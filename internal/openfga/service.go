@@ -1,7 +1,7 @@
 // Package openfga answers OpenFGA's API, openfga.v1.OpenFGAService, over gRPC and HTTP.
 //
 // A store is a namespace of tuples and a few documents, which documents.go lists. Package
-// model turns each of its models into a schema for the engine. The server identifies callers
+// fgamodel turns each of its models into a schema for the engine. The server identifies callers
 // and limits calls before they arrive here.
 //
 // Start with view.go, which finds the revision, the store and the model of a call, and with

@@ -115,7 +115,7 @@ func (p *Portal) beginOutside(ctx context.Context, by *authenticator, address, t
 }
 
 // sendOutside asks where a provider wants the browser, and keeps the attempt until it
-// comes back. It returns an *outside.UnreachableError.
+// comes back. It returns an *sso.UnreachableError.
 func (p *Portal) sendOutside(ctx context.Context, provider sso.Provider, address string, d attemptDoc) (string, error) {
 	attempt := sso.NewAttempt()
 	if d.Demand != nil {

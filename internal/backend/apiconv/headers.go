@@ -69,7 +69,7 @@ func IDPrefix(ctx context.Context) (objectid.Prefix, error) {
 }
 
 // Spellings returns the disjoint filters that f stands for: f itself and, if the request has
-// idprefix.EncodedHeader, one for the encoded form of its id prefix. It confirms that header, so
+// objectid.EncodedHeader, one for the encoded form of its id prefix. It confirms that header, so
 // a stream must call it before the first response.
 func Spellings(ctx context.Context, f store.Filter) ([]store.Filter, error) {
 	values := headers.Values(ctx, objectid.EncodedHeader)

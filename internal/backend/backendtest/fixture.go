@@ -1,4 +1,4 @@
-// Package backendtest gives tests a core.Backend on a replica in memory, without a server.
+// Package backendtest gives tests a backend.Backend on a replica in memory, without a server.
 package backendtest
 
 import (

@@ -25,7 +25,7 @@ func touchingWith(relation string, trait *engine.Trait) []store.Update {
 	return updates
 }
 
-// isUnrestricted reports whether the relationship of coretest.Touching is stored without a trait.
+// isUnrestricted reports whether the relationship of backendtest.Touching is stored without a trait.
 func (s *runnerTest) isUnrestricted(relation string) (bool, error) {
 	snap, err := s.SnapshotForWrite(s.T.Context(), 0)
 	if err != nil {

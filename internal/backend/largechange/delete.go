@@ -22,7 +22,7 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// ToDelete converts a request to a transaction with one filter delete for each of wire.Spellings.
+// ToDelete converts a request to a transaction with one filter delete for each of apiconv.Spellings.
 func (s *Runner) ToDelete(ctx context.Context, r *v1.DeleteRelationshipsRequest) (tx store.Transaction, err error) {
 	if tx.Preconditions, err = apiconv.ToPreconditions(r.OptionalPreconditions, s.Limits.Preconditions); err != nil {
 		return tx, err

@@ -12,7 +12,7 @@
 //
 //   - With a digest, each transaction carries out a plan that has this digest, or changes nothing.
 //   - A plan that lists its updates never deletes a relationship that was written after it.
-//   - All transactions of a change have one label (core.Labeler).
+//   - All transactions of a change have one label (backend.Labeler).
 //   - Package core admits each part as it would any other write of the caller. Only a suspension,
 //     the journal of a cascade and the end of a recorded move are exempt.
 package largechange

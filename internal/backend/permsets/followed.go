@@ -1,9 +1,3 @@
-// Package permsets decides whether a followed permission can have rows under a schema. The
-// server and the sync process must agree on that: if one requested rows that the other refused,
-// no revocation would arrive any more.
-//
-// A schema change may take all rows from a permission, but never stops the other permissions. So
-// a permission without rows is refused only when it is first selected, as a probable mistake.
 package permsets
 
 import (
@@ -14,6 +8,12 @@ import (
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/schema"
 )
+
+// The server and the sync process must agree on whether a followed permission can have rows: if
+// one requested rows that the other refused, no revocation would arrive any more.
+//
+// A schema change may take all rows from a permission, but never stops the other permissions. So
+// a permission without rows is refused only when it is first selected, as a probable mistake.
 
 // emptyError says that a permission is defined, but that no subject of a type can have it.
 type emptyError struct {

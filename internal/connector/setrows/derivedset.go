@@ -1,4 +1,3 @@
-// Package setrows recognizes derived permission sets, whose relations are not in the schema.
 package setrows
 
 import "strings"

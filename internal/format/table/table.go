@@ -27,7 +27,7 @@ type Table struct {
 	Rows      []Row    // rows below the header, without empty ones
 }
 
-// Row is a row. It has one cell for each column, in the form of typed.Clean.
+// Row is a row. It has one cell for each column, in the form of normalize.Clean.
 type Row struct {
 	Line  int // first line of the row, from 1
 	Cells []string
@@ -163,7 +163,7 @@ func called(by rune) string {
 	return "comma"
 }
 
-// clean returns the cells in the form of typed.Clean. A quoted cell can have several
+// clean returns the cells in the form of normalize.Clean. A quoted cell can have several
 // lines.
 func (r *record) clean() []string {
 	out := make([]string, len(r.cells))

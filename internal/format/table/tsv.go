@@ -1,5 +1,3 @@
-// Package table lets encoding/csv read what databases print between tabs: they do not quote JSON.
-// csv.Reader.LazyQuotes would too, but then one stray quote swallows all the rows that follow.
 package table
 
 import (
@@ -8,6 +6,9 @@ import (
 	"io"
 	"strings"
 )
+
+// Databases do not quote the JSON that they print between tabs. csv.Reader.LazyQuotes would read
+// that too, but then one stray quote swallows all the rows that follow.
 
 // QuoteJSON quotes the cells that begin with a brace.
 func QuoteJSON(in io.Reader) io.Reader { return &reader{in: bufio.NewReader(in)} }

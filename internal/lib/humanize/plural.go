@@ -1,4 +1,3 @@
-// Package humanize formats a number with its noun.
 package humanize
 
 import "strconv"

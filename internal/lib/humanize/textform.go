@@ -1,4 +1,4 @@
-// Package humanize formats words and values for output.
+// Package humanize formats counts, words and values for people.
 package humanize
 
 import (

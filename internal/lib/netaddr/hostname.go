@@ -1,4 +1,4 @@
-// Package netaddr classifies the host of an address, without resolving it.
+// Package netaddr classifies hosts and parses the addresses of collectors, without resolving them.
 package netaddr
 
 import (

@@ -1,4 +1,3 @@
-// Package netaddr parses the address of an OpenTelemetry collector, for traces and the decision log.
 package netaddr
 
 import (

@@ -1,4 +1,3 @@
-// Package spool sorts byte strings that tend to share a prefix, such as the keys of an index.
 package spool
 
 import (

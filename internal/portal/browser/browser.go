@@ -1,4 +1,5 @@
-// Package browser links the sessions of one browser, so that signing out ends all of them.
+// Package browser links the sessions of one browser, so that signing out ends all of them, and
+// shows errors during a sign-in.
 //
 // A browser has one session cookie, which each sign-in replaces. Services may still use the
 // replaced session, so it stays valid under these invariants:
@@ -7,8 +8,6 @@
 //     The list is flat, so the end of one session does not hide another.
 //   - A listed session expires no later than the session that lists it, and so than the cookie.
 //   - A session's record is deleted only together with those that it lists.
-//
-// A member of 0.9.0 ignores the list, and drops it if it rewrites the record.
 package browser
 
 import (

@@ -1,11 +1,12 @@
-// Package browser shows an error to a person whose browser is between a service, the portal
-// and an identity provider, where no page of the console is loaded.
 package browser
 
 import (
 	"html/template"
 	"net/http"
 )
+
+// A browser between a service, the portal and an identity provider has no page of the console
+// loaded, so an error needs a page of its own.
 
 var page = template.Must(template.New("").Parse(`<!doctype html>
 <html lang="en">

@@ -1,4 +1,3 @@
-// Package sso explains the error codes of identity providers to administrators.
 package sso
 
 const (

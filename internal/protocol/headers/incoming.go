@@ -1,5 +1,3 @@
-// Package headers reads the headers of a call. gRPC's own function copies the values, and compares
-// a missing name with all others. A check asks for about ten missing ones.
 package headers
 
 import (
@@ -7,6 +5,9 @@ import (
 
 	"google.golang.org/grpc/metadata"
 )
+
+// gRPC's own function for reading a header copies the values, and compares a missing name with all
+// others. A check asks for about ten missing ones.
 
 // metadataKey is the context key under which gRPC keeps the incoming metadata. A copy under a key of
 // this package would miss the changes that a host's interceptors make.

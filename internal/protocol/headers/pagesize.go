@@ -1,5 +1,3 @@
-// Package headers lets a caller who will stop reading a lookup early tell the server so. Unlike
-// the limit of a request, the hint ends no stream and is no part of a cursor.
 package headers
 
 import (
@@ -9,12 +7,15 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
+// A caller who will stop reading a lookup early can tell the server so. Unlike the limit of a
+// request, the hint ends no stream and is no part of a cursor.
+
 const (
 	pageSizeKey = "pemba-page-size"
 	maxPageSize = 1024
 )
 
-// Expect announces a page of n results, and one more that tells whether another page follows.
+// ExpectPage announces a page of n results, and one more that tells whether another page follows.
 func ExpectPage(ctx context.Context, n int) context.Context {
 	if n <= 0 {
 		return ctx
@@ -22,7 +23,7 @@ func ExpectPage(ctx context.Context, n int) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, pageSizeKey, strconv.Itoa(n+1))
 }
 
-// Expected returns the number of results that the caller announced. It is 0 if there is no
+// ExpectedPage returns the number of results that the caller announced. It is 0 if there is no
 // hint, or if the page is so large that all results should be collected.
 func ExpectedPage(ctx context.Context) int {
 	for _, text := range metadata.ValueFromIncomingContext(ctx, pageSizeKey) {

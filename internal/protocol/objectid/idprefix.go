@@ -1,4 +1,3 @@
-// Package objectid defines what an id prefix matches, and the request headers that select by one.
 package objectid
 
 import (

@@ -1,4 +1,5 @@
-// Package objectid encodes arbitrary names as valid ids, for AuthZEN, sources and sync.
+// Package objectid encodes arbitrary names as valid ids, defines what an id prefix matches, and
+// recognizes long numeric ids that a spreadsheet has rounded.
 package objectid
 
 import (

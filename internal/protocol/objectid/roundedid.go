@@ -1,4 +1,3 @@
-// Package objectid recognizes long numeric ids that a spreadsheet has rounded, such as 1.04858E+17.
 package objectid
 
 import (

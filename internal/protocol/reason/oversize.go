@@ -1,9 +1,9 @@
-// Package reason marks the errors that refuse a request for its size, whatever code its API
-// gives them. Such a request costs its key no rate, so a limit that is only found by evaluating
-// the request must not be marked.
 package reason
 
 import "errors"
+
+// A request that is refused for its size costs its key no rate, whatever code its API gives the
+// error. So a limit that is only found by evaluating the request must not be marked as oversize.
 
 type marked struct{ error }
 

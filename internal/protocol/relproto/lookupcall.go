@@ -1,4 +1,3 @@
-// Package relproto selects the RPC for a lookup of resources.
 package relproto
 
 import (

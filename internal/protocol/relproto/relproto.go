@@ -1,4 +1,5 @@
-// Package relproto converts the engine's relationships to the messages of authzed.api.v1.
+// Package relproto converts the engine's relationships and values to the messages of
+// authzed.api.v1, and selects the RPC for a lookup of resources.
 package relproto
 
 import (

@@ -1,5 +1,3 @@
-// Package relproto converts JSON values to google.protobuf.Value without rounding integers.
-// A number beyond 2^53 also carries its text, in a field that other readers ignore.
 package relproto
 
 import (
@@ -11,6 +9,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/types/known/structpb"
 )
+
+// JSON values become google.protobuf.Value without rounding integers: a number beyond 2^53 also
+// carries its text, in a field that other readers ignore.
 
 // exactNumber is the extra field of google.protobuf.Value with the text of its
 // number.

@@ -48,10 +48,10 @@ func (v *accessViews) close() {
 	v.after.Close()
 }
 
-// pagedComparison is a request without its cursor, as a wire.PagedRequest.
+// pagedComparison is a request without its cursor, as a apiconv.PagedRequest.
 type pagedComparison struct{ proto.Message }
 
-// GetOptionalCursor implements wire.PagedRequest.
+// GetOptionalCursor implements apiconv.PagedRequest.
 func (pagedComparison) GetOptionalCursor() *v1.Cursor { return nil }
 
 func withoutCursor(r *pembav1.CompareAccessRequest) pagedComparison {

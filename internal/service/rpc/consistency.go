@@ -16,7 +16,7 @@ type consistentRequest interface {
 	GetConsistency() *v1.Consistency
 }
 
-// makeConsistent applies core.Config.ConsistentReads to a request that omits its consistency. That covers
+// makeConsistent applies backend.Config.ConsistentReads to a request that omits its consistency. That covers
 // SpiceDB's API, and Pemba's other calls that evaluate the main schema. Stores have their own default.
 func makeConsistent(method string, req any) {
 	r, ok := req.(consistentRequest)

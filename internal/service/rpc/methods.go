@@ -66,7 +66,7 @@ func byFullMethod(services map[string]map[string]Policy) map[string]Policy {
 }
 
 // Policies has a row for every RPC. Scope rules see only the request: handlers narrow schemas and
-// lists of stores, and call core.MayReveal before they show traces, trees or sets.
+// lists of stores, and call backend.MayReveal before they show traces, trees or sets.
 var Policies = byFullMethod(map[string]map[string]Policy{
 	"authzed.api.v1.ExperimentalService": {
 		"BulkImportRelationships":                   {RoleWrite, ruleFor(importRule), Writes | Paced},

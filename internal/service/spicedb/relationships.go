@@ -31,7 +31,7 @@ func pagedRead(r apiconv.PagedRequest, filters []store.Filter) apiconv.PagedRequ
 	return r
 }
 
-// readSpellings visits the matches of the filters of wire.Spellings after a place, one filter
+// readSpellings visits the matches of the filters of apiconv.Spellings after a place, one filter
 // after the other.
 func readSpellings(ctx context.Context, a *backend.ReadView, filters []store.Filter, place string, each func(engine.Relationship) (bool, error)) error {
 	_, fromID, _ := strings.Cut(place, ":")

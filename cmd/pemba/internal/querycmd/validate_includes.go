@@ -27,7 +27,7 @@ func recordIncludes(s *validationfile.Suite) *includeRecorder {
 	return r
 }
 
-// ReadRelationships implements suite.Files.
+// ReadRelationships implements validationfile.Files.
 func (r *includeRecorder) ReadRelationships(s *validationfile.Suite, path string, data []byte) {
 	if path != s.File {
 		r.paths = append(r.paths, path)

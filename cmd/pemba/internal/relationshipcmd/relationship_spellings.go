@@ -15,7 +15,7 @@ import (
 )
 
 // An id prefix matches plain and encoded ids, but in the API it is literal. A request that takes
-// several filters gets one for each spelling. The others get idprefix.EncodedHeader, which a
+// several filters gets one for each spelling. The others get objectid.EncodedHeader, which a
 // proxy may drop, so the response must confirm it.
 
 // spellings returns f, followed by a filter for the encoded form of its id prefix if it needs one.

@@ -15,7 +15,7 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// literalConn makes a server ignore idprefix.EncodedHeader, as behind a proxy that drops it.
+// literalConn makes a server ignore objectid.EncodedHeader, as behind a proxy that drops it.
 type literalConn struct{ grpc.ClientConnInterface }
 
 func withoutEncodedIDs(ctx context.Context) context.Context {

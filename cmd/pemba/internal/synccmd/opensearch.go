@@ -54,7 +54,7 @@ field, and is not found until the next check (--check-every) restores it.`
 	return c
 }
 
-// searchKeeper uses the same ossync.Indexes for all connections, so that the rows in memory
+// searchKeeper uses the same searchsync.Indexes for all connections, so that the rows in memory
 // and the unfinished writes outlast a failure.
 type searchKeeper struct {
 	config  searchsync.Config
