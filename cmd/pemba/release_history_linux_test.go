@@ -75,6 +75,22 @@ func TestReleasedCascades(t *testing.T) {
 	}
 }
 
+// TestReleasedOwnedObjects finishes an interrupted cascade, of which only the journal leads to two
+// role bindings. It marks them as owned, so the one that another tenant has since adopted is kept.
+func TestReleasedOwnedObjects(t *testing.T) {
+	eachCopy(t, "owned.zip", func(w released, dir string) {
+		w.serve("--data-dir", dir, "--raft-addr", "127.0.0.1:0", "--retention", century)
+		w.hasAllRelationships()
+		w.run("relationship", "touch", "project:news#tenant@tenant:acme", "project:news#binding@binding:b2")
+		w.prints("continues an interrupted cascade",
+			"relationship", "delete-object", "tenant:initech", "--cascade", "project#tenant", "--owns", "project#binding", "--yes")
+		left := w.prints("binding:b2#banned@user:eve", "relationship", "export")
+		if strings.Contains(left, "binding:b1") {
+			w.Errorf("the cascade leaves:\n%s", left)
+		}
+	})
+}
+
 // revisionIn returns the revision of a result that the release has printed as JSON.
 func (w released) revisionIn(file string) string {
 	var result struct{ Revision string }
@@ -126,7 +142,11 @@ func TestReleasedRemovalOutlastsUndo(t *testing.T) {
 			"doc:a2#viewer@user:cy", "deleted the relationships of user:cy")
 		w.prints("deny", "check", "doc:a2", "view", "user:cy")
 		w.prints("allow", "check", "doc:a2", "view", "user:ana")
-		w.prints("allow", "check", "doc:g1", "view", "user:cy")
+		inOtherTenant := "deny" // the filters cover the cascade's types
+		if before(w.version, "0.11.0") {
+			inOtherTenant = "allow" // they name each of the tenant's objects
+		}
+		w.prints(inOtherTenant, "check", "doc:g1", "view", "user:cy")
 	})
 }
 

@@ -42,7 +42,7 @@ func TestReleaseOrder(t *testing.T) {
 
 // firstRelease names the release since which write.sh records an archive.
 var firstRelease = map[string]string{
-	"node.zip":         "0.3.0",
+	"node.zip":         "0.3.0", // 0.2.0 has one without a continuous backup
 	"postgres.zip":     "0.3.0",
 	"changes.zip":      "0.4.0",
 	"deletions.zip":    "0.4.0",
@@ -55,14 +55,14 @@ var firstRelease = map[string]string{
 	"removal.zip":      "0.10.0",
 	"sessions.zip":     "0.10.0",
 	"source-times.zip": "0.10.0",
+	"bad-rows.zip":     "0.11.0",
+	"owned.zip":        "0.11.0",
 }
 
+const releasesDir = "../../testdata/releases"
+
 func eachRelease(t *testing.T, archive string, run func(released)) {
-	root, err := filepath.Abs("../../testdata/releases")
-	if err != nil {
-		t.Fatal(err)
-	}
-	entries, err := os.ReadDir(root)
+	entries, err := os.ReadDir(releasesDir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,16 +73,23 @@ func eachRelease(t *testing.T, archive string, run func(released)) {
 		t.Fatalf("no release has %s: record %s with testdata/releases/write.sh", archive, firstRelease[archive])
 	}
 	for _, e := range entries {
-		t.Run(e.Name(), func(t *testing.T) {
-			w := released{&appWorld{pgWorld: &pgWorld{synced: newSynced(t, "")}}, e.Name(), filepath.Join(root, e.Name())}
-			files, err := zip.OpenReader(filepath.Join(w.fixtures, archive))
-			w.ok(err)
-			t.Chdir(t.TempDir())
-			t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-			w.ok(errors.Join(os.CopyFS(".", files), files.Close()))
-			run(w)
-		})
+		t.Run(e.Name(), func(t *testing.T) { run(unpackRelease(t, e.Name(), archive)) })
 	}
+}
+
+// unpackRelease makes a copy of an archive the working directory.
+func unpackRelease(t *testing.T, release, archive string) released {
+	fixtures, err := filepath.Abs(filepath.Join(releasesDir, release))
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := released{&appWorld{pgWorld: &pgWorld{synced: newSynced(t, "")}}, release, fixtures}
+	files, err := zip.OpenReader(filepath.Join(fixtures, archive))
+	w.ok(err)
+	t.Chdir(t.TempDir())
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	w.ok(errors.Join(os.CopyFS(".", files), files.Close()))
+	return w
 }
 
 // eachCopy runs a test on an archive's data directory, and on a restore of each of its backups.
@@ -189,6 +196,27 @@ func TestReleasedBackups(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestReleasedBeforeContinuousBackups opens the directory of 0.2.0, and restores its backup.
+func TestReleasedBeforeContinuousBackups(t *testing.T) {
+	t.Run("data", func(t *testing.T) {
+		w := unpackRelease(t, "0.2.0", "node.zip")
+		var granted struct{ Token string } // Bo had access at this revision only
+		w.ok(json.Unmarshal([]byte(w.read("granted.json")), &granted))
+		server := w.resume("data")
+		w.prints("allow", "check", "page:plan", "view", "person:bo", "--at", granted.Token)
+		w.ok(errors.Join(server.cmd.Process.Signal(os.Interrupt), server.cmd.Wait()))
+		w.endpoint = ""
+		w.run("debug", "verify", "--data-dir", "data")
+		w.prints("deny", "check", "page:plan", "view", "person:ana", "--data-dir", "data")
+	})
+	t.Run("single.backup", func(t *testing.T) {
+		w := unpackRelease(t, "0.2.0", "node.zip")
+		w.run("backup", "verify", "single.backup", "--backup-key", "backup.key")
+		w.run("backup", "restore", "single.backup", "--backup-key", "backup.key", "--data-dir", "restored")
+		w.resume("restored")
+	})
 }
 
 // TestReleasedBackupWithDeletions restores a continuous backup that has an empty full backup,
@@ -349,5 +377,24 @@ func TestReleasedContextTimes(t *testing.T) {
 		w.exec("CREATE OR REPLACE VIEW deadline AS SELECT plain::timestamptz AS zoned FROM contract")
 		w.keeps(before)
 		w.gives("", "DELETE FROM viewers")
+	})
+}
+
+// TestReleasedBadRows continues a source that keeps a relationship for a bad row.
+func TestReleasedBadRows(t *testing.T) {
+	eachRelease(t, "bad-rows.zip", func(w released) {
+		w.url = startPostgres(w)
+		w.session().exec(w.read(filepath.Join(w.fixtures, "bad-rows.sql")))
+		w.connect()
+		w.serve("--data-dir", "data", "--raft-addr", "127.0.0.1:0", "--retention", century)
+		w.dial()
+		w.exits(3, []string{"source", "status"}, "whose rows are bad")
+		// No connector has run yet, so only setup's record knows the column's type.
+		w.resumed("can change its contexts", "ALTER TABLE viewers ALTER ends TYPE timestamp")
+
+		w.keeps(w.stored(), "--replace") // a dump is another database
+		w.hasAllRelationships()
+		w.gives("", "DELETE FROM viewers")
+		w.prints("current", "source", "status")
 	})
 }

@@ -479,3 +479,68 @@ pemba relationship export >relationships.txt
 stop
 python3 -m zipfile -c "$out/source-times.zip" data relationships.txt
 dump >"$out/source-times.sql"
+rm -r data
+
+# A source that keeps Ana's relationship, because her row has turned bad. Setup has also recorded
+# the type of the column that fills the context.
+cat >app.yaml <<'END'
+name: app
+rules:
+  - gives: document#viewer@user
+    query: |
+      SELECT doc AS resource, login AS subject, caveat AS condition,
+        jsonb_build_object('ends', ends) AS context
+      FROM viewers
+END
+sql "SET client_min_messages = warning; DROP SCHEMA pemba_app CASCADE; DROP TABLE viewers, contract CASCADE;
+    CREATE TABLE viewers (doc text, login text, caveat text, ends timestamptz, PRIMARY KEY (doc, login));
+    INSERT INTO viewers VALUES ('plan', 'ana', 'until', '2040-01-01Z')"
+serve --data-dir data
+pemba schema write schema.zed
+pemba source setup app.yaml --url "$database"
+pemba source follow app --url "$database" --once
+sql "UPDATE viewers SET caveat = 'unknown'"
+pemba source follow app --url "$database" --once
+pemba relationship export >relationships.txt
+grep user:ana relationships.txt
+stop
+python3 -m zipfile -c "$out/bad-rows.zip" data relationships.txt
+dump >"$out/bad-rows.sql"
+rm -r data
+
+# A cascade with owned objects, interrupted like the others. Only its journal leads to the bindings.
+cat >schema.zed <<'END'
+definition user {}
+definition tenant {}
+definition binding {
+    relation holder: user
+    relation banned: user
+    permission member = holder - banned
+}
+definition project {
+    relation tenant: tenant
+    relation binding: binding
+    permission view = binding->member
+}
+END
+pemba schema write schema.zed --data-dir data
+serve --data-dir data --backup-to continuous --max-import-relationships 2 --key-file keys \
+    --grpc-preshared-key secret-key-of-operator
+export PEMBA_TOKEN=secret-key-of-operator
+await_full_backup
+pemba relationship touch project:plan#{tenant@tenant:initech,binding@binding:b{1,2}} binding:b1#holder@user:eve
+pemba relationship touch binding:b{1,2}#banned@user:{eve,fay,gus}
+exec 4< <(exec curl -fsSN "http://${http#http://}/pemba/v1/objects/delete-cascade" -H "Authorization: Bearer $slow" -d '{
+    "cascade": {"object": {"objectType": "tenant", "objectId": "initech"},
+        "parents": ["project#tenant"], "owns": ["project#binding"]}}')
+grep -m 1 '"deleted": *"4"' <&4
+kill $!
+pemba backup create single.backup
+pemba relationship export >relationships.txt
+stop
+unset PEMBA_TOKEN
+if grep project: relationships.txt || ! grep 'b1#banned' relationships.txt || ! grep 'b2#banned' relationships.txt; then
+    echo "the cascade did not stop between the links and the bindings' bans" >&2
+    exit 1
+fi
+python3 -m zipfile -c "$out/owned.zip" data continuous single.backup relationships.txt
