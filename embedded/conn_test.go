@@ -8,10 +8,11 @@ import (
 	"google.golang.org/grpc/status"
 
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// Each of these was served by 0.3.0, so programs may depend on it.
-var releasedServices = []string{
+// The manual promises each of these.
+var promisedServices = []string{
 	"authzed.api.materialize.v0.RelationshipsService",
 	"authzed.api.materialize.v0.RoaringLookupResourcesService",
 	"authzed.api.materialize.v0.WatchPermissionSetsService",
@@ -30,14 +31,12 @@ var releasedServices = []string{
 	"pemba.console.v1.NodeService",
 	"pemba.console.v1.SandboxService",
 	"pemba.console.v1.SchemaToolsService",
-	"pemba.portal.v1.SessionService",
 	"pemba.v1.AccessService",
 	"pemba.v1.BackupService",
 	"pemba.v1.ChangeService",
 	"pemba.v1.ClusterService",
 	"pemba.v1.DocumentService",
 	"pemba.v1.ExplainService",
-	"pemba.v1.KeyService",
 	"pemba.v1.LookupService",
 	"pemba.v1.MoveService",
 	"pemba.v1.PermissionSetsService",
@@ -56,7 +55,7 @@ func TestHealth(t *testing.T) {
 
 	list, err := health.List(ctx, &healthv1.HealthListRequest{})
 	must(t, err)
-	for _, service := range releasedServices {
+	for _, service := range promisedServices {
 		if got := list.Statuses[service].GetStatus(); got != healthv1.HealthCheckResponse_SERVING {
 			t.Errorf("%s is %v", service, got)
 		}
@@ -72,6 +71,27 @@ func TestHealth(t *testing.T) {
 	must(t, db.Close())
 	if _, err := watch.Recv(); err == nil {
 		t.Error("a health watch survived Close")
+	}
+}
+
+func TestHealthFollowsTheNode(t *testing.T) {
+	db := open(t, t.TempDir())
+	_, err := pembav1.NewClusterServiceClient(db.Conn()).Drain(t.Context(), &pembav1.DrainRequest{})
+	must(t, err)
+	got, err := healthv1.NewHealthClient(db.Conn()).Check(t.Context(), &healthv1.HealthCheckRequest{})
+	expect(t, "NOT_SERVING", nil)(got.GetStatus(), err)
+}
+
+func TestConsoleListsTheAPIs(t *testing.T) {
+	db := open(t, t.TempDir())
+	settings, err := consolev1.NewNodeServiceClient(db.Conn()).ReadSettings(t.Context(), &consolev1.ReadSettingsRequest{})
+	must(t, err)
+	on := map[string]bool{}
+	for _, surface := range settings.Surface {
+		on[surface.Name] = surface.On
+	}
+	if !on["openfga.v1"] || on["authentication"] || on["pemba.portal.v1"] {
+		t.Errorf("want OpenFGA's API, and neither authentication nor the portal: %v", on)
 	}
 }
 

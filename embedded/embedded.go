@@ -104,7 +104,8 @@ func (db *DB) WithContextual(relationships ...string) (*DB, error) {
 }
 
 // Conn returns a connection for generated clients. It has the gRPC services of a server
-// without the Customer Portal, including stored assertions, health checks and reflection.
+// except KeyService and those of the Customer Portal. That includes stored assertions, health
+// checks and reflection.
 func (db *DB) Conn() grpc.ClientConnInterface { return db.conn.Pipe() }
 
 // Failed returns a channel that is closed if the storage fails permanently, for example because the

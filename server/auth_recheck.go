@@ -121,7 +121,7 @@ func (s *Server) lease(ctx context.Context) (valid context.Context, release func
 		l = &lease{}
 		l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
 		l.timer = time.AfterFunc(recheckInterval, func() {
-			if err := s.rpc.Go(func() { s.renew(l) }); err != nil {
+			if err := s.apis.RPC.Go(func() { s.renew(l) }); err != nil {
 				l.end(err)
 			}
 		})

@@ -17,6 +17,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/request/grpcconn"
 	"github.com/pemba-authz/pemba/internal/request/unread"
+	"github.com/pemba-authz/pemba/internal/service/health"
 	"github.com/pemba-authz/pemba/internal/service/rpc"
 )
 
@@ -113,10 +114,10 @@ func (s *Server) sleep(d time.Duration) bool {
 // reconnectReason returns why clients should use another node, or nil.
 func (s *Server) reconnectReason() error {
 	// The balancer of a single node would refuse clients whose checks the node can still answer.
-	if r := s.backend.Replica; r.Alone() && r.Conflict() == nil && !s.drained.Load() {
+	if r := s.backend.Replica; r.Alone() && r.Conflict() == nil && !s.apis.Health.Drained() {
 		return nil
 	}
-	if err := fault(s.conditions()); err != nil {
+	if err := health.FirstError(s.apis.Health.Conditions()); err != nil {
 		return err
 	}
 	return s.inside.keepsFailing()

@@ -16,7 +16,7 @@ func (s *Server) BulkPauses(ctx context.Context, items []*v1.CheckBulkPermission
 	s.backend.Engine.Pause = func(context.Context) error { pauses++; return nil }
 	defer func() { s.backend.Engine.Pause = backend.Pause }()
 	all := servicesByName{}
-	s.rpc.Register(all, s.Drain)
+	s.apis.RPC.Register(all, s.Drain)
 	permissions := all[v1.PermissionsService_ServiceDesc.ServiceName].(v1.PermissionsServiceServer)
 	_, err = permissions.CheckBulkPermissions(ctx, &v1.CheckBulkPermissionsRequest{Items: items})
 	return pauses, err

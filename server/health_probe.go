@@ -9,6 +9,8 @@ import (
 
 	"google.golang.org/grpc"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/pemba-authz/pemba/internal/service/health"
 )
 
 // inside sends a request to the server in the way of its clients: over the
@@ -24,11 +26,6 @@ type inside struct {
 }
 
 const (
-	// insideService is the service name in this health check. The server answers it
-	// by reading the schema. It cannot report readiness, because that would send
-	// this request again.
-	insideService = "pemba.inside"
-
 	insideTimeout = time.Second
 	insideEvery   = time.Second // how long a result is used
 )
@@ -46,7 +43,7 @@ func (i *inside) answers() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), insideTimeout)
 	defer cancel()
-	_, err := healthv1.NewHealthClient(conn).Check(ctx, &healthv1.HealthCheckRequest{Service: insideService})
+	_, err := healthv1.NewHealthClient(conn).Check(ctx, &healthv1.HealthCheckRequest{Service: health.SelfTestService})
 	i.err = nil
 	if err != nil {
 		i.err = fmt.Errorf("the self-test request got no response within %v: %w", insideTimeout, err)
@@ -65,12 +62,4 @@ func (i *inside) keepsFailing() error {
 		return nil
 	}
 	return i.answers()
-}
-
-// readOnce reads the newest schema, to show that the server can read.
-func (h *healthService) readOnce(ctx context.Context) (*healthv1.HealthCheckResponse, error) {
-	if _, err := h.backend.NewestSchema(ctx); err != nil {
-		return nil, err
-	}
-	return &healthv1.HealthCheckResponse{Status: healthv1.HealthCheckResponse_SERVING}, nil
 }

@@ -47,8 +47,8 @@ func (s *Server) registerCollectors() {
 	c := &s.config
 	registry := s.backend.Metrics.Registry
 	readiness := func(yield func(string, error) bool) {
-		for _, check := range s.readiness() {
-			if !yield(check.name, check.err) {
+		for _, check := range s.apis.Health.Readiness() {
+			if !yield(check.Name, check.Err) {
 				return
 			}
 		}

@@ -48,20 +48,7 @@ func settingMessages(all []Setting) []*consolev1.Setting {
 	return out
 }
 
-// surface lists the APIs and switches of the node: those from the configuration,
-// and those that every server has.
-func (s *Server) surface() []*consolev1.Surface {
-	all := append(slices.Clone(s.config.Surface),
-		Surface{"authentication", s.config.Auth != nil, s.config.Auth.describe()},
-		Surface{"authzed.api.v1", true, "the shared API"},
-		Surface{"pemba.v1", true, "Pemba's extensions"},
-		Surface{"pemba.console.v1", true, "the workbench and operations pages"},
-		Surface{"pemba.portal.v1", s.config.Portal != nil, "the Customer Portal"},
-		Surface{"openfga.v1", s.backend.Stores != nil, "OpenFGA's API"},
-		Surface{"gRPC reflection", true, "describes all of them"},
-		Surface{"AuthZEN", true, "the OpenID AuthZEN Authorization API 1.0, over HTTP"},
-		Surface{"traces", s.config.Tracing != nil, "OpenTelemetry"},
-	)
+func surfaceMessages(all []Surface) []*consolev1.Surface {
 	out := make([]*consolev1.Surface, len(all))
 	for i, x := range all {
 		out[i] = &consolev1.Surface{Name: x.Name, On: x.On, Detail: x.Detail}
@@ -69,11 +56,11 @@ func (s *Server) surface() []*consolev1.Surface {
 	return out
 }
 
-// describe lists the ways in which callers can prove who they are.
+// describe lists the ways in which callers can prove who they are. It is "" only if they need not.
 func (a *Auth) describe() string {
 	switch {
 	case a == nil:
-		return "all callers have full access"
+		return ""
 	case !a.tokens:
 		return "client certificates"
 	}

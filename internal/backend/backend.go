@@ -45,7 +45,7 @@ type Config struct {
 	TrustedProxies  []netip.Prefix
 	ScopedKeys      func() []ScopedKey
 
-	// Revoked is portal.Revoked.
+	// Revoked is portal.Revoked, or refuses the backup where the portal is not linked.
 	Revoked RevokedFunc
 
 	// Mismatched replaces at_least_as_fresh with a token of another history; nil: that is an error.

@@ -1,5 +1,6 @@
 // Package inprocess serves a replica to its own process, with the gRPC services of a server that
-// has the default configuration. Applications use it through package embedded.
+// has the default configuration, except those of keys and of the portal. It must not import package
+// server, which links the portal. Applications use it through package embedded.
 package inprocess
 
 import (
@@ -12,13 +13,14 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/lib/pipe"
 	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/service/apiset"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // Conn is a grpc.ClientConnInterface. It runs checks in the caller's goroutine, and sends other
 // calls through an in-memory pipe. Both pass the interceptors of a server.
 type Conn struct {
-	api    *services
+	api    *apiset.Set
 	direct *grpc.UnaryClientInterceptor // a pointer, so that Conn remains comparable
 	pipe   *pipe.Pipe
 
@@ -29,12 +31,14 @@ type Conn struct {
 // Connect serves r until Close, which leaves r open. Calls need no key, because the caller can
 // read and write the data directory anyway.
 func Connect(r *replica.Replica, log *slog.Logger) (*Conn, error) {
-	api := newServices(r, log)
-	g := grpc.NewServer(append(api.Options(), grpc.WaitForHandlers(true))...)
-	direct := api.register(g)
+	api := newAPIs(r, log)
+	g := grpc.NewServer(append(api.RPC.Options(), grpc.WaitForHandlers(true))...)
+	calls := api.RPC.NewDirectCalls(g, pipe.Addr, false)
+	api.Register(g, calls)
+	direct := grpc.UnaryClientInterceptor(calls.Invoke)
 	p, err := pipe.Serve(g, "embedded")
 	if err != nil {
-		api.Close()
+		api.RPC.Close()
 		return nil, err
 	}
 	return &Conn{api: api, direct: &direct, pipe: p}, nil
@@ -66,6 +70,6 @@ func (c *Conn) Close() error {
 	c.running.Lock()
 	c.closed = true
 	c.running.Unlock()
-	c.api.Close()
+	c.api.RPC.Close()
 	return err
 }

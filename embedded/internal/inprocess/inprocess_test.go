@@ -1,7 +1,6 @@
 package inprocess
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"log/slog"
@@ -12,7 +11,9 @@ import (
 
 	"filippo.io/age"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	reflectionv1 "google.golang.org/grpc/reflection/grpc_reflection_v1"
+	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -47,7 +48,10 @@ func TestHasTheServicesOfAServer(t *testing.T) {
 	g := grpc.NewServer(api.Options()...)
 	defer g.Stop()
 	api.Register(g)
-	want := slices.Sorted(maps.Keys(g.GetServiceInfo()))
+	services := g.GetServiceInfo()
+	delete(services, "pemba.v1.KeyService") // both are useless without authentication
+	delete(services, "pemba.portal.v1.SessionService")
+	want := slices.Sorted(maps.Keys(services))
 
 	stream, err := reflectionv1.NewServerReflectionClient(conn).ServerReflectionInfo(t.Context())
 	must(t, err)
@@ -64,39 +68,53 @@ func TestHasTheServicesOfAServer(t *testing.T) {
 	}
 }
 
-// A restore would make a revoked credential valid again, so a backup must omit it.
-func TestBackupHasOnlyValidPortalCredentials(t *testing.T) {
-	const valid, revoked = "portal/second/valid", "portal/second/revoked"
-	const ticket = `{"company":"acme","user":"ada"}`
-	ctx := t.Context()
-	r, conn := connect(t)
-	for _, doc := range []store.DocumentUpdate{
-		{Key: revoked, Value: []byte(ticket), Class: store.ClassSealed},
-		{Key: "portal/c/acme/revoked/ada/tickets", Value: []byte("{}"), Class: store.ClassSealed},
-		{Key: valid, Value: []byte(ticket), Class: store.ClassSealed},
+func TestBackupRefusesPortalData(t *testing.T) {
+	for _, c := range []struct {
+		name, key, value string
+		refused          bool
+	}{
+		{"a credential of the portal", "portal/second/ticket", `{"company":"acme","user":"ada"}`, true},
+		{"a session of a person", "portal/session/1", `{"company":"acme","user":"ada"}`, true},
+		{"a session of a key", "portal/session/1", `{"operator":"ops","by":"key","proof":"x"}`, false},
+		{"a secret of the application", "app/secret", `{"company":"acme"}`, false},
 	} {
-		_, err := r.Propose(ctx, replica.Proposal{Tx: store.Transaction{Documents: []store.DocumentUpdate{doc}}})
-		must(t, err)
-	}
+		t.Run(c.name, func(t *testing.T) {
+			r, conn := connect(t)
+			doc := store.DocumentUpdate{Key: c.key, Value: []byte(c.value), Class: store.ClassSealed}
+			_, err := r.Propose(t.Context(), replica.Proposal{Tx: store.Transaction{Documents: []store.DocumentUpdate{doc}}})
+			must(t, err)
 
+			exported, err := exportSealed(t, conn)
+			if !c.refused {
+				must(t, err)
+				if exported != 1 {
+					t.Errorf("the backup has %d sealed documents, want 1", exported)
+				}
+				return
+			}
+			if status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), "pemba backup create") {
+				t.Errorf("want a refusal that names the command, got %v", err)
+			}
+		})
+	}
+}
+
+// exportSealed returns the number of sealed documents in a backup.
+func exportSealed(t *testing.T, conn *Conn) (uint64, error) {
+	t.Helper()
 	key, err := age.GenerateX25519Identity()
 	must(t, err)
-	export, err := pembav1.NewBackupServiceClient(conn).ExportDocuments(ctx, &pembav1.ExportDocumentsRequest{Recipient: key.Recipient().String()})
+	export, err := pembav1.NewBackupServiceClient(conn).ExportDocuments(t.Context(), &pembav1.ExportDocumentsRequest{Recipient: key.Recipient().String()})
 	must(t, err)
-	var sealed bytes.Buffer
+	var n uint64
 	for {
 		part, err := export.Recv()
 		if errors.Is(err, io.EOF) {
-			break
+			return n, nil
 		}
-		must(t, err)
-		sealed.Write(part.Sealed)
-	}
-	plain, err := age.Decrypt(&sealed, key)
-	must(t, err)
-	text, err := io.ReadAll(plain)
-	must(t, err)
-	if !strings.Contains(string(text), valid) || strings.Contains(string(text), revoked) {
-		t.Errorf("want %s and not %s:\n%s", valid, revoked, text)
+		if err != nil {
+			return n, err
+		}
+		n += part.SealedDocuments
 	}
 }

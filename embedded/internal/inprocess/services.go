@@ -3,66 +3,52 @@ package inprocess
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"time"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/health"
-	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/reflection"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/internal/backend"
-	"github.com/pemba-authz/pemba/internal/lib/pipe"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/keysession"
 	"github.com/pemba-authz/pemba/internal/replica"
-	"github.com/pemba-authz/pemba/internal/service/consoleapi"
+	"github.com/pemba-authz/pemba/internal/service/apiset"
 	"github.com/pemba-authz/pemba/internal/service/rpc"
 	"github.com/pemba-authz/pemba/internal/store"
-	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 )
 
-// services are the gRPC services of a node, without authentication, HTTP and the portal.
-type services struct {
-	*rpc.Server
-	backend *backend.Backend
-}
-
-func newServices(r *replica.Replica, log *slog.Logger) *services {
+// newAPIs returns the services of a node without authentication.
+func newAPIs(r *replica.Replica, log *slog.Logger) *apiset.Set {
 	valid := func(context.Context) error { return nil }
 	allowed := func(context.Context) bool { return true }
 	b := rpc.NewBackend(backend.Config{
 		Replica: r, Log: log, Clock: time.Now,
 		ScopedKeys: func() []backend.ScopedKey { return nil },
-		Revoked:    func(context.Context, *replica.Snapshot, store.Document) (bool, error) { return false, nil },
+		Revoked:    refusePortalData,
 		Mismatched: &replica.Consistency{Mode: replica.FullyConsistent},
 		Access: backend.Access{
 			Recheck: valid, RecheckIfOld: valid, AwaitRate: valid, MayTrace: allowed, IsAdmin: allowed,
 			Charge: func(context.Context, int) {},
 		},
 	})
-	return &services{rpc.New(b, owner{}, rpc.Config{Version: "devel"}), b}
+	return apiset.New(b, owner{}, apiset.Config{})
 }
 
-func (s *services) register(g *grpc.Server) grpc.UnaryClientInterceptor {
-	direct := s.NewDirectCalls(g, pipe.Addr, false)
-	r := s.Register(direct, s.Drain)
-	consoleapi.New(s.backend, consoleapi.Config{
-		Version:  "devel",
-		Settings: func() []*consolev1.Setting { return nil },
-		Surface:  func() []*consolev1.Surface { return nil },
-	}).Register(r)
-	reflection.Register(g)
-	status := health.NewServer()
-	for name := range g.GetServiceInfo() {
-		status.SetServingStatus(name, healthv1.HealthCheckResponse_SERVING)
+var errPortalData = status.Error(codes.FailedPrecondition,
+	"the directory holds data of the Customer Portal, which an embedded database cannot back up without making revoked credentials valid again: "+
+		"stop this program, and run `pemba backup create FILE --data-dir DIR --backup-key KEYFILE`")
+
+// refusePortalData is a backend.RevokedFunc. A restore would make a revoked credential valid again,
+// and only the portal can tell which ones are revoked. Sessions of keys are never revoked that way,
+// and any server that has served the directory can have left some.
+func refusePortalData(_ context.Context, _ *replica.Snapshot, doc store.Document) (bool, error) {
+	if strings.HasPrefix(doc.Key, apiconv.PortalDocuments) && !keysession.IsDocument(doc.Key, doc.Value) {
+		return false, errPortalData
 	}
-	healthv1.RegisterHealthServer(g, status)
-	return direct.Invoke
-}
-
-func (s *services) Close() {
-	s.Drain()
-	s.Server.Close()
+	return false, nil
 }
 
 // owner implements rpc.Callers for the process that owns the directory, and so may do everything.

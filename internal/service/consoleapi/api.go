@@ -16,8 +16,8 @@ import (
 type Config struct {
 	Version  string
 	Backups  Backups
-	Settings func() []*consolev1.Setting
-	Surface  func() []*consolev1.Surface
+	Settings []*consolev1.Setting
+	Surface  []*consolev1.Surface
 	ReadLog  func(after uint64, least slog.Level, limit int) []*consolev1.LogLine // nil: no lines are kept
 }
 

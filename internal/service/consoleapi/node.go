@@ -88,7 +88,7 @@ func (s *nodeService) ReadSettings(ctx context.Context, r *consolev1.ReadSetting
 	if err != nil {
 		return nil, err
 	}
-	return &consolev1.ReadSettingsResponse{Node: node, Settings: s.config.Settings(), Surface: s.config.Surface()}, nil
+	return &consolev1.ReadSettingsResponse{Node: node, Settings: s.config.Settings, Surface: s.config.Surface}, nil
 }
 
 // ReadLog returns the newest log lines.

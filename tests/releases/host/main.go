@@ -127,5 +127,8 @@ func (a *application) services(ctx context.Context) (map[string]bool, error) {
 	for _, service := range list.GetListServicesResponse().GetService() {
 		names[service.GetName()] = true
 	}
+	// Releases before 0.12.0 also list these, which are useless without authentication.
+	delete(names, "pemba.v1.KeyService")
+	delete(names, "pemba.portal.v1.SessionService")
 	return names, nil
 }
