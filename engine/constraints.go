@@ -37,9 +37,9 @@ func (v Violation) String() string {
 	}
 }
 
-// ConstraintJudge checks the constraints of a schema against relationships that
+// ConstraintValidator checks the constraints of a schema against relationships that
 // come in the order of Relationship.Compare.
-type ConstraintJudge struct {
+type ConstraintValidator struct {
 	Constraints func(t *schema.Type) []*schema.Constraint // returns the constraints to check
 	Violated    func(Violation)                           // called for each violation, resource by resource
 
@@ -50,7 +50,7 @@ type ConstraintJudge struct {
 
 // Add adds the next relationship. t is the type of its resource, nil if the schema
 // does not define it.
-func (j *ConstraintJudge) Add(t *schema.Type, r Relationship) {
+func (j *ConstraintValidator) Add(t *schema.Type, r Relationship) {
 	if r.Resource != j.resource {
 		j.Done()
 		j.resource = r.Resource
@@ -61,7 +61,7 @@ func (j *ConstraintJudge) Add(t *schema.Type, r Relationship) {
 }
 
 // Done checks the last resource. Call it after the last relationship.
-func (j *ConstraintJudge) Done() {
+func (j *ConstraintValidator) Done() {
 	if j.typ == nil {
 		return
 	}
@@ -104,7 +104,7 @@ func shared(c *schema.Constraint, subjects map[string][]Subject) []Subject {
 // memory.
 func (m *Memory) Violations(s *schema.Schema) []Violation {
 	var out []Violation
-	j := ConstraintJudge{
+	j := ConstraintValidator{
 		Constraints: func(t *schema.Type) []*schema.Constraint { return t.Constraints },
 		Violated:    func(v Violation) { out = append(out, v) },
 	}

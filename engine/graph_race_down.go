@@ -36,8 +36,8 @@ type contender struct {
 	rank  int
 	inner []pendingSet // further objects at which the operand has led back to the operator
 
-	restrictions []restriction // that remain; nil while it collects
-	unchecked    int           // candidates among its subjects, once it is complete
+	restrictions []raceRestriction // that remain; nil while it collects
+	unchecked    int               // candidates among its subjects, once it is complete
 	complete     bool
 }
 

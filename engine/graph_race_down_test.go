@@ -137,7 +137,7 @@ func TestPortalReadersCostTheirGrants(t *testing.T) {
 func TestGuardedSubjectsEqualTheReference(t *testing.T) {
 	caveats := &cachedCaveats{compiler: caveat.New()}
 	for n := range uint64(*setWorlds) {
-		world, err := open(guardedWorld(t, *seed+n), caveats)
+		world, err := open(restrictedWorld(t, *seed+n), caveats)
 		if err != nil {
 			t.Fatal(err)
 		}

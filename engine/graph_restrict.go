@@ -13,8 +13,8 @@ import (
 // restriction costs the smaller of the two. Where an operand differs between the objects, the
 // subjects that it may affect remain candidates.
 
-// restriction is another operand of a contender's operator.
-type restriction struct {
+// raceRestriction is another operand of a contender's operator.
+type raceRestriction struct {
 	*operand
 	differs bool         // the operand is the union of an exclusion's right sides
 	pending []graph.Node // the subjects that remain to be checked; nil before the first
@@ -38,7 +38,7 @@ type operandKey struct {
 const verdictBytes = 24
 
 func (k *contender) planRestrictions() {
-	k.restrictions = []restriction{}
+	k.restrictions = []raceRestriction{}
 	t := k.race.term
 	if t.kind == termAll || k.found.len == 0 {
 		return
@@ -55,12 +55,12 @@ func (k *contender) planRestrictions() {
 		if slices.ContainsFunc(roots, differs) {
 			rest = slices.Concat(roots, k.inner)
 		} else {
-			k.addRestriction(restriction{operand: k.sharedOperand(i, roots[0].node)})
+			k.addRestriction(raceRestriction{operand: k.sharedOperand(i, roots[0].node)})
 		}
 		switch {
 		case !slices.ContainsFunc(rest, differs):
 		case t.kind == termExclusion:
-			k.addRestriction(restriction{operand: k.newOperand(other, rest), differs: true})
+			k.addRestriction(raceRestriction{operand: k.newOperand(other, rest), differs: true})
 		default:
 			k.found.lowerAll(candidate)
 		}
@@ -69,7 +69,7 @@ func (k *contender) planRestrictions() {
 }
 
 // addRestriction advances to the operand what the checks would cost at least.
-func (k *contender) addRestriction(r restriction) {
+func (k *contender) addRestriction(r raceRestriction) {
 	r.credit += k.tuning.OperandReads * (k.found.len + len(r.roots))
 	k.restrictions = append(k.restrictions, r)
 }
@@ -115,7 +115,7 @@ func (k *contender) sharedOperand(index int, n graph.Node) *operand {
 }
 
 // restrict continues a restriction, and reports whether it has ended within the budget.
-func (k *contender) restrict(r *restriction, budget int) bool {
+func (k *contender) restrict(r *raceRestriction, budget int) bool {
 	defer k.exempt(k.reads) // it only saves checks, which have their own limits
 	for {
 		left := budget - k.cost
@@ -150,7 +150,7 @@ func (o *operand) collect(reads int) int {
 }
 
 // checkSubjects doubles the operand's credit by checks, and reports whether none remains.
-func (k *contender) checkSubjects(r *restriction, budget int) bool {
+func (k *contender) checkSubjects(r *raceRestriction, budget int) bool {
 	if r.pending == nil {
 		r.pending = make([]graph.Node, 0, k.found.len)
 		for n := range k.found.all {
@@ -206,7 +206,7 @@ func (o *operand) verdict(subject graph.Node, reads int) (level certainty, known
 }
 
 // apply restricts the subjects by an operand that is completely collected.
-func (k *contender) apply(r *restriction) {
+func (k *contender) apply(r *raceRestriction) {
 	unnamed := r.found.get(k.wildcard)
 	affected := &k.found
 	if k.race.term.kind == termExclusion && unnamed == absent && r.found.len < k.found.len {

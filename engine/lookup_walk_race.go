@@ -149,7 +149,7 @@ func uniformChoices(all []*schema.Intersection) (choices []operandChoice) {
 	for n := range min(len(widest.Of), maxChoices) {
 		choice := operandChoice{}
 		for _, x := range all {
-			choice[x] = slices.SortedStableFunc(slices.Values(x.Of), compareAsGuards)[n%len(x.Of)]
+			choice[x] = slices.SortedStableFunc(slices.Values(x.Of), compareAsRestrictions)[n%len(x.Of)]
 		}
 		choices = append(choices, choice)
 	}

@@ -22,7 +22,7 @@ func (d *differ) linksAbove(todo []node) error {
 			}
 			err := eachUser(n, &u, d.after.eachHolder, func(id string) error {
 				for _, k := range readers {
-					if kind := &d.plan.kinds[k.Index]; kind.followed || kind.guarded {
+					if kind := &d.plan.kinds[k.Index]; kind.followed || kind.restricted {
 						d.mark(node{k.Relation, id}).links = true
 					}
 					todo = append(todo, node{k.Relation, id})
@@ -146,9 +146,9 @@ func (c *ascent) visit(n node) error {
 	}
 	c.seen[n] = true
 	c.todo = append(c.todo, n)
-	if k.guarding && n.relation.Unstratified {
+	if k.restricting && n.relation.Unstratified {
 		c.noteInput(n, everySubject)
-	} else if k.guarding {
+	} else if k.restricting {
 		if err := c.find(); err != nil {
 			return err
 		}
@@ -162,8 +162,8 @@ func (c *ascent) visit(n node) error {
 
 // blame marks a set for the subjects that the change can concern.
 func (c *ascent) blame(n node) error {
-	if c.plan.kinds[n.relation.Index].guarded && !n.relation.Unstratified && c.after.Resolved.lacks(n) {
-		return nil // if it becomes resolved or ceases to be, compareGuards marks it
+	if c.plan.kinds[n.relation.Index].restricted && !n.relation.Unstratified && c.after.Resolved.lacks(n) {
+		return nil // if it becomes resolved or ceases to be, compareRestrictions marks it
 	}
 	if err := c.find(); err != nil {
 		return err

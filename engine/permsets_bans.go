@@ -9,11 +9,11 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// Bans on nested folders give a group a different guard in each subtree, and the group would be
+// Bans on nested folders give a group a different restriction in each subtree, and the group would be
 // stored once for each. So its derived set is split in two. One has the members whom no ban
 // anywhere lists, and is shared by all subtrees. The other has the few listed members who pass the
-// whole guard. This doubles the links, so a ban at the top of a hierarchy, which gives everything
-// below it the same guard, causes no split.
+// whole restriction. This doubles the links, so a ban at the top of a hierarchy, which gives everything
+// below it the same restriction, causes no split.
 //
 // Invariant: a set in an excludesNested clause names all its members directly. It therefore cannot
 // exclude a subject that is not listed.
@@ -23,13 +23,13 @@ func (p *SetPlan) split(s rowSet) []rowSet {
 	if k := &p.kinds[s.relation.Index]; !k.flattened || k.wild {
 		return []rowSet{s}
 	}
-	var shared []guard
+	var shared []restriction
 	var relations []node
-	for clause := range strings.SplitSeq(string(s.guard), clauseSeparator) {
+	for clause := range strings.SplitSeq(string(s.restriction), clauseSeparator) {
 		if strings.HasPrefix(clause, excludesNested) {
 			relations = append(relations, node{relation: operandsOf(clause, p.schema)[0].relation})
 		} else {
-			shared = append(shared, guard(clause))
+			shared = append(shared, restriction(clause))
 		}
 	}
 	if len(relations) == 0 {
@@ -37,12 +37,12 @@ func (p *SetPlan) split(s rowSet) []rowSet {
 	}
 	return []rowSet{
 		{s.node, allOf(append(shared, newClause(requiresUnlisted, relations...))...)},
-		{s.node, s.guard.and(newClause(requiresListed, relations...))},
+		{s.node, s.restriction.and(newClause(requiresListed, relations...))},
 	}
 }
 
 // isDirect reports whether a set has neither usersets nor wildcards.
-func (b *guardBuilder) isDirect(n node) bool {
+func (b *restrictionBuilder) isDirect(n node) bool {
 	direct := !b.Plan.kinds[n.relation.Index].flattened
 	for _, a := range n.relation.Allowed {
 		switch {

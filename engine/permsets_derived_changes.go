@@ -8,7 +8,7 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// reshapes reports whether a relationship may change more of a guarded set or of a guard than the
+// reshapes reports whether a relationship may change more of a restricted set or of a restriction than the
 // membership of its subject.
 func (d *differ) reshapes(rel *schema.Relation, c *Relationship) (bool, error) {
 	if c.Subject.Relation != "" || c.Subject.IsWildcard() || d.plan.kinds[rel.Index].leads {
@@ -27,16 +27,16 @@ func (d *differ) noteInput(n node, who *subjects) {
 	d.inputs[n].add(who)
 }
 
-// markGuardedMembers marks the subjects that a guarded set names directly, if a guard has changed
+// markRestrictedMembers marks the subjects that a restricted set names directly, if a restriction has changed
 // for them. It starts from the subjects, because a tenant has far more documents than one user.
-func (d *differ) markGuardedMembers() error {
+func (d *differ) markRestrictedMembers() error {
 	changed := map[Object]bool{}
 	for n, who := range d.inputs {
 		maps.Copy(changed, who.some)
 		if !who.all {
 			continue
 		}
-		err := d.after.eachGuardedAbove(n, func(user node) error {
+		err := d.after.eachRestrictedAbove(n, func(user node) error {
 			d.mark(user).members.add(everySubject)
 			return d.within()
 		})
@@ -46,7 +46,7 @@ func (d *differ) markGuardedMembers() error {
 	}
 	for _, q := range d.plan.schema.Relations() {
 		for _, k := range d.plan.kinds[q.Index].readers {
-			if !d.plan.kinds[k.Index].guarded {
+			if !d.plan.kinds[k.Index].restricted {
 				continue
 			}
 			for o := range changed {
@@ -69,8 +69,8 @@ func (d *differ) markGuardedMembers() error {
 // use says at which revisions a derived set is known to have a user.
 type use struct{ before, after bool }
 
-// compareGuards handles a guarded set whose links may have changed.
-func (d *differ) compareGuards(n node, m *mark) error {
+// compareRestrictions handles a restricted set whose links may have changed.
+func (d *differ) compareRestrictions(n node, m *mark) error {
 	shapeBefore, errBefore := d.before.shape(n)
 	shapeAfter, _, errAfter := d.after.makeup(n) // it may be resolved now because of another object
 	if err := cmp.Or(errBefore, errAfter); err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-const guardedSchema = `
+const restrictedSchema = `
 caveat on_site(office bool) { office }
 definition user {}
 definition group { relation member: user | group#member }
@@ -59,9 +59,9 @@ definition doc {
 	permission view = %s
 }`
 
-const unguardedView = "viewer + parent->view"
+const unrestrictedView = "viewer + parent->view"
 
-var guardedViews = []string{
+var restrictedViews = []string{
 	"(viewer + parent->view) & tenant->active",
 	"tenant->active & (viewer + edit + parent->view)",
 	"(viewer + parent->view) - tenant->suspended",
@@ -77,8 +77,8 @@ var guardedViews = []string{
 	"(viewer + parent->view) & (tenant->active + tenant->reach) - parent->open",
 }
 
-// guardedWorld draws a world in which most sets have guards.
-func guardedWorld(t *testing.T, seed uint64) enginetest.World {
+// restrictedWorld draws a world in which most sets have restrictions.
+func restrictedWorld(t *testing.T, seed uint64) enginetest.World {
 	forms := strings.Fields(`group:N#member@user:N group:N#member@user:N group:N#member@group:N#member
 		tenant:N#member@user:N tenant:N#member@user:N tenant:N#member@group:N#member tenant:N#suspended@user:N
 		folder:N#tenant@tenant:N folder:N#tenant@tenant:N folder:N#parent@folder:N folder:N#viewer@user:N
@@ -91,7 +91,7 @@ func guardedWorld(t *testing.T, seed uint64) enginetest.World {
 		folder:N#banned@user:* folder:N#banned@user:N[on_site]
 		tenant:N#guest@user:* tenant:N#guest@user:N[on_site] tenant:N#guest@group:N#member
 		org:N#parent@org:N org:N#auditor@user:N org:N#admin@group:N#member`)
-	views := append([]string{unguardedView}, guardedViews...)
+	views := append([]string{unrestrictedView}, restrictedViews...)
 	random := rand.New(rand.NewPCG(seed, 0))
 	draw := func(from []string) string { return from[random.IntN(len(from))] }
 	var all []engine.Relationship
@@ -105,13 +105,13 @@ func guardedWorld(t *testing.T, seed uint64) enginetest.World {
 		}
 		all = append(all, relationship(t, "%s", text))
 	}
-	return enginetest.World{Seed: seed, Schema: fmt.Sprintf(guardedSchema, draw(views), draw(views)), Relationships: engine.NewMemory(all...).All()}
+	return enginetest.World{Seed: seed, Schema: fmt.Sprintf(restrictedSchema, draw(views), draw(views)), Relationships: engine.NewMemory(all...).All()}
 }
 
 func TestDerivedSetsInRandomWorlds(t *testing.T) {
 	caveats := &cachedCaveats{compiler: caveat.New()}
 	for n := range uint64(testenv.Size(*setWorlds/4, *setWorlds)) {
-		w := guardedWorld(t, *seed+n)
+		w := restrictedWorld(t, *seed+n)
 		if _, err := open(w, caveats); err != nil {
 			t.Fatal(err)
 		}
@@ -123,16 +123,16 @@ func TestDerivedSetsInRandomWorlds(t *testing.T) {
 	}
 }
 
-func followGuarded(t *testing.T, view string, relationships []string) (*banning, engine.SetRows) {
+func followRestricted(t *testing.T, view string, relationships []string) (*banning, engine.SetRows) {
 	t.Helper()
-	text := fmt.Sprintf(guardedSchema, view, view)
+	text := fmt.Sprintf(restrictedSchema, view, view)
 	s, err := schema.Compile(text, schema.Options{Caveats: caveat.New()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	follow := []*schema.Relation{s.Relation("doc", "view")}
 	subjects := []*schema.Type{s.Type("user")}
-	b := followPlan(t, engine.NewSetPlan(s, follow, subjects).WithStableGuards(), relationships)
+	b := followPlan(t, engine.NewSetPlan(s, follow, subjects).WithStableRestrictions(), relationships)
 	b.Schema = text
 	b.follow = follow
 	b.subjects = subjects
@@ -158,11 +158,11 @@ func tenantWith(documents int) []string {
 	return all
 }
 
-func TestGuardedRowsFollowTheRelationships(t *testing.T) {
-	_, plain := followGuarded(t, unguardedView, tenantWith(200))
-	for _, view := range guardedViews[:8] { // the others are for TestMembershipsKeepNames and the random worlds
+func TestRestrictedRowsFollowTheRelationships(t *testing.T) {
+	_, plain := followRestricted(t, unrestrictedView, tenantWith(200))
+	for _, view := range restrictedViews[:8] { // the others are for TestMembershipsKeepNames and the random worlds
 		measure := func(documents int) (rows, changed, reads int) {
-			b, all := followGuarded(t, view, tenantWith(documents))
+			b, all := followRestricted(t, view, tenantWith(documents))
 			b.toggle("tenant:t#suspended@user:1") // fills the index of derived sets
 			changes, reads := b.toggle("tenant:t#suspended@user:2")
 			return len(all.Members) + len(all.Links), changes.Len(), reads
@@ -191,8 +191,8 @@ func scatteredBans() []string {
 }
 
 func TestScatteredBansShareTheirGroups(t *testing.T) {
-	_, plain := followGuarded(t, unguardedView, scatteredBans())
-	b, rows := followGuarded(t, "(viewer + parent->view) - blocked", scatteredBans())
+	_, plain := followRestricted(t, unrestrictedView, scatteredBans())
+	b, rows := followRestricted(t, "(viewer + parent->view) - blocked", scatteredBans())
 	if limit := 3 * len(plain.Members); len(rows.Members) > limit {
 		t.Errorf("%d member rows, want at most %d", len(rows.Members), limit)
 	}
@@ -209,8 +209,8 @@ func TestScatteredBansShareTheirGroups(t *testing.T) {
 	}
 }
 
-// Each level has two parents in different tenants, and so doubles the distinct guards.
-func TestTooManyGuardsAreResolved(t *testing.T) {
+// Each level has two parents in different tenants, and so doubles the distinct restrictions.
+func TestTooManyRestrictionsAreResolved(t *testing.T) {
 	const levels = 30
 	all := []string{"doc:d#parent@folder:0a", "doc:d#tenant@tenant:0a", "group:g#member@user:ana", fmt.Sprintf("folder:%da#viewer@group:g#member", levels-1)}
 	for i := range levels {
@@ -219,7 +219,7 @@ func TestTooManyGuardsAreResolved(t *testing.T) {
 			all = append(all, fmt.Sprintf("folder:%s#parent@folder:%da", id, i+1), fmt.Sprintf("folder:%s#parent@folder:%db", id, i+1))
 		}
 	}
-	b, rows := followGuarded(t, guardedViews[0], all)
+	b, rows := followRestricted(t, restrictedViews[0], all)
 	cut := []string{"folder:0a#parent@folder:1a", "folder:0a#parent@folder:1b"}
 	for _, change := range [][]string{cut, cut, {"tenant:9a#member@user:ana"}, {"tenant:9b#member@user:ana"}} {
 		changes, _ := b.toggle(change...)
@@ -233,7 +233,7 @@ func TestTooManyGuardsAreResolved(t *testing.T) {
 }
 
 func TestBanWithoutAnswerDenies(t *testing.T) {
-	b, _ := followGuarded(t, guardedViews[2], tenantWith(2))
+	b, _ := followRestricted(t, restrictedViews[2], tenantWith(2))
 	ban := relationship(t, "tenant:t#suspended@user:1[on_site]")
 	b.at.relationships[ban.Key()] = ban.Trait
 	for office, want := range map[any]engine.State{false: engine.Yes, "no boolean": engine.No} {
@@ -246,7 +246,7 @@ func TestBanWithoutAnswerDenies(t *testing.T) {
 }
 
 func TestSuspensionReachesNewDerivedSet(t *testing.T) {
-	b, rows := followGuarded(t, guardedViews[0], append(tenantWith(2), "group:new#member@user:2"))
+	b, rows := followRestricted(t, restrictedViews[0], append(tenantWith(2), "group:new#member@user:2"))
 	for _, change := range []string{"tenant:t#suspended@user:1", "doc:1#viewer@group:new#member", "tenant:t#suspended@user:2"} {
 		changes, _ := b.toggle(change)
 		if err := b.apply(t.Context(), rows, changes, b.at); err != nil {

@@ -15,7 +15,7 @@ type step struct {
 
 // then returns the path of two steps.
 func (s step) then(next step) step {
-	return step{rowSet{next.node, s.guard.and(next.guard)}, min(s.state, next.state)}
+	return step{rowSet{next.node, s.restriction.and(next.restriction)}, min(s.state, next.state)}
 }
 
 // steps are what a set names on its own object.
@@ -52,12 +52,12 @@ func (r *SetReader) links(followed node) (map[rowSet]State, error) {
 			out[s] = max(out[s], min(at.state, state))
 		}
 		for _, l := range next.links {
-			if l.guard == "" {
+			if l.restriction == "" {
 				out[l.rowSet] = max(out[l.rowSet], min(at.state, l.state))
 			}
 		}
 		for _, p := range next.inherited {
-			if p.guard == "" && seen[p.node] < min(at.state, p.state) {
+			if p.restriction == "" && seen[p.node] < min(at.state, p.state) {
 				seen[p.node] = min(at.state, p.state)
 				todo = append(todo, at.then(p))
 			}
@@ -75,11 +75,11 @@ func (r *SetReader) stepsFrom(n node) (*steps, error) {
 		return nil, err
 	}
 	k := &r.Plan.kinds[n.relation.Index]
-	out := &steps{owns: k.owns && (!k.guarded || r.Plan.hasMembers(&s))}
+	out := &steps{owns: k.owns && (!k.restricted || r.Plan.hasMembers(&s))}
 	if err := r.addSteps(out, &s, n.id, ""); err != nil {
 		return nil, err
 	}
-	if k.inherited || k.guarded {
+	if k.inherited || k.restricted {
 		r.keep(1 + len(out.links) + len(out.inherited))
 		r.steps[n] = out
 	}
@@ -93,10 +93,10 @@ func (p *SetPlan) hasMembers(s *shape) bool {
 			return true
 		}
 	}
-	return s.self || len(s.resolved) > 0 || slices.ContainsFunc(s.guarded, func(g guardedShape) bool { return p.hasMembers(&g.shape) })
+	return s.self || len(s.resolved) > 0 || slices.ContainsFunc(s.restricted, func(g restrictedShape) bool { return p.hasMembers(&g.shape) })
 }
 
-func (r *SetReader) addSteps(out *steps, s *shape, id string, under guard) error {
+func (r *SetReader) addSteps(out *steps, s *shape, id string, under restriction) error {
 	for _, q := range s.flattened {
 		out.links = append(out.links, step{rowSet{node{q, id}, under}, Yes})
 	}
@@ -118,8 +118,8 @@ func (r *SetReader) addSteps(out *steps, s *shape, id string, under guard) error
 			}
 		}
 	}
-	for _, g := range s.guarded {
-		if err := r.addSteps(out, &g.shape, id, g.guard.and(under)); err != nil {
+	for _, g := range s.restricted {
+		if err := r.addSteps(out, &g.shape, id, g.restriction.and(under)); err != nil {
 			return err
 		}
 	}
@@ -127,7 +127,7 @@ func (r *SetReader) addSteps(out *steps, s *shape, id string, under guard) error
 }
 
 // follow adds the target of every subject of one kind in a relation.
-func (r *SetReader) follow(q *schema.Relation, kind int, id string, target *schema.Relation, under guard, to *[]step) error {
+func (r *SetReader) follow(q *schema.Relation, kind int, id string, target *schema.Relation, under restriction, to *[]step) error {
 	if target == nil || !firstOfKind(q.Allowed, kind) || !r.Plan.reachable(target) {
 		return nil
 	}

@@ -8,9 +8,9 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// naming says which relations a guard names of a union that inherits from other objects, such as
+// naming says which relations a restriction names of a union that inherits from other objects, such as
 // "access = member + guest + org->admin". The name of a derived set follows from them, so whatever
-// changes them replaces every link to that set. But only objects that a guard omits can share a set.
+// changes them replaces every link to that set. But only objects that a restriction omits can share a set.
 type naming uint8
 
 const (
@@ -22,7 +22,7 @@ const (
 	// "access = guest + org->member", every project would store each member of an all-staff group.
 	byObject
 
-	// inlined is for a permission of the guarded object, which a guard replaces by its operands.
+	// inlined is for a permission of the restricted object, which a restriction replaces by its operands.
 	inlined
 )
 
@@ -30,8 +30,8 @@ const (
 // their copies of a derived set. It is part of the layout, so all members must agree on it.
 const maxSiblings = 8
 
-// ownSets returns what a guard names of an expanded union's own object.
-func (b *guardBuilder) ownSets(n node, s *shape, how naming) (sets []node) {
+// ownSets returns what a restriction names of an expanded union's own object.
+func (b *restrictionBuilder) ownSets(n node, s *shape, how naming) (sets []node) {
 	if how == byRelation {
 		return b.occupied(s, n.id)
 	}
@@ -44,7 +44,7 @@ func (b *guardBuilder) ownSets(n node, s *shape, how naming) (sets []node) {
 	return sets
 }
 
-// isNamed reports whether guards name the relations of an expanded union byObject.
+// isNamed reports whether restrictions name the relations of an expanded union byObject.
 func (r *SetReader) isNamed(n node) (bool, error) {
 	if known, ok := r.namedTargets[n]; ok {
 		return known, nil
@@ -53,7 +53,7 @@ func (r *SetReader) isNamed(n node) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	b := guardBuilder{SetReader: r}
+	b := restrictionBuilder{SetReader: r}
 	named := len(b.occupied(&s, n.id)) > 0
 	if b.err != nil {
 		return false, b.err
@@ -167,7 +167,7 @@ func ignoreTooMany(err error) error {
 // renamed returns the expanded unions for which a relationship has changed isNamed, other than by
 // giving them another parent.
 func (d *differ) renamed(rel *schema.Relation, c *Relationship) (sets []node, _ error) {
-	if !d.plan.hasStableGuards || !d.plan.kinds[rel.Index].inStable {
+	if !d.plan.hasStableRestrictions || !d.plan.kinds[rel.Index].inStable {
 		return nil, nil
 	}
 	var todo []node

@@ -15,7 +15,7 @@ func TestMembershipsKeepNames(t *testing.T) {
 	memberships := []string{"tenant:t#guest@user:2", "org:o#admin@user:2", "folder:1#guest@user:2"}
 	for _, view := range []string{"viewer & tenant->access", "viewer & parent->open", "(viewer & tenant->access) - parent->blocked"} {
 		measure := func(documents int, membership string) (changed, reads int) {
-			b, _ := followGuarded(t, view, append(tenantWith(documents), "tenant:t#org@org:o"))
+			b, _ := followRestricted(t, view, append(tenantWith(documents), "tenant:t#org@org:o"))
 			b.toggle("tenant:t#member@user:2")
 			for i := range 4 {
 				changes, n := b.toggle(membership)
@@ -41,7 +41,7 @@ func TestMembershipsKeepNames(t *testing.T) {
 }
 
 func TestFirstGuestOfNestedOrganizationKeepsNames(t *testing.T) {
-	b, _ := followGuarded(t, "viewer & tenant->reach", append(tenantWith(20), "tenant:t#org@org:o", "org:o#parent@org:top", "org:o#admin@user:1"))
+	b, _ := followRestricted(t, "viewer & tenant->reach", append(tenantWith(20), "tenant:t#org@org:o", "org:o#parent@org:top", "org:o#admin@user:1"))
 	for _, membership := range []string{"org:o#auditor@user:2", "tenant:t#guest@user:3"} {
 		if changes, _ := b.toggle(membership); len(changes.Links) > 0 || len(changes.Members) == 0 {
 			t.Errorf("%s changes %d links and %d members", membership, len(changes.Links), len(changes.Members))
@@ -49,7 +49,7 @@ func TestFirstGuestOfNestedOrganizationKeepsNames(t *testing.T) {
 	}
 }
 
-// Naming each folder in the guard would store the group once for each.
+// Naming each folder in the restriction would store the group once for each.
 func TestTargetsShareInheritedMembers(t *testing.T) {
 	const folders = 100
 	all := tenantWith(0)
@@ -57,9 +57,9 @@ func TestTargetsShareInheritedMembers(t *testing.T) {
 		all = append(all, fmt.Sprintf("doc:%d#parent@folder:f%[1]d", i), fmt.Sprintf("doc:%d#viewer@group:0#member", i), fmt.Sprintf("folder:f%d#tenant@tenant:t", i))
 	}
 	all = append(all, "folder:f2#parent@folder:0", "folder:f2#banned@user:outsider")
-	_, plain := followGuarded(t, "viewer + parent->open", all)
+	_, plain := followRestricted(t, "viewer + parent->open", all)
 	for _, view := range []string{"viewer & parent->open", "viewer & parent->inside", "(viewer & parent->open) - parent->blocked"} {
-		_, rows := followGuarded(t, view, append(all, "folder:f1#guest@user:2"))
+		_, rows := followRestricted(t, view, append(all, "folder:f1#guest@user:2"))
 		if len(rows.Members) > 2*len(plain.Members) || len(rows.Links) > 2*folders {
 			t.Errorf("%s has %d members and %d links; the union has %d members", view, len(rows.Members), len(rows.Links), len(plain.Members))
 		}
@@ -81,7 +81,7 @@ func TestNamesFollowSiblings(t *testing.T) {
 		}
 	}
 	toggled = append(toggled, "tenant:0#member@user:1", "tenant:0#guest@user:2", "folder:1#guest@user:2")
-	b, rows := followGuarded(t, "viewer & parent->open", all)
+	b, rows := followRestricted(t, "viewer & parent->open", all)
 	for range 150 {
 		change := []string{toggled[random.IntN(len(toggled))]}
 		if other := toggled[random.IntN(len(toggled))]; other != change[0] && random.IntN(3) == 0 {
@@ -106,7 +106,7 @@ func TestSiblingsOfAllLevelsCount(t *testing.T) {
 		all = append(all, fmt.Sprintf("doc:%d#parent@folder:%[1]d", i), fmt.Sprintf("doc:%d#viewer@group:g#member", i))
 		links = append(links, fmt.Sprintf("folder:%d#tenant@tenant:%d", i, i%tenants))
 	}
-	b, rows := followGuarded(t, "viewer & parent->open", append(all, links...))
+	b, rows := followRestricted(t, "viewer & parent->open", append(all, links...))
 	if len(rows.Members) >= folders {
 		t.Errorf("one user has %d rows for %d folders", len(rows.Members), folders)
 	}
@@ -130,7 +130,7 @@ func TestFirstGuestOfOneOfManyTenantsKeepsNames(t *testing.T) {
 		for i := range 20 {
 			all = append(all, fmt.Sprintf("tenant:%d#org@org:o", i))
 		}
-		b, _ := followGuarded(t, "viewer & tenant->access", append(all, "tenant:t#org@org:o"))
+		b, _ := followRestricted(t, "viewer & tenant->access", append(all, "tenant:t#org@org:o"))
 		b.toggle("tenant:t#guest@user:0") // fills the index of derived sets
 		changes, reads := b.toggle("tenant:t#guest@user:0")
 		if len(changes.Links) > 0 {

@@ -66,7 +66,7 @@ func TestPagesCostTheirRows(t *testing.T) {
 		all = append(all, fmt.Sprintf("group:all#member@user:%d", i), fmt.Sprintf("tenant:%d#member@user:%d", i%40, i),
 			fmt.Sprintf("doc:%d#viewer@group:all#member", i), fmt.Sprintf("doc:%d#tenant@tenant:%d", i, i%40))
 	}
-	b, _ := followGuarded(t, "viewer & tenant->member", all)
+	b, _ := followRestricted(t, "viewer & tenant->member", all)
 	cost := func(size int) (reads int) {
 		base := b.reader(b.at)
 		index := newIndexed(b.at.list()...)

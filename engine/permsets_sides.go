@@ -7,19 +7,19 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// The members of a guarded shape are among the subjects of each of its sides: the shape itself, and
-// every union that its guard requires. As in a lookup without the graph (lookup_walk_race.go), the
+// The members of a restricted shape are among the subjects of each of its sides: the shape itself, and
+// every union that its restriction requires. As in a lookup without the graph (lookup_walk_race.go), the
 // sides race with growing budgets, and only the subjects of the first that finishes are checked.
 // The sides are on different objects, so they cannot be the operands of one lookup.
 
 // side lists subjects. Unless limit is 0, it returns errTooMany instead of more than so many.
 type side func(limit int) (map[string]certainty, error)
 
-// smallestSide returns the subjects that may be members of a guarded shape, or exceptions to its
+// smallestSide returns the subjects that may be members of a restricted shape, or exceptions to its
 // wildcard. The caller must not change them.
-func (r *SetReader) smallestSide(n node, g *guardedShape, t *schema.Type, limit int) (map[string]certainty, error) {
+func (r *SetReader) smallestSide(n node, g *restrictedShape, t *schema.Type, limit int) (map[string]certainty, error) {
 	sides := []side{func(limit int) (map[string]certainty, error) { return r.grantedSide(n, g, t, limit) }}
-	for _, clause := range g.guard.clauses(requires) {
+	for _, clause := range g.restriction.clauses(requires) {
 		sides = append(sides, func(limit int) (map[string]certainty, error) { return r.requiredSide(clause, t, limit) })
 	}
 	const growth = 4
@@ -49,14 +49,14 @@ func (r *SetReader) smallestSide(n node, g *guardedShape, t *schema.Type, limit 
 	return r.allSides(n, g, t, limit)
 }
 
-// grantedSide lists the shape without its guard. Of a set that is split by bans, all subtrees share
+// grantedSide lists the shape without its restriction. Of a set that is split by bans, all subtrees share
 // the members whom some ban lists, so these are selected only once.
-func (r *SetReader) grantedSide(n node, g *guardedShape, t *schema.Type, limit int) (map[string]certainty, error) {
-	clauses := g.guard.clauses(requiresListed)
+func (r *SetReader) grantedSide(n node, g *restrictedShape, t *schema.Type, limit int) (map[string]certainty, error) {
+	clauses := g.restriction.clauses(requiresListed)
 	if len(clauses) == 0 {
 		return r.named(n, &g.shape, t, limit)
 	}
-	key := listedKey{rowSet{n, guard(clauses[0])}, t}
+	key := listedKey{rowSet{n, restriction(clauses[0])}, t}
 	if known, ok := r.listedMembers[key]; ok {
 		if limit > 0 && len(known) > limit {
 			return nil, errTooMany
@@ -69,7 +69,7 @@ func (r *SetReader) grantedSide(n node, g *guardedShape, t *schema.Type, limit i
 	}
 	listed := map[string]certainty{}
 	for id := range named {
-		state, err := r.passes(key.guard, Subject{Object: Object{t.Name, id}})
+		state, err := r.passes(key.restriction, Subject{Object: Object{t.Name, id}})
 		if err != nil {
 			return nil, err
 		}
@@ -100,12 +100,12 @@ func (r *SetReader) requiredSide(clause string, t *schema.Type, limit int) (map[
 }
 
 // allSides is for a shape whose sides all have the wildcard, so that any may name an exception.
-func (r *SetReader) allSides(n node, g *guardedShape, t *schema.Type, limit int) (map[string]certainty, error) {
+func (r *SetReader) allSides(n node, g *restrictedShape, t *schema.Type, limit int) (map[string]certainty, error) {
 	named, err := r.named(n, &g.shape, t, limit)
 	if err != nil {
 		return nil, err
 	}
-	return named, r.addCandidates(named, g.guard.sets(r.Plan.schema), t, limit)
+	return named, r.addCandidates(named, g.restriction.sets(r.Plan.schema), t, limit)
 }
 
 func (r *SetReader) addCandidates(to map[string]certainty, sets []node, t *schema.Type, limit int) error {

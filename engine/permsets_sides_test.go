@@ -45,7 +45,7 @@ func TestDerivedSetsCostTheirSmallerSide(t *testing.T) {
 					all = append(all, fmt.Sprintf(forms[1], i, 8*i+user))
 				}
 			}
-			b, rows := followGuarded(t, "viewer & tenant->member", all)
+			b, rows := followRestricted(t, "viewer & tenant->member", all)
 			return memberCost(t, b, rows)
 		}
 		if few, many := cost(300), cost(3000); many > 2*few {
@@ -64,7 +64,7 @@ func TestScatteredBansSelectListedMembersOnce(t *testing.T) {
 			all = append(all, fmt.Sprintf("doc:%d#parent@folder:f%[1]d", i), fmt.Sprintf("doc:%d#viewer@group:all#member", i),
 				fmt.Sprintf("folder:f%d#parent@folder:0", i), fmt.Sprintf("folder:f%d#banned@user:%[1]d", i))
 		}
-		b, rows := followGuarded(t, "viewer - blocked", all)
+		b, rows := followRestricted(t, "viewer - blocked", all)
 		return memberCost(t, b, rows)
 	}
 	if few, many := cost(2), cost(20); many > 2*few {
@@ -73,12 +73,12 @@ func TestScatteredBansSelectListedMembersOnce(t *testing.T) {
 }
 
 // The wildcard is the smallest side, but does not name the members.
-func TestWildcardGuardDoesNotLimitMembers(t *testing.T) {
+func TestWildcardRestrictionDoesNotLimitMembers(t *testing.T) {
 	all := []string{"doc:d#tenant@tenant:t", "doc:d#viewer@group:all#member", "tenant:t#member@user:*"}
 	for i := range 150 {
 		all = append(all, fmt.Sprintf("group:all#member@user:%d", i))
 	}
-	b, rows := followGuarded(t, "viewer & tenant->member", all)
+	b, rows := followRestricted(t, "viewer & tenant->member", all)
 	if err := b.compare(b.at, rows, &setCensus{}); err != nil {
 		t.Error(err)
 	}

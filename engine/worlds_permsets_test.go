@@ -115,7 +115,7 @@ func newFollowing(t *trial, random *rand.Rand) *following {
 	case 1:
 		f.plan = f.plan.WithDerivedSets()
 	default:
-		f.plan = f.plan.WithStableGuards()
+		f.plan = f.plan.WithStableRestrictions()
 	}
 	if t.Seed%2 == 0 {
 		f.hurry(t.Seed / 2)

@@ -16,13 +16,13 @@ type Demands struct {
 	// Unused are the caveats that no stored relationship may use.
 	Unused []CaveatDemand
 
-	// Judged are the constraints that the old schema does not guarantee, so that
+	// Unguaranteed are the constraints that the old schema does not guarantee, so that
 	// the stored relationships must be checked against them.
-	Judged []*Constraint
+	Unguaranteed []*Constraint
 }
 
 // None reports whether the schema may be replaced whatever is stored.
-func (d Demands) None() bool { return len(d.Absent)+len(d.Unused)+len(d.Judged) == 0 }
+func (d Demands) None() bool { return len(d.Absent)+len(d.Unused)+len(d.Unguaranteed) == 0 }
 
 // Demand is a kind of relationship that must not be stored, and why.
 type Demand struct {
@@ -65,7 +65,7 @@ func Compat(old, new *Schema) Demands {
 		}
 		for _, c := range t.Constraints {
 			if !kept[c.demand()] {
-				d.Judged = append(d.Judged, c)
+				d.Unguaranteed = append(d.Unguaranteed, c)
 			}
 		}
 	}

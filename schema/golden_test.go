@@ -264,7 +264,7 @@ func demands(d schema.Demands) string {
 	for _, x := range d.Unused {
 		fmt.Fprintf(&b, "unused %s: %s\n", x.Caveat, x.Reason)
 	}
-	for _, x := range d.Judged {
+	for _, x := range d.Unguaranteed {
 		fmt.Fprintf(&b, "judged %s\n", x)
 	}
 	if d.None() {

@@ -52,7 +52,7 @@ func (s *Server) authenticate(ctx context.Context, method string) (context.Conte
 		s.backend.Metrics.Denials.WithLabelValues(d.Why).Inc()
 	} else if rpc.OutOfScope(err) {
 		s.backend.Metrics.Denials.WithLabelValues(whyScope).Inc()
-	} else if r, ok := errors.AsType[*portal.Refusal](err); ok && r.Fault == portal.NotSignedIn {
+	} else if r, ok := errors.AsType[*portal.Error](err); ok && r.Code == portal.NotSignedIn {
 		s.backend.Metrics.Denials.WithLabelValues("session").Inc()
 	}
 	return ctx, err
@@ -105,7 +105,7 @@ func (s *Server) sessionIdentity(ctx context.Context, token string) (Identity, e
 // personName is the name of a person in logs and idempotency scopes.
 func personName(c *portal.Caller) string { return "user:" + c.User }
 
-// signedIn returns the owner of a session token, or a *portal.Refusal. A session
+// signedIn returns the owner of a session token, or a *portal.Error. A session
 // that was started with a key ends when the key is removed.
 func (s *Server) signedIn(ctx context.Context, token string) (*portal.Caller, error) {
 	// Only sessions take the caller's word for this: a passive check of a key is not throttled.
@@ -201,7 +201,7 @@ func (s *Server) authenticatePortal(ctx context.Context, method string) (context
 	c.Agent = agent(ctx)
 	c.RequestID = call.ID
 	c.AtLeast = apiconv.Header(ctx, apiconv.AtLeastHeader)
-	c.RetryKey = name
+	c.IdempotencyKey = name
 	return portal.WithCaller(ctx, c), nil
 }
 
@@ -232,7 +232,7 @@ func (s *Server) portalCaller(ctx context.Context, method string) (*portal.Calle
 	case s.config.Auth == nil && s.openTo(method):
 		return &portal.Caller{Operator: local, Role: RoleAdmin.String(), Admin: true}, nil
 	case s.config.Auth == nil, token == "" && s.config.Auth.tokens:
-		return nil, &portal.Refusal{Fault: portal.NotSignedIn, Msg: "you are not signed in: sign in first"}
+		return nil, &portal.Error{Code: portal.NotSignedIn, Msg: "you are not signed in: sign in first"}
 	}
 	who, err := s.config.Auth.authenticate(ctx, s.backend, authorization)
 	if err != nil {

@@ -45,7 +45,7 @@ func (s *Server) isAdmin(ctx context.Context) bool {
 }
 
 // hasTrait returns a function that reports whether a method has any of the traits.
-func hasTrait(traits rpc.Trait) func(protoreflect.MethodDescriptor) bool {
+func hasTrait(traits rpc.MethodFlag) func(protoreflect.MethodDescriptor) bool {
 	return func(m protoreflect.MethodDescriptor) bool {
 		return rpc.PolicyOf(fmt.Sprintf("/%s/%s", m.Parent().FullName(), m.Name())).Has(traits)
 	}

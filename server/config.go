@@ -139,7 +139,7 @@ type Backups struct {
 	Dir string     // must exist
 	Key backup.Key // sealed documents are encrypted to it; its secret half is needed to verify them
 
-	Packing backup.Packing // of the backups in Dir
+	Encoding backup.Encoding // of the backups in Dir
 
 	// Continuous provides the metrics of continuous backup; nil if that is off.
 	Continuous interface{ Status() backup.Status }

@@ -54,7 +54,7 @@ func TestErrors(t *testing.T) {
 		{&store.ExpiredRevisionError{Revision: 1, Floor: 2}, codes.OutOfRange, 0, nil},
 		{&store.FutureRevisionError{Revision: 2, Head: 1}, codes.Unavailable, 0, &second},
 		{&replica.TokenError{Fault: replica.TokenGarbage}, codes.InvalidArgument, 0, nil},
-		{&replica.TokenError{Fault: replica.TokenOtherHistory}, codes.FailedPrecondition, 0, nil},
+		{&replica.TokenError{Fault: replica.TokenOtherTimeline}, codes.FailedPrecondition, 0, nil},
 		{&engine.OmittedError{Set: "doc:a#view"}, codes.FailedPrecondition, 0, nil},
 		{apiconv.ErrOtherCursor, codes.FailedPrecondition, v1.ErrorReason_ERROR_REASON_INVALID_CURSOR, nil},
 		{&replica.ImportLostError{}, codes.Aborted, 0, nil},

@@ -28,7 +28,7 @@ func (s *Server) callback(w http.ResponseWriter, r *http.Request) {
 	}
 	session, to, err := s.config.Portal.FinishSignIn(portal.WithCaller(r.Context(), caller), answer)
 	if err != nil {
-		if _, refused := errors.AsType[*portal.Refusal](err); !refused {
+		if _, refused := errors.AsType[*portal.Error](err); !refused {
 			s.backend.Log.Error("sign-in through an external identity provider failed", "request_id", r.Header.Get(requestIDHeader), "error", err)
 		}
 		s.backend.Metrics.Denials.WithLabelValues("session").Inc()

@@ -95,7 +95,7 @@ func (s *Server) withServicePages(open, guarded http.Handler) http.Handler {
 func (s *Server) serviceCaller(ctx context.Context, method, token string) (*portal.Caller, error) {
 	c, err := s.provider.Caller(ctx, token)
 	if err == nil && !ofService(method) {
-		err = &portal.Refusal{Fault: portal.NotAllowed, Msg: "a service's token is valid only for workspaces and diagrams; " + method + " requires the user's own session"}
+		err = &portal.Error{Code: portal.NotAllowed, Msg: "a service's token is valid only for workspaces and diagrams; " + method + " requires the user's own session"}
 	}
 	return c, err
 }

@@ -67,8 +67,8 @@ func (k *sessionService) SignInWithKey(ctx context.Context, r *portalv1.SignInWi
 }
 
 var (
-	errNoKeys   = &portal.Refusal{Fault: portal.NotSignedIn, Msg: "this server has no keys: sign in with your email address"}
-	errWrongKey = &portal.Refusal{Fault: portal.NotSignedIn, Msg: "the key is not valid here"}
+	errNoKeys   = &portal.Error{Code: portal.NotSignedIn, Msg: "this server has no keys: sign in with your email address"}
+	errWrongKey = &portal.Error{Code: portal.NotSignedIn, Msg: "the key is not valid here"}
 )
 
 // checkKey returns the key that a text is. Wrong ones count like wrong tokens.
@@ -87,7 +87,7 @@ func (s *Server) checkKey(ctx context.Context, text string) (*Key, error) {
 		if _, err := s.config.Auth.admitKey(ctx, key); rpc.OutOfScope(err) {
 			return nil, err
 		} else if err != nil {
-			return nil, cmp.Or[error](s.backend.CheckClock(ctx), &portal.Refusal{Fault: portal.NotSignedIn, Msg: err.Error()})
+			return nil, cmp.Or[error](s.backend.CheckClock(ctx), &portal.Error{Code: portal.NotSignedIn, Msg: err.Error()})
 		}
 		record.Succeeded()
 		return key, nil
@@ -133,7 +133,7 @@ func (k *sessionService) SignOut(ctx context.Context, r *portalv1.SignOutRequest
 	}
 	c := portal.CallerOf(ctx)
 	if c.Session == "" && !browser.HasCookie(ctx) {
-		return nil, &portal.Refusal{Fault: portal.NotSignedIn, Msg: "not signed in"}
+		return nil, &portal.Error{Code: portal.NotSignedIn, Msg: "not signed in"}
 	}
 	snap, err := s.backend.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
 	if err != nil {

@@ -136,7 +136,7 @@ func (a *admission) commit(ctx context.Context, key string) (replica.Result, err
 	}
 	tx.Actor = cmp.Or(CallerName(ctx), tx.Actor)
 	addChangeID(ctx, tx)
-	result, err := a.Replica.AnyClock().Propose(ctx, replica.Proposal{Tx: *tx, RetryKey: key, Identity: tx.Actor, RequestID: RequestID(ctx)})
+	result, err := a.Replica.AnyClock().Propose(ctx, replica.Proposal{Tx: *tx, IdempotencyKey: key, Identity: tx.Actor, RequestID: RequestID(ctx)})
 	if err != nil {
 		if len(tx.Updates) > 0 {
 			err = WithoutSchema(err, tx.Updates[0].Relationship)

@@ -174,12 +174,12 @@ func (s *Backend) PreviewSchema(ctx context.Context, v *ReadView, w SchemaWrite)
 	return s.PlanSchema(ctx, v.Snap, w)
 }
 
-// JudgeSchema returns the error with which the write of a plan would fail at snap.
-func (s *Backend) JudgeSchema(ctx context.Context, snap *replica.Snapshot, p SchemaPlan) error {
+// ValidateSchema returns the error with which the write of a plan would fail at snap.
+func (s *Backend) ValidateSchema(ctx context.Context, snap *replica.Snapshot, p SchemaPlan) error {
 	if err := cmp.Or(p.refusal, s.CheckWrite(ctx, &p.Tx)); err != nil {
 		return err
 	}
-	_, err := s.Replica.Judge(ctx, snap, p.Tx)
+	_, err := s.Replica.Validate(ctx, snap, p.Tx)
 	return partError(scope.Of(ctx), err)
 }
 

@@ -152,7 +152,7 @@ func describeStore(id string) string {
 }
 
 // kindsOf returns what a source owns before and after a write.
-func (o *Sources) kindsOf(w *sourceWrite) (kinds []sourcestate.Gives) {
+func (o *Sources) kindsOf(w *sourceWrite) (kinds []sourcestate.Kind) {
 	if old := o.byName[w.name]; old != nil {
 		kinds = append(kinds, old.owns...)
 	}
@@ -185,7 +185,7 @@ func keyTaken(key string) error {
 }
 
 // checkSourceScope refuses a key that may not write everything that a source owns.
-func checkSourceScope(key *scope.Scope, name, storeID string, owns []sourcestate.Gives) error {
+func checkSourceScope(key *scope.Scope, name, storeID string, owns []sourcestate.Kind) error {
 	if storeID != "" {
 		if !key.Store(storeID) {
 			return key.Refuse("may not access the store of source %q; stores= lists the ids of its stores", name)
@@ -222,7 +222,7 @@ func (s *Backend) claimInSchema(snap *replica.Snapshot, all *Sources, tx *store.
 			return reservedType(g.Type)
 		case owner != "" && owner != w.name:
 			return alreadyOwned(g, owner)
-		case !slices.Contains(allowedGives(current, g.Type, g.Relation), g):
+		case !slices.Contains(allowedKinds(current, g.Type, g.Relation), g):
 			return status.Errorf(codes.FailedPrecondition, "the schema does not allow %.400s; write the schema first", g)
 		case constraintOn(current, g) != nil:
 			return status.Errorf(codes.FailedPrecondition, "%s is under the constraint %s; enforce that in the database instead", g, constraintOn(current, g).Name)
@@ -247,7 +247,7 @@ func (s *Backend) claimInStore(ctx context.Context, snap *replica.Snapshot, all 
 		if owner := all.owner[stored]; owner != "" && owner != w.name {
 			return "", alreadyOwned(g, owner)
 		}
-		if !slices.Contains(allowedGives(state.Schema(), stored.Type, stored.Relation), stored) {
+		if !slices.Contains(allowedKinds(state.Schema(), stored.Type, stored.Relation), stored) {
 			return "", FailedPrecondition("the newest model does not allow %.400s; write the model first", g)
 		}
 	}
@@ -255,6 +255,6 @@ func (s *Backend) claimInStore(ctx context.Context, snap *replica.Snapshot, all 
 	return state.Prefix, nil
 }
 
-func alreadyOwned(g sourcestate.Gives, owner string) error {
+func alreadyOwned(g sourcestate.Kind, owner string) error {
 	return status.Errorf(codes.FailedPrecondition, "%s is already owned by source %q", g, owner)
 }

@@ -33,7 +33,7 @@ const followerSilence = time.Minute
 // claimsNewKind reports whether w gives its source a kind that it does not own yet.
 func (o *Sources) claimsNewKind(w *sourceWrite) bool {
 	old := o.byName[w.name]
-	return slices.ContainsFunc(w.state.Owns, func(g sourcestate.Gives) bool { return old == nil || !slices.Contains(old.owns, g) })
+	return slices.ContainsFunc(w.state.Owns, func(g sourcestate.Kind) bool { return old == nil || !slices.Contains(old.owns, g) })
 }
 
 // isFollowing also counts an import whose staleness limit is still to come, because it could not renew

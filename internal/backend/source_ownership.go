@@ -52,16 +52,16 @@ func (a *admission) checkRound(ctx context.Context, all *Sources, name string) e
 	if err := checkSourceScope(scope.Of(ctx), name, src.store, src.owns); err != nil {
 		return err
 	}
-	refuse := func(what string, i int, g sourcestate.Gives) error {
+	refuse := func(what string, i int, g sourcestate.Kind) error {
 		return status.Errorf(codes.FailedPrecondition, "%s %d reaches %s, which source %q does not own", what, i, src.spell(g), name)
 	}
 	for i := range tx.Updates {
-		if g := sourcestate.GivesOf(&tx.Updates[i].Relationship); all.owner[g] != name {
+		if g := sourcestate.KindOf(&tx.Updates[i].Relationship); all.owner[g] != name {
 			return refuse("update", i, g)
 		}
 	}
 	for i := range tx.Tuples {
-		if g := sourcestate.GivesOf(&tx.Tuples[i].Relationship); all.owner[g] != name {
+		if g := sourcestate.KindOf(&tx.Tuples[i].Relationship); all.owner[g] != name {
 			return refuse("tuple", i, g)
 		}
 	}
@@ -70,7 +70,7 @@ func (a *admission) checkRound(ctx context.Context, all *Sources, name string) e
 		if f.ResourceType == "" || f.Relation == "" {
 			return apiconv.Invalid("delete %d: a source's filter must name a resource type and a relation", i)
 		}
-		for _, g := range allowedGives(a.stored, f.ResourceType, f.Relation) {
+		for _, g := range allowedKinds(a.stored, f.ResourceType, f.Relation) {
 			if Reaches(f, g) && all.owner[g] != name {
 				return refuse("delete", i, g)
 			}
@@ -122,8 +122,8 @@ func (s *Backend) CheckOwner(r *engine.Relationship) error {
 
 // Check refuses a relationship or a stored tuple that a source owns.
 func (o *Sources) Check(r *engine.Relationship) error {
-	if len(o.owner) > 0 && o.owner[sourcestate.GivesOf(r)] != "" {
-		return o.refusal(sourcestate.GivesOf(r))
+	if len(o.owner) > 0 && o.owner[sourcestate.KindOf(r)] != "" {
+		return o.refusal(sourcestate.KindOf(r))
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ func (o *Sources) Check(r *engine.Relationship) error {
 // checkSchema refuses a schema that removes or constrains what a source owns.
 func (o *Sources) checkSchema(next *schema.Schema) error {
 	for _, g := range o.owned {
-		if !slices.Contains(allowedGives(next, g.Type, g.Relation), g) {
+		if !slices.Contains(allowedKinds(next, g.Type, g.Relation), g) {
 			return status.Errorf(codes.FailedPrecondition, "the schema removes %s, which is owned by source %q; remove its rule first", g, o.owner[g])
 		}
 		if c := constraintOn(next, g); c != nil { // one violating row would stop all revocations
@@ -163,27 +163,27 @@ func (e ownedMoveError) GRPCStatus() *status.Status {
 	return status.New(codes.FailedPrecondition, e.Error())
 }
 
-func (o *Sources) refusal(g sourcestate.Gives) error {
+func (o *Sources) refusal(g sourcestate.Kind) error {
 	name := o.owner[g]
 	return status.Errorf(codes.FailedPrecondition, "%s is owned by source %q; change its rows in PostgreSQL instead", o.byName[name].spell(g), name)
 }
 
 // spell returns a stored kind as the source's rules would name it.
-func (s *source) spell(g sourcestate.Gives) string {
+func (s *source) spell(g sourcestate.Kind) string {
 	if s.prefix == "" {
 		return g.String()
 	}
 	return s.prefix.Reword(g.String())
 }
 
-// allowedGives lists the kinds of relationships that a relation can have.
-func allowedGives(s *schema.Schema, typeName, relation string) (all []sourcestate.Gives) {
+// allowedKinds lists the kinds of relationships that a relation can have.
+func allowedKinds(s *schema.Schema, typeName, relation string) (all []sourcestate.Kind) {
 	r := s.Relation(typeName, relation)
 	if r == nil {
 		return nil
 	}
 	for _, a := range r.Allowed {
-		g := sourcestate.Gives{Type: typeName, Relation: relation, SubjectType: a.Type.Name, Wildcard: a.Wildcard}
+		g := sourcestate.Kind{Type: typeName, Relation: relation, SubjectType: a.Type.Name, Wildcard: a.Wildcard}
 		if a.Relation != nil {
 			g.SubjectRelation = a.Relation.Name
 		}
@@ -193,7 +193,7 @@ func allowedGives(s *schema.Schema, typeName, relation string) (all []sourcestat
 }
 
 // constraintOn returns a constraint that covers the relation of g, or nil.
-func constraintOn(s *schema.Schema, g sourcestate.Gives) *schema.Constraint {
+func constraintOn(s *schema.Schema, g sourcestate.Kind) *schema.Constraint {
 	if r := s.Relation(g.Type, g.Relation); r != nil {
 		for _, c := range r.Type.Constraints {
 			if slices.Contains(c.Relations, r) {
@@ -205,7 +205,7 @@ func constraintOn(s *schema.Schema, g sourcestate.Gives) *schema.Constraint {
 }
 
 // Reaches reports whether a filter can match relationships of a kind.
-func Reaches(f *store.Filter, g sourcestate.Gives) bool {
+func Reaches(f *store.Filter, g sourcestate.Kind) bool {
 	if (f.ResourceType != "" && f.ResourceType != g.Type) || (f.Relation != "" && f.Relation != g.Relation) {
 		return false
 	}

@@ -19,20 +19,20 @@ type Sources struct {
 	version store.Revision // of the list
 	listed  bool           // the list exists, and is not an application's document
 	byName  map[string]*source
-	owner   map[sourcestate.Gives]string // by stored names, which differ between stores
-	owned   []sourcestate.Gives          // of the main schema, in a stable order
+	owner   map[sourcestate.Kind]string // by stored names, which differ between stores
+	owned   []sourcestate.Kind          // of the main schema, in a stable order
 }
 
 type source struct {
 	id     string
-	owns   []sourcestate.Gives // as its rules name them
-	store  string              // "" for the main schema
-	prefix fgamodel.Prefix     // of the store
+	owns   []sourcestate.Kind // as its rules name them
+	store  string             // "" for the main schema
+	prefix fgamodel.Prefix    // of the store
 	latest atomic.Pointer[sourceAt]
 }
 
 // storedKind returns the stored names of a kind in a store, or in the main schema if prefix is "".
-func storedKind(prefix fgamodel.Prefix, g sourcestate.Gives) sourcestate.Gives {
+func storedKind(prefix fgamodel.Prefix, g sourcestate.Kind) sourcestate.Kind {
 	if prefix == "" {
 		return g
 	}
@@ -46,8 +46,8 @@ func storedKind(prefix fgamodel.Prefix, g sourcestate.Gives) sourcestate.Gives {
 }
 
 // InStore returns the source of each owned kind of a store's tuples, by its stored names.
-func (o *Sources) InStore(id string) map[sourcestate.Gives]string {
-	owners := map[sourcestate.Gives]string{}
+func (o *Sources) InStore(id string) map[sourcestate.Kind]string {
+	owners := map[sourcestate.Kind]string{}
 	for g, name := range o.owner {
 		if o.byName[name].store == id {
 			owners[g] = name
@@ -115,7 +115,7 @@ func listedSources(value []byte) sourceList {
 }
 
 func readSources(snap *replica.Snapshot, list store.Document) (*Sources, error) {
-	all := &Sources{version: list.Version, byName: map[string]*source{}, owner: map[sourcestate.Gives]string{}}
+	all := &Sources{version: list.Version, byName: map[string]*source{}, owner: map[sourcestate.Kind]string{}}
 	listed := listedSources(list.Value)
 	all.listed = listed.Names != nil
 	for _, name := range listed.Names {

@@ -13,14 +13,14 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Packing says how a backup is stored. With the zero value it is plain text.
-type Packing struct {
+// Encoding says how a backup is stored. With the zero value it is plain text.
+type Encoding struct {
 	Compress bool // with zstd
 	Encrypt  bool // as a whole, with age
 }
 
 // Pack passes what write writes to w, packed. The public half of the key is enough.
-func (p Packing) Pack(w io.Writer, key Key, write func(io.Writer) error) error {
+func (p Encoding) Pack(w io.Writer, key Key, write func(io.Writer) error) error {
 	var layer io.WriteCloser
 	var err error
 	switch {
@@ -98,7 +98,7 @@ func (k Key) decrypt(r io.Reader) (io.Reader, error) {
 // Save writes a packed backup into a file, and verifies it with lines, whose key it is encrypted
 // to. fault is the result of the verification. If the key cannot open the file, the content is
 // verified before it is encrypted.
-func (p Packing) Save(name string, lines *Reader, write func(io.Writer) error) (fault, err error) {
+func (p Encoding) Save(name string, lines *Reader, write func(io.Writer) error) (fault, err error) {
 	if !p.Encrypt || lines.Key.Secret != nil {
 		if err = Whole(name, func(f io.Writer) error { return p.Pack(f, lines.Key, write) }); err == nil {
 			_, _, fault = Verify(name, lines)

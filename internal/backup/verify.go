@@ -25,7 +25,7 @@ func Verify(name string, lines *Reader) (Head, End, error) {
 
 // VerifyStream is Verify for an open backup.
 func VerifyStream(f io.Reader, lines *Reader) (Head, End, error) {
-	j := &judge{lines: lines}
+	j := &validator{lines: lines}
 	records := chains{}
 	lines.Documents = records.add
 	head, end, err := check(f, lines, j.add)
@@ -38,19 +38,19 @@ func VerifyStream(f io.Reader, lines *Reader) (Head, End, error) {
 // mostFaults is the largest number of faults that are reported.
 const mostFaults = 10
 
-// judge checks the relationships of a backup against its schema. They must have the
+// validator checks the relationships of a backup against its schema. They must have the
 // same order as in a store.
-type judge struct {
-	lines  *Reader
-	schema *schema.Schema
-	judge  engine.ConstraintJudge
-	any    bool
-	last   engine.Relationship
-	faults []error
-	more   int
+type validator struct {
+	lines       *Reader
+	schema      *schema.Schema
+	constraints engine.ConstraintValidator
+	any         bool
+	last        engine.Relationship
+	faults      []error
+	more        int
 }
 
-func (j *judge) fault(err error) {
+func (j *validator) fault(err error) {
 	if len(j.faults) < mostFaults {
 		j.faults = append(j.faults, err)
 	} else {
@@ -59,7 +59,7 @@ func (j *judge) fault(err error) {
 }
 
 // begin compiles the schema.
-func (j *judge) begin() error {
+func (j *validator) begin() error {
 	if j.schema != nil {
 		return nil
 	}
@@ -67,14 +67,14 @@ func (j *judge) begin() error {
 	if j.schema, err = schema.Compile(j.lines.Head.Schema, schema.Options{Caveats: caveat.New()}); err != nil {
 		return err
 	}
-	j.judge = engine.ConstraintJudge{
+	j.constraints = engine.ConstraintValidator{
 		Constraints: func(t *schema.Type) []*schema.Constraint { return t.Constraints },
 		Violated:    func(v engine.Violation) { j.fault(errors.New(v.String())) },
 	}
 	return nil
 }
 
-func (j *judge) add(r engine.Relationship) error {
+func (j *validator) add(r engine.Relationship) error {
 	line := j.lines.Line
 	if err := j.begin(); err != nil {
 		return err
@@ -91,15 +91,15 @@ func (j *judge) add(r engine.Relationship) error {
 		j.fault(fmt.Errorf("line %d: %w", line, err))
 		return nil
 	}
-	j.judge.Add(j.schema.Type(r.Resource.Type), r)
+	j.constraints.Add(j.schema.Type(r.Resource.Type), r)
 	return nil
 }
 
-func (j *judge) done() error {
+func (j *validator) done() error {
 	if err := j.begin(); err != nil {
 		return err
 	}
-	j.judge.Done()
+	j.constraints.Done()
 	if j.more > 0 {
 		j.faults = append(j.faults, fmt.Errorf("and %d more errors", j.more))
 	}

@@ -21,9 +21,9 @@ func HasImports(text string) bool {
 	})
 }
 
-// NewSuite makes the suite of a file.
-func NewSuite(file string) *validationfile.Suite {
-	return &validationfile.Suite{File: file, Files: suiteFiles{}, CompileSchema: CompileSchema}
+// NewValidationFile makes the suite of a file.
+func NewValidationFile(file string) *validationfile.ValidationFile {
+	return &validationfile.ValidationFile{File: file, Files: suiteFiles{}, CompileSchema: CompileSchema}
 }
 
 // suiteFiles opens what the file of a suite names.
@@ -41,7 +41,7 @@ func (suiteFiles) Path(from, name string) string {
 func (suiteFiles) Open(path string) ([]byte, error) { return textfile.ReadFile(path) }
 
 // ReadRelationships implements validationfile.Files: one relationship a line.
-func (suiteFiles) ReadRelationships(s *validationfile.Suite, file string, data []byte) {
+func (suiteFiles) ReadRelationships(s *validationfile.ValidationFile, file string, data []byte) {
 	for l, err := range ReadLines(bytes.NewReader(data)) {
 		at := validationfile.Place{File: file, Line: l.Number}
 		var r engine.Relationship
@@ -60,7 +60,7 @@ func (suiteFiles) ReadRelationships(s *validationfile.Suite, file string, data [
 }
 
 // CompileFile compiles the schema of a suite from a file.
-func CompileFile(s *validationfile.Suite, name, text string) {
+func CompileFile(s *validationfile.ValidationFile, name, text string) {
 	s.Compile(name, text, func(line, column int) validationfile.Place {
 		return validationfile.Place{File: name, Line: line, Column: column}
 	})

@@ -50,7 +50,7 @@ func (a *App) RelationshipsOf(name string, in io.Reader, stored *schema.Schema) 
 	if err != nil {
 		return nil, err
 	}
-	s := NewSuite(DisplayName(name))
+	s := NewValidationFile(DisplayName(name))
 	s.Schema = stored
 	if v, ok := s.OpenValidation(data); ok {
 		v.ReadRelationships()
@@ -60,7 +60,7 @@ func (a *App) RelationshipsOf(name string, in io.Reader, stored *schema.Schema) 
 
 // SchemaOf compiles the schema of a validation file, and says what else there is.
 func (a *App) SchemaOf(name, text string) (*schema.Schema, error) {
-	s := NewSuite(DisplayName(name))
+	s := NewValidationFile(DisplayName(name))
 	v, ok := s.OpenValidation([]byte(text))
 	if ok && !v.HasSchema() {
 		return nil, Refusedf("%s has neither schema nor schemaFile", s.File)
@@ -78,7 +78,7 @@ func (a *App) SchemaOf(name, text string) (*schema.Schema, error) {
 }
 
 // RefuseFile prints what is wrong with a file, and what is odd.
-func (a *App) RefuseFile(s *validationfile.Suite) error {
+func (a *App) RefuseFile(s *validationfile.ValidationFile) error {
 	for _, w := range s.Warnings {
 		a.Note("warning: %s", w)
 	}

@@ -51,13 +51,13 @@ func (c *ownedCheck) run(ctx context.Context, v *view, source *fga.Authorization
 	return c.runCompiled(ctx, v, v.service.inStore(next, v.prefix).Schema, owners)
 }
 
-func (c *ownedCheck) runCompiled(ctx context.Context, v *view, next *schema.Schema, owners map[sourcestate.Gives]string) ([]store.DocumentPrecondition, error) {
+func (c *ownedCheck) runCompiled(ctx context.Context, v *view, next *schema.Schema, owners map[sourcestate.Kind]string) ([]store.DocumentPrecondition, error) {
 	narrowed, err := v.narrowedKinds(ctx, next, owners)
 	if err != nil || len(narrowed) == 0 {
 		return nil, err
 	}
 	conforms := func(r engine.Relationship) error {
-		g := sourcestate.GivesOf(&r)
+		g := sourcestate.KindOf(&r)
 		if slices.Contains(narrowed, g) && !engine.Conforms(next.Relation(g.Type, g.Relation), &r.Subject, r.Trait) {
 			return refuse(codes.FailedPrecondition, "the model would ignore the tuple '%s' of source %q; allow both conditions until its rows are changed",
 				fgamodel.KeyText(v.keyOf(r)), owners[g])
@@ -88,13 +88,13 @@ func (c *ownedCheck) runCompiled(ctx context.Context, v *view, next *schema.Sche
 
 // narrowedKinds returns the owned kinds for which a model drops a condition. It refuses a model that
 // removes one of them.
-func (v *view) narrowedKinds(ctx context.Context, next *schema.Schema, owners map[sourcestate.Gives]string) ([]sourcestate.Gives, error) {
+func (v *view) narrowedKinds(ctx context.Context, next *schema.Schema, owners map[sourcestate.Kind]string) ([]sourcestate.Kind, error) {
 	current, err := v.findStoredModel(ctx, v.Newest)
 	if err != nil {
 		return nil, err
 	}
-	var narrowed []sourcestate.Gives
-	byText := func(a, b sourcestate.Gives) int { return cmp.Compare(a.String(), b.String()) }
+	var narrowed []sourcestate.Kind
+	byText := func(a, b sourcestate.Kind) int { return cmp.Compare(a.String(), b.String()) }
 	for _, g := range slices.SortedFunc(maps.Keys(owners), byText) {
 		kept := conditionsOf(next, g)
 		if len(kept) == 0 {
@@ -108,7 +108,7 @@ func (v *view) narrowedKinds(ctx context.Context, next *schema.Schema, owners ma
 }
 
 // conditionsOf returns the signatures of the conditions that a model allows for a kind, with "" for none.
-func conditionsOf(s *schema.Schema, g sourcestate.Gives) (signatures []string) {
+func conditionsOf(s *schema.Schema, g sourcestate.Kind) (signatures []string) {
 	r := s.Relation(g.Type, g.Relation)
 	if r == nil {
 		return nil
@@ -130,7 +130,7 @@ func conditionsOf(s *schema.Schema, g sourcestate.Gives) (signatures []string) {
 }
 
 // eachTupleOf visits the stored tuples of the relations of some kinds.
-func (v *view) eachTupleOf(ctx context.Context, kinds []sourcestate.Gives, visit func(engine.Relationship) error) error {
+func (v *view) eachTupleOf(ctx context.Context, kinds []sourcestate.Kind, visit func(engine.Relationship) error) error {
 	for _, g := range kinds {
 		filter := store.Filter{Namespace: v.Space.namespace(), ResourceType: g.Type, Relation: g.Relation}
 		if err := forEach(v.snap.Relationships(ctx, filter, nil), visit); err != nil {
@@ -142,7 +142,7 @@ func (v *view) eachTupleOf(ctx context.Context, kinds []sourcestate.Gives, visit
 
 // eachWrittenTuple visits the tuples of all stores that were written after a revision.
 func (v *view) eachWrittenTuple(ctx context.Context, after store.Revision, visit func(engine.Relationship) error) error {
-	return forEach(v.snap.Changes(ctx, after), func(record *store.Record) error {
+	return forEach(v.snap.Changes(ctx, after), func(record *store.ChangeRecord) error {
 		for _, change := range record.Tuples {
 			if change.Op == store.Delete {
 				continue

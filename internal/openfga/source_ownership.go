@@ -50,7 +50,7 @@ func (v *view) checkOwner(r *engine.Relationship) error {
 	return nil
 }
 
-func (v *view) owners() (map[sourcestate.Gives]string, error) {
+func (v *view) owners() (map[sourcestate.Kind]string, error) {
 	if host, ok := v.service.host.(SourceHost); ok {
 		return host.Owners(v.id)
 	}

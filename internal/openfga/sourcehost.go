@@ -23,7 +23,7 @@ type SourceHost interface {
 	CheckOwner(*engine.Relationship) error
 
 	// Owners returns the source of each owned kind.
-	Owners(storeID string) (map[sourcestate.Gives]string, error)
+	Owners(storeID string) (map[sourcestate.Kind]string, error)
 
 	// StaleGuard returns what refuses the call's questions that depend on a stale source, or nil.
 	StaleGuard(ctx context.Context, model *schema.Schema) func(*schema.Relation) error

@@ -169,11 +169,11 @@ func (t *State) SchemaChanged(r *store.RecordReader) bool {
 // Narrow returns the store's part of a record, in the form of the main schema: Changes has its
 // tuples, and Schema reports a new model. Of another's revision, only numbers and time remain.
 // A nil State returns r.
-func (t *State) Narrow(r *store.Record) *store.Record {
+func (t *State) Narrow(r *store.ChangeRecord) *store.ChangeRecord {
 	if t == nil {
 		return r
 	}
-	own := &store.Record{Revision: r.Revision, Previous: r.Previous, Time: r.Time, Floor: r.Floor}
+	own := &store.ChangeRecord{Revision: r.Revision, Previous: r.Previous, Time: r.Time, Floor: r.Floor}
 	for _, c := range r.Tuples {
 		if strings.HasPrefix(c.Relationship.Resource.Type, string(t.Prefix)) {
 			own.Changes = append(own.Changes, c)
@@ -189,8 +189,8 @@ func (t *State) Narrow(r *store.Record) *store.Record {
 }
 
 // Changes is Snapshot.Changes with every record narrowed.
-func (t *State) Changes(ctx context.Context, snap *store.Snapshot, after store.Revision) iter.Seq2[*store.Record, error] {
-	return func(yield func(*store.Record, error) bool) {
+func (t *State) Changes(ctx context.Context, snap *store.Snapshot, after store.Revision) iter.Seq2[*store.ChangeRecord, error] {
+	return func(yield func(*store.ChangeRecord, error) bool) {
 		for r, err := range snap.Changes(ctx, after) {
 			if err == nil {
 				r = t.Narrow(r)

@@ -209,7 +209,7 @@ func (p *Portal) attempt(ctx context.Context, answer any, plan func(v *view, a *
 	if a.returning != nil {
 		return outcome{}, true, a.returning
 	}
-	if err := v.remembers(a, before, answer); err != nil {
+	if err := v.planRemember(a, before, answer); err != nil {
 		return outcome{}, false, err
 	}
 	if err := v.complete(ctx, a); err != nil {

@@ -19,8 +19,8 @@ func (p *Portal) preview(ctx context.Context, plan func(v *view, a *action) erro
 	defer v.close()
 	a := &action{}
 	err = plan(v, a)
-	refusal, refused := errors.AsType[*Refusal](err)
-	if err != nil && (!refused || refusal.Fault != Rule) {
+	refusal, refused := errors.AsType[*Error](err)
+	if err != nil && (!refused || refusal.Code != Rule) {
 		return nil, err
 	}
 	resp := &portalv1.PreviewResponse{Allowed: !refused, ReadAt: v.token(), Effects: a.effects}
@@ -49,7 +49,7 @@ func (p *Portal) preview(ctx context.Context, plan func(v *view, a *action) erro
 }
 
 // blocking is the effect that says why an action is refused.
-func blocking(refusal *Refusal, a *action) *portalv1.Effect {
+func blocking(refusal *Error, a *action) *portalv1.Effect {
 	e := &portalv1.Effect{Kind: "role_kept", Sentence: humanize.Capital(refusal.Msg), Resource: a.on.String(), Blocks: true}
 	switch {
 	case refusal.Rule == "12":
@@ -91,7 +91,7 @@ func (v *view) successions(all []*succession) ([]*portalv1.Succession, error) {
 func (s *subscriptionService) PreviewRemoval(ctx context.Context, r *portalv1.PreviewRemovalRequest) (*portalv1.PreviewRemovalResponse, error) {
 	resp := &portalv1.PreviewRemovalResponse{}
 	p, err := s.preview(ctx, func(v *view, a *action) error {
-		err := v.removes(ctx, a, &portalv1.RemoveSubscriptionUserRequest{Id: r.Id, Member: r.Member, Successor: r.Successor, DirectOnly: r.DirectOnly})
+		err := v.planRemoveFromSubscription(ctx, a, &portalv1.RemoveSubscriptionUserRequest{Id: r.Id, Member: r.Member, Successor: r.Successor, DirectOnly: r.DirectOnly})
 		if err == nil {
 			err = v.previewKept(r.Id, subject(a.target, ""), resp)
 		}
@@ -118,7 +118,7 @@ func (s *subscriptionService) PreviewRemoval(ctx context.Context, r *portalv1.Pr
 
 // PreviewSubscriptionRole returns the effects that SetSubscriptionRole would have.
 func (s *subscriptionService) PreviewSubscriptionRole(ctx context.Context, r *portalv1.SetSubscriptionRoleRequest) (*portalv1.PreviewResponse, error) {
-	return s.preview(ctx, func(v *view, a *action) error { return v.setsRole(ctx, a, r) })
+	return s.preview(ctx, func(v *view, a *action) error { return v.planSetRole(ctx, a, r) })
 }
 
 // PreviewMembers returns the effects that ChangeMembers would have.
@@ -126,7 +126,7 @@ func (s *groupService) PreviewMembers(ctx context.Context, r *portalv1.ChangeMem
 	if err := nameMembers(r); err != nil {
 		return nil, err
 	}
-	return s.preview(ctx, func(v *view, a *action) error { return v.changesMembers(ctx, a, r) })
+	return s.preview(ctx, func(v *view, a *action) error { return v.planChangeMembers(ctx, a, r) })
 }
 
 // PreviewUpdate returns the effects that UpdateUser would have.
@@ -135,5 +135,5 @@ func (s *peopleService) PreviewUpdate(ctx context.Context, r *portalv1.UpdateUse
 	if err != nil {
 		return nil, err
 	}
-	return s.preview(ctx, func(v *view, a *action) error { return v.updates(ctx, a, r, change) })
+	return s.preview(ctx, func(v *view, a *action) error { return v.planUpdateUserRequest(ctx, a, r, change) })
 }

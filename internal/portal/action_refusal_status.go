@@ -25,7 +25,7 @@ var faultStatuses = [...]struct {
 }
 
 // As lets the server convert r to a gRPC status without importing this package.
-func (r *Refusal) As(target any) bool {
+func (r *Error) As(target any) bool {
 	to, ok := target.(**apiconv.PortalError)
 	if !ok {
 		return false
@@ -35,7 +35,7 @@ func (r *Refusal) As(target any) bool {
 		metadata["resource"] = r.Resource.String()
 	}
 	maps.DeleteFunc(metadata, func(_, value string) bool { return value == "" })
-	s := faultStatuses[r.Fault]
+	s := faultStatuses[r.Code]
 	*to = &apiconv.PortalError{Code: s.code, Reason: s.reason, Metadata: metadata, RetryAfter: r.RetryAfter}
 	return true
 }

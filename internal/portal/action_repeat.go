@@ -21,7 +21,7 @@ import (
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
-// Clients may name a call (Caller.RetryKey), so that they can repeat it if they do not
+// Clients may name a call (Caller.IdempotencyKey), so that they can repeat it if they do not
 // know whether it succeeded. The transaction of the call also writes a document that
 // remembers its result. A repetition on any member finds this document before it plans
 // anything, or fails to write its own and finds it then. It returns the first answer and
@@ -54,7 +54,7 @@ type repeatDoc struct {
 // valid for one request only. Requests may contain passwords: what is stored is a hash
 // that reveals nothing without the retry key.
 func Asked(ctx context.Context, method string, request proto.Message) (context.Context, error) {
-	if CallerOf(ctx).RetryKey == "" { // every check passes here, so nothing is allocated yet
+	if CallerOf(ctx).IdempotencyKey == "" { // every check passes here, so nothing is allocated yet
 		return ctx, nil
 	}
 	c := *CallerOf(ctx)
@@ -62,7 +62,7 @@ func Asked(ctx context.Context, method string, request proto.Message) (context.C
 	if err != nil {
 		return ctx, fmt.Errorf("encoding the request of %s: %w", method, err)
 	}
-	sum := hmac.New(sha256.New, []byte(c.RetryKey))
+	sum := hmac.New(sha256.New, []byte(c.IdempotencyKey))
 	_, _ = io.WriteString(sum, method+"\x00") // writing to a hash never fails
 	_, _ = sum.Write(text)
 	c.Request = base64.RawStdEncoding.EncodeToString(sum.Sum(nil))
@@ -73,8 +73,8 @@ func Asked(ctx context.Context, method string, request proto.Message) (context.C
 // separately.
 func step(ctx context.Context, name string) context.Context {
 	c := *CallerOf(ctx)
-	if c.RetryKey != "" {
-		c.RetryKey += "\x00" + name
+	if c.IdempotencyKey != "" {
+		c.IdempotencyKey += "\x00" + name
 	}
 	return WithCaller(ctx, &c)
 }
@@ -82,10 +82,10 @@ func step(ctx context.Context, name string) context.Context {
 // repeatKey returns the key of the document that remembers a named call; "" if the call
 // has no name, or an anonymous caller, who cannot be told apart from others.
 func (c *Caller) repeatKey() string {
-	if c.RetryKey == "" || c.id() == "" {
+	if c.IdempotencyKey == "" || c.id() == "" {
 		return ""
 	}
-	sum := sha256.Sum256([]byte(c.actor() + "\x00" + c.RetryKey))
+	sum := sha256.Sum256([]byte(c.actor() + "\x00" + c.IdempotencyKey))
 	return repeatPrefix + hex.EncodeToString(sum[:])
 }
 
@@ -128,15 +128,15 @@ func (v *view) answered(ctx context.Context, r *repeated, answer any) (*portalv1
 	return done, err
 }
 
-// remembers adds the document that remembers a named call and its answer (nil: none). It
+// planRemember adds the document that remembers a named call and its answer (nil: none). It
 // refuses the call if the name was used for another request.
-func (v *view) remembers(a *action, before *repeated, answer any) error {
+func (v *view) planRemember(a *action, before *repeated, answer any) error {
 	key := v.caller.repeatKey()
 	if key == "" {
 		return nil
 	}
 	if before.version != 0 {
-		return &replica.RetryMismatchError{Key: v.caller.RetryKey}
+		return &replica.RetryMismatchError{Key: v.caller.IdempotencyKey}
 	}
 	d := repeatDoc{Request: v.caller.Request, Company: a.company, At: v.engine.Now, Effects: a.effects, Report: a.report}
 	if d.Report != nil {

@@ -23,7 +23,7 @@ import (
 // for.
 func named(ctx context.Context, name, request string) context.Context {
 	c := *CallerOf(ctx)
-	c.RetryKey, c.Request = name, request
+	c.IdempotencyKey, c.Request = name, request
 	return WithCaller(ctx, &c)
 }
 

@@ -160,7 +160,7 @@ func (v *view) committedChange(ctx context.Context, revisions ...store.Revision)
 	return before, change, nil
 }
 
-func (p *Portal) recordAt(ctx context.Context, revision store.Revision) (*store.Record, error) {
+func (p *Portal) recordAt(ctx context.Context, revision store.Revision) (*store.ChangeRecord, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -169,7 +169,7 @@ func (p *Portal) recordAt(ctx context.Context, revision store.Revision) (*store.
 		return nil, err
 	}
 	defer snap.Close()
-	record, ok, err := snap.Record()
+	record, ok, err := snap.ChangeRecord()
 	if err == nil && !ok {
 		err = fmt.Errorf("the changes of revision %d are no longer retained", revision)
 	}

@@ -90,7 +90,7 @@ func newPerson(address, given, surname string) (*userDoc, error) {
 // under says of a refused field which of several alike it is: "email" becomes
 // "administrator_email", or with another prefix "administrator.email".
 func under(prefix string, err error) error {
-	r, ok := errors.AsType[*Refusal](err)
+	r, ok := errors.AsType[*Error](err)
 	if !ok || r.Field == "" {
 		return err
 	}

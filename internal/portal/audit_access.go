@@ -230,7 +230,7 @@ func (s *auditService) Explain(ctx context.Context, r *portalv1.ExplainRequest) 
 		return nil, err
 	}
 	on, err := v.overseen(ctx, r.Resource, r.Permission)
-	if fault, ok := err.(*Refusal); ok && fault.Fault == NotAllowed && r.UserId == v.caller.User {
+	if fault, ok := err.(*Error); ok && fault.Code == NotAllowed && r.UserId == v.caller.User {
 		err = nil
 	}
 	if err != nil {

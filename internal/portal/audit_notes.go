@@ -53,8 +53,8 @@ func newNotes(p *Portal) *notes {
 
 // refused notes that the caller of ctx was refused an action.
 func (n *notes) refused(ctx context.Context, a *action, err error) {
-	r, ok := errors.AsType[*Refusal](err)
-	if !ok || (r.Fault != NotAllowed && r.Fault != Rule) {
+	r, ok := errors.AsType[*Error](err)
+	if !ok || (r.Code != NotAllowed && r.Code != Rule) {
 		return
 	}
 	c := CallerOf(ctx)

@@ -43,7 +43,7 @@ func TestNotes_TenAMinuteAreRecorded(t *testing.T) {
 	try := func(times int) {
 		for range times {
 			n.refused(as(t, "acme", bea), &action{name: "user.create", on: company("acme"), sentence: "created somebody"},
-				&Refusal{Fault: NotAllowed, Resource: company("acme"), Permission: "create_user", Msg: "you may not"})
+				&Error{Code: NotAllowed, Resource: company("acme"), Permission: "create_user", Msg: "you may not"})
 		}
 	}
 	try(25)

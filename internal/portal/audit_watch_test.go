@@ -115,7 +115,7 @@ func TestWatchChanges(t *testing.T) {
 	if err := <-ended; err == nil {
 		t.Error("it ended as if the time were over")
 	}
-	if err := f.SessionService().WatchChanges(&portalv1.WatchChangesRequest{}, &changeStream{ctx: as(t, "", "")}); refusal(t, err).Fault != NotSignedIn {
+	if err := f.SessionService().WatchChanges(&portalv1.WatchChangesRequest{}, &changeStream{ctx: as(t, "", "")}); refusal(t, err).Code != NotSignedIn {
 		t.Errorf("nobody: %v", err)
 	}
 }

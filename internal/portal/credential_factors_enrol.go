@@ -36,7 +36,7 @@ func (s *factorService) enrolling(ctx context.Context, ticket string) (context.C
 		return nil, err
 	}
 	if !t.Enrol { // otherwise a password alone would suffice to add a factor
-		return nil, &Refusal{Fault: NotAllowed, Msg: "you have a second factor; sign in with it before you set up another one"}
+		return nil, &Error{Code: NotAllowed, Msg: "you have a second factor; sign in with it before you set up another one"}
 	}
 	return s.actingAs(ctx, &emailDoc{Company: t.Company, User: t.User}), nil
 }
@@ -141,7 +141,7 @@ func (s *factorService) AddMyFactor(ctx context.Context, r *portalv1.AddMyFactor
 			given = codes
 			d.Recovery = hashes
 		}
-		if err := v.adds(a, d, r, name); err != nil {
+		if err := v.planAddFactor(a, d, r, name); err != nil {
 			return err
 		}
 		method, what := "otp", "An authenticator app"
@@ -171,9 +171,9 @@ func (s *factorService) AddMyFactor(ctx context.Context, r *portalv1.AddMyFactor
 	return &portalv1.AddMyFactorResponse{RecoveryCodes: given, WrittenAt: written.WrittenAt}, nil
 }
 
-// adds plans that the factor that is being set up becomes valid, if its code or passkey
+// planAddFactor plans that the factor that is being set up becomes valid, if its code or passkey
 // is right.
-func (v *view) adds(a *action, d *factorsDoc, r *portalv1.AddMyFactorRequest, name string) error {
+func (v *view) planAddFactor(a *action, d *factorsDoc, r *portalv1.AddMyFactorRequest, name string) error {
 	c := v.caller
 	var begun enrolDoc
 	version, err := v.document(enrolKey(c.Company, c.User), &begun)

@@ -32,10 +32,10 @@ type ticketDoc struct {
 }
 
 // errTicket refuses a ticket that is unknown, expired or revoked.
-var errTicket = &Refusal{Fault: NotSignedIn, Msg: "the sign-in timed out or was revoked; start again with your password"}
+var errTicket = &Error{Code: NotSignedIn, Msg: "the sign-in timed out or was revoked; start again with your password"}
 
 // errSecond refuses a wrong second factor.
-var errSecond = &Refusal{Fault: NotSignedIn, Msg: "the code or passkey is wrong, or was used before"}
+var errSecond = &Error{Code: NotSignedIn, Msg: "the code or passkey is wrong, or was used before"}
 
 // ticket reads a ticket. It returns errTicket if it is not valid. Unless a is nil, a fails
 // if the ticket is revoked before it commits.
@@ -140,7 +140,7 @@ func (s *factorService) CompleteSignIn(ctx context.Context, r *portalv1.Complete
 		a.document(at(version, drop(ticketKey(r.Ticket))))
 		methods = t.Proved
 		if len(methods) == 0 {
-			methods, err = v.provesSecond(a, t, r)
+			methods, err = v.planSecondFactor(a, t, r)
 		}
 		return append([]string{"pwd", methodMFA}, methods...), err
 	})
@@ -176,9 +176,9 @@ func (p *Portal) accountOf(ctx context.Context, t *ticketDoc) (*account, error) 
 	return who, err
 }
 
-// provesSecond checks a code or passkey and plans that it cannot be used again. It
+// planSecondFactor checks a code or passkey and plans that it cannot be used again. It
 // returns the method that was used, in the words of RFC 8176.
-func (v *view) provesSecond(a *action, t *ticketDoc, r *portalv1.CompleteSignInRequest) ([]string, error) {
+func (v *view) planSecondFactor(a *action, t *ticketDoc, r *portalv1.CompleteSignInRequest) ([]string, error) {
 	d, version, err := v.factors(t.Company, t.User)
 	if err != nil {
 		return nil, err

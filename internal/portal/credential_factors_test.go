@@ -133,11 +133,11 @@ func TestSecondFactor_Lockout(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := d.complete(ticket, d.code(secret)); refusal(t, err).Fault != Locked {
+	if _, err := d.complete(ticket, d.code(secret)); refusal(t, err).Code != Locked {
 		t.Errorf("after %d wrong codes: %v", defaultPolicies.Failures, err)
 	}
 	_, err := d.session.SignIn(as(t, "", ""), &portalv1.SignInRequest{Email: "admin@acme.example", Password: goodPassword})
-	if refusal(t, err).Fault != Locked {
+	if refusal(t, err).Code != Locked {
 		t.Errorf("the password opens: %v", err)
 	}
 }
@@ -158,7 +158,7 @@ func TestSecondFactor_Demanded(t *testing.T) {
 	}
 	_, err = d.complete(second.Ticket, "")
 	done(t, err)
-	if _, err := d.factors.BeginMyFactor(as(t, "", ""), &portalv1.BeginMyFactorRequest{Kind: "code", Ticket: d.signIn().SecondFactor.Ticket}); refusal(t, err).Fault != NotAllowed {
+	if _, err := d.factors.BeginMyFactor(as(t, "", ""), &portalv1.BeginMyFactorRequest{Kind: "code", Ticket: d.signIn().SecondFactor.Ticket}); refusal(t, err).Code != NotAllowed {
 		t.Errorf("who knows the password alone sets up another factor: %v", err)
 	}
 	_, err = d.complete(d.signIn().SecondFactor.Ticket, d.code(secret))

@@ -63,7 +63,7 @@ const (
 const linkPause = 5 * time.Minute
 
 // errLink is the answer to every link that does not work, whatever the reason.
-var errLink = &Refusal{Fault: NotFound, Msg: "this link was used, has expired or never existed: ask for a new one"}
+var errLink = &Error{Code: NotFound, Msg: "this link was used, has expired or never existed: ask for a new one"}
 
 // sendLink creates a one-time link with which a user of a company sets their password; it
 // replaces an earlier link. The link is mailed to the user, and the result is empty.

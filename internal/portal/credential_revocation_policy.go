@@ -43,12 +43,12 @@ func (v *view) cutoffs(company string) (cutoffsDoc, error) {
 // methodMFA marks a session in which a second factor was presented (RFC 8176).
 const methodMFA = "mfa"
 
-var errFactorRequired = &Refusal{Fault: NotAllowed, Msg: "your company requires a second factor, and you signed in without one: set one up on your account page, or sign in again"}
+var errFactorRequired = &Error{Code: NotAllowed, Msg: "your company requires a second factor, and you signed in without one: set one up on your account page, or sign in again"}
 
-// meetsFactorPolicy returns errFactorRequired for a session or machine token that rests on
+// requireFactorPolicy returns errFactorRequired for a session or machine token that rests on
 // a password alone while its company requires a second factor. Unless a is nil, a fails if
 // the policies change before it commits.
-func (v *view) meetsFactorPolicy(a *action, s *session.Session) error {
+func (v *view) requireFactorPolicy(a *action, s *session.Session) error {
 	policies, version, err := v.policies(s.Company)
 	if err != nil {
 		return err
@@ -93,7 +93,7 @@ func (v *view) mayIssue(ctx context.Context, a *action) (session.Record, error) 
 	if err != nil {
 		return session.Record{}, err
 	}
-	return s.Record, v.meetsFactorPolicy(a, s)
+	return s.Record, v.requireFactorPolicy(a, s)
 }
 
 // mayChangeFactors refuses a session that is older than the user's second factor.
@@ -108,7 +108,7 @@ func (v *view) mayChangeFactors(ctx context.Context, a *action, d *factorsDoc) e
 	}
 	weak, err := v.passwordOnly(s)
 	if err == nil && weak {
-		return &Refusal{Fault: NotAllowed, Msg: "you signed in without your second factor: sign in again before you change it"}
+		return &Error{Code: NotAllowed, Msg: "you signed in without your second factor: sign in again before you change it"}
 	}
 	return err
 }

@@ -104,7 +104,7 @@ func TestRevocation_RequiredFactor(t *testing.T) {
 			t.Errorf("a SCIM token by %s: %v, want %v", name, err, c.want)
 		}
 	}
-	if _, err := d.factors.RenewMyRecoveryCodes(other, &portalv1.RenewMyRecoveryCodesRequest{Password: goodPassword}); refusal(t, err).Fault != NotAllowed {
+	if _, err := d.factors.RenewMyRecoveryCodes(other, &portalv1.RenewMyRecoveryCodesRequest{Password: goodPassword}); refusal(t, err).Code != NotAllowed {
 		t.Errorf("recovery codes for a password alone: %v", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // Sessions returns the keeper of sessions, which other parts of the server share.
-func (p *Portal) Sessions() *session.Keeper { return p.sessions }
+func (p *Portal) Sessions() *session.Manager { return p.sessions }
 
 // wasSeen returns the update that records a user's last activity, written together with
 // the use of a session.
@@ -22,10 +22,10 @@ func wasSeen(company, user string, at time.Time) store.DocumentUpdate {
 }
 
 // ErrEnded says that a session is no longer valid. It does not say why.
-var ErrEnded = &Refusal{Fault: NotSignedIn, Msg: "the session has ended: sign in again"}
+var ErrEnded = &Error{Code: NotSignedIn, Msg: "the session has ended: sign in again"}
 
 // SignedIn returns the caller that a session token or machine token belongs to, or a
-// *Refusal. It reads the newest revision, so that deactivated users are signed out at
+// *Error. It reads the newest revision, so that deactivated users are signed out at
 // once. address is where the call comes from. The caller must fill in the other fields
 // that describe the request.
 func (p *Portal) SignedIn(ctx context.Context, token, address string) (*Caller, error) {
@@ -128,7 +128,7 @@ const KeyIdle = time.Hour
 // needs.
 const adminRole = "admin"
 
-// Lasts returns ErrEnded, a *Refusal, if the caller's session no longer admits to
+// Lasts returns ErrEnded, a *Error, if the caller's session no longer admits to
 // services: it has ended, or lacks a required second factor. Otherwise the call counts as
 // use of the session, unless ctx is passive.
 func (p *Portal) Lasts(ctx context.Context, c *Caller) error {
@@ -141,7 +141,7 @@ func (p *Portal) Lasts(ctx context.Context, c *Caller) error {
 	if err != nil {
 		return err
 	}
-	if err = v.meetsFactorPolicy(nil, s); errors.Is(err, errFactorRequired) {
+	if err = v.requireFactorPolicy(nil, s); errors.Is(err, errFactorRequired) {
 		return ErrEnded
 	}
 	if err == nil && !session.IsPassive(ctx) {

@@ -49,7 +49,7 @@ func (s *sessionService) CreateMyToken(ctx context.Context, r *portalv1.CreateMy
 			return err
 		}
 		if len(all) >= maxSessions {
-			return &Refusal{Fault: Rule, Msg: fmt.Sprintf("you have %d tokens, which is the limit; revoke one that is not used", len(all))}
+			return &Error{Code: Rule, Msg: fmt.Sprintf("you have %d tokens, which is the limit; revoke one that is not used", len(all))}
 		}
 		token, id, updates := session.Begin(session.Record{
 			User: c.User, Company: c.Company, Machine: true, Name: name, Begun: now, Expires: resp.ExpiresAt.AsTime(),

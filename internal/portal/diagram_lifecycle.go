@@ -98,7 +98,7 @@ func (s *diagramService) CheckIn(ctx context.Context, r *portalv1.CheckInRequest
 		a.on = on
 		a.called = d.Name
 		a.permission = "checked_out_by"
-		if err := v.needs(ctx, a, on, "view"); err != nil {
+		if err := v.requirePermission(ctx, a, on, "view"); err != nil {
 			return err
 		}
 		holder, err := v.single(on, "checked_out_by", "user")
@@ -191,7 +191,7 @@ func (v *view) protectPublished(ctx context.Context, a *action, on engine.Object
 	}
 	a.also = append(a.also, permissionOn{on, "publish"})
 	err = v.need(ctx, on, "publish")
-	if refusal, ok := errors.AsType[*Refusal](err); ok {
+	if refusal, ok := errors.AsType[*Error](err); ok {
 		refusal.Rule = "14"
 		refusal.Msg = "only owners can change or delete a published diagram in this subscription, so an owner must unpublish it first: " + refusal.Msg
 	}

@@ -8,7 +8,7 @@
 // the engine decides what a person may do; no authorization rule is written in Go.
 //
 // The package implements the gRPC services of pemba.portal.v1, and reports a broken rule as a
-// *Refusal, to which the server assigns a status code. It does not know how the log works, or
+// *Error, to which the server assigns a status code. It does not know how the log works, or
 // where it is stored. Its only clock is Config.Now.
 //
 // # Reading order

@@ -99,7 +99,7 @@ const spent = "spent"
 // dry is the context of a call that somebody makes and that changes nothing.
 func (f *fixture) dry(who string) context.Context {
 	c := *CallerOf(f.as(who))
-	c.RetryKey = spent
+	c.IdempotencyKey = spent
 	return WithCaller(f.Context(), &c)
 }
 
@@ -193,7 +193,7 @@ func (f *fixture) refusesAfterEnding(rows []endpointRow) {
 				continue
 			}
 			_, err := f.call(f.dry(who), row.method, row.request)
-			if r, ok := errors.AsType[*Refusal](err); !ok || r.Fault != NotAllowed {
+			if r, ok := errors.AsType[*Error](err); !ok || r.Code != NotAllowed {
 				f.Errorf("%s as %q in an ended subscription: %v", row.method, who, err)
 			}
 		}
@@ -204,7 +204,7 @@ func (f *fixture) refusesAfterEnding(rows []endpointRow) {
 // for another reason than that it is not.
 func (f *fixture) outcome(who string, row endpointRow, err error) bool {
 	f.Helper()
-	r, refused := errors.AsType[*Refusal](err)
+	r, refused := errors.AsType[*Error](err)
 	if !refused {
 		if err != nil && !errtype.Is[*replica.RetryMismatchError](err) {
 			f.Errorf("%s as %q: %v", row.method, who, err)
@@ -212,15 +212,15 @@ func (f *fixture) outcome(who string, row endpointRow, err error) bool {
 		return true
 	}
 	switch {
-	case who == "" && r.Fault != NotSignedIn:
+	case who == "" && r.Code != NotSignedIn:
 		f.Errorf("%s as nobody: %v, want that nobody is signed in", row.method, err)
-	case f.is("company:globex#pool_user@user:"+who) && strings.Contains(row.request, "$") && r.Fault != NotFound && !strings.HasPrefix(row.method, "Operator"):
+	case f.is("company:globex#pool_user@user:"+who) && strings.Contains(row.request, "$") && r.Code != NotFound && !strings.HasPrefix(row.method, "Operator"):
 		f.Errorf("%s with the ids of another company: %v, want that there is none", row.method, err)
-	case r.Fault == NotAllowed && (r.Permission == "" || !strings.Contains(r.Msg, r.Permission)):
+	case r.Code == NotAllowed && (r.Permission == "" || !strings.Contains(r.Msg, r.Permission)):
 		f.Errorf("%s as %q: %v, which names no permission", row.method, who, err)
-	case r.Fault == NotAllowed && r.Resource != installation && (len(r.Grantors) == 0 || !strings.Contains(r.Msg, "ask ")):
+	case r.Code == NotAllowed && r.Resource != installation && (len(r.Grantors) == 0 || !strings.Contains(r.Msg, "ask ")):
 		f.Errorf("%s as %q: %v, which says nobody who can give the permission", row.method, who, err)
-	case r.Fault == Rule && r.Rule == "":
+	case r.Code == Rule && r.Rule == "":
 		f.Errorf("%s as %q: %v, which names no rule", row.method, who, err)
 	}
 	return false
@@ -259,7 +259,7 @@ func TestForeignIDs(t *testing.T) {
 			t.Errorf("%s: %v for ids of another company, %v for none", row.method, foreign, absent)
 			continue
 		}
-		if a, b := withoutIDs(f, foreign), withoutIDs(f, absent); a != b || refusal(t, foreign).Fault != NotFound || refusal(t, absent).Fault != NotFound {
+		if a, b := withoutIDs(f, foreign), withoutIDs(f, absent); a != b || refusal(t, foreign).Code != NotFound || refusal(t, absent).Code != NotFound {
 			t.Errorf("%s:\n%s for ids of another company\n%s for ids that nobody has", row.method, a, b)
 		}
 	}

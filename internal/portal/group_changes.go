@@ -59,7 +59,7 @@ func (s *groupService) CreateGroup(ctx context.Context, r *portalv1.CreateGroupR
 		if err := v.changeMembers(a, id, r.SubscriptionId, r.Members, nil); err != nil {
 			return err
 		}
-		return v.licences(ctx, a)
+		return v.planLicenses(ctx, a)
 	})
 	if err != nil {
 		return nil, err
@@ -148,7 +148,7 @@ func (s *groupService) DeleteGroup(ctx context.Context, r *portalv1.DeleteGroupR
 		if err := v.releaseGroup(a, on); err != nil {
 			return err
 		}
-		return v.dropsGroup(a, r.Id, d, version)
+		return v.planDeleteGroup(a, r.Id, d, version)
 	})
 }
 
@@ -171,7 +171,7 @@ func (s *groupService) ChangeMembers(ctx context.Context, r *portalv1.ChangeMemb
 	if err := nameMembers(r); err != nil {
 		return nil, err
 	}
-	return s.act(ctx, func(v *view, a *action) error { return v.changesMembers(ctx, a, r) })
+	return s.act(ctx, func(v *view, a *action) error { return v.planChangeMembers(ctx, a, r) })
 }
 
 // nameMembers refuses a request that names no members, or too many.
@@ -182,7 +182,7 @@ func nameMembers(r *portalv1.ChangeMembersRequest) error {
 	return nil
 }
 
-func (v *view) changesMembers(ctx context.Context, a *action, r *portalv1.ChangeMembersRequest) error {
+func (v *view) planChangeMembers(ctx context.Context, a *action, r *portalv1.ChangeMembersRequest) error {
 	a.name = "group.members"
 	a.permission = "manage"
 	a.successors = r.Successors
@@ -204,7 +204,7 @@ func (v *view) changesMembers(ctx context.Context, a *action, r *portalv1.Change
 	if err != nil {
 		return err
 	}
-	if err := v.licences(ctx, a); err != nil {
+	if err := v.planLicenses(ctx, a); err != nil {
 		return err
 	}
 	return v.reportRemaining(ctx, a, on, removals...)
@@ -298,7 +298,7 @@ func (v *view) changeMembers(a *action, id, in string, add, remove []*portalv1.M
 // member whose deletion is under way.
 func (v *view) memberSubject(field string, m *portalv1.Member, id string, op store.Op) (engine.Subject, error) {
 	who, err := v.asSubject(field, m)
-	if refusal, ok := errors.AsType[*Refusal](err); ok && refusal.Fault == NotFound && op == store.Delete {
+	if refusal, ok := errors.AsType[*Error](err); ok && refusal.Code == NotFound && op == store.Delete {
 		if member, err := v.has(group(id), "direct_member", who); err != nil || member {
 			return who, err
 		}

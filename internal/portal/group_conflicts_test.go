@@ -20,7 +20,7 @@ func TestGroupConflicts(t *testing.T) {
 		if remove != nil {
 			r.Remove = []*portalv1.Member{remove}
 		}
-		return v.changesMembers(t.Context(), a, r)
+		return v.planChangeMembers(t.Context(), a, r)
 	}
 	removeNested := func(w *world, v *view, a *action) error { return change(v, a, w.staff, nil, theGroup(w.inner)) }
 	unrelated := func(w *world) error { return w.provision(w.firm().asDirectory(), w.other, "uli", true) }
@@ -32,7 +32,7 @@ func TestGroupConflicts(t *testing.T) {
 	}{
 		{"nested group", removeNested, unrelated, false},
 		{"group of a subscription", func(w *world, v *view, a *action) error {
-			return v.removes(t.Context(), a, &portalv1.RemoveSubscriptionUserRequest{Id: "acme-modeler", Member: theGroup(w.staff)})
+			return v.planRemoveFromSubscription(t.Context(), a, &portalv1.RemoveSubscriptionUserRequest{Id: "acme-modeler", Member: theGroup(w.staff)})
 		}, unrelated, false},
 		{"another way into the subscription", removeNested, func(w *world) error { return w.changes("ada", w.staff, w.member("otto"), nil) }, true},
 		{"another subscription above", removeNested, func(w *world) error {

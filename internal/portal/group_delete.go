@@ -26,24 +26,24 @@ func (p *Portal) deleteGroup(ctx context.Context, id string) error {
 			return err
 		}
 		a.called = d.Name
-		err = v.emptiesGroup(a, id)
+		err = v.planEmptyGroup(a, id)
 		if err == nil && len(a.tx.Updates) == 0 {
 			a.sentence = fmt.Sprintf("removed the roles of the group “%s”", d.Name)
-			err = v.withdraws(a, subject(group(id), "member"), groupUses)
+			err = v.planRemoveSubject(a, subject(group(id), "member"), groupUses)
 		}
 		if err != nil {
 			return err
 		}
 		if len(a.tx.Updates) > 0 {
-			return v.licences(ctx, a)
+			return v.planLicenses(ctx, a)
 		}
 		a.name = "group.delete"
-		return v.dropsGroup(a, id, d, version)
+		return v.planDeleteGroup(a, id, d, version)
 	})
 }
 
-// emptiesGroup plans to remove as many members as one transaction allows.
-func (v *view) emptiesGroup(a *action, id string) error {
+// planEmptyGroup plans to remove as many members as one transaction allows.
+func (v *view) planEmptyGroup(a *action, id string) error {
 	var members []*portalv1.Member
 	for _, who := range groupKinds {
 		for member, err := range v.subjects(group(id), "direct_member", who.Type, who.Relation) {
@@ -64,8 +64,8 @@ func (v *view) emptiesGroup(a *action, id string) error {
 	return v.changeMembers(a, id, "", nil, members)
 }
 
-// dropsGroup plans to delete a group that is empty and unused.
-func (v *view) dropsGroup(a *action, id string, d groupDoc, version store.Revision) error {
+// planDeleteGroup plans to delete a group that is empty and unused.
+func (v *view) planDeleteGroup(a *action, id string, d groupDoc, version store.Revision) error {
 	a.sentence = fmt.Sprintf("deleted the group “%s”", d.Name)
 	a.before = d
 	a.removeAll(group(id))

@@ -16,9 +16,9 @@ func (v *view) takeGroupName(a *action, name, id string) error {
 	case err != nil:
 		return err
 	case claim.Group != "" && claim.Group != id:
-		return &Refusal{Fault: Taken, Field: "name", Rule: "10", Msg: fmt.Sprintf("name: the group “%s” already exists", name)}
+		return &Error{Code: Taken, Field: "name", Rule: "10", Msg: fmt.Sprintf("name: the group “%s” already exists", name)}
 	case claim.Title != "" && !claim.DirectoryTitle && v.caller.Scim == "":
-		return &Refusal{Fault: Taken, Field: "name", Rule: "10", Msg: fmt.Sprintf("name: “%s” is a job title; choose another name for a group of its holders", name)}
+		return &Error{Code: Taken, Field: "name", Rule: "10", Msg: fmt.Sprintf("name: “%s” is a job title; choose another name for a group of its holders", name)}
 	}
 	claim.Group = id
 	claim.DirectoryGroup = v.caller.Scim != ""

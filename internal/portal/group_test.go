@@ -66,7 +66,7 @@ func TestRule10_Groups(t *testing.T) {
 	_, err = s.DeleteGroup(o.as("ada"), &portalv1.DeleteGroupRequest{Id: outer})
 	ruled(t, err, "10")
 	_, err = s.CreateGroup(o.as("ada"), &portalv1.CreateGroupRequest{Name: "OUTER"})
-	if r := refusal(t, err); r.Fault != Taken || r.Field != "name" {
+	if r := refusal(t, err); r.Code != Taken || r.Field != "name" {
 		t.Errorf("the name of another group: %v", err)
 	}
 	_, err = s.GetGroup(o.as("uli"), &portalv1.GetGroupRequest{Id: outer})

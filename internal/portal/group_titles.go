@@ -14,7 +14,7 @@ import (
 // depend on that document: subscription_license.go says why.
 
 // titles plans changes to the job titles of users. It must be finished before the
-// licences are counted.
+// licenses are counted.
 type titles struct {
 	*view
 	action *action
@@ -86,7 +86,7 @@ func (t *titles) state(name string) (*titleState, error) {
 		return nil, err
 	}
 	if taken.Group != "" && taken.Title == "" && !taken.DirectoryGroup && t.caller.Scim == "" {
-		return nil, &Refusal{Fault: Taken, Field: "job_title", Rule: "10", Msg: "job_title: there is a group of that name; a job title and a group cannot share a name"}
+		return nil, &Error{Code: Taken, Field: "job_title", Rule: "10", Msg: "job_title: there is a group of that name; a job title and a group cannot share a name"}
 	}
 	s := &titleState{id: taken.Title, claim: taken, named: named, doc: titleDoc{Name: name}}
 	if s.id == "" {
@@ -161,5 +161,5 @@ func (v *view) settle(ctx context.Context, a *action, t *titles) error {
 	if err := t.finish(); err != nil {
 		return err
 	}
-	return v.licences(ctx, a)
+	return v.planLicenses(ctx, a)
 }

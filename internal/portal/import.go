@@ -242,7 +242,7 @@ func (row *importRow) fail(err error) {
 	row.result.Result = portalv1.ImportRow_RESULT_ERROR
 	row.result.Error = err.Error()
 	row.unlicensed = fullSubscription(err) != ""
-	if r, ok := errors.AsType[*Refusal](err); ok {
+	if r, ok := errors.AsType[*Error](err); ok {
 		row.result.Column = r.Field
 		row.result.NeedsSuccessor = r.Rule == "8" || r.Rule == "12" || r.Rule == "7" || r.Field == "successor"
 	}

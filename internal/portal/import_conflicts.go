@@ -152,7 +152,7 @@ func (im *importing) failNameConflicts(v *view) error {
 		if !row.staysOut() {
 			var err error
 			groups, err = p.groupNames(row)
-			if errtype.Is[*Refusal](err) { // the plan reports it
+			if errtype.Is[*Error](err) { // the plan reports it
 				continue
 			}
 			if err != nil {

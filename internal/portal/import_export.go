@@ -98,7 +98,7 @@ func (s *peopleService) exported(r *portalv1.ExportUsersRequest, stream grpc.Ser
 		return nil, err
 	}
 	var rows []exportedUser
-	for _, row := range l.directory.people[l.caller.Company] {
+	for _, row := range l.listIndex.people[l.caller.Company] {
 		if f.selects(row) && !row.doc.Removed { // importing the file would create them again
 			rows = append(rows, exportedUser{personRow: row})
 		}

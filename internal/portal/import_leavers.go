@@ -24,7 +24,7 @@ func (im *importing) deactivateLeavers(ctx context.Context, v *view, rows []*imp
 			p := v.importPlan(&action{})
 			_, err = im.planRow(ctx, p, bare)
 			im.resp.Effects = append(im.resp.Effects, p.effects...)
-			if errtype.Is[*Refusal](err) {
+			if errtype.Is[*Error](err) {
 				bare.fail(err)
 				err = nil
 			}
@@ -61,9 +61,9 @@ func (im *importing) chooseSuccessors() {
 	}
 }
 
-// deactivates plans to deactivate the user of a row, with the first successor who can take
+// planDeactivateUser plans to deactivate the user of a row, with the first successor who can take
 // over.
-func (im *importing) deactivates(ctx context.Context, v *view, row *importRow) (*action, error) {
+func (im *importing) planDeactivateUser(ctx context.Context, v *view, row *importRow) (*action, error) {
 	successors := im.successors
 	if len(successors) == 0 {
 		successors = []string{""}
@@ -73,8 +73,8 @@ func (im *importing) deactivates(ctx context.Context, v *view, row *importRow) (
 	for _, successor := range successors {
 		statusChange = &action{}
 		row.leave = &portalv1.DeactivateUserRequest{Id: row.user, Successor: successor, WithoutOwner: im.request.WithoutOwner}
-		err = v.deactivates(ctx, statusChange, row.leave)
-		if !errtype.Is[*Refusal](err) {
+		err = v.planDeactivateUser(ctx, statusChange, row.leave)
+		if !errtype.Is[*Error](err) {
 			break
 		}
 	}

@@ -46,7 +46,7 @@ func (m *memberships) empty() bool { return len(m.groups)+len(m.services) == 0 }
 // is not in yet. It plans nothing, because the row may still be refused.
 func (p *importPlan) memberships(ctx context.Context, row *importRow, id string) (*memberships, error) {
 	if g := p.groups[strings.ToLower(row.doc.JobTitle)]; g != nil && g.missing && g.create == nil {
-		return nil, &Refusal{Fault: Taken, Field: "job_title", Rule: "10", Msg: "job_title: there is a group of that name; a job title and a group cannot share a name"}
+		return nil, &Error{Code: Taken, Field: "job_title", Rule: "10", Msg: "job_title: there is a group of that name; a job title and a group cannot share a name"}
 	}
 	m := &memberships{}
 	if row.staysOut() {
@@ -131,14 +131,14 @@ func (p *importPlan) group(ctx context.Context, name, title string) (*importGrou
 }
 
 func groupIsTitle(name string) error {
-	return &Refusal{Fault: Taken, Field: "groups", Rule: "10", Msg: fmt.Sprintf("groups: “%s” is a job title; a job title and a group cannot share a name, so rename the group", name)}
+	return &Error{Code: Taken, Field: "groups", Rule: "10", Msg: fmt.Sprintf("groups: “%s” is a job title; a job title and a group cannot share a name, so rename the group", name)}
 }
 
 // findOrPrepare returns the stored group of a name, or a new one with the action that
 // creates it.
 func (p *importPlan) findOrPrepare(ctx context.Context, name string) (*importGroup, error) {
 	// One guard stands for all groups, because a transaction can have only a few.
-	if err := p.needs(ctx, p.action, p.company(), "manage_groups"); err != nil {
+	if err := p.requirePermission(ctx, p.action, p.company(), "manage_groups"); err != nil {
 		return nil, err
 	}
 	var claim groupNameDoc
@@ -160,7 +160,7 @@ func (p *importPlan) findOrPrepare(ctx context.Context, name string) (*importGro
 		sentence: fmt.Sprintf("created the group “%s” by an import", name), after: d,
 	}
 	if err := p.takeGroupName(create, name, id); err != nil {
-		if _, refused := errors.AsType[*Refusal](err); refused {
+		if _, refused := errors.AsType[*Error](err); refused {
 			return nil, groupIsTitle(name)
 		}
 		return nil, err
@@ -200,7 +200,7 @@ func (p *importPlan) service(ctx context.Context, name string) (string, error) {
 	if slices.Contains(p.action.also, permissionOn{subscription(sub), "include_user"}) {
 		return service, nil
 	}
-	return service, p.needsEvenIfEnded(ctx, p.action, subscription(sub), "include_user")
+	return service, p.requireEvenIfEnded(ctx, p.action, subscription(sub), "include_user")
 }
 
 // join plans the memberships of a row whose user is already planned in part.

@@ -70,9 +70,9 @@ func (im *importing) writeBatch(ctx context.Context, batch, remaining []*importR
 		return nil
 	}
 	err := im.commit(ctx, batch)
-	refusal, refused := errors.AsType[*Refusal](err)
+	refusal, refused := errors.AsType[*Error](err)
 	switch {
-	case refused && refusal.Fault == NotAllowed: // then all other rows would be refused, too
+	case refused && refusal.Code == NotAllowed: // then all other rows would be refused, too
 		for _, row := range remaining {
 			if !row.done {
 				row.fail(refusal)
@@ -94,13 +94,13 @@ func (im *importing) writeAlone(ctx context.Context, batch []*importRow) error {
 		err := im.commit(ctx, []*importRow{row})
 		for errors.Is(err, errManyWorkspaces) {
 			var handed outcome
-			handed, err = im.people.answer(further(ctx), nil, func(v *view, a *action) error { return v.handsOverSome(ctx, a, row.leave) })
+			handed, err = im.people.answer(further(ctx), nil, func(v *view, a *action) error { return v.planHandOverBatch(ctx, a, row.leave) })
 			im.noteCommit(handed)
 			if err == nil {
 				err = im.commit(ctx, []*importRow{row})
 			}
 		}
-		if _, refused := errors.AsType[*Refusal](err); refused {
+		if _, refused := errors.AsType[*Error](err); refused {
 			row.fail(err)
 		} else if err != nil {
 			return err
@@ -174,7 +174,7 @@ func (im *importing) plan(ctx context.Context, v *view, a *action, rows []*impor
 			continue
 		}
 		part, err := im.planRow(ctx, p, row)
-		if _, refused := errors.AsType[*Refusal](err); refused && !single {
+		if _, refused := errors.AsType[*Error](err); refused && !single {
 			row.alone = true
 			continue
 		}
@@ -218,7 +218,7 @@ func (im *importing) planRow(ctx context.Context, p *importPlan, row *importRow)
 		}
 	}
 	if row.user != "" && !im.request.Update {
-		return part, &Refusal{Fault: Taken, Field: "email", Rule: "5", Msg: fmt.Sprintf("email: %s is already a user; import with update to change users", cmp.Or(row.previous, row.doc.Email))}
+		return part, &Error{Code: Taken, Field: "email", Rule: "5", Msg: fmt.Sprintf("email: %s is already a user; import with update to change users", cmp.Or(row.previous, row.doc.Email))}
 	}
 	// Whatever can refuse the row comes before p counts its job title.
 	if row.user == "" || row.previous != "" {
@@ -254,7 +254,7 @@ func (row *importRow) create(p *importPlan, part *action) error {
 	part.target = user(row.id)
 	part.called = d.name()
 	part.sentence = fmt.Sprintf("created the user %s (%s) by an import", d.name(), d.Email)
-	if err := p.registers(part, p.titles, row.id, &d, row.leaves()); err != nil {
+	if err := p.planCreateUser(part, p.titles, row.id, &d, row.leaves()); err != nil {
 		return err
 	}
 	after := d.fields()
@@ -328,7 +328,7 @@ func (im *importing) change(ctx context.Context, p *importPlan, part *action, ro
 		part.sentence = statusChange.sentence
 		return err
 	}
-	changes, err := p.edits(part, p.titles, id, row.columns(), 0)
+	changes, err := p.planEditUser(part, p.titles, id, row.columns(), 0)
 	if err != nil {
 		return err
 	}
@@ -369,10 +369,10 @@ func (im *importing) statusChange(ctx context.Context, v *view, row *importRow) 
 	}
 	if *row.active {
 		var err error
-		row.comeback, err = v.reactivates(ctx, statusChange, row.user, row.columns())
+		row.comeback, err = v.planReactivate(ctx, statusChange, row.user, row.columns())
 		return statusChange, nil, err
 	}
-	statusChange, err := im.deactivates(ctx, v, row)
+	statusChange, err := im.planDeactivateUser(ctx, v, row)
 	if err != nil || !im.request.DryRun {
 		return statusChange, nil, err
 	}

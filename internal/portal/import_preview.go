@@ -22,12 +22,12 @@ func (im *importing) judge(ctx context.Context, v *view) error {
 // judgeEach is judgeRows, but fails the rows that cause its refusals.
 func (im *importing) judgeEach(ctx context.Context, v *view, rows []*importRow) error {
 	for {
-		if err := im.judgeRows(ctx, v, rows); !errtype.Is[*Refusal](err) {
+		if err := im.judgeRows(ctx, v, rows); !errtype.Is[*Error](err) {
 			return err
 		}
 		first := sort.Search(len(rows)-1, func(n int) bool { return im.judgeRows(ctx, v, rows[:n+1]) != nil })
 		err := im.judgeRows(ctx, v, rows[:first+1])
-		refusal, refused := errors.AsType[*Refusal](err)
+		refusal, refused := errors.AsType[*Error](err)
 		if !refused || rows[first].done {
 			return cmp.Or(ctx.Err(), err)
 		}
@@ -59,7 +59,7 @@ func (im *importing) judgeRows(ctx context.Context, v *view, rows []*importRow) 
 			continue
 		}
 		part, err := im.planRow(ctx, p, row)
-		if _, refused := errors.AsType[*Refusal](err); refused {
+		if _, refused := errors.AsType[*Error](err); refused {
 			row.fail(err)
 			continue
 		}
@@ -97,7 +97,7 @@ func (im *importing) enters(ctx context.Context, v *view, row *importRow) ([]str
 	}
 	a := &action{}
 	part, err := im.planRow(ctx, v.importPlan(a), row)
-	if errtype.Is[*Refusal](err) { // judgeRows reports it
+	if errtype.Is[*Error](err) { // judgeRows reports it
 		return nil, nil
 	}
 	if err != nil {

@@ -183,7 +183,7 @@ func TestImportUsers_RefusesWholeFiles(t *testing.T) {
 }
 
 // TestImportUsers_OneRowIsTooMuch imports more into a licensed group than there are
-// licences for: the rows that fit are done.
+// licenses for: the rows that fit are done.
 func TestImportUsers_OneRowIsTooMuch(t *testing.T) {
 	f := found(t)
 	f.hire("Bea", "Analyst")

@@ -225,7 +225,7 @@ func (w *world) seated(doc store.Document, of, id string) {
 			active--
 		}
 	}
-	if int(seats.Used) != len(in) || int(seats.Direct) != len(direct) || active > int(d.Licences) {
-		w.fault("%s counts %+v of %d licences, and %d users are included, %d themselves", id, seats, d.Licences, len(in), len(direct))
+	if int(seats.Used) != len(in) || int(seats.Direct) != len(direct) || active > int(d.Licenses) {
+		w.fault("%s counts %+v of %d licences, and %d users are included, %d themselves", id, seats, d.Licenses, len(in), len(direct))
 	}
 }

@@ -14,7 +14,7 @@ import (
 // Users who drop out of a subscription lose every role in it (rule 8). That happens when
 // they are removed, when they leave the group that included them, when this group is
 // removed or emptied, or when their job title changes. subscription_license.go finds these users as
-// it counts licences. The same transaction deletes their roles and check-outs, and gives
+// it counts licenses. The same transaction deletes their roles and check-outs, and gives
 // workspaces that would have no owner to a successor. After a move by SCIM or an import,
 // that is deferred; see leaver_retained.go.
 //
@@ -110,7 +110,7 @@ func (v *view) depart(ctx context.Context, a *action, leavers []leaver) error {
 	for _, l := range d.leavers {
 		for _, h := range l.roles {
 			if h.role == roleOwner && !inherited[h.on] {
-				if err := v.succeeds(ctx, a, l, h.on, goes, heirs); err != nil {
+				if err := v.planSuccession(ctx, a, l, h.on, goes, heirs); err != nil {
 					return err
 				}
 			}
@@ -174,9 +174,9 @@ func (v *view) clearDepartures(a *action, heirs map[engine.Object]string) error 
 	return nil
 }
 
-// succeeds decides who gets a workspace that an owner leaves, unless it has another
+// planSuccession decides who gets a workspace that an owner leaves, unless it has another
 // active owner.
-func (v *view) succeeds(ctx context.Context, a *action, l *leaving, on engine.Object, goes map[leaver]bool, heirs map[engine.Object]string) error {
+func (v *view) planSuccession(ctx context.Context, a *action, l *leaving, on engine.Object, goes map[leaver]bool, heirs map[engine.Object]string) error {
 	if _, known := heirs[on]; known {
 		return nil
 	}

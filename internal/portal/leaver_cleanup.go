@@ -37,7 +37,7 @@ func (p *Portal) retainAll(ctx context.Context) {
 		return
 	}
 	var ids []string
-	for id := range l.directory.companies {
+	for id := range l.listIndex.companies {
 		ids = append(ids, id)
 	}
 	l.close()

@@ -104,9 +104,9 @@ func (p *Portal) finishDeletion(ctx context.Context, o engine.Object) error {
 		v.followUp(a, o.Type+".edit", o)
 		a.sentence = fmt.Sprintf("made %s visible to the directory again", v.called(o))
 		if o.Type == "user" {
-			removed, inUse, err = v.unhidesUser(a, o.ID)
+			removed, inUse, err = v.planUnhideUser(a, o.ID)
 		} else {
-			removed, inUse, err = v.unhidesGroup(a, o.ID)
+			removed, inUse, err = v.planUnhideGroup(a, o.ID)
 		}
 		a.unchanged = !removed || !inUse
 		return err
@@ -120,7 +120,7 @@ func (p *Portal) finishDeletion(ctx context.Context, o engine.Object) error {
 	return p.deleteGroup(ctx, o.ID)
 }
 
-func (v *view) unhidesUser(a *action, id string) (removed, inUse bool, err error) {
+func (v *view) planUnhideUser(a *action, id string) (removed, inUse bool, err error) {
 	var d userDoc
 	version, err := v.document(userKey(v.caller.Company, id), &d)
 	if err != nil || !d.Removed {
@@ -132,7 +132,7 @@ func (v *view) unhidesUser(a *action, id string) (removed, inUse bool, err error
 	return true, inUse, err
 }
 
-func (v *view) unhidesGroup(a *action, id string) (removed, inUse bool, err error) {
+func (v *view) planUnhideGroup(a *action, id string) (removed, inUse bool, err error) {
 	var d groupDoc
 	version, err := v.document(groupKey(v.caller.Company, id), &d)
 	if err != nil || !d.Removed {
@@ -140,7 +140,7 @@ func (v *view) unhidesGroup(a *action, id string) (removed, inUse bool, err erro
 	}
 	d.Removed = false
 	a.document(at(version, put(groupKey(v.caller.Company, id), d)))
-	members, err := v.rosterMembers(id)
+	members, err := v.directoryMembers(id)
 	return true, len(members) > 0, err
 }
 

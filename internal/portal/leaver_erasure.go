@@ -47,7 +47,7 @@ const (
 
 // EraseUser deletes a deactivated user, and removes their names and addresses from all records.
 func (s *peopleService) EraseUser(ctx context.Context, r *portalv1.EraseUserRequest) (*portalv1.Written, error) {
-	if _, err := s.act(ctx, func(v *view, a *action) error { return v.beginsErasure(ctx, a, r.Id) }); err != nil {
+	if _, err := s.act(ctx, func(v *view, a *action) error { return v.planBeginErasure(ctx, a, r.Id) }); err != nil {
 		return nil, err
 	}
 	written, err := s.erase(step(ctx, "finish"), r.Id)
@@ -57,15 +57,15 @@ func (s *peopleService) EraseUser(ctx context.Context, r *portalv1.EraseUserRequ
 	return written, nil
 }
 
-// beginsErasure plans the step after which the user cannot be activated or changed.
-func (v *view) beginsErasure(ctx context.Context, a *action, id string) error {
+// planBeginErasure plans the step after which the user cannot be activated or changed.
+func (v *view) planBeginErasure(ctx context.Context, a *action, id string) error {
 	of := v.caller.Company
 	a.target = user(id)
 	a.sentence = "requested the erasure of a user"
 	if err := v.begin(ctx, a, "user.erase", v.company(), "deactivate_user"); err != nil {
 		return err
 	}
-	if err := v.needs(ctx, a, v.company(), "edit_user"); err != nil {
+	if err := v.requirePermission(ctx, a, v.company(), "edit_user"); err != nil {
 		return err
 	}
 	var d userDoc
@@ -126,7 +126,7 @@ func (p *Portal) erase(ctx context.Context, id string) (*portalv1.Written, error
 			}
 		}
 	}
-	return p.act(ctx, e.finishes)
+	return p.act(ctx, e.planFinish)
 }
 
 // steps keeps the user's name until the long pass over the log is done, so that an
@@ -173,7 +173,7 @@ func (e *erasure) blankUser(ctx context.Context) error {
 	})
 }
 
-func (e *erasure) finishes(v *view, a *action) error {
+func (e *erasure) planFinish(v *view, a *action) error {
 	var d userDoc
 	version, err := v.document(userKey(e.company, e.id), &d)
 	v.followUp(a, "user.erased", user(e.id))

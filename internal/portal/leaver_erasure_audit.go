@@ -24,7 +24,7 @@ func (e *erasure) redactLogs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	companies := slices.Sorted(maps.Keys(l.directory.companies))
+	companies := slices.Sorted(maps.Keys(l.listIndex.companies))
 	l.close()
 	for _, of := range companies {
 		for more := true; more; {

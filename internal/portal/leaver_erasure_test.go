@@ -59,7 +59,7 @@ func (f *firm) requireErased(id, pattern string) {
 			f.t.Fatalf("%s remains: %s", doc.Key, doc.Value)
 		}
 	}
-	if _, err := f.people.GetUser(as(f.t, f.id, f.ada), &portalv1.GetUserRequest{Id: id}); refusal(f.t, err).Fault != NotFound {
+	if _, err := f.people.GetUser(as(f.t, f.id, f.ada), &portalv1.GetUserRequest{Id: id}); refusal(f.t, err).Code != NotFound {
 		f.t.Errorf("reading the user: %v", err)
 	}
 	if faults := v.broken(f.t, decodedDocs{}); len(faults) > 0 || f.verified().Redacted == 0 {
@@ -73,7 +73,7 @@ func TestErase(t *testing.T) {
 	if err := f.eraseUser(f.ada); refusal(t, err).Rule != "5" {
 		t.Errorf("an active user: %v", err)
 	}
-	if err := f.other("third").eraseUser(id); refusal(t, err).Fault != NotFound {
+	if err := f.other("third").eraseUser(id); refusal(t, err).Code != NotFound {
 		t.Errorf("a user of another company: %v", err)
 	}
 	before := f.verified()
@@ -100,7 +100,7 @@ func TestErase_Interrupted(t *testing.T) {
 		t.Run(fmt.Sprintf("after %d steps", n), func(t *testing.T) {
 			f := found(t)
 			id, ctx := f.formerAdministrator(), as(t, f.id, f.ada)
-			_, err := f.act(ctx, func(v *view, a *action) error { return v.beginsErasure(ctx, a, id) })
+			_, err := f.act(ctx, func(v *view, a *action) error { return v.planBeginErasure(ctx, a, id) })
 			done(t, err)
 			e := &erasure{Portal: f.Portal, company: f.id, id: id, checked: map[string]string{}}
 			for _, step := range e.steps()[:n] {

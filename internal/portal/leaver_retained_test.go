@@ -19,10 +19,10 @@ func (o *office) firm() *firm {
 
 // provision adds a user to a group, or removes them, as a directory does.
 func (o *office) provision(directory context.Context, group, name string, member bool) error {
-	_, err := o.Roster().ChangeGroup(directory, group, nil, func(g *RosterGroup) error {
-		g.Members = slices.DeleteFunc(g.Members, func(m RosterMember) bool { return m.ID == o.id[name] })
+	_, err := o.Directory().ChangeGroup(directory, group, nil, func(g *DirectoryGroup) error {
+		g.Members = slices.DeleteFunc(g.Members, func(m DirectoryMember) bool { return m.ID == o.id[name] })
 		if member {
-			g.Members = append(g.Members, RosterMember{ID: o.id[name]})
+			g.Members = append(g.Members, DirectoryMember{ID: o.id[name]})
 		}
 		return nil
 	})
@@ -124,7 +124,7 @@ func TestMove(t *testing.T) {
 			propose(m.t, m.Portal, a.tx)
 			m.rejoin()
 		}},
-		"is deleted": {then: func(m *mover) { done(m.t, m.Roster().RemoveUser(m.scim, m.id["otto"], anyUser)) }},
+		"is deleted": {then: func(m *mover) { done(m.t, m.Directory().RemoveUser(m.scim, m.id["otto"], anyUser)) }},
 		"is erased": {then: func(m *mover) {
 			f := m.firm()
 			done(m.t, f.succeed(f.ada, m.id["otto"], f.ada))

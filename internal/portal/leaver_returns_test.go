@@ -118,7 +118,7 @@ func TestReturn_SuccessorIsNotMovedBack(t *testing.T) {
 	m := newMover(t)
 	m.leave()
 	done(t, m.firm().include(m.id["otto"]))
-	_, err := m.Roster().DeactivateUser(m.scim, m.id["ada"], anyUser, anyUser)
+	_, err := m.Directory().DeactivateUser(m.scim, m.id["ada"], anyUser, anyUser)
 	done(t, err)
 	if m.roleOf(m.own, "otto") != roleOwner || m.roleOf(m.shared, "otto") != "" {
 		t.Error("want only the ownership that nobody else can take")

@@ -154,7 +154,7 @@ func TestRule08_ShownBefore(t *testing.T) {
 				t.Errorf("one who owns nothing succeeds: %v", p)
 			}
 			_, err = preview("uli")
-			if refusal(t, err).Fault != NotAllowed {
+			if refusal(t, err).Code != NotAllowed {
 				t.Errorf("%v", err)
 			}
 			if o.replica.Head() != before {

@@ -21,11 +21,11 @@ type operatorService struct {
 	*Portal
 }
 
-// operates requires the caller to be an operator: by a key with the role admin, or as an
+// planAsOperator requires the caller to be an operator: by a key with the role admin, or as an
 // active person with the permission operate on the installation. Until that is checked,
 // the action belongs to the caller's own company: a refusal is recorded there, so nobody
 // can write into the audit logs of other companies.
-func (v *view) operates(ctx context.Context, a *action) error {
+func (v *view) planAsOperator(ctx context.Context, a *action) error {
 	if v.caller.Admin {
 		a.system = true
 		return nil
@@ -35,13 +35,13 @@ func (v *view) operates(ctx context.Context, a *action) error {
 	if err := v.need(ctx, a.on, a.permission); err != nil {
 		return err
 	}
-	return v.needs(ctx, a, v.company(), "sign_in") // a deactivated operator has no rights at all
+	return v.requirePermission(ctx, a, v.company(), "sign_in") // a deactivated operator has no rights at all
 }
 
-// operatesSubscription begins an operator's action on a subscription of any company, and returns
+// planSubscriptionAsOperator begins an operator's action on a subscription of any company, and returns
 // the subscription's document.
-func (v *view) operatesSubscription(ctx context.Context, a *action, id string) (*subscriptionDoc, store.Revision, error) {
-	if err := v.operates(ctx, a); err != nil {
+func (v *view) planSubscriptionAsOperator(ctx context.Context, a *action, id string) (*subscriptionDoc, store.Revision, error) {
+	if err := v.planAsOperator(ctx, a); err != nil {
 		return nil, 0, err
 	}
 	of, err := v.companyOf(id)
@@ -49,7 +49,7 @@ func (v *view) operatesSubscription(ctx context.Context, a *action, id string) (
 		return nil, 0, err
 	}
 	if of == "" {
-		return nil, 0, &Refusal{Fault: NotFound, Msg: fmt.Sprintf("there is no subscription %.64q; its id is COMPANY-SERVICE, such as acme-modeler", id)}
+		return nil, 0, &Error{Code: NotFound, Msg: fmt.Sprintf("there is no subscription %.64q; its id is COMPANY-SERVICE, such as acme-modeler", id)}
 	}
 	var d subscriptionDoc
 	version, err := v.document(subscriptionKey(of, id), &d)
@@ -73,7 +73,7 @@ func (s *operatorService) CreateCompany(ctx context.Context, r *portalv1.CreateC
 	made := foundedCompany{created: created{newID()}}
 	written, err := s.answer(ctx, &made, func(v *view, a *action) error {
 		a.name = "company.create"
-		if err := v.operates(ctx, a); err != nil {
+		if err := v.planAsOperator(ctx, a); err != nil {
 			return err
 		}
 		a.company = id
@@ -107,7 +107,7 @@ func (v *view) foundCompany(a *action, id, name, userID string, first *userDoc) 
 		if err != nil {
 			return err
 		}
-		return &Refusal{Fault: Taken, Field: "id", Msg: fmt.Sprintf("id: the company %q already exists; choose another id", id)}
+		return &Error{Code: Taken, Field: "id", Msg: fmt.Sprintf("id: the company %q already exists; choose another id", id)}
 	}
 	c := company(id)
 	now := v.engine.Now
@@ -168,7 +168,7 @@ func (s *operatorService) ListCompanies(ctx context.Context, r *portalv1.ListCom
 	}
 	var rows []sorted[string]
 	search := normalize.Fold(r.Search)
-	for id, name := range l.directory.companies {
+	for id, name := range l.listIndex.companies {
 		if strings.Contains(normalize.Fold(name), search) || strings.Contains(id, search) {
 			rows = append(rows, sorted[string]{normalize.Fold(name), id, id})
 		}
@@ -193,7 +193,7 @@ func (l *listing) companyRow(ctx context.Context, id string) (*portalv1.Company,
 	if _, err := l.document(companyKey(id), &d); err != nil {
 		return nil, err
 	}
-	row := &portalv1.Company{Id: id, Name: d.Name, CreatedAt: timestamppb.New(d.Created), Users: uint64(len(l.directory.people[id]))}
+	row := &portalv1.Company{Id: id, Name: d.Name, CreatedAt: timestamppb.New(d.Created), Users: uint64(len(l.listIndex.people[id]))}
 	subs, err := l.subscriptionsOf(id)
 	if err != nil {
 		return nil, err
@@ -212,7 +212,7 @@ func (l *listing) companyRow(ctx context.Context, id string) (*portalv1.Company,
 		if err != nil {
 			return nil, err
 		}
-		entry := &portalv1.CompanySubscription{Id: sub, Service: serviceNumber(service), Licences: bought.Licences, LicencesUsed: used}
+		entry := &portalv1.CompanySubscription{Id: sub, Service: serviceNumber(service), Licences: bought.Licenses, LicencesUsed: used}
 		if bought.ended() {
 			entry.EndedAt = timestamppb.New(bought.Ended)
 		}
@@ -235,7 +235,7 @@ func (s *operatorService) CreateSubscription(ctx context.Context, r *portalv1.Cr
 	ownerEmail := normalize.Clean(r.OwnerEmail)
 	written, err := s.act(ctx, func(v *view, a *action) error {
 		a.name = "subscription.create"
-		if err := v.operates(ctx, a); err != nil {
+		if err := v.planAsOperator(ctx, a); err != nil {
 			return err
 		}
 		a.company = r.CompanyId
@@ -243,7 +243,7 @@ func (s *operatorService) CreateSubscription(ctx context.Context, r *portalv1.Cr
 			if err != nil {
 				return err
 			}
-			return &Refusal{Fault: NotFound, Msg: fmt.Sprintf("there is no company %.50q", r.CompanyId)}
+			return &Error{Code: NotFound, Msg: fmt.Sprintf("there is no company %.50q", r.CompanyId)}
 		}
 		var owner emailDoc
 		if version, err := v.document(emailKey(ownerEmail), &owner); err != nil {
@@ -264,7 +264,7 @@ func (s *operatorService) CreateSubscription(ctx context.Context, r *portalv1.Cr
 
 // buy plans a subscription with its first owner. Editors cannot share workspaces at first
 // (rules 11 and 14, and the table of roles).
-func (v *view) buy(a *action, of, id, service string, licences uint32, owner string) error {
+func (v *view) buy(a *action, of, id, service string, licenses uint32, owner string) error {
 	var existing subscriptionDoc
 	version, err := v.document(subscriptionKey(of, id), &existing)
 	switch {
@@ -280,10 +280,10 @@ func (v *view) buy(a *action, of, id, service string, licences uint32, owner str
 	a.target = sub
 	a.called = "the subscription of " + serviceName(service)
 	a.service = service
-	a.sentence = fmt.Sprintf("bought %s with %d licenses", serviceName(service), licences)
-	a.after = map[string]any{"service": service, "licences": licences, "owner": owner}
+	a.sentence = fmt.Sprintf("bought %s with %d licenses", serviceName(service), licenses)
+	a.after = map[string]any{"service": service, "licences": licenses, "owner": owner}
 	a.document(
-		at(0, put(subscriptionKey(of, id), subscriptionDoc{Service: service, Licences: licences, Created: v.engine.Now})),
+		at(0, put(subscriptionKey(of, id), subscriptionDoc{Service: service, Licenses: licenses, Created: v.engine.Now})),
 		at(0, put(seatsKey(of, id), seatsDoc{Used: 1, Direct: 1})),
 	)
 	a.relation(store.Create, sub, "company", subject(company(of), ""))
@@ -326,7 +326,7 @@ func (s *operatorService) SetOperator(ctx context.Context, r *portalv1.SetOperat
 	address := normalize.Clean(r.Email)
 	return s.act(ctx, func(v *view, a *action) error {
 		a.name = "operator.set"
-		if err := v.operates(ctx, a); err != nil {
+		if err := v.planAsOperator(ctx, a); err != nil {
 			return err
 		}
 		var who emailDoc
@@ -389,7 +389,7 @@ func (s *operatorService) ListOperators(ctx context.Context, _ *portalv1.ListOpe
 			return nil, err
 		}
 		for _, id := range ids {
-			for of, people := range l.directory.people {
+			for of, people := range l.listIndex.people {
 				if row := people[id]; row != nil {
 					resp.Operators = append(resp.Operators, &portalv1.Operator{Person: row.person(), CompanyId: of, Role: role})
 				}

@@ -195,7 +195,7 @@ func (v *view) limitClients(ctx context.Context) error {
 		n++
 	}
 	if n >= maxClients {
-		return &Refusal{Fault: Rule, Msg: fmt.Sprintf("the company has %d clients, which is the limit; delete one that is not used", n)}
+		return &Error{Code: Rule, Msg: fmt.Sprintf("the company has %d clients, which is the limit; delete one that is not used", n)}
 	}
 	return nil
 }
@@ -314,7 +314,7 @@ func (c *ServiceClient) Proves(secret string) bool {
 	return c.secret != "" && subtle.ConstantTimeCompare([]byte(hashSecret(secret)), []byte(c.secret)) == 1
 }
 
-// ServiceClient returns the client with an id, or a *Refusal if there is none.
+// ServiceClient returns the client with an id, or a *Error if there is none.
 func (p *Portal) ServiceClient(ctx context.Context, id string) (*ServiceClient, error) {
 	v, err := p.read(ctx)
 	if err != nil {
@@ -328,7 +328,7 @@ func (p *Portal) ServiceClient(ctx context.Context, id string) (*ServiceClient, 
 		return nil, err
 	}
 	if version == 0 {
-		return nil, &Refusal{Fault: NotFound, Msg: fmt.Sprintf("there is no client %.64q", id)}
+		return nil, &Error{Code: NotFound, Msg: fmt.Sprintf("there is no client %.64q", id)}
 	}
 	var secret secretDoc
 	if _, err := v.document(clientSecretKey(of, id), &secret); err != nil {
@@ -351,7 +351,7 @@ type Entrant struct {
 
 // Enter returns what the portal of a service learns about a user who enters it. It
 // requires the permission access_portal on the company's subscription, and otherwise
-// returns a *Refusal, which the audit log records.
+// returns a *Error, which the audit log records.
 func (p *Portal) Enter(ctx context.Context, userID string, c *ServiceClient) (*Entrant, error) {
 	caller := *CallerOf(ctx)
 	caller.User = userID
@@ -369,7 +369,7 @@ func (p *Portal) Enter(ctx context.Context, userID string, c *ServiceClient) (*E
 	}
 	sub := subscription(c.Company + "-" + c.Service)
 	if version == 0 { // of another company
-		return nil, &Refusal{Fault: NotAllowed, Resource: sub, Permission: "access_portal", Msg: "this portal belongs to another company"}
+		return nil, &Error{Code: NotAllowed, Resource: sub, Permission: "access_portal", Msg: "this portal belongs to another company"}
 	}
 	if err := v.need(ctx, sub, "access_portal"); err != nil {
 		if !session.IsPassive(ctx) {

@@ -112,10 +112,10 @@ func (s *sessionService) GetFirstRun(ctx context.Context, r *portalv1.GetFirstRu
 }
 
 // errCode refuses a wrong one-time code.
-var errCode = &Refusal{Fault: NotSignedIn, Field: "code", Msg: "the one-time code is wrong; each node prints one when it starts, and the newest code of any node is valid"}
+var errCode = &Error{Code: NotSignedIn, Field: "code", Msg: "the one-time code is wrong; each node prints one when it starts, and the newest code of any node is valid"}
 
 // errSettled refuses a first run if there is a company.
-var errSettled = &Refusal{Fault: Rule, Msg: "a company already exists: sign in, or ask an operator of the installation for another"}
+var errSettled = &Error{Code: Rule, Msg: "a company already exists: sign in, or ask an operator of the installation for another"}
 
 // codeHash returns the hash of a one-time code as somebody entered it.
 func codeHash(code string) string { return hashSecret(strings.TrimSpace(code)) }
@@ -157,7 +157,7 @@ type founding struct {
 
 type purchase struct {
 	Service  string `json:"service"` // id
-	Licences uint32 `json:"licences"`
+	Licenses uint32 `json:"licences"`
 }
 
 // CompleteFirstRun creates the first company with its first user, who becomes
@@ -261,10 +261,10 @@ func (v *view) planFounding(ctx context.Context, a *action, f *founding) error {
 	}
 	bought := make([]string, 0, len(f.Purchases))
 	for _, b := range f.Purchases {
-		if err := v.buy(a, f.Company, f.Company+"-"+b.Service, b.Service, b.Licences, f.User); err != nil {
+		if err := v.buy(a, f.Company, f.Company+"-"+b.Service, b.Service, b.Licenses, f.User); err != nil {
 			return err
 		}
-		bought = append(bought, fmt.Sprintf("%s (%d licenses)", serviceName(b.Service), b.Licences))
+		bought = append(bought, fmt.Sprintf("%s (%d licenses)", serviceName(b.Service), b.Licenses))
 	}
 	a.service = ""
 	a.actor = f.First

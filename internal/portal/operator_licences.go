@@ -15,18 +15,18 @@ func (s *operatorService) SetLicences(ctx context.Context, r *portalv1.SetLicenc
 	}
 	return s.act(ctx, func(v *view, a *action) error {
 		a.name = "subscription.licences"
-		d, version, err := v.operatesSubscription(ctx, a, r.Id)
+		d, version, err := v.planSubscriptionAsOperator(ctx, a, r.Id)
 		if err != nil {
 			return err
 		}
-		before := d.Licences
-		d.Licences = r.Licences
+		before := d.Licenses
+		d.Licenses = r.Licences
 		a.before = map[string]any{"licences": before}
-		a.after = map[string]any{"licences": d.Licences}
-		a.sentence = fmt.Sprintf("changed the licenses of %s from %d to %d", serviceName(d.Service), before, d.Licences)
-		a.unchanged = d.Licences == before
+		a.after = map[string]any{"licences": d.Licenses}
+		a.sentence = fmt.Sprintf("changed the licenses of %s from %d to %d", serviceName(d.Service), before, d.Licenses)
+		a.unchanged = d.Licenses == before
 		a.document(at(version, put(subscriptionKey(a.company, r.Id), d)))
-		if d.Licences >= before || d.ended() {
+		if d.Licenses >= before || d.ended() {
 			return nil
 		}
 		return v.reportExcess(ctx, a, d)
@@ -45,15 +45,15 @@ func (v *view) reportExcess(ctx context.Context, a *action, d *subscriptionDoc) 
 		a.requireVersion(key, counted)
 	}
 	used, err := v.licensesInUse(ctx, a.company, a.target.ID)
-	if err != nil || used <= d.Licences {
+	if err != nil || used <= d.Licenses {
 		return err
 	}
-	excess := fmt.Sprintf("%s has %s for %s", a.called, humanize.Count(int(used), "active user"), humanize.Count(int(d.Licences), "license"))
+	excess := fmt.Sprintf("%s has %s for %s", a.called, humanize.Count(int(used), "active user"), humanize.Count(int(d.Licenses), "license"))
 	a.excesses = append(a.excesses, &action{
 		name: "subscription.licences.exceed", on: a.on, permission: a.permission, system: a.system,
 		company: a.company, target: a.target, called: a.called, service: a.service,
 		sentence: "exceeded the licenses: " + excess,
-		after:    map[string]any{"licences": d.Licences, "licences_used": used},
+		after:    map[string]any{"licences": d.Licenses, "licences_used": used},
 	})
 	a.effects = append(a.effects, &portalv1.Effect{Kind: "licences_exceeded", Resource: a.target.String(),
 		Sentence: humanize.Capital(excess) + ". They keep their access, but no user can be included."})

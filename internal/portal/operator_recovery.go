@@ -17,13 +17,13 @@ func (s *operatorService) RecoverAdministrator(ctx context.Context, r *portalv1.
 	var who created
 	written, err := s.answer(ctx, &who, func(v *view, a *action) error {
 		a.name = "administrator.recover"
-		if err := v.operates(ctx, a); err != nil {
+		if err := v.planAsOperator(ctx, a); err != nil {
 			return err
 		}
 		if _, ok, err := v.snap.Document(companyKey(r.CompanyId)); err != nil {
 			return err
 		} else if !ok {
-			return &Refusal{Fault: NotFound, Msg: fmt.Sprintf("there is no company %.50q", r.CompanyId)}
+			return &Error{Code: NotFound, Msg: fmt.Sprintf("there is no company %.50q", r.CompanyId)}
 		}
 		v = v.within(r.CompanyId)
 		var err error
@@ -115,7 +115,7 @@ func (s *operatorService) ReplaceSigningKeys(ctx context.Context, _ *portalv1.Re
 	written, err := s.act(ctx, func(v *view, a *action) error {
 		a.name = "signing_keys.replace"
 		a.sentence = "replaced the signing keys of the identity provider"
-		if err := v.operates(ctx, a); err != nil {
+		if err := v.planAsOperator(ctx, a); err != nil {
 			return err
 		}
 		a.quiet = v.caller.Company == "" // a key has no audit log

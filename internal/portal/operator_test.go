@@ -8,9 +8,9 @@ import (
 )
 
 // refusal returns the refusal that an error is; it fails the test for any other.
-func refusal(t testing.TB, err error) *Refusal {
+func refusal(t testing.TB, err error) *Error {
 	t.Helper()
-	r, ok := errors.AsType[*Refusal](err)
+	r, ok := errors.AsType[*Error](err)
 	if !ok {
 		t.Fatalf("%v is not a refusal", err)
 	}
@@ -37,11 +37,11 @@ func TestOperator(t *testing.T) {
 	admin := acme(t, p, "acme")
 
 	_, err := s.CreateCompany(ctx, &portalv1.CreateCompanyRequest{Name: "Acme", AdministratorEmail: "x@acme.example", AdministratorGivenName: "X"})
-	if r := refusal(t, err); r.Fault != Taken || r.Field != "id" {
+	if r := refusal(t, err); r.Code != Taken || r.Field != "id" {
 		t.Errorf("the same id again: %+v", r)
 	}
 	_, err = s.CreateCompany(ctx, &portalv1.CreateCompanyRequest{Name: "Globex", AdministratorEmail: "ADMIN@acme.example", AdministratorGivenName: "X"})
-	if r := refusal(t, err); r.Fault != Taken || r.Field != "email" || r.Rule != "5" {
+	if r := refusal(t, err); r.Code != Taken || r.Field != "email" || r.Rule != "5" {
 		t.Errorf("the same address in other letters: %+v", r)
 	}
 	other, err := s.CreateCompany(ctx, &portalv1.CreateCompanyRequest{Name: "Globex", AdministratorEmail: "x@globex.example", AdministratorGivenName: "X"})
@@ -53,11 +53,11 @@ func TestOperator(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = s.CreateSubscription(ctx, buy)
-	if r := refusal(t, err); r.Fault != Rule || r.Rule != "2" {
+	if r := refusal(t, err); r.Code != Rule || r.Rule != "2" {
 		t.Errorf("the same service again: %+v", r)
 	}
 	_, err = s.CreateSubscription(as(t, "acme", admin), buy)
-	if r := refusal(t, err); r.Fault != NotAllowed || r.Permission != "operate" {
+	if r := refusal(t, err); r.Code != NotAllowed || r.Permission != "operate" {
 		t.Errorf("by an administrator who is not an operator: %+v", r)
 	}
 	list, err := s.ListCompanies(ctx, &portalv1.ListCompaniesRequest{Search: "ac"})

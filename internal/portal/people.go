@@ -74,7 +74,7 @@ func (s *peopleService) ListUsers(ctx context.Context, r *portalv1.ListUsersRequ
 	if err != nil {
 		return nil, err
 	}
-	people := l.directory.people[l.caller.Company]
+	people := l.listIndex.people[l.caller.Company]
 	rows := make([]sorted[*personRow], 0, len(people))
 	for _, row := range people {
 		if f.selects(row) {
@@ -276,7 +276,7 @@ func (l *listing) managers(users ...*portalv1.User) error {
 				return err
 			}
 			known[key] = nil
-			if row := l.directory.people[l.caller.Company][d.User]; row != nil {
+			if row := l.listIndex.people[l.caller.Company][d.User]; row != nil {
 				known[key] = row.person()
 			}
 		}
@@ -353,7 +353,7 @@ func (v *view) readsPerson(ctx context.Context, name, permission, id string) err
 
 // personRow returns the row of a user of the caller's company.
 func (l *listing) personRow(id string) (*personRow, error) {
-	row := l.directory.people[l.caller.Company][id]
+	row := l.listIndex.people[l.caller.Company][id]
 	if row == nil || row.version == 0 {
 		return nil, notFound("user", id)
 	}

@@ -48,7 +48,7 @@ func (l *listing) inherits(lines []accessLine) ([]accessLine, error) {
 // workspacesOf returns the workspaces of a subscription by name.
 func (l *listing) workspacesOf(sub string) []*workspaceRow {
 	var rows []*workspaceRow
-	for _, row := range l.directory.workspaces[l.caller.Company] {
+	for _, row := range l.listIndex.workspaces[l.caller.Company] {
 		if row.doc.Subscription == sub {
 			rows = append(rows, row)
 		}

@@ -25,17 +25,17 @@ func (v *view) activity(ctx context.Context, a *action, name, permission, senten
 // ActivateUser activates a user, whose roles then take effect again.
 func (s *peopleService) ActivateUser(ctx context.Context, r *portalv1.ActivateUserRequest) (*portalv1.Written, error) {
 	return s.act(ctx, func(v *view, a *action) error {
-		if err := v.activates(ctx, a, r.Id); err != nil {
+		if err := v.planActivate(ctx, a, r.Id); err != nil {
 			return err
 		}
 		if err := v.confirmReturn(a, r.Id); err != nil || a.unchanged {
 			return err
 		}
-		return v.licences(ctx, a)
+		return v.planLicenses(ctx, a)
 	})
 }
 
-func (v *view) activates(ctx context.Context, a *action, id string) error {
+func (v *view) planActivate(ctx context.Context, a *action, id string) error {
 	if err := v.activity(ctx, a, "user.activate", "activate_user", "activated %s", id); err != nil {
 		return err
 	}
@@ -80,21 +80,21 @@ func (v *view) neverActive(id string) (bool, error) {
 func (s *peopleService) DeactivateUser(ctx context.Context, r *portalv1.DeactivateUserRequest) (*portalv1.Written, error) {
 	for {
 		written, err := s.act(ctx, func(v *view, a *action) error {
-			if err := v.deactivates(ctx, a, r); err != nil {
+			if err := v.planDeactivateUser(ctx, a, r); err != nil {
 				return err
 			}
-			return v.licences(ctx, a) // a successor may join an ended subscription
+			return v.planLicenses(ctx, a) // a successor may join an ended subscription
 		})
 		if !errors.Is(err, errManyWorkspaces) {
 			return written, err
 		}
-		if _, err := s.act(further(ctx), func(v *view, a *action) error { return v.handsOverSome(ctx, a, r) }); err != nil {
+		if _, err := s.act(further(ctx), func(v *view, a *action) error { return v.planHandOverBatch(ctx, a, r) }); err != nil {
 			return nil, err
 		}
 	}
 }
 
-func (v *view) deactivates(ctx context.Context, a *action, r *portalv1.DeactivateUserRequest) error {
+func (v *view) planDeactivateUser(ctx context.Context, a *action, r *portalv1.DeactivateUserRequest) error {
 	if err := v.activity(ctx, a, "user.deactivate", "deactivate_user", "deactivated %s", r.Id); err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (v *view) deactivates(ctx context.Context, a *action, r *portalv1.Deactivat
 	if err != nil {
 		return err
 	}
-	if err := v.shutsOut(a, r.Id); err != nil {
+	if err := v.planLockOut(a, r.Id); err != nil {
 		return err
 	}
 	l, err := v.legacy(ctx, roles, r)
@@ -121,25 +121,25 @@ func (v *view) deactivates(ctx context.Context, a *action, r *portalv1.Deactivat
 		return v.leavesNothing(l)
 	}
 	if len(l.workspaces) > maxHandedOver {
-		if err := v.inherits(ctx, &action{}, l); err != nil { // before any workspace is handed over
+		if err := v.planHandOver(ctx, &action{}, l); err != nil { // before any workspace is handed over
 			return err
 		}
 		return errManyWorkspaces
 	}
 	a.after = map[string]any{"active": false, "successor": r.Successor, "roles_handed_over": len(l.roles), "workspaces_handed_over": len(l.workspaces)}
 	a.sentence += ", whom " + v.person(r.Successor) + " succeeds"
-	return v.inherits(ctx, a, l)
+	return v.planHandOver(ctx, a, l)
 }
 
-// shutsOut plans what every deactivation does.
-func (v *view) shutsOut(a *action, id string) error {
+// planLockOut plans what every deactivation does.
+func (v *view) planLockOut(a *action, id string) error {
 	a.before = map[string]any{"active": true}
 	a.after = map[string]any{"active": false}
 	a.relation(store.Create, v.company(), "deactivated", subject(user(id), ""))
 	if err := v.beginAbsence(a, id); err != nil {
 		return err
 	}
-	return v.releasesCheckOuts(a, id)
+	return v.planReleaseCheckOuts(a, id)
 }
 
 // leavesNothing refuses to deactivate a user who is the only holder of a role, unless
@@ -158,8 +158,8 @@ func (v *view) leavesNothing(l *legacy) error {
 	return ruleViolation("12", "%s alone owns %s; name a successor, or choose to leave them without an owner", v.person(l.user), v.names(l.workspaces))
 }
 
-// releasesCheckOuts plans to end all check-outs of a user, which would block other editors.
-func (v *view) releasesCheckOuts(a *action, id string) error {
+// planReleaseCheckOuts plans to end all check-outs of a user, which would block other editors.
+func (v *view) planReleaseCheckOuts(a *action, id string) error {
 	who := subject(user(id), "")
 	for locked, err := range v.resources(who, "diagram", "checked_out_by") {
 		if err == nil {

@@ -32,7 +32,7 @@ func (s *peopleService) ListAdministrators(ctx context.Context, _ *portalv1.List
 	resp := &portalv1.ListAdministratorsResponse{ReadAt: l.token()}
 	var rows []*personRow
 	for _, id := range ids {
-		if row := l.directory.people[l.caller.Company][id]; row != nil {
+		if row := l.listIndex.people[l.caller.Company][id]; row != nil {
 			rows = append(rows, row)
 		}
 	}
@@ -46,8 +46,8 @@ func (s *peopleService) ListAdministrators(ctx context.Context, _ *portalv1.List
 	return resp, nil
 }
 
-// administers begins the plan of an action that changes who is an administrator.
-func (v *view) administers(ctx context.Context, a *action, name, permission, sentence, id string) (has bool, err error) {
+// planAdminChange begins the plan of an action that changes who is an administrator.
+func (v *view) planAdminChange(ctx context.Context, a *action, name, permission, sentence, id string) (has bool, err error) {
 	a.target = user(id)
 	a.sentence = fmt.Sprintf(sentence, v.called(a.target))
 	if err := v.begin(ctx, a, name, v.company(), permission); err != nil {
@@ -62,7 +62,7 @@ func (v *view) administers(ctx context.Context, a *action, name, permission, sen
 // IncludeAdministrator makes an active user of the pool an administrator.
 func (s *peopleService) IncludeAdministrator(ctx context.Context, r *portalv1.IncludeAdministratorRequest) (*portalv1.Written, error) {
 	return s.act(ctx, func(v *view, a *action) error {
-		has, err := v.administers(ctx, a, "administrator.include", "include_administrator", "made %s an administrator of the company", r.UserId)
+		has, err := v.planAdminChange(ctx, a, "administrator.include", "include_administrator", "made %s an administrator of the company", r.UserId)
 		if err != nil {
 			return err
 		}
@@ -89,7 +89,7 @@ func (s *peopleService) IncludeAdministrator(ctx context.Context, r *portalv1.In
 // RemoveAdministrator removes a user from the administrators.
 func (s *peopleService) RemoveAdministrator(ctx context.Context, r *portalv1.RemoveAdministratorRequest) (*portalv1.Written, error) {
 	return s.act(ctx, func(v *view, a *action) error {
-		has, err := v.administers(ctx, a, "administrator.remove", "remove_administrator", "removed %s from the administrators of the company", r.UserId)
+		has, err := v.planAdminChange(ctx, a, "administrator.remove", "remove_administrator", "removed %s from the administrators of the company", r.UserId)
 		if err != nil {
 			return err
 		}

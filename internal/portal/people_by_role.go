@@ -119,7 +119,7 @@ func (l *listing) roleQuery(ctx context.Context, r *portalv1.ListUsersByRoleRequ
 // sorts as far as it is read.
 func (q *roleQuery) from(name string) iter.Seq[*personRow] {
 	const part = 500
-	people := q.directory.people[q.caller.Company]
+	people := q.listIndex.people[q.caller.Company]
 	rows := make([]sorted[*personRow], 0, len(people))
 	f := &peopleFilter{search: q.search}
 	for _, row := range people {
@@ -211,7 +211,7 @@ func (q *roleQuery) counts(on engine.Object, s engine.Subject) (bool, error) {
 		role, err := q.subscriptionRole(on.ID, s)
 		return role == roleUser, err
 	case "model", "project":
-		row := q.directory.workspaces[q.caller.Company][on.ID]
+		row := q.listIndex.workspaces[q.caller.Company][on.ID]
 		if row == nil || (q.sub != "" && row.doc.Subscription != q.sub) {
 			return false, nil
 		}

@@ -89,7 +89,7 @@ func (v *view) planUser(ctx context.Context, a *action, id string, d *userDoc, r
 		return err
 	}
 	t := v.titles(a)
-	if err := v.registers(a, t, id, d, r.Inactive); err != nil {
+	if err := v.planCreateUser(a, t, id, d, r.Inactive); err != nil {
 		return err
 	}
 	groups := slices.Compact(slices.Sorted(slices.Values(r.Groups)))
@@ -111,9 +111,9 @@ func (v *view) planUser(ctx context.Context, a *action, id string, d *userDoc, r
 	return v.settle(ctx, a, t)
 }
 
-// registers plans a user of the caller's company, with their job title. Afterwards t must
-// be finished, and then the licences counted.
-func (v *view) registers(a *action, t *titles, id string, d *userDoc, inactive bool) error {
+// planCreateUser plans a user of the caller's company, with their job title. Afterwards t must
+// be finished, and then the licenses counted.
+func (v *view) planCreateUser(a *action, t *titles, id string, d *userDoc, inactive bool) error {
 	title, err := t.move(id, "", d.JobTitle)
 	if err != nil {
 		return err
@@ -146,10 +146,10 @@ func (s *peopleService) UpdateUser(ctx context.Context, r *portalv1.UpdateUserRe
 	if err != nil {
 		return nil, err
 	}
-	return s.act(ctx, func(v *view, a *action) error { return v.updates(ctx, a, r, change) })
+	return s.act(ctx, func(v *view, a *action) error { return v.planUpdateUserRequest(ctx, a, r, change) })
 }
 
-func (v *view) updates(ctx context.Context, a *action, r *portalv1.UpdateUserRequest, change *userChange) error {
+func (v *view) planUpdateUserRequest(ctx context.Context, a *action, r *portalv1.UpdateUserRequest, change *userChange) error {
 	a.target = user(r.Id)
 	a.successors = r.Successors
 	a.restores = r.RestoreRoles
@@ -161,7 +161,7 @@ func (v *view) updates(ctx context.Context, a *action, r *portalv1.UpdateUserReq
 		return err
 	}
 	t := v.titles(a)
-	changes, err := v.edits(a, t, r.Id, change, store.Revision(r.IfVersion))
+	changes, err := v.planEditUser(a, t, r.Id, change, store.Revision(r.IfVersion))
 	if err != nil {
 		return err
 	}
@@ -223,10 +223,10 @@ func (c *userChange) clean() error {
 	return nil
 }
 
-// edits plans changes to a user and returns the names of the changed fields, sorted. The
+// planEditUser plans changes to a user and returns the names of the changed fields, sorted. The
 // user must have the given version; 0 means any. Afterwards t must be finished, and then
-// the licences counted.
-func (v *view) edits(a *action, t *titles, id string, c *userChange, version store.Revision) ([]string, error) {
+// the licenses counted.
+func (v *view) planEditUser(a *action, t *titles, id string, c *userChange, version store.Revision) ([]string, error) {
 	var d userDoc
 	has, err := v.document(userKey(v.caller.Company, id), &d)
 	if err != nil {

@@ -48,7 +48,7 @@ func (p *Portal) deleteUser(ctx context.Context, id string) (err error) {
 		for _, b := range bought {
 			subscriptions = append(subscriptions, leaver{b.id, subject(user(id), "")})
 		}
-		address, err = v.retires(ctx, a, id)
+		address, err = v.planBeginDeleteUser(ctx, a, id)
 		a.unchanged = len(a.tx.Documents) == 0
 		return err
 	}); err != nil {
@@ -57,7 +57,7 @@ func (p *Portal) deleteUser(ctx context.Context, id string) (err error) {
 	if err := p.clearManager(ctx, id, address); err != nil {
 		return err
 	}
-	return p.actUntilDone(ctx, func(v *view, a *action) error { return v.strips(ctx, a, id, subscriptions) })
+	return p.actUntilDone(ctx, func(v *view, a *action) error { return v.planRemoveAllRoles(ctx, a, id, subscriptions) })
 }
 
 // actUntilDone repeats a plan until it has nothing left to change.
@@ -93,9 +93,9 @@ func (v *view) deleted(id string) (bool, error) {
 	return d.Removed, err
 }
 
-// retires plans what remains to be done of the first step of a deletion, and returns the
+// planBeginDeleteUser plans what remains to be done of the first step of a deletion, and returns the
 // user's address.
-func (v *view) retires(ctx context.Context, a *action, id string) (string, error) {
+func (v *view) planBeginDeleteUser(ctx context.Context, a *action, id string) (string, error) {
 	of := v.caller.Company
 	var d userDoc
 	version, err := v.document(userKey(of, id), &d)
@@ -147,13 +147,13 @@ func (v *view) accountKeys(ctx context.Context, id string) ([]string, error) {
 	return append(keys, links...), err
 }
 
-// strips plans the next step in removing the memberships and roles of a deleted user.
-func (v *view) strips(ctx context.Context, a *action, id string, subscriptions []leaver) error {
+// planRemoveAllRoles plans the next step in removing the memberships and roles of a deleted user.
+func (v *view) planRemoveAllRoles(ctx context.Context, a *action, id string, subscriptions []leaver) error {
 	v.followUp(a, stripping, user(id))
 	a.sentence = "removed the memberships and roles of the deleted user " + v.person(id)
 	who := subject(user(id), "")
 	key := userKey(v.caller.Company, id)
-	if err := v.withdraws(a, who, []typeRelation{
+	if err := v.planRemoveSubject(a, who, []typeRelation{
 		{"installation", "operator"}, {"installation", "observer"}, {"company", "administrator"},
 		{"subscription", roleOwner}, {"subscription", roleViewer}, {"subscription", "participant"},
 		{"group", "direct_member"}, {"diagram", "audience"},
@@ -192,8 +192,8 @@ func (v *view) strips(ctx context.Context, a *action, id string, subscriptions [
 // typeRelation is a relation of a type of the schema.
 type typeRelation struct{ kind, relation string }
 
-// withdraws plans to remove a subject from relations, as far as one transaction allows.
-func (v *view) withdraws(a *action, who engine.Subject, from []typeRelation) error {
+// planRemoveSubject plans to remove a subject from relations, as far as one transaction allows.
+func (v *view) planRemoveSubject(a *action, who engine.Subject, from []typeRelation) error {
 	var removed []string
 	for _, r := range from {
 		for id, err := range v.resources(who, r.kind, r.relation) {
@@ -218,7 +218,7 @@ func (p *Portal) clearManager(ctx context.Context, id, address string) error {
 		return err
 	}
 	var reports []string
-	for _, row := range l.directory.people[l.caller.Company] {
+	for _, row := range l.listIndex.people[l.caller.Company] {
 		if address != "" && strings.EqualFold(row.doc.ManagerEmail, address) {
 			reports = append(reports, userKey(l.caller.Company, row.id))
 		}

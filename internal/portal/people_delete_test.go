@@ -19,7 +19,7 @@ import (
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
-func anyUser(*RosterUser) error { return nil }
+func anyUser(*DirectoryUser) error { return nil }
 
 // asDirectory returns the context of a call with a new SCIM token.
 func (f *firm) asDirectory() context.Context {
@@ -65,13 +65,13 @@ func TestDeleteEverybody(t *testing.T) {
 	by := &authenticator{company: f.id, id: "sso"}
 	propose(t, f.Portal, store.Transaction{Documents: append(linked(by, c.id("user:model_owner"), "subject"), put(authenticatorKey(f.id, by.id), authenticatorDoc{}))})
 	ctx, start := f.asDirectory(), f.replica.Head()
-	users, _, err := f.Roster().Users(ctx, RosterQuery{}, 0, 1000)
+	users, _, err := f.Directory().Users(ctx, DirectoryQuery{}, 0, 1000)
 	done(t, err)
 	for _, u := range users {
 		if u.ID == f.ada {
 			continue
 		}
-		done(t, f.Roster().RemoveUser(ctx, u.ID, anyUser))
+		done(t, f.Directory().RemoveUser(ctx, u.ID, anyUser))
 		same(t, "the remains of "+u.Email, f.remainsOf(user(u.ID)), "")
 		if f.turn(u.ID, true) == nil || f.members(c.id("group:further0"), "user:"+u.ID) == nil {
 			t.Errorf("the deleted user %s was activated or added to a group", u.Email)
@@ -100,7 +100,7 @@ func TestDeletedByVersion020(t *testing.T) {
 		t.Fatal("the backup has nothing to delete")
 	}
 	same(t, "broken rules", strings.Join(f.state().broken(t, decodedDocs{}), "\n"), "")
-	if u, err := f.state().findRoster(back); err != nil || !u.Active {
+	if u, err := f.state().findDirectoryUser(back); err != nil || !u.Active {
 		t.Errorf("the reactivated user is %v: %v", u, err)
 	}
 }
@@ -166,19 +166,19 @@ func TestEveryWayOfLeaving(t *testing.T) {
 			return nil
 		}},
 		"directory deactivates without title": {leave: func(f *firm, id string) error {
-			_, err := f.Roster().DeactivateUser(f.asDirectory(), id, anyUser, func(u *RosterUser) error {
+			_, err := f.Directory().DeactivateUser(f.asDirectory(), id, anyUser, func(u *DirectoryUser) error {
 				u.JobTitle = ""
 				return nil
 			})
 			return err
 		}},
-		"directory deletes the user":  {leave: func(f *firm, id string) error { return f.Roster().RemoveUser(f.asDirectory(), id, anyUser) }},
-		"directory deletes the group": {leave: func(f *firm, _ string) error { return f.Roster().RemoveGroup(f.asDirectory(), "actuaries", nil) }},
+		"directory deletes the user":  {leave: func(f *firm, id string) error { return f.Directory().RemoveUser(f.asDirectory(), id, anyUser) }},
+		"directory deletes the group": {leave: func(f *firm, _ string) error { return f.Directory().RemoveGroup(f.asDirectory(), "actuaries", nil) }},
 		"interrupted deletion": {leave: func(f *firm, id string) error {
 			_, err := f.act(f.asDirectory(), func(v *view, a *action) error {
-				_, err := v.dismisses(f.t.Context(), a, id, anyUser)
+				_, err := v.planDeactivate(f.t.Context(), a, id, anyUser)
 				done(f.t, err)
-				_, err = v.retires(f.t.Context(), a, id)
+				_, err = v.planBeginDeleteUser(f.t.Context(), a, id)
 				return err
 			})
 			done(f.t, err)
@@ -226,7 +226,7 @@ func TestRaceDeletion(t *testing.T) {
 		var others sync.WaitGroup // refused if they come second
 		others.Go(func() { _ = f.turn(id, true) })
 		others.Go(func() { _ = f.members(staff, "user:"+id) })
-		err := f.Roster().RemoveUser(ctx, id, anyUser)
+		err := f.Directory().RemoveUser(ctx, id, anyUser)
 		others.Wait()
 		done(t, err)
 		same(t, "the remains", f.remainsOf(user(id)), "")

@@ -201,14 +201,14 @@ func (v *view) planProof(ctx context.Context, a *action, of, domain, by string) 
 		a.unchanged = true
 		return nil
 	case version != 0 && by != "operator":
-		return &Refusal{Fault: Taken, Field: "domain", Msg: fmt.Sprintf("domain: %s was verified by another company; an operator of the installation can assign it to you", domain)}
+		return &Error{Code: Taken, Field: "domain", Msg: fmt.Sprintf("domain: %s was verified by another company; an operator of the installation can assign it to you", domain)}
 	}
 	all, err := v.provedDomains(ctx, of)
 	if err != nil {
 		return err
 	}
 	if len(all) >= maxProved {
-		return &Refusal{Fault: Rule, Msg: fmt.Sprintf("the company has verified %d domains, which is the limit; release one", len(all))}
+		return &Error{Code: Rule, Msg: fmt.Sprintf("the company has verified %d domains, which is the limit; release one", len(all))}
 	}
 	a.after = map[string]any{"domain": domain, "by": by}
 	a.document(at(version, put(provedKey(domain), provedDoc{of, by, v.engine.Now})))
@@ -245,14 +245,14 @@ func (s *operatorService) SetDomain(ctx context.Context, r *portalv1.SetDomainRe
 	}
 	return s.act(ctx, func(v *view, a *action) error {
 		a.name = "domain.set"
-		if err := v.operates(ctx, a); err != nil {
+		if err := v.planAsOperator(ctx, a); err != nil {
 			return err
 		}
 		if _, ok, err := v.snap.Document(companyKey(r.CompanyId)); err != nil || !ok {
 			if err != nil {
 				return err
 			}
-			return &Refusal{Fault: NotFound, Msg: fmt.Sprintf("there is no company %.64q", r.CompanyId)}
+			return &Error{Code: NotFound, Msg: fmt.Sprintf("there is no company %.64q", r.CompanyId)}
 		}
 		a.company = r.CompanyId
 		a.target = company(r.CompanyId)

@@ -104,10 +104,10 @@ func TestProveDomain(t *testing.T) {
 	z := &zone{}
 	f.portal.config.Resolver = z.serve(t)
 	admin := f.as("company_admin")
-	refused := func(ctx context.Context, method, request string, fault Fault, want string) {
+	refused := func(ctx context.Context, method, request string, fault Code, want string) {
 		t.Helper()
 		_, err := f.call(ctx, method, request)
-		if r := refusal(t, err); r.Fault != fault || !strings.Contains(r.Msg, want) {
+		if r := refusal(t, err); r.Code != fault || !strings.Contains(r.Msg, want) {
 			t.Errorf("%s %s: %v, want %q", method, request, err, want)
 		}
 	}

@@ -19,7 +19,7 @@ func (v *view) claimEmail(a *action, of, id, address string) error {
 	case err != nil:
 		return err
 	case proof != 0 && proved.Company != of && of == v.caller.Company: // an operator may found a company with any address
-		return &Refusal{Fault: Taken, Field: "email", Rule: "5", Msg: fmt.Sprintf("email: %s is in a domain that another company has verified; use another address", address)}
+		return &Error{Code: Taken, Field: "email", Rule: "5", Msg: fmt.Sprintf("email: %s is in a domain that another company has verified; use another address", address)}
 	case version != 0 && (holder.Company == of || proved.Company != of):
 		return takenEmail(address)
 	case version != 0:
@@ -65,5 +65,5 @@ func (v *view) displace(a *action, holder emailDoc) error {
 
 // takenEmail returns the error for an address that another user has.
 func takenEmail(address string) error {
-	return &Refusal{Fault: Taken, Field: "email", Rule: "5", Msg: fmt.Sprintf("email: %s is taken; addresses must be unique, ignoring case", address)}
+	return &Error{Code: Taken, Field: "email", Rule: "5", Msg: fmt.Sprintf("email: %s is taken; addresses must be unique, ignoring case", address)}
 }

@@ -33,7 +33,7 @@ func TestProvedDomain_GetsItsAddresses(t *testing.T) {
 			}
 			_, err = (&operatorService{Portal: f.Portal}).SetDomain(operator(t), &portalv1.SetDomainRequest{CompanyId: f.id, Domain: "acme.example", Proved: true})
 			done(t, err)
-			if _, err := other.create("free@acme.example", "Free"); refusal(t, err).Fault != Taken {
+			if _, err := other.create("free@acme.example", "Free"); refusal(t, err).Code != Taken {
 				t.Errorf("a new address in another company's domain: %v", err)
 			}
 			if !claim(f) || claim(other) {

@@ -52,7 +52,7 @@ func (l *listing) addInclusions(users ...*portalv1.User) error {
 		return err
 	}
 	for _, u := range users {
-		if u.Inclusions, err = f.inclusions(l.directory.people[l.caller.Company][u.Id]); err != nil {
+		if u.Inclusions, err = f.inclusions(l.listIndex.people[l.caller.Company][u.Id]); err != nil {
 			return err
 		}
 		u.Services = nil

@@ -58,7 +58,7 @@ func TestInvitations(t *testing.T) {
 		_, err := sessions.RedeemLink(o.as(""), &portalv1.RedeemLinkRequest{Token: token(mail), Password: "a good long password"})
 		return err
 	}
-	if r := refusal(t, redeem(first)); r.Fault != NotFound {
+	if r := refusal(t, redeem(first)); r.Code != NotFound {
 		t.Errorf("the link before is still good: %v", r)
 	}
 	if err := redeem(second); err != nil {

@@ -148,7 +148,7 @@ func (v *view) own(ctx context.Context, a *action, name string) error {
 // inPerson refuses machine tokens: only the person may create new ways to sign in.
 func (v *view) inPerson() error {
 	if v.caller.Machine {
-		return &Refusal{Fault: NotAllowed, Msg: "a machine token, such as the one that pemba login saves, cannot do this; use your account page in the console, or a command that asks for your password"}
+		return &Error{Code: NotAllowed, Msg: "a machine token, such as the one that pemba login saves, cannot do this; use your account page in the console, or a command that asks for your password"}
 	}
 	return nil
 }

@@ -25,10 +25,10 @@ type comeback struct {
 	reason string // why something is not restored
 }
 
-// reactivates plans an activation by SCIM or an import, which may concern another person than
+// planReactivate plans an activation by SCIM or an import, which may concern another person than
 // the one who left. c has the other changes of the same action.
-func (v *view) reactivates(ctx context.Context, a *action, id string, c *userChange) (comeback, error) {
-	if err := v.activates(ctx, a, id); err != nil {
+func (v *view) planReactivate(ctx context.Context, a *action, id string, c *userChange) (comeback, error) {
+	if err := v.planActivate(ctx, a, id); err != nil {
 		return comeback{}, err
 	}
 	b, err := v.absenceOf(id)

@@ -30,7 +30,7 @@ func newReuse(t *testing.T, externalID string, skew time.Duration) *reuse {
 	p := openWithSkew(t, r.clock.now, skew)
 	r.firm = &firm{p, t, "acme", acme(t, p, "acme"), &peopleService{Portal: p}}
 	r.scim = r.asDirectory()
-	u, err := r.Roster().CreateUser(r.scim, RosterUser{UserName: johnsAddress, Email: johnsAddress, GivenName: "John", Surname: "Smith", ExternalID: externalID, Active: true})
+	u, err := r.Directory().CreateUser(r.scim, DirectoryUser{UserName: johnsAddress, Email: johnsAddress, GivenName: "John", Surname: "Smith", ExternalID: externalID, Active: true})
 	done(t, err)
 	r.john = u.ID
 	done(t, r.include(r.john))
@@ -69,7 +69,7 @@ func (r *reuse) holds() string {
 
 // request sends a SCIM request such as "on id=b given=Jane".
 func (r *reuse) request(fields []string) error {
-	change := func(u *RosterUser) error {
+	change := func(u *DirectoryUser) error {
 		for _, field := range fields {
 			switch name, value, _ := strings.Cut(field, "="); name {
 			case "on":
@@ -93,9 +93,9 @@ func (r *reuse) request(fields []string) error {
 	}
 	var err error
 	if slices.Contains(fields, "off") {
-		_, err = r.Roster().DeactivateUser(r.scim, r.john, anyUser, change)
+		_, err = r.Directory().DeactivateUser(r.scim, r.john, anyUser, change)
 	} else {
-		_, err = r.Roster().ChangeUser(r.scim, r.john, change)
+		_, err = r.Directory().ChangeUser(r.scim, r.john, change)
 	}
 	return err
 }
@@ -259,7 +259,7 @@ func TestAccountBelongsToOnePerson(t *testing.T) {
 					t.Fatalf("%s: refused is %t", text, got)
 				}
 			}
-			u, err := r.Roster().User(r.scim, r.john)
+			u, err := r.Directory().User(r.scim, r.john)
 			done(t, err)
 			same(t, "the user", fmt.Sprintf("%s %s %t", u.GivenName, u.ExternalID, u.Active), c.want)
 			want := johnsEverything
@@ -307,7 +307,7 @@ func TestFutureHireIsNoReturner(t *testing.T) {
 	r := newReuse(t, "a", -1)
 	for i, story := range []string{"on; id=bob given=Bob", "on id=bob", "id=bob given=Bob; on", "import email,given_name,active / NEW,Bob,true; import email,given_name / NEW,Bobby"} {
 		address := fmt.Sprintf("hire%d@acme.example", i)
-		u, err := r.Roster().CreateUser(r.scim, RosterUser{UserName: address, Email: address, GivenName: "Robert", ExternalID: address})
+		u, err := r.Directory().CreateUser(r.scim, DirectoryUser{UserName: address, Email: address, GivenName: "Robert", ExternalID: address})
 		done(t, err)
 		r.john = u.ID
 		for text := range strings.SplitSeq(strings.ReplaceAll(story, "NEW", address), "; ") {
@@ -322,7 +322,7 @@ func TestLateReturn_Import(t *testing.T) {
 	r := newReuse(t, "a", -1)
 	r.step("off")
 	request := &portalv1.ImportUsersRequest{Csv: "email,active\n" + johnsAddress + ",true", Update: true, Invite: true, DryRun: true}
-	ctx := WithCaller(t.Context(), &Caller{Company: "acme", User: r.ada, RetryKey: "once"})
+	ctx := WithCaller(t.Context(), &Caller{Company: "acme", User: r.ada, IdempotencyKey: "once"})
 	describe := func() string {
 		resp, err := r.people.ImportUsers(ctx, request)
 		done(t, err)

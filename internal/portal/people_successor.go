@@ -96,18 +96,18 @@ func (l *legacy) successions() []*succession {
 	return d.successors
 }
 
-// inherits plans that the successor gets what only the user holds. Roles come first,
+// planHandOver plans that the successor gets what only the user holds. Roles come first,
 // because a new owner of a subscription may then get its workspaces.
-func (v *view) inherits(ctx context.Context, a *action, l *legacy) error {
+func (v *view) planHandOver(ctx context.Context, a *action, l *legacy) error {
 	if err := v.maySucceed(a, l); err != nil {
 		return err
 	}
 	for _, role := range l.roles {
-		if err := v.inheritsRole(ctx, a, subject(user(l.successor), ""), role); err != nil {
+		if err := v.planHandOverRole(ctx, a, subject(user(l.successor), ""), role); err != nil {
 			return err
 		}
 	}
-	return v.inheritsWorkspaces(a, l)
+	return v.planHandOverWorkspaces(a, l)
 }
 
 // maySucceed refuses a successor who does not exist or is not active.
@@ -128,9 +128,9 @@ func (v *view) maySucceed(a *action, l *legacy) error {
 	return nil
 }
 
-// handsOverSome plans to give the successor as many workspaces as one transaction can
+// planHandOverBatch plans to give the successor as many workspaces as one transaction can
 // hand over.
-func (v *view) handsOverSome(ctx context.Context, a *action, r *portalv1.DeactivateUserRequest) error {
+func (v *view) planHandOverBatch(ctx context.Context, a *action, r *portalv1.DeactivateUserRequest) error {
 	if err := v.activity(ctx, a, "user.hand_over", "deactivate_user", "gave workspaces of %s to another owner", r.Id); err != nil {
 		return err
 	}
@@ -148,11 +148,11 @@ func (v *view) handsOverSome(ctx context.Context, a *action, r *portalv1.Deactiv
 	if err := v.maySucceed(a, l); err != nil {
 		return err
 	}
-	return v.inheritsWorkspaces(a, l)
+	return v.planHandOverWorkspaces(a, l)
 }
 
-// inheritsRole plans to give the successor a role that must always be held by somebody.
-func (v *view) inheritsRole(ctx context.Context, a *action, who engine.Subject, role lastRole) error {
+// planHandOverRole plans to give the successor a role that must always be held by somebody.
+func (v *view) planHandOverRole(ctx context.Context, a *action, who engine.Subject, role lastRole) error {
 	// Nobody can prepare a successor in an ended subscription, so any active user will do.
 	ended, err := v.hasEnded(role.on)
 	if err != nil {
@@ -163,7 +163,7 @@ func (v *view) inheritsRole(ctx context.Context, a *action, who engine.Subject, 
 	}
 	if role.on.Type == "company" {
 		a.relation(store.Create, role.on, role.relation, who)
-		return v.needs(ctx, a, role.on, "include_administrator")
+		return v.requirePermission(ctx, a, role.on, "include_administrator")
 	}
 	has, err := v.subscriptionRole(role.on.ID, who)
 	if err != nil {
@@ -180,13 +180,13 @@ func (v *view) inheritsRole(ctx context.Context, a *action, who engine.Subject, 
 		a.relation(store.Delete, role.on, has, who)
 	}
 	a.relation(store.Create, role.on, role.relation, who)
-	return v.needsEvenIfEnded(ctx, a, role.on, "set_owner")
+	return v.requireEvenIfEnded(ctx, a, role.on, "set_owner")
 }
 
-// inheritsWorkspaces plans to make the successor an owner of workspaces. The user keeps
+// planHandOverWorkspaces plans to make the successor an owner of workspaces. The user keeps
 // their roles as data. As when a user is removed, the successor must own the subscription
 // (rule 8), or become its owner in the same transaction.
-func (v *view) inheritsWorkspaces(a *action, l *legacy) error {
+func (v *view) planHandOverWorkspaces(a *action, l *legacy) error {
 	who := subject(user(l.successor), "")
 	owns := map[string]bool{}
 	for _, role := range l.roles {
@@ -232,12 +232,12 @@ func (l *legacy) effects(v *view) []*portalv1.Effect {
 // be refused, in the words of that refusal.
 func (v *view) previewSuccession(ctx context.Context, resp *portalv1.PreviewResponse, l *legacy) error {
 	a := &action{}
-	err := v.inherits(ctx, a, l)
+	err := v.planHandOver(ctx, a, l)
 	if err == nil { // a successor who joins an ended subscription may lose retained roles there
 		a.relation(store.Create, v.company(), "deactivated", subject(user(l.user), ""))
-		err = v.licences(ctx, a)
+		err = v.planLicenses(ctx, a)
 	}
-	if refusal, ok := errors.AsType[*Refusal](err); ok {
+	if refusal, ok := errors.AsType[*Error](err); ok {
 		resp.Allowed = false
 		resp.Effects = append(resp.Effects, &portalv1.Effect{Kind: "role_handed_over", Sentence: humanize.Capital(refusal.Msg), Resource: user(l.user).String(), Blocks: true})
 		return nil

@@ -43,10 +43,10 @@ func (f *firm) hire(name, title string) string {
 }
 
 // buys gives the company a service, whose subscription it returns.
-func (f *firm) buys(service portalv1.Service, licences uint32, owner string) string {
+func (f *firm) buys(service portalv1.Service, licenses uint32, owner string) string {
 	f.t.Helper()
 	s := &operatorService{Portal: f.Portal}
-	made, err := s.CreateSubscription(operator(f.t), &portalv1.CreateSubscriptionRequest{CompanyId: f.id, Service: service, Licences: licences, OwnerEmail: owner + "@" + f.id + ".example"})
+	made, err := s.CreateSubscription(operator(f.t), &portalv1.CreateSubscriptionRequest{CompanyId: f.id, Service: service, Licences: licenses, OwnerEmail: owner + "@" + f.id + ".example"})
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -82,15 +82,15 @@ func (f *firm) user(id string) *portalv1.User {
 }
 
 // denied fails the test unless an error is a refusal of a kind, which it returns.
-func denied(t testing.TB, what string, err error, fault Fault, rule string) Refusal {
+func denied(t testing.TB, what string, err error, fault Code, rule string) Error {
 	t.Helper()
 	if err == nil {
 		t.Errorf("%s: it was done", what)
-		return Refusal{}
+		return Error{}
 	}
 	r := refusal(t, err)
-	if r.Fault != fault || r.Rule != rule {
-		t.Errorf("%s: fault %d of rule %q: %s", what, r.Fault, r.Rule, r.Msg)
+	if r.Code != fault || r.Rule != rule {
+		t.Errorf("%s: fault %d of rule %q: %s", what, r.Code, r.Rule, r.Msg)
 	}
 	return *r
 }

@@ -90,7 +90,7 @@ func (f *firm) group(name string, members ...string) string {
 			}
 			a.relation(store.Create, group(id), "direct_member", who)
 		}
-		return v.licences(f.t.Context(), a)
+		return v.planLicenses(f.t.Context(), a)
 	})
 	done(f.t, err)
 	return id

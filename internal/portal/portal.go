@@ -68,9 +68,9 @@ type Portal struct {
 	config    Config
 	replica   *replica.Replica
 	log       *slog.Logger
-	directory directory
+	listIndex listIndex
 	notes     *notes
-	sessions  *session.Keeper
+	sessions  *session.Manager
 	hasher    *hasher
 	mailer    *mailer
 	outside   *sso.Client

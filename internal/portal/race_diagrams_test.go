@@ -94,7 +94,7 @@ func TestRaceSaveAgainstDemotion(t *testing.T) {
 	defer o.everyRound()()
 	beside(t, func() error { return o.save("eli", d) }, func() error { return o.give("uli", w, "eli", roleContributor, roleEditor) },
 		func(err error) {
-			if refusal(t, err).Fault != NotAllowed {
+			if refusal(t, err).Code != NotAllowed {
 				t.Errorf("refused by something else: %v", err)
 			}
 		},
@@ -281,7 +281,7 @@ func (r *offlineRace) release(v *view, a *action) error {
 	a.sentence = "released a lock"
 	a.on = diagram(r.id)
 	a.permission = "force_check_in"
-	return v.releasesCheckOuts(a, r.office.id["eli"])
+	return v.planReleaseCheckOuts(a, r.office.id["eli"])
 }
 
 func (r *offlineRace) workOffline(t *testing.T) {

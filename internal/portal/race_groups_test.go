@@ -44,7 +44,7 @@ func TestRaceCreateAgainstAnotherJobTitle(t *testing.T) {
 		return err
 	},
 		func(err error) {
-			if refusal(t, err).Fault != NotAllowed {
+			if refusal(t, err).Code != NotAllowed {
 				t.Errorf("refused by something else: %v", err)
 			}
 		},

@@ -227,7 +227,7 @@ func TestRaceCycle(t *testing.T) {
 	})
 }
 
-// TestRaceTitleIntoLicensedGroup has the last licence taken by somebody who gets a
+// TestRaceTitleIntoLicensedGroup has the last license taken by somebody who gets a
 // title, and by another title's coming into the group that is included.
 func TestRaceTitleIntoLicensedGroup(t *testing.T) {
 	f := found(t)

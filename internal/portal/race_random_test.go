@@ -100,7 +100,7 @@ func TestRandomRaces(t *testing.T) {
 		for i, s := range []*randomStep{first, second} {
 			if errs[i] == nil {
 				doneBy[s.method]++
-			} else if _, ok := errors.AsType[*Refusal](errs[i]); !ok {
+			} else if _, ok := errors.AsType[*Error](errs[i]); !ok {
 				t.Fatalf("%s %s: %v", s.method, s.request, errs[i])
 			}
 		}

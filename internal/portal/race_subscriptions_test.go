@@ -82,8 +82,8 @@ func TestRaceDemotion(t *testing.T) {
 	})
 }
 
-// TestRaceLastLicence has two users included with the last licence.
-func TestRaceLastLicence(t *testing.T) {
+// TestRaceLastLicense has two users included with the last license.
+func TestRaceLastLicense(t *testing.T) {
 	p := open(t)
 	admin := acme(t, p, "acme")
 	second := administrator(t, p, "acme", "second")
@@ -126,7 +126,7 @@ func TestRaceNewcomers(t *testing.T) {
 		create := func(address string) func() error {
 			return func() error {
 				_, err := s.CreateSubscriptionUser(as(t, "acme", admin), &portalv1.CreateSubscriptionUserRequest{Id: sub, Email: address, GivenName: "N", Role: roleUser})
-				if err != nil && refusal(t, err).Fault != Taken {
+				if err != nil && refusal(t, err).Code != Taken {
 					t.Errorf("refused by something else: %v", err)
 				}
 				return err

@@ -159,7 +159,7 @@ func TestRaceCreateAgainstRemoval(t *testing.T) {
 		return err
 	}, func() error { return o.remove("ada", "acme-modeler", "eli") },
 		func(err error) {
-			if refusal(t, err).Fault != NotAllowed {
+			if refusal(t, err).Code != NotAllowed {
 				t.Errorf("refused by something else: %v", err)
 			}
 		},
@@ -251,9 +251,9 @@ func TestRaceChanges(t *testing.T) {
 	})
 }
 
-// TestRaceGroupLicence adds people to a group while it is included: there are
-// licences for one of the two.
-func TestRaceGroupLicence(t *testing.T) {
+// TestRaceGroupLicense adds people to a group while it is included: there are
+// licenses for one of the two.
+func TestRaceGroupLicense(t *testing.T) {
 	o := newOffice(t)
 	sub := buy(t, o.Portal, "acme", portalv1.Service_SERVICE_BI, 2)
 	groups, subs := &groupService{Portal: o.Portal}, &subscriptionService{Portal: o.Portal}

@@ -119,7 +119,7 @@ func (c *randomCompany) grant() {
 	if request == "" {
 		request = fmt.Sprintf(`{"id": %q, "add": [%s]}`, c.pick(c.groups), memberJSON(who))
 	}
-	if _, err := c.api.call(c.as("ada"), method, request); !errtype.Is[*Refusal](err) {
+	if _, err := c.api.call(c.as("ada"), method, request); !errtype.Is[*Error](err) {
 		done(c.t, err)
 	}
 }
@@ -209,7 +209,7 @@ func (c *randomCompany) check(t *testing.T, change randomChange, name string) bo
 	}
 	ctx = named(ctx, name, change.request)
 	reports["result"], err = c.effects(ctx, change.method, change.request)
-	if errtype.Is[*Refusal](err) {
+	if errtype.Is[*Error](err) {
 		return false
 	}
 	done(t, err)

@@ -33,7 +33,7 @@ func TestRemaining_AgreesWithEngine(t *testing.T) {
 		}
 		c := w.drawn[random.IntN(len(w.drawn))]
 		effects, err := c.run()
-		if errtype.Is[*Refusal](err) {
+		if errtype.Is[*Error](err) {
 			continue
 		}
 		done(t, err)

@@ -18,31 +18,31 @@ import (
 // change more at once; that takes several transactions.
 const scimMembers = 500
 
-// RosterGroup is a group of the company as its directory sees it. The directory neither
+// DirectoryGroup is a group of the company as its directory sees it. The directory neither
 // sees nor changes groups of subscriptions, which belong to the subscriptions' owners.
-type RosterGroup struct {
+type DirectoryGroup struct {
 	ID, Name, ExternalID string
-	Members              []RosterMember // people and groups, in the order of their ids; not the holders of job titles
+	Members              []DirectoryMember // people and groups, in the order of their ids; not the holders of job titles
 	Created              time.Time
 }
 
-// RosterMember is who is in a group.
-type RosterMember struct {
+// DirectoryMember is who is in a group.
+type DirectoryMember struct {
 	ID    string
 	Group bool // the member is a group, not a user
 }
 
-func (m RosterMember) member() *portalv1.Member {
+func (m DirectoryMember) member() *portalv1.Member {
 	if m.Group {
 		return &portalv1.Member{Member: &portalv1.Member_Group{Group: m.ID}}
 	}
 	return &portalv1.Member{Member: &portalv1.Member_User{User: m.ID}}
 }
 
-func compareMembers(a, b RosterMember) int { return strings.Compare(a.ID, b.ID) }
+func compareMembers(a, b DirectoryMember) int { return strings.Compare(a.ID, b.ID) }
 
 // Called returns the names of members, by id.
-func (r *Roster) Called(ctx context.Context, members []RosterMember) (map[string]string, error) {
+func (r *Directory) Called(ctx context.Context, members []DirectoryMember) (map[string]string, error) {
 	v, err := r.portal.read(ctx)
 	if err != nil {
 		return nil, err
@@ -64,10 +64,10 @@ func (r *Roster) Called(ctx context.Context, members []RosterMember) (map[string
 }
 
 // Member returns the user or group of an id.
-func (r *Roster) Member(ctx context.Context, id string) (RosterMember, error) {
+func (r *Directory) Member(ctx context.Context, id string) (DirectoryMember, error) {
 	v, err := r.portal.read(ctx)
 	if err != nil {
-		return RosterMember{}, err
+		return DirectoryMember{}, err
 	}
 	defer v.close()
 	if engine.CheckObjectID(id) == nil {
@@ -77,23 +77,23 @@ func (r *Roster) Member(ctx context.Context, id string) (RosterMember, error) {
 				key = groupKey(v.caller.Company, id)
 			}
 			if _, there, err := v.snap.Document(key); err != nil || there {
-				return RosterMember{id, isGroup}, err
+				return DirectoryMember{id, isGroup}, err
 			}
 		}
 	}
-	return RosterMember{}, invalid("members", "there is neither a user nor a group %.64q", id)
+	return DirectoryMember{}, invalid("members", "there is neither a user nor a group %.64q", id)
 }
 
-// RosterGroupQuery selects groups; empty fields select all.
-type RosterGroupQuery struct {
+// DirectoryGroupQuery selects groups; empty fields select all.
+type DirectoryGroupQuery struct {
 	ID, Name, ExternalID string // exact matches; Name ignores case
-	Also                 func(*RosterGroup) bool
+	Also                 func(*DirectoryGroup) bool
 	Members              bool // groups come with their members
 }
 
 // Groups returns the groups that a query selects, in the order of their ids, without
 // the first skip, and how many there are.
-func (r *Roster) Groups(ctx context.Context, q RosterGroupQuery, skip, most int) (page []*RosterGroup, total int, err error) {
+func (r *Directory) Groups(ctx context.Context, q DirectoryGroupQuery, skip, most int) (page []*DirectoryGroup, total int, err error) {
 	v, err := r.portal.newest(ctx)
 	if err != nil {
 		return nil, 0, err
@@ -115,9 +115,9 @@ func (r *Roster) Groups(ctx context.Context, q RosterGroupQuery, skip, most int)
 			(q.ExternalID != "" && q.ExternalID != d.ExternalID) {
 			continue
 		}
-		g := &RosterGroup{ID: id, Name: d.Name, ExternalID: d.ExternalID, Created: d.Created}
+		g := &DirectoryGroup{ID: id, Name: d.Name, ExternalID: d.ExternalID, Created: d.Created}
 		if q.Members {
-			if g.Members, err = v.rosterMembers(id); err != nil {
+			if g.Members, err = v.directoryMembers(id); err != nil {
 				return nil, 0, err
 			}
 		}
@@ -132,23 +132,23 @@ func (r *Roster) Groups(ctx context.Context, q RosterGroupQuery, skip, most int)
 	return page, total, nil
 }
 
-func (v *view) rosterMembers(id string) ([]RosterMember, error) {
-	var out []RosterMember
+func (v *view) directoryMembers(id string) ([]DirectoryMember, error) {
+	var out []DirectoryMember
 	for _, kind := range groupKinds[:2] {
 		ids, err := collect(v.subjects(group(id), "direct_member", kind.Type, kind.Relation))
 		if err != nil {
 			return nil, err
 		}
 		for _, id := range ids {
-			out = append(out, RosterMember{ID: id, Group: kind.Type == "group"})
+			out = append(out, DirectoryMember{ID: id, Group: kind.Type == "group"})
 		}
 	}
 	slices.SortFunc(out, compareMembers)
 	return out, nil
 }
 
-// rosterGroup reads a group that the directory sees.
-func (v *view) rosterGroup(id string) (*RosterGroup, groupDoc, store.Revision, error) {
+// directoryGroup reads a group that the directory sees.
+func (v *view) directoryGroup(id string) (*DirectoryGroup, groupDoc, store.Revision, error) {
 	var d groupDoc
 	if engine.CheckObjectID(id) != nil {
 		return nil, d, 0, notFound("group", id)
@@ -160,13 +160,13 @@ func (v *view) rosterGroup(id string) (*RosterGroup, groupDoc, store.Revision, e
 	if err != nil {
 		return nil, d, 0, err
 	}
-	g := &RosterGroup{ID: id, Name: d.Name, ExternalID: d.ExternalID, Created: d.Created}
-	g.Members, err = v.rosterMembers(id)
+	g := &DirectoryGroup{ID: id, Name: d.Name, ExternalID: d.ExternalID, Created: d.Created}
+	g.Members, err = v.directoryMembers(id)
 	return g, d, version, err
 }
 
 // Group returns one group with its members.
-func (r *Roster) Group(ctx context.Context, id string) (*RosterGroup, error) {
+func (r *Directory) Group(ctx context.Context, id string) (*DirectoryGroup, error) {
 	v, err := r.portal.newest(ctx)
 	if err != nil {
 		return nil, err
@@ -175,12 +175,12 @@ func (r *Roster) Group(ctx context.Context, id string) (*RosterGroup, error) {
 	if err := v.reads(ctx, "group.get", permissionOn{v.company(), "manage_groups"}); err != nil {
 		return nil, err
 	}
-	g, _, _, err := v.rosterGroup(id)
+	g, _, _, err := v.directoryGroup(id)
 	return g, err
 }
 
 // CreateGroup creates a group. It inherits nothing from a deleted group of that name.
-func (r *Roster) CreateGroup(ctx context.Context, g RosterGroup) (*RosterGroup, error) {
+func (r *Directory) CreateGroup(ctx context.Context, g DirectoryGroup) (*DirectoryGroup, error) {
 	name, external, err := g.clean()
 	if err != nil {
 		return nil, err
@@ -211,11 +211,11 @@ func (r *Roster) CreateGroup(ctx context.Context, g RosterGroup) (*RosterGroup, 
 	if len(g.Members) == 0 {
 		return r.Group(ctx, id)
 	}
-	made, err := r.ChangeGroup(ctx, id, nil, func(now *RosterGroup) error {
+	made, err := r.ChangeGroup(ctx, id, nil, func(now *DirectoryGroup) error {
 		now.Members = g.Members
 		return nil
 	})
-	if errtype.Is[*Refusal](err) { // then the group was not created at all
+	if errtype.Is[*Error](err) { // then the group was not created at all
 		if undo := r.RemoveGroup(ctx, id, nil); undo != nil {
 			return nil, undo
 		}
@@ -223,7 +223,7 @@ func (r *Roster) CreateGroup(ctx context.Context, g RosterGroup) (*RosterGroup, 
 	return made, err
 }
 
-func (g *RosterGroup) clean() (name, external string, err error) {
+func (g *DirectoryGroup) clean() (name, external string, err error) {
 	if name, err = line("name", g.Name, 1, maxName); err != nil {
 		return "", "", err
 	}
@@ -235,9 +235,9 @@ func (g *RosterGroup) clean() (name, external string, err error) {
 // time with the current group; what it adds and removes must not depend on that. check
 // (nil: none) may refuse the change, given the group before it. If there are too few licenses,
 // the members who need none are changed despite the error.
-func (r *Roster) ChangeGroup(ctx context.Context, id string, check, change func(*RosterGroup) error) (*RosterGroup, error) {
-	err := r.changeGroup(ctx, id, check, func(_ *view, now *RosterGroup) (*RosterGroup, error) { return now.changed(change) })
-	if refusal, ok := errors.AsType[*Refusal](err); ok && refusal.full != "" {
+func (r *Directory) ChangeGroup(ctx context.Context, id string, check, change func(*DirectoryGroup) error) (*DirectoryGroup, error) {
+	err := r.changeGroup(ctx, id, check, func(_ *view, now *DirectoryGroup) (*DirectoryGroup, error) { return now.changed(change) })
+	if refusal, ok := errors.AsType[*Error](err); ok && refusal.full != "" {
 		err = r.changeWithinLicenses(ctx, id, change, refusal)
 	}
 	if err != nil {
@@ -247,20 +247,20 @@ func (r *Roster) ChangeGroup(ctx context.Context, id string, check, change func(
 }
 
 // changed returns a changed copy of a group.
-func (g *RosterGroup) changed(change func(*RosterGroup) error) (*RosterGroup, error) {
+func (g *DirectoryGroup) changed(change func(*DirectoryGroup) error) (*DirectoryGroup, error) {
 	want := *g
 	want.Members = slices.Clone(g.Members)
 	return &want, change(&want)
 }
 
 // changeGroup makes a group what wanted returns, in as many transactions as that takes.
-func (r *Roster) changeGroup(ctx context.Context, id string, check func(*RosterGroup) error, wanted func(*view, *RosterGroup) (*RosterGroup, error)) error {
+func (r *Directory) changeGroup(ctx context.Context, id string, check func(*DirectoryGroup) error, wanted func(*view, *DirectoryGroup) (*DirectoryGroup, error)) error {
 	for more := true; more; check = nil {
 		_, err := r.portal.act(ctx, func(v *view, a *action) error {
 			if err := v.begin(ctx, a, "group.edit", v.company(), "manage_groups"); err != nil {
 				return err
 			}
-			now, d, version, err := v.rosterGroup(id)
+			now, d, version, err := v.directoryGroup(id)
 			if err != nil {
 				return err
 			}
@@ -275,7 +275,7 @@ func (r *Roster) changeGroup(ctx context.Context, id string, check func(*RosterG
 			if err != nil {
 				return err
 			}
-			more, err = v.keepsGroup(ctx, a, now, want, d, version)
+			more, err = v.planUpdateGroup(ctx, a, now, want, d, version)
 			return err
 		})
 		if err != nil {
@@ -285,9 +285,9 @@ func (r *Roster) changeGroup(ctx context.Context, id string, check func(*RosterG
 	return nil
 }
 
-// keepsGroup plans to make a group what the directory says, and reports whether more
+// planUpdateGroup plans to make a group what the directory says, and reports whether more
 // members change than one transaction can hold.
-func (v *view) keepsGroup(ctx context.Context, a *action, now, want *RosterGroup, d groupDoc, version store.Revision) (more bool, err error) {
+func (v *view) planUpdateGroup(ctx context.Context, a *action, now, want *DirectoryGroup, d groupDoc, version store.Revision) (more bool, err error) {
 	was := d
 	if d.Name, d.ExternalID, err = want.clean(); err != nil {
 		return false, err
@@ -325,12 +325,12 @@ func (v *view) keepsGroup(ctx context.Context, a *action, now, want *RosterGroup
 	if a.unchanged {
 		return false, nil
 	}
-	return more, v.licences(ctx, a)
+	return more, v.planLicenses(ctx, a)
 }
 
 // membersBut returns the members that are not among others, each once.
-func membersBut(members, others []RosterMember) []*portalv1.Member {
-	seen := make(map[RosterMember]bool, len(others))
+func membersBut(members, others []DirectoryMember) []*portalv1.Member {
+	seen := make(map[DirectoryMember]bool, len(others))
 	for _, m := range others {
 		seen[m] = true
 	}
@@ -360,8 +360,8 @@ func (v *view) withoutDeleted(members []*portalv1.Member) ([]*portalv1.Member, e
 }
 
 // RemoveGroup deletes a group with its memberships and roles, unless check refuses.
-func (r *Roster) RemoveGroup(ctx context.Context, id string, check func(*RosterGroup) error) error {
-	if _, err := r.ChangeGroup(ctx, id, check, func(g *RosterGroup) error {
+func (r *Directory) RemoveGroup(ctx context.Context, id string, check func(*DirectoryGroup) error) error {
+	if _, err := r.ChangeGroup(ctx, id, check, func(g *DirectoryGroup) error {
 		g.Members = nil
 		return nil
 	}); err != nil {

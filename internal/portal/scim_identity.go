@@ -21,12 +21,12 @@ const freeAddress = "to free the address for another person, erase the deactivat
 
 // otherPerson is the refusal to replace the externalId of a user.
 type otherPerson struct {
-	*Refusal
+	*Error
 	renames    bool // the given name differs too
 	deactivate bool // the user was just reactivated for that person
 }
 
-func (e *otherPerson) Unwrap() error { return e.Refusal }
+func (e *otherPerson) Unwrap() error { return e.Error }
 
 // takeover returns err if it refuses both another externalId and another given name, and
 // otherwise nil.
@@ -85,7 +85,7 @@ func (v *view) guardIdentity(ctx context.Context, a *action, b *absence, c *user
 	// What may be a rename deactivates nobody if the account keeps an address that another person does
 	// not have, or if its owner has confirmed the return by signing in.
 	harmless := renamed || (sameGivenName && seen.At.After(b.Returned))
-	return &otherPerson{Refusal: b.externalIDRefusal(active), renames: !sameGivenName, deactivate: active && !harmless}
+	return &otherPerson{Error: b.externalIDRefusal(active), renames: !sameGivenName, deactivate: active && !harmless}
 }
 
 // guardRenamedLeaver refuses the reactivation that guardIdentity would have refused together with the
@@ -117,12 +117,12 @@ func (b *absence) changedIdentifiers(c *userChange) (address, userName bool) {
 	return b.digest(*c.email) != former.Address, b.digest(cmp.Or(*c.userName, *c.email)) != former.UserName
 }
 
-func (b *absence) externalIDRefusal(active bool) *Refusal {
+func (b *absence) externalIDRefusal(active bool) *Error {
 	state := "is deactivated"
 	if active {
 		state = "was deactivated until recently"
 	}
-	return &Refusal{Fault: Rule, Rule: "5", Field: "external_id", Msg: fmt.Sprintf(
+	return &Error{Code: Rule, Rule: "5", Field: "external_id", Msg: fmt.Sprintf(
 		"external_id: %s %s and has another externalId; %s. If it is the same person, an administrator must activate them "+
 			"(pemba user activate). A new directory needs a token created with --new-directory",
 		b.user.name(), state, freeAddress)}
@@ -134,9 +134,9 @@ func (b *absence) mayContinueReturn(now time.Time, token *scimTokenDoc) bool {
 	return b.justReturned(now) && !token.Created.After(b.Returned)
 }
 
-// renamesReturner plans that a new given name after a reactivation has the same effect as one in
+// planRenameReactivated plans that a new given name after a reactivation has the same effect as one in
 // the request that reactivates.
-func (v *view) renamesReturner(ctx context.Context, a *action, b *absence, c *userChange) (comeback, error) {
+func (v *view) planRenameReactivated(ctx context.Context, a *action, b *absence, c *userChange) (comeback, error) {
 	var token scimTokenDoc
 	if _, err := v.document(scimTokenKey(v.caller.Company, v.caller.Scim), &token); err != nil {
 		return comeback{}, err
@@ -159,7 +159,7 @@ func (v *view) renamesReturner(ctx context.Context, a *action, b *absence, c *us
 // undoReturn deactivates a user again whose reactivation turned out to be meant for another
 // person, who could otherwise use the account through its address. It returns the error for the
 // directory.
-func (r *Roster) undoReturn(ctx context.Context, id string, refusal *otherPerson) error {
+func (r *Directory) undoReturn(ctx context.Context, id string, refusal *otherPerson) error {
 	var undone bool
 	_, err := r.portal.act(further(ctx), func(v *view, a *action) error {
 		b, err := v.absenceOf(id)
@@ -168,7 +168,7 @@ func (r *Roster) undoReturn(ctx context.Context, id string, refusal *otherPerson
 		}
 		undone = false
 		if b.justReturned(v.engine.Now) {
-			undone, err = v.dismisses(ctx, a, id, func(*RosterUser) error { return nil })
+			undone, err = v.planDeactivate(ctx, a, id, func(*DirectoryUser) error { return nil })
 		}
 		if err != nil || !undone {
 			v.followUp(a, "user.deactivate", user(id))
@@ -197,8 +197,8 @@ func (r *Roster) undoReturn(ctx context.Context, id string, refusal *otherPerson
 // adviseOnAddress adds to the refusal of a new user how to free an address that a deactivated
 // user has.
 func (v *view) adviseOnAddress(refused error, address string) error {
-	refusal, ok := errors.AsType[*Refusal](refused)
-	if !ok || refusal.Fault != Taken || refusal.Field != "email" {
+	refusal, ok := errors.AsType[*Error](refused)
+	if !ok || refusal.Code != Taken || refusal.Field != "email" {
 		return refused
 	}
 	holder, err := v.userAt(address)

@@ -16,8 +16,8 @@ import (
 // leaver owns goes to an administrator: the one named by the token, or another who is
 // included in it. The last active administrator cannot leave (rule 12).
 
-// leavesCompany plans to deactivate a user whom the directory has removed.
-func (v *view) leavesCompany(ctx context.Context, a *action, id string) error {
+// planLeaveCompany plans to deactivate a user whom the directory has removed.
+func (v *view) planLeaveCompany(ctx context.Context, a *action, id string) error {
 	if err := v.activity(ctx, a, "user.deactivate", "deactivate_user", "deactivated %s", id); err != nil {
 		return err
 	}
@@ -25,7 +25,7 @@ func (v *view) leavesCompany(ctx context.Context, a *action, id string) error {
 	if err != nil {
 		return err
 	}
-	if err := v.shutsOut(a, id); err != nil {
+	if err := v.planLockOut(a, id); err != nil {
 		return err
 	}
 	heirs := map[string]string{} // by subscription
@@ -36,7 +36,7 @@ func (v *view) leavesCompany(ctx context.Context, a *action, id string) error {
 		case role.on.Type == "company":
 			return v.leavesNothing(&legacy{user: id, roles: []lastRole{role}})
 		}
-		if heirs[role.on.ID], err = v.ownsInstead(a, role.on, id); err != nil {
+		if heirs[role.on.ID], err = v.planReplaceOwner(a, role.on, id); err != nil {
 			return err
 		}
 		a.sentence += fmt.Sprintf(", whom %s succeeds as owner of %s", v.person(heirs[role.on.ID]), v.called(role.on))
@@ -44,9 +44,9 @@ func (v *view) leavesCompany(ctx context.Context, a *action, id string) error {
 	return v.handOverAll(ctx, a, id, heirs)
 }
 
-// ownsInstead plans to make an administrator the owner of a subscription whose only
+// planReplaceOwner plans to make an administrator the owner of a subscription whose only
 // active owner leaves.
-func (v *view) ownsInstead(a *action, on engine.Object, leaver string) (string, error) {
+func (v *view) planReplaceOwner(a *action, on engine.Object, leaver string) (string, error) {
 	heir, role, err := v.heir(on, leaver)
 	if err != nil {
 		return "", err

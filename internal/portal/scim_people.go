@@ -13,16 +13,16 @@ import (
 	"github.com/pemba-authz/pemba/internal/lib/errtype"
 )
 
-// Roster is the users and groups of a company as its own directory maintains them, by
+// Directory is the users and groups of a company as its own directory maintains them, by
 // SCIM. Each change is an action of the directory's token: the schema limits what tokens
 // may do, and every change is recorded.
-type Roster struct{ portal *Portal }
+type Directory struct{ portal *Portal }
 
-// Roster returns the roster of the caller's company.
-func (p *Portal) Roster() *Roster { return &Roster{p} }
+// Directory returns the directory of the caller's company.
+func (p *Portal) Directory() *Directory { return &Directory{p} }
 
-// RosterUser is a user as the directory sees them.
-type RosterUser struct {
+// DirectoryUser is a user as the directory sees them.
+type DirectoryUser struct {
 	ID         string
 	UserName   string // the user's name in the directory; their e-mail address unless the directory set another
 	ExternalID string
@@ -37,15 +37,15 @@ type RosterUser struct {
 	Created time.Time
 }
 
-// RosterQuery selects users; empty fields select all.
-type RosterQuery struct {
+// DirectoryQuery selects users; empty fields select all.
+type DirectoryQuery struct {
 	ID, UserName, ExternalID, Email string // exact matches; UserName and Email ignore case
-	Also                            func(*RosterUser) bool
+	Also                            func(*DirectoryUser) bool
 }
 
 // Users returns the users that a query selects, ordered by id and without the first skip,
 // and their total number.
-func (r *Roster) Users(ctx context.Context, q RosterQuery, skip, most int) (page []*RosterUser, total int, err error) {
+func (r *Directory) Users(ctx context.Context, q DirectoryQuery, skip, most int) (page []*DirectoryUser, total int, err error) {
 	l, err := r.portal.list(ctx)
 	if err != nil {
 		return nil, 0, err
@@ -55,7 +55,7 @@ func (r *Roster) Users(ctx context.Context, q RosterQuery, skip, most int) (page
 		return nil, 0, err
 	}
 	var rows []*personRow
-	for _, row := range l.directory.people[l.caller.Company] {
+	for _, row := range l.listIndex.people[l.caller.Company] {
 		if row.version != 0 && q.selects(row) {
 			rows = append(rows, row)
 		}
@@ -66,7 +66,7 @@ func (r *Roster) Users(ctx context.Context, q RosterQuery, skip, most int) (page
 			total++
 			continue
 		}
-		u, err := l.rosterUser(row.id, &row.doc, !row.deactivated)
+		u, err := l.directoryUser(row.id, &row.doc, !row.deactivated)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -81,7 +81,7 @@ func (r *Roster) Users(ctx context.Context, q RosterQuery, skip, most int) (page
 	return page, total, nil
 }
 
-func (q *RosterQuery) selects(row *personRow) bool {
+func (q *DirectoryQuery) selects(row *personRow) bool {
 	d := &row.doc
 	return !d.Removed &&
 		(q.ID == "" || q.ID == row.id) &&
@@ -98,9 +98,9 @@ func (u *userDoc) userName() string {
 	return u.Email
 }
 
-// rosterUser is a user as the directory sees them.
-func (v *view) rosterUser(id string, d *userDoc, active bool) (*RosterUser, error) {
-	u := &RosterUser{
+// directoryUser is a user as the directory sees them.
+func (v *view) directoryUser(id string, d *userDoc, active bool) (*DirectoryUser, error) {
+	u := &DirectoryUser{
 		ID: id, UserName: d.userName(), ExternalID: d.ExternalID, Email: d.Email, GivenName: d.GivenName, Surname: d.Surname,
 		JobTitle: d.JobTitle, ManagerEmail: d.ManagerEmail, Active: active, Created: d.Created,
 	}
@@ -118,8 +118,8 @@ func (v *view) rosterUser(id string, d *userDoc, active bool) (*RosterUser, erro
 	return u, nil
 }
 
-// findRoster reads a user whom the directory sees.
-func (v *view) findRoster(id string) (*RosterUser, error) {
+// findDirectoryUser reads a user whom the directory sees.
+func (v *view) findDirectoryUser(id string) (*DirectoryUser, error) {
 	var d userDoc
 	if engine.CheckObjectID(id) != nil {
 		return nil, notFound("user", id)
@@ -135,11 +135,11 @@ func (v *view) findRoster(id string) (*RosterUser, error) {
 	if err != nil {
 		return nil, err
 	}
-	return v.rosterUser(id, &d, active)
+	return v.directoryUser(id, &d, active)
 }
 
 // User returns one user.
-func (r *Roster) User(ctx context.Context, id string) (*RosterUser, error) {
+func (r *Directory) User(ctx context.Context, id string) (*DirectoryUser, error) {
 	v, err := r.portal.newest(ctx)
 	if err != nil {
 		return nil, err
@@ -148,12 +148,12 @@ func (r *Roster) User(ctx context.Context, id string) (*RosterUser, error) {
 	if err := v.reads(ctx, "user.get", permissionOn{v.company(), "list_users"}); err != nil {
 		return nil, err
 	}
-	return v.findRoster(id)
+	return v.findDirectoryUser(id)
 }
 
 // CreateUser registers a user, who is invited as usual unless the token says otherwise.
 // The user inherits nothing from a deleted user with the same address or name.
-func (r *Roster) CreateUser(ctx context.Context, u RosterUser) (*RosterUser, error) {
+func (r *Directory) CreateUser(ctx context.Context, u DirectoryUser) (*DirectoryUser, error) {
 	if err := r.portal.freeClaims(ctx, emailKey(u.Email), emailKey(u.UserName), userNameKey(CallerOf(ctx).Company, u.UserName)); err != nil {
 		return nil, err
 	}
@@ -165,7 +165,7 @@ func (r *Roster) CreateUser(ctx context.Context, u RosterUser) (*RosterUser, err
 			return err
 		}
 		silent = token.NoInvitations || !u.Active
-		return v.joins(ctx, a, id, &u)
+		return v.planProvisionUser(ctx, a, id, &u)
 	})
 	if err != nil {
 		return nil, err
@@ -176,9 +176,9 @@ func (r *Roster) CreateUser(ctx context.Context, u RosterUser) (*RosterUser, err
 	return r.User(ctx, id)
 }
 
-// joins plans a new user.
-func (v *view) joins(ctx context.Context, a *action, id string, u *RosterUser) error {
-	c, err := v.rosterChange(u)
+// planProvisionUser plans a new user.
+func (v *view) planProvisionUser(ctx context.Context, a *action, id string, u *DirectoryUser) error {
+	c, err := v.directoryChange(u)
 	if err != nil {
 		return err
 	}
@@ -190,7 +190,7 @@ func (v *view) joins(ctx context.Context, a *action, id string, u *RosterUser) e
 		return err
 	}
 	t := v.titles(a)
-	if err := v.registers(a, t, id, d, !u.Active); err != nil {
+	if err := v.planCreateUser(a, t, id, d, !u.Active); err != nil {
 		return v.adviseOnAddress(err, d.Email)
 	}
 	if err := v.moveUserName(a, id, "", d.UserName); err != nil {
@@ -205,14 +205,14 @@ func (v *view) joins(ctx context.Context, a *action, id string, u *RosterUser) e
 
 // ChangeUser changes a user as change says. change may be called several times, each time
 // with the current user, and must have no side effects.
-func (r *Roster) ChangeUser(ctx context.Context, id string, change func(*RosterUser) error) (*RosterUser, error) {
+func (r *Directory) ChangeUser(ctx context.Context, id string, change func(*DirectoryUser) error) (*DirectoryUser, error) {
 	var back comeback
 	var token scimTokenDoc
 	_, err := r.portal.act(ctx, func(v *view, a *action) error {
 		if err := v.begin(ctx, a, "user.edit", v.company(), "edit_user"); err != nil {
 			return err
 		}
-		u, err := v.findRoster(id)
+		u, err := v.findDirectoryUser(id)
 		if err != nil {
 			return err
 		}
@@ -222,7 +222,7 @@ func (r *Roster) ChangeUser(ctx context.Context, id string, change func(*RosterU
 		if _, err := v.document(scimTokenKey(v.caller.Company, v.caller.Scim), &token); err != nil {
 			return err
 		}
-		back, err = v.keeps(ctx, a, id, u)
+		back, err = v.planUpdateUser(ctx, a, id, u)
 		return err
 	})
 	if other, ok := errors.AsType[*otherPerson](err); ok && other.deactivate {
@@ -243,13 +243,13 @@ func (r *Roster) ChangeUser(ctx context.Context, id string, change func(*RosterU
 
 // managerAddress returns the address of a user's manager, or "" if the directory names
 // somebody who is unknown here, for example by an employee number.
-func (v *view) managerAddress(u *RosterUser) (string, error) {
+func (v *view) managerAddress(u *DirectoryUser) (string, error) {
 	if u.Manager == "" {
 		address, _ := email("manager_email", u.ManagerEmail) // "" if it is no address
 		return address, nil
 	}
-	manager, err := v.findRoster(u.Manager)
-	if errtype.Is[*Refusal](err) {
+	manager, err := v.findDirectoryUser(u.Manager)
+	if errtype.Is[*Error](err) {
 		return "", nil
 	} else if err != nil {
 		return "", err
@@ -257,9 +257,9 @@ func (v *view) managerAddress(u *RosterUser) (string, error) {
 	return manager.Email, nil
 }
 
-// rosterChange returns the change that gives a user all values of u, in their stored
+// directoryChange returns the change that gives a user all values of u, in their stored
 // form.
-func (v *view) rosterChange(u *RosterUser) (*userChange, error) {
+func (v *view) directoryChange(u *DirectoryUser) (*userChange, error) {
 	manager, err := v.managerAddress(u)
 	if err != nil {
 		return nil, err
@@ -281,10 +281,10 @@ func (v *view) rosterChange(u *RosterUser) (*userChange, error) {
 	return c, err
 }
 
-// keeps plans to make a user what the directory says. The comeback is that of a reactivation,
+// planUpdateUser plans to make a user what the directory says. The comeback is that of a reactivation,
 // or of a new given name that follows one.
-func (v *view) keeps(ctx context.Context, a *action, id string, u *RosterUser) (back comeback, err error) {
-	c, err := v.rosterChange(u)
+func (v *view) planUpdateUser(ctx context.Context, a *action, id string, u *DirectoryUser) (back comeback, err error) {
+	c, err := v.directoryChange(u)
 	if err != nil {
 		return back, err
 	}
@@ -302,7 +302,7 @@ func (v *view) keeps(ctx context.Context, a *action, id string, u *RosterUser) (
 		return back, err
 	}
 	t := v.titles(a)
-	changes, err := v.edits(a, t, id, c, 0)
+	changes, err := v.planEditUser(a, t, id, c, 0)
 	if err != nil {
 		return back, err
 	}
@@ -316,14 +316,14 @@ func (v *view) keeps(ctx context.Context, a *action, id string, u *RosterUser) (
 	case !was && !u.Active:
 		b.keepIdentity(a)
 	case !was:
-		back, err = v.reactivates(ctx, statusChange, id, c)
+		back, err = v.planReactivate(ctx, statusChange, id, c)
 		statusChange.sentence += back.clause()
 		a.addStatusChange(statusChange)
 	case !u.Active:
-		err = v.leavesCompany(ctx, statusChange, id)
+		err = v.planLeaveCompany(ctx, statusChange, id)
 		a.addStatusChange(statusChange)
 	case b.leftAs(b.user.GivenName) && !b.leftAs(*c.given):
-		back, err = v.renamesReturner(ctx, a, b, c)
+		back, err = v.planRenameReactivated(ctx, a, b, c)
 		a.sentence += back.clause()
 	}
 	if err != nil {
@@ -383,7 +383,7 @@ func (v *view) moveUserName(a *action, id, from, to string) error {
 		return err
 	}
 	if version != 0 || (has != 0 && addressed.Company == of && addressed.User != id) {
-		return &Refusal{Fault: Taken, Field: "user_name", Rule: "5", Msg: fmt.Sprintf("user_name: %s is taken by another user", to)}
+		return &Error{Code: Taken, Field: "user_name", Rule: "5", Msg: fmt.Sprintf("user_name: %s is taken by another user", to)}
 	}
 	a.document(at(0, put(userNameKey(of, to), emailDoc{of, id})))
 	return nil

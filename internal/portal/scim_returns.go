@@ -14,7 +14,7 @@ import (
 
 // fullSubscription returns the subscription whose licenses have caused an error; "": none.
 func fullSubscription(err error) string {
-	if r, ok := errors.AsType[*Refusal](err); ok {
+	if r, ok := errors.AsType[*Error](err); ok {
 		return r.full
 	}
 	return ""
@@ -22,11 +22,11 @@ func fullSubscription(err error) string {
 
 // changeWithinLicenses applies the change of members from a request that was refused for lack
 // of licenses, without the new members who need one. It returns the refusal.
-func (r *Roster) changeWithinLicenses(ctx context.Context, id string, change func(*RosterGroup) error, refusal *Refusal) error {
+func (r *Directory) changeWithinLicenses(ctx context.Context, id string, change func(*DirectoryGroup) error, refusal *Error) error {
 	full := []string{refusal.full}
 	for {
 		added := false
-		err := r.changeGroup(ctx, id, nil, func(v *view, now *RosterGroup) (*RosterGroup, error) {
+		err := r.changeGroup(ctx, id, nil, func(v *view, now *DirectoryGroup) (*DirectoryGroup, error) {
 			want, err := now.changed(change)
 			if err != nil {
 				return nil, err
@@ -53,15 +53,15 @@ func (r *Roster) changeWithinLicenses(ctx context.Context, id string, change fun
 
 // withoutNewUsers leaves out the wanted members that would bring a user into one of the full
 // subscriptions, other than by a return.
-func (v *view) withoutNewUsers(ctx context.Context, present, wanted []RosterMember, full []string) ([]RosterMember, error) {
-	refused := map[RosterMember]bool{}
+func (v *view) withoutNewUsers(ctx context.Context, present, wanted []DirectoryMember, full []string) ([]DirectoryMember, error) {
+	refused := map[DirectoryMember]bool{}
 	for _, sub := range full {
 		moved, err := v.moved(ctx, sub)
 		if err != nil {
 			return nil, err
 		}
 		for _, m := range membersBut(wanted, present) {
-			member := RosterMember{ID: m.GetUser() + m.GetGroup(), Group: m.GetGroup() != ""}
+			member := DirectoryMember{ID: m.GetUser() + m.GetGroup(), Group: m.GetGroup() != ""}
 			needs, err := v.needsLicense(ctx, sub, member.subject(), moved)
 			if err != nil {
 				return nil, err
@@ -69,10 +69,10 @@ func (v *view) withoutNewUsers(ctx context.Context, present, wanted []RosterMemb
 			refused[member] = refused[member] || needs
 		}
 	}
-	return slices.DeleteFunc(wanted, func(m RosterMember) bool { return refused[m] }), nil
+	return slices.DeleteFunc(wanted, func(m DirectoryMember) bool { return refused[m] }), nil
 }
 
-func (m RosterMember) subject() engine.Subject {
+func (m DirectoryMember) subject() engine.Subject {
 	if m.Group {
 		return subject(group(m.ID), "member")
 	}

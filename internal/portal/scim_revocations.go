@@ -23,10 +23,10 @@ const maxSkipped = 1_000
 // for the others; it must have no side effects. Skipped attributes are recorded in the
 // audit log and do not fail the call, unless they describe another person and the user was
 // deactivated already.
-func (r *Roster) DeactivateUser(ctx context.Context, id string, check, change func(*RosterUser) error) (*RosterUser, error) {
+func (r *Directory) DeactivateUser(ctx context.Context, id string, check, change func(*DirectoryUser) error) (*DirectoryUser, error) {
 	var wasActive bool
 	if _, err := r.portal.act(ctx, func(v *view, a *action) (err error) {
-		wasActive, err = v.dismisses(ctx, a, id, check)
+		wasActive, err = v.planDeactivate(ctx, a, id, check)
 		a.unchanged = !wasActive
 		return err
 	}); err != nil {
@@ -41,23 +41,23 @@ func (r *Roster) DeactivateUser(ctx context.Context, id string, check, change fu
 	} else if err != nil {
 		return nil, err
 	}
-	var u *RosterUser
+	var u *DirectoryUser
 	_, err = r.portal.act(ctx, func(v *view, a *action) (err error) {
 		v.followUp(a, actionSkip, user(id))
 		a.unchanged = skipped == ""
 		a.sentence = fmt.Sprintf("sent attributes that were skipped when %s was deactivated: %s", v.person(id), cutText(skipped, maxSkipped))
-		u, err = v.findRoster(id)
+		u, err = v.findDirectoryUser(id)
 		return err
 	})
 	return u, err
 }
 
-// dismisses plans that a user is deactivated after the action, unless check refuses.
-func (v *view) dismisses(ctx context.Context, a *action, id string, check func(*RosterUser) error) (wasActive bool, err error) {
+// planDeactivate plans that a user is deactivated after the action, unless check refuses.
+func (v *view) planDeactivate(ctx context.Context, a *action, id string, check func(*DirectoryUser) error) (wasActive bool, err error) {
 	if err := v.begin(ctx, a, "user.deactivate", v.company(), "deactivate_user"); err != nil {
 		return false, err
 	}
-	u, err := v.findRoster(id)
+	u, err := v.findDirectoryUser(id)
 	if err != nil {
 		return false, err
 	}
@@ -68,32 +68,32 @@ func (v *view) dismisses(ctx context.Context, a *action, id string, check func(*
 		a.requireRelationship(v.company(), "deactivated", subject(user(id), ""), true)
 		return false, nil
 	}
-	if err := v.leavesCompany(ctx, a, id); err != nil {
+	if err := v.planLeaveCompany(ctx, a, id); err != nil {
 		return true, err
 	}
-	// The administrator who takes over a subscription may need a licence that is not free.
+	// The administrator who takes over a subscription may need a license that is not free.
 	return true, (&licenseCount{view: v, action: a, overdraft: true}).plan(ctx)
 }
 
 // describe changes the attributes of a user together or, if that is refused, one by one.
 // It returns why some were skipped; "": none was. If they describe another person, it changes
 // none and returns that refusal.
-func (r *Roster) describe(ctx context.Context, id string, change func(*RosterUser) error) (skipped string, err error) {
-	var want RosterUser
+func (r *Directory) describe(ctx context.Context, id string, change func(*DirectoryUser) error) (skipped string, err error) {
+	var want DirectoryUser
 	var problems error
-	err = r.amend(ctx, id, func(u *RosterUser) {
+	err = r.amend(ctx, id, func(u *DirectoryUser) {
 		problems = change(u)
 		want = *u
 	})
 	if rejected(err) && takeover(err) == nil {
-		for _, set := range []func(*RosterUser){
-			func(u *RosterUser) { u.Email = want.Email },
-			func(u *RosterUser) { u.UserName = want.UserName },
-			func(u *RosterUser) { u.ExternalID = want.ExternalID },
-			func(u *RosterUser) { u.GivenName = want.GivenName },
-			func(u *RosterUser) { u.Surname = want.Surname },
-			func(u *RosterUser) { u.JobTitle = want.JobTitle },
-			func(u *RosterUser) {
+		for _, set := range []func(*DirectoryUser){
+			func(u *DirectoryUser) { u.Email = want.Email },
+			func(u *DirectoryUser) { u.UserName = want.UserName },
+			func(u *DirectoryUser) { u.ExternalID = want.ExternalID },
+			func(u *DirectoryUser) { u.GivenName = want.GivenName },
+			func(u *DirectoryUser) { u.Surname = want.Surname },
+			func(u *DirectoryUser) { u.JobTitle = want.JobTitle },
+			func(u *DirectoryUser) {
 				u.Manager = want.Manager
 				u.ManagerEmail = want.ManagerEmail
 			},
@@ -114,22 +114,22 @@ func (r *Roster) describe(ctx context.Context, id string, change func(*RosterUse
 
 // rejected reports whether a change was refused for its content, so that a retry is futile.
 func rejected(err error) bool {
-	r, ok := errors.AsType[*Refusal](err)
-	return ok && (r.Fault == Invalid || r.Fault == Taken || r.Fault == Rule)
+	r, ok := errors.AsType[*Error](err)
+	return ok && (r.Code == Invalid || r.Code == Taken || r.Code == Rule)
 }
 
 // amend changes attributes other than Active, as a follow-up of a deactivation.
-func (r *Roster) amend(ctx context.Context, id string, set func(*RosterUser)) error {
+func (r *Directory) amend(ctx context.Context, id string, set func(*DirectoryUser)) error {
 	_, err := r.portal.act(ctx, func(v *view, a *action) error {
 		v.followUp(a, "user.edit", user(id))
-		u, err := v.findRoster(id)
+		u, err := v.findDirectoryUser(id)
 		if err != nil {
 			return err
 		}
 		active := u.Active
 		set(u)
 		u.Active = active
-		_, err = v.keeps(ctx, a, id, u)
+		_, err = v.planUpdateUser(ctx, a, id, u)
 		return err
 	})
 	return err
@@ -138,12 +138,12 @@ func (r *Roster) amend(ctx context.Context, id string, set func(*RosterUser)) er
 // WithdrawTitle removes a user's job title if it is the given one and makes its holders
 // members of a group. It reports whether it did. It is the revocation within a change of
 // title that was refused as a whole.
-func (r *Roster) WithdrawTitle(ctx context.Context, id, title string) (withdrawn bool, err error) {
+func (r *Directory) WithdrawTitle(ctx context.Context, id, title string) (withdrawn bool, err error) {
 	_, err = r.portal.act(ctx, func(v *view, a *action) error {
 		if err := v.begin(ctx, a, "user.edit", v.company(), "edit_user"); err != nil {
 			return err
 		}
-		u, err := v.findRoster(id)
+		u, err := v.findDirectoryUser(id)
 		if err != nil {
 			return err
 		}
@@ -158,17 +158,17 @@ func (r *Roster) WithdrawTitle(ctx context.Context, id, title string) (withdrawn
 			return err
 		}
 		u.JobTitle = ""
-		_, err = v.keeps(ctx, a, id, u)
+		_, err = v.planUpdateUser(ctx, a, id, u)
 		return err
 	})
 	return withdrawn && err == nil, err
 }
 
 // RemoveUser deletes a user unless check refuses. The user loses credentials, roles,
-// memberships and licences, and frees the address and the name (rule 5).
-func (r *Roster) RemoveUser(ctx context.Context, id string, check func(*RosterUser) error) error {
+// memberships and licenses, and frees the address and the name (rule 5).
+func (r *Directory) RemoveUser(ctx context.Context, id string, check func(*DirectoryUser) error) error {
 	if _, err := r.portal.act(ctx, func(v *view, a *action) error {
-		wasActive, err := v.dismisses(ctx, a, id, check)
+		wasActive, err := v.planDeactivate(ctx, a, id, check)
 		if err != nil {
 			return err
 		}
@@ -180,10 +180,10 @@ func (r *Roster) RemoveUser(ctx context.Context, id string, check func(*RosterUs
 			a.sentence = "deleted the user " + v.person(id)
 		}
 		a.after = joined(a.after, map[string]any{"directory_state": "deleted"})
-		_, err = v.retires(ctx, a, id)
+		_, err = v.planBeginDeleteUser(ctx, a, id)
 		return err
 	}); err != nil {
-		if !errtype.Is[*Refusal](err) { // the transaction may have been committed
+		if !errtype.Is[*Error](err) { // the transaction may have been committed
 			r.portal.deletionsDue.Store(true)
 		}
 		return err

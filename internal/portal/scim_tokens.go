@@ -140,7 +140,7 @@ func (s *scimService) CreateScimToken(ctx context.Context, r *portalv1.CreateSci
 		if d.Successor == "" {
 			d.Successor = v.caller.User
 		}
-		if err := v.succeedsLeavers(a, d.Successor); err != nil {
+		if err := v.requireAdminSuccessor(a, d.Successor); err != nil {
 			return err
 		}
 		a.after = d
@@ -163,8 +163,8 @@ func (s *scimService) CreateScimToken(ctx context.Context, r *portalv1.CreateSci
 	return &portalv1.CreateScimTokenResponse{Token: t, Secret: scimPrefix + id + "_" + secret, Url: s.scimURL(), WrittenAt: written.WrittenAt}, err
 }
 
-// succeedsLeavers refuses a successor who is not an active administrator.
-func (v *view) succeedsLeavers(a *action, id string) error {
+// requireAdminSuccessor refuses a successor who is not an active administrator.
+func (v *view) requireAdminSuccessor(a *action, id string) error {
 	if err := v.exists("successor", "user", id, userKey(v.caller.Company, id)); err != nil {
 		return err
 	}
@@ -217,9 +217,9 @@ func (v *view) deleteScimToken(a *action, id string) {
 }
 
 // errScimToken is the answer to every token that does not work, whatever the reason.
-var errScimToken = &Refusal{Fault: NotSignedIn, Msg: "the SCIM token is missing, wrong or revoked: an administrator can create one in Settings"}
+var errScimToken = &Error{Code: NotSignedIn, Msg: "the SCIM token is missing, wrong or revoked: an administrator can create one in Settings"}
 
-// ScimCaller returns the directory that a bearer token belongs to, or a *Refusal. The
+// ScimCaller returns the directory that a bearer token belongs to, or a *Error. The
 // caller must fill in the fields that describe the request.
 func (p *Portal) ScimCaller(ctx context.Context, token string) (*Caller, error) {
 	id, secret, ok := strings.Cut(strings.TrimPrefix(token, scimPrefix), "_")

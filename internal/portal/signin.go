@@ -26,7 +26,7 @@ type sessionService struct {
 func (p *Portal) SessionService() portalv1.SessionServiceServer { return &sessionService{Portal: p} }
 
 // errSignIn is the answer to every sign-in that fails, whatever the reason.
-var errSignIn = &Refusal{Fault: NotSignedIn, Msg: "the email address or password is incorrect"}
+var errSignIn = &Error{Code: NotSignedIn, Msg: "the email address or password is incorrect"}
 
 // account is what is known about an address that is used to sign in.
 type account struct {
@@ -209,7 +209,7 @@ func (p *Portal) actingAs(ctx context.Context, who *emailDoc) context.Context {
 	c.Session = ""
 	c.Operator = ""
 	c.Admin = false
-	c.RetryKey = ""
+	c.IdempotencyKey = ""
 	return WithCaller(ctx, &c)
 }
 

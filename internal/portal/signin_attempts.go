@@ -48,7 +48,7 @@ func (d *attemptsDoc) failed(now time.Time, policies *policiesDoc) {
 // lockedOut refuses any further attempt for now.
 func lockedOut(wait time.Duration) error {
 	minutes := (wait + time.Minute - 1) / time.Minute
-	return &Refusal{Fault: Locked, RetryAfter: wait, Msg: fmt.Sprintf("too many failed attempts for this address; try again in %d min", minutes)}
+	return &Error{Code: Locked, RetryAfter: wait, Msg: fmt.Sprintf("too many failed attempts for this address; try again in %d min", minutes)}
 }
 
 // attempts returns the failed attempts of an address.
@@ -99,8 +99,8 @@ func (p *Portal) strangerPolicies(ctx context.Context, email string) (*policiesD
 		return nil, err
 	}
 	defer l.close()
-	ids := make([]string, 0, len(l.directory.companies))
-	for id := range l.directory.companies {
+	ids := make([]string, 0, len(l.listIndex.companies))
+	for id := range l.listIndex.companies {
 		ids = append(ids, id)
 	}
 	if len(ids) == 0 {

@@ -319,7 +319,7 @@ func (v *view) roomForAuthenticator(ctx context.Context) error {
 		n++
 	}
 	if n >= maxAuthenticators {
-		return &Refusal{Fault: Rule, Msg: fmt.Sprintf("the company has %d authenticators, which is the limit; delete one that is not used", n)}
+		return &Error{Code: Rule, Msg: fmt.Sprintf("the company has %d authenticators, which is the limit; delete one that is not used", n)}
 	}
 	return nil
 }
@@ -353,7 +353,7 @@ func (v *view) planClaims(ctx context.Context, a *action, id string, old, d *aut
 }
 
 func takenDomain(domain string) error {
-	return &Refusal{Fault: Taken, Field: "domains", Rule: "17", Msg: fmt.Sprintf("domains: %s belongs to another authenticator; a domain can belong to only one. To change that authenticator, save it with its id", domain)}
+	return &Error{Code: Taken, Field: "domains", Rule: "17", Msg: fmt.Sprintf("domains: %s belongs to another authenticator; a domain can belong to only one. To change that authenticator, save it with its id", domain)}
 }
 
 // planOthers plans whether an authenticator has all other domains of its company.
@@ -368,7 +368,7 @@ func (v *view) planOthers(a *action, mine claimDoc, want bool) error {
 		if _, err := v.document(authenticatorKey(held.Company, held.Authenticator), &other); err != nil {
 			return err
 		}
-		return &Refusal{Fault: Taken, Field: "all_others", Rule: "17", Msg: fmt.Sprintf("all_others: “%s” already handles all other domains; only one authenticator can", other.Name)}
+		return &Error{Code: Taken, Field: "all_others", Rule: "17", Msg: fmt.Sprintf("all_others: “%s” already handles all other domains; only one authenticator can", other.Name)}
 	case want && version == 0:
 		a.document(at(0, put(othersKey(mine.Company), mine)))
 	case !want && held == mine:
@@ -414,7 +414,7 @@ func (p *Portal) usersOf(ctx context.Context, domain string) (map[string]int, er
 	}
 	defer l.close()
 	users := map[string]int{}
-	for of, people := range l.directory.people {
+	for of, people := range l.listIndex.people {
 		for _, row := range people {
 			if domainOf(row.doc.Email) == domain {
 				users[of]++

@@ -87,8 +87,8 @@ func (p *Portal) onlyCompany(ctx context.Context) (string, error) {
 		return "", err
 	}
 	defer l.close()
-	if len(l.directory.companies) == 1 {
-		for id := range l.directory.companies {
+	if len(l.listIndex.companies) == 1 {
+		for id := range l.listIndex.companies {
 			return id, nil
 		}
 	}

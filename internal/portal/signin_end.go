@@ -18,7 +18,7 @@ const (
 // SignOut ends every session of the caller's browser, or revokes the token that the call came with.
 func (s *sessionService) SignOut(ctx context.Context, _ *portalv1.SignOutRequest) (*portalv1.SignOutResponse, error) {
 	if CallerOf(ctx).Session == "" && !browser.HasCookie(ctx) {
-		return nil, &Refusal{Fault: NotSignedIn, Msg: "nobody is signed in"}
+		return nil, &Error{Code: NotSignedIn, Msg: "nobody is signed in"}
 	}
 	var ending []*session.Session
 	var entries []pendingNote

@@ -136,7 +136,7 @@ func (p *Portal) sendOutside(ctx context.Context, provider sso.Provider, address
 
 // errOutside is the one answer to a sign-in by an authenticator that fails, whatever
 // the reason. The audit log of the company has it.
-var errOutside = &Refusal{Fault: NotSignedIn, Msg: "the sign-in did not succeed: start again, or ask an administrator of your company"}
+var errOutside = &Error{Code: NotSignedIn, Msg: "the sign-in did not succeed: start again, or ask an administrator of your company"}
 
 // Answer is with what a browser comes back from an outside authenticator.
 type Answer struct {

@@ -24,7 +24,7 @@ func TestPoliciesOfTwo(t *testing.T) {
 		return err
 	}
 	done(t, set(10, &seen.Version))
-	if r := refusal(t, set(9, &seen.Version)); r.Fault != Conflict || !strings.Contains(r.Msg, "another user changed") {
+	if r := refusal(t, set(9, &seen.Version)); r.Code != Conflict || !strings.Contains(r.Msg, "another user changed") {
 		t.Errorf("the second change is %v", r)
 	}
 	now, err := s.GetPolicies(o.as("ada"), &portalv1.GetPoliciesRequest{})

@@ -16,7 +16,7 @@ import (
 type work struct {
 	hashes   int64  // of argon2id
 	failures uint32 // that were written in all
-	fault    Fault
+	fault    Code
 }
 
 // costOf signs in and counts.
@@ -24,7 +24,7 @@ func costOf(t *testing.T, p *Portal, email, password string) work {
 	t.Helper()
 	hashes := p.hasher.count.Load()
 	_, err := p.SessionService().SignIn(as(t, "", ""), &portalv1.SignInRequest{Email: email, Password: password})
-	r, ok := errors.AsType[*Refusal](err)
+	r, ok := errors.AsType[*Error](err)
 	if !ok {
 		t.Fatalf("%s: %v", email, err)
 	}
@@ -37,7 +37,7 @@ func costOf(t *testing.T, p *Portal, email, password string) work {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return work{p.hasher.count.Load() - hashes, attempts.Count, r.Fault}
+	return work{p.hasher.count.Load() - hashes, attempts.Count, r.Code}
 }
 
 // TestSameWork proves that a sign-in that fails costs the same whether somebody has the

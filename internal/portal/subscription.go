@@ -126,7 +126,7 @@ func (l *listing) card(ctx context.Context, id string) (*portalv1.Subscription, 
 	}
 	card.Users = uint64(seats.Used)
 	if slices.Contains(card.Allowed, "view_licences") {
-		card.Licences = d.Licences
+		card.Licences = d.Licenses
 		if card.LicencesUsed, err = l.licensesInUse(ctx, l.caller.Company, id); err != nil {
 			return nil, err
 		}
@@ -221,7 +221,7 @@ func (l *listing) readable(ctx context.Context, id string, d *subscriptionDoc) (
 		return nil, err
 	}
 	var rows []*workspaceRow
-	of := l.directory.workspaces[l.caller.Company]
+	of := l.listIndex.workspaces[l.caller.Company]
 	if all {
 		for _, row := range of {
 			if row.doc.Subscription == id {

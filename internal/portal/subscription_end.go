@@ -102,13 +102,13 @@ func (v *view) needEvenIfEnded(ctx context.Context, on engine.Object, permission
 	return v.need(ctx, q.on, q.permission)
 }
 
-// needsEvenIfEnded is needs for such a step.
-func (v *view) needsEvenIfEnded(ctx context.Context, a *action, on engine.Object, permission string) error {
+// requireEvenIfEnded is needs for such a step.
+func (v *view) requireEvenIfEnded(ctx context.Context, a *action, on engine.Object, permission string) error {
 	q, err := v.evenIfEnded(ctx, on, permission)
 	if err != nil {
 		return err
 	}
-	return v.needs(ctx, a, q.on, q.permission)
+	return v.requirePermission(ctx, a, q.on, q.permission)
 }
 
 // beginReduction is begin for such a step. If the subscription has ended, the plan itself must
@@ -125,7 +125,7 @@ func (v *view) beginReduction(ctx context.Context, a *action, name string, on en
 func (s *operatorService) EndSubscription(ctx context.Context, r *portalv1.EndSubscriptionRequest) (*portalv1.Written, error) {
 	return s.act(ctx, func(v *view, a *action) error {
 		a.name = "subscription.end"
-		d, version, err := v.operatesSubscription(ctx, a, r.Id)
+		d, version, err := v.planSubscriptionAsOperator(ctx, a, r.Id)
 		if err != nil {
 			return err
 		}
@@ -141,7 +141,7 @@ func (s *operatorService) EndSubscription(ctx context.Context, r *portalv1.EndSu
 func (s *operatorService) ResumeSubscription(ctx context.Context, r *portalv1.ResumeSubscriptionRequest) (*portalv1.Written, error) {
 	return s.act(ctx, func(v *view, a *action) error {
 		a.name = "subscription.resume"
-		d, version, err := v.operatesSubscription(ctx, a, r.Id)
+		d, version, err := v.planSubscriptionAsOperator(ctx, a, r.Id)
 		if err != nil {
 			return err
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 // rolesThroughGroups returns, by user, the highest role that groups give in a
-// subscription. It finds the same users as the licence count.
+// subscription. It finds the same users as the license count.
 func (v *view) rolesThroughGroups(ctx context.Context, sub string) (map[string]string, error) {
 	roles := map[string]string{}
 	for _, q := range []struct{ relation, role string }{{"participant", roleUser}, {"viewer", roleViewer}} {

@@ -17,7 +17,7 @@ import (
 // are counted only if it exceeds the licenses.
 //
 // Every plan that may change who is included, or reactivates a user, ends with
-// v.licences. It finds the affected subscriptions, counts their users, refuses more than
+// v.licenses. It finds the affected subscriptions, counts their users, refuses more than
 // there are licenses, and makes the transaction depend on everything it counted:
 //
 //   - every change of who is included writes the seatsDoc of the subscription;
@@ -25,9 +25,9 @@ import (
 //     company's group graph. A change of who has a job title depends on the group graph,
 //     and writes the document of the title, on which every count of its holders depends.
 
-// licences completes a plan that may change who is included in subscriptions. It must be
+// planLicenses completes a plan that may change who is included in subscriptions. It must be
 // the last step of the plan.
-func (v *view) licences(ctx context.Context, a *action) error {
+func (v *view) planLicenses(ctx context.Context, a *action) error {
 	return (&licenseCount{view: v, action: a}).plan(ctx)
 }
 
@@ -66,7 +66,7 @@ type licenseCount struct {
 
 	grouped map[string]map[string]bool // by subscription: users who will be in it through groups
 
-	overdraft bool // the action may use more licences than there are
+	overdraft bool // the action may use more licenses than there are
 }
 
 // affected returns the subscriptions whose users the action may change, sorted. If groups
@@ -157,7 +157,7 @@ func (w *licenseCount) above(groups []engine.Subject) ([]string, error) {
 	return subs, nil
 }
 
-// seat counts the users of a subscription, and refuses more than it has licences.
+// seat counts the users of a subscription, and refuses more than it has licenses.
 func (w *licenseCount) seat(ctx context.Context, sub string) error {
 	of := w.caller.Company
 	var bought subscriptionDoc
@@ -174,7 +174,7 @@ func (w *licenseCount) seat(ctx context.Context, sub string) error {
 	if err != nil {
 		return err
 	}
-	if int(now.Used)+len(w.action.awaited[sub]) > int(bought.Licences) && !bought.ended() { // resuming reports any excess
+	if int(now.Used)+len(w.action.awaited[sub]) > int(bought.Licenses) && !bought.ended() { // resuming reports any excess
 		if err := w.checkUsage(ctx, sub, &bought); err != nil {
 			return err
 		}

@@ -37,12 +37,12 @@ func TestLicenses_Return(t *testing.T) {
 func TestLicenses_ReturnWithHire(t *testing.T) {
 	for _, licenses := range []uint32{5, 6, 7} {
 		m := newReturns(t, licenses)
-		_, err := m.Roster().ChangeGroup(m.scim, m.sales, nil, func(g *RosterGroup) error {
-			g.Members = []RosterMember{{ID: m.id["hire"]}, {ID: m.id["nina"]}, {ID: m.id["otto"]}, {ID: m.id["eli"]}}
+		_, err := m.Directory().ChangeGroup(m.scim, m.sales, nil, func(g *DirectoryGroup) error {
+			g.Members = []DirectoryMember{{ID: m.id["hire"]}, {ID: m.id["nina"]}, {ID: m.id["otto"]}, {ID: m.id["eli"]}}
 			return nil
 		})
 		wantRefusal(t, err, "19", "only the members who need no new license were added")
-		g, err := m.Roster().Group(m.scim, m.sales)
+		g, err := m.Directory().Group(m.scim, m.sales)
 		done(t, err)
 		if len(g.Members) != 3 || strings.Contains(m.access("ada", "hire"), "Sales") {
 			t.Errorf("%d licenses: the members are %v", licenses, g.Members)
@@ -53,7 +53,7 @@ func TestLicenses_ReturnWithHire(t *testing.T) {
 
 func TestLicenses_MoveDoesNotLicenseFutureHire(t *testing.T) {
 	m := newReturns(t, 6)
-	u, err := m.Roster().CreateUser(m.scim, RosterUser{UserName: "hal@acme.example", Email: "hal@acme.example", GivenName: "Hal"})
+	u, err := m.Directory().CreateUser(m.scim, DirectoryUser{UserName: "hal@acme.example", Email: "hal@acme.example", GivenName: "Hal"})
 	done(t, err)
 	m.id["hal"] = u.ID
 	done(t, m.provision(m.scim, m.sales, "hal", true))

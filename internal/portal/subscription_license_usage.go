@@ -135,10 +135,10 @@ func (w *licenseCount) checkUsage(ctx context.Context, sub string, bought *subsc
 		return err
 	}
 	on := subscription(sub)
-	licenses := int(bought.Licences)
+	licenses := int(bought.Licenses)
 	// An existing excess blocks only its own growth.
 	if u.after > max(licenses-u.awaited, u.base) && !w.overdraft {
-		return &Refusal{Fault: Rule, Rule: "19", full: sub, Msg: tooFewLicences(w.called(on), licenses, u.base+u.awaited, u.after-u.base)}
+		return &Error{Code: Rule, Rule: "19", full: sub, Msg: tooFewLicenses(w.called(on), licenses, u.base+u.awaited, u.after-u.base)}
 	}
 	if u.after <= max(licenses, u.before) {
 		return nil
@@ -204,7 +204,7 @@ func (w *licenseCount) seatAgain(ctx context.Context, sub string) error {
 	return w.checkUsage(ctx, sub, &bought)
 }
 
-func tooFewLicences(subscription string, bought, used, needed int) string {
+func tooFewLicenses(subscription string, bought, used, needed int) string {
 	if used > bought {
 		return fmt.Sprintf("%s has %s for %s; buy more, or remove users first", subscription, humanize.Count(used, "active user"), humanize.Count(bought, "license"))
 	}

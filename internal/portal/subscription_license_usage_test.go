@@ -138,13 +138,13 @@ func TestLicenses_FirstActivation(t *testing.T) {
 	done(t, o.setLicenses(5))
 	for _, name := range []string{"hal", "ivy", "jon"} {
 		address := name + "@acme.example"
-		u, err := o.Roster().CreateUser(directory, RosterUser{UserName: address, Email: address, GivenName: name, JobTitle: "Analyst"})
+		u, err := o.Directory().CreateUser(directory, DirectoryUser{UserName: address, Email: address, GivenName: name, JobTitle: "Analyst"})
 		done(t, err)
 		o.id[name] = u.ID
 	}
 	full := ruled(t, o.include("acme-modeler", "otto", roleUser), "19").Msg
 	wantRefusal(t, o.turn("hal", true), "19", full)
-	_, err := o.Roster().ChangeUser(directory, o.id["hal"], func(u *RosterUser) error {
+	_, err := o.Directory().ChangeUser(directory, o.id["hal"], func(u *DirectoryUser) error {
 		u.Active = true
 		return nil
 	})

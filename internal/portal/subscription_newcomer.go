@@ -35,11 +35,11 @@ func (s *subscriptionService) CreateSubscriptionUser(ctx context.Context, r *por
 		if err := v.begin(ctx, a, "subscription.user.create", sub, "create_new_user"); err != nil {
 			return err
 		}
-		if err := v.needs(ctx, a, sub, "include_user"); err != nil {
+		if err := v.requirePermission(ctx, a, sub, "include_user"); err != nil {
 			return err
 		}
 		t := v.titles(a)
-		if err := v.registers(a, t, id, d, false); err != nil {
+		if err := v.planCreateUser(a, t, id, d, false); err != nil {
 			return err
 		}
 		if err := v.include(ctx, a, r.Id, subject(a.target, ""), r.Role); err != nil {

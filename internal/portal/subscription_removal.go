@@ -14,11 +14,11 @@ import (
 // what happens to the roles. A repeated call completes an interrupted removal. For a user
 // who has moved out, it clears the retained roles.
 func (s *subscriptionService) RemoveSubscriptionUser(ctx context.Context, r *portalv1.RemoveSubscriptionUserRequest) (*portalv1.Written, error) {
-	return s.act(ctx, func(v *view, a *action) error { return v.removes(ctx, a, r) })
+	return s.act(ctx, func(v *view, a *action) error { return v.planRemoveFromSubscription(ctx, a, r) })
 }
 
-// removes plans to remove a user or group from a subscription.
-func (v *view) removes(ctx context.Context, a *action, r *portalv1.RemoveSubscriptionUserRequest) error {
+// planRemoveFromSubscription plans to remove a user or group from a subscription.
+func (v *view) planRemoveFromSubscription(ctx context.Context, a *action, r *portalv1.RemoveSubscriptionUserRequest) error {
 	id := r.Id
 	d, _, err := v.findSubscription(id)
 	if err != nil {
@@ -68,7 +68,7 @@ func (v *view) removes(ctx context.Context, a *action, r *portalv1.RemoveSubscri
 		return err
 	}
 	if role == roleOwner {
-		if err := v.keepsOwner(a, id, who.ID); err != nil {
+		if err := v.requireOtherOwner(a, id, who.ID); err != nil {
 			return err
 		}
 	}
@@ -79,7 +79,7 @@ func (v *view) removes(ctx context.Context, a *action, r *portalv1.RemoveSubscri
 		a.relation(store.Delete, sub, role, who)
 	}
 	a.before = map[string]any{"role": role}
-	err = v.licences(ctx, a)
+	err = v.planLicenses(ctx, a)
 	a.after = a.departures.record()
 	if err != nil {
 		return err

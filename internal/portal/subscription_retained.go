@@ -51,7 +51,7 @@ func (l *listing) retainedUsers(ctx context.Context, sub, search string) ([]sort
 		if err != nil {
 			return nil, err
 		}
-		p := l.directory.people[l.caller.Company][doc.Key[len(prefix):]]
+		p := l.listIndex.people[l.caller.Company][doc.Key[len(prefix):]]
 		if p == nil || !matchesWords(p.search, search) {
 			continue
 		}

@@ -22,8 +22,8 @@ func (v *view) begin(ctx context.Context, a *action, name string, on engine.Obje
 	return v.need(ctx, on, permission)
 }
 
-// needs adds a permission that the caller of an action must have too.
-func (v *view) needs(ctx context.Context, a *action, on engine.Object, permission string) error {
+// requirePermission adds a permission that the caller of an action must have too.
+func (v *view) requirePermission(ctx context.Context, a *action, on engine.Object, permission string) error {
 	if q := (permissionOn{on, permission}); !slices.Contains(a.also, q) {
 		a.also = append(a.also, q)
 	}
@@ -36,7 +36,7 @@ func (s *subscriptionService) IncludeUsers(ctx context.Context, r *portalv1.Incl
 	if err != nil {
 		return nil, err
 	}
-	written, err := s.answer(ctx, tell, func(v *view, a *action) error { return v.includesAll(ctx, a, r, tell) })
+	written, err := s.answer(ctx, tell, func(v *view, a *action) error { return v.planIncludeUsers(ctx, a, r, tell) })
 	if err != nil || r.NoMail {
 		return written.Written, err
 	}
@@ -50,7 +50,7 @@ func (s *subscriptionService) PreviewInclusion(ctx context.Context, r *portalv1.
 	if err != nil {
 		return nil, err
 	}
-	return s.preview(ctx, func(v *view, a *action) error { return v.includesAll(ctx, a, r, tell) })
+	return s.preview(ctx, func(v *view, a *action) error { return v.planIncludeUsers(ctx, a, r, tell) })
 }
 
 // checkInclusion checks the bounds of a request, and begins its notice.
@@ -62,7 +62,7 @@ func checkInclusion(r *portalv1.IncludeUsersRequest) (*notice, error) {
 	return &notice{message: message}, err
 }
 
-func (v *view) includesAll(ctx context.Context, a *action, r *portalv1.IncludeUsersRequest, tell *notice) error {
+func (v *view) planIncludeUsers(ctx context.Context, a *action, r *portalv1.IncludeUsersRequest, tell *notice) error {
 	d, _, err := v.findSubscription(r.Id)
 	if err != nil {
 		return err
@@ -98,7 +98,7 @@ func (v *view) includesAll(ctx context.Context, a *action, r *portalv1.IncludeUs
 	if a.unchanged {
 		tell.Path = ""
 	}
-	return v.licences(ctx, a)
+	return v.planLicenses(ctx, a)
 }
 
 type included struct {
@@ -128,7 +128,7 @@ func (v *view) include(ctx context.Context, a *action, sub string, s engine.Subj
 	case has == role:
 		return nil
 	case has != "":
-		return &Refusal{Fault: Taken, Rule: "9", Field: "members", Msg: fmt.Sprintf("members: %s is already included, as %s; change the role instead", v.called(s.Object), has)}
+		return &Error{Code: Taken, Rule: "9", Field: "members", Msg: fmt.Sprintf("members: %s is already included, as %s; change the role instead", v.called(s.Object), has)}
 	}
 	if s.Type == "group" {
 		var d groupDoc
@@ -167,7 +167,7 @@ func (v *view) subscriptionRoleFor(ctx context.Context, a *action, sub string, s
 	case s.ID == v.caller.User:
 		return ruleViolation("12", "nobody can make themselves owner; ask another owner")
 	}
-	return v.needs(ctx, a, subscription(sub), "set_owner")
+	return v.requirePermission(ctx, a, subscription(sub), "set_owner")
 }
 
 // onlyActive refuses to give a role to a deactivated user.
@@ -183,10 +183,10 @@ func (v *view) onlyActive(s engine.Subject) error {
 
 // SetSubscriptionRole makes an included user or group an owner, viewer or plain user.
 func (s *subscriptionService) SetSubscriptionRole(ctx context.Context, r *portalv1.SetSubscriptionRoleRequest) (*portalv1.Written, error) {
-	return s.act(ctx, func(v *view, a *action) error { return v.setsRole(ctx, a, r) })
+	return s.act(ctx, func(v *view, a *action) error { return v.planSetRole(ctx, a, r) })
 }
 
-func (v *view) setsRole(ctx context.Context, a *action, r *portalv1.SetSubscriptionRoleRequest) error {
+func (v *view) planSetRole(ctx context.Context, a *action, r *portalv1.SetSubscriptionRoleRequest) error {
 	d, _, err := v.findSubscription(r.Id)
 	if err != nil {
 		return err
@@ -216,10 +216,10 @@ func (v *view) setsRole(ctx context.Context, a *action, r *portalv1.SetSubscript
 	case r.PresentRole != "" && r.PresentRole != has:
 		return conflict("%s is %s now, not %s; reload and try again", v.called(who.Object), has, r.PresentRole)
 	case has == roleOwner && r.Role != roleOwner:
-		if err := v.keepsOwner(a, r.Id, who.ID); err != nil {
+		if err := v.requireOtherOwner(a, r.Id, who.ID); err != nil {
 			return err
 		}
-		if err := v.needsEvenIfEnded(ctx, a, sub, "set_owner"); err != nil {
+		if err := v.requireEvenIfEnded(ctx, a, sub, "set_owner"); err != nil {
 			return err
 		}
 	}
@@ -254,9 +254,9 @@ func subscriptionRoleName(role string) string {
 	return role
 }
 
-// keepsOwner refuses an action if a subscription has no other active owner, and makes the
+// requireOtherOwner refuses an action if a subscription has no other active owner, and makes the
 // action fail if that owner changes meanwhile.
-func (v *view) keepsOwner(a *action, sub, without string) error {
+func (v *view) requireOtherOwner(a *action, sub, without string) error {
 	if ok, err := v.another(a, subscription(sub), roleOwner, without); err != nil || ok {
 		return err
 	}

@@ -9,11 +9,11 @@ import (
 )
 
 // buy gives a company a subscription whose owner is its administrator.
-func buy(t testing.TB, p *Portal, company string, service portalv1.Service, licences uint32) string {
+func buy(t testing.TB, p *Portal, company string, service portalv1.Service, licenses uint32) string {
 	t.Helper()
 	s := &operatorService{Portal: p}
 	made, err := s.CreateSubscription(operator(t), &portalv1.CreateSubscriptionRequest{
-		CompanyId: company, Service: service, Licences: licences, OwnerEmail: "admin@" + company + ".example",
+		CompanyId: company, Service: service, Licences: licenses, OwnerEmail: "admin@" + company + ".example",
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -44,14 +44,14 @@ func theGroup(id string) *portalv1.Member {
 }
 
 // refuses fails the test unless an error is a refusal of a fault by a rule.
-func refuses(t testing.TB, err error, fault Fault, rule string) {
+func refuses(t testing.TB, err error, fault Code, rule string) {
 	t.Helper()
 	if err == nil {
 		t.Errorf("it was not refused")
 		return
 	}
-	if r := refusal(t, err); r.Fault != fault || r.Rule != rule {
-		t.Errorf("refused by fault %d, rule %q: %s; want fault %d, rule %q", r.Fault, r.Rule, r.Msg, fault, rule)
+	if r := refusal(t, err); r.Code != fault || r.Rule != rule {
+		t.Errorf("refused by fault %d, rule %q: %s; want fault %d, rule %q", r.Code, r.Rule, r.Msg, fault, rule)
 	}
 }
 
@@ -63,7 +63,7 @@ func done(t testing.TB, err error) {
 	}
 }
 
-// seats returns how many licences of a subscription are used, and checks that it is
+// seats returns how many licenses of a subscription are used, and checks that it is
 // what counting everybody gives.
 func seats(t testing.TB, p *Portal, company, sub string) uint32 {
 	t.Helper()
@@ -135,7 +135,7 @@ func TestRule07_LevelsAreIncludedInOrder(t *testing.T) {
 	refuses(t, err, Rule, "7")
 	_, err = s.IncludeUsers(ctx, &portalv1.IncludeUsersRequest{Id: ai, Members: []*portalv1.Member{theUser("stranger")}, Role: roleUser})
 	refuses(t, err, NotFound, "")
-	// No licence is left: neither of the two is done.
+	// No license is left: neither of the two is done.
 	_, err = s.CreateSubscriptionUser(ctx, &portalv1.CreateSubscriptionUserRequest{Id: modeler, Email: "bob@acme.example", GivenName: "Bob", Role: roleUser})
 	refuses(t, err, Rule, "19")
 	_, err = s.CreateSubscriptionUser(ctx, &portalv1.CreateSubscriptionUserRequest{Id: ai, Email: "bob@acme.example", GivenName: "Bob", Role: roleUser})
@@ -144,8 +144,8 @@ func TestRule07_LevelsAreIncludedInOrder(t *testing.T) {
 	refuses(t, err, NotAllowed, "")
 }
 
-// TestRule19 refuses what is beyond the licences, whichever way a user comes in.
-func TestRule19_LicencesAreNotExceeded(t *testing.T) {
+// TestRule19 refuses what is beyond the licenses, whichever way a user comes in.
+func TestRule19_LicensesAreNotExceeded(t *testing.T) {
 	p := open(t)
 	admin := acme(t, p, "acme")
 	sub := buy(t, p, "acme", portalv1.Service_SERVICE_MODELER, 4)
@@ -175,7 +175,7 @@ func TestRule19_LicencesAreNotExceeded(t *testing.T) {
 		t.Errorf("%d seats, want 4", n)
 	}
 	refuses(t, include(theUser(people[4])), Rule, "19")
-	// A person who is in through a group needs no second licence, and keeps theirs.
+	// A person who is in through a group needs no second license, and keeps theirs.
 	done(t, include(theUser(people[2])))
 	if n := seats(t, p, "acme", sub); n != 4 {
 		t.Errorf("%d seats, want 4", n)

@@ -78,7 +78,7 @@ type includedRow struct {
 // included returns the users and groups of a subscription that a filter and a role
 // select; "" selects all. grouped has the roles through groups that count, by user.
 func (l *listing) included(ctx context.Context, sub string, filter *peopleFilter, role string, grouped map[string]string) ([]sorted[includedRow], error) {
-	people := l.directory.people[l.caller.Company]
+	people := l.listIndex.people[l.caller.Company]
 	rows := make([]sorted[includedRow], 0, len(people))
 	for id, p := range people {
 		has := higherSubscriptionRole(p.roles[sub], grouped[id])
@@ -252,7 +252,7 @@ func (s *subscriptionService) SearchPool(ctx context.Context, r *portalv1.Search
 // themselves.
 func (l *listing) outside(sub, search string) []sorted[engine.Subject] {
 	var rows []sorted[engine.Subject]
-	for id, p := range l.directory.people[l.caller.Company] {
+	for id, p := range l.listIndex.people[l.caller.Company] {
 		if p.roles[sub] == "" && !p.deactivated && !p.doc.Removed && matchesWords(p.search, search) {
 			rows = append(rows, sorted[engine.Subject]{nearest(search, p.byName, normalize.Fold(p.doc.Email)), id, subject(user(id), "")})
 		}

@@ -195,9 +195,9 @@ func (v *view) need(ctx context.Context, on engine.Object, permission string) er
 // nobody returns the refusal for callers who are not people.
 func (v *view) nobody() error {
 	if v.caller.Operator != "" {
-		return &Refusal{Fault: NotAllowed, Msg: fmt.Sprintf("the key %.64q belongs to no company: sign in as a user", v.caller.Operator)}
+		return &Error{Code: NotAllowed, Msg: fmt.Sprintf("the key %.64q belongs to no company: sign in as a user", v.caller.Operator)}
 	}
-	return &Refusal{Fault: NotSignedIn, Msg: "you are not signed in: sign in first"}
+	return &Error{Code: NotSignedIn, Msg: "you are not signed in: sign in first"}
 }
 
 // lacks returns the refusal for callers who lack a permission.
@@ -209,7 +209,7 @@ func (v *view) lacks(ctx context.Context, on engine.Object, permission string) e
 	if !in {
 		return v.outOfScope(on, permission)
 	}
-	r := &Refusal{Fault: NotAllowed, Resource: on, Permission: permission}
+	r := &Error{Code: NotAllowed, Resource: on, Permission: permission}
 	ended, err := v.hasEnded(on)
 	if err != nil {
 		return err

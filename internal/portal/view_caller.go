@@ -32,12 +32,12 @@ type Caller struct {
 	Admin    bool
 	Proof    string // for sessions begun with a key: shows whether the key still exists
 
-	Address   string // network address of the client, without port
-	Agent     string // the client program, as it names itself
-	RequestID string
-	AtLeast   string // token of a revision that reads must have reached; "": the last committed one
-	RetryKey  string // name of the call, so that it can be repeated safely; "": none
-	Request   string // identifies the request of a named call, see Asked
+	Address        string // network address of the client, without port
+	Agent          string // the client program, as it names itself
+	RequestID      string
+	AtLeast        string // token of a revision that reads must have reached; "": the last committed one
+	IdempotencyKey string // name of the call, so that it can be repeated safely; "": none
+	Request        string // identifies the request of a named call, see Asked
 }
 
 type callerKey struct{}
@@ -59,7 +59,7 @@ func CallerOf(ctx context.Context) *Caller {
 // first one is remembered under the call's name.
 func further(ctx context.Context) context.Context {
 	c := *CallerOf(ctx)
-	c.RetryKey = ""
+	c.IdempotencyKey = ""
 	return WithCaller(ctx, &c)
 }
 

@@ -35,7 +35,7 @@ func (v *view) inScope(on engine.Object, permission string) (bool, error) {
 // outOfScope returns the refusal for a permission that fails inScope. It names neither the
 // object nor its owners, because they belong to another service.
 func (v *view) outOfScope(on engine.Object, permission string) error {
-	return &Refusal{Fault: NotAllowed, Rule: "4", Resource: on, Permission: permission, Msg: fmt.Sprintf(
+	return &Error{Code: NotAllowed, Rule: "4", Resource: on, Permission: permission, Msg: fmt.Sprintf(
 		"a token of %s is valid only within that service, and %s is outside it; use a token of the right service, or the user's own session",
 		serviceName(v.caller.Service), on)}
 }

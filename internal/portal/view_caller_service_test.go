@@ -34,7 +34,7 @@ func TestRule04_ServiceReachesNoOther(t *testing.T) {
 			if page := resp.(interface{ GetPage() *portalv1.Page }).GetPage(); page.Total != 0 {
 				t.Errorf("%s: got %v", row.method, resp)
 			}
-		} else if r := refusal(t, err); r.Fault != NotAllowed || r.Rule != "4" || len(r.Grantors) > 0 || strings.Contains(r.Msg, "“") {
+		} else if r := refusal(t, err); r.Code != NotAllowed || r.Rule != "4" || len(r.Grantors) > 0 || strings.Contains(r.Msg, "“") {
 			t.Errorf("%s: got %+v", row.method, r)
 		}
 	}

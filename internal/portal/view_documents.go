@@ -83,7 +83,7 @@ type seenDoc struct {
 
 type subscriptionDoc struct {
 	Service  string    `json:"service"` // id of the service
-	Licences uint32    `json:"licences"`
+	Licenses uint32    `json:"licences"`
 	Created  time.Time `json:"created"`
 	Ended    time.Time `json:"ended,omitzero"` // see subscription_end.go
 }
@@ -92,7 +92,7 @@ func (d *subscriptionDoc) ended() bool { return !d.Ended.IsZero() }
 
 // seatsDoc counts who is included in a subscription. Every change of that also writes
 // this document, on condition that its version has not changed, so that two changes
-// cannot both use the last licence. See subscription_license.go.
+// cannot both use the last license. See subscription_license.go.
 type seatsDoc struct {
 	Used   uint32 `json:"used"`   // users who are included, directly or through groups, active or not
 	Direct uint32 `json:"direct"` // those who are included directly

@@ -30,7 +30,7 @@ func (s *auditService) ListObjects(ctx context.Context, r *portalv1.ListObjectsR
 	of := []string{l.caller.Company}
 	all := true
 	if l.caller.Admin {
-		of = slices.Sorted(maps.Keys(l.directory.companies))
+		of = slices.Sorted(maps.Keys(l.listIndex.companies))
 	} else if all, err = l.may(ctx, l.company(), "read_audit"); err == nil && !all {
 		err = l.need(ctx, installation, "observe")
 	}
@@ -119,19 +119,19 @@ func (l *listing) named(of string, o engine.Object) (*portalv1.NamedObject, erro
 	switch o.Type {
 	case "company":
 		if o.ID == of {
-			n.Name = l.directory.companies[of]
+			n.Name = l.listIndex.companies[of]
 		}
 	case "service":
 		if name := serviceName(o.ID); name != o.ID {
 			n.Name = name
 		}
 	case "user":
-		if row := l.directory.people[of][o.ID]; row != nil {
+		if row := l.listIndex.people[of][o.ID]; row != nil {
 			n.Name = row.doc.name()
 			n.About = row.doc.Email
 		}
 	case "model", "project":
-		if row := l.directory.workspaces[of][o.ID]; row != nil && row.doc.Kind == o.Type {
+		if row := l.listIndex.workspaces[of][o.ID]; row != nil && row.doc.Kind == o.Type {
 			n.Name = row.doc.Name
 		}
 	case "subscription":
@@ -156,7 +156,7 @@ func (l *listing) named(of string, o engine.Object) (*portalv1.NamedObject, erro
 }
 
 func (l *listing) workspaceName(of, id string) string {
-	if row := l.directory.workspaces[of][id]; row != nil {
+	if row := l.listIndex.workspaces[of][id]; row != nil {
 		return row.doc.Name
 	}
 	return ""
@@ -173,10 +173,10 @@ func (l *listing) find(ctx context.Context, of, words []string, typeName string)
 		}
 	}
 	for _, c := range of {
-		for id, row := range l.directory.people[c] {
+		for id, row := range l.listIndex.people[c] {
 			add(user(id), row.doc.name(), row.doc.Email, normalize.Fold(row.doc.name()+" "+row.doc.Email))
 		}
-		for id, row := range l.directory.workspaces[c] {
+		for id, row := range l.listIndex.workspaces[c] {
 			add(engine.Object{Type: row.doc.Kind, ID: id}, row.doc.Name, "", row.name)
 		}
 		for _, kind := range []struct{ object, prefix string }{{"group", groupKey(c, "")}, {"job_title", titleKey(c, "")}, {"diagram", diagramKey(c, "")}} {

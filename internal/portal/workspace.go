@@ -100,7 +100,7 @@ func (s *workspaceService) ListWorkspaces(ctx context.Context, r *portalv1.ListW
 		}
 	}
 	search := normalize.Fold(strings.TrimSpace(r.Search))
-	all := l.directory.workspaces[l.caller.Company]
+	all := l.listIndex.workspaces[l.caller.Company]
 	rows := make([]sorted[*workspaceRow], 0, len(all))
 	for id, row := range all {
 		if row.doc.Subscription != r.SubscriptionId || (readable != nil && !readable[id]) || !strings.Contains(row.search, search) {
@@ -344,7 +344,7 @@ func (s *workspaceService) ListMyWorkspaces(ctx context.Context, r *portalv1.Lis
 			return nil, err
 		}
 		for id := range mine {
-			row := l.directory.workspaces[l.caller.Company][id]
+			row := l.listIndex.workspaces[l.caller.Company][id]
 			if row == nil {
 				continue
 			}

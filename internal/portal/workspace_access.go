@@ -301,7 +301,7 @@ func (l *listing) otherGroups(ctx context.Context, sub engine.Object, search str
 // matching returns the people of the company that a search finds, by name.
 func (l *listing) matching(search string) []*personRow {
 	var rows []sorted[*personRow]
-	for id, row := range l.directory.people[l.caller.Company] {
+	for id, row := range l.listIndex.people[l.caller.Company] {
 		if !row.deactivated && matchesWords(row.search, search) {
 			rows = append(rows, sorted[*personRow]{nearest(search, row.byName, normalize.Fold(row.doc.Email)), id, row})
 		}

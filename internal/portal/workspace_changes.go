@@ -70,17 +70,17 @@ func (s *workspaceService) CreateWorkspace(ctx context.Context, r *portalv1.Crea
 // creatorIsIn includes the creator of a workspace in its subscription, if they are not
 // included yet: an administrator of the company may create a workspace anywhere, and
 // everyone with a role on a workspace must be a user of its subscription (rule 7), with a
-// licence.
+// license.
 func (v *view) creatorIsIn(ctx context.Context, a *action) error {
 	if in, err := v.may(ctx, a.on, "member"); err != nil || in {
 		return err
 	}
-	if err := v.needs(ctx, a, a.on, "include_user"); err != nil {
+	if err := v.requirePermission(ctx, a, a.on, "include_user"); err != nil {
 		return err
 	}
 	a.sentence += ", and is included in " + v.called(a.on) + " for it"
 	a.relation(store.Create, a.on, "participant", subject(user(v.caller.User), ""))
-	return v.licences(ctx, a)
+	return v.planLicenses(ctx, a)
 }
 
 // after is the context of a call that reads what it has written.
@@ -175,7 +175,7 @@ func (s *workspaceService) DeleteWorkspace(ctx context.Context, r *portalv1.Dele
 				return err
 			}
 			if len(a.tx.Documents) > maxDeleted {
-				return &Refusal{Fault: Rule, Msg: fmt.Sprintf("%s has more than %d diagrams and comments; delete some of its diagrams first", d.described(), maxDeleted)}
+				return &Error{Code: Rule, Msg: fmt.Sprintf("%s has more than %d diagrams and comments; delete some of its diagrams first", d.described(), maxDeleted)}
 			}
 		}
 		return nil

@@ -23,7 +23,7 @@ func (s *workspaceService) SetOwner(ctx context.Context, r *portalv1.SetOwnerReq
 		gets := &owning{}
 		written, err := s.answer(ctx, gets, func(v *view, a *action) error {
 			*gets = owning{}
-			return v.setsOwner(ctx, a, r, gets)
+			return v.planSetOwner(ctx, a, r, gets)
 		})
 		if err != nil {
 			return nil, err
@@ -49,7 +49,7 @@ type owning struct {
 	More       bool   `json:"more,omitempty"`
 }
 
-func (v *view) setsOwner(ctx context.Context, a *action, r *portalv1.SetOwnerRequest, gets *owning) error {
+func (v *view) planSetOwner(ctx context.Context, a *action, r *portalv1.SetOwnerRequest, gets *owning) error {
 	service, err := v.serviceOf(r.SubscriptionId)
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (v *view) setsOwner(ctx context.Context, a *action, r *portalv1.SetOwnerReq
 		return ruleViolation("13", "%s is not in %s; include them first", v.called(who.Object), v.called(sub))
 	}
 	a.requirePermission(r.UserId, sub, "member", true)
-	if err := v.takesOver(a, sub, who, r.WithoutOwner); err != nil {
+	if err := v.checkTakeover(a, sub, who, r.WithoutOwner); err != nil {
 		return err
 	}
 	all, err := v.toOwn(ctx, r, service)
@@ -94,10 +94,10 @@ func (v *view) setsOwner(ctx context.Context, a *action, r *portalv1.SetOwnerReq
 	return nil
 }
 
-// takesOver refuses callers who want to make themselves the owner (rule 12). An exception
+// checkTakeover refuses callers who want to make themselves the owner (rule 12). An exception
 // are owners of the subscription: they get workspaces without an owner, as when a user
 // leaves (rule 8).
-func (v *view) takesOver(a *action, sub engine.Object, who engine.Subject, orphans bool) error {
+func (v *view) checkTakeover(a *action, sub engine.Object, who engine.Subject, orphans bool) error {
 	if who.ID != v.caller.User {
 		return nil
 	}

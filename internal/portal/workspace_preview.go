@@ -33,11 +33,11 @@ func (s *workspaceService) PreviewAccess(ctx context.Context, r *portalv1.Change
 		if refusal != nil {
 			return refusal
 		}
-		// Counted first: the numbers matter most when there are too few licences.
+		// Counted first: the numbers matter most when there are too few licenses.
 		if err := c.previewRoles(ctx, resp); err != nil {
 			return err
 		}
-		if err := c.previewLicences(ctx, resp); err != nil {
+		if err := c.previewLicenses(ctx, resp); err != nil {
 			return err
 		}
 		return c.finish(ctx, message)
@@ -107,8 +107,8 @@ func (c *accessPlan) roleLines(kind string, names map[string][]string, one, many
 	return effects
 }
 
-// previewLicences counts the users whom the change adds to the subscription.
-func (c *accessPlan) previewLicences(ctx context.Context, resp *portalv1.PreviewAccessResponse) error {
+// previewLicenses counts the users whom the change adds to the subscription.
+func (c *accessPlan) previewLicenses(ctx context.Context, resp *portalv1.PreviewAccessResponse) error {
 	w := &licenseCount{view: c.view, action: &action{}, pending: c.action.pending()}
 	maps.DeleteFunc(w.pending, func(r engine.Relationship, _ store.Op) bool { return r.Resource != c.sub })
 	if len(w.pending) == 0 {
@@ -123,7 +123,7 @@ func (c *accessPlan) previewLicences(ctx context.Context, resp *portalv1.Preview
 		return err
 	}
 	needed := u.after - u.before
-	free := max(int(bought.Licences)-u.before, 0)
+	free := max(int(bought.Licenses)-u.before, 0)
 	resp.LicencesNeeded = uint32(needed)
 	resp.LicencesFree = uint32(free)
 	resp.Effects = append(resp.Effects,

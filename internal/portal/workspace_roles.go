@@ -402,7 +402,7 @@ func (c *accessPlan) finish(ctx context.Context, message string) error {
 	if len(after) > 0 {
 		a.after = after
 	}
-	if err := c.licences(ctx, a); err != nil {
+	if err := c.planLicenses(ctx, a); err != nil {
 		return err
 	}
 	return c.reportRemaining(ctx, a, c.on, c.removals...)
@@ -455,7 +455,7 @@ func (c *accessPlan) checkAbsent(ctx context.Context) error {
 
 // needsToo adds a permission on the subscription.
 func (c *accessPlan) needsToo(ctx context.Context, permission string) error {
-	return c.view.needs(ctx, c.action, c.sub, permission)
+	return c.view.requirePermission(ctx, c.action, c.sub, permission)
 }
 
 // reportGroupRoles names the groups that give users as much as their new direct role, or

@@ -114,11 +114,11 @@ func relationship(t testing.TB, text string) engine.Relationship {
 }
 
 // ruled makes sure that a rule of the domain refused.
-func ruled(t testing.TB, err error, rule string) Refusal {
+func ruled(t testing.TB, err error, rule string) Error {
 	t.Helper()
 	r := refusal(t, err)
-	if r.Fault != Rule || r.Rule != rule {
-		t.Errorf("refused by fault %d, rule %q, not by rule %s: %v", r.Fault, r.Rule, rule, err)
+	if r.Code != Rule || r.Rule != rule {
+		t.Errorf("refused by fault %d, rule %q, not by rule %s: %v", r.Code, r.Rule, rule, err)
 	}
 	return *r
 }
@@ -127,8 +127,8 @@ func ruled(t testing.TB, err error, rule string) Refusal {
 // can give it.
 func missing(t testing.TB, err error, permission string) {
 	t.Helper()
-	if r := refusal(t, err); r.Fault != NotAllowed || r.Permission != permission || len(r.Grantors) == 0 {
-		t.Errorf("refused by fault %d for want of %q, not of %s; can be given by %v: %v", r.Fault, r.Permission, permission, r.Grantors, err)
+	if r := refusal(t, err); r.Code != NotAllowed || r.Permission != permission || len(r.Grantors) == 0 {
+		t.Errorf("refused by fault %d for want of %q, not of %s; can be given by %v: %v", r.Code, r.Permission, permission, r.Grantors, err)
 	}
 }
 
@@ -138,7 +138,7 @@ func TestRule09_RolesReplaceEachOther(t *testing.T) {
 	if err := o.give("eli", w, "cora", roleEditor, ""); err != nil {
 		t.Fatal(err)
 	}
-	if r := refusal(t, o.give("eli", w, "cora", roleContributor, "")); r.Fault != Conflict {
+	if r := refusal(t, o.give("eli", w, "cora", roleContributor, "")); r.Code != Conflict {
 		t.Errorf("a role was given to somebody who has another: %v", r)
 	}
 	if err := o.give("eli", w, "cora", roleContributor, roleEditor); err != nil {

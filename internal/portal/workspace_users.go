@@ -22,7 +22,7 @@ var countedRelationships = store.Select(
 // cachedUserCount is countUsersWithRole for lists, whose cost should not depend on the size of
 // groups.
 func (l *listing) cachedUserCount(ctx context.Context, on engine.Object) (uint32, error) {
-	entry, _ := l.directory.userCounts.LoadOrStore(l.caller.Company, &sync.Map{})
+	entry, _ := l.listIndex.userCounts.LoadOrStore(l.caller.Company, &sync.Map{})
 	counts, _ := entry.(*sync.Map)
 	cached, _ := counts.Load(on)
 	if count, ok := cached.(uint32); ok {
@@ -36,7 +36,7 @@ func (l *listing) cachedUserCount(ctx context.Context, on engine.Object) (uint32
 }
 
 // invalidateUserCounts discards the counts of the companies that own the changed objects.
-func (d *directory) invalidateUserCounts(v *view, changed map[engine.Object]bool) error {
+func (d *listIndex) invalidateUserCounts(v *view, changed map[engine.Object]bool) error {
 	for on := range changed {
 		of, err := v.owningCompany(on)
 		if err != nil {

@@ -220,7 +220,7 @@ func TestStagingWaitsForItsBytes(t *testing.T) {
 	if !r.admission.staging.TryAcquire(maxStagingBytes) {
 		t.Fatal("an idle node cannot stage")
 	}
-	c := &command{key: newRetryKey("app", "import"), tx: touch(t, "document:a#viewer@user:anne")}
+	c := &command{key: newIdempotencyKey("app", "import"), tx: touch(t, "document:a#viewer@user:anne")}
 	c.tx.Updates[0].Op = store.Create
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()

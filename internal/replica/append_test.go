@@ -68,7 +68,7 @@ func TestLeaderLosesEntryThatItSentEarly(t *testing.T) {
 			pause(t.Context(), time.Second)
 			release := brakes[old.config.Name].hang()
 			defer release()
-			create := Proposal{Tx: touch(t, "document:a#viewer@user:anne"), RetryKey: "once"}
+			create := Proposal{Tx: touch(t, "document:a#viewer@user:anne"), IdempotencyKey: "once"}
 			create.Tx.Updates[0].Op = store.Create
 			outcome := make(chan error, 1)
 			go func() {

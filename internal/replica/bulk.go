@@ -28,13 +28,13 @@ func (r *Replica) Scratch(op store.Op) (dir string, checkSpace func() error) {
 
 // HasResult reports whether this node has applied a proposal with a retry key.
 func (r *Replica) HasResult(identity, key string) bool {
-	return r.machine.knowsOutcome(newRetryKey(identity, key))
+	return r.machine.knowsOutcome(newIdempotencyKey(identity, key))
 }
 
 // ResultOf returns the result of the proposal with a retry key, if this node has applied it and it
 // was not refused.
 func (r *Replica) ResultOf(identity, key string) (Result, bool) {
-	outcome, ok := r.machine.outcomeOf(newRetryKey(identity, key))
+	outcome, ok := r.machine.outcomeOf(newIdempotencyKey(identity, key))
 	if !ok {
 		return Result{}, false
 	}
@@ -60,7 +60,7 @@ func (c *command) relationshipBytes() int {
 func (r *Replica) proposeBulk(ctx context.Context, c *command) (a *applied, err error) {
 	size := c.relationshipBytes()
 	// Creates with a retry key are always staged, so that members of all versions recognize a repeated import.
-	keyedImport := c.key != (retryKey{}) && c.tx.OnlyCreates()
+	keyedImport := c.key != (idempotencyKey{}) && c.tx.OnlyCreates()
 	if size <= maxCommand*3/4 && !keyedImport {
 		return r.propose(ctx, c)
 	}

@@ -8,11 +8,11 @@ import (
 
 // Cluster is the state of a cluster as a member sees it after asking all members.
 type Cluster struct {
-	ID      uint64 // 0 if this node has no cluster yet
-	Epoch   uint64
-	History uint64 // see Lineage.ID
-	Version int    // the newest format of commands that may be proposed
-	Leader  string // id; "" if none is known
+	ID       uint64 // 0 if this node has no cluster yet
+	Epoch    uint64
+	Timeline uint64 // see Ancestry.ID
+	Version  int    // the newest format of commands that may be proposed
+	Leader   string // id; "" if none is known
 
 	Quorum           int // voters needed for a majority
 	FailureTolerance int // healthy voters that can be lost without losing the majority
@@ -23,14 +23,14 @@ type Cluster struct {
 	Strangers []Stranger // sorted by id; some seconds old
 }
 
-// Stranger is a known node that belongs to another cluster, or to another history
+// Stranger is a known node that belongs to another cluster, or to another timeline
 // of this one. It does not share the data of this one.
 type Stranger struct {
 	ID, Name, Address string
 	Cluster, Epoch    uint64
 	Leader            string // id, as far as it knows; "" for none
 	Stopped           bool   // it does not serve requests any more
-	History           uint64 // see Lineage.ID
+	Timeline          uint64 // see Ancestry.ID
 	Superseded        bool   // by the history of this node
 }
 

@@ -86,12 +86,12 @@ type command struct {
 	cluster  uint64   // found
 	version  int      // found, version: of the cluster; 0 means 1
 	epoch    uint64   // epoch, and found with a lineage: number of the new history
-	lineage  Lineage  // found, epoch; encoded last, if it is not zero
+	ancestry Ancestry // found, epoch; encoded last, if it is not zero
 	settings settings // settings
 	secret   secret   // found, version: of the cluster; zero for none
 
 	tx  store.Transaction // transaction, import; its Time is not encoded
-	key retryKey          // transaction, import; zero for none
+	key idempotencyKey    // transaction, import; zero for none
 
 	automaticKey bool // transaction: a client made the key for its own retries
 
@@ -133,8 +133,8 @@ func (c *command) format() byte {
 		return formatClocks
 	case len(c.tx.Moves) > 0:
 		return formatMoves
-	case c.lineage.ID != 0:
-		return formatLineage
+	case c.ancestry.ID != 0:
+		return formatAncestry
 	case c.tx.UsesRedaction():
 		return formatRedactions
 	case c.written() == kindTuples:
@@ -256,7 +256,7 @@ func (c *command) encode() ([]byte, error) {
 	default:
 		return nil, fmt.Errorf("command kind %d is unknown", c.kind)
 	}
-	e.lineage(c.epoch, c.lineage)
+	e.ancestry(c.epoch, c.ancestry)
 	return e.Buf, e.Err
 }
 
@@ -311,7 +311,7 @@ func decodeCommand(data []byte) (*command, error) {
 	case kindTransaction:
 		copy(c.key[:], d.Take(uint64(len(c.key))))
 		c.tx = d.transaction()
-		c.tx.Judged = c.validated
+		c.tx.ValidatedAt = c.validated
 	case kindRelying:
 		copy(c.key[:], d.Take(uint64(len(c.key))))
 		c.tx = d.transaction()
@@ -320,7 +320,7 @@ func decodeCommand(data []byte) (*command, error) {
 			d.Fail("it relies on no document")
 		}
 		c.kind = kindTransaction
-		c.tx.Judged = c.validated
+		c.tx.ValidatedAt = c.validated
 	case kindChaining, kindSeen, kindTuples, kindRedacting, kindMoving:
 		copy(c.key[:], d.Take(uint64(len(c.key))))
 		c.tx = d.transaction()
@@ -339,7 +339,7 @@ func decodeCommand(data []byte) (*command, error) {
 			d.Fail("it does nothing to chains")
 		}
 		c.kind = kindTransaction
-		c.tx.Judged = c.validated
+		c.tx.ValidatedAt = c.validated
 	case kindStage:
 		c.stage = d.Uvarint()
 		c.part = d.number()
@@ -367,8 +367,8 @@ func decodeCommand(data []byte) (*command, error) {
 	c.tx.UnchangedMatches = early.UnchangedMatches
 	c.tx.PartOf = early.PartOf
 	c.tx.Label = early.Label
-	if format >= formatLineage && (c.kind == kindFound || c.kind == kindEpoch) && len(d.Rest) > 0 {
-		c.epoch, c.lineage = d.lineage()
+	if format >= formatAncestry && (c.kind == kindFound || c.kind == kindEpoch) && len(d.Rest) > 0 {
+		c.epoch, c.ancestry = d.ancestry()
 	}
 	if extended && (c.kind != kindTransaction || !c.isExtended()) {
 		d.Fail("it does not need its extension")

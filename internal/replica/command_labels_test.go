@@ -88,18 +88,18 @@ func TestLabelIsNoPartOfARetry(t *testing.T) {
 	eachLabeledForm(t, func(t *testing.T, tx store.Transaction) {
 		r := open(t, Config{InMemory: true})
 		propose(t, r, Proposal{Tx: schemaOf(testSchema)})
-		first := propose(t, r, Proposal{Tx: tx, RetryKey: "key"})
+		first := propose(t, r, Proposal{Tx: tx, IdempotencyKey: "key"})
 		if got := labelOf(t, r, first.Revision); got != tx.Label {
 			t.Errorf("the record has %+v, want %+v", got, tx.Label)
 		}
 		for _, label := range []store.Label{{}, {ID: 8}, {ChangeID: 8}} {
 			tx.Label = label
-			if again := propose(t, r, Proposal{Tx: tx, RetryKey: "key"}); !again.Repeated || again.Revision != first.Revision {
+			if again := propose(t, r, Proposal{Tx: tx, IdempotencyKey: "key"}); !again.Repeated || again.Revision != first.Revision {
 				t.Errorf("with %+v, the retry has the result %+v", label, again)
 			}
 		}
 		tx.Metadata = map[string]any{"another": "request"}
-		if _, err := r.Propose(t.Context(), Proposal{Tx: tx, RetryKey: "key"}); !errors.As(err, new(*RetryMismatchError)) {
+		if _, err := r.Propose(t.Context(), Proposal{Tx: tx, IdempotencyKey: "key"}); !errors.As(err, new(*RetryMismatchError)) {
 			t.Errorf("another request under the key: %v", err)
 		}
 	})

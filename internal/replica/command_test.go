@@ -164,7 +164,7 @@ func drawCommand(rt *rapid.T) *command {
 			c.tx.TupleLog = drawText(rt)
 		}
 		c.validated = store.Revision(rapid.Uint64().Draw(rt, "judged"))
-		c.tx.Judged = c.validated
+		c.tx.ValidatedAt = c.validated
 	case kindStage:
 		c.stage, c.part = rapid.Uint64().Draw(rt, "stage"), rapid.IntRange(0, 1000).Draw(rt, "part")
 		c.updates = several(rt, drawRelationship)
@@ -257,8 +257,8 @@ func FuzzState(tf *testing.F) {
 	b := newBench(f)
 	b.must(schemaOf(testSchema))
 	b.enter(&command{kind: kindStage, stage: 3, updates: []engine.Relationship{relationship(f, "document:a#viewer@user:anne")}})
-	b.enter(&command{kind: kindTransaction, key: newRetryKey("a", "b"), tx: touch(f, "document:a#viewer@user:anne")})
-	b.enter(&command{kind: kindTransaction, key: newRetryKey("a", "c"), tx: touch(f, "nothing:a#viewer@user:anne")})
+	b.enter(&command{kind: kindTransaction, key: newIdempotencyKey("a", "b"), tx: touch(f, "document:a#viewer@user:anne")})
+	b.enter(&command{kind: kindTransaction, key: newIdempotencyKey("a", "c"), tx: touch(f, "nothing:a#viewer@user:anne")})
 	f.Add(b.snapshot())
 	b.enter(&command{kind: kindVersion, version: maxFormat})
 	b.enter(&command{kind: kindTransaction, proposalID: proposalID{7, 1, 0}, tx: store.Transaction{Records: []store.ChainRecord{{Chain: "audit", Value: []byte("1")}}}})

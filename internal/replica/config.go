@@ -52,7 +52,7 @@ type Config struct {
 	ElectionTimeout time.Duration     // after which a silent leader is replaced; 0 means 750 ms
 	BuildVersion    string            // version of the program, shown to others
 	Cluster, Epoch  uint64            // for a cluster that is founded; 0 means a random number, and 1
-	Lineage         Lineage           // for an Epoch above 1; zero means a new history that supersedes all earlier epochs
+	Ancestry        Ancestry          // for an Epoch above 1; zero means a new history that supersedes all earlier epochs
 	Supersede       bool              // for Recover: see Inspection.Successor
 	Former          []string          // addresses of members with an earlier history of the cluster, to tell them that it is over
 	Roster          map[string]string // the public addresses of this node, shown to others: {"grpc": address, "http": address}

@@ -97,7 +97,7 @@ func (d *discovery) foreignCluster(ctx context.Context) string {
 	return ""
 }
 
-// leftBehind returns a description of a known node with another history of this
+// leftBehind returns a description of a known node with another timeline of this
 // cluster, "" if there is none.
 func (d *discovery) leftBehind() string {
 	ours := *d.local.timeline.Load()
@@ -107,7 +107,7 @@ func (d *discovery) leftBehind() string {
 	}
 	for _, s := range *met {
 		if s.Cluster == ours.Cluster {
-			return fmt.Sprintf("%s has epoch %d, history %016x, and this node %v", s.Address, s.Epoch, s.History, ours)
+			return fmt.Sprintf("%s has epoch %d, history %016x, and this node %v", s.Address, s.Epoch, s.Timeline, ours)
 		}
 	}
 	return ""

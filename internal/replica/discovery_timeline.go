@@ -26,8 +26,8 @@ func (d *discovery) loadFormer() error {
 	return err
 }
 
-// askEveryone asks every known node, members or not, for its history, and tells it
-// that of this node. It returns those with another history, and keeps them for the
+// askEveryone asks every known node, members or not, for its timeline, and tells it
+// that of this node. It returns those with another timeline, and keeps them for the
 // state of the cluster.
 func (d *discovery) askEveryone(ctx context.Context) []Stranger {
 	ours := *d.local.timeline.Load()
@@ -51,7 +51,7 @@ func (d *discovery) askEveryone(ctx context.Context) []Stranger {
 		}
 		strangers = append(strangers, Stranger{
 			ID: o.GetId(), Name: o.GetName(), Address: o.GetAddress(), Cluster: theirs.Cluster, Epoch: theirs.Epoch,
-			Leader: o.GetLeader(), Stopped: o.GetStopped() != "", History: theirs.ID, Superseded: ours.Replaces(theirs),
+			Leader: o.GetLeader(), Stopped: o.GetStopped() != "", Timeline: theirs.ID, Superseded: ours.Replaces(theirs),
 		})
 	}
 	slices.SortFunc(strangers, func(a, b Stranger) int { return cmp.Compare(a.ID, b.ID) })

@@ -67,7 +67,7 @@ func housekeepingTransaction(tx store.Transaction, builtinSchema string) bool {
 		tx.Documents = nil
 	}
 	tx.DocumentPreconditions = nil
-	tx.Judged = 0
+	tx.ValidatedAt = 0
 	tx.Floor = 0
 	tx.Actor = ""
 	tx.Metadata = nil

@@ -67,7 +67,7 @@ func (r *Replica) deletedBytes(ctx context.Context, tx *store.Transaction) (size
 		return 0
 	}
 	defer sn.Close()
-	verdict, err := sn.Judge(ctx, r.asApplied(store.Transaction{Updates: tx.Updates, Deletes: tx.Deletes, Tuples: tx.Tuples}))
+	verdict, err := sn.Validate(ctx, r.asApplied(store.Transaction{Updates: tx.Updates, Deletes: tx.Deletes, Tuples: tx.Tuples}))
 	if err != nil {
 		return 0
 	}

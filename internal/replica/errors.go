@@ -23,10 +23,10 @@ func (e *TooLargeError) Error() string {
 type TokenFault uint8
 
 const (
-	TokenGarbage      TokenFault = iota + 1 // neither Pemba nor SpiceDB made it
-	TokenOtherCluster                       // it names a revision of another cluster
-	TokenOtherHistory                       // the cluster was restored or recovered after it
-	TokenSpiceDB                            // SpiceDB made it
+	TokenGarbage       TokenFault = iota + 1 // neither Pemba nor SpiceDB made it
+	TokenOtherCluster                        // it names a revision of another cluster
+	TokenOtherTimeline                       // the cluster was restored or recovered after it
+	TokenSpiceDB                             // SpiceDB made it
 )
 
 // TokenError refuses a consistency token.
@@ -38,7 +38,7 @@ func (e *TokenError) Error() string {
 		return "the token was issued by another cluster; use a token from this cluster"
 	case TokenSpiceDB:
 		return "the token was issued by SpiceDB, whose revisions this cluster does not have; only at_least_as_fresh accepts it, so use a token from this cluster"
-	case TokenOtherHistory:
+	case TokenOtherTimeline:
 		return "the token is from before this cluster was restored or recovered; use a newer one"
 	}
 	return "the token is malformed; pass it exactly as received"

@@ -140,7 +140,7 @@ func (f *files) clearTerm() error {
 	return f.stable.SetUint64([]byte(raftfix.KeyTerm), 0)
 }
 
-// current returns an error if the cluster has a newer history than this directory.
+// current returns an error if the cluster has a newer timeline than this directory.
 func (f *files) current(c *Config) error {
 	if c.InMemory {
 		return nil

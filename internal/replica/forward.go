@@ -106,7 +106,7 @@ func (r *Replica) faultOf(err error) *peerv1.Fault {
 	if err == nil {
 		return nil
 	}
-	f := &peerv1.Fault{Kind: peerv1.Fault_REFUSAL, Message: err.Error()}
+	f := &peerv1.Fault{Kind: peerv1.Fault_ENCODED_ERROR, Message: err.Error()}
 	var gone *UnavailableError
 	switch {
 	case errors.As(err, &gone) && !gone.MayApply && (errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress)):
@@ -122,7 +122,7 @@ func (r *Replica) faultOf(err error) *peerv1.Fault {
 	default:
 		text, fault := encodeRefusal(err)
 		if fault != nil {
-			f.Kind = peerv1.Fault_REFUSED
+			f.Kind = peerv1.Fault_TEXT_ERROR
 		}
 		f.Refusal = text
 	}
@@ -140,7 +140,7 @@ func faultError(f *peerv1.Fault) error {
 		return &UnavailableError{Msg: "the contacted member is no longer the leader", RetryAfter: 100 * time.Millisecond, Err: raft.ErrNotLeader}
 	case peerv1.Fault_UNAVAILABLE:
 		return &UnavailableError{Msg: f.GetMessage(), MayApply: f.GetMayApply(), RetryAfter: time.Duration(f.GetRetryAfterMs()) * time.Millisecond}
-	case peerv1.Fault_REFUSAL:
+	case peerv1.Fault_ENCODED_ERROR:
 		err, fault := decodeRefusal(f.GetRefusal())
 		if fault == nil && err != nil {
 			return err

@@ -129,11 +129,11 @@ func goldenLog(t *testing.T) []goldenEntry {
 	}})
 	tx("refused: a document's version", store.Transaction{Documents: []store.DocumentUpdate{{Key: "user/anne", IfVersion: &zero}}})
 	for range 2 {
-		add("a write with a retry key, twice", &command{kind: kindTransaction, key: newRetryKey("anne", "k1"), tx: update(store.Create, "document:f#owner@user:anne")})
+		add("a write with a retry key, twice", &command{kind: kindTransaction, key: newIdempotencyKey("anne", "k1"), tx: update(store.Create, "document:f#owner@user:anne")})
 	}
-	add("refused: its key with another write", &command{kind: kindTransaction, key: newRetryKey("anne", "k1"), tx: update(store.Touch, "document:f#owner@user:anne")})
+	add("refused: its key with another write", &command{kind: kindTransaction, key: newIdempotencyKey("anne", "k1"), tx: update(store.Touch, "document:f#owner@user:anne")})
 	for range 2 {
-		add("refused, and remembered as that", &command{kind: kindTransaction, key: newRetryKey("anne", "k2"), tx: update(store.Create, "document:f#owner@user:anne")})
+		add("refused, and remembered as that", &command{kind: kindTransaction, key: newIdempotencyKey("anne", "k2"), tx: update(store.Create, "document:f#owner@user:anne")})
 	}
 	add("a part of an import", &command{kind: kindStage, stage: 7, updates: []engine.Relationship{relationship(t, "document:g#owner@user:anne")}})
 	add("another part", &command{kind: kindStage, stage: 7, part: 1, updates: []engine.Relationship{relationship(t, "document:h#owner@user:anne")}})
@@ -175,7 +175,7 @@ func goldenLog2(t *testing.T) []goldenEntry {
 	w.add("the one before it", from(8, 2, 1, create("document:c#owner@user:anne")))
 	w.add("settled", from(7, 5, 4, create("document:e#owner@user:anne")))
 	w.add("given up: its node waits no more", from(7, 3, 0, create("document:f#owner@user:anne")))
-	key := newRetryKey("anne", "k")
+	key := newIdempotencyKey("anne", "k")
 	w.add("a retry key, in the first format", &command{kind: kindTransaction, key: key, tx: create("document:g#owner@user:anne")})
 	again := from(8, 4, 3, create("document:g#owner@user:anne"))
 	again.key = key
@@ -242,7 +242,7 @@ func goldenLog3(t *testing.T) []goldenEntry {
 	tx("refused: a chain in a chain", records("audit/acme/x", `1`))
 	tx("refused: a document in a chain", store.Transaction{Documents: []store.DocumentUpdate{{Key: "audit/acme/0000000000000001"}}})
 	for range 2 {
-		keyed := &command{kind: kindTransaction, key: newRetryKey("anne", "k"), tx: records("audit/acme", `"once"`)}
+		keyed := &command{kind: kindTransaction, key: newIdempotencyKey("anne", "k"), tx: records("audit/acme", `"once"`)}
 		w.add("a record with a retry key, twice", keyed)
 	}
 	for range 2 {

@@ -134,7 +134,7 @@ func (i *Import) Commit(ctx context.Context, p Proposal) (Result, error) {
 		return i.replica.AnyClock().Propose(ctx, p)
 	}
 	ctx = withRequestID(ctx, p.RequestID)
-	c := &command{kind: kindImport, key: newRetryKey(p.Identity, p.RetryKey)}
+	c := &command{kind: kindImport, key: newIdempotencyKey(p.Identity, p.IdempotencyKey)}
 	c.tx.Actor = p.Tx.Actor
 	c.tx.Metadata = p.Tx.Metadata
 	c.validated = p.Tx.NamesChecked
@@ -142,7 +142,7 @@ func (i *Import) Commit(ctx context.Context, p Proposal) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	return i.replica.result(a, p.RetryKey)
+	return i.replica.result(a, p.IdempotencyKey)
 }
 
 // commit sends the last part, and then the command that takes all parts.

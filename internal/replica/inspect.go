@@ -34,8 +34,8 @@ type Inspection struct {
 	LastTime       time.Time // when the last entry was appended here
 	Snapshot       uint64    // index of its newest snapshot of the log; 0 for none
 
-	Lineage Lineage
-	Rival   uint64 // epoch of the history that it is in conflict with; 0 for none
+	Ancestry Ancestry
+	Rival    uint64 // epoch of the history that it is in conflict with; 0 for none
 
 	unused bool
 	former []string
@@ -98,7 +98,7 @@ func (i *Inspection) read(dir string, l *raftlog.Log) error {
 	}
 	i.Cluster = h.Cluster
 	i.Epoch = h.Epoch
-	i.Lineage = h.Lineage
+	i.Ancestry = h.Ancestry
 	if err := i.readRivals(dir); err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (i *Inspection) read(dir string, l *raftlog.Log) error {
 	return nil
 }
 
-// readRivals reads what the node knows of other histories.
+// readRivals reads what the node knows of other timelines.
 func (i *Inspection) readRivals(dir string) error {
 	conflict, unused, err := recordsOf(dir).Conflict()
 	if err != nil {

@@ -43,7 +43,7 @@ func validID(id string) bool {
 	return regexp.MustCompile(`^[0-9a-f]{16}$`).MatchString(id) || id == firstID
 }
 
-// identify finds the id of this node and the history that it belongs to.
+// identify finds the id of this node and the timeline that it belongs to.
 func (r *Replica) identify(f *files) error {
 	h, err := f.timeline()
 	if err != nil {
@@ -81,8 +81,8 @@ func (c *Config) founding(version int) []*command {
 	if c.Epoch > 1 {
 		// The first entry has the whole identity, so that no member ever takes itself for epoch 1.
 		all[0].epoch = c.Epoch
-		all[0].lineage = cmp.Or(c.Lineage, Lineage{ID: randomID(), Supersedes: c.Epoch - 1})
-		all[0].version = max(all[0].version, formatLineage)
+		all[0].ancestry = cmp.Or(c.Ancestry, Ancestry{ID: randomID(), Supersedes: c.Epoch - 1})
+		all[0].version = max(all[0].version, formatAncestry)
 		all = append(all, &command{kind: kindEpoch, epoch: c.Epoch, time: now})
 	}
 	return all
@@ -102,7 +102,7 @@ func (f *files) timeline() (h timeline.Timeline, err error) {
 	d := newDecoder(data)
 	h = (timeline.Timeline{Cluster: d.Uint64(), Epoch: d.Uint64()})
 	if len(d.Rest) > 0 {
-		h.Epoch, h.Lineage = d.lineage()
+		h.Epoch, h.Ancestry = d.ancestry()
 	}
 	return h, d.Err
 }
@@ -110,6 +110,6 @@ func (f *files) timeline() (h timeline.Timeline, err error) {
 // saveTimeline stores the timeline that this node belongs to.
 func (f *files) saveTimeline(h timeline.Timeline) error {
 	e := newEncoder(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, h.Cluster), h.Epoch))
-	e.lineage(h.Epoch, h.Lineage)
+	e.ancestry(h.Epoch, h.Ancestry)
 	return f.stable.Set([]byte(historyKey), e.Buf)
 }

@@ -194,7 +194,7 @@ func (m *machine) applyCommand(rev store.Revision, c *command, data []byte) (*ap
 		m.state.stages.drop(c.drops)
 		return &applied{}, nil
 	}
-	if c.key == (retryKey{}) {
+	if c.key == (idempotencyKey{}) {
 		return m.applyTransaction(rev, c)
 	}
 	return m.applyKeyed(rev, c, data)
@@ -267,7 +267,7 @@ func (m *machine) applyTransaction(rev store.Revision, c *command) (*applied, er
 		}
 	}
 	if m.state.version >= formatMoves {
-		c.tx.NamesChecked = c.validated // for a schema, JudgeSchema has covered the time before
+		c.tx.NamesChecked = c.validated // for a schema, ValidateSchema has covered the time before
 	}
 	return m.writeToStore(rev, &c.tx)
 }
@@ -295,14 +295,14 @@ func (m *machine) settings() settings {
 }
 
 // knowsOutcome reports whether there is a result for a retry key.
-func (m *machine) knowsOutcome(k retryKey) bool {
+func (m *machine) knowsOutcome(k idempotencyKey) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.state.retries.find(k) != nil
 }
 
 // outcomeOf returns the outcome of the successful command with a retry key.
-func (m *machine) outcomeOf(k retryKey) (store.Outcome, bool) {
+func (m *machine) outcomeOf(k idempotencyKey) (store.Outcome, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	old := m.state.retries.find(k)

@@ -268,7 +268,7 @@ func TestExpiredAreRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer sn.Close()
-	if r, ok, err := sn.Record(); err != nil || !ok || !r.Expiry || len(r.Changes) != 1 {
+	if r, ok, err := sn.ChangeRecord(); err != nil || !ok || !r.Expiry || len(r.Changes) != 1 {
 		t.Errorf("record %+v, %v, %v", r, ok, err)
 	}
 }

@@ -389,7 +389,7 @@ func TestRecover(t *testing.T) {
 			t.Errorf("history %+v, head %d, %d voters", h, first.Head(), first.node.voters())
 		}
 		var token *TokenError
-		if _, err := first.ParseToken(wrote.Token); !errors.As(err, &token) || token.Fault != TokenOtherHistory {
+		if _, err := first.ParseToken(wrote.Token); !errors.As(err, &token) || token.Fault != TokenOtherTimeline {
 			t.Errorf("a token of before: %v", err)
 		}
 		propose(t, first, Proposal{Tx: touch(t, "document:new#viewer@user:anne")})

@@ -177,7 +177,7 @@ func TestMoves_Encoding(t *testing.T) {
 
 func TestMoves_OvertakenDelete(t *testing.T) {
 	r := open(t, Config{InMemory: true})
-	p := Proposal{RetryKey: "once", Tx: store.Transaction{Deletes: []store.FilterDelete{{Filter: store.Filter{ResourceType: "doc"}}}}}
+	p := Proposal{IdempotencyKey: "once", Tx: store.Transaction{Deletes: []store.FilterDelete{{Filter: store.Filter{ResourceType: "doc"}}}}}
 	p.Tx.NamesChecked = propose(t, r, Proposal{Tx: schemaOf(movable("", "old"))}).Revision
 	renamed := propose(t, r, Proposal{Tx: renaming(t, movable("", "new"), "doc#old=new")})
 	if _, err := r.Propose(t.Context(), p); !errors.As(err, new(*store.SchemaMovedError)) {
@@ -218,7 +218,7 @@ func TestMoves_KilledLeader(t *testing.T) {
 				})
 			}
 			<-started
-			rename := Proposal{Tx: renaming(t, movable("permission view = new", "new"), "doc#old=new"), RetryKey: "rename"}
+			rename := Proposal{Tx: renaming(t, movable("permission view = new", "new"), "doc#old=new"), IdempotencyKey: "rename"}
 			clients.Go(func() {
 				persist(t, func(ctx context.Context) error { _, err := via.Propose(ctx, rename); return err })
 			})

@@ -28,7 +28,7 @@ type peers struct {
 }
 
 // ask asks the nodes at the addresses, except this one, for their state, and tells
-// them the history of this node. silent says why others did not answer.
+// them the timeline of this node. silent says why others did not answer.
 func (p *peers) ask(ctx context.Context, addresses []string) (all []*peerv1.StateResponse, silent []string) {
 	answers := make([]*peerv1.StateResponse, len(addresses))
 	errs := make([]error, len(addresses))
@@ -56,7 +56,7 @@ func (p *peers) ask(ctx context.Context, addresses []string) (all []*peerv1.Stat
 	return all, silent
 }
 
-// askOne asks the node at one address. A beat gets the lineage and standing of this node.
+// askOne asks the node at one address. A beat gets the ancestry and standing of this node.
 func (p *peers) askOne(ctx context.Context, address string, beat *peerv1.Beat) (*peerv1.StateResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
@@ -78,7 +78,7 @@ func (p *peers) askOne(ctx context.Context, address string, beat *peerv1.Beat) (
 	return answer, replicaerr.OfCall(err, address, findTimeout)
 }
 
-// noteAnswer checks the history of a node that has answered.
+// noteAnswer checks the timeline of a node that has answered.
 func (p *peers) noteAnswer(s *peerv1.StateResponse) {
 	theirs := timeline.Of(s)
 	p.timelines.meet(s.GetId(), timeline.Side{Timeline: theirs, Standing: s.GetStanding()}, p.timelines.arriving())
@@ -88,7 +88,7 @@ func (p *peers) noteAnswer(s *peerv1.StateResponse) {
 	}
 }
 
-// epochBeat tells other nodes which history this node has. Its term is 0, because
+// epochBeat tells other nodes which timeline this node has. Its term is 0, because
 // it says nothing about a leader's progress.
 func (p *peers) epochBeat() *peerv1.Beat {
 	h := p.local.timeline.Load()

@@ -29,14 +29,14 @@ func (r *Replica) setRulesAndTime(tx *store.Transaction) {
 	tx.ResetTime = r.clock.logAhead() > r.wall.Tolerance()
 }
 
-// Judge returns the changes that Propose would make if snap were the newest state, or its
+// Validate returns the changes that Propose would make if snap were the newest state, or its
 // refusal. It writes nothing, does not block writes, and accepts any number of updates.
-func (r *Replica) Judge(ctx context.Context, snap *Snapshot, tx store.Transaction) (*store.Verdict, error) {
+func (r *Replica) Validate(ctx context.Context, snap *Snapshot, tx store.Transaction) (*store.Verdict, error) {
 	if err := r.clock.check(&command{tx: tx}, r.ClockFault()); err != nil {
 		return nil, err
 	}
 	tx = r.asApplied(tx)
-	verdict, err := snap.Judge(ctx, tx)
+	verdict, err := snap.Validate(ctx, tx)
 	if inUse, ok := errors.AsType[*store.SchemaInUseError](err); !ok || !inUse.Expiring() || !tx.OnlySchema() {
 		return verdict, err
 	}
@@ -51,12 +51,12 @@ func (r *Replica) Judge(ctx context.Context, snap *Snapshot, tx store.Transactio
 			tx.Expired = append(tx.Expired, rel.Key())
 		}
 	}
-	return snap.Judge(ctx, tx)
+	return snap.Validate(ctx, tx)
 }
 
-// JudgeInParts is Judge for deletes and moves of any size: see store.Snapshot.JudgeInParts.
-func (r *Replica) JudgeInParts(ctx context.Context, snap *Snapshot, tx store.Transaction, partSize int, pause func(context.Context) error) error {
-	return snap.JudgeInParts(ctx, r.asApplied(tx), partSize, pause)
+// ValidateInParts is Validate for deletes and moves of any size: see store.Snapshot.ValidateInParts.
+func (r *Replica) ValidateInParts(ctx context.Context, snap *Snapshot, tx store.Transaction, partSize int, pause func(context.Context) error) error {
+	return snap.ValidateInParts(ctx, r.asApplied(tx), partSize, pause)
 }
 
 // precheck refuses a command that the log would refuse anyway because of its
@@ -64,7 +64,7 @@ func (r *Replica) JudgeInParts(ctx context.Context, snap *Snapshot, tx store.Tra
 // nil if only the log can decide. A command with a client's retry key always goes
 // to the log, which remembers the refusal.
 func (r *Replica) precheck(ctx context.Context, c *command) error {
-	if c.kind != kindTransaction || c.tx.Bulk || c.key != (retryKey{}) {
+	if c.kind != kindTransaction || c.tx.Bulk || c.key != (idempotencyKey{}) {
 		return nil
 	}
 	if hasOpenConditions(&c.tx) {

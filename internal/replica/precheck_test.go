@@ -47,7 +47,7 @@ func TestRefusedWithoutAnEntry(t *testing.T) {
 	}
 	// A transaction with a retry key is refused through the log, which remembers the
 	// result for this key, even if later writes would allow the transaction.
-	named := Proposal{Tx: demands(t, "document:b#viewer@user:anne"), RetryKey: "once"}
+	named := Proposal{Tx: demands(t, "document:b#viewer@user:anne"), IdempotencyKey: "once"}
 	var refusal *store.PreconditionError
 	if _, err := r.Propose(t.Context(), named); !errors.As(err, &refusal) {
 		t.Error(err)

@@ -17,13 +17,13 @@ import (
 type Proposal struct {
 	Tx store.Transaction // the leader sets its Time
 
-	// RetryKey, if not empty, makes the proposal safe to repeat: a second one with
+	// IdempotencyKey, if not empty, makes the proposal safe to repeat: a second one with
 	// the same key, Identity and transaction gets the result of the first. Keys are
 	// remembered for at least ten minutes; the automatic keys of Pemba's clients for at least
 	// two. A repeated refusal keeps its type but may lack its fields, and a repeated outcome
 	// has only the first eight Records.
-	RetryKey string
-	Identity string // the owner of the key
+	IdempotencyKey string
+	Identity       string // the owner of the key
 
 	RequestID string // id of the client's request, for the leader's log
 }
@@ -64,8 +64,8 @@ func (r *Replica) proposeTransaction(ctx context.Context, p *Proposal) (result R
 
 func (r *Replica) tryTransaction(ctx context.Context, p *Proposal) (Result, error) {
 	ctx = withRequestID(ctx, p.RequestID)
-	c := &command{kind: kindTransaction, tx: p.Tx, key: newRetryKey(p.Identity, p.RetryKey)}
-	c.automaticKey = strings.HasPrefix(p.RetryKey, retry.AutomaticKeyPrefix)
+	c := &command{kind: kindTransaction, tx: p.Tx, key: newIdempotencyKey(p.Identity, p.IdempotencyKey)}
+	c.automaticKey = strings.HasPrefix(p.IdempotencyKey, retry.AutomaticKeyPrefix)
 	if p.Tx.Schema == nil {
 		c.validated = p.Tx.NamesChecked // in the header, so that it may differ under one retry key
 	}
@@ -90,7 +90,7 @@ func (r *Replica) tryTransaction(ctx context.Context, p *Proposal) (Result, erro
 	if err != nil {
 		return Result{}, err
 	}
-	return r.result(a, p.RetryKey)
+	return r.result(a, p.IdempotencyKey)
 }
 
 // schemaTries is how often a schema is validated before giving up.
@@ -101,13 +101,13 @@ const schemaTries = 3
 // changes since have to be validated, unless there are too many. Expired relationships
 // that conflict with the schema are removed first, without waiting for expiryGrace.
 func (r *Replica) proposeSchema(ctx context.Context, c *command) (a *applied, err error) {
-	if c.key != (retryKey{}) && r.machine.knowsOutcome(c.key) {
+	if c.key != (idempotencyKey{}) && r.machine.knowsOutcome(c.key) {
 		return r.propose(ctx, c) // there is a result already, whatever the schema is now
 	}
 	swept := false
 	for range schemaTries {
 		refusal, doubt := r.refused(ctx, func() error {
-			c.validated, err = r.store.JudgeSchema(new(r.asApplied(c.tx)))
+			c.validated, err = r.store.ValidateSchema(new(r.asApplied(c.tx)))
 			return err
 		})
 		if inUse := (*store.SchemaInUseError)(nil); errors.As(refusal, &inUse) && inUse.Expiring() && !swept {

@@ -152,7 +152,7 @@ func (r *Replica) Head() store.Revision { return r.store.Head() }
 func (r *Replica) Token(rev store.Revision) string { return encodeToken(*r.timeline.Load(), rev) }
 
 // ParseToken returns the revision of a token. If the token has none in this
-// cluster's history, a *TokenError says why.
+// cluster's timeline, a *TokenError says why.
 func (r *Replica) ParseToken(token string) (store.Revision, error) {
 	token, _ = cutTime(token)
 	ours := r.timeline.Load()

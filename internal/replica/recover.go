@@ -22,7 +22,7 @@ import (
 const recoverFile = "recovering"
 
 // Recover makes the member of a directory, which must not be in use, the only one
-// of its cluster, and starts a new history: earlier tokens are refused, and the
+// of its cluster, and starts a new timeline: earlier tokens are refused, and the
 // other members must join again with empty directories. It is for a cluster that
 // has permanently lost most of its voters. Writes that only they had are lost.
 //
@@ -63,7 +63,7 @@ func Recover(ctx context.Context, c Config, confirm RecoverPlan) error {
 	return nil
 }
 
-// recover applies the whole log, starts a new history, and makes a snapshot from
+// recover applies the whole log, starts a new timeline, and makes a snapshot from
 // which the node starts alone.
 func (r *Replica) recover(ctx context.Context, found *Inspection) error {
 	marker := filepath.Join(r.config.Dir, raftDir, recoverFile)
@@ -86,7 +86,7 @@ func (r *Replica) recover(ctx context.Context, found *Inspection) error {
 	return os.Remove(marker)
 }
 
-// Others returns the addresses of the other members, and of nodes that the history has
+// Others returns the addresses of the other members, and of nodes that the timeline has
 // left behind or is in conflict with.
 func (i *Inspection) Others() []string {
 	all := slices.Clone(i.former)
@@ -125,9 +125,9 @@ func (r *Replica) rewrite(ctx context.Context, f *files, found *Inspection) erro
 	}
 	index := last + 1 // the first entry of the new history is only in the snapshot, not in a log
 	c := &command{kind: kindEpoch, time: r.config.Now().UnixMilli()}
-	c.epoch, c.lineage = found.Successor(r.machine.state.timeline.Epoch, r.config.Supersede)
+	c.epoch, c.ancestry = found.Successor(r.machine.state.timeline.Epoch, r.config.Supersede)
 	if r.config.Cluster != 0 {
-		c.lineage = Lineage{} // the id of the new cluster is random already
+		c.ancestry = Ancestry{} // the id of the new cluster is random already
 	}
 	data, err := c.encode()
 	if err != nil {

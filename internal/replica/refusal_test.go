@@ -11,7 +11,7 @@ import (
 // and keeps the same state hash as the others.
 func TestRefusalWordingIsNotHashed(t *testing.T) {
 	const stored = `{"kind":"chain","value":{"Chain":"audit","Msg":"gets a record that is not valid JSON"}}`
-	key := newRetryKey("anne", "k")
+	key := newIdempotencyKey("anne", "k")
 	refuse := func(b *bench) *applied {
 		return b.enter(&command{kind: kindTransaction, key: key, tx: store.Transaction{
 			Records: []store.ChainRecord{{Chain: "audit", Value: []byte("{")}},

@@ -254,8 +254,8 @@ func (r *Replica) openStore(ctx context.Context, m *machine) error {
 	return nil
 }
 
-// remember updates the version and the history of the cluster from the machine. The
-// history is also stored outside of the log, because a restarted member has to know
+// remember updates the version and the timeline of the cluster from the machine. The
+// timeline is also stored outside of the log, because a restarted member has to know
 // it before it applies entries.
 func (r *Replica) remember(f *files) {
 	r.clock.logTime.ms.Store(r.machine.state.time)

@@ -44,10 +44,10 @@ var errRetryMismatch = errors.New("the retry key was used for another write")
 // errAbandoned is the result of a proposal that its proposer no longer waits for.
 var errAbandoned = errors.New("the proposal was abandoned")
 
-// retryKey is the hash of an identity and its key; zero for none.
-type retryKey [16]byte
+// idempotencyKey is the hash of an identity and its key; zero for none.
+type idempotencyKey [16]byte
 
-func newRetryKey(identity, key string) (k retryKey) {
+func newIdempotencyKey(identity, key string) (k idempotencyKey) {
 	if key == "" {
 		return k
 	}
@@ -61,7 +61,7 @@ func newRetryKey(identity, key string) (k retryKey) {
 
 // retryEntry is an entry of the idempotency table.
 type retryEntry struct {
-	key    retryKey
+	key    idempotencyKey
 	digest [16]byte // of the command
 	stage  uint64   // id of the import; 0 for other commands
 	time   int64    // of its entry, in milliseconds
@@ -116,15 +116,15 @@ func (q *retryQueue) clampTimes(now int64) {
 
 // retries is the idempotency table.
 type retries struct {
-	byKey     map[retryKey]*retryEntry
+	byKey     map[idempotencyKey]*retryEntry
 	peak      int        // the largest size of byKey since it was allocated
 	own       retryQueue // with the callers' own keys
 	automatic retryQueue // with the keys that clients made for their own retries
 }
 
-func newRetries() *retries { return &retries{byKey: map[retryKey]*retryEntry{}} }
+func newRetries() *retries { return &retries{byKey: map[idempotencyKey]*retryEntry{}} }
 
-func (r *retries) find(k retryKey) *retryEntry { return r.byKey[k] }
+func (r *retries) find(k idempotencyKey) *retryEntry { return r.byKey[k] }
 
 // add remembers a proposal.
 func (r *retries) add(m *retryEntry, automatic bool) {

@@ -10,10 +10,10 @@ import (
 )
 
 func (b *bench) writeAutomatic(key string) {
-	b.enter(&command{kind: kindTransaction, key: newRetryKey("anne", key), automaticKey: true})
+	b.enter(&command{kind: kindTransaction, key: newIdempotencyKey("anne", key), automaticKey: true})
 }
 
-func (b *bench) knows(key string) bool { return b.m.knowsOutcome(newRetryKey("anne", key)) }
+func (b *bench) knows(key string) bool { return b.m.knowsOutcome(newIdempotencyKey("anne", key)) }
 
 // advance applies an entry without a key after a duration.
 func (b *bench) advance(d time.Duration) {
@@ -81,8 +81,8 @@ func TestKeysExpireWhileIdle(t *testing.T) {
 	c := newClock()
 	r := open(t, Config{InMemory: true, Now: c.now, MaxClockSkew: -1})
 	const automatic = retry.AutomaticKeyPrefix + "1"
-	propose(t, r, Proposal{RetryKey: automatic})
-	propose(t, r, Proposal{RetryKey: "own"})
+	propose(t, r, Proposal{IdempotencyKey: automatic})
+	propose(t, r, Proposal{IdempotencyKey: "own"})
 	var done leaderTasks
 	for _, step := range []struct {
 		wait           time.Duration
@@ -108,7 +108,7 @@ func TestKeysExpireOnAllMembersWithOneEntry(t *testing.T) {
 		all := g.found(3)
 		leader := g.leader()
 		const key = retry.AutomaticKeyPrefix + "1"
-		wrote := propose(t, leader, Proposal{RetryKey: key})
+		wrote := propose(t, leader, Proposal{IdempotencyKey: key})
 		pause(t.Context(), retryAge-time.Minute)
 		before := leader.node.raft.LastIndex()
 		pause(t.Context(), 2*time.Minute)
@@ -124,10 +124,10 @@ func TestKeysExpireOnAllMembersWithOneEntry(t *testing.T) {
 func TestKeysSurviveWrongClock(t *testing.T) {
 	grouped(t, func(t *testing.T, g *group) {
 		r, wall := g.single(func(*Config) {})
-		grant := Proposal{Tx: touch(t, "document:a#viewer@user:anne"), RetryKey: "import"}
+		grant := Proposal{Tx: touch(t, "document:a#viewer@user:anne"), IdempotencyKey: "import"}
 		propose(t, r, grant)
 		propose(t, r, deleteDocuments())
-		propose(t, r, Proposal{RetryKey: retry.AutomaticKeyPrefix + "1"}) // makes the leader propose expiry
+		propose(t, r, Proposal{IdempotencyKey: retry.AutomaticKeyPrefix + "1"}) // makes the leader propose expiry
 		wall.set(month)
 		pause(t.Context(), 3*choresEvery)
 		wall.set(0)

@@ -11,10 +11,10 @@ import (
 )
 
 func retried(t *testing.T, key string, tx store.Transaction) *command {
-	return &command{kind: kindTransaction, tx: tx, key: newRetryKey("anne", key)}
+	return &command{kind: kindTransaction, tx: tx, key: newIdempotencyKey("anne", key)}
 }
 
-func TestRetryKeys(t *testing.T) {
+func TestIdempotencyKeys(t *testing.T) {
 	b := newBench(t)
 	b.must(schemaOf(testSchema))
 	create := store.Transaction{Updates: []store.Update{{Op: store.Create, Relationship: relationship(t, "document:a#viewer@user:anne")}}}
@@ -41,7 +41,7 @@ func TestRetryKeys(t *testing.T) {
 		if other := b.enter(retried(t, "one", bad)); !errors.Is(other.refusal, errRetryMismatch) {
 			t.Errorf("the key of another write came to %+v", other)
 		}
-		if bob := b.enter(&command{kind: kindTransaction, tx: create, key: newRetryKey("bob", "one")}); bob.refusal == nil {
+		if bob := b.enter(&command{kind: kindTransaction, tx: create, key: newIdempotencyKey("bob", "one")}); bob.refusal == nil {
 			t.Errorf("the key of another identity came to %+v", bob)
 		}
 	}
@@ -63,7 +63,7 @@ func fillRetries(r *retries, first, n int, millis int64, automatic bool) {
 	}
 }
 
-func numberedKey(i int) (k retryKey) {
+func numberedKey(i int) (k idempotencyKey) {
 	binary.BigEndian.PutUint64(k[:], uint64(i)+1)
 	return k
 }
@@ -141,7 +141,7 @@ func TestImportRetried(t *testing.T) {
 		}
 	}
 	commit := func(id uint64, parts int) *applied {
-		return b.enter(&command{kind: kindImport, stage: id, part: parts, key: newRetryKey("anne", "import")})
+		return b.enter(&command{kind: kindImport, stage: id, part: parts, key: newIdempotencyKey("anne", "import")})
 	}
 	stage(1, "a", "b")
 	stage(2, "a", "b")

@@ -20,7 +20,7 @@ definition document {
 }
 `
 
-func TestSchemaIsJudgedAtARevision(t *testing.T) {
+func TestSchemaIsValidatedAtARevision(t *testing.T) {
 	loose := strings.Replace(strictSchema, "\tconstraint one = at_most_one(viewer)\n", "", 1)
 	var violated *store.ConstraintsError
 	var moved *store.SchemaMovedError
@@ -63,7 +63,7 @@ func TestSchemaIsJudgedAtARevision(t *testing.T) {
 			if name != "another schema was written" {
 				b.must(touch(t, "document:a#viewer@user:anne"))
 			}
-			validated, err := b.m.store.JudgeSchema(new(schemaOf(strictSchema)))
+			validated, err := b.m.store.ValidateSchema(new(schemaOf(strictSchema)))
 			if err != nil || validated != b.m.store.Head() {
 				t.Fatal(validated, err)
 			}
@@ -98,7 +98,7 @@ func TestSchemaIsRefusedBeforeTheLog(t *testing.T) {
 	tx := schemaOf("definition user {}")
 	tx.Deletes = []store.FilterDelete{{Filter: store.Filter{ResourceType: "document"}}}
 	propose(t, r, Proposal{Tx: tx})
-	again := Proposal{Tx: schemaOf(testSchema), RetryKey: "k"}
+	again := Proposal{Tx: schemaOf(testSchema), IdempotencyKey: "k"}
 	first := propose(t, r, again)
 	propose(t, r, Proposal{Tx: schemaOf("definition user {}")})
 	if second := propose(t, r, again); !second.Repeated || second.Token != first.Token {

@@ -25,7 +25,7 @@ type service struct {
 	r *Replica
 }
 
-// ours refuses a call from a node with another history. That node has mistaken this
+// ours refuses a call from a node with another timeline. That node has mistaken this
 // one for an earlier owner of the address.
 func (s service) ours(req timeline.Sender) error {
 	if theirs, ours := timeline.Of(req), *s.r.timeline.Load(); theirs != ours && theirs.Cluster != 0 {

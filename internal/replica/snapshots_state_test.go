@@ -13,7 +13,7 @@ func TestSnapshotsCarryClientState(t *testing.T) {
 		g.keep = 1
 		leader := g.open(g.config("n1", 0))
 		propose(t, leader, Proposal{Tx: schemaOf(testSchema)})
-		keyed := Proposal{Tx: touch(t, "document:a#viewer@user:anne"), Identity: "anne", RetryKey: "one"}
+		keyed := Proposal{Tx: touch(t, "document:a#viewer@user:anne"), Identity: "anne", IdempotencyKey: "one"}
 		written := propose(t, leader, keyed)
 		for i := range 5 {
 			propose(t, leader, Proposal{Tx: touch(t, fmt.Sprintf("document:%d#viewer@user:bob", i))})
@@ -36,7 +36,7 @@ func TestSnapshotsCarryClientState(t *testing.T) {
 			if got := sign(r); got == nil || !bytes.Equal(got, signature) {
 				t.Errorf("after %s, the signature is %x, want %x", after, got, signature)
 			}
-			if got, known := r.ResultOf(keyed.Identity, keyed.RetryKey); !known || got.Revision != written.Revision {
+			if got, known := r.ResultOf(keyed.Identity, keyed.IdempotencyKey); !known || got.Revision != written.Revision {
 				t.Errorf("after %s, the key has revision %d, want %d", after, got.Revision, written.Revision)
 			}
 		}

@@ -19,13 +19,13 @@ type Status struct {
 	LeaderID  string        // the leader, as far as this node knows; "" for none
 	LogRecent time.Duration // recent time to make entries durable in the log of this member; 0 if there were none
 
-	ID      string    // of the node
-	Name    string    // for display
-	Since   time.Time // when it was opened
-	Cluster uint64    // of its tokens
-	Epoch   uint64
-	History uint64 // see Lineage.ID
-	Version int    // of the cluster
+	ID       string    // of the node
+	Name     string    // for display
+	Since    time.Time // when it was opened
+	Cluster  uint64    // of its tokens
+	Epoch    uint64
+	Timeline uint64 // see Ancestry.ID
+	Version  int    // of the cluster
 
 	Head, Floor   store.Revision
 	Applied       uint64 // the last entry of the log that the machine has applied
@@ -71,7 +71,7 @@ func (r *Replica) Status() Status {
 	free := r.space.own()
 	s := Status{
 		Err: r.Serving(), Leader: r.node.established.Load(), LogRecent: r.logLatency(),
-		ID: string(r.id), Name: r.config.Name, Since: r.since, Cluster: h.Cluster, Epoch: h.Epoch, History: h.ID, Version: r.version(),
+		ID: string(r.id), Name: r.config.Name, Since: r.since, Cluster: h.Cluster, Epoch: h.Epoch, Timeline: h.ID, Version: r.version(),
 		Members: len(r.node.servers()), Voters: r.node.voters(), Draining: r.draining.Load(),
 		LeaderChanges: r.leaderChanges.Load(), Forwarded: r.forwarded.Load(),
 		HashMismatches: r.hashes.mismatches.Load(), SnapshotInstalls: r.installs.Load(), SnapshotDumps: r.dumps.Load(), SnapshotDump: time.Duration(r.dumped.Load()),

@@ -108,7 +108,7 @@ func (sv *survey) cluster(ctx context.Context) (*Cluster, error) {
 func (sv *survey) askMembers(ctx context.Context, beat *peerv1.Beat) *Cluster {
 	h := sv.local.timeline.Load()
 	leader, _ := sv.node.leader()
-	c := &Cluster{ID: h.Cluster, Epoch: h.Epoch, History: h.ID, Version: sv.local.version(), Leader: leader, Autopilot: sv.settings().autopilot.withDefaults()}
+	c := &Cluster{ID: h.Cluster, Epoch: h.Epoch, Timeline: h.ID, Version: sv.local.version(), Leader: leader, Autopilot: sv.settings().autopilot.withDefaults()}
 	servers := sv.node.servers()
 	if len(servers) == 0 { // this node has no cluster yet
 		servers = []raft.Server{{ID: sv.local.id, Address: raft.ServerAddress(sv.config.Network.Address()), Suffrage: raft.Nonvoter}}

@@ -20,10 +20,10 @@ import (
 func TestSupersedes(t *testing.T) {
 	next := func(i Inspection, supersede bool) timeline.Timeline {
 		epoch, l := i.Successor(1, supersede)
-		return timeline.Timeline{Cluster: 7, Epoch: epoch, Lineage: l}
+		return timeline.Timeline{Cluster: 7, Epoch: epoch, Ancestry: l}
 	}
 	in := func(h timeline.Timeline, unused bool, rival uint64) Inspection {
-		return Inspection{Cluster: 7, Epoch: h.Epoch, Lineage: h.Lineage, unused: unused, Rival: rival}
+		return Inspection{Cluster: 7, Epoch: h.Epoch, Ancestry: h.Ancestry, unused: unused, Rival: rival}
 	}
 	original := timeline.Timeline{Cluster: 7, Epoch: 1}
 	a, b, drill := next(in(original, false, 0), false), next(in(original, false, 0), false), next(Inspection{}, false)
@@ -43,7 +43,7 @@ func TestSupersedes(t *testing.T) {
 	} {
 		for _, other := range []timeline.Timeline{original, a, b, drill} {
 			if got := c.h.Replaces(other); got != slices.Contains(c.want, other) {
-				t.Errorf("%s: supersedes(%+v) = %v", name, other.Lineage, got)
+				t.Errorf("%s: supersedes(%+v) = %v", name, other.Ancestry, got)
 			}
 			if _, err := parseToken(other, encodeToken(c.h, 9)); (err == nil) != (c.h == other) {
 				t.Errorf("%s: its token in %v: %v", name, other, err)
@@ -67,14 +67,14 @@ func TestHistoryEncodings(t *testing.T) {
 	if got := string(envelope(released)); got != "a\x00\xe1\xe4\x46\xc2\xa4\xbb\xa1\xc2\x00\x00\x00\x00\x00\x00\x00\x01b" {
 		t.Errorf("0.2.0 does not understand the envelope %q", got)
 	}
-	h, rival := timeline.Timeline{Cluster: 7, Epoch: 3, Lineage: Lineage{ID: 1 << 63, Supersedes: 2, Parent: 5, Copy: 6}}, timeline.Timeline{Cluster: 7, Epoch: 3, Lineage: Lineage{ID: 4, Supersedes: 2, Parent: 5, Copy: 6}}
+	h, rival := timeline.Timeline{Cluster: 7, Epoch: 3, Ancestry: Ancestry{ID: 1 << 63, Supersedes: 2, Parent: 5, Copy: 6}}, timeline.Timeline{Cluster: 7, Epoch: 3, Ancestry: Ancestry{ID: 4, Supersedes: 2, Parent: 5, Copy: 6}}
 	empty := &raftTransport{self: "b", timeline: func() timeline.Timeline { return timeline.Timeline{} }}
 	for _, from := range []timeline.Timeline{h, rival, h} {
 		if _, err := empty.unwrap(envelope(from)); (err == nil) != (from == h) {
 			t.Errorf("a message from %v to a new member: %v", from, err)
 		}
 	}
-	for _, c := range []*command{{kind: kindFound, cluster: 7, version: 6, epoch: 3, lineage: h.Lineage}, {kind: kindEpoch, epoch: 3, lineage: h.Lineage}} {
+	for _, c := range []*command{{kind: kindFound, cluster: 7, version: 6, epoch: 3, ancestry: h.Ancestry}, {kind: kindEpoch, epoch: 3, ancestry: h.Ancestry}} {
 		data, _ := c.encode()
 		if got, err := decodeCommand(data); !reflect.DeepEqual(got, c) {
 			t.Errorf("%+v is decoded as %+v, %v", c, got, err)
@@ -144,10 +144,10 @@ func (g *group) copyDir(from, to string) {
 }
 
 // restoreCopy does to a new directory what a restore without flags does.
-func (g *group) restoreCopy(name string, of History) {
+func (g *group) restoreCopy(name string, of Timeline) {
 	c := g.config(name, 0)
 	c.Network, c.Cluster = nil, of.Cluster
-	c.Epoch, c.Lineage = (&Inspection{}).Successor(of.Epoch, false)
+	c.Epoch, c.Ancestry = (&Inspection{}).Successor(of.Epoch, false)
 	g.shut(g.open(c))
 }
 
@@ -179,7 +179,7 @@ func TestRivalRecoveries(t *testing.T) {
 
 func TestDrillYields(t *testing.T) {
 	threeMembers(t, func(t *testing.T, g *group, all []*Replica) {
-		g.restoreCopy("drill", all[0].History())
+		g.restoreCopy("drill", all[0].Timeline())
 		drill := g.open(g.config("drill", 0, "n1:1"))
 		if drill.Conflict() == nil {
 			t.Error("the drill served before it asked")
@@ -200,13 +200,13 @@ func TestDrillYields(t *testing.T) {
 func TestCopyAsTheCluster(t *testing.T) {
 	threeMembers(t, func(t *testing.T, g *group, all []*Replica) {
 		g.killAll()
-		g.restoreCopy("new", all[0].History())
+		g.restoreCopy("new", all[0].Timeline())
 		g.copyDir("new", "n1")
 		heir := g.again(all[0])
 		joined := g.open(g.config("n4", 0, "n1:1"))
 		g.until("the new node votes", func() bool { return heir.node.voters() == 2 })
 		g.inConflict(g.again(all[1]), g.again(all[2]))
-		g.restoreCopy("drill", heir.History())
+		g.restoreCopy("drill", heir.Timeline())
 		g.shut(g.open(g.config("drill", 0)))
 		g.inConflict(g.open(g.config("drill", 0, "n1:1")))
 		g.keepServing(heir, joined)

@@ -36,7 +36,7 @@ func (w *timelineWatch) standing() *peerv1.Standing {
 	}
 }
 
-// meet acts on what the node with an id says about its history.
+// meet acts on what the node with an id says about its timeline.
 func (w *timelineWatch) meet(id string, other timeline.Side, arriving bool) {
 	ours := *w.local.timeline.Load()
 	told := other.Standing.GetConflict()
@@ -52,7 +52,7 @@ func (w *timelineWatch) meet(id string, other timeline.Side, arriving bool) {
 }
 
 // Conflict returns an error if the node serves no requests because it has met a rival
-// history of its cluster. Only a recovery or a restore ends that. It never blocks.
+// timeline of its cluster. Only a recovery or a restore ends that. It never blocks.
 func (r *Replica) Conflict() error { return r.fence.Err() }
 
 func recordsOf(dir string) timeline.Records { return timeline.Records(filepath.Join(dir, raftDir)) }
@@ -87,7 +87,7 @@ func (w *timelineWatch) load(f *files) (err error) {
 	return w.start.Read(f.logs, f.snapshots, w.applied())
 }
 
-// noteBeat checks the history of a node that asked for the state of this one.
+// noteBeat checks the timeline of a node that asked for the state of this one.
 func (w *timelineWatch) noteBeat(b *peerv1.Beat) {
 	theirs := timeline.Of(b)
 	ours := *w.local.timeline.Load()

@@ -11,7 +11,7 @@ import (
 )
 
 // Raft assumes that a member exists once and never loses an entry. A copied or outdated
-// data directory breaks that without beginning a new history: a majority of outdated
+// data directory breaks that without beginning a new timeline: a majority of outdated
 // members could elect a leader that overwrites committed entries. This file prevents
 // that if a member with those entries is reachable, and detects it when one returns.
 
@@ -76,7 +76,7 @@ func (w *timelineWatch) protectLog(l *raftTransport, f *files) {
 	}))
 }
 
-// noteProgress learns how far another node of the same history is.
+// noteProgress learns how far another node of the same timeline is.
 func (w *timelineWatch) noteProgress(s *peerv1.StateResponse) {
 	committed := min(s.GetHead(), s.GetLastIndex())
 	switch {

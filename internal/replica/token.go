@@ -12,7 +12,7 @@ import (
 
 const (
 	tokenFormat   = 1
-	tokenLineage  = 2 // the format for a history with an id, which follows the revision
+	tokenAncestry = 2 // the format for a history with an id, which follows the revision
 	tokenChecksum = 4 // bytes
 	tokenHeader   = 1 + 8
 )
@@ -20,7 +20,7 @@ const (
 var checksums = crc32.MakeTable(crc32.Castagnoli)
 
 // encodeToken returns the text form of a revision: format, cluster, epoch, revision, the id of
-// the history if it has one, and a checksum; at most 55 characters.
+// the timeline if it has one, and a checksum; at most 55 characters.
 func encodeToken(h timeline.Timeline, rev store.Revision) string {
 	buf := make([]byte, 0, 48)
 	buf = append(buf, tokenFormat)
@@ -28,7 +28,7 @@ func encodeToken(h timeline.Timeline, rev store.Revision) string {
 	buf = binary.AppendUvarint(buf, h.Epoch)
 	buf = binary.AppendUvarint(buf, uint64(rev))
 	if h.ID != 0 {
-		buf[0] = tokenLineage
+		buf[0] = tokenAncestry
 		buf = binary.BigEndian.AppendUint64(buf, h.ID)
 	}
 	buf = binary.BigEndian.AppendUint32(buf, crc32.Checksum(buf, checksums))
@@ -48,7 +48,7 @@ func parseToken(h timeline.Timeline, token string) (store.Revision, error) {
 func parseOwnToken(h timeline.Timeline, token string) (store.Revision, error) {
 	garbage := &TokenError{Fault: TokenGarbage}
 	buf, err := base64.RawURLEncoding.Strict().DecodeString(token)
-	if err != nil || len(buf) < tokenHeader+2+tokenChecksum || (buf[0] != tokenFormat && buf[0] != tokenLineage) {
+	if err != nil || len(buf) < tokenHeader+2+tokenChecksum || (buf[0] != tokenFormat && buf[0] != tokenAncestry) {
 		return 0, garbage
 	}
 	if base64.RawURLEncoding.EncodeToString(buf) != token { // for example line ends, which decoding ignores
@@ -60,7 +60,7 @@ func parseOwnToken(h timeline.Timeline, token string) (store.Revision, error) {
 		return 0, garbage
 	}
 	var id uint64
-	if body[0] == tokenLineage {
+	if body[0] == tokenAncestry {
 		end := len(body) - 8
 		id = binary.BigEndian.Uint64(body[end:])
 		if id == 0 || end < tokenHeader {
@@ -81,16 +81,16 @@ func parseOwnToken(h timeline.Timeline, token string) (store.Revision, error) {
 	case cluster != h.Cluster:
 		return 0, &TokenError{Fault: TokenOtherCluster}
 	case epoch != h.Epoch || id != h.ID:
-		return 0, &TokenError{Fault: TokenOtherHistory}
+		return 0, &TokenError{Fault: TokenOtherTimeline}
 	}
 	return store.Revision(rev), nil
 }
 
-// seemsNewer reports whether a token seems to come from a newer or rival history of the
+// seemsNewer reports whether a token seems to come from a newer or rival timeline of the
 // same cluster. Anyone can make such a token, so it proves nothing.
 func seemsNewer(h timeline.Timeline, token string) bool {
 	buf, err := base64.RawURLEncoding.DecodeString(token)
-	if err != nil || len(buf) <= tokenHeader || (buf[0] != tokenFormat && buf[0] != tokenLineage) || binary.BigEndian.Uint64(buf[1:]) != h.Cluster {
+	if err != nil || len(buf) <= tokenHeader || (buf[0] != tokenFormat && buf[0] != tokenAncestry) || binary.BigEndian.Uint64(buf[1:]) != h.Cluster {
 		return false
 	}
 	epoch, n := binary.Uvarint(buf[tokenHeader:])

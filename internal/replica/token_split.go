@@ -6,7 +6,7 @@ import (
 )
 
 // SplitToken returns the revision of a token that a server issued, and a value that is
-// equal for all tokens of one history. Both are zero if the token is malformed.
+// equal for all tokens of one timeline. Both are zero if the token is malformed.
 func SplitToken(token string) (timeline string, revision uint64) {
 	token, _ = cutTime(token)
 	buf, err := base64.RawURLEncoding.DecodeString(token)

@@ -48,8 +48,8 @@ func TestTokenFaults(t *testing.T) {
 		good + "\n":                    TokenGarbage,
 		encodeToken(h, 0):              TokenGarbage,
 		encodeToken(timeline.Timeline{Cluster: 8, Epoch: 2}, 4711):                        TokenOtherCluster,
-		encodeToken(timeline.Timeline{Cluster: 7, Epoch: 1}, 4711):                        TokenOtherHistory,
-		encodeToken(timeline.Timeline{Cluster: 7, Epoch: math.MaxUint64}, math.MaxUint64): TokenOtherHistory,
+		encodeToken(timeline.Timeline{Cluster: 7, Epoch: 1}, 4711):                        TokenOtherTimeline,
+		encodeToken(timeline.Timeline{Cluster: 7, Epoch: math.MaxUint64}, math.MaxUint64): TokenOtherTimeline,
 	}
 	for i := range raw { // no byte may be changed
 		bent := append([]byte(nil), raw...)

@@ -19,8 +19,8 @@ import (
 // raftTransport is the transport of the log. Raft's messages say neither who they
 // are for nor which cluster they belong to. So a member that took over another's
 // address, or that was left behind by a recovery, would be accepted, and logs of
-// different histories would be mixed. That is why every message here names its
-// receiver and the sender's history, and is refused if these do not match. The
+// different timelines would be mixed. That is why every message here names its
+// receiver and the sender's timeline, and is refused if these do not match. The
 // transport also keeps raft from handling some messages in a way that lets logs
 // diverge (package raftfix).
 type raftTransport struct {
@@ -158,17 +158,17 @@ func (l *raftTransport) disqualify(lastIndex, lastTerm *uint64) {
 }
 
 // unwrap removes the envelope from a sender's id, and returns an error if the
-// message is not for this member and history.
+// message is not for this member and timeline.
 func (l *raftTransport) unwrap(envelope []byte) ([]byte, error) {
 	sender, rest, ok := bytes.Cut(envelope, []byte{0})
 	if !ok || len(rest) < 16 {
 		return nil, errors.New("the message has no recipient")
 	}
 	theirs := timeline.Timeline{Cluster: binary.BigEndian.Uint64(rest), Epoch: binary.BigEndian.Uint64(rest[8:])}
-	to, lineage, ok := bytes.Cut(rest[16:], []byte{0})
+	to, ancestry, ok := bytes.Cut(rest[16:], []byte{0})
 	if ok {
-		d := newDecoder(lineage)
-		theirs.Epoch, theirs.Lineage = d.lineage()
+		d := newDecoder(ancestry)
+		theirs.Epoch, theirs.Ancestry = d.ancestry()
 		if d.Err != nil {
 			return nil, fmt.Errorf("the history of the message is malformed: %w", d.Err)
 		}
@@ -190,11 +190,11 @@ func (l *raftTransport) unwrap(envelope []byte) ([]byte, error) {
 	return sender, nil
 }
 
-// belongs is part of the refusal of a message from another history. Its sender only
+// belongs is part of the refusal of a message from another timeline. Its sender only
 // receives the text.
 const belongs = "belongs to cluster"
 
-// answered checks the error of a message. If it was refused because of its history,
+// answered checks the error of a message. If it was refused because of its timeline,
 // there may be a newer one.
 func (l *raftTransport) answered(err error) error {
 	if err == nil || !strings.Contains(err.Error(), belongs) {
@@ -206,8 +206,8 @@ func (l *raftTransport) answered(err error) error {
 	return err
 }
 
-// wrap returns the header of a message with its envelope: sender, history,
-// receiver, and the lineage if there is one. Versions before 0.3.0 take that for a part
+// wrap returns the header of a message with its envelope: sender, timeline,
+// receiver, and the ancestry if there is one. Versions before 0.3.0 take that for a part
 // of the receiver, and refuse the message.
 func (l *raftTransport) wrap(h raft.RPCHeader, to raft.ServerID) raft.RPCHeader {
 	ours := l.timeline()
@@ -217,7 +217,7 @@ func (l *raftTransport) wrap(h raft.RPCHeader, to raft.ServerID) raft.RPCHeader 
 	h.ID = append(envelope, to...)
 	if ours.ID != 0 {
 		e := newEncoder(append(h.ID, 0))
-		e.lineage(ours.Epoch, ours.Lineage)
+		e.ancestry(ours.Epoch, ours.Ancestry)
 		h.ID = e.Buf
 	}
 	return h

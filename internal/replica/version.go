@@ -104,15 +104,15 @@ func (s *Snapshot) AllowsDerivedSets() bool {
 	return since != 0 && s.Revision() >= since
 }
 
-// AllowsStableGuards is AllowsDerivedSets for the layout of engine.SetPlan.WithStableGuards.
-func (s *Snapshot) AllowsStableGuards() bool {
+// AllowsStableRestrictions is AllowsDerivedSets for the layout of engine.SetPlan.WithStableRestrictions.
+func (s *Snapshot) AllowsStableRestrictions() bool {
 	since := store.Revision(s.replica.machine.stableGuardsSince.Load())
 	return since != 0 && s.Revision() >= since
 }
 
 // LastUnlabeled returns the newest revision, up to the snapshot's, that could not have a store.Label.
 func (s *Snapshot) LastUnlabeled() store.Revision {
-	if !s.AllowsStableGuards() { // both came with the same version
+	if !s.AllowsStableRestrictions() { // both came with the same version
 		return s.Revision()
 	}
 	return store.Revision(s.replica.machine.stableGuardsSince.Load()) - 1

@@ -97,8 +97,8 @@ func TestDerivedSetsFollowTheRevision(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, s := range []*Snapshot{snap, {Snapshot: snap.Snapshot, replica: joined}} {
-				if s.AllowsDerivedSets() != (then >= formatDerivedSets) || s.AllowsStableGuards() != (then >= formatStableGuards) {
-					t.Errorf("revision %d of %d has version %d, but allows derived sets: %t, and stable guards: %t", rev, r.Head(), then, s.AllowsDerivedSets(), s.AllowsStableGuards())
+				if s.AllowsDerivedSets() != (then >= formatDerivedSets) || s.AllowsStableRestrictions() != (then >= formatStableGuards) {
+					t.Errorf("revision %d of %d has version %d, but allows derived sets: %t, and stable guards: %t", rev, r.Head(), then, s.AllowsDerivedSets(), s.AllowsStableRestrictions())
 				}
 			}
 			snap.Close()

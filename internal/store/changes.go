@@ -10,8 +10,8 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 )
 
-// Record is what one revision changed.
-type Record struct {
+// ChangeRecord is what one revision changed.
+type ChangeRecord struct {
 	Revision  Revision
 	Previous  Revision // the revision before it; 0 for none
 	Time      time.Time
@@ -55,7 +55,7 @@ type change struct {
 const recordFormat = 1
 
 // encodeRecord returns the stored form of a record. changes must be those of r.
-func encodeRecord(r *Record, changes []*change) ([]byte, error) {
+func encodeRecord(r *ChangeRecord, changes []*change) ([]byte, error) {
 	var metadata []byte
 	if len(r.Metadata) > 0 {
 		var err error

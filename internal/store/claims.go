@@ -31,5 +31,5 @@ func (j *validator) overtaken() error {
 			return err
 		}
 	}
-	return &SchemaMovedError{Judged: j.tx.NamesChecked}
+	return &SchemaMovedError{ValidatedAt: j.tx.NamesChecked}
 }

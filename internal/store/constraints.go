@@ -248,7 +248,7 @@ func (j *validator) validateStored(prefix []byte, constraints []*schema.Constrai
 		return nil
 	}
 	t := constraints[0].Relations[0].Type
-	w := engine.ConstraintJudge{
+	w := engine.ConstraintValidator{
 		Constraints: func(*schema.Type) []*schema.Constraint { return constraints },
 		Violated:    refusal.add,
 	}

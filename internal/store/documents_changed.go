@@ -17,7 +17,7 @@ func (c *documentChanges) of(key string) *atomic.Uint64 {
 }
 
 // note must be called before readers see the revision.
-func (c *documentChanges) note(r *Record) {
+func (c *documentChanges) note(r *ChangeRecord) {
 	for i := 0; c != nil && i < len(r.Documents); i++ {
 		c.of(r.Documents[i].Key).Store(uint64(r.Revision))
 	}

@@ -32,7 +32,7 @@ type storeChange struct {
 }
 
 // note must be called before readers see the revision.
-func (l *storeLog) note(r *Record) {
+func (l *storeLog) note(r *ChangeRecord) {
 	if l == nil {
 		return
 	}

@@ -48,7 +48,7 @@ func TestStoreLogKnowsWhatItLacks(t *testing.T) {
 	const last = 2 * maxStoreChanges
 	l := &storeLog{}
 	for rev := Revision(1); rev <= last; rev++ {
-		l.note(&Record{Previous: rev - 1, Revision: rev, Documents: []DocumentChange{{Key: fmt.Sprint(storesPrefix, rev)}}})
+		l.note(&ChangeRecord{Previous: rev - 1, Revision: rev, Documents: []DocumentChange{{Key: fmt.Sprint(storesPrefix, rev)}}})
 	}
 	if len(l.changes) > maxStoreChanges {
 		t.Errorf("it keeps %d changes", len(l.changes))
@@ -62,7 +62,7 @@ func TestStoreLogKnowsWhatItLacks(t *testing.T) {
 	if _, known := l.between(last, last+1); known {
 		t.Error("it knows a revision that was not noted")
 	}
-	l.note(&Record{Previous: last + 1, Revision: last + 2})
+	l.note(&ChangeRecord{Previous: last + 1, Revision: last + 2})
 	if _, known := l.between(last, last+2); known {
 		t.Error("it knows the changes across a gap")
 	}

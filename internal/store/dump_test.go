@@ -175,13 +175,13 @@ func (w *dumpWorld) compare(rt *rapid.T, other *Store, rev Revision) {
 	}
 }
 
-func records(rt *rapid.T, s *Store, from, to Revision) []*Record {
+func records(rt *rapid.T, s *Store, from, to Revision) []*ChangeRecord {
 	sn, err := s.Snapshot(to)
 	if err != nil {
 		rt.Fatal(err)
 	}
 	defer sn.Close()
-	var all []*Record
+	var all []*ChangeRecord
 	for r, err := range sn.Changes(context.Background(), from) {
 		if err != nil {
 			rt.Fatal(err)

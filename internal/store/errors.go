@@ -270,10 +270,12 @@ func IsRefusal(err error) bool {
 
 // SchemaMovedError refuses a schema because too much has changed since it was
 // validated. It may be validated again.
-type SchemaMovedError struct{ Judged Revision }
+type SchemaMovedError struct {
+	ValidatedAt Revision `json:"Judged"` // the name in snapshots and between members
+}
 
 func (e *SchemaMovedError) Error() string {
-	return fmt.Sprintf("the schema was validated at revision %d, and there have been too many writes since; try again", e.Judged)
+	return fmt.Sprintf("the schema was validated at revision %d, and there have been too many writes since; try again", e.ValidatedAt)
 }
 
 // GuardError is a permission guard that does not hold.

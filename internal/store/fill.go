@@ -234,7 +234,7 @@ func dumpWith(w io.Writer, v view, from *Sorted, after *state) error {
 // dumpForward writes the forward index, and finds duplicates and violated constraints on the way.
 func (s *Sorted) dumpForward(d *dumpWriter, rev Revision) error {
 	var violated error
-	validator := engine.ConstraintJudge{
+	validator := engine.ConstraintValidator{
 		Constraints: func(t *schema.Type) []*schema.Constraint { return t.Constraints },
 		Violated: func(v engine.Violation) {
 			violated = newConstraintError(v.Constraint, v.Resource, v.Subjects[:min(len(v.Subjects), maxExampleSubjects)])

@@ -22,9 +22,9 @@ func (v *Verdict) Changes() []Change {
 	return changes
 }
 
-// Judge returns what Apply would return if the snapshot were the head. It writes nothing and
+// Validate returns what Apply would return if the snapshot were the head. It writes nothing and
 // does not block writes. Chains and counters are not validated: only the head has their state.
-func (sn *Snapshot) Judge(ctx context.Context, tx Transaction) (*Verdict, error) {
+func (sn *Snapshot) Validate(ctx context.Context, tx Transaction) (*Verdict, error) {
 	j, err := sn.newValidator(ctx, &tx)
 	if err != nil {
 		return nil, err
@@ -43,10 +43,10 @@ func (sn *Snapshot) newValidator(ctx context.Context, tx *Transaction) (*validat
 	if tx.ResetTime || tx.Time.After(now) {
 		now = fromMillis(tx.Time.UnixMilli())
 	}
-	tx.Judged = 0
+	tx.ValidatedAt = 0
 	j := &validator{
 		store: sn.db.store, db: sn.db, tx: tx, view: sn.view, now: now, byKey: map[string]*change{},
-		record: Record{Previous: sn.rev, Expiry: len(tx.Expired) > 0}, outcome: Outcome{Time: now},
+		record: ChangeRecord{Previous: sn.rev, Expiry: len(tx.Expired) > 0}, outcome: Outcome{Time: now},
 	}
 	if len(tx.Moves) > 0 {
 		j.conflicts = &conflicts{}

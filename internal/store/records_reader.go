@@ -375,8 +375,8 @@ func (c *recordCursor) unchanged(yield func([]byte) bool) {
 }
 
 // decode returns the record with the selected changes.
-func (r *RecordReader) decode(s Selector) (*Record, error) {
-	out := &Record{
+func (r *RecordReader) decode(s Selector) (*ChangeRecord, error) {
+	out := &ChangeRecord{
 		Revision: r.Revision, Previous: r.Previous, Time: r.Time, Floor: r.Floor, Hash: r.Hash,
 		Actor: r.Actor, Metadata: r.Metadata(), Schema: r.Schema, Expiry: r.Expiry, Label: r.Label,
 	}

@@ -14,7 +14,7 @@ import (
 const pruneEvery = 256
 
 // record returns the record of a revision.
-func (v view) record(rev Revision) (*Record, error) {
+func (v view) record(rev Revision) (*ChangeRecord, error) {
 	r, err := v.requireRecord(rev)
 	if err != nil {
 		return nil, err
@@ -40,10 +40,10 @@ func (v view) requireRecord(rev Revision) (*RecordReader, error) {
 // open a snapshot of the head, and ask for the Changes in between. Read the values
 // of documents from the snapshot, which only has the newest of several changes.
 // After an *ExpiredRevisionError, start again from a complete copy.
-func (sn *Snapshot) Changes(ctx context.Context, from Revision) iter.Seq2[*Record, error] {
-	return func(yield func(*Record, error) bool) {
+func (sn *Snapshot) Changes(ctx context.Context, from Revision) iter.Seq2[*ChangeRecord, error] {
+	return func(yield func(*ChangeRecord, error) bool) {
 		for reader, err := range sn.Records(ctx, from, nil) {
-			var r *Record
+			var r *ChangeRecord
 			if err == nil {
 				r, err = reader.decode(allChanges)
 			}
@@ -54,9 +54,9 @@ func (sn *Snapshot) Changes(ctx context.Context, from Revision) iter.Seq2[*Recor
 	}
 }
 
-// Record returns the record of the snapshot's revision; ok is false if it is no
+// ChangeRecord returns the record of the snapshot's revision; ok is false if it is no
 // longer kept.
-func (sn *Snapshot) Record() (r *Record, ok bool, err error) {
+func (sn *Snapshot) ChangeRecord() (r *ChangeRecord, ok bool, err error) {
 	reader, err := sn.OpenRecord(context.Background(), sn.rev, nil)
 	if err == nil && reader != nil {
 		r, err = reader.decode(allChanges)

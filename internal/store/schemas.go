@@ -138,10 +138,10 @@ func (j *validator) schemaChange() error {
 		}
 		return refusal
 	}
-	if j.tx.Judged > 0 {
-		return j.constraintsSince(j.tx.Judged, demands.Judged)
+	if j.tx.ValidatedAt > 0 {
+		return j.constraintsSince(j.tx.ValidatedAt, demands.Unguaranteed)
 	}
-	return j.newConstraints(demands.Judged)
+	return j.newConstraints(demands.Unguaranteed)
 }
 
 // countsAfter returns the number of relationships of each kind after the

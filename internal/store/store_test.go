@@ -175,7 +175,7 @@ func TestWritten(t *testing.T) {
 	if err != nil || !ok || rev != 2 || r.String() != "document:a#viewer@user:bob" {
 		t.Fatal(r, rev, ok, err)
 	}
-	record, ok, err := snapshot(t, s, rev).Record()
+	record, ok, err := snapshot(t, s, rev).ChangeRecord()
 	if err != nil || !ok || record.Actor != "anne" || record.Metadata["ticket"] != "T-1" {
 		t.Fatal(record, ok, err)
 	}

@@ -233,7 +233,7 @@ type Transaction struct {
 	ResetTime bool
 
 	Schema        *string   // replaces the schema text
-	Judged        Revision  // the revision at which JudgeSchema accepted the schema; 0 to check everything that is stored
+	ValidatedAt   Revision  // the revision at which ValidateSchema accepted the schema; 0 to check everything that is stored
 	SchemaSeen    *Revision // the revision at which the caller read the current schema: if it was written later, the transaction is refused; nil for no such check
 	Preconditions []Precondition
 	Deletes       []FilterDelete

@@ -22,7 +22,7 @@ func TestEveryTransactionFieldIsClassified(t *testing.T) {
 		// These depend on writes of the schema and of ClaimsKey, which are never pending.
 		"SchemaSeen", "NamesChecked",
 		// These read stored data only together with a serial field.
-		"Judged", "MoveLimit", "UnchangedMatches",
+		"ValidatedAt", "MoveLimit", "UnchangedMatches",
 		// These select rules.
 		"OldRules", "OldGuards", "SmallContexts", "DeleteExpired", "KeepRevocations", "Bulk",
 		// These describe the transaction.

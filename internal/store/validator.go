@@ -46,7 +46,7 @@ type validator struct {
 	applying      bool           // the store's mu is held
 	deleteCursors deleteCursors  // of the store; nil unless the transaction is being applied
 	swept         []deleteCursor // the progress of its filter deletes
-	record        Record
+	record        ChangeRecord
 	entries       []entry
 	outcome       Outcome
 }
@@ -64,7 +64,7 @@ func (s *Store) newValidator(rev Revision, tx *Transaction) *validator {
 	j := &validator{
 		store: s, db: s.db(), tx: tx, view: s.db().backend.view(s.Head()), in: s.pendingWrites, now: fromMillis(ms), deleteCursors: s.deleteCursors,
 		byKey: map[string]*change{}, applying: true,
-		record: Record{
+		record: ChangeRecord{
 			Revision: rev, Previous: s.state.head, Time: fromMillis(ms), Floor: max(tx.Floor, s.state.floor),
 			Hash: s.state.hash, Actor: tx.Actor, Metadata: tx.Metadata, Label: tx.Label, Expiry: len(tx.Expired) > 0,
 		},

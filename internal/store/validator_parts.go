@@ -43,10 +43,10 @@ func (c *conflicts) err() error {
 	return fmt.Errorf("%d conflicts, including:\n%w%s", c.count, c.examples[0], &others)
 }
 
-// JudgeInParts is Judge for the Preconditions, Deletes and Moves of a change that takes several
+// ValidateInParts is Validate for the Preconditions, Deletes and Moves of a change that takes several
 // transactions. It holds partSize relationships at a time, or all of one resource if they depend
 // on each other, and calls pause for each that it reads.
-func (sn *Snapshot) JudgeInParts(ctx context.Context, tx Transaction, partSize int, pause func(context.Context) error) error {
+func (sn *Snapshot) ValidateInParts(ctx context.Context, tx Transaction, partSize int, pause func(context.Context) error) error {
 	j, err := sn.newValidator(ctx, &tx)
 	if err == nil {
 		err = runSteps(ctx, j.readSchema, j.preconditions, j.filterAliases, j.checkMoves, j.recordMoves)

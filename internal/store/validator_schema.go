@@ -14,10 +14,10 @@ import (
 // The command log depends on it, so it must not change.
 const maxSince = 10_000
 
-// JudgeSchema checks whether the schema of a transaction may replace the one at the
+// ValidateSchema checks whether the schema of a transaction may replace the one at the
 // head, while other transactions continue. It returns the revision of that check,
-// for Judged, or the error that Apply would return.
-func (s *Store) JudgeSchema(tx *Transaction) (Revision, error) {
+// for ValidatedAt, or the error that Apply would return.
+func (s *Store) ValidateSchema(tx *Transaction) (Revision, error) {
 	if err := s.Flush(); err != nil {
 		return 0, err
 	}
@@ -32,12 +32,12 @@ func (s *Store) JudgeSchema(tx *Transaction) (Revision, error) {
 	alone.Guards = nil
 	alone.Documents = nil
 	alone.Tuples = nil
-	_, err = sn.Judge(context.Background(), alone)
+	_, err = sn.Validate(context.Background(), alone)
 	return sn.rev, err
 }
 
 // OnlySchema reports whether a transaction replaces the schema and changes no
-// relationships except by Moves. Only then can JudgeSchema decide.
+// relationships except by Moves. Only then can ValidateSchema decide.
 func (tx *Transaction) OnlySchema() bool {
 	return tx.Schema != nil && len(tx.Deletes)+len(tx.Expired)+len(tx.Updates) == 0
 }
@@ -55,7 +55,7 @@ func (s *Store) schemaValidator(tx *Transaction) (*validator, *Snapshot, error) 
 	}
 	return &validator{
 		store: s, db: sn.db, tx: tx, view: sn.view, now: fromMillis(s.timeOf(tx)),
-		byKey: map[string]*change{}, counts: maps.Clone(s.state.counts), record: Record{Previous: sn.rev},
+		byKey: map[string]*change{}, counts: maps.Clone(s.state.counts), record: ChangeRecord{Previous: sn.rev},
 	}, sn, nil
 }
 
@@ -65,7 +65,7 @@ func (j *validator) constraintsSince(validated Revision, constraints []*schema.C
 	if len(constraints) == 0 {
 		return nil
 	}
-	moved := &SchemaMovedError{Judged: validated}
+	moved := &SchemaMovedError{ValidatedAt: validated}
 	_, written, err := j.db.schemas.at(j.record.Previous)
 	if err != nil {
 		return err

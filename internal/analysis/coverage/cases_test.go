@@ -55,7 +55,7 @@ func TestPastingIntoValidationFiles(t *testing.T) {
 		}
 		lines := (&Proposal{}).with(w.Relationships, "").Relationships
 		assertions := map[string]string{}
-		read := func() *validationfile.Suite {
+		read := func() *validationfile.ValidationFile {
 			parts := validationfile.Parts{Schema: w.Schema, Relationships: strings.Join(lines, "\n")}
 			for _, section := range []string{"assertTrue", "assertFalse", "assertCaveated"} {
 				parts.Assertions += section + ":\n" + assertions[section]
@@ -95,7 +95,7 @@ func TestPastingIntoValidationFiles(t *testing.T) {
 				}
 			}
 			s = read()
-			s.JudgeConstraints()
+			s.ValidateConstraints()
 			for o, err := range s.Run(t.Context(), s.Engine(w.Now)) {
 				if err != nil || o.Failure != "" {
 					t.Fatalf("seed %d: %s: %s %v", w.Seed, o.Name, o.Failure, err)

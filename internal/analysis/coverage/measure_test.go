@@ -123,7 +123,7 @@ func TestMeasureEndsWithItsContext(t *testing.T) {
 
 // largeSuite has 300 rules and 2,000 expectations. Each type inherits from a parent, and has
 // redundant rules, for which the search for a proposal reads all objects in vain.
-func largeSuite(t testing.TB, relationships int) *validationfile.Suite {
+func largeSuite(t testing.TB, relationships int) *validationfile.ValidationFile {
 	const types = 20
 	random := rand.New(rand.NewPCG(1, 0))
 	text := "definition user {}\ndefinition team { relation member: user }\n"

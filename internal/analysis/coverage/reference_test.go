@@ -16,13 +16,13 @@ import (
 	"github.com/pemba-authz/pemba/schema/syntax"
 )
 
-func newSuite(file string) *validationfile.Suite {
-	return &validationfile.Suite{File: file, CompileSchema: func(_, text string) (*schema.Schema, error) {
+func newSuite(file string) *validationfile.ValidationFile {
+	return &validationfile.ValidationFile{File: file, CompileSchema: func(_, text string) (*schema.Schema, error) {
 		return schema.Compile(text, schema.Options{Caveats: caveat.New()})
 	}}
 }
 
-func measure(t testing.TB, s *validationfile.Suite, e engine.Engine) *Report {
+func measure(t testing.TB, s *validationfile.ValidationFile, e engine.Engine) *Report {
 	t.Helper()
 	if len(s.Errors) > 0 {
 		t.Fatal(s.Errors)

@@ -26,7 +26,7 @@ var schemaLanguage = language{
 
 // OfValidation returns the Suite of a validation file without errors. e is its engine, and file
 // names it in proposals. relationshipsFile is "" if it has its relationships itself.
-func OfValidation(s *validationfile.Suite, e engine.Engine, file, relationshipsFile string) (*Suite, error) {
+func OfValidation(s *validationfile.ValidationFile, e engine.Engine, file, relationshipsFile string) (*Suite, error) {
 	sections := map[engine.State]string{engine.Yes: "assertTrue", engine.No: "assertFalse", engine.Conditional: "assertCaveated"}
 	propose := func(q question, answer engine.State, added []engine.Relationship) *Proposal {
 		text := engine.Relationship{Resource: q.resource, Relation: q.permission, Subject: q.subject}.String()
@@ -36,11 +36,11 @@ func OfValidation(s *validationfile.Suite, e engine.Engine, file, relationshipsF
 		p := &Proposal{File: file, Section: sections[answer], Text: "- " + text}
 		return p.with(added, relationshipsFile)
 	}
-	return ofSuite(s, e, format{contexts: true, conditional: true, relations: true, propose: propose})
+	return ofValidationFile(s, e, format{contexts: true, conditional: true, relations: true, propose: propose})
 }
 
 // OfDecisions returns the Suite of a decision table without errors, whose content is data.
-func OfDecisions(s *validationfile.Suite, e engine.Engine, data []byte, relationshipsFile string) (*Suite, error) {
+func OfDecisions(s *validationfile.ValidationFile, e engine.Engine, data []byte, relationshipsFile string) (*Suite, error) {
 	columns := []string{"resource", "permission", "subject", "expected"}
 	reader := table.Reader{Known: func(name string) bool { return slices.Contains(columns, normalize.Fold(name)) }}
 	t, err := reader.Read(data)
@@ -62,7 +62,7 @@ func OfDecisions(s *validationfile.Suite, e engine.Engine, data []byte, relation
 		p := &Proposal{File: s.File, Text: strings.TrimSuffix(text.String(), "\n")}
 		return p.with(added, relationshipsFile)
 	}
-	return ofSuite(s, e, format{conditional: true, relations: true, propose: propose})
+	return ofValidationFile(s, e, format{conditional: true, relations: true, propose: propose})
 }
 
 // with adds the relationships of a case.
@@ -75,11 +75,11 @@ func (p *Proposal) with(added []engine.Relationship, file string) *Proposal {
 }
 
 // OfSchema returns the Suite of a file that has a schema, but cannot have expectations.
-func OfSchema(s *validationfile.Suite, e engine.Engine) (*Suite, error) {
-	return ofSuite(s, e, format{})
+func OfSchema(s *validationfile.ValidationFile, e engine.Engine) (*Suite, error) {
+	return ofValidationFile(s, e, format{})
 }
 
-func ofSuite(s *validationfile.Suite, e engine.Engine, proposals format) (*Suite, error) {
+func ofValidationFile(s *validationfile.ValidationFile, e engine.Engine, proposals format) (*Suite, error) {
 	f := &fixture{reader: e.Reader, objects: objectsOf(s.Relationships), format: proposals}
 	for _, c := range s.Claims {
 		q := question{c.Resource, c.Permission, c.Subject, c.Context}
@@ -104,7 +104,7 @@ func ofSuite(s *validationfile.Suite, e engine.Engine, proposals format) (*Suite
 
 // askSet returns the lines of an expected set.
 func askSet(ctx context.Context, e engine.Engine, set validationfile.SetClaim) (lines string, _ error) {
-	alone := &validationfile.Suite{Sets: []validationfile.SetClaim{set}}
+	alone := &validationfile.ValidationFile{Sets: []validationfile.SetClaim{set}}
 	for outcome, err := range alone.Run(ctx, e) {
 		if err != nil {
 			return "", err
@@ -118,7 +118,7 @@ func askSet(ctx context.Context, e engine.Engine, set validationfile.SetClaim) (
 }
 
 // addSource adds a text after its imports. name is its path as the compiler resolves it.
-func (s *Suite) addSource(from *validationfile.Suite, src *source, name string, seen map[string]bool) error {
+func (s *Suite) addSource(from *validationfile.ValidationFile, src *source, name string, seen map[string]bool) error {
 	for _, decl := range src.tree.Decls {
 		imported, ok := decl.(*syntax.Import)
 		if !ok {

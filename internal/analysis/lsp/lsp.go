@@ -28,9 +28,9 @@ import (
 type Config struct {
 	Version string // of the program
 
-	// NewSuite returns the suite for a file. The suite decides how to compile
+	// NewValidationFile returns the suite for a file. The suite decides how to compile
 	// schemas, and which other files a validation file can refer to.
-	NewSuite func(path string) *validationfile.Suite
+	NewSuite func(path string) *validationfile.ValidationFile
 }
 
 // Serve serves one editor until the connection or ctx ends.

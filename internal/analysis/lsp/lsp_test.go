@@ -90,8 +90,8 @@ func open(t *testing.T) *editor {
 	return e
 }
 
-func newSuite(path string) *validationfile.Suite {
-	return &validationfile.Suite{File: path, CompileSchema: func(_, text string) (*schema.Schema, error) {
+func newSuite(path string) *validationfile.ValidationFile {
+	return &validationfile.ValidationFile{File: path, CompileSchema: func(_, text string) (*schema.Schema, error) {
 		return schema.Compile(text, schema.Options{Caveats: caveat.New()})
 	}}
 }

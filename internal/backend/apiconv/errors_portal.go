@@ -12,7 +12,7 @@ const (
 	ErasedDocuments = PortalDocuments + "erased/"
 )
 
-// PortalError is the status of a portal.Refusal.
+// PortalError is the status of a portal.Error.
 type PortalError struct {
 	Code       codes.Code
 	Reason     string

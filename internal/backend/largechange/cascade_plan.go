@@ -221,7 +221,7 @@ func (s *Runner) listCascade(ctx context.Context, snap *replica.Snapshot, p *Cas
 		return err
 	}
 	return constrained.EachResource(func(updates []store.Update) error {
-		_, err := s.Replica.Judge(ctx, snap, store.Transaction{Updates: updates, Bulk: true})
+		_, err := s.Replica.Validate(ctx, snap, store.Transaction{Updates: updates, Bulk: true})
 		if err != nil {
 			return err
 		}

@@ -155,9 +155,9 @@ func (d *deleter) planConfirmed(ctx context.Context, tx store.Transaction, atomi
 		return nil, err
 	}
 	if atomic {
-		_, err = d.Replica.Judge(ctx, snap, tx)
+		_, err = d.Replica.Validate(ctx, snap, tx)
 	} else {
-		_, err = d.judgeDelete(ctx, snap, tx)
+		_, err = d.validateDelete(ctx, snap, tx)
 	}
 	if err != nil {
 		return nil, err
@@ -263,7 +263,7 @@ func (d *deleter) allowsAnyOrder(ctx context.Context) (bool, error) {
 		return slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool {
 			k := effect.AllowedKind(r, a)
 			return slices.ContainsFunc(d.filters, func(f store.Filter) bool {
-				return backend.Reaches(&f, sourcestate.Gives(k)) && (excluding[k] || (f.Relation == "" && requiresRelationship(r.Type)))
+				return backend.Reaches(&f, sourcestate.Kind(k)) && (excluding[k] || (f.Relation == "" && requiresRelationship(r.Type)))
 			})
 		})
 	}), nil

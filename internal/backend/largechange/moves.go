@@ -49,7 +49,7 @@ func moveOperation(m store.Move) backend.Operation {
 func (s *Runner) planMove(ctx context.Context, snap *replica.Snapshot, tx store.Transaction) (*movePlan, error) {
 	m := tx.Moves[0]
 	p := &movePlan{seen: snap.Revision(), unordered: backend.Unordered(ctx)}
-	if err := s.judgeInParts(ctx, snap, tx); err != nil {
+	if err := s.validateInParts(ctx, snap, tx); err != nil {
 		return nil, err
 	}
 	state, err := s.SuspensionAt(snap)

@@ -16,7 +16,7 @@ func (s *Runner) Preview(ctx context.Context, snap *replica.Snapshot, tx *store.
 		return err
 	}
 	if len(tx.Updates) > 0 {
-		_, err := s.Replica.Judge(ctx, snap, *tx)
+		_, err := s.Replica.Validate(ctx, snap, *tx)
 		return backend.WithoutSchema(err, tx.Updates[0].Relationship)
 	}
 	if len(tx.Moves) == 0 {
@@ -34,22 +34,22 @@ func (s *Runner) PreviewAtomic(ctx context.Context, snap *replica.Snapshot, tx *
 	if err := s.CheckWrite(ctx, tx); err != nil {
 		return err
 	}
-	_, err := s.Replica.Judge(ctx, snap, *tx)
+	_, err := s.Replica.Validate(ctx, snap, *tx)
 	return err
 }
 
-// judgeDelete validates a delete of any size, and reports whether it needs several transactions.
-func (s *Runner) judgeDelete(ctx context.Context, snap *replica.Snapshot, tx store.Transaction) (split bool, _ error) {
+// validateDelete validates a delete of any size, and reports whether it needs several transactions.
+func (s *Runner) validateDelete(ctx context.Context, snap *replica.Snapshot, tx store.Transaction) (split bool, _ error) {
 	tx.Deletes = filterDeletes(filtersOf(&tx), s.Limits.Delete, false)
-	_, err := s.Replica.Judge(ctx, snap, tx)
+	_, err := s.Replica.Validate(ctx, snap, tx)
 	if _, split := errors.AsType[*store.DeleteLimitError](err); !split {
 		return false, err
 	}
-	return true, s.judgeInParts(ctx, snap, tx)
+	return true, s.validateInParts(ctx, snap, tx)
 }
 
 func (s *Runner) previewDelete(ctx context.Context, snap *replica.Snapshot, tx store.Transaction) error {
-	if split, err := s.judgeDelete(ctx, snap, tx); !split || err != nil {
+	if split, err := s.validateDelete(ctx, snap, tx); !split || err != nil {
 		return err
 	}
 	d := s.newDeleter(tx, nil)
@@ -63,13 +63,13 @@ func (s *Runner) previewDelete(ctx context.Context, snap *replica.Snapshot, tx s
 	return s.CheckChange(ctx, c)
 }
 
-func (s *Runner) judgeInParts(ctx context.Context, snap *replica.Snapshot, tx store.Transaction) error {
+func (s *Runner) validateInParts(ctx context.Context, snap *replica.Snapshot, tx store.Transaction) error {
 	done, err := s.Work(ctx, backend.LongWork)
 	if err != nil {
 		return err
 	}
 	defer done()
-	return s.Replica.JudgeInParts(ctx, snap, tx, min(s.Limits.Delete, DefaultPartSize), backend.Pause)
+	return s.Replica.ValidateInParts(ctx, snap, tx, min(s.Limits.Delete, DefaultPartSize), backend.Pause)
 }
 
 // PreviewImport is Preview for updates that Import would write.

@@ -76,7 +76,7 @@ func validUndo(ctx context.Context, b *backend.Backend, v *backend.ReadView, sel
 	}
 	err = checkNotRenamed(b, v, plan.FirstRevision(), plan)
 	if err == nil {
-		err = plan.Validate(v.Snap, undoBatchBytes, func(batch []store.Update) error { return judgeUndo(ctx, b, v, config.Schemas, batch) })
+		err = plan.Validate(v.Snap, undoBatchBytes, func(batch []store.Update) error { return validateUndo(ctx, b, v, config.Schemas, batch) })
 	}
 	if plan.Inherits && isUndoRefusal(err) { // what another undo has skipped must not make this one fail
 		plan.Close()
@@ -104,15 +104,15 @@ func isUndoRefusal(err error) bool {
 		errors.As(err, new(*store.ConstraintError)) || errors.As(err, new(*store.AliasError))
 }
 
-// judgeUndo returns the refusal of some updates, so that an undo does not stop halfway.
-func judgeUndo(ctx context.Context, b *backend.Backend, v *backend.ReadView, models []*schema.Schema, updates []store.Update) (err error) {
+// validateUndo returns the refusal of some updates, so that an undo does not stop halfway.
+func validateUndo(ctx context.Context, b *backend.Backend, v *backend.ReadView, models []*schema.Schema, updates []store.Update) (err error) {
 	var refused engine.Relationship
 	if v.Store == nil && len(updates) > 0 {
 		tx := store.Transaction{Updates: updates, Bulk: true}
 		if err := b.CheckWrite(ctx, &tx); err != nil {
 			return err
 		}
-		_, err = b.Replica.Judge(ctx, v.Snap, tx)
+		_, err = b.Replica.Validate(ctx, v.Snap, tx)
 		if e, ok := errors.AsType[*store.UpdateError](err); ok {
 			refused = e.Update.Relationship
 			err = e.Err

@@ -195,7 +195,7 @@ func (c *clusterCollector) collectNode(cluster *replica.Cluster, gauge func(*pro
 	}
 	gauge(c.node, 1, status.ID, status.Name, c.version)
 	if status.Cluster != 0 {
-		gauge(c.name, 1, apiconv.ClusterName(status.Cluster), strconv.FormatUint(status.Epoch, 10), apiconv.ClusterName(status.History))
+		gauge(c.name, 1, apiconv.ClusterName(status.Cluster), strconv.FormatUint(status.Epoch, 10), apiconv.ClusterName(status.Timeline))
 	}
 	for _, state := range raftStates {
 		gauge(c.state, Bool(status.Raft["state"] == state), strings.ToLower(state))

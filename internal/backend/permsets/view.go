@@ -81,7 +81,7 @@ type layout int
 const (
 	resolvedLayout layout = iota // without derived sets
 	derivedLayout                // see engine.SetPlan.WithDerivedSets
-	stableLayout                 // see engine.SetPlan.WithStableGuards
+	stableLayout                 // see engine.SetPlan.WithStableRestrictions
 )
 
 func (s *Source) layoutAt(snap *replica.Snapshot) layout {
@@ -90,7 +90,7 @@ func (s *Source) layoutAt(snap *replica.Snapshot) layout {
 		return stableLayout
 	case s.DerivedSets == nil || !s.DerivedSets(snap):
 		return resolvedLayout
-	case snap.AllowsStableGuards():
+	case snap.AllowsStableRestrictions():
 		return stableLayout
 	}
 	return derivedLayout
@@ -183,7 +183,7 @@ func (v *View) plan(l layout) *engine.SetPlan {
 	plan := engine.NewSetPlan(v.Schema, follow, subjects)
 	switch l {
 	case stableLayout:
-		return plan.WithStableGuards()
+		return plan.WithStableRestrictions()
 	case derivedLayout:
 		return plan.WithDerivedSets()
 	case resolvedLayout:
@@ -196,7 +196,7 @@ func (v *View) oldestLayout() layout {
 	switch {
 	case v.reader == nil || !v.reader.Plan.HasDerivedSets():
 		return resolvedLayout
-	case v.reader.Plan.HasStableGuards():
+	case v.reader.Plan.HasStableRestrictions():
 		return stableLayout
 	}
 	return derivedLayout
@@ -294,7 +294,7 @@ func (v *View) RowsAfter(ctx context.Context, set, subject engine.SetRef) iter.S
 }
 
 // ResumesAtRows reports whether every member that can serve the revision has RowsAfter.
-func (v *View) ResumesAtRows() bool { return v.snap.AllowsStableGuards() }
+func (v *View) ResumesAtRows() bool { return v.snap.AllowsStableRestrictions() }
 
 // Resolved returns the sets of an object whose members are listed one by one because of an
 // operator.

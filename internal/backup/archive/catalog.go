@@ -14,23 +14,23 @@ import (
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
-var historyName = regexp.MustCompile(`^[0-9a-f]{16}-[0-9]+-[0-9a-f]{16}(-[0-9a-f]{8})?$`)
+var timelineName = regexp.MustCompile(`^[0-9a-f]{16}-[0-9]+-[0-9a-f]{16}(-[0-9a-f]{8})?$`)
 
-// Histories returns the names of the histories in a location.
-func Histories(ctx context.Context, in objstore.Store) (names []string, err error) {
+// Timelines returns the names of the histories in a location.
+func Timelines(ctx context.Context, in objstore.Store) (names []string, err error) {
 	entries, err := in.List(ctx, "", "")
 	for _, e := range entries {
-		if historyName.MatchString(e.Name) {
+		if timelineName.MatchString(e.Name) {
 			names = append(names, e.Name)
 		}
 	}
 	return names, err
 }
 
-// Catalog is what a location has of one history.
+// Catalog is what a location has of one timeline.
 type Catalog struct {
-	History string
-	Members []string // names; 0.3.0 recorded none
+	Timeline string
+	Members  []string // names; 0.3.0 recorded none
 
 	in              objstore.Store
 	fulls, segments []object
@@ -39,24 +39,24 @@ type Catalog struct {
 	endFault        error          // why there may have been a newer one
 }
 
-// ReadCatalog lists a history. It needs no key.
-func ReadCatalog(ctx context.Context, in objstore.Store, history string) (*Catalog, error) {
+// ReadCatalog lists a timeline. It needs no key.
+func ReadCatalog(ctx context.Context, in objstore.Store, timeline string) (*Catalog, error) {
 	// Markers come first: what they name is then complete, even while a member ships.
-	markers, damaged, err := readMarkers(ctx, in, history)
+	markers, damaged, err := readMarkers(ctx, in, timeline)
 	if err != nil {
 		return nil, err
 	}
-	c := &Catalog{History: history, Members: memberNames(markers), in: in, end: furthest(markers...)}
+	c := &Catalog{Timeline: timeline, Members: memberNames(markers), in: in, end: furthest(markers...)}
 	c.marked = c.end.Revision
 	if len(damaged) > 0 {
 		c.endFault = fmt.Errorf("%s is damaged, so the end of the backup is unknown", damaged[0])
 	} else if len(markers) == 0 {
-		c.endFault = fmt.Errorf("%s/%s is missing or empty, so the end of the backup is unknown", history, membersDir)
+		c.endFault = fmt.Errorf("%s/%s is missing or empty, so the end of the backup is unknown", timeline, membersDir)
 	}
-	if c.fulls, err = listObjects(ctx, in, history, fullDir, 0); err != nil {
+	if c.fulls, err = listObjects(ctx, in, timeline, fullDir, 0); err != nil {
 		return nil, err
 	}
-	if c.segments, err = listObjects(ctx, in, history, changesDir, 0); err != nil {
+	if c.segments, err = listObjects(ctx, in, timeline, changesDir, 0); err != nil {
 		return nil, err
 	}
 	for _, o := range slices.Concat(c.fulls, c.segments) {
@@ -67,10 +67,10 @@ func ReadCatalog(ctx context.Context, in objstore.Store, history string) (*Catal
 
 // NewestEpoch returns the highest epoch that the location has of the catalog's cluster.
 func (c *Catalog) NewestEpoch(ctx context.Context) (newest uint64, err error) {
-	names, err := Histories(ctx, c.in)
+	names, err := Timelines(ctx, c.in)
 	for _, name := range names {
 		parts := strings.Split(name, "-")
-		if epoch, bad := strconv.ParseUint(parts[1], 10, 63); bad == nil && strings.HasPrefix(c.History, parts[0]) {
+		if epoch, bad := strconv.ParseUint(parts[1], 10, 63); bad == nil && strings.HasPrefix(c.Timeline, parts[0]) {
 			newest = max(newest, epoch)
 		}
 	}
@@ -122,10 +122,10 @@ func (c *Catalog) until(p store.Point) time.Time {
 	return p.Time()
 }
 
-// Incomplete returns an error if the ranges are not known to reach the end of the history.
+// Incomplete returns an error if the ranges are not known to reach the end of the timeline.
 func (c *Catalog) Incomplete() error {
 	if len(c.fulls) == 0 {
-		return &Error{Reason: fmt.Errorf("history %s has no full backup", c.History)}
+		return &Error{Reason: fmt.Errorf("history %s has no full backup", c.Timeline)}
 	}
 	last := reach(c.fulls[len(c.fulls)-1].Point, c.segments)
 	switch {

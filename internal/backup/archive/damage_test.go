@@ -32,7 +32,7 @@ func TestDamagedDataDisplacesNoBackup(t *testing.T) {
 		must(t, errors.Join(err, f.Close()))
 	}
 	files := func() []string {
-		names, err := filepath.Glob(filepath.Join(h.dir, h.history(), "*", "*"))
+		names, err := filepath.Glob(filepath.Join(h.dir, h.timeline(), "*", "*"))
 		must(t, err)
 		return names
 	}

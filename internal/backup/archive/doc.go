@@ -1,6 +1,6 @@
 // Package archive implements continuous backup and point-in-time recovery.
 //
-// A location has one directory for each history of a cluster:
+// A location has one directory for each timeline of a cluster:
 //
 //	HISTORY/full/TO-TAKEN-TIME-HASH-KEY     the state at revision TO
 //	HISTORY/changes/TO-FROM-TIME-HASH-KEY   a segment: the revisions after FROM, up to TO

@@ -141,7 +141,7 @@ func TestPredecessors(t *testing.T) {
 	markWithoutNames := func() { // as 0.3.0 does
 		m.Members, m.Checksum = nil, m.sum()
 		data, err := json.Marshal(m)
-		must(t, errors.Join(err, h.put(t.Context(), markerName(h.history(), h.node), data)))
+		must(t, errors.Join(err, h.put(t.Context(), markerName(h.timeline(), h.node), data)))
 	}
 	markWithoutNames()
 	finds(other, 1)

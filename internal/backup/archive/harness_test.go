@@ -90,16 +90,16 @@ func (h *harness) step() store.Point {
 }
 
 func (h *harness) catalog() *Catalog {
-	history := h.history()
+	timeline := h.timeline()
 	if c, now := h.current(); c != nil {
-		history = now.history
+		timeline = now.timeline
 	}
-	c, err := ReadCatalog(h.t.Context(), objstore.Directory(h.dir), history)
+	c, err := ReadCatalog(h.t.Context(), objstore.Directory(h.dir), timeline)
 	must(h.t, err)
 	return c
 }
 
-func (h *harness) file(o object) string { return filepath.Join(h.dir, h.history(), o.name()) }
+func (h *harness) file(o object) string { return filepath.Join(h.dir, h.timeline(), o.name()) }
 
 func withScratch(t testing.TB, use func(*store.Store)) {
 	t.Helper()

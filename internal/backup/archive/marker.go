@@ -26,7 +26,7 @@ type marker struct {
 	Members []string `json:",omitempty"`
 }
 
-func markerName(history, node string) string { return path.Join(history, membersDir, node+".json") }
+func markerName(timeline, node string) string { return path.Join(timeline, membersDir, node+".json") }
 
 func (m marker) sum() uint32 {
 	return crc32.ChecksumIEEE(fmt.Appendf(nil, "%d %d %s %s %t %d", m.Revision, m.Millis, m.Hash, m.Node, m.Leader, m.Confirmed))
@@ -35,9 +35,9 @@ func (m marker) sum() uint32 {
 // until returns the latest time at which the revision is known to have been the newest.
 func (m marker) until() time.Time { return time.UnixMilli(max(m.Millis, m.Confirmed)).UTC() }
 
-// readMarkers returns the markers of a history, and the names of the damaged ones.
-func readMarkers(ctx context.Context, in objstore.Store, history string) (all []marker, damaged []string, err error) {
-	entries, err := in.List(ctx, path.Join(history, membersDir), "")
+// readMarkers returns the markers of a timeline, and the names of the damaged ones.
+func readMarkers(ctx context.Context, in objstore.Store, timeline string) (all []marker, damaged []string, err error) {
+	entries, err := in.List(ctx, path.Join(timeline, membersDir), "")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -45,7 +45,7 @@ func readMarkers(ctx context.Context, in objstore.Store, history string) (all []
 		if path.Ext(e.Name) != ".json" || e.Name[0] == '.' {
 			continue
 		}
-		name := path.Join(history, membersDir, e.Name)
+		name := path.Join(timeline, membersDir, e.Name)
 		data, err := readAll(ctx, in, name)
 		if err != nil {
 			return nil, nil, err

@@ -46,7 +46,7 @@ func endingFor(key backup.Key) string {
 	return fmt.Sprintf("%x.zst.age", sum[:4])
 }
 
-// name returns the path below the directory of the history.
+// name returns the path below the directory of the timeline.
 func (o object) name() string {
 	second := int64(o.from)
 	if o.dir == fullDir {
@@ -69,8 +69,8 @@ func parseObject(dir, name string) (object, bool) {
 }
 
 // listObjects returns the objects that end after a revision, sorted by their last revision.
-func listObjects(ctx context.Context, in objstore.Store, history, dir string, after store.Revision) (all []object, err error) {
-	entries, err := in.List(ctx, path.Join(history, dir), fmt.Sprintf("%020d", after+1))
+func listObjects(ctx context.Context, in objstore.Store, timeline, dir string, after store.Revision) (all []object, err error) {
+	entries, err := in.List(ctx, path.Join(timeline, dir), fmt.Sprintf("%020d", after+1))
 	for _, e := range entries {
 		if o, ok := parseObject(dir, e.Name); ok {
 			o.bytes = e.Bytes
@@ -91,7 +91,7 @@ type Header struct {
 }
 
 func pack(w io.Writer, key backup.Key, h Header, body func(io.Writer) error) error {
-	return backup.Packing{Compress: true, Encrypt: key.Public != ""}.Pack(w, key, func(w io.Writer) error {
+	return backup.Encoding{Compress: true, Encrypt: key.Public != ""}.Pack(w, key, func(w io.Writer) error {
 		if err := json.NewEncoder(w).Encode(h); err != nil {
 			return err
 		}

@@ -8,11 +8,11 @@ import (
 	"github.com/pemba-authz/pemba/internal/backup/objstore"
 )
 
-// Predecessor is a history whose data an empty node may have lost.
+// Predecessor is a timeline whose data an empty node may have lost.
 type Predecessor struct {
-	History string
-	Named   bool // its cluster had a member of the node's name; otherwise it records no names
-	end     marker
+	Timeline string
+	Named    bool // its cluster had a member of the node's name; otherwise it records no names
+	end      marker
 }
 
 // PredecessorSearch looks for the histories of a node, by its name.
@@ -26,7 +26,7 @@ type PredecessorSearch struct {
 // Find returns the predecessors, the last written first. 0.3.0 recorded no names, so its clusters
 // count until a later call sees that they are still writing.
 func (s *PredecessorSearch) Find(ctx context.Context) (found []Predecessor, err error) {
-	histories, err := Histories(ctx, s.In)
+	timelines, err := Timelines(ctx, s.In)
 	if err != nil {
 		return nil, err
 	}
@@ -36,30 +36,30 @@ func (s *PredecessorSearch) Find(ctx context.Context) (found []Predecessor, err 
 	var all []Predecessor
 	names := map[string][]string{} // by cluster
 	running := map[string]bool{}   // likewise
-	for _, history := range histories {
-		markers, _, err := readMarkers(ctx, s.In, history)
+	for _, timeline := range timelines {
+		markers, _, err := readMarkers(ctx, s.In, timeline)
 		if err != nil {
 			return nil, err
 		}
 		if len(markers) == 0 {
-			if fulls, err := listObjects(ctx, s.In, history, fullDir, 0); err != nil {
+			if fulls, err := listObjects(ctx, s.In, timeline, fullDir, 0); err != nil {
 				return nil, err
 			} else if len(fulls) == 0 {
 				continue
 			}
 		}
-		cluster := clusterOf(history)
+		cluster := clusterOf(timeline)
 		end := furthest(markers...)
-		if first, seen := s.first[history]; seen {
+		if first, seen := s.first[timeline]; seen {
 			running[cluster] = running[cluster] || end.until().After(first.until())
 		} else if len(markers) > 0 {
-			s.first[history] = end
+			s.first[timeline] = end
 		}
 		names[cluster] = append(names[cluster], memberNames(markers)...)
-		all = append(all, Predecessor{History: history, end: end})
+		all = append(all, Predecessor{Timeline: timeline, end: end})
 	}
 	for _, p := range all {
-		cluster := clusterOf(p.History)
+		cluster := clusterOf(p.Timeline)
 		p.Named = slices.Contains(names[cluster], s.Name)
 		if p.Named || (len(names[cluster]) == 0 && !running[cluster]) {
 			found = append(found, p)
@@ -69,7 +69,7 @@ func (s *PredecessorSearch) Find(ctx context.Context) (found []Predecessor, err 
 	return found, nil
 }
 
-func clusterOf(history string) string {
-	cluster, _, _ := strings.Cut(history, "-")
+func clusterOf(timeline string) string {
+	cluster, _, _ := strings.Cut(timeline, "-")
 	return cluster
 }

@@ -140,7 +140,7 @@ func wrongKey(err error) bool {
 	return ok
 }
 
-func (r *replay) path(o object) string { return path.Join(r.catalog.History, o.name()) }
+func (r *replay) path(o object) string { return path.Join(r.catalog.Timeline, o.name()) }
 
 // fault names the object of an error.
 func (r *replay) fault(ctx context.Context, o object, err error) error {

@@ -191,7 +191,7 @@ func TestSameRevisionWithTwoKeys(t *testing.T) {
 
 func TestDamagedMarker(t *testing.T) {
 	h := start(t)
-	last, name := h.step(), filepath.Join(h.dir, markerName(h.history(), h.node))
+	last, name := h.step(), filepath.Join(h.dir, markerName(h.timeline(), h.node))
 	must(t, os.WriteFile(name, []byte(`{"Revision":1}`), 0o600))
 	h.refuses(Target{}, "damaged", lastIs(last))
 	must(t, os.Remove(name))

@@ -80,7 +80,7 @@ const (
 
 // chain is an unbroken series of segments. Its fields are changed under Shipper.mu.
 type chain struct {
-	history    string
+	timeline   string
 	end        store.Point
 	restorable bool // a full backup leads to it
 }
@@ -286,7 +286,7 @@ func (s *Shipper) Warning() string {
 func (s *Shipper) source() (store.Shipping, error) { return s.replica.Shipping(s.Key.Public != "") }
 
 func (s *Shipper) header(o object) Header {
-	h := s.replica.History()
+	h := s.replica.Timeline()
 	return Header{
 		Format: format, Name: o.name(), Written: s.Now().UTC(),
 		Cluster: fmt.Sprintf("%016x", h.Cluster), Epoch: h.Epoch, Token: s.replica.Token(o.Revision),

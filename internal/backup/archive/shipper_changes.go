@@ -46,7 +46,7 @@ func (s *Shipper) confirm(ctx context.Context) bool {
 // ship ships all revisions up to the head. With force, it writes the marker even if nothing is new.
 func (s *Shipper) ship(ctx context.Context, force bool) error {
 	source, err := s.source()
-	if err != nil || s.replica.History().Cluster == 0 || s.replica.Head() == 0 {
+	if err != nil || s.replica.Timeline().Cluster == 0 || s.replica.Head() == 0 {
 		return err
 	}
 	idle := s.chain != nil && s.tail.markedAt.Revision == s.replica.Head()
@@ -74,8 +74,8 @@ func (s *Shipper) ship(ctx context.Context, force bool) error {
 
 // ensureChain looks for the place to continue, unless this member's marker is as it left it.
 func (s *Shipper) ensureChain(ctx context.Context, source store.Shipping) error {
-	if s.chain != nil && s.owns(s.chain.history) {
-		found, err := readAll(ctx, s.To, markerName(s.chain.history, s.node))
+	if s.chain != nil && s.owns(s.chain.timeline) {
+		found, err := readAll(ctx, s.To, markerName(s.chain.timeline, s.node))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -89,13 +89,13 @@ func (s *Shipper) ensureChain(ctx context.Context, source store.Shipping) error 
 }
 
 // startChain continues after a point, or after the head if that is the zero value.
-func (s *Shipper) startChain(source store.Shipping, history string, after store.Point) (err error) {
+func (s *Shipper) startChain(source store.Shipping, timeline string, after store.Point) (err error) {
 	if after.Revision == 0 {
 		if after, err = source.Point(s.replica.Head()); err != nil {
 			return err
 		}
 	}
-	s.update(func() { s.chain = &chain{history: history, end: after} })
+	s.update(func() { s.chain = &chain{timeline: timeline, end: after} })
 	s.requestAudit()
 	return nil
 }
@@ -106,13 +106,13 @@ func (s *Shipper) shipSegment(ctx context.Context, source store.Shipping) error 
 	if err == nil && last != c.end {
 		o := object{Point: last, dir: changesDir, from: c.end.Revision, ending: endingFor(s.Key)}
 		header := s.header(o)
-		err = s.stream(ctx, path.Join(c.history, o.name()), func(w io.Writer) error {
+		err = s.stream(ctx, path.Join(c.timeline, o.name()), func(w io.Writer) error {
 			return pack(w, s.Key, header, func(w io.Writer) error { return source.WriteDeltas(w, c.end, last) })
 		})
 	}
 	if _, ok := errors.AsType[*store.ExpiredRevisionError](err); ok {
 		s.Logger.Warn("continuous backup has a gap, because unshipped revisions are older than --retention; taking a full backup", "after_revision", c.end.Revision)
-		return s.startChain(source, c.history, store.Point{})
+		return s.startChain(source, c.timeline, store.Point{})
 	}
 	if err != nil {
 		return err
@@ -144,7 +144,7 @@ func (s *Shipper) mark(ctx context.Context, m marker, began time.Time) (err erro
 	if s.tail.attempted, err = json.Marshal(m); err != nil {
 		return err
 	}
-	if err := s.put(ctx, markerName(s.chain.history, s.node), s.tail.attempted); err != nil {
+	if err := s.put(ctx, markerName(s.chain.timeline, s.node), s.tail.attempted); err != nil {
 		return err
 	}
 	s.tail.written = s.tail.attempted

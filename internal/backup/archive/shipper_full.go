@@ -59,13 +59,13 @@ func (s *Shipper) maintain(ctx context.Context) error {
 		return nil
 	}
 	began := time.Now()
-	full, err := s.takeFull(ctx, now.history)
+	full, err := s.takeFull(ctx, now.timeline)
 	if err != nil {
 		return fmt.Errorf("taking a full backup: %w", err)
 	}
 	s.noteBase(c, &full)
-	s.Logger.Info("full backup", "history", now.history, "revision", full.Revision, "bytes", full.bytes, "took", time.Since(began).Round(time.Millisecond).String())
-	if err := s.prune(ctx, now.history, full); err != nil {
+	s.Logger.Info("full backup", "history", now.timeline, "revision", full.Revision, "bytes", full.bytes, "took", time.Since(began).Round(time.Millisecond).String())
+	if err := s.prune(ctx, now.timeline, full); err != nil {
 		return fmt.Errorf("removing old backups: %w", err)
 	}
 	return nil
@@ -86,7 +86,7 @@ func (s *Shipper) baseOf(ctx context.Context, c chain) (base *object, replay int
 	ending := endingFor(s.Key)
 	latest := s.Now().Add(clockTolerance)
 	unusable := func(o object) bool { return o.ending != ending || o.bytes == 0 || o.taken.After(latest) }
-	fulls, err := listObjects(ctx, s.To, c.history, fullDir, 0)
+	fulls, err := listObjects(ctx, s.To, c.timeline, fullDir, 0)
 	fulls = slices.DeleteFunc(fulls, unusable)
 	if err != nil || len(fulls) == 0 {
 		return nil, 0, err
@@ -99,7 +99,7 @@ func (s *Shipper) baseOf(ctx context.Context, c chain) (base *object, replay int
 	if a.gap {
 		return nil, 0, nil
 	}
-	segments, err := listObjects(ctx, s.To, c.history, changesDir, a.end.Revision)
+	segments, err := listObjects(ctx, s.To, c.timeline, changesDir, a.end.Revision)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -119,7 +119,7 @@ func (s *Shipper) baseOf(ctx context.Context, c chain) (base *object, replay int
 }
 
 // takeFull streams a full backup to the location, and reads it back.
-func (s *Shipper) takeFull(ctx context.Context, history string) (object, error) {
+func (s *Shipper) takeFull(ctx context.Context, timeline string) (object, error) {
 	source, err := s.source()
 	if err != nil {
 		return object{}, err
@@ -129,7 +129,7 @@ func (s *Shipper) takeFull(ctx context.Context, history string) (object, error) 
 		return object{}, err
 	}
 	o := object{Point: image.Point, dir: fullDir, taken: s.Now(), ending: endingFor(s.Key)}
-	name := path.Join(history, o.name())
+	name := path.Join(timeline, o.name())
 	header := s.header(o)
 	sum := sha256.New()
 	err = s.stream(ctx, name, func(w io.Writer) error {
@@ -158,8 +158,8 @@ func (s *Shipper) readBack(ctx context.Context, name string, want []byte) (int64
 // prune removes what is not needed to restore to any time within the retention. It keeps as many
 // full backups as the retention takes on schedule, so a clock that jumps ahead expires at most
 // one of those early.
-func (s *Shipper) prune(ctx context.Context, history string, verified object) error {
-	fulls, err := listObjects(ctx, s.To, history, fullDir, 0)
+func (s *Shipper) prune(ctx context.Context, timeline string, verified object) error {
+	fulls, err := listObjects(ctx, s.To, timeline, fullDir, 0)
 	if err != nil || len(fulls) == 0 {
 		return err
 	}
@@ -176,22 +176,22 @@ func (s *Shipper) prune(ctx context.Context, history string, verified object) er
 		oldest = o
 	}
 	// Full backups go first, so that an interruption leaves no gap.
-	if err := s.removeBefore(ctx, history, fullDir, path.Base(oldest.name()), verified); err != nil {
+	if err := s.removeBefore(ctx, timeline, fullDir, path.Base(oldest.name()), verified); err != nil {
 		return err
 	}
-	return s.removeBefore(ctx, history, changesDir, fmt.Sprintf("%020d", oldest.Revision+1), verified)
+	return s.removeBefore(ctx, timeline, changesDir, fmt.Sprintf("%020d", oldest.Revision+1), verified)
 }
 
 // removeBefore removes the objects that sort before a name, and unfinished files that are a
 // period older than the verified backup.
-func (s *Shipper) removeBefore(ctx context.Context, history, dir, first string, verified object) error {
-	entries, err := s.To.List(ctx, path.Join(history, dir), "")
+func (s *Shipper) removeBefore(ctx context.Context, timeline, dir, first string, verified object) error {
+	entries, err := s.To.List(ctx, path.Join(timeline, dir), "")
 	for _, e := range entries {
 		name, _, unfinished := strings.Cut(e.Name, objstore.Unfinished)
 		o, ours := parseObject(dir, name)
 		abandoned := unfinished && verified.Time().Sub(o.Time()) > s.FullEvery
 		if err == nil && ours && (name < first || abandoned) {
-			err = cmp.Or(ctx.Err(), s.To.Remove(ctx, path.Join(history, dir, e.Name)))
+			err = cmp.Or(ctx.Err(), s.To.Remove(ctx, path.Join(timeline, dir, e.Name)))
 		}
 	}
 	return err

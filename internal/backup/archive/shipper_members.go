@@ -11,18 +11,18 @@ import (
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
-// history returns the directory of the replica's history. A copied or rolled-back data directory
+// timeline returns the directory of the replica's timeline. A copied or rolled-back data directory
 // diverges under the same identity; its branch has a random suffix.
-func (s *Shipper) history() string {
-	h := s.replica.History()
+func (s *Shipper) timeline() string {
+	h := s.replica.Timeline()
 	return fmt.Sprintf("%016x-%d-%016x", h.Cluster, h.Epoch, h.ID)
 }
 
-func (s *Shipper) owns(history string) bool { return strings.HasPrefix(history, s.history()) }
+func (s *Shipper) owns(timeline string) bool { return strings.HasPrefix(timeline, s.timeline()) }
 
-// branches returns the markers of each branch of the replica's history.
+// branches returns the markers of each branch of the replica's timeline.
 func (s *Shipper) branches(ctx context.Context) (map[string][]marker, error) {
-	names, err := Histories(ctx, s.To)
+	names, err := Timelines(ctx, s.To)
 	all := map[string][]marker{}
 	for _, name := range names {
 		if err == nil && s.owns(name) {
@@ -70,7 +70,7 @@ func (s *Shipper) resume(ctx context.Context, source store.Shipping) error {
 		return err
 	}
 	confirmed := s.confirm(ctx) // after reading the markers, so that none of this cluster is ahead
-	history := ""
+	timeline := ""
 	after := store.Point{}
 	for name, markers := range branches {
 		found, err := compare(source, markers)
@@ -79,22 +79,22 @@ func (s *Shipper) resume(ctx context.Context, source store.Shipping) error {
 		}
 		top := furthest(markers...)
 		if (found == agrees && top.Revision > after.Revision) || (found == unknown && len(branches) == 1) {
-			history = name
+			timeline = name
 			after = top.Point
 		}
 	}
 	switch {
 	case len(branches) == 0:
-		history = s.history()
-	case history == "" && !confirmed:
+		timeline = s.timeline()
+	case timeline == "" && !confirmed:
 		return nil
-	case history == "":
-		history = fmt.Sprintf("%s-%08x", s.history(), rand.Uint32())
-		s.Logger.Warn("the backup location has revisions that this cluster does not: a data directory was copied or rolled back; continuing as a separate history", "history", history)
+	case timeline == "":
+		timeline = fmt.Sprintf("%s-%08x", s.timeline(), rand.Uint32())
+		s.Logger.Warn("the backup location has revisions that this cluster does not: a data directory was copied or rolled back; continuing as a separate history", "history", timeline)
 	}
 	s.tail.markedAt = store.Point{}
-	s.Logger.Info("continuous backup is active on this member", "history", history, "after_revision", after.Revision)
-	return s.startChain(source, history, after)
+	s.Logger.Info("continuous backup is active on this member", "history", timeline, "after_revision", after.Revision)
+	return s.startChain(source, timeline, after)
 }
 
 // survey decides whether a member that does not lead ships. It does while no other member's
@@ -102,7 +102,7 @@ func (s *Shipper) resume(ctx context.Context, source store.Shipping) error {
 func (s *Shipper) survey(ctx context.Context) error {
 	defer func() { s.tail.surveyed = time.Now() }()
 	source, err := s.source()
-	if err != nil || s.replica.History().Cluster == 0 {
+	if err != nil || s.replica.Timeline().Cluster == 0 {
 		return nil // it has nothing to ship
 	}
 	branches, err := s.branches(ctx)
@@ -116,7 +116,7 @@ func (s *Shipper) survey(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if found == diverged && s.chain != nil && s.chain.history == name {
+		if found == diverged && s.chain != nil && s.chain.timeline == name {
 			s.update(func() { s.chain = nil })
 		}
 		for _, m := range markers {

@@ -48,7 +48,7 @@ func TestOtherHistoriesStayApart(t *testing.T) {
 		h.restores(Target{}, h.step())
 		other.restores(Target{}, other.step())
 		h.restores(Target{Revision: first.Revision}, first)
-		if names, err := Histories(t.Context(), h.To); err != nil || len(names) != 2 {
+		if names, err := Timelines(t.Context(), h.To); err != nil || len(names) != 2 {
 			t.Errorf("histories %v, %v", names, err)
 		}
 	}
@@ -102,7 +102,7 @@ func TestKeys(t *testing.T) {
 	h := start(t)
 	h.step()
 	h.propose(store.Transaction{Documents: []store.DocumentUpdate{{Key: "a", Class: store.ClassSealed, Value: []byte("1")}}})
-	_, fullErr := h.takeFull(t.Context(), h.history())
+	_, fullErr := h.takeFull(t.Context(), h.timeline())
 	if err := h.ship(t.Context(), true); !errors.Is(err, store.ErrSealed) || !errors.Is(fullErr, store.ErrSealed) {
 		t.Fatalf("a sealed document without a key: %v, %v", err, fullErr)
 	}
@@ -138,7 +138,7 @@ func TestSessionsWithoutKey(t *testing.T) {
 	if err := h.ship(t.Context(), true); !errors.Is(err, store.ErrSealed) {
 		t.Errorf("a segment with a portal user's session: %v", err)
 	}
-	if _, err := h.takeFull(t.Context(), h.history()); !errors.Is(err, store.ErrSealed) {
+	if _, err := h.takeFull(t.Context(), h.timeline()); !errors.Is(err, store.ErrSealed) {
 		t.Errorf("a full backup with a portal user's session: %v", err)
 	}
 }
@@ -188,7 +188,7 @@ func TestOutageBeyondRetention(t *testing.T) {
 	lost := h.write()
 	h.write()
 	// A store that is loaded from an image has no earlier revisions, like one after compaction.
-	_, err = h.takeFull(t.Context(), h.history())
+	_, err = h.takeFull(t.Context(), h.timeline())
 	must(t, err)
 	withScratch(t, func(s *store.Store) {
 		_, err := h.catalog().Restore(t.Context(), s, h.Key, Target{})

@@ -187,7 +187,7 @@ func TestValidateDividesResources(t *testing.T) {
 			w.must(err)
 			snap := w.snapshot()
 			dryRun := func(updates []store.Update) error {
-				_, err := snap.Judge(t.Context(), store.Transaction{Updates: updates})
+				_, err := snap.Validate(t.Context(), store.Transaction{Updates: updates})
 				return err
 			}
 			want := dryRun(slices.Collect(plan.Updates()))

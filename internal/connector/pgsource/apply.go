@@ -64,9 +64,9 @@ func (f *Follower) applyDifferences(ctx context.Context, rd *round) error {
 	addsExclusion := false
 	defer updates.close()
 	defer rest.close()
-	deleted := map[sourcestate.Gives]int{}
+	deleted := map[sourcestate.Kind]int{}
 	stored, err := f.compare(ctx, "", rd, func(d difference) {
-		g := sourcestate.GivesOf(new(d.relationship()))
+		g := sourcestate.KindOf(new(d.relationship()))
 		updates.add(d.update())
 		if d.wanted != nil {
 			addsExclusion = addsExclusion || (f.links[effect.Kind(g)] && f.excluding[effect.Kind(g)])

@@ -107,7 +107,7 @@ func TestSplitRoundRevokesFirst(t *testing.T) {
 		}
 	})
 	for _, relation := range []string{"banned", "viewer"} {
-		f.Rules = append(f.Rules, &rule{Gives: sourcestate.Gives{Type: "document", Relation: relation, SubjectType: "user"}})
+		f.Rules = append(f.Rules, &rule{Gives: sourcestate.Kind{Type: "document", Relation: relation, SubjectType: "user"}})
 	}
 	if err := cmp.Or(f.readSchema(ctx), f.claim(ctx)); err != nil {
 		t.Fatal(err)

@@ -86,7 +86,7 @@ func (d *difference) parseBadRow(text string) error {
 
 // settleBadRow decides what Pemba stores for a bad row, and visits the difference if there is one.
 func (s *Source) settleBadRow(rd *round, d difference, visit func(difference)) {
-	g := sourcestate.GivesOf(d.wanted)
+	g := sourcestate.KindOf(d.wanted)
 	excluding := s.excluding[effect.Kind(g)]
 	onlyBans := excluding && s.onlyBans(g)
 	revoked := d.stored != nil && !onlyBans && s.superseded(d)
@@ -107,7 +107,7 @@ func (s *Source) settleBadRow(rd *round, d difference, visit func(difference)) {
 		visit(difference{stored: d.stored, wanted: d.wanted, line: d.line})
 	default:
 		if rd.unsafe == nil {
-			rd.unsafe = map[sourcestate.Gives]string{}
+			rd.unsafe = map[sourcestate.Kind]string{}
 		}
 		rd.unsafe[g] = least(rd.unsafe[g], d.badRow)
 		if revoked {
@@ -136,9 +136,9 @@ func least(example, other string) string {
 	return min(example, other)
 }
 
-func (rd *round) countStored(g sourcestate.Gives, reason string, kept bool) {
+func (rd *round) countStored(g sourcestate.Kind, reason string, kept bool) {
 	if rd.kept == nil {
-		rd.kept = map[sourcestate.Gives]keptRows{}
+		rd.kept = map[sourcestate.Kind]keptRows{}
 	}
 	rows := rd.kept[g]
 	if kept {
@@ -190,7 +190,7 @@ func endsBefore(a, b time.Time) bool {
 }
 
 // onlyBans reports whether adding a relationship of a kind can grant nothing, under any model.
-func (u usage) onlyBans(g sourcestate.Gives) bool {
+func (u usage) onlyBans(g sourcestate.Kind) bool {
 	for _, other := range u.others {
 		if !other.onlyBans(g) {
 			return false
@@ -206,7 +206,7 @@ func (u usage) onlyBans(g sourcestate.Gives) bool {
 func (s *Source) unreachable(r engine.Relationship) bool {
 	// In a store, an id can be too long for a resource, but not for the subject of a link to it.
 	unnamed := func(o engine.Object) bool {
-		return s.checkKey(sourcestate.Gives{SubjectType: o.Type}, key{subject: o.ID}) != nil
+		return s.checkKey(sourcestate.Kind{SubjectType: o.Type}, key{subject: o.ID}) != nil
 	}
 	return unnamed(r.Resource) || (!r.Subject.IsWildcard() && !s.links[effect.KindOf(&r)] && unnamed(r.Subject.Object))
 }

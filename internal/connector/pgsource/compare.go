@@ -62,12 +62,12 @@ func updatedKey(update string) string { return keyOf(strings.TrimPrefix(update, 
 // explains reports whether a mark or the passage of time accounts for a difference.
 func (rd *round) explains(d difference) bool {
 	r := d.relationship()
-	_, marked := rd.marked[sourcestate.GivesOf(&r)].match(r)
+	_, marked := rd.marked[sourcestate.KindOf(&r)].match(r)
 	return marked || !r.Trait.Alive(time.Now())
 }
 
 // export visits the stored relationships of a rule at a key.
-func (s *Source) export(ctx context.Context, at string, g sourcestate.Gives, k key, visit func(engine.Relationship) error) error {
+func (s *Source) export(ctx context.Context, at string, g sourcestate.Kind, k key, visit func(engine.Relationship) error) error {
 	return s.watched(ctx, "Pemba", func(ctx context.Context) error {
 		if s.feedsStore() {
 			return s.exportTuples(ctx, at, g, k, visit)
@@ -80,7 +80,7 @@ func (s *Source) export(ctx context.Context, at string, g sourcestate.Gives, k k
 			var page *v1.ExportBulkRelationshipsResponse
 			page, err = stream.Recv()
 			for _, wire := range page.GetRelationships() {
-				if r := cli.RelationshipFrom(wire); err == nil && sourcestate.GivesOf(&r) == g {
+				if r := cli.RelationshipFrom(wire); err == nil && sourcestate.KindOf(&r) == g {
 					err = visit(r)
 				}
 			}
@@ -103,7 +103,7 @@ func (s *Source) allowExport(k key) {
 
 // stored visits each stored relationship in a scope once. Its cost must depend on the scope
 // rather than the rule's size, or each round after a backlog would cause the next backlog.
-func (s *Source) stored(ctx context.Context, at string, g sourcestate.Gives, sc scope, visit func(line string) error) error {
+func (s *Source) stored(ctx context.Context, at string, g sourcestate.Kind, sc scope, visit func(line string) error) error {
 	if sc.whole() {
 		return s.export(ctx, at, g, key{}, func(r engine.Relationship) error { return visit(r.String()) })
 	}
@@ -130,7 +130,7 @@ func (s *Source) stored(ctx context.Context, at string, g sourcestate.Gives, sc 
 }
 
 // scan reads a scope in one call. It visits nothing if too much lies outside the scope.
-func (s *Source) scan(ctx context.Context, at string, g sourcestate.Gives, sc scope, visit func(line string) error) error {
+func (s *Source) scan(ctx context.Context, at string, g sourcestate.Kind, sc scope, visit func(line string) error) error {
 	var found spool
 	defer found.close()
 	budget := scanPerKey * len(sc)
@@ -152,10 +152,10 @@ func (s *Source) scan(ctx context.Context, at string, g sourcestate.Gives, sc sc
 }
 
 // compare visits the differences in the round's scope, and counts what is stored there.
-func (s *Source) compare(ctx context.Context, at string, rd *round, visit func(difference)) (map[sourcestate.Gives]int, error) {
+func (s *Source) compare(ctx context.Context, at string, rd *round, visit func(difference)) (map[sourcestate.Kind]int, error) {
 	var stored spool
 	defer stored.close()
-	counts := map[sourcestate.Gives]int{}
+	counts := map[sourcestate.Kind]int{}
 	var size int64
 	for _, r := range rd.rules {
 		before := stored.lines

@@ -181,7 +181,7 @@ func (s *Source) amend(ctx context.Context, f func() error) (failed error) {
 
 // claim makes the source own what its rules give.
 func (s *Source) claim(ctx context.Context) error {
-	var owns []sourcestate.Gives
+	var owns []sourcestate.Kind
 	for _, r := range s.Rules {
 		owns = append(owns, r.Gives)
 	}
@@ -189,7 +189,7 @@ func (s *Source) claim(ctx context.Context) error {
 }
 
 // own records a changed id or ownership, which makes the next round a full comparison.
-func (s *Source) own(ctx context.Context, owns []sourcestate.Gives) error {
+func (s *Source) own(ctx context.Context, owns []sourcestate.Kind) error {
 	return s.amend(ctx, func() error {
 		if err := cmp.Or(s.checkID(), s.findStore(ctx)); err != nil {
 			return err

@@ -42,7 +42,7 @@ type Follower struct {
 
 	audit     audit
 	revoker   *revoker // of the current round
-	cursors   map[sourcestate.Gives]*cursor
+	cursors   map[sourcestate.Kind]*cursor
 	cursorsAt int64 // the complete round that they continue
 	byKind    bool  // see revoker
 }

@@ -35,10 +35,10 @@ func parseInstallation(text string) (in installation, err error) {
 
 // rule defines one kind of relationship.
 type rule struct {
-	Number   int               `json:"number"`
-	Gives    sourcestate.Gives `json:"gives"`
-	Query    string            `json:"query"`
-	Fallback string            `json:"fallback,omitempty"` // the query under the current names, after a rename
+	Number   int              `json:"number"`
+	Gives    sourcestate.Kind `json:"gives"`
+	Query    string           `json:"query"`
+	Fallback string           `json:"fallback,omitempty"` // the query under the current names, after a rename
 
 	// Names has the relations that the query itself names, with the columns that it uses. After a
 	// rename, it also has the earlier ones.

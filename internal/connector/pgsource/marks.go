@@ -99,8 +99,8 @@ func (s *Source) readMarks(ctx context.Context, tx pgx.Tx, rd *round, since sour
 	if err != nil {
 		return err
 	}
-	rd.marked = map[sourcestate.Gives]scope{}
-	rd.altered = map[sourcestate.Gives]bool{}
+	rd.marked = map[sourcestate.Kind]scope{}
+	rd.altered = map[sourcestate.Kind]bool{}
 	for _, r := range rd.rules {
 		sc := scope{}
 		rd.marked[r.Gives] = sc

@@ -53,7 +53,7 @@ type usage struct {
 }
 
 // relation returns the relation that stores a kind, or nil.
-func (u usage) relation(g sourcestate.Gives) *schema.Relation {
+func (u usage) relation(g sourcestate.Kind) *schema.Relation {
 	stored, _ := fgamodel.ParseRelation(g.Relation) // "" if no model can have the name
 	if direct := u.schema.Relation(g.Type, stored); direct != nil {
 		return direct
@@ -215,7 +215,7 @@ func polarityOf(v *revoker, u usage) *polarity {
 
 // revokes reports whether a difference grants nothing, under any model that counts its relation.
 func (p *polarity) revokes(ctx context.Context, d difference) bool {
-	g := sourcestate.GivesOf(new(d.relationship()))
+	g := sourcestate.KindOf(new(d.relationship()))
 	for _, other := range p.byModel {
 		if other.relation(g) != nil && !other.revokesInSchema(ctx, d) {
 			p.err = cmp.Or(p.err, other.err)
@@ -244,7 +244,7 @@ func (p *polarity) revokesByRoles(ctx context.Context, d difference) bool {
 	} else if d.stored != nil {
 		action = effect.Replacing(d.stored.Trait, d.wanted.Trait)
 	}
-	switch role := p.roles[p.relation(sourcestate.GivesOf(&r))]; {
+	switch role := p.roles[p.relation(sourcestate.KindOf(&r))]; {
 	case role&bans == 0:
 		return action == effect.Remove
 	case role&grants == 0:
@@ -261,7 +261,7 @@ func (p *polarity) revokesByRoles(ctx context.Context, d difference) bool {
 
 // reaches reports whether a relationship may exclude from some permission, or else may grant one.
 func (p *polarity) reaches(ctx context.Context, r engine.Relationship, inverted bool) bool {
-	start := signedSet{p.relation(sourcestate.GivesOf(&r)), r.Resource.ID, inverted}
+	start := signedSet{p.relation(sourcestate.KindOf(&r)), r.Resource.ID, inverted}
 	found, known := p.known[start]
 	if !known {
 		found = p.err != nil || p.search(ctx, start)
@@ -305,7 +305,7 @@ func (p *polarity) search(ctx context.Context, start signedSet) bool {
 			case u.via == effect.Kind{}:
 				err = add(next)
 			default:
-				err = p.export(ctx, "", sourcestate.Gives(u.via), key{subject: s.id}, func(r engine.Relationship) error {
+				err = p.export(ctx, "", sourcestate.Kind(u.via), key{subject: s.id}, func(r engine.Relationship) error {
 					return add(signedSet{u.by, r.Resource.ID, next.inverted})
 				})
 			}

@@ -95,7 +95,7 @@ func TestChangesWaitForTheirExceptions(t *testing.T) {
 		}`)
 	for blocked, want := range map[string]bool{"member": true, "banned": false} {
 		f := &Follower{Source: &Source{Reporter: silent{}, Client: singleUpdateClient(t, server.Address, func(uint64) {})}}
-		f.Rules = []*rule{{Gives: sourcestate.Gives{Type: "doc", Relation: blocked, SubjectType: "user"}}} // without a fingerprint
+		f.Rules = []*rule{{Gives: sourcestate.Kind{Type: "doc", Relation: blocked, SubjectType: "user"}}} // without a fingerprint
 		if err := f.readSchema(t.Context()); err != nil {
 			t.Fatal(err)
 		}

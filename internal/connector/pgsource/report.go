@@ -19,11 +19,11 @@ const (
 
 // Finding is a difference or a bad row.
 type Finding struct {
-	Kind   string            `json:"kind"`
-	Gives  sourcestate.Gives `json:"gives"`
-	Stored string            `json:"stored,omitempty"` // the relationship in Pemba
-	Wanted string            `json:"wanted,omitempty"` // that of the query
-	Reason string            `json:"reason,omitempty"` // the ids of a bad row, and why it is bad
+	Kind   string           `json:"kind"`
+	Gives  sourcestate.Kind `json:"gives"`
+	Stored string           `json:"stored,omitempty"` // the relationship in Pemba
+	Wanted string           `json:"wanted,omitempty"` // that of the query
+	Reason string           `json:"reason,omitempty"` // the ids of a bad row, and why it is bad
 }
 
 // Counts has the number of valid rows, and of the findings of each kind.
@@ -55,7 +55,7 @@ func (c *Counts) add(kind string) int {
 
 // RuleReport is the result of comparing one rule with Pemba.
 type RuleReport struct {
-	Gives sourcestate.Gives `json:"gives"`
+	Gives sourcestate.Kind `json:"gives"`
 	Counts
 	Samples []Finding `json:"samples,omitempty"`
 }
@@ -66,13 +66,13 @@ type Report struct {
 	Rules   []*RuleReport `json:"rules"`
 	Blocked []string      `json:"blocked,omitempty"` // why setup would refuse the rules, or their first round fail
 
-	byKind map[sourcestate.Gives]*RuleReport
+	byKind map[sourcestate.Kind]*RuleReport
 	all    *spool // of findings as JSON; nil if the samples suffice
 }
 
 // newReport returns a report that receives the round's bad rows.
 func (s *Source) newReport(rd *round) *Report {
-	report := &Report{byKind: map[sourcestate.Gives]*RuleReport{}}
+	report := &Report{byKind: map[sourcestate.Kind]*RuleReport{}}
 	rd.visitsBad = func(d difference) { report.add(s.finding(d)) }
 	return report
 }
@@ -114,7 +114,7 @@ func (p *Report) Close() {
 }
 
 func (s *Source) finding(d difference) Finding {
-	f := Finding{Gives: sourcestate.GivesOf(new(d.relationship())), Reason: d.badRow}
+	f := Finding{Gives: sourcestate.KindOf(new(d.relationship())), Reason: d.badRow}
 	switch {
 	case d.badRow != "":
 		f.Kind = BadRow

@@ -26,7 +26,7 @@ const (
 type revoker struct {
 	*Source
 	task
-	cursors      map[sourcestate.Gives]*cursor
+	cursors      map[sourcestate.Kind]*cursor
 	allowDeletes bool
 
 	// Beside a slow round:
@@ -46,7 +46,7 @@ type cursor struct {
 
 func (f *Follower) newRevoker() *revoker {
 	if f.cursors == nil || f.cursorsAt != f.doc.Done {
-		f.cursors = map[sourcestate.Gives]*cursor{}
+		f.cursors = map[sourcestate.Kind]*cursor{}
 		f.cursorsAt = f.doc.Done
 	}
 	return &revoker{Source: f.fork(), cursors: f.cursors, allowDeletes: f.AllowDeletes}

@@ -25,7 +25,7 @@ func revokingFollower(t *testing.T, rows string) (*Follower, *round) {
 		}`, strings.Fields(spelled("Vold Bold Sold Oold document:a#viewer@group:staff#member document:a#banned@group:all#member group:all#member@group:outcasts#member"))...)
 	f, rd := &Follower{Source: &Source{Name: "app", id: "test", Reporter: silent{}, Client: singleUpdateClient(t, server.Address, func(uint64) {})}}, &round{all: true}
 	for _, g := range [][2]string{{"document", "viewer"}, {"document", "banned"}, {"group", "member"}} {
-		f.Rules = append(f.Rules, &rule{Gives: sourcestate.Gives{Type: g[0], Relation: g[1], SubjectType: "user"}})
+		f.Rules = append(f.Rules, &rule{Gives: sourcestate.Kind{Type: g[0], Relation: g[1], SubjectType: "user"}})
 	}
 	if err := cmp.Or(f.readSchema(t.Context()), f.claim(t.Context())); err != nil {
 		t.Fatal(err)

@@ -31,19 +31,19 @@ type round struct {
 	rules []*rule
 	next  Document // to be stored when the round is complete
 
-	marked  map[sourcestate.Gives]scope
-	altered map[sourcestate.Gives]bool // the marks may not cover its differences
-	all     bool                       // that applies to every rule
-	rows    spool                      // the relationships and bad rows in scope
-	valid   map[sourcestate.Gives]int  // the number of those relationships
+	marked  map[sourcestate.Kind]scope
+	altered map[sourcestate.Kind]bool // the marks may not cover its differences
+	all     bool                      // that applies to every rule
+	rows    spool                     // the relationships and bad rows in scope
+	valid   map[sourcestate.Kind]int  // the number of those relationships
 	bad     []badRow
 	unbound error // why the triggers may have missed changes
 
 	// What compare finds out about the bad rows; see bad_rows.go.
 	keeping   []badRow // those with a relationship after the round
-	kept      map[sourcestate.Gives]keptRows
-	unsafe    map[sourcestate.Gives]string // the reason of one that can be neither omitted nor stored
-	visitsBad func(difference)             // if set, compare passes it every bad row
+	kept      map[sourcestate.Kind]keptRows
+	unsafe    map[sourcestate.Kind]string // the reason of one that can be neither omitted nor stored
+	visitsBad func(difference)            // if set, compare passes it every bad row
 
 	// The row of the table state.
 	number, cleared int64

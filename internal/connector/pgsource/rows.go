@@ -32,7 +32,7 @@ type row struct {
 }
 
 // variants returns what each of the conflicting duplicates would store.
-func (v *row) variants(g sourcestate.Gives) (all []string) {
+func (v *row) variants(g sourcestate.Kind) (all []string) {
 	for i := range v.caveats {
 		single := row{key: v.key, expires: v.expirations[i], caveat: v.caveats[i], context: v.contexts[i]}
 		r, err := single.relationship(g)
@@ -80,7 +80,7 @@ func (s *Source) rowsSQL(r *rule, conditions []string) string {
 
 // readRows reads the views in the round's scope.
 func (s *Source) readRows(ctx context.Context, tx pgx.Tx, rd *round) error {
-	rd.valid = map[sourcestate.Gives]int{}
+	rd.valid = map[sourcestate.Kind]int{}
 	for _, r := range rd.rules {
 		if err := s.readRule(ctx, tx, rd, r); err != nil {
 			return &ruleError{r, err}
@@ -148,7 +148,7 @@ func (s *Source) validate(r engine.Relationship) error {
 	if !r.Subject.IsWildcard() {
 		k.subject = r.Subject.ID
 	}
-	if err := s.checkKey(sourcestate.GivesOf(&r), k); err != nil {
+	if err := s.checkKey(sourcestate.KindOf(&r), k); err != nil {
 		return err
 	}
 	if s.feedsStore() {
@@ -157,7 +157,7 @@ func (s *Source) validate(r engine.Relationship) error {
 	return engine.Validate(s.schema, r)
 }
 
-func (v *row) relationship(g sourcestate.Gives) (r engine.Relationship, err error) {
+func (v *row) relationship(g sourcestate.Kind) (r engine.Relationship, err error) {
 	k := key{encodeID(v.resource), encodeID(v.subject)}
 	r.Resource = engine.Object{Type: g.Type, ID: k.resource}
 	r.Relation = g.Relation

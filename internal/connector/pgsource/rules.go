@@ -144,7 +144,7 @@ func (p *parser) required(n *yaml.Node, fields map[string]*yaml.Node, key string
 
 func (p *parser) rule(n *yaml.Node) *rule {
 	fields := p.fields(n, "gives", "query", "tables", "table", "resource", "subject", "expires", "where")
-	gives, err := sourcestate.ParseGives(p.required(n, fields, "gives"))
+	gives, err := sourcestate.ParseKind(p.required(n, fields, "gives"))
 	if err != nil {
 		p.fail(fields["gives"], "%v", err)
 	}

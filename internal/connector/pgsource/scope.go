@@ -92,7 +92,7 @@ func fits(text, family string) bool {
 }
 
 // checkKey fails if no relationship of a kind can have the ids. In the main schema, they are then too long.
-func (s *Source) checkKey(g sourcestate.Gives, k key) error {
+func (s *Source) checkKey(g sourcestate.Kind, k key) error {
 	if s.feedsStore() {
 		return k.checkTupleKey(g)
 	}
@@ -108,7 +108,7 @@ func (s *Source) checkKey(g sourcestate.Gives, k key) error {
 }
 
 // filter also matches the wildcard of the main schema if the key has no subject.
-func (k key) filter(g sourcestate.Gives) *v1.RelationshipFilter {
+func (k key) filter(g sourcestate.Kind) *v1.RelationshipFilter {
 	if g.Wildcard {
 		k.subject = engine.Wildcard
 	}

@@ -146,7 +146,7 @@ func (m *storeModels) add(source *fga.AuthorizationModel) (sum [sha256.Size]byte
 
 // exportTuples is export for a store. Without a revision, the pages may come from several. That
 // suffices, because only this source writes the kind.
-func (s *Source) exportTuples(ctx context.Context, at string, g sourcestate.Gives, k key, visit func(engine.Relationship) error) error {
+func (s *Source) exportTuples(ctx context.Context, at string, g sourcestate.Kind, k key, visit func(engine.Relationship) error) error {
 	request := &fga.ReadRequest{
 		StoreId: s.storeID, TupleKey: k.tupleFilter(g), PageSize: wrapperspb.Int32(storePageSize),
 		Consistency: fga.ConsistencyPreference_HIGHER_CONSISTENCY,
@@ -161,7 +161,7 @@ func (s *Source) exportTuples(ctx context.Context, at string, g sourcestate.Give
 			return err
 		}
 		for _, tuple := range page.GetTuples() {
-			if r := relationshipOfTuple(tuple.GetKey()); sourcestate.GivesOf(&r) == g {
+			if r := relationshipOfTuple(tuple.GetKey()); sourcestate.KindOf(&r) == g {
 				if err := visit(r); err != nil {
 					return err
 				}
@@ -194,7 +194,7 @@ func (s *Source) checkTupleKind(r *rule) error {
 	return nil
 }
 
-func (s *Source) definition(g sourcestate.Gives) string {
+func (s *Source) definition(g sourcestate.Kind) string {
 	return "define " + g.Relation + ": " + s.models.newest.Declarations()["relation "+g.Type+"#"+g.Relation]
 }
 

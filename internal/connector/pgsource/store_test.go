@@ -48,8 +48,8 @@ func storeFollower(t *testing.T) (*Follower, func(replacements ...string)) {
 	}
 }
 
-func mustGive(t *testing.T, text string) sourcestate.Gives {
-	g, err := sourcestate.ParseGives(text)
+func mustGive(t *testing.T, text string) sourcestate.Kind {
+	g, err := sourcestate.ParseKind(text)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -65,7 +65,7 @@ func relationshipOfTuple(tuple *fga.TupleKey) (r engine.Relationship) {
 }
 
 // tupleFilter matches every user if the key has no subject, because Read cannot select a user's type.
-func (k key) tupleFilter(g sourcestate.Gives) *fga.ReadRequestTupleKey {
+func (k key) tupleFilter(g sourcestate.Kind) *fga.ReadRequestTupleKey {
 	k = k.decoded()
 	if g.Wildcard {
 		k.subject = engine.Wildcard
@@ -78,7 +78,7 @@ func (k key) tupleFilter(g sourcestate.Gives) *fga.ReadRequestTupleKey {
 }
 
 // checkTupleKey fails unless the ids are valid in OpenFGA. None may pass for a wildcard or a userset.
-func (k key) checkTupleKey(g sourcestate.Gives) error {
+func (k key) checkTupleKey(g sourcestate.Kind) error {
 	k = k.decoded()
 	if !utf8.ValidString(k.resource) || !utf8.ValidString(k.subject) {
 		return errors.New("an id is not valid UTF-8")
@@ -98,7 +98,7 @@ func (k key) checkTupleKey(g sourcestate.Gives) error {
 	return err
 }
 
-func (k key) user(g sourcestate.Gives) string {
+func (k key) user(g sourcestate.Kind) string {
 	return engine.Subject{Object: engine.Object{Type: g.SubjectType, ID: k.subject}, Relation: g.SubjectRelation}.String()
 }
 

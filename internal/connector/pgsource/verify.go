@@ -74,7 +74,7 @@ func (s *Source) verify(ctx context.Context, v *Verification) error {
 	}
 	report.begin(rd)
 	var verdict migrate.Verdict
-	differs := map[sourcestate.Gives]bool{}
+	differs := map[sourcestate.Kind]bool{}
 	_, err = s.compare(ctx, at, rd, func(d difference) {
 		if rd.explains(d) {
 			v.Pending++

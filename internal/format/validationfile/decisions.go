@@ -15,7 +15,7 @@ var decisionColumns = []string{"resource", "permission", "subject", "expected"}
 
 // ReadDecisions reads a decision table into s. Its first row has the names of the
 // columns; each row below has one expected answer. Unknown columns are ignored.
-func (s *Suite) ReadDecisions(data []byte) {
+func (s *ValidationFile) ReadDecisions(data []byte) {
 	r := table.Reader{Known: func(name string) bool { return slices.Contains(decisionColumns, normalize.Fold(name)) }}
 	t, err := r.Read(data)
 	if errors.Is(err, table.ErrEmpty) {
@@ -44,7 +44,7 @@ func (s *Suite) ReadDecisions(data []byte) {
 }
 
 // decisionColumns finds the index of each column.
-func (s *Suite) decisionColumns(t *table.Table) ([]int, bool) {
+func (s *ValidationFile) decisionColumns(t *table.Table) ([]int, bool) {
 	column := make([]int, len(decisionColumns))
 	var missing []string
 	for i, name := range decisionColumns {
@@ -61,7 +61,7 @@ func (s *Suite) decisionColumns(t *table.Table) ([]int, bool) {
 }
 
 // decide adds one expected answer.
-func (s *Suite) decide(at Place, resource, permission, subject, expected string) {
+func (s *ValidationFile) decide(at Place, resource, permission, subject, expected string) {
 	want, ok := expectation(expected)
 	if !ok {
 		s.Fail(at, "expected is %q: it must be allow, deny or conditional", expected)

@@ -10,18 +10,18 @@ import (
 )
 
 // newSuite returns a suite that can refer to other files, none of which exist.
-func newSuite(file string) *Suite {
+func newSuite(file string) *ValidationFile {
 	caveats := caveat.New()
-	return &Suite{File: file, Files: noFiles{}, CompileSchema: func(_, text string) (*schema.Schema, error) {
+	return &ValidationFile{File: file, Files: noFiles{}, CompileSchema: func(_, text string) (*schema.Schema, error) {
 		return schema.Compile(text, schema.Options{Caveats: caveats})
 	}}
 }
 
 type noFiles struct{}
 
-func (noFiles) Path(_, name string) string               { return name }
-func (noFiles) Open(string) ([]byte, error)              { return nil, errors.New("there is none") }
-func (noFiles) ReadRelationships(*Suite, string, []byte) {}
+func (noFiles) Path(_, name string) string                        { return name }
+func (noFiles) Open(string) ([]byte, error)                       { return nil, errors.New("there is none") }
+func (noFiles) ReadRelationships(*ValidationFile, string, []byte) {}
 
 // FuzzValidationFile checks that no input leads to a panic, and that every error
 // names its file.
@@ -33,7 +33,7 @@ func FuzzValidationFile(tf *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s := newSuite("fuzz.yaml")
 		s.ReadValidation(data)
-		s.JudgeConstraints()
+		s.ValidateConstraints()
 		for _, p := range append(s.Errors, s.Warnings...) {
 			if p.At.File == "" || p.At.Line < 0 || p.Msg == "" {
 				t.Fatalf("%+v", p)

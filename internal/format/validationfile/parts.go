@@ -29,7 +29,7 @@ const (
 )
 
 // ReadParts reads a suite from its parts.
-func (s *Suite) ReadParts(p Parts) {
+func (s *ValidationFile) ReadParts(p Parts) {
 	s.Compile(PartSchema, p.Schema, func(line, column int) Place { return Place{PartSchema, line, column} })
 	number := 0
 	for line := range strings.Lines(normalizeNewlines(strings.TrimPrefix(p.Relationships, textfile.Mark))) {
@@ -49,7 +49,7 @@ func (s *Suite) ReadParts(p Parts) {
 	s.readPart(PartAssertions, p.Assertions, (*Validation).readAssertions)
 	s.readPart(PartExpected, p.Expected, (*Validation).readSets)
 	s.File = PartRelationships
-	s.JudgeConstraints()
+	s.ValidateConstraints()
 }
 
 // NoRelationship reports whether a line of relationships is empty or a comment. People
@@ -59,9 +59,9 @@ func NoRelationship(line string) bool {
 }
 
 // readPart reads a part in YAML. The part can be empty.
-func (s *Suite) readPart(name, text string, read func(*Validation, *yaml.Node)) {
+func (s *ValidationFile) readPart(name, text string, read func(*Validation, *yaml.Node)) {
 	s.File = name
-	v := &Validation{Suite: s, lines: strings.Split(text, "\n")}
+	v := &Validation{ValidationFile: s, lines: strings.Split(text, "\n")}
 	if blank(text) {
 		return
 	}
@@ -85,7 +85,7 @@ func blank(text string) bool {
 // the parts. The problems say why the file is not a validation file, or what the
 // parts would lose.
 func Split(file string, data []byte) (Parts, []Problem) {
-	s := &Suite{File: file}
+	s := &ValidationFile{File: file}
 	v, ok := s.OpenValidation(data)
 	if !ok {
 		return Parts{}, s.Errors
@@ -135,7 +135,7 @@ func printYAML(n *yaml.Node) (string, error) {
 // Join makes a validation file from its parts. The problems are YAML errors in the
 // parts.
 func Join(p Parts) (string, []Problem) {
-	s := &Suite{}
+	s := &ValidationFile{}
 	root := &yaml.Node{Kind: yaml.MappingNode}
 	add := func(key string, n *yaml.Node) {
 		root.Content = append(root.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, n)
@@ -152,7 +152,7 @@ func Join(p Parts) (string, []Problem) {
 			continue
 		}
 		s.File = part.name
-		v := &Validation{Suite: s, lines: strings.Split(part.text, "\n")}
+		v := &Validation{ValidationFile: s, lines: strings.Split(part.text, "\n")}
 		if n, ok := v.document([]byte(part.text)); ok {
 			add(part.key, n)
 		}

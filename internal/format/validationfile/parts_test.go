@@ -37,7 +37,7 @@ func TestPartsAreTheFile(t *testing.T) {
 		again := newSuite("again")
 		again.ReadValidation([]byte(text))
 		want := outcomes(t, whole)
-		for name, s := range map[string]*Suite{"apart": apart, "again": again} {
+		for name, s := range map[string]*ValidationFile{"apart": apart, "again": again} {
 			if len(s.Errors) > 0 {
 				t.Fatal(name, s.Errors)
 			}
@@ -48,7 +48,7 @@ func TestPartsAreTheFile(t *testing.T) {
 	}
 }
 
-func outcomes(t *testing.T, s *Suite) string {
+func outcomes(t *testing.T, s *ValidationFile) string {
 	t.Helper()
 	text := ""
 	for o, err := range s.Run(t.Context(), s.Engine(time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC))) {
@@ -63,7 +63,7 @@ func outcomes(t *testing.T, s *Suite) string {
 func TestNoOtherFiles(t *testing.T) {
 	const text = "schemaFile: /etc/passwd\nrelationshipsFile: other.txt\n"
 	_, problems := Split("a.yaml", []byte(text))
-	s := &Suite{File: "a.yaml", CompileSchema: newSuite("").CompileSchema}
+	s := &ValidationFile{File: "a.yaml", CompileSchema: newSuite("").CompileSchema}
 	s.ReadValidation([]byte(text))
 	if len(problems) != 2 || len(s.Errors) != 2 {
 		t.Errorf("%v, %v", problems, s.Errors)

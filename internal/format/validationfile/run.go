@@ -28,7 +28,7 @@ type Outcome struct {
 // Run checks the claims and sets of a suite without errors, one after the other. e
 // must use the schema and relationships of the suite. A check that fails makes its
 // claim fail. Run returns an error, and stops, only if the context has ended.
-func (s *Suite) Run(ctx context.Context, e engine.Engine) iter.Seq2[Outcome, error] {
+func (s *ValidationFile) Run(ctx context.Context, e engine.Engine) iter.Seq2[Outcome, error] {
 	return func(yield func(Outcome, error) bool) {
 		add := func(judge func() (Outcome, error)) bool {
 			start := time.Now()
@@ -37,12 +37,12 @@ func (s *Suite) Run(ctx context.Context, e engine.Engine) iter.Seq2[Outcome, err
 			return yield(o, err) && err == nil
 		}
 		for i := range s.Claims {
-			if !add(func() (Outcome, error) { return s.Claims[i].judge(ctx, e) }) {
+			if !add(func() (Outcome, error) { return s.Claims[i].evaluate(ctx, e) }) {
 				return
 			}
 		}
 		for i := range s.Sets {
-			if !add(func() (Outcome, error) { return s.Sets[i].judge(ctx, e) }) {
+			if !add(func() (Outcome, error) { return s.Sets[i].evaluate(ctx, e) }) {
 				return
 			}
 		}
@@ -50,11 +50,11 @@ func (s *Suite) Run(ctx context.Context, e engine.Engine) iter.Seq2[Outcome, err
 }
 
 // Engine returns an engine for the schema and relationships of the suite.
-func (s *Suite) Engine(now time.Time) engine.Engine {
+func (s *ValidationFile) Engine(now time.Time) engine.Engine {
 	return engine.Engine{Schema: s.Schema, Reader: engine.NewMemory(s.Relationships...), Now: now}
 }
 
-func (c *Claim) judge(ctx context.Context, e engine.Engine) (Outcome, error) {
+func (c *Claim) evaluate(ctx context.Context, e engine.Engine) (Outcome, error) {
 	e.Context = c.Context
 	o := Outcome{At: c.At, Name: c.Text, Claim: c}
 	answer, err := e.Check(ctx, c.Resource, c.Permission, c.Subject)
@@ -73,8 +73,8 @@ func (c *Claim) judge(ctx context.Context, e engine.Engine) (Outcome, error) {
 	return o, nil
 }
 
-// judge compares the expected set with the actual one.
-func (c *SetClaim) judge(ctx context.Context, e engine.Engine) (Outcome, error) {
+// evaluate compares the expected set with the actual one.
+func (c *SetClaim) evaluate(ctx context.Context, e engine.Engine) (Outcome, error) {
 	o := Outcome{At: c.At, Name: c.Resource.String() + "#" + c.Permission, Set: c}
 	found, err := e.Found(ctx, c.Resource, c.Permission)
 	if ctx.Err() != nil {

@@ -21,14 +21,14 @@ var Keys = []string{"schema", "schemaFile", "relationships", "relationshipsFile"
 // Validation is a parsed validation file. It keeps the YAML nodes, so that every
 // message can name the line and column.
 type Validation struct {
-	*Suite
+	*ValidationFile
 	lines   []string // of the YAML file
 	keys    map[string]*yaml.Node
 	unknown []unknownKey
 }
 
 // ReadValidation reads a validation file into s.
-func (s *Suite) ReadValidation(data []byte) {
+func (s *ValidationFile) ReadValidation(data []byte) {
 	v, ok := s.OpenValidation(data)
 	if !ok {
 		return
@@ -41,7 +41,7 @@ func (s *Suite) ReadValidation(data []byte) {
 
 // OpenValidation parses a validation file without reading its parts. If that fails,
 // it adds an error and returns false.
-func (s *Suite) OpenValidation(data []byte) (v *Validation, ok bool) {
+func (s *ValidationFile) OpenValidation(data []byte) (v *Validation, ok bool) {
 	data, err := textfile.Decode(data)
 	if err != nil {
 		s.Fail(Place{s.File, 1, 0}, "%v", err)
@@ -51,7 +51,7 @@ func (s *Suite) OpenValidation(data []byte) (v *Validation, ok bool) {
 		s.Fail(Place{s.File, at, 0}, "not UTF-8 text")
 		return nil, false
 	}
-	v = &Validation{Suite: s, lines: strings.Split(string(data), "\n")}
+	v = &Validation{ValidationFile: s, lines: strings.Split(string(data), "\n")}
 	root, ok := v.document(data)
 	if ok {
 		before := len(s.Errors)
@@ -258,7 +258,7 @@ func (v *Validation) readRelationships() {
 	}
 	if !empty(file) {
 		if path, data, ok := v.besideFile(file, "relationshipsFile"); ok {
-			v.Files.ReadRelationships(v.Suite, path, data)
+			v.Files.ReadRelationships(v.ValidationFile, path, data)
 		}
 		return
 	}

@@ -12,7 +12,7 @@ const (
 )
 
 // readEveryWay reads a file as validate, an import and the console do.
-func readEveryWay(blank Suite, text string) map[string]*Suite {
+func readEveryWay(blank ValidationFile, text string) map[string]*ValidationFile {
 	whole := new(blank)
 	whole.ReadValidation([]byte(text))
 	imported := new(blank)
@@ -21,9 +21,9 @@ func readEveryWay(blank Suite, text string) map[string]*Suite {
 		v.ReadRelationships()
 	}
 	parts, problems := Split("f", []byte(text))
-	console := &Suite{CompileSchema: whole.CompileSchema, Errors: problems}
+	console := &ValidationFile{CompileSchema: whole.CompileSchema, Errors: problems}
 	console.ReadParts(parts)
-	return map[string]*Suite{"validate": whole, "import": imported, "console": console}
+	return map[string]*ValidationFile{"validate": whole, "import": imported, "console": console}
 }
 
 // TestCommentsSwallowNothing: for every sequence of three lines in every style, a reader

@@ -100,7 +100,7 @@ func (p *Provider) tell(ctx context.Context, prefix string) error {
 		if err == nil {
 			continue
 		}
-		if _, over := errors.AsType[*portal.Refusal](err); !over {
+		if _, over := errors.AsType[*portal.Error](err); !over {
 			return err
 		}
 		v.Tries++
@@ -133,7 +133,7 @@ func (p *Provider) tellOne(ctx context.Context, v *visit) {
 // sendLogout sends a logout token to a service, if it still wants one.
 func (p *Provider) sendLogout(ctx context.Context, v *visit) error {
 	c, err := p.config.Portal.ServiceClient(ctx, v.Client)
-	if _, gone := errors.AsType[*portal.Refusal](err); gone {
+	if _, gone := errors.AsType[*portal.Error](err); gone {
 		return nil
 	}
 	if err != nil || c.BackchannelLogoutURL == "" {

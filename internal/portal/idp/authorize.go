@@ -26,7 +26,7 @@ func (p *Provider) authorize(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	known, err := p.config.Portal.ServiceClient(ctx, asked.ClientID)
-	refusal, refused := errors.AsType[*portal.Refusal](err)
+	refusal, refused := errors.AsType[*portal.Error](err)
 	switch {
 	case refused:
 		browser.WriteErrorPage(w, http.StatusBadRequest, "The service is not registered (client_id): "+refusal.Msg+".")

@@ -36,7 +36,7 @@ const (
 )
 
 // A Session returns who is signed in to the Customer Portal in the browser that sent a
-// request, and since when. It returns a *portal.Refusal if nobody is.
+// request, and since when. It returns a *portal.Error if nobody is.
 type Session func(r *http.Request) (caller *portal.Caller, since time.Time, err error)
 
 // Config configures a Provider. Portal, Session and SignIn are required.
@@ -149,13 +149,13 @@ func (p *Provider) proceed(w http.ResponseWriter, r *http.Request) {
 		err = p.store.sessionValid(ctx, caller)
 	}
 	if err == nil && request.stale(since, p.config.Now()) {
-		err = &portal.Refusal{Fault: portal.NotSignedIn, Msg: "sign in again"}
+		err = &portal.Error{Code: portal.NotSignedIn, Msg: "sign in again"}
 	}
-	refusal, refused := errors.AsType[*portal.Refusal](err)
+	refusal, refused := errors.AsType[*portal.Error](err)
 	switch {
-	case refused && refusal.Fault == portal.NotSignedIn && request.Silent:
+	case refused && refusal.Code == portal.NotSignedIn && request.Silent:
 		p.deny(w, r, request, "login_required", "nobody is signed in")
-	case refused && refusal.Fault == portal.NotSignedIn:
+	case refused && refusal.Code == portal.NotSignedIn:
 		http.Redirect(w, r, p.config.SignIn(Path+"/continue?request="+url.QueryEscape(id)), http.StatusFound)
 	case err != nil:
 		p.unavailable(w, err)
@@ -173,7 +173,7 @@ func (p *Provider) enter(w http.ResponseWriter, r *http.Request, request *authRe
 	if err == nil {
 		_, err = p.config.Portal.Enter(ctx, caller.User, client)
 	}
-	if refusal, ok := errors.AsType[*portal.Refusal](err); ok {
+	if refusal, ok := errors.AsType[*portal.Error](err); ok {
 		p.deny(w, r, request, "access_denied", refusal.Msg)
 		return
 	}

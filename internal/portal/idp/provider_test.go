@@ -103,7 +103,7 @@ func (h *house) session(r *http.Request) (*portal.Caller, time.Time, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.user == "" || h.over[h.began] || r.Header.Get(withoutCookie) != "" {
-		return nil, time.Time{}, &portal.Refusal{Fault: portal.NotSignedIn, Msg: "nobody is signed in"}
+		return nil, time.Time{}, &portal.Error{Code: portal.NotSignedIn, Msg: "nobody is signed in"}
 	}
 	return &portal.Caller{User: h.user, Company: h.company, Session: strconv.Itoa(h.began), Methods: []string{"pwd"}}, h.since, nil
 }

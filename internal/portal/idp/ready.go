@@ -15,7 +15,7 @@ import (
 func (p *Provider) ready(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	ready, err := p.sessionSuffices(r.WithContext(session.Passive(r.Context())))
-	if err != nil && !errtype.Is[*portal.Refusal](err) {
+	if err != nil && !errtype.Is[*portal.Error](err) {
 		p.unavailable(w, err)
 		return
 	}

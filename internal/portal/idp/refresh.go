@@ -242,11 +242,11 @@ func (s *storage) RevokeToken(ctx context.Context, token, userID, clientID strin
 
 // asOIDC converts a refusal of the portal to an error of the protocol.
 func asOIDC(err error) error {
-	r, ok := errors.AsType[*portal.Refusal](err)
+	r, ok := errors.AsType[*portal.Error](err)
 	if !ok {
 		return err
 	}
-	if r.Fault == portal.NotFound {
+	if r.Code == portal.NotFound {
 		return oidc.ErrInvalidClient().WithDescription("%s", r.Msg)
 	}
 	return oidc.ErrAccessDenied().WithDescription("%s", r.Msg)

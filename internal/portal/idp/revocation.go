@@ -13,7 +13,7 @@ import (
 // Codes and tokens are valid only as long as the session in which the user signed in. An
 // access token also ends with its family of refresh tokens, or when its client revokes it.
 
-var errAccessToken = &portal.Refusal{Fault: portal.NotSignedIn, Msg: "the access token is not valid or has expired; refresh it, or sign in again"}
+var errAccessToken = &portal.Error{Code: portal.NotSignedIn, Msg: "the access token is not valid or has expired; refresh it, or sign in again"}
 
 const revokedPrefix = "revoked/"
 
@@ -22,7 +22,7 @@ type revokedToken struct {
 	At time.Time `json:"at"`
 }
 
-// sessionValid returns a *portal.Refusal if a session no longer admits to services.
+// sessionValid returns a *portal.Error if a session no longer admits to services.
 // Unless ctx is passive, it counts as use of the session.
 func (s *storage) sessionValid(ctx context.Context, c *portal.Caller) error {
 	if s.config.Ended == nil || c.Session == "" {
@@ -36,7 +36,7 @@ func (s *storage) unrevoked(ctx context.Context, claims *oidc.AccessTokenClaims)
 	company, _ := claims.Claims["company"].(string)
 	session, _ := claims.Claims["sid"].(string)
 	err := s.sessionValid(ctx, &portal.Caller{User: claims.Subject, Company: company, Session: session})
-	if _, ended := errors.AsType[*portal.Refusal](err); ended {
+	if _, ended := errors.AsType[*portal.Error](err); ended {
 		return errAccessToken
 	}
 	if err != nil {

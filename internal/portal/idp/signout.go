@@ -23,8 +23,8 @@ func (p *Provider) endSession(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	hint, strange := p.hint(r)
 	caller, _, err := p.config.Session(r)
-	refusal, refused := errors.AsType[*portal.Refusal](err)
-	nobody := refused && refusal.Fault == portal.NotSignedIn
+	refusal, refused := errors.AsType[*portal.Error](err)
+	nobody := refused && refusal.Code == portal.NotSignedIn
 	if err != nil && !nobody {
 		p.unavailable(w, err)
 		return
@@ -88,7 +88,7 @@ func (p *Provider) hint(r *http.Request) (*hinted, error) {
 	if err == nil && claims.SessionID != "" {
 		h.session = &portal.Caller{User: claims.Subject, Company: known.Company, Session: claims.SessionID}
 	}
-	if _, gone := errors.AsType[*portal.Refusal](err); gone { // the client has been deleted since
+	if _, gone := errors.AsType[*portal.Error](err); gone { // the client has been deleted since
 		err = nil
 	}
 	return h, err
@@ -103,7 +103,7 @@ func (p *Provider) leave(w http.ResponseWriter, r *http.Request, clientID string
 		return
 	}
 	known, err := p.config.Portal.ServiceClient(r.Context(), clientID)
-	if _, refused := errors.AsType[*portal.Refusal](err); err != nil && !refused {
+	if _, refused := errors.AsType[*portal.Error](err); err != nil && !refused {
 		p.unavailable(w, err)
 		return
 	}

@@ -30,7 +30,7 @@ func (p *Provider) Issued(token string) bool {
 }
 
 // Caller returns the user for whom a service acts with an access token, if they may still
-// enter the service. It returns a *portal.Refusal for an invalid token.
+// enter the service. It returns a *portal.Error for an invalid token.
 func (p *Provider) Caller(ctx context.Context, token string) (*portal.Caller, error) {
 	claims, err := p.access(ctx, token)
 	if err != nil {

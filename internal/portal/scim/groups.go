@@ -28,7 +28,7 @@ type member struct {
 
 // group returns the response for a group. called has the display names of its members.
 // Without members, the response has no version.
-func (h *handler) group(g *portal.RosterGroup, members bool, called map[string]string) *group {
+func (h *handler) group(g *portal.DirectoryGroup, members bool, called map[string]string) *group {
 	out := &group{Schemas: []string{groupSchema}, ID: g.ID, ExternalID: g.ExternalID, DisplayName: g.Name}
 	version := ""
 	if members {
@@ -52,13 +52,13 @@ func (h *handler) group(g *portal.RosterGroup, members bool, called map[string]s
 	return out
 }
 
-func (h *handler) groupReply(r *http.Request, status int, g *portal.RosterGroup) (*reply, error) {
+func (h *handler) groupReply(r *http.Request, status int, g *portal.DirectoryGroup) (*reply, error) {
 	wanted := selectionOf(r)
 	var called map[string]string
 	members := wanted.has("members")
 	if members {
 		var err error
-		if called, err = h.roster.Called(r.Context(), g.Members); err != nil {
+		if called, err = h.directory.Called(r.Context(), g.Members); err != nil {
 			return nil, err
 		}
 	}
@@ -67,7 +67,7 @@ func (h *handler) groupReply(r *http.Request, status int, g *portal.RosterGroup)
 }
 
 // groupAttributes returns a group in the form for filters and PATCH operations.
-func groupAttributes(g *portal.RosterGroup) attributes {
+func groupAttributes(g *portal.DirectoryGroup) attributes {
 	members := make([]any, len(g.Members))
 	for i, m := range g.Members {
 		members[i] = attributes{"value": m.ID, "type": memberType(m)}
@@ -82,7 +82,7 @@ func groupAttributes(g *portal.RosterGroup) attributes {
 	return out
 }
 
-func memberType(m portal.RosterMember) string {
+func memberType(m portal.DirectoryMember) string {
 	if m.Group {
 		return "Group"
 	}
@@ -91,7 +91,7 @@ func memberType(m portal.RosterMember) string {
 
 // takeGroup copies the attributes of a resource to a group. It clears the fields that the
 // resource does not have.
-func (h *handler) takeGroup(r *http.Request, g *portal.RosterGroup, a attributes) error {
+func (h *handler) takeGroup(r *http.Request, g *portal.DirectoryGroup, a attributes) error {
 	var err error
 	if g.Name, err = a.text("displayname"); err != nil {
 		return err
@@ -105,7 +105,7 @@ func (h *handler) takeGroup(r *http.Request, g *portal.RosterGroup, a attributes
 	if err := checkMembers(a["members"]); err != nil {
 		return err
 	}
-	known := map[string]portal.RosterMember{}
+	known := map[string]portal.DirectoryMember{}
 	for _, m := range g.Members {
 		known[m.ID] = m
 	}
@@ -114,7 +114,7 @@ func (h *handler) takeGroup(r *http.Request, g *portal.RosterGroup, a attributes
 		id, _ := valueIn(v).(string)
 		m, ok := known[id]
 		if !ok {
-			if m, err = h.roster.Member(r.Context(), id); err != nil {
+			if m, err = h.directory.Member(r.Context(), id); err != nil {
 				return err
 			}
 		}
@@ -134,9 +134,9 @@ func (h *handler) listGroups(r *http.Request) (*reply, error) {
 	}
 	wanted := selectionOf(r)
 	members := wanted.has("members")
-	all, total, err := h.roster.Groups(r.Context(), portal.RosterGroupQuery{
+	all, total, err := h.directory.Groups(r.Context(), portal.DirectoryGroupQuery{
 		ID: f.equal("id", ""), Name: f.equal("displayname", ""), ExternalID: f.equal("externalid", ""), Members: members || f.about("members"),
-		Also: func(g *portal.RosterGroup) bool { return f == nil || f.holds(groupAttributes(g)) },
+		Also: func(g *portal.DirectoryGroup) bool { return f == nil || f.holds(groupAttributes(g)) },
 	}, p.skip, p.count)
 	if err != nil {
 		return nil, err
@@ -145,7 +145,7 @@ func (h *handler) listGroups(r *http.Request) (*reply, error) {
 	for _, g := range all {
 		var called map[string]string
 		if members {
-			if called, err = h.roster.Called(r.Context(), g.Members); err != nil {
+			if called, err = h.directory.Called(r.Context(), g.Members); err != nil {
 				return nil, err
 			}
 		}
@@ -160,7 +160,7 @@ func (f *filter) about(attribute string) bool {
 }
 
 func (h *handler) getGroup(r *http.Request) (*reply, error) {
-	g, err := h.roster.Group(r.Context(), r.PathValue("id"))
+	g, err := h.directory.Group(r.Context(), r.PathValue("id"))
 	if err != nil {
 		return nil, err
 	}
@@ -172,11 +172,11 @@ func (h *handler) createGroup(r *http.Request) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	var g portal.RosterGroup
+	var g portal.DirectoryGroup
 	if err := cmp.Or(body.checkNames("members"), h.takeGroup(r, &g, body)); err != nil {
 		return nil, err
 	}
-	made, err := h.roster.CreateGroup(r.Context(), g)
+	made, err := h.directory.CreateGroup(r.Context(), g)
 	if err != nil {
 		return nil, err
 	}
@@ -216,7 +216,7 @@ func (h *handler) patchGroup(r *http.Request) (*reply, error) {
 	return h.groupReply(r, http.StatusOK, g)
 }
 
-func (h *handler) sameGroup(r *http.Request, g *portal.RosterGroup) error {
+func (h *handler) sameGroup(r *http.Request, g *portal.DirectoryGroup) error {
 	if r.Header.Get("If-Match") == "" {
 		return nil
 	}
@@ -224,6 +224,6 @@ func (h *handler) sameGroup(r *http.Request, g *portal.RosterGroup) error {
 }
 
 func (h *handler) deleteGroup(r *http.Request) (*reply, error) {
-	err := h.roster.RemoveGroup(r.Context(), r.PathValue("id"), func(g *portal.RosterGroup) error { return h.sameGroup(r, g) })
+	err := h.directory.RemoveGroup(r.Context(), r.PathValue("id"), func(g *portal.DirectoryGroup) error { return h.sameGroup(r, g) })
 	return &reply{status: http.StatusNoContent}, err
 }

@@ -38,24 +38,24 @@ func patched(steps []operation) edit {
 
 // deactivates reports whether the edit sets active to false, whatever else is wrong with it.
 func (e edit) deactivates() bool {
-	a, _ := e(attributesOf(&portal.RosterUser{Active: true}))
+	a, _ := e(attributesOf(&portal.DirectoryUser{Active: true}))
 	active, ok := truth(single(a["active"]))
 	return ok && !active
 }
 
 // changeUser applies an edit to the user of a request.
-func (h *handler) changeUser(r *http.Request, e edit) (*portal.RosterUser, error) {
+func (h *handler) changeUser(r *http.Request, e edit) (*portal.DirectoryUser, error) {
 	id := r.PathValue("id")
-	check := func(u *portal.RosterUser) error { return h.sameUser(r, u) }
+	check := func(u *portal.DirectoryUser) error { return h.sameUser(r, u) }
 	if e.deactivates() {
-		return h.roster.DeactivateUser(r.Context(), id, check, func(u *portal.RosterUser) error {
+		return h.directory.DeactivateUser(r.Context(), id, check, func(u *portal.DirectoryUser) error {
 			a, err := e(attributesOf(u))
 			return errors.Join(err, takeUser(u, a))
 		})
 	}
 	var lostTitle string
 	var wasActive bool
-	u, err := h.roster.ChangeUser(r.Context(), id, func(u *portal.RosterUser) error {
+	u, err := h.directory.ChangeUser(r.Context(), id, func(u *portal.DirectoryUser) error {
 		lostTitle = ""
 		if err := check(u); err != nil {
 			return err
@@ -72,7 +72,7 @@ func (h *handler) changeUser(r *http.Request, e edit) (*portal.RosterUser, error
 	if !permanent(err) || lostTitle == "" || (!wasActive && otherPerson(err)) {
 		return u, err
 	}
-	withdrawn, failure := h.roster.WithdrawTitle(r.Context(), id, lostTitle)
+	withdrawn, failure := h.directory.WithdrawTitle(r.Context(), id, lostTitle)
 	if !withdrawn {
 		return nil, cmp.Or(failure, err)
 	}
@@ -82,18 +82,18 @@ func (h *handler) changeUser(r *http.Request, e edit) (*portal.RosterUser, error
 // otherPerson reports whether a request was refused because its externalId is not the user's. Its
 // title then says nothing about the user.
 func otherPerson(err error) bool {
-	refusal, ok := errors.AsType[*portal.Refusal](err)
-	return ok && refusal.Fault == portal.Rule && refusal.Field == "external_id"
+	refusal, ok := errors.AsType[*portal.Error](err)
+	return ok && refusal.Code == portal.Rule && refusal.Field == "external_id"
 }
 
 // changeGroup applies an edit to the group of a request.
-func (h *handler) changeGroup(r *http.Request, e edit) (*portal.RosterGroup, error) {
+func (h *handler) changeGroup(r *http.Request, e edit) (*portal.DirectoryGroup, error) {
 	id := r.PathValue("id")
 	var leaving map[string]bool
-	g, err := h.roster.ChangeGroup(r.Context(), id, func(g *portal.RosterGroup) error {
+	g, err := h.directory.ChangeGroup(r.Context(), id, func(g *portal.DirectoryGroup) error {
 		leaving = nil
 		return h.sameGroup(r, g)
-	}, func(g *portal.RosterGroup) error {
+	}, func(g *portal.DirectoryGroup) error {
 		a, err := e(groupAttributes(g))
 		leaving = removedMembers(g, a)
 		if err != nil {
@@ -104,8 +104,8 @@ func (h *handler) changeGroup(r *http.Request, e edit) (*portal.RosterGroup, err
 	if !permanent(err) || len(leaving) == 0 {
 		return g, err
 	}
-	if _, err := h.roster.ChangeGroup(r.Context(), id, nil, func(g *portal.RosterGroup) error {
-		g.Members = slices.DeleteFunc(g.Members, func(m portal.RosterMember) bool { return leaving[m.ID] })
+	if _, err := h.directory.ChangeGroup(r.Context(), id, nil, func(g *portal.DirectoryGroup) error {
+		g.Members = slices.DeleteFunc(g.Members, func(m portal.DirectoryMember) bool { return leaving[m.ID] })
 		return nil
 	}); err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func (h *handler) changeGroup(r *http.Request, e edit) (*portal.RosterGroup, err
 
 // removedMembers returns the members of a group that a resource no longer lists. A list
 // that is missing or unreadable removes nobody: a malformed request must not empty a group.
-func removedMembers(g *portal.RosterGroup, a attributes) map[string]bool {
+func removedMembers(g *portal.DirectoryGroup, a attributes) map[string]bool {
 	if a["members"] == nil || checkMembers(a["members"]) != nil {
 		return nil
 	}
@@ -135,8 +135,8 @@ func permanent(err error) bool {
 	status := 0
 	if f, ok := errors.AsType[*fault](err); ok {
 		status = f.status
-	} else if refusal, ok := errors.AsType[*portal.Refusal](err); ok {
-		status = faults[refusal.Fault].status
+	} else if refusal, ok := errors.AsType[*portal.Error](err); ok {
+		status = faults[refusal.Code].status
 	}
 	return status == http.StatusBadRequest || status == http.StatusConflict
 }

@@ -31,7 +31,7 @@ func (o *office) includeGroup(id string) {
 	o.ok(err)
 }
 
-// fullGroup creates a group whose members use all free licences.
+// fullGroup creates a group whose members use all free licenses.
 func (o *office) fullGroup() (id string, members []string) {
 	o.Helper()
 	for _, name := range []string{"a", "b", "c", "d"} {
@@ -83,7 +83,7 @@ func TestNothingBlocksDeactivation(t *testing.T) {
 	o.is(o.ask("PUT", "/Users/"+id, `{"active": false}`, 200), "active", false)
 }
 
-func TestOwnerLeavesWithoutFreeLicence(t *testing.T) {
+func TestOwnerLeavesWithoutFreeLicense(t *testing.T) {
 	o := newOffice(t)
 	o.fullGroup()
 	owner := at(o.find("Users", `userName eq "owen@acme.example"`), "0/id").(string)

@@ -51,7 +51,7 @@ const (
 // handler answers SCIM requests.
 type handler struct {
 	Config
-	roster *portal.Roster
+	directory *portal.Directory
 }
 
 // New returns the handler for all requests under Path.
@@ -59,7 +59,7 @@ func New(c Config) http.Handler {
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
-	h := &handler{c, c.Portal.Roster()}
+	h := &handler{c, c.Portal.Directory()}
 	mux := http.NewServeMux()
 	for pattern, serve := range map[string]answer{
 		"GET /Users": h.listUsers, "POST /Users": h.createUser,
@@ -158,7 +158,7 @@ func invalidValue(detail string) error { return &fault{http.StatusBadRequest, "i
 // faults are the SCIM errors for the errors of the portal. A broken rule becomes
 // "mutability", which means that the change does not fit the current state of the
 // resource.
-var faults = map[portal.Fault]fault{
+var faults = map[portal.Code]fault{
 	portal.NotSignedIn: {http.StatusUnauthorized, "", ""},
 	portal.NotAllowed:  {http.StatusForbidden, "", ""},
 	portal.NotFound:    {http.StatusNotFound, "", ""},
@@ -180,8 +180,8 @@ func (h *handler) refuse(w http.ResponseWriter, r *http.Request, err error) *rep
 	var f fault
 	if own, ok := errors.AsType[*fault](err); ok {
 		f = *own
-	} else if refusal, ok := errors.AsType[*portal.Refusal](err); ok {
-		f = faults[refusal.Fault]
+	} else if refusal, ok := errors.AsType[*portal.Error](err); ok {
+		f = faults[refusal.Code]
 		f.detail = refusal.Msg
 		if rest, ok := strings.CutPrefix(f.detail, refusal.Field+": "); ok && attributeOf[refusal.Field] != "" {
 			f.detail = attributeOf[refusal.Field] + ": " + rest

@@ -309,7 +309,7 @@ func FuzzFilter(tf *testing.F) {
 	for _, text := range []string{`userName eq "a"`, `emails[type eq "work" and value co "@"].value sw "x" or not (active eq true)`, `meta.created gt "2026-01-01T00:00:00Z"`, `title pr`, `"\`} {
 		f.Add(text)
 	}
-	u := attributesOf(&portal.RosterUser{ID: "1", UserName: "a", Email: "a@b.example", ManagerEmail: "c@b.example"})
+	u := attributesOf(&portal.DirectoryUser{ID: "1", UserName: "a", Email: "a@b.example", ManagerEmail: "c@b.example"})
 	f.Fuzz(func(_ *testing.T, text string) {
 		if filter, err := parseFilter(text); err == nil {
 			filter.holds(u)

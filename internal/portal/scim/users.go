@@ -47,7 +47,7 @@ type manager struct {
 	Name  string `json:"displayName"`
 }
 
-func (h *handler) user(u *portal.RosterUser) *user {
+func (h *handler) user(u *portal.DirectoryUser) *user {
 	out := &user{
 		Schemas: []string{userSchema}, ID: u.ID, ExternalID: u.ExternalID, UserName: u.UserName, Title: u.JobTitle,
 		Emails: []email{{u.Email, "work", true}}, Active: u.Active,
@@ -70,13 +70,13 @@ func (h *handler) user(u *portal.RosterUser) *user {
 	return out
 }
 
-func (h *handler) userReply(r *http.Request, status int, u *portal.RosterUser) *reply {
+func (h *handler) userReply(r *http.Request, status int, u *portal.DirectoryUser) *reply {
 	out := h.user(u)
 	return &reply{status, selectionOf(r).of(out), out.Meta.Location, out.Meta.Version}
 }
 
 // attributesOf returns a user in the form for filters and PATCH operations.
-func attributesOf(u *portal.RosterUser) attributes {
+func attributesOf(u *portal.DirectoryUser) attributes {
 	out := attributes{
 		"id": u.ID, "username": u.UserName, "active": u.Active, "displayname": strings.TrimSpace(u.GivenName + " " + u.Surname),
 		"name":   attributes{"givenname": u.GivenName, "familyname": u.Surname, "formatted": strings.TrimSpace(u.GivenName + " " + u.Surname)},
@@ -101,7 +101,7 @@ func attributesOf(u *portal.RosterUser) attributes {
 // takeUser copies the attributes of a resource to a user. It clears the fields that the
 // resource does not have, except Active. An unreadable attribute leaves its field
 // unchanged and is reported in the error.
-func takeUser(u *portal.RosterUser, a attributes) error {
+func takeUser(u *portal.DirectoryUser, a attributes) error {
 	name, err := a.text("username")
 	if err == nil && name == "" { // not a whole user, so absent attributes mean nothing
 		return invalidValue("userName: a value is required")
@@ -170,7 +170,7 @@ func addressOf(a attributes, userName string) (string, error) {
 // takeName sets the names of a user. The portal requires a given name. If it is missing,
 // takeName uses the full name, then the surname, then the part of the userName before the
 // @.
-func takeName(u *portal.RosterUser, a attributes) error {
+func takeName(u *portal.DirectoryUser, a attributes) error {
 	name, ok := a["name"].(attributes)
 	if !ok && a["name"] != nil {
 		return invalidValue("name: must be an object with givenName and familyName")
@@ -204,7 +204,7 @@ func takeName(u *portal.RosterUser, a attributes) error {
 }
 
 // takeManager sets the manager, which can be the id or the e-mail address of a user.
-func takeManager(u *portal.RosterUser, a attributes) error {
+func takeManager(u *portal.DirectoryUser, a attributes) error {
 	inner, _ := a[enterprise].(attributes)
 	if inner["manager"] == nil {
 		inner = a // Entra ID omits the schema
@@ -239,14 +239,14 @@ func (h *handler) listUsers(r *http.Request) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	var q portal.RosterQuery
+	var q portal.DirectoryQuery
 	if f != nil {
-		q = portal.RosterQuery{
+		q = portal.DirectoryQuery{
 			ID: f.equal("id", ""), UserName: f.equal("username", ""), ExternalID: f.equal("externalid", ""), Email: f.equal("emails", "value"),
-			Also: func(u *portal.RosterUser) bool { return f.holds(attributesOf(u)) },
+			Also: func(u *portal.DirectoryUser) bool { return f.holds(attributesOf(u)) },
 		}
 	}
-	all, total, err := h.roster.Users(r.Context(), q, p.skip, p.count)
+	all, total, err := h.directory.Users(r.Context(), q, p.skip, p.count)
 	if err != nil {
 		return nil, err
 	}
@@ -259,7 +259,7 @@ func (h *handler) listUsers(r *http.Request) (*reply, error) {
 }
 
 func (h *handler) getUser(r *http.Request) (*reply, error) {
-	u, err := h.roster.User(r.Context(), r.PathValue("id"))
+	u, err := h.directory.User(r.Context(), r.PathValue("id"))
 	if err != nil {
 		return nil, err
 	}
@@ -271,11 +271,11 @@ func (h *handler) createUser(r *http.Request) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	u := portal.RosterUser{Active: true}
+	u := portal.DirectoryUser{Active: true}
 	if err := cmp.Or(body.checkNames("active"), takeUser(&u, body)); err != nil {
 		return nil, err
 	}
-	made, err := h.roster.CreateUser(r.Context(), u)
+	made, err := h.directory.CreateUser(r.Context(), u)
 	if err != nil {
 		return nil, err
 	}
@@ -310,11 +310,11 @@ func (h *handler) editUser(r *http.Request, e edit) (*reply, error) {
 	return h.userReply(r, http.StatusOK, u), nil
 }
 
-func (h *handler) sameUser(r *http.Request, u *portal.RosterUser) error {
+func (h *handler) sameUser(r *http.Request, u *portal.DirectoryUser) error {
 	return matches(r, h.user(u).Meta.Version)
 }
 
 func (h *handler) deleteUser(r *http.Request) (*reply, error) {
-	err := h.roster.RemoveUser(r.Context(), r.PathValue("id"), func(u *portal.RosterUser) error { return h.sameUser(r, u) })
+	err := h.directory.RemoveUser(r.Context(), r.PathValue("id"), func(u *portal.DirectoryUser) error { return h.sameUser(r, u) })
 	return &reply{status: http.StatusNoContent}, err
 }

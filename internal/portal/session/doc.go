@@ -7,6 +7,6 @@
 // is sent. To start or end a session, the caller writes the updates that the package
 // returns, in one transaction with its own changes.
 //
-// Start reading at record.go. keeper.go records when sessions were last used, and deletes
+// Start reading at record.go. manager.go records when sessions were last used, and deletes
 // those that have ended.
 package session

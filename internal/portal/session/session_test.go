@@ -14,9 +14,9 @@ import (
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
-// fixture is a Keeper on a real replica. Its clock starts a day ago and moves on request.
+// fixture is a Manager on a real replica. Its clock starts a day ago and moves on request.
 type fixture struct {
-	*Keeper
+	*Manager
 	t       *testing.T
 	elapsed atomic.Int64
 }
@@ -27,7 +27,7 @@ func newFixture(t *testing.T) *fixture {
 	r, err := replica.Open(t.Context(), replica.Config{InMemory: true, Logger: log, VerifyEvery: -1})
 	f.must(err)
 	start := time.Now().Add(-24 * time.Hour)
-	f.Keeper = Open(Config{Replica: r, Logger: log, Now: func() time.Time { return start.Add(time.Duration(f.elapsed.Load())) }})
+	f.Manager = Open(Config{Replica: r, Logger: log, Now: func() time.Time { return start.Add(time.Duration(f.elapsed.Load())) }})
 	t.Cleanup(func() {
 		f.Close()
 		f.must(r.Close())

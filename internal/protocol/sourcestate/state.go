@@ -51,7 +51,7 @@ func CheckName(name string) error {
 // State is the value of a source's document.
 type State struct {
 	ID       string   `json:"id"` // identifies the setup in PostgreSQL
-	Owns     []Gives  `json:"owns"`
+	Owns     []Kind   `json:"owns"`
 	Begun    int64    `json:"begun"`
 	Done     int64    `json:"done"`
 	Position Position `json:"position,omitzero"` // of round Done
@@ -95,32 +95,32 @@ func (s *State) AsOf() time.Time {
 // Lag returns the time since AsOf.
 func (s *State) Lag(now time.Time) time.Duration { return max(now.Sub(s.AsOf()), 0) }
 
-// Gives is the kind of relationship that a rule owns. @user and @user:* are distinct kinds.
-type Gives struct {
+// Kind is the kind of relationship that a rule owns. @user and @user:* are distinct kinds.
+type Kind struct {
 	Type, Relation               string
 	SubjectType, SubjectRelation string
 	Wildcard                     bool
 }
 
-// GivesOf returns the kind of a relationship.
-func GivesOf(r *engine.Relationship) Gives {
-	return Gives{
+// KindOf returns the kind of a relationship.
+func KindOf(r *engine.Relationship) Kind {
+	return Kind{
 		Type: r.Resource.Type, Relation: r.Relation,
 		SubjectType: r.Subject.Type, SubjectRelation: r.Subject.Relation, Wildcard: r.Subject.IsWildcard(),
 	}
 }
 
-// ParseGives parses the result of Gives.String.
-func ParseGives(text string) (Gives, error) {
+// ParseKind parses the result of Gives.String.
+func ParseKind(text string) (Kind, error) {
 	m := givesPattern.FindStringSubmatch(text)
 	if m == nil {
-		return Gives{}, fmt.Errorf("%.200q is not of the form document#viewer@user, document#viewer@group#member or document#viewer@user:*", text)
+		return Kind{}, fmt.Errorf("%.200q is not of the form document#viewer@user, document#viewer@group#member or document#viewer@user:*", text)
 	}
-	return Gives{m[1], m[2], m[3], m[4], m[5] != ""}, nil
+	return Kind{m[1], m[2], m[3], m[4], m[5] != ""}, nil
 }
 
 // String returns, for example, document#viewer@group#member.
-func (g Gives) String() string {
+func (g Kind) String() string {
 	text := g.Type + "#" + g.Relation + "@" + g.SubjectType
 	switch {
 	case g.Wildcard:
@@ -132,10 +132,10 @@ func (g Gives) String() string {
 }
 
 // MarshalText implements encoding.TextMarshaler.
-func (g Gives) MarshalText() ([]byte, error) { return []byte(g.String()), nil }
+func (g Kind) MarshalText() ([]byte, error) { return []byte(g.String()), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
-func (g *Gives) UnmarshalText(text []byte) (err error) {
-	*g, err = ParseGives(string(text))
+func (g *Kind) UnmarshalText(text []byte) (err error) {
+	*g, err = ParseKind(string(text))
 	return err
 }

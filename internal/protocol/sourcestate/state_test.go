@@ -45,7 +45,7 @@ func TestInvalidDocuments(t *testing.T) {
 	}
 }
 
-func TestGivesOf(t *testing.T) {
+func TestKindOf(t *testing.T) {
 	for text, kind := range map[string]string{
 		"doc:a#viewer@group:g":         "doc#viewer@group",
 		"doc:a#viewer@group:g[office]": "doc#viewer@group",
@@ -56,8 +56,8 @@ func TestGivesOf(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if want, err := ParseGives(kind); err != nil || GivesOf(&r) != want {
-			t.Errorf("%s is of kind %s, want %s (%v)", text, GivesOf(&r), kind, err)
+		if want, err := ParseKind(kind); err != nil || KindOf(&r) != want {
+			t.Errorf("%s is of kind %s, want %s (%v)", text, KindOf(&r), kind, err)
 		}
 	}
 }

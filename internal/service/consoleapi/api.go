@@ -23,9 +23,9 @@ type Config struct {
 
 // Backups says where and how this node stores backups; see server.Backups.
 type Backups struct {
-	Dir     string
-	Key     backup.Key
-	Packing backup.Packing
+	Dir      string
+	Key      backup.Key
+	Encoding backup.Encoding
 }
 
 // API is the state that the services share across listeners.

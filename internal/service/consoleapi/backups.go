@@ -110,7 +110,7 @@ func (b *backupDirectory) TakeBackup(_ *consolev1.TakeBackupRequest, out grpc.Se
 	t := &backupTake{API: b.API, snap: snap, out: out}
 	name := backup.NewName(dir, b.Clock())
 	key := b.config.Backups.Key
-	fault, err := b.config.Backups.Packing.Save(name, &backup.Reader{Key: key, Closed: key.Secret == nil, Each: out.Context().Err}, t.write)
+	fault, err := b.config.Backups.Encoding.Save(name, &backup.Reader{Key: key, Closed: key.Secret == nil, Each: out.Context().Err}, t.write)
 	if err != nil {
 		return fileError(err)
 	}

@@ -75,7 +75,7 @@ func (v *review) decide(ctx context.Context, s *API, plan backend.SchemaPlan, re
 	if err != nil {
 		return err
 	}
-	refusal := s.JudgeSchema(ctx, v.Snap, plan)
+	refusal := s.ValidateSchema(ctx, v.Snap, plan)
 	done()
 	verdict := status.Convert(s.Status(ctx, consolev1.SchemaToolsService_ReviewSchema_FullMethodName, refusal))
 	switch verdict.Code() {
@@ -162,9 +162,9 @@ func (v *review) changes(ctx context.Context, refusal error) ([]*consolev1.Schem
 		demands = schema.Compat(v.Engine.Schema, v.text)
 	}
 	if len(v.renames) > 0 {
-		demands.Judged = nil // they apply to the rewritten relationships
+		demands.Unguaranteed = nil // they apply to the rewritten relationships
 	}
-	violated, err := v.judge(ctx, demands.Judged)
+	violated, err := v.judge(ctx, demands.Unguaranteed)
 	if err != nil {
 		return nil, err
 	}

@@ -170,7 +170,7 @@ func (v *review) judge(ctx context.Context, constraints []*schema.Constraint) (m
 		if v.Engine.Schema.Type(name) == nil {
 			continue // a new type, so there are no relationships
 		}
-		judge := engine.ConstraintJudge{
+		judge := engine.ConstraintValidator{
 			Constraints: func(*schema.Type) []*schema.Constraint { return same },
 			Violated: func(found engine.Violation) {
 				o := out[found.Constraint]

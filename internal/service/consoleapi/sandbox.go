@@ -139,7 +139,7 @@ func (s *sandboxService) within(ctx context.Context, do func(context.Context) er
 
 // sandbox holds the parsed files of a request.
 type sandbox struct {
-	*validationfile.Suite
+	*validationfile.ValidationFile
 	files            *consolev1.SandboxFiles
 	faults, warnings syntax.ErrorList // of the schema
 }
@@ -167,7 +167,7 @@ func (s *sandboxService) read(files *consolev1.SandboxFiles) (*sandbox, error) {
 	}
 	files.SchemaText = unmarked(files.SchemaText)
 	b := &sandbox{files: files}
-	b.Suite = &validationfile.Suite{CompileSchema: func(_, text string) (*schema.Schema, error) {
+	b.ValidationFile = &validationfile.ValidationFile{CompileSchema: func(_, text string) (*schema.Schema, error) {
 		compiled, err := schema.Compile(text, schema.Options{Caveats: s.caveats})
 		if !errors.As(err, &b.faults) && compiled != nil {
 			b.warnings = compiled.Warnings()

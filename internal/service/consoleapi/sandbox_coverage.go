@@ -14,7 +14,7 @@ import (
 // coverage measures a sandbox whose expectations all hold. The search for new relationships gets only
 // a part of the time limit, so that it does not cost the verdicts.
 func (b *sandbox) coverage(ctx context.Context, e engine.Engine, limit time.Duration) (*consolev1.SandboxCoverage, error) {
-	s, err := coverage.OfValidation(b.Suite, e, validationfile.PartAssertions, "")
+	s, err := coverage.OfValidation(b.ValidationFile, e, validationfile.PartAssertions, "")
 	if err != nil {
 		return nil, err
 	}

@@ -93,7 +93,7 @@ func (s *accessService) previewStoreWrite(ctx context.Context, v *backend.ReadVi
 	if err := s.validateTuples(ctx, v, tx); err != nil {
 		return nil, err
 	}
-	_, err = s.Replica.Judge(ctx, v.Snap, store.Transaction{Tuples: tuples})
+	_, err = s.Replica.Validate(ctx, v.Snap, store.Transaction{Tuples: tuples})
 	if e, ok := errors.AsType[*store.TupleError](err); ok && e.Fault == store.TupleExists {
 		err = &store.AlreadyExistsError{Relationship: e.Relationship}
 	} else if ok {

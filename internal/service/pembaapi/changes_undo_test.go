@@ -93,7 +93,7 @@ func TestUndoStagesLargePart(t *testing.T) {
 	}
 }
 
-func TestUndoIsJudgedFirst(t *testing.T) {
+func TestUndoIsValidatedFirst(t *testing.T) {
 	s := servertest.StartStepper(t, 4)
 	s.WriteSchema(servertest.OwnedSchema)
 	s.Write(servertest.OwnedDocuments(4)...)

@@ -34,7 +34,7 @@ func (s *clusterService) Status(ctx context.Context, _ *pembav1.StatusRequest) (
 		return nil, err
 	}
 	resp := &pembav1.StatusResponse{
-		Node: s.Replica.Status().ID, Cluster: apiconv.ClusterName(c.ID), Epoch: c.Epoch, History: apiconv.ClusterName(c.History), Version: uint32(c.Version), Leader: c.Leader,
+		Node: s.Replica.Status().ID, Cluster: apiconv.ClusterName(c.ID), Epoch: c.Epoch, History: apiconv.ClusterName(c.Timeline), Version: uint32(c.Version), Leader: c.Leader,
 		Quorum: uint32(c.Quorum), FailureTolerance: uint32(c.FailureTolerance), Autopilot: autopilotMessage(c.Autopilot),
 	}
 	for i := range c.Members {
@@ -43,7 +43,7 @@ func (s *clusterService) Status(ctx context.Context, _ *pembav1.StatusRequest) (
 	for _, o := range c.Strangers {
 		resp.Strangers = append(resp.Strangers, &pembav1.Stranger{
 			Id: o.ID, Name: o.Name, Address: o.Address, Cluster: apiconv.ClusterName(o.Cluster), Epoch: o.Epoch, Leader: o.Leader, Stopped: o.Stopped,
-			History: apiconv.ClusterName(o.History), Superseded: o.Superseded,
+			History: apiconv.ClusterName(o.Timeline), Superseded: o.Superseded,
 		})
 	}
 	resp.Notes = memberNotes(c.Members)

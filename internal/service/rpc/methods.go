@@ -8,32 +8,32 @@ import (
 
 // Policy is what the interceptors enforce for one RPC.
 type Policy struct {
-	Role   Role      // of a key; the portal's handlers authorize people themselves
-	Scope  scopeRule // nil refuses keys that have a scope
-	traits Trait
+	Role  Role      // of a key; the portal's handlers authorize people themselves
+	Scope scopeRule // nil refuses keys that have a scope
+	flags MethodFlag
 }
 
-// Trait is a property of an RPC.
-type Trait uint32
+// MethodFlag is a property of an RPC.
+type MethodFlag uint32
 
 const (
-	Writes          Trait = 1 << iota // changes state, so it is logged and refuses unknown fields that could restrain it
-	Strict                            // is logged like a write, and likewise refuses misspelled JSON fields
-	Decides                           // evaluates permissions, so it fails on a stale or incomplete copy
-	Checks                            // only checks, so it usually needs little memory and is the last to be refused
-	ServesSets                        // feeds copies of permissions, so it is UNAVAILABLE on a stale copy
-	Watches                           // counts against Limits.Watches, and lasts until the server drains
-	LongRunning                       // is admitted as a unary call, even if it reports progress, but has the timeout of streams
-	NoTimeout                         // lasts as long as its input
-	Paced                             // waits for the key's rate, because a client cannot repeat one message
-	Anonymous                         // precedes a session
-	Guessable                         // could be used to guess secrets, so it is limited per address
-	AnyRole                           // accepts keys of every role
-	ClockAware                        // see core.Call.ClockAware
-	LargePages                        // streams messages of megabytes, so it reserves memory first
-	Diagnoses                         // helps to find the cause of a memory shortage, so it is served during one
-	AwaitsSource                      // is a write whose plan depends on what a source has written, so it waits for that source's token
-	ReportsProgress                   // streams its progress, although it writes nothing
+	Writes          MethodFlag = 1 << iota // changes state, so it is logged and refuses unknown fields that could restrain it
+	Strict                                 // is logged like a write, and likewise refuses misspelled JSON fields
+	Decides                                // evaluates permissions, so it fails on a stale or incomplete copy
+	Checks                                 // only checks, so it usually needs little memory and is the last to be refused
+	ServesSets                             // feeds copies of permissions, so it is UNAVAILABLE on a stale copy
+	Watches                                // counts against Limits.Watches, and lasts until the server drains
+	LongRunning                            // is admitted as a unary call, even if it reports progress, but has the timeout of streams
+	NoTimeout                              // lasts as long as its input
+	Paced                                  // waits for the key's rate, because a client cannot repeat one message
+	Anonymous                              // precedes a session
+	Guessable                              // could be used to guess secrets, so it is limited per address
+	AnyRole                                // accepts keys of every role
+	ClockAware                             // see core.Call.ClockAware
+	LargePages                             // streams messages of megabytes, so it reserves memory first
+	Diagnoses                              // helps to find the cause of a memory shortage, so it is served during one
+	AwaitsSource                           // is a write whose plan depends on what a source has written, so it waits for that source's token
+	ReportsProgress                        // streams its progress, although it writes nothing
 
 	// The headers that select data. CheckSelectors enforces these traits.
 
@@ -44,7 +44,7 @@ const (
 )
 
 // Has reports whether the RPC has any of the traits.
-func (p Policy) Has(t Trait) bool { return p.traits&t != 0 }
+func (p Policy) Has(t MethodFlag) bool { return p.flags&t != 0 }
 
 // PolicyOf returns the row of a method. A service that an embedding program adds requires admin,
 // and interprets headers itself.

@@ -30,7 +30,7 @@ var _ openfga.SourceHost = openFGAHost{}
 
 func (h openFGAHost) CheckOwner(r *engine.Relationship) error { return h.backend.CheckOwner(r) }
 
-func (h openFGAHost) Owners(storeID string) (map[sourcestate.Gives]string, error) {
+func (h openFGAHost) Owners(storeID string) (map[sourcestate.Kind]string, error) {
 	all, err := h.backend.Sources()
 	if err != nil {
 		return nil, err

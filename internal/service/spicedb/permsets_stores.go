@@ -20,7 +20,7 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// setsOwner is the main schema or the store whose permission sets one call addresses.
+// planSetOwner is the main schema or the store whose permission sets one call addresses.
 type setsOwner struct {
 	*API
 	storeID string         // "" for the main schema

@@ -70,7 +70,7 @@ func printBackup(a *cli.App, did string, b backupJSON) error {
 
 func backupCreateCommand(a *cli.App) *cobra.Command {
 	var at string
-	var packing backup.Packing
+	var packing backup.Encoding
 	var key func() (backup.Key, error)
 	c := &cobra.Command{
 		Use:   "create FILE",
@@ -96,7 +96,7 @@ required. Everything else is plain text without --encrypt.`,
 			})
 		},
 	}
-	key = packingFlags(c, &packing)
+	key = encodingFlags(c, &packing)
 	cli.AtFlag(c, &at)
 	return c
 }

@@ -108,7 +108,7 @@ func restoreConfig(a *cli.App, dir string, s *swap, head backup.Head, flags rest
 	if !flags.newCluster && saved != 0 && found.Cluster != 0 && saved != found.Cluster {
 		a.Note("%s stays in cluster %016x, so this restore does not supersede the backup's cluster, %016x: that requires --supersede", dir, found.Cluster, saved)
 	}
-	c, err = withNewHistory(c, found, saved, head.Epoch, flags)
+	c, err = withNewTimeline(c, found, saved, head.Epoch, flags)
 	if err == nil && own != found.Cluster {
 		a.Note("%s leaves cluster %016x to supersede the backup's cluster, %016x, whose nodes stop if they contact it. For a copy, such as staging, restore again with --replace --new-cluster", dir, own, saved)
 	}
@@ -132,9 +132,9 @@ func supersededState(dir string, found *replica.Inspection, saved uint64) (*repl
 		saved, dir, found.Cluster, strings.Join(others, ", "))
 }
 
-// withNewHistory gives c the history that follows those of a directory, and of a backup of the
+// withNewTimeline gives c the history that follows those of a directory, and of a backup of the
 // cluster saved.
-func withNewHistory(c replica.Config, found *replica.Inspection, saved, savedEpoch uint64, flags restoreFlags) (replica.Config, error) {
+func withNewTimeline(c replica.Config, found *replica.Inspection, saved, savedEpoch uint64, flags restoreFlags) (replica.Config, error) {
 	last := uint64(0) // epoch of the cluster so far
 	if found.Cluster != 0 {
 		last = max(found.Epoch, found.Newest, found.Rival)
@@ -155,9 +155,9 @@ func withNewHistory(c replica.Config, found *replica.Inspection, saved, savedEpo
 	case flags.epoch > 0:
 		last = flags.epoch - 1
 	}
-	c.Epoch, c.Lineage = found.Successor(last, flags.supersede)
+	c.Epoch, c.Ancestry = found.Successor(last, flags.supersede)
 	c.Former = found.Others()
-	if flags.supersede || (c.Lineage.Copy != 0 && len(found.Members) < 2) {
+	if flags.supersede || (c.Ancestry.Copy != 0 && len(found.Members) < 2) {
 		return c, nil
 	}
 	if running := whoAnswers(context.Background(), c.Former); len(running) > 0 {
@@ -178,12 +178,12 @@ func errSupersedeOrNew() error {
 // noteRestored says what a restored directory means for the other nodes.
 func noteRestored(a *cli.App, c replica.Config) {
 	if c.Epoch > 1 {
-		a.Note("the directory is the only member of cluster %016x, epoch %d, history %016x: do not restore on the other nodes, which get the data by joining this one", c.Cluster, c.Epoch, c.Lineage.ID)
+		a.Note("the directory is the only member of cluster %016x, epoch %d, history %016x: do not restore on the other nodes, which get the data by joining this one", c.Cluster, c.Epoch, c.Ancestry.ID)
 	}
-	noteCopy(a, c.Lineage)
+	noteCopy(a, c.Ancestry)
 }
 
-func noteCopy(a *cli.App, l replica.Lineage) {
+func noteCopy(a *cli.App, l replica.Ancestry) {
 	if l.Copy != 0 {
 		a.Note("it is a restored copy, and stops serving if it contacts the original cluster: --supersede replaces that cluster, --new-cluster makes an independent one")
 	}

@@ -22,8 +22,8 @@ func TestRestoreOverAnotherCluster(t *testing.T) {
 
 	c, err := restoreConfig(a, dir, &swap{}, head, restoreFlags{replace: true, supersede: true})
 	must(t, err)
-	if c.Cluster != 7 || c.Epoch != 5 || c.Lineage != (replica.Lineage{ID: c.Lineage.ID, Supersedes: 4}) {
-		t.Errorf("with --supersede: cluster %x, epoch %d, %+v", c.Cluster, c.Epoch, c.Lineage)
+	if c.Cluster != 7 || c.Epoch != 5 || c.Ancestry != (replica.Ancestry{ID: c.Ancestry.ID, Supersedes: 4}) {
+		t.Errorf("with --supersede: cluster %x, epoch %d, %+v", c.Cluster, c.Epoch, c.Ancestry)
 	}
 	if !strings.Contains(notes.String(), "leaves cluster") {
 		t.Errorf("no note says that the directory changes its cluster: %s", &notes)

@@ -30,7 +30,7 @@ func readCatalogs(ctx context.Context, location, history string) ([]*archive.Cat
 	if err != nil {
 		return nil, cli.Usagef("%w", err)
 	}
-	names, err := archive.Histories(ctx, in)
+	names, err := archive.Timelines(ctx, in)
 	switch {
 	case err != nil:
 		return nil, err
@@ -52,7 +52,7 @@ func readCatalogs(ctx context.Context, location, history string) ([]*archive.Cat
 
 // restorableJSON is a range of restorable revisions.
 type restorableJSON struct {
-	History       string   `json:"history"`
+	Timeline      string   `json:"history"`
 	FirstRevision string   `json:"firstRevision"`
 	LastRevision  string   `json:"lastRevision"`
 	From          string   `json:"from"`
@@ -63,15 +63,15 @@ type restorableJSON struct {
 }
 
 func restorableItem(c *archive.Catalog, r archive.Range) cli.Item {
-	d := restorableJSON{c.History, fmt.Sprint(r.First.Revision), fmt.Sprint(r.Last.Revision), timeparse.Format(r.First.Time()), timeparse.Format(r.Until), r.FullBackups, r.Bytes, c.Members}
-	text := fmt.Sprintf("%s: revisions %s to %s, %s to %s, %s, %s", d.History, d.FirstRevision, d.LastRevision, d.From, d.Until, humanize.Count(d.FullBackups, "full backup"), sizeText(uint64(d.Bytes)))
+	d := restorableJSON{c.Timeline, fmt.Sprint(r.First.Revision), fmt.Sprint(r.Last.Revision), timeparse.Format(r.First.Time()), timeparse.Format(r.Until), r.FullBackups, r.Bytes, c.Members}
+	text := fmt.Sprintf("%s: revisions %s to %s, %s to %s, %s, %s", d.Timeline, d.FirstRevision, d.LastRevision, d.From, d.Until, humanize.Count(d.FullBackups, "full backup"), sizeText(uint64(d.Bytes)))
 	members := strings.Join(d.Members, " ")
 	if members != "" {
 		text += ", from " + members
 	}
 	return cli.Item{
 		Text:  text,
-		Cells: []string{d.History, d.FirstRevision, d.LastRevision, d.From, d.Until, fmt.Sprint(d.FullBackups), fmt.Sprint(d.Bytes), members},
+		Cells: []string{d.Timeline, d.FirstRevision, d.LastRevision, d.From, d.Until, fmt.Sprint(d.FullBackups), fmt.Sprint(d.Bytes), members},
 		Value: d,
 	}
 }
@@ -90,7 +90,7 @@ func listLocation(ctx context.Context, a *cli.App, location string) error {
 			}
 		}
 		if err := c.Incomplete(); err != nil {
-			a.Note("%s: %v", c.History, err)
+			a.Note("%s: %v", c.Timeline, err)
 			verdict = cli.ErrNegative
 		}
 	}
@@ -109,7 +109,7 @@ func verifyLocation(ctx context.Context, a *cli.App, location, history string, k
 			if err != nil {
 				return err
 			}
-			d := verifiedBackupJSON{File: location, History: c.History}
+			d := verifiedBackupJSON{File: location, Timeline: c.Timeline}
 			if ranges := c.Ranges(); len(ranges) > 0 {
 				d.Until = timeparse.Format(ranges[len(ranges)-1].Until)
 			}

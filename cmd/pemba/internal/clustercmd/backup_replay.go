@@ -44,7 +44,7 @@ func newBackupOpener(a *cli.App, c *cobra.Command, name string, key backup.Key, 
 		if err != nil && targeted {
 			return nil, cli.Usagef("--at %q: %w", f.at, err)
 		}
-		catalog, err := chooseHistory(ctx, name, f.history)
+		catalog, err := chooseTimeline(ctx, name, f.history)
 		if err != nil {
 			return nil, err
 		}
@@ -64,8 +64,8 @@ func newBackupOpener(a *cli.App, c *cobra.Command, name string, key backup.Key, 
 	}, nil
 }
 
-// chooseHistory never guesses: the newest history may be that of a drill.
-func chooseHistory(ctx context.Context, location, history string) (*archive.Catalog, error) {
+// chooseTimeline never guesses: the newest history may be that of a drill.
+func chooseTimeline(ctx context.Context, location, history string) (*archive.Catalog, error) {
 	catalogs, err := readCatalogs(ctx, location, history)
 	if err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func chooseHistory(ctx context.Context, location, history string) (*archive.Cata
 	}
 	var lines []string
 	for _, c := range catalogs {
-		line := c.History + ": no full backup"
+		line := c.Timeline + ": no full backup"
 		if ranges := c.Ranges(); len(ranges) > 0 {
 			line = restorableItem(c, ranges[len(ranges)-1]).Text
 		}
@@ -101,7 +101,7 @@ func replayBackup(ctx context.Context, a *cli.App, c *archive.Catalog, target ar
 		for _, fault := range r.Skipped {
 			a.Note("warning: %v; other objects were used instead", fault)
 		}
-		a.Note("replayed history %s to revision %d, the state as of %s", c.History, r.Revision, timeparse.Format(r.Until))
+		a.Note("replayed history %s to revision %d, the state as of %s", c.Timeline, r.Revision, timeparse.Format(r.Until))
 		// The token of the full backup only identifies the history.
 		head := backup.Head{Revision: r.Header.Token, Time: timeparse.Format(r.Until), Cluster: r.Header.Cluster, Epoch: max(epoch, r.Header.Epoch)}
 		b, err = exportScratch(ctx, scratch, head, work)
@@ -134,7 +134,7 @@ func exportScratch(ctx context.Context, scratch *store.Store, head backup.Head, 
 	auditing.Go(func() { replayed, auditErr = scratchContents(ctx, scratch) })
 	name := filepath.Join(work, "replayed.backup")
 	err = backup.Whole(name, func(f io.Writer) error {
-		return backup.Packing{Compress: true}.Pack(f, backup.Key{}, func(w io.Writer) error {
+		return backup.Encoding{Compress: true}.Pack(f, backup.Key{}, func(w io.Writer) error {
 			return server.WriteBackup(ctx, backup.NewWriter(w), snap, head, time.Time{})
 		})
 	})

@@ -146,9 +146,9 @@ func (b *backupSource) summary() backupJSON {
 // restoredJSON is what a restored directory is.
 type restoredJSON struct {
 	backupJSON
-	Cluster string `json:"cluster"`
-	Epoch   uint64 `json:"epoch"`
-	History string `json:"history"`
+	Cluster  string `json:"cluster"`
+	Epoch    uint64 `json:"epoch"`
+	Timeline string `json:"history"`
 }
 
 // restoreDir makes the directory of a stopped node of a backup.
@@ -186,7 +186,7 @@ func restoreDir(ctx context.Context, a *cli.App, dir string, open backupOpener, 
 		return fmt.Errorf("the backup was restored into %s but could not be moved into place: %w", s.next, err)
 	}
 	done := b.summary()
-	d := restoredJSON{done, fmt.Sprintf("%016x", config.Cluster), config.Epoch, fmt.Sprintf("%016x", config.Lineage.ID)}
+	d := restoredJSON{done, fmt.Sprintf("%016x", config.Cluster), config.Epoch, fmt.Sprintf("%016x", config.Ancestry.ID)}
 	noteRestored(a, config)
 	return a.One([]string{"revision", "relationships", "documents", "sealed", "cluster", "epoch"}, cli.Item{
 		Text:  done.text("restored"),

@@ -64,7 +64,7 @@ func savedBackup(t *testing.T) *backupSource {
 	_, err := fga.NewOpenFGAServiceClient(n.Conn).CreateStore(t.Context(), &fga.CreateStoreRequest{Name: "docs"})
 	must(t, err)
 	name := filepath.Join(t.TempDir(), "backup")
-	must(t, saveBackup(t.Context(), a, cl, name, "", backup.Key{}, backup.Packing{}))
+	must(t, saveBackup(t.Context(), a, cl, name, "", backup.Key{}, backup.Encoding{}))
 	b, err := openBackupFile(name, backup.Key{})
 	must(t, err)
 	t.Cleanup(func() { must(t, b.file.Close()) })

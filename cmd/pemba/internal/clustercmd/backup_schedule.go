@@ -24,7 +24,7 @@ const MinBackupInterval = time.Second
 func backupScheduleCommand(a *cli.App) *cobra.Command {
 	var every time.Duration
 	var keep int
-	var packing backup.Packing
+	var packing backup.Encoding
 	var metricsAddr string
 	var key func() (backup.Key, error)
 	c := &cobra.Command{
@@ -56,7 +56,7 @@ Exit codes: 0 the last run succeeded, 1 it failed.`,
 			if err != nil {
 				return err
 			}
-			s := &backupSchedule{app: a, key: k, packing: packing, dir: args[0], keep: keep, log: cli.NewLogger(a.Stderr, "info", "auto")}
+			s := &backupSchedule{app: a, key: k, encoding: packing, dir: args[0], keep: keep, log: cli.NewLogger(a.Stderr, "info", "auto")}
 			s.status = backup.ScheduleStatus(s.dir)
 			s.status.FullEvery = every
 			if metricsAddr != "" {
@@ -72,7 +72,7 @@ Exit codes: 0 the last run succeeded, 1 it failed.`,
 		},
 	}
 	c.Flags().DurationVar(&every, "every", 24*time.Hour, "interval between the starts of consecutive backups")
-	key = packingFlags(c, &packing)
+	key = encodingFlags(c, &packing)
 	c.Flags().StringVar(&metricsAddr, "metrics-addr", "", "address of Prometheus metrics, such as 127.0.0.1:9091 (default: none)")
 	c.Flags().IntVar(&keep, "keep", 7, "number of backups to retain")
 	return c
@@ -80,12 +80,12 @@ Exit codes: 0 the last run succeeded, 1 it failed.`,
 
 // backupSchedule makes backups in one directory.
 type backupSchedule struct {
-	app     *cli.App
-	dir     string
-	key     backup.Key
-	keep    int
-	log     *slog.Logger
-	packing backup.Packing
+	app      *cli.App
+	dir      string
+	key      backup.Key
+	keep     int
+	log      *slog.Logger
+	encoding backup.Encoding
 
 	mu     sync.Mutex
 	status backup.Status
@@ -141,7 +141,7 @@ func (s *backupSchedule) note(began time.Time, every time.Duration, failed error
 func (s *backupSchedule) once(ctx context.Context, now time.Time) error {
 	name := backup.NewName(s.dir, now)
 	var done backupJSON
-	fault, err := s.packing.Save(name, &backup.Reader{Key: s.key, Closed: s.key.Secret == nil}, func(w io.Writer) error {
+	fault, err := s.encoding.Save(name, &backup.Reader{Key: s.key, Closed: s.key.Secret == nil}, func(w io.Writer) error {
 		return s.app.WithClient(ctx, func(cl *cli.Client) (err error) {
 			done, err = writeBackup(ctx, s.app, cl, w, "", s.key)
 			return err

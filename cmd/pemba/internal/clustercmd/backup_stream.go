@@ -14,8 +14,8 @@ import (
 	"github.com/pemba-authz/pemba/internal/cli"
 )
 
-// packingFlags declares --compress, --encrypt and --backup-key, and returns what reads the key.
-func packingFlags(c *cobra.Command, p *backup.Packing) func() (backup.Key, error) {
+// encodingFlags declares --compress, --encrypt and --backup-key, and returns what reads the key.
+func encodingFlags(c *cobra.Command, p *backup.Encoding) func() (backup.Key, error) {
 	c.Flags().BoolVar(&p.Compress, "compress", false, "compress with zstd")
 	c.Flags().BoolVar(&p.Encrypt, "encrypt", false, "encrypt the whole backup to --backup-key, with age")
 	key := backupKeyOf(c, "public or private key file for encrypting sealed documents")
@@ -40,7 +40,7 @@ func namesStdout(a *cli.App, name string) bool {
 }
 
 // saveBackup writes a backup to a file or to standard output, and reports it.
-func saveBackup(ctx context.Context, a *cli.App, cl *cli.Client, name, at string, key backup.Key, p backup.Packing) error {
+func saveBackup(ctx context.Context, a *cli.App, cl *cli.Client, name, at string, key backup.Key, p backup.Encoding) error {
 	var done backupJSON
 	write := func(f io.Writer) error {
 		return p.Pack(f, key, func(w io.Writer) (err error) {
@@ -54,7 +54,7 @@ func saveBackup(ctx context.Context, a *cli.App, cl *cli.Client, name, at string
 		}
 		return printBackup(a, "saved", done)
 	}
-	if out, ok := a.Stdout.(*os.File); ok && p != (backup.Packing{}) && term.IsTerminal(int(out.Fd())) {
+	if out, ok := a.Stdout.(*os.File); ok && p != (backup.Encoding{}) && term.IsTerminal(int(out.Fd())) {
 		return cli.Usagef("a compressed or encrypted backup is not written to a terminal: redirect the output, or specify a file")
 	}
 	if err := write(a.Stdout); err != nil {

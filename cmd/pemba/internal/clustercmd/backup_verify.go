@@ -65,7 +65,7 @@ func verifyBackups(ctx context.Context, a *cli.App, names []string, history stri
 			return errors.Join(err, out.Close())
 		}
 		for _, d := range results {
-			label := cli.Words(name, d.History)
+			label := cli.Words(name, d.Timeline)
 			text := backupJSON{d.Revision, d.Relationships, d.Documents, d.Sealed}.text(label + " holds")
 			if d.Until != "" {
 				text += ", the state as of " + d.Until
@@ -147,7 +147,7 @@ func (d *verifiedBackupJSON) rehearse(ctx context.Context, a *cli.App, scratch *
 // verifiedBackupJSON is what was found out about a backup.
 type verifiedBackupJSON struct {
 	File          string `json:"file"`
-	History       string `json:"history,omitempty"`
+	Timeline      string `json:"history,omitempty"`
 	Revision      string `json:"revision"`
 	Relationships int64  `json:"relationships"`
 	Documents     int64  `json:"documents"`

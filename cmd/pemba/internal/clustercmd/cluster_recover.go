@@ -21,10 +21,10 @@ import (
 
 // recoveredJSON is what `cluster recover` answers with.
 type recoveredJSON struct {
-	Node    string `json:"node"`
-	Cluster string `json:"cluster"`
-	Epoch   uint64 `json:"epoch"` // the new one
-	History string `json:"history,omitempty"`
+	Node     string `json:"node"`
+	Cluster  string `json:"cluster"`
+	Epoch    uint64 `json:"epoch"` // the new one
+	Timeline string `json:"history,omitempty"`
 }
 
 func clusterRecoverCommand(a *cli.App) *cobra.Command {
@@ -114,10 +114,10 @@ func recoverNode(ctx context.Context, a *cli.App, config replica.Config, found *
 		return err
 	}
 	d := recoveredJSON{found.Node, fmt.Sprintf("%016x", after.Cluster), after.Epoch, ""}
-	if after.Lineage.ID != 0 {
-		d.History = fmt.Sprintf("%016x", after.Lineage.ID)
+	if after.Ancestry.ID != 0 {
+		d.Timeline = fmt.Sprintf("%016x", after.Ancestry.ID)
 	}
-	noteCopy(a, after.Lineage)
+	noteCopy(a, after.Ancestry)
 	next := "start it; move the directories of the others aside and let them join"
 	if config.Cluster != 0 {
 		next = "it is independent of the original"

@@ -19,7 +19,7 @@ type statusJSON struct {
 	NotServing       string         `json:"notServing,omitempty"` // why it serves nothing
 	Cluster          string         `json:"cluster"`              // "" while it has none
 	Epoch            uint64         `json:"epoch"`
-	History          string         `json:"history,omitempty"`
+	Timeline         string         `json:"history,omitempty"`
 	Version          uint32         `json:"version"`
 	Leader           string         `json:"leader"`
 	Quorum           uint32         `json:"quorum"`
@@ -112,14 +112,14 @@ func diskLines(members []*pembav1.Member) []string {
 
 // strangerJSON is a node that does not belong to the cluster as it is, as data.
 type strangerJSON struct {
-	ID      string `json:"id"`
-	Name    string `json:"name,omitempty"`
-	Raft    string `json:"raft"`
-	Cluster string `json:"cluster"`
-	Epoch   uint64 `json:"epoch"`
-	History string `json:"history,omitempty"`
-	Leader  string `json:"leader,omitempty"`
-	Stopped bool   `json:"stopped,omitempty"`
+	ID       string `json:"id"`
+	Name     string `json:"name,omitempty"`
+	Raft     string `json:"raft"`
+	Cluster  string `json:"cluster"`
+	Epoch    uint64 `json:"epoch"`
+	Timeline string `json:"history,omitempty"`
+	Leader   string `json:"leader,omitempty"`
+	Stopped  bool   `json:"stopped,omitempty"`
 }
 
 // memberJSON is a member, as data. What is not known is missing.
@@ -239,7 +239,7 @@ func memberData(s *pembav1.StatusResponse, m *pembav1.Member) memberJSON {
 
 func statusData(s *pembav1.StatusResponse) statusJSON {
 	d := statusJSON{
-		Node: s.GetNode(), NotServing: s.GetNotServing(), Cluster: s.GetCluster(), Epoch: s.GetEpoch(), History: s.GetHistory(), Version: s.GetVersion(), Leader: s.GetLeader(),
+		Node: s.GetNode(), NotServing: s.GetNotServing(), Cluster: s.GetCluster(), Epoch: s.GetEpoch(), Timeline: s.GetHistory(), Version: s.GetVersion(), Leader: s.GetLeader(),
 		Quorum: s.GetQuorum(), FailureTolerance: s.GetFailureTolerance(), Members: []memberJSON{}, Autopilot: autopilotData(s.GetAutopilot()),
 	}
 	for _, m := range sortedMembers(s.GetMembers()) {

@@ -169,7 +169,7 @@ func validationSource(a *cli.App, name string, instead *schema.Schema) (*spicedb
 	if err != nil {
 		return nil, err
 	}
-	s := cli.NewSuite(name)
+	s := cli.NewValidationFile(name)
 	s.AnyContext = true
 	s.CompileSchema = func(file, text string) (*schema.Schema, error) {
 		if instead != nil {

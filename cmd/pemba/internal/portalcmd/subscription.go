@@ -15,13 +15,13 @@ import (
 func SubscriptionCommands(a *cli.App) *cobra.Command {
 	return cli.Group("subscription", "Manage subscriptions and their members", `Name a subscription by its service (modeler, automation, studio, ai, bi) or its id. Name
 people by email address or id, and groups by name or id.`,
-		subscriptionCreateCommand(a), subscriptionLicencesCommand(a), subscriptionListCommand(a), subscriptionUsersCommand(a),
+		subscriptionCreateCommand(a), subscriptionLicensesCommand(a), subscriptionListCommand(a), subscriptionUsersCommand(a),
 		subscriptionIncludeCommand(a), subscriptionCreateUserCommand(a), subscriptionRoleCommand(a), subscriptionRemoveCommand(a),
 		subscriptionRetainedCommand(a), subscriptionSwitchesCommand(a), subscriptionEndCommand(a), subscriptionResumeCommand(a))
 }
 
 func subscriptionCreateCommand(a *cli.App) *cobra.Command {
-	var licences uint32
+	var licenses uint32
 	var owner string
 	c := ask(a, "create COMPANY SERVICE", "Create a subscription for a company", "Gives the company a service, with a number of licenses and a first owner. Only operators can do this.",
 		cli.ExactArgs(2, "COMPANY SERVICE"), func(ctx context.Context, p *Client, args []string) error {
@@ -29,18 +29,18 @@ func subscriptionCreateCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			made, err := p.Operators.CreateSubscription(ctx, &portalv1.CreateSubscriptionRequest{CompanyId: args[0], Service: service, Licences: licences, OwnerEmail: owner})
+			made, err := p.Operators.CreateSubscription(ctx, &portalv1.CreateSubscriptionRequest{CompanyId: args[0], Service: service, Licences: licenses, OwnerEmail: owner})
 			if err != nil {
 				return err
 			}
 			return facts(p.App, made, []string{"subscription"}, made.GetSubscriptionId())
 		})
-	c.Flags().Uint32Var(&licences, "licences", 0, "number of licenses")
+	c.Flags().Uint32Var(&licenses, "licences", 0, "number of licenses")
 	c.Flags().StringVar(&owner, "owner", "", "email address of the first owner, a user of the company")
 	return c
 }
 
-func subscriptionLicencesCommand(a *cli.App) *cobra.Command {
+func subscriptionLicensesCommand(a *cli.App) *cobra.Command {
 	return ask(a, "licences ID NUMBER", "Change the number of licenses", `If the number is below the licenses in use, nobody loses access, but no user can be
 included. Only operators can do this.`, cli.ExactArgs(2, "ID NUMBER"),
 		func(ctx context.Context, p *Client, args []string) error {
@@ -92,12 +92,12 @@ func subscriptionListCommand(a *cli.App) *cobra.Command {
 			for _, o := range s.GetOwners() {
 				owners = append(owners, o.GetEmail())
 			}
-			licences := ""
+			licenses := ""
 			if s.GetLicences() > 0 {
-				licences = fmt.Sprintf("%d/%d", s.GetLicencesUsed(), s.GetLicences())
+				licenses = fmt.Sprintf("%d/%d", s.GetLicencesUsed(), s.GetLicences())
 			}
 			noteExcess(p.App, s.GetId(), s.GetLicencesUsed(), s.GetLicences())
-			all = append(all, row{s, []string{serviceWord(s.GetService()), s.GetId(), s.GetRole(), licences, fmt.Sprint(s.GetUsers()), fmt.Sprint(s.GetWorkspaces()), strings.Join(owners, " ")}})
+			all = append(all, row{s, []string{serviceWord(s.GetService()), s.GetId(), s.GetRole(), licenses, fmt.Sprint(s.GetUsers()), fmt.Sprint(s.GetWorkspaces()), strings.Join(owners, " ")}})
 		}
 		for _, s := range r.GetEnded() {
 			p.App.Note("%s has ended (%s); ask your vendor to resume it", s.GetId(), when(s.GetEndedAt()))

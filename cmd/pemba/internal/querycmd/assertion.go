@@ -177,8 +177,8 @@ decision table (.csv). The schema and the relationships in the file are ignored.
 
 // setOf reads a set from a file.
 func setOf(a *cli.App, name, description, file string) (*consolev1.AssertionSet, error) {
-	s := cli.NewSuite(file)
-	if err := readSuite(s, validateFlags{}); err != nil {
+	s := cli.NewValidationFile(file)
+	if err := readValidationFile(s, validateFlags{}); err != nil {
 		return nil, err
 	}
 	for _, p := range s.Errors {

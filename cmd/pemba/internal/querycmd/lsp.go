@@ -15,7 +15,7 @@ func LSPCommand(a *cli.App) *cobra.Command {
 validation files (*.yaml). Editors start it; see docs/model/testing.md.`,
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return lsp.Serve(c.Context(), lsp.Config{Version: cli.BuildVersion().Version, NewSuite: cli.NewSuite}, a.Stdin, a.Stdout)
+			return lsp.Serve(c.Context(), lsp.Config{Version: cli.BuildVersion().Version, NewSuite: cli.NewValidationFile}, a.Stdin, a.Stdout)
 		},
 	}
 }

@@ -16,7 +16,7 @@ type includeRecorder struct {
 	relationships string // the last of paths that has relationships
 }
 
-func recordIncludes(s *validationfile.Suite) *includeRecorder {
+func recordIncludes(s *validationfile.ValidationFile) *includeRecorder {
 	r := &includeRecorder{Files: s.Files}
 	s.Files = r
 	s.CompileSchema = func(file, text string) (*schema.Schema, error) {
@@ -28,7 +28,7 @@ func recordIncludes(s *validationfile.Suite) *includeRecorder {
 }
 
 // ReadRelationships implements validationfile.Files.
-func (r *includeRecorder) ReadRelationships(s *validationfile.Suite, path string, data []byte) {
+func (r *includeRecorder) ReadRelationships(s *validationfile.ValidationFile, path string, data []byte) {
 	if path != s.File {
 		r.paths = append(r.paths, path)
 		r.relationships = path

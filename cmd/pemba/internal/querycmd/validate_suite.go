@@ -11,9 +11,9 @@ import (
 	"github.com/pemba-authz/pemba/server"
 )
 
-// runSuite answers every claim of a suite without errors, and explains those that
+// runValidationFile answers every claim of a suite without errors, and explains those that
 // do not hold.
-func runSuite(ctx context.Context, s *validationfile.Suite, now time.Time) ([]outcome, error) {
+func runValidationFile(ctx context.Context, s *validationfile.ValidationFile, now time.Time) ([]outcome, error) {
 	e := suiteEngine(s, now)
 	outcomes := make([]outcome, 0, len(s.Claims)+len(s.Sets))
 	for o, err := range s.Run(ctx, e) {
@@ -37,7 +37,7 @@ func runSuite(ctx context.Context, s *validationfile.Suite, now time.Time) ([]ou
 	return outcomes, nil
 }
 
-func suiteEngine(s *validationfile.Suite, now time.Time) engine.Engine {
+func suiteEngine(s *validationfile.ValidationFile, now time.Time) engine.Engine {
 	e := s.Engine(now)
 	e.Limits.CaveatCost = server.DefaultCaveatCost
 	return e

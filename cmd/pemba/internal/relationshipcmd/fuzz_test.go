@@ -48,7 +48,7 @@ func FuzzTable(tf *testing.F) {
 	f.Add([]byte("resource,permission,subject,expected\ndocument:plan,view,user:ana,allow\n"))
 	f.Add([]byte("\xef\xbb\xbfresource,permission,subject,expected,ground\n\"a\",b\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		s := cli.NewSuite("fuzz.csv")
+		s := cli.NewValidationFile("fuzz.csv")
 		s.ReadDecisions(data)
 		checkProblems(t, s)
 		if len(s.Claims)+len(s.Errors) == 0 {
@@ -57,7 +57,7 @@ func FuzzTable(tf *testing.F) {
 	})
 }
 
-func checkProblems(t *testing.T, s *validationfile.Suite) {
+func checkProblems(t *testing.T, s *validationfile.ValidationFile) {
 	for _, p := range append(s.Errors, s.Warnings...) {
 		if p.At.File == "" || p.At.Line < 0 || p.Msg == "" {
 			t.Fatalf("%+v", p)

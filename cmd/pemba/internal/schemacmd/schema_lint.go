@@ -71,7 +71,7 @@ func lintText(name, text string) []finding {
 	case fgafile.HasModel(name, text):
 		return lintModel(file, text)
 	case isValidation(text):
-		s := cli.NewSuite(file)
+		s := cli.NewValidationFile(file)
 		readValidationSchema(s, text)
 		return append(findingsOf("error", s.Errors...), findingsOf("warning", s.Warnings...)...)
 	}

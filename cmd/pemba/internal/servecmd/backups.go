@@ -22,7 +22,7 @@ const minBackupInterval = 100 * time.Millisecond
 // backupFlags configure the backups that a node makes.
 type backupFlags struct {
 	dir, key, to                   string
-	packing                        backup.Packing
+	encoding                       backup.Encoding
 	interval, fullEvery, retention time.Duration
 	newCluster                     bool
 }
@@ -35,14 +35,14 @@ func (f *backupFlags) declare(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.retention, "backup-retention", 7*24*time.Hour, "point-in-time recovery window of --backup-to")
 	flags.StringVar(&f.key, "backup-key", "", "public or private key file that encrypts everything in --backup-to and the sealed documents in --backup-dir")
 	flags.StringVar(&f.dir, "backup-dir", "", "directory for backups that are made through the API or by its schedule")
-	flags.BoolVar(&f.packing.Compress, "backup-dir-compress", false, "compress the backups that this node writes into --backup-dir")
-	flags.BoolVar(&f.packing.Encrypt, "backup-dir-encrypt", false, "encrypt entire backups in --backup-dir with --backup-key")
+	flags.BoolVar(&f.encoding.Compress, "backup-dir-compress", false, "compress the backups that this node writes into --backup-dir")
+	flags.BoolVar(&f.encoding.Encrypt, "backup-dir-encrypt", false, "encrypt entire backups in --backup-dir with --backup-key")
 }
 
 // backups checks the backup flags, and names every fault. The configuration of continuous backup
 // is nil if that is off.
 func (f *serveFlags) backups(log *slog.Logger) (server.Backups, *archive.Config, error) {
-	b := server.Backups{Dir: f.backup.dir, Packing: f.backup.packing}
+	b := server.Backups{Dir: f.backup.dir, Encoding: f.backup.encoding}
 	var faults []error
 	var err error
 	if b.Dir != "" {
@@ -55,7 +55,7 @@ func (f *serveFlags) backups(log *slog.Logger) (server.Backups, *archive.Config,
 	if f.backup.key != "" {
 		b.Key, err = clustercmd.ReadBackupKey(f.backup.key)
 		faults = append(faults, err)
-	} else if b.Packing.Encrypt {
+	} else if b.Encoding.Encrypt {
 		faults = append(faults, errors.New("--backup-dir-encrypt needs --backup-key FILE, with a key from `pemba backup key`"))
 	}
 	if f.backup.to == "" {

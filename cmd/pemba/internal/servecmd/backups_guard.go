@@ -32,7 +32,7 @@ func (f *serveFlags) bootstrapGuard(c *archive.Config) func(context.Context) err
 		if len(found) > 1 {
 			what += fmt.Sprintf(" (the last written of %d histories; compare them with `pemba backup list`)", len(found))
 		}
-		command := fmt.Sprintf("pemba backup restore %s --history %s --data-dir %s --replace --supersede", shellWord(f.backup.to), found[0].History, shellWord(f.dataDir))
+		command := fmt.Sprintf("pemba backup restore %s --history %s --data-dir %s --replace --supersede", shellWord(f.backup.to), found[0].Timeline, shellWord(f.dataDir))
 		if c.Key.Secret != nil {
 			command += " --backup-key " + shellWord(f.backup.key)
 		} else if c.Key.Public != "" {

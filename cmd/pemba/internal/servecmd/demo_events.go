@@ -35,7 +35,7 @@ func (d *demo) events() map[int][]demoEvent {
 		22: {{editor, d.onTour("Intake", d.revise)}, {editor, d.onTour("Intake", d.namesAudience)}},
 		20: {{owner, startsProject("studio", "Customer app")}},
 		15: {{owner, startsProject("ai", "Fraud signals")}},
-		13: {{admin, d.cutsLicences}},
+		13: {{admin, d.cutsLicenses}},
 		10: {{admin, d.invites("Noor", "Halvorsen", "Claims Specialist")}},
 		8:  {{colleague, d.onTour("Triage", d.revise)}},
 		6:  {{owner, d.onTour("Assessment", says("Do we really need an inspection for glass damage?"))}},
@@ -142,8 +142,8 @@ func (d *demo) deactivatesLeaver(ctx context.Context, p *portalcmd.Client) error
 	return err
 }
 
-// cutsLicences leaves Business Insights a tenth more licences than it uses.
-func (d *demo) cutsLicences(ctx context.Context, p *portalcmd.Client) error {
+// cutsLicenses leaves Business Insights a tenth more licences than it uses.
+func (d *demo) cutsLicenses(ctx context.Context, p *portalcmd.Client) error {
 	got, err := p.Subscriptions.GetSubscription(ctx, &portalv1.GetSubscriptionRequest{Id: "harbour-bi"})
 	if err != nil {
 		return err

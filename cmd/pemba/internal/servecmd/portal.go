@@ -185,7 +185,7 @@ const portalCheckTime = 3 * time.Second
 // checkPortal finds a conflict before the node reports ready, so that a rolling restart stops at
 // the first member. If the cluster does not answer, the installation finds the conflict later.
 func (n *daemon) checkPortal(ctx context.Context) error {
-	if n.replica.History().Cluster == 0 {
+	if n.replica.Timeline().Cluster == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, portalCheckTime)

@@ -169,7 +169,7 @@ func (p *syncPlan) root(set string) *setrows.Root {
 	return &p.followed.Roots[i]
 }
 
-// otherHistory is a reason to read all rows again.
+// otherTimeline is a reason to read all rows again.
 const otherHistory = "the cluster was restored or replaced"
 
 // checkResumable returns setrows.ErrAgain if changes cannot be applied to the stored rows.
@@ -181,7 +181,7 @@ func (s *syncer) checkResumable(ctx context.Context, at setrows.Position) error 
 	if err != nil {
 		return err
 	}
-	if !sameHistory(at.Token, head.Token) || at.Revision > head.Revision {
+	if !sameTimeline(at.Token, head.Token) || at.Revision > head.Revision {
 		return s.again(ctx, otherHistory)
 	}
 	return s.checkPlan(ctx, at.Token)

@@ -214,7 +214,7 @@ func (w *world) fullBackup() []string {
 
 func (w *world) restorable() (ranges []archive.Range) {
 	location := objstore.Directory(w.location)
-	histories, _ := archive.Histories(w.ctx, location) // there is none at first
+	histories, _ := archive.Timelines(w.ctx, location) // there is none at first
 	for _, name := range histories {
 		ranges = append(ranges, must(archive.ReadCatalog(w.ctx, location, name)).Ranges()...)
 	}

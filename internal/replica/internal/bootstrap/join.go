@@ -9,7 +9,7 @@ import (
 
 // MemberToAsk returns the member to ask for admission, nil if there is none. It
 // prefers one that knows the leader to one that may be cut off or removed.
-// It does not choose between rival histories.
+// It does not choose between rival timelines.
 func MemberToAsk(others []*peerv1.StateResponse) *peerv1.StateResponse {
 	var best *peerv1.StateResponse
 	for _, o := range others {

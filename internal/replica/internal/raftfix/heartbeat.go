@@ -15,7 +15,7 @@ import (
 // entry in the term of the new leader. Then two logs have different entries with
 // the same index and term, which raft takes for the same entry: it keeps and
 // applies them. This is how a member that was paused while it led could get a
-// different history.
+// different timeline.
 //
 // So heartbeats go through the loop like all other messages. Only while the loop is
 // known to be waiting, and cannot change anything, is a heartbeat handled outside

@@ -56,7 +56,7 @@ func (d Records) CheckEpoch(ours uint64) error {
 	return errSuperseded(ours, newest)
 }
 
-// errSuperseded is the reason why a node with an old history stops.
+// errSuperseded is the reason why a node with an old timeline stops.
 func errSuperseded(ours, newest uint64) error {
 	return replicaerr.Refuse(replicaerr.ClusterState, "the cluster was recovered without this node, or restored from a backup: this node has epoch %d, which epoch %d supersedes. "+
 		"Keep the data directory: it may hold the only copy of later writes. To join the new history, move it aside. "+

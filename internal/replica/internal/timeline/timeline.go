@@ -1,4 +1,4 @@
-// Package timeline identifies the histories of a cluster, and keeps a member of the wrong one from
+// Package timeline identifies the timelines of a cluster, and keeps a member of the wrong one from
 // serving requests. Messages, tokens and the manual call a timeline a history.
 //
 // A cluster has one timeline at a time. A recovery, or the restore of a backup, starts a new one on a
@@ -22,25 +22,25 @@ import (
 	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 )
 
-// Lineage identifies the history that a restore or recovery began, and says which
-// histories it replaces. It is zero if there was none since 0.3.0.
-type Lineage struct {
+// Ancestry identifies the timeline that a restore or recovery began, and says which
+// timelines it replaces. It is zero if there was none since 0.3.0.
+type Ancestry struct {
 	ID         uint64 // random
 	Supersedes uint64 // the last epoch that it replaces
 	Parent     uint64 // the only ID that it replaces in that epoch; 0 for any
 
-	// Copy is the ID of the restore into an empty directory that the history descends
-	// from; 0 for none. That may have been a drill, so the history replaces only
-	// histories with the same Copy.
+	// Copy is the ID of the restore into an empty directory that the timeline descends
+	// from; 0 for none. That may have been a drill, so the timeline replaces only
+	// timelines with the same Copy.
 	Copy uint64
 }
 
-// Timeline identifies one history of a cluster. Revisions of different
-// histories cannot be compared.
+// Timeline is one line of revisions of a cluster. Revisions of different
+// timelines cannot be compared.
 type Timeline struct {
 	Cluster uint64 // a random number from when the cluster was founded; never 0
 	Epoch   uint64 // counts restores and recoveries, from 1
-	Lineage
+	Ancestry
 }
 
 func (h Timeline) String() string {
@@ -99,5 +99,5 @@ func Of(m Sender) Timeline {
 
 // In returns the timeline of a cluster that h describes.
 func In(cluster uint64, h *peerv1.History) Timeline {
-	return Timeline{cluster, h.GetEpoch(), Lineage{h.GetId(), h.GetSupersedes(), h.GetParent(), h.GetCopy()}}
+	return Timeline{cluster, h.GetEpoch(), Ancestry{h.GetId(), h.GetSupersedes(), h.GetParent(), h.GetCopy()}}
 }

@@ -7,11 +7,11 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// guard is a condition on a subject that names only sets of other objects, so that many objects
-// share it. It is a conjunction of clauses, in a canonical encoding. The empty guard always holds.
+// restriction is a condition on a subject that names only sets of other objects, so that many objects
+// share it. It is a conjunction of clauses, in a canonical encoding. The empty restriction always holds.
 //
 // A clause is a sign and a union of sets: "+tenant#member#acme". No name or id has a zero byte.
-type guard string
+type restriction string
 
 const (
 	setSeparator    = "\x00"
@@ -27,36 +27,36 @@ const (
 	requiresUnlisted = "!"
 )
 
-func newClause(sign string, sets ...node) guard {
+func newClause(sign string, sets ...node) restriction {
 	names := make([]string, len(sets))
 	for i, n := range sets {
 		names[i] = n.relation.Type.Name + "#" + n.relation.Name + "#" + n.id
 	}
 	slices.Sort(names)
-	return guard(sign + strings.Join(slices.Compact(names), setSeparator))
+	return restriction(sign + strings.Join(slices.Compact(names), setSeparator))
 }
 
-// allOf returns the conjunction of guards.
-func allOf(guards ...guard) guard {
+// allOf returns the conjunction of restrictions.
+func allOf(restrictions ...restriction) restriction {
 	var clauses []string
-	for _, g := range guards {
+	for _, g := range restrictions {
 		if g != "" {
 			clauses = append(clauses, strings.Split(string(g), clauseSeparator)...)
 		}
 	}
 	slices.Sort(clauses)
-	return guard(strings.Join(slices.Compact(clauses), clauseSeparator))
+	return restriction(strings.Join(slices.Compact(clauses), clauseSeparator))
 }
 
-func (g guard) and(other guard) guard {
+func (g restriction) and(other restriction) restriction {
 	if g == other || other == "" {
 		return g
 	}
 	return allOf(g, other)
 }
 
-// sets returns the sets that a guard names.
-func (g guard) sets(s *schema.Schema) (all []node) {
+// sets returns the sets that a restriction names.
+func (g restriction) sets(s *schema.Schema) (all []node) {
 	for clause := range strings.SplitSeq(string(g), clauseSeparator) {
 		if !strings.HasPrefix(clause, requiresListed) && !strings.HasPrefix(clause, requiresUnlisted) {
 			all = append(all, operandsOf(clause, s)...)
@@ -66,7 +66,7 @@ func (g guard) sets(s *schema.Schema) (all []node) {
 }
 
 // clauses returns those with one sign.
-func (g guard) clauses(sign string) (all []string) {
+func (g restriction) clauses(sign string) (all []string) {
 	for clause := range strings.SplitSeq(string(g), clauseSeparator) {
 		if strings.HasPrefix(clause, sign) {
 			all = append(all, clause)
@@ -87,8 +87,8 @@ func operandsOf(clause string, s *schema.Schema) (all []node) {
 	return all
 }
 
-// passes evaluates a guard. A set without an answer counts against the subject.
-func (r *SetReader) passes(g guard, subject Subject) (State, error) {
+// passes evaluates a restriction. A set without an answer counts against the subject.
+func (r *SetReader) passes(g restriction, subject Subject) (State, error) {
 	result := Yes
 	for clause := range strings.SplitSeq(string(g), clauseSeparator) {
 		sign := clause[:len(requires)]
@@ -120,18 +120,18 @@ func (r *SetReader) inOperand(sign string, n node, subject Subject) (State, erro
 	return r.check(operation{nil, n.relation}, n.id, subject)
 }
 
-// guardBuilder turns the operands of an operator on one object into a guard.
-type guardBuilder struct {
+// restrictionBuilder turns the operands of an operator on one object into a restriction.
+type restrictionBuilder struct {
 	*SetReader
 	id      string
-	clauses []guard
+	clauses []restriction
 	seen    map[*schema.Relation]bool
-	failed  bool // an operand is no guard on this object
+	failed  bool // an operand is no restriction on this object
 	err     error
 }
 
 // ok records an error, and reports whether to continue.
-func (b *guardBuilder) ok(err error) bool {
+func (b *restrictionBuilder) ok(err error) bool {
 	if err != nil {
 		b.err = err
 		b.failed = true
@@ -139,7 +139,7 @@ func (b *guardBuilder) ok(err error) bool {
 	return !b.failed
 }
 
-func (b *guardBuilder) require(x schema.Expr, of *schema.Relation) {
+func (b *restrictionBuilder) require(x schema.Expr, of *schema.Relation) {
 	switch x := x.(type) {
 	case *schema.Intersection:
 		for _, y := range x.Of {
@@ -163,7 +163,7 @@ func (b *guardBuilder) require(x schema.Expr, of *schema.Relation) {
 	b.clauses = append(b.clauses, newClause(requires, append(top, nested...)...))
 }
 
-func (b *guardBuilder) exclude(x schema.Expr, of *schema.Relation) {
+func (b *restrictionBuilder) exclude(x schema.Expr, of *schema.Relation) {
 	top, nested := b.union(x, of, byRelation)
 	for _, n := range nested {
 		sign := excludes
@@ -179,7 +179,7 @@ func (b *guardBuilder) exclude(x schema.Expr, of *schema.Relation) {
 
 // union returns the sets of other objects whose union is an operand. The nested ones are those of
 // objects that inherit from another.
-func (b *guardBuilder) union(x schema.Expr, of *schema.Relation, how naming) (top, nested []node) {
+func (b *restrictionBuilder) union(x schema.Expr, of *schema.Relation, how naming) (top, nested []node) {
 	own := shapes{SetReader: b.SetReader, id: b.id, seen: map[*schema.Relation]bool{}}
 	if b.failed || !b.ok(own.expr(x, of)) {
 		return nil, nil
@@ -211,7 +211,7 @@ func (b *guardBuilder) union(x schema.Expr, of *schema.Relation, how naming) (to
 }
 
 // occupied returns the flattened sets of a shape, and its relations that are not empty.
-func (b *guardBuilder) occupied(s *shape, id string) (sets []node) {
+func (b *restrictionBuilder) occupied(s *shape, id string) (sets []node) {
 	for _, q := range s.flattened {
 		sets = append(sets, node{q, id})
 	}
@@ -223,8 +223,8 @@ func (b *guardBuilder) occupied(s *shape, id string) (sets []node) {
 	return sets
 }
 
-// targets returns the sets to which the arrows of a shape lead. A guard cannot express a caveat.
-func (b *guardBuilder) targets(s *shape, id string) (sets []node) {
+// targets returns the sets to which the arrows of a shape lead. A restriction cannot express a caveat.
+func (b *restrictionBuilder) targets(s *shape, id string) (sets []node) {
 	for _, x := range s.arrows {
 		for i, t := range x.Targets {
 			if t == nil || !firstOfKind(x.Left.Allowed, i) || !b.Plan.reachable(t) {

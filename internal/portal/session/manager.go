@@ -29,7 +29,7 @@ const (
 	batch = 500
 )
 
-// Config has the dependencies of a Keeper. Replica is required.
+// Config has the dependencies of a Manager. Replica is required.
 type Config struct {
 	Replica *replica.Replica
 	Logger  *slog.Logger     // nil: slog.Default()
@@ -40,9 +40,9 @@ type Config struct {
 	Beside func(company, user string, at time.Time) store.DocumentUpdate
 }
 
-// Keeper records when sessions were last used, about once a minute for each. It also
+// Manager records when sessions were last used, about once a minute for each. It also
 // deletes expired sessions. It is safe for concurrent use.
-type Keeper struct {
+type Manager struct {
 	config Config
 
 	mu   sync.Mutex
@@ -60,31 +60,31 @@ type use struct {
 	urgent        bool
 }
 
-// Open starts a Keeper. The caller must close it before the replica.
-func Open(c Config) *Keeper {
+// Open starts a Manager. The caller must close it before the replica.
+func Open(c Config) *Manager {
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	k := &Keeper{config: c, used: map[string]use{}, urgent: make(chan struct{}, 1)}
+	k := &Manager{config: c, used: map[string]use{}, urgent: make(chan struct{}, 1)}
 	ctx, end := context.WithCancel(context.Background())
 	k.end = end
 	k.running.Go(func() { k.run(ctx) })
 	return k
 }
 
-// Close writes the uses that are not written yet, and stops the Keeper.
-func (k *Keeper) Close() {
+// Close writes the uses that are not written yet, and stops the Manager.
+func (k *Manager) Close() {
 	k.end()
 	k.running.Wait()
 }
 
-func (k *Keeper) now() time.Time { return k.config.Now().UTC().Truncate(time.Millisecond) }
+func (k *Manager) now() time.Time { return k.config.Now().UTC().Truncate(time.Millisecond) }
 
 // Use records that a session is used now.
-func (k *Keeper) Use(s *Session) {
+func (k *Manager) Use(s *Session) {
 	now := k.now()
 	urgent := !s.Machine && now.Sub(s.Seen) >= urgentAfter
 	k.mu.Lock()
@@ -95,7 +95,7 @@ func (k *Keeper) Use(s *Session) {
 	}
 }
 
-func (k *Keeper) wake() {
+func (k *Manager) wake() {
 	select {
 	case k.urgent <- struct{}{}:
 	default:
@@ -105,7 +105,7 @@ func (k *Keeper) wake() {
 // Over reports whether a session has expired, or was not used for longer than idle. If
 // idle is 0, the session can be unused for any time. Tokens of machines have no such
 // limit.
-func (k *Keeper) Over(s *Session, idle time.Duration) bool {
+func (k *Manager) Over(s *Session, idle time.Duration) bool {
 	now := k.now()
 	if !now.Before(s.Expires) {
 		return true
@@ -114,7 +114,7 @@ func (k *Keeper) Over(s *Session, idle time.Duration) bool {
 }
 
 // Seen returns when a session was last used, as far as this member knows.
-func (k *Keeper) Seen(s *Session) time.Time {
+func (k *Manager) Seen(s *Session) time.Time {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if u, ok := k.used[s.ID]; ok && u.at.After(s.Seen) {
@@ -123,7 +123,7 @@ func (k *Keeper) Seen(s *Session) time.Time {
 	return s.Seen
 }
 
-func (k *Keeper) run(ctx context.Context) {
+func (k *Manager) run(ctx context.Context) {
 	note := time.NewTicker(noteEvery)
 	sweep := time.NewTicker(sweepEvery)
 	defer note.Stop()
@@ -155,16 +155,16 @@ func (k *Keeper) run(ctx context.Context) {
 	}
 }
 
-func (k *Keeper) warn(ctx context.Context, msg string, err error) {
+func (k *Manager) warn(ctx context.Context, msg string, err error) {
 	if err != nil && ctx.Err() == nil {
 		k.config.Logger.Warn(msg, "error", err)
 	}
 }
 
 // Flush writes when sessions were last used. If that fails, the next call tries again.
-func (k *Keeper) Flush(ctx context.Context) error { return k.flush(ctx, false) }
+func (k *Manager) Flush(ctx context.Context) error { return k.flush(ctx, false) }
 
-func (k *Keeper) flush(ctx context.Context, urgentOnly bool) error {
+func (k *Manager) flush(ctx context.Context, urgentOnly bool) error {
 	k.mu.Lock()
 	used := maps.Clone(k.used) // Seen needs the uses while they are being written
 	k.mu.Unlock()
@@ -184,7 +184,7 @@ func (k *Keeper) flush(ctx context.Context, urgentOnly bool) error {
 // planUses returns the updates for the uses that are newer than the stored times. It forgets
 // the others: they have been written, another member has written a later one, or the session
 // has ended.
-func (k *Keeper) planUses(ctx context.Context, used map[string]use) ([]store.DocumentUpdate, error) {
+func (k *Manager) planUses(ctx context.Context, used map[string]use) ([]store.DocumentUpdate, error) {
 	snap, err := k.config.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
 	if err != nil {
 		return nil, err
@@ -211,7 +211,7 @@ func (k *Keeper) planUses(ctx context.Context, used map[string]use) ([]store.Doc
 }
 
 // forget removes a use, unless the session has been used again.
-func (k *Keeper) forget(id string, u use) {
+func (k *Manager) forget(id string, u use) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.used[id].at.Equal(u.at) {
@@ -221,7 +221,7 @@ func (k *Keeper) forget(id string, u use) {
 
 // Sweep deletes expired sessions, and the times of last use of sessions that no longer
 // exist.
-func (k *Keeper) Sweep(ctx context.Context) error {
+func (k *Manager) Sweep(ctx context.Context) error {
 	if k.config.Replica.ClockFault() != nil {
 		return nil
 	}
@@ -257,7 +257,7 @@ func (k *Keeper) Sweep(ctx context.Context) error {
 	return k.write(ctx, updates)
 }
 
-func (k *Keeper) write(ctx context.Context, updates []store.DocumentUpdate) error {
+func (k *Manager) write(ctx context.Context, updates []store.DocumentUpdate) error {
 	var faults []error
 	for len(updates) > 0 {
 		n := min(len(updates), batch)

@@ -7,31 +7,31 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// guardKind is what a plan with derived sets says about a relation or permission.
-type guardKind struct {
-	guarded     bool // a followed or inherited set that may have a guard on its own object
-	guarding    bool // a guard may name its sets
-	expands     bool // a guard names the sets in this union instead
-	inExpansion bool // a relation of such a union, which a guard omits while it is empty
-	stable      bool // a guard may name such a union byObject
+// restrictionKind is what a plan with derived sets says about a relation or permission.
+type restrictionKind struct {
+	restricted  bool // a followed or inherited set that may have a restriction on its own object
+	restricting bool // a restriction may name its sets
+	expands     bool // a restriction names the sets in this union instead
+	inExpansion bool // a relation of such a union, which a restriction omits while it is empty
+	stable      bool // a restriction may name such a union byObject
 	inStable    bool // a relation of the latter, or the left side of one of its arrows
 	inFlattened bool // a flattened set is made of it
 }
 
 // WithDerivedSets returns a plan whose rows give the same answers, but whose number does not
-// grow with the product of subjects and resources under a guard, such as "& tenant->member". Its
+// grow with the product of subjects and resources under a restriction, such as "& tenant->member". Its
 // rows also name derived sets, whose relations are not in the schema.
-func (p *SetPlan) WithDerivedSets() *SetPlan { return p.withGuards(byRelation) }
+func (p *SetPlan) WithDerivedSets() *SetPlan { return p.withRestrictions(byRelation) }
 
-// WithStableGuards is WithDerivedSets, except that a guard also names the empty relations of a
+// WithStableRestrictions is WithDerivedSets, except that a restriction also names the empty relations of a
 // required union, so that a tenant's first guest does not rename derived sets. The changes of one
 // plan do not apply to the rows of the other.
-func (p *SetPlan) WithStableGuards() *SetPlan { return p.withGuards(byObject) }
+func (p *SetPlan) WithStableRestrictions() *SetPlan { return p.withRestrictions(byObject) }
 
-// HasStableGuards reports whether the rows may differ from those of WithDerivedSets.
-func (p *SetPlan) HasStableGuards() bool { return p.hasStableGuards }
+// HasStableRestrictions reports whether the rows may differ from those of WithDerivedSets.
+func (p *SetPlan) HasStableRestrictions() bool { return p.hasStableRestrictions }
 
-func (p *SetPlan) withGuards(required naming) *SetPlan {
+func (p *SetPlan) withRestrictions(required naming) *SetPlan {
 	next := *p
 	next.kinds = slices.Clone(p.kinds)
 	next.operands = map[schema.Expr][]schema.Expr{}
@@ -46,7 +46,7 @@ func (p *SetPlan) withGuards(required naming) *SetPlan {
 		}
 		mayNegateItself := r.Unstratified && r.Recursive
 		if len(p.kinds[r.Index].readers) > 0 && !mayNegateItself {
-			next.planGuards(r.Plan, r)
+			next.planRestrictions(r.Plan, r)
 		}
 	}
 	next.identify()
@@ -56,7 +56,7 @@ func (p *SetPlan) withGuards(required naming) *SetPlan {
 // HasDerivedSets reports whether the rows may differ from those of NewSetPlan.
 func (p *SetPlan) HasDerivedSets() bool { return len(p.operands) > 0 }
 
-func (p *SetPlan) planGuards(x schema.Expr, of *schema.Relation) {
+func (p *SetPlan) planRestrictions(x schema.Expr, of *schema.Relation) {
 	var operands []schema.Expr
 	switch x := x.(type) {
 	case *schema.Union:
@@ -65,22 +65,22 @@ func (p *SetPlan) planGuards(x schema.Expr, of *schema.Relation) {
 		operands = []schema.Expr{x.Base, x.Minus}
 		p.planOperator(x, operands, of)
 	case *schema.Intersection:
-		operands = slices.SortedStableFunc(slices.Values(x.Of), compareAsGuards)
+		operands = slices.SortedStableFunc(slices.Values(x.Of), compareAsRestrictions)
 		p.planOperator(x, operands, of)
 	}
 	for _, y := range operands {
-		p.planGuards(y, of)
+		p.planRestrictions(y, of)
 	}
 }
 
-// planOperator records that all operands but the first may be guards.
+// planOperator records that all operands but the first may be restrictions.
 func (p *SetPlan) planOperator(x schema.Expr, operands []schema.Expr, of *schema.Relation) {
 	if len(leavesOnObject(operands[1:]...).arrows) == 0 {
 		return
 	}
 	p.operands[x] = operands
 	for _, k := range p.kinds[of.Index].readers {
-		p.kinds[k.Index].guarded = true
+		p.kinds[k.Index].restricted = true
 	}
 	for _, y := range operands[1:] {
 		if _, negated := x.(*schema.Exclusion); negated {
@@ -92,7 +92,7 @@ func (p *SetPlan) planOperator(x schema.Expr, operands []schema.Expr, of *schema
 	p.planFirstGranted(operands[:len(operands)-1], of)
 }
 
-// planRequired follows an operand as guardBuilder.require does.
+// planRequired follows an operand as restrictionBuilder.require does.
 func (p *SetPlan) planRequired(x schema.Expr) {
 	switch x := x.(type) {
 	case *schema.Intersection:
@@ -128,7 +128,7 @@ func (p *SetPlan) planFirstGranted(operands []schema.Expr, of *schema.Relation) 
 	}
 }
 
-// planGranted records the dependences through which an expression under a guard gets its links.
+// planGranted records the dependences through which an expression under a restriction gets its links.
 func (p *SetPlan) planGranted(x schema.Expr, of *schema.Relation) {
 	switch x := x.(type) {
 	case *schema.Ref:
@@ -144,7 +144,7 @@ func (p *SetPlan) planGranted(x schema.Expr, of *schema.Relation) {
 	case *schema.Exclusion:
 		p.planGranted(x.Base, of)
 	case *schema.Intersection:
-		p.planFirstGranted(slices.SortedStableFunc(slices.Values(x.Of), compareAsGuards), of)
+		p.planFirstGranted(slices.SortedStableFunc(slices.Values(x.Of), compareAsRestrictions), of)
 	}
 }
 
@@ -162,7 +162,7 @@ func (p *SetPlan) planDependence(of, on *schema.Relation) {
 	}
 }
 
-// plannedTarget is a set that guards reach with one naming.
+// plannedTarget is a set that restrictions reach with one naming.
 type plannedTarget struct {
 	relation *schema.Relation
 	naming   naming
@@ -175,7 +175,7 @@ func (p *SetPlan) planOnce(r *schema.Relation, how naming) bool {
 	return first
 }
 
-// planTargets records which sets a guard may name for the arrows of an expression.
+// planTargets records which sets a restriction may name for the arrows of an expression.
 func (p *SetPlan) planTargets(x schema.Expr, how naming) {
 	for _, arrow := range leavesOnObject(x).arrows {
 		for _, t := range arrow.Targets {
@@ -187,13 +187,13 @@ func (p *SetPlan) planTargets(x schema.Expr, how naming) {
 }
 
 // planTarget expands a union that inherits from other objects, so that all folders below a ban
-// have the same guard. A set without arrows is the top of its hierarchy. Guards name it even while
+// have the same restriction. A set without arrows is the top of its hierarchy. Restrictions name it even while
 // it is empty, because a tenant's first suspension would otherwise replace all of its links.
 func (p *SetPlan) planTarget(t *schema.Relation, how naming) {
 	k := &p.kinds[t.Index]
 	leaves := leavesOnObject(t.Plan)
 	if !k.inherited || k.flattened || k.resolves || len(leaves.arrows) == 0 || holdsSelf(t, map[*schema.Relation]bool{}) {
-		k.guarding = true
+		k.restricting = true
 		return
 	}
 	k.expands = true
@@ -201,10 +201,10 @@ func (p *SetPlan) planTarget(t *schema.Relation, how naming) {
 	k.stable = k.stable || stable
 	for _, q := range leaves.sets {
 		if inner := &p.kinds[q.Index]; inner.flattened || !q.IsPermission() {
-			inner.guarding = true
+			inner.restricting = true
 			inner.inExpansion = inner.inExpansion || !stable
 			inner.inStable = inner.inStable || stable
-			p.hasStableGuards = p.hasStableGuards || stable
+			p.hasStableRestrictions = p.hasStableRestrictions || stable
 		}
 	}
 	for _, arrow := range leaves.arrows {
@@ -239,18 +239,18 @@ func leavesOnObject(expressions ...schema.Expr) (found objectLeaves) {
 	return found
 }
 
-// compareAsGuards sorts the operand that grants before those that guard. Any order gives correct
+// compareAsRestrictions sorts the operand that grants before those that restriction. Any order gives correct
 // rows, but it must follow from the schema alone, or one write could replace all links.
-func compareAsGuards(x, y schema.Expr) int {
+func compareAsRestrictions(x, y schema.Expr) int {
 	a := leavesOnObject(x)
 	b := leavesOnObject(y)
-	if len(a.arrows) == 0 || len(b.arrows) == 0 { // only arrows can guard
+	if len(a.arrows) == 0 || len(b.arrows) == 0 { // only arrows can restriction
 		return cmp.Compare(len(a.arrows), len(b.arrows))
 	}
 	return cmp.Or(cmp.Compare(b.ownKinds(), a.ownKinds()), cmp.Compare(b.size(), a.size()))
 }
 
-// ownKinds counts the kinds of subjects that the object itself can name. An operand is no guard
+// ownKinds counts the kinds of subjects that the object itself can name. An operand is no restriction
 // where it has any of them.
 func (l objectLeaves) ownKinds() (n int) {
 	for _, q := range l.sets {

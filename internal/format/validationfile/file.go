@@ -45,12 +45,12 @@ type Files interface {
 	Open(path string) ([]byte, error)
 
 	// ReadRelationships adds the relationships of a file to the suite.
-	ReadRelationships(s *Suite, path string, data []byte)
+	ReadRelationships(s *ValidationFile, path string, data []byte)
 }
 
-// Suite is a file of expectations after parsing. It must be used by a single
+// ValidationFile is a file of expectations after parsing. It must be used by a single
 // goroutine.
-type Suite struct {
+type ValidationFile struct {
 	File  string
 	Files Files // nil: the suite cannot refer to other files
 
@@ -75,12 +75,12 @@ type Suite struct {
 }
 
 // Fail adds an error.
-func (s *Suite) Fail(at Place, format string, args ...any) {
+func (s *ValidationFile) Fail(at Place, format string, args ...any) {
 	s.Errors = append(s.Errors, Problem{at, fmt.Sprintf(format, args...)})
 }
 
 // Warn adds a warning.
-func (s *Suite) Warn(at Place, format string, args ...any) {
+func (s *ValidationFile) Warn(at Place, format string, args ...any) {
 	s.Warnings = append(s.Warnings, Problem{at, fmt.Sprintf(format, args...)})
 }
 
@@ -106,7 +106,7 @@ type SetClaim struct {
 
 // Compile compiles the schema of the suite and adds its errors and warnings. at
 // converts a position in text to a place.
-func (s *Suite) Compile(file, text string, at func(line, column int) Place) {
+func (s *ValidationFile) Compile(file, text string, at func(line, column int) Place) {
 	compiled, err := s.CompileSchema(file, text)
 	if err != nil {
 		list := syntax.ErrorList(nil)
@@ -128,7 +128,7 @@ func (s *Suite) Compile(file, text string, at func(line, column int) Place) {
 
 // Add adds a relationship. It is an error if the relationship is repeated, or if
 // the schema does not allow it.
-func (s *Suite) Add(at Place, r engine.Relationship) {
+func (s *ValidationFile) Add(at Place, r engine.Relationship) {
 	if first, ok := s.seen[r.Key()]; ok {
 		s.Fail(at, "the relationship %s appears twice, first at %s", r.Key(), first)
 		return
@@ -150,12 +150,12 @@ func (s *Suite) Add(at Place, r engine.Relationship) {
 	s.Relationships = append(s.Relationships, r)
 }
 
-// JudgeConstraints checks the relationships against the constraints of the schema.
-func (s *Suite) JudgeConstraints() {
+// ValidateConstraints checks the relationships against the constraints of the schema.
+func (s *ValidationFile) ValidateConstraints() {
 	if len(s.Errors) > 0 {
 		return
 	}
-	judge := engine.ConstraintJudge{
+	judge := engine.ConstraintValidator{
 		Constraints: func(t *schema.Type) []*schema.Constraint { return t.Constraints },
 		Violated:    func(v engine.Violation) { s.Fail(s.placeOf(v), "%s", v) },
 	}
@@ -168,7 +168,7 @@ func (s *Suite) JudgeConstraints() {
 // placeOf returns the place of the last relationship that takes part in a
 // violation. If the violation has no subjects, any relationship of the resource
 // counts.
-func (s *Suite) placeOf(v engine.Violation) Place {
+func (s *ValidationFile) placeOf(v engine.Violation) Place {
 	at := Place{File: s.File}
 	named := func(r engine.Relationship) bool {
 		return slices.ContainsFunc(v.Constraint.Relations, func(x *schema.Relation) bool { return x.Name == r.Relation })

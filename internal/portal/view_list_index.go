@@ -15,11 +15,11 @@ import (
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
-// directory is an in-memory index by which lists of people and workspaces are searched
+// listIndex is an in-memory index by which lists of people and workspaces are searched
 // and sorted. It is exact at one revision: before a list is read, the rows that have
 // changed since are read again. It plays no part in authorization: the engine decides at
 // the same revision who may see a row and what they may do with it.
-type directory struct {
+type listIndex struct {
 	mu         sync.RWMutex
 	revision   store.Revision                   // 0: not loaded yet
 	people     map[string]map[string]*personRow // by company and user
@@ -64,11 +64,11 @@ type workspaceRow struct {
 // revision. The caller must close it.
 type listing struct {
 	*view
-	directory *directory
+	listIndex *listIndex
 }
 
 func (l *listing) close() {
-	l.directory.mu.RUnlock()
+	l.listIndex.mu.RUnlock()
 	l.view.close()
 }
 
@@ -79,7 +79,7 @@ func (p *Portal) list(ctx context.Context) (*listing, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &p.directory
+	d := &p.listIndex
 	for {
 		d.mu.RLock()
 		if d.revision == v.snap.Revision() {
@@ -101,7 +101,7 @@ func (p *Portal) list(ctx context.Context) (*listing, error) {
 }
 
 // follow updates the directory to the revision of a view, if it is behind.
-func (d *directory) follow(ctx context.Context, v *view) error {
+func (d *listIndex) follow(ctx context.Context, v *view) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.revision >= v.snap.Revision() {
@@ -148,7 +148,7 @@ type changes struct {
 
 // changed collects the rows that may have changed between the revisions of the directory
 // and the view.
-func (d *directory) changed(ctx context.Context, v *view) (*changes, error) {
+func (d *listIndex) changed(ctx context.Context, v *view) (*changes, error) {
 	c := &changes{people: map[rowKey]bool{}, workspaces: map[rowKey]bool{}, companies: map[string]bool{}, counted: map[engine.Object]bool{}}
 	if d.revision == 0 {
 		return c, nil
@@ -223,7 +223,7 @@ func (c *changes) relationship(v *view, r *engine.Relationship) error {
 }
 
 // load reads everything from the store.
-func (d *directory) load(ctx context.Context, v *view) error {
+func (d *listIndex) load(ctx context.Context, v *view) error {
 	d.people = map[string]map[string]*personRow{}
 	d.workspaces = map[string]map[string]*workspaceRow{}
 	d.companies = map[string]string{}
@@ -266,7 +266,7 @@ func (d *directory) load(ctx context.Context, v *view) error {
 }
 
 // loadFactors reads who has a second factor.
-func (d *directory) loadFactors(ctx context.Context, v *view) error {
+func (d *listIndex) loadFactors(ctx context.Context, v *view) error {
 	for of, people := range d.people {
 		for doc, err := range v.snap.Documents(ctx, factorsKey(of, ""), "") {
 			if err != nil {
@@ -285,7 +285,7 @@ func (d *directory) loadFactors(ctx context.Context, v *view) error {
 }
 
 // loadRoles reads the roles of all people from relationships.
-func (d *directory) loadRoles(ctx context.Context, v *view) error {
+func (d *listIndex) loadRoles(ctx context.Context, v *view) error {
 	for id := range d.people {
 		for _, relation := range []string{"deactivated", "administrator"} {
 			for u, err := range v.subjects(company(id), relation, "user", "") {
@@ -319,7 +319,7 @@ func (d *directory) loadRoles(ctx context.Context, v *view) error {
 }
 
 // loadOwners reads the owners of all workspaces.
-func (d *directory) loadOwners(ctx context.Context, v *view) error {
+func (d *listIndex) loadOwners(ctx context.Context, v *view) error {
 	rows := map[engine.Object]*workspaceRow{}
 	for _, of := range d.workspaces {
 		for id, row := range of {
@@ -351,14 +351,14 @@ func (r *personRow) setRole(sub, relation string) {
 	r.roles[sub] = relation
 }
 
-func (d *directory) setCompany(id string, doc store.Document) error {
+func (d *listIndex) setCompany(id string, doc store.Document) error {
 	var c companyDoc
 	err := decode(doc, &c)
 	d.companies[id] = c.Name
 	return err
 }
 
-func (d *directory) setPerson(company, id string, doc store.Document) error {
+func (d *listIndex) setPerson(company, id string, doc store.Document) error {
 	row := &personRow{id: id, version: doc.Version}
 	if old := d.people[company][id]; old != nil {
 		row.seen = old.seen
@@ -382,14 +382,14 @@ func (u *userDoc) searchText() string {
 	return normalize.Fold(u.GivenName + " " + u.Surname + "\n" + u.Email + "\n" + u.JobTitle)
 }
 
-func (d *directory) put(company string, row *personRow) {
+func (d *listIndex) put(company string, row *personRow) {
 	if d.people[company] == nil {
 		d.people[company] = map[string]*personRow{}
 	}
 	d.people[company][row.id] = row
 }
 
-func (d *directory) setWorkspace(company, id string, doc store.Document) error {
+func (d *listIndex) setWorkspace(company, id string, doc store.Document) error {
 	row := &workspaceRow{id: id, version: doc.Version}
 	if err := decode(doc, &row.doc); err != nil {
 		return err
@@ -404,7 +404,7 @@ func (d *directory) setWorkspace(company, id string, doc store.Document) error {
 }
 
 // readPerson reads the row of one user again.
-func (d *directory) readPerson(v *view, of, id string) error {
+func (d *listIndex) readPerson(v *view, of, id string) error {
 	doc, ok, err := v.snap.Document(userKey(of, id))
 	if err != nil {
 		return err
@@ -446,7 +446,7 @@ func (d *directory) readPerson(v *view, of, id string) error {
 	return nil
 }
 
-func (d *directory) readWorkspace(v *view, of, id string) error {
+func (d *listIndex) readWorkspace(v *view, of, id string) error {
 	doc, ok, err := v.snap.Document(workspaceKey(of, id))
 	if err != nil {
 		return err
@@ -463,7 +463,7 @@ func (d *directory) readWorkspace(v *view, of, id string) error {
 	return err
 }
 
-func (d *directory) readCompany(v *view, id string) error {
+func (d *listIndex) readCompany(v *view, id string) error {
 	doc, ok, err := v.snap.Document(companyKey(id))
 	if err != nil || !ok {
 		return err
