@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/internal/lib/retry"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/liveness"
 )
 
@@ -199,7 +200,7 @@ func (w *watcher) open(ctx context.Context, conn grpc.ClientConnInterface) (err 
 	w.interval = maxUnreported
 	header, _ := w.stream.Header() // Recv reports the error
 	w.established = w.established || len(header) > 0
-	for _, text := range header.Get("pemba-retention") {
+	for _, text := range header.Get(headers.Retention) {
 		if seconds, err := strconv.ParseFloat(text, 64); err == nil && seconds/4 < maxUnreported.Seconds() {
 			w.interval = time.Duration(seconds / 4 * float64(time.Second))
 		}

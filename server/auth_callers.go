@@ -15,6 +15,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/portal"
 	"github.com/pemba-authz/pemba/internal/portal/browser"
 	"github.com/pemba-authz/pemba/internal/portal/session"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/service/rpc"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
@@ -128,7 +129,7 @@ func isAutomatic(ctx context.Context) bool {
 	if c := backend.CallOf(ctx); c != nil && rpc.PolicyOf(c.Method).Has(rpc.Watches) {
 		return true
 	}
-	return apiconv.Header(ctx, apiconv.PassiveHeader) == "true"
+	return apiconv.Header(ctx, headers.Passive) == "true"
 }
 
 // findSession returns the owner of a session token and, if the session was started
@@ -186,7 +187,7 @@ func (s *Server) authenticatePortal(ctx context.Context, method string) (context
 	case err != nil:
 		c = &portal.Caller{}
 	}
-	name := apiconv.Header(ctx, apiconv.IdempotencyKey)
+	name := apiconv.Header(ctx, headers.IdempotencyKey)
 	if len(name) > apiconv.MaxIdempotencyKey {
 		return ctx, apiconv.Invalid("the idempotency key has %d bytes; at most %d are allowed", len(name), apiconv.MaxIdempotencyKey)
 	}
@@ -200,7 +201,7 @@ func (s *Server) authenticatePortal(ctx context.Context, method string) (context
 	c.Address = from.String()
 	c.Agent = agent(ctx)
 	c.RequestID = call.ID
-	c.AtLeast = apiconv.Header(ctx, apiconv.AtLeastHeader)
+	c.AtLeast = apiconv.Header(ctx, headers.AtLeast)
 	c.IdempotencyKey = name
 	return portal.WithCaller(ctx, c), nil
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -104,7 +105,7 @@ func suspend(t *testing.T, s *servertest.Crossing, text string) {
 			s.Answers(t, p)
 		}
 	}
-	if _, err := s.Schemas.WriteSchema(metadata.AppendToOutgoingContext(servertest.As(s.Ctx, "root"), apiconv.SuspendHeader, "end"), &v1.WriteSchemaRequest{Schema: servertest.ScopeSchema}); err != nil {
+	if _, err := s.Schemas.WriteSchema(metadata.AppendToOutgoingContext(servertest.As(s.Ctx, "root"), headers.Suspend, "end"), &v1.WriteSchemaRequest{Schema: servertest.ScopeSchema}); err != nil {
 		t.Fatal(err)
 	}
 	refusesAt(t, s, false, incomplete)

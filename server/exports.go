@@ -10,6 +10,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/backup"
 	"github.com/pemba-authz/pemba/internal/portal"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/service/pembaapi"
 	"github.com/pemba-authz/pemba/internal/store"
 )
@@ -38,14 +39,14 @@ func CheckJoin(address string) error {
 
 // BackupHeader marks an export as part of a backup. It then includes relationships that have
 // expired only by a clock that may be wrong.
-const BackupHeader = apiconv.BackupHeader
+const BackupHeader = headers.Backup
 
 // SuspendedDefinition is in the schema while an import has written only part of a state.
 // Checks and lookups fail at such a revision.
 const SuspendedDefinition = backend.SuspendedDefinition
 
 // SuspendHeader lets a large change suspend permissions ("true"), or a schema write end that ("end").
-const SuspendHeader = apiconv.SuspendHeader
+const SuspendHeader = headers.Suspend
 
 // UnorderedHeader lets a large change that has no safe order proceed without one ("true").
-const UnorderedHeader = apiconv.UnorderedHeader
+const UnorderedHeader = headers.Unordered

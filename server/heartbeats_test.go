@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
-	"github.com/pemba-authz/pemba/internal/protocol/liveness"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
@@ -46,7 +46,7 @@ func TestHeartbeats(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	asking := metadata.AppendToOutgoingContext(ctx, liveness.Header, "true")
+	asking := metadata.AppendToOutgoingContext(ctx, headers.Heartbeats, "true")
 	next := apiconv.FromToken(h.Replica.Token(h.Replica.Head() + 1))
 	request := &pembav1.WatchRowsRequest{
 		After: next, Follow: []*pembav1.FollowedPermission{{ResourceType: "doc", Permission: "viewer", SubjectType: "user"}},
@@ -64,7 +64,7 @@ func TestHeartbeats(t *testing.T) {
 	h.Write("doc:a#viewer@user:ana")
 	_, err = watch.Recv()
 	must(err)
-	if header, _ := watch.Header(); len(header.Get(apiconv.RetentionHeader)) == 0 {
+	if header, _ := watch.Header(); len(header.Get(headers.Retention)) == 0 {
 		t.Errorf("the header of the watch lacks the retention: %v", header)
 	}
 	h.Write("doc:b#viewer@user:ana")

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/pemba-authz/pemba/internal/protocol/importstate"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -77,11 +77,11 @@ definition doc {
 	expect("view", true)
 	expect("editor", false)
 	h.Replies(codes.OK, "ana", "ExportBulkRelationships", "")
-	if got := list("view", importstate.VerifyHeader, "true"); got != codes.OK {
+	if got := list("view", headers.ImportVerify, "true"); got != codes.OK {
 		t.Errorf("rows for sync: %v", got)
 	}
 	r := servertest.FromRelationship(t, servertest.Viewer("a", "ana"))
-	_, err := v1.NewPermissionsServiceClient(h.Conn).CheckPermission(metadata.AppendToOutgoingContext(t.Context(), importstate.VerifyHeader, "true"),
+	_, err := v1.NewPermissionsServiceClient(h.Conn).CheckPermission(metadata.AppendToOutgoingContext(t.Context(), headers.ImportVerify, "true"),
 		&v1.CheckPermissionRequest{Resource: &v1.ObjectReference{ObjectType: "doc", ObjectId: "a"}, Permission: "view", Subject: r.Subject})
 	if status.Code(err) != codes.FailedPrecondition {
 		t.Errorf("a check with the header of verify: %v", err)

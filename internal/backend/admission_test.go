@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/internal/backend"
-	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/backend/backendtest"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/request/scope"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -31,7 +31,7 @@ func (s *admissionTest) writeAs(w backend.Writer, tx store.Transaction) store.Re
 }
 
 func (s *admissionTest) suspend() {
-	asking := metadata.NewIncomingContext(s.T.Context(), metadata.Pairs(apiconv.SuspendHeader, "true"))
+	asking := metadata.NewIncomingContext(s.T.Context(), metadata.Pairs(headers.Suspend, "true"))
 	s.Must(s.Suspend(asking, backend.Operation{Name: "import"}, []string{"doc#view"}, errors.New("no safe order")))
 }
 

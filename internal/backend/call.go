@@ -14,6 +14,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/lib/fairqueue"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/request/decisionlog"
 	"github.com/pemba-authz/pemba/internal/request/scope"
@@ -94,7 +95,7 @@ func (c *Call) Trailer() metadata.MD {
 	}
 	if age := c.Staleness.Load(); age != 0 && !c.Stream { // a stream has it in its header
 		values[3] = strconv.FormatInt(age-1, 10)
-		md[StalenessKey] = values[3:]
+		md[headers.Staleness] = values[3:]
 	}
 	return md
 }

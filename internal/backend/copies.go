@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
@@ -157,7 +158,7 @@ func (s *Backend) callGate(ctx context.Context, storeID string, sets bool) (copy
 	if sets || storeID != "" { // OpenFGA's clients take FAILED_PRECONDITION for their own mistake
 		gate.code = codes.Unavailable
 	}
-	if !gate.open() && apiconv.Header(ctx, importstate.VerifyHeader) != "" {
+	if !gate.open() && apiconv.Header(ctx, headers.ImportVerify) != "" {
 		gate.limited = slices.DeleteFunc(slices.Clone(gate.limited), func(c *upstream.Copy) bool { return sets || c.Relations == nil })
 	}
 	return gate, err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/protocol/changeid"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
@@ -45,7 +46,7 @@ func (l *Labeler) Committed(tx *store.Transaction) {
 // addChangeID gives a transaction the change ID of its call, unless it has its own. It omits those
 // that an undo must not select, such as a suspension or the journal of a cascade.
 func addChangeID(ctx context.Context, tx *store.Transaction) {
-	header := apiconv.Header(ctx, changeid.Header)
+	header := apiconv.Header(ctx, headers.ChangeID)
 	covers := len(tx.Updates)+len(tx.Tuples)+len(tx.Deletes)+len(tx.PartOf)+len(tx.Moves) > 0
 	if header == "" || !covers || tx.Label.ChangeID != 0 {
 		return
@@ -53,7 +54,7 @@ func addChangeID(ctx context.Context, tx *store.Transaction) {
 	id, _ := changeid.Parse(header) // rpc.CheckSelectors has validated it
 	// An undo trusts the metadata and the filters of a labeled transaction, so it must have none.
 	plain := tx.Label.ID == 0 && len(tx.Metadata)+len(tx.Deletes)+len(tx.PartOf) == 0
-	if position, input, isPart := strings.Cut(apiconv.Header(ctx, changeid.PartHeader), " "); isPart && plain {
+	if position, input, isPart := strings.Cut(apiconv.Header(ctx, headers.ChangePart), " "); isPart && plain {
 		labels := NewLabeler(Operation{Name: "writes by " + tx.Actor, Input: input})
 		labels.open = position != changeid.FirstPart
 		tx.Label = labels.Next(position == changeid.LastPart)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/request/scope"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -65,7 +66,7 @@ func checkRounded(ctx context.Context, s *schema.Schema, name string, values map
 
 // Propose writes a transaction for the request that ctx belongs to.
 func (s *Backend) Propose(ctx context.Context, tx store.Transaction) (replica.Result, error) {
-	return s.ProposeKeyed(ctx, tx, apiconv.Header(ctx, apiconv.IdempotencyKey))
+	return s.ProposeKeyed(ctx, tx, apiconv.Header(ctx, headers.IdempotencyKey))
 }
 
 // ProposeKeyed admits and commits a transaction, again if a schema or a claim overtakes it. The
@@ -188,7 +189,7 @@ func (s *Backend) ToTransaction(r *v1.WriteRelationshipsRequest, most int) (stor
 // ProposeOnce is propose for a request that also has a field for the idempotency
 // key.
 func (s *Backend) ProposeOnce(ctx context.Context, tx store.Transaction, key string) (replica.Result, error) {
-	switch named := apiconv.Header(ctx, apiconv.IdempotencyKey); {
+	switch named := apiconv.Header(ctx, headers.IdempotencyKey); {
 	case key == "":
 		key = named
 	case named != "" && named != key:

@@ -11,19 +11,11 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/pemba-authz/pemba/internal/backend/apiconv"
-	"github.com/pemba-authz/pemba/internal/protocol/objectid"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 )
 
-// StalenessKey is the metadata with the largest possible age of the state behind an
-// answer, in milliseconds: the state includes all writes that any member had
-// acknowledged that long before the read. It is in the trailer of a unary call, the
-// header of a stream, and the header of an HTTP response. An answer at a revision
-// that the caller chose does not have it.
-const StalenessKey = "pemba-staleness-ms"
-
-// stalenessHeader is the canonical form of StalenessKey in HTTP.
+// stalenessHeader is the canonical form of headers.Staleness in HTTP.
 const stalenessHeader = "Pemba-Staleness-Ms"
 
 var _ replica.Reader = (*Call)(nil)
@@ -60,11 +52,11 @@ func TellStaleness(ctx context.Context, w http.ResponseWriter, _ proto.Message) 
 // revision that the request selected.
 func CopyFreshness(to http.Header, from ...metadata.MD) {
 	for _, md := range from {
-		if values := md[StalenessKey]; len(values) > 0 {
+		if values := md[headers.Staleness]; len(values) > 0 {
 			to[stalenessHeader] = values[:1:1]
 		}
-		if values := md[apiconv.AtHeader]; len(values) > 0 {
-			to.Set(apiconv.AtHeader, values[0])
+		if values := md[headers.At]; len(values) > 0 {
+			to.Set(headers.At, values[0])
 		}
 	}
 }
@@ -81,7 +73,7 @@ func (c *Call) SetStaleness(to http.Header) {
 
 // PassOut returns the name that metadata of a response has in the HTTP header.
 func PassOut(key string) (string, bool) {
-	if key == StalenessKey || key == objectid.EncodedHeader || key == apiconv.RetentionHeader {
+	if key == headers.Staleness || key == headers.EncodedIDs || key == headers.Retention {
 		return key, true
 	}
 	return runtime.MetadataHeaderPrefix + key, true

@@ -13,6 +13,7 @@ import (
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/replica"
@@ -47,7 +48,7 @@ func FailedPrecondition(format string, args ...any) error {
 
 // Unordered reports whether the caller lets a change that has no safe order proceed without one.
 func Unordered(ctx context.Context) bool {
-	return apiconv.Header(ctx, apiconv.UnorderedHeader) == "true"
+	return apiconv.Header(ctx, headers.Unordered) == "true"
 }
 
 func compileSchema(text string) (*schema.Schema, error) {
@@ -121,7 +122,7 @@ func (p *SuspensionState) refuse(r *schema.Relation) error {
 
 // maySuspend reports whether the caller asks for a suspension, and could empty the permissions anyway.
 func maySuspend(ctx context.Context, names []string) bool {
-	return apiconv.Header(ctx, apiconv.SuspendHeader) == "true" && mayEmpty(ctx, names)
+	return apiconv.Header(ctx, headers.Suspend) == "true" && mayEmpty(ctx, names)
 }
 
 func mayEmpty(ctx context.Context, names []string) bool {
@@ -162,7 +163,7 @@ func (s *Backend) Suspending(ctx context.Context, op Operation, permissions []st
 		return nil, err
 	case len(state.Permissions) > 0 && state.Operation != op && !maySuspend(ctx, state.Permissions):
 		return nil, reason.OrderRefusal("%v. Permissions are already suspended, because %s. To correct or undo that change, pass --suspend (the header %s: true) "+
-			"with a key that may write the affected types", refusal, state.remedy(), apiconv.SuspendHeader)
+			"with a key that may write the affected types", refusal, state.remedy(), headers.Suspend)
 	case state.Covers(permissions):
 		return nil, nil
 	}
@@ -185,7 +186,7 @@ func (s *Backend) Suspending(ctx context.Context, op Operation, permissions []st
 	}
 	if !maySuspend(ctx, added) {
 		return nil, reason.OrderRefusal("%v. With --suspend (the header %s: true), checks of these permissions fail until the change is complete: %s",
-			refusal, apiconv.SuspendHeader, abridge(visible))
+			refusal, headers.Suspend, abridge(visible))
 	}
 	text, err := next.schemaText()
 	if err != nil {
@@ -258,7 +259,7 @@ func (a *admission) checkSuspension(ctx context.Context) error {
 	}
 	const refusal = "the schema can be written only with --end-suspension, because "
 	switch {
-	case apiconv.Header(ctx, apiconv.SuspendHeader) == "end" && scope.Of(ctx).Writes("", ""):
+	case apiconv.Header(ctx, headers.Suspend) == "end" && scope.Of(ctx).Writes("", ""):
 		return nil
 	case len(state.Permissions) > 0:
 		return reason.Suspended.Errorf(codes.FailedPrecondition, refusal+"%s", state.remedy())

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -49,11 +50,6 @@ func (s *Service) writeChange(ctx context.Context, c Change) error {
 	}
 	return c.Write(ctx, all)
 }
-
-const (
-	headerSuspend   = "pemba-suspend"
-	headerUnordered = "pemba-unordered"
-)
 
 var errNewModel = refuse(codes.Aborted, "the store got a different model during the change; repeat the call")
 
@@ -190,9 +186,9 @@ func (w *bulkWriter) commitPart(ctx context.Context, v *view, tx store.Transacti
 	return nil
 }
 
-func asksToSuspend(ctx context.Context) bool { return header(ctx, headerSuspend) == "true" }
+func asksToSuspend(ctx context.Context) bool { return header(ctx, headers.Suspend) == "true" }
 
-func asksUnordered(ctx context.Context) bool { return header(ctx, headerUnordered) == "true" }
+func asksUnordered(ctx context.Context) bool { return header(ctx, headers.Unordered) == "true" }
 
 // suspend is called if no order is safe. It stops the store from answering, if the caller has asked
 // for that.
@@ -207,7 +203,7 @@ func (w *bulkWriter) suspend(ctx context.Context, refusal error) error {
 			return reason.OrderRefusal("%v; it cannot suspend the store, as %s: %s", refusal, d.Description, d.Remedy)
 		}
 		if !asksToSuspend(ctx) {
-			return reason.OrderRefusal("%v. With --suspend (the header %s: true), checks in the store fail until the change is complete", refusal, headerSuspend)
+			return reason.OrderRefusal("%v. With --suspend (the header %s: true), checks in the store fail until the change is complete", refusal, headers.Suspend)
 		}
 		if w.dryRun {
 			return errWouldWrite

@@ -12,6 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 )
 
 // Path begins every path of the API over HTTP.
@@ -22,12 +24,12 @@ const sdkRequest = "fga-request-id"
 
 // RequestHeaders returns the headers that clients of this API send, besides the usual ones.
 func RequestHeaders() []string {
-	return []string{HeaderAt, headerWhere, headerLimit, headerNext, "x-openfga-client-method", "x-openfga-client-bulk-request-id"}
+	return []string{headers.At, headers.Where, headers.Limit, headers.Next, "x-openfga-client-method", "x-openfga-client-bulk-request-id"}
 }
 
 // ResponseHeaders returns the headers that this API adds to its responses.
 func ResponseHeaders() []string {
-	return []string{headerStore, headerModel, headerToken, headerNext, sdkRequest, HeaderAt, headerWhere}
+	return []string{headerStore, headerModel, headers.ZedToken, headers.Next, sdkRequest, headers.At, headers.Where}
 }
 
 // Gateway is what the HTTP side shares with the other APIs of the server.

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/request/decisionlog"
 )
 
@@ -169,13 +170,13 @@ func (p page) engine(v *view, q *question) *engine.Engine {
 }
 
 func (s *Service) pageOf(ctx context.Context) (p page, err error) {
-	if text := header(ctx, headerLimit); text != "" {
+	if text := header(ctx, headers.Limit); text != "" {
 		most := cmp.Or(s.config.Engine.Limits.Candidates, engine.DefaultCandidates)
 		if p.limit, err = strconv.Atoi(text); err != nil || p.limit < 1 || p.limit > most {
 			return p, invalid("the header Pemba-Limit is %.40q; it must be a number from 1 to %d", text, most)
 		}
 	}
-	after, err := parseToken(header(ctx, headerNext), "list", 2)
+	after, err := parseToken(header(ctx, headers.Next), "list", 2)
 	if err == nil {
 		p.of = after[0]
 		p.after = after[1]
@@ -202,7 +203,7 @@ func (v *view) list(ctx context.Context, q *question, call string, p page, found
 	for r, err := range results {
 		switch {
 		case p.limit > 0 && record.Results == p.limit && last.place == last.id:
-			return cmp.Or(unknown, grpc.SetHeader(ctx, metadata.Pairs(headerNext, newToken("list", asked, last.id))))
+			return cmp.Or(unknown, grpc.SetHeader(ctx, metadata.Pairs(headers.Next, newToken("list", asked, last.id))))
 		case err != nil:
 			return unanswered(err)
 		case r.state == engine.Yes:

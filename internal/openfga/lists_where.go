@@ -13,14 +13,10 @@ import (
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 )
 
-// headerWhere restricts a list of objects to those on which a user, such as a folder, has a relation.
-// The response has it too, unless the server is older and has ignored it.
-const headerWhere = "pemba-where"
-
 // where returns the filter of a list of objects with the names of the shared model, or nil. It confirms
 // the header, so a stream must call it before the first response.
 func (v *view) where(ctx context.Context, objectType string) (*engine.ResourceFilter, error) {
-	values := headers.Values(ctx, headerWhere)
+	values := headers.Values(ctx, headers.Where)
 	if len(values) > 1 {
 		return nil, invalid("the header Pemba-Where has %d values; send one", len(values))
 	}
@@ -39,7 +35,7 @@ func (v *view) where(ctx context.Context, objectType string) (*engine.ResourceFi
 	if err != nil {
 		return nil, invalid("the header Pemba-Where: %v", err)
 	}
-	_ = grpc.SetHeader(ctx, metadata.Pairs(headerWhere, values[0])) // it fails only if the caller has left
+	_ = grpc.SetHeader(ctx, metadata.Pairs(headers.Where, values[0])) // it fails only if the caller has left
 	return &engine.ResourceFilter{Relation: relation, Subject: subject}, nil
 }
 

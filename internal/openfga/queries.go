@@ -9,6 +9,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/request/decisionlog"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -18,13 +19,13 @@ import (
 // the model lacks is a *model.NotFoundError.
 type Queries struct{ v *view }
 
-// OpenQueries opens a store at the revision that HeaderAt names, else at that of a cursor's token,
+// OpenQueries opens a store at the revision that headers.At names, else at that of a cursor's token,
 // else at the current revision.
 func (s *Service) OpenQueries(ctx context.Context, storeID, modelID, token string) (Queries, error) {
-	if token == "" || header(ctx, HeaderAt) != "" {
+	if token == "" || header(ctx, headers.At) != "" {
 		v, err := s.openAt(ctx, scope{storeID, true, modelID, s.consistent(ctx, fga.ConsistencyPreference_UNSPECIFIED)}, "", s.openAnswering)
 		if err == nil && v.exact {
-			_ = grpc.SetHeader(ctx, metadata.Pairs(HeaderAt, v.revisionNumber())) // it fails only outside of a call, or when the caller has left
+			_ = grpc.SetHeader(ctx, metadata.Pairs(headers.At, v.revisionNumber())) // it fails only outside of a call, or when the caller has left
 		}
 		return Queries{v}, err
 	}

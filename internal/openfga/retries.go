@@ -11,6 +11,7 @@ import (
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -25,8 +26,6 @@ import (
 //     under each recent one. Only identical copies are recognized while the first is still in flight.
 //   - Any result under the key therefore belongs to the same request, even if a repetition has
 //     computed another transaction, or has failed before it proposed one.
-
-const headerIdempotencyKey = "idempotency-key"
 
 // retriedModels is how many of a store's newest models a retry's first attempt may have named.
 // Each costs a keyed request two hashes and a lookup.
@@ -44,7 +43,7 @@ func (r *keyedRequest) keyFor(modelID string) string {
 }
 
 func keyedWrite(ctx context.Context, r *fga.WriteRequest) *keyedRequest {
-	key := header(ctx, headerIdempotencyKey)
+	key := header(ctx, headers.IdempotencyKey)
 	if key == "" {
 		return nil
 	}
@@ -56,7 +55,7 @@ func keyedWrite(ctx context.Context, r *fga.WriteRequest) *keyedRequest {
 
 // keyedReplacement returns nil for a dry run.
 func keyedReplacement(ctx context.Context, r *pembav1.ReplaceTuplesRequest) *keyedRequest {
-	key := header(ctx, headerIdempotencyKey)
+	key := header(ctx, headers.IdempotencyKey)
 	if key == "" || r.DryRun {
 		return nil
 	}

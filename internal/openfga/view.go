@@ -20,10 +20,6 @@ import (
 
 // The headers of requests and responses, over gRPC and HTTP alike.
 const (
-	headerAtLeast = "pemba-at-least"
-	headerLimit   = "pemba-limit"
-	headerNext    = "pemba-next"
-	headerToken   = "pemba-zed-token"
 	headerStore   = "openfga-store-id"
 	headerModel   = "openfga-authorization-model-id"
 	headerRequest = "x-request-id"
@@ -83,7 +79,7 @@ func (s *Service) openQuery(ctx context.Context, r query) (*view, error) {
 // because OpenFGA's servers share one database. Pemba-At-Least counts as a preference.
 func (s *Service) consistent(ctx context.Context, p fga.ConsistencyPreference) bool {
 	if p == fga.ConsistencyPreference_UNSPECIFIED {
-		return !s.config.LocalReads && header(ctx, headerAtLeast) == ""
+		return !s.config.LocalReads && header(ctx, headers.AtLeast) == ""
 	}
 	return p != fga.ConsistencyPreference_MINIMIZE_LATENCY
 }
@@ -99,7 +95,7 @@ func (s *Service) openModel(ctx context.Context, storeID, modelID string) (*view
 
 // openCurrent opens the present state. See openAt for the calls that can use an earlier one.
 func (s *Service) openCurrent(ctx context.Context, want scope) (*view, error) {
-	snap, err := s.host.Snapshot(ctx, want.consistent, header(ctx, headerAtLeast))
+	snap, err := s.host.Snapshot(ctx, want.consistent, header(ctx, headers.AtLeast))
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +131,7 @@ func (v *view) setHeaders(ctx context.Context) {
 	}
 	md := responseHeaders(v.id, modelID, token)
 	if v.exact {
-		md[HeaderAt] = []string{v.revisionNumber()}
+		md[headers.At] = []string{v.revisionNumber()}
 	}
 	v.service.host.SetHeader(ctx, md)
 }
@@ -149,7 +145,7 @@ func (s *Service) setHeaders(ctx context.Context, storeID, modelID, token string
 func responseHeaders(storeID, modelID, token string) metadata.MD {
 	values := []string{storeID, modelID, token}
 	md := make(metadata.MD, len(values)+2)
-	for i, key := range [...]string{headerStore, headerModel, headerToken} {
+	for i, key := range [...]string{headerStore, headerModel, headers.ZedToken} {
 		if values[i] != "" {
 			md[key] = values[i : i+1 : i+1]
 		}

@@ -12,21 +12,17 @@ import (
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
-// HeaderAt selects an earlier state for a read. The response has it too, with the number of
-// that revision, unless the server is older and has ignored it.
-const HeaderAt = "pemba-at"
-
-// openAt opens the state that HeaderAt or a field of the request names. If there is none, it
+// openAt opens the state that headers.At or a field of the request names. If there is none, it
 // calls current.
 func (s *Service) openAt(ctx context.Context, want scope, field string, current func(context.Context, scope) (*view, error)) (*view, error) {
-	at := headers.Values(ctx, HeaderAt)
+	at := headers.Values(ctx, headers.At)
 	if field != "" {
 		at = append(slices.Clip(at), field)
 	}
 	if len(at) == 0 {
 		return current(ctx, want)
 	}
-	if len(at) > 1 || header(ctx, headerAtLeast) != "" {
+	if len(at) > 1 || header(ctx, headers.AtLeast) != "" {
 		return nil, invalid("the request names more than one revision: send Pemba-At once, and without Pemba-At-Least")
 	}
 	token, err := s.tokenAt(ctx, at[0])

@@ -1,4 +1,4 @@
 package apiconv
 
-// Suffix follows the id of the company. It cannot occur in such an id.
+// EndedCompanySuffix follows the id of the company. It cannot occur in such an id.
 const EndedCompanySuffix = "_ended"

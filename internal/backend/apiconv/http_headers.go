@@ -13,26 +13,20 @@ import (
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/pemba-authz/pemba/internal/protocol/changeid"
-	"github.com/pemba-authz/pemba/internal/protocol/liveness"
-	"github.com/pemba-authz/pemba/internal/protocol/objectid"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 )
-
-// PassiveHeader marks a request that no person caused ("true"). It does not postpone the idle
-// timeout of its session.
-const PassiveHeader = "pemba-passive"
 
 // HTTPUserAgent is the metadata with the User-Agent of an HTTP request.
 const HTTPUserAgent = runtime.MetadataPrefix + "user-agent"
 
 // selectorHeaders pass on every route, because a call can refuse only a selector that reaches it.
-var selectorHeaders = append(DryRunHeaders(), AtHeader, WhereHeader, objectid.PrefixHeader, objectid.EncodedHeader, LimitHeader)
+var selectorHeaders = append(DryRunHeaders(), headers.At, headers.Where, headers.IDPrefix, headers.EncodedIDs, headers.Limit)
 
 // passedHeaders maps the canonical name of a request header to its name in the metadata.
 var passedHeaders = func() map[string]string {
 	ordinary := []string{
-		"x-request-id", "traceparent", "tracestate", IdempotencyKey, SuspendHeader, UnorderedHeader, AtLeastHeader,
-		changeid.Header, changeid.PartHeader, liveness.Header, PassiveHeader,
+		"x-request-id", "traceparent", "tracestate", headers.IdempotencyKey, headers.Suspend, headers.Unordered, headers.AtLeast,
+		headers.ChangeID, headers.ChangePart, headers.Heartbeats, headers.Passive,
 	}
 	names := map[string]string{"User-Agent": HTTPUserAgent}
 	for _, name := range slices.Concat(ordinary, selectorHeaders) {
@@ -91,7 +85,7 @@ func Metadata(r *http.Request, pass runtime.HeaderMatcherFunc) (md metadata.MD, 
 	if len(proxied) > 0 {
 		from = strings.Join(proxied, ", ") + ", " + from
 	}
-	md[ForwardedFor] = []string{from}
+	md[headers.ForwardedFor] = []string{from}
 	return md, ordinary && err == nil && printable(credentials) && printable(proxied)
 }
 
@@ -109,7 +103,7 @@ func EncodeHeaders(next http.Handler) http.Handler {
 				switch {
 				case slices.Contains(selectorHeaders, name):
 					values[i] = strings.ReplaceAll(url.PathEscape(value), "@", "%40")
-				case name == IdempotencyKey:
+				case name == headers.IdempotencyKey:
 					// Unlike percent-encoding, a digest cannot exceed MaxIdempotencyKey.
 					values[i] = fmt.Sprintf("%x", sha256.Sum256([]byte(value)))
 				case passed:

@@ -10,6 +10,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/change/cascade"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 )
@@ -90,7 +91,7 @@ func (q *sequence) completeCascade(ctx context.Context, c Cascade) error {
 }
 
 func hasIdempotencyKey(ctx context.Context) bool {
-	return apiconv.Header(ctx, apiconv.IdempotencyKey) != ""
+	return apiconv.Header(ctx, headers.IdempotencyKey) != ""
 }
 
 type cascadeRound struct {

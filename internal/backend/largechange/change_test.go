@@ -13,8 +13,8 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend"
-	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/backend/backendtest"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 )
@@ -93,7 +93,7 @@ func TestChangeStopsWithItsSuspension(t *testing.T) {
 			relation other: user
 			permission either = (one - other) + (other - one)
 		}`)
-	ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs(apiconv.SuspendHeader, "true"))
+	ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs(headers.Suspend, "true"))
 	operation := backend.Operation{Name: "import"}
 	updates := s.NewSpool(store.Touch)
 	s.Must(updates.Add(slices.Concat(backendtest.Touching("one"), backendtest.Touching("other"))...))

@@ -16,6 +16,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/change/bulk"
 	"github.com/pemba-authz/pemba/internal/lib/retry"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -126,7 +127,7 @@ type ConfirmedDelete struct {
 
 // DeleteConfirmed is DeleteAll for the plan of PlanWrite.
 func (s *Runner) DeleteConfirmed(ctx context.Context, tx store.Transaction, c ConfirmedDelete) (backend.Written, error) {
-	if err := refuseOwnKey(cmp.Or(c.Key, apiconv.Header(ctx, apiconv.IdempotencyKey))); err != nil {
+	if err := refuseOwnKey(cmp.Or(c.Key, apiconv.Header(ctx, headers.IdempotencyKey))); err != nil {
 		return backend.Written{}, err
 	}
 	d := s.newDeleter(tx, c.Progress)

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/pemba-authz/pemba/internal/backend"
-	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -120,7 +120,7 @@ func (d *deleter) planPages(ctx context.Context, limit int) (*pagedDelete, error
 func (d *deleter) deleteAtOnce(ctx context.Context, refusal error) error {
 	tooMany, err := d.deleteMatching(ctx, d.Limits.Delete, false)
 	if tooMany {
-		return reason.OrderRefusal("%v. A delete without optional_limit can suspend the affected permissions, with --suspend (the header %s: true)", refusal, apiconv.SuspendHeader)
+		return reason.OrderRefusal("%v. A delete without optional_limit can suspend the affected permissions, with --suspend (the header %s: true)", refusal, headers.Suspend)
 	}
 	return err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/replica"
@@ -86,7 +87,7 @@ type MoveBatch struct {
 
 // Move writes a batch.
 func (s *Mover) Move(ctx context.Context, b MoveBatch) (result replica.Result, _ error) {
-	if err := refuseOwnKey(apiconv.Header(ctx, apiconv.IdempotencyKey)); err != nil && b.Digest != "" {
+	if err := refuseOwnKey(apiconv.Header(ctx, headers.IdempotencyKey)); err != nil && b.Digest != "" {
 		return result, err
 	}
 	tx := store.Transaction{Moves: []store.Move{b.Move}, Metadata: map[string]any{"pemba-move": b.Move.String()}}
@@ -176,7 +177,7 @@ func (s *Mover) writeBatch(ctx context.Context, tx store.Transaction, b MoveBatc
 		tx.MoveLimit = b.Limit
 	}
 	b.bind(&tx, counted)
-	key := apiconv.Header(ctx, apiconv.IdempotencyKey)
+	key := apiconv.Header(ctx, headers.IdempotencyKey)
 	if b.Digest != "" {
 		key = "" // each plan has another transaction
 	}

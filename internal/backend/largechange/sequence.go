@@ -6,6 +6,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 )
@@ -31,7 +32,7 @@ func (q *sequence) key(ctx context.Context) string {
 	if q.keyless {
 		return ""
 	}
-	key := apiconv.Header(ctx, apiconv.IdempotencyKey)
+	key := apiconv.Header(ctx, headers.IdempotencyKey)
 	if key == "" || q.proposed == 0 {
 		return key
 	}

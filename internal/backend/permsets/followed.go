@@ -25,7 +25,7 @@ func (e *emptyError) Error() string {
 	return fmt.Sprintf("%s can never contain a %s: no relation on any path allows one", e.relation, e.subjects.Name)
 }
 
-// Resolve returns a permission's relation and the type of its subjects, or why it has no rows:
+// ResolveFollowed returns a permission's relation and the type of its subjects, or why it has no rows:
 // either it is empty (see IsEmpty), or the schema lacks one of its names.
 func ResolveFollowed(s *schema.Schema, resourceType, permission, subjectType string) (*schema.Relation, *schema.Type, error) {
 	r, err := engine.Resolve(s, resourceType, permission)
@@ -49,7 +49,7 @@ func IsEmpty(err error) bool {
 	return ok
 }
 
-// Refusal returns an error of Resolve if it forbids selecting the permission for the first time,
+// FollowRefusal returns an error of ResolveFollowed if it forbids selecting the permission for the first time,
 // and otherwise nil. A suspended schema has nil in place of rules that will return.
 func FollowRefusal(s *schema.Schema, err error) error {
 	suspended := s.Type(importstate.CopyInProgress) != nil || s.Type(importstate.WriteInProgress) != nil

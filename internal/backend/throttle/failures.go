@@ -13,7 +13,6 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc/peer"
 
-	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/lib/bounded"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 )
@@ -99,7 +98,7 @@ func PeerAddr(ctx context.Context, trusted []netip.Prefix) netip.Addr {
 	}
 	forwarded := ""
 	if InProcess(p) || len(trusted) > 0 {
-		if values := headers.Values(ctx, apiconv.ForwardedFor); len(values) > 0 {
+		if values := headers.Values(ctx, headers.ForwardedFor); len(values) > 0 {
 			forwarded = values[len(values)-1]
 		}
 	}

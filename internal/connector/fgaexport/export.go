@@ -21,6 +21,7 @@ import (
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
 	"github.com/pemba-authz/pemba/internal/openfga"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 )
 
 const pageSize = 100 // the maximum of Read
@@ -36,7 +37,7 @@ type Export struct {
 
 // Write writes the file, one page of tuples at a time.
 func (e *Export) Write(ctx context.Context, to io.Writer) error {
-	ctx = metadata.AppendToOutgoingContext(ctx, openfga.HeaderAt, e.Token)
+	ctx = metadata.AppendToOutgoingContext(ctx, headers.At, e.Token)
 	source, err := e.readModel(ctx)
 	if err != nil {
 		return err
@@ -78,7 +79,7 @@ func (e *Export) Write(ctx context.Context, to io.Writer) error {
 func pinned[Q, R any](ctx context.Context, call func(context.Context, Q, ...grpc.CallOption) (R, error), request Q) (R, error) {
 	var header metadata.MD
 	response, err := call(ctx, request, grpc.Header(&header))
-	if err == nil && len(header.Get(openfga.HeaderAt)) == 0 {
+	if err == nil && len(header.Get(headers.At)) == 0 {
 		err = errors.New("the server cannot read a store at a fixed revision: upgrade it")
 	}
 	return response, err

@@ -18,7 +18,7 @@ import (
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
-	"github.com/pemba-authz/pemba/internal/openfga"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -152,7 +152,7 @@ func (s *Source) exportTuples(ctx context.Context, at string, g sourcestate.Kind
 		Consistency: fga.ConsistencyPreference_HIGHER_CONSISTENCY,
 	}
 	if at != "" {
-		ctx = metadata.AppendToOutgoingContext(ctx, openfga.HeaderAt, at)
+		ctx = metadata.AppendToOutgoingContext(ctx, headers.At, at)
 	}
 	for {
 		s.allowExport(k)

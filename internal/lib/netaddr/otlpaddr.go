@@ -18,7 +18,7 @@ type Address struct {
 // grpcSchemes are the schemes of the targets that gRPC resolves.
 var grpcSchemes = []string{"dns", "passthrough", "unix", "unix-abstract"}
 
-// Parse accepts HOST:PORT, an http or https URL, or a gRPC target such as unix:///run/otlp.sock.
+// ParseCollector accepts HOST:PORT, an http or https URL, or a gRPC target such as unix:///run/otlp.sock.
 // The connection has TLS unless insecure is set or the scheme is http. Errors do not repeat the
 // endpoint, which may contain a secret.
 func ParseCollector(endpoint string, insecure bool) (Address, error) {

@@ -32,7 +32,7 @@ a { color: inherit }
 </html>
 `))
 
-// Write responds with a page that has the text and a way to continue.
+// WriteErrorPage responds with a page that has the text and a way to continue.
 func WriteErrorPage(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'")

@@ -24,7 +24,7 @@ var remedies = map[string]string{
 	"account_selection_required": finishSignIn,
 }
 
-// Explain appends an error code and its remedy to the step that failed. It omits a code that
+// ExplainError appends an error code and its remedy to the step that failed. It omits a code that
 // is not standard, which could contain anything, including a secret.
 func ExplainError(step, code string) string {
 	remedy, ok := remedies[code]

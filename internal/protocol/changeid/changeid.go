@@ -7,14 +7,7 @@ import (
 	"strconv"
 )
 
-// Header has the ID of a call.
-const Header = "pemba-change-id"
-
-// PartHeader marks a write as part of a change that the client has split itself. It has a position,
-// a space, and a name for the whole input, by which a repetition continues an unfinished change.
-const PartHeader = "pemba-change-part"
-
-// The positions in PartHeader.
+// The positions in headers.ChangePart.
 const (
 	FirstPart  = "first"
 	MiddlePart = "middle"

@@ -10,9 +10,6 @@ import (
 const (
 	// Key is the key of the document.
 	Key = "pemba-import/spicedb"
-	// VerifyHeader exempts a call from the staleness limit of the import, so that a stale copy can be
-	// verified. It lifts the limits of sources only for permission sets: sync passes those limits on.
-	VerifyHeader = "pemba-import-verify"
 	// Diverged begins the error for an import's write that could undo those of other clients.
 	Diverged = "the import could undo revocations made in Pemba"
 )

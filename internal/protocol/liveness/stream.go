@@ -18,11 +18,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-)
 
-// Header requests heartbeats: empty messages, which the server sends while it has no response
-// ready. Servers before 0.8.0 ignore it, and are silent while they work.
-const Header = "pemba-heartbeats"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
+)
 
 // Interval is the time between heartbeats.
 const Interval = time.Second
@@ -96,7 +94,7 @@ func Open[T any](
 	ctx context.Context, m *Monitor, open func(context.Context) (grpc.ServerStreamingClient[T], error),
 ) (grpc.ServerStreamingClient[T], error) {
 	s := &stream[T]{monitor: m}
-	ctx, s.cancel = context.WithCancel(metadata.AppendToOutgoingContext(ctx, Header, "true"))
+	ctx, s.cancel = context.WithCancel(metadata.AppendToOutgoingContext(ctx, headers.Heartbeats, "true"))
 	err := m.wait(&m.openLimit, openGrowth, s.cancel, func() (err error) {
 		s.ServerStreamingClient, err = open(ctx)
 		if err == nil {

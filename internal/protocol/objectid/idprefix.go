@@ -7,13 +7,6 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 )
 
-// Header is the metadata key and HTTP header. Servers before 0.4.0 ignore it.
-const PrefixHeader = "pemba-id-prefix"
-
-// EncodedHeader, with the value "true", extends the id prefix of a request's relationship filter
-// to encoded ids. A call that honors it repeats it in the response. Servers before 0.5.0 ignore it.
-const EncodedHeader = "pemba-encoded-ids"
-
 // Prefix is the start of an id. The empty prefix matches all ids.
 type Prefix string
 

@@ -20,19 +20,19 @@ var (
 	refusal = regexp.MustCompile(`the object id "([^"]+)" contains '.': only letters, digits and [^a]+ are allowed`)
 )
 
-// Is reports whether an id is such a number.
+// IsRounded reports whether an id is such a number.
 func IsRounded(id string) bool {
 	endsInDigit := id != "" && unicode.IsDigit(rune(id[len(id)-1]))
 	return endsInDigit && strings.ContainsAny(id, "+.,") && number.MatchString(id) // the expression is too slow for every id of an import
 }
 
-// WithComma returns a number with a decimal comma within a line, or "". It looks like two cells.
+// RoundedWithComma returns a number with a decimal comma within a line, or "". It looks like two cells.
 func RoundedWithComma(line string) string { return withComma.FindString(line) }
 
-// Describe returns the cause and the remedy.
+// DescribeRounded returns the cause and the remedy.
 func DescribeRounded(id string) string { return fmt.Sprintf("the id %.80q %s", id, explanation) }
 
-// Explain adds the cause to each refusal of such an id in a message, unless a server has done so.
+// ExplainRounded adds the cause to each refusal of such an id in a message, unless a server has done so.
 func ExplainRounded(message string) (_ string, explained bool) {
 	if strings.Contains(message, explanation) {
 		return message, true

@@ -9,10 +9,10 @@ type marked struct{ error }
 
 func (m marked) Unwrap() error { return m.error }
 
-// Mark returns an error with the text and status of err, which must not be nil.
+// MarkOversize returns an error with the text and status of err, which must not be nil.
 func MarkOversize(err error) error { return marked{err} }
 
-// Is reports whether err is or wraps a result of Mark.
+// IsOversize reports whether err is or wraps a result of MarkOversize.
 func IsOversize(err error) bool {
 	_, ok := errors.AsType[marked](err)
 	return ok

@@ -22,6 +22,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/backend/throttle"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/objectid"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -171,7 +172,7 @@ func (z *API) handle(answer func(*API, context.Context, *authZENRequest) (any, e
 // gets the error about the token instead of err.
 func (z *API) refuse(ctx context.Context, err error) error {
 	headers, _ := metadata.FromOutgoingContext(ctx)
-	headers.Delete(objectid.PrefixHeader) // valid for a search, but not for the check that authenticates it
+	headers.Delete(headers.IDPrefix) // valid for a search, but not for the check that authenticates it
 	if _, denied := z.decide(metadata.NewOutgoingContext(ctx, headers), nil); denied != nil {
 		return denied
 	}

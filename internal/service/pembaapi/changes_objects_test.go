@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -54,7 +54,7 @@ func deleteInPages(ctx context.Context, s *servertest.Stepper, f *v1.Relationshi
 }
 
 func withoutOrder(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, apiconv.UnorderedHeader, "true")
+	return metadata.AppendToOutgoingContext(ctx, headers.Unordered, "true")
 }
 
 func TestTenantIsImportedInService(t *testing.T) {
@@ -141,7 +141,7 @@ func TestKeyedPagesAreRepeatable(t *testing.T) {
 		RelationshipFilter: &v1.RelationshipFilter{ResourceType: "document", OptionalResourceIdPrefix: "new"}, OptionalLimit: 2, OptionalAllowPartialDeletions: true,
 	}
 	for page := range 4 {
-		ctx := metadata.AppendToOutgoingContext(t.Context(), apiconv.IdempotencyKey, fmt.Sprint(page))
+		ctx := metadata.AppendToOutgoingContext(t.Context(), headers.IdempotencyKey, fmt.Sprint(page))
 		before := s.CountDocuments()
 		first, err := s.Permissions.DeleteRelationships(ctx, request)
 		s.Require(err)
@@ -176,7 +176,7 @@ func TestSuspendedChangeCanBeUndone(t *testing.T) {
 }
 
 func keyed(ctx context.Context, key string) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, apiconv.IdempotencyKey, key)
+	return metadata.AppendToOutgoingContext(ctx, headers.IdempotencyKey, key)
 }
 
 // A concurrent link makes the import plan again. Its repetition must change plans at the same
@@ -213,7 +213,7 @@ func TestKeyedImportNeedsItsSuspensionAgain(t *testing.T) {
 	ctx := keyed(t.Context(), "load")
 	_, err := s.Load(interrupted(suspending(ctx), s, 4), lines...)
 	s.Fails(err, codes.Canceled, "")
-	end := metadata.AppendToOutgoingContext(t.Context(), apiconv.SuspendHeader, "end")
+	end := metadata.AppendToOutgoingContext(t.Context(), headers.Suspend, "end")
 	_, err = s.Schemas.WriteSchema(end, &v1.WriteSchemaRequest{Schema: bannedGroupsSchema})
 	s.Require(err)
 	_, err = s.Load(ctx, lines...)

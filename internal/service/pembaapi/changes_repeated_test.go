@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/internal/protocol/changeid"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -18,7 +19,7 @@ import (
 const cyViewsA = "document:a#viewer@user:cy"
 
 func withChangeID(ctx context.Context, id changeid.ID) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, changeid.Header, id.String())
+	return metadata.AppendToOutgoingContext(ctx, headers.ChangeID, id.String())
 }
 
 func findChange(ctx context.Context, s *servertest.Stepper, id changeid.ID) *pembav1.UndoSelection {
@@ -137,7 +138,7 @@ func TestRetryOvertakesItsFirstCall(t *testing.T) {
 // A label would let any write pass for an undo.
 func TestPartWithMetadataHasNoLabel(t *testing.T) {
 	o := startOverlaps(t)
-	ctx := metadata.AppendToOutgoingContext(withChangeID(t.Context(), 7), changeid.PartHeader, "first viewers")
+	ctx := metadata.AppendToOutgoingContext(withChangeID(t.Context(), 7), headers.ChangePart, "first viewers")
 	undoes, err := structpb.NewStruct(map[string]any{"undoes": "1"})
 	o.Require(err)
 	for _, request := range []*v1.WriteRelationshipsRequest{
@@ -154,7 +155,7 @@ func TestPartWithMetadataHasNoLabel(t *testing.T) {
 func TestMalformedChangeIDIsRefused(t *testing.T) {
 	o := startOverlaps(t)
 	for _, ctx := range []context.Context{
-		metadata.AppendToOutgoingContext(t.Context(), changeid.Header, "deployment-1"),
+		metadata.AppendToOutgoingContext(t.Context(), headers.ChangeID, "deployment-1"),
 		withChangeID(withChangeID(t.Context(), 7), 8),
 	} {
 		o.Fails(deleteWithDigest(ctx, o.Stepper, &v1.RelationshipFilter{ResourceType: "document"}, ""), codes.InvalidArgument, "is not a change ID")

@@ -8,13 +8,14 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/liveness"
 )
 
 // startHeartbeats lets a follower that asks for it distinguish a busy handler from a lost host.
 // A heartbeat is an empty message, which is valid in any type and confirms no revision.
 func (s *supervised) startHeartbeats(policy Policy) (stop func()) {
-	if !policy.Has(Watches|ServesSets) || !slices.Contains(metadata.ValueFromIncomingContext(s.ctx, liveness.Header), "true") {
+	if !policy.Has(Watches|ServesSets) || !slices.Contains(metadata.ValueFromIncomingContext(s.ctx, headers.Heartbeats), "true") {
 		return func() {}
 	}
 	// The header of a watch has the retention, so a heartbeat must not replace it. Streams of sets

@@ -17,6 +17,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend/largechange"
 	"github.com/pemba-authz/pemba/internal/backend/metrics"
 	"github.com/pemba-authz/pemba/internal/openfga"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/service/pembaapi"
@@ -90,7 +91,7 @@ func (openFGAHost) SetHeader(ctx context.Context, md metadata.MD) {
 	c := backend.CallOf(ctx)
 	md["x-request-id"] = []string{c.ID}
 	if age := c.Staleness.Load(); age != 0 && !c.Stream { // the header of a stream has it already
-		md[backend.StalenessKey] = []string{strconv.FormatInt(age-1, 10)}
+		md[headers.Staleness] = []string{strconv.FormatInt(age-1, 10)}
 	}
 	_ = grpc.SetHeader(ctx, md) // it only fails when the caller has left
 }

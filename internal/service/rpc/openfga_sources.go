@@ -10,6 +10,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/openfga"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
 	"github.com/pemba-authz/pemba/internal/service/pembaapi"
 	"github.com/pemba-authz/pemba/schema"
@@ -44,7 +45,7 @@ func (openFGAHost) StaleGuard(ctx context.Context, model *schema.Schema) func(*s
 
 // storeConsistency returns what a request to a store waits for before its source counts as stale.
 func (s *Server) storeConsistency(ctx context.Context, req any) *v1.Consistency {
-	if token := apiconv.Header(ctx, apiconv.AtLeastHeader); token != "" {
+	if token := apiconv.Header(ctx, headers.AtLeast); token != "" {
 		return atLeastAsFresh(token)
 	}
 	query, ok := req.(interface {

@@ -12,7 +12,6 @@ import (
 	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/protocol/changeid"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
-	"github.com/pemba-authz/pemba/internal/protocol/objectid"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
 )
 
@@ -27,20 +26,20 @@ var selectors = []struct {
 	use     string // completes "it applies only to"
 }{
 	{
-		apiconv.AtHeader, func(p Policy) bool { return p.Has(TakesAt) },
+		headers.At, func(p Policy) bool { return p.Has(TakesAt) },
 		"a store's checks, lists, Expand, AuthZEN endpoints, and reads of tuples, models and assertions; on the main schema, set consistency.at_exact_snapshot",
 	},
 	{
-		objectid.PrefixHeader, func(p Policy) bool { return p.Has(TakesIDPrefix) },
+		headers.IDPrefix, func(p Policy) bool { return p.Has(TakesIDPrefix) },
 		"lookups and AuthZEN's subject and resource searches on the main schema",
 	},
 	{
-		apiconv.WhereHeader, func(p Policy) bool { return p.Has(TakesWhere) },
+		headers.Where, func(p Policy) bool { return p.Has(TakesWhere) },
 		"a store's ListObjects and StreamedListObjects; on the main schema, call LookupResourcesWhere",
 	},
 	{
 		// Elsewhere it is a page size without effect, which an SDK may send with every call.
-		apiconv.LimitHeader, func(p Policy) bool { return !p.Has(ChangesMatches) },
+		headers.Limit, func(p Policy) bool { return !p.Has(ChangesMatches) },
 		"ListObjects and ListUsers, and would not limit this change",
 	},
 }
@@ -71,31 +70,31 @@ func refuseDryRun(values func(header string) []string) error {
 }
 
 func checkChangeID(values func(header string) []string) error {
-	given := values(changeid.Header)
-	part := strings.Join(values(changeid.PartHeader), ",")
+	given := values(headers.ChangeID)
+	part := strings.Join(values(headers.ChangePart), ",")
 	if len(given) == 0 && part == "" {
 		return nil
 	}
 	position, input, _ := strings.Cut(part, " ")
 	if part != "" && (input == "" || !slices.Contains([]string{changeid.FirstPart, changeid.MiddlePart, changeid.LastPart}, position)) {
-		return apiconv.Invalid("the header %s has the value %.80q; send first, middle or last, followed by a space and a name for the input", changeid.PartHeader, part)
+		return apiconv.Invalid("the header %s has the value %.80q; send first, middle or last, followed by a space and a name for the input", headers.ChangePart, part)
 	}
 	if _, err := changeid.Parse(strings.Join(given, ",")); err != nil {
-		return apiconv.Invalid("the header %s: %v", changeid.Header, err)
+		return apiconv.Invalid("the header %s: %v", headers.ChangeID, err)
 	}
 	return nil
 }
 
 // checkUnordered refuses a request whose choice between an outage and excess access is unclear.
 func checkUnordered(values func(header string) []string) error {
-	given := values(apiconv.UnorderedHeader)
+	given := values(headers.Unordered)
 	switch {
 	case len(given) == 0:
 		return nil
 	case len(given) > 1 || !slices.Contains([]string{"true", "false", ""}, given[0]):
-		return apiconv.Invalid(`the header %s has the values %.80q; send "true" once, or omit it`, apiconv.UnorderedHeader, given)
-	case given[0] == "true" && slices.Contains(values(apiconv.SuspendHeader), "true"):
-		return apiconv.Invalid("the headers %s and %s are alternatives: send one of them", apiconv.UnorderedHeader, apiconv.SuspendHeader)
+		return apiconv.Invalid(`the header %s has the values %.80q; send "true" once, or omit it`, headers.Unordered, given)
+	case given[0] == "true" && slices.Contains(values(headers.Suspend), "true"):
+		return apiconv.Invalid("the headers %s and %s are alternatives: send one of them", headers.Unordered, headers.Suspend)
 	}
 	return nil
 }
@@ -113,7 +112,7 @@ func checkSelectorsOf(ctx context.Context, method string) error {
 // awaitAtLeast honors Pemba-At-Least for reads: once this node has the revision, every snapshot of
 // the present includes it. OpenFGA's API and the portal wait when they open their snapshots.
 func (s *Server) awaitAtLeast(ctx context.Context, method string) error {
-	token := apiconv.Header(ctx, apiconv.AtLeastHeader)
+	token := apiconv.Header(ctx, headers.AtLeast)
 	if token == "" || needs(method) == RoleNone || openfga.Serves(method) || isOperational(method) {
 		return nil
 	}

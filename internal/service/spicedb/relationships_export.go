@@ -9,6 +9,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
@@ -46,7 +47,7 @@ func (p *permissionsService) ExportBulkRelationships(r *v1.ExportBulkRelationshi
 		return err
 	}
 	defer a.Close()
-	isBackup := len(metadata.ValueFromIncomingContext(ctx, apiconv.BackupHeader)) > 0
+	isBackup := len(metadata.ValueFromIncomingContext(ctx, headers.Backup)) > 0
 	if isBackup {
 		a.Engine.Now = p.Replica.ConfirmedTime(a.Engine.Now)
 		a.ClockFault = nil

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/pemba-authz/pemba/internal/protocol/objectid"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -22,7 +22,7 @@ import (
 var acmeDocuments = &v1.RelationshipFilter{ResourceType: "document", OptionalResourceIdPrefix: "acme/"}
 
 func withEncodedIDs(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, objectid.EncodedHeader, "true")
+	return metadata.AppendToOutgoingContext(ctx, headers.EncodedIDs, "true")
 }
 
 // startTenant stores bans under plain ids, and the grants that they override under encoded ids.
@@ -71,9 +71,9 @@ func TestReadEncodedIDs(t *testing.T) {
 			t.Errorf("pages of %d: %v", limit+1, got)
 		}
 	}
-	wrong := metadata.AppendToOutgoingContext(t.Context(), objectid.EncodedHeader, "yes")
+	wrong := metadata.AppendToOutgoingContext(t.Context(), headers.EncodedIDs, "yes")
 	_, _, err := s.Call(wrong, "ReadRelationships", &v1.ReadRelationshipsRequest{RelationshipFilter: acmeDocuments})
-	s.Fails(err, codes.InvalidArgument, objectid.EncodedHeader)
+	s.Fails(err, codes.InvalidArgument, headers.EncodedIDs)
 }
 
 // TestEncodedIDsAreConfirmed covers the calls on which the console and the command line rely.
@@ -102,7 +102,7 @@ func TestEncodedIDsAreConfirmed(t *testing.T) {
 		s.Require(stream.RecvMsg(&response))
 		header, err := stream.Header()
 		s.Require(err)
-		if len(header.Get(objectid.EncodedHeader)) == 0 || !strings.Contains(string(response.ProtoReflect().GetUnknown()), c.want) {
+		if len(header.Get(headers.EncodedIDs)) == 0 || !strings.Contains(string(response.ProtoReflect().GetUnknown()), c.want) {
 			t.Errorf("%s ignores the header: %v", c.method, header)
 		}
 	}

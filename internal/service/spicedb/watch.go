@@ -15,6 +15,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/openfga"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/request/scope"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -82,7 +83,7 @@ func (s *API) WatchIn(storeID string, r *v1.WatchRequest, stream grpc.ServerStre
 	// The header tells the client that it will receive all changes from here on.
 	header := metadata.MD{}
 	if age, _ := s.Replica.Retention(); age > 0 {
-		header.Set(apiconv.RetentionHeader, strconv.FormatFloat(age.Seconds(), 'f', -1, 64))
+		header.Set(headers.Retention, strconv.FormatFloat(age.Seconds(), 'f', -1, 64))
 	}
 	if err := stream.SendHeader(header); err != nil {
 		return err

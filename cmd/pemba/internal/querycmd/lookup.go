@@ -215,7 +215,7 @@ func lookup(ctx context.Context, a *cli.App, f *lookupFlags, open func(ctx conte
 		return cli.Usagef("--prefix: %w", err)
 	}
 	if prefix != "" {
-		ctx = metadata.AppendToOutgoingContext(ctx, objectid.PrefixHeader, f.prefix)
+		ctx = metadata.AppendToOutgoingContext(ctx, headers.IDPrefix, f.prefix)
 	}
 	contextual, err := f.relationships()
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/relationshipcmd/unreported"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/protocol/changeid"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -144,7 +145,7 @@ func (r *changeRun) findOwnRuns(ctx context.Context, ids ...string) (*pembav1.Fi
 func withChangeID(ctx context.Context, id changeid.ID) context.Context {
 	md, _ := metadata.FromOutgoingContext(ctx)
 	md = md.Copy()
-	md.Set(changeid.Header, id.String())
+	md.Set(headers.ChangeID, id.String())
 	return metadata.NewOutgoingContext(ctx, md)
 }
 

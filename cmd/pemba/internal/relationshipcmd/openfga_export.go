@@ -13,6 +13,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/connector/fgaexport"
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 )
 
 // ExportStoreCommand returns "pemba export openfga".
@@ -70,7 +71,7 @@ func storeNow(ctx context.Context, cl *cli.Client, id string) (name, token strin
 	if err != nil {
 		return "", "", err
 	}
-	tokens := header.Get("pemba-zed-token")
+	tokens := header.Get(headers.ZedToken)
 	if len(tokens) == 0 {
 		return "", "", cli.Refusedf("the response has no Pemba-Zed-Token: the server is not Pemba, or a proxy removes that header")
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
-	"github.com/pemba-authz/pemba/internal/protocol/relproto"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -32,7 +32,7 @@ func (n *namedDelete) identity() (string, error) {
 
 func (n *namedDelete) write(ctx context.Context, _ string, w *written) error {
 	var header metadata.MD
-	counting := metadata.AppendToOutgoingContext(ctx, relproto.DeletedHeader, "true")
+	counting := metadata.AppendToOutgoingContext(ctx, headers.CountDeleted, "true")
 	r, err := n.client.Permissions.WriteRelationships(counting, n.request, grpc.Header(&header))
 	if err != nil {
 		return err
@@ -40,7 +40,7 @@ func (n *namedDelete) write(ctx context.Context, _ string, w *written) error {
 	token := r.GetWrittenAt().GetToken()
 	n.result = revisionJSON{Revision: w.addToken(ctx, n.client, token), Token: token}
 	w.linked = false // it is one transaction
-	deleted, err := strconv.Atoi(cmp.Or(header.Get(relproto.DeletedHeader)...))
+	deleted, err := strconv.Atoi(cmp.Or(header.Get(headers.CountDeleted)...))
 	if err == nil { // older servers send no count
 		noteDeleted(n.app, deleted, len(n.request.Updates))
 	}

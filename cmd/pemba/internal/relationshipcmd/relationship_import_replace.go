@@ -15,6 +15,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/objectid"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
@@ -150,7 +151,7 @@ func (r *replacement) call(ctx context.Context, w *written) (last *pembav1.Repla
 			r.report(m, w)
 		}
 	}
-	ctx = metadata.AppendToOutgoingContext(ctx, objectid.EncodedHeader, "true")
+	ctx = metadata.AppendToOutgoingContext(ctx, headers.EncodedIDs, "true")
 	err = whileOverloaded(ctx, func() (err error) {
 		r.listed = nil
 		last, err = r.client.Replace(ctx, cli.ReplaceCall{Options: r.options, DryRun: w == nil, Input: r.relationships, Response: observe})

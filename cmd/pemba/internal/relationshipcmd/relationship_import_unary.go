@@ -15,6 +15,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/protocol/changeid"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -140,7 +141,7 @@ func (w *unaryImport) withPosition(ctx context.Context, size int) context.Contex
 	case int(w.done.Written)+size == w.total:
 		position = changeid.LastPart
 	}
-	return metadata.AppendToOutgoingContext(ctx, changeid.PartHeader, position+" "+w.name)
+	return metadata.AppendToOutgoingContext(ctx, headers.ChangePart, position+" "+w.name)
 }
 
 func digestOf(all []engine.Relationship) string {

@@ -11,11 +11,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/objectid"
 )
 
 // An id prefix matches plain and encoded ids, but in the API it is literal. A request that takes
-// several filters gets one for each spelling. The others get objectid.EncodedHeader, which a
+// several filters gets one for each spelling. The others get headers.EncodedIDs, which a
 // proxy may drop, so the response must confirm it.
 
 // spellings returns f, followed by a filter for the encoded form of its id prefix if it needs one.
@@ -38,19 +39,19 @@ func withEncodedIDs(ctx context.Context, f *v1.RelationshipFilter, inStore bool)
 	if len(spellings(f, inStore)) == 1 {
 		return ctx
 	}
-	return metadata.AppendToOutgoingContext(ctx, objectid.EncodedHeader, "true")
+	return metadata.AppendToOutgoingContext(ctx, headers.EncodedIDs, "true")
 }
 
 // ignoredEncodedIDs reports whether the response header of a call lacks the confirmation of withEncodedIDs.
 func ignoredEncodedIDs(ctx context.Context, response metadata.MD) bool {
 	request, _ := metadata.FromOutgoingContext(ctx)
-	return len(request.Get(objectid.EncodedHeader)) > 0 && len(response.Get(objectid.EncodedHeader)) == 0
+	return len(request.Get(headers.EncodedIDs)) > 0 && len(response.Get(headers.EncodedIDs)) == 0
 }
 
 // confirmedEncodedIDs fails if a server ignored withEncodedIDs.
 func confirmedEncodedIDs(ctx context.Context, response metadata.MD) error {
 	if ignoredEncodedIDs(ctx, response) {
-		return cli.Refusedf("the encoded ids (=_…) that have the id prefix would be missed: let proxies pass the header %s, or use a filter without %%", objectid.EncodedHeader)
+		return cli.Refusedf("the encoded ids (=_…) that have the id prefix would be missed: let proxies pass the header %s, or use a filter without %%", headers.EncodedIDs)
 	}
 	return nil
 }

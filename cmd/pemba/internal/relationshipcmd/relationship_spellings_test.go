@@ -10,17 +10,17 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/protocol/objectid"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/testenv/clitest"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// literalConn makes a server ignore objectid.EncodedHeader, as behind a proxy that drops it.
+// literalConn makes a server ignore headers.EncodedIDs, as behind a proxy that drops it.
 type literalConn struct{ grpc.ClientConnInterface }
 
 func withoutEncodedIDs(ctx context.Context) context.Context {
 	header, _ := metadata.FromOutgoingContext(ctx)
-	header.Delete(objectid.EncodedHeader)
+	header.Delete(headers.EncodedIDs)
 	return metadata.NewOutgoingContext(ctx, header)
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/connector/setrows"
 	"github.com/pemba-authz/pemba/internal/lib/retry"
-	"github.com/pemba-authz/pemba/internal/protocol/importstate"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/liveness"
 )
 
@@ -113,7 +113,7 @@ func (s *syncer) run(ctx context.Context) (err error) {
 	}
 	if !s.flags.once {
 		// The heartbeat includes the age of a stale source, which must not hold back other revocations.
-		ctx = metadata.AppendToOutgoingContext(ctx, importstate.VerifyHeader, "true")
+		ctx = metadata.AppendToOutgoingContext(ctx, headers.ImportVerify, "true")
 	}
 	err = s.repeat(ctx, s.session)
 	if ctx.Err() != nil {

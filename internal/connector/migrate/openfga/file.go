@@ -17,6 +17,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/connector/migrate"
 	"github.com/pemba-authz/pemba/internal/format/fgafile"
 	"github.com/pemba-authz/pemba/internal/protocol/changeid"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -120,7 +121,7 @@ func (s *store) writeServed(ctx context.Context, file *fgafile.Store, withModel 
 	// With a change ID, a job that repeats this import does not block its undo. The transactions of a
 	// larger file are not linked, so a part of another file could be mistaken for a repetition.
 	if len(file.Tuples) <= maxAtomicTuples {
-		ctx = metadata.AppendToOutgoingContext(ctx, changeid.Header, changeid.New().String())
+		ctx = metadata.AppendToOutgoingContext(ctx, headers.ChangeID, changeid.New().String())
 	}
 	stream, err := pembav1.NewStoreServiceClient(s.Pemba).WriteTuples(ctx)
 	if err != nil {

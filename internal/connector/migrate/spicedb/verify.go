@@ -19,14 +19,14 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli/refusal"
 	"github.com/pemba-authz/pemba/internal/connector/migrate"
-	"github.com/pemba-authz/pemba/internal/protocol/importstate"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/schema"
 )
 
 // Verify compares the schema, every relationship, the assertions of a file, and up to n
 // checks with a running source. It also returns the number of relationships in Pemba.
 func (m *Import) Verify(ctx context.Context, n int) (*migrate.Verdict, int, error) {
-	ctx = metadata.AppendToOutgoingContext(ctx, importstate.VerifyHeader, "true")
+	ctx = metadata.AppendToOutgoingContext(ctx, headers.ImportVerify, "true")
 	v := &migrate.Verdict{}
 	sample := &migrate.Sample[*v1.Relationship]{Size: n}
 	caveated := &migrate.Sample[*v1.Relationship]{Size: n/8 + 1}

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/portal/session"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
@@ -17,7 +17,7 @@ import (
 // lasts reports whether a member accepts Bob's session, without using it.
 func (w *credentialWorld) lasts(member *servertest.Harness) bool {
 	b := w.on(member, w.held[credSession])
-	b.header.Set(apiconv.PassiveHeader, "true")
+	b.header.Set(headers.Passive, "true")
 	return b.get("/portal/v1/me").status == http.StatusOK
 }
 

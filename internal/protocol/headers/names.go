@@ -1,0 +1,92 @@
+// Package headers names the headers of Pemba's APIs, and reads those of a call. The names are
+// the same in gRPC's metadata and in HTTP.
+package headers
+
+// Headers that select the state that a read sees, and that describe it.
+const (
+	// AtLeast holds a token: the answer must be at least as new.
+	AtLeast = "pemba-at-least"
+
+	// At selects an earlier state of a store. The response confirms it with the revision number.
+	At = "pemba-at"
+
+	// ZedToken, in a store's response, is the token of the revision that was read or written.
+	ZedToken = "pemba-zed-token"
+
+	// Staleness has an upper bound on the age of the state behind an answer, in milliseconds: the
+	// state includes all writes that any member had acknowledged that long before the read. It is
+	// in the trailer of a unary call, the header of a stream, and the header of an HTTP response.
+	// An answer at a revision that the caller chose does not have it.
+	Staleness = "pemba-staleness-ms"
+
+	// Retention, in the response of a watch, has the seconds for which tokens stay valid.
+	Retention = "pemba-retention"
+
+	// Backup marks an export as part of a backup. It then includes relationships that have
+	// expired only by a clock that may be wrong.
+	Backup = "pemba-backup"
+
+	// ImportVerify exempts a call from the staleness limit of an import, so that a stale copy can be
+	// verified. It lifts the limits of sources only for permission sets: sync passes those limits on.
+	ImportVerify = "pemba-import-verify"
+)
+
+// Headers that restrict or page a list.
+const (
+	// Where restricts a store's list of objects to those on which a user, such as a folder, has a
+	// relation. The response confirms it.
+	Where = "pemba-where"
+
+	// IDPrefix restricts a lookup to the ids with a prefix.
+	IDPrefix = "pemba-id-prefix"
+
+	// EncodedIDs, with the value "true", extends the id prefix of a request's relationship filter
+	// to encoded ids. A call that honors it repeats it in the response.
+	EncodedIDs = "pemba-encoded-ids"
+
+	// Limit is the size of a page of a store's list.
+	Limit = "pemba-limit"
+
+	// Next is the cursor of the next page of a store's list.
+	Next = "pemba-next"
+
+	// pageSize is the hint of ExpectPage.
+	pageSize = "pemba-page-size"
+)
+
+// Headers of writes.
+const (
+	// IdempotencyKey names a write. If the client sends it again with the same key, it is not
+	// written twice.
+	IdempotencyKey = "idempotency-key"
+
+	// Suspend lets a large change suspend permissions ("true"), or a schema write end that ("end").
+	Suspend = "pemba-suspend"
+
+	// Unordered lets a large change that has no safe order proceed without one ("true").
+	Unordered = "pemba-unordered"
+
+	// ChangeID has the changeid.ID of a call.
+	ChangeID = "pemba-change-id"
+
+	// ChangePart marks a write as part of a change that the client has split itself. It has a position,
+	// a space, and a name for the whole input, by which a repetition continues an unfinished change.
+	ChangePart = "pemba-change-part"
+
+	// CountDeleted, if it is "true" in a request of WriteRelationships, is returned with the number of
+	// stored relationships that the write deleted. The response message has no field for it.
+	CountDeleted = "pemba-count-deleted"
+)
+
+// Headers of any call.
+const (
+	// Heartbeats requests empty messages, which the server sends while it has no response ready.
+	Heartbeats = "pemba-heartbeats"
+
+	// Passive marks a request that no person caused ("true"). It does not postpone the idle
+	// timeout of its session.
+	Passive = "pemba-passive"
+
+	// ForwardedFor has the address that a request came from.
+	ForwardedFor = "x-forwarded-for"
+)
