@@ -33,7 +33,7 @@ func (c *Call) Reads(ctx context.Context, age time.Duration) {
 			if c.Stream && old == 0 {
 				// This fails after the first message, when the header can no longer
 				// change.
-				_ = grpc.SetHeader(ctx, metadata.MD{StalenessKey: {strconv.FormatInt(ms, 10)}})
+				_ = grpc.SetHeader(ctx, metadata.MD{headers.Staleness: {strconv.FormatInt(ms, 10)}})
 			}
 			return
 		}

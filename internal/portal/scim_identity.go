@@ -21,12 +21,13 @@ const freeAddress = "to free the address for another person, erase the deactivat
 
 // otherPerson is the refusal to replace the externalId of a user.
 type otherPerson struct {
-	*Error
+	cause      *Error
 	renames    bool // the given name differs too
 	deactivate bool // the user was just reactivated for that person
 }
 
-func (e *otherPerson) Unwrap() error { return e.Error }
+func (e *otherPerson) Error() string { return e.cause.Msg }
+func (e *otherPerson) Unwrap() error { return e.cause }
 
 // takeover returns err if it refuses both another externalId and another given name, and
 // otherwise nil.
@@ -85,7 +86,7 @@ func (v *view) guardIdentity(ctx context.Context, a *action, b *absence, c *user
 	// What may be a rename deactivates nobody if the account keeps an address that another person does
 	// not have, or if its owner has confirmed the return by signing in.
 	harmless := renamed || (sameGivenName && seen.At.After(b.Returned))
-	return &otherPerson{Error: b.externalIDRefusal(active), renames: !sameGivenName, deactivate: active && !harmless}
+	return &otherPerson{cause: b.externalIDRefusal(active), renames: !sameGivenName, deactivate: active && !harmless}
 }
 
 // guardRenamedLeaver refuses the reactivation that guardIdentity would have refused together with the
@@ -190,7 +191,7 @@ func (r *Directory) undoReturn(ctx context.Context, id string, refusal *otherPer
 	if err := r.portal.handOverRest(ctx, id); err != nil {
 		return err
 	}
-	refusal.Msg += " (the user was deactivated again)"
+	refusal.cause.Msg += " (the user was deactivated again)"
 	return refusal
 }
 
