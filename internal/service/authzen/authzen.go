@@ -171,9 +171,9 @@ func (z *API) handle(answer func(*API, context.Context, *authZENRequest) (any, e
 // the server. It authenticates the caller first: without a valid token, the caller
 // gets the error about the token instead of err.
 func (z *API) refuse(ctx context.Context, err error) error {
-	headers, _ := metadata.FromOutgoingContext(ctx)
-	headers.Delete(headers.IDPrefix) // valid for a search, but not for the check that authenticates it
-	if _, denied := z.decide(metadata.NewOutgoingContext(ctx, headers), nil); denied != nil {
+	md, _ := metadata.FromOutgoingContext(ctx)
+	md.Delete(headers.IDPrefix) // valid for a search, but not for the check that authenticates it
+	if _, denied := z.decide(metadata.NewOutgoingContext(ctx, md), nil); denied != nil {
 		return denied
 	}
 	return err
