@@ -182,3 +182,9 @@ func IsInside(path, dir string) bool {
 	below, err3 := filepath.Rel(absDir, absPath)
 	return dir != "" && errors.Join(err1, err2, err3) == nil && filepath.IsLocal(below)
 }
+
+// IsStream reports whether a name is "-", a pipe or a device, and so can be read only once.
+func IsStream(name string) bool {
+	info, err := os.Stat(name)
+	return name == "-" || (err == nil && !info.Mode().IsRegular())
+}

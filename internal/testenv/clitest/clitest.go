@@ -3,6 +3,7 @@ package clitest
 
 import (
 	"errors"
+	"io"
 	"net"
 	"path/filepath"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/store"
 )
@@ -53,4 +55,26 @@ func ListenAt(t *testing.T, address string, register func(*grpc.Server), options
 	})
 	t.Cleanup(stop)
 	return l.Addr().String(), stop
+}
+
+// QuietApp returns an App that discards its output.
+func QuietApp() *cli.App {
+	return &cli.App{Stdout: io.Discard, Stderr: io.Discard, Format: "auto", CacheSize: "16MiB"}
+}
+
+// Write applies one operation to a relationship, which is given as text.
+func Write(t *testing.T, cl *cli.Client, op v1.RelationshipUpdate_Operation, text string) {
+	t.Helper()
+	parsed, err := engine.ParseRelationship(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := cli.WireRelationship(parsed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request := &v1.WriteRelationshipsRequest{Updates: []*v1.RelationshipUpdate{{Operation: op, Relationship: r}}}
+	if _, err := cl.Permissions.WriteRelationships(t.Context(), request); err != nil {
+		t.Fatal(err)
+	}
 }

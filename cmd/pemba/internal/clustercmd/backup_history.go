@@ -56,7 +56,7 @@ func (f *restoreFlags) check(dir string) error {
 		return cli.Usagef("--supersede requires a data directory: pass --data-dir DIR")
 	}
 	if f.supersede && f.newCluster {
-		return errSupersedeOrNew()
+		return cli.SupersedeOrNewError()
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func withNewTimeline(c replica.Config, found *replica.Inspection, saved, savedEp
 	if flags.supersede || (c.Ancestry.Copy != 0 && len(found.Members) < 2) {
 		return c, nil
 	}
-	if running := whoAnswers(context.Background(), c.Former); len(running) > 0 {
+	if running := cli.WhoAnswers(context.Background(), c.Former); len(running) > 0 {
 		advice := "stop all nodes first"
 		if c.Cluster == saved { // otherwise --supersede is refused
 			advice += ", or pass --supersede"
@@ -171,20 +171,10 @@ func withNewTimeline(c replica.Config, found *replica.Inspection, saved, savedEp
 	return c, nil
 }
 
-func errSupersedeOrNew() error {
-	return cli.Usagef("--supersede and --new-cluster are mutually exclusive")
-}
-
 // noteRestored says what a restored directory means for the other nodes.
 func noteRestored(a *cli.App, c replica.Config) {
 	if c.Epoch > 1 {
 		a.Note("the directory is the only member of cluster %016x, epoch %d, history %016x: do not restore on the other nodes, which get the data by joining this one", c.Cluster, c.Epoch, c.Ancestry.ID)
 	}
-	noteCopy(a, c.Ancestry)
-}
-
-func noteCopy(a *cli.App, l replica.Ancestry) {
-	if l.Copy != 0 {
-		a.Note("it is a restored copy, and stops serving if it contacts the original cluster: --supersede replaces that cluster, --new-cluster makes an independent one")
-	}
+	a.NoteCopy(c.Ancestry)
 }

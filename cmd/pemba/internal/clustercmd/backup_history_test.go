@@ -11,12 +11,12 @@ import (
 
 // A package starts a cluster of one on a new machine, before anyone can restore there.
 func TestRestoreOverAnotherCluster(t *testing.T) {
-	n, dir := clitest.StartNode(t, quietApp(), clitest.SmallSchema)
+	n, dir := clitest.StartNode(t, clitest.QuietApp(), clitest.SmallSchema)
 	must(t, n.Stop())
 	found, err := replica.Inspect(dir)
 	must(t, err)
 	var notes strings.Builder
-	a := quietApp()
+	a := clitest.QuietApp()
 	a.Stderr = &notes
 	head := backup.Head{Cluster: "7", Epoch: 4}
 

@@ -51,7 +51,7 @@ func newBackupOpener(a *cli.App, c *cobra.Command, name string, key backup.Key, 
 		open = func(dir string) (*backupSource, error) { return replayBackup(ctx, a, catalog, target, key, dir) }
 	case targeted || f.history != "":
 		return nil, cli.Usagef("--at and --history need the location of a continuous backup, and %s is neither a directory nor an s3:// URL", name)
-	case !isStream(name):
+	case !cli.IsStream(name):
 		b, err := openBackupFile(name, key)
 		return func(func() (string, error)) (*backupSource, error) { return b, nil }, err
 	}

@@ -41,26 +41,14 @@ func parsed(t *testing.T, text string) engine.Relationship {
 	return r
 }
 
-func write(t *testing.T, cl *cli.Client, op v1.RelationshipUpdate_Operation, text string) {
-	t.Helper()
-	r, err := cli.WireRelationship(parsed(t, text))
-	must(t, err)
-	_, err = cl.Permissions.WriteRelationships(t.Context(), &v1.WriteRelationshipsRequest{Updates: []*v1.RelationshipUpdate{{Operation: op, Relationship: r}}})
-	must(t, err)
-}
-
-func quietApp() *cli.App {
-	return &cli.App{Stdout: io.Discard, Stderr: io.Discard, Format: "auto", CacheSize: "16MiB"}
-}
-
 // savedBackup has two relationships and a store.
 func savedBackup(t *testing.T) *backupSource {
-	a := quietApp()
+	a := clitest.QuietApp()
 	n, _ := clitest.StartNode(t, a, clitest.SmallSchema)
 	defer func() { must(t, n.Stop()) }()
 	cl := cli.NewClient(n.Conn)
-	write(t, cl, v1.RelationshipUpdate_OPERATION_TOUCH, "document:a#viewer@user:ana")
-	write(t, cl, v1.RelationshipUpdate_OPERATION_TOUCH, "document:b#viewer@user:bo")
+	clitest.Write(t, cl, v1.RelationshipUpdate_OPERATION_TOUCH, "document:a#viewer@user:ana")
+	clitest.Write(t, cl, v1.RelationshipUpdate_OPERATION_TOUCH, "document:b#viewer@user:bo")
 	_, err := fga.NewOpenFGAServiceClient(n.Conn).CreateStore(t.Context(), &fga.CreateStoreRequest{Name: "docs"})
 	must(t, err)
 	name := filepath.Join(t.TempDir(), "backup")
@@ -87,7 +75,7 @@ func (c interfering) Invoke(ctx context.Context, method string, request, respons
 func TestOnlineRestoreAnswersOnlyWhenVerified(t *testing.T) {
 	for _, lose := range []bool{false, true} {
 		t.Run(fmt.Sprint("lose=", lose), func(t *testing.T) {
-			a := quietApp()
+			a := clitest.QuietApp()
 			n, err := a.StartNode(t.Context(), t.TempDir(), store.Config{CacheBytes: 1 << 20})
 			must(t, err)
 			defer func() { must(t, n.Stop()) }()
@@ -106,7 +94,7 @@ func TestOnlineRestoreAnswersOnlyWhenVerified(t *testing.T) {
 					t.Errorf("a schema write during the restore: %v", err)
 				}
 				if lose {
-					write(t, cl, v1.RelationshipUpdate_OPERATION_DELETE, "document:b#viewer@user:bo")
+					clitest.Write(t, cl, v1.RelationshipUpdate_OPERATION_DELETE, "document:b#viewer@user:bo")
 				}
 			}}), savedBackup(t))
 			if cli.Is[*mismatchError](err) != lose || !lose && err != nil {
@@ -136,7 +124,7 @@ func TestRestoreFailsIfTheExportLosesData(t *testing.T) {
 		source.file = io.NopCloser(b.file)
 		return &source, nil
 	}
-	if err := restoreDir(t.Context(), quietApp(), dir, open, restoreFlags{}); !cli.Is[*mismatchError](err) {
+	if err := restoreDir(t.Context(), clitest.QuietApp(), dir, open, restoreFlags{}); !cli.Is[*mismatchError](err) {
 		t.Errorf("the restore came to %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, storeFormat)); err == nil {
@@ -147,7 +135,7 @@ func TestRestoreFailsIfTheExportLosesData(t *testing.T) {
 // A node that was restored by mistake yields to a rival only until it has served.
 func TestVerifiedRestoreIsUnused(t *testing.T) {
 	for _, fillAbove := range []int64{0, 1000} {
-		a := quietApp()
+		a := clitest.QuietApp()
 		config := replica.Config{Dir: t.TempDir(), Cluster: 7, Epoch: 2, Logger: a.QuietLog()}
 		config.Store.Thresholds = thresholds.Default()
 		config.Store.Thresholds.FillRelationships = fillAbove
@@ -160,9 +148,9 @@ func TestVerifiedRestoreIsUnused(t *testing.T) {
 
 // Every write of this restore succeeds, so only reading the directory back shows the difference.
 func TestRestoreComparesItsDirectory(t *testing.T) {
-	a := quietApp()
+	a := clitest.QuietApp()
 	n, dir := clitest.StartNode(t, a, clitest.SmallSchema)
-	write(t, cli.NewClient(n.Conn), v1.RelationshipUpdate_OPERATION_TOUCH, "document:c#viewer@user:extra")
+	clitest.Write(t, cli.NewClient(n.Conn), v1.RelationshipUpdate_OPERATION_TOUCH, "document:c#viewer@user:extra")
 	must(t, n.Stop())
 	config := replica.Config{Dir: dir, Logger: a.QuietLog()}
 	config.Store.Thresholds = thresholds.Default()
@@ -172,7 +160,7 @@ func TestRestoreComparesItsDirectory(t *testing.T) {
 }
 
 func TestCompareDirectory(t *testing.T) {
-	a := quietApp()
+	a := clitest.QuietApp()
 	want := newContents()
 	want.schema = clitest.SmallSchema + importstate.RestoreMarker // a backup can have it, too
 	n, dir := clitest.StartNode(t, a, want.schema)

@@ -86,12 +86,6 @@ func copyInput(a *cli.App, to io.Writer, name string) error {
 	return errors.Join(err, f.Close())
 }
 
-// isStream reports whether a backup can be read only once.
-func isStream(name string) bool {
-	info, err := os.Stat(name)
-	return name == "-" || (err == nil && !info.Mode().IsRegular())
-}
-
 // spoolBackup copies a stream into a directory, because a backup is checked before it is restored.
 func spoolBackup(ctx context.Context, a *cli.App, name, work string, key backup.Key) (*backupSource, error) {
 	spooled := filepath.Join(work, "input")

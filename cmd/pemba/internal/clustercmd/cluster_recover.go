@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
-	"net"
 	"os"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -53,7 +51,7 @@ becomes a cluster of its own, independent of the original.`,
 		Args:    cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if supersede && newCluster {
-				return errSupersedeOrNew()
+				return cli.SupersedeOrNewError()
 			}
 			dir, err := a.Directory("cluster recover requires the data directory of a stopped node")
 			if err != nil {
@@ -90,7 +88,7 @@ becomes a cluster of its own, independent of the original.`,
 // something answers at their addresses, unless it is forced.
 func warnOfOthers(ctx context.Context, a *cli.App, dir string, found *replica.Inspection, force bool) error {
 	a.Note("%s", recoverWarning(dir, found))
-	answer := whoAnswers(ctx, found.Others())
+	answer := cli.WhoAnswers(ctx, found.Others())
 	for _, address := range answer {
 		a.Note("ATTENTION: a process is listening at %s, the address of another node.", address)
 	}
@@ -117,7 +115,7 @@ func recoverNode(ctx context.Context, a *cli.App, config replica.Config, found *
 	if after.Ancestry.ID != 0 {
 		d.Timeline = fmt.Sprintf("%016x", after.Ancestry.ID)
 	}
-	noteCopy(a, after.Ancestry)
+	a.NoteCopy(after.Ancestry)
 	next := "start it; move the directories of the others aside and let them join"
 	if config.Cluster != 0 {
 		next = "it is independent of the original"
@@ -127,34 +125,6 @@ func recoverNode(ctx context.Context, a *cli.App, config replica.Config, found *
 		Cells: []string{d.Node, d.Cluster, fmt.Sprint(d.Epoch)},
 		Value: d,
 	})
-}
-
-// answerTimeout is how long an address may take to answer.
-const answerTimeout = 2 * time.Second
-
-// whoAnswers returns the addresses at which something listens. Whether that is a member
-// cannot be asked without the certificates of a node.
-func whoAnswers(ctx context.Context, addresses []string) []string {
-	answers := make([]bool, len(addresses))
-	var asked sync.WaitGroup
-	for i, address := range addresses {
-		asked.Go(func() {
-			dialer := net.Dialer{Timeout: answerTimeout}
-			conn, err := dialer.DialContext(ctx, "tcp", address)
-			answers[i] = err == nil
-			if err == nil {
-				_ = conn.Close() // nothing was said
-			}
-		})
-	}
-	asked.Wait()
-	var all []string
-	for i, address := range addresses {
-		if answers[i] {
-			all = append(all, address)
-		}
-	}
-	return all
 }
 
 // inspectDir looks into the directory of a stopped node.

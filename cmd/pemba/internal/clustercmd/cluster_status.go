@@ -289,7 +289,7 @@ func statusCells(s *pembav1.StatusResponse, m *pembav1.Member, people bool) []st
 	if m.GetTotalBytes() > 0 {
 		free = fmt.Sprint(m.GetFreeBytes())
 		if people {
-			free = fmt.Sprintf("%s of %s", sizeText(m.GetFreeBytes()), sizeText(m.GetTotalBytes()))
+			free = fmt.Sprintf("%s of %s", cli.SizeText(m.GetFreeBytes()), cli.SizeText(m.GetTotalBytes()))
 		}
 	}
 	return append(cells, term, fmt.Sprint(m.GetLag()), contact, clock, write, fmt.Sprint(m.GetFloor()), fmt.Sprint(m.GetHead()), free, m.GetBuild(), m.GetAddress())
@@ -311,20 +311,6 @@ func signedDuration(d time.Duration) string {
 		return "+" + shortDuration(max(d, 0))
 	}
 	return "-" + shortDuration(-d)
-}
-
-// sizeText is a number of bytes for people.
-func sizeText(n uint64) string {
-	const units = "KMGTPE"
-	if n < 1<<10 {
-		return fmt.Sprintf("%d B", n)
-	}
-	f := float64(n) / (1 << 10)
-	at := 0
-	for ; f >= 1<<10 && at < len(units)-1; at++ {
-		f /= 1 << 10
-	}
-	return fmt.Sprintf("%.1f %ciB", f, units[at])
 }
 
 // statusText is a cluster for people.

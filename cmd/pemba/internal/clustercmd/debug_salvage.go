@@ -105,7 +105,7 @@ func salvage(ctx context.Context, a *cli.App, dir, name string) error {
 // checkSalvageTarget refuses a file in the directory, which must not change, and which a restore
 // replaces.
 func checkSalvageTarget(dir, name string) error {
-	if isStream(name) {
+	if cli.IsStream(name) {
 		return cli.Usagef("%s is not a regular file: specify one, because the schema is written beside it", name)
 	}
 	damaged, err := os.Stat(dir)

@@ -31,21 +31,21 @@ func filesOf(t *testing.T, dir string) map[string]string {
 func TestSalvage(t *testing.T) {
 	const source = "definition user {}\ndefinition document {\n\trelation banned: user\n}\n"
 	const ban = "document:plan#banned@user:mallory"
-	n, dir := clitest.StartNode(t, quietApp(), source)
-	write(t, cli.NewClient(n.Conn), v1.RelationshipUpdate_OPERATION_TOUCH, ban)
+	n, dir := clitest.StartNode(t, clitest.QuietApp(), source)
+	clitest.Write(t, cli.NewClient(n.Conn), v1.RelationshipUpdate_OPERATION_TOUCH, ban)
 	out := filepath.Join(t.TempDir(), "salvaged.txt")
-	if code := quietApp().Report(salvage(t.Context(), quietApp(), dir, out)); code != cli.ExitUnavailable || len(filesOf(t, filepath.Dir(out))) != 1 {
+	if code := clitest.QuietApp().Report(salvage(t.Context(), clitest.QuietApp(), dir, out)); code != cli.ExitUnavailable || len(filesOf(t, filepath.Dir(out))) != 1 {
 		t.Errorf("a directory in use: exit code %d, files %q", code, filesOf(t, filepath.Dir(out)))
 	}
 	must(t, n.Stop())
-	if code := quietApp().Report(salvage(t.Context(), quietApp(), dir, filepath.Join(dir, "db", "out"))); code != cli.ExitUsage {
+	if code := clitest.QuietApp().Report(salvage(t.Context(), clitest.QuietApp(), dir, filepath.Join(dir, "db", "out"))); code != cli.ExitUsage {
 		t.Errorf("a file in the directory: exit code %d", code)
 	}
 
 	expect := func(what string, wantCode int, wantTexts ...string) {
 		t.Helper()
 		before := filesOf(t, dir)
-		code := quietApp().Report(salvage(t.Context(), quietApp(), dir, out))
+		code := clitest.QuietApp().Report(salvage(t.Context(), clitest.QuietApp(), dir, out))
 		text := "\n" + filesOf(t, filepath.Dir(out))[out]
 		for _, want := range wantTexts {
 			if code != wantCode || !strings.Contains(text, want) {

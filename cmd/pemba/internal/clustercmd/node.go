@@ -62,14 +62,14 @@ func factsText(d *consolev1.DescribeNodeResponse) string {
 	line("node", "%s %s", d.GetNode(), d.GetName())
 	line("build", "%s %s %s", build.GetVersion(), build.GetGoVersion(), build.GetPlatform())
 	line("started", "%s", run.GetStarted().AsTime().Format(time.RFC3339))
-	line("runtime", "%d goroutines, %s of heap, %s of memory, %d collections", run.GetGoroutines(), sizeText(run.GetHeapBytes()), sizeText(run.GetMemoryBytes()), run.GetCollections())
+	line("runtime", "%d goroutines, %s of heap, %s of memory, %d collections", run.GetGoroutines(), cli.SizeText(run.GetHeapBytes()), cli.SizeText(run.GetMemoryBytes()), run.GetCollections())
 	line("serving", "%d calls, %d streams, %d watches", run.GetCalls(), run.GetStreams(), run.GetWatches())
 	line("raft", "%s in term %d, committed %d, applied %d of %d", raft.GetState(), raft.GetTerm(), raft.GetCommitIndex(), raft.GetAppliedIndex(), raft.GetLastIndex())
-	line("database", "%d relationships, revisions %d to %d, %s in tables", db.GetRelationships(), db.GetFloor(), db.GetHead(), sizeText(db.GetBytes()))
+	line("database", "%d relationships, revisions %d to %d, %s in tables", db.GetRelationships(), db.GetFloor(), db.GetHead(), cli.SizeText(db.GetBytes()))
 	if !db.GetInMemory() {
-		line("disk", "%s of %s free", sizeText(db.GetFreeBytes()), sizeText(db.GetTotalBytes()))
+		line("disk", "%s of %s free", cli.SizeText(db.GetFreeBytes()), cli.SizeText(db.GetTotalBytes()))
 	}
-	line("cache", "%d objects, %s of %s, %d hits, %d misses", cache.GetEntries(), sizeText(cache.GetBytes()), sizeText(cache.GetMaxBytes()), cache.GetHits(), cache.GetMisses())
+	line("cache", "%d objects, %s of %s, %d hits, %d misses", cache.GetEntries(), cli.SizeText(cache.GetBytes()), cli.SizeText(cache.GetMaxBytes()), cache.GetHits(), cache.GetMisses())
 	if raft.GetNotServing() != "" {
 		line("not serving", "%s", raft.GetNotServing())
 	}

@@ -33,7 +33,7 @@ Exit codes: 0 done, 5 the compaction did not finish.`,
 					return err
 				}
 				return nodeAnswer(a, r, fmt.Sprintf("node %s compacted its database from %s to %s; history from revision %d on is retained",
-					r.GetNode(), sizeText(r.GetBytesBefore()), sizeText(r.GetBytesAfter()), r.GetOldestRevision()))
+					r.GetNode(), cli.SizeText(r.GetBytesBefore()), cli.SizeText(r.GetBytesAfter()), r.GetOldestRevision()))
 			})
 		},
 	}
