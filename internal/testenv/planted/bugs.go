@@ -222,7 +222,7 @@ var bugs = []Patch{
 		`status.Code(err) == codes.DeadlineExceeded && plantedBug != "deadline_stays"`,
 	},
 	{ // a restore does not read its directory back
-		"cmd/pemba/internal/clustercmd", `return compareDirectory(`,
+		"cmd/pemba/internal/backupcmd", `return compareDirectory(`,
 		`if plantedBug == "restore_unverified" {
 		return nil
 	}

@@ -42,7 +42,7 @@ func TestShortTestsFindBugs(t *testing.T) {
 		"internal/store":                    {"install_old_sweeps": "TestLoadRestartsPaginatedDeletes"},
 		"internal/graph":                    {"overlay_cached": "TestOverlaySharesNoResults", "merge_shift": "TestMergeRenumbers"},
 		"internal/portal":                   {"enclosing_groups": "TestRemaining_AgreesWithEngine"},
-		"cmd/pemba/internal/clustercmd":     {"restore_unverified": "TestRestoreComparesItsDirectory"},
+		"cmd/pemba/internal/backupcmd":      {"restore_unverified": "TestRestoreComparesItsDirectory"},
 		"internal/backend/largechange": {
 			"streamed_traits":  "TestImportOrdersChangedTraits",
 			"ended_suspension": "TestChangeStopsWithItsSuspension",

@@ -15,6 +15,13 @@ import (
 	"github.com/pemba-authz/pemba/internal/testenv/clitest"
 )
 
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 func filesOf(t *testing.T, dir string) map[string]string {
 	files := map[string]string{}
 	must(t, filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {

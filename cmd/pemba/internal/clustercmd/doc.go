@@ -1,3 +1,3 @@
-// Package clustercmd holds the operator's commands: backup, cluster, debug, health, key and
-// node. Each file is named after its command.
+// Package clustercmd holds the operator's commands: cluster, debug, health, key and node. Each
+// file is named after its command.
 package clustercmd

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/clustercmd"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/backupcmd"
 	"github.com/pemba-authz/pemba/internal/backup"
 	"github.com/pemba-authz/pemba/internal/backup/archive"
 	"github.com/pemba-authz/pemba/internal/backup/objstore"
@@ -53,7 +53,7 @@ func (f *serveFlags) backups(log *slog.Logger) (server.Backups, *archive.Config,
 		}
 	}
 	if f.backup.key != "" {
-		b.Key, err = clustercmd.ReadBackupKey(f.backup.key)
+		b.Key, err = backupcmd.ReadBackupKey(f.backup.key)
 		faults = append(faults, err)
 	} else if b.Encoding.Encrypt {
 		faults = append(faults, errors.New("--backup-dir-encrypt needs --backup-key FILE, with a key from `pemba backup key`"))
@@ -71,8 +71,8 @@ func (f *serveFlags) backups(log *slog.Logger) (server.Backups, *archive.Config,
 		}
 	}
 	atLeast("backup-interval", c.Interval, minBackupInterval)
-	atLeast("backup-full-every", c.FullEvery, clustercmd.MinBackupInterval)
-	atLeast("backup-retention", c.Retention, clustercmd.MinBackupInterval)
+	atLeast("backup-full-every", c.FullEvery, backupcmd.MinBackupInterval)
+	atLeast("backup-retention", c.Retention, backupcmd.MinBackupInterval)
 	if f.portal.on && f.backup.key == "" {
 		faults = append(faults, errors.New("--backup-to with --portal needs --backup-key FILE, because accounts and signing keys leave the server only encrypted; `pemba backup key` creates one"))
 	}

@@ -14,7 +14,7 @@ import (
 	"filippo.io/age"
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
-	"github.com/pemba-authz/pemba/cmd/pemba/internal/clustercmd"
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/backupcmd"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/relationshipcmd"
 	"github.com/pemba-authz/pemba/internal/backup"
 	"github.com/pemba-authz/pemba/internal/cli"
@@ -132,7 +132,7 @@ func (w *world) eventually(what string, holds func() bool) {
 func (w *world) command(args ...string) {
 	var output bytes.Buffer
 	a := &cli.App{Stdin: new(bytes.Buffer), Stdout: &output, Stderr: &output, Thresholds: thresholds.Draw(w.random)}
-	root := cli.Group("pemba", "", "", clustercmd.BackupCommands(a), relationshipcmd.RelationshipCommands(a))
+	root := cli.Group("pemba", "", "", backupcmd.BackupCommands(a), relationshipcmd.RelationshipCommands(a))
 	a.SetRoot(root)
 	root.SetArgs(args)
 	if err := root.ExecuteContext(w.ctx); err != nil {

@@ -1,0 +1,2 @@
+// Package backupcmd holds the commands of `pemba backup`, which create, verify and restore backups.
+package backupcmd
