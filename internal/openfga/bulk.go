@@ -26,31 +26,6 @@ type Change struct {
 	Write   func(ctx context.Context, part []store.Update) error // commits one transaction
 }
 
-// BulkHost is an optional interface of a Host. Without it, every Change is one transaction, and
-// WriteTuples accepts no model.
-type BulkHost interface {
-	// WriteChange splits a change so that no revision grants what neither its start nor its end grants.
-	WriteChange(ctx context.Context, c Change) error
-
-	// IsAdmin reports whether the caller has the role admin.
-	IsAdmin(ctx context.Context) bool
-}
-
-func (s *Service) writeChange(ctx context.Context, c Change) error {
-	if host, ok := s.host.(BulkHost); ok {
-		return host.WriteChange(ctx, c)
-	}
-	var all []store.Update
-	err := c.List(func(more ...store.Update) error {
-		all = append(all, more...)
-		return nil
-	})
-	if err != nil || len(all) == 0 {
-		return err
-	}
-	return c.Write(ctx, all)
-}
-
 var errNewModel = refuse(codes.Aborted, "the store got a different model during the change; repeat the call")
 
 var errWouldWrite = errors.New("the dry run has reached its first write")
@@ -83,7 +58,7 @@ func (v *view) newBulkWriter(ctx context.Context, what string) (*bulkWriter, err
 
 func (w *bulkWriter) run(ctx context.Context, op store.Op, list func(add func(...store.Update) error) error) error {
 	c := Change{Op: op, Models: w.models, PartSize: deleteBatch, List: list, Suspend: w.suspend, Write: w.write}
-	if err := w.service.writeChange(ctx, c); err != nil {
+	if err := w.service.host.WriteChange(ctx, c); err != nil {
 		return err
 	}
 	return w.resume(ctx)

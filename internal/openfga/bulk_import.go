@@ -78,7 +78,7 @@ func (s *Service) WriteTuples(stream pembav1.StoreService_WriteTuplesServer) err
 }
 
 func (in *tupleImporter) prepareModel(ctx context.Context) error {
-	if host, ok := in.service.host.(BulkHost); !ok || !host.IsAdmin(ctx) {
+	if !in.service.host.IsAdmin(ctx) {
 		return status.Errorf(codes.PermissionDenied, "writing a model requires the role admin")
 	}
 	id, err := idAfter(in.Newest)
@@ -130,7 +130,7 @@ func (in *tupleImporter) add(t *pembav1.Tuple, add func(...store.Update) error) 
 	} else if err != nil {
 		return err
 	}
-	if err := in.checkOwner(&r); err != nil {
+	if err := in.service.host.CheckOwner(&r); err != nil {
 		return err
 	}
 	u := store.Update{Op: store.Create, Relationship: r}

@@ -18,11 +18,6 @@ const (
 	batchCall  = "bulk_check"
 )
 
-// checkCounter is a Host that has metrics.
-type checkCounter interface {
-	Checked(batch bool, answer engine.Answer, err error)
-}
-
 // question is a check or a list, with the names of the shared model. A list has no id on one side.
 type question struct {
 	object     engine.Object
@@ -129,9 +124,7 @@ func (v *view) decide(ctx context.Context, call string, q *question, checker *en
 	begun := v.service.config.Decisions.Begin()
 	answer, err := checker.Check(q.object, q.relation)
 	err = unanswered(err)
-	if counter, ok := v.service.host.(checkCounter); ok {
-		counter.Checked(call == batchCall, answer, err)
-	}
+	v.service.host.Checked(call == batchCall, answer, err)
 	v.decided(ctx, q, decisionlog.Record{Time: begun, Call: call, State: answer.State, Missing: answer.Missing}, err)
 	return answer, err
 }

@@ -75,7 +75,6 @@ func (v *view) importState() *pembav1.ImportState {
 // endMirror records that a store is about to get writes of its own, which an import must
 // not undo.
 func (s *Service) endMirror(ctx context.Context, id string) error {
-	ctx = WithIdempotencyKey(ctx, "") // the key belongs to the write that follows
 	for {
 		v, err := s.openStore(ctx, id)
 		if err != nil {
@@ -95,7 +94,7 @@ func (s *Service) endMirror(ctx context.Context, id string) error {
 // checkImportState refuses an import that follows or suspends a store with a source. It could not
 // write the source's tuples, and so would hold back later revocations, or never end the suspension.
 func (v *view) checkImportState(next *pembav1.ImportState) error {
-	owners, err := v.owners()
+	owners, err := v.service.host.Owners(v.id)
 	if err != nil || len(owners) == 0 {
 		return err
 	}

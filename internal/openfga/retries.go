@@ -124,16 +124,19 @@ func digestSet[M proto.Message](list []M) string {
 	return string(sum.Sum(nil))
 }
 
-// once calls write, unless a transaction has been committed under the key. It returns the result of
-// that transaction, whichever call proposed it. Without a key, the result is nil.
-func (v *view) once(ctx context.Context, key string, write func(context.Context) error) (*replica.Result, error) {
+// once calls write, which must commit through v, unless a transaction has been committed under
+// the key. It returns the result of that transaction, whichever call proposed it. Without a key,
+// the result is nil.
+func (v *view) once(ctx context.Context, key string, write func() error) (*replica.Result, error) {
 	if key == "" {
-		return nil, write(ctx)
+		return nil, write()
 	}
 	_, caller := v.service.host.Call(ctx)
 	first, committed := v.service.config.Replica.ResultOf(caller, key)
 	if !committed {
-		err := write(WithIdempotencyKey(ctx, key))
+		v.idempotencyKey = key
+		err := write()
+		v.idempotencyKey = ""
 		first, committed = v.service.config.Replica.ResultOf(caller, key) // another copy may have been faster
 		if !committed {
 			return nil, err

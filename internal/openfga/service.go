@@ -20,33 +20,12 @@ import (
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"github.com/prometheus/client_golang/prometheus"
-	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/request/decisionlog"
-	"github.com/pemba-authz/pemba/internal/store"
 )
-
-// Host is what the service needs from the server that it is a part of.
-type Host interface {
-	// Snapshot returns a state that is fully consistent, or else at least as fresh as a
-	// token, or else the local one.
-	Snapshot(ctx context.Context, consistent bool, atLeast string) (*replica.Snapshot, error)
-
-	// Propose writes a transaction.
-	Propose(ctx context.Context, tx store.Transaction) (replica.Result, error)
-
-	// Work waits until the call may use a processor.
-	Work(ctx context.Context, long bool) (done func(), err error)
-
-	// SetHeader sets the header of the response, with what the server adds to it.
-	SetHeader(ctx context.Context, md metadata.MD)
-
-	// Call returns the request id and the name of the caller.
-	Call(ctx context.Context) (id, caller string)
-}
 
 // Limits are those of OpenFGA that can be set. A zero field means OpenFGA's default.
 type Limits struct {

@@ -38,7 +38,7 @@ type ownedCheck struct {
 // run refuses a newest model that would ignore tuples of a source. Otherwise it returns the
 // preconditions under which that result holds.
 func (c *ownedCheck) run(ctx context.Context, v *view, source *fga.AuthorizationModel) ([]store.DocumentPrecondition, error) {
-	owners, err := v.owners()
+	owners, err := v.service.host.Owners(v.id)
 	if err != nil || len(owners) == 0 || source.GetId() < v.Newest {
 		return nil, err
 	}
@@ -162,7 +162,7 @@ func (s *Service) refusalBySources(ctx context.Context, storeID string, next *sc
 		return "", err
 	}
 	defer v.snap.Close()
-	owners, err := v.owners()
+	owners, err := v.service.host.Owners(v.id)
 	if err != nil || len(owners) == 0 {
 		return "", err
 	}

@@ -2,15 +2,14 @@ package openfga
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
-	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
@@ -43,23 +42,18 @@ func (s *Service) PrepareClaim(ctx context.Context, snap *replica.Snapshot, id s
 	return v.stateWith(newest), rewrite, err
 }
 
-func (v *view) checkOwner(r *engine.Relationship) error {
-	if host, ok := v.service.host.(SourceHost); ok {
-		return host.CheckOwner(r)
+// ForDelete completes the refusal to delete what a source owns, which says to change its rows. They
+// may be the bans that override other writers' grants. Any other error is returned as it is.
+func ForDelete(err error) error {
+	if status.Code(err) != codes.FailedPrecondition {
+		return err
 	}
-	return nil
-}
-
-func (v *view) owners() (map[sourcestate.Kind]string, error) {
-	if host, ok := v.service.host.(SourceHost); ok {
-		return host.Owners(v.id)
-	}
-	return nil, nil
+	return fmt.Errorf("%w. To delete a tenant or object, delete the grants that the application wrote before these rows, or banned users can gain access", err)
 }
 
 // checkDeletable refuses to delete a store that has a source.
 func (v *view) checkDeletable() error {
-	owners, err := v.owners()
+	owners, err := v.service.host.Owners(v.id)
 	if err != nil || len(owners) == 0 {
 		return err
 	}
@@ -69,11 +63,10 @@ func (v *view) checkDeletable() error {
 
 // guardStale makes the view refuse the questions that depend on a stale source.
 func (v *view) guardStale(ctx context.Context) {
-	host, ok := v.service.host.(SourceHost)
-	if !ok || v.model == nil {
+	if v.model == nil {
 		return
 	}
-	guard := host.StaleGuard(ctx, v.model.Schema)
+	guard := v.service.host.StaleGuard(ctx, v.model.Schema)
 	if guard == nil {
 		return
 	}

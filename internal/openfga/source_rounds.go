@@ -192,7 +192,7 @@ func (s *Service) WriteLargeRound(ctx context.Context, r LargeRound) error {
 	}
 	w.isRound = true
 	w.suspended = v.Suspended == w.reason // any complete round ends the suspension by an interrupted one
-	err = s.writeChange(ctx, Change{
+	err = s.host.WriteChange(ctx, Change{
 		Op: store.Touch, Models: w.models, PartSize: min(r.PartSize, s.config.Replica.MaxAtomic()), Suspend: w.suspend,
 		List:  func(add func(...store.Update) error) error { return v.receiveRound(r.Receive, add) },
 		Write: func(ctx context.Context, part []store.Update) error { return w.writeRoundPart(ctx, &r, part) },

@@ -33,7 +33,7 @@ func (s *Service) create(ctx context.Context, id string, doc storeDocument) erro
 	if err != nil {
 		return err
 	}
-	result, err := s.host.Propose(ctx, store.Transaction{Documents: []store.DocumentUpdate{update, marker(doc.Space.alive()), marker(doc.Space.listed())}})
+	result, err := s.host.Propose(ctx, store.Transaction{Documents: []store.DocumentUpdate{update, marker(doc.Space.alive()), marker(doc.Space.listed())}}, "")
 	if err == nil {
 		s.setHeaders(ctx, id, "", result.Token)
 	}

@@ -108,7 +108,7 @@ func (e *stoppedDeleteError) Details() map[string]string {
 func (w *bulkWriter) planDelete(ctx context.Context, digest string) (*bulk.Summary, error) {
 	plan := bulk.NewSummary()
 	err := forEach(w.snap.Relationships(ctx, *w.filter, nil), func(r engine.Relationship) error {
-		if err := w.checkOwner(&r); err != nil {
+		if err := w.service.host.CheckOwner(&r); err != nil {
 			return ForDelete(err)
 		}
 		return plan.Add(store.Update{Op: store.Delete, Relationship: r})
@@ -179,7 +179,7 @@ func (w *bulkWriter) restoredMeanwhile(ctx context.Context, v *view) iter.Seq2[e
 func (w *bulkWriter) deleteListed(ctx context.Context, tuples iter.Seq2[engine.Relationship, error]) error {
 	return w.run(ctx, store.Delete, func(add func(...store.Update) error) error {
 		err := forEach(tuples, func(r engine.Relationship) error {
-			if err := w.checkOwner(&r); err != nil {
+			if err := w.service.host.CheckOwner(&r); err != nil {
 				return ForDelete(err)
 			}
 			w.remaining++

@@ -85,7 +85,7 @@ func (s *Service) tryReplace(ctx context.Context, r *pembav1.ReplaceTuplesReques
 		return nil, err
 	}
 	var resp *pembav1.ReplaceTuplesResponse
-	first, err := v.once(ctx, key, func(ctx context.Context) (err error) {
+	first, err := v.once(ctx, key, func() (err error) {
 		p := &replacement{view: v, summary: bulk.NewSummary()}
 		resp, err = p.run(ctx, r)
 		return err
@@ -163,7 +163,7 @@ func (p *replacement) readDesired(ctx context.Context, tuples []*pembav1.Desired
 		if err != nil {
 			return nil, err
 		}
-		if err := p.checkOwner(&r); err != nil {
+		if err := p.service.host.CheckOwner(&r); err != nil {
 			return nil, err
 		}
 		switch earlier, duplicate := wanted[r.Key()]; {
@@ -242,7 +242,7 @@ func (p *replacement) compareStored(r engine.Relationship, wanted conditions) er
 }
 
 func (p *replacement) add(op store.Op, r engine.Relationship) error {
-	if err := p.checkOwner(&r); err != nil { // a delete: the wanted tuples were checked before
+	if err := p.service.host.CheckOwner(&r); err != nil { // a delete: the wanted tuples were checked before
 		return ForDelete(err)
 	}
 	if err := p.summary.Add(store.Update{Op: op, Relationship: r}); err != nil {

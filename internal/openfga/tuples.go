@@ -36,7 +36,7 @@ func (s *Service) Write(ctx context.Context, r *fga.WriteRequest) (*fga.WriteRes
 	if err != nil {
 		return nil, err
 	}
-	_, err = v.once(ctx, key, func(ctx context.Context) error { return v.writeTuples(ctx, r) })
+	_, err = v.once(ctx, key, func() error { return v.writeTuples(ctx, r) })
 	if errtype.Is[*replica.RetryMismatchError](err) { // the refused attempt had the same tuples in another order
 		err = refuse(fga.ErrorCode_write_failed_due_to_invalid_input, "%v", retry.ErrNoDetails)
 	}

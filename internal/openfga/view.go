@@ -53,6 +53,8 @@ type view struct {
 	written string          // the token of what the call wrote
 	exact   bool            // the request named the revision
 
+	idempotencyKey string // of what the view commits; set only while once calls its write
+
 	refuseStale func(*schema.Relation) error // see guardStale; usually nil
 }
 
@@ -218,7 +220,7 @@ func (v *view) propose(ctx context.Context, tx *store.Transaction) (replica.Resu
 func (v *view) commit(ctx context.Context, tx *store.Transaction) (replica.Result, error) {
 	tx.DocumentPreconditions = append([]store.DocumentPrecondition{{Key: v.Space.alive(), Version: v.alive}}, tx.DocumentPreconditions...)
 	tx.TupleLog = v.Space.changes()
-	result, err := v.service.host.Propose(ctx, *tx)
+	result, err := v.service.host.Propose(ctx, *tx, v.idempotencyKey)
 	if e, ok := errors.AsType[*store.DocumentVersionError](err); ok && e.Key == v.Space.alive() {
 		return result, storeNotFound(v.id)
 	}

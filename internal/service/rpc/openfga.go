@@ -61,8 +61,8 @@ func (h openFGAHost) Snapshot(ctx context.Context, consistent bool, atLeast stri
 	return h.backend.Snapshot(ctx, nil)
 }
 
-func (h openFGAHost) Propose(ctx context.Context, tx store.Transaction) (replica.Result, error) {
-	return h.backend.ProposeKeyed(backend.WithWriter(ctx, backend.ByStore), tx, openfga.IdempotencyKey(ctx))
+func (h openFGAHost) Propose(ctx context.Context, tx store.Transaction, idempotencyKey string) (replica.Result, error) {
+	return h.backend.ProposeKeyed(backend.WithWriter(ctx, backend.ByStore), tx, idempotencyKey)
 }
 
 func (h openFGAHost) WriteChange(ctx context.Context, c openfga.Change) error {
@@ -151,5 +151,3 @@ func (s storeService) ExplainCheck(ctx context.Context, r *pembav1.ExplainCheckR
 	defer snap.Close()
 	return resp, pembaapi.AddAuthors(ctx, snap.Snapshot, resp.Steps, x.Prefix.StoredKey)
 }
-
-var _ openfga.BulkHost = openFGAHost{}

@@ -9,7 +9,6 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
-	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
 	"github.com/pemba-authz/pemba/internal/service/pembaapi"
@@ -26,8 +25,6 @@ func (s storeService) WriteSourceRound(ctx context.Context, r *pembav1.WriteSour
 func (s storeService) WriteSourceBulk(stream pembav1.StoreService_WriteSourceBulkServer) error {
 	return pembaapi.WriteSourceBulk(s.server.backend, stream)
 }
-
-var _ openfga.SourceHost = openFGAHost{}
 
 func (h openFGAHost) CheckOwner(r *engine.Relationship) error { return h.backend.CheckOwner(r) }
 
