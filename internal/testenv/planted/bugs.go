@@ -177,7 +177,7 @@ var bugs = []Patch{
 		`if most <= 0 || age <= most || plantedBug == "any_age" {`,
 	},
 	{ // a watch that continues from a cursor skips the revision after it
-		"server", `w.sent = snap.Revision()`,
+		"internal/service/spicedb", `w.sent = snap.Revision()`,
 		`w.sent = snap.Revision()
 	if plantedBug == "watch_gap" && cursor != nil && w.sent < w.Replica.Head() {
 		w.sent++
