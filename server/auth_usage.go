@@ -116,7 +116,7 @@ func refundable(err error, unspent int) int {
 	switch {
 	case reason.IsOversize(err), errtype.Is[*replica.TooLargeError](err), errtype.Is[*replica.ImportTooLargeError](err):
 		return unspent
-	case errtype.Is[*store.TransactionTooBigError](err), errtype.Is[*store.ContextTooLargeError](err), errtype.Is[*store.DocumentTooLargeError](err):
+	case errtype.Is[*store.ContextTooLargeError](err), errtype.Is[*store.DocumentTooLargeError](err):
 		return unspent - 1 // it may have taken a log entry, and the rate must bound those
 	}
 	return 0

@@ -58,7 +58,6 @@ func TestErrors(t *testing.T) {
 		{&engine.OmittedError{Set: "doc:a#view"}, codes.FailedPrecondition, 0, nil},
 		{apiconv.ErrOtherCursor, codes.FailedPrecondition, v1.ErrorReason_ERROR_REASON_INVALID_CURSOR, nil},
 		{&replica.ImportLostError{}, codes.Aborted, 0, nil},
-		{&store.TransactionTooBigError{}, codes.InvalidArgument, 0, nil},
 		{&store.DiskFullError{}, codes.ResourceExhausted, 0, nil},
 		{&engine.LimitError{What: "reads", Limit: 1}, codes.FailedPrecondition, 0, nil},
 		{&store.SchemaInUseError{}, codes.InvalidArgument, v1.ErrorReason_ERROR_REASON_SCHEMA_TYPE_ERROR, nil},
@@ -107,7 +106,7 @@ func TestRetries(t *testing.T) {
 		}},
 		{false, []error{
 			&engine.DepthError{}, &engine.LimitError{}, &engine.CycleError{Path: []string{"a:b#c"}}, &engine.UnknownTypeError{}, &store.ExpiredRevisionError{},
-			&store.PreconditionError{}, &store.AlreadyExistsError{}, &store.DeleteLimitError{}, &store.ContextTooLargeError{}, &store.TransactionTooBigError{},
+			&store.PreconditionError{}, &store.AlreadyExistsError{}, &store.DeleteLimitError{}, &store.ContextTooLargeError{},
 			&store.DocumentTooLargeError{}, &store.TooManyGuardsError{}, &store.GuardError{}, &replica.TooLargeError{}, &replica.ImportTooLargeError{},
 			&replica.TokenError{Fault: replica.TokenSpiceDB}, &replica.TokenError{Fault: replica.TokenGarbage}, &replica.RetryMismatchError{},
 			apiconv.ErrOtherCursor, apiconv.ErrMalformedCursor, errWrongToken, errMissingToken, store.ErrNoSchema,

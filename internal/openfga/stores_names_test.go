@@ -20,7 +20,7 @@ func TestStoreNamesEqualScan(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	db, err := store.Open(store.Config{InMemory: true, CacheBytes: 16 << 20})
+	db, err := store.OpenAt(store.Config{InMemory: true, CacheBytes: 16 << 20}, func() ([]byte, error) { return nil, nil })
 	must(err)
 	t.Cleanup(func() { must(db.Close()) })
 	anyID := func() string { return fmt.Sprintf("%026d", random.IntN(20)) }

@@ -404,7 +404,7 @@ func TestReserveBesideCopy(t *testing.T) {
 }
 
 func storeWithMinFree(t *testing.T, minFree uint64) *store.Store {
-	s, err := store.Open(store.Config{InMemory: true, CacheBytes: -1, MinFree: minFree})
+	s, err := store.OpenAt(store.Config{InMemory: true, CacheBytes: -1, MinFree: minFree}, func() ([]byte, error) { return nil, nil })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,8 @@ package replica
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -154,24 +156,14 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-// TestOldDirectory opens the directory of a store without a log.
+// TestOldDirectory opens a directory from before the first release.
 func TestOldDirectory(t *testing.T) {
 	dir := t.TempDir()
-	s, err := store.Open(store.Config{Dir: dir, MinFree: 1})
-	if err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "FORMAT"), []byte("pemba store 1\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
-	var format *store.FormatError
-	if _, err := Open(t.Context(), Config{Dir: dir}); !errors.As(err, &format) {
+	if _, err := Open(t.Context(), Config{Dir: dir}); !errors.As(err, new(*store.FormatError)) {
 		t.Errorf("got %v", err)
-	}
-	dir = t.TempDir()
-	shut(t, open(t, Config{Dir: dir}))
-	if _, err := store.Open(store.Config{Dir: dir, MinFree: 1}); !errors.As(err, &format) {
-		t.Errorf("the other way round: %v", err)
 	}
 }
 

@@ -50,7 +50,6 @@ func refusals() map[string]error {
 		"constraint":           &store.ConstraintError{},
 		"constraints":          &store.ConstraintsError{},
 		"schema-in-use":        &store.SchemaInUseError{},
-		"transaction-too-big":  &store.TransactionTooBigError{},
 		"tuple":                &store.TupleError{},
 		"chain":                &store.ChainError{},
 		"document":             &store.DocumentError{},

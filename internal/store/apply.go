@@ -91,17 +91,11 @@ func (s *Store) checkApplicable(rev Revision, tx *Transaction) error {
 	case tx.Floor > rev:
 		return &FutureRevisionError{Revision: tx.Floor, Head: rev}
 	}
-	if err := s.db().backend.fault(); err != nil {
-		return err
-	}
-	if s.logged {
-		return nil // the free space of a disk must not decide what a log contains
-	}
-	return s.CheckSpace(tx)
+	return s.db().backend.fault()
 }
 
 // CheckSpace returns a *DiskFullError if the disk is too full for a transaction.
-// Apply checks this itself, unless the store was opened by OpenAt.
+// Apply does not check this, because the free space of a disk must not decide what a log contains.
 func (s *Store) CheckSpace(tx *Transaction) error {
 	if tx.OnlyDeletes() {
 		return s.checkSpace(s.RequiredSpaceForDeletes())
@@ -204,11 +198,7 @@ type pendingWrite struct {
 // startWriting starts to write a validated transaction. The caller holds mu, and calls
 // finishWriting.
 func (s *Store) startWriting(j *validator) {
-	start := s.db().backend.start
-	if s.logged {
-		start = s.db().backend.startParts
-	}
-	s.addPendingWrite(j, start(j.record.Revision, j.entries))
+	s.addPendingWrite(j, s.db().backend.startParts(j.record.Revision, j.entries))
 }
 
 // addPendingWrite makes a validated transaction part of the state. The caller holds mu.
@@ -281,25 +271,20 @@ func (s *Store) finishWriting() error {
 }
 
 // maintain does the work that may be lost in a crash without harm: it raises the
-// floor, removes old records, and saves the small state at intervals.
+// floor, and removes old records.
 func (s *Store) maintain(j *validator) error {
 	if j.tx.Floor > 0 {
 		s.db().readers.raise(j.record.Floor, s.db().backend)
 		s.db().requests.forget(j.record.Floor)
 	}
-	err := s.prune()
-	if err == nil && !s.logged && j.record.Revision-s.saved >= stateEvery {
-		err = s.saveState()
-	}
-	if err != nil {
+	if err := s.prune(); err != nil {
 		s.failed = err
 		return fmt.Errorf("after revision %d: %w", j.record.Revision, &StorageError{Op: "writing", Err: err})
 	}
 	return nil
 }
 
-// finish makes the entries, and refuses a transaction that is too big for one
-// write. The keys of each index are sorted, because Badger writes these much
+// finish makes the entries. The keys of each index are sorted, because Badger writes these much
 // faster.
 func (j *validator) finish() error {
 	j.entries = slices.Grow(j.entries, 2*len(j.changes)+len(j.changes)/64+2) // the rest is for the chunks of the record
@@ -340,8 +325,5 @@ func (j *validator) finish() error {
 		return err
 	}
 	j.entries = appendChunks(j.entries, tableChanges, j.record.Revision, record)
-	if j.store.logged {
-		return nil
-	}
-	return j.db.backend.fits(j.entries)
+	return nil
 }

@@ -23,7 +23,7 @@ func (s *Store) hasGroup() bool { return len(s.pendingWrites) > 0 && s.pendingWr
 // joinsGroup reports whether the write of a transaction is postponed until it lands. The caller holds mu.
 func (s *Store) joinsGroup(j *validator) bool {
 	small := j.tx.pipelined() && len(j.entries) <= maxGroupedEntries
-	return s.logged && small && (len(s.pendingWrites) == 0 || s.hasGroup())
+	return small && (len(s.pendingWrites) == 0 || s.hasGroup())
 }
 
 // startGroup starts to write grouped pending writes, and sends the result of all.

@@ -227,29 +227,24 @@ func (b *backend) close() error {
 	}
 }
 
-// fits returns a *TransactionTooBigError if the entries exceed the limits of one
-// atomic write.
-func (b *backend) fits(entries []entry) error {
+// fits reports whether the entries are within the limits of one atomic write.
+func (b *backend) fits(entries []entry) bool {
 	size := int64(commitOverhead)
 	for i := range entries {
 		size += entries[i].size()
 	}
 	maxEntries := int(b.db.MaxBatchCount()) - commitEntries
-	maxSize := b.db.MaxBatchSize()
-	if len(entries) >= maxEntries || size >= maxSize {
-		return &TransactionTooBigError{Entries: len(entries), EntryLimit: maxEntries, Bytes: size, ByteLimit: maxSize}
-	}
-	return nil
+	return len(entries) < maxEntries && size < b.db.MaxBatchSize()
 }
-
-// mostChanges returns how many relationships, with two keys each, fit into one
-// atomic write.
-func (b *backend) mostChanges() int { return int(b.db.MaxBatchCount()) / 2 }
 
 // apply writes the entries at a revision, all or none. Before it returns, readers
 // at that revision may see some of them.
 func (b *backend) apply(rev Revision, entries []entry) error {
-	return b.await(b.start(rev, entries))
+	entries, err := b.prepare(rev, entries)
+	if err != nil {
+		return err
+	}
+	return b.await(b.commit(rev, entries))
 }
 
 // await returns the result of a write that was started. If a compaction fails, the
@@ -264,16 +259,6 @@ func (b *backend) await(ended <-chan error) error {
 	case <-b.watch.Broken():
 		return b.fault()
 	}
-}
-
-// start starts a write and sends its result. The entries must not change before
-// that.
-func (b *backend) start(rev Revision, entries []entry) <-chan error {
-	entries, err := b.prepare(rev, entries)
-	if err != nil {
-		return failedWrite(err)
-	}
-	return b.commit(rev, entries)
 }
 
 // prepare precedes every write, and returns its entries as they are stored.
@@ -329,7 +314,7 @@ func (b *backend) startParts(rev Revision, entries []entry) <-chan error {
 	if err != nil {
 		return failedWrite(err)
 	}
-	if len(entries) < b.config.Thresholds.LoaderEntries && b.fits(entries) == nil {
+	if len(entries) < b.config.Thresholds.LoaderEntries && b.fits(entries) {
 		return b.commit(rev, entries)
 	}
 	ended := make(chan error, 1)

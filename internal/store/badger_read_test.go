@@ -17,7 +17,7 @@ func TestReadsWithoutMemoryTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // a stopped database is never closed, and may still be writing a table
-	s, err := Open(Config{Dir: dir, MinFree: 1, memTable: smallMemTable})
+	s, err := OpenAt(Config{Dir: dir, MinFree: 1, memTable: smallMemTable}, emptyState)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func TestReadsWithoutMemoryTable(t *testing.T) {
 }
 
 func TestScanSkipsOldVersions(t *testing.T) {
-	s, err := Open(Config{InMemory: true, memTable: smallMemTable})
+	s, err := OpenAt(Config{InMemory: true, memTable: smallMemTable}, emptyState)
 	must(t, err)
 	defer func() { must(t, s.Close()) }()
 	b, keys := s.db().backend, []string{"ka", "ka\x00", "ka\x00\x00", "kb", "kc"} // a seek must not miss a direct successor

@@ -14,7 +14,7 @@ func TestReplayOnFullDisk(t *testing.T) {
 	c := Config{Dir: t.TempDir(), CacheBytes: -1, memTable: smallMemTable}
 	replay := func(free uint64, through int) *Store {
 		c.Disk = smallDisk(c.Dir, free)
-		s, err := OpenAt(c, func() ([]byte, error) { return nil, nil })
+		s, err := OpenAt(c, emptyState)
 		must(t, err)
 		for _, tx := range log[:through] {
 			apply(t, s, tx)

@@ -107,7 +107,7 @@ func TestClosingBesideWaitingCompaction(t *testing.T) {
 
 func TestDirectoryStaysLockedWhileClosing(t *testing.T) {
 	c := Config{Dir: t.TempDir(), MinFree: 1 << 20}
-	open := func() (*Store, error) { return OpenAt(c, func() ([]byte, error) { return nil, nil }) }
+	open := func() (*Store, error) { return OpenAt(c, emptyState) }
 	s, err := open()
 	must(t, err)
 	closing := make(chan struct{})

@@ -66,8 +66,11 @@ func benchCompanies(b *testing.B, companies int) {
 	b.Run("scan", func(b *testing.B) { benchScan(b, dir) })
 }
 
+// statePath is where the import leaves the state at which the other benchmarks open the store.
+func statePath(dir string) string { return filepath.Join(dir, "state") }
+
 func importCompanies(b *testing.B, dir string, companies int) {
-	s, err := Open(Config{Dir: dir, CacheBytes: -1})
+	s, err := OpenAt(Config{Dir: dir, CacheBytes: -1}, emptyState)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -84,6 +87,7 @@ func importCompanies(b *testing.B, dir string, companies int) {
 	b.ReportMetric(float64(n)/time.Since(start).Seconds(), "relationships/s")
 	runtime.GC()
 	runtime.ReadMemStats(&after)
+	must(b, os.WriteFile(statePath(dir), s.State(), 0o600))
 	b.ReportMetric((float64(after.HeapAlloc)-float64(before.HeapAlloc))/float64(n), "heap-B/relationship")
 	if err := s.Close(); err != nil {
 		b.Fatal(err)
@@ -119,7 +123,7 @@ func diskBytes(b *testing.B, dir string) float64 {
 
 // benchEngine opens the store and returns an engine for its head.
 func benchEngine(b *testing.B, c Config) *engine.Engine {
-	s, err := Open(c)
+	s, err := OpenAt(c, func() ([]byte, error) { return os.ReadFile(statePath(c.Dir)) })
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -59,7 +59,7 @@ var fullScans = map[string]func(context.Context, *Store, io.Writer) error{
 // watchedStore has relationships, a document and a schema, and counts the reports of damage.
 func watchedStore(t *testing.T) (*Store, *atomic.Int32) {
 	var reports atomic.Int32
-	s, err := Open(Config{Dir: t.TempDir(), MinFree: 1, memTable: smallMemTable, Damaged: func(string) { reports.Add(1) }})
+	s, err := OpenAt(Config{Dir: t.TempDir(), MinFree: 1, memTable: smallMemTable, Damaged: func(string) { reports.Add(1) }}, emptyState)
 	must(t, err)
 	t.Cleanup(func() { must(t, s.Close()) })
 	apply(t, s, &Transaction{Schema: new(testSchema)})

@@ -22,9 +22,6 @@ type Counter struct {
 func (j *validator) counters() error {
 	for i := range j.tx.Counters {
 		u := &j.tx.Counters[i]
-		if !j.store.logged {
-			return errNotLogged
-		}
 		known, named := j.registered[u.Name]
 		if !named {
 			known = j.store.state.counters[u.Name]

@@ -32,8 +32,9 @@ func tabled(t *testing.T) *Store {
 		}
 		apply(t, s, tx)
 	}
+	state := s.State()
 	shut(t, s) // writes the memory tables to disk
-	s, err := Open(config)
+	s, err := OpenAt(config, stateOf(state))
 	if err != nil {
 		t.Fatal(err)
 	}

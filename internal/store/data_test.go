@@ -49,8 +49,7 @@ func (w *dataWorld) run(t *testing.T, d *datadriven.TestData) string {
 			out, err = w.apply(d, tx)
 		}
 	case "reopen":
-		shut(t, w.s)
-		w.s = open(t, w.config)
+		w.s = reopen(t, w.s, w.config)
 	case "stats":
 		out = w.stats()
 	case "backward", "chain", "changes", "count", "documents", "find", "history", "holders", "versions", "read", "subjects":

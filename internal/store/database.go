@@ -72,10 +72,7 @@ func (d *database) start(at *state) {
 	d.head.Store(uint64(at.head))
 	d.backend.empty.beginWrite(at.head, nil)
 	d.readers.floor = max(at.floor, d.identity.floor)
-	d.readers.kept = ^Revision(0)
-	if d.store.logged {
-		d.readers.kept = at.floor
-	}
+	d.readers.kept = at.floor
 	d.readers.forget(d.backend)
 	d.requests = newRequestIndex(at.head, d.store.config.memTable)
 	d.stores = &storeLog{from: at.head, through: at.head}

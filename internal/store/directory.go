@@ -24,22 +24,21 @@ const (
 
 // directory is a data directory that this process has locked.
 type directory struct {
-	path   string
-	format int
-	lock   *os.File
+	path string
+	lock *os.File
 
 	noting   sync.Mutex // held while CURRENT or CHECKPOINT is being replaced
 	identity identity   // of the current database
 }
 
 // openDirectory creates the directory if it does not exist, locks it, and checks
-// that it is empty or holds a store of this format.
-func openDirectory(path string, format int) (*directory, error) {
+// that it is empty or holds a store of a known format.
+func openDirectory(path string) (*directory, error) {
 	lock, err := Lock(path)
 	if err != nil {
 		return nil, err
 	}
-	d := &directory{path: path, format: format, lock: lock}
+	d := &directory{path: path, lock: lock}
 	if d.identity, err = readCurrent(path); err == nil {
 		err = d.checkFormat()
 	}
@@ -108,16 +107,14 @@ func (d *directory) checkFormat() error {
 	_, err = fmt.Sscanf(string(text), formatPrefix+"%d\n", &number)
 	switch {
 	case err != nil:
-	case d.format == formatLogged && number >= formatLogged && number <= formatOverflow:
+	case number >= formatLogged && number <= formatOverflow:
 		if parseFeatures(string(text)).text() == string(text) {
 			return nil
 		}
-	case number == d.format:
-		return nil
-	case number > d.format:
-		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has format %d, from a newer version of pemba; this version reads format %d: use the newer version", number, d.format) + unlessDamaged}
+	case number > formatOverflow:
+		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has format %d, from a newer version of pemba; this version reads format %d: use the newer version", number, formatLogged) + unlessDamaged}
 	default:
-		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has format %d, from an older version of pemba; this version reads format %d: convert it with `pemba debug export-old DIR FILE` of 0.11.0 and `pemba backup restore FILE --data-dir NEW`", number, d.format) + unlessDamaged}
+		return &FormatError{Dir: d.path, Msg: fmt.Sprintf("has format %d, from an older version of pemba; this version reads format %d: convert it with `pemba debug export-old DIR FILE` of 0.11.0 and `pemba backup restore FILE --data-dir NEW`", number, formatLogged) + unlessDamaged}
 	}
 	return &FormatError{Dir: d.path, Msg: fmt.Sprintf("is damaged: it has a %s file with unexpected contents: %.80q; %s", formatFile, text, damageRemedy)}
 }
@@ -144,7 +141,7 @@ func (d *directory) begin() error {
 			return &FormatError{Dir: d.path, Msg: fmt.Sprintf("is not empty and holds no store (it has %s); specify an empty or new directory", n.Name())}
 		}
 	}
-	if err := fileio.Write(filepath.Join(d.path, formatFile), formatText(d.format)); err != nil {
+	if err := fileio.Write(filepath.Join(d.path, formatFile), formatText(formatLogged)); err != nil {
 		return describe(d.path, err)
 	}
 	return nil

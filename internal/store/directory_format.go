@@ -15,8 +15,7 @@ import (
 
 const (
 	formatPrefix = "pemba store "
-	formatNumber = 1 // of a store that saves its small state itself
-	formatLogged = 2 // of a store that belongs to a log
+	formatLogged = 2 // the first of a release: the log keeps the small state
 
 	// formatJournaled is formatLogged while the newest entries of that log are in a journal.
 	formatJournaled = 3
@@ -29,7 +28,7 @@ const (
 
 func formatText(format int) string { return fmt.Sprintf("%s%d\n", formatPrefix, format) }
 
-// features are what the format says about a store that belongs to a log.
+// features are what the format says about a store.
 type features struct{ journal, overflow bool }
 
 func (f features) text() string {
@@ -103,10 +102,8 @@ func (u *formatUpgrade) record() error {
 	return changeFeatures(u.dir, func(f *features) { f.overflow = true })
 }
 
-// AllowNewFormat tells a store of OpenAt that no release before 0.6.0 will open its directory again.
+// AllowNewFormat tells the store that no release before 0.6.0 will open its directory again.
 // Until then, all retained versions of a key share one table.
 func (s *Store) AllowNewFormat() {
-	if s.logged {
-		s.config.upgrade.allowed.Store(true)
-	}
+	s.config.upgrade.allowed.Store(true)
 }

@@ -14,35 +14,36 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 )
 
-// filled returns the directory of a store that holds something and is closed.
-func filled(t *testing.T) string {
+// filled returns the directory of a store that holds something and is closed, and its state.
+func filled(t *testing.T) (dir string, state []byte) {
 	t.Helper()
-	dir := t.TempDir()
+	dir = t.TempDir()
 	s := open(t, Config{Dir: dir})
 	text := testSchema
 	apply(t, s, &Transaction{Schema: &text})
 	for i := range 20 {
 		apply(t, s, &Transaction{Updates: updates(t, Create, fmt.Sprintf("document:d%d#viewer@user:anne", i))})
 	}
+	state = s.State()
 	shut(t, s)
-	return dir
+	return dir, state
 }
 
 func TestConfig(t *testing.T) {
-	_, err := Open(Config{Retention: -1})
+	_, err := OpenAt(Config{Retention: -1}, emptyState)
 	if err == nil || !strings.Contains(err.Error(), "no data directory") || !strings.Contains(err.Error(), "retention") {
 		t.Errorf("not every fault is named: %v", err)
 	}
-	if _, err = Open(Config{Dir: t.TempDir(), InMemory: true}); err == nil {
+	if _, err = OpenAt(Config{Dir: t.TempDir(), InMemory: true}, emptyState); err == nil {
 		t.Error("a directory in memory was opened")
 	}
 }
 
 func TestDirectoryInUse(t *testing.T) {
-	dir := filled(t)
-	s := open(t, Config{Dir: dir})
+	dir, state := filled(t)
+	s := openVerified(t, Config{Dir: dir}, state)
 	var inUse *DirectoryInUseError
-	if _, err := Open(Config{Dir: dir}); !errors.As(err, &inUse) {
+	if _, err := OpenAt(Config{Dir: dir}, emptyState); !errors.As(err, &inUse) {
 		t.Errorf("got %v", err)
 	}
 	apply(t, s, &Transaction{Updates: updates(t, Create, "document:a#viewer@user:anne")})
@@ -50,21 +51,21 @@ func TestDirectoryInUse(t *testing.T) {
 
 func TestDirectoryFormat(t *testing.T) {
 	for name, text := range map[string]string{
-		"newer version": "pemba store 2\n", "older version": "pemba store 0\n", "unexpected contents": "something\n",
+		"newer version": "pemba store 5\n", "older version": "pemba store 1\n", "unexpected contents": "something\n",
 	} {
-		dir := filled(t)
+		dir, state := filled(t)
 		if err := os.WriteFile(filepath.Join(dir, formatFile), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		var format *FormatError
-		if _, err := Open(Config{Dir: dir}); !errors.As(err, &format) || !strings.Contains(err.Error(), name) {
+		if _, err := OpenAt(Config{Dir: dir}, emptyState); !errors.As(err, &format) || !strings.Contains(err.Error(), name) {
 			t.Errorf("%q: %v", text, err)
 		}
 		// Nothing was touched.
-		if err := os.WriteFile(filepath.Join(dir, formatFile), []byte("pemba store 1\n"), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, formatFile), []byte(formatText(formatLogged)), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got := open(t, Config{Dir: dir}).Head(); got != 21 {
+		if got := openVerified(t, Config{Dir: dir}, state).Head(); got != 21 {
 			t.Errorf("head is %d after the format was put right", got)
 		}
 	}
@@ -76,10 +77,10 @@ func TestDirectoryOfOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	var format *FormatError
-	if _, err := Open(Config{Dir: dir}); !errors.As(err, &format) || !strings.Contains(err.Error(), "thesis.tex") {
+	if _, err := OpenAt(Config{Dir: dir}, emptyState); !errors.As(err, &format) || !strings.Contains(err.Error(), "thesis.tex") {
 		t.Errorf("got %v", err)
 	}
-	if _, err := Open(Config{Dir: filepath.Join(dir, "thesis.tex")}); err == nil || !strings.Contains(err.Error(), "not a file") {
+	if _, err := OpenAt(Config{Dir: filepath.Join(dir, "thesis.tex")}, emptyState); err == nil || !strings.Contains(err.Error(), "not a file") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -97,7 +98,7 @@ func TestDirectoryCorrupt(t *testing.T) {
 	}
 	for name, f := range damage {
 		t.Run(name, func(t *testing.T) {
-			dir := filled(t)
+			dir, state := filled(t)
 			pattern, _, _ := strings.Cut(name, " ")
 			files, err := filepath.Glob(filepath.Join(dir, databaseDir, "*"+pattern))
 			if err != nil || len(files) == 0 {
@@ -115,7 +116,7 @@ func TestDirectoryCorrupt(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			s, err := Open(Config{Dir: dir})
+			s, err := OpenAt(Config{Dir: dir}, stateOf(state))
 			if err == nil {
 				err = s.Close()
 			}
@@ -149,26 +150,30 @@ func TestCrash(t *testing.T) {
 	}
 	written := strings.Count(string(out), "written\n")
 	s := open(t, Config{Dir: dir})
-	if got := int(s.Head()); got < written || written < 100 {
-		t.Errorf("the head is %d after %d writes", got, written)
+	if got, err := s.Written(); err != nil || int(got) <= written || written < 100 {
+		t.Errorf("the directory has revision %d after %d writes: %v", got, written, err)
 	}
+	crashWrites(t, s, func() {}) // as the log does
 	if n := s.Stats().Relationships; n != int64(s.Head()-1) {
 		t.Errorf("%d relationships at revision %d", n, s.Head())
 	}
 }
 
+func crashWrites(t *testing.T, s *Store, written func()) {
+	withSchema(t, s)
+	for i := range 300 {
+		apply(t, s, &Transaction{Updates: updates(t, Create, fmt.Sprintf("document:d%d#viewer@user:anne", i))})
+		written()
+	}
+}
+
 // crash writes until it kills its own process.
 func crash(t *testing.T, dir string) {
-	s, err := Open(Config{Dir: dir})
+	s, err := OpenAt(Config{Dir: dir}, emptyState)
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := testSchema
-	apply(t, s, &Transaction{Schema: &text})
-	for i := range 300 {
-		apply(t, s, &Transaction{Updates: updates(t, Create, fmt.Sprintf("document:d%d#viewer@user:anne", i))})
-		fmt.Println("written")
-	}
+	crashWrites(t, s, func() { fmt.Println("written") })
 	if err := syscall.Kill(os.Getpid(), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +191,7 @@ func TestPermission(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if _, err := Open(Config{Dir: dir}); !errors.Is(err, fs.ErrPermission) || !strings.Contains(err.Error(), "write permission") {
+		if _, err := OpenAt(Config{Dir: dir}, emptyState); !errors.Is(err, fs.ErrPermission) || !strings.Contains(err.Error(), "write permission") {
 			t.Errorf("got %v", err)
 		}
 		return
@@ -220,13 +225,15 @@ func TestDiskFull(t *testing.T) {
 	}
 	s.config.MinFree = 2 * free // too little is free to write, enough to delete
 	var full *DiskFullError
-	_, err = s.Apply(3, &Transaction{Updates: updates(t, Create, "document:b#viewer@user:anne")})
-	if !errors.As(err, &full) {
+	write := &Transaction{Updates: updates(t, Create, "document:b#viewer@user:anne")}
+	if err := s.CheckSpace(write); !errors.As(err, &full) {
 		t.Errorf("got %v", err)
 	}
-	apply(t, s, &Transaction{Updates: updates(t, Delete, "document:a#viewer@user:anne")})
+	apply(t, s, write) // the log has it, so it must be applied
+	deletion := &Transaction{Updates: updates(t, Delete, "document:a#viewer@user:anne")}
+	must(t, s.CheckSpace(deletion))
 	s.config.MinFree = 6 * free // too little to delete, enough to close even if others use the disk
-	if _, err := s.Apply(4, &Transaction{Updates: updates(t, Delete, "document:a#viewer@user:anne")}); !errors.As(err, &full) {
+	if err := s.CheckSpace(deletion); !errors.As(err, &full) {
 		t.Errorf("got %v", err)
 	}
 	if _, _, err := snapshot(t, s, 0).Find(engine.Object{Type: "document", ID: "a"}, "viewer", engine.Subject{}); err != nil {

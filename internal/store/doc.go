@@ -20,13 +20,12 @@
 //	s revision chunk                                                     schema text written at a revision
 //	d key                                                                a document; Badger's user byte has its class, and whether it is in a chain
 //	c revision chunk                                                     the record of what a revision changed
-//	t revision chunk                                                     the small state at a revision
 //	u key                                                                a key of f, r or d whose history has overflowed
 //	v key 0 ^revision                                                    a version of such a key (overflow.go)
 //
 // Every revision changes the small state (counters, state hash, time of the last entry, floor,
-// ends of chains), so it is kept in memory. Open loads the newest stored copy, and applies the
-// records after it.
+// ends of chains), so it is kept in memory. The log that feeds the store keeps copies of it in its
+// snapshots, and passes one to OpenAt.
 //
 // # Reading order
 //
@@ -43,13 +42,12 @@
 //     empty_ranges.go keep the size of tables and the cost of scans independent of the history.
 //   - directory.go, current.go and checkpoint.go manage the other files of the directory.
 //     open_survey.go decides at a start whether they are usable.
-//     open_at.go opens a store that a log of transactions feeds. That log then keeps the
-//     small state.
+//     open_at.go opens the store at a state of its log.
 //   - dump.go writes a revision with its history. load.go replaces the database
 //     (database.go) by such a dump while snapshots are open. fill*.go restores a backup
 //     that way. rewrite*.go replaces it by a copy without obsolete versions.
 //   - contents.go compares the state hash for everything that reads all data.
 //     salvage*.go read the relationships of a directory that cannot be opened.
 //   - ship*.go read and replay revisions for continuous backup.
-//   - import.go, retention.go, expired.go and verify.go build on these.
+//   - retention.go, expired.go and verify.go build on these.
 package store

@@ -68,9 +68,6 @@ func (s *Store) Dump(ctx context.Context, rev Revision, w io.Writer) error {
 		if n%contextEvery == 0 && ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if v.key[0] == tableStates {
-			return nil
-		}
 		return d.version(v)
 	}))
 }

@@ -30,8 +30,7 @@ func (w *dumpWorld) note() { w.states[w.s.Head()] = w.s.State() }
 func TestDumpLoad(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		w := &dumpWorld{modelWorld{t: t, config: Config{InMemory: true, CacheBytes: -1, memTable: smallMemTable}, models: map[Revision]model{}, now: testTime}, map[Revision][]byte{}}
-		logged := rapid.Bool().Draw(rt, "logged")
-		w.s = emptyStore(t, w.config, logged)
+		w.s = open(t, w.config)
 		defer func() { shut(t, w.s) }()
 		text := testSchema
 		apply(t, w.s, &Transaction{Schema: &text})
@@ -43,32 +42,22 @@ func TestDumpLoad(t *testing.T) {
 			"floor": func(rt *rapid.T) { w.floor(rt); w.note() },
 			"dump": func(rt *rapid.T) {
 				if rapid.IntRange(0, 9).Draw(rt, "now") == 0 { // rarely, because each dump creates databases
-					w.dump(rt, logged)
+					w.dump(rt)
 				}
 			},
-		}
-		if logged {
-			actions["settle"] = func(rt *rapid.T) {
+			"settle": func(rt *rapid.T) {
 				if err := w.s.Settle(Revision(rapid.Uint64Range(1, uint64(w.s.Head())).Draw(rt, "base"))); err != nil {
 					rt.Fatal(err)
 				}
-			}
+			},
 		}
 		rt.Repeat(actions)
-		w.dump(rt, logged)
+		w.dump(rt)
 	})
 }
 
-// emptyStore opens an empty store, with or without a log.
-func emptyStore(t *testing.T, config Config, logged bool) *Store {
-	if logged {
-		return openAt(t, config, nil)
-	}
-	return open(t, config)
-}
-
 // dump dumps a revision, loads it, and compares the result.
-func (w *dumpWorld) dump(rt *rapid.T, logged bool) {
+func (w *dumpWorld) dump(rt *rapid.T) {
 	kept := slices.DeleteFunc(slices.Sorted(maps.Keys(w.states)), func(rev Revision) bool { return rev < w.s.db().readers.forgotten() })
 	rev := rapid.SampledFrom(kept).Draw(rt, "revision")
 	var dumped bytes.Buffer
@@ -79,7 +68,7 @@ func (w *dumpWorld) dump(rt *rapid.T, logged bool) {
 	if rapid.IntRange(0, 9).Draw(rt, "on disk") == 0 {
 		config = Config{Dir: w.t.TempDir(), MinFree: 1, CacheBytes: -1, memTable: smallMemTable}
 	}
-	other := emptyStore(w.t, config, logged)
+	other := open(w.t, config)
 	defer func() { shut(w.t, other) }()
 	if rapid.Bool().Draw(rt, "not empty") {
 		text := testSchema
@@ -91,11 +80,7 @@ func (w *dumpWorld) dump(rt *rapid.T, logged bool) {
 	}
 	if config.Dir != "" && rapid.Bool().Draw(rt, "reopen") {
 		shut(w.t, other)
-		if logged {
-			other = openAt(w.t, config, w.states[rev])
-		} else {
-			other = open(w.t, config)
-		}
+		other = openVerified(w.t, config, w.states[rev])
 	}
 	w.compare(rt, other, rev)
 	var again bytes.Buffer
@@ -121,8 +106,8 @@ func (w *dumpWorld) dump(rt *rapid.T, logged bool) {
 // compare compares a store with the models at every revision that the store can
 // read.
 func (w *dumpWorld) compare(rt *rapid.T, other *Store, rev Revision) {
-	if other.Head() != rev || other.Base() != rev || !bytes.Equal(other.State(), w.states[rev]) {
-		rt.Fatalf("head %d, base %d, of a dump of %d; state\n%q\nwant\n%q", other.Head(), other.Base(), rev, other.State(), w.states[rev])
+	if other.Head() != rev || other.db().identity.base != rev || !bytes.Equal(other.State(), w.states[rev]) {
+		rt.Fatalf("head %d, base %d, of a dump of %d; state\n%q\nwant\n%q", other.Head(), other.db().identity.base, rev, other.State(), w.states[rev])
 	}
 	if err := other.Verify(context.Background(), nil); err != nil {
 		rt.Fatal(err)

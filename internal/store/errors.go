@@ -166,17 +166,6 @@ func (e *SchemaInUseError) Error() string {
 	return b.String()
 }
 
-// TransactionTooBigError refuses a transaction that exceeds one atomic write.
-type TransactionTooBigError struct {
-	Entries, EntryLimit int   // keys that it would write
-	Bytes, ByteLimit    int64 // of keys and values
-}
-
-func (e *TransactionTooBigError) Error() string {
-	return fmt.Sprintf("the transaction is too big: %d keys of %d and %d bytes of %d; split it, or use an import",
-		e.Entries, e.EntryLimit, e.Bytes, e.ByteLimit)
-}
-
 // DocumentError refuses a document update.
 type DocumentError struct {
 	Key string

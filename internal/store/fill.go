@@ -224,7 +224,7 @@ func dumpWith(w io.Writer, v view, from *Sorted, after *state) error {
 				return err
 			}
 		}
-		if stored.key[0] == tableChanges || stored.key[0] == tableStates {
+		if stored.key[0] == tableChanges {
 			return nil
 		}
 		return d.version(stored)

@@ -59,8 +59,7 @@ func TestFill(t *testing.T) {
 			t.Fatalf("world %d: %v", seed, err)
 		}
 		if !config.InMemory {
-			shut(t, filled)
-			filled = open(t, config)
+			filled = reopen(t, filled, config)
 		}
 		got, err := filled.VerifyWith(t.Context(), VerifyOptions{})
 		if err != nil || got.Hash != written.state.hash || filled.Floor() != filled.Head() {

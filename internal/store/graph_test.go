@@ -59,7 +59,7 @@ func newGraphRig(t *testing.T) *graphRig {
 	return r
 }
 
-// viewersRig has a merged graph in which anne views n documents. It belongs to a log.
+// viewersRig has a merged graph in which anne views n documents.
 func viewersRig(t *testing.T, n int) *graphRig {
 	r := newGraphRig(t)
 	r.Store = withSchema(t, openAt(t, r.setup, nil))
@@ -88,11 +88,8 @@ func (r *graphRig) restart(meanwhile func()) {
 	r.t.Helper()
 	state := r.State()
 	must(r.t, r.Close())
-	if meanwhile(); r.logged {
-		r.Store = openAt(r.t, r.setup, state)
-	} else {
-		r.Store = open(r.t, r.setup)
-	}
+	meanwhile()
+	r.Store = openAt(r.t, r.setup, state)
 }
 
 func (r *graphRig) files() []string {
@@ -442,9 +439,9 @@ func TestGraphAfterReplay(t *testing.T) {
 	point, err := from.Shipping(false).Point(from.Head())
 	must(t, err)
 	from.write(Delete, "document:d1#viewer@user:anne")
-	deltas, _, err := from.Shipping(false).Deltas(point, 1<<20)
+	deltas, _, err := deltasOf(from.Shipping(false), point, 1<<20)
 	must(t, err)
-	_, err = to.Replay(deltas, func(Point) bool { return true })
+	_, err = replayDeltas(to.Store, deltas, func(Point) bool { return true })
 	must(t, err)
 	to.views(9)
 }

@@ -42,12 +42,8 @@ func TestGraphWorlds(t *testing.T) {
 					t.Log(r.world)
 				}
 			}()
-			events := []func(){r.restarted, r.loaded, r.compacted, r.rebuilt}
-			if first/perStore%2 == 0 {
-				r.Store = open(t, r.setup)
-			} else {
-				r.Store, events = openAt(t, r.setup, nil), []func(){r.restarted, r.loaded, r.compacted, r.replayed}
-			}
+			r.Store = open(t, r.setup)
+			events := []func(){r.restarted, r.loaded, r.compacted, r.rebuilt, r.replayed}
 			events = slices.Insert(events, 0, r.restored) // it needs an empty store
 			for i := range min(perStore, end-first) {
 				r.begin(first + i)

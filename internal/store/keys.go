@@ -17,7 +17,6 @@ const (
 	tableForward   byte = 'f'
 	tableReverse   byte = 'r'
 	tableSchemas   byte = 's'
-	tableStates    byte = 't'
 
 	// These belong to the backend (overflow.go), and sort after all others.
 	tableOverflowed byte = 'u'

@@ -63,7 +63,7 @@ func (l *largeStore) must(err error) {
 }
 
 func (l *largeStore) open() *Store {
-	s, err := OpenAt(l.config, func() ([]byte, error) { return nil, nil })
+	s, err := OpenAt(l.config, emptyState)
 	l.must(err)
 	return s
 }

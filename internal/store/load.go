@@ -27,7 +27,7 @@ func (s *Store) Load(ctx context.Context, stored []byte, r io.Reader) error {
 	if err := s.takesLoads(); err != nil {
 		return err
 	}
-	l := &loader{store: s, ctx: ctx, state: newState(), stored: stored}
+	l := &loader{store: s, ctx: ctx, state: newState()}
 	var err error
 	if stored != nil {
 		if l.state, err = decodeState(stored); err != nil {
@@ -56,10 +56,9 @@ func (s *Store) takesLoads() error {
 
 // loader makes a database from a dump.
 type loader struct {
-	store  *Store
-	ctx    context.Context
-	state  *state
-	stored []byte
+	store *Store
+	ctx   context.Context
+	state *state
 
 	in      *dumpReader
 	bulk    *bulk
@@ -121,8 +120,7 @@ func (l *loader) fill(o identity, path string) (*database, error) {
 	return d, nil
 }
 
-// versions writes the contents of the dump, and the small state if the store keeps
-// it.
+// versions writes the contents of the dump.
 func (l *loader) versions() error {
 	for {
 		v, err := l.in.next()
@@ -136,15 +134,7 @@ func (l *loader) versions() error {
 			return err
 		}
 	}
-	if err := l.compare(); err != nil || l.store.logged || l.state.head == 0 {
-		return err
-	}
-	for _, e := range appendChunks(nil, tableStates, l.state.head, l.stored) { // these sort after all other tables
-		if err := l.bulk.add(&version{entry: e, rev: l.state.head}); err != nil {
-			return err
-		}
-	}
-	return nil
+	return l.compare()
 }
 
 func (l *loader) version(v *version) error {
@@ -200,7 +190,6 @@ func (s *Store) replace(d *database, at *state) error {
 	old := s.db()
 	d.loads = old.loads + 1
 	s.state = at
-	s.saved = at.head
 	s.pruned = 0
 	s.failed = nil
 	s.deleteCursors = nil

@@ -55,6 +55,7 @@ func TestLoadRefuses(t *testing.T) {
 		t.Errorf("a dump of the future: %v", err)
 	}
 	apply(t, s, &Transaction{Floor: 4})
+	must(t, s.Settle(s.Head()))
 	var expired *ExpiredRevisionError
 	if err := s.Dump(t.Context(), 3, &bytes.Buffer{}); !errors.As(err, &expired) {
 		t.Errorf("a dump below the floor: %v", err)
@@ -131,8 +132,8 @@ func TestLoadUnderReaders(t *testing.T) {
 		if !find(old, "old") || find(old, "a") || find(now, "old") || !find(now, "a") {
 			t.Error("snapshots see what they were not opened on")
 		}
-		if st := s.Stats(); st.Snapshots != 2 || s.Base() != now.Revision() {
-			t.Errorf("%+v, base %d", st, s.Base())
+		if st := s.Stats(); st.Snapshots != 2 || s.db().identity.base != now.Revision() {
+			t.Errorf("%+v, base %d", st, s.db().identity.base)
 		}
 		apply(t, s, &Transaction{Updates: updates(t, Create, "document:new#viewer@user:anne")})
 		if find(old, "new") || find(now, "new") {
@@ -159,38 +160,33 @@ func TestLoadUnderReaders(t *testing.T) {
 // TestLoadCrash kills a process at every step of a Load. Afterwards, the directory
 // must have either the old content or the loaded one.
 func TestLoadCrash(t *testing.T) {
-	const key, logKey = "PEMBA_TEST_LOAD", "PEMBA_TEST_LOAD_LOGGED"
+	const key = "PEMBA_TEST_LOAD"
 	if where := os.Getenv(key); where != "" {
 		dir, at, _ := strings.Cut(where, "|")
-		loadUntil(t, Config{Dir: dir, MinFree: 1, memTable: smallMemTable}, os.Getenv(logKey) != "", at)
+		loadUntil(t, Config{Dir: dir, MinFree: 1, memTable: smallMemTable}, at)
 	}
-	for _, logged := range []bool{false, true} {
-		for _, step := range []struct {
-			name   string
-			loaded bool
-		}{{"loading", false}, {"loaded", false}, {"switched", true}, {"noted", true}, {"removed", true}} {
-			t.Run(fmt.Sprintf("%s, logged %v", step.name, logged), func(t *testing.T) {
-				config := Config{Dir: t.TempDir(), MinFree: 1, memTable: smallMemTable}
-				cmd := exec.Command(os.Args[0], "-test.run=^TestLoadCrash$")
-				cmd.Env = append(os.Environ(), key+"="+config.Dir+"|"+step.name)
-				if logged {
-					cmd.Env = append(cmd.Env, logKey+"=yes")
-				}
-				out, err := cmd.CombinedOutput()
-				var exit *exec.ExitError
-				if !errors.As(err, &exit) || !exit.Sys().(syscall.WaitStatus).Signaled() {
-					t.Fatalf("the child was not killed: %v\n%s", err, out)
-				}
-				afterCrash(t, config, logged, step.loaded)
-			})
-		}
+	for _, step := range []struct {
+		name   string
+		loaded bool
+	}{{"loading", false}, {"loaded", false}, {"switched", true}, {"noted", true}, {"removed", true}} {
+		t.Run(step.name, func(t *testing.T) {
+			config := Config{Dir: t.TempDir(), MinFree: 1, memTable: smallMemTable}
+			cmd := exec.Command(os.Args[0], "-test.run=^TestLoadCrash$")
+			cmd.Env = append(os.Environ(), key+"="+config.Dir+"|"+step.name)
+			out, err := cmd.CombinedOutput()
+			var exit *exec.ExitError
+			if !errors.As(err, &exit) || !exit.Sys().(syscall.WaitStatus).Signaled() {
+				t.Fatalf("the child was not killed: %v\n%s", err, out)
+			}
+			afterCrash(t, config, step.loaded)
+		})
 	}
 }
 
 // beforeLoad returns a store with some content, and the state and dump of another
 // store.
-func beforeLoad(t *testing.T, config Config, logged bool) (s *Store, state, dump []byte) {
-	s = emptyStore(t, config, logged)
+func beforeLoad(t *testing.T, config Config) (s *Store, state, dump []byte) {
+	s = openAt(t, config, nil)
 	text := testSchema
 	apply(t, s, &Transaction{Schema: &text})
 	apply(t, s, &Transaction{Updates: updates(t, Create, "document:old#viewer@user:anne")})
@@ -202,8 +198,8 @@ func beforeLoad(t *testing.T, config Config, logged bool) (s *Store, state, dump
 }
 
 // loadUntil starts a load, and kills its own process after a given step.
-func loadUntil(t *testing.T, config Config, logged bool, at string) {
-	s, state, dump := beforeLoad(t, config, logged)
+func loadUntil(t *testing.T, config Config, at string) {
+	s, state, dump := beforeLoad(t, config)
 	s.step = func(step string) {
 		if step == at {
 			if err := syscall.Kill(os.Getpid(), syscall.SIGKILL); err != nil {
@@ -218,8 +214,8 @@ func loadUntil(t *testing.T, config Config, logged bool, at string) {
 	select {}
 }
 
-func afterCrash(t *testing.T, config Config, logged, loaded bool) {
-	old, state, dump := beforeLoad(t, Config{InMemory: true, memTable: smallMemTable}, logged)
+func afterCrash(t *testing.T, config Config, loaded bool) {
+	old, state, dump := beforeLoad(t, Config{InMemory: true, memTable: smallMemTable})
 	defer shut(t, old)
 	at := old.State()
 	if base, err := BaseOf(config.Dir); err != nil || (base > 0) != loaded {
@@ -228,12 +224,7 @@ func afterCrash(t *testing.T, config Config, logged, loaded bool) {
 	if loaded {
 		at = state
 	}
-	var s *Store
-	if logged {
-		s = openAt(t, config, at)
-	} else {
-		s = open(t, config)
-	}
+	s := openAt(t, config, at)
 	if want, err := decodeState(at); err != nil || s.Stats().Hash != want.hash || s.Head() != want.head {
 		t.Errorf("after a crash there is %+v, want %+v (%v)", s.Stats(), want, err)
 	}
@@ -249,50 +240,44 @@ func afterCrash(t *testing.T, config Config, logged, loaded bool) {
 // TestLoadCannotSwitch fails at the last step of a Load. The store must stop, reads
 // must still work, and the directory must keep its old content.
 func TestLoadCannotSwitch(t *testing.T) {
-	for _, logged := range []bool{false, true} {
-		config := Config{Dir: t.TempDir(), MinFree: 1, memTable: smallMemTable}
-		s, state, dump := beforeLoad(t, config, logged)
-		before, hash := s.State(), s.Stats().Hash
-		obstacle := filepath.Join(config.Dir, currentFile+".tmp")
-		if err := os.Mkdir(obstacle, 0o700); err != nil {
-			t.Fatal(err)
-		}
-		var storage *StorageError
-		if err := s.Load(t.Context(), state, bytes.NewReader(dump)); !errors.As(err, &storage) {
-			t.Errorf("got %v", err)
-		}
-		if _, err := s.Apply(s.Head()+1, &Transaction{}); !errors.As(err, &storage) {
-			t.Errorf("a transaction afterwards: %v", err)
-		}
-		if count(t, s) != 1 || s.Stats().Hash != hash {
-			t.Error("what is read has changed")
-		}
-		if err := s.Close(); !errors.As(err, &storage) {
-			t.Errorf("closing: %v", err)
-		}
-		if err := os.Remove(obstacle); err != nil {
-			t.Fatal(err)
-		}
-		if logged {
-			s = openAt(t, config, before)
-		} else {
-			s = open(t, config)
-		}
-		if s.Stats().Hash != hash || count(t, s) != 1 {
-			t.Errorf("opened again: %+v", s.Stats())
-		}
-		if names, err := s.dir.databases(); err != nil || !slices.Equal(names, []string{databaseDir}) {
-			t.Errorf("there are %q: %v", names, err)
-		}
-		shut(t, s)
+	config := Config{Dir: t.TempDir(), MinFree: 1, memTable: smallMemTable}
+	s, state, dump := beforeLoad(t, config)
+	before, hash := s.State(), s.Stats().Hash
+	obstacle := filepath.Join(config.Dir, currentFile+".tmp")
+	if err := os.Mkdir(obstacle, 0o700); err != nil {
+		t.Fatal(err)
 	}
+	var storage *StorageError
+	if err := s.Load(t.Context(), state, bytes.NewReader(dump)); !errors.As(err, &storage) {
+		t.Errorf("got %v", err)
+	}
+	if _, err := s.Apply(s.Head()+1, &Transaction{}); !errors.As(err, &storage) {
+		t.Errorf("a transaction afterwards: %v", err)
+	}
+	if count(t, s) != 1 || s.Stats().Hash != hash {
+		t.Error("what is read has changed")
+	}
+	if err := s.Close(); !errors.As(err, &storage) {
+		t.Errorf("closing: %v", err)
+	}
+	if err := os.Remove(obstacle); err != nil {
+		t.Fatal(err)
+	}
+	s = openAt(t, config, before)
+	if s.Stats().Hash != hash || count(t, s) != 1 {
+		t.Errorf("opened again: %+v", s.Stats())
+	}
+	if names, err := s.dir.databases(); err != nil || !slices.Equal(names, []string{databaseDir}) {
+		t.Errorf("there are %q: %v", names, err)
+	}
+	shut(t, s)
 }
 
 // TestLoadInstead opens a store at the empty state, over existing data. This
 // happens after a crash between receiving a dump and loading it.
 func TestLoadInstead(t *testing.T) {
 	config := Config{Dir: t.TempDir(), MinFree: 1, memTable: smallMemTable}
-	s, state, dump := beforeLoad(t, config, true)
+	s, state, dump := beforeLoad(t, config)
 	shut(t, s)
 	s, err := OpenAt(config, func() ([]byte, error) {
 		if base, err := BaseOf(config.Dir); base != 0 || err != nil {
@@ -310,7 +295,7 @@ func TestLoadInstead(t *testing.T) {
 		t.Errorf("%+v", s.Stats())
 	}
 	shut(t, s)
-	if base, err := BaseOf(config.Dir); base != s.Base() || err != nil {
+	if base, err := BaseOf(config.Dir); base != s.db().identity.base || err != nil {
 		t.Errorf("base %d: %v", base, err)
 	}
 }
@@ -342,22 +327,18 @@ func TestLoadRestartsPaginatedDeletes(t *testing.T) {
 
 // TestDumpEmpty dumps and loads the state before the first transaction.
 func TestDumpEmpty(t *testing.T) {
-	for _, logged := range []bool{false, true} {
-		empty, s := emptyStore(t, Config{InMemory: true, memTable: smallMemTable}, logged), small(t)
-		if logged {
-			shut(t, s)
-			s, _, _ = beforeLoad(t, Config{InMemory: true, memTable: smallMemTable}, true)
-		}
-		state, dump := dumpOf(t, empty)
-		if err := s.Load(t.Context(), state, bytes.NewReader(dump)); err != nil {
-			t.Fatal(err)
-		}
-		if s.Head() != 0 || s.Stats().Hash != (Hash{}) || count(t, s) != 0 {
-			t.Errorf("%+v", s.Stats())
-		}
-		text := testSchema
-		apply(t, s, &Transaction{Schema: &text})
-		shut(t, s)
-		shut(t, empty)
+	config := Config{InMemory: true, memTable: smallMemTable}
+	empty := open(t, config)
+	s, _, _ := beforeLoad(t, config)
+	state, dump := dumpOf(t, empty)
+	if err := s.Load(t.Context(), state, bytes.NewReader(dump)); err != nil {
+		t.Fatal(err)
 	}
+	if s.Head() != 0 || s.Stats().Hash != (Hash{}) || count(t, s) != 0 {
+		t.Errorf("%+v", s.Stats())
+	}
+	text := testSchema
+	apply(t, s, &Transaction{Schema: &text})
+	shut(t, s)
+	shut(t, empty)
 }

@@ -294,8 +294,7 @@ func (w *modelWorld) reopen(rt *rapid.T) {
 		rt.Skip("nothing is kept")
 	}
 	before := w.s.Stats()
-	shut(w.t, w.s)
-	w.s = open(w.t, w.config)
+	w.s = reopen(w.t, w.s, w.config)
 	after := w.s.Stats()
 	if before.Hash != after.Hash || before.Head != after.Head || before.Floor != after.Floor || !maps.Equal(before.Counts, after.Counts) {
 		w.t.Fatalf("after opening again: %+v, before %+v", after, before)

@@ -14,11 +14,29 @@ import (
 // them. If the state belongs to a dump that was received but not loaded (see
 // BaseOf), open at the empty state and Load the dump.
 //
-// Such a store does not save its small state, may write a revision in several
-// parts, has only fixed limits for transactions, and leaves it to the caller to
-// call CheckSpace. The errors are those of Open and of base.
+// The store does not save its small state, may write a revision in several parts, and leaves it to
+// the caller to call CheckSpace. The caller must Close it.
+//
+// The error names all faults of the configuration, or is a *DirectoryInUseError, a
+// *FormatError, a *CorruptError, or one of the file system or of base.
 func OpenAt(config Config, base func() ([]byte, error)) (*Store, error) {
-	return openStore(&Store{config: config, logged: true, base: base})
+	s := &Store{config: config, base: base}
+	if err := s.config.validate(); err != nil {
+		return nil, fmt.Errorf("opening the store: %w", err)
+	}
+	s.config.upgrade = &formatUpgrade{dir: s.config.Dir}
+	if err := s.open(); err != nil {
+		if d := s.db(); d != nil {
+			err = errors.Join(err, d.backend.close())
+		}
+		if s.dir != nil {
+			err = errors.Join(err, s.dir.close())
+		}
+		return nil, fmt.Errorf("opening the store: %w", err)
+	}
+	s.startGraph()
+	s.rebuildRequests()
+	return s, nil
 }
 
 // Written returns the newest revision that has a record in the directory, 0 if
@@ -29,21 +47,9 @@ func (s *Store) Written() (Revision, error) {
 	return s.db().backend.view(^Revision(0)).newest(tableChanges)
 }
 
-// format returns the format that the directory must have.
-func (s *Store) format() int {
-	if s.logged {
-		return formatLogged
-	}
-	return formatNumber
-}
-
-// readBase sets the state at which the store is opened. Without a log, that is the empty state
-// until load has run.
+// readBase sets the state at which the store is opened.
 func (s *Store) readBase() error {
 	s.state = newState()
-	if !s.logged {
-		return nil
-	}
 	state, err := s.base()
 	if err != nil || state == nil {
 		return err
@@ -104,8 +110,3 @@ func (s *Store) Settle(base Revision) error {
 	s.db().readers.settle(floor, s.db().backend)
 	return nil
 }
-
-var errNotLogged = errors.New("this store has no counters, because it does not belong to a log")
-
-// Base returns the revision of the dump that the database started with, 0 for none.
-func (s *Store) Base() Revision { return s.db().identity.base }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// openAt opens a store with a log at a state, and closes it at the end of the test.
+// openAt opens a store at a state, and closes it at the end of the test.
 func openAt(t *testing.T, c Config, state []byte) *Store {
 	t.Helper()
 	s, err := OpenAt(c, func() ([]byte, error) { return state, nil })

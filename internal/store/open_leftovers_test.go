@@ -13,11 +13,11 @@ import (
 )
 
 func TestOpenWithEmptyLogs(t *testing.T) {
-	dir := filled(t)
+	dir, state := filled(t)
 	for _, name := range []string{"00099.mem", "000099.vlog", "000099.sst"} {
 		must(t, os.WriteFile(filepath.Join(dir, databaseDir, name), nil, 0o600))
 	}
-	if head := open(t, Config{Dir: dir}).Head(); head != 21 {
+	if head := openVerified(t, Config{Dir: dir}, state).Head(); head != 21 {
 		t.Errorf("head %d, want 21", head)
 	}
 }
@@ -25,7 +25,7 @@ func TestOpenWithEmptyLogs(t *testing.T) {
 func TestOpenAfterInterruptedCreation(t *testing.T) {
 	for _, names := range [][]string{{"LOCK"}, {"LOCK", "MANIFEST-REWRITE"}, {"MANIFEST", "KEYREGISTRY", "00001.mem"}} {
 		dir := t.TempDir()
-		must(t, fileio.Write(filepath.Join(dir, formatFile), formatText(formatNumber)))
+		must(t, fileio.Write(filepath.Join(dir, formatFile), formatText(formatLogged)))
 		must(t, os.Mkdir(filepath.Join(dir, databaseDir), 0o700))
 		for _, name := range names {
 			must(t, os.WriteFile(filepath.Join(dir, databaseDir, name), nil, 0o600))
@@ -33,7 +33,7 @@ func TestOpenAfterInterruptedCreation(t *testing.T) {
 		// The same files are damage if something had been stored.
 		c := Config{Dir: dir, memTable: smallMemTable}
 		must(t, fileio.Write(filepath.Join(dir, checkpointFile), "revision 7\n"))
-		if _, err := Open(c); !errors.As(err, new(*CorruptError)) {
+		if _, err := OpenAt(c, emptyState); !errors.As(err, new(*CorruptError)) {
 			t.Fatalf("%v with a checkpoint: %v", names, err)
 		}
 		must(t, os.Remove(filepath.Join(dir, checkpointFile)))

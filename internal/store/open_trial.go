@@ -49,7 +49,7 @@ func (s *Store) settleDoubt(found *survey) (err error) {
 }
 
 func (s *Store) verifyMirror(dir string, durable Revision) (err error) {
-	trial := &Store{config: s.config, logged: s.logged, state: s.state}
+	trial := &Store{config: s.config, state: s.state}
 	b, err := openWith(backendOptions(dir, memTableSize).WithReadOnly(true).WithChecksumVerificationMode(surveyed), &trial.config)
 	if err != nil {
 		return s.corrupt("the database cannot be opened", err)

@@ -24,7 +24,7 @@ func (s *Store) splitOversizedTables() (identity, error) {
 	path := s.dir.database(current)
 	limit := oversizedTable * s.config.memTable
 	largest, total, err := tableSizes(path)
-	if err != nil || !s.logged || largest <= limit {
+	if err != nil || largest <= limit {
 		return current, err
 	}
 	source, err := openWithoutCompactions(path, &s.config)

@@ -17,7 +17,7 @@ import (
 // with the same error. It must refuse all those that it is meant for.
 func TestPrecheck(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		s, err := Open(Config{InMemory: true})
+		s, err := OpenAt(Config{InMemory: true}, emptyState)
 		if err != nil {
 			rt.Fatal(err)
 		}

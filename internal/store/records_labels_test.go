@@ -73,8 +73,7 @@ func TestLabelsAreIndexed(t *testing.T) {
 	}
 	writeAndCompare("the first start")
 
-	shut(t, s)
-	s = open(t, config)
+	s = reopen(t, s, config)
 	writeAndCompare("a restart")
 
 	must(t, s.Compact(t.Context()))
@@ -100,10 +99,10 @@ func TestDeltasOfLabeledRecordsReplay(t *testing.T) {
 		tx.Label = randomLabel(random)
 		apply(t, original, tx)
 	}
-	deltas, end, err := original.Shipping(false).Deltas(Point{}, 1<<30)
+	deltas, end, err := deltasOf(original.Shipping(false), Point{}, 1<<30)
 	must(t, err)
 	replayed := emptyScratch(t)
-	last, err := replayed.Replay(deltas, func(Point) bool { return true })
+	last, err := replayDeltas(replayed, deltas, func(Point) bool { return true })
 	must(t, err)
 	if last != end || replayed.Head() != original.Head() || replayed.Stats().Hash != original.Stats().Hash {
 		t.Errorf("replayed to %v, want %v", last, end)

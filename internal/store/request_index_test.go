@@ -99,8 +99,7 @@ func TestRequestsAreIndexedDespiteRace(t *testing.T) {
 	}
 	writeAndCompare("the first start")
 
-	shut(t, s)
-	s = open(t, config)
+	s = reopen(t, s, config)
 	writeAndCompare("a restart")
 
 	var dump bytes.Buffer

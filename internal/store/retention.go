@@ -64,19 +64,14 @@ func (sn *Snapshot) ChangeRecord() (r *ChangeRecord, ok bool, err error) {
 	return r, r != nil, err
 }
 
-// RetentionFloor returns the floor that the configured retention allows at a time,
-// for the Floor of a transaction. It is never below the current floor.
-func (s *Store) RetentionFloor(now time.Time) (Revision, error) {
-	return s.FloorFor(now, s.config.Retention, s.config.RetentionRevisions)
-}
-
 // The defaults of Config.Retention and Config.RetentionRevisions.
 const (
 	DefaultRetention          = defaultRetention
 	DefaultRetentionRevisions = defaultRetentionRevisions
 )
 
-// FloorFor is RetentionFloor for the given retention.
+// FloorFor returns the floor that a retention allows at a time, for the Floor of a transaction. It
+// is never below the current floor.
 func (s *Store) FloorFor(now time.Time, age time.Duration, revisions uint64) (Revision, error) {
 	sn, err := s.Snapshot(0)
 	if err != nil {

@@ -21,6 +21,7 @@ func TestFloorBelowSnapshot(t *testing.T) {
 	old := snapshot(t, s, 2)
 	apply(t, s, &Transaction{Updates: updates(t, Delete, "document:a#viewer@user:anne")})
 	apply(t, s, &Transaction{Floor: 4})
+	must(t, s.Settle(s.Head()))
 	if got := s.db().readers.needed(); got != 2 {
 		t.Errorf("versions from %d on are kept; a snapshot of 2 is open", got)
 	}
@@ -39,7 +40,7 @@ func TestFloorBelowSnapshot(t *testing.T) {
 
 // TestRetentionFloor checks the floor by count and by age.
 func TestRetentionFloor(t *testing.T) {
-	s := open(t, Config{InMemory: true, Retention: time.Hour, RetentionRevisions: 50})
+	s := open(t, Config{InMemory: true})
 	for i := range 100 { // one a minute
 		apply(t, s, &Transaction{Time: testTime.Add(time.Duration(i+1) * time.Minute)})
 	}
@@ -54,7 +55,7 @@ func TestRetentionFloor(t *testing.T) {
 		{159, 99},   // the last two revisions
 		{1000, 100}, // only the head
 	} {
-		got, err := s.RetentionFloor(testTime.Add(time.Duration(test.minutes) * time.Minute))
+		got, err := s.FloorFor(testTime.Add(time.Duration(test.minutes)*time.Minute), time.Hour, 50)
 		if err != nil || got != test.want {
 			t.Errorf("after %d minutes the floor may be %d, %v; want %d", test.minutes, got, err, test.want)
 		}
@@ -91,43 +92,9 @@ func TestPrune(t *testing.T) {
 	if n := records(); n != int(s.Head()-floor)+1 {
 		t.Errorf("%d records are left, from %d to %d", n, floor, s.Head())
 	}
-	shut(t, s)
-	s = open(t, config)
+	s = reopen(t, s, config)
 	if n := s.Stats().Relationships; n != 2*pruneEvery {
 		t.Errorf("%d relationships after opening again", n)
-	}
-}
-
-// TestCatchUp opens a directory whose newest stored state is some revisions old, as
-// after a crash.
-func TestCatchUp(t *testing.T) {
-	config := Config{Dir: t.TempDir(), MinFree: 1}
-	s := open(t, config)
-	text := testSchema
-	apply(t, s, &Transaction{Schema: &text})
-	for i := range 10 {
-		apply(t, s, &Transaction{Updates: updates(t, Touch, fmt.Sprintf("document:d%d#viewer@user:anne", i))})
-	}
-	s.mu.Lock()
-	if err := s.saveState(); err != nil {
-		t.Error(err)
-	}
-	s.mu.Unlock()
-	for i := range 10 {
-		apply(t, s, &Transaction{Updates: updates(t, Delete, fmt.Sprintf("document:d%d#viewer@user:anne", i))})
-	}
-	want := s.Stats()
-	// Do not store the state again, as after a crash.
-	s.mu.Lock()
-	s.saved = s.state.head
-	s.mu.Unlock()
-	shut(t, s)
-	s = open(t, config)
-	if s.saved != 11 {
-		t.Errorf("the small state of revision %d was found", s.saved)
-	}
-	if got := s.Stats(); got.Hash != want.Hash || got.Head != want.Head || got.Relationships != 0 {
-		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
@@ -212,7 +179,7 @@ func TestVerifyFinds(t *testing.T) {
 	}
 	for name, f := range damage {
 		t.Run(name, func(t *testing.T) {
-			s, err := Open(Config{InMemory: true})
+			s, err := OpenAt(Config{InMemory: true}, emptyState)
 			if err != nil {
 				t.Fatal(err)
 			}

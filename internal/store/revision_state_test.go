@@ -20,6 +20,7 @@ func TestPublishedStateKeepsNothingOpen(t *testing.T) {
 		t.Error("two snapshots of the head do not share their state")
 	}
 	apply(t, s, &Transaction{Floor: 2})
+	must(t, s.Settle(s.Head()))
 	if got := s.db().readers.forgotten(); got != 2 {
 		t.Errorf("versions from %d on are kept without a reader; the floor is 2", got)
 	}

@@ -78,7 +78,7 @@ func (s *Store) Garbage(ctx context.Context) (g Garbage, err error) {
 // firstRecordKey returns the key at which the records begin that readers at a floor need.
 // prune removes the earlier ones too, but only as further transactions arrive.
 func (d *database) firstRecordKey(floor Revision) ([]byte, error) {
-	if !d.store.logged || floor == 0 { // without a log, Open applies old records again
+	if floor == 0 {
 		return nil, nil
 	}
 	rev, err := d.backend.view(floor).newest(tableChanges)

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -127,22 +126,13 @@ func (i *Image) Write(ctx context.Context, w io.Writer) error {
 	d.header(i.Revision, i.Revision)
 	return d.finish(i.snap.view.checkedVersions(func() Revision { return i.Revision }, func(v *version) error {
 		switch table := v.key[0]; {
-		case ctx.Err() != nil, table == tableStates, table == tableChanges:
+		case ctx.Err() != nil, table == tableChanges:
 			return ctx.Err()
 		case table == tableDocuments && !i.sealed && needsEncryption(Class(v.mark), string(v.key[1:]), v.value):
 			return ErrSealed
 		}
 		return d.version(v)
 	}))
-}
-
-// Deltas returns the deltas up to DeltasEnd in one slice; WriteDeltas needs less memory.
-func (s Shipping) Deltas(after Point, limit int) (deltas []byte, last Point, err error) {
-	var buf bytes.Buffer
-	if last, err = s.writeDeltas(&buf, after, ^Revision(0), int64(limit)); err != nil {
-		return nil, after, err
-	}
-	return buf.Bytes(), last, nil
 }
 
 // DeltasEnd returns the point at which the deltas that follow a point reach limit bytes or the

@@ -35,16 +35,13 @@ func (s *Store) LoadImage(ctx context.Context, r *bufio.Reader) error {
 	return s.Load(ctx, state, r)
 }
 
-// Replay applies the deltas after the head to a scratch store, while accept returns true. Each
+// ReplayFrom applies the deltas after the head to a scratch store, while accept returns true. Each
 // must lead to the state hash that the original had. It returns the point of the last one that
 // it applied, also after an error; the zero value for none.
-func (s *Store) Replay(deltas []byte, accept func(Point) bool) (last Point, err error) {
-	return s.ReplayFrom(bytes.NewReader(deltas), bytes.NewReader(deltas), accept)
-}
-
-// ReplayFrom is Replay for two readers of the same deltas. It verifies each revision from the
-// first before it writes it from the second, so that a wrong revision leaves nothing behind,
-// although only one chunk of its relationships is in memory.
+//
+// Both readers have the same deltas. It verifies each revision from the first before it writes it
+// from the second, so that a wrong revision leaves nothing behind, although only one chunk of its
+// relationships is in memory.
 func (s *Store) ReplayFrom(first, second io.Reader, accept func(Point) bool) (last Point, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

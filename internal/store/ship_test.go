@@ -28,7 +28,7 @@ func shippedStore(t testing.TB) (*Store, []byte) {
 			t.Fatal(err)
 		}
 	}
-	deltas, _, err := s.Shipping(false).Deltas(Point{}, 1<<20)
+	deltas, _, err := deltasOf(s.Shipping(false), Point{}, 1<<20)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func shippedStore(t testing.TB) (*Store, []byte) {
 }
 
 func emptyScratch(t testing.TB) *Store {
-	s, err := OpenAt(Config{InMemory: true, CacheBytes: 1 << 20}, func() ([]byte, error) { return nil, nil })
+	s, err := OpenAt(Config{InMemory: true, CacheBytes: 1 << 20}, emptyState)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,14 +50,14 @@ func emptyScratch(t testing.TB) *Store {
 
 func TestShippingHoldOutlastsTheFloor(t *testing.T) {
 	s, deltas := shippedStore(t)
-	if last, err := emptyScratch(t).Replay(deltas, func(Point) bool { return true }); err != nil || last.Hash != s.Stats().Hash {
+	if last, err := replayDeltas(emptyScratch(t), deltas, func(Point) bool { return true }); err != nil || last.Hash != s.Stats().Hash {
 		t.Errorf("replayed to %v: %v", last, err)
 	}
 	deltas[len(deltas)-2]++ // the last value of the document
-	if last, err := emptyScratch(t).Replay(deltas, func(Point) bool { return true }); err == nil || last.Revision != 4 {
+	if last, err := replayDeltas(emptyScratch(t), deltas, func(Point) bool { return true }); err == nil || last.Revision != 4 {
 		t.Errorf("with a wrong value, replayed to %v: %v", last, err)
 	}
-	if _, _, err := s.Shipping(false).Deltas(Point{}, 1<<20); !errors.As(err, new(*ExpiredRevisionError)) {
+	if _, _, err := deltasOf(s.Shipping(false), Point{}, 1<<20); !errors.As(err, new(*ExpiredRevisionError)) {
 		t.Errorf("after the hold: %v", err)
 	}
 }
@@ -113,7 +113,7 @@ func TestLargeRecordsAreStreamed(t *testing.T) {
 			_, err := s.Apply(Revision(i+1), tx)
 			must(errors.Join(err, s.Settle(Revision(i+1))))
 		}
-		deltas, end, err := source.Deltas(Point{}, 1)
+		deltas, end, err := deltasOf(source, Point{}, 1)
 		must(err)
 		late := len(deltas)/maxChunk - 1
 		shipping := retained(t, late, func(step func()) {
@@ -123,7 +123,8 @@ func TestLargeRecordsAreStreamed(t *testing.T) {
 			r, err := s.db().backend.view(1).requireRecord(1)
 			must(err)
 			r.pause = func() error { step(); return nil }
-			newState().advance(r)
+			for range r.Changes(allChanges) {
+			}
 		})
 		into := emptyScratch(t)
 		verifying := retained(t, late, func(step func()) {
@@ -145,7 +146,7 @@ func TestLargeRecordsAreStreamed(t *testing.T) {
 		}
 		all, wrong := func(Point) bool { return true }, bytes.Clone(deltas)
 		wrong[bytes.LastIndex(wrong, []byte("xxx"))]++
-		if _, err := into.Replay(wrong, all); err == nil || written() > 0 {
+		if _, err := replayDeltas(into, wrong, all); err == nil || written() > 0 {
 			t.Errorf("%d changes: a wrong revision left %d relationships: %v", size, written(), err)
 		}
 		reads, pending := 0, size
@@ -182,10 +183,10 @@ func replayedFromEmpty(t *testing.T) (replayed, original *Store) {
 	apply(t, original, large(t, 500))
 	apply(t, original, &Transaction{Updates: updates(t, Touch, draft...)})
 	apply(t, original, &Transaction{Updates: updates(t, Delete, draft...)})
-	deltas, _, err := original.Shipping(false).Deltas(Point{}, 1<<30)
+	deltas, _, err := deltasOf(original.Shipping(false), Point{}, 1<<30)
 	must(t, err)
 	replayed = emptyScratch(t)
-	_, err = replayed.Replay(deltas, func(Point) bool { return true })
+	_, err = replayDeltas(replayed, deltas, func(Point) bool { return true })
 	must(t, err)
 	return replayed, original
 }
@@ -219,4 +220,19 @@ func TestAudit(t *testing.T) {
 			t.Errorf("wrong %q: visited %d of 500: %v", name, visited, err)
 		}
 	}
+}
+
+// deltasOf returns the deltas that follow a point, up to about limit bytes.
+func deltasOf(s Shipping, after Point, limit int) (deltas []byte, end Point, err error) {
+	end, err = s.DeltasEnd(after, limit)
+	if err != nil {
+		return nil, after, err
+	}
+	var buf bytes.Buffer
+	err = s.WriteDeltas(&buf, after, end)
+	return buf.Bytes(), end, err
+}
+
+func replayDeltas(s *Store, deltas []byte, accept func(Point) bool) (last Point, err error) {
+	return s.ReplayFrom(bytes.NewReader(deltas), bytes.NewReader(deltas), accept)
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bufio"
+	"encoding/hex"
 	"fmt"
 	"os"
 	"os/exec"
@@ -121,25 +122,25 @@ func shortageRelationship(round string, n, i int) engine.Relationship {
 }
 
 // shortageChild writes, causes a shortage in the middle of compactions, and
-// continues until the store stops. It prints the acknowledged transactions.
+// continues until the store stops. It prints the acknowledged transactions with their states.
 func shortageChild(t *testing.T, dir, round string, begins func(*testing.T)) {
 	c := shortageConfig(dir)
 	c.Failed = func(err error) {
 		fmt.Println("failed", err)
 		os.Exit(shortageEnded)
 	}
-	s, err := Open(c)
+	state, err := hex.DecodeString(os.Getenv(shortageKey + "_STATE"))
+	must(t, err)
+	s, err := OpenAt(c, stateOf(state))
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := testSchema
-	apply(t, s, &Transaction{Schema: &text})
 	short := false
 	for n := 0; ; n++ {
 		if err := shortageWrite(s, round, n); err != nil {
 			select {} // wait until Failed ends the process
 		}
-		fmt.Println("wrote", n)
+		fmt.Printf("wrote %d %x\n", n, s.State())
 		if n < 100 || !short && !compactable(s) {
 			continue
 		}
@@ -168,15 +169,18 @@ func TestShortage(t *testing.T) {
 	for _, x := range shortages {
 		t.Run(x.name, func(t *testing.T) {
 			dir := t.TempDir()
+			first := withSchema(t, open(t, shortageConfig(dir)))
+			state := first.State()
+			shut(t, first)
 			compacted := 0
 			began := time.Now()
 			// The shortage can affect something else first, so the test needs several rounds.
 			for round := 0; round < shortageRounds || compacted == 0 && round < 10*shortageRounds || time.Since(began) < soak/time.Duration(len(shortages)); round++ {
-				acknowledged, reason := shortageRun(t, dir, x.name, strings.Repeat("r", round))
+				acknowledged, last, reason := shortageRun(t, dir, x.name, strings.Repeat("r", round), state)
 				if strings.Contains(reason, "tables could not be written") {
 					compacted++
 				}
-				s, err := Open(shortageConfig(dir))
+				s, err := OpenAt(shortageConfig(dir), stateOf(last))
 				if err != nil {
 					t.Fatalf("LOST: round %d, %s: %v", round, reason, err)
 				}
@@ -184,6 +188,9 @@ func TestShortage(t *testing.T) {
 				if missing > 0 {
 					t.Errorf("LOST: round %d, %s: %d of %d relationships that were acknowledged", round, reason, missing, acknowledged*shortageEach)
 				}
+				// The interrupted transaction may be written in part, so it is repeated, as by a log.
+				must(t, shortageWrite(s, strings.Repeat("r", round), acknowledged))
+				state = s.State()
 				shut(t, s)
 			}
 			if compacted == 0 {
@@ -194,11 +201,12 @@ func TestShortage(t *testing.T) {
 }
 
 // shortageRun runs a child until it ends. It returns the number of acknowledged
-// transactions, and why the child ended.
-func shortageRun(t *testing.T, dir, name, round string) (acknowledged int, reason string) {
+// transactions, the state after them, and why the child ended.
+func shortageRun(t *testing.T, dir, name, round string, state []byte) (acknowledged int, last []byte, reason string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestShortage$", "-test.timeout=2m")
 	cmd.Env = append(os.Environ(), shortageKey+"="+dir, shortageKey+"_OF="+name, shortageKey+"_ROUND="+round)
+	cmd.Env = append(cmd.Env, shortageKey+"_STATE="+hex.EncodeToString(state))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
 	if err != nil {
@@ -208,10 +216,11 @@ func shortageRun(t *testing.T, dir, name, round string) (acknowledged int, reaso
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+	last = state
 	var rest []string
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		if n := 0; strings.HasPrefix(lines.Text(), "wrote ") {
-			if _, err := fmt.Sscanf(lines.Text(), "wrote %d", &n); err != nil {
+			if _, err := fmt.Sscanf(lines.Text(), "wrote %d %x", &n, &last); err != nil {
 				t.Fatal(err)
 			}
 			acknowledged = n + 1
@@ -225,7 +234,7 @@ func shortageRun(t *testing.T, dir, name, round string) (acknowledged int, reaso
 		t.Fatalf("round %s: the child ended with %v: %.4000s", round, cmd.ProcessState, reason)
 	}
 	t.Logf("round %s: %d transactions; %s", round, acknowledged, reason)
-	return acknowledged, reason
+	return acknowledged, last, reason
 }
 
 // shortageMissing counts acknowledged relationships that are missing.

@@ -131,19 +131,6 @@ func (s *state) relationships() int64 {
 	return n
 }
 
-// advance applies a record to the state.
-func (s *state) advance(r *RecordReader) {
-	s.head = r.Revision
-	s.floor = r.Floor
-	s.time = r.Time.UnixMilli()
-	s.hash = r.Hash
-	t := tally{state: s}
-	for c := range r.Changes(allChanges) {
-		t.change(&c)
-	}
-	t.done()
-}
-
 func (s *state) countChanges(changes []*change) {
 	t := tally{state: s}
 	for _, c := range changes {

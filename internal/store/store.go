@@ -24,8 +24,8 @@ type Config struct {
 	// negative number disables the index.
 	CacheBytes int64
 
-	// MemoryLimit is the memory limit of the process in bytes; 0 means none. A store that
-	// OpenAt opens sizes its write buffers by it.
+	// MemoryLimit is the memory limit of the process in bytes; 0 means none. The store
+	// sizes its write buffers by it.
 	MemoryLimit int64
 
 	// Sync makes every Apply durable before it returns. Without it, a crash of the
@@ -96,20 +96,16 @@ const (
 	defaultRetentionRevisions = 5_000_000
 
 	// Tests start many stores in memory. With a cache of at most this size, these get small
-	// memory tables too. A store without a log cannot, because there the size of a memory
-	// table limits that of a transaction.
+	// memory tables too.
 	smallCache = 16 << 20
 
 	// Memory tables and the buffers that write them take up to twenty times the size of one.
 	memTableShare = 64
 	minMemTable   = 2 << 20
-
-	// The largest number of records that Open has to apply.
-	stateEvery = 4096
 )
 
 // validate returns all faults of the configuration, and sets the defaults.
-func (c *Config) validate(logged bool) error {
+func (c *Config) validate() error {
 	var errs []error
 	if c.Dir == "" && !c.InMemory {
 		errs = append(errs, errors.New("no data directory is specified; specify one, or use an in-memory store"))
@@ -133,10 +129,10 @@ func (c *Config) validate(logged bool) error {
 	c.memTable = cmp.Or(c.memTable, c.Thresholds.MemTableBytes)
 	if c.memTable == 0 {
 		c.memTable = memTableSize
-		if logged && c.MemoryLimit > 0 {
+		if c.MemoryLimit > 0 {
 			c.memTable = memTableWithin(c.MemoryLimit)
 		}
-		if c.InMemory && logged && c.CacheBytes > 0 && c.CacheBytes <= smallCache {
+		if c.InMemory && c.CacheBytes > 0 && c.CacheBytes <= smallCache {
 			c.memTable = min(c.memTable, smallCache/2)
 		}
 	}
@@ -154,7 +150,6 @@ func (c *Config) validate(logged bool) error {
 // wait for them.
 type Store struct {
 	config  Config
-	logged  bool                   // opened by OpenAt
 	base    func() ([]byte, error) // the argument of OpenAt
 	dir     *directory             // nil in memory
 	current atomic.Pointer[database]
@@ -173,38 +168,10 @@ type Store struct {
 	deleteCursors deleteCursors   // progress of deletes with a limit
 	state         *state          // after the newest transaction, including those pending
 	pendingWrites []*pendingWrite // transactions that are being written, in order
-	saved         Revision        // revision of the newest stored copy of state
 	pruned        Revision        // there are no records below this revision
 	failed        error           // while writing; no transaction is accepted after it
 	retired       error           // from closing databases that were replaced
 	stopped       bool
-}
-
-// Open opens the store of a directory, or creates one. The caller must Close it.
-//
-// The error names all faults of the configuration, or is a *DirectoryInUseError, a
-// *FormatError, a *CorruptError, or one of the file system.
-func Open(config Config) (*Store, error) {
-	return openStore(&Store{config: config})
-}
-
-func openStore(s *Store) (*Store, error) {
-	if err := s.config.validate(s.logged); err != nil {
-		return nil, fmt.Errorf("opening the store: %w", err)
-	}
-	s.config.upgrade = &formatUpgrade{dir: s.config.Dir}
-	if err := s.open(); err != nil {
-		if d := s.db(); d != nil {
-			err = errors.Join(err, d.backend.close())
-		}
-		if s.dir != nil {
-			err = errors.Join(err, s.dir.close())
-		}
-		return nil, fmt.Errorf("opening the store: %w", err)
-	}
-	s.startGraph()
-	s.rebuildRequests()
-	return s, nil
 }
 
 func (s *Store) open() error {
@@ -236,7 +203,7 @@ func (s *Store) open() error {
 // prepareDirectory locks the directory, decides whether it is usable, and only then repairs what a
 // crash has left. See open_survey.go.
 func (s *Store) prepareDirectory() (found *survey, err error) {
-	s.dir, err = openDirectory(s.config.Dir, s.format())
+	s.dir, err = openDirectory(s.config.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -291,18 +258,12 @@ func (s *Store) openAccepted(from identity, found *survey) error {
 	return nil
 }
 
-// loadState loads the small state and the schemas, and checks that a durable revision exists.
+// loadState loads the schemas, and checks that a durable revision exists.
 func (s *Store) loadState(durable Revision) error {
-	load := s.load
-	newest := func() (Revision, error) { return s.state.head, nil }
-	if s.logged {
-		load = s.loadBase
-		newest = s.Written
-	}
-	if err := load(); err != nil {
+	if err := s.loadBase(); err != nil {
 		return err
 	}
-	found, err := newest()
+	found, err := s.Written()
 	if err != nil {
 		return s.corrupt("the change records cannot be read", err)
 	}
@@ -312,61 +273,11 @@ func (s *Store) loadState(durable Revision) error {
 	return s.checkWritten(found)
 }
 
-// load reads the newest stored copy of the small state and applies the records
-// after it. Every record names the one before it, so a missing one is noticed.
-func (s *Store) load() error {
-	v := s.db().backend.view(^Revision(0))
-	newest, err := v.newest(tableStates)
-	if err != nil {
-		return s.corrupt("the store metadata has a malformed key", err)
-	}
-	s.state = newState()
-	if newest > 0 {
-		value, _, err := v.chunks(tableStates, newest)
-		if err != nil {
-			return s.corrupt("the store metadata cannot be read", err)
-		}
-		if s.state, err = decodeState(value); err != nil {
-			return s.corrupt("the store metadata cannot be read", err)
-		}
-	}
-	s.saved = s.state.head
-	touched := map[string]bool{} // chains
-	for r, err := range v.records(s.state.head, ^Revision(0)) {
-		if err == nil && r.Previous != s.state.head {
-			err = fmt.Errorf("the record of revision %d follows revision %d, but the one before it is %d", r.Revision, r.Previous, s.state.head)
-		}
-		if err == nil {
-			err = r.verify()
-		}
-		if err != nil {
-			return s.corrupt("the change records are inconsistent", err)
-		}
-		s.state.advance(r)
-		for d := range r.Documents("") {
-			if d.Chained {
-				touched[chainOf(d.Key)] = true
-			}
-		}
-	}
-	for name := range touched {
-		c, _, err := v.chain(name, s.state.chains[name].First)
-		if err != nil {
-			return s.corrupt("the chain records are inconsistent", err)
-		}
-		s.state.chains[name] = c
-	}
-	if s.db().schemas, err = loadSchemas(s.db().backend, ^Revision(0)); err != nil {
-		return s.corrupt("the schemas cannot be read", err)
-	}
-	return nil
-}
-
 func (s *Store) corrupt(msg string, err error) error {
 	return openError(s.config.Dir, msg, err)
 }
 
-// Close saves the small state and closes the store. It waits for a Load and for
+// Close closes the store. It waits for a Load and for
 // open snapshots, and refuses new ones.
 func (s *Store) Close() error {
 	s.lockLoading()
@@ -378,9 +289,6 @@ func (s *Store) Close() error {
 	}
 	s.stopped = true
 	errs := []error{s.finishWriting()}
-	if s.failed == nil && !s.logged {
-		errs = append(errs, s.saveState())
-	}
 	s.mu.Unlock()
 
 	d := s.db()
@@ -396,29 +304,6 @@ func (s *Store) Close() error {
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("closing the store: %w", err)
 	}
-	return nil
-}
-
-// saveState saves the small state under its revision, and removes the previous
-// copy. The caller holds mu.
-func (s *Store) saveState() error {
-	if s.saved == s.state.head {
-		return nil
-	}
-	head := s.state.head
-	entries := appendChunks(nil, tableStates, head, s.state.encode())
-	old, err := s.db().backend.view(head).scan([]byte{tableStates})
-	if err != nil {
-		return err
-	}
-	for old.seek(nil); old.valid(); old.next() {
-		entries = append(entries, entry{key: append([]byte(nil), old.key()...), remove: true})
-	}
-	old.close()
-	if err := s.db().backend.apply(head, entries); err != nil {
-		return err
-	}
-	s.saved = head
 	return nil
 }
 

@@ -42,7 +42,7 @@ func manyRelationships(n int) iter.Seq2[engine.Relationship, error] {
 // the end of the benchmark.
 func benchStore(b *testing.B, n int, cacheBytes int64) *Store {
 	b.Helper()
-	s, err := Open(Config{Dir: b.TempDir(), CacheBytes: cacheBytes})
+	s, err := OpenAt(Config{Dir: b.TempDir(), CacheBytes: cacheBytes}, emptyState)
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -38,10 +38,30 @@ var testTime = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 // smallMemTable makes databases that open quickly, for tests that open many.
 const smallMemTable = 1 << 20
 
-// open opens a store. At the end of the test, the store is verified and closed.
+// emptyState is the base of a store whose log has no snapshot.
+func emptyState() ([]byte, error) { return nil, nil }
+
+func stateOf(state []byte) func() ([]byte, error) {
+	return func() ([]byte, error) { return state, nil }
+}
+
+// open opens a store at the empty state. At the end of the test, the store is verified and closed.
 func open(t testing.TB, config Config) *Store {
 	t.Helper()
-	s, err := Open(config)
+	return openVerified(t, config, nil)
+}
+
+// reopen shuts a store, and opens it at the state that it had, as a log does after a snapshot.
+func reopen(t testing.TB, s *Store, config Config) *Store {
+	t.Helper()
+	state := s.State()
+	shut(t, s)
+	return openVerified(t, config, state)
+}
+
+func openVerified(t testing.TB, config Config, state []byte) *Store {
+	t.Helper()
+	s, err := OpenAt(config, stateOf(state))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,44 +218,9 @@ func TestCountOfSchemas(t *testing.T) {
 	}
 }
 
-func TestTooBig(t *testing.T) {
+func TestLargestSchema(t *testing.T) {
 	s := open(t, Config{InMemory: true})
-	text := testSchema
-	apply(t, s, &Transaction{Schema: &text})
-	tx := &Transaction{Time: testTime}
-	for i := range 30_000 {
-		tx.Updates = append(tx.Updates, Update{Create, parse(t, fmt.Sprintf("document:d#viewer@user:u%d", i))})
-	}
-	_, err := s.Apply(2, tx)
-	var big *TransactionTooBigError
-	if !errors.As(err, &big) {
-		t.Fatalf("got %v", err)
-	}
-	if n := s.Stats().Relationships; n != 0 || s.Head() != 1 {
-		t.Errorf("%d relationships at %d after a refusal", n, s.Head())
-	}
-	// The largest transaction that fits is written completely.
-	tx.Updates = tx.Updates[:(big.EntryLimit-2)/2-20]
-	apply(t, s, tx)
-	// So is a filter that selects more than one transaction can delete.
-	apply(t, s, &Transaction{Updates: updates(t, Create, "document:d#editor@user:a")})
-	for i := range 4 {
-		tx := &Transaction{}
-		for k := range 8000 {
-			tx.Updates = append(tx.Updates, Update{Create, parse(t, fmt.Sprintf("document:e#viewer@user:u%d-%d", i, k))})
-		}
-		apply(t, s, tx)
-	}
-	all := FilterDelete{Filter: Filter{ResourceType: "document"}}
-	if _, err := s.Apply(s.Head()+1, &Transaction{Deletes: []FilterDelete{all}}); !errors.As(err, &big) {
-		t.Errorf("deleting too much: %v", err)
-	}
-	all.Limit, all.Partial = 10_000, true
-	if out := apply(t, s, &Transaction{Deletes: []FilterDelete{all}}); out.Deleted != 10_000 || !out.More {
-		t.Errorf("deleting a part: %+v", out)
-	}
-	// A schema of the largest size is accepted.
-	text = testSchema + strings.Repeat("// padding\n", (MaxSchema-len(testSchema))/11)
+	text := testSchema + strings.Repeat("// padding\n", (MaxSchema-len(testSchema))/11)
 	apply(t, s, &Transaction{Schema: &text})
 	text += strings.Repeat("/", 12)
 	if _, err := s.Apply(s.Head()+1, &Transaction{Schema: &text}); err == nil {
@@ -296,8 +281,7 @@ func TestDocumentUnchanged(t *testing.T) {
 		}
 		sn.Close()
 	}
-	shut(t, s)
-	if snapshot(t, open(t, c), 0).DocumentUnchanged("a", 3) {
+	if snapshot(t, reopen(t, s, c), 0).DocumentUnchanged("a", 3) {
 		t.Error("a restart hides a change")
 	}
 }

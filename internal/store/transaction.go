@@ -134,8 +134,7 @@ type Precondition struct {
 }
 
 // MaxDelete is how many relationships the filter deletes of one transaction can
-// remove from a store of OpenAt. Other stores have the lower limit of one atomic
-// write.
+// remove.
 const MaxDelete = 100_000
 
 // FilterDelete deletes the relationships that match a filter, before the updates of

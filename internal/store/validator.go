@@ -143,19 +143,19 @@ func (j *validator) matching(f *Filter, withExpired bool, visit func(r engine.Re
 func (j *validator) filterDeletes() error {
 	for i := range j.tx.Deletes {
 		d := j.tx.Deletes[i]
-		if room := MaxDelete - len(j.byKey); j.store.logged && (d.Limit == 0 || d.Limit > room) {
+		if room := MaxDelete - len(j.byKey); d.Limit == 0 || d.Limit > room {
 			d.Limit = room
 		}
 		n := 0
 		var rest *engine.Relationship
 		err := j.matching(&d.Filter, j.tx.DeleteExpired, func(r engine.Relationship, value []byte) bool {
 			switch {
-			case j.tx.DeleteExpired && j.store.logged && len(j.byKey) >= MaxDelete:
+			case j.tx.DeleteExpired && len(j.byKey) >= MaxDelete:
 				n = d.Limit + 1
 			case r.Trait.Alive(j.now): // the limit and the count are about what the caller can see
 				n++
 			}
-			if (d.Limit > 0 || j.store.logged) && n > d.Limit {
+			if n > d.Limit {
 				rest = &r
 				return false
 			}
@@ -164,15 +164,12 @@ func (j *validator) filterDeletes() error {
 				Change: Change{Op: Delete, Relationship: r, Before: r.Trait},
 				key:    key, before: bytes.Clone(value), had: true,
 			}
-			return j.store.logged || len(j.byKey) <= j.db.backend.mostChanges()
+			return true
 		})
 		if err != nil {
 			return err
 		}
-		if !j.store.logged && len(j.byKey) > j.db.backend.mostChanges() {
-			return j.db.backend.fits(make([]entry, 2*len(j.byKey)))
-		}
-		if (d.Limit > 0 || j.store.logged) && n > d.Limit {
+		if n > d.Limit {
 			if !d.Partial {
 				return &DeleteLimitError{Filter: d.Filter, Limit: d.Limit}
 			}

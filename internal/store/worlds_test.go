@@ -107,7 +107,7 @@ func openStores(t *testing.T) *stores {
 	t.Helper()
 	s := &stores{named: map[string]*store.Store{}}
 	for name, bytes := range map[string]int64{"with a graph": 16 << 20, "without a graph": -1} {
-		opened, err := store.Open(store.Small(store.Config{InMemory: true, CacheBytes: bytes}))
+		opened, err := store.OpenAt(store.Small(store.Config{InMemory: true, CacheBytes: bytes}), func() ([]byte, error) { return nil, nil })
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -371,7 +371,6 @@ var rules = []rule{
 		return Verdict{codes.Aborted, v1.ErrorReason_ERROR_REASON_SERIALIZATION_FAILURE, nil, nil}
 	}),
 	as(func(e *store.OvertakenError) Verdict { return Verdict{Code: codes.Aborted} }),
-	as(func(e *store.TransactionTooBigError) Verdict { return Verdict{Code: codes.InvalidArgument} }),
 	as(func(e *store.DiskFullError) Verdict { return Verdict{Code: codes.ResourceExhausted} }),
 	as(func(e *store.CorruptError) Verdict { return Verdict{Code: codes.DataLoss} }),
 }

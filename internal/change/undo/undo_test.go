@@ -38,7 +38,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
-	s, err := store.Open(store.Config{InMemory: true, CacheBytes: -1})
+	s, err := store.OpenAt(store.Config{InMemory: true, CacheBytes: -1}, func() ([]byte, error) { return nil, nil })
 	w := &world{T: t, store: s, now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)}
 	w.scratch = spool.Config{Dir: t.TempDir(), Memory: 1} // every plan uses its files
 	w.must(err)

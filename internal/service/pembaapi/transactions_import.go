@@ -34,8 +34,7 @@ func (t *transactionService) ImportTransaction(ctx context.Context, r *pembav1.I
 	tx.Schema = r.Schema
 	tx.Documents = []store.DocumentUpdate{progress}
 	result, err := t.ProposeOnce(backend.WithWriter(ctx, backend.ByImport), tx, r.IdempotencyKey)
-	_, forLog := errors.AsType[*replica.TooLargeError](err)
-	if _, forStore := errors.AsType[*store.TransactionTooBigError](err); forLog || forStore {
+	if _, tooLarge := errors.AsType[*replica.TooLargeError](err); tooLarge {
 		return nil, reason.MarkOversize(status.Error(codes.OutOfRange, err.Error()))
 	} else if err != nil {
 		return nil, err

@@ -155,8 +155,8 @@ func TestJournalCrashes(t *testing.T) {
 		}
 	}
 	killed := crashed(t, l.dir)
-	if _, err := store.Open(store.Config{Dir: killed}); !errors.As(err, new(*store.FormatError)) {
-		t.Errorf("a reader that knows no journal: %v", err)
+	if has, err := store.Journaled(killed); !has || err != nil {
+		t.Errorf("the format does not keep out a reader that knows no journal: %v", err)
 	}
 	journal, err := os.ReadFile(l.file())
 	if err := errors.Join(err, l.move()); err != nil {
