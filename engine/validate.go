@@ -94,14 +94,6 @@ func unknownType(s *schema.Schema, name string) error {
 // parameters.
 func Validate(s *schema.Schema, r Relationship) error { return validate(s, r, currentValues) }
 
-// ValidateBefore6 is Validate by the rules of cluster versions 4 and 5, which refuse null
-// for a parameter of type any, infinities, and times that are not strictly RFC 3339.
-func ValidateBefore6(s *schema.Schema, r Relationship) error { return validate(s, r, valuesBefore6) }
-
-// ValidateOld is Validate by the rules of clusters before version 4, which refuse
-// null among the items of a collection of any.
-func ValidateOld(s *schema.Schema, r Relationship) error { return validate(s, r, valuesBefore4) }
-
 // valueRules selects the caveat values that a cluster version accepts.
 type valueRules int
 
@@ -151,24 +143,6 @@ func validate(s *schema.Schema, r Relationship, rules valueRules) error {
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", r.Key(), err)
-	}
-	return nil
-}
-
-// checkOld applies the rules of clusters before version 4, if the program has them.
-func checkOld(p schema.Program, values map[string]any) error {
-	if p, ok := p.(interface{ CheckOld(map[string]any) error }); ok {
-		return p.CheckOld(values)
-	}
-	return nil
-}
-
-// checkBefore6 applies the rules of clusters before version 6, if the program has them.
-func checkBefore6(p schema.Program, stored, request map[string]any) error {
-	if p, ok := p.(interface {
-		CheckBefore6(stored, request map[string]any) error
-	}); ok {
-		return p.CheckBefore6(stored, request)
 	}
 	return nil
 }

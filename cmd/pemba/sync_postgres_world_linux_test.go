@@ -169,7 +169,7 @@ func (w *pgWorld) follows() {
 }
 
 func pgFixture(t testing.TB, name string) string {
-	text, err := os.ReadFile("pgsync/testdata/" + name + "-0.2.0.sql")
+	text, err := os.ReadFile("../../internal/connector/pgsync/testdata/" + name + "-0.2.0.sql")
 	if err != nil {
 		t.Fatal(err)
 	}

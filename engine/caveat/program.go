@@ -115,19 +115,6 @@ func (p *program) CheckContext(context map[string]any, strict bool) error {
 	return nil
 }
 
-// CheckOld applies the rules of clusters before version 4, which refuse null among
-// the items of a collection of any. Its errors are *ParamError.
-func (p *program) CheckOld(context map[string]any) error {
-	for _, param := range p.params {
-		if v, ok := context[param.name]; ok {
-			if _, bad := param.typ.before6.byOldRules()(v); bad != nil {
-				return p.paramError(param, bad)
-			}
-		}
-	}
-	return nil
-}
-
 func (p *program) paramError(param *parameter, bad *mismatch) error {
 	return &ParamError{Caveat: p.name, Param: param.name + bad.path, Want: bad.want, Got: bad.got}
 }

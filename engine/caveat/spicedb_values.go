@@ -46,16 +46,3 @@ func parseLenientTimestamp(s string) (ref.Val, bool) {
 	t, err := time.Parse(time.RFC3339, s)
 	return types.Timestamp{Time: t.UTC()}, err == nil
 }
-
-// CheckBefore6 refuses the values that clusters before version 6 refuse. As in Evaluate, a
-// stored value hides that of the request. Its errors are *ParamError.
-func (p *program) CheckBefore6(stored, request map[string]any) error {
-	for _, param := range p.params {
-		if v, ok := param.value(stored, request); ok {
-			if _, bad := param.typ.before6.coerce(v); bad != nil {
-				return p.paramError(param, bad)
-			}
-		}
-	}
-	return nil
-}

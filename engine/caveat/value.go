@@ -34,15 +34,6 @@ func (p *paramType) ofItem() func(v any) (ref.Val, *mismatch) {
 	return p.coerce
 }
 
-// byOldRules returns the conversion of clusters before version 4, which refuse null
-// among the items of a collection of any.
-func (p *paramType) byOldRules() func(v any) (ref.Val, *mismatch) {
-	if p.old != nil {
-		return p.old
-	}
-	return p.coerce
-}
-
 // mismatch says why a value cannot be converted to a type.
 type mismatch struct {
 	want string // the type, with its range or form if that is the problem

@@ -71,15 +71,7 @@ func (v *view) passwordOnly(s *session.Session) (bool, error) {
 	if s.By != "" {
 		return s.Authenticator == "" && methodsOf[s.By] != nil && !slices.Contains(s.Methods, methodMFA), nil
 	}
-	// Machine tokens of version 0.2.0 do not record the sign-in: a factor counts if it is
-	// older than the token.
-	_, password, err := v.password(s.Company, s.User)
-	if err != nil || password == 0 {
-		return false, err
-	}
-	d, _, err := v.factors(s.Company, s.User)
-	older := (d.Secret != "" && d.Since.Before(s.Begun)) || slices.ContainsFunc(d.Passkeys, func(k passkeyDoc) bool { return k.Made.Before(s.Begun) })
-	return !older, err
+	return v.presumePasswordOnly(s)
 }
 
 // mayIssue refuses a caller whose session may not create credentials, and makes the action

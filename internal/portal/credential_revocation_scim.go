@@ -11,34 +11,6 @@ import (
 
 // A SCIM token is valid only while its creator is an active administrator.
 
-// scimCreator returns who created a token of the caller's company. Version 0.2.0 recorded
-// that only in the audit log, at the revision of the token's document. If that record has
-// expired, the successor is assumed, who is the creator by default.
-func (v *view) scimCreator(ctx context.Context, id string, d *scimTokenDoc, created store.Revision) (string, error) {
-	if d.Creator != "" {
-		return d.Creator, nil
-	}
-	creator := d.Successor
-	state, _, err := v.snap.Chain(auditChain(v.caller.Company))
-	for low, high := state.First, state.Next; err == nil && low < high; {
-		middle := low + (high-low)/2
-		early := false
-		err = v.auditEntries(ctx, middle+1, func(e *auditEntry) bool {
-			if e.doc.Action == "scim.token.create" && e.doc.Target == scimToken(id).String() {
-				creator = e.doc.Actor
-			}
-			early = e.Revision < created
-			return false
-		})
-		if early {
-			low = middle + 1
-		} else {
-			high = middle
-		}
-	}
-	return creator, err
-}
-
 // validScimToken returns a token of the caller's company, or errScimToken if it has ended.
 func (v *view) validScimToken(ctx context.Context, id string) (*scimTokenDoc, error) {
 	d := &scimTokenDoc{}

@@ -2,26 +2,15 @@ package portal
 
 import (
 	"context"
-	_ "embed"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
 )
-
-//go:embed schema_0.1.0.zed
-var firstSchema string
-
-// released returns every schema that a release has installed, the current one first. When Schema
-// changes, its predecessor must be added, or an installation without a company cannot be upgraded.
-var released = sync.OnceValue(func() []*schema.Schema {
-	return []*schema.Schema{compiled(), mustCompile(firstSchema)}
-})
 
 // ConflictError refuses to install the portal, because that would replace parts of an
 // application's schema.

@@ -13,26 +13,6 @@ import (
 // A leaver's address may have gone to a new hire. So a reactivation holds an outdated link:
 // only the linked account, or unlinking the user, releases it.
 
-// firstIssuerKey is written when an issuer first changes. It gives the issuer of the links
-// that record none, which version 0.7.0 and earlier wrote.
-func firstIssuerKey(by *authenticator) string {
-	return identityPrefix + by.company + "/" + by.id + "/first-issuer"
-}
-
-type firstIssuerDoc struct {
-	Issuer string `json:"issuer"`
-}
-
-// linkIssuer returns the issuer at which a user's link was made.
-func (v *view) linkIssuer(by *authenticator, link identityDoc) (string, error) {
-	if link.Issuer != "" {
-		return link.Issuer, nil
-	}
-	var first firstIssuerDoc
-	_, err := v.document(firstIssuerKey(by), &first)
-	return cmp.Or(first.Issuer, by.Issuer), err
-}
-
 // linkConflict says why a user's link keeps them from being linked to a subject; "": it does not.
 func (v *view) linkConflict(by *authenticator, link identityDoc, subject string) (why string, err error) {
 	if link.Subject == "" || link.Subject == subject {

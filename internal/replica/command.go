@@ -28,7 +28,7 @@ const (
 const (
 	formatSessions    = 2 // proposal ids, cluster versions, epochs, settings, document preconditions
 	formatChains      = 3 // records of chains, SchemaSeen
-	formatRules       = 4 // new rules for validating transactions, see rules.go; the encoding is unchanged
+	formatRules       = 4 // new rules for validating transactions, see setRules; the encoding is unchanged
 	formatTuples      = 5 // tuples of namespaces
 	formatRedactions  = 6 // redacted records of chains
 	formatGuards      = 6 // guards are evaluated from the cheaper side

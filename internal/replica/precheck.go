@@ -7,15 +7,6 @@ import (
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
-// setRules selects the rules of a cluster version.
-func setRules(tx *store.Transaction, version int) {
-	tx.OldRules = version < formatRules
-	tx.OldGuards = version < formatGuards
-	tx.SmallContexts = version < formatContexts
-	tx.DeleteExpired = version >= formatClocks
-	tx.KeepRevocations = version >= formatExtended
-}
-
 // asApplied returns a transaction with the rules and the time that the log would give it.
 func (r *Replica) asApplied(tx store.Transaction) store.Transaction {
 	r.setRulesAndTime(&tx)

@@ -43,12 +43,6 @@ func (i *Inspection) Successor(after uint64, supersede bool) (epoch uint64, l An
 	return last + 1, l
 }
 
-// possibleDrill reports whether a version before 0.3.0 restored the directory, and it has
-// known no other node since.
-func (i *Inspection) possibleDrill() bool {
-	return i.Epoch > 1 && i.Ancestry.ID == 0 && i.Newest == 0 && len(i.Others()) == 0
-}
-
 // ancestry encodes an epoch with its ancestry, and nothing if it has none.
 func (e *encoder) ancestry(epoch uint64, l Ancestry) {
 	if l.ID == 0 {

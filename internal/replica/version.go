@@ -97,27 +97,6 @@ func (s *state) raiseVersion(rev store.Revision, version int) {
 	s.version = max(s.version, version)
 }
 
-// AllowsDerivedSets reports whether every member that can serve the revision supports derived
-// permission sets. The answer for a revision never changes, and is the same on all members.
-func (s *Snapshot) AllowsDerivedSets() bool {
-	since := store.Revision(s.replica.machine.derivedSetsSince.Load())
-	return since != 0 && s.Revision() >= since
-}
-
-// AllowsStableRestrictions is AllowsDerivedSets for the layout of engine.SetPlan.WithStableRestrictions.
-func (s *Snapshot) AllowsStableRestrictions() bool {
-	since := store.Revision(s.replica.machine.stableGuardsSince.Load())
-	return since != 0 && s.Revision() >= since
-}
-
-// LastUnlabeled returns the newest revision, up to the snapshot's, that could not have a store.Label.
-func (s *Snapshot) LastUnlabeled() store.Revision {
-	if !s.AllowsStableRestrictions() { // both came with the same version
-		return s.Revision()
-	}
-	return store.Revision(s.replica.machine.stableGuardsSince.Load()) - 1
-}
-
 // commonFormat returns the newest format that every member supports and allows; 0 unless
 // all members answer.
 func commonFormat(c *Cluster) int {

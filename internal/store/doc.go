@@ -48,6 +48,7 @@
 //     that way. rewrite*.go replaces it by a copy without obsolete versions.
 //   - contents.go compares the state hash for everything that reads all data.
 //     salvage*.go read the relationships of a directory that cannot be opened.
+//   - upgrade*.go serve the data and the log entries of earlier releases.
 //   - ship*.go read and replay revisions for continuous backup.
 //   - retention.go, expired.go and verify.go build on these.
 package store

@@ -13,7 +13,6 @@ const (
 	guardDepth      = 50
 	guardReads      = 10_000_000 // for each guard, as for a check
 	guardCaveatCost = 10_000_000 // the default for checks
-	oldGuardReads   = 10_000     // with Transaction.OldGuards
 )
 
 // guards checks the permission guards in the state before the transaction.
@@ -56,9 +55,7 @@ func (j *validator) guardEngine(g *Guard, r engine.Reader) engine.Engine {
 		Limits: engine.Limits{Depth: guardDepth, Reads: guardReads, CaveatCost: guardCaveatCost}, Strict: j.tx.OldRules, RejectCycles: true,
 	}
 	if j.tx.OldGuards || j.tx.OldRules {
-		e.TopDown = true
-		e.Limits.Reads = oldGuardReads
-		e.Limits.CaveatCost = 0
+		useOldGuardRules(&e)
 	}
 	return e
 }

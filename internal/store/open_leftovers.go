@@ -21,9 +21,6 @@ const (
 	// unverifiedFile, in the directory of a database, keeps a doubt whose evidence was removed.
 	unverifiedFile = "UNVERIFIED"
 
-	// asideDir has links to the tables if a start of 0.6.0 or earlier was not completed.
-	asideDir = "aside"
-
 	// smallFiles is room for the manifest, the journals of the log and the like.
 	smallFiles = 4 << 20
 )
@@ -125,15 +122,6 @@ func (d *directory) removeAll(paths ...string) error {
 		}
 	}
 	return nil
-}
-
-// emptyAside keeps the directory, which stands for the doubt.
-func (d *directory) emptyAside() error {
-	links, err := filesMatching(filepath.Join(d.path, asideDir), tablePattern)
-	if err != nil {
-		return describe(d.path, err)
-	}
-	return d.removeAll(links...)
 }
 
 // dropGraph removes the finished graph file too, because only the index can tell it from the others.

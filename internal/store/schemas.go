@@ -9,15 +9,10 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/schema"
-	"github.com/pemba-authz/pemba/schema/syntax"
 )
 
 // MaxSchema is the largest schema text, in bytes.
 const MaxSchema = 4 << 20
-
-// errCaveatComments refuses what is a syntax error before cluster version 6, so that old log
-// entries and older members come to the same result.
-var errCaveatComments = syntax.ErrorList{{Kind: syntax.ParseError, Msg: "a block comment in a caveat needs version 6 of the cluster"}}
 
 // cachedSchemas is the number of compiled schemas that are kept.
 const cachedSchemas = 8

@@ -304,11 +304,6 @@ func (j *validator) prepare() (keys, values [][]byte, refused refusal) {
 	return keys, values, refused
 }
 
-// updateRules selects the rules of older cluster versions; the zero value is the newest.
-type updateRules struct{ oldValues, smallContexts bool }
-
-func (tx *Transaction) updateRules() updateRules { return updateRules{tx.OldRules, tx.SmallContexts} }
-
 // checkUpdate validates an update and returns the encoded trait.
 func checkUpdate(before, after *schema.Schema, u *Update, rules updateRules) ([]byte, error) {
 	r := &u.Relationship

@@ -251,23 +251,6 @@ func (p *Plan) findCommands(ctx context.Context, src Source) error {
 	return nil
 }
 
-// checkLegacy refuses what is unsafe without the requests that cluster version 7 records.
-func (p *Plan) checkLegacy() error {
-	if !p.Unrecorded {
-		return nil
-	}
-	now := p.config.Now()
-	p.Unrecorded = false
-	for e := range p.selected {
-		p.Unrecorded = p.Unrecorded || p.willGrant(e, now)
-	}
-	if p.Unrecorded && !p.selection.Force {
-		return refuse("the undo could reverse a later revocation, because writes without effect are not recorded below cluster version 7; "+
-			"pass --force, and then repeat the revocations and bans made since revision %d", p.selection.Ranges[0].First)
-	}
-	return nil
-}
-
 // collect fills the tables with the relationships that the selected revisions changed.
 func (p *Plan) collect(ctx context.Context, src Source) error {
 	last := p.selection.Ranges[len(p.selection.Ranges)-1].Last

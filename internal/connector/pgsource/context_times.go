@@ -72,22 +72,6 @@ func (in *installer) checkContext(ctx context.Context, r *rule) error {
 	return nil
 }
 
-// acceptFormerRules finds the unchanged rules that an earlier release has set up.
-func (in *installer) acceptFormerRules(ctx context.Context) error {
-	var text string
-	if err := in.tx.QueryRow(ctx, in.sql("SELECT coalesce(rules, '{}') FROM @.state")).Scan(&text); err != nil {
-		return err
-	}
-	former, _ := parseInstallation(text) // setup also repairs an unreadable one
-	in.former = former.Rules
-	for _, r := range in.Rules {
-		r.written.accepted = slices.ContainsFunc(former.Rules, func(o *rule) bool {
-			return o.Gives == r.Gives && !o.ContextChecked && slices.Equal(strings.Fields(o.Query), strings.Fields(r.Query))
-		})
-	}
-	return nil
-}
-
 // findContextFaults sets the contextFault and the tolerated faults of loaded rules. They hold for as long as their fingerprints do.
 func (s *Source) findContextFaults(ctx context.Context) error {
 	return s.watched(ctx, "PostgreSQL", func(ctx context.Context) error {

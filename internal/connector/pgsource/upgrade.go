@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -112,5 +113,21 @@ func (in *installer) declareEntries(ctx context.Context, r *rule) error {
 		declared = append(declared, d)
 	}
 	r.Declared = declared
+	return nil
+}
+
+// acceptFormerRules finds the unchanged rules that an earlier release has set up.
+func (in *installer) acceptFormerRules(ctx context.Context) error {
+	var text string
+	if err := in.tx.QueryRow(ctx, in.sql("SELECT coalesce(rules, '{}') FROM @.state")).Scan(&text); err != nil {
+		return err
+	}
+	former, _ := parseInstallation(text) // setup also repairs an unreadable one
+	in.former = former.Rules
+	for _, r := range in.Rules {
+		r.written.accepted = slices.ContainsFunc(former.Rules, func(o *rule) bool {
+			return o.Gives == r.Gives && !o.ContextChecked && slices.Equal(strings.Fields(o.Query), strings.Fields(r.Query))
+		})
+	}
 	return nil
 }

@@ -9,8 +9,6 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
-
-	"github.com/pemba-authz/pemba/internal/connector/setrows"
 )
 
 // longestName is how long a table's name may be, with room for what is appended to it.
@@ -104,26 +102,6 @@ func (t *Tables) prepare(ctx context.Context) (state, error) {
 	return s, nil
 }
 
-func (t *Tables) createCatalog(ctx context.Context, tx pgx.Tx) error {
-	var upgraded, keyed bool
-	err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass($1) AND attname = 'heartbeat'),
-		EXISTS (SELECT FROM pg_index WHERE indrelid = to_regclass($1) AND indisprimary)`, t.name("sync")).Scan(&upgraded, &keyed)
-	if err != nil {
-		return err
-	}
-	b := &pgx.Batch{}
-	b.Queue("SET LOCAL lock_timeout = '200ms'") // readers queue behind ALTER TABLE
-	b.Queue("CREATE TABLE IF NOT EXISTS " + t.name(registry) + " (permission text PRIMARY KEY, name text NOT NULL UNIQUE)")
-	b.Queue("CREATE TABLE IF NOT EXISTS " + t.name("sync") + " (format int, follow text, revision bigint, token text, at timestamptz)")
-	if !upgraded {
-		b.Queue("ALTER TABLE " + t.name("sync") + " ADD heartbeat timestamptz, ADD max_staleness interval, ADD missing text[], ADD cluster_list bool")
-	}
-	if !keyed { // a published table needs a replica identity
-		b.Queue("ALTER TABLE " + t.name("sync") + " ADD PRIMARY KEY (format)")
-	}
-	return tx.SendBatch(ctx, b).Close()
-}
-
 // textPairs returns a result of two columns as a map.
 func textPairs(ctx context.Context, tx pgx.Tx, query string, args ...any) (map[string]string, error) {
 	rows, err := tx.Query(ctx, query, args...)
@@ -157,11 +135,7 @@ func (t *Tables) assignTables(ctx context.Context, tx pgx.Tx, stored string) err
 			return fmt.Errorf("%s.%s was not created by pemba sync: choose another --schema", t.schema, name)
 		}
 	}
-	for _, p := range setrows.Permissions(stored) { // release 0.2.0 has no registry
-		if set, _, _ := strings.Cut(p, "@"); t.tables[set] == "" {
-			t.tables[set] = TableOf(set)
-		}
-	}
+	t.registerFormerTables(stored)
 	for _, name := range t.tables {
 		taken[name] = true
 	}

@@ -85,10 +85,10 @@ func (l *checkedLog) GetLog(index uint64, entry *raft.Log) error {
 	if entry.Index != index {
 		return l.damaged(index, fmt.Sprintf("found entry %d instead", entry.Index))
 	}
-	n := len(entry.Extensions) - checksumSize
-	if n != 0 && n != stampSize {
-		return nil // written by a version without checksums
+	if precedesChecksums(entry) {
+		return nil
 	}
+	n := len(entry.Extensions) - checksumSize
 	extensions := entry.Extensions[:n:n]
 	sum := binary.BigEndian.Uint32(entry.Extensions[n:])
 	if sum != Checksum(entry, extensions) {

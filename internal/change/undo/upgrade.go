@@ -54,3 +54,20 @@ type largeTransaction struct {
 	time     time.Time
 	isLast   bool // its actor has written nothing since
 }
+
+// checkLegacy refuses what is unsafe without the requests that cluster version 7 records.
+func (p *Plan) checkLegacy() error {
+	if !p.Unrecorded {
+		return nil
+	}
+	now := p.config.Now()
+	p.Unrecorded = false
+	for e := range p.selected {
+		p.Unrecorded = p.Unrecorded || p.willGrant(e, now)
+	}
+	if p.Unrecorded && !p.selection.Force {
+		return refuse("the undo could reverse a later revocation, because writes without effect are not recorded below cluster version 7; "+
+			"pass --force, and then repeat the revocations and bans made since revision %d", p.selection.Ranges[0].First)
+	}
+	return nil
+}
