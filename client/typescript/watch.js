@@ -11,9 +11,8 @@ const maxUnreported = 60_000;
 // A balancer may send several requests in a row to a lost host.
 const maxUnopened = 4;
 
-// Requests empty messages while the server is too busy for a checkpoint. A browser omits the header,
-// because servers before 0.8.0 do not allow it from other origins.
-const heartbeats = Object(globalThis).location ? undefined : { "pemba-heartbeats": "true" };
+// Requests empty messages while the server is too busy for a checkpoint.
+const heartbeats = { "pemba-heartbeats": "true" };
 
 /** A change that only has a token. @param {string} token @returns {Change} */
 export const position = (token) => ({ touched: [], deleted: [], schemaChanged: false, token });

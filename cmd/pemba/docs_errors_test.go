@@ -50,7 +50,7 @@ A write that a [guard](../build/writing.md) or a [constraint](../model/language.
 | ´guard´ | ´guard_resource´, ´guard_permission´, ´guard_subject´, ´guard_must_hold´, ´answer´ | ´errors.Is(err, client.ErrGuard)´ | the reason ´GUARD_FAILED´ |
 | ´constraint´ | ´constraint_name´, ´constraint_kind´, ´resource_type´, ´resource_object_id´ | ´client.ViolatedConstraint(err)´ | the reason ´CONSTRAINT_VIOLATED´, and ´constraint´ |
 
-The refusal of a [retry](writes.md#idempotency-keys) may have ´details_omitted´ instead of the further metadata. Members before 0.10.0 send only the further metadata.
+The refusal of a [retry](writes.md#idempotency-keys) may have ´details_omitted´ instead of the further metadata.
 `, "´", "`")
 
 // reasonStatuses lists the status codes of each reason. The pattern captures a code and a reason.

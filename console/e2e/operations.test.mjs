@@ -15,7 +15,7 @@ export const cluster = () => scenario([], async ({ page, browser, server }) => {
   const columns = await page.getByRole('columnheader').allTextContents()
   const cell = page.getByRole('row').nth(1).locator('th, td').nth(columns.indexOf('Term'))
   await until(async () => await cell.textContent() === Number(term).toLocaleString('en'), async () => `the term is ${term}, and shown is ${await cell.textContent()}`)
-  // A member whose program is older does not say its term: that is not 0.
+  // A missing term, as of a member that does not answer, is not shown as 0.
   await page.route('**/pemba/v1/cluster/status', async (route) => {
     const answer = await route.fetch()
     const body = await answer.json()

@@ -58,7 +58,7 @@ export async function send(method: Method, path: string, body: unknown, o: Optio
   if (!answer.ok) throw await refusal(answer)
   if (prefixed && !answer.headers.has(encodedIds)) {
     void answer.body?.cancel().catch(() => undefined)
-    const message = `The id prefix was applied to plain ids only, not to encoded ids (=_…). Upgrade all members to 0.5.0, let proxies pass the header ${encodedIds}, and try again.`
+    const message = `The id prefix was applied to plain ids only, not to encoded ids (=_…). Let proxies pass the header ${encodedIds}, and try again.`
     throw new ApiError({ code: 12, message }, answer.headers.get('X-Request-Id') ?? '', answer.status)
   }
   return answer

@@ -12,7 +12,7 @@ import type {
   CompareAccessResponseJson,
   RelatedComparisonJson,
 } from './gen/pemba/v1/access_service_pb'
-import { confirmed, InStore } from './inStore'
+import { InStore } from './inStore'
 
 const examplesPerPermission = 10
 const reuseMillis = 60_000
@@ -66,7 +66,7 @@ async function compare(request: CompareAccessRequestJson, signal: AbortSignal, o
     let next = ''
     for await (const m of stream<CompareAccessResponseJson>('POST', '/pemba/v1/access/compare', { ...request, cursor }, { signal })) {
       const first = !differs(now)
-      now = withExamples(now, confirmed(m, request.storeId).differences)
+      now = withExamples(now, m.differences)
       const summary = m.summary ?? m.progress?.partial
       if (summary) {
         const { modelPlan, coverage } = earlier.summary ?? summary // only the first call returns them in full

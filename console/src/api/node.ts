@@ -6,7 +6,7 @@ import type { DescribeNodeResponseJson, ProfileRequest_KindJson, ProfileResponse
 const path = '/pemba/console/v1/node/'
 const every = 5000 // milliseconds
 
-/** absent tells whether a node does not have what was asked, for being older or asked elsewhere. */
+/** absent tells whether a node does not offer what was asked. */
 export const absent = (e: unknown): boolean => isApiError(e, 'UNIMPLEMENTED') || isApiError(e, 'NOT_FOUND')
 
 export const useSeries = () =>

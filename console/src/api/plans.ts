@@ -49,18 +49,12 @@ export function partialDelete(e: unknown, planned: Planned): Outcome | undefined
   return { text, planned, interrupted: true, revision: () => revisionAt({ token }) }
 }
 
-/** planOf rejects the answer of an older node, which would also ignore the digest. */
-export function planOf(answer: { plan?: ChangePlanJson }): ChangePlanJson {
-  if (!answer.plan?.digest) throw new Error(texts.plan.olderNode)
-  return answer.plan
-}
+/** WithPlan is a response that always has its plan, which the generated types make optional. */
+export type WithPlan<T> = T & { plan: ChangePlanJson }
 
 export async function planWrite(write: ProposedWriteJson, signal?: AbortSignal, skipRefused?: boolean): Promise<Planned> {
-  return {
-    write,
-    skipRefused,
-    plan: planOf(await post<PlanWriteResponseJson>('/pemba/v1/access/plan-write', { write, skipRefused }, { signal })),
-  }
+  const { plan } = await post<WithPlan<PlanWriteResponseJson>>('/pemba/v1/access/plan-write', { write, skipRefused }, { signal })
+  return { write, skipRefused, plan }
 }
 
 /**

@@ -7,7 +7,7 @@ import { get, patch, post, query, send, type Options } from './client'
 import type { ProposedWriteJson } from './gen/pemba/v1/access_service_pb'
 import type { ExplainResponseJson } from './gen/pemba/v1/explain_service_pb'
 import type { DeleteTuplesRequestJson, DeleteTuplesResponseJson, DescribeStoreResponseJson, TupleJson, WriteTuplesResponseJson } from './gen/pemba/v1/stores_pb'
-import { partialDelete, planOf, usePlannedChange, type Outcome, type Planned } from './plans'
+import { partialDelete, usePlannedChange, type Outcome, type Planned, type WithPlan } from './plans'
 import { kept } from './portal/lists'
 import { resolve } from './revisions'
 
@@ -43,12 +43,9 @@ const remedies = 5
 
 const path = (...parts: string[]): string => '/stores/' + parts.map(encodeURIComponent).join('/')
 
-/** sendAt reads the state of a token or, without one, the present. An older node ignores the header, so the answer must repeat it. */
-async function sendAt(at: string, to: string, body: unknown, o: Options): Promise<Response> {
-  const answer = await send('POST', to, body, { ...o, headers: { ...o.headers, ...(at ? { 'Pemba-At': at } : {}) } })
-  if (at && !answer.headers.has('Pemba-At')) throw new Error(texts.common.olderNode)
-  return answer
-}
+/** sendAt reads the state of a token or, without one, the present. */
+const sendAt = (at: string, to: string, body: unknown, o: Options): Promise<Response> =>
+  send('POST', to, body, { ...o, headers: { ...o.headers, ...(at ? { 'Pemba-At': at } : {}) } })
 
 const describe = (storeId: string, modelId: string, signal?: AbortSignal) => post<DescribeStoreResponseJson>('/pemba/v1/stores/describe', { storeId, modelId }, { signal })
 
@@ -106,12 +103,10 @@ export const useExplanation = (scope: Scope, q: Question) => useQuery({
   queryKey: ['stores', scope.storeId, 'check', scope.modelId, q],
   queryFn: async ({ signal }) => {
     const past = q.at ? await resolve(parseMoment(q.at), signal) : undefined
-    const answer = await post<ExplainResponseJson>('/pemba/v1/stores/explain', {
+    return post<ExplainResponseJson>('/pemba/v1/stores/explain', {
       ...scope, user: q.user, relation: q.relation, object: q.object, context: q.context, ...(past ? { at: past.token?.token } : { remedies }),
       contextualTuples: q.tuples.map(flat),
     }, { signal })
-    if (past && (await resolve({ token: answer.checkedAt }, signal)).revision !== past.revision) throw new Error(texts.common.olderNode)
-    return answer
   },
 })
 
@@ -128,8 +123,6 @@ export const useList = (kind: 'who' | 'what', scope: Scope, q: Question) => useP
   const body = { ...asked, relation: q.relation, context: q.context, authorization_model_id: scope.modelId, consistency }
   const where: Record<string, string> = q.where ? { 'Pemba-Where': encodeURIComponent(q.where) } : {}
   const answer = await sendAt(at, path(scope.storeId, call), body, { signal, headers: { 'Pemba-Limit': String(pageSize), 'Pemba-Next': after, ...where } })
-  // An older node ignores the filter, and would list too much.
-  if (q.where && !answer.headers.has('Pemba-Where')) throw new Error(texts.common.olderNode)
   const { objects, users = [] } = (await answer.json()) as { objects?: string[]; users?: User[] }
   return {
     rows: objects ?? users.map((u) => (u.userset ? `${type}:${u.userset.id}#${relation}` : `${type}:${u.object?.id ?? '*'}`)),
@@ -199,8 +192,8 @@ export async function writeModel(storeId: string, json: string, seen: string): P
   return (await post<{ authorization_model_id: string }>(path(storeId, 'authorization-models'), json)).authorization_model_id
 }
 
-const deleteTuples = (request: DeleteTuplesRequestJson, signal?: AbortSignal) =>
-  post<DeleteTuplesResponseJson>('/pemba/v1/stores/delete-tuples', request, { signal })
+const deleteTuples = <T = DeleteTuplesResponseJson>(request: DeleteTuplesRequestJson, signal?: AbortSignal) =>
+  post<T>('/pemba/v1/stores/delete-tuples', request, { signal })
 
 /** proposedDelete converts a filter that DeleteTuples has accepted. */
 function proposedDelete({ user, relation, object }: Key): ProposedWriteJson {
@@ -220,7 +213,7 @@ export function useDeleteTuples(storeId: string, filter: Key, onOutcome: (o: Out
     key: ['delete tuples', storeId, filter],
     plan: async (signal): Promise<Planned> => ({
       write: proposedDelete(filter),
-      plan: planOf(await deleteTuples({ storeId, ...filter, dryRun: true }, signal)),
+      plan: (await deleteTuples<WithPlan<DeleteTuplesResponseJson>>({ storeId, ...filter, dryRun: true }, signal)).plan,
     }),
     write: async (planned) => {
       try {

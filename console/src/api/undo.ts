@@ -2,9 +2,9 @@ import { use, useState } from 'react'
 import { texts } from '../lib/texts'
 import { post, stream } from './client'
 import { learn } from './freshness'
-import type { PlanUndoResponseJson, UndoResponseJson, UndoSelectionJson, UndoSummaryJson } from './gen/pemba/v1/change_service_pb'
-import { confirmed, InStore } from './inStore'
-import { planOf, usePlannedChange } from './plans'
+import type { PlanUndoResponseJson, UndoResponseJson, UndoSelectionJson } from './gen/pemba/v1/change_service_pb'
+import { InStore } from './inStore'
+import { usePlannedChange, type WithPlan } from './plans'
 
 /** selectionOf selects exactly these revisions, as few ranges as possible. */
 export function selectionOf(revisions: readonly string[]): UndoSelectionJson {
@@ -20,27 +20,18 @@ export function selectionOf(revisions: readonly string[]): UndoSelectionJson {
 export const countRevisions = ({ revisions = [] }: UndoSelectionJson): number =>
   revisions.reduce((n, { first = '0', last = '0' }) => n + Math.max(Number(last) - Number(first), 0) + 1, 0)
 
-/** excluding fails if a server has ignored the excluded subjects of a selection. */
-function excluding<T extends { summary?: UndoSummaryJson }>(response: T, selection: UndoSelectionJson): T {
-  if (selection.excludedSubjects?.length && response.summary?.excluded === undefined) throw new Error(texts.changes.undo.exclusionIgnored)
-  return response
-}
-
 /** useUndo plans and undoes the selected changes. It succeeds only if the server reports completion. */
 export function useUndo(selection: UndoSelectionJson) {
   const storeId = use(InStore)
   const [progress, setProgress] = useState<UndoResponseJson>()
   const undo = usePlannedChange({
     key: ['undo', storeId, selection],
-    plan: async (signal) => {
-      const answer = await post<PlanUndoResponseJson>('/pemba/v1/changes/plan-undo', { selection, storeId }, { signal })
-      return { ...excluding(confirmed(answer, storeId), selection), plan: planOf(answer) }
-    },
+    plan: (signal) => post<WithPlan<PlanUndoResponseJson>>('/pemba/v1/changes/plan-undo', { selection, storeId }, { signal }),
     write: async (shown) => {
       setProgress(undefined)
       for await (const m of stream<UndoResponseJson>('POST', '/pemba/v1/changes/undo', { selection, storeId, expectedDigest: shown.plan.digest })) {
-        learn(confirmed(m, storeId))
-        setProgress(excluding(m, selection))
+        learn(m)
+        setProgress(m)
         if (m.complete) return m.summary ?? {}
       }
       throw new Error(texts.changes.undo.cutOff)

@@ -17,10 +17,19 @@ test.each([
   ['ends without a summary', lines(compare, [{ progress: { resources: '5' } }])],
   ['stops advancing', lines(compare, [{ summary: { limit: 'too many subjects', cursor: 'a' } }])],
   ['leaves out stores', lines(compare, [{ summary: { complete: true, coverage: { moreRelated: 1 } } }])],
-  ['fails for a related store', lines(compare, [{ summary: { complete: true, coverage: { related: [{ storeId: 'unconfirmed' }] } } }])],
   ['fails', answer(compare, { code: 8, message: 'busy' }, 429)],
 ])('a comparison that %s is incomplete', async (_, handler) => {
   server.use(handler)
+  visit(compared)
+  expect(await screen.findByText('The comparison is incomplete')).toBeVisible()
+  expect(screen.queryByText(/No difference/)).toBeNull()
+})
+
+test('a comparison that fails for a related store is incomplete', async () => {
+  server.use(http.post<never, { storeId?: string }>('*' + compare, async ({ request }) => {
+    if ((await request.json()).storeId) return HttpResponse.json({ code: 8, message: 'busy' }, { status: 429 })
+    return HttpResponse.json({ result: { summary: { complete: true, coverage: { related: [{ storeId: 'other' }] } } } })
+  }))
   visit(compared)
   expect(await screen.findByText('The comparison is incomplete')).toBeVisible()
   expect(screen.queryByText(/No difference/)).toBeNull()
@@ -36,12 +45,6 @@ test('a running comparison shows its progress and what it has found', async () =
   expect(screen.getByRole('progressbar')).toHaveAttribute('aria-valuenow', '25')
   expect(screen.getByText('At least 30 users lose model#edit on at least 1 resource.')).toBeVisible()
   expect(screen.getByRole('button', { name: 'user:ann loses edit on model:a' })).toBeVisible()
-})
-
-test('the verdict says what an older server omits', async () => {
-  server.use(lines(compare, [{ summary: { complete: true } }]))
-  visit(compared)
-  expect(await screen.findByRole('group', { name: 'What was compared' })).toHaveTextContent(/No difference.*does not compare relations/)
 })
 
 test('a continued comparison adds its counts, except subjects', async () => {

@@ -30,7 +30,7 @@ function extent({ request, summary = {} }: Compared): string {
     restrictions.length > 0 && t.restricted(restrictions),
     c?.scoped && t.scoped,
     c?.changedExpirations && t.later,
-    c ? !c.usersets && t.noUsersets : t.olderServer,
+    c && !c.usersets && t.noUsersets,
   ]
     .filter(Boolean)
     .join(' ')

@@ -109,7 +109,6 @@ export const changes = {
     excludedSubjects: (subjects: readonly string[]) => `The undo grants nothing to ${subjects.join(', ')}.`,
     includeAll: 'Include all',
     excluded: (n: string) => `Excluded: ${relationships(n)}.`,
-    exclusionIgnored: 'A server before 0.5.0 has ignored the excluded subjects. Revoke their access after the undo.',
     record: 'Record only',
     allSkipped: 'Everything that is left to undo would be skipped.',
     notUndone: 'Nothing was undone',

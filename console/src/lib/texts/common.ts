@@ -43,7 +43,6 @@ export const common = {
   readAt: 'Read at',
   written: 'written',
   by: (name: string) => `by ${name},`,
-  olderNode: 'This node runs an older version that does not support this for stores. Upgrade all nodes.',
   momentExample: 'Revision, or 20m',
   badDate: { date: 'Enter a complete, valid date, or clear the field.', 'datetime-local': 'Enter a complete, valid date and time, or clear the field.' },
   badHidden: 'A collapsed field is incomplete. Expand it, then correct or clear it.',

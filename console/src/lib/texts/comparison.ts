@@ -61,7 +61,6 @@ export const comparison = {
     scoped: 'Types outside the scope of your key were not compared.',
     later: 'The change sets or removes an expiration; access at later times was not compared.',
     noUsersets: 'Usersets were not compared.',
-    olderServer: 'This server does not compare relations, usersets, other stores or earlier models.',
     noProof: 'The schemas may still differ on other data.',
     alsoCompared: 'Also compared:',
     repeats: 'same differences',

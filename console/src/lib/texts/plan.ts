@@ -14,7 +14,6 @@ export const plan = {
   changed: 'The plan has changed',
   changedHint: 'Nothing was written, because the relationships changed after you saw the plan. Review the new plan, and confirm again.',
   stopped: 'The change was stopped. Some or all of it may have been written; you can undo that in Changes.',
-  olderNode: 'This node runs a version before 0.7.0, which cannot confirm a plan. Upgrade all nodes, or use the command line.',
   gains: {
     planned: 'This change gives access',
     written: 'This change gave access',

@@ -2,7 +2,7 @@ import { use } from 'react'
 import { useInfiniteQuery } from '@tanstack/react-query'
 import { post } from '../../api/client'
 import type { ListChangesRequestJson, ListChangesResponseJson, RevisionChangesJson } from '../../api/gen/pemba/v1/change_service_pb'
-import { confirmed, InStore } from '../../api/inStore'
+import { InStore } from '../../api/inStore'
 import { useMe, type Me } from '../../api/me'
 import { findObjects } from '../../api/portal/names'
 import { faultsOf } from '../../lib/faults'
@@ -75,7 +75,7 @@ export function useChangeList(a: Asked, storeId: string | undefined, enabled: bo
       const changes: RevisionChangesJson[] = []
       let documentsHidden = false
       for (;;) { // an empty page need not be the last
-        const page = confirmed(await post<ListChangesResponseJson>('/pemba/v1/changes/list', request, { signal }), storeId)
+        const page = await post<ListChangesResponseJson>('/pemba/v1/changes/list', request, { signal })
         request.toRevision = nextOf(page)
         const all = page.changes ?? []
         const kept = all.filter((c) => (a.kind === 'documents' ? hasDocuments(c) : !onlyDocuments(c)) && (matches?.(c.actor ?? '') ?? true))

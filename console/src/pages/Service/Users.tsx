@@ -34,7 +34,7 @@ const columns: Column<SubscriptionUserJson>[] = [
   { id: 'who', header: texts.portal.name, width: 'minmax(180px, 2fr)', cell: (u) => <Who member={u.member} strong /> },
   { id: 'role', phone: 'title', header: texts.portal.role, width: '140px', cell: (u) => roleLabel(highestRole(u)) },
   { id: 'how', header: t.included, width: 'minmax(140px, 1.5fr)', cell: (u) => <span className="app-wrap">{includedHow(u)}</span> },
-  { id: 'workspaces', header: t.workspaces, width: '170px', cell: (u) => count(u.effectiveWorkspaces ?? u.workspaces ?? 0) },
+  { id: 'workspaces', header: t.workspaces, width: '170px', cell: (u) => count(u.effectiveWorkspaces ?? 0) },
 ]
 
 type Open = { what: 'include' | 'create' | 'retained' } | { what: 'role' | 'remove'; user: SubscriptionUserJson }

@@ -526,7 +526,7 @@ func (*CompareAccessRequest_NoAccess) isCompareAccessRequest_After() {}
 
 // NoAccess is a state in which every check is denied, so the differences list all access: before
 // is the result of each check, and reason says why it has none. All differences are sent, and by
-// default none is an example. Servers before 0.6.0 refuse it, and before 0.7.0 with store_id.
+// default none is an example.
 type NoAccess struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1173,7 +1173,7 @@ type AccessSummary struct {
 	ModelPlan *ModelPlan `protobuf:"bytes,11,opt,name=model_plan,json=modelPlan,proto3" json:"model_plan,omitempty"`
 	// totals count the differences by kind and subject type: gains first, and objects before usersets.
 	Totals []*AccessTotal `protobuf:"bytes,12,rep,name=totals,proto3" json:"totals,omitempty"`
-	// coverage says what was compared. Servers before 0.4.0 omit it, and compare only permissions.
+	// coverage says what was compared.
 	Coverage      *AccessCoverage `protobuf:"bytes,13,opt,name=coverage,proto3" json:"coverage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -25,7 +25,6 @@ const (
 )
 
 // ChangePlan describes what a change would write. An expired relationship counts as absent.
-// Servers before 0.7.0 send no plan, and ignore expected_digest except in a replacement.
 type ChangePlan struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Added     uint64                 `protobuf:"varint,1,opt,name=added,proto3" json:"added,omitempty"`
@@ -43,8 +42,8 @@ type ChangePlan struct {
 	DeletesMayGrant bool `protobuf:"varint,7,opt,name=deletes_may_grant,json=deletesMayGrant,proto3" json:"deletes_may_grant,omitempty"`
 	// read_at is the revision of the plan.
 	ReadAt *v1.ZedToken `protobuf:"bytes,8,opt,name=read_at,json=readAt,proto3" json:"read_at,omitempty"`
-	// linked is true from cluster version 10 on, which records the transactions that belong to one
-	// change. UndoSelection.whole then finds all from any of them.
+	// linked is always true: the transactions that belong to one change are recorded as such, so
+	// UndoSelection.whole finds all from any of them.
 	Linked        bool `protobuf:"varint,9,opt,name=linked,proto3" json:"linked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -497,7 +497,7 @@ type FindChangeResponse struct {
 	Runs []*ChangeRun `protobuf:"bytes,1,rep,name=runs,proto3" json:"runs,omitempty"`
 	// truncated is set if there are more than 1,000, of which runs has the newest.
 	Truncated bool `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
-	// linked is false below cluster version 10, which records no IDs.
+	// linked is always true. Clients of 0.11.0 require it.
 	Linked        bool `protobuf:"varint,3,opt,name=linked,proto3" json:"linked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -705,16 +705,15 @@ type UndoSelection struct {
 	Actor string `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
 	// filter, if set, selects only changes to matching relationships.
 	Filter *v1.RelationshipFilter `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
-	// force allows an undo that grants access although later revocations may be unknown. Below
-	// cluster version 7, a write without effect, such as the delete of an absent relationship,
-	// leaves no record. It is also required if one of UndoSummary.expired_undos has skipped a ban.
+	// force allows an undo that grants access although later revocations may be unknown. History
+	// from below cluster version 7 has no record of writes without effect, such as the delete of an
+	// absent relationship. It is also required if one of UndoSummary.expired_undos has skipped a ban.
 	Force bool `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
 	// excluded_subjects are at most 1,000 objects, as TYPE:ID, to which the undo grants nothing:
 	// it restores no grant and lifts no ban that has one of them, or its userset, as the subject.
-	// Servers before 0.5.0 ignore the field, and do not set UndoSummary.excluded.
 	ExcludedSubjects []string `protobuf:"bytes,5,rep,name=excluded_subjects,json=excludedSubjects,proto3" json:"excluded_subjects,omitempty"`
 	// whole also selects the other transactions of the changes that the revisions belong to,
-	// including those of an interrupted call that was repeated. Servers before 0.7.0 ignore it.
+	// including those of an interrupted call that was repeated.
 	Whole bool `protobuf:"varint,6,opt,name=whole,proto3" json:"whole,omitempty"`
 	// ineffective also selects the revisions in the ranges that changed nothing, such as repetitions
 	// of the mistake, if their actors have made a selected change. Otherwise they are decisions to
@@ -917,7 +916,7 @@ type PlanUndoResponse struct {
 	// changed_at is the time of the first selected revision.
 	ChangedAt *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`
 	StoreId   string                 `protobuf:"bytes,5,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // as in the request
-	// requests_recorded is false if the undo requires force, and from servers before 0.4.0.
+	// requests_recorded is false if the undo requires force.
 	RequestsRecorded bool `protobuf:"varint,6,opt,name=requests_recorded,json=requestsRecorded,proto3" json:"requests_recorded,omitempty"`
 	// unaffected_subjects are the excluded_subjects to which the undo would grant nothing anyway.
 	UnaffectedSubjects []string    `protobuf:"bytes,7,rep,name=unaffected_subjects,json=unaffectedSubjects,proto3" json:"unaffected_subjects,omitempty"`

@@ -431,24 +431,23 @@ type Member struct {
 	// log time that is ahead of its clock. It is empty if there is none.
 	ClockWarning string `protobuf:"bytes,70,opt,name=clock_warning,json=clockWarning,proto3" json:"clock_warning,omitempty"`
 	// graph_warning says why the member serves without its graph index, which is slower but
-	// correct. It is empty if the member has its graph, or runs a release before 0.4.0.
+	// correct. It is empty if the member has its graph.
 	GraphWarning string `protobuf:"bytes,90,opt,name=graph_warning,json=graphWarning,proto3" json:"graph_warning,omitempty"`
 	// backup_warning says why continuous backup is failing on the member. It is empty if that
-	// works or is off, or if the member runs a release before 0.4.0.
+	// works or is off.
 	BackupWarning string `protobuf:"bytes,91,opt,name=backup_warning,json=backupWarning,proto3" json:"backup_warning,omitempty"`
 	// low_on_memory is set while the member refuses some requests for lack of memory. It still
-	// replicates and votes, so this does not affect healthy. Releases up to 0.5.0 never set it.
+	// replicates and votes, so this does not affect healthy.
 	LowOnMemory bool `protobuf:"varint,92,opt,name=low_on_memory,json=lowOnMemory,proto3" json:"low_on_memory,omitempty"`
 	// reload_warning says which of its key file and TLS files the member cannot reload. It serves
 	// with their previous contents, so this does not affect healthy. It is empty if all are in
-	// effect, or if the member runs a release before 0.7.0.
+	// effect.
 	ReloadWarning string `protobuf:"bytes,93,opt,name=reload_warning,json=reloadWarning,proto3" json:"reload_warning,omitempty"`
 	// disk_warning says that the member's compactions lack disk space, or soon will. It does not
-	// affect healthy. It is empty if there is enough, or if the member runs a release before 0.7.0.
+	// affect healthy. It is empty if there is enough.
 	DiskWarning string `protobuf:"bytes,94,opt,name=disk_warning,json=diskWarning,proto3" json:"disk_warning,omitempty"`
 	// awaits_vote is set while the member is meant to vote, but its promotion is not complete. It
-	// does not affect healthy. It is not set for a demoted member or one with --non-voter, or if
-	// the server that answers runs a release before 0.10.0.
+	// does not affect healthy. It is not set for a demoted member or one with --non-voter.
 	AwaitsVote bool `protobuf:"varint,95,opt,name=awaits_vote,json=awaitsVote,proto3" json:"awaits_vote,omitempty"`
 	// keys_warning names the members that accept other keys than this one, once a difference has
 	// lasted for 30 seconds. It does not affect healthy. It is empty if most members of its

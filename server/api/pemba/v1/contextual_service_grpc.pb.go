@@ -35,8 +35,7 @@ const (
 //
 // ContextualService answers as if the request's contextual relationships were stored too, such
 // as the groups in a sign-in token. Each request is that of the ordinary call with one more
-// field, and each response is the ordinary one. The calls are separate so that a server before
-// 0.5.0 refuses them, instead of ignoring the field.
+// field, and each response is the ordinary one.
 //
 // The schema must allow each contextual relationship, and there may be 1,000 by default. They
 // only add: a relationship holds if the stored one or a contextual one with its key does.
@@ -136,8 +135,7 @@ func (c *contextualServiceClient) Explain(ctx context.Context, in *ContextualExp
 //
 // ContextualService answers as if the request's contextual relationships were stored too, such
 // as the groups in a sign-in token. Each request is that of the ordinary call with one more
-// field, and each response is the ordinary one. The calls are separate so that a server before
-// 0.5.0 refuses them, instead of ignoring the field.
+// field, and each response is the ordinary one.
 //
 // The schema must allow each contextual relationship, and there may be 1,000 by default. They
 // only add: a relationship holds if the stored one or a contextual one with its key does.

@@ -41,8 +41,7 @@ type LookupServiceClient interface {
 	LookupSubjects(ctx context.Context, in *v1.LookupSubjectsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LookupSubjectsResponse], error)
 	// LookupResourcesWhere finds only the resources that also match a filter, such as those in one
 	// folder. Unlike the other calls, it returns one result in each message, and its cursors work
-	// only with the same filter. It is a separate call so that a server before 0.6.0 refuses it,
-	// instead of ignoring the filter.
+	// only with the same filter.
 	LookupResourcesWhere(ctx context.Context, in *LookupResourcesWhereRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[v1.LookupResourcesResponse], error)
 }
 
@@ -125,8 +124,7 @@ type LookupServiceServer interface {
 	LookupSubjects(*v1.LookupSubjectsRequest, grpc.ServerStreamingServer[LookupSubjectsResponse]) error
 	// LookupResourcesWhere finds only the resources that also match a filter, such as those in one
 	// folder. Unlike the other calls, it returns one result in each message, and its cursors work
-	// only with the same filter. It is a separate call so that a server before 0.6.0 refuses it,
-	// instead of ignoring the filter.
+	// only with the same filter.
 	LookupResourcesWhere(*LookupResourcesWhereRequest, grpc.ServerStreamingServer[v1.LookupResourcesResponse]) error
 	mustEmbedUnimplementedLookupServiceServer()
 }

@@ -162,7 +162,7 @@ type MoveRelationshipsRequest struct {
 	// unchanged_since binds each later call to the same plan. Pass the moved_at of the previous
 	// response. If another client has since changed what remains to be moved, the call moves nothing,
 	// and fails with ABORTED and the reason PLAN_CHANGED. Permissions that the move has suspended stay
-	// suspended until it is complete. Both fields require cluster version 9.
+	// suspended until it is complete.
 	UnchangedSince *v1.ZedToken `protobuf:"bytes,9,opt,name=unchanged_since,json=unchangedSince,proto3" json:"unchanged_since,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -268,7 +268,7 @@ type MoveRelationshipsResponse struct {
 	Moved uint64 `protobuf:"varint,2,opt,name=moved,proto3" json:"moved,omitempty"`
 	// more is true if relationships remain to be moved.
 	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
-	// recorded is true from cluster version 7 on: a write under one name applies to both or
+	// recorded is always true: a write under one name applies to both or
 	// fails, until the old name leaves the schema or the move is finished.
 	Recorded      bool `protobuf:"varint,4,opt,name=recorded,proto3" json:"recorded,omitempty"`
 	unknownFields protoimpl.UnknownFields

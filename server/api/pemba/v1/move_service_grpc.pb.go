@@ -32,8 +32,7 @@ const (
 // MoveService rewrites relationships inside a transaction, so it cannot restore one that
 // is deleted concurrently. Caveats and expirations are kept, and expired relationships are
 // deleted. A relationship whose target exists is merged with it if both have the same
-// caveat and expiration; otherwise the call fails and writes nothing. Both methods require
-// cluster version 6.
+// caveat and expiration; otherwise the call fails and writes nothing.
 type MoveServiceClient interface {
 	// RenameRelations writes a schema and rewrites up to 100,000 relationships at one
 	// revision. It needs the role admin.
@@ -81,8 +80,7 @@ func (c *moveServiceClient) MoveRelationships(ctx context.Context, in *MoveRelat
 // MoveService rewrites relationships inside a transaction, so it cannot restore one that
 // is deleted concurrently. Caveats and expirations are kept, and expired relationships are
 // deleted. A relationship whose target exists is merged with it if both have the same
-// caveat and expiration; otherwise the call fails and writes nothing. Both methods require
-// cluster version 6.
+// caveat and expiration; otherwise the call fails and writes nothing.
 type MoveServiceServer interface {
 	// RenameRelations writes a schema and rewrites up to 100,000 relationships at one
 	// revision. It needs the role admin.

@@ -224,7 +224,7 @@ type ReadFollowedResponse struct {
 	ReadAt *v1.ZedToken           `protobuf:"bytes,1,opt,name=read_at,json=readAt,proto3" json:"read_at,omitempty"`
 	// followed are the permissions, ordered by name.
 	Followed []*Followed `protobuf:"bytes,2,rep,name=followed,proto3" json:"followed,omitempty"`
-	// store_id confirms the store. Older servers ignore it in the request and omit it here.
+	// store_id is that of the request.
 	StoreId string `protobuf:"bytes,3,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	// model_id is the store's newest model at read_at; empty if it has none.
 	ModelId string `protobuf:"bytes,4,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"`
@@ -496,7 +496,7 @@ func (x *WriteFollowedRequest) GetStoreId() string {
 type WriteFollowedResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	WrittenAt *v1.ZedToken           `protobuf:"bytes,1,opt,name=written_at,json=writtenAt,proto3" json:"written_at,omitempty"`
-	// store_id confirms the store. Older servers ignore it in the request and omit it here.
+	// store_id is that of the request.
 	StoreId       string `protobuf:"bytes,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -709,7 +709,7 @@ type ListRowsResponse struct {
 	// resolved are the sets among these rows whose members are listed one by one, because
 	// an intersection, an exclusion or an "all" arrow affects them.
 	Resolved []*v1.SubjectReference `protobuf:"bytes,7,rep,name=resolved,proto3" json:"resolved,omitempty"`
-	// store_id confirms the store. Older servers ignore it in the request and omit it here.
+	// store_id is that of the request.
 	StoreId       string `protobuf:"bytes,8,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -890,7 +890,7 @@ type WatchRowsResponse struct {
 	// rebuild, if not empty, says why all rows must be listed again, at the revision
 	// changes_through. The watch continues from there.
 	Rebuild string `protobuf:"bytes,6,opt,name=rebuild,proto3" json:"rebuild,omitempty"`
-	// store_id confirms the store. Older servers ignore it in the request and omit it here.
+	// store_id is that of the request.
 	StoreId       string `protobuf:"bytes,7,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -407,7 +407,7 @@ type ExplainCheckRequest struct {
 	ContextualTuples []*Tuple               `protobuf:"bytes,7,rep,name=contextual_tuples,json=contextualTuples,proto3" json:"contextual_tuples,omitempty"` // at most 1,000 by default
 	Remedies         uint32                 `protobuf:"varint,8,opt,name=remedies,proto3" json:"remedies,omitempty"`                                        // as in ExplainRequest
 	// at is an earlier state, in any form of the header Pemba-At, such as a token from
-	// RevisionService. Older servers ignore it: verify the revision of checked_at.
+	// RevisionService.
 	At            string `protobuf:"bytes,9,opt,name=at,proto3" json:"at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1754,7 +1754,7 @@ type ImportChangesRequest struct {
 	Progress         string       `protobuf:"bytes,4,opt,name=progress,proto3" json:"progress,omitempty"`                        // any text of at most 7,000 bytes
 	Models           [][]byte     `protobuf:"bytes,5,rep,name=models,proto3" json:"models,omitempty"`                            // as in ImportModel, but in the transaction of the changes
 	State            *ImportState `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`                              // unchanged if not set
-	MarkMirror       bool         `protobuf:"varint,7,opt,name=mark_mirror,json=markMirror,proto3" json:"mark_mirror,omitempty"` // see DescribeStoreResponse.mirror; ignored before cluster version 6
+	MarkMirror       bool         `protobuf:"varint,7,opt,name=mark_mirror,json=markMirror,proto3" json:"mark_mirror,omitempty"` // see DescribeStoreResponse.mirror
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }

@@ -77,7 +77,7 @@ type StoreServiceClient interface {
 	// that exist with the same condition, and writes nothing before the stream ends.
 	WriteTuples(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[WriteTuplesRequest, WriteTuplesResponse], error)
 	// WriteSourceRound is TransactionService.WriteTransaction for `pemba source`, if its rules name a
-	// store. It writes only real differences. It requires cluster version 11.
+	// store. It writes only real differences.
 	WriteSourceRound(ctx context.Context, in *WriteSourceRoundRequest, opts ...grpc.CallOption) (*WriteTransactionResponse, error)
 	// WriteSourceBulk is TransactionService.WriteBulk for such a source, with the guarantee of DeleteTuples.
 	WriteSourceBulk(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteSourceBulkRequest, WriteBulkResponse], error)
@@ -314,7 +314,7 @@ type StoreServiceServer interface {
 	// that exist with the same condition, and writes nothing before the stream ends.
 	WriteTuples(grpc.ClientStreamingServer[WriteTuplesRequest, WriteTuplesResponse]) error
 	// WriteSourceRound is TransactionService.WriteTransaction for `pemba source`, if its rules name a
-	// store. It writes only real differences. It requires cluster version 11.
+	// store. It writes only real differences.
 	WriteSourceRound(context.Context, *WriteSourceRoundRequest) (*WriteTransactionResponse, error)
 	// WriteSourceBulk is TransactionService.WriteBulk for such a source, with the guarantee of DeleteTuples.
 	WriteSourceBulk(grpc.BidiStreamingServer[WriteSourceBulkRequest, WriteBulkResponse]) error

@@ -578,8 +578,7 @@ type WriteBulkResponse struct {
 	Unchanged uint64 `protobuf:"varint,6,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 	// total is the number of updates in the stream, or 0 until its end.
 	Total uint64 `protobuf:"varint,7,opt,name=total,proto3" json:"total,omitempty"`
-	// deleted is the number of stored relationships that were deleted so far. Servers before 0.6.0
-	// omit it.
+	// deleted is the number of stored relationships that were deleted so far.
 	Deleted *uint64 `protobuf:"varint,8,opt,name=deleted,proto3,oneof" json:"deleted,omitempty"`
 	// linked is as in ChangePlan.
 	Linked        bool `protobuf:"varint,9,opt,name=linked,proto3" json:"linked,omitempty"`
@@ -1303,8 +1302,7 @@ type WriteTransactionResponse struct {
 	// repeated is true if this is the answer to an earlier request with the same
 	// idempotency key. This request then wrote nothing.
 	Repeated bool `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`
-	// deletes_applied is true in every response of a server that supports deletes. Servers
-	// before 0.3.0 ignore deletes over gRPC; an empty transaction detects them.
+	// deletes_applied is always true. Clients of 0.11.0 require it.
 	DeletesApplied bool `protobuf:"varint,4,opt,name=deletes_applied,json=deletesApplied,proto3" json:"deletes_applied,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

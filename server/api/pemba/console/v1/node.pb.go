@@ -1162,7 +1162,6 @@ type Cache struct {
 	Evictions     uint64                 `protobuf:"varint,6,opt,name=evictions,proto3" json:"evictions,omitempty"`
 	AnswerHits    uint64                 `protobuf:"varint,7,opt,name=answer_hits,json=answerHits,proto3" json:"answer_hits,omitempty"`
 	AnswerMisses  uint64                 `protobuf:"varint,8,opt,name=answer_misses,json=answerMisses,proto3" json:"answer_misses,omitempty"`
-	AnswerStale   uint64                 `protobuf:"varint,9,opt,name=answer_stale,json=answerStale,proto3" json:"answer_stale,omitempty"`
 	AnswerBytes   uint64                 `protobuf:"varint,10,opt,name=answer_bytes,json=answerBytes,proto3" json:"answer_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1250,13 +1249,6 @@ func (x *Cache) GetAnswerHits() uint64 {
 func (x *Cache) GetAnswerMisses() uint64 {
 	if x != nil {
 		return x.AnswerMisses
-	}
-	return 0
-}
-
-func (x *Cache) GetAnswerStale() uint64 {
-	if x != nil {
-		return x.AnswerStale
 	}
 	return 0
 }
@@ -2378,7 +2370,7 @@ const file_pemba_console_v1_node_proto_rawDesc = "" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1f\n" +
 	"\vstale_bytes\x18\x03 \x01(\x04R\n" +
 	"staleBytes\x12\x14\n" +
-	"\x05score\x18\x04 \x01(\x01R\x05score\"\xaa\x02\n" +
+	"\x05score\x18\x04 \x01(\x01R\x05score\"\x8d\x02\n" +
 	"\x05Cache\x12\x18\n" +
 	"\aentries\x18\x01 \x01(\x04R\aentries\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1b\n" +
@@ -2389,9 +2381,9 @@ const file_pemba_console_v1_node_proto_rawDesc = "" +
 	"\vanswer_hits\x18\a \x01(\x04R\n" +
 	"answerHits\x12#\n" +
 	"\ranswer_misses\x18\b \x01(\x04R\fanswerMisses\x12!\n" +
-	"\fanswer_stale\x18\t \x01(\x04R\vanswerStale\x12!\n" +
 	"\fanswer_bytes\x18\n" +
-	" \x01(\x04R\vanswerBytes\":\n" +
+	" \x01(\x04R\vanswerBytesJ\x04\b\t\x10\n" +
+	"\":\n" +
 	"\x13ReadSettingsRequest\x12#\n" +
 	"\roptional_node\x18\x01 \x01(\tR\foptionalNode\"\x96\x01\n" +
 	"\x14ReadSettingsResponse\x12\x12\n" +

@@ -57,7 +57,7 @@ type PeerServiceClient interface {
 	// command.
 	Propose(ctx context.Context, in *ProposeRequest, opts ...grpc.CallOption) (*ProposeResponse, error)
 	// ProposeBatch is Propose for several commands, each of which has its own result and
-	// entry in the log. It requires cluster version 8.
+	// entry in the log.
 	ProposeBatch(ctx context.Context, in *ProposeBatchRequest, opts ...grpc.CallOption) (*ProposeBatchResponse, error)
 	// ReadIndex asks the leader for a revision that includes everything that any member
 	// acknowledged before the call.
@@ -203,7 +203,7 @@ type PeerServiceServer interface {
 	// command.
 	Propose(context.Context, *ProposeRequest) (*ProposeResponse, error)
 	// ProposeBatch is Propose for several commands, each of which has its own result and
-	// entry in the log. It requires cluster version 8.
+	// entry in the log.
 	ProposeBatch(context.Context, *ProposeBatchRequest) (*ProposeBatchResponse, error)
 	// ReadIndex asks the leader for a revision that includes everything that any member
 	// acknowledged before the call.

@@ -1654,7 +1654,7 @@ type ReadUserFileResponse struct {
 	Columns   []*UserFileColumn      `protobuf:"bytes,4,rep,name=columns,proto3" json:"columns,omitempty"`
 	Rows      uint32                 `protobuf:"varint,5,opt,name=rows,proto3" json:"rows,omitempty"` // below the header row
 	Text      string                 `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"`  // of the file
-	// detects_status is set by servers that recognize status columns, which 0.4.0 does not.
+	// detects_status is always true. Clients of 0.11.0 require it.
 	DetectsStatus bool `protobuf:"varint,7,opt,name=detects_status,json=detectsStatus,proto3" json:"detects_status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1964,7 +1964,7 @@ type ImportRow struct {
 	ReactivationWithheld bool `protobuf:"varint,16,opt,name=reactivation_withheld,json=reactivationWithheld,proto3" json:"reactivation_withheld,omitempty"`
 	// not_restored is what a reactivated user had and does not regain, because they were
 	// deactivated for more than seven days or an unknown time: "password", "second_factor",
-	// and the roles "administrator", "operator" and "observer". 0.7.0 also reports "external_account".
+	// and the roles "administrator", "operator" and "observer".
 	NotRestored           []string `protobuf:"bytes,17,rep,name=not_restored,json=notRestored,proto3" json:"not_restored,omitempty"`
 	ReactivatedName       string   `protobuf:"bytes,18,opt,name=reactivated_name,json=reactivatedName,proto3" json:"reactivated_name,omitempty"`                    // whose account the row reactivates: their name before it
 	AdministratorRestored bool     `protobuf:"varint,19,opt,name=administrator_restored,json=administratorRestored,proto3" json:"administrator_restored,omitempty"` // the reactivated user is an administrator again

@@ -467,7 +467,7 @@ export declare const CompareAccessRequestSchema: GenMessage<CompareAccessRequest
 /**
  * NoAccess is a state in which every check is denied, so the differences list all access: before
  * is the result of each check, and reason says why it has none. All differences are sent, and by
- * default none is an example. Servers before 0.6.0 refuse it, and before 0.7.0 with store_id.
+ * default none is an example.
  *
  * @generated from message pemba.v1.NoAccess
  */
@@ -477,7 +477,7 @@ export declare type NoAccess = Message<"pemba.v1.NoAccess"> & {
 /**
  * NoAccess is a state in which every check is denied, so the differences list all access: before
  * is the result of each check, and reason says why it has none. All differences are sent, and by
- * default none is an example. Servers before 0.6.0 refuse it, and before 0.7.0 with store_id.
+ * default none is an example.
  *
  * @generated from message pemba.v1.NoAccess
  */
@@ -1223,7 +1223,7 @@ export declare type AccessSummary = Message<"pemba.v1.AccessSummary"> & {
   totals: AccessTotal[];
 
   /**
-   * coverage says what was compared. Servers before 0.4.0 omit it, and compare only permissions.
+   * coverage says what was compared.
    *
    * @generated from field: pemba.v1.AccessCoverage coverage = 13;
    */
@@ -1316,7 +1316,7 @@ export declare type AccessSummaryJson = {
   totals?: AccessTotalJson[];
 
   /**
-   * coverage says what was compared. Servers before 0.4.0 omit it, and compare only permissions.
+   * coverage says what was compared.
    *
    * @generated from field: pemba.v1.AccessCoverage coverage = 13;
    */

@@ -15,7 +15,6 @@ export declare const file_pemba_v1_change_plan: GenFile;
 
 /**
  * ChangePlan describes what a change would write. An expired relationship counts as absent.
- * Servers before 0.7.0 send no plan, and ignore expected_digest except in a replacement.
  *
  * @generated from message pemba.v1.ChangePlan
  */
@@ -76,8 +75,8 @@ export declare type ChangePlan = Message<"pemba.v1.ChangePlan"> & {
   readAt?: ZedToken;
 
   /**
-   * linked is true from cluster version 10 on, which records the transactions that belong to one
-   * change. UndoSelection.whole then finds all from any of them.
+   * linked is always true: the transactions that belong to one change are recorded as such, so
+   * UndoSelection.whole finds all from any of them.
    *
    * @generated from field: bool linked = 9;
    */
@@ -86,7 +85,6 @@ export declare type ChangePlan = Message<"pemba.v1.ChangePlan"> & {
 
 /**
  * ChangePlan describes what a change would write. An expired relationship counts as absent.
- * Servers before 0.7.0 send no plan, and ignore expected_digest except in a replacement.
  *
  * @generated from message pemba.v1.ChangePlan
  */
@@ -147,8 +145,8 @@ export declare type ChangePlanJson = {
   readAt?: ZedTokenJson;
 
   /**
-   * linked is true from cluster version 10 on, which records the transactions that belong to one
-   * change. UndoSelection.whole then finds all from any of them.
+   * linked is always true: the transactions that belong to one change are recorded as such, so
+   * UndoSelection.whole finds all from any of them.
    *
    * @generated from field: bool linked = 9;
    */

@@ -538,7 +538,7 @@ export declare type FindChangeResponse = Message<"pemba.v1.FindChangeResponse"> 
   truncated: boolean;
 
   /**
-   * linked is false below cluster version 10, which records no IDs.
+   * linked is always true. Clients of 0.11.0 require it.
    *
    * @generated from field: bool linked = 3;
    */
@@ -564,7 +564,7 @@ export declare type FindChangeResponseJson = {
   truncated?: boolean;
 
   /**
-   * linked is false below cluster version 10, which records no IDs.
+   * linked is always true. Clients of 0.11.0 require it.
    *
    * @generated from field: bool linked = 3;
    */
@@ -709,9 +709,9 @@ export declare type UndoSelection = Message<"pemba.v1.UndoSelection"> & {
   filter?: RelationshipFilter;
 
   /**
-   * force allows an undo that grants access although later revocations may be unknown. Below
-   * cluster version 7, a write without effect, such as the delete of an absent relationship,
-   * leaves no record. It is also required if one of UndoSummary.expired_undos has skipped a ban.
+   * force allows an undo that grants access although later revocations may be unknown. History
+   * from below cluster version 7 has no record of writes without effect, such as the delete of an
+   * absent relationship. It is also required if one of UndoSummary.expired_undos has skipped a ban.
    *
    * @generated from field: bool force = 4;
    */
@@ -720,7 +720,6 @@ export declare type UndoSelection = Message<"pemba.v1.UndoSelection"> & {
   /**
    * excluded_subjects are at most 1,000 objects, as TYPE:ID, to which the undo grants nothing:
    * it restores no grant and lifts no ban that has one of them, or its userset, as the subject.
-   * Servers before 0.5.0 ignore the field, and do not set UndoSummary.excluded.
    *
    * @generated from field: repeated string excluded_subjects = 5;
    */
@@ -728,7 +727,7 @@ export declare type UndoSelection = Message<"pemba.v1.UndoSelection"> & {
 
   /**
    * whole also selects the other transactions of the changes that the revisions belong to,
-   * including those of an interrupted call that was repeated. Servers before 0.7.0 ignore it.
+   * including those of an interrupted call that was repeated.
    *
    * @generated from field: bool whole = 6;
    */
@@ -772,9 +771,9 @@ export declare type UndoSelectionJson = {
   filter?: RelationshipFilterJson;
 
   /**
-   * force allows an undo that grants access although later revocations may be unknown. Below
-   * cluster version 7, a write without effect, such as the delete of an absent relationship,
-   * leaves no record. It is also required if one of UndoSummary.expired_undos has skipped a ban.
+   * force allows an undo that grants access although later revocations may be unknown. History
+   * from below cluster version 7 has no record of writes without effect, such as the delete of an
+   * absent relationship. It is also required if one of UndoSummary.expired_undos has skipped a ban.
    *
    * @generated from field: bool force = 4;
    */
@@ -783,7 +782,6 @@ export declare type UndoSelectionJson = {
   /**
    * excluded_subjects are at most 1,000 objects, as TYPE:ID, to which the undo grants nothing:
    * it restores no grant and lifts no ban that has one of them, or its userset, as the subject.
-   * Servers before 0.5.0 ignore the field, and do not set UndoSummary.excluded.
    *
    * @generated from field: repeated string excluded_subjects = 5;
    */
@@ -791,7 +789,7 @@ export declare type UndoSelectionJson = {
 
   /**
    * whole also selects the other transactions of the changes that the revisions belong to,
-   * including those of an interrupted call that was repeated. Servers before 0.7.0 ignore it.
+   * including those of an interrupted call that was repeated.
    *
    * @generated from field: bool whole = 6;
    */
@@ -929,7 +927,7 @@ export declare type PlanUndoResponse = Message<"pemba.v1.PlanUndoResponse"> & {
   storeId: string;
 
   /**
-   * requests_recorded is false if the undo requires force, and from servers before 0.4.0.
+   * requests_recorded is false if the undo requires force.
    *
    * @generated from field: bool requests_recorded = 6;
    */
@@ -1000,7 +998,7 @@ export declare type PlanUndoResponseJson = {
   storeId?: string;
 
   /**
-   * requests_recorded is false if the undo requires force, and from servers before 0.4.0.
+   * requests_recorded is false if the undo requires force.
    *
    * @generated from field: bool requests_recorded = 6;
    */

@@ -640,7 +640,7 @@ export declare type Member = Message<"pemba.v1.Member"> & {
 
   /**
    * graph_warning says why the member serves without its graph index, which is slower but
-   * correct. It is empty if the member has its graph, or runs a release before 0.4.0.
+   * correct. It is empty if the member has its graph.
    *
    * @generated from field: string graph_warning = 90;
    */
@@ -648,7 +648,7 @@ export declare type Member = Message<"pemba.v1.Member"> & {
 
   /**
    * backup_warning says why continuous backup is failing on the member. It is empty if that
-   * works or is off, or if the member runs a release before 0.4.0.
+   * works or is off.
    *
    * @generated from field: string backup_warning = 91;
    */
@@ -656,7 +656,7 @@ export declare type Member = Message<"pemba.v1.Member"> & {
 
   /**
    * low_on_memory is set while the member refuses some requests for lack of memory. It still
-   * replicates and votes, so this does not affect healthy. Releases up to 0.5.0 never set it.
+   * replicates and votes, so this does not affect healthy.
    *
    * @generated from field: bool low_on_memory = 92;
    */
@@ -665,7 +665,7 @@ export declare type Member = Message<"pemba.v1.Member"> & {
   /**
    * reload_warning says which of its key file and TLS files the member cannot reload. It serves
    * with their previous contents, so this does not affect healthy. It is empty if all are in
-   * effect, or if the member runs a release before 0.7.0.
+   * effect.
    *
    * @generated from field: string reload_warning = 93;
    */
@@ -673,7 +673,7 @@ export declare type Member = Message<"pemba.v1.Member"> & {
 
   /**
    * disk_warning says that the member's compactions lack disk space, or soon will. It does not
-   * affect healthy. It is empty if there is enough, or if the member runs a release before 0.7.0.
+   * affect healthy. It is empty if there is enough.
    *
    * @generated from field: string disk_warning = 94;
    */
@@ -681,8 +681,7 @@ export declare type Member = Message<"pemba.v1.Member"> & {
 
   /**
    * awaits_vote is set while the member is meant to vote, but its promotion is not complete. It
-   * does not affect healthy. It is not set for a demoted member or one with --non-voter, or if
-   * the server that answers runs a release before 0.10.0.
+   * does not affect healthy. It is not set for a demoted member or one with --non-voter.
    *
    * @generated from field: bool awaits_vote = 95;
    */
@@ -936,7 +935,7 @@ export declare type MemberJson = {
 
   /**
    * graph_warning says why the member serves without its graph index, which is slower but
-   * correct. It is empty if the member has its graph, or runs a release before 0.4.0.
+   * correct. It is empty if the member has its graph.
    *
    * @generated from field: string graph_warning = 90;
    */
@@ -944,7 +943,7 @@ export declare type MemberJson = {
 
   /**
    * backup_warning says why continuous backup is failing on the member. It is empty if that
-   * works or is off, or if the member runs a release before 0.4.0.
+   * works or is off.
    *
    * @generated from field: string backup_warning = 91;
    */
@@ -952,7 +951,7 @@ export declare type MemberJson = {
 
   /**
    * low_on_memory is set while the member refuses some requests for lack of memory. It still
-   * replicates and votes, so this does not affect healthy. Releases up to 0.5.0 never set it.
+   * replicates and votes, so this does not affect healthy.
    *
    * @generated from field: bool low_on_memory = 92;
    */
@@ -961,7 +960,7 @@ export declare type MemberJson = {
   /**
    * reload_warning says which of its key file and TLS files the member cannot reload. It serves
    * with their previous contents, so this does not affect healthy. It is empty if all are in
-   * effect, or if the member runs a release before 0.7.0.
+   * effect.
    *
    * @generated from field: string reload_warning = 93;
    */
@@ -969,7 +968,7 @@ export declare type MemberJson = {
 
   /**
    * disk_warning says that the member's compactions lack disk space, or soon will. It does not
-   * affect healthy. It is empty if there is enough, or if the member runs a release before 0.7.0.
+   * affect healthy. It is empty if there is enough.
    *
    * @generated from field: string disk_warning = 94;
    */
@@ -977,8 +976,7 @@ export declare type MemberJson = {
 
   /**
    * awaits_vote is set while the member is meant to vote, but its promotion is not complete. It
-   * does not affect healthy. It is not set for a demoted member or one with --non-voter, or if
-   * the server that answers runs a release before 0.10.0.
+   * does not affect healthy. It is not set for a demoted member or one with --non-voter.
    *
    * @generated from field: bool awaits_vote = 95;
    */

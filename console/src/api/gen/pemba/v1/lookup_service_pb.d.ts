@@ -438,8 +438,7 @@ export declare const LookupService: GenService<{
   /**
    * LookupResourcesWhere finds only the resources that also match a filter, such as those in one
    * folder. Unlike the other calls, it returns one result in each message, and its cursors work
-   * only with the same filter. It is a separate call so that a server before 0.6.0 refuses it,
-   * instead of ignoring the filter.
+   * only with the same filter.
    *
    * @generated from rpc pemba.v1.LookupService.LookupResourcesWhere
    */

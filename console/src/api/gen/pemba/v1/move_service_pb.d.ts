@@ -174,7 +174,7 @@ export declare type MoveRelationshipsRequest = Message<"pemba.v1.MoveRelationshi
    * unchanged_since binds each later call to the same plan. Pass the moved_at of the previous
    * response. If another client has since changed what remains to be moved, the call moves nothing,
    * and fails with ABORTED and the reason PLAN_CHANGED. Permissions that the move has suspended stay
-   * suspended until it is complete. Both fields require cluster version 9.
+   * suspended until it is complete.
    *
    * @generated from field: authzed.api.v1.ZedToken unchanged_since = 9;
    */
@@ -240,7 +240,7 @@ export declare type MoveRelationshipsRequestJson = {
    * unchanged_since binds each later call to the same plan. Pass the moved_at of the previous
    * response. If another client has since changed what remains to be moved, the call moves nothing,
    * and fails with ABORTED and the reason PLAN_CHANGED. Permissions that the move has suspended stay
-   * suspended until it is complete. Both fields require cluster version 9.
+   * suspended until it is complete.
    *
    * @generated from field: authzed.api.v1.ZedToken unchanged_since = 9;
    */
@@ -277,7 +277,7 @@ export declare type MoveRelationshipsResponse = Message<"pemba.v1.MoveRelationsh
   more: boolean;
 
   /**
-   * recorded is true from cluster version 7 on: a write under one name applies to both or
+   * recorded is always true: a write under one name applies to both or
    * fails, until the old name leaves the schema or the move is finished.
    *
    * @generated from field: bool recorded = 4;
@@ -309,7 +309,7 @@ export declare type MoveRelationshipsResponseJson = {
   more?: boolean;
 
   /**
-   * recorded is true from cluster version 7 on: a write under one name applies to both or
+   * recorded is always true: a write under one name applies to both or
    * fails, until the old name leaves the schema or the move is finished.
    *
    * @generated from field: bool recorded = 4;
@@ -327,8 +327,7 @@ export declare const MoveRelationshipsResponseSchema: GenMessage<MoveRelationshi
  * MoveService rewrites relationships inside a transaction, so it cannot restore one that
  * is deleted concurrently. Caveats and expirations are kept, and expired relationships are
  * deleted. A relationship whose target exists is merged with it if both have the same
- * caveat and expiration; otherwise the call fails and writes nothing. Both methods require
- * cluster version 6.
+ * caveat and expiration; otherwise the call fails and writes nothing.
  *
  * @generated from service pemba.v1.MoveService
  */

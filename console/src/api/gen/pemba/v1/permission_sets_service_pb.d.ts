@@ -152,7 +152,7 @@ export declare type ReadFollowedResponse = Message<"pemba.v1.ReadFollowedRespons
   followed: Followed[];
 
   /**
-   * store_id confirms the store. Older servers ignore it in the request and omit it here.
+   * store_id is that of the request.
    *
    * @generated from field: string store_id = 3;
    */
@@ -190,7 +190,7 @@ export declare type ReadFollowedResponseJson = {
   followed?: FollowedJson[];
 
   /**
-   * store_id confirms the store. Older servers ignore it in the request and omit it here.
+   * store_id is that of the request.
    *
    * @generated from field: string store_id = 3;
    */
@@ -413,7 +413,7 @@ export declare type WriteFollowedResponse = Message<"pemba.v1.WriteFollowedRespo
   writtenAt?: ZedToken;
 
   /**
-   * store_id confirms the store. Older servers ignore it in the request and omit it here.
+   * store_id is that of the request.
    *
    * @generated from field: string store_id = 2;
    */
@@ -430,7 +430,7 @@ export declare type WriteFollowedResponseJson = {
   writtenAt?: ZedTokenJson;
 
   /**
-   * store_id confirms the store. Older servers ignore it in the request and omit it here.
+   * store_id is that of the request.
    *
    * @generated from field: string store_id = 2;
    */
@@ -643,7 +643,7 @@ export declare type ListRowsResponse = Message<"pemba.v1.ListRowsResponse"> & {
   resolved: SubjectReference[];
 
   /**
-   * store_id confirms the store. Older servers ignore it in the request and omit it here.
+   * store_id is that of the request.
    *
    * @generated from field: string store_id = 8;
    */
@@ -700,7 +700,7 @@ export declare type ListRowsResponseJson = {
   resolved?: SubjectReferenceJson[];
 
   /**
-   * store_id confirms the store. Older servers ignore it in the request and omit it here.
+   * store_id is that of the request.
    *
    * @generated from field: string store_id = 8;
    */
@@ -836,7 +836,7 @@ export declare type WatchRowsResponse = Message<"pemba.v1.WatchRowsResponse"> & 
   rebuild: string;
 
   /**
-   * store_id confirms the store. Older servers ignore it in the request and omit it here.
+   * store_id is that of the request.
    *
    * @generated from field: string store_id = 7;
    */
@@ -888,7 +888,7 @@ export declare type WatchRowsResponseJson = {
   rebuild?: string;
 
   /**
-   * store_id confirms the store. Older servers ignore it in the request and omit it here.
+   * store_id is that of the request.
    *
    * @generated from field: string store_id = 7;
    */

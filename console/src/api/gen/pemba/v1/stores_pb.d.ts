@@ -468,7 +468,7 @@ export declare type ExplainCheckRequest = Message<"pemba.v1.ExplainCheckRequest"
 
   /**
    * at is an earlier state, in any form of the header Pemba-At, such as a token from
-   * RevisionService. Older servers ignore it: verify the revision of checked_at.
+   * RevisionService.
    *
    * @generated from field: string at = 9;
    */
@@ -527,7 +527,7 @@ export declare type ExplainCheckRequestJson = {
 
   /**
    * at is an earlier state, in any form of the header Pemba-At, such as a token from
-   * RevisionService. Older servers ignore it: verify the revision of checked_at.
+   * RevisionService.
    *
    * @generated from field: string at = 9;
    */
@@ -1801,7 +1801,7 @@ export declare type ImportChangesRequest = Message<"pemba.v1.ImportChangesReques
   state?: ImportState;
 
   /**
-   * see DescribeStoreResponse.mirror; ignored before cluster version 6
+   * see DescribeStoreResponse.mirror
    *
    * @generated from field: bool mark_mirror = 7;
    */
@@ -1855,7 +1855,7 @@ export declare type ImportChangesRequestJson = {
   state?: ImportStateJson;
 
   /**
-   * see DescribeStoreResponse.mirror; ignored before cluster version 6
+   * see DescribeStoreResponse.mirror
    *
    * @generated from field: bool mark_mirror = 7;
    */
@@ -1998,7 +1998,7 @@ export declare const StoreService: GenService<{
   },
   /**
    * WriteSourceRound is TransactionService.WriteTransaction for `pemba source`, if its rules name a
-   * store. It writes only real differences. It requires cluster version 11.
+   * store. It writes only real differences.
    *
    * @generated from rpc pemba.v1.StoreService.WriteSourceRound
    */

@@ -426,8 +426,7 @@ export declare type WriteBulkResponse = Message<"pemba.v1.WriteBulkResponse"> & 
   total: bigint;
 
   /**
-   * deleted is the number of stored relationships that were deleted so far. Servers before 0.6.0
-   * omit it.
+   * deleted is the number of stored relationships that were deleted so far.
    *
    * @generated from field: optional uint64 deleted = 8;
    */
@@ -495,8 +494,7 @@ export declare type WriteBulkResponseJson = {
   total?: string;
 
   /**
-   * deleted is the number of stored relationships that were deleted so far. Servers before 0.6.0
-   * omit it.
+   * deleted is the number of stored relationships that were deleted so far.
    *
    * @generated from field: optional uint64 deleted = 8;
    */
@@ -1212,8 +1210,7 @@ export declare type WriteTransactionResponse = Message<"pemba.v1.WriteTransactio
   repeated: boolean;
 
   /**
-   * deletes_applied is true in every response of a server that supports deletes. Servers
-   * before 0.3.0 ignore deletes over gRPC; an empty transaction detects them.
+   * deletes_applied is always true. Clients of 0.11.0 require it.
    *
    * @generated from field: bool deletes_applied = 4;
    */
@@ -1248,8 +1245,7 @@ export declare type WriteTransactionResponseJson = {
   repeated?: boolean;
 
   /**
-   * deletes_applied is true in every response of a server that supports deletes. Servers
-   * before 0.3.0 ignore deletes over gRPC; an empty transaction detects them.
+   * deletes_applied is always true. Clients of 0.11.0 require it.
    *
    * @generated from field: bool deletes_applied = 4;
    */

@@ -1169,11 +1169,6 @@ export declare type Cache = Message<"pemba.console.v1.Cache"> & {
   answerMisses: bigint;
 
   /**
-   * @generated from field: uint64 answer_stale = 9;
-   */
-  answerStale: bigint;
-
-  /**
    * @generated from field: uint64 answer_bytes = 10;
    */
   answerBytes: bigint;
@@ -1225,11 +1220,6 @@ export declare type CacheJson = {
    * @generated from field: uint64 answer_misses = 8;
    */
   answerMisses?: string;
-
-  /**
-   * @generated from field: uint64 answer_stale = 9;
-   */
-  answerStale?: string;
 
   /**
    * @generated from field: uint64 answer_bytes = 10;

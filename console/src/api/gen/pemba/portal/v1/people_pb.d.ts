@@ -1527,7 +1527,7 @@ export declare type ReadUserFileResponse = Message<"pemba.portal.v1.ReadUserFile
   text: string;
 
   /**
-   * detects_status is set by servers that recognize status columns, which 0.4.0 does not.
+   * detects_status is always true. Clients of 0.11.0 require it.
    *
    * @generated from field: bool detects_status = 7;
    */
@@ -1579,7 +1579,7 @@ export declare type ReadUserFileResponseJson = {
   text?: string;
 
   /**
-   * detects_status is set by servers that recognize status columns, which 0.4.0 does not.
+   * detects_status is always true. Clients of 0.11.0 require it.
    *
    * @generated from field: bool detects_status = 7;
    */
@@ -1935,7 +1935,7 @@ export declare type ImportRow = Message<"pemba.portal.v1.ImportRow"> & {
   /**
    * not_restored is what a reactivated user had and does not regain, because they were
    * deactivated for more than seven days or an unknown time: "password", "second_factor",
-   * and the roles "administrator", "operator" and "observer". 0.7.0 also reports "external_account".
+   * and the roles "administrator", "operator" and "observer".
    *
    * @generated from field: repeated string not_restored = 17;
    */
@@ -2071,7 +2071,7 @@ export declare type ImportRowJson = {
   /**
    * not_restored is what a reactivated user had and does not regain, because they were
    * deactivated for more than seven days or an unknown time: "password", "second_factor",
-   * and the roles "administrator", "operator" and "observer". 0.7.0 also reports "external_account".
+   * and the roles "administrator", "operator" and "observer".
    *
    * @generated from field: repeated string not_restored = 17;
    */
