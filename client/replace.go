@@ -41,7 +41,7 @@ type replaceStream = pembav1.TransactionService_ReplaceRelationshipsClient
 
 // Replace writes the difference between the stored and the wanted relationships: atomically if it
 // fits one transaction, and otherwise in an order that grants no extra access. After an error, a
-// part may have been written; call it again to finish. It requires Pemba 0.6.0.
+// part may have been written; call it again to finish.
 func (c *Client) Replace(ctx context.Context, r Replacement) (Replaced, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

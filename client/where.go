@@ -10,8 +10,7 @@ import (
 //
 //	DocumentsWithView(ana).Where(DocumentsWithParent(plans))
 //
-// A lookup takes one filter, which uses the lookup's caveat context and may omit its Type. A server
-// before 0.6.0 fails the lookup with UNIMPLEMENTED.
+// A lookup takes one filter, which uses the lookup's caveat context and may omit its Type.
 func (l Lookup[T]) Where(filter Lookup[T]) Lookup[T] {
 	if l.Filter != nil {
 		filter.Filter = l.Filter // so that the lookup fails, instead of losing the first filter

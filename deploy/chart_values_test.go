@@ -176,7 +176,7 @@ func TestPodBacksUpAndJobRestores(t *testing.T) {
 	files, err := render(`
 replicas: 1
 drain: 0s
-maxClusterVersion: 9
+maxClusterVersion: 11
 retention: 90d
 tls: {enabled: true, clientCertificates: true}
 backup: {to: /var/backups, existingClaim: shared, keySecret: public, retention: 30d, fullEvery: 1d12h}
@@ -208,7 +208,7 @@ maintenance: {args: [backup, restore, /var/backups, --supersede], keySecret: pri
 	}
 	t.Run("before the loss", func(t *testing.T) {
 		n := serve(t)
-		if out := inPod(t, "cluster", "status"); !strings.Contains(out, "held at 9") {
+		if out := inPod(t, "cluster", "status"); !strings.Contains(out, "held at 11") {
 			t.Errorf("the version is not held:\n%s", out)
 		}
 		inPod(t, "schema", "write", tempFile(t, "schema.zed", viewerSchema))
@@ -227,7 +227,7 @@ maintenance: {args: [backup, restore, /var/backups, --supersede], keySecret: pri
 	}
 	must(t, "env", slices.Concat(jobEnv, []string{pemba}, args(job))...)
 	n := serve(t)
-	if out := inPod(t, "cluster", "status"); !strings.Contains(out, "held at 9") {
+	if out := inPod(t, "cluster", "status"); !strings.Contains(out, "held at 11") {
 		t.Errorf("the restore has ended the hold:\n%s", out)
 	}
 	if out := inPod(t, "check", "document:plan", "viewer", "user:anne"); out != "allow\n" {

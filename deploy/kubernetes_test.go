@@ -221,7 +221,7 @@ func TestChartRefuses(t *testing.T) {
 		"image: {digest: latest}":                        "digest",
 		"ingress: {enabled: true}":                       "name a host",
 		"retention: 1.5d":                                "retention",
-		"maxClusterVersion: 2":                           "maxClusterVersion",
+		"maxClusterVersion: 10":                          "maxClusterVersion",
 		"prometheusRule: {enabled: true, disabled: [X]}": "no alert X",
 		"replica: 3":                                     "replica",
 		"drain: soon":                                    "drain",

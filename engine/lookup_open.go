@@ -63,8 +63,7 @@ func (p *passed) end(name string, ask func(id string) error) error {
 }
 
 // placeMark separates the last id of a page from the candidate that was skipped. No
-// id contains it. It sorts before every character of an id, so that a server of an
-// older version resumes at the same place.
+// id contains it. It sorts before every character of an id.
 const placeMark = "\x00"
 
 func placeOf(id, passed string) string {

@@ -21,9 +21,6 @@ type Demands struct {
 	Unguaranteed []*Constraint
 }
 
-// None reports whether the schema may be replaced whatever is stored.
-func (d Demands) None() bool { return len(d.Absent)+len(d.Unused)+len(d.Unguaranteed) == 0 }
-
 // Demand is a kind of relationship that must not be stored, and why.
 type Demand struct {
 	Type            string

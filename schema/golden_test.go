@@ -267,7 +267,7 @@ func demands(d schema.Demands) string {
 	for _, x := range d.Unguaranteed {
 		fmt.Fprintf(&b, "judged %s\n", x)
 	}
-	if d.None() {
+	if demandsNothing(d) {
 		b.WriteString("none\n")
 	}
 	return b.String()
@@ -299,4 +299,9 @@ func schemas(t testing.TB) map[string]*schema.Schema {
 		}
 	}
 	return out
+}
+
+// demandsNothing reports whether the schema may be replaced whatever is stored.
+func demandsNothing(d schema.Demands) bool {
+	return len(d.Absent)+len(d.Unused)+len(d.Unguaranteed) == 0
 }

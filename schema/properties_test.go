@@ -36,7 +36,7 @@ func stable(t *testing.T, s *schema.Schema) {
 	if changes := schema.Diff(s, again); len(changes) > 0 {
 		t.Fatalf("%v differs in %s", changes, text)
 	}
-	if d := schema.Compat(s, again); !d.None() {
+	if d := schema.Compat(s, again); !demandsNothing(d) {
 		t.Fatalf("demands %+v of %s", d, text)
 	}
 }

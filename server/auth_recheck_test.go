@@ -155,11 +155,11 @@ func TestRecheckClientCertificate(t *testing.T) {
 	if err := os.WriteFile(f.ca, a.pem, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	config, err := server.NewTLS(server.TLSConfig{Cert: f.cert, Key: f.key, ClientCA: f.ca, Logger: slog.New(slog.DiscardHandler)})
+	loaded, err := server.LoadTLS(server.TLSConfig{Cert: f.cert, Key: f.key, ClientCA: f.ca, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := servertest.Listen(t, func(c *server.Config) { c.Auth = servertest.MustAuth(t, server.AuthConfig{Certificates: true}) }, grpc.Creds(credentials.NewTLS(config)))
+	p := servertest.Listen(t, func(c *server.Config) { c.Auth = servertest.MustAuth(t, server.AuthConfig{Certificates: true}) }, grpc.Creds(credentials.NewTLS(loaded.Config)))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	stream := acceptedWatch(ctx, t, p.Dial(t, trusting(t, a, cert, key)))

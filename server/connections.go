@@ -49,9 +49,6 @@ func (s *Server) NewConnections(files uint64) *Connections {
 	return c
 }
 
-// Most returns the largest number of connections; 0 means no limit.
-func (c *Connections) Most() int64 { return c.most }
-
 // Listener applies the limit to l. A connection beyond it is closed at once, so
 // that the client can try another node.
 func (c *Connections) Listener(l net.Listener) net.Listener { return &boundedListener{l, c} }

@@ -16,7 +16,9 @@ import (
 // be a warning in the log.
 func TestConnections(t *testing.T) {
 	p := servertest.Listen(t, nil)
-	connections := p.NewConnections(6) // half of them are reserved for the database
+	const openFiles = 6
+	const limit = openFiles / 2 // half of them are reserved for the database
+	connections := p.NewConnections(openFiles)
 	inner, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -58,7 +60,7 @@ func TestConnections(t *testing.T) {
 		return err == nil
 	}
 	var old []net.Conn
-	for range connections.Most() {
+	for range limit {
 		old = append(old, open())
 		if !answers(old[len(old)-1]) {
 			t.Fatal("a connection within the limit is closed")

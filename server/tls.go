@@ -37,15 +37,6 @@ type loadedTLS struct {
 	clientCADigest           []byte
 }
 
-// NewTLS is LoadTLS for callers that do not monitor the certificates.
-func NewTLS(c TLSConfig) (*tls.Config, error) {
-	t, err := LoadTLS(c)
-	if err != nil {
-		return nil, err
-	}
-	return t.Config, nil
-}
-
 // LoadTLS reads the files and reports all faults.
 func LoadTLS(c TLSConfig) (*TLS, error) {
 	if c.Cert == "" || c.Key == "" {

@@ -111,11 +111,11 @@ func TestTLSReload(t *testing.T) {
 	cert, key := before.issue(t, "server")
 	f.write(t, cert, key)
 	clock := &servertest.ManualClock{At: time.Now()}
-	config, err := server.NewTLS(server.TLSConfig{Cert: f.cert, Key: f.key, Now: clock.Now, Logger: slog.New(slog.DiscardHandler)})
+	loaded, err := server.LoadTLS(server.TLSConfig{Cert: f.cert, Key: f.key, Now: clock.Now, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := servertest.Listen(t, nil, grpc.Creds(credentials.NewTLS(config)))
+	p := servertest.Listen(t, nil, grpc.Creds(credentials.NewTLS(loaded.Config)))
 	expect := func(when string, a *authority, want codes.Code) {
 		t.Helper()
 		_, err := v1.NewSchemaServiceClient(p.Dial(t, trusting(t, a))).ReadSchema(t.Context(), &v1.ReadSchemaRequest{})
@@ -141,7 +141,7 @@ func TestMutualTLS(t *testing.T) {
 	if err := os.WriteFile(f.ca, a.pem, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	config, err := server.NewTLS(server.TLSConfig{Cert: f.cert, Key: f.key, ClientCA: f.ca})
+	loaded, err := server.LoadTLS(server.TLSConfig{Cert: f.cert, Key: f.key, ClientCA: f.ca})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +150,7 @@ func TestMutualTLS(t *testing.T) {
 	for _, keys := range [][]server.Key{nil, {servertest.MustKey(t, "needed-beside-the-certificate")}} {
 		p := servertest.Listen(t, func(c *server.Config) {
 			c.Auth = servertest.MustAuth(t, server.AuthConfig{Certificates: true, Keys: keys})
-		}, grpc.Creds(credentials.NewTLS(config)))
+		}, grpc.Creds(credentials.NewTLS(loaded.Config)))
 		for _, c := range []struct {
 			name   string
 			option grpc.DialOption
@@ -195,7 +195,7 @@ func TestTLSFaults(t *testing.T) {
 		{server.TLSConfig{}, []string{"a certificate and its key"}},
 		{server.TLSConfig{Cert: f.cert, Key: f.key, ClientCA: f.ca}, []string{"tls.crt", "TLS client CA"}},
 	} {
-		_, err := server.NewTLS(c.config)
+		_, err := server.LoadTLS(c.config)
 		if err == nil {
 			t.Errorf("%+v is not a fault", c.config)
 			continue
@@ -210,7 +210,7 @@ func TestTLSFaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.write(t, nil, nil)
-	if _, err := server.NewTLS(server.TLSConfig{Cert: f.cert, Key: f.key, ClientCA: f.ca}); err == nil || !strings.Contains(err.Error(), "no certificate in PEM form") {
+	if _, err := server.LoadTLS(server.TLSConfig{Cert: f.cert, Key: f.key, ClientCA: f.ca}); err == nil || !strings.Contains(err.Error(), "no certificate in PEM form") {
 		t.Error(err)
 	}
 }

@@ -49,7 +49,7 @@ func (e *EvalError) ExceedsCost() bool {
 // costError is the limit that an evaluation has exceeded.
 type costError uint64
 
-// Error must keep "costs more than", which the command line matches before 0.8.0.
+// Error must keep "costs more than", which the command line matches.
 func (e costError) Error() string {
 	return fmt.Sprintf("it costs more than %d units under this context", uint64(e))
 }

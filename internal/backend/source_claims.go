@@ -135,8 +135,7 @@ func (o *Sources) storeOf(w *sourceWrite) (string, error) {
 	case old == nil:
 		return w.state.Store, nil
 	case w.state != nil && w.state.Store == "" && old.store != "":
-		return "", FailedPrecondition("source %q feeds %s, not the main schema: remove it first, or use another name. "+
-			"If a connector older than 0.9.0 has dropped the store from its rules, upgrade every connector, and run `pemba source setup` again", w.name, describeStore(old.store))
+		return "", FailedPrecondition("source %q feeds %s, not the main schema: remove it first, or use another name", w.name, describeStore(old.store))
 	case w.state != nil && w.state.Store != old.store:
 		return "", FailedPrecondition("source %q feeds %s, not %s: remove it first, or use another name",
 			w.name, describeStore(old.store), describeStore(w.state.Store))

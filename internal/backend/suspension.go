@@ -24,7 +24,7 @@ import (
 
 // A suspension is a schema in which some permissions are nil, and a marker definition holds the
 // original text. Queries of them fail. Whatever does not know the marker denies: permission
-// sets, older members and copies. Past revisions and backups keep their suspension.
+// sets and copies. Past revisions and backups keep their suspension.
 const suspensionType = importstate.WriteInProgress
 
 // Operation identifies a change.

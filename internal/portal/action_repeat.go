@@ -46,7 +46,7 @@ type repeatDoc struct {
 	Effects []*portalv1.Effect `json:"effects,omitempty"` // of Written
 
 	// Report is made again for each repetition. Effects then begin with the notice that it is
-	// missing, which is the answer of version 0.6.0.
+	// missing.
 	Report *reportScope `json:"report,omitempty"`
 }
 

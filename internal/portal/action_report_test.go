@@ -80,7 +80,7 @@ func TestReport_MissingDoesNotFailTheChange(t *testing.T) {
 			}
 			remembered, err := v.repeated()
 			done(t, err)
-			wantLines(t, remembered.Effects, "its report is missing") // all that version 0.6.0 reads
+			wantLines(t, remembered.Effects, "its report is missing")
 			wantLines(t, s.unshare(s.as("ada")), "2 users lose access")
 		})
 	}

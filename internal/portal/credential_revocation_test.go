@@ -208,7 +208,7 @@ func TestRecoverAdministrator(t *testing.T) {
 	d := newDoor(t)
 	d.enrol("")
 	acme(t, d.Portal, "globex")
-	operators, _ := d.Services()
+	operators := &operatorService{Portal: d.Portal}
 	for _, address := range []string{"typo@acme.example", "admin@globex.example"} {
 		if _, err := operators.RecoverAdministrator(operator(t), &portalv1.RecoverAdministratorRequest{CompanyId: "acme", Email: address}); refusal(t, err).Field != "email" {
 			t.Errorf("%s: %v", address, err)

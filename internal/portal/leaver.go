@@ -387,7 +387,7 @@ func (v *view) unlock(a *action, id string, holder engine.Subject) error {
 	if err != nil {
 		return err
 	}
-	// The flag has no effect without a holder, except in releases before 0.5.0. Under contention
+	// The flag has no effect without a holder. Under contention
 	// it stays, so that a holder who keeps saving cannot delay their own removal.
 	if d.Offline && !a.contended {
 		d.Offline = false

@@ -17,8 +17,8 @@ import (
 //
 // Only an unexpired retentionDoc lets stored roles take effect again; leaver_returns.go
 // says when they do. Returning and clearing both write it at the version that they read, so
-// only one of them succeeds. Version 0.5.0 ignores the document, and clears the roles of a user
-// whom it includes. A user without roles gets the document too; see subscription_license_returns.go.
+// only one of them succeeds. Version 0.5.0 left the document behind when it included a user and
+// cleared their roles. A user without roles gets the document too; see subscription_license_returns.go.
 
 // roleRetention is how long a user has to return.
 const roleRetention = 7 * 24 * time.Hour

@@ -110,7 +110,7 @@ func (m *mailer) dueNow(ctx context.Context) ([]string, error) {
 		waiting++
 		switch {
 		case d.Next.After(since):
-		case d.Urgent || d.Occasion == forgot: // older members do not set Urgent
+		case d.Urgent || d.Occasion == forgot: // mail that an earlier release queued lacks Urgent
 			urgent = append(urgent, doc.Key)
 		default:
 			due = append(due, doc.Key)

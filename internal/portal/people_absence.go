@@ -12,7 +12,7 @@ import (
 // which may be given to a new hire. So each deactivation records who left and when, and SCIM
 // and imports are judged against that record.
 //
-// A missing or outdated record never restores more. Version 0.6.0 neither writes nor deletes
+// A missing or outdated record never restores more. Version 0.6.0 neither wrote nor deleted
 // it: the time is then unknown, or that of an earlier deactivation.
 
 // briefAbsence is how long a deactivation can be undone completely by SCIM or an import, and
@@ -34,7 +34,7 @@ type absenceDoc struct {
 }
 
 // formerIdentity is who a user was at the deactivation. It has digests, because an erasure by
-// version 0.6.0 leaves the document. Version 0.7.0 writes only Name.
+// version 0.6.0 left the document. Version 0.7.0 wrote only Name.
 type formerIdentity struct {
 	Name       string `json:"name"` // the given name
 	ExternalID string `json:"external_id,omitempty"`

@@ -69,7 +69,7 @@ func (v *view) neverActive(id string) (bool, error) {
 	if err != nil || !marked {
 		return false, err
 	}
-	// A member that runs 0.5.0 activates a user without removing the mark.
+	// Version 0.5.0 activated users without removing the mark.
 	_, signedIn, err := v.snap.Document(seenKey(v.caller.Company, id))
 	return !signedIn, err
 }

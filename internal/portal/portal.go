@@ -179,12 +179,6 @@ func (p *Portal) Register(g grpc.ServiceRegistrar) {
 	portalv1.RegisterMailServiceServer(g, &mailService{Portal: p})
 }
 
-// Services returns the services by which operators and administrators prepare what
-// the identity provider serves, for callers in the process.
-func (p *Portal) Services() (portalv1.OperatorServiceServer, portalv1.SettingsServiceServer) {
-	return &operatorService{Portal: p}, &settingsService{Portal: p}
-}
-
 // Background runs f until it returns. When the portal closes, it ends f's context and
 // waits for it.
 func (p *Portal) Background(f func(ctx context.Context)) { p.running.Go(func() { f(p.ctx) }) }

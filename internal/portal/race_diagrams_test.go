@@ -345,7 +345,6 @@ func TestOfflineHolderCannotDelayRelease(t *testing.T) {
 	r.expect(t, false, false)
 }
 
-// Releases before 0.5.0 read the stored flag even without a holder, so a rollback needs it cleared.
 func TestReleaseClearsOfflineFlag(t *testing.T) {
 	for name, release := range map[string]func(r *offlineRace) (*portalv1.Written, error){
 		"removal": func(r *offlineRace) (*portalv1.Written, error) {

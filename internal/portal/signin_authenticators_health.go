@@ -46,7 +46,7 @@ func (e *auditEntry) setHealth(a *portalv1.Authenticator) bool {
 	}
 	var details signInDetails
 	if json.Unmarshal(e.doc.After, &details) != nil && e.doc.Sentence == signedInBy(a.Name) {
-		details.Authenticator = a.Id // members of 0.8.0 and earlier write no details
+		details.Authenticator = a.Id // records of 0.8.0 and earlier have no details
 	}
 	switch {
 	case details.Authenticator != a.Id:

@@ -66,8 +66,7 @@ func (v *view) answerDemand(a *action, d *serviceDemand, authTime time.Time) err
 	return nil
 }
 
-// authTimeDoc says when the provider authenticated the user of a session. It is separate from
-// the session, which an older member would rewrite without it.
+// authTimeDoc says when the provider authenticated the user of a session.
 type authTimeDoc struct {
 	At time.Time `json:"at"`
 }

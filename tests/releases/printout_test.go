@@ -44,7 +44,7 @@ func (p printout) revision() string {
 	return submatch(`\brevision"?:? ?"?(\d+(?:\.\.\d+)?)`, p.stdout)
 }
 
-// digest prefers the JSON of a dry run. Version 0.6.0 has the digest only in a note.
+// digest prefers the JSON of a dry run to a note.
 func (p printout) digest() string {
 	return submatch(`\bdigest"?:? ?"?(\w{8,})`, p.stdout+p.stderr)
 }

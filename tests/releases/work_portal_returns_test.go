@@ -98,14 +98,10 @@ func sameUserReturns(p *portalRun) {
 		scimMember("Add", "Finance", "quin"))
 }
 
-// replaceDirectory gives later SCIM requests a new token. Version 0.6.0 refuses newDirectory, and
-// needs no such token.
+// replaceDirectory gives later SCIM requests a new token.
 func (c *company) replaceDirectory() error {
 	const target = "POST /portal/v1/scim-tokens"
 	token, err := c.request(c.adminToken, target, `{"name": "Next directory", "newDirectory": true}`)
-	if err != nil {
-		token, err = c.request(c.adminToken, target, `{"name": "Next directory"}`)
-	}
 	c.scimToken = textField(token, "secret")
 	return err
 }

@@ -94,10 +94,8 @@ test('an undo warns of earlier undos that overlap it', async () => {
   expect(screen.getByText(/may reinstate changes of revision 3,/)).toBeVisible()
 })
 
-test.each([
-  ['honors', { restored: '1', excluded: '1' }, 'Excluded: 1 relationship.'],
-  ['ignores', { restored: '2' }, /has ignored the excluded subjects/],
-])('a possible leaver is excluded, and the server %s that', async (_, excluded, text) => {
+test('a possible leaver is excluded', async () => {
+  const excluded = { restored: '1', excluded: '1' }
   const subject = { objectType: 'user', objectId: 'eve' }
   const lost = { resource: { objectType: 'model', objectId: 'b' }, relation: 'viewer', subject: { object: subject } }
   const whole = { restored: '2', possibleLeaverCount: '1', possibleLeavers: [{ subject, lost, revision: '8' }] }
@@ -112,5 +110,5 @@ test.each([
   await userEvent.click(await screen.findByRole('button', { name: 'Undo revision 7' }))
   expect(await screen.findByText(/rejected or skipped/)).toBeVisible()
   await userEvent.click(screen.getByRole('button', { name: 'Exclude user:eve' }))
-  expect(await screen.findByText(text)).toBeVisible()
+  expect(await screen.findByText('Excluded: 1 relationship.')).toBeVisible()
 })

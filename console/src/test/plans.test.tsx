@@ -149,10 +149,3 @@ test('a revision can be undone although its whole change is refused', async () =
   await screen.findByText('1 relationship will be restored.')
   expect(plans).toMatchObject([{ selection: { whole: true } }, { selection: { whole: false } }])
 })
-
-test('a node that would ignore the digest is not asked to undo', async () => {
-  inTurn(planUndo, { summary: { restored: '1' } })
-  await undoRow()
-  await screen.findByText(/cannot confirm a plan/)
-  expect(screen.getByRole('button', { name: 'Undo' })).toBeDisabled()
-})

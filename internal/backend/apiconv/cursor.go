@@ -124,7 +124,7 @@ func contextHolder(r proto.Message) withContext {
 
 // digest returns a hash of the parts of a request that must stay the same from page to page:
 // everything except the consistency, the cursor and the caveat context, which may hold the time.
-// Unsigned cursors do include the context, because releases before 0.5.0 may resume them.
+// Unsigned cursors, which revisions before cluster version 8 have, do include the context.
 func digest(r PagedRequest, format byte) [digestSize]byte {
 	m := proto.Clone(r).ProtoReflect()
 	if format == signedFormat {

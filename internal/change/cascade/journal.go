@@ -24,7 +24,7 @@ import (
 // JournalPrefix begins the keys of all journals.
 const JournalPrefix = "pemba/cascades/"
 
-// ownedMark begins no type. Only cascades with owning relations use it, which older releases refuse.
+// ownedMark begins no type. Only cascades with owning relations use it.
 const ownedMark = ">"
 
 // journalEntry is the state of an object of the journal.

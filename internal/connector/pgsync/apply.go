@@ -26,7 +26,6 @@ func (t *Tables) Apply(ctx context.Context, rows []setrows.Row, p setrows.Positi
 		if err := t.updateState(ctx, tx, "revision = $2, token = $3, at = $4", p.Revision, p.Token, p.Time); err != nil || batch.Len() == 0 {
 			return err
 		}
-		t.queueSequence(batch)
 		return tx.SendBatch(ctx, batch).Close()
 	})
 	if pgwriter.Code(err) == "22003" { // the set numbers are exhausted, and a load renumbers them
@@ -37,11 +36,6 @@ func (t *Tables) Apply(ctx context.Context, rows []setrows.Row, p setrows.Positi
 	}
 	t.token = p.Token
 	return t.recordSources(ctx)
-}
-
-// queueSequence keeps the sequence usable for release 0.2.0, which numbers sets with it.
-func (t *Tables) queueSequence(b *pgx.Batch) {
-	b.Queue("SELECT setval(pg_get_serial_sequence($1, 'id'), max(id)) FROM "+t.name("sets"), t.name("sets"))
 }
 
 // columns are the values of some rows for one table, column by column.

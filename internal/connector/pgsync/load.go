@@ -184,7 +184,6 @@ func (l *load) Finish(ctx context.Context, p setrows.Position) error {
 		if t.exists[sourcesTable] { // a restored cluster is behind these positions
 			b.Queue("DELETE FROM " + t.name(sourcesTable))
 		}
-		t.queueSequence(b)
 		b.Queue("INSERT INTO "+t.name("sync")+" (format) SELECT $1::int WHERE NOT EXISTS (SELECT FROM "+t.name("sync")+")", format)
 		b.Queue("UPDATE "+t.name("sync")+" SET format = $1, follow = $2, revision = $3, token = $4, at = $5, missing = $6", format, t.Follow, p.Revision, p.Token, p.Time, t.Missing)
 		if err := tx.SendBatch(ctx, b).Close(); err != nil {

@@ -135,13 +135,13 @@ func (t *Tables) current(s *state) bool {
 	return s.Format == format && s.Follow == t.Follow && !slices.ContainsFunc(t.names(), func(n string) bool { return !t.exists[n] })
 }
 
-// Age implements setrows.Heartbeater. Without a heartbeat, the time of the revision counts.
+// Age implements setrows.Target. Without a heartbeat, the time of the revision counts.
 func (t *Tables) Age(ctx context.Context) (age time.Duration, ok bool, err error) {
 	s, err := t.readState(ctx)
 	return time.Duration(s.Age * float64(time.Second)), s.Format != 0, err
 }
 
-// Heartbeat implements setrows.Heartbeater.
+// Heartbeat implements setrows.Target.
 func (t *Tables) Heartbeat(ctx context.Context, age time.Duration) error {
 	proven := time.Now().Add(-age)
 	if err := t.recordSources(ctx); err != nil {

@@ -15,8 +15,7 @@ import (
 // even if a pooler hides the event.
 //
 // A writer also holds a shared advisory lock, for the whole session unless it is pooled.
-// That reveals its death before the lease expires, and excludes release 0.2.0, which takes
-// the same lock exclusively.
+// That reveals its death before the lease expires.
 const (
 	leaseEnd   = "clock_timestamp() + interval '5 seconds'"
 	renewEvery = time.Second

@@ -230,7 +230,7 @@ func (x *Indexes) Apply(ctx context.Context, rows []setrows.Row, p setrows.Posit
 	return x.step(ctx, time.Time{})
 }
 
-// Heartbeat implements setrows.Heartbeater.
+// Heartbeat implements setrows.Target.
 func (x *Indexes) Heartbeat(ctx context.Context, age time.Duration) error {
 	if x.collections == nil || x.writer.mustLoad {
 		x.writer.mustLoad = true
@@ -239,7 +239,7 @@ func (x *Indexes) Heartbeat(ctx context.Context, age time.Duration) error {
 	return x.step(ctx, time.Now().Add(-age))
 }
 
-// Age implements setrows.Heartbeater.
+// Age implements setrows.Target.
 func (x *Indexes) Age(ctx context.Context) (age time.Duration, ok bool, err error) {
 	s, err := x.readStatus(ctx)
 	if err != nil && x.collections == nil { // later, this must not keep revocations from other indexes

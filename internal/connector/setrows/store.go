@@ -4,8 +4,8 @@ import "strings"
 
 const storeMark = " store:"
 
-// InStore marks a value of Followed.Follow as that of an OpenFGA store. Earlier releases then
-// see another list, and do not apply the main schema's changes to these rows.
+// InStore marks a value of Followed.Follow as that of an OpenFGA store. A sync of the main
+// schema then sees another list, and does not apply its changes to these rows.
 func InStore(follow, storeID string) string {
 	if storeID == "" {
 		return follow

@@ -9,6 +9,7 @@ import (
 	"github.com/zitadel/oidc/v3/pkg/oidc"
 
 	"github.com/pemba-authz/pemba/internal/portal"
+	"github.com/pemba-authz/pemba/internal/portal/internal/portaltest"
 	"github.com/pemba-authz/pemba/internal/store"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
@@ -40,7 +41,7 @@ func TestRememberedTokenEndsAtOnce(t *testing.T) {
 			h.pass(keyNotice + time.Minute)
 		},
 		"keys replaced": func(h *house, _ string) {
-			operators, _ := h.portal.Services()
+			operators := portaltest.Operators(h.portal)
 			ctx := portal.WithCaller(h.t.Context(), &portal.Caller{Operator: "ops", Admin: true})
 			_, err := operators.ReplaceSigningKeys(ctx, &portalv1.ReplaceSigningKeysRequest{})
 			h.must(err)

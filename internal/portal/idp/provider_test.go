@@ -26,6 +26,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/portal"
+	"github.com/pemba-authz/pemba/internal/portal/internal/portaltest"
 	"github.com/pemba-authz/pemba/internal/portal/session"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -153,7 +154,8 @@ func newHouse(t *testing.T) *house {
 
 // fill makes a company with a subscription and a client.
 func (h *house) fill(p *portal.Portal) {
-	operators, settings := p.Services()
+	operators := portaltest.Operators(p)
+	settings := portaltest.Settings(p)
 	ctx := portal.WithCaller(h.t.Context(), &portal.Caller{Operator: "ops", Admin: true})
 	made, err := operators.CreateCompany(ctx, &portalv1.CreateCompanyRequest{
 		Id: "acme", Name: "Acme", AdministratorEmail: "ada@acme.example", AdministratorGivenName: "Ada", AdministratorSurname: "Min",
@@ -243,7 +245,7 @@ func (h *house) settings(change func(r *portalv1.SaveClientRequest)) {
 		Id: h.client, Service: portalv1.Service_SERVICE_MODELER, Name: "Modeler Services", RedirectUrls: []string{h.callback}, LogoutUrls: []string{"http://127.0.0.1:1/"},
 	}
 	change(r)
-	_, settings := h.portal.Services()
+	settings := portaltest.Settings(h.portal)
 	made, err := settings.SaveClient(portal.WithCaller(h.t.Context(), &portal.Caller{Company: "acme", User: h.admin}), r)
 	if err != nil {
 		h.t.Fatal(err)

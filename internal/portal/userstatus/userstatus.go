@@ -1,6 +1,5 @@
 // Package userstatus recognizes the columns of a file of users that say who has left, and
-// reads their values. The portal's import applies it. The command line uses it only to
-// refuse an import that an older server would perform without the status.
+// reads their values. The portal's import applies it.
 package userstatus
 
 import (

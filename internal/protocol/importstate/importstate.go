@@ -21,7 +21,7 @@ const (
 )
 
 // RestoreMarker ends the schema while a restore into a running server is unverified. It makes checks
-// and lookups fail, also on older servers, and only a schema write that ends a suspension removes it.
+// and lookups fail, and only a schema write that ends a suspension removes it.
 const RestoreMarker = "\n\n// A restore is incomplete.\ndefinition " + CopyInProgress + " {}\n"
 
 // State is the content of the document.

@@ -38,7 +38,7 @@ const (
 
 // Monitor limits the silence of the successive streams of one follower. The zero Monitor is ready.
 //
-// Silence can also mean a slow link or a busy older server, which would be as slow on the next
+// Silence can also mean a slow link, which would be as slow on the next
 // stream. So each timeout raises the limit, until the follower advances promptly again.
 type Monitor struct {
 	mu           sync.Mutex

@@ -25,7 +25,7 @@ const (
 
 	ImportBesideSource Reason = "IMPORT_BESIDE_SOURCE"
 
-	// Clients before 0.8.0 match the messages of these; see internal/cli/refusal.
+	// The command line tells refusals apart by these; see internal/cli/refusal.
 	KeyRate        Reason = "KEY_RATE_EXCEEDED"
 	InvalidToken   Reason = "INVALID_TOKEN"
 	OutOfScope     Reason = "OUT_OF_SCOPE"

@@ -20,7 +20,6 @@ const maxPage = 1000
 type searchPage struct {
 	limit int
 	place string // the page starts after it; "": at the first result
-	old   bool   // the token comes from an older version, whose tokens did not hold the limit
 }
 
 var errMalformedPage = status.Error(codes.InvalidArgument, "page.token is malformed; pass it exactly as received")
@@ -36,15 +35,13 @@ func (r *authZENRequest) page() (searchPage, error) {
 		}
 		p.limit = min(*r.Page.Limit, maxPage)
 	}
-	text, place, marked := strings.Cut(r.Page.Token, ".")
-	if !marked {
-		p.place = r.Page.Token
-		p.old = r.Page.Token != ""
+	if r.Page.Token == "" {
 		return p, nil
 	}
+	text, place, marked := strings.Cut(r.Page.Token, ".")
 	before, err := strconv.Atoi(text)
 	switch {
-	case err != nil || before < 0 || before > maxPage || (place == "" && before > 0):
+	case !marked || err != nil || before < 0 || before > maxPage || (place == "" && before > 0):
 		return p, errMalformedPage
 	case before > 0 && r.Page.Limit == nil:
 		p.limit = before
@@ -89,8 +86,8 @@ func (r *authZENRequest) afterAction(p searchPage) (string, error) {
 	switch {
 	case err != nil:
 		return "", errMalformedPage
-	case p.old || len(place) == 0:
-		return string(place), nil
+	case len(place) == 0:
+		return "", nil
 	case len(place) < actionDigest:
 		return "", errMalformedPage
 	case string(place[:actionDigest]) != string(r.actionSum()):

@@ -47,7 +47,7 @@ func withRelations(out largechange.Cascade, c *pembav1.Cascade) (largechange.Cas
 	case hasOwns && out.StoreID != "":
 		return out, apiconv.Invalid("owns is for the main schema: in a store, specify only relations that lead from a child to its parent")
 	case hasOwns && len(c.GetRelations()) > 0:
-		return out, apiconv.Invalid("the cascade has both owns and relations: move relations to parents, so that an older server cannot apply them without owns")
+		return out, apiconv.Invalid("the cascade has both owns and relations: move relations to parents")
 	case !hasOwns && len(c.GetParents()) > 0:
 		return out, apiconv.Invalid("the cascade has parents, but no owns: move parents to relations")
 	}

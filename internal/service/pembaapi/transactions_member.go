@@ -8,8 +8,7 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// DeleteWithin implements pemba.v1. It is not a field of DeleteObject or DeleteCascade, because an
-// older server could ignore the field, and delete the member everywhere, or the whole tenant.
+// DeleteWithin implements pemba.v1.
 func (t *transactionService) DeleteWithin(r *pembav1.DeleteWithinRequest, stream pembav1.TransactionService_DeleteWithinServer) error {
 	c, err := toMembership(r.Membership)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 // The starting key of a cursor is the last row, "document:plan#view@user:ana", and its index counts
-// the rows of that object so far. At revisions that an older member may serve, the key is only the
+// the rows of that object so far. At revisions from before cluster version 10, the key is only the
 // object, and a page skips that many of its rows.
 
 // setLister sends the rows of one call. It holds each back until the next is known,

@@ -305,7 +305,7 @@ func (p *Client) removable(ctx context.Context, id, word string) (*portalv1.Memb
 	for _, u := range r.GetUsers() {
 		all = append(all, u.GetMember())
 	}
-	// A server before 0.6.0 lacks this call, and retains no roles.
+	// If this call fails, the word can still name a current user.
 	if retained, err := p.Subscriptions.ListRetainedRoles(ctx, &portalv1.ListRetainedRolesRequest{Id: id, Search: word}); err == nil {
 		for _, u := range retained.GetUsers() {
 			all = append(all, u.GetMember())

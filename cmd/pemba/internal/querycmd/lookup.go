@@ -235,7 +235,7 @@ func lookup(ctx context.Context, a *cli.App, f *lookupFlags, open func(ctx conte
 			if errors.Is(err, io.EOF) {
 				return p.Close()
 			}
-			if err == nil && !prefix.Matches(r.id) { // older servers ignore the header
+			if err == nil && !prefix.Matches(r.id) { // some proxies drop the header
 				continue
 			}
 			if f.limit > 0 && p.Items == f.limit { // an error is one of the next page

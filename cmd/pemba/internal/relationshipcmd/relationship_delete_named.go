@@ -41,7 +41,7 @@ func (n *namedDelete) write(ctx context.Context, _ string, w *written) error {
 	n.result = revisionJSON{Revision: w.addToken(ctx, n.client, token), Token: token}
 	w.linked = false // it is one transaction
 	deleted, err := strconv.Atoi(cmp.Or(header.Get(headers.CountDeleted)...))
-	if err == nil { // older servers send no count
+	if err == nil { // a proxy may drop the header
 		noteDeleted(n.app, deleted, len(n.request.Updates))
 	}
 	if deleted == 0 {

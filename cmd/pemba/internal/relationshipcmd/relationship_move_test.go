@@ -2,7 +2,6 @@ package relationshipcmd
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -106,20 +105,18 @@ func TestStoppedMoveCanBeCompleted(t *testing.T) {
 		}`
 	move := store.Move{Type: "document", From: "viewer", To: "reader"}
 	for _, c := range []struct {
-		header  string
-		version int
-		advice  string
+		header string
+		advice string
 	}{
-		{server.SuspendHeader, 0, "move document#viewer reader --suspend"},
-		{server.SuspendHeader, 9, "move document#viewer reader --suspend"},
-		{server.UnorderedHeader, 9, "move document#reader viewer"},
+		{server.SuspendHeader, "move document#viewer reader --suspend"},
+		{server.UnorderedHeader, "move document#reader viewer"},
 	} {
-		t.Run(fmt.Sprint(c.header, c.version), func(t *testing.T) {
+		t.Run(c.header, func(t *testing.T) {
 			var notes strings.Builder
 			a := &cli.App{Stdout: io.Discard, Stderr: &notes, Format: "auto"}
 			a.SetRoot(&cobra.Command{})
 			ctx := metadata.AppendToOutgoingContext(t.Context(), c.header, "true")
-			n, err := a.StartNodeOf(ctx, replica.Config{Dir: t.TempDir(), Logger: a.QuietLog(), MaxImport: 1, MaxVersion: c.version, Store: store.Config{CacheBytes: 1 << 20}})
+			n, err := a.StartNodeOf(ctx, replica.Config{Dir: t.TempDir(), Logger: a.QuietLog(), MaxImport: 1, Store: store.Config{CacheBytes: 1 << 20}})
 			if err != nil {
 				t.Fatal(err)
 			}

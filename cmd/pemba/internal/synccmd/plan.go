@@ -25,7 +25,7 @@ type syncPlan struct {
 	schema   *schema.Schema
 	wanted   []*pembav1.FollowedPermission
 	follow   []*pembav1.FollowedPermission // those of wanted that can have rows
-	empty    []string                      // those that nobody can have, which servers up to 0.6.0 refuse
+	empty    []string                      // those that nobody can have
 	fault    error                         // why the schema lacks one
 	noSchema error                         // why there is no schema at all
 	followed setrows.Followed
@@ -37,8 +37,7 @@ func (p *syncPlan) requestsAll() bool { return len(p.follow) == len(p.wanted) }
 
 // derivedMark precedes the stored list of permissions if the rows were requested with derived
 // sets. Changes of one layout would leave revoked rows of the other in place, so a process that
-// finds the other must reload. The mark is a space because release 0.5.0 must do so too: it
-// reloads if the text differs, but refuses to start if the words differ.
+// finds the other must reload.
 const derivedMark = " "
 
 // derivedSets reports whether rows are requested with derived sets.

@@ -294,11 +294,7 @@ func (s *syncer) acquire(ctx context.Context, waiting func()) error {
 
 // readLag sets the lag metric from the stored heartbeat.
 func (s *syncer) readLag(ctx context.Context) error {
-	t, ok := s.target.(setrows.Heartbeater)
-	if !ok {
-		return nil
-	}
-	age, ok, err := t.Age(ctx)
+	age, ok, err := s.target.Age(ctx)
 	if ok && err == nil {
 		s.metrics.fresh.Store(new(time.Now().Add(-age)))
 	}

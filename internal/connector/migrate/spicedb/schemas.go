@@ -123,7 +123,7 @@ func isSuspended(s *schema.Schema) bool { return s.Type(server.SuspendedDefiniti
 
 // suspended returns a schema that stores the same relationships and grants no permission.
 // Pemba refuses checks under it; the empty permissions protect the readers that do not
-// know the marker: permission sets, older members and SpiceDB.
+// know the marker: permission sets and SpiceDB.
 func suspended(s *schema.Schema) (*schema.Schema, error) {
 	if isSuspended(s) {
 		return s, nil

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/internal/portal"
+	"github.com/pemba-authz/pemba/internal/portal/internal/portaltest"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
@@ -124,7 +125,7 @@ func openEmpty(t *testing.T, mail bool) *front {
 // found makes the company, and ada sets her password.
 func (f *front) found() {
 	f.Helper()
-	operators, _ := f.portal.Services()
+	operators := portaltest.Operators(f.portal)
 	ctx := portal.WithCaller(f.Context(), &portal.Caller{Operator: "ops", Admin: true})
 	made, err := operators.CreateCompany(ctx, &portalv1.CreateCompanyRequest{
 		Id: "acme", Name: "Acme", AdministratorEmail: "ada@acme.example", AdministratorGivenName: "Ada",
@@ -234,8 +235,18 @@ func (f *front) browser() *browser {
 // Names of the cookies, as browsers know them.
 const (
 	sessionCookie = "__Host-session"
-	signInCookie  = "__Host-sign-in"
+	attemptPrefix = "__Host-sign-in-"
 )
+
+// attempt returns the cookie of the browser's newest sign-in at an identity provider.
+func (b *browser) attempt() (name, state string) {
+	for n := range b.cookies {
+		if strings.HasPrefix(n, attemptPrefix) {
+			name = max(name, n)
+		}
+	}
+	return name, b.cookies[name]
+}
 
 // answer is what came back; two are equal when nobody could tell them apart.
 type answer struct {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/pemba-authz/pemba/internal/portal"
+	"github.com/pemba-authz/pemba/internal/portal/internal/portaltest"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
@@ -25,7 +26,7 @@ const (
 // subscribed gives acme the Modeler.
 func (f *front) subscribed() {
 	f.Helper()
-	operators, _ := f.portal.Services()
+	operators := portaltest.Operators(f.portal)
 	ctx := portal.WithCaller(f.Context(), &portal.Caller{Operator: "ops", Admin: true})
 	if _, err := operators.CreateSubscription(ctx, &portalv1.CreateSubscriptionRequest{CompanyId: "acme", Service: portalv1.Service_SERVICE_MODELER, Licences: 5, OwnerEmail: "ada@acme.example"}); err != nil {
 		f.Fatal(err)

@@ -102,7 +102,8 @@ func TestRule17SignIn(t *testing.T) {
 		t.Fatal(err)
 	}
 	q := asked.Query()
-	if !strings.HasPrefix(redirect, a.issuer.url+"/authorize?") || q.Get("code_challenge_method") != "S256" || q.Get("nonce") == "" || q.Get("state") != b.cookies[signInCookie] {
+	_, state := b.attempt()
+	if !strings.HasPrefix(redirect, a.issuer.url+"/authorize?") || q.Get("code_challenge_method") != "S256" || q.Get("nonce") == "" || q.Get("state") != state {
 		t.Errorf("it is sent to %s", redirect)
 	}
 	if to := b.arrive(a.issuer.signIn(redirect, "p-eli")); to != "/console/workspaces?page=2" || b.signedIn() != "eli@acme.example" {
@@ -263,12 +264,12 @@ func TestRule17Replay(t *testing.T) {
 	}
 
 	b, back := begin()
-	state := b.cookies[signInCookie]
+	cookie, state := b.attempt()
 	if b.arrive(back); b.signedIn() == "" {
 		t.Fatal("nobody is signed in")
 	}
 	again := a.browser()
-	again.cookies[signInCookie] = state
+	again.cookies[cookie] = state
 	a.refused("the same answer again", again, back, "")
 
 	_, back = begin()
@@ -289,9 +290,9 @@ func TestRule17Replay(t *testing.T) {
 	b, back = begin()
 	a.refused("an error", b, with(back, "code", "", "error", "access_denied"), "")
 	b, back = begin()
-	state = b.cookies[signInCookie]
+	cookie, state = b.attempt()
 	a.refused("an error first", b, with(back, "code", "", "error", "access_denied"), "")
-	b.cookies[signInCookie] = state
+	b.cookies[cookie] = state
 	a.refused("a good code after it", b, back, "") // the provider would still take it
 	b, back = begin()
 	a.refused("another provider", b, with(back, "iss", "https://evil.example"), "the answer came from another provider")

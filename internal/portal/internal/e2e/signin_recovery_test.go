@@ -115,7 +115,8 @@ func TestFailedSignInIsExplained(t *testing.T) {
 	for _, code := range []string{"access_denied", "free-text"} {
 		b := a.browser()
 		b.begin("typed-by-mistake@acme.example", "")
-		query := url.Values{"state": {b.cookies[signInCookie]}, "error": {code}, "error_description": {"free-text"}}
+		_, state := b.attempt()
+		query := url.Values{"state": {state}, "error": {code}, "error_description": {"free-text"}}
 		a.refused(code, b, &url.URL{Path: portal.CallbackPath, RawQuery: query.Encode()}, "(access_denied)")
 	}
 
@@ -231,7 +232,8 @@ func TestProviderHealth(t *testing.T) {
 	invent := func(answer string) {
 		b := a.browser()
 		b.begin("eli@acme.example", "")
-		a.refused(answer, b, &url.URL{Path: portal.CallbackPath, RawQuery: answer + "&state=" + b.cookies[signInCookie]}, "")
+		_, state := b.attempt()
+		a.refused(answer, b, &url.URL{Path: portal.CallbackPath, RawQuery: answer + "&state=" + state}, "")
 	}
 	for _, answer := range []string{"error=invalid_client", "error=server_error", "code=invented", "code=x&iss=other"} {
 		invent(answer)

@@ -16,8 +16,8 @@ func TestParallelSignIns(t *testing.T) {
 		answers = append(answers, a.issuer.signIn(b.begin("eli@acme.example", fmt.Sprint("/console/", i)), "p-eli"))
 		a.pass(10 * time.Second) // visitors are counted
 	}
-	if len(b.cookies) != 11 {
-		t.Errorf("want the cookies of ten attempts and one for older members: %v", b.cookies)
+	if len(b.cookies) != 10 {
+		t.Errorf("want the cookies of ten attempts: %v", b.cookies)
 	}
 	a.refused("an attempt whose cookie was displaced", b, answers[1], "")
 	sessions := map[string]bool{}
@@ -41,17 +41,6 @@ func TestParallelSignIns(t *testing.T) {
 	b.arrive(other)
 	if got := b.signedIn(); got != "ada@acme.example" {
 		t.Errorf("another user's tab is signed in as %q", got)
-	}
-}
-
-// Members of 0.8.0 set and read only signInCookie.
-func TestSignInDuringUpgrade(t *testing.T) {
-	a := goAbroad(t)
-	b := a.browser()
-	back := a.issuer.signIn(b.begin("eli@acme.example", ""), "p-eli")
-	b.cookies = map[string]string{signInCookie: b.cookies[signInCookie]}
-	if to := b.arrive(back); b.signedIn() != "eli@acme.example" {
-		t.Errorf("it leads to %s", to)
 	}
 }
 

@@ -34,8 +34,7 @@ type Cascade struct {
 	// project#binding. Such a subject is shared if an object outside the cascade refers to it. It is
 	// then kept, and nothing is followed through it. This is for the main schema only.
 	//
-	// With owns, relations must be empty, and parents takes its place. A server before 0.11.0 then
-	// refuses the request, which it would otherwise apply without owns.
+	// With owns, relations must be empty, and parents takes its place.
 	Owns []string `protobuf:"bytes,3,rep,name=owns,proto3" json:"owns,omitempty"`
 	// parents is relations for a cascade with owns. It may be empty.
 	Parents       []string `protobuf:"bytes,4,rep,name=parents,proto3" json:"parents,omitempty"`
