@@ -99,7 +99,7 @@ type StatusResponse struct {
 	OmittedSuspensions uint32        `protobuf:"varint,62,opt,name=omitted_suspensions,json=omittedSuspensions,proto3" json:"omitted_suspensions,omitempty"`
 	// notes are sentences for people about what a production cluster should have and this one
 	// lacks, such as a backup. They are not faults, and their wording may change. Members that do
-	// not answer, or run a release before 0.11.0, are not considered.
+	// not answer are not considered.
 	Notes         []string `protobuf:"bytes,63,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -451,7 +451,7 @@ type Member struct {
 	AwaitsVote bool `protobuf:"varint,95,opt,name=awaits_vote,json=awaitsVote,proto3" json:"awaits_vote,omitempty"`
 	// keys_warning names the members that accept other keys than this one, once a difference has
 	// lasted for 30 seconds. It does not affect healthy. It is empty if most members of its
-	// --key-group have the same keys as this one, or if it runs a release before 0.11.0.
+	// --key-group have the same keys as this one.
 	KeysWarning   string `protobuf:"bytes,96,opt,name=keys_warning,json=keysWarning,proto3" json:"keys_warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

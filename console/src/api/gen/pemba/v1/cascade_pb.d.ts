@@ -38,8 +38,7 @@ export declare type Cascade = Message<"pemba.v1.Cascade"> & {
    * project#binding. Such a subject is shared if an object outside the cascade refers to it. It is
    * then kept, and nothing is followed through it. This is for the main schema only.
    *
-   * With owns, relations must be empty, and parents takes its place. A server before 0.11.0 then
-   * refuses the request, which it would otherwise apply without owns.
+   * With owns, relations must be empty, and parents takes its place.
    *
    * @generated from field: repeated string owns = 3;
    */
@@ -76,8 +75,7 @@ export declare type CascadeJson = {
    * project#binding. Such a subject is shared if an object outside the cascade refers to it. It is
    * then kept, and nothing is followed through it. This is for the main schema only.
    *
-   * With owns, relations must be empty, and parents takes its place. A server before 0.11.0 then
-   * refuses the request, which it would otherwise apply without owns.
+   * With owns, relations must be empty, and parents takes its place.
    *
    * @generated from field: repeated string owns = 3;
    */

@@ -140,7 +140,7 @@ export declare type StatusResponse = Message<"pemba.v1.StatusResponse"> & {
   /**
    * notes are sentences for people about what a production cluster should have and this one
    * lacks, such as a backup. They are not faults, and their wording may change. Members that do
-   * not answer, or run a release before 0.11.0, are not considered.
+   * not answer are not considered.
    *
    * @generated from field: repeated string notes = 63;
    */
@@ -255,7 +255,7 @@ export declare type StatusResponseJson = {
   /**
    * notes are sentences for people about what a production cluster should have and this one
    * lacks, such as a backup. They are not faults, and their wording may change. Members that do
-   * not answer, or run a release before 0.11.0, are not considered.
+   * not answer are not considered.
    *
    * @generated from field: repeated string notes = 63;
    */
@@ -690,7 +690,7 @@ export declare type Member = Message<"pemba.v1.Member"> & {
   /**
    * keys_warning names the members that accept other keys than this one, once a difference has
    * lasted for 30 seconds. It does not affect healthy. It is empty if most members of its
-   * --key-group have the same keys as this one, or if it runs a release before 0.11.0.
+   * --key-group have the same keys as this one.
    *
    * @generated from field: string keys_warning = 96;
    */
@@ -985,7 +985,7 @@ export declare type MemberJson = {
   /**
    * keys_warning names the members that accept other keys than this one, once a difference has
    * lasted for 30 seconds. It does not affect healthy. It is empty if most members of its
-   * --key-group have the same keys as this one, or if it runs a release before 0.11.0.
+   * --key-group have the same keys as this one.
    *
    * @generated from field: string keys_warning = 96;
    */
