@@ -64,7 +64,7 @@ type restorableJSON struct {
 
 func restorableItem(c *archive.Catalog, r archive.Range) cli.Item {
 	d := restorableJSON{c.Timeline, fmt.Sprint(r.First.Revision), fmt.Sprint(r.Last.Revision), timeparse.Format(r.First.Time()), timeparse.Format(r.Until), r.FullBackups, r.Bytes, c.Members}
-	text := fmt.Sprintf("%s: revisions %s to %s, %s to %s, %s, %s", d.Timeline, d.FirstRevision, d.LastRevision, d.From, d.Until, humanize.Count(d.FullBackups, "full backup"), cli.SizeText(uint64(d.Bytes)))
+	text := fmt.Sprintf("%s: revisions %s to %s, %s to %s, %s, %s", d.Timeline, d.FirstRevision, d.LastRevision, d.From, d.Until, humanize.Count(d.FullBackups, "full backup"), humanize.Bytes(uint64(d.Bytes)))
 	members := strings.Join(d.Members, " ")
 	if members != "" {
 		text += ", from " + members

@@ -27,7 +27,7 @@ type keptBackupJSON struct {
 
 func keptBackup(b *consolev1.Backup) cli.Item {
 	d := keptBackupJSON{b.GetName(), b.GetTime().AsTime().Format(time.RFC3339), b.GetRevision(), b.GetBytes(), b.GetSuspect(), b.GetFault()}
-	text := cli.Words(d.Name, d.Time, "revision "+d.Revision, cli.SizeText(d.Bytes), map[bool]string{true: "suspect"}[d.Suspect], d.Fault)
+	text := cli.Words(d.Name, d.Time, "revision "+d.Revision, humanize.Bytes(d.Bytes), map[bool]string{true: "suspect"}[d.Suspect], d.Fault)
 	return cli.Item{Text: text, Cells: []string{d.Name, d.Time, d.Revision, fmt.Sprint(d.Bytes), fmt.Sprint(d.Suspect), d.Fault}, Value: d}
 }
 

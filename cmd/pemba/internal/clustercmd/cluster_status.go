@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -289,7 +290,7 @@ func statusCells(s *pembav1.StatusResponse, m *pembav1.Member, people bool) []st
 	if m.GetTotalBytes() > 0 {
 		free = fmt.Sprint(m.GetFreeBytes())
 		if people {
-			free = fmt.Sprintf("%s of %s", cli.SizeText(m.GetFreeBytes()), cli.SizeText(m.GetTotalBytes()))
+			free = fmt.Sprintf("%s of %s", humanize.Bytes(m.GetFreeBytes()), humanize.Bytes(m.GetTotalBytes()))
 		}
 	}
 	return append(cells, term, fmt.Sprint(m.GetLag()), contact, clock, write, fmt.Sprint(m.GetFloor()), fmt.Sprint(m.GetHead()), free, m.GetBuild(), m.GetAddress())

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 )
 
@@ -62,14 +63,14 @@ func factsText(d *consolev1.DescribeNodeResponse) string {
 	line("node", "%s %s", d.GetNode(), d.GetName())
 	line("build", "%s %s %s", build.GetVersion(), build.GetGoVersion(), build.GetPlatform())
 	line("started", "%s", run.GetStarted().AsTime().Format(time.RFC3339))
-	line("runtime", "%d goroutines, %s of heap, %s of memory, %d collections", run.GetGoroutines(), cli.SizeText(run.GetHeapBytes()), cli.SizeText(run.GetMemoryBytes()), run.GetCollections())
+	line("runtime", "%d goroutines, %s of heap, %s of memory, %d collections", run.GetGoroutines(), humanize.Bytes(run.GetHeapBytes()), humanize.Bytes(run.GetMemoryBytes()), run.GetCollections())
 	line("serving", "%d calls, %d streams, %d watches", run.GetCalls(), run.GetStreams(), run.GetWatches())
 	line("raft", "%s in term %d, committed %d, applied %d of %d", raft.GetState(), raft.GetTerm(), raft.GetCommitIndex(), raft.GetAppliedIndex(), raft.GetLastIndex())
-	line("database", "%d relationships, revisions %d to %d, %s in tables", db.GetRelationships(), db.GetFloor(), db.GetHead(), cli.SizeText(db.GetBytes()))
+	line("database", "%d relationships, revisions %d to %d, %s in tables", db.GetRelationships(), db.GetFloor(), db.GetHead(), humanize.Bytes(db.GetBytes()))
 	if !db.GetInMemory() {
-		line("disk", "%s of %s free", cli.SizeText(db.GetFreeBytes()), cli.SizeText(db.GetTotalBytes()))
+		line("disk", "%s of %s free", humanize.Bytes(db.GetFreeBytes()), humanize.Bytes(db.GetTotalBytes()))
 	}
-	line("cache", "%d objects, %s of %s, %d hits, %d misses", cache.GetEntries(), cli.SizeText(cache.GetBytes()), cli.SizeText(cache.GetMaxBytes()), cache.GetHits(), cache.GetMisses())
+	line("cache", "%d objects, %s of %s, %d hits, %d misses", cache.GetEntries(), humanize.Bytes(cache.GetBytes()), humanize.Bytes(cache.GetMaxBytes()), cache.GetHits(), cache.GetMisses())
 	if raft.GetNotServing() != "" {
 		line("not serving", "%s", raft.GetNotServing())
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	"github.com/pemba-authz/pemba/internal/lib/retry"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 )
@@ -33,7 +34,7 @@ Exit codes: 0 done, 5 the compaction did not finish.`,
 					return err
 				}
 				return nodeAnswer(a, r, fmt.Sprintf("node %s compacted its database from %s to %s; history from revision %d on is retained",
-					r.GetNode(), cli.SizeText(r.GetBytesBefore()), cli.SizeText(r.GetBytesAfter()), r.GetOldestRevision()))
+					r.GetNode(), humanize.Bytes(r.GetBytesBefore()), humanize.Bytes(r.GetBytesAfter()), r.GetOldestRevision()))
 			})
 		},
 	}
