@@ -17,7 +17,7 @@ var uncheckedFlags = strings.Fields(`
 	action actor addr admin algorithm api-token api-url audience authzen-action backchannel-logout-url backup-dir
 	backup-key backup-to bootstrap ca cache-size caveat-context cert client-id client-secret condition-context
 	config contextual contextual-tuple cors-origin cursor decision-log decision-log-hide decision-log-key description
-	diagram diagram-url dns-server domain email fail-on follow format given-name group grpc-addr http-addr id index issuer
+	diagram diagram-url dns-server domain email encoding fail-on follow format given-name group grpc-addr http-addr id index issuer
 	job-title join key key-column key-group key-type kind lang level link load-configs log-format log-level logout-url manager
 	map max-log-size memory-limit message metrics-addr min-free-disk mismatch-zed-token-behavior modeler-addr
 	must-match must-not-match name node-name off oidc-audience oidc-issuer oidc-issuer-alias oidc-role

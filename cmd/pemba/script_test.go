@@ -237,6 +237,8 @@ func makeFile(ts *testscript.TestScript, neg bool, args []string) {
 	case "empty":
 	case "latin1":
 		b.WriteString("resource,permission,subject,expected\ndocument:plan,view,user:andr\xe9,allow\n")
+	case "latin1-users":
+		b.WriteString("Staff;;\r\n;;\r\nEmail;Given name;Surname\r\nsoren@acme.example;S\xf8ren;M\xf8ller\r\n")
 	case "latin1-relationships":
 		b.WriteString("document:plan#viewer@user:ana\n// caf\xe9\ndocument:plan#viewer@user:andr\xe9\n")
 	case "chain":

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"io"
@@ -8,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"golang.org/x/term"
 
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/analysis/schemapart"
@@ -24,10 +27,27 @@ const StdinName = "-"
 func (a *App) ReadInput(name string) (string, error) {
 	if name == StdinName {
 		data, err := io.ReadAll(textfile.NewReader(a.Stdin))
-		return string(data), err
+		return string(data), refusedIfNotText(err)
 	}
 	data, err := textfile.ReadFile(name)
-	return string(data), err
+	return string(data), refusedIfNotText(err)
+}
+
+// refusedIfNotText tells a fault of the input from a failure to read it.
+func refusedIfNotText(err error) error {
+	if errors.Is(err, textfile.ErrEncoding) {
+		return Refusedf("%w", err)
+	}
+	return err
+}
+
+// Answers returns a reader for answers and secrets on stdin. A terminal sends no byte order
+// mark, and looking for one would wait beyond an empty answer.
+func (a *App) Answers() *bufio.Reader {
+	if f, ok := a.Stdin.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+		return bufio.NewReader(f)
+	}
+	return bufio.NewReader(textfile.NewReader(a.Stdin))
 }
 
 // UntilDone returns what read returns, or ctx's error as soon as ctx ends. Parsing and

@@ -7,7 +7,6 @@ import (
 	"io"
 	"iter"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/pemba-authz/pemba/internal/format/textfile"
 	"github.com/pemba-authz/pemba/internal/format/validationfile"
@@ -49,18 +48,12 @@ func ReadLines(r io.Reader) iter.Seq2[InputLine, error] {
 				if errors.Is(err, bufio.ErrBufferFull) {
 					err = Refusedf("line %d is longer than %d bytes", number, MaxLine)
 				}
-				yield(l, err)
+				yield(l, refusedIfNotText(err))
 				return
 			}
 			l.Text = strings.TrimSpace(string(data))
-			if !validationfile.NoRelationship(l.Text) {
-				var fault error
-				if !utf8.ValidString(l.Text) {
-					fault = Refusedf("%w", l.Fault(errors.New("not UTF-8 text")))
-				}
-				if !yield(l, fault) || fault != nil {
-					return
-				}
+			if !validationfile.NoRelationship(l.Text) && !yield(l, nil) {
+				return
 			}
 			if l.cut {
 				return

@@ -49,7 +49,7 @@ func (suiteFiles) ReadRelationships(s *validationfile.ValidationFile, file strin
 			r, err = backup.ParseLine(l.Text)
 		}
 		if err == nil {
-			err = jsonkeys.CheckLine(l.Text, nil)
+			err = jsonkeys.CheckLine(l.Text)
 		}
 		if err != nil {
 			s.Fail(at, "%v", err)

@@ -48,7 +48,7 @@ func StartsValidation(in *bufio.Reader) bool {
 func (a *App) RelationshipsOf(name string, in io.Reader, stored *schema.Schema) ([]engine.Relationship, error) {
 	data, err := io.ReadAll(in)
 	if err != nil {
-		return nil, err
+		return nil, refusedIfNotText(err)
 	}
 	s := NewValidationFile(DisplayName(name))
 	s.Schema = stored

@@ -1,6 +1,7 @@
 package portal
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -9,9 +10,11 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/pemba-authz/pemba/internal/format/normalize"
 	"github.com/pemba-authz/pemba/internal/format/table"
+	"github.com/pemba-authz/pemba/internal/format/textfile"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -57,6 +60,10 @@ func userFile(field string, file []byte, columns map[string]string) (*table.Tabl
 	if errors.Is(err, table.ErrEmpty) {
 		return nil, invalid(field, "the file has no header row; the first row names the columns: %s", strings.Join(UserColumns, ", "))
 	}
+	if fault, ok := errors.AsType[*textfile.EncodingError](err); ok {
+		return nil, invalid(field, "line %d: not UTF-8 text: save the file as “CSV UTF-8”, or name its encoding: "+
+			"under Encoding in the console, or with --encoding on the command line", fault.Line)
+	}
 	if err != nil {
 		return nil, invalid(field, "%v", err)
 	}
@@ -97,7 +104,9 @@ func readUsers(field string, file []byte, columns, guesses map[string]string) (*
 		return nil, err
 	}
 	h := &userHead{names: names, statuses: statuses}
-	h.lossy = !strings.ContainsFunc(t.Text, func(r rune) bool { return r > unicode.MaxASCII })
+	// A file without a byte order mark may have been converted from a code page by the client.
+	unmarked := utf8.Valid(file) && !bytes.HasPrefix(file, []byte(textfile.Mark))
+	h.lossy = unmarked || !strings.ContainsFunc(t.Text, func(r rune) bool { return r > unicode.MaxASCII })
 	for _, label := range t.Head {
 		h.keys = append(h.keys, columnKey(label))
 	}

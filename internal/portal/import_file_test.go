@@ -51,6 +51,10 @@ func (s *spreadsheet) saves(t testing.TB, file string) []byte {
 	w.Flush()
 	out, err := s.encoding.NewEncoder().String(b.String())
 	done(t, err)
+	if _, isCodePage := s.encoding.(*charmap.Charmap); isCodePage { // the client converts it, by --encoding
+		out, err = s.encoding.NewDecoder().String(out)
+		done(t, err)
+	}
 	return []byte(out)
 }
 
@@ -97,7 +101,7 @@ func TestExportComesBack(t *testing.T) {
 // what was shown is what is done.
 func TestImportUsers_Lines(t *testing.T) {
 	f := found(t)
-	file := []byte("People of 2026\n\nE-Mail;Vorname;Nachname;Aktiv\nb@acme.example;Bea;Rack 19\" team;WAHR\nnobody;No;Body;\nc@acme.example;\"Cid\";;FALSCH\n")
+	file := []byte("People of 2026\n\nE-Mail;Vorname;Nachname;Aktiv\nb@acme.example;Bea;\"Rack 19\"\" team\";WAHR\nnobody;No;Body;\nc@acme.example;\"Cid\";;FALSCH\n")
 	same(t, "dry run", f.imports(&portalv1.ImportUsersRequest{File: file, DryRun: true}), `
 4 created email,given_name,surname
 5 error [email] email: "nobody" is not an email address; use the form name@example.com
@@ -117,12 +121,12 @@ func TestReadUserFile(t *testing.T) {
 		done(t, err)
 		return r
 	}
-	r := read("sep=;\r\nFirst Name [Required];E-mail;Mail;Shoes;Manager;\r\n;j@x;;38;;\r\nJ\xf6rg;k@x;;;Ida Ek;\r\n")
+	r := read("sep=;\r\nFirst Name [Required];E-mail;Mail;Shoes;Manager;\r\n;j@x;;38;;\r\nJörg;k@x;;;Ida Ek;\r\n")
 	got := fmt.Sprintf("%s %s %d %d", r.Encoding, r.Separator, r.HeadLine, r.Rows)
 	for _, c := range r.Columns {
 		got += fmt.Sprintf("\n%s|%s|%s", c.Name, c.Holds, c.Sample)
 	}
-	same(t, "file", got, "Windows-1252 ; 2 2\nFirst Name [Required]|given_name|Jörg\nE-mail|email|j@x\nMail||\nShoes||38\nManager||Ida Ek")
+	same(t, "file", got, "UTF-8 ; 2 2\nFirst Name [Required]|given_name|Jörg\nE-mail|email|j@x\nMail||\nShoes||38\nManager||Ida Ek")
 	if !strings.HasSuffix(r.Text, "\nJörg;k@x;;;Ida Ek;\n") {
 		t.Errorf("%q", r.Text)
 	}
@@ -133,7 +137,7 @@ func TestReadUserFile(t *testing.T) {
 // TestImportUsers_LostLetters refuses names that a spreadsheet has spoilt.
 func TestImportUsers_LostLetters(t *testing.T) {
 	f := found(t)
-	same(t, "lost", f.imports(&portalv1.ImportUsersRequest{Csv: "email,given_name\na@acme.example,?ukasz\nb@acme.example,Who?\n"}), `
+	same(t, "lost", f.imports(&portalv1.ImportUsersRequest{Csv: "email,given_name\na@acme.example,?ukasz\nb@acme.example,Zoë?\n"}), `
 2 error [given_name] given_name: "?ukasz" has a question mark for a letter that was lost when the file was saved; save it as “CSV UTF-8”
 3 created email,given_name`)
 }

@@ -92,7 +92,7 @@ gus@globex.example;Gus;;;;
 fay@acme.example;=1+1;;;;
 '-gil@acme.example;Gil;;;perhaps;
 hal@acme.example;Hal
-ivy@acme.example;Iv"y;;;;
+ivy@acme.example;"Iv""y";;;;
 jo@acme.example;Jo;;Analyst;;
 `
 	columns := map[string]string{"E-Mail": "email", "Shoes": ""}

@@ -2,11 +2,9 @@ package fgafile
 
 import (
 	"bytes"
-	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,7 +14,6 @@ import (
 	"github.com/pemba-authz/pemba/internal/format/jsonkeys"
 	"github.com/pemba-authz/pemba/internal/format/table"
 	"github.com/pemba-authz/pemba/internal/format/textfile"
-	"github.com/pemba-authz/pemba/internal/format/validationfile"
 )
 
 // tuple is a tuple in YAML or JSON.
@@ -57,9 +54,6 @@ func ReadTuples(path string) ([]*fga.TupleKey, error) {
 func checkText(path string, data []byte) error {
 	if len(bytes.TrimSpace(data)) == 0 { // as a failed export leaves it
 		return fmt.Errorf("%s is empty", path)
-	}
-	if line := validationfile.InvalidUTF8(data); line > 0 { // a guess could change ids
-		return fmt.Errorf("%s:%d: the text is not UTF-8; save the file as UTF-8", path, line)
 	}
 	return nil
 }
@@ -142,48 +136,35 @@ var columns = []string{"user_type", "user_id", "relation", "object_type", "objec
 
 func column(name string) int { return slices.Index(columns, strings.ToLower(name)) }
 
-// csvTuples lets package table find the header and the separator, but reads the cells
-// itself: table normalises Unicode, and an id must keep its bytes.
-func csvTuples(path string, data []byte) (tuples []tuple, err error) {
-	t, err := (&table.Reader{Known: func(name string) bool { return column(name) >= 0 }}).Read(data)
+func csvTuples(path string, data []byte) ([]tuple, error) {
+	reader := table.Reader{Known: func(name string) bool { return column(name) >= 0 }}
+	head, err := reader.FindHeader(string(data))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	lines := strings.SplitN(t.Text, "\n", t.Line)
-	if i := slices.IndexFunc(lines[:t.Line-1], func(line string) bool { return isTupleRow(t, line) }); i >= 0 {
-		return nil, fmt.Errorf("%s:%d: this tuple is above the header, in line %d; move the header to the top", path, i+1, t.Line)
+	if i := slices.IndexFunc(head.Above, func(line string) bool { return isTupleRow(head, line) }); i >= 0 {
+		return nil, fmt.Errorf("%s:%d: this tuple is above the header, in line %d; move the header to the top", path, i+1, head.Line)
 	}
-	_, below, _ := strings.Cut(lines[t.Line-1], "\n")
-	var text io.Reader = strings.NewReader(strings.Repeat("\n", t.Line) + below) // empty lines keep the line numbers
-	if t.Separator == '\t' {
-		text = table.QuoteJSON(text)
-	}
-	rows := csv.NewReader(text)
-	rows.Comma = t.Separator
-	rows.FieldsPerRecord = -1
-	rows.TrimLeadingSpace = t.Separator != '\t'
-	for {
-		row, err := rows.Read()
-		if errors.Is(err, io.EOF) {
-			return tuples, nil
-		} else if err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
-		}
-		if strings.TrimSpace(strings.Join(row, "")) == "" {
-			continue
-		}
-		next, err := csvTuple(t.Head, row)
+	var tuples []tuple
+	where := path
+	err = head.EachRow(bytes.NewReader(data), func(line int, cells []string) error {
+		next, err := csvTuple(head.Names, cells)
 		if err != nil {
-			line, _ := rows.FieldPos(0)
-			return nil, fmt.Errorf("%s:%d: %w", path, line, err)
+			where = fmt.Sprintf("%s:%d", path, line)
+			return err
 		}
 		tuples = append(tuples, next)
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", where, err)
 	}
+	return tuples, nil
 }
 
 // isTupleRow tells a title from a row that sorting has moved above the header.
-func isTupleRow(t *table.Table, line string) bool {
-	row, err := csvTuple(t.Head, strings.Split(line, string(t.Separator)))
+func isTupleRow(head *table.Header, line string) bool {
+	row, err := csvTuple(head.Names, strings.Split(line, string(head.Separator)))
 	isComment := strings.HasPrefix(line, "#")
 	return err == nil && !isComment && !strings.Contains(string(row.User+row.Relation+row.Object), " ")
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/pemba-authz/pemba/internal/format/normalize"
 )
 
+var errBareQuote = errors.New(`a cell that contains a quote must be quoted, as in "19"" rack"`)
+
 // record is a row as it is in the text.
 type record struct {
 	line  int // the first line is 1
@@ -35,11 +37,14 @@ type scanner struct {
 	rows *csv.Reader
 }
 
-func (s *scanner) begin() {
-	s.rows = csv.NewReader(strings.NewReader(s.text))
-	s.rows.Comma = s.by
-	s.rows.FieldsPerRecord = -1
-	s.rows.TrimLeadingSpace = s.by != '\t'
+func (s *scanner) begin() { s.rows = newCSV(strings.NewReader(s.text), s.by) }
+
+func newCSV(in io.Reader, separator rune) *csv.Reader {
+	rows := csv.NewReader(in)
+	rows.Comma = separator
+	rows.FieldsPerRecord = -1
+	rows.TrimLeadingSpace = separator != '\t'
+	return rows
 }
 
 // next returns the next record, or nil at the end.
@@ -49,6 +54,9 @@ func (s *scanner) next() *record {
 		return nil
 	}
 	if fault, ok := errors.AsType[*csv.ParseError](err); ok {
+		if errors.Is(err, csv.ErrBareQuote) {
+			err = errBareQuote
+		}
 		return &record{line: fault.StartLine, err: err, hides: fault.Line > fault.StartLine}
 	}
 	line, _ := s.rows.FieldPos(0)

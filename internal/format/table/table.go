@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/pemba-authz/pemba/internal/format/normalize"
 	"github.com/pemba-authz/pemba/internal/format/textfile"
@@ -57,21 +56,15 @@ func (r *Reader) Read(data []byte) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !utf8.Valid(text) || bytes.IndexByte(text, 0) >= 0 {
-		return nil, errors.New("it is not UTF-8 text: save it as “CSV UTF-8”")
-	}
 	t := &Table{Text: strings.ReplaceAll(string(text), "\r\n", "\n")}
-	s, head := r.separated(t.Text)
-	if head == nil {
-		return nil, ErrEmpty
+	head, err := r.FindHeader(t.Text)
+	if err != nil {
+		return nil, err
 	}
-	if head.err != nil {
-		return nil, head.err
-	}
-	t.Separator = s.by
-	t.Line = head.line
-	t.Head = head.clean()
-	rows, err := r.below(s, head)
+	t.Separator = head.Separator
+	t.Line = head.Line
+	t.Head = head.Names
+	rows, err := r.below(t)
 	if err != nil {
 		return nil, err
 	}
@@ -80,14 +73,15 @@ func (r *Reader) Read(data []byte) (*Table, error) {
 }
 
 // below returns the rows below the header that are not empty.
-func (r *Reader) below(s *scanner, head *record) ([]*record, error) {
+func (r *Reader) below(t *Table) ([]*record, error) {
 	var rows []*record
+	s := &scanner{text: t.Text, by: t.Separator}
 	s.begin()
 	for row := s.next(); row != nil; row = s.next() {
 		if row.hides {
 			return nil, row.err
 		}
-		if row.line <= head.line || (row.texts() == 0 && row.err == nil) {
+		if row.line <= t.Line || (row.texts() == 0 && row.err == nil) {
 			continue
 		}
 		if r.MaxRows > 0 && len(rows) == r.MaxRows {

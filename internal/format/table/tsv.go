@@ -10,8 +10,8 @@ import (
 // Databases do not quote the JSON that they print between tabs. csv.Reader.LazyQuotes would read
 // that too, but then one stray quote swallows all the rows that follow.
 
-// QuoteJSON quotes the cells that begin with a brace.
-func QuoteJSON(in io.Reader) io.Reader { return &reader{in: bufio.NewReader(in)} }
+// quoteJSON quotes the cells that begin with a brace.
+func quoteJSON(in io.Reader) io.Reader { return &reader{in: bufio.NewReader(in)} }
 
 type reader struct {
 	in       *bufio.Reader

@@ -1,17 +1,19 @@
-// Package textfile reads text files as people and their programs save them: with a byte
-// order mark, in UTF-16, and with the line ends of any system. It returns UTF-8 without a
-// byte order mark, in which lines end with "\n" or "\r\n". Other bytes that are not valid
-// UTF-8 stay as they are: the caller knows the format of the file, and can report the
-// line.
+// Package textfile reads text files as people and their programs save them: in UTF-8 or
+// what their byte order mark says, and with the line ends of any system. It returns UTF-8
+// without a byte order mark, in which lines end with "\n" or "\r\n". It guesses no other
+// encoding, because a wrong guess changes names and ids unnoticed.
 package textfile
 
 import (
 	"bufio"
 	"bytes"
 	"crypto/tls"
+	"errors"
+	"fmt"
 	"io"
 	"os"
 
+	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
@@ -19,13 +21,30 @@ import (
 // Mark is the byte order mark as a string.
 const Mark = "\ufeff"
 
-// ReadFile reads a whole file.
+// ErrEncoding is the cause of every EncodingError.
+var ErrEncoding = errors.New("not UTF-8 text: save the file as UTF-8")
+
+// EncodingError reports the first line that is not text.
+type EncodingError struct {
+	Line int // from 1
+}
+
+func (e *EncodingError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, ErrEncoding) }
+
+// Unwrap returns ErrEncoding.
+func (e *EncodingError) Unwrap() error { return ErrEncoding }
+
+// ReadFile reads a whole file. Its errors name the file.
 func ReadFile(name string) ([]byte, error) {
 	data, err := os.ReadFile(name)
 	if err != nil {
 		return nil, err
 	}
-	return Decode(data)
+	text, err := Decode(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return text, nil
 }
 
 // Decode decodes the complete content of a file.
@@ -46,9 +65,39 @@ func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	return tls.X509KeyPair(cert, key)
 }
 
-// NewReader returns a reader that decodes a file while it is read.
+// NewReader returns a reader that decodes a file while it is read. It delivers the text
+// before an EncodingError, and then repeats that error. Its first read waits for three
+// bytes, so it is not for a terminal.
 func NewReader(r io.Reader) io.Reader {
+	return &checkedReader{in: transform.NewReader(NewUncheckedReader(r), encoding.UTF8Validator)}
+}
+
+// NewUncheckedReader is NewReader for input that need not be text: it passes on the bytes
+// that NewReader refuses.
+func NewUncheckedReader(r io.Reader) io.Reader {
 	return &reader{bufio.NewReader(transform.NewReader(r, unicode.BOMOverride(transform.Nop)))}
+}
+
+// checkedReader finds the line of an encoding error.
+type checkedReader struct {
+	in    io.Reader
+	lines int   // complete lines that have been delivered
+	fault error // once it is set, nothing more is delivered
+}
+
+func (r *checkedReader) Read(p []byte) (int, error) {
+	if r.fault != nil {
+		return 0, r.fault
+	}
+	n, err := r.in.Read(p)
+	// Zero bytes are valid UTF-8, but occur only in binary files, UTF-32, and UTF-16 without a mark.
+	text, _, hasZero := bytes.Cut(p[:n], []byte{0})
+	r.lines += bytes.Count(text, []byte("\n"))
+	if hasZero || errors.Is(err, encoding.ErrInvalidUTF8) {
+		r.fault = &EncodingError{Line: r.lines + 1}
+		return len(text), r.fault
+	}
+	return n, err
 }
 
 // reader ends a line at a lone carriage return. Otherwise a comment would hide the lines after it.

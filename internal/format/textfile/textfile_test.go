@@ -2,6 +2,7 @@ package textfile
 
 import (
 	"encoding/binary"
+	"errors"
 	"io"
 	"strings"
 	"testing"
@@ -36,9 +37,31 @@ func TestDecode(t *testing.T) {
 			t.Errorf("%s, byte by byte: %q, %v", name, slowly, err)
 		}
 	}
-	for _, same := range []string{"", "\n", "a", "a\r\nb\r\n", "\r\n", "caf\xe9\n", "\xef\xbb", "\xff"} {
+	for _, same := range []string{"", "\n", "a", "a\r\nb\r\n", "\r\n", strings.Repeat("é\r\n", 5000)} {
 		if got, err := Decode([]byte(same)); err != nil || string(got) != same {
 			t.Errorf("%q became %q, %v", same, got, err)
+		}
+	}
+}
+
+func TestRefusesOtherEncodings(t *testing.T) {
+	for saved, line := range map[string]int{
+		"a\nS\xf8ren\n":                        2,
+		"a\r\nb\r// caf\xe9":                   3,
+		Mark + "\xe9":                          1,
+		"\xef\xbb":                             1,
+		strings.Repeat("é\n", 5000) + "\xe9\n": 5001,
+		utf16Of(binary.LittleEndian, "a\nb\n"): 1,
+		"\xff\xfe\x00\x00a\x00\x00\x00":        1,
+	} {
+		for _, in := range []io.Reader{strings.NewReader(saved), iotest.OneByteReader(strings.NewReader(saved))} {
+			r := NewReader(in)
+			for range 2 { // a caller that has only peeked must get the error again
+				_, err := io.ReadAll(r)
+				if fault, ok := errors.AsType[*EncodingError](err); !ok || fault.Line != line {
+					t.Errorf("%.20q: %v; want line %d", saved, err, line)
+				}
+			}
 		}
 	}
 }

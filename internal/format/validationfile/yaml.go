@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 
@@ -43,12 +42,12 @@ func (s *ValidationFile) ReadValidation(data []byte) {
 // it adds an error and returns false.
 func (s *ValidationFile) OpenValidation(data []byte) (v *Validation, ok bool) {
 	data, err := textfile.Decode(data)
-	if err != nil {
-		s.Fail(Place{s.File, 1, 0}, "%v", err)
+	if fault, ok := errors.AsType[*textfile.EncodingError](err); ok {
+		s.Fail(Place{s.File, fault.Line, 0}, "%v", textfile.ErrEncoding)
 		return nil, false
 	}
-	if at := InvalidUTF8(data); at > 0 {
-		s.Fail(Place{s.File, at, 0}, "not UTF-8 text")
+	if err != nil {
+		s.Fail(Place{s.File, 1, 0}, "%v", err)
 		return nil, false
 	}
 	v = &Validation{ValidationFile: s, lines: strings.Split(string(data), "\n")}
@@ -281,7 +280,7 @@ func (v *Validation) readRelationships() {
 			v.Fail(at, "%v%s", err, foldedHint(inline, line))
 			continue
 		}
-		switch err := jsonkeys.CheckLine(line, nil); {
+		switch err := jsonkeys.CheckLine(line); {
 		case err != nil && v.Files != nil:
 			v.Fail(at, "%v", err)
 		case err != nil: // in a request, which stores nothing
@@ -383,16 +382,4 @@ func ParseContext(text string) (map[string]any, error) {
 		return nil, fmt.Errorf("the caveat context: %w", err)
 	}
 	return values, nil
-}
-
-// InvalidUTF8 returns the number of the first line that is not valid UTF-8, or 0.
-func InvalidUTF8(data []byte) int {
-	for line := 1; len(data) > 0; line++ {
-		text, rest, _ := bytes.Cut(data, []byte("\n"))
-		if !utf8.Valid(text) {
-			return line
-		}
-		data = rest
-	}
-	return 0
 }

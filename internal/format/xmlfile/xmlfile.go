@@ -19,13 +19,18 @@ var declaration = regexp.MustCompile(`^\s*<\?xml[^>]*encoding\s*=\s*["']([\w.:-]
 
 // Decode returns the text of a file and the name of its encoding.
 func Decode(file []byte) (text, name string, err error) {
-	start := string(file[:min(len(file), 4)])
+	text, name, err = decode(file)
+	if strings.Contains(text, "\x00") { // which XML never has
+		return "", "", errors.New("it is not UTF-8 text; save it as UTF-8")
+	}
+	return text, name, err
+}
+
+func decode(file []byte) (text, name string, err error) {
 	switch {
-	case strings.Contains(start, "\x00\x00"):
-		return "", "", errors.New("it is UTF-32 or binary; save it as UTF-8")
-	case strings.HasPrefix(start, "\xff\xfe"), bytes.IndexByte(file, 0) == 1:
+	case bytes.HasPrefix(file, []byte("\xff\xfe")):
 		name = "utf-16le"
-	case strings.HasPrefix(start, "\xfe\xff"), strings.HasPrefix(start, "\x00"):
+	case bytes.HasPrefix(file, []byte("\xfe\xff")):
 		name = "utf-16be"
 	case utf8.Valid(file): // editors convert files without updating the declaration
 		return string(file), "", nil

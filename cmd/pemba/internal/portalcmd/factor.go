@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/format/textfile"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -54,7 +53,7 @@ func asPerson(ctx context.Context, a *cli.App, fromStdin bool, f func(ctx contex
 		if err != nil {
 			return err
 		}
-		in := bufio.NewReader(textfile.NewReader(a.Stdin))
+		in := a.Answers()
 		password, err := password(a, in, "Password: ", fromStdin)
 		if err != nil {
 			return err

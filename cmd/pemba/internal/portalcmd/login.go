@@ -13,7 +13,6 @@ import (
 	"golang.org/x/term"
 
 	"github.com/pemba-authz/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/format/textfile"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -94,7 +93,7 @@ func login(ctx context.Context, a *cli.App, f *loginFlags) error {
 	if f.revoke && f.link == "" {
 		return cli.Usagef("--revoke-tokens requires --link; pemba me password revokes them during a password change")
 	}
-	in := bufio.NewReader(textfile.NewReader(a.Stdin))
+	in := a.Answers()
 	if f.email == "" && f.link == "" {
 		if f.email, err = prompt(a, in, "E-mail: "); err != nil {
 			return err

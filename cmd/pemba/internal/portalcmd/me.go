@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/format/textfile"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -60,7 +59,7 @@ your password, ask for a link with "pemba login --forgot".`, cli.ExactArgs(0, ""
 			if me.GetPerson() == nil {
 				return cli.Usagef("%s signs in with a key and has no password", me.GetOperator())
 			}
-			in := bufio.NewReader(textfile.NewReader(p.Stdin))
+			in := p.Answers()
 			present, err := password(p.App, in, "Current password: ", fromStdin)
 			if err != nil {
 				return err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -57,23 +58,24 @@ func recognize(path string) (bool, error) {
 	}
 	switch extension(path) {
 	case ".txt":
-		start, err := readStart(path)
+		start, err := readStart(path, cli.MaxLine)
 		return isRelationshipList(start), err
 	case ".csv":
-		start, err := readStart(path)
+		start, err := readStart(path, cli.MaxLine)
 		return isDecisionTable(start), err
 	}
-	data, err := textfile.ReadFile(path)
-	return isTestYAML(data), err
+	text, err := readStart(path, math.MaxInt64)
+	return isTestYAML([]byte(text)), err
 }
 
 // readStart reads the beginning of a file, which may be a large unrelated data set.
-func readStart(path string) (string, error) {
+// It accepts any encoding, so that a test in a wrong one fails instead of being skipped.
+func readStart(path string, limit int64) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return "", err
 	}
-	data, err := io.ReadAll(io.LimitReader(textfile.NewReader(f), cli.MaxLine))
+	data, err := io.ReadAll(io.LimitReader(textfile.NewUncheckedReader(f), limit))
 	return string(data), errors.Join(err, f.Close())
 }
 

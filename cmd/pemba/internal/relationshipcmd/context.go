@@ -1,7 +1,6 @@
 package relationshipcmd
 
 import (
-	"bufio"
 	"errors"
 	"io"
 	"os"
@@ -12,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/format/textfile"
 )
 
 func ContextCommands(a *cli.App) *cobra.Command {
@@ -71,7 +69,7 @@ func newAccess(a *cli.App, args []string) (cli.Access, error) {
 		server.Token = args[1]
 	}
 	if server.Token == cli.StdinName {
-		line, err := bufio.NewReader(textfile.NewReader(a.Stdin)).ReadString('\n')
+		line, err := a.Answers().ReadString('\n')
 		if err != nil && !errors.Is(err, io.EOF) {
 			return cli.Access{}, err
 		}

@@ -95,12 +95,16 @@ func columnNamed(name string) column {
 // columnAmong is columnNamed, but also knows the names whose meaning depends on the table.
 func columnAmong(name string, names []string) column {
 	switch {
-	case name == "user_type" && (slices.Contains(names, "_user") || slices.Contains(names, "user_object_type")):
+	case strings.EqualFold(name, "user_type") && (hasName(names, "_user") || hasName(names, "user_object_type")):
 		return ignoredColumn // OpenFGA's table has "user" or "userset" there, whatever the type
-	case name == "timestamp" && slices.Contains(names, "userset_namespace"):
+	case strings.EqualFold(name, "timestamp") && hasName(names, "userset_namespace"):
 		return ignoredColumn // when SpiceDB wrote the row; elsewhere, it could be an expiration
 	}
 	return columnNamed(name)
+}
+
+func hasName(names []string, wanted string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, wanted) })
 }
 
 // rowReader converts the rows of one input to the fields of an export.
@@ -145,7 +149,7 @@ func (r *rowReader) setHeader(names []string) error {
 // and keeps no deleted rows.
 func (r *rowReader) mayHaveDeletedRows(names []string) bool {
 	isSpiceDB := foldedName(r.names[subjectTypeColumn]) == "usersetnamespace" || foldedName(r.names[subjectIDColumn]) == "usersetobjectid"
-	return isSpiceDB && r.names[deletedColumn] == "" && !slices.Contains(names, "timestamp")
+	return isSpiceDB && r.names[deletedColumn] == "" && !hasName(names, "timestamp")
 }
 
 func (r *rowReader) checkObjectColumns(name string, whole, objectType, id column) error {

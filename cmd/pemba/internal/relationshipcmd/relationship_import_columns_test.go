@@ -44,8 +44,11 @@ func TestImportLayouts(t *testing.T) {
 			spiceDBHeader + "doc,a,viewer,user,bo,...,NULL,null,7,9223372036854775807,\\N",
 			`[{"user":"user:bo","relation":"viewer","object":"doc:a","condition":null}]`,
 			expiringRow + "infinity",
-			`{"id":1,"resource":"doc:a","relation":"viewer","subject":"user:bo","id":2}`,
-			`{"resource":"doc:a","relation":"viewer","relation":"viewer","subject":"user:bo"}]`,
+			`{"id":1,"resource":"doc:a","relation":"viewer","subject":"user:bo"}`,
+			"sep=;\r\nRESOURCE;RELATION;SUBJECT\r\n;;\r\ndoc:a;viewer;user:bo",
+			"User access,,\nExported: 2026-01-31 12:00,,\n,,\n\nresource,relation,subject\ndoc:a,viewer,user:bo",
+			"# all\nThe \"live\" rows\n// of today\nresource|relation|subject\ndoc:a|viewer|user:bo",
+			strings.ToUpper(openFGAHeader) + "S,doc,a,viewer,user:bo,user,,,,",
 			"resource\trelation\tsubject\tid\ndoc:a\tviewer\tuser:bo\t\"a\t{\"\"\n{b\"",
 		},
 		`doc:a#viewer@team:x#member[site:{"s":"a b"}]`: {
@@ -60,6 +63,9 @@ func TestImportLayouts(t *testing.T) {
 		`doc:a#viewer@user:bo[site:{"S":[{"s":"\"s\":"},{"s":2}],"s":1}]`: {
 			`{"resource":"doc:a","relation":"viewer","subject":"user:bo","caveat":"site","context":{"s":1,"S":[{"s":"\"s\":"},{"s":2}]}}`,
 			tabbedRow + `{"s": 1, "S": [{"s": "\"s\":"}, {"s": 2}]}` + "\r",
+		},
+		"doc:a#viewer@user:bo[site:{\"s\":\"o\u0308  \u00ad\u00a0\"}]": {
+			"Title\n" + tabbedRow + "{\"s\": \"o\u0308  \u00ad\u00a0\"}",
 		},
 		"doc:a#viewer@user:bo[expiration:2099-03-04T00:00:00Z]": {
 			"doc:a viewer user:bo[expiration:2099-03-04T00:00:00Z]",
@@ -85,6 +91,10 @@ func TestImportRefusesAmbiguity(t *testing.T) {
 		{"doc:a,viewer,team:x#member", expectedHeader},
 		{"doc:a, viewer, user:bo", expectedHeader},
 		{"who,role,what", expectedHeader},
+		{"doc:b,banned,user:bo,\n" + expiringRow, `line 1: "doc:b,banned,user:bo," may be a relationship`},
+		{"doc,b,banned,team,x\n" + spiceDBHeader, "may be a relationship"},
+		{"Title\ndoc:b#banned@user:bo\n" + expiringRow, `line 2: "doc:b#banned@user:bo" may be a relationship`},
+		{"Title\n" + expiringRow + "\nTotal", "line 4: the header has 4 columns"},
 		{"object_id,relation,user_id", expectedHeader},
 		{"doc:a viewer user:bo 2099-03-04T00:00:00Z", expectedHeader},
 		{"object,relation,user,deleted_at", `unknown field "deleted_at"`},
@@ -121,7 +131,7 @@ func TestImportRefusesRepeatedKeys(t *testing.T) {
 		item     = "- resource: doc:a\n  relation: viewer\n  subject: user:bo\n"
 	)
 	for input, want := range map[string]string{
-		"[" + exported + ",\n" + exported[1:] + `,"relation":"banned"}]`:    `line 1: the key "relation" is repeated`,
+		"[" + exported + ",\n" + exported[1:] + `,"relation":"banned"}]`:    `line 1: the key "resource" is repeated`,
 		exported + `,"Subject":"user:cy"}`:                                  `"Subject" is repeated`,
 		exported + `,"subj\u0065ct":"user:cy"}`:                             `"subject" is repeated`,
 		exported + `,"expires":"2099-03-04T00:00:00Z","expires":null}`:      `"expires" is repeated`,
@@ -167,10 +177,11 @@ func TestImportWarnsOfFaultyExports(t *testing.T) {
 	s := startLossyServer(t)
 	for input, want := range map[string]string{
 		"object,relation,user_type,user_id\ndocument:a,viewer,user,NULL\ndocument:b,viewer,user,NULL": "warning: line 2: user_id is NULL",
-		columns + row + "bo" + row + "cy":                        "warning: this is SpiceDB's table without deleted_xid",
-		columns + ",deleted_xid" + row + "bo," + liveTransaction: "",
-		columns + ",timestamp" + row + "bo,2026-01-01":           "",
-		"document:a#viewer@user:NULL":                            "",
+		columns + row + "bo" + row + "cy":                            "warning: this is SpiceDB's table without deleted_xid",
+		columns + ",deleted_xid" + row + "bo," + liveTransaction:     "",
+		columns + ",timestamp" + row + "bo,2026-01-01":               "",
+		"Viewers\n" + columns + ",timestamp" + row + "bo,2026-01-01": `warning: the text above the header in line 2 is skipped as a title: "Viewers"`,
+		"document:a#viewer@user:NULL":                                "",
 	} {
 		for _, command := range []string{"import FILE -o json", "import - --dry-run", deployViewers} {
 			output := s.must(command, input+"\n")

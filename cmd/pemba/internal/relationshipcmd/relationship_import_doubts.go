@@ -14,6 +14,7 @@ type doubtKind int
 
 const (
 	undeletedRows doubtKind = iota
+	skippedTitle
 	nullValue
 	roundedID
 	doubtKinds
@@ -68,7 +69,7 @@ func (w *doubtWarnings) print(found *doubts, bar *cli.Progress) {
 		}
 		w.printed[kind] = true
 		bar.Finish()
-		if d.line == 0 || doubtKind(kind) == undeletedRows {
+		if d.line == 0 || doubtKind(kind) == undeletedRows || doubtKind(kind) == skippedTitle {
 			w.app.Note("warning: %s", d.text)
 		} else {
 			w.app.Note("warning: line %d: %s", d.line, d.text)

@@ -12,11 +12,12 @@ import (
 	"regexp"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/textfile"
 	"github.com/pemba-authz/pemba/internal/format/validationfile"
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
 )
@@ -40,18 +41,23 @@ func readRecords(in *bufio.Reader, found *doubts) iter.Seq2[cli.InputLine, error
 	skipped := preamble.Find(start)
 	head := strings.TrimLeftFunc(string(start[len(skipped):]), unicode.IsSpace)
 	firstLine, _, _ := strings.Cut(head, "\n")
+	if beginsWithRelationship(firstLine) {
+		return cli.ReadLines(in)
+	}
 	var read func(emitRecord) error
-	switch separator := headerSeparator(firstLine); {
+	switch header, err := findHeader(in, skipped); {
+	case err != nil:
+		read = func(emitRecord) error { return err }
 	case tableHeader.MatchString(head):
 		read = func(emit emitRecord) error { return tableRecords(in, emit) }
 	case strings.HasPrefix(head, "["):
 		read = func(emit emitRecord) error { return jsonRecords(in, emit) }
 	case yamlList.MatchString(head):
 		read = func(emit emitRecord) error { return yamlRecords(in, emit) }
-	case separator == ' ':
+	case header != nil:
+		read = func(emit emitRecord) error { return csvRecords(in, header, found, emit) }
+	case isHeader(strings.Fields(firstLine)):
 		read = func(emit emitRecord) error { return spacedRecords(in, found, emit) }
-	case separator != 0:
-		read = func(emit emitRecord) error { return csvRecords(in, separator, found, emit) }
 	default:
 		return cli.ReadLines(in)
 	}
@@ -60,9 +66,6 @@ func readRecords(in *bufio.Reader, found *doubts) iter.Seq2[cli.InputLine, error
 		var items, lastLine int
 		err := read(func(line int, value any) error {
 			text, err := humanize.JSON(value)
-			if err == nil && !utf8.Valid(text) {
-				err = errors.New("not UTF-8 text")
-			}
 			if err != nil {
 				return fmt.Errorf("line %d: %w", line, err)
 			}
@@ -77,10 +80,21 @@ func readRecords(in *bufio.Reader, found *doubts) iter.Seq2[cli.InputLine, error
 			}
 			return nil
 		})
+		if fault, ok := errors.AsType[*textfile.EncodingError](err); ok {
+			err = fault // and not what a parser made of it
+		}
 		if err != nil && !errors.Is(err, errStopped) {
 			yield(cli.InputLine{}, cli.Refusedf("%w", err))
 		}
 	}
+}
+
+// beginsWithRelationship reports whether the first line settles that an input has one relationship
+// on each line. A slow pipe is then read without waiting for more.
+func beginsWithRelationship(firstLine string) bool {
+	line := strings.TrimSpace(firstLine)
+	_, err := engine.ParseRelationship(line)
+	return err == nil || strings.HasPrefix(line, "{") || spacedRow.MatchString(line)
 }
 
 // withBlankStart replaces the buffered start of an input by blank lines, so that the others keep their numbers.
@@ -88,10 +102,12 @@ func withBlankStart(in *bufio.Reader, start []byte) *bufio.Reader {
 	if len(start) == 0 {
 		return in
 	}
-	blank := strings.Repeat("\n", bytes.Count(start, []byte("\n")))
+	blank := blankLines(start)
 	_, _ = in.Discard(len(start)) // cannot fail, as it is buffered
 	return bufio.NewReader(io.MultiReader(strings.NewReader(blank), in))
 }
+
+func blankLines(text []byte) string { return strings.Repeat("\n", bytes.Count(text, []byte("\n"))) }
 
 func jsonRecords(in io.Reader, emit emitRecord) error {
 	var uncounted bytes.Buffer

@@ -36,10 +36,8 @@ func (p *lineParser) parse(line string) (engine.Relationship, error) {
 	if err != nil {
 		return r, err
 	}
-	return r, jsonkeys.CheckLine(line, isIgnoredField)
+	return r, jsonkeys.CheckLine(line)
 }
-
-func isIgnoredField(name string) bool { return columnNamed(name) == ignoredColumn }
 
 // decode tries the forms of export first, so that they stay fast.
 func (p *lineParser) decode(line string) (engine.Relationship, error) {

@@ -1,7 +1,7 @@
 package relationshipcmd
 
 import (
-	"encoding/csv"
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +11,8 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/format/table"
+	"github.com/pemba-authz/pemba/internal/format/textfile"
+	"github.com/pemba-authz/pemba/internal/format/validationfile"
 	"github.com/pemba-authz/pemba/internal/protocol/objectid"
 )
 
@@ -18,21 +20,53 @@ var (
 	// These match -o table, whose empty cells leave no trace.
 	tableHeader = regexp.MustCompile(`^RESOURCE +RELATION +SUBJECT `)
 	tableRow    = regexp.MustCompile(`^(\S+) +(\S+) +(\S+)(?: +([\w/|-]+))?(?: +(\{.*\}))?(?: +(\d\S+))?$`)
+
+	// objectInText matches type:id, but neither a time nor a URL.
+	objectInText = regexp.MustCompile(`\b[a-zA-Z_]\w*:[^\s/,;"]`)
 )
 
-// headerSeparator returns 0 unless the line is a header. Every relationship has a colon.
-func headerSeparator(line string) rune {
-	if strings.ContainsAny(line, ":|") || strings.HasPrefix(line, "//") {
-		return 0
+// headerWindow is the number of bytes in which a header is looked for.
+const headerWindow = 64 << 10
+
+func isColumnName(name string) bool { return columnNamed(name) != unknownColumn }
+
+// isHeader tells a header from a comment, and from a relationship, which has a colon.
+func isHeader(names []string) bool {
+	text := strings.Join(names, " ")
+	return len(names) > 1 && slices.ContainsFunc(names, isColumnName) && !strings.Contains(text, ":") && !strings.HasPrefix(text, "//")
+}
+
+// findHeader returns the header of a table with separators, or nil. It consumes no input.
+func findHeader(in *bufio.Reader, preamble []byte) (*table.Header, error) {
+	start, err := in.Peek(min(len(preamble)+headerWindow, in.Size()))
+	if errors.Is(err, textfile.ErrEncoding) { // it may have cut the header; the next read repeats any other error
+		return nil, err
 	}
-	isKnown := func(name string) bool { return columnNamed(strings.Trim(name, "\" \r")) != unknownColumn }
-	for _, separator := range ",;\t " {
-		names := strings.Split(line, string(separator))
-		if len(names) > 1 && slices.ContainsFunc(names, isKnown) {
-			return separator
+	reader := table.Reader{Known: isColumnName}
+	head, err := reader.FindHeader(blankLines(preamble) + string(start[len(preamble):]))
+	if err != nil || !isHeader(head.Names) {
+		return nil, nil // the reader of lines says what is wrong
+	}
+	return head, nil
+}
+
+// checkTitle refuses a line above the header that may be a relationship, as after sorting,
+// and warns of any other.
+func checkTitle(head *table.Header, found *doubts) error {
+	const leastCells = 3 // of a relationship
+	for i, line := range head.Above {
+		line = strings.TrimSpace(line)
+		cells := strings.FieldsFunc(line, func(r rune) bool { return r == head.Separator })
+		cells = slices.DeleteFunc(cells, func(cell string) bool { return strings.Trim(cell, `" `) == "" })
+		switch {
+		case len(cells) == 0, validationfile.NoRelationship(line):
+		case len(cells) >= leastCells, objectInText.MatchString(line):
+			return fmt.Errorf("line %d: %.80q may be a relationship, but the header is in line %d: move it below the header, or delete it", i+1, line, head.Line)
+		default:
+			found.add(skippedTitle, "the text above the header in line %d is skipped as a title: %.80q", head.Line, line)
 		}
 	}
-	return 0
+	return nil
 }
 
 func readHeader(line int, names []string, found *doubts) (*rowReader, error) {
@@ -41,10 +75,6 @@ func readHeader(line int, names []string, found *doubts) (*rowReader, error) {
 		return nil, fmt.Errorf("line %d: %w: expected %s", line, err, expectedHeader)
 	}
 	return rows, nil
-}
-
-func isBlankRow(cells []string) bool {
-	return !slices.ContainsFunc(cells, func(cell string) bool { return strings.TrimSpace(cell) != "" })
 }
 
 func (emit emitRecord) row(line int, rows *rowReader, cells []string) error {
@@ -61,37 +91,15 @@ func (emit emitRecord) row(line int, rows *rowReader, cells []string) error {
 	return emit(line, row)
 }
 
-func csvRecords(in io.Reader, separator rune, found *doubts, emit emitRecord) error {
-	if separator == '\t' {
-		in = table.QuoteJSON(in)
+func csvRecords(in io.Reader, head *table.Header, found *doubts, emit emitRecord) error {
+	rows, err := readHeader(head.Line, head.Names, found)
+	if err != nil {
+		return err
 	}
-	r := csv.NewReader(in)
-	r.Comma = separator
-	r.FieldsPerRecord = -1
-	r.TrimLeadingSpace = separator != '\t'
-	var rows *rowReader
-	for {
-		cells, err := r.Read()
-		switch {
-		case errors.Is(err, io.EOF):
-			return nil
-		case errors.Is(err, csv.ErrBareQuote):
-			return fmt.Errorf(`%w: quote the field as CSV requires, such as "{""hour"":9}"`, err)
-		case err != nil:
-			return err
-		case isBlankRow(cells):
-			continue
-		}
-		line, _ := r.FieldPos(0)
-		if rows == nil {
-			rows, err = readHeader(line, cells, found)
-		} else {
-			err = emit.row(line, rows, cells)
-		}
-		if err != nil {
-			return err
-		}
+	if err := checkTitle(head, found); err != nil {
+		return err
 	}
+	return head.EachRow(in, func(line int, cells []string) error { return emit.row(line, rows, cells) })
 }
 
 // spacedRecords reads a header and rows that are separated by spaces. No cell can be empty or have a space.

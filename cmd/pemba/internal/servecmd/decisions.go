@@ -1,7 +1,6 @@
 package servecmd
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/pemba-authz/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/format/textfile"
 	"github.com/pemba-authz/pemba/internal/request/decisionlog"
 	"github.com/pemba-authz/pemba/server"
 )
@@ -79,10 +77,9 @@ func (f *serveFlags) openDecisions(ctx context.Context, node string, stdout io.W
 	}
 	var err error
 	if d.keyFile != "" {
-		if c.Key, err = textfile.ReadFile(d.keyFile); err != nil {
+		if c.Key, err = readHashKey(d.keyFile); err != nil {
 			return nil, fmt.Errorf("--decision-log-key: %w", err)
 		}
-		c.Key = bytes.TrimSpace(c.Key)
 	}
 	switch d.to {
 	case toStdout:

@@ -1472,8 +1472,8 @@ type ImportUsersRequest struct {
 	// invite sends activation links to the users who are created, and to those who are
 	// reactivated without their password.
 	Invite bool `protobuf:"varint,5,opt,name=invite,proto3" json:"invite,omitempty"`
-	// file is the saved file, to send instead of csv. Its encoding can be UTF-8, UTF-16 or
-	// a regional code page.
+	// file is the saved file, to send instead of csv. It must be UTF-8, or UTF-16 with a
+	// byte order mark.
 	File []byte `protobuf:"bytes,6,opt,name=file,proto3" json:"file,omitempty"`
 	// lines selects the rows to import, by the lines in which they begin. If it is empty,
 	// all rows are imported.
@@ -1648,7 +1648,7 @@ func (x *ReadUserFileRequest) GetFile() []byte {
 
 type ReadUserFileResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
-	Encoding  string                 `protobuf:"bytes,1,opt,name=encoding,proto3" json:"encoding,omitempty"`                  // such as "UTF-8" or "Windows-1252"
+	Encoding  string                 `protobuf:"bytes,1,opt,name=encoding,proto3" json:"encoding,omitempty"`                  // of text: always "UTF-8"
 	Separator string                 `protobuf:"bytes,2,opt,name=separator,proto3" json:"separator,omitempty"`                // between cells
 	HeadLine  uint32                 `protobuf:"varint,3,opt,name=head_line,json=headLine,proto3" json:"head_line,omitempty"` // the line with the names of the columns
 	Columns   []*UserFileColumn      `protobuf:"bytes,4,rep,name=columns,proto3" json:"columns,omitempty"`

@@ -32,9 +32,9 @@ export async function read(file) {
       throw new Error(`it cannot be read as ${encoding}. Save it as UTF-8`, { cause })
     }
   }
-  if (String.fromCharCode(...original.subarray(0, 4)).includes('\0\0')) throw new Error('it is UTF-32 or binary. Save it as UTF-8')
-  if (original[0] === 0xff || original[1] === 0) return decode('utf-16le')
-  if (original[0] === 0xfe || original[0] === 0) return decode('utf-16be')
+  if (original[0] === 0xff && original[1] === 0xfe) return decode('utf-16le')
+  if (original[0] === 0xfe && original[1] === 0xff) return decode('utf-16be')
+  if (original.includes(0)) throw new Error('it is not UTF-8 text. Save it as UTF-8')
   try {
     return { xml: decode('utf-8').xml }
   } catch {

@@ -1299,8 +1299,8 @@ export declare type ImportUsersRequest = Message<"pemba.portal.v1.ImportUsersReq
   invite: boolean;
 
   /**
-   * file is the saved file, to send instead of csv. Its encoding can be UTF-8, UTF-16 or
-   * a regional code page.
+   * file is the saved file, to send instead of csv. It must be UTF-8, or UTF-16 with a
+   * byte order mark.
    *
    * @generated from field: bytes file = 6;
    */
@@ -1397,8 +1397,8 @@ export declare type ImportUsersRequestJson = {
   invite?: boolean;
 
   /**
-   * file is the saved file, to send instead of csv. Its encoding can be UTF-8, UTF-16 or
-   * a regional code page.
+   * file is the saved file, to send instead of csv. It must be UTF-8, or UTF-16 with a
+   * byte order mark.
    *
    * @generated from field: bytes file = 6;
    */
@@ -1487,7 +1487,7 @@ export declare const ReadUserFileRequestSchema: GenMessage<ReadUserFileRequest, 
  */
 export declare type ReadUserFileResponse = Message<"pemba.portal.v1.ReadUserFileResponse"> & {
   /**
-   * such as "UTF-8" or "Windows-1252"
+   * of text: always "UTF-8"
    *
    * @generated from field: string encoding = 1;
    */
@@ -1539,7 +1539,7 @@ export declare type ReadUserFileResponse = Message<"pemba.portal.v1.ReadUserFile
  */
 export declare type ReadUserFileResponseJson = {
   /**
-   * such as "UTF-8" or "Windows-1252"
+   * of text: always "UTF-8"
    *
    * @generated from field: string encoding = 1;
    */
