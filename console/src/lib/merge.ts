@@ -1,4 +1,5 @@
 // Two texts that came of the same one, put together line by line.
+import { diffArrays } from 'diff'
 
 /** Part is a run of lines: the same in all three texts, or changed in at least one. */
 export type Part = { kind: 'same' | 'mine' | 'theirs' | 'both' | 'conflict'; base: string[]; theirs: string[]; mine: string[]; at: number }
@@ -64,50 +65,15 @@ function matches(a: string[], b: string[]): (number | undefined)[] {
   return a.map((_, i) => (i < begin ? i : i >= a.length - end ? b.length - (a.length - i) : inner[i - begin] === undefined ? undefined : begin + (inner[i - begin] ?? 0)))
 }
 
-/** longest matches as many lines as possible. */
+/** longest matches as many lines as possible, or none beyond mostSteps. */
 function longest(a: string[], b: string[]): (number | undefined)[] {
-  const found = new Array<number | undefined>(a.length).fill(undefined)
-  const steps = furthest(a, b)
-  let [x, y] = [a.length, b.length]
-  for (let d = steps.length - 1; d >= 0; d--) {
-    const before = cameFrom(steps[d] ?? none, d, x - y)
-    const startX = d === 0 ? 0 : (steps[d]?.[before + d + 1] ?? 0)
-    const startY = d === 0 ? 0 : startX - before
-    while (x > startX && y > startY && a[x - 1] === b[y - 1]) found[--x] = --y
-    ;[x, y] = [startX, startY]
-  }
-  return found
-}
-
-const none = new Int32Array()
-
-/**
- * furthest is the search of Myers (An O(ND) Difference Algorithm, 1986): for each number
- * d of lines put in or taken out, how far one had come before on the diagonals from
- * -d-1 to d+1. Nothing for more than mostSteps.
- */
-function furthest(a: string[], b: string[]): Int32Array[] {
-  const most = Math.min(mostSteps, a.length + b.length)
-  const zero = most + 1
-  const reached = new Int32Array(2 * most + 3).fill(-1)
-  reached[zero + 1] = 0
-  const steps: Int32Array[] = []
-  for (let d = 0; d <= most; d++) {
-    const before = reached.slice(zero - d - 1, zero + d + 2)
-    steps.push(before)
-    for (let k = -d; k <= d; k += 2) {
-      const from = cameFrom(before, d, k)
-      let x = (before[from + d + 1] ?? 0) + (from < k ? 1 : 0)
-      while (x < a.length && x - k < b.length && a[x] === b[x - k]) x++
-      reached[zero + k] = x
-      if (x >= a.length && x - k >= b.length) return steps
+  const found: (number | undefined)[] = []
+  let next = 0 // line of b
+  for (const { added, removed, count } of diffArrays(a, b, { maxEditLength: mostSteps }) ?? []) {
+    for (let n = 0; n < count; n++) {
+      if (!added) found.push(removed ? undefined : next)
+      if (!removed) next++
     }
   }
-  return [] // too much to tell what became of what
-}
-
-/** cameFrom is the diagonal from which the step d leads furthest on diagonal k. */
-function cameFrom(before: Int32Array, d: number, k: number): number {
-  const down = k === -d || (k !== d && (before[k + d] ?? -1) < (before[k + d + 2] ?? -1))
-  return down ? k + 1 : k - 1
+  return found
 }

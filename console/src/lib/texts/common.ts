@@ -59,6 +59,7 @@ export const common = {
   notAllowedHint: (permission: string) => `This requires the permission ${permission}.`,
   whoGrants: (who: string) => `${who} can grant you access.`,
   declined: 'This is not possible', failed: 'Something went wrong', failedIn: (what: string) => `Context: ${what}`,
+  notText: (line: number, encoding: string) => `Line ${line} is not ${encoding} text. Save the file as UTF-8.`,
   offline: 'The server cannot be reached. What you see may be out of date.',
   old: (why: string) => `What you see may be out of date: the refresh failed. ${why}`,
   gone: 'Not found',

@@ -50,8 +50,15 @@ export const company = {
   },
   import: {
     step: (n: number, what: string) => `Step ${n} of 5: ${what}`, steps: ['Choose a file', 'Map columns', 'Review changes', 'Import', 'Results'], next: 'Next', back: 'Back',
-    about: 'A CSV file with a header row, up to 2 MiB and 10,000 rows.', template: 'Download template', file: 'File', pickFile: 'Choose a file', paste: 'Or paste it here', tooLarge: 'The file is larger than 2 MiB. Split it into several files, each with the header row.', noRows: 'The file has no data rows.',
-    mapAbout: 'Map each column to a field, or ignore it. This browser remembers the mapping.', unnamed: (n: number) => `Column ${n} (unnamed)`, sample: (s: string) => `such as “${s.slice(0, 40)}”`, noSample: 'empty in every row', readAs: (e: string) => `The file does not state its encoding; it was read as ${e}. If names look wrong, save it as “CSV UTF-8”.`, leaveOut: 'Ignore column', needsEmail: 'Map one column to Email.',
+    about: 'A CSV file with a header row, up to 2 MiB and 10,000 rows.', template: 'Download template', file: 'File', pickFile: 'Choose a file', clearFile: 'Remove the file', paste: 'Or paste it here', tooLarge: 'The file is larger than 2 MiB. Split it into several files, each with the header row.', noRows: 'The file has no data rows.',
+    encoding: 'Encoding', encodingHint: 'Excel’s plain “CSV” is in the encoding of your region. Choose it, and check the names below.',
+    encodings: {
+      'utf-8': 'Unicode (UTF-8)', 'windows-1252': 'Western European (Windows-1252)', 'macintosh': 'Western European (Mac)', 'windows-1250': 'Central European (Windows-1250)',
+      'windows-1257': 'Baltic (Windows-1257)', 'windows-1251': 'Cyrillic (Windows-1251)', 'windows-1253': 'Greek (Windows-1253)', 'windows-1254': 'Turkish (Windows-1254)',
+      'windows-1255': 'Hebrew (Windows-1255)', 'windows-1256': 'Arabic (Windows-1256)', 'windows-1258': 'Vietnamese (Windows-1258)', 'windows-874': 'Thai (Windows-874)',
+      'shift_jis': 'Japanese (Shift JIS)', 'euc-kr': 'Korean (EUC-KR)', 'gbk': 'Simplified Chinese (GBK)', 'big5': 'Traditional Chinese (Big5)',
+    },
+    mapAbout: 'Map each column to a field, or ignore it. This browser remembers the mapping.', unnamed: (n: number) => `Column ${n} (unnamed)`, sample: (s: string) => `such as “${s.slice(0, 40)}”`, noSample: 'empty in every row', leaveOut: 'Ignore column', needsEmail: 'Map one column to Email.',
     update: 'Update existing users', updateHint: 'When off, rows for existing users are reported as errors.', invite: 'Send invitations', inviteHint: 'Sent to new, active users, and to users who are reactivated without their password.', judge: 'See what would happen',
     targets: { email: 'Email', given_name: 'Given name', surname: 'Surname', job_title: 'Job title', manager_email: 'Manager’s email', active: 'Active' },
     moreTargets: { inactive: 'Deactivated or blocked', id: 'User ID', groups: 'Groups', services: 'Services' },

@@ -38,7 +38,6 @@ export function MapColumns({ file, first, previous, busy, onBack, onNext }: Prop
       <Stack maw={760}>
         <Text size="sm">{t.mapAbout}</Text>
         <Text size="sm">{t.columnsHint}</Text>
-        {file.encoding && !file.encoding.startsWith('UTF-') && <Text size="sm">{t.readAs(file.encoding)}</Text>}
         <SimpleGrid cols={{ base: 1, xs: 2 }}>
           {(file.columns ?? []).map(({ name: column = '', sample }, i) => (
             <Select key={i} label={column || t.unnamed(i + 1)} description={sample ? t.sample(sample) : t.noSample} placeholder={t.leaveOut} clearable allowDeselect={false} value={mapping[column] ?? null} onChange={(v) => set(column, v)}

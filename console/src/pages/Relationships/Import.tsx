@@ -1,6 +1,7 @@
 import { useMemo, useState } from 'react'
 import { Alert, Button, FileButton, List, SegmentedControl, Text, Textarea } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
+import { useMutation } from '@tanstack/react-query'
 import { planImport, runImport, type Input } from '../../api/imports'
 import { comparisonOf, usePlannedChange, type Outcome, type Planned } from '../../api/plans'
 import { announce } from '../../components/Announcer'
@@ -13,6 +14,7 @@ import { Partial } from '../../components/Outcome'
 import { PlanStatus, PlanSummary } from '../../components/Plan'
 import { count } from '../../lib/format'
 import { readLines } from '../../lib/importer'
+import { readText } from '../../lib/textFile'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
 
@@ -37,7 +39,9 @@ export function Import({ onOutcome, onDone }: { onOutcome: (o: Outcome) => void;
     },
   })
   const { plan: planned, writing, result } = change
+  const opening = useMutation({ mutationFn: (file: File) => readText(file) })
   const edit = (value: string) => {
+    opening.reset()
     setText(value)
     change.reset()
   }
@@ -53,9 +57,10 @@ export function Import({ onOutcome, onDone }: { onOutcome: (o: Outcome) => void;
         <Text size="sm"><Coded>{t.importHint}</Coded></Text>
         <Text size="sm" mt={4}><Coded>{t.importOther}</Coded></Text>
       </div>
-      <FileButton onChange={(f) => { if (f) void f.text().then(edit) }} disabled={writing} accept=".txt,.zed,text/plain">
+      <FileButton onChange={(f) => { if (f) opening.mutate(f, { onSuccess: edit }) }} disabled={writing} accept=".txt,.zed,text/plain">
         {(props) => <Button {...props} disabled={writing} variant="default" w="fit-content">{t.importFile}</Button>}
       </FileButton>
+      {opening.isError && <Failure error={opening.error} what={t.import} />}
       <Textarea label={t.importText} value={text} readOnly={writing} onChange={(e) => edit(e.currentTarget.value)} rows={8} classNames={{ input: 'app-mono' }} spellCheck={false} data-autofocus />
       <SegmentedControl aria-label={t.importMode} value={mode} readOnly={writing} onChange={chooseMode} data={[{ value: 'touch', label: t.importReplace }, { value: 'create', label: t.importKeep }]} orientation="vertical" fullWidth classNames={{ label: 'app-wrap' }} />
       {faults.length > 0 && !result && (

@@ -72,7 +72,7 @@ export function Sandbox() {
   }
   const open = async (file: File) => {
     forget()
-    replace(filesOf((await load.mutateAsync(await file.text())).files))
+    replace(filesOf((await load.mutateAsync(file)).files))
   }
   const choose = (file: File | null) => {
     sameAgain.current?.()
