@@ -96,6 +96,7 @@ type Config struct {
 	unsynced      bool          // the log may be lost if the machine crashes; for tests
 	hold          func()        // called before each write to the disk, for tests; may be nil
 	foundVersion  int           // for a cluster that is founded; 0 means the newest
+	minWritable   int           // 0 means the constant; tests lower it to write the logs of earlier releases
 }
 
 // The defaults of Config. A slow disk that works, with pauses of some seconds, does
@@ -158,6 +159,9 @@ func (c Config) withDefaults() (Config, error) {
 		c.ElectionTimeout = 750 * time.Millisecond
 	}
 	c.commitTimeout = cmp.Or(c.commitTimeout, c.ElectionTimeout/4)
+	if c.minWritable == 0 {
+		c.minWritable = minWritable
+	}
 	if c.foundVersion == 0 {
 		c.foundVersion = maxFormat
 	}
@@ -179,8 +183,8 @@ func (c *Config) checkCluster() []error {
 	if c.Network == nil && (len(c.Join) > 0 || c.Expect > 1 || c.NonVoter) {
 		errs = append(errs, errors.New("the node is configured as a cluster member, but has no peer network"))
 	}
-	if err := CheckMaxVersion(c.versionLimit()); err != nil {
-		errs = append(errs, fmt.Errorf("the version limit is %d; it %w", c.MaxVersion, err))
+	if c.MaxVersion > maxFormat {
+		errs = append(errs, fmt.Errorf("the version limit is %d; the newest cluster version is %d", c.MaxVersion, maxFormat))
 	}
 	if !c.begun() {
 		errs = append(errs, c.checkFounding()...)

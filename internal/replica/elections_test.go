@@ -221,6 +221,7 @@ func TestTermIsStoredWithItsEntries(t *testing.T) {
 	grouped(t, func(t *testing.T, g *group) {
 		c := g.config("n1", 0)
 		c.MaxVersion = formatVoteJournal - 1 // the stable store is then current without a restart
+		c.minWritable = c.MaxVersion
 		leader := g.open(c)
 		written := propose(t, leader, Proposal{Tx: schemaOf(testSchema)})
 		joined := g.open(g.config("n2", 0, "n1:1"))

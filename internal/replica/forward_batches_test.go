@@ -38,51 +38,45 @@ func TestFollowersLearnOfCommitsAtOnce(t *testing.T) {
 
 // Half of the writes are refused, so a result that reaches the wrong caller shows.
 func TestBatchedWritesKeepTheirResults(t *testing.T) {
-	for _, version := range []int{formatRetries - 1, formatRetries} {
-		grouped(t, func(t *testing.T, g *group) {
-			for _, name := range []string{"n1", "n2", "n3"} {
-				c := g.config(name, 3, "n1:1", "n2:1", "n3:1")
-				c.MaxVersion = version
-				g.open(c)
-			}
-			follower := g.follower()
-			g.until("the follower serves", func() bool { return follower.Lagging(time.Second) == nil })
-			var batched atomic.Int64
-			follower.forwarding.send = func(batch *peerv1.ProposeBatchRequest) ([]*peerv1.ProposeResponse, error) {
-				batched.Add(int64(len(batch.Requests)))
-				return follower.forwardBatch(batch)
-			}
-			text := func(i int) string { return fmt.Sprintf("document:d%d#viewer@user:anne", i) }
-			const writers = 2*maxBatchLength + 10
-			var stored []string
-			for i := 0; i < writers; i += 2 {
-				stored = append(stored, text(i))
-			}
-			propose(t, follower, Proposal{Tx: schemaOf(testSchema)})
-			propose(t, follower, Proposal{Tx: touch(t, stored...)})
-			follower.forwarding.calls = maxForwardCalls // as if two calls were slow
-			var running sync.WaitGroup
-			for i := range writers {
-				tx := touch(t, text(i))
-				tx.Updates[0].Op = store.Create
-				running.Go(func() {
-					result, err := follower.Propose(t.Context(), Proposal{Tx: tx})
-					exists, refused := errors.AsType[*store.AlreadyExistsError](err)
-					switch {
-					case i%2 == 0 && (!refused || exists.Relationship.String() != text(i)):
-						t.Errorf("%s is stored, but its create says %v", text(i), err)
-					case i%2 == 1 && (err != nil || follower.Head() < result.Revision):
-						t.Errorf("%s: revision %d, head %d, %v", text(i), result.Revision, follower.Head(), err)
-					}
-				})
-			}
-			running.Wait()
-			if want := map[bool]int64{true: writers}[version == formatRetries]; batched.Load() != want {
-				t.Errorf("version %d: %d writes were batched, want %d", version, batched.Load(), want)
-			}
-			g.same()
-		})
-	}
+	grouped(t, func(t *testing.T, g *group) {
+		g.found(3)
+		follower := g.follower()
+		g.until("the follower serves", func() bool { return follower.Lagging(time.Second) == nil })
+		var batched atomic.Int64
+		follower.forwarding.send = func(batch *peerv1.ProposeBatchRequest) ([]*peerv1.ProposeResponse, error) {
+			batched.Add(int64(len(batch.Requests)))
+			return follower.forwardBatch(batch)
+		}
+		text := func(i int) string { return fmt.Sprintf("document:d%d#viewer@user:anne", i) }
+		const writers = 2*maxBatchLength + 10
+		var stored []string
+		for i := 0; i < writers; i += 2 {
+			stored = append(stored, text(i))
+		}
+		propose(t, follower, Proposal{Tx: schemaOf(testSchema)})
+		propose(t, follower, Proposal{Tx: touch(t, stored...)})
+		follower.forwarding.calls = maxForwardCalls // as if two calls were slow
+		var running sync.WaitGroup
+		for i := range writers {
+			tx := touch(t, text(i))
+			tx.Updates[0].Op = store.Create
+			running.Go(func() {
+				result, err := follower.Propose(t.Context(), Proposal{Tx: tx})
+				exists, refused := errors.AsType[*store.AlreadyExistsError](err)
+				switch {
+				case i%2 == 0 && (!refused || exists.Relationship.String() != text(i)):
+					t.Errorf("%s is stored, but its create says %v", text(i), err)
+				case i%2 == 1 && (err != nil || follower.Head() < result.Revision):
+					t.Errorf("%s: revision %d, head %d, %v", text(i), result.Revision, follower.Head(), err)
+				}
+			})
+		}
+		running.Wait()
+		if batched.Load() != writers {
+			t.Errorf("%d writes were batched, want %d", batched.Load(), writers)
+		}
+		g.same()
+	})
 }
 
 func TestBatchCarriesDeadlinesAndOmitsAbandonedWrites(t *testing.T) {

@@ -15,7 +15,7 @@ func (r *Replica) asApplied(tx store.Transaction) store.Transaction {
 
 // setRulesAndTime is asApplied without the copies.
 func (r *Replica) setRulesAndTime(tx *store.Transaction) {
-	setRules(tx, max(r.version(), minWritable))
+	setRules(tx, max(r.version(), r.config.minWritable))
 	tx.Time = r.config.Now()
 	tx.ResetTime = r.clock.logAhead() > r.wall.Tolerance()
 }

@@ -141,6 +141,7 @@ func TestFirstFormat(t *testing.T) {
 	grouped(t, func(t *testing.T, g *group) {
 		c := g.config("n1", 0)
 		c.foundVersion = 1
+		c.minWritable = 1
 		r := g.open(c)
 		if r.version() != 1 {
 			t.Errorf("version %d", r.version())

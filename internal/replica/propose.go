@@ -154,7 +154,7 @@ func (r *Replica) propose(ctx context.Context, c *command) (*applied, error) {
 		}
 	}
 	if c.kind == kindTransaction || c.kind == kindImport {
-		if err := r.requireVersion(ctx, minWritable); err != nil {
+		if err := r.requireWritable(ctx); err != nil {
 			return nil, err
 		}
 	}

@@ -23,8 +23,11 @@ const versionLimitFile = "max-version"
 
 // CheckMaxVersion returns an error unless a cluster can be held at the version.
 func CheckMaxVersion(version int) error {
-	if version < minWritable || version > maxFormat {
-		return fmt.Errorf("must be a cluster version from %d to %d, as shown by `pemba cluster status`", minWritable, maxFormat)
+	switch {
+	case version > 0 && version < minWritable:
+		return fmt.Errorf("must be a cluster version of at least %d, because this release writes no earlier one; remove the setting", minWritable)
+	case version <= 0 || version > maxFormat:
+		return fmt.Errorf("must be a cluster version of at most %d, as shown by `pemba cluster status`", maxFormat)
 	}
 	return nil
 }

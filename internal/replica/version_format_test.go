@@ -19,7 +19,7 @@ func TestDirectoryFormatFollowsTheVersion(t *testing.T) {
 	limits := thresholds.Default()
 	limits.MemTableBytes = 1 << 20
 	start := func(dir string, maxVersion int) *Replica {
-		return open(t, Config{Dir: dir, MaxVersion: maxVersion, Store: store.Config{MinFree: 1, Thresholds: limits}})
+		return open(t, Config{Dir: dir, MaxVersion: maxVersion, minWritable: formatAging - 1, Store: store.Config{MinFree: 1, Thresholds: limits}})
 	}
 	rewrite := func(r *Replica, versions int) {
 		for i := range versions {
@@ -86,8 +86,8 @@ func TestDerivedSetsFollowTheRevision(t *testing.T) {
 	dir := t.TempDir()
 	versions := map[store.Revision]int{}
 	for _, version := range []int{formatDerivedSets - 1, formatDerivedSets - 1, formatDerivedSets, formatStableGuards, formatStableGuards} {
-		r := open(t, Config{Dir: dir, MaxVersion: version, Store: store.Config{MinFree: 1}})
-		testenv.Eventually(t, "the version rises", func() bool { return r.requireVersion(t.Context(), version) == nil })
+		r := open(t, Config{Dir: dir, MaxVersion: version, minWritable: version, Store: store.Config{MinFree: 1}})
+		testenv.Eventually(t, "the version rises", func() bool { return r.version() == version })
 		propose(t, r, Proposal{})
 		versions[r.Head()] = version
 		joined := &Replica{machine: installInto(t, t.TempDir(), r)}

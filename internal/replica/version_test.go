@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +21,7 @@ func (g *group) staysHeld() {
 	g.leader()
 	pause(g.t.Context(), 5*surveyEvery+time.Second)
 	for name, r := range g.nodes {
-		err := r.requireVersion(g.t.Context(), maxFormat)
+		err := r.requireWritable(g.t.Context())
 		if err == nil || !strings.Contains(err.Error(), "--max-cluster-version") || r.version() != formatTuples {
 			g.t.Fatalf("%s has version %d: %v", name, r.version(), err)
 		}
@@ -83,4 +84,39 @@ func TestOneFounderHoldsTheVersion(t *testing.T) {
 			g.staysHeld()
 		})
 	}
+}
+
+// A follower whose log ends before the cluster's version rose must not blame the cluster.
+func TestFollowerWithAnOlderLogIsUnavailable(t *testing.T) {
+	grouped(t, func(t *testing.T, g *group) {
+		g.dropping(nil)
+		for _, name := range []string{"n1", "n2", "n3"} {
+			c := g.config(name, 3, "n1:1", "n2:1", "n3:1")
+			if name == "n1" {
+				c.MaxVersion = minWritable - 1
+			}
+			g.open(c)
+		}
+		if _, err := g.leader().TransferLeader(t.Context(), string(g.nodes["n2"].id)); err != nil {
+			t.Fatal(err)
+		}
+		late := g.nodes["n3"]
+		g.until("the follower has caught up", func() bool { return late.Stale() == nil })
+		g.dropping(func(_, to string, message any) bool {
+			return to == late.config.Network.Address() && hasEntries(message)
+		})
+		g.restartWithLimit("n1", -1)
+		g.until("the version is raised", func() bool { return g.leader().version() == maxFormat })
+
+		write := Proposal{Tx: schemaOf(testSchema)}
+		_, err := late.Propose(t.Context(), write)
+		if unavailable, ok := errors.AsType[*UnavailableError](err); !ok || unavailable.MayApply {
+			t.Errorf("at version %d: %v, want an unavailable node and no write", late.version(), err)
+		}
+		g.dropping(nil)
+		g.until("the follower writes", func() bool {
+			_, err := late.Propose(t.Context(), write)
+			return err == nil
+		})
+	})
 }
