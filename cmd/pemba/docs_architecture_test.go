@@ -2,40 +2,28 @@ package main
 
 import (
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 )
 
-// TestDocsArchitecture checks that every path in the architecture pages exists, and that
-// the tables of packages leave none out.
+// TestDocsArchitecture checks that the table of directories has the order that TestLayers enforces.
 func TestDocsArchitecture(t *testing.T) {
-	paths := regexp.MustCompile("`((?:client|cmd|console|embedded|engine|examples|internal|pembatest|schema|server)(?:/[^` ]+)?)`")
-	var mapped []string
-	for _, page := range []string{"architecture.md", "design.md"} {
-		text, err := os.ReadFile("../../docs/internals/" + page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for line := range strings.Lines(string(text)) {
-			for _, m := range paths.FindAllStringSubmatch(line, -1) {
-				if found, _ := filepath.Glob("../../" + strings.TrimSuffix(m[1], "/...")); len(found) == 0 {
-					t.Errorf("%s names %s, which does not exist", page, m[1])
-				}
-				if strings.HasPrefix(line, "| `") {
-					mapped = append(mapped, m[1])
-				}
-			}
-		}
+	text, err := os.ReadFile("../../docs/internals/architecture.md")
+	if err != nil {
+		t.Fatal(err)
 	}
-	for name := range packageImports(t) {
-		if !slices.ContainsFunc(mapped, func(path string) bool {
-			root, tree := strings.CutSuffix(path, "...")
-			return path == name || tree && strings.HasPrefix(name+"/", root)
-		}) {
-			t.Errorf("architecture.md has no row for %s", name)
+	section := regexp.MustCompile(`(?s)\n## The tree\n.*?\n## `).Find(text)
+	var shown [][]string
+	for _, cell := range regexp.MustCompile("(?m)^\\| `[^|]*").FindAll(section, -1) {
+		var dirs []string
+		for _, m := range regexp.MustCompile("`([^`]+)`").FindAllSubmatch(cell, -1) {
+			dirs = append(dirs, string(m[1]))
 		}
+		shown = append(shown, dirs)
+	}
+	slices.Reverse(shown)
+	if !slices.EqualFunc(shown, layers, slices.Equal) {
+		t.Errorf("architecture.md shows, from the bottom up:\n%v\nthe layers are:\n%v", shown, layers)
 	}
 }
