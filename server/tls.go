@@ -91,7 +91,7 @@ func (c TLSConfig) load() (loadedTLS, error) {
 	if c.ClientCA != "" {
 		config.ClientAuth = tls.RequireAndVerifyClientCert
 		config.ClientCAs = x509.NewCertPool()
-		pem, err := textfile.ReadFile(c.ClientCA)
+		pem, err := textfile.ReadPEM(c.ClientCA)
 		switch {
 		case err != nil:
 			faults = append(faults, fmt.Errorf("TLS client CA: %w", err))

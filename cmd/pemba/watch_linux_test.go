@@ -11,17 +11,19 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // silentWatch ends two watches before their first response.
 type silentWatch struct {
 	v1.UnimplementedWatchServiceServer
-	v1.UnimplementedSchemaServiceServer
+	pembav1.UnimplementedSchemaServiceServer
 	calls atomic.Int32
 }
 
-func (*silentWatch) ReadSchema(context.Context, *v1.ReadSchemaRequest) (*v1.ReadSchemaResponse, error) {
-	return &v1.ReadSchemaResponse{ReadAt: &v1.ZedToken{Token: "start"}}, nil
+func (*silentWatch) ReadSchemaText(context.Context, *pembav1.ReadSchemaTextRequest) (*pembav1.ReadSchemaTextResponse, error) {
+	return &pembav1.ReadSchemaTextResponse{ReadAt: &v1.ZedToken{Token: "start"}}, nil
 }
 
 func (s *silentWatch) Watch(r *v1.WatchRequest, _ v1.WatchService_WatchServer) error {
@@ -38,7 +40,7 @@ func TestWatchResumesBeforeFirstResponse(t *testing.T) {
 	}
 	server, silent := grpc.NewServer(), &silentWatch{}
 	v1.RegisterWatchServiceServer(server, silent)
-	v1.RegisterSchemaServiceServer(server, silent)
+	pembav1.RegisterSchemaServiceServer(server, silent)
 	go func() { _ = server.Serve(listener) }()
 	defer server.Stop()
 	s := newSynced(t, "")

@@ -54,7 +54,7 @@ func transportCredentials(server Access) (credentials.TransportCredentials, erro
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if server.CA != "" {
-		data, err := textfile.ReadFile(server.CA)
+		data, err := textfile.ReadPEM(server.CA)
 		if err != nil {
 			return nil, fmt.Errorf("--ca: %w", err)
 		}

@@ -117,3 +117,22 @@ func TestServersStream(t *testing.T) {
 		}
 	}
 }
+
+// TestServersBehindProxy: a proxy need not route the health service.
+func TestServersBehindProxy(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	proxy := grpc.NewServer()
+	routed := healthv1.Health_ServiceDesc
+	routed.ServiceName = "routed"
+	proxy.RegisterService(&routed, health.NewServer())
+	go func() { _ = proxy.Serve(listener) }() // it ends with Stop
+	t.Cleanup(proxy.Stop)
+	conn := dialAll(t, deadAddr(t), listener.Addr().String())
+	err = conn.Invoke(t.Context(), "/routed/Check", &healthv1.HealthCheckRequest{}, &healthv1.HealthCheckResponse{})
+	if err != nil {
+		t.Errorf("a call that the proxy routes: %v", err)
+	}
+}

@@ -1,7 +1,6 @@
 package portal
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -10,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"github.com/pemba-authz/pemba/internal/format/normalize"
 	"github.com/pemba-authz/pemba/internal/format/table"
@@ -104,9 +102,7 @@ func readUsers(field string, file []byte, columns, guesses map[string]string) (*
 		return nil, err
 	}
 	h := &userHead{names: names, statuses: statuses}
-	// A file without a byte order mark may have been converted from a code page by the client.
-	unmarked := utf8.Valid(file) && !bytes.HasPrefix(file, []byte(textfile.Mark))
-	h.lossy = unmarked || !strings.ContainsFunc(t.Text, func(r rune) bool { return r > unicode.MaxASCII })
+	h.lossy = !strings.ContainsFunc(t.Text, func(r rune) bool { return r > unicode.MaxASCII })
 	for _, label := range t.Head {
 		h.keys = append(h.keys, columnKey(label))
 	}
@@ -200,9 +196,9 @@ func readHead(field string, t *table.Table, statuses statusColumns, columns map[
 	return names, nil
 }
 
-// lostLetter matches the question mark that a spreadsheet writes for a letter that its
+// LostLetter matches the question mark that a spreadsheet writes for a letter that its
 // encoding lacks.
-var lostLetter = regexp.MustCompile(`\?\pL`)
+var LostLetter = regexp.MustCompile(`\?\pL`)
 
 // read fills in a row, and returns its first error. It reads the other cells too, because a
 // row with an error still deactivates its user.
@@ -215,7 +211,7 @@ func (row *userRow) read(h *userHead, cells []string) error {
 		switch {
 		case name != "":
 			first = cmp.Or(first, row.readCell(h, i, text, ok))
-		case !ok || (h.lossy && lostLetter.MatchString(text)):
+		case !ok || (h.lossy && LostLetter.MatchString(text)):
 		case h.keys[i] == "displayname":
 			row.displayName = text
 		case h.keys[i] == "mail", h.keys[i] == "userprincipalname":
@@ -258,7 +254,7 @@ func (row *userRow) readCell(h *userHead, column int, text string, plain bool) e
 		return invalid(name, "a spreadsheet would evaluate a cell that begins with %q as a formula; prefix it with ' to keep it as text", firstRune(text))
 	case strings.Contains(text, "\n") && (!repeatable(name) || strings.Contains(text, "@")):
 		return invalid(name, "the value spans several lines, beginning with %.40q; is a quote missing in line %d?", text[:strings.Index(text, "\n")], row.line)
-	case h.lossy && lostLetter.MatchString(text):
+	case h.lossy && LostLetter.MatchString(text):
 		return invalid(name, "%.60q has a question mark for a letter that was lost when the file was saved; save it as “CSV UTF-8”", text)
 	}
 	return nil

@@ -137,9 +137,11 @@ func TestReadUserFile(t *testing.T) {
 // TestImportUsers_LostLetters refuses names that a spreadsheet has spoilt.
 func TestImportUsers_LostLetters(t *testing.T) {
 	f := found(t)
-	same(t, "lost", f.imports(&portalv1.ImportUsersRequest{Csv: "email,given_name\na@acme.example,?ukasz\nb@acme.example,Zoë?\n"}), `
+	same(t, "lost", f.imports(&portalv1.ImportUsersRequest{Csv: "email,given_name\na@acme.example,?ukasz\nb@acme.example,Zoe?\n"}), `
 2 error [given_name] given_name: "?ukasz" has a question mark for a letter that was lost when the file was saved; save it as “CSV UTF-8”
 3 created email,given_name`)
+	same(t, "UTF-8 loses none", f.imports(&portalv1.ImportUsersRequest{Csv: "email,given_name,surname\nc@acme.example,Zoë,Why?Not\n"}),
+		"2 created email,given_name,surname")
 }
 
 // TestImportUsers_CopiedAddresses reads addresses as mail programs and links have them.

@@ -13,3 +13,10 @@ test('other bytes are refused with their line', async () => {
   await expect(readText(file('a\r\nS\xf8ren'))).rejects.toThrow('Line 2 is not UTF-8 text')
   await expect(readText(file('a\0b\0'))).rejects.toThrow('Line 1 is not UTF-8 text')
 })
+
+test('a code page spoils no letters', async () => {
+  await expect(readText(file('S\xc3\xb8ren'), 'windows-1252')).rejects.toThrow('The file is UTF-8')
+  await expect(readText(file('S\xf8ren\n?ukasz'), 'windows-1252')).rejects.toThrow('Line 2 has a question mark')
+  expect(await readText(file('Soren'), 'windows-1252')).toBe('Soren')
+  expect(await readText(file('S\xc3\xb8 Why?Not'))).toBe('Sø Why?Not')
+})

@@ -4,12 +4,16 @@ import { texts } from './texts'
 export async function readText(file: Blob, encoding = 'utf-8'): Promise<string> {
   const bytes = new Uint8Array(await file.arrayBuffer())
   const name = markedEncoding(bytes) ?? encoding
+  if (name !== 'utf-8' && bytes.some((b) => b > 0x7f) && isValid(bytes, 'utf-8')) throw new Error(texts.common.isUtf8)
   const text = new TextDecoder(name).decode(bytes)
   // Decoders replace invalid bytes with U+FFFD. Zeros are what remains of UTF-16 without a mark.
   const faults = [text.indexOf('\0'), isValid(bytes, name) ? -1 : text.indexOf('\ufffd')].filter((at) => at >= 0)
-  if (faults.length === 0) return text
-  const line = text.slice(0, Math.min(...faults)).split(/\r\n?|\n/).length
-  throw new Error(texts.common.notText(line, name.toUpperCase()))
+  const lineAt = (at: number) => text.slice(0, at).split(/\r\n?|\n/).length
+  if (faults.length > 0) throw new Error(texts.common.notText(lineAt(Math.min(...faults)), name.toUpperCase()))
+  // A spreadsheet writes "?" for a letter that a code page lacks. The server looks for that only in ASCII.
+  const lost = name.startsWith('utf-') || isValid(bytes, 'utf-8') ? -1 : text.search(/\?\p{L}/u)
+  if (lost >= 0) throw new Error(texts.common.lostLetter(lineAt(lost)))
+  return text
 }
 
 function markedEncoding([a, b, c]: Uint8Array): string | undefined {

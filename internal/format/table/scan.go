@@ -9,7 +9,10 @@ import (
 	"github.com/pemba-authz/pemba/internal/format/normalize"
 )
 
-var errBareQuote = errors.New(`a cell that contains a quote must be quoted, as in "19"" rack"`)
+var (
+	errBareQuote = errors.New(`a cell that contains a quote must be quoted, as in "19"" rack"`)
+	errOpenQuote = errors.New("a quote is not closed at the end of its cell")
+)
 
 // record is a row as it is in the text.
 type record struct {
@@ -54,7 +57,8 @@ func (s *scanner) next() *record {
 		return nil
 	}
 	if fault, ok := errors.AsType[*csv.ParseError](err); ok {
-		if errors.Is(err, csv.ErrBareQuote) {
+		err = errOpenQuote
+		if errors.Is(fault, csv.ErrBareQuote) {
 			err = errBareQuote
 		}
 		return &record{line: fault.StartLine, err: err, hides: fault.Line > fault.StartLine}

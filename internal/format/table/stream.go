@@ -49,11 +49,14 @@ func (h *Header) EachRow(text io.Reader, visit func(line int, cells []string) er
 	rows.ReuseRecord = true
 	for {
 		cells, err := rows.Read()
+		fault, malformed := errors.AsType[*csv.ParseError](err)
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil
 		case errors.Is(err, csv.ErrBareQuote):
 			return fmt.Errorf(`%w: quote the field as CSV requires, such as "{""hour"":9}"`, err)
+		case malformed:
+			return fmt.Errorf("line %d: %w", fault.StartLine, errOpenQuote)
 		case err != nil:
 			return err
 		}

@@ -79,7 +79,7 @@ func (r *Reader) below(t *Table) ([]*record, error) {
 	s.begin()
 	for row := s.next(); row != nil; row = s.next() {
 		if row.hides {
-			return nil, row.err
+			return nil, fmt.Errorf("line %d: %w", row.line, row.err)
 		}
 		if row.line <= t.Line || (row.texts() == 0 && row.err == nil) {
 			continue

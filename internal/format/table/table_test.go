@@ -78,7 +78,7 @@ func TestRead_Refuses(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "it is empty", "\n \n,,,\n": "it is empty", "PK\x03\x04…": "it is a spreadsheet workbook, not text: save it as “CSV UTF-8”",
 		"mail\n" + strings.Repeat("x\n", 4): "it has more than 3 rows: split it into several files, each with the header row",
-		"mail,name\na@x,\"Bea\nb@x,Cid\n":   `record on line 2; parse error on line 3, column 9: extraneous or missing " in quoted-field`,
+		"mail,name\na@x,\"Bea\nb@x,Cid\n":   "line 2: a quote is not closed at the end of its cell",
 		"mail\nJ\xf6rg\n":                   "line 2: not UTF-8 text: save the file as UTF-8",
 	} {
 		r := *people

@@ -52,13 +52,23 @@ func Decode(data []byte) ([]byte, error) {
 	return io.ReadAll(NewReader(bytes.NewReader(data)))
 }
 
+// ReadPEM reads a PEM file. Only its blocks need to be text: OpenSSL writes attributes above
+// them in Latin-1.
+func ReadPEM(name string) ([]byte, error) {
+	data, err := os.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(NewUncheckedReader(bytes.NewReader(data)))
+}
+
 // KeyPair reads a certificate and its key in PEM form.
 func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
-	cert, err := ReadFile(certFile)
+	cert, err := ReadPEM(certFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, err := ReadFile(keyFile)
+	key, err := ReadPEM(keyFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -63,5 +65,16 @@ func TestRefusesOtherEncodings(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestReadPEM(t *testing.T) {
+	const text = "Bag Attributes\n    friendlyName: M\xfcller\n-----BEGIN CERTIFICATE-----\n"
+	name := filepath.Join(t.TempDir(), "cert.pem")
+	if err := os.WriteFile(name, []byte(Mark+text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := ReadPEM(name); err != nil || string(got) != text {
+		t.Errorf("%q, %v", got, err)
 	}
 }

@@ -25,6 +25,9 @@ func YAMLFault(data []byte, err error) (line int, msg string) {
 		return line, msg
 	}
 	line = fault.Mark.Line
+	if line == 0 { // a control character has only its offset
+		line = 1 + bytes.Count(data[:min(fault.Mark.Index, len(data))], []byte("\n"))
+	}
 	if fault.ContextMsg == "while scanning a simple key" || fault.ContextMsg == "while scanning a quoted scalar" {
 		line = fault.ContextMark.Line // the parser has looked further for the colon or the quote
 	}

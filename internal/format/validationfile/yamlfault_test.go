@@ -18,6 +18,7 @@ func TestYAMLFault(t *testing.T) {
 		"    - \"b\n    - c\n",
 		"  assertFalse\n\n  assertCaveated:\n",
 		"validation: [\n",
+		"# é\x1b\n    - c\n",
 	} {
 		data := []byte(start + rest)
 		err := yaml.Unmarshal(data, new(yaml.Node))

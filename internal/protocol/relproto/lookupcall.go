@@ -9,7 +9,7 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// LookupLookupResources uses the simplest RPC that takes the filter and the contextual relationships, either of
+// LookupResources uses the simplest RPC that takes the filter and the contextual relationships, either of
 // which may be nil.
 func LookupResources(ctx context.Context, conn grpc.ClientConnInterface, r *v1.LookupResourcesRequest, where *pembav1.ResourceFilter, contextual []*v1.Relationship) (grpc.ServerStreamingClient[v1.LookupResourcesResponse], error) {
 	switch {

@@ -100,7 +100,7 @@ func loadTrust(certFile, keyFile, caFile string) (loadedTrust, error) {
 		faults = append(faults, fmt.Errorf("certificate %s with key %s: %w", certFile, keyFile, err))
 	}
 	authorities := x509.NewCertPool()
-	pem, err := textfile.ReadFile(caFile)
+	pem, err := textfile.ReadPEM(caFile)
 	switch {
 	case err != nil:
 		faults = append(faults, fmt.Errorf("authority: %w", err))

@@ -116,8 +116,10 @@ func (d *filterDelete) write(ctx context.Context, digest string, w *written) err
 	if err != nil {
 		return err
 	}
-	if err := confirmedEncodedIDs(call, stream.Header()); err != nil {
-		return err
+	if ignoredEncodedIDs(call, stream.Header()) {
+		if err := checkLiteralDelete(ctx, d.client, f); err != nil {
+			return err
+		}
 	}
 	done, err := stream.Run(nil, func(r *pembav1.WriteBulkResponse) {
 		bar.Set(int64(r.Written), max(d.matches, int64(r.Written)))

@@ -95,6 +95,7 @@ func TestImportRefusesAmbiguity(t *testing.T) {
 		{"doc,b,banned,team,x\n" + spiceDBHeader, "may be a relationship"},
 		{"Title\ndoc:b#banned@user:bo\n" + expiringRow, `line 2: "doc:b#banned@user:bo" may be a relationship`},
 		{"Title\n" + expiringRow + "\nTotal", "line 4: the header has 4 columns"},
+		{"object,relation,user\n\"doc:a,viewer,user:bo\ndoc:b,viewer,user:bo", "line 2: a quote is not closed"},
 		{"object_id,relation,user_id", expectedHeader},
 		{"doc:a viewer user:bo 2099-03-04T00:00:00Z", expectedHeader},
 		{"object,relation,user,deleted_at", `unknown field "deleted_at"`},
@@ -114,7 +115,7 @@ func TestImportRefusesAmbiguity(t *testing.T) {
 		{"[" + tuple + "}," + tuple + `,"deleted":true}]`, "line 1, item 2: unknown field"},
 		{"{\n\"tuples\": []\n}", expectedObject},
 		{tabbedRow + `{"path": "a\\b"}`, "line 2: the context has"},
-		{"resource\trelation\tsubject\tid\ndoc:a\tviewer\tuser:bo\t\"1\ndoc:a\tbanned\tuser:bo\t2", `missing "`},
+		{"resource\trelation\tsubject\tid\ndoc:a\tviewer\tuser:bo\t\"1\ndoc:a\tbanned\tuser:bo\t2", "line 2: a quote is not closed"},
 		{"object,relation,user_type,user_id\ndoc:a,viewer,user,\\N", "user_id is \\N, which is how MySQL"},
 		{"doc:a b#viewer@user:bo", "contains ' '"},
 	} {
@@ -180,6 +181,7 @@ func TestImportWarnsOfFaultyExports(t *testing.T) {
 		columns + row + "bo" + row + "cy":                            "warning: this is SpiceDB's table without deleted_xid",
 		columns + ",deleted_xid" + row + "bo," + liveTransaction:     "",
 		columns + ",timestamp" + row + "bo,2026-01-01":               "",
+		"sep=,\n" + columns + ",timestamp" + row + "bo,2026-01-01":   "",
 		"Viewers\n" + columns + ",timestamp" + row + "bo,2026-01-01": `warning: the text above the header in line 2 is skipped as a title: "Viewers"`,
 		"document:a#viewer@user:NULL":                                "",
 	} {

@@ -60,6 +60,7 @@ func checkTitle(head *table.Header, found *doubts) error {
 		cells = slices.DeleteFunc(cells, func(cell string) bool { return strings.Trim(cell, `" `) == "" })
 		switch {
 		case len(cells) == 0, validationfile.NoRelationship(line):
+		case strings.EqualFold(line, "sep="+string(head.Separator)): // it tells Excel the separator
 		case len(cells) >= leastCells, objectInText.MatchString(line):
 			return fmt.Errorf("line %d: %.80q may be a relationship, but the header is in line %d: move it below the header, or delete it", i+1, line, head.Line)
 		default:

@@ -73,6 +73,22 @@ func hasMatch(ctx context.Context, cl *cli.Client, f *v1.RelationshipFilter) (bo
 	return err == nil, err
 }
 
+// checkLiteralDelete refuses a delete that would leave encoded ids, because a proxy has dropped headers.EncodedIDs.
+// A second delete is no remedy: the first could remove a ban, and leave the grant that it overrides.
+func checkLiteralDelete(ctx context.Context, cl *cli.Client, f filter) error {
+	for _, encoded := range spellings(f.RelationshipFilter, false)[1:] {
+		found, err := hasMatch(ctx, cl, encoded)
+		if err != nil {
+			return err
+		}
+		if found {
+			return cli.Refusedf("%s matches encoded ids (%s…), which would be left; nothing was deleted: let proxies pass the header %s",
+				f.text, encoded.OptionalResourceIdPrefix, headers.EncodedIDs)
+		}
+	}
+	return nil
+}
+
 // spellPreconditions makes the id prefixes of preconditions cover both spellings. The API has no
 // "or", so --must-match gets a spelling that matches now, which the write then checks atomically.
 func spellPreconditions(ctx context.Context, cl *cli.Client, conditions []*v1.Precondition) ([]*v1.Precondition, error) {

@@ -75,6 +75,10 @@ func TestPrefixWithoutHeader(t *testing.T) {
 	if found := count(acme); found != 2 {
 		t.Errorf("read %d relationships of acme, want 2", found)
 	}
+	beta := tenant("beta")
+	if err := bulkDelete(t, quietRun(cl, changeFlags{yes: true}), beta); err != nil || count(beta) != 0 {
+		t.Errorf("a tenant without encoded ids is not deleted: %v", err)
+	}
 }
 
 func TestWatchSpellings(t *testing.T) {

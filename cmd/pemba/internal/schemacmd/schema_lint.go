@@ -9,6 +9,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/format/fgafile"
+	"github.com/pemba-authz/pemba/internal/format/textfile"
 	"github.com/pemba-authz/pemba/internal/format/validationfile"
 	"github.com/pemba-authz/pemba/schema/syntax"
 )
@@ -45,11 +46,11 @@ func lint(a *cli.App, names []string, strict bool) error {
 	p := a.List("file", "line", "column", "severity", "message")
 	bad := false
 	for _, name := range cli.Matched(names) {
-		text, err := a.ReadInput(name)
+		findings, err := lintFile(a, name)
 		if err != nil {
 			return err
 		}
-		for _, f := range lintText(name, text) {
+		for _, f := range findings {
 			bad = bad || strict || f.Severity == "error"
 			if err := p.Add(f.item()); err != nil {
 				return err
@@ -63,6 +64,17 @@ func lint(a *cli.App, names []string, strict bool) error {
 		return cli.ErrNegative
 	}
 	return nil
+}
+
+func lintFile(a *cli.App, name string) ([]finding, error) {
+	text, err := a.ReadInput(name)
+	if fault, ok := errors.AsType[*textfile.EncodingError](err); ok {
+		return []finding{{File: cli.DisplayName(name), Line: fault.Line, Severity: "error", Message: textfile.ErrEncoding.Error()}}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return lintText(name, text), nil
 }
 
 func lintText(name, text string) []finding {

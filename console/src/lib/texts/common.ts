@@ -59,6 +59,8 @@ export const common = {
   notAllowedHint: (permission: string) => `This requires the permission ${permission}.`,
   whoGrants: (who: string) => `${who} can grant you access.`,
   declined: 'This is not possible', failed: 'Something went wrong', failedIn: (what: string) => `Context: ${what}`,
+  isUtf8: 'The file is UTF-8. Choose UTF-8 under Encoding.',
+  lostLetter: (line: number) => `Line ${line} has a question mark for a letter that the encoding lacks. Save the file as UTF-8.`,
   notText: (line: number, encoding: string) => `Line ${line} is not ${encoding} text. Save the file as UTF-8.`,
   offline: 'The server cannot be reached. What you see may be out of date.',
   old: (why: string) => `What you see may be out of date: the refresh failed. ${why}`,

@@ -172,7 +172,7 @@ func repositorySchemas(t *testing.T) map[string]*schema.Schema {
 // repositoryTexts returns the files, archive members and literals that may be schemas.
 func repositoryTexts(t *testing.T) map[string]string {
 	root, texts := os.DirFS("../../../../.."), map[string]string{}
-	literal := regexp.MustCompile(`(?m)(use \w+\n+|caveat .*\n+)*definition \w+ \{\}$(?s:.*?)^\}`)
+	literal := regexp.MustCompile(`(?m)(use \w+\n+|caveat .*\n+)*definition \w+ \{\}$(?s:.*?)^(\}|END$)`)
 	visit := func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -193,7 +193,7 @@ func repositoryTexts(t *testing.T) map[string]string {
 		case ".mjs", ".sh", ".ts":
 			data, err = fs.ReadFile(root, name)
 			for i, text := range literal.FindAllString(string(data), -1) {
-				texts[fmt.Sprint(name, "/", i)] = text
+				texts[fmt.Sprint(name, "/", i)] = strings.TrimSuffix(text, "END") // of a here-document
 			}
 		}
 		return err
