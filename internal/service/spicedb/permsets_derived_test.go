@@ -120,20 +120,3 @@ func (c *setsConsumer) compare(t *testing.T, h *servertest.Harness) {
 		}
 	})
 }
-
-func (w setsWorld) changeWhileWatched(t *testing.T, h *servertest.Harness, watches map[*setsConsumer]func()) {
-	for step := range 18 {
-		var written string
-		if step%3 == 0 {
-			written = h.Write(w.guard())
-		} else {
-			written = w.change(h)
-		}
-		for c, receive := range watches {
-			for h.Revision(c.token.Token) < h.Revision(written) {
-				receive()
-			}
-			c.compare(t, h)
-		}
-	}
-}
