@@ -32,5 +32,5 @@ STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s \
     CMD ["pemba", "health", "--endpoint", "127.0.0.1:50051", "--insecure"]
 ENTRYPOINT ["pemba"]
-# It listens on loopback addresses until it is given keys and other addresses.
+# It listens on loopback addresses until it is given other addresses, keys, and TLS or --allow-plaintext.
 CMD ["serve", "--data-dir", "/var/lib/pemba/data"]

@@ -77,6 +77,32 @@ func checkBucket(t *testing.T, o *objects) {
 	}
 }
 
+func TestChartRequiresTransport(t *testing.T) {
+	for _, c := range []struct {
+		values             string
+		refused, plaintext bool
+	}{
+		{values: "", refused: true},
+		{values: "tls: {enabled: false}", refused: true}, // as in a copy of an earlier values.yaml
+		{values: "tls: {enabled: true}"},
+		{values: "tls: {allowPlaintext: true}", plaintext: true},
+		{values: "maintenance: {args: [cluster, recover]}"},
+	} {
+		loaded, err := loader.LoadDir("helm/pemba")
+		if err != nil {
+			t.Fatal(err)
+		}
+		files, err := renderChart(loaded, c.values, chartutil.ReleaseOptions{Name: "pemba", Namespace: namespace, IsInstall: true}, nil)
+		namesBoth := strings.Contains(fmt.Sprint(err), "tls.enabled=true") && strings.Contains(fmt.Sprint(err), "tls.allowPlaintext=true")
+		if (err != nil) != c.refused || namesBoth != c.refused {
+			t.Errorf("%q: %v", c.values, err)
+		}
+		if got := strings.Contains(files["statefulset.yaml"], "PEMBA_ALLOW_PLAINTEXT"); got != c.plaintext {
+			t.Errorf("%q: plain text is allowed: %t", c.values, got)
+		}
+	}
+}
+
 func TestChartAsDependency(t *testing.T) {
 	for _, enabled := range []bool{true, false} {
 		child, err := loader.LoadDir("helm/pemba")
@@ -86,7 +112,7 @@ func TestChartAsDependency(t *testing.T) {
 		dependency := &chart.Dependency{Name: "pemba", Version: child.Metadata.Version, Condition: "pemba.enabled"}
 		parent := &chart.Chart{Metadata: &chart.Metadata{Name: "shop", Dependencies: []*chart.Dependency{dependency}}}
 		parent.AddDependency(child)
-		values := fmt.Sprintf("pemba: {enabled: %t}\nglobal: {region: eu}", enabled)
+		values := fmt.Sprintf("pemba: {enabled: %t, tls: {allowPlaintext: true}}\nglobal: {region: eu}", enabled)
 		files, err := renderChart(parent, values, chartutil.ReleaseOptions{Name: "shop", Namespace: namespace}, nil)
 		if err != nil || (len(files) > 0) != enabled {
 			t.Errorf("%s: %d files, %v", values, len(files), err)

@@ -103,6 +103,9 @@ func TestCompose(t *testing.T) {
 			if out, err := run(t, pemba, append(s.Command, "--help")...); err != nil {
 				t.Errorf("%s: %s: %s", s.Name, s.Command, out)
 			}
+			if s.Environment["PEMBA_ALLOW_PLAINTEXT"] == nil {
+				t.Errorf("%s: %s would refuse to serve its keys without TLS", name, s.Name)
+			}
 			if !s.ReadOnly || !slices.Equal(s.CapDrop, []string{"ALL"}) || s.StopGracePeriod == nil {
 				t.Errorf("%s: %s is not as locked as it could be", name, s.Name)
 			}

@@ -41,6 +41,7 @@ func renderRelease(values string, release chartutil.ReleaseOptions, existing liv
 	if err != nil {
 		return nil, err
 	}
+	c.Values["tls"].(map[string]any)["allowPlaintext"] = true // TestChartRequiresTransport covers the choice
 	return renderChart(c, values, release, existing)
 }
 
@@ -443,9 +444,9 @@ func checkMonitoring(t *testing.T, o *objects) {
 }
 
 // plainHeader begins the manifests that are made from the chart.
-const plainHeader = "# Made from deploy/helm/pemba with its defaults: go test -update, in deploy.\n"
+const plainHeader = "# Made from deploy/helm/pemba with tls.allowPlaintext: go test -update, in deploy.\n"
 
-// TestPlainManifests holds kubernetes/ to what the chart renders by default, and
+// TestPlainManifests holds kubernetes/ to what the chart renders for plain text, and
 // builds it with Kustomize.
 func TestPlainManifests(t *testing.T) {
 	files, err := render("")

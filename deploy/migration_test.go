@@ -62,6 +62,9 @@ func TestMigrationServices(t *testing.T) {
 	for _, name := range []string{"spicedb", "openfga"} {
 		t.Run(name, func(t *testing.T) {
 			s := guideService(t, name)
+			if s.Environment["PEMBA_ALLOW_PLAINTEXT"] == nil {
+				t.Error("on all interfaces, the service would refuse to serve its keys without TLS")
+			}
 			root := t.TempDir()
 			volume := filepath.Join(root, s.Volumes[0].Target)
 			command := strings.Join(s.Command, "\n")

@@ -137,15 +137,20 @@ func forEachProxy(t *testing.T, test func(t *testing.T, startProxy func(*testing
 
 // siteWithNode starts a node with TLS.
 func siteWithNode(t *testing.T) site {
+	s, _ := siteAndNode(t)
+	return s
+}
+
+func siteAndNode(t *testing.T, flags ...string) (site, *process) {
 	s := newSite(t)
-	node := start(t, []string{
+	node := start(t, append([]string{
 		"serve", "--in-memory", "-o", "jsonl", "--bootstrap", tempFile(t, "schema.zed", viewerSchema),
 		"--grpc-preshared-key", testKey, "--tls-cert", s.certs + "/tls.crt", "--tls-key", s.certs + "/tls.key",
 		"--grpc-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0", "--metrics-addr", "127.0.0.1:0",
-	}, nil)
+	}, flags...), nil)
 	s.http = strings.TrimPrefix(node.HTTP, "https://")
 	s.grpc = node.GRPC
-	return s
+	return s, node
 }
 
 func (s site) cli(t *testing.T, args ...string) string {

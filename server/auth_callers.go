@@ -36,6 +36,11 @@ func (s *Server) fromHTTP(r *http.Request) netip.Addr {
 // caller may not call it. For methods of the portal, the context that it returns
 // holds the caller.
 func (s *Server) authenticate(ctx context.Context, method string) (context.Context, error) {
+	if s.config.LocalOnly && needs(method) != RoleNone {
+		if sign := foreignCall(ctx); sign != "" {
+			return ctx, s.refuseForeign(sign)
+		}
+	}
 	var err error
 	switch {
 	case rpc.IsPortal(method):

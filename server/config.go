@@ -28,6 +28,10 @@ type Config struct {
 	Tracing trace.TracerProvider // nil: no traces
 	Version string               // of the program; the default is "devel"
 
+	// LocalOnly refuses requests that were forwarded, or are addressed to another name than this
+	// machine's loopback. It is for a server without Auth that relies on listening there.
+	LocalOnly bool
+
 	// MaxStaleness is the age of the state above which the server is no longer
 	// ready; 0 means 10 s, a negative value any age. It does not affect answers:
 	// the replica has its own limit for them.
@@ -59,7 +63,7 @@ type Config struct {
 	Surface  []Surface // APIs of the program that are not part of this server, for the console
 
 	// TrustedProxies are the addresses of proxies whose header X-Forwarded-For is
-	// trusted.
+	// trusted, and on gRPC connections also their PROXY header.
 	TrustedProxies []netip.Prefix
 
 	// MismatchedToken says how to handle at_least_as_fresh with a token from

@@ -74,6 +74,7 @@ func (s *Server) ReconnectWhenUnready(h *http.Server, creds credentials.Transpor
 		}
 		next.ServeHTTP(w, req)
 	})
+	creds = proxiedCredentials{creds, s.config.TrustedProxies}
 	return grpc.Creds(grpcconn.Credentials(creds, r.goAwayInNextRound))
 }
 

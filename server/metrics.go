@@ -13,8 +13,8 @@ import (
 )
 
 // MetricsHandler serves /metrics for Prometheus, /debug/pprof, and the health
-// checks again, for probes without a client certificate. It does not need a token,
-// so it must be on a port that only operators can reach.
+// checks again, for probes without a client certificate. Only profiles need a token
+// (GuardProfiles), so it should be on a port that only operators can reach.
 func (s *Server) MetricsHandler() http.Handler {
 	mux := http.NewServeMux()
 	scrape := promhttp.HandlerFor(s.backend.Metrics.Registry, promhttp.HandlerOpts{})
@@ -24,7 +24,9 @@ func (s *Server) MetricsHandler() http.Handler {
 		scrape.ServeHTTP(w, r)
 	})
 	s.registerHealth(mux)
-	registerProfiles(mux)
+	profiles := http.NewServeMux()
+	registerProfiles(profiles)
+	mux.Handle("/debug/pprof/", s.GuardProfiles(profiles))
 	return mux
 }
 

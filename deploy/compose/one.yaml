@@ -20,6 +20,8 @@ services:
     environment:
       # For role admin. A file of keys by hash is better: --key-file.
       PEMBA_GRPC_PRESHARED_KEY: ${PEMBA_SECRET:?make one with openssl rand -hex 32}
+      # The ports are published on this machine only.
+      PEMBA_ALLOW_PLAINTEXT: "true"
       # For the commands that are run in the container.
       PEMBA_TOKEN: ${PEMBA_SECRET}
       PEMBA_ENDPOINT: 127.0.0.1:50051

@@ -16,6 +16,7 @@ x-node: &node
     PEMBA_INSECURE: "true"
     PEMBA_GRPC_ADDR: 0.0.0.0:50051
     PEMBA_HTTP_ADDR: 0.0.0.0:8080
+    PEMBA_ALLOW_PLAINTEXT: "true" # the ports are published on this machine only
     PEMBA_METRICS_ADDR: 0.0.0.0:9090
     PEMBA_RAFT_ADDR: 0.0.0.0:7000
     PEMBA_BOOTSTRAP_EXPECT: "3"

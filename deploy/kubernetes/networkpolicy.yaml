@@ -1,4 +1,4 @@
-# Made from deploy/helm/pemba with its defaults: go test -update, in deploy.
+# Made from deploy/helm/pemba with tls.allowPlaintext: go test -update, in deploy.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

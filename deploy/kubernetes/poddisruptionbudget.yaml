@@ -1,4 +1,4 @@
-# Made from deploy/helm/pemba with its defaults: go test -update, in deploy.
+# Made from deploy/helm/pemba with tls.allowPlaintext: go test -update, in deploy.
 # One node at a time, however many the cluster could lose: the one that is away
 # must have caught up before the next one goes.
 apiVersion: policy/v1

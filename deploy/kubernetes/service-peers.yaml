@@ -1,4 +1,4 @@
-# Made from deploy/helm/pemba with its defaults: go test -update, in deploy.
+# Made from deploy/helm/pemba with tls.allowPlaintext: go test -update, in deploy.
 # A name for every node. Nodes must find each other before they are ready.
 apiVersion: v1
 kind: Service

@@ -1,4 +1,4 @@
-# Made from deploy/helm/pemba with its defaults: go test -update, in deploy.
+# Made from deploy/helm/pemba with tls.allowPlaintext: go test -update, in deploy.
 # For clients: the nodes that are ready. A gRPC connection stays on one node.
 apiVersion: v1
 kind: Service

@@ -1,4 +1,4 @@
-# Made from deploy/helm/pemba with its defaults: go test -update, in deploy.
+# Made from deploy/helm/pemba with tls.allowPlaintext: go test -update, in deploy.
 # Pemba asks nothing of Kubernetes.
 apiVersion: v1
 kind: ServiceAccount

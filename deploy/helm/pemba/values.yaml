@@ -37,8 +37,11 @@ peerTLS:
 
 # TLS for gRPC and HTTP: a Secret with tls.crt, tls.key and ca.crt, whose certificate is
 # good for *.FULLNAME-peers.NAMESPACE.svc and for what callers use.
+# Set either enabled or allowPlaintext.
 tls:
   enabled: false
+  # Accept keys in plain text, and an http:// issuer: for a service mesh, or a network you trust.
+  allowPlaintext: false
   # Empty: the full name of the release, and "-tls".
   existingSecret: ""
   # Demand client certificates that ca.crt signed.

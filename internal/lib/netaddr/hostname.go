@@ -3,6 +3,7 @@ package netaddr
 
 import (
 	"net/netip"
+	"net/url"
 	"strings"
 )
 
@@ -14,6 +15,20 @@ func Loopback(host string) bool {
 
 // URLLoopback is Loopback for the host of a URL. It rejects an IPv6 zone, which is arbitrary text.
 func URLLoopback(host string) bool { return !strings.Contains(host, "%") && Loopback(host) }
+
+// LocalAuthority reports whether the HOST or HOST:PORT that a client has dialed can only mean the
+// client's own machine. That includes the names below localhost (RFC 6761), and the unspecified address.
+func LocalAuthority(authority string) bool {
+	host := (&url.URL{Host: authority}).Hostname()
+	if URLLoopback(host) || Unspecified(host) {
+		return true
+	}
+	name := strings.ToLower(strings.TrimSuffix(host, "."))
+	return name == "localhost" || strings.HasSuffix(name, ".localhost")
+}
+
+// PlaintextOnNetwork reports whether a request for u would leave this machine without TLS.
+func PlaintextOnNetwork(u *url.URL) bool { return u.Scheme == "http" && !LocalAuthority(u.Host) }
 
 // Unspecified reports whether a host stands for all addresses of a machine.
 func Unspecified(host string) bool {

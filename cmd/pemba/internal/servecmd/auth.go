@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"os"
 	"strings"
 
 	"github.com/spf13/pflag"
 
+	"github.com/pemba-authz/pemba/internal/lib/netaddr"
 	"github.com/pemba-authz/pemba/server"
 )
 
@@ -17,7 +19,8 @@ const presharedKeyFlag = "grpc-preshared-key"
 
 func (f *serveFlags) declareAuth(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&f.keys, presharedKeyFlag, nil, "key that callers send as bearer token, for role admin; ROLE=KEY for another role; may be repeated")
-	flags.BoolVar(&f.unauthenticated, "allow-unauthenticated", false, "serve non-loopback addresses without authentication: every caller has the role admin")
+	flags.BoolVar(&f.unauthenticated, "allow-unauthenticated", false, "without authentication, also serve other addresses and host names than loopback, and forwarded requests: every caller has the role admin")
+	flags.BoolVar(&f.plaintext, "allow-plaintext", false, "accept keys and tokens without TLS beyond loopback, and an http:// issuer there; for a network that is private or encrypted otherwise")
 	flags.StringVar(&f.keyFile, "key-file", "", "file with the hashes of more keys, as pemba key create prints them; reloaded when it changes")
 	flags.StringVar(&f.oidcIssuer, "oidc-issuer", "", "URL of the issuer whose JWT bearer tokens are accepted")
 	flags.StringSliceVar(&f.oidcAliases, "oidc-issuer-alias", nil, "additional accepted iss claim in tokens that --oidc-issuer signs; may be repeated")
@@ -29,7 +32,7 @@ func (f *serveFlags) declareAuth(flags *pflag.FlagSet) {
 	flags.StringVar(&f.tlsClientCA, "tls-client-ca", "", "PEM file of the CAs that sign client certificates; clients must then present one, and without keys and an issuer their role is admin")
 }
 
-// exposure refuses to serve without authentication on an address that others can reach.
+// exposure refuses to serve others without authentication, or to take their keys in plain text.
 func (f *serveFlags) exposure() []error {
 	if f.unauthenticated {
 		return f.unauthenticatedFaults()
@@ -38,13 +41,56 @@ func (f *serveFlags) exposure() []error {
 		return f.foreign.faults
 	}
 	if f.authConfig(nil).Enabled() {
-		return nil
+		return f.plaintextFaults()
 	}
-	var faults []error
+	return f.keylessFaults()
+}
+
+// networkListeners returns the API's addresses that other machines can reach, each with its flag.
+func (f *serveFlags) networkListeners() []string {
+	var listeners []string
 	for _, p := range []struct{ flag, addr string }{{"grpc-addr", f.grpcAddr}, {"http-addr", f.httpAddr}} {
 		if checkAddr(p.addr) == nil && !loopback(p.addr) {
-			faults = append(faults, fmt.Errorf("--%s %s: without --grpc-preshared-key, --key-file, --oidc-issuer or --tls-client-ca only loopback addresses are served, such as 127.0.0.1:50051; --allow-unauthenticated gives every caller full access", p.flag, p.addr))
+			listeners = append(listeners, "--"+p.flag+" "+p.addr)
 		}
+	}
+	return listeners
+}
+
+// keylessFaults refuses each sign that a server without authentication is meant for other machines.
+func (f *serveFlags) keylessFaults() []error {
+	const without = "without --grpc-preshared-key, --key-file, --oidc-issuer or --tls-client-ca"
+	optOut := "--allow-unauthenticated gives every caller full access"
+	if f.portal.on { // which excludes that flag
+		optOut = "every visitor of --portal would be an operator"
+	}
+	var faults []error
+	for _, listener := range f.networkListeners() {
+		faults = append(faults, fmt.Errorf("%s: %s only loopback addresses are served, such as 127.0.0.1:50051; %s", listener, without, optOut))
+	}
+	if f.public == "" {
+		return faults
+	}
+	public, err := url.Parse(f.public)
+	if err != nil || public.Host == "" || !netaddr.LocalAuthority(public.Host) {
+		faults = append(faults, fmt.Errorf("--public-url: %s it must be a URL on loopback, such as http://localhost:8080; %s", without, optOut))
+	}
+	return faults
+}
+
+// plaintextFaults refuses to let keys, tokens or an issuer's signing keys cross the network without TLS.
+func (f *serveFlags) plaintextFaults() []error {
+	if f.plaintext {
+		return nil
+	}
+	const optOut = "--allow-plaintext (PEMBA_ALLOW_PLAINTEXT=true) if the network is private or encrypted otherwise"
+	var faults []error
+	if listeners := f.networkListeners(); f.tlsCert == "" && len(listeners) > 0 {
+		faults = append(faults, fmt.Errorf("%s: keys and tokens would cross the network in plain text: pass --tls-cert and --tls-key, or %s", strings.Join(listeners, ", "), optOut))
+	}
+	issuer, err := url.Parse(f.oidcIssuer)
+	if err == nil && netaddr.PlaintextOnNetwork(issuer) {
+		faults = append(faults, fmt.Errorf("--oidc-issuer: anybody on the network could replace the signing keys of an http:// issuer: use its https:// URL, or pass %s", optOut))
 	}
 	return faults
 }
@@ -94,6 +140,7 @@ func (f *serveFlags) authConfig(faults *[]error) server.AuthConfig {
 		fault(fmt.Errorf("--oidc-issuer needs --oidc-role; to give every token for the audience full access, as OpenFGA does, add --oidc-role-claim aud --oidc-role %s=admin", cmp.Or(f.oidcAudience, "AUDIENCE")))
 	}
 	c.OIDC = &server.OIDCConfig{Issuer: f.oidcIssuer, Aliases: f.oidcAliases, Audience: f.oidcAudience, Claim: f.oidcClaim, Roles: map[string]server.Role{}}
+	c.OIDC.AllowPlaintext = f.plaintext
 	for _, text := range f.oidcRoles {
 		word, roleName, _ := strings.Cut(text, "=")
 		role, err := server.ParseRole(roleName)

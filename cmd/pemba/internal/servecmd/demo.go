@@ -82,6 +82,7 @@ func runDemo(ctx context.Context, a *cli.App, f *demoFlags) (err error) {
 	serve.declare(flags)
 	serve.inMemory = true
 	serve.portal.on = true
+	serve.plaintext = true // it has no TLS, and its keys protect only invented data
 	serve.cacheSize = a.CacheSize
 	serve.retention = a.Retention
 	serve.retentionRevisions = a.RetentionRevisions

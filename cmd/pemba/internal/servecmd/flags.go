@@ -54,7 +54,7 @@ type serveFlags struct {
 	keys                                []string
 	keyFile                             string
 	oidcIssuer, oidcAudience, oidcClaim string
-	unauthenticated                     bool
+	unauthenticated, plaintext          bool
 	oidcRoles, oidcAliases              []string
 	tlsCert, tlsKey, tlsClientCA        string
 	foreign                             foreignAuth
@@ -92,7 +92,7 @@ func (f *serveFlags) declare(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.updateSchema, "bootstrap-update-schema", false, "at every start, replace the stored schema by that of --bootstrap, except for the parts of scoped keys; relationships are loaded at the first start only")
 	flags.StringVar(&f.grpcAddr, "grpc-addr", "127.0.0.1:50051", "gRPC listen address")
 	flags.StringVar(&f.httpAddr, "http-addr", "127.0.0.1:8080", "address of the JSON gateway, AuthZEN and health")
-	flags.StringVar(&f.metricsAddr, "metrics-addr", "127.0.0.1:9090", "address of Prometheus metrics and pprof, which are unauthenticated")
+	flags.StringVar(&f.metricsAddr, "metrics-addr", "127.0.0.1:9090", "address of Prometheus metrics, which need no key, and of pprof, which needs an admin key beyond loopback")
 	f.backup.declare(flags)
 	flags.StringVar(&f.public, "public-url", "", "external URL of the HTTP server (default: --http-addr)")
 	flags.StringSliceVar(&f.origins, "cors-origin", nil, "origin whose pages may call the JSON gateway and AuthZEN from a browser, with a token, such as https://app.example.com; * is any; may be repeated")
@@ -177,6 +177,7 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 	if s.server.Auth, err = f.auth(log); err != nil {
 		faults = append(faults, err)
 	}
+	s.server.LocalOnly = s.server.Auth == nil && !f.unauthenticated
 	var names []error
 	s.server.LocalReads = f.openFGA.localReads
 	s.server.ConsistentReads = f.cluster.consistentReads
@@ -242,9 +243,6 @@ func checkAddr(addr string) error {
 // warnings are settings that work and are rarely meant.
 func (f *serveFlags) warnings() []string {
 	var warnings []string
-	if f.plainTextOnNetwork() {
-		warnings = append(warnings, "without --tls-cert and --tls-key, keys and responses cross the network in plain text")
-	}
 	if limit := f.limits.Memory; limit > 0 && limit < minAdvisedMemory {
 		warnings = append(warnings, "the memory limit is below 128MiB: the node may respond very slowly or refuse requests; set --memory-limit to 256MiB or more")
 	}
@@ -269,9 +267,6 @@ func (f *serveFlags) warnings() []string {
 	if f.backup.key != "" && f.backup.dir == "" && f.backup.to == "" {
 		warnings = append(warnings, "--backup-key has no effect without --backup-to or --backup-dir")
 	}
-	if !loopback(f.metricsAddr) {
-		warnings = append(warnings, "metrics and profiles are unauthenticated: restrict access to --metrics-addr")
-	}
 	for _, key := range f.keys {
 		if server.GuessableKey(key) {
 			warnings = append(warnings, "a preshared key is short enough to be guessed; `pemba key create` generates strong keys")
@@ -279,11 +274,6 @@ func (f *serveFlags) warnings() []string {
 		}
 	}
 	return warnings
-}
-
-// plainTextOnNetwork reports whether other machines reach the API without TLS.
-func (f *serveFlags) plainTextOnNetwork() bool {
-	return f.tlsCert == "" && (!loopback(f.grpcAddr) || !loopback(f.httpAddr))
 }
 
 // advertisesWildcard reports whether the host of the public URL stands for all of a machine.

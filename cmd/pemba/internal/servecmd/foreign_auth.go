@@ -52,12 +52,8 @@ func (f *serveFlags) adoptForeignAuth() {
 	a.readSpiceDB()
 	a.readOpenFGA()
 	f.keys = a.keys
-	if len(a.keys) == 0 {
-		return
-	}
-	a.unapplied = nil
-	if name := foreignTLSVariable(); name != "" && f.plainTextOnNetwork() {
-		a.refuse("%s asks for TLS, but Pemba does not read it: pass --tls-cert and --tls-key, or unset it", name)
+	if len(a.keys) > 0 {
+		a.unapplied = nil
 	}
 }
 
@@ -157,19 +153,6 @@ func openFGAFileMethod() (file, method string) {
 		}
 	}
 	return "", ""
-}
-
-// foreignTLSVariable returns a variable that turns on TLS in SpiceDB or OpenFGA, or "".
-func foreignTLSVariable() string {
-	for _, protocol := range []string{"GRPC", "HTTP"} {
-		if name := spiceDBServer.prefix + protocol + "_TLS_CERT_PATH"; os.Getenv(name) != "" {
-			return name
-		}
-		if name := openFGAServer.prefix + protocol + "_TLS_ENABLED"; variableIsTrue(name) {
-			return name
-		}
-	}
-	return ""
 }
 
 func variableIsTrue(name string) bool {

@@ -13,7 +13,7 @@ import (
 var topics = []struct{ title, patterns string }{
 	{"General", "config help output bootstrap bootstrap-update-schema drain shutdown-*"},
 	{"Network", "grpc-addr http-addr public-url cors-* trusted-proxies max-connection-age"},
-	{"Authentication and TLS", "allow-unauthenticated grpc-preshared-key key-file key-group oidc-* tls-*"},
+	{"Authentication and TLS", "allow-unauthenticated allow-plaintext grpc-preshared-key key-file key-group oidc-* tls-*"},
 	{"Storage", "data-dir in-memory cache-size retention* disk-* min-free-disk verify-*"},
 	{"Cluster", "bootstrap-expect join node-name non-voter raft-* peer-* election-timeout max-clock-skew max-cluster-version max-log-size"},
 	{"Consistency", "consistent-reads max-staleness local-reads max-token-wait mismatch-*"},

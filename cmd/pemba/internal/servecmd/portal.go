@@ -37,7 +37,7 @@ type portalFlags struct {
 func (f *portalFlags) declare(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.on, "portal", false, "serve the Customer Portal: its definitions become part of the schema, and only it writes their relationships")
 	flags.BoolVar(&f.rawWrites, "portal-raw-writes", false, "with --portal: the other APIs may write the portal's relationships and documents too, bypassing its rules and its audit log")
-	flags.StringSliceVar(&f.trustedProxies, "trusted-proxies", nil, "addresses or networks of proxies whose X-Forwarded-For header is trusted, such as 10.0.0.0/8; may be repeated")
+	flags.StringSliceVar(&f.trustedProxies, "trusted-proxies", nil, "addresses or networks of proxies whose X-Forwarded-For and PROXY headers are trusted, such as 10.0.0.0/8; may be repeated")
 	flags.StringVar(&f.dnsServer, "dns-server", "", "HOST:PORT of the DNS server for domain verification (default: the system's resolvers)")
 	flags.StringVar(&f.smtpAddr, "smtp-addr", "", "HOST:PORT of the mail server that sends one-time links; without it they are written to the log")
 	flags.StringVar(&f.smtpFrom, "smtp-from", "", "sender address of outgoing mail")

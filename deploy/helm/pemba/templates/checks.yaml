@@ -16,6 +16,11 @@
 {{- end }}
 {{- end }}
 
+{{- /* The pods would refuse to start. A maintenance Job is rendered alone, and serves nothing. */}}
+{{- if not (or .Values.tls.enabled .Values.tls.allowPlaintext .Values.maintenance.args) }}
+{{- fail "choose how keys reach Pemba: set tls.enabled=true for TLS, or tls.allowPlaintext=true to accept them in plain text, as behind a service mesh" }}
+{{- end }}
+
 {{- /* A removed member that starts with its old volume never becomes ready. */}}
 {{- if and .Release.IsUpgrade (not .Values.persistence.reuseClaims) }}
 {{- $full := include "pemba.fullname" . }}
