@@ -14,6 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/change/bulk"
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -47,6 +48,12 @@ func (s *Service) deleteTuples(ctx context.Context, r *pembav1.DeleteTuplesReque
 	}
 	if err != nil {
 		return nil, err
+	}
+	// The command line, which names its changes, has refused empty ids and asked for confirmation.
+	confirmed := r.GetExpectedDigest() != "" || header(ctx, headers.ChangeID) != ""
+	if filter.LacksIDs() && !confirmed && !r.GetDryRun() {
+		return nil, invalid("the user %.300q has no id, so the filter would delete the tuples of all such users: "+
+			"specify the id of a user or an object, or confirm the plan of a dry_run with expected_digest", r.GetUser())
 	}
 	w, err := v.newBulkWriter(ctx, fmt.Sprintf("delete of %.900s", fgamodel.KeyText(r)))
 	if err != nil {

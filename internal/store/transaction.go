@@ -60,6 +60,12 @@ type SubjectFilter struct {
 	Relation *string // nil: any; "": subjects without a relation
 }
 
+// LacksIDs reports whether the filter has a subject type, but no id or prefix at all. An empty
+// variable leaves such a filter where one subject was meant, so a delete must bound it.
+func (f Filter) LacksIDs() bool {
+	return f.Subject != nil && f.Subject.ID == "" && f.ResourceID == "" && f.ResourceIDPrefix == ""
+}
+
 // String prints the filter as "document:readme#viewer@user:anne", with "(any)" for
 // empty fields.
 func (f Filter) String() string {

@@ -212,6 +212,17 @@ func ToFilter(f *v1.RelationshipFilter) (store.Filter, error) {
 	return out, nil
 }
 
+// RefuseMissingIDs refuses an unbounded delete that looks as if its subject id was empty. remedy says
+// how the caller can delete the relationships of all subjects.
+func RefuseMissingIDs(deletes []store.FilterDelete, remedy string) error {
+	for _, d := range deletes {
+		if d.Limit == 0 && d.Filter.LacksIDs() {
+			return invalidFilter(d.Filter, "has a subject type but no id, so it would delete the relationships of all such subjects: specify an id, or "+remedy)
+		}
+	}
+	return nil
+}
+
 func ToPreconditions(preconditions []*v1.Precondition, limit int) ([]store.Precondition, error) {
 	if len(preconditions) > limit {
 		return nil, TooMany(v1.ErrorReason_ERROR_REASON_TOO_MANY_PRECONDITIONS_IN_REQUEST, "precondition", len(preconditions), limit)

@@ -84,6 +84,9 @@ func (b *jsonBody) decode(v any) error {
 			if err == nil && name == replaceTuplesRequest {
 				err = refuseNullFilters(text)
 			}
+			if err == nil {
+				err = refuseEmptyIDs(m.ProtoReflect().Descriptor(), text)
+			}
 			if err != nil || checkjson.Unmarshal(text, m) || protojson.Unmarshal(text, m) == nil {
 				return err
 			}

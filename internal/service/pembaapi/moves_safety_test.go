@@ -187,7 +187,7 @@ func TestMoveRecordFollowsSchema(t *testing.T) {
 	text = strings.ReplaceAll(text, "new", "next")
 	h.Replies(codes.OK, "", "RenameRelations", fmt.Sprintf(`schema_text: %q renames: "doc#new=next"`, text))
 	h.Replies(codes.FailedPrecondition, "doc:1#next", "WriteRelationships", operationText("DELETE", "doc:0#sets@doc:1#old"))
-	h.Replies(codes.FailedPrecondition, "doc:1#next", "DeleteRelationships", `relationship_filter { optional_subject_filter { subject_type: "doc" optional_relation { relation: "old" } } }`)
+	h.Replies(codes.FailedPrecondition, "doc:1#next", "DeleteRelationships", `relationship_filter { optional_subject_filter { subject_type: "doc" optional_relation { relation: "old" } } } optional_limit: 9`)
 	h.WriteSchema(strings.ReplaceAll(text, "old", "unused"))
 	h.Replies(codes.FailedPrecondition, "recorded moves: []", "MoveRelationships", moveOld+"finish: true")
 	h.Replies(codes.FailedPrecondition, "no type has", "DeleteRelationships", `relationship_filter { optional_relation: "old" }`)

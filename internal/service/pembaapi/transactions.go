@@ -110,7 +110,7 @@ func toFilterDeletes(ctx context.Context, filters []*v1.RelationshipFilter, most
 			out = append(out, store.FilterDelete{Filter: spelling})
 		}
 	}
-	return out, nil
+	return out, apiconv.RefuseMissingIDs(out, "call DeleteRelationships with optional_limit")
 }
 
 // toGuards converts permissions that must or must not hold.

@@ -15,6 +15,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/backend/largechange"
 	"github.com/pemba-authz/pemba/internal/protocol/changeid"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -54,6 +55,9 @@ func (t *transactionService) lastBulkResponse(w backend.Written) *pembav1.WriteB
 	return last
 }
 
+// confirmDelete says how to bound a delete that takes no limit.
+const confirmDelete = "confirm the plan of PlanWrite with expected_digest"
+
 // DeleteMatching implements pemba.v1.
 func (t *transactionService) DeleteMatching(ctx context.Context, r *pembav1.DeleteMatchingRequest) (*pembav1.WriteBulkResponse, error) {
 	if r.Delete == nil || r.Delete.OptionalLimit != 0 || r.Delete.OptionalCursor != nil {
@@ -62,6 +66,11 @@ func (t *transactionService) DeleteMatching(ctx context.Context, r *pembav1.Dele
 	tx, invalid := t.runner.ToDelete(ctx, r.Delete)
 	if err := cmp.Or(apiconv.Validate(r.Delete), invalid); err != nil {
 		return nil, err
+	}
+	if r.ExpectedDigest == "" {
+		if err := apiconv.RefuseMissingIDs(tx.Deletes, confirmDelete); err != nil {
+			return nil, err
+		}
 	}
 	done, err := t.deleteMatches(ctx, tx, r.ExpectedDigest, nil)
 	if err != nil {
@@ -92,6 +101,12 @@ func (t *transactionService) deleteBulk(stream pembav1.TransactionService_WriteB
 	}
 	if invalid != nil {
 		return backend.Written{}, invalid
+	}
+	// The command line, which names its changes, has refused empty ids and asked for confirmation.
+	if o.ExpectedDigest == "" && apiconv.Header(stream.Context(), headers.ChangeID) == "" {
+		if err := apiconv.RefuseMissingIDs(tx.Deletes, confirmDelete); err != nil {
+			return backend.Written{}, err
+		}
 	}
 	return t.deleteMatches(stream.Context(), tx, o.ExpectedDigest, progress)
 }

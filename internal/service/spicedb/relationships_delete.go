@@ -18,6 +18,9 @@ func (p *permissionsService) DeleteRelationships(ctx context.Context, r *v1.Dele
 		return nil, err
 	}
 	tx, err := p.runner.ToDelete(ctx, r)
+	if err == nil {
+		err = apiconv.RefuseMissingIDs(tx.Deletes, "set optional_limit, with optional_allow_partial_deletions to delete in pages")
+	}
 	var done backend.Written
 	var more bool
 	switch {

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/cli"
 )
 
@@ -69,7 +70,11 @@ func (w *world) deleteFirstPage(request *v1.DeleteRelationshipsRequest) (more bo
 
 // deleteMatching deletes at once or in pages.
 func (w *world) deleteMatching(f *v1.RelationshipFilter) {
-	request := deleteRequest(f, oneOf[uint32](w.random, 0, 3, 10))
+	limit := oneOf[uint32](w.random, 0, 3, 10)
+	if limit == 0 && must(apiconv.ToFilter(f)).LacksIDs() { // the server demands a limit
+		limit = 1000
+	}
+	request := deleteRequest(f, limit)
 	for more := w.deleteFirstPage(request); more; {
 		more = w.deletePage(w.primary, request)
 	}

@@ -246,7 +246,7 @@ func TestReservedReads(t *testing.T) {
 	for name, f := range map[string]*v1.RelationshipFilter{
 		"of a type of others":                 {ResourceType: "report"},
 		"of a relation that only others have": {OptionalRelation: "reader"},
-		"of a subject that only others have":  {OptionalSubjectFilter: &v1.SubjectFilter{SubjectType: "company"}},
+		"of a subject that only others have":  {OptionalSubjectFilter: &v1.SubjectFilter{SubjectType: "company", OptionalSubjectId: "acme"}},
 	} {
 		if _, err := h.Permissions.DeleteRelationships(t.Context(), &v1.DeleteRelationshipsRequest{RelationshipFilter: f}); err != nil {
 			t.Errorf("a delete %s: %v", name, err)
