@@ -15,7 +15,7 @@ import (
 // in pages remembers that candidate in the place where a page ends.
 
 // OmittedError ends a paginated lookup if an earlier page has skipped a candidate that has an answer
-// now. That page had another caveat context, or came from a server with other limits.
+// now. That page had another caveat context or revision, or came from a server with other limits.
 type OmittedError struct{ Set string }
 
 func (e *OmittedError) Error() string {

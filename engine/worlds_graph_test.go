@@ -39,6 +39,9 @@ func (x *indexed) Cached(key uint64) any                { return x.results[key] 
 func (x *indexed) Seen(uint64) bool                     { return true }
 func (x *indexed) Cache(key uint64, value any, _ int64) { x.results[key] = value }
 
+func (x *indexed) Kept(key uint64) any                 { return x.results[key] }
+func (x *indexed) Keep(key uint64, value any, _ int64) { x.results[key] = value }
+
 func (x *indexed) CacheLimit() int64                { return cmp.Or(x.cacheLimit, math.MaxInt64) }
 func (x *indexed) Rewind(func() error, int64) error { return nil }
 func (x *indexed) Rewound() bool                    { return x.rewound }

@@ -101,7 +101,7 @@ func (s *Backend) expiryTime(snap *replica.Snapshot, consistency *v1.Consistency
 // undated replaces a disputed time in cursors, because another member may serve the next page.
 var undated = time.Unix(0, 0)
 
-// ResumeReadView is NewReadView for a request that can have a cursor. With a
+// ResumeReadView is NewReadView for a read that can have a cursor. With a
 // cursor, the revision and the time come from the cursor, and consistency is
 // ignored. ResumeReadView also returns the cursors for the request and the place
 // after which to continue ("" for the start).

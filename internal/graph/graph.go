@@ -101,7 +101,10 @@ type Source interface {
 	// Cached returns what Cache stored under a key at this revision, or nil. Keys may collide.
 	Cached(key uint64) any
 	Cache(key uint64, value any, bytes int64)
-	// CacheLimit returns the size of the largest value that Cache keeps.
+	// Kept and Keep are like Cached and Cache, but share their values among all revisions.
+	Kept(key uint64) any
+	Keep(key uint64, value any, bytes int64)
+	// CacheLimit returns the size of the largest value that Cache and Keep store.
 	CacheLimit() int64
 	// Rewind may obtain a view if the Reader has made many reads without one. That uses at most
 	// maxBytes, and calls pause at intervals. It returns only the error of pause.

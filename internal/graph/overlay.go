@@ -54,4 +54,6 @@ func (o *overlay) Rewind(pause func() error, maxBytes int64) error {
 func (*overlay) Seen(uint64) bool         { return false }
 func (*overlay) Cached(uint64) any        { return nil }
 func (*overlay) Cache(uint64, any, int64) {}
+func (*overlay) Kept(uint64) any          { return nil }
+func (*overlay) Keep(uint64, any, int64)  {}
 func (*overlay) CacheLimit() int64        { return 0 }

@@ -69,8 +69,12 @@ func (p *prefixed) View() *View {
 	return p.view
 }
 
-func (p *prefixed) Cached(key uint64) any {
-	if r, ok := p.shared.Cached(key + p.salt).(*groupResult); ok && r.prefixes == p.prefixes {
+func (p *prefixed) Cached(key uint64) any { return p.own(p.shared.Cached(key + p.salt)) }
+func (p *prefixed) Kept(key uint64) any   { return p.own(p.shared.Kept(key + p.salt)) }
+
+// own returns the value of a cached result, or nil if that belongs to another group.
+func (p *prefixed) own(cached any) any {
+	if r, ok := cached.(*groupResult); ok && r.prefixes == p.prefixes {
 		return r.value
 	}
 	return nil
@@ -78,6 +82,10 @@ func (p *prefixed) Cached(key uint64) any {
 
 func (p *prefixed) Cache(key uint64, value any, bytes int64) {
 	p.shared.Cache(key+p.salt, &groupResult{p.prefixes, value}, bytes)
+}
+
+func (p *prefixed) Keep(key uint64, value any, bytes int64) {
+	p.shared.Keep(key+p.salt, &groupResult{p.prefixes, value}, bytes)
 }
 
 func (p *prefixed) Seen(key uint64) bool              { return p.shared.Seen(key + p.salt) }

@@ -19,30 +19,21 @@ import (
 // the model lacks is a *model.NotFoundError.
 type Queries struct{ v *view }
 
-// OpenQueries opens a store at the revision that headers.At names, else at that of a cursor's token,
-// else at the current revision.
+// OpenQueries opens a store at the revision that headers.At names, else at the current revision.
+// That is no older than the token of a cursor, which may be empty.
 func (s *Service) OpenQueries(ctx context.Context, storeID, modelID, token string) (Queries, error) {
-	if token == "" || header(ctx, headers.At) != "" {
-		v, err := s.openAt(ctx, scope{storeID, true, modelID, s.consistent(ctx, fga.ConsistencyPreference_UNSPECIFIED)}, "", s.openAnswering)
-		if err == nil && v.exact {
-			_ = grpc.SetHeader(ctx, metadata.Pairs(headers.At, v.revisionNumber())) // it fails only outside of a call, or when the caller has left
+	if token != "" && header(ctx, headers.At) == "" { // another member may have served the first page
+		snap, err := s.config.Replica.AnyClock().Snapshot(ctx, replica.Consistency{Mode: replica.AtLeastAsFresh, Token: token})
+		if err != nil {
+			return Queries{}, err
 		}
-		return Queries{v}, err
-	}
-	snap, err := s.config.Replica.AnyClock().Snapshot(ctx, replica.Consistency{Mode: replica.AtExactSnapshot, Token: token})
-	if err != nil {
-		return Queries{}, err
-	}
-	v, err := s.viewAt(ctx, snap, storeID, modelID)
-	if err == nil && v.model == nil {
-		err = errToken
-	}
-	if err != nil {
 		snap.Close()
-		return Queries{}, err
 	}
-	v.guardStale(ctx)
-	return Queries{v}, nil
+	v, err := s.openAt(ctx, scope{storeID, true, modelID, s.consistent(ctx, fga.ConsistencyPreference_UNSPECIFIED)}, "", s.openAnswering)
+	if err == nil && v.exact {
+		_ = grpc.SetHeader(ctx, metadata.Pairs(headers.At, v.revisionNumber())) // it fails only outside of a call, or when the caller has left
+	}
+	return Queries{v}, err
 }
 
 // Close releases the snapshot.
@@ -104,8 +95,8 @@ func (s Queries) Check(ctx context.Context, r *pembav1.StoreQuery) (engine.Answe
 }
 
 // Search calls found for each certain or conditional result after a place. size is the number of results
-// that the caller expects to read; 0 for all.
-func (s Queries) Search(ctx context.Context, r *pembav1.StoreQuery, after string, size int, found func(result engine.SubjectResult, place string) error) (err error) {
+// that the caller expects to read; 0 for all. listing is as in engine.Engine.
+func (s Queries) Search(ctx context.Context, r *pembav1.StoreQuery, listing, after string, size int, found func(result engine.SubjectResult, place string) error) (err error) {
 	if (r.GetObjectId() == "") == (r.GetUserId() == "") {
 		return invalid("a search needs either object_id or user_id")
 	}
@@ -115,6 +106,9 @@ func (s Queries) Search(ctx context.Context, r *pembav1.StoreQuery, after string
 	}
 	e := page{limit: size, after: after}.engine(s.v, &q)
 	e.WildcardExceptions = true
+	if !s.v.exact { // an exact revision must be complete, so it takes no candidates from others
+		e.Listing = listing
+	}
 	record := decisionlog.Record{Time: s.v.service.config.Decisions.Begin(), Call: "lookup_resources"}
 	defer func() { s.v.decided(ctx, &q, record, err) }()
 	take := func(result engine.SubjectResult, place string) error {

@@ -34,9 +34,12 @@ func (s *clusterSecret) adopt(rev store.Revision, c *command) {
 
 // Sign returns a message authentication code for data about the snapshot, which every member
 // computes alike. It returns nil if the revision precedes cluster version 8.
-func (s *Snapshot) Sign(data []byte) []byte {
-	known := s.replica.machine.secret.Load()
-	if known == nil || s.Revision() < known.since {
+func (s *Snapshot) Sign(data []byte) []byte { return s.replica.Sign(s.Revision(), data) }
+
+// Sign is Snapshot.Sign for a revision that this node has applied, even if it is no longer retained.
+func (r *Replica) Sign(rev store.Revision, data []byte) []byte {
+	known := r.machine.secret.Load()
+	if known == nil || rev < known.since {
 		return nil
 	}
 	mac := hmac.New(sha256.New, known.key[:])

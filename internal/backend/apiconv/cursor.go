@@ -156,6 +156,9 @@ func digest(r PagedRequest, format byte) [digestSize]byte {
 	return [digestSize]byte(sum[:digestSize])
 }
 
+// Listing returns the value of engine.Engine.Listing for the pages that these cursors continue.
+func (c *Cursors) Listing() string { return string(c.Head) }
+
 // At returns the cursor for the page that starts after a place.
 func (c *Cursors) At(place string) *v1.Cursor {
 	buf := make([]byte, 0, len(c.Head)+len(place)+checksumSize)

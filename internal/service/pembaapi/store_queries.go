@@ -65,14 +65,16 @@ func (s *storeQueryService) Evaluate(ctx context.Context, r *pembav1.EvaluateReq
 // Search sends the objects or users for which a check is allowed.
 func (s *storeQueryService) Search(r *pembav1.SearchRequest, out grpc.ServerStreamingServer[pembav1.SearchResponse]) error {
 	ctx := out.Context()
-	var token, after string
+	var cursors *apiconv.Cursors
+	var token, listing, after string
 	if r.OptionalCursor != nil {
-		cursors, place, err := apiconv.ParseCursor(r, r.OptionalCursor.Token)
+		var err error
+		cursors, after, err = apiconv.ParseCursor(r, r.OptionalCursor.Token)
 		if err != nil {
 			return err
 		}
 		token = cursors.Token
-		after = place
+		listing = cursors.Listing()
 	}
 	queries, err := s.Stores.OpenQueries(ctx, r.StoreId, r.ModelId, token)
 	if err != nil {
@@ -84,11 +86,13 @@ func (s *storeQueryService) Search(r *pembav1.SearchRequest, out grpc.ServerStre
 		return err
 	}
 	defer done()
-	cursors, err := s.newCursors(ctx, r, queries.Token())
-	if err != nil {
-		return err
+	if cursors == nil {
+		cursors, err = s.newCursors(ctx, r, queries.Token())
+		if err != nil {
+			return err
+		}
 	}
-	return withUnknownReason(queries.Search(ctx, r.Query, after, headers.ExpectedPage(ctx), func(found engine.SubjectResult, place string) error {
+	return withUnknownReason(queries.Search(ctx, r.Query, listing, after, headers.ExpectedPage(ctx), func(found engine.SubjectResult, place string) error {
 		resp := &pembav1.SearchResponse{StoreId: r.StoreId, Id: found.ID, AfterResultCursor: cursors.At(place)}
 		if found.State != engine.Yes {
 			if !r.WithConditional {
@@ -104,7 +108,7 @@ func (s *storeQueryService) Search(r *pembav1.SearchRequest, out grpc.ServerStre
 }
 
 // newCursors returns signed cursors if it can, because those allow another context on each page.
-// Search need not verify them: it ignores their time, and any caller may choose the revision.
+// Search need not verify them: it ignores their time, and their revision is only a lower bound.
 func (s *storeQueryService) newCursors(ctx context.Context, r *pembav1.SearchRequest, token string) (*apiconv.Cursors, error) {
 	snap, err := s.Replica.AnyClock().Snapshot(ctx, replica.Consistency{Mode: replica.AtExactSnapshot, Token: token})
 	if err != nil {

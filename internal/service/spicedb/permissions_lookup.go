@@ -43,7 +43,7 @@ func (p *permissionsService) lookUpResources(ctx context.Context, r *v1.LookupRe
 	if err != nil {
 		return err
 	}
-	a, cursors, after, err := p.ResumeReadView(ctx, apiconv.PrefixedRequest{PagedRequest: r, Prefix: prefix, Where: p.where}, r.Consistency, r.OptionalCursor, r.Context)
+	a, cursors, after, err := p.ResumeLookup(ctx, apiconv.PrefixedRequest{PagedRequest: r, Prefix: prefix, Where: p.where}, r.Consistency, r.OptionalCursor, r.Context)
 	if err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func (p *permissionsService) lookUpSubjects(ctx context.Context, r *v1.LookupSub
 	if err != nil {
 		return err
 	}
-	a, cursors, after, err := p.ResumeReadView(ctx, apiconv.PrefixedRequest{PagedRequest: r, Prefix: prefix}, r.Consistency, r.OptionalCursor, r.Context)
+	a, cursors, after, err := p.ResumeLookup(ctx, apiconv.PrefixedRequest{PagedRequest: r, Prefix: prefix}, r.Consistency, r.OptionalCursor, r.Context)
 	if err != nil {
 		return err
 	}

@@ -57,6 +57,10 @@ func TestForgottenRevisions(t *testing.T) {
 	if got := servertest.PrintError(t, err); !strings.HasPrefix(got, want) {
 		t.Errorf("an exact snapshot: %s", got)
 	}
+	if rest, _, err := h.Call(ctx, "LookupResources", lookup); err != nil || len(rest) != 1 {
+		t.Errorf("a lookup that does not need the cursor's revision: %v, %v", rest, err)
+	}
+	lookup.Consistency = exact.Consistency
 	_, _, err = h.Call(ctx, "LookupResources", lookup)
 	if got := servertest.PrintError(t, err); !strings.HasPrefix(got, want) {
 		t.Errorf("a cursor: %s", got)

@@ -222,7 +222,7 @@ func (s suite) pagination() {
 			s.written(s.c.Delete(s.ctx, viewer(want[1200], user("flo"))))
 		}
 	}
-	s.expect(want, nil)(got, nil)
+	s.expect(want[:1200], nil)(got, nil) // the second page sees the delete
 	stored, err := collect(s.c.Read(s.ctx, client.Filter{SubjectType: "user", SubjectID: new("flo")}))
 	s.expect(1200, nil)(len(stored), err)
 }

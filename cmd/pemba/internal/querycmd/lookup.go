@@ -204,11 +204,8 @@ func (f *lookupFlags) from() *v1.Cursor {
 // without one: a cursor goes on with the request that it came from, so the limit
 // may differ from page to page.
 func lookup(ctx context.Context, a *cli.App, f *lookupFlags, open func(ctx context.Context, cl *cli.Client, at string, contextual []*v1.Relationship) (func() (lookupResult, error), error)) error {
-	switch {
-	case f.limit < 0:
+	if f.limit < 0 {
 		return cli.Usagef("--limit %d: must not be negative", f.limit)
-	case f.cursor != "" && f.at != "":
-		return cli.Usagef("--cursor and --at are mutually exclusive: a cursor continues at its own revision")
 	}
 	prefix := objectid.Prefix(f.prefix)
 	if err := prefix.Check(); err != nil {

@@ -80,8 +80,11 @@ func (w *world) openListings() {
 	r := &reader{world: w, node: w.primary, want: w.model, reference: w.reference(w.now())}
 	ofFiles := &v1.RelationshipFilter{ResourceType: "file"} // some of these expire
 	third := uint32(1 + len(w.alive(ofFiles, w.now()))/3)
-	for _, l := range []*listing{r.listRelationships(ofFiles, third), r.listFiles(w.drawID("person"), 3)} {
-		l.since = w.primary.replica.Head()
+	since := w.primary.replica.Head()
+	exact := *r // only then does a lookup keep its revision
+	exact.at = w.primary.replica.Token(since)
+	for _, l := range []*listing{r.listRelationships(ofFiles, third), exact.listFiles(w.drawID("person"), 3)} {
+		l.since = since
 		if l.next(w.primary) {
 			w.note("%s", l.name)
 			w.listings = append(w.listings, l)

@@ -59,11 +59,12 @@ condition office(inside: bool) {
 	var first struct{ Page map[string]any }
 	must(t, json.Unmarshal([]byte(expect("search/resource", jo("", `,"page":{"limit":1}`), 200, `"id":"a.txt"}]`)), &first))
 	next := jo("", fmt.Sprintf(`,"page":{"token":%q}`, first.Page["next_token"]))
+	expect("search/resource", next, 200, `[{"type":"Doc","id":"b"}]`)
 	old, err := n.DescribeStore(t.Context(), &pembav1.DescribeStoreRequest{StoreId: id})
 	must(t, err)
 	_, err = n.writeModel(t.Context(), id, parseModel(t, strings.Replace(text, "user:*, ", "", 1)))
 	must(t, err)
-	expect("search/resource", next, 200, `[{"type":"Doc","id":"b"}]`)
+	expect("search/resource", next, 200, `"results":[]`)
 	expect("evaluation", jo("b", ""), 200, `{"decision":false}`)
 	expect("evaluation", jo("b", ""), 200, `{"decision":true}`, "Openfga-Authorization-Model-Id", old.ModelId)
 

@@ -1,6 +1,7 @@
 package graphindex
 
 import (
+	"math"
 	"slices"
 	"sync/atomic"
 
@@ -135,8 +136,24 @@ func (s *Source) Cached(key uint64) any { return s.index.cache.get(cacheKey{s.re
 
 // Cache implements graph.Source.
 func (s *Source) Cache(key uint64, value any, bytes int64) {
+	s.put(cacheKey{s.revision, key}, value, bytes)
+}
+
+// anyRevision is in the keys of values that all revisions share. No revision has this number.
+const anyRevision = math.MaxUint64
+
+// Kept implements graph.Source.
+func (s *Source) Kept(key uint64) any { return s.index.cache.get(cacheKey{anyRevision, key}) }
+
+// Keep implements graph.Source.
+func (s *Source) Keep(key uint64, value any, bytes int64) {
+	s.put(cacheKey{anyRevision, key}, value, bytes)
+}
+
+// put drops a value that may come from a damaged view.
+func (s *Source) put(key cacheKey, value any, bytes int64) {
 	if s.held.Load() == nil || s.View() != nil {
-		s.index.cache.put(cacheKey{s.revision, key}, value, bytes)
+		s.index.cache.put(key, value, bytes)
 	}
 }
 

@@ -228,7 +228,7 @@ type SearchRequest struct {
 	StoreId         string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	ModelId         string                 `protobuf:"bytes,2,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"`                          // empty for the newest
 	Query           *StoreQuery            `protobuf:"bytes,3,opt,name=query,proto3" json:"query,omitempty"`                                             // with either object_id or user_id
-	OptionalCursor  *v1.Cursor             `protobuf:"bytes,4,opt,name=optional_cursor,json=optionalCursor,proto3" json:"optional_cursor,omitempty"`     // continues after a result, at its revision
+	OptionalCursor  *v1.Cursor             `protobuf:"bytes,4,opt,name=optional_cursor,json=optionalCursor,proto3" json:"optional_cursor,omitempty"`     // continues after a result, at the current revision
 	WithConditional bool                   `protobuf:"varint,5,opt,name=with_conditional,json=withConditional,proto3" json:"with_conditional,omitempty"` // also return those whose check depends on missing context
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache

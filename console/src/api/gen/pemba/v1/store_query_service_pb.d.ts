@@ -213,7 +213,7 @@ export declare type SearchRequest = Message<"pemba.v1.SearchRequest"> & {
   query?: StoreQuery;
 
   /**
-   * continues after a result, at its revision
+   * continues after a result, at the current revision
    *
    * @generated from field: authzed.api.v1.Cursor optional_cursor = 4;
    */
@@ -251,7 +251,7 @@ export declare type SearchRequestJson = {
   query?: StoreQueryJson;
 
   /**
-   * continues after a result, at its revision
+   * continues after a result, at the current revision
    *
    * @generated from field: authzed.api.v1.Cursor optional_cursor = 4;
    */
