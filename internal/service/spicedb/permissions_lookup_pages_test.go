@@ -12,6 +12,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/lib/thresholds"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/internal/testenv/enginetest"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
@@ -141,7 +142,15 @@ func (w *changingWorld) list(l pagedLookup) (pages int, _ error) {
 
 // TestPagesDuringWrites compares each page with the reference evaluator at the time of that page.
 func TestPagesDuringWrites(t *testing.T) {
-	h := servertest.Start(t, func(c *server.Config) { c.Limits.Engine.Depth = 1000 })
+	t.Run("scanned", func(t *testing.T) { listDuringWrites(t, thresholds.Default().Evaluator.Expensive) })
+	t.Run("collected", func(t *testing.T) { listDuringWrites(t, 0) }) // only these pages share their candidates
+}
+
+func listDuringWrites(t *testing.T, expensive int) {
+	config := servertest.SmallStore
+	config.Thresholds = thresholds.Default()
+	config.Thresholds.Evaluator.Expensive = expensive
+	h := servertest.StartWithStore(t, config, func(c *server.Config) { c.Limits.Engine.Depth = 1000 })
 	long := 0
 	for seed := uint64(1); seed <= uint64(testenv.Size(20, 100)); seed++ {
 		w := &changingWorld{World: &servertest.World{Harness: h, World: enginetest.NewWorld(seed)}, t: t, random: rand.New(rand.NewPCG(seed, 0)), deleted: map[int]bool{}}

@@ -46,16 +46,17 @@ type Harness struct {
 // store has random thresholds.
 func Start(t testing.TB, change func(*server.Config), options ...grpc.ServerOption) *Harness {
 	t.Helper()
-	return start(t, withDrawnThresholds(t, SmallStore), change, options...)
+	return StartWithStore(t, withDrawnThresholds(t, SmallStore), change, options...)
 }
 
 // StartWithDefaultThresholds is Start for a test that depends on the cost of a request.
 func StartWithDefaultThresholds(t testing.TB, change func(*server.Config), options ...grpc.ServerOption) *Harness {
 	t.Helper()
-	return start(t, SmallStore, change, options...)
+	return StartWithStore(t, SmallStore, change, options...)
 }
 
-func start(t testing.TB, c store.Config, change func(*server.Config), options ...grpc.ServerOption) *Harness {
+// StartWithStore is Start for a test that chooses the thresholds.
+func StartWithStore(t testing.TB, c store.Config, change func(*server.Config), options ...grpc.ServerOption) *Harness {
 	t.Helper()
 	h := &Harness{TB: t}
 	h.Clock.Set(StartOfTime)
