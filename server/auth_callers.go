@@ -149,9 +149,6 @@ func (s *Server) findSession(ctx context.Context, token string) (*portal.Caller,
 		return c, c.Proof, nil
 	}
 	snap, err := s.backend.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
-	if _, ok := errors.AsType[*replica.UnavailableError](err); ok { // without a leader, the state of this node is good enough
-		snap, err = s.backend.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.MinimizeLatency})
-	}
 	if err != nil {
 		return nil, "", err
 	}

@@ -49,8 +49,8 @@ type Config struct {
 	// from this node's state, which may lack acknowledged writes.
 	LocalReads bool
 
-	// ConsistentReads makes a read in SpiceDB's API fully consistent if it omits its consistency.
-	ConsistentReads bool
+	// StaleReads does the same for the reads of SpiceDB's and Pemba's APIs that omit their consistency.
+	StaleReads bool
 
 	Backups Backups // where this node keeps backups
 

@@ -86,7 +86,7 @@ func TestConsistentReads(t *testing.T) {
 		t.Run(fmt.Sprint("consistent=", consistent), func(t *testing.T) {
 			t.Parallel()
 			all := servertest.StartCluster(t, 2, func(c *server.Config) {
-				c.ConsistentReads = consistent
+				c.StaleReads = !consistent
 				c.LocalReads = true
 			})
 			all[0].WriteSchema("definition user {\n\trelation boss: user\n\tpermission manage = boss\n}")
@@ -120,6 +120,7 @@ func TestConsistentReads(t *testing.T) {
 				"/v1/permissions/subjects":     resource + `,"subjectObjectType":"user"`,
 				"/v1/relationships/read":       `"relationshipFilter":{"resourceType":"user"}`,
 				"/v1/relationships/exportbulk": `"optionalLimit":1`,
+				"/pemba/v1/documents/list":     `"prefix":"app/"`,
 				"/pemba/v1/contextual/explain": resource + "," + subject,
 			} {
 				ask(path, "{"+fields+"}", !consistent)

@@ -40,10 +40,10 @@ type Config struct {
 	Tracer    trace.Tracer     // nil: no traces
 	Decisions *decisionlog.Log // nil: decisions are not logged
 
-	LocalReads      bool // see DefaultConsistency
-	ConsistentReads bool // on the main schema, an omitted consistency means fully consistent
-	TrustedProxies  []netip.Prefix
-	ScopedKeys      func() []ScopedKey
+	LocalReads     bool // see DefaultConsistency
+	StaleReads     bool // on the main schema, an omitted consistency means the local state
+	TrustedProxies []netip.Prefix
+	ScopedKeys     func() []ScopedKey
 
 	// Revoked is portal.Revoked, or refuses the backup where the portal is not linked.
 	Revoked RevokedFunc

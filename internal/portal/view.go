@@ -45,8 +45,7 @@ func (v *view) noteActive(id string, active bool) {
 }
 
 // read returns a state at least as new as the token of the caller of ctx, or without a
-// token the newest acknowledged state. Without a leader it returns what this node has, so
-// that reading still works.
+// token the newest acknowledged state.
 func (p *Portal) read(ctx context.Context) (*view, error) {
 	c := CallerOf(ctx)
 	if c.AtLeast != "" {
@@ -58,14 +57,10 @@ func (p *Portal) read(ctx context.Context) (*view, error) {
 	return p.newest(ctx)
 }
 
-// newest returns the newest acknowledged state, or what this node has if there is no
-// leader.
+// newest returns the newest acknowledged state. Without a leader it fails, because this node may
+// have missed a deactivation.
 func (p *Portal) newest(ctx context.Context) (*view, error) {
-	v, err := p.readAt(ctx, replica.Consistency{Mode: replica.FullyConsistent})
-	if _, ok := errors.AsType[*replica.UnavailableError](err); ok {
-		return p.readAt(ctx, replica.Consistency{Mode: replica.MinimizeLatency})
-	}
-	return v, err
+	return p.readAt(ctx, replica.Consistency{Mode: replica.FullyConsistent})
 }
 
 const notInstalled = "the portal is starting: its schema is not written yet"

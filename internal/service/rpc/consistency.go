@@ -1,8 +1,6 @@
 package rpc
 
 import (
-	"strings"
-
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -16,9 +14,8 @@ type consistentRequest interface {
 	GetConsistency() *v1.Consistency
 }
 
-// makeConsistent applies backend.Config.ConsistentReads to a request that omits its consistency. That covers
-// SpiceDB's API, and Pemba's other calls that evaluate the main schema. Stores have their own default.
-func makeConsistent(method string, req any) {
+// makeConsistent makes a request that omits its consistency fully consistent. Stores have their own default.
+func makeConsistent(req any) {
 	r, ok := req.(consistentRequest)
 	if !ok || r.GetConsistency() != nil {
 		return
@@ -26,8 +23,6 @@ func makeConsistent(method string, req any) {
 	if in, ok := req.(storeRequest); ok && in.GetStoreId() != "" {
 		return
 	}
-	if strings.HasPrefix(method, "/authzed.api.") || PolicyOf(method).Has(Decides|ServesSets) {
-		m := r.ProtoReflect()
-		m.Set(m.Descriptor().Fields().ByName("consistency"), protoreflect.ValueOfMessage(apiconv.FullyConsistent.ProtoReflect()))
-	}
+	m := r.ProtoReflect()
+	m.Set(m.Descriptor().Fields().ByName("consistency"), protoreflect.ValueOfMessage(apiconv.FullyConsistent.ProtoReflect()))
 }

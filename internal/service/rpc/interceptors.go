@@ -233,8 +233,8 @@ func (s *Server) checkMessage(ctx context.Context, c *backend.Call, req any) err
 	if err == nil {
 		err = s.callers.Admit(ctx, c, req)
 	}
-	if err == nil && c != nil && s.backend.ConsistentReads {
-		makeConsistent(c.Method, req)
+	if err == nil && !s.backend.StaleReads {
+		makeConsistent(req)
 	}
 	if err == nil && c != nil {
 		err = s.awaitAtLeast(ctx, c.Method)

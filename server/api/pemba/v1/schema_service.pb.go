@@ -27,8 +27,7 @@ const (
 
 type ReadSchemaTextRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// consistency selects the revision. By default it is the newest one that this node
-	// knows.
+	// consistency selects the revision.
 	Consistency   *v1.Consistency `protobuf:"bytes,1,opt,name=consistency,proto3" json:"consistency,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
