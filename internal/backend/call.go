@@ -113,6 +113,9 @@ func (c *CallContext) Value(key any) any {
 	if key == (CallKey{}) || key == (replica.ReaderKey{}) {
 		return &c.Call
 	}
+	if key == (replica.ArrivalKey{}) {
+		return &c.Call.Start
+	}
 	if key == (turnKey{}) {
 		return &c.Call.Turn
 	}

@@ -28,7 +28,7 @@ func (r *Replica) newPendingEntry(ctx context.Context, data []byte, kind writega
 	}
 	e := &pendingEntry{Entry: writegate.Entry{Context: ctx, Kind: kind}}
 	e.Submit = func() {
-		e.refusal = r.stuck()
+		e.refusal = cmp.Or(r.stuck(), r.delayedByPause(ctx))
 		if e.refusal == nil {
 			e.future = r.node.raft.Apply(data, max(time.Until(limit), time.Millisecond))
 		}

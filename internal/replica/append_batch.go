@@ -21,6 +21,7 @@ type batchedCommand struct {
 
 // ProposeBatch implements peerv1.PeerServiceServer. forward_batches.go has the protocol.
 func (s service) ProposeBatch(ctx context.Context, batch *peerv1.ProposeBatchRequest) (*peerv1.ProposeBatchResponse, error) {
+	ctx = WithArrival(ctx)
 	if wait := batch.GetMaxWaitUs(); wait > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(wait)*time.Microsecond)

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"context"
+
 	"github.com/hashicorp/raft"
 
 	"github.com/pemba-authz/pemba/internal/replica/internal/bootstrap"
@@ -8,6 +10,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/replica/internal/diskwatch"
 	"github.com/pemba-authz/pemba/internal/replica/internal/reads"
 	"github.com/pemba-authz/pemba/internal/replica/internal/verification"
+	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 )
 
 // newReplica wires the components, each after those that it uses. Nothing runs until open.
@@ -20,6 +23,9 @@ func newReplica(c Config) *Replica {
 	r.damage = verification.NewMarker(c.markerPath(), c.Logger)
 	r.wall = clocks.NewWall(c.Now, c.MaxClockSkew)
 	r.runTime = clocks.NewRunTime(r.elapsed.Now)
+	if c.RefuseAfterPause {
+		r.pauses = clocks.NewPauses(r.elapsed.Now)
+	}
 	r.fresh = reads.NewFreshness(r.elapsed)
 	r.disk = diskwatch.New(r.runTime.Now, c.hold)
 	r.meters.ran = r.runTime.Now
@@ -34,6 +40,7 @@ func newReplica(c Config) *Replica {
 		runTime: r.runTime, wall: r.wall, disk: r.disk, fresh: r.fresh, voters: map[raft.ServerID]voterProgress{},
 	}
 	r.forwarding.send = r.forwardBatch
+	r.forwarding.withhold = func(ctx context.Context) *peerv1.Fault { return r.faultOf(r.delayedByPause(ctx)) }
 	r.timelines = &timelineWatch{
 		config: &r.config, life: &r.lifecycle, local: &r.localMember, node: r.node,
 		fresh: r.fresh, applied: func() uint64 { return r.machine.index.Load() },

@@ -36,6 +36,10 @@ type Config struct {
 	SnapshotEvery uint64        // entries of the log; 0 means 16,384
 	MaxLogBytes   int64         // size of the entries in the log; 0 means 128 MiB
 
+	// RefuseAfterPause refuses the writes that a pause of the process may have delayed. It is for
+	// servers: callers in the same process are paused too, and so cannot have given up.
+	RefuseAfterPause bool
+
 	// MaxClockSkew is how far Now may be from the other voters' clocks before the node refuses
 	// what depends on time; 0 means 5 s. A negative number trusts Now, also in ConfirmedTime.
 	MaxClockSkew time.Duration

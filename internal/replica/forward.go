@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +47,9 @@ func (r *Replica) forward(ctx context.Context, data []byte, w writegate.Write) (
 	if err != nil {
 		return nil, err
 	}
+	if answer.GetReadsWait() {
+		r.reads.pressure.note()
+	}
 	a, err := decodeApplied(answer.GetApplied())
 	if err != nil {
 		return nil, &UnavailableError{Msg: "the leader's response cannot be decoded", MayApply: true, Err: err}
@@ -71,7 +75,7 @@ func (r *Replica) sendToLeader(ctx context.Context, request *peerv1.ProposeReque
 			request.HoldUs = member.resendHold().Microseconds()
 		}
 	}
-	if err := ctx.Err(); err != nil {
+	if err := cmp.Or(ctx.Err(), r.delayedByPause(ctx)); err != nil {
 		return nil, err
 	}
 	call, release := r.progress.untilFailover(ctx)

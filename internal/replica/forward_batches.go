@@ -35,7 +35,8 @@ const (
 
 // forwardBatches decides when the small commands of a follower are sent.
 type forwardBatches struct {
-	send func(*peerv1.ProposeBatchRequest) ([]*peerv1.ProposeResponse, error)
+	send     func(*peerv1.ProposeBatchRequest) ([]*peerv1.ProposeResponse, error)
+	withhold func(context.Context) *peerv1.Fault // says why a caller's command must not be sent; may be nil
 
 	mu      sync.Mutex
 	calls   int
@@ -122,7 +123,7 @@ func (f *forwardBatches) sendNext() {
 
 // sendMembers sends the commands whose callers still wait.
 func (f *forwardBatches) sendMembers(members []*batchMember) error {
-	members = slices.DeleteFunc(members, func(m *batchMember) bool { return m.ctx.Err() != nil })
+	members = slices.DeleteFunc(members, func(m *batchMember) bool { return m.ctx.Err() != nil || f.withholds(m) })
 	if len(members) == 0 {
 		return nil
 	}
@@ -142,6 +143,17 @@ func (f *forwardBatches) sendMembers(members []*batchMember) error {
 		members[i].wait = wait
 	}
 	return err
+}
+
+// withholds gives a command back to its caller if it must not be sent.
+func (f *forwardBatches) withholds(m *batchMember) bool {
+	if f.withhold == nil {
+		return false
+	}
+	if fault := f.withhold(m.ctx); fault != nil {
+		m.response = &peerv1.ProposeResponse{Fault: fault}
+	}
+	return m.response != nil
 }
 
 // stop waits for all batches. Their calls must have been canceled.

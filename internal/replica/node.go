@@ -142,6 +142,9 @@ func (r *Replica) startNode(f *files) error {
 	n.running.Go(func() { n.runTime.Run(n.stop, r.watchProgress) })
 	n.running.Go(func() { n.follow(r.establish) })
 	n.running.Go(n.nudge)
+	if r.pauses != nil {
+		n.running.Go(func() { r.pauses.Run(n.stop) })
+	}
 	n.running.Go(func() { n.diskTester.Run(n.stop) })
 	return nil
 }

@@ -49,7 +49,7 @@ func (r *Replica) retryUntilKnown(ctx context.Context, data []byte, w writegate.
 		}
 		doubt = doubt || gone.MayApply
 		exhausted := now.Sub(failingSince) >= patience || now.Sub(firstFailure) >= retryFor-forwardTimeout
-		if (doubt && !again) || r.node.alone() || exhausted || r.usable() != nil || r.stuck() != nil {
+		if (doubt && !again) || r.node.alone() || exhausted || r.usable() != nil || r.stuck() != nil || r.delayedByPause(ctx) != nil {
 			gone.MayApply = doubt
 			return nil, gone
 		}

@@ -37,6 +37,7 @@ type readBarrier struct {
 	freshnessRequests reads.Batches // the same for read_barrier_staleness.go
 	applied           atomic.Uint64 // the last entry that is completely applied
 	headWaiters       *reads.Waiters
+	pressure          readPressure
 
 	// On a follower, to explain a timeout: the leader's head in its last response about freshness,
 	// and the commit index that this node knew before it asked.
@@ -46,6 +47,7 @@ type readBarrier struct {
 // init connects the batches to their requests.
 func (b *readBarrier) init() {
 	b.headWaiters = reads.NewWaiters()
+	b.pressure.elapsed = b.life.elapsed.Now
 	b.confirmations.Question = func() (store.Revision, error) { return b.confirmCommit(b.life.ctx, reads.Asker{}) }
 	b.readRequests.Question = func() (store.Revision, error) { return b.askLeader(allVisible) }
 	b.freshnessRequests.Question = b.askFreshness
@@ -176,6 +178,9 @@ func (b *readBarrier) confirmed(ctx context.Context, level readLevel, from reads
 		committed, err = b.confirmCommit(ctx, from)
 	}
 	if err == nil && level == allVisible {
+		if max(b.head(), store.Revision(b.applied.Load())) < committed {
+			b.pressure.note()
+		}
 		_, err = b.headWaiters.Wait(ctx, b.life.stop, func() store.Revision { return store.Revision(b.applied.Load()) }, committed)
 	}
 	if err == nil {

@@ -40,6 +40,7 @@ type Replica struct {
 	// The components, which components.go wires.
 	wall        *clocks.Wall
 	runTime     *clocks.RunTime
+	pauses      *clocks.Pauses // nil without Config.RefuseAfterPause
 	clock       *timekeeper
 	fresh       *reads.Freshness
 	reads       *readBarrier

@@ -41,6 +41,7 @@ func otherTimeline(theirs, ours timeline.Timeline) error {
 
 // Propose implements peerv1.PeerServiceServer.
 func (s service) Propose(ctx context.Context, req *peerv1.ProposeRequest) (*peerv1.ProposeResponse, error) {
+	ctx = WithArrival(ctx)
 	w, err := s.accept(ctx, req)
 	if err != nil {
 		return s.response(nil, err), nil
@@ -56,7 +57,7 @@ func (s service) response(a *applied, err error) *peerv1.ProposeResponse {
 	if err != nil {
 		err = &UnavailableError{Msg: "the response cannot be encoded: " + err.Error(), MayApply: true}
 	}
-	return &peerv1.ProposeResponse{Applied: data, Fault: s.r.faultOf(err)}
+	return &peerv1.ProposeResponse{Applied: data, Fault: s.r.faultOf(err), ReadsWait: s.r.WritesDelayReads()}
 }
 
 // accept validates a command from another member. It must be one that every member

@@ -104,10 +104,20 @@ func (s *Runner) writePlan(ctx context.Context, c *Change) (repeated bool, _ err
 	if err != nil {
 		return false, err
 	}
+	total := plan.Remaining
+	if total > c.PartSize { // otherwise the change may be one transaction
+		if plan.PartSize, err = s.nextPartSize(ctx, c.sequence, c.PartSize); err != nil {
+			return false, err
+		}
+	}
 	var writing errgroup.Group
 	for valid := true; plan.Remaining > 0; {
 		part, err := plan.Next()
 		err = cmp.Or(writing.Wait(), err, s.Access.AwaitRate(ctx))
+		isFirst := plan.Remaining+len(part) == total // the size was just decided, and only once for each step
+		if err == nil && valid && !isFirst && plan.Remaining > 0 {
+			plan.PartSize, err = s.nextPartSize(ctx, c.sequence, c.PartSize)
+		}
 		if err == nil && valid {
 			if earlier := c.sequence.earlierStep(ctx); earlier != noStep || repeated {
 				repeated = true

@@ -91,7 +91,11 @@ func (d *deleter) deleteBatch(ctx context.Context) (more bool, err error) {
 	if !free {
 		return false, cmp.Or(err, ErrOutdated)
 	}
-	return d.deleteMatching(ctx, d.change().PartSize, true)
+	size, err := d.nextPartSize(ctx, &d.sequence, d.change().PartSize)
+	if err != nil {
+		return false, err
+	}
+	return d.deleteMatching(ctx, size, true)
 }
 
 const deleteContended = "other clients keep writing relationships that match the filter; stop them, and repeat the delete"

@@ -42,7 +42,8 @@ type importer struct {
 	sequence
 	Import
 	pending  *bulk.Spool
-	limit    int // of pending
+	limit    int  // of pending
+	small    bool // pending is flushed at smallPartSize
 	last     engine.Object
 	spooling bool        // the rest must be reordered
 	begun    bool        // see beginChange
@@ -100,11 +101,18 @@ func (w *importer) isOversized() bool {
 // the relationships of one.
 func (w *importer) isFull(next engine.Object) bool {
 	n := w.pending.Len()
+	if w.small && n >= smallPartSize && (!w.Contiguous || next != w.last) {
+		return true
+	}
 	return n >= w.limit || (w.Atomic == 0 && w.pending.Bytes() >= bulk.PartBytes) || (w.Contiguous && n >= w.limit-w.limit/10 && next != w.last)
 }
 
 // flush starts to write the pending updates, unless later ones may have to precede them.
 func (w *importer) flush(ctx context.Context) error {
+	// The next read would otherwise wait for the import's own write, and so make its parts small.
+	if err := w.writing.Wait(); err != nil {
+		return err
+	}
 	state, err := w.NewestSuspension(ctx)
 	if err != nil {
 		return err
@@ -116,9 +124,14 @@ func (w *importer) flush(ctx context.Context) error {
 	w.beginChange()
 	part, err := w.pending.Updates()
 	w.pending.Close()
-	if err := cmp.Or(err, w.writing.Wait()); err != nil {
+	if err != nil {
 		return err
 	}
+	size, err := w.nextPartSize(ctx, &w.sequence, w.PartSize)
+	if err != nil {
+		return err
+	}
+	w.small = size < w.PartSize
 	w.writing.Go(func() error { return w.write(backend.InBackground(ctx), part, true, false) })
 	w.limit = w.PartSize
 	if w.Atomic > 0 { // two such parts would take too much memory

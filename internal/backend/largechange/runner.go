@@ -17,11 +17,14 @@ import (
 // APIs, because it keeps the plans of paginated deletes between calls, within one memory budget.
 type Runner struct {
 	*backend.Backend
-	pages pagedDeletes
+	pages     pagedDeletes
+	readsWait func() bool // see part_size.go
 }
 
 // NewRunner returns a Runner that writes through b.
-func NewRunner(b *backend.Backend) *Runner { return &Runner{Backend: b} }
+func NewRunner(b *backend.Backend) *Runner {
+	return &Runner{Backend: b, readsWait: b.Replica.WritesDelayReads}
+}
 
 // Plan is what an operation would write at one revision. Updates is nil if the store finds them
 // itself: in Batch or, for the one batch of a move, in Finish.

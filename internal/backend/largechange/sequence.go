@@ -25,6 +25,8 @@ type sequence struct {
 	proposed int
 	labels   backend.Labeler
 	keyless  bool // the call is idempotent by its digest, and ignores an automatic key
+
+	smallSince *int // the value of proposed when the parts became small; see useSmallParts
 }
 
 // key is the caller's own for the first transaction. The others contain a byte that no header can.
@@ -35,6 +37,12 @@ func (q *sequence) key(ctx context.Context) string {
 	key := apiconv.Header(ctx, headers.IdempotencyKey)
 	if key == "" || q.proposed == 0 {
 		return key
+	}
+	// The record of small parts is forgotten before the later steps are. A repeated call then cuts
+	// other parts, which must not meet their keys. Only the first small part may, which is at most one
+	// step later, because the next part is cut while one is written.
+	if q.smallSince != nil && q.proposed > *q.smallSince+1 {
+		key += smallPartsSuffix + strconv.Itoa(*q.smallSince)
 	}
 	return key + "\x00" + strconv.Itoa(q.proposed)
 }

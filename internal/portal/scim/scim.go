@@ -118,7 +118,7 @@ func (h *handler) signed(serve answer) http.Handler {
 func (h *handler) open(serve answer) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// net/http tells from the original's body whether the client waits for "100 Continue".
-		r = r.WithContext(r.Context())
+		r = r.WithContext(replica.WithArrival(r.Context()))
 		r.Body = http.MaxBytesReader(w, r.Body, maxBody)
 		a, err := serve(r)
 		if err != nil {

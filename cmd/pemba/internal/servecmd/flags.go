@@ -153,7 +153,8 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 	s := &settings{
 		replica: replica.Config{
 			Dir: f.dataDir, InMemory: f.inMemory, Logger: log, MaxTokenWait: f.maxTokenWait, MaxImport: f.maxImport, OwnsRetention: true, LongRetention: f.portal.on,
-			Store: store.Config{CacheBytes: cache, MemoryLimit: f.limits.Memory, Retention: f.retention, RetentionRevisions: f.retentionRevisions},
+			RefuseAfterPause: true,
+			Store:            store.Config{CacheBytes: cache, MemoryLimit: f.limits.Memory, Retention: f.retention, RetentionRevisions: f.retentionRevisions},
 		},
 		server: server.Config{
 			Logger: log, Limits: f.limits, MismatchedToken: server.MismatchedToken(max(mismatch, 0)),
@@ -180,7 +181,7 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 	s.server.LocalOnly = s.server.Auth == nil && !f.unauthenticated
 	var names []error
 	s.server.LocalReads = f.openFGA.localReads
-	s.server.ConsistentReads = f.cluster.consistentReads
+	s.server.StaleReads = !f.cluster.consistentReads
 	s.server.OpenFGA, names = f.openFGA.config()
 	faults = append(faults, names...)
 	s.authZEN, names = f.authZEN.config()

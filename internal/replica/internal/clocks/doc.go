@@ -6,6 +6,8 @@
 //   - Wall is the time of day, with the evidence for and against it from the other voters. It decides
 //     expirations, and when data may be deleted by age.
 //
+// Pauses tells from Elapsed which requests a pause may have delayed.
+//
 // Invariants of Wall:
 //
 //   - The clock is disputed while a voter contradicts it and no majority of the voters supports it.
