@@ -17,7 +17,7 @@ import (
 // TestPausedServerRefusesWaitingWrite sends a grant on an open connection while the process is stopped.
 func TestPausedServerRefusesWaitingWrite(t *testing.T) {
 	t.Parallel()
-	w := newSynced(t, "")
+	w := &pgWorld{synced: newSynced(t, "")}
 	server := w.serve("--in-memory")
 	conn, err := grpc.NewClient(w.endpoint, grpc.WithTransportCredentials(insecure.NewCredentials())) // without retries
 	w.ok(err)

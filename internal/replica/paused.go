@@ -34,7 +34,7 @@ func (r *Replica) delayedByPause(ctx context.Context) error {
 		return nil
 	}
 	return &UnavailableError{
-		Msg:        fmt.Sprintf("this node was paused for %v, and accepts no write that may be that old; send it again if it is still wanted", length.Round(time.Second)),
+		Msg:        fmt.Sprintf("the request was not applied, because it may have waited while this node was paused for %v; send it again if it is still wanted", length.Round(time.Second)),
 		RetryAfter: time.Second,
 	}
 }
