@@ -212,7 +212,11 @@ maintenance: {args: [backup, restore, /var/backups, --supersede], keySecret: pri
 	}
 	o, dir := decode(t, files["statefulset.yaml"]+"\n---\n"+files["maintenance.yaml"]), t.TempDir()
 	host, _, _ := strings.Cut(freeAddress(t), ":")
-	must(t, "sh", "compose/peer-certs.sh", dir, "peer,"+host, "tls,"+host)
+	for _, secret := range []string{"peer", "tls"} { // each has a CA of its own
+		ca := t.TempDir()
+		must(t, "sh", "compose/peer-certs.sh", ca, secret+","+host)
+		must(t, "mv", filepath.Join(ca, secret), dir)
+	}
 	must(t, "sh", "-ec", `cd "$1"; mkdir keys backup restore backups
 		"$0" key create oncall --role admin > oncall; sed -n 's/^line: *//p' oncall > keys/keys
 		"$0" backup key > restore/backup.key; grep -o 'age1.*' restore/backup.key > backup/backup.pub`, pemba, dir)

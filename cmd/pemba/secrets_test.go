@@ -79,7 +79,7 @@ var plantedMistakes = []plantedCommand{
 	{`serve --config anchor.yaml`, "not YAML"},
 	{`serve --config $FILE`, "must be a mapping"},
 	{`serve --key-file $FILE --backup-key $FILE --tls-cert $FILE --tls-key $FILE`, "not a key"},
-	{`serve --data-dir data --peer-cert $FILE --peer-ca $FILE --peer-key $FILE`, "PEM"},
+	{`serve --data-dir data --bootstrap-expect 1 --peer-cert $FILE --peer-ca $FILE --peer-key $FILE`, "PEM"},
 	{`PEMBA_TLS_KEY=-----BEGIN␣PRIVATE␣KEY-----$S serve --tls-cert $FILE`, cli.Hidden},
 	{`PEMBA_BACKUP_KEY=AGE-SECRET-KEY-$S serve`, cli.Hidden},
 	{`PEMBA_BACKUP_KEY=AGE-SECRET-KEY-$S backup restore --help`, cli.Hidden},

@@ -98,7 +98,6 @@ type Member struct {
 // Lacks are the settings for production that a member runs without.
 type Lacks struct {
 	Backup bool // it makes no continuous backup
-	Join   bool // it would not find its cluster after the loss of its directory
 	Mail   bool // it has a portal that cannot send mail
 }
 

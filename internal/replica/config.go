@@ -57,9 +57,13 @@ type Config struct {
 	BuildVersion    string            // version of the program, shown to others
 	Cluster, Epoch  uint64            // for a cluster that is founded; 0 means a random number, and 1
 	Ancestry        Ancestry          // for an Epoch above 1; zero means a new history that supersedes all earlier epochs
-	Supersede       bool              // for Recover: see Inspection.Successor
+	Supersede       bool              // for Recover and a restore: replace the earlier timeline even if it is alive; see Inspection.Successor
 	Former          []string          // addresses of members with an earlier history of the cluster, to tell them that it is over
 	Roster          map[string]string // the public addresses of this node, shown to others: {"grpc": address, "http": address}
+
+	// ListenFirst makes a node that founds a cluster of one wait for a few election timeouts before
+	// it serves, in case it is an emptied member of another cluster.
+	ListenFirst bool
 
 	// MaxVersion holds the cluster at that version, so that the previous release can still run
 	// it. 0 keeps the limit that the directory last had; a negative number removes it.

@@ -73,7 +73,10 @@ func (r *Replica) shouldReset(ctx context.Context, f *files) (bool, error) {
 	}
 	ours := r.timeline.Load().Cluster
 	joinable := false
-	for _, other := range r.discovery.peerStates(ctx) {
+	resolving, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
+	addresses, _ := r.discovery.addresses(resolving)
+	for _, other := range r.discovery.peerStates(ctx, addresses) {
 		if ours != 0 && other.GetPledge().GetCluster() == ours {
 			return false, nil // that node would wait for this cluster forever
 		}
@@ -85,12 +88,11 @@ func (r *Replica) shouldReset(ctx context.Context, f *files) (bool, error) {
 	return c.Expect > 1 || joinable, ctx.Err()
 }
 
-// peerStates returns the states of the nodes at the configured addresses, nil for those that do
-// not answer. Unlike ask, it works before raft has started.
-func (d *discovery) peerStates(ctx context.Context) []*peerv1.StateResponse {
+// peerStates returns the states of the nodes at the addresses, nil for those that do not answer.
+// Unlike ask, it works before raft has started, and tells them nothing about this node.
+func (d *discovery) peerStates(ctx context.Context, addresses []string) []*peerv1.StateResponse {
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
-	addresses, _ := d.addresses(ctx)
 	states := make([]*peerv1.StateResponse, len(addresses))
 	var asked sync.WaitGroup
 	for i, address := range addresses {

@@ -63,6 +63,8 @@ func TestLeftBehind(t *testing.T) {
 				for _, r := range all {
 					g.kill(r)
 				}
+				// Without it, a member that finds the others at its first start yields to them.
+				all[0].config.Supersede = how == "started before it" || how == "not named by it"
 				g.recovered(all[0])
 				open := func() {
 					all[1], all[2] = g.again(all[1]), g.again(all[2])

@@ -109,14 +109,15 @@ func (r *Replica) startNode(f *files) error {
 	ineligible := func() error { return cmp.Or(n.disqualifyingStall(), r.progress.ineligible()) }
 	l := newRaftTransport(raftfix.Quiet(c.Network.Transport(), ineligible), r.id, func() timeline.Timeline { return *r.timeline.Load() })
 	l.heed.Store(new(func(h timeline.Timeline) { r.fence.StopIfSuperseded(h) }))
+	l.misdirected = func(h timeline.Timeline, from raft.ServerAddress) { r.yieldIfEmptied(f, h, from) }
 	l.refused.Store(new(r.fence.RequestCheck))
 	l.responded = r.progress.noteResponse
 	r.timelines.protectLog(l, f)
 	l.saving = r.elections.saving.Load
+	n.link = l
 	l.start()
 	f.snapshots.loop = l.loop
 	f.snapshots.disk = r.disk
-	n.link = l
 	n.transfers = newTransfers(l)
 	err := f.clearTerm()
 	if err == nil && f.fresh && c.Expect == 1 && len(c.Join) == 0 && r.discovery.pledge.Current() == nil && r.discovery.hold.Reason() == "" {

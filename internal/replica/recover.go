@@ -80,7 +80,7 @@ func (r *Replica) recover(ctx context.Context, found *Inspection) error {
 	if err := errors.Join(err, f.close(), r.store.Close()); err != nil {
 		return err
 	}
-	if err := recordsOf(r.config.Dir).BeginTimeline(); err != nil {
+	if err := recordsOf(r.config.Dir).BeginTimeline(r.config.Supersede); err != nil {
 		return err
 	}
 	return os.Remove(marker)

@@ -130,7 +130,13 @@ func (r *Replica) open(ctx context.Context) error {
 	if _, none := r.config.Network.(*noNetwork); none && !r.node.alone() {
 		return errors.Join(&MemberError{Dir: r.config.Dir, Members: len(r.node.servers())}, r.Close())
 	}
+	if err := r.discovery.yieldToPredecessor(ctx); err != nil { // before Serve, whose answers name the timeline
+		return errors.Join(err, r.Close())
+	}
 	r.config.Network.Serve(service{r: r})
+	if err := r.discovery.awaitFormerCluster(ctx, f); err != nil {
+		return errors.Join(err, r.Close())
+	}
 	if err := r.discovery.lookForRivals(ctx); err != nil {
 		return errors.Join(err, r.Close())
 	}

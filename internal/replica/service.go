@@ -203,7 +203,6 @@ func (r *Replica) self() *peerv1.StateResponse {
 	s.KeyGroup = c.KeyGroup
 	s.KeysDifferMs = r.survey.keys.differFor().Milliseconds()
 	s.LacksBackup = c.Lacks.Backup
-	s.LacksJoin = c.Lacks.Join
 	s.LacksMail = c.Lacks.Mail
 	if r.discovery.hold.Reason() != "" {
 		s.Expect = 0 // no other node proposes it as a founder

@@ -233,7 +233,7 @@ func (m *Member) fillFrom(s *peerv1.StateResponse) {
 	m.BackupWarning = s.GetBackupWarning()
 	m.ReloadWarning = s.GetReloadWarning()
 	m.DiskWarning = s.GetDiskWarning()
-	m.Lacks = Lacks{Backup: s.GetLacksBackup(), Join: s.GetLacksJoin(), Mail: s.GetLacksMail()}
+	m.Lacks = Lacks{Backup: s.GetLacksBackup(), Mail: s.GetLacksMail()}
 	m.keys = memberKeys{group: s.GetKeyGroup(), digest: string(s.GetKeysDigest()), differFor: time.Duration(s.GetKeysDifferMs()) * time.Millisecond}
 	m.LowOnMemory = s.GetLowOnMemory()
 	m.Draining = s.GetDraining()

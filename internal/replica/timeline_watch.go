@@ -77,7 +77,7 @@ func (w *timelineWatch) load(f *files) (err error) {
 	}
 	var staysUnused bool
 	if _, offline := w.config.Network.(*noNetwork); offline {
-		staysUnused, err = w.life.fence.LoadOffline(w.config.Epoch > 1, f.fresh)
+		staysUnused, err = w.life.fence.LoadOffline(w.config.Epoch > 1, f.fresh, w.config.Supersede)
 	} else {
 		err = w.life.fence.Load()
 	}

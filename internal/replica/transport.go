@@ -32,6 +32,9 @@ type raftTransport struct {
 	refused  atomic.Pointer[func()]                  // called when a member with another history refused a message
 	veto     atomic.Pointer[func(any) error]         // may refuse a message of this member's history
 
+	// misdirected is called with the timeline and the sender of each message for another member. It may be nil.
+	misdirected func(timeline.Timeline, raft.ServerAddress)
+
 	joined    atomic.Pointer[timeline.Timeline] // the first history that reached this member while it had none
 	committed atomic.Uint64                     // an entry that another member has applied
 
@@ -112,6 +115,9 @@ func (l *raftTransport) admit(call raft.RPC) bool {
 		return true
 	}
 	sender, err := l.unwrap(header.ID)
+	if wrong, ok := errors.AsType[*misdirectedError](err); ok && l.misdirected != nil {
+		l.misdirected(wrong.timeline, l.DecodePeer(header.Addr))
+	}
 	if veto := l.veto.Load(); err == nil && veto != nil {
 		err = (*veto)(call.Command)
 	}
@@ -177,7 +183,7 @@ func (l *raftTransport) unwrap(envelope []byte) ([]byte, error) {
 		(*heed)(theirs)
 	}
 	if string(to) != string(l.self) {
-		return nil, fmt.Errorf("the message is for member %s, and this is %s", to, l.self)
+		return nil, &misdirectedError{timeline: theirs, to: raft.ServerID(to), self: l.self}
 	}
 	ours := l.timeline()
 	if ours.Cluster == 0 && theirs.Cluster != 0 { // two rivals may both have added a new node
@@ -188,6 +194,16 @@ func (l *raftTransport) unwrap(envelope []byte) ([]byte, error) {
 		return nil, fmt.Errorf("the message is from %v, and member %s belongs to %v", theirs, l.self, ours)
 	}
 	return sender, nil
+}
+
+// misdirectedError refuses a message for an earlier owner of this member's address.
+type misdirectedError struct {
+	timeline timeline.Timeline // of the sender
+	to, self raft.ServerID
+}
+
+func (e *misdirectedError) Error() string {
+	return fmt.Sprintf("the message is for member %s, and this is %s", e.to, e.self)
 }
 
 // belongs is part of the refusal of a message from another timeline. Its sender only

@@ -192,7 +192,7 @@ func (c *cluster) add(t testing.TB, program, host string) {
 func (c *cluster) joining(node, founded int) []string {
 	args := []string{"--node-name", c.nodes[node].name(), "--raft-advertise", c.nodes[node].door}
 	if node < founded && founded == 1 {
-		return args
+		return append(args, "--bootstrap-expect", "1")
 	}
 	for i, n := range c.nodes {
 		if i != node {

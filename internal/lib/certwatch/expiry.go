@@ -3,7 +3,6 @@ package certwatch
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"maps"
 	"slices"
@@ -50,11 +49,7 @@ func ChainExpiry(c tls.Certificate) time.Time { return firstExpiry(parse(c.Certi
 // AuthorityExpiry returns when the authority in a PEM bundle that issued a chain expires.
 // If none did, any of them may be in use, and it returns the first expiry.
 func AuthorityExpiry(bundle []byte, chain [][]byte) time.Time {
-	var blocks [][]byte
-	for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
-		blocks = append(blocks, block.Bytes)
-	}
-	all, issued := parse(blocks), parse(chain)
+	all, issued := parseBundle(bundle), parse(chain)
 	issuers := slices.DeleteFunc(slices.Clone(all), func(ca *x509.Certificate) bool {
 		return !slices.ContainsFunc(issued, func(c *x509.Certificate) bool { return c.CheckSignatureFrom(ca) == nil })
 	})

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,13 +76,10 @@ func (n *Network) dialIfDNSFails(ctx context.Context, last route, d *listener) (
 	looked := make(chan struct{})
 	go func() { // ends with ctx
 		defer close(looked)
-		_, err := n.config.resolver.LookupHost(ctx, last.host)
-		name, ok := errors.AsType[*net.DNSError](err)
-		if err == nil || (ok && name.IsNotFound) {
+		dnsErr = n.dnsFailure(ctx, last.host)
+		if dnsErr == nil {
 			answered()
-			return
 		}
-		dnsErr = err
 	}()
 	select {
 	case <-looked:
@@ -103,6 +101,29 @@ func (n *Network) dialIfDNSFails(ctx context.Context, last route, d *listener) (
 		return nil, fmt.Errorf("connecting to the member at %s: %w", last.address, dnsErr)
 	}
 	return nil, nil
+}
+
+// dnsFailure returns an error unless DNS has an address for a host, or says that there is none.
+func (n *Network) dnsFailure(ctx context.Context, host string) error {
+	resolver := cmp.Or(n.config.resolver, net.DefaultResolver)
+	_, err := resolver.LookupHost(ctx, host)
+	if !notFound(err) {
+		return err
+	}
+	// With a search list, as in Kubernetes, that error is the bare name's, and hides a failure of the
+	// zone that has the host. The first lookup is not strict, because a failing search domain must
+	// not hide an address either.
+	strict := &net.Resolver{PreferGo: true, StrictErrors: true, Dial: resolver.Dial}
+	_, err = strict.LookupHost(ctx, host)
+	if notFound(err) {
+		return nil
+	}
+	return err
+}
+
+func notFound(err error) bool {
+	name, ok := errors.AsType[*net.DNSError](err)
+	return ok && name.IsNotFound
 }
 
 // dialConfirmed connects by a route that may lead to another node by now.

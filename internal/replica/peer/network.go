@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,8 @@ type Config struct {
 	// Insecure allows Listen to be reachable from other machines without
 	// certificates. Anyone who reaches the port then controls the cluster.
 	Insecure bool
+	// DialOnly opens no port until OpenPort is called. Listen must then have a port other than 0.
+	DialOnly bool
 
 	Logger *slog.Logger     // nil means slog.Default()
 	Now    func() time.Time // nil means time.Now; for checking whether the files have changed
@@ -103,8 +106,8 @@ func (c Config) withDefaults() (Config, error) {
 // Network connects this member with the others. It is safe for concurrent use.
 type Network struct {
 	config   Config
-	trust    *trust // nil without TLS
-	listener net.Listener
+	trust    *trust       // nil without TLS
+	listener net.Listener // nil until the port is open
 	address  address
 	from     *net.TCPAddr // source address for dialing loopback addresses; nil for any
 
@@ -154,15 +157,18 @@ func listen(ctx context.Context, c Config) (*Network, error) {
 			return nil, err
 		}
 	}
-	if n.listener, err = (&net.ListenConfig{KeepAliveConfig: keepAlive()}).Listen(ctx, "tcp", c.Listen); err != nil {
-		return nil, err
-	}
-	heard := n.listener.Addr().(*net.TCPAddr)
-	if n.address, err = advertise(&c, heard); err != nil {
-		return nil, errors.Join(err, n.listener.Close())
-	}
-	if heard.IP.IsLoopback() {
-		n.from = &net.TCPAddr{IP: heard.IP}
+	n.address = address(cmp.Or(c.Advertise, c.Listen))
+	if !c.DialOnly {
+		if err := n.bind(ctx); err != nil {
+			return nil, err
+		}
+		heard := n.listener.Addr().(*net.TCPAddr)
+		if n.address, err = advertise(&c, heard); err != nil {
+			return nil, errors.Join(err, n.listener.Close())
+		}
+		if heard.IP.IsLoopback() {
+			n.from = &net.TCPAddr{IP: heard.IP}
+		}
 	}
 	n.ctx, n.end = context.WithCancel(context.Background())
 	n.log = newListener(n, helloLog)
@@ -170,8 +176,25 @@ func listen(ctx context.Context, c Config) (*Network, error) {
 	n.reads = newListener(n, helloReads)
 	n.transport = newTransport(n)
 	n.server = newServer(&c.times)
-	n.running.Go(n.accept)
+	if !c.DialOnly {
+		n.running.Go(n.accept)
+	}
 	return n, nil
+}
+
+func (n *Network) bind(ctx context.Context) (err error) {
+	n.listener, err = (&net.ListenConfig{KeepAliveConfig: keepAlive()}).Listen(ctx, "tcp", n.config.Listen)
+	return err
+}
+
+// OpenPort makes a network with Config.DialOnly listen. Call it at most once, and not during or
+// after Close.
+func (n *Network) OpenPort(ctx context.Context) error {
+	if err := n.bind(ctx); err != nil {
+		return fmt.Errorf("listening for peer connections: %w", err)
+	}
+	n.running.Go(n.accept)
+	return nil
 }
 
 // advertise returns the address by which other members reach this one.
@@ -197,7 +220,7 @@ func (a address) String() string { return string(a) }
 func (n *Network) Address() string { return string(n.address) }
 
 // Listening returns the host:port that this member listens on. It differs from
-// Address if there is, for example, a proxy in between.
+// Address if there is, for example, a proxy in between. The port must be open.
 func (n *Network) Listening() string { return n.listener.Addr().String() }
 
 // Transport returns raft's transport, which implements raft.WithClose. Closing it
@@ -222,7 +245,9 @@ func (n *Network) Close() error {
 
 	err := n.transport.Close()
 	n.end()
-	err = errors.Join(err, n.listener.Close())
+	if n.listener != nil {
+		err = errors.Join(err, n.listener.Close())
+	}
 	n.hangUp(func(*conn) bool { return true })
 	_ = n.calls.Close() // never fails
 	n.server.Stop()

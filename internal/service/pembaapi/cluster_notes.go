@@ -34,10 +34,6 @@ func memberNotes(members []replica.Member) []string {
 	} else {
 		add("--backup-to is not set on %s, so any continuous backup depends on the other members.", withoutBackup)
 	}
-	if len(members) > 1 {
-		add("--join is not set on %s. Without it, a member that loses its data directory can start a new, empty cluster.",
-			named(func(m *replica.Member) bool { return m.Lacks.Join }))
-	}
 	add("The portal cannot send mail on %s, so one-time links go to the log. Set --smtp-addr.",
 		named(func(m *replica.Member) bool { return m.Lacks.Mail }))
 	add("A change of keys has not reached all members yet: those of %s differ. This becomes a warning if it lasts.",

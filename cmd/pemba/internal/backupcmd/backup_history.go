@@ -24,8 +24,9 @@ node; the others join it after their directories were moved aside.
 In an empty directory the result is a copy, which never stops the original cluster, and stops
 serving if it contacts it. Pass --new-cluster for a drill, and --supersede to replace the
 cluster. --replace deletes the data in the directory once the new data is complete, and
-supersedes the history that the directory had. It keeps the directory's version hold, unless
-PEMBA_MAX_CLUSTER_VERSION sets another, or 0 for none.
+supersedes the history that the directory had, unless the node finds that history running with
+a quorum at its first start: then it exits instead. It keeps the directory's version hold,
+unless PEMBA_MAX_CLUSTER_VERSION sets another, or 0 for none.
 
 If the directory belongs to another cluster than the backup, it stays in that cluster. With
 --supersede it moves to the backup's cluster, or is refused if its own has other members.`
@@ -156,6 +157,7 @@ func withNewTimeline(c replica.Config, found *replica.Inspection, saved, savedEp
 		last = flags.epoch - 1
 	}
 	c.Epoch, c.Ancestry = found.Successor(last, flags.supersede)
+	c.Supersede = flags.supersede
 	c.Former = found.Others()
 	if flags.supersede || (c.Ancestry.Copy != 0 && len(found.Members) < 2) {
 		return c, nil

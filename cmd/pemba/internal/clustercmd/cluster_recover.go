@@ -42,6 +42,9 @@ changes nothing. The command tries the addresses of the other members, and refus
 a process is listening there, because a cluster whose members run needs no recovery. Use
 --force if the addresses now belong to something else.
 
+If the recovered node finds the old cluster running with a quorum at its first start, it exits
+and leaves that cluster alone, unless you pass --supersede.
+
 The command also resolves a history conflict in favor of the directory. A restored copy
 remains a copy, which yields to the original cluster, unless you pass --supersede.
 
@@ -79,7 +82,7 @@ becomes a cluster of its own, independent of the original.`,
 	}
 	c.Flags().BoolVar(&yes, "yes", false, "confirm the operation")
 	c.Flags().BoolVar(&newCluster, "new-cluster", false, "make it an independent cluster, for a copy that runs beside the original")
-	c.Flags().BoolVar(&supersede, "supersede", false, "replace every earlier history of the cluster, even if the directory is a restored copy")
+	c.Flags().BoolVar(&supersede, "supersede", false, "replace every earlier history of the cluster, even if that has a quorum or the directory is a restored copy")
 	c.Flags().BoolVar(&force, "force", false, "even if a process is listening at the addresses of the other members")
 	return c
 }

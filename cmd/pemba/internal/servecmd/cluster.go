@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -16,6 +17,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/textfile"
+	"github.com/pemba-authz/pemba/internal/lib/certwatch"
 	"github.com/pemba-authz/pemba/internal/lib/netaddr"
 	"github.com/pemba-authz/pemba/internal/lib/timeparse"
 	"github.com/pemba-authz/pemba/internal/portal"
@@ -51,9 +54,9 @@ type clusterFlags struct {
 }
 
 func (f *clusterFlags) declare(flags *pflag.FlagSet) {
-	flags.StringVar(&f.raft, "raft-addr", "127.0.0.1:7000", "address on which this node listens for other nodes")
+	flags.StringVar(&f.raft, "raft-addr", "127.0.0.1:7000", "address on which this node listens for other nodes; the default is opened only if the node has other members, or --join, --bootstrap-expect, --raft-advertise or a --peer flag")
 	flags.StringVar(&f.advertise, "raft-advertise", "", "address at which other nodes reach this node (default: --raft-addr)")
-	flags.IntVar(&f.expect, "bootstrap-expect", 0, "number of nodes that bootstrap the cluster; ignored by a node with data (default: 1 without --join; with --join the node only joins)")
+	flags.IntVar(&f.expect, "bootstrap-expect", 0, "number of nodes that bootstrap the cluster; ignored by a node with data (default: with --join the node only joins; without, 1, which a node with peer settings must state)")
 	flags.StringSliceVar(&f.join, "join", nil, "raft address of another node, or dns:///NAME:PORT for all addresses of a name; may be repeated")
 	flags.BoolVar(&f.nonVoter, "non-voter", false, "run as a non-voting read replica")
 	flags.StringVar(&f.name, "node-name", "", "name of this node in lists and logs (default: the host name)")
@@ -61,7 +64,7 @@ func (f *clusterFlags) declare(flags *pflag.FlagSet) {
 	flags.IntVar(&f.maxVersion, "max-cluster-version", 0, "hold the cluster at this version during an upgrade, so that a rollback stays possible (default: it rises when all members are upgraded)")
 	flags.StringVar(&f.peerCert, "peer-cert", "", "PEM file of the certificate that this node presents to the others; reloaded when it changes")
 	flags.StringVar(&f.peerKey, "peer-key", "", "PEM file of the private key for --peer-cert")
-	flags.StringVar(&f.peerCA, "peer-ca", "", "PEM file of the CAs that sign the nodes' certificates; they must sign nothing else")
+	flags.StringVar(&f.peerCA, "peer-ca", "", "PEM file of the CAs that sign the nodes' certificates; they must sign nothing else, and differ from --tls-client-ca")
 	flags.BoolVar(&f.peerInsecure, "peer-insecure", false, "connect nodes without certificates on an address that is not loopback: anyone who reaches it controls the cluster")
 	flags.DurationVar(&f.electionTimeout, "election-timeout", 750*time.Millisecond, "time without leader contact before an election starts; must be the same on all nodes")
 	flags.StringVar(&f.minFree, "min-free-disk", "256MiB", "free space below which only deletes are accepted")
@@ -141,6 +144,9 @@ func (f *clusterFlags) faults(inMemory, begun bool) []error {
 		fault("--bootstrap-expect 1 creates a single-node cluster and cannot be used with --join")
 	case f.nonVoter && len(f.join) == 0:
 		fault("--non-voter: a read replica cannot bootstrap a cluster: pass --join")
+	case !inMemory && f.hasPeerSettings() && f.expect == 0 && len(f.join) == 0:
+		// It may be a member that has lost its disk, and must not serve as a new, empty cluster.
+		fault("the data directory is empty, and the node has peer settings: pass --join with the addresses of the other nodes, or --bootstrap-expect 1 to start a new cluster")
 	}
 	if inMemory && (len(f.join) > 0 || f.expect > 1 || f.nonVoter) {
 		fault("--in-memory: a member of a multi-node cluster requires durable storage: pass --data-dir")
@@ -178,10 +184,43 @@ func (f *clusterFlags) faults(inMemory, begun bool) []error {
 	return append(faults, f.addressFaults()...)
 }
 
-// lonely reports whether a new node founds a cluster of its own though its other
-// settings are those of one among several, and nobody has said that it should.
-func (f *clusterFlags) lonely() bool {
-	return f.expect == 0 && len(f.join) == 0 && (f.advertise != "" || f.peerCert != "" || f.peerInsecure || !loopback(f.raft))
+// hasPeerSettings reports whether the node is set up to be reached by others. A loopback
+// --raft-addr does not say so: it may only avoid a port that is in use.
+func (f *clusterFlags) hasPeerSettings() bool {
+	reachable := checkAddr(f.raft) == nil && !loopback(f.raft)
+	return reachable || f.advertise != "" || f.peerCert != "" || f.peerInsecure
+}
+
+// clustered reports whether the flags speak of other nodes.
+func (f *clusterFlags) clustered() bool {
+	return f.hasPeerSettings() || f.expect != 0 || len(f.join) > 0 || f.nonVoter
+}
+
+// wantsRaftPort reports whether the flags ask for the raft port. It bypasses all keys, so it is
+// otherwise open only for the nodes that the data directory knows.
+func (f *serveFlags) wantsRaftPort() bool {
+	addressGiven := slices.ContainsFunc(f.inForce, func(s server.Setting) bool {
+		return s.Name == "raft-addr" && s.Source != server.FromDefault
+	})
+	return addressGiven || f.cluster.clustered()
+}
+
+// sharedCAFaults refuses a CA of clients whose certificates the raft port would accept.
+func (f *clusterFlags) sharedCAFaults(clientCA string) []error {
+	if clientCA == "" || f.peerCA == "" {
+		return nil
+	}
+	clients, clientsErr := textfile.ReadFile(clientCA)
+	peers, peersErr := textfile.ReadFile(f.peerCA)
+	if clientsErr != nil || peersErr != nil {
+		return nil // loading the file fails too, and names it
+	}
+	shared := certwatch.TrustedBy(clients, peers)
+	if shared == nil {
+		return nil
+	}
+	return []error{fmt.Errorf("--peer-ca %s also trusts the CA %q of --tls-client-ca %s, so any client could join the cluster and control it: "+
+		"give the nodes a CA of their own (docs/operate/clusters.md#rotate-certificates)", f.peerCA, shared.Subject, clientCA)}
 }
 
 // maxExpect is how many nodes may found a cluster together.
@@ -237,6 +276,7 @@ func (f *clusterFlags) settle(c *replica.Config) error {
 	c.RaftAddr = f.raft
 	c.Join = f.join
 	c.Expect = f.expect
+	c.ListenFirst = f.expect == 1 && f.hasPeerSettings()
 	c.NonVoter = f.nonVoter
 	c.ElectionTimeout = f.electionTimeout
 	c.MaxVersion = cmp.Or(f.maxVersion, -1)
@@ -271,10 +311,10 @@ func (f *clusterFlags) nodeName() string {
 // several reports whether the node is to be one of several from the beginning.
 func (f *clusterFlags) several() bool { return len(f.join) > 0 || f.expect > 1 }
 
-// listen begins to listen for other nodes.
-func (f *clusterFlags) listen(ctx context.Context, log *slog.Logger) (*peer.Network, error) {
+// network returns the network to other nodes, which listens for them if openPort is set.
+func (f *clusterFlags) network(ctx context.Context, openPort bool, log *slog.Logger) (*peer.Network, error) {
 	return peer.Listen(ctx, peer.Config{
-		Listen: f.raft, Advertise: f.advertise,
+		Listen: f.raft, Advertise: f.advertise, DialOnly: !openPort,
 		Cert: f.peerCert, Key: f.peerKey, CA: f.peerCA, Insecure: f.peerInsecure, Logger: log,
 	})
 }

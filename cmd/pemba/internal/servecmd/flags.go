@@ -141,6 +141,7 @@ func (f *serveFlags) settings(ctx context.Context, log *slog.Logger) (*settings,
 	}
 	faults = append(faults, f.checkObservation()...)
 	faults = append(faults, f.originFaults()...)
+	faults = append(faults, f.cluster.sharedCAFaults(f.tlsClientCA)...)
 	faults = append(faults, f.decisions.faults(f.otlpEndpoint)...)
 	f.limits.Engine = f.engine
 	f.limits.Import = f.maxImport
@@ -252,9 +253,6 @@ func (f *serveFlags) warnings() []string {
 	}
 	if f.cluster.peerInsecure {
 		warnings = append(warnings, "--peer-insecure: anyone who reaches --raft-addr controls the cluster; let only nodes reach it")
-	}
-	if f.cluster.lonely() && !f.inMemory && !replica.Begun(f.dataDir) {
-		warnings = append(warnings, "the data directory is empty and --join names no other node: this node bootstraps a new cluster. To join an existing one, stop it, move its data directory aside, and start it with --join; --bootstrap-expect 1 suppresses this warning")
 	}
 	if f.advertisesWildcard() {
 		warnings = append(warnings, "the public URL is a wildcard address, which clients cannot reach, but links, the OpenID issuer and discovery documents name it: set --public-url to the address that users see, such as https://authz.example.com")

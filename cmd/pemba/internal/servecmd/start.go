@@ -14,7 +14,7 @@ import (
 // ownDataDir is where `pemba serve` keeps its data when it is not told, "" when it has to
 // be told: a server that others reach, or that is one of several, is set up with care.
 func (f *serveFlags) ownDataDir() string {
-	if !loopback(f.grpcAddr) || !loopback(f.httpAddr) || f.cluster.expect != 0 || len(f.cluster.join) > 0 || f.cluster.lonely() {
+	if !loopback(f.grpcAddr) || !loopback(f.httpAddr) || f.cluster.clustered() {
 		return ""
 	}
 	base := os.Getenv("XDG_DATA_HOME")

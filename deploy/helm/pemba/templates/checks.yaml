@@ -21,6 +21,16 @@
 {{- fail "choose how keys reach Pemba: set tls.enabled=true for TLS, or tls.allowPlaintext=true to accept them in plain text, as behind a service mesh" }}
 {{- end }}
 
+{{- /* The pods would refuse to start. They also compare the CAs of different Secrets. */}}
+{{- if and .Values.peerTLS.enabled .Values.tls.enabled .Values.tls.clientCertificates }}
+{{- $peer := .Values.peerTLS.certManager }}
+{{- $api := .Values.tls.certManager }}
+{{- $sameIssuer := and $peer.enabled $api.enabled (deepEqual $peer.issuerRef $api.issuerRef) }}
+{{- if or $sameIssuer (eq (include "pemba.peerSecret" .) (include "pemba.tlsSecret" .)) }}
+{{- fail "with tls.clientCertificates, peerTLS needs a Secret and an issuer of its own, or any client could join the cluster" }}
+{{- end }}
+{{- end }}
+
 {{- /* A removed member that starts with its old volume never becomes ready. */}}
 {{- if and .Release.IsUpgrade (not .Values.persistence.reuseClaims) }}
 {{- $full := include "pemba.fullname" . }}

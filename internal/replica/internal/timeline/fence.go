@@ -57,7 +57,7 @@ func (f *Fence) Load() error {
 
 // LoadOffline is Load for a member without a network, which refuses a directory in conflict. A restore,
 // or its verification, is no use of a timeline, so it reports whether the timeline stays unused.
-func (f *Fence) LoadOffline(restored, fresh bool) (staysUnused bool, _ error) {
+func (f *Fence) LoadOffline(restored, fresh, supersede bool) (staysUnused bool, _ error) {
 	conflict, unused, err := f.config.Records.Conflict()
 	switch {
 	case err != nil:
@@ -65,11 +65,13 @@ func (f *Fence) LoadOffline(restored, fresh bool) (staysUnused bool, _ error) {
 	case conflict != nil:
 		f.conflict.Store(conflict)
 		return false, fmt.Errorf("%w; to read this directory, run `pemba cluster recover --new-cluster` on a copy of it", f.Err())
-	case restored && (fresh || unused):
-		return true, f.config.Records.markUnused() // f.unused is false, so that Open keeps the file
+	case restored && fresh:
+		return true, f.config.Records.markUnused(supersede) // f.unused is false, so that Open keeps the file
+	case restored && unused:
+		return true, nil
 	}
 	f.unused.Store(unused)
-	return false, nil
+	return false, f.config.Records.keepTentative()
 }
 
 // Open records that callers can reach the member, unless up says that it has stopped.
@@ -153,6 +155,12 @@ func (f *Fence) NoteFork(index uint64, address string) {
 	})
 }
 
+// NoteEmptied stops this node, because the cluster of the node at an address has a member at the
+// address of this one. That is recorded as a conflict with epoch 0, which no rival has.
+func (f *Fence) NoteEmptied(address string) {
+	f.record(&peerv1.Conflict{History: &peerv1.History{}, Standing: &peerv1.Standing{Address: address}})
+}
+
 // record permanently stops this node from serving. Of several rivals it records the one
 // with the greatest epoch, which a recovery has to exceed.
 func (f *Fence) record(c *peerv1.Conflict) {
@@ -194,6 +202,8 @@ func (f *Fence) Err() error {
 	switch {
 	case c.GetFork() != 0:
 		cause = fmt.Sprintf("the logs of this node and of the node at %s differ at committed entry %d, so a member was started with an outdated data directory", where, c.GetFork())
+	case c.GetHistory().GetEpoch() == 0:
+		cause = fmt.Sprintf("this node started empty and founded a cluster, but the cluster of %s has a member at its address, which has probably lost its data directory: it needs --join %[1]s, and no --bootstrap-expect 1", where)
 	case ours.Copy != 0 && c.GetHistory().GetCopy() == 0:
 		cause = fmt.Sprintf("this node is a restored copy, and the original cluster runs at %s (for a drill, restore with --new-cluster)", where)
 	default:

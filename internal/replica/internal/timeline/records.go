@@ -22,7 +22,9 @@ const (
 	SupersededFile = "surpassed" // the epoch of the newer timeline that a node has learned of
 	formerFile     = "former"    // the addresses of members that a recovery or restore left behind, one per line
 	conflictFile   = "conflict"  // a peerv1.Conflict as JSON
-	unusedFile     = "unused"    // exists from a restore or recovery until the node first serves
+	unusedFile     = "unused"    // exists from a restore or recovery until the node first serves; see supersedeMark
+	tentativeFile  = "tentative" // the timeline is still tentative, although it was used without a network
+	yieldedFile    = "yielded"   // the address at which a tentative timeline found the earlier one alive
 )
 
 // Records is the directory in which a node keeps what it knows of other timelines.
@@ -103,11 +105,17 @@ func (d Records) Conflict() (c *peerv1.Conflict, unused bool, err error) {
 	return c, unused, nil
 }
 
-func (d Records) markUnused() error { return durable.WriteFile(d.path(unusedFile), nil) }
+func (d Records) markUnused(supersede bool) error {
+	if supersede {
+		return durable.WriteFile(d.path(unusedFile), []byte(supersedeMark))
+	}
+	return durable.WriteFile(d.path(unusedFile), nil)
+}
 
 // BeginTimeline records that the node has a new, unused timeline, which nothing supersedes or rivals.
-func (d Records) BeginTimeline() error {
-	return errors.Join(d.markUnused(), d.remove(SupersededFile, conflictFile))
+// It is tentative unless supersede is set.
+func (d Records) BeginTimeline(supersede bool) error {
+	return errors.Join(d.markUnused(supersede), d.remove(SupersededFile, conflictFile, tentativeFile, yieldedFile))
 }
 
 // remove durably removes those of the files that exist.

@@ -8,6 +8,8 @@
 // Invariants:
 //
 //   - A node that learns that its timeline was superseded stops at once, and stays stopped.
+//   - A new timeline supersedes none that it finds alive at its first start, unless the operator has
+//     said so (tentative.go).
 //   - Two timelines are rivals if neither supersedes the other. When they meet, one or both stop serving
 //     until an operator chooses one. Such a node keeps running, so that its members, further rivals and
 //     the monitoring hear of the conflict.
