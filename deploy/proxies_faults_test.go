@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/pires/go-proxyproto"
 )
 
 // siteWithHandler starts a stand-in for a node, which can fail at an exact point of a request.
@@ -18,6 +20,10 @@ func siteWithHandler(t *testing.T, handler http.Handler) (site, *httptest.Server
 		t.Fatal(err)
 	}
 	server := httptest.NewUnstartedServer(handler)
+	server.Listener = &proxyproto.Listener{ // a node accepts connections with and without that header
+		Listener:   server.Listener,
+		ConnPolicy: func(proxyproto.ConnPolicyOptions) (proxyproto.Policy, error) { return proxyproto.IGNORE, nil },
+	}
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{cert}, NextProtos: []string{"h2", "http/1.1"}}
 	server.StartTLS()
 	t.Cleanup(server.Close)
