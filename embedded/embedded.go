@@ -30,7 +30,7 @@ import (
 // Config holds the optional settings of a DB.
 type Config struct {
 	CacheBytes int64         // for recent changes to the graph index; 0 means 64 MiB, a negative number disables the index
-	Retention  time.Duration // how long old revisions stay readable; 0 keeps the directory's, initially 24 h
+	Retention  time.Duration // how long old revisions stay readable; 0 keeps the directory's, initially 7 days (24 h in memory)
 	Logger     *slog.Logger  // called in the background; nil logs errors to standard error
 	InMemory   bool          // keep the data in memory until Close; the directory must be ""
 }

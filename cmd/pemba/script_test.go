@@ -56,7 +56,7 @@ func TestScript(t *testing.T) {
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"code": code, "make": makeFile, "revision": revision, "cursor": cursor, "serve": serve, "mode": mode, "link": link, "resave": resave, "enrol": enrol,
+			"code": code, "decrypt": decrypt, "make": makeFile, "revision": revision, "cursor": cursor, "serve": serve, "mode": mode, "link": link, "resave": resave, "enrol": enrol,
 			"undated": undated, "now": keepNow, "after": awaitTime, "until": until,
 		},
 	})

@@ -63,7 +63,7 @@ func serveParams(t *testing.T, dir string) testscript.Params {
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"code": code, "make": makeFile, "made": made, "up": up, "down": down, "get": get, "keep": keep, "ports": ports, "until": until, "field": field, "token": token, "certificates": certificates,
 			"ended": ended, "background": inBackground, "logged": logged, "interrupt": interrupt, "count": count, "records": records, "unzip": unzip, "lacks": lacks, "mode": mode,
-			"plan": expectPlan, "printed": keepPrinted, "paste": paste, "revision": revision,
+			"decrypt": decrypt, "plan": expectPlan, "printed": keepPrinted, "paste": paste, "revision": revision,
 		},
 	}
 }

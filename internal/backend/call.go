@@ -33,6 +33,9 @@ type Call struct {
 	Key   any          // the caller's *server.Key, if it is from the key file
 	Scope *scope.Scope // of the caller's key; nil if it has none
 
+	// NeedsWholeData means that Backend.Snapshot refuses the data of an incomplete restore.
+	NeedsWholeData bool
+
 	// ClockAware means that the method evaluates expirations only through a view's Engine,
 	// ReadView.Relationships, permission sets or Propose, which refuse what depends on a disputed
 	// clock. Any other method is then refused if the schema allows an expiration anywhere.

@@ -137,7 +137,11 @@ func (a *admission) commit(ctx context.Context, key string) (replica.Result, err
 	}
 	tx.Actor = cmp.Or(CallerName(ctx), tx.Actor)
 	addChangeID(ctx, tx)
-	result, err := a.Replica.AnyClock().Propose(ctx, replica.Proposal{Tx: *tx, IdempotencyKey: key, Identity: tx.Actor, RequestID: RequestID(ctx)})
+	proposal := replica.Proposal{Tx: *tx, IdempotencyKey: key, Identity: tx.Actor, RequestID: RequestID(ctx)}
+	if a.restores(ctx) {
+		proposal.Tx.Actor = store.RestoredBy(tx.Actor)
+	}
+	result, err := a.Replica.AnyClock().Propose(ctx, proposal)
 	if err != nil {
 		if len(tx.Updates) > 0 {
 			err = WithoutSchema(err, tx.Updates[0].Relationship)

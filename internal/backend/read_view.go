@@ -200,6 +200,12 @@ func (s *Backend) ViewOfSnapshot(snap *replica.Snapshot, now time.Time, values m
 // Snapshot returns a snapshot with the requested consistency.
 func (s *Backend) Snapshot(ctx context.Context, consistency *v1.Consistency) (*replica.Snapshot, error) {
 	snap, err := whileAway(ctx, func(ctx context.Context) (*replica.Snapshot, error) { return s.awaitSnapshot(ctx, consistency) })
+	if c := CallOf(ctx); err == nil && c != nil && c.NeedsWholeData {
+		if err := s.CheckRestored(ctx, snap); err != nil {
+			snap.Close()
+			return nil, err
+		}
+	}
 	return s.admitSnapshot(ctx, snap, err)
 }
 

@@ -68,12 +68,11 @@ func (p *SuspensionState) describe(key *scope.Scope) []*pembav1.Suspension {
 
 // describeWhole returns the suspension of all permissions, or nil.
 func (p *SuspensionState) describeWhole() *pembav1.Suspension {
-	const because = "all checks and lookups are suspended because "
 	switch {
 	case p.restoring:
-		return &pembav1.Suspension{Cause: pembav1.Suspension_CAUSE_RESTORE, Description: because + restoreIncomplete, Remedy: restoreRemedy}
+		return &pembav1.Suspension{Cause: pembav1.Suspension_CAUSE_RESTORE, Description: "all checks, lookups and reads are suspended because " + restoreIncomplete, Remedy: restoreRemedy}
 	case p.copying:
-		return &pembav1.Suspension{Cause: pembav1.Suspension_CAUSE_IMPORT, Description: because + copyIncomplete, Remedy: copyRemedy}
+		return &pembav1.Suspension{Cause: pembav1.Suspension_CAUSE_IMPORT, Description: "all checks and lookups are suspended because " + copyIncomplete, Remedy: copyRemedy}
 	}
 	return nil
 }

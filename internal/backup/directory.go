@@ -82,7 +82,7 @@ func PruneThrough(dir string, keep int, latest string) (int, error) {
 type Entry struct {
 	Name    string // of the file
 	Bytes   int64
-	Time    time.Time // from the first line of the backup; if it has none, the time of the file
+	Time    time.Time // from the first line of the backup; failing that, from its name or its file
 	Head    Head      // without the schema
 	Suspect bool
 	Fault   string // error from reading the first line
@@ -90,8 +90,8 @@ type Entry struct {
 
 // List returns the newest backups of a directory, the newest first. most limits
 // their number; more is the number of the others. It reads only the first line of
-// each.
-func List(dir string, most int) (all []Entry, more int, err error) {
+// each, which for an encrypted one requires the private key.
+func List(dir string, most int, key Key) (all []Entry, more int, err error) {
 	files, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, 0, err
@@ -115,7 +115,7 @@ func List(dir string, most int) (all []Entry, more int, err error) {
 		more = n
 	}
 	for i := range all {
-		all[i].read(dir)
+		all[i].read(dir, key)
 	}
 	return all, more, nil
 }
@@ -125,37 +125,43 @@ func IsBackup(name string) bool {
 	return filepath.Base(name) == name && strings.HasSuffix(strings.TrimSuffix(name, suspectEnd), ending)
 }
 
-// Look returns the entry of one backup in a directory.
-func Look(dir, name string) (Entry, error) {
-	info, err := os.Lstat(filepath.Join(dir, name))
+// Look returns the entry of a backup that was written with head.
+func Look(path string, head Head) (Entry, error) {
+	info, err := os.Lstat(path)
 	if err != nil {
 		return Entry{}, err
 	}
-	e := Entry{Name: name, Bytes: info.Size(), Time: info.ModTime().UTC(), Suspect: strings.HasSuffix(name, suspectEnd)}
-	e.read(dir)
+	e := Entry{Name: info.Name(), Bytes: info.Size(), Time: info.ModTime().UTC()}
+	e.describe(head)
 	return e, nil
 }
 
-func (e *Entry) read(dir string) {
-	head, err := readHead(filepath.Join(dir, e.Name))
+func (e *Entry) read(dir string, key Key) {
+	head, err := readHead(filepath.Join(dir, e.Name), key)
 	if err != nil {
 		e.Fault = err.Error()
 		return
 	}
+	e.describe(head)
+}
+
+func (e *Entry) describe(head Head) {
 	e.Head = head
 	if at, err := time.Parse(time.RFC3339, head.Time); err == nil {
+		e.Time = at
+	} else if at, err := time.Parse("pemba-"+stamp+ending, strings.TrimSuffix(e.Name, suspectEnd)); err == nil {
 		e.Time = at
 	}
 }
 
 // readHead reads the first line of a backup, except the schema, which can be long.
-func readHead(name string) (Head, error) {
+func readHead(name string, key Key) (Head, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return Head{}, err
 	}
 	defer func() { _ = f.Close() }() // the file was only read
-	text, err := Unpack(f, Key{})
+	text, err := Unpack(f, key)
 	if _, encrypted := errors.AsType[*KeyError](err); encrypted {
 		return Head{Number: "unknown"}, nil
 	} else if err != nil {

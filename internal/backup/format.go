@@ -2,6 +2,8 @@ package backup
 
 import (
 	"encoding/json"
+	"math"
+	"time"
 )
 
 // Format is the format that this version writes. It can also read the earlier ones:
@@ -36,6 +38,26 @@ type Head struct {
 	Schema   string `json:"schema"`
 
 	BackupKey string `json:"backupKey,omitempty"` // public half of the key for the sealed documents
+
+	Retention Retention `json:"retention,omitzero"` // needs no format of its own, because every release ignores unknown fields here
+}
+
+// Retention is how much history the node of a backup kept. A zero field is unknown.
+type Retention struct {
+	Age       time.Duration `json:"nanoseconds,omitempty"`
+	Revisions uint64        `json:"revisions,omitempty"`
+}
+
+// RetentionOf converts the limits of a node. It omits the absence of a limit, which is no setting:
+// it only protects a history whose setting was lost.
+func RetentionOf(age time.Duration, revisions uint64) Retention {
+	if age == math.MaxInt64 {
+		age = 0
+	}
+	if revisions == math.MaxUint64 {
+		revisions = 0
+	}
+	return Retention{age, revisions}
 }
 
 // Name returns the revision for people.

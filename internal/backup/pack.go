@@ -13,23 +13,22 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Encoding says how a backup is stored. With the zero value it is plain text.
+// Encoding says how a backup is stored. It has no say in encryption: whatever has a key is encrypted.
 type Encoding struct {
 	Compress bool // with zstd
-	Encrypt  bool // as a whole, with age
 }
 
-// Pack passes what write writes to w, packed. The public half of the key is enough.
+// Pack passes what write writes to w, packed. With a key, of which the public half is enough, the
+// whole output is encrypted with age.
 func (p Encoding) Pack(w io.Writer, key Key, write func(io.Writer) error) error {
 	var layer io.WriteCloser
 	var err error
 	switch {
-	case p.Encrypt:
+	case key.Public != "":
 		to, bad := age.ParseX25519Recipient(key.Public)
 		if bad != nil {
 			return &KeyError{fmt.Sprintf("encryption needs a key: pass --%s FILE, with a key from `pemba backup key`", keyFlag)}
 		}
-		p.Encrypt = false
 		layer, err = age.Encrypt(w, to)
 	case p.Compress:
 		p.Compress = false
@@ -38,7 +37,7 @@ func (p Encoding) Pack(w io.Writer, key Key, write func(io.Writer) error) error 
 		return write(w)
 	}
 	if err == nil {
-		err = p.Pack(layer, key, write)
+		err = p.Pack(layer, Key{}, write)
 	}
 	if err != nil {
 		return err // without its end, no reader takes the output for complete
@@ -99,7 +98,7 @@ func (k Key) decrypt(r io.Reader) (io.Reader, error) {
 // to. fault is the result of the verification. If the key cannot open the file, the content is
 // verified before it is encrypted.
 func (p Encoding) Save(name string, lines *Reader, write func(io.Writer) error) (fault, err error) {
-	if !p.Encrypt || lines.Key.Secret != nil {
+	if lines.Key.Public == "" || lines.Key.Secret != nil {
 		if err = Whole(name, func(f io.Writer) error { return p.Pack(f, lines.Key, write) }); err == nil {
 			_, _, fault = Verify(name, lines)
 		}

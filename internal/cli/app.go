@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/internal/lib/thresholds"
+	"github.com/pemba-authz/pemba/internal/store"
 )
 
 // Exit codes, for scripts.
@@ -61,7 +62,7 @@ func (a *App) declareFlags(root *cobra.Command) {
 	flags.StringVar(&a.Key, "key", "", "PEM file of the private key for --cert (or PEMBA_KEY)")
 	flags.StringVar(&a.DataDir, "data-dir", "", "data directory to open directly, without a server (or PEMBA_DATA_DIR)")
 	flags.StringVar(&a.CacheSize, "cache-size", os.Getenv("PEMBA_CACHE_SIZE"), "memory for unmerged changes to the graph index, at least 16MiB, or 0 to disable the index; cached results take another quarter of it, from 16MiB to 64MiB (default: a quarter of the memory, and at most a third of --memory-limit)")
-	flags.DurationVar(&a.Retention, "retention", 24*time.Hour, "how long a revision stays readable; if omitted, a data directory keeps its recorded setting, and a new store with --portal gets 90d")
+	flags.DurationVar(&a.Retention, "retention", store.DefaultRetention, "how long a revision stays readable; if omitted, a data directory keeps its recorded setting, a new store with --portal gets 90d, and any other in memory 24h")
 	flags.Uint64Var(&a.RetentionRevisions, "retention-revisions", 5_000_000, "maximum number of retained revisions; if omitted, a data directory keeps its recorded setting, and a new store with --portal gets 50000000")
 }
 

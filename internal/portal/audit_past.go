@@ -103,7 +103,9 @@ func (v *view) addAuthors(steps []*portalv1.Step) error {
 		if err != nil {
 			return err
 		}
-		if ok {
+		if h.Restored() {
+			s.WrittenBy = store.RestoreActor
+		} else if ok {
 			s.WrittenBy = v.author(h.Actor)
 			s.WriteTime = timestamppb.New(h.Time)
 		}

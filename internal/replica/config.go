@@ -73,9 +73,11 @@ type Config struct {
 	// OwnsRetention, that of Store replaces the record; without, it can only raise it.
 	OwnsRetention bool
 
-	// LongRetention gives a cluster that this node founds a default of 90 days instead of 24
-	// hours. It does not affect an existing directory, or a node that joins.
+	// LongRetention gives a cluster that this node founds a default of 90 days instead of
+	// seven. It does not affect an existing directory, or a node that joins.
 	LongRetention bool
+
+	shortRetention bool // the directory that this one replaces had the short default; see InheritRetention
 
 	// Certificates returns when this node's certificates expire, by kind, to show to others.
 	// It may be nil.

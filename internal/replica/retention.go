@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 	"time"
@@ -17,6 +18,7 @@ func newRetention(c *Config) *retention.Policy {
 		Explicit: retention.Limits{Age: c.Store.Retention, Revisions: c.Store.RetentionRevisions},
 		Replace:  c.OwnsRetention,
 		Long:     c.LongRetention,
+		Short:    c.InMemory || c.shortRetention,
 		Logger:   c.Logger,
 	}
 	if !c.InMemory {
@@ -29,13 +31,23 @@ func retentionOf(member *peerv1.StateResponse) retention.Limits {
 	return retention.Limits{Age: time.Duration(member.GetRetentionNs()), Revisions: member.GetRetentionRevisions()}
 }
 
-// InheritRetention raises the retention to that recorded in dir, for a new directory that
-// replaces it. An unreadable record is ignored, because dir may be damaged. So is a record of the
-// defaults, which UseLongRetention would otherwise take for a setting.
-func (c *Config) InheritRetention(dir string) {
-	if recorded, err := retention.Read(retentionPath(dir)); err == nil && recorded != retention.Default() {
+// InheritRetention sets the retention of a directory that is restored from a backup with the given
+// limits (0 if unknown), and replaces dir. A setting that dir records comes before the backup's.
+// A record of the defaults is only a lower bound, and must not become a setting, which would keep
+// UseLongRetention from raising it. An unreadable record is ignored, because dir may be damaged.
+func (c *Config) InheritRetention(dir string, age time.Duration, revisions uint64) {
+	c.OwnsRetention = true
+	recorded, _ := retention.Read(retentionPath(dir))
+	c.shortRetention = recorded.Age == retention.Short().Age
+	if recorded.Configured() {
 		c.Store.Retention = max(c.Store.Retention, recorded.Age)
 		c.Store.RetentionRevisions = max(c.Store.RetentionRevisions, recorded.Revisions)
+	}
+	if age >= recorded.Age {
+		c.Store.Retention = cmp.Or(c.Store.Retention, age)
+	}
+	if revisions >= recorded.Revisions {
+		c.Store.RetentionRevisions = cmp.Or(c.Store.RetentionRevisions, revisions)
 	}
 }
 

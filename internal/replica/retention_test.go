@@ -24,18 +24,19 @@ func TestRecordedRetention(t *testing.T) {
 		change    func(record string) error // after the first process
 		pruned    bool
 	}{
-		"default":                  {[]process{{}, late}, nil, true},
+		"default":                  {[]process{{}, late, {runs: 6 * day}}, nil, true},
+		"earlier default":          {[]process{{true, day, 0}, late}, nil, true},
 		"visitor":                  {[]process{{true, 45 * day, 0}, late}, nil, false},
 		"visitor after retention":  {[]process{long, {runs: 44 * day}}, nil, true},
 		"explicit visitor":         {[]process{long, {age: day}}, nil, true},
 		"visitor cannot lower":     {[]process{long, {age: 3 * day}, late}, nil, false},
-		"visitor raises":           {[]process{{}, {age: 3 * day}, late}, nil, false},
+		"visitor raises":           {[]process{{}, {age: 9 * day}, {runs: 8 * day}}, nil, false},
 		"owner lowers":             {[]process{long, {true, 3 * day, 0}, late}, nil, true},
 		"owner without a setting":  {[]process{long, {owner: true}}, nil, false},
 		"unrecorded long":          {[]process{long, late, {age: 5 * day}, late}, os.Remove, false},
-		"unrecorded default":       {[]process{{runs: time.Hour}, late}, os.Remove, true},
+		"unrecorded default":       {[]process{{runs: time.Hour}, late, {}, {runs: 6 * day}}, os.Remove, true},
 		"unrecorded, served":       {[]process{long, {owner: true}, late}, os.Remove, false},
-		"unrecorded short, served": {[]process{{runs: time.Hour}, {true, 0, 2 * day}}, os.Remove, true},
+		"unrecorded short, served": {[]process{{runs: time.Hour}, {true, 0, 8 * day}}, os.Remove, true},
 		"unreadable":               {[]process{long, late, {owner: true}}, garble, false},
 		"unreadable, and replaced": {[]process{long, {true, 3 * day, 0}, late}, garble, true},
 	} {
@@ -92,4 +93,28 @@ func TestAdoptedRetention(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A new member must not lengthen the history of a cluster that has the earlier default.
+func TestJoinerTakesTheRetention(t *testing.T) {
+	for _, want := range []time.Duration{retention.Short().Age, store.DefaultRetention} {
+		t.Run(want.String(), func(t *testing.T) {
+			grouped(t, func(t *testing.T, g *group) {
+				c := g.config("n1", 1, "n1:1")
+				c.OwnsRetention = true
+				if want != store.DefaultRetention {
+					c.Store.Retention = want
+				}
+				founder := g.open(c)
+				g.leader()
+				joiner := g.open(g.config("n2", 0, "n1:1"))
+				g.until("the node has joined", func() bool { return joiner.Serving() == nil })
+				for _, r := range []*Replica{joiner, founder} {
+					if got, err := r.retention.Resolve(r.store); err != nil || got.Age != want {
+						t.Errorf("%s applies %v, %v", r.config.Name, got, err)
+					}
+				}
+			})
+		})
+	}
 }

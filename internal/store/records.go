@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"strings"
 	"time"
 )
 
@@ -14,6 +15,21 @@ type RecordHead struct {
 	Schema   bool // the schema was replaced
 	Expiry   bool // the changes only remove expired relationships
 }
+
+// RestoreActor begins the actor of every transaction of a restore. It is worded for people, because
+// each listing of the history shows it.
+const RestoreActor = "restored from a backup"
+
+// RestoredBy returns the actor for a restore by a caller, who is "" without authentication.
+func RestoredBy(caller string) string {
+	if caller == "" {
+		return RestoreActor
+	}
+	return RestoreActor + " by " + caller
+}
+
+// Restored reports whether a restore wrote the revision.
+func (h RecordHead) Restored() bool { return strings.HasPrefix(h.Actor, RestoreActor) }
 
 // RecordHead returns the head of a revision's record; ok is false if there is no
 // such revision, or its record is no longer kept. It is fast however much the

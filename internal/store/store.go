@@ -71,7 +71,7 @@ type Config struct {
 	// nil.
 	Syncing func() (done func())
 
-	Retention          time.Duration // revisions younger than this are kept; 0 means 24 h
+	Retention          time.Duration // revisions younger than this are kept; 0 means 7 days
 	RetentionRevisions uint64        // of those, only this many of the newest; 0 means 5,000,000
 
 	// KeepFormat keeps OpenAt from raising the format of the directory by itself, which it does if
@@ -92,7 +92,7 @@ const DefaultMinFree = 256 << 20
 
 const (
 	defaultCacheBytes         = 64 << 20
-	defaultRetention          = 24 * time.Hour
+	defaultRetention          = 7 * 24 * time.Hour
 	defaultRetentionRevisions = 5_000_000
 
 	// Tests start many stores in memory. With a cache of at most this size, these get small

@@ -75,15 +75,23 @@ func (sn *Snapshot) firstDated(ctx context.Context, from, to Revision, latest ti
 }
 
 // LastWrite returns the record of the revision that last changed a stored relationship; ok
-// is false if the relationship is absent, or that revision is no longer retained.
+// is false if the relationship is absent, or that revision is no longer retained. If the record
+// is Restored, its Time is the one that a tuple stores, and zero for any other relationship.
 func (sn *Snapshot) LastWrite(r engine.Relationship) (h RecordHead, ok bool, err error) {
 	if err := sn.usable(); err != nil {
 		return h, false, err
 	}
 	found, ok, err := sn.view.get(forwardKey(nil, &r))
-	// A restore puts all relationships at the floor, whose author did not write them.
-	if err != nil || !ok || found.version <= sn.db.readers.oldest() {
+	if err != nil || !ok {
 		return h, false, err
 	}
-	return sn.RecordHead(found.version)
+	floor := sn.db.readers.oldest()
+	h, ok, err = sn.RecordHead(max(found.version, floor))
+	switch {
+	case h.Restored(): // so is whatever is older, because a restore begins with an empty store
+		h.Time = writtenAt(found.value)
+	case found.version <= floor: // a dump puts all relationships at the floor, whose author did not write them
+		return RecordHead{}, false, err
+	}
+	return h, ok, err
 }

@@ -9,6 +9,9 @@ const t = texts.common
 const By = ({ actor }: { actor: string }) => ` ${t.by(useNames(isObject(actor) ? [actor] : []).get(actor)?.name ?? actor)}`
 
 /** Written says who wrote something, and when. Authors are the portal's people, even in a store. */
-export function Written({ of: { actor = '', time, revision }, verb = t.written }: { of: AuthorshipJson; verb?: string }) {
+export function Written({ of: { actor = '', time, revision, restored }, verb = t.written }: { of: AuthorshipJson; verb?: string }) {
+  // The time of a restored tuple is that of its original write. That of a restore's revision is not.
+  if (restored) return <>{time && <>{verb} <Instant at={time} />, </>}{t.restored}</>
+  if (actor.startsWith(t.restored)) return <>{actor} {time && <Instant at={time} />}</>
   return <>{verb}{actor && <PortalNames value><By actor={actor} /></PortalNames>} {time && <Instant at={time} />}{revision && `, ${t.revision(revision)}`}</>
 }

@@ -99,7 +99,7 @@ resources:
     memory: 2Gi
 
 # How long a revision stays readable. If empty, a volume keeps its recorded setting:
-# initially 24h, or 90 days with --portal.
+# initially 7 days, or 90 days with --portal.
 retention: ""
 # How long a node says "not ready" before it stops, for balancers to notice.
 drain: 5s

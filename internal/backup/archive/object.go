@@ -88,10 +88,12 @@ type Header struct {
 	Cluster string    `json:"cluster"`
 	Epoch   uint64    `json:"epoch"`
 	Token   string    `json:"token"` // of its last revision
+
+	Retention backup.Retention `json:"retention,omitzero"` // of the member that wrote it
 }
 
 func pack(w io.Writer, key backup.Key, h Header, body func(io.Writer) error) error {
-	return backup.Encoding{Compress: true, Encrypt: key.Public != ""}.Pack(w, key, func(w io.Writer) error {
+	return backup.Encoding{Compress: true}.Pack(w, key, func(w io.Writer) error {
 		if err := json.NewEncoder(w).Encode(h); err != nil {
 			return err
 		}

@@ -30,6 +30,8 @@ type Restored struct {
 	Header  Header    // of the full backup
 	Until   time.Time // the revision was the newest at least until then
 	Skipped []error   // damaged objects that others replaced
+
+	Retention backup.Retention // from the last object that names one
 }
 
 // replay rebuilds a state in a scratch store.
@@ -210,6 +212,7 @@ func (r *replay) load(ctx context.Context, full object) error {
 	}
 	r.Point = full.Point
 	r.Header = header
+	r.Retention = header.Retention
 	return nil
 }
 
@@ -269,6 +272,7 @@ func (r *replay) apply(d download) error {
 	})
 	r.Point = cmp.Or(last, r.Point)
 	r.written = header.Written
+	r.Retention = cmp.Or(header.Retention, r.Retention)
 	if err == nil && r.next.Revision == 0 && r.Point != d.Point {
 		err = fmt.Errorf("it ends with revision %d", r.Revision)
 	}

@@ -290,5 +290,6 @@ func (s *Shipper) header(o object) Header {
 	return Header{
 		Format: format, Name: o.name(), Written: s.Now().UTC(),
 		Cluster: fmt.Sprintf("%016x", h.Cluster), Epoch: h.Epoch, Token: s.replica.Token(o.Revision),
+		Retention: backup.RetentionOf(s.replica.Retention()),
 	}
 }

@@ -23,7 +23,8 @@ const (
 	Retention = "pemba-retention"
 
 	// Backup marks an export as part of a backup. It then includes relationships that have
-	// expired only by a clock that may be wrong.
+	// expired only by a clock that may be wrong. A restore sends it with each call, so that its
+	// writes are recorded as restored, and it can read them back.
 	Backup = "pemba-backup"
 
 	// ImportVerify exempts a call from the staleness limit of an import, so that a stale copy can be

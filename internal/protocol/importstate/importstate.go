@@ -20,8 +20,8 @@ const (
 	WriteInProgress = "pemba/write_in_progress"
 )
 
-// RestoreMarker ends the schema while a restore into a running server is unverified. It makes checks
-// and lookups fail, and only a schema write that ends a suspension removes it.
+// RestoreMarker ends the schema while a restore into a running server is unverified. It makes checks,
+// lookups and reads fail, and only a schema write that ends a suspension removes it.
 const RestoreMarker = "\n\n// A restore is incomplete.\ndefinition " + CopyInProgress + " {}\n"
 
 // State is the content of the document.

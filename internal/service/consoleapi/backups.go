@@ -56,7 +56,7 @@ func (b *backupDirectory) ListBackups(context.Context, *consolev1.ListBackupsReq
 		resp.Off = noBackups
 		return resp, nil
 	}
-	all, more, err := backup.List(resp.Directory, maxBackups)
+	all, more, err := backup.List(resp.Directory, maxBackups, b.config.Backups.Key)
 	if err != nil {
 		return nil, fileError(err)
 	}
@@ -107,6 +107,9 @@ func (b *backupDirectory) TakeBackup(_ *consolev1.TakeBackupRequest, out grpc.Se
 		return err
 	}
 	defer snap.Close()
+	if err := b.CheckRestored(out.Context(), snap); err != nil {
+		return err
+	}
 	t := &backupTake{API: b.API, snap: snap, out: out}
 	name := backup.NewName(dir, b.Clock())
 	key := b.config.Backups.Key
@@ -120,7 +123,7 @@ func (b *backupDirectory) TakeBackup(_ *consolev1.TakeBackupRequest, out grpc.Se
 		}
 		return errors.Join(status.Errorf(codes.DataLoss, "the backup was written, but it failed verification, so it is marked as suspect: %v", fault), backup.Suspect(name))
 	}
-	made, err := backup.Look(dir, filepath.Base(name))
+	made, err := backup.Look(name, t.head)
 	if err != nil {
 		return fileError(err)
 	}
@@ -135,6 +138,7 @@ type backupTake struct {
 	snap *replica.Snapshot
 	out  grpc.ServerStreamingServer[consolev1.TakeBackupResponse]
 	w    *backup.Writer
+	head backup.Head
 }
 
 func (t *backupTake) progress() *consolev1.TakeBackupResponse {
@@ -163,11 +167,12 @@ func (t *backupTake) write(f io.Writer) error {
 		return err
 	}
 	st := t.Replica.Status()
-	head := backup.Head{
+	t.head = backup.Head{
 		Revision: t.snap.Token(), Number: fmt.Sprint(t.snap.Revision()), Cluster: apiconv.ClusterName(st.Cluster), Epoch: st.Epoch,
 		Time: t.Clock().UTC().Format(time.RFC3339), BackupKey: t.config.Backups.Key.Public,
+		Retention: backup.RetentionOf(t.Replica.Retention()),
 	}
-	return pembaapi.WriteBackup(t.out.Context(), t.w, t.snap.Snapshot, head, t.Replica.ConfirmedTime(t.Now()), t.Revoked)
+	return pembaapi.WriteBackup(t.out.Context(), t.w, t.snap.Snapshot, t.head, t.Replica.ConfirmedTime(t.Now()), t.Revoked)
 }
 
 // VerifyBackup reads a backup to its end and reports its faults.
@@ -202,6 +207,9 @@ func (b *backupDirectory) VerifyBackup(r *consolev1.VerifyBackupRequest, out grp
 		return out.Context().Err()
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, fs.ErrNotExist):
 		return fileError(err)
+	}
+	if _, locked := errors.AsType[*backup.KeyError](err); locked { // that says nothing about the backup
+		return status.Errorf(codes.FailedPrecondition, "this node lacks the private key of the backup: run `pemba backup verify %s --backup-key FILE` with that key", path)
 	}
 	last := &consolev1.VerifyBackupResponse{
 		Relationships: uint64(max(end.Relationships, lines.Read.Relationships)), Documents: uint64(max(end.Documents, lines.Read.Documents) + end.Sealed),

@@ -178,18 +178,26 @@ func TestTakeSealed(t *testing.T) {
 		}
 		name := made.GetBackup().GetName()
 		text, err := os.ReadFile(filepath.Join(dir, name))
-		if err != nil || strings.Contains(string(text), `"of"`) {
-			t.Error("a sealed document is not encrypted", err)
+		if err != nil || strings.Contains(string(text), "pembaBackup") {
+			t.Error("the file is not encrypted", err)
 		}
 		got, err := verifyKept(t, c, name)
-		if err != nil || len(got.GetFaults()) > 0 || got.GetSealedUnopened() == (k.Secret != nil) || got.GetDocuments() != 4 {
+		if k.Secret == nil {
+			if status.Code(err) != codes.FailedPrecondition {
+				t.Error("verified with the public key:", got, err)
+			}
+		} else if err != nil || len(got.GetFaults()) > 0 || got.GetSealedUnopened() || got.GetDocuments() != 4 {
 			t.Error(got, err)
 		}
 		if _, end, err := backup.Verify(filepath.Join(dir, name), &backup.Reader{Key: whole}); err != nil || end.Sealed != 1 {
 			t.Error(end, err)
 		}
-		if list, err := c.ListBackups(t.Context(), &consolev1.ListBackupsRequest{}); err != nil || !list.GetEncrypted() {
-			t.Error(list, err)
+		list, err := c.ListBackups(t.Context(), &consolev1.ListBackupsRequest{})
+		if err != nil || !list.GetEncrypted() || len(list.Backups) != 1 {
+			t.Fatal(list, err)
+		}
+		if listed := list.Backups[0]; listed.Fault != "" || (listed.Revision == made.Backup.Revision) != (k.Secret != nil) {
+			t.Error(listed, made)
 		}
 	}
 }

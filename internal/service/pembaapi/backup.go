@@ -179,7 +179,7 @@ func (b *backupService) RestoreDocuments(ctx context.Context, r *pembav1.Restore
 	if err != nil {
 		return nil, err
 	}
-	// A backup does not have the retention, and the node that restores it runs without the portal.
+	// The node that restores a portal runs without it, and would otherwise keep the shorter default.
 	if slices.ContainsFunc(r.Documents, provesPortal) {
 		b.Replica.UseLongRetention()
 	}

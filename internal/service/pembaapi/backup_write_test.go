@@ -38,3 +38,21 @@ func TestBackupKeepsWhatOnlyAWrongClockExpires(t *testing.T) {
 		}
 	}
 }
+
+// Outside a restore, the header must not let a writer hide when it granted something.
+func TestWriteCannotPassForRestored(t *testing.T) {
+	s := servertest.StartScopeServer(t, nil)
+	write := s.Method("/WriteRelationships")
+	claiming := metadata.AppendToOutgoingContext(servertest.As(s.Ctx, "root"), server.BackupHeader, "true")
+	if _, _, err := s.Invoke(claiming, write, servertest.ParseRequest(s, write.Input(), servertest.TouchMany("first", 1))); err != nil {
+		t.Fatal(err)
+	}
+	snap, err := s.Replica.SnapshotAt(s.Replica.Head())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer snap.Close()
+	if head, ok, err := snap.RecordHead(snap.Revision()); err != nil || !ok || head.Restored() {
+		t.Error(head, ok, err)
+	}
+}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/backup"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -46,6 +47,11 @@ func (s *clusterService) Status(ctx context.Context, _ *pembav1.StatusRequest) (
 			History: apiconv.ClusterName(o.Timeline), Superseded: o.Superseded,
 		})
 	}
+	kept := backup.RetentionOf(s.Replica.Retention())
+	if kept.Age > 0 {
+		resp.Retention = durationpb.New(kept.Age)
+	}
+	resp.RetentionRevisions = kept.Revisions
 	resp.Notes = memberNotes(c.Members)
 	if err := s.Replica.Serving(); err != nil {
 		resp.NotServing = err.Error()

@@ -112,7 +112,7 @@ func AddAuthors(ctx context.Context, snap *store.Snapshot, steps []*pembav1.Expl
 			return err
 		}
 		if ok {
-			s.Written = &pembav1.Authorship{Revision: uint64(h.Revision), Time: apiconv.FromTime(h.Time), Actor: h.Actor}
+			s.Written = &pembav1.Authorship{Revision: uint64(h.Revision), Time: apiconv.FromTime(h.Time), Actor: h.Actor, Restored: h.Restored()}
 		}
 	}
 	return nil

@@ -226,6 +226,9 @@ func (s *Server) takeMessage(ctx context.Context, req any, info *grpc.UnaryServe
 }
 
 func (s *Server) checkMessage(ctx context.Context, c *backend.Call, req any) error {
+	if c != nil && needsWholeData(ctx, Policies[c.Method], req) {
+		c.NeedsWholeData = true
+	}
 	err := apiconv.Validate(req)
 	if err == nil && c != nil && Policies[c.Method].Has(Writes) {
 		err = apiconv.CheckEncodedWrite(req)

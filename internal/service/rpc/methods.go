@@ -34,6 +34,7 @@ const (
 	Diagnoses                              // helps to find the cause of a memory shortage, so it is served during one
 	AwaitsSource                           // is a write whose plan depends on what a source has written, so it waits for that source's token
 	ReportsProgress                        // streams its progress, although it writes nothing
+	ReadsData                              // returns relationships, tuples or documents, so it fails during a restore
 
 	// The headers that select data. CheckSelectors enforces these traits.
 
@@ -70,18 +71,18 @@ func byFullMethod(services map[string]map[string]Policy) map[string]Policy {
 var Policies = byFullMethod(map[string]map[string]Policy{
 	"authzed.api.v1.ExperimentalService": {
 		"BulkImportRelationships":                   {RoleWrite, ruleFor(importRule), Writes | Paced},
-		"BulkExportRelationships":                   {RoleRead, ruleFor(exportRule), ClockAware | LargePages},
+		"BulkExportRelationships":                   {RoleRead, ruleFor(exportRule), ClockAware | LargePages | ReadsData},
 		"BulkCheckPermission":                       {RoleCheck, ruleFor(bulkCheckRule[*v1.BulkCheckPermissionRequestItem]), Decides | Checks | ClockAware},
 		"ExperimentalReflectSchema":                 {RoleRead, ruleFor(schemaRule), 0},
 		"ExperimentalComputablePermissions":         {RoleRead, ruleFor(definitionRule), 0},
 		"ExperimentalDependentRelations":            {RoleRead, ruleFor(definitionRule), 0},
 		"ExperimentalDiffSchema":                    {RoleRead, ruleFor(schemaRule), 0},
 		"ExperimentalRegisterRelationshipCounter":   {RoleWrite, nil, Writes},
-		"ExperimentalCountRelationships":            {RoleRead, nil, 0},
+		"ExperimentalCountRelationships":            {RoleRead, nil, ReadsData},
 		"ExperimentalUnregisterRelationshipCounter": {RoleWrite, nil, Writes},
 	},
 	"authzed.api.v1.PermissionsService": {
-		"ReadRelationships":       {RoleRead, ruleFor(readRule), ClockAware},
+		"ReadRelationships":       {RoleRead, ruleFor(readRule), ClockAware | ReadsData},
 		"WriteRelationships":      {RoleWrite, ruleFor(writeRule), Writes | ClockAware},
 		"DeleteRelationships":     {RoleWrite, ruleFor(deleteRule), Writes | LongRunning | ClockAware | ChangesMatches},
 		"CheckPermission":         {RoleCheck, ruleFor(checkRule[*v1.CheckPermissionRequest]), Decides | Checks | ClockAware},
@@ -90,7 +91,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"LookupResources":         {RoleCheck, ruleFor(lookupResourcesRule), Decides | ClockAware | TakesIDPrefix},
 		"LookupSubjects":          {RoleCheck, ruleFor(lookupSubjectsRule), Decides | ClockAware | TakesIDPrefix},
 		"ImportBulkRelationships": {RoleWrite, ruleFor(importRule), Writes | Paced},
-		"ExportBulkRelationships": {RoleRead, ruleFor(exportRule), ClockAware | LargePages},
+		"ExportBulkRelationships": {RoleRead, ruleFor(exportRule), ClockAware | LargePages | ReadsData},
 	},
 	"authzed.api.v1.SchemaService": {
 		"ReadSchema":            {RoleRead, ruleFor(schemaRule), ClockAware},
@@ -104,7 +105,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"Watch": {RoleRead, ruleFor(watchRule), Watches | ClockAware},
 	},
 	"authzed.api.materialize.v0.RelationshipsService": {
-		"ExperimentalCountRelationshipsByFilter": {RoleRead, ruleFor(readRule), 0},
+		"ExperimentalCountRelationshipsByFilter": {RoleRead, ruleFor(readRule), ReadsData},
 	},
 	"authzed.api.materialize.v0.RoaringLookupResourcesService": {
 		"ExperimentalRoaringLookupResources": {RoleCheck, ruleFor(lookupResourcesRule), Decides | TakesIDPrefix},
@@ -118,7 +119,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"DownloadPermissionSets": {RoleRead, nil, 0},
 	},
 	"openfga.v1.OpenFGAService": {
-		"Read":                    {RoleRead, ruleFor(storeRule), ClockAware | TakesAt},
+		"Read":                    {RoleRead, ruleFor(storeRule), ClockAware | TakesAt | ReadsData},
 		"Write":                   {RoleWrite, ruleFor(storeRule), Writes | ClockAware},
 		"Check":                   {RoleCheck, ruleFor(storeRule), Decides | Checks | ClockAware | TakesAt},
 		"BatchCheck":              {RoleCheck, ruleFor(storeRule), Decides | Checks | ClockAware | TakesAt},
@@ -128,7 +129,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"WriteAuthorizationModel": {RoleAdmin, ruleFor(storeRule), Writes | ClockAware},
 		"WriteAssertions":         {RoleWrite, ruleFor(storeRule), Writes | ClockAware},
 		"ReadAssertions":          {RoleRead, ruleFor(storeRule), ClockAware | TakesAt},
-		"ReadChanges":             {RoleRead, ruleFor(storeRule), ClockAware},
+		"ReadChanges":             {RoleRead, ruleFor(storeRule), ClockAware | ReadsData},
 		"CreateStore":             {RoleAdmin, nil, Writes | ClockAware},
 		"UpdateStore":             {RoleAdmin, ruleFor(storeRule), Writes | ClockAware},
 		"DeleteStore":             {RoleAdmin, ruleFor(storeRule), Writes | ClockAware},
@@ -140,7 +141,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 	},
 	"pemba.v1.AccessService": {
 		"CompareAccess": {RoleRead, storeOr(ruleFor(compareRule)), Decides | ReportsProgress},
-		"PlanWrite":     {RoleRead, ruleFor(planWriteRule), LongRunning},
+		"PlanWrite":     {RoleRead, ruleFor(planWriteRule), LongRunning | ReadsData},
 	},
 	"pemba.v1.BackupService": {
 		"ExportDocuments":  {RoleAdmin, nil, Strict | ClockAware},
@@ -173,8 +174,8 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"Explain":              {RoleRead, withContextual(checkRule[checkRequest]), Decides | ClockAware},
 	},
 	"pemba.v1.DocumentService": {
-		"GetDocument":    {RoleRead, ruleFor(documentRule[documentRequest]), ClockAware},
-		"ListDocuments":  {RoleRead, ruleFor(listDocumentsRule), ClockAware},
+		"GetDocument":    {RoleRead, ruleFor(documentRule[documentRequest]), ClockAware | ReadsData},
+		"ListDocuments":  {RoleRead, ruleFor(listDocumentsRule), ClockAware | ReadsData},
 		"WriteDocument":  {RoleWrite, ruleFor(documentRule[documentRequest]), Writes | ClockAware},
 		"DeleteDocument": {RoleWrite, ruleFor(documentRule[documentRequest]), Writes | ClockAware},
 	},
@@ -236,7 +237,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"WriteTransaction":  {RoleWrite, ruleFor(transactionRule), Writes | ClockAware | ChangesMatches},
 		"DeleteCascade":     {RoleWrite, ruleFor(deleteCascadeRule), Writes | NoTimeout | ChangesMatches},
 		"DeleteWithin":      {RoleWrite, ruleFor(deleteWithinRule), Writes | NoTimeout | ChangesMatches},
-		"ReadCascade":       {RoleRead, ruleFor(readCascadeRule), 0},
+		"ReadCascade":       {RoleRead, ruleFor(readCascadeRule), ReadsData},
 		"DeleteMatching":    {RoleWrite, ruleFor(deleteMatchingRule), Writes | LongRunning | ClockAware | ChangesMatches},
 		"DeleteObject":      {RoleWrite, ruleFor(deleteObjectRule), Writes | LongRunning | ClockAware | ChangesMatches},
 		"ImportTransaction": {RoleAdmin, nil, Writes},
@@ -258,7 +259,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"VerifyBackup": {RoleAdmin, nil, Strict | ReportsProgress},
 	},
 	"pemba.console.v1.HistoryService": {
-		"ReadHistory": {RoleRead, ruleFor(resourceRule), 0},
+		"ReadHistory": {RoleRead, ruleFor(resourceRule), ReadsData},
 	},
 	"pemba.console.v1.ModelToolsService": {
 		"DiagnoseModel":  {RoleRead, nil, 0},

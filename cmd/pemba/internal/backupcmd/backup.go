@@ -28,9 +28,9 @@ func BackupCommands(a *cli.App) *cobra.Command {
 	return cli.Group("backup", "Create, verify and restore backups", `A backup is the schema, all relationships that have not expired and all documents of one
 revision. It is text: a line with the schema and its origin, a line for each
 document and each relationship as NDJSON, and a line with their counts and the SHA-256
-of all preceding lines. Sealed documents are encrypted to a key (`+"`pemba backup key`"+`) before they
-leave the server: a store that contains any must be backed up with --backup-key, and
-restored with it.
+of all preceding lines. --backup-key encrypts all of it to a key (`+"`pemba backup key`"+`). A store
+with sealed documents can be backed up only with a key, because they never leave the server
+unencrypted.
 
 A server with --backup-to LOCATION backs up continuously. list, verify and restore take that location.`,
 		backupCreateCommand(a), backupVerifyCommand(a), backupRestoreCommand(a), backupScheduleCommand(a), backupKeyCommand(a),
@@ -78,9 +78,8 @@ func backupCreateCommand(a *cli.App) *cobra.Command {
 		Long: `Writes a backup. The file appears under its name when it is complete, and only its owner can
 read it. FILE may be a named pipe, or - for standard output.
 
-Sealed documents, in which the Customer Portal keeps accounts and sessions, are encrypted to
-the key of --backup-key; the public key is sufficient. If the store has any, the flag is
-required. Everything else is plain text without --encrypt.`,
+--backup-key encrypts the whole file; the public key is sufficient. The flag is required if the
+store has sealed documents, in which the Customer Portal keeps accounts and sessions.`,
 		Example: "  pemba backup create monday.backup\n  pemba backup create monday.backup --backup-key backup.key",
 		Args:    cli.ExactArgs(1, "FILE"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -132,6 +131,7 @@ func writeBackup(ctx context.Context, a *cli.App, cl *cli.Client, f io.Writer, a
 	}
 	head.Cluster = status.GetCluster()
 	head.Epoch = status.GetEpoch()
+	head.Retention = backup.Retention{Age: status.GetRetention().AsDuration(), Revisions: status.GetRetentionRevisions()}
 	bar := a.Progress(-1, "exporting")
 	defer bar.Finish()
 	w := backup.NewWriter(f)

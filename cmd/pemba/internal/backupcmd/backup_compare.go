@@ -13,7 +13,6 @@ import (
 	"filippo.io/age"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backup"
@@ -22,7 +21,6 @@ import (
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
-	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -32,7 +30,7 @@ type relationshipReader func(ctx context.Context, at string) iter.Seq2[engine.Re
 // compareServer reads a revision of a restored server back, "" meaning the newest.
 func compareServer(ctx context.Context, a *cli.App, cl *cli.Client, want *contents, at string) error {
 	return compareStore(ctx, a, cl, want, at, func(ctx context.Context, at string) iter.Seq2[engine.Relationship, error] {
-		return cl.Exported(metadata.AppendToOutgoingContext(ctx, server.BackupHeader, "true"), at)
+		return cl.Exported(ctx, at)
 	})
 }
 
@@ -56,6 +54,7 @@ func compareDirectory(ctx context.Context, a *cli.App, config replica.Config, wa
 
 // compareStore returns a *mismatchError unless a store has the contents of its backup.
 func compareStore(ctx context.Context, a *cli.App, cl *cli.Client, want *contents, at string, relationships relationshipReader) error {
+	ctx = asRestore(ctx)
 	page, err := cl.Documents.ListDocuments(ctx, &pembav1.ListDocumentsRequest{Consistency: cli.ConsistencyAt(at), OptionalLimit: 1})
 	if err != nil {
 		return err

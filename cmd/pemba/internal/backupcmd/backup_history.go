@@ -87,7 +87,7 @@ func restoreConfig(a *cli.App, dir string, s *swap, head backup.Head, flags rest
 	}
 	c := replica.Config{Dir: s.next, Store: config, Logger: a.QuietLog(), MaxVersion: flags.maxVersion}
 	c.InheritVersionLimit(dir)
-	c.InheritRetention(dir)
+	c.InheritRetention(dir, head.Retention.Age, head.Retention.Revisions)
 	c.BackupTime, _ = timeparse.ParseTime(head.Time) // zero if the backup has no time
 	found, err := replica.Inspect(dir)
 	if err != nil {

@@ -22,9 +22,9 @@ type backupKeyJSON struct {
 func backupKeyCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "key",
-		Short: "Create a key for encrypted backups and sealed documents",
+		Short: "Create a key for encrypted backups",
 		Long: `Generates a random key and prints it as a key file, with the public key in a comment. Store
-it separately from the backups: anyone who has both can read the sealed documents, and they
+it separately from the backups: anyone who has both can read the backups, which
 cannot be decrypted without it. A file with only the public key is sufficient to create backups.
 
 A file may have several keys: the last one encrypts, and all private ones decrypt.`,

@@ -44,6 +44,12 @@ func requireEmpty(ctx context.Context, cl *cli.Client, b *backupSource) error {
 	return err
 }
 
+// asRestore marks the calls of a restore: the history then does not date its relationships to the
+// restore, and it may read what is not verified yet.
+func asRestore(ctx context.Context) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, server.BackupHeader, "true")
+}
+
 // load writes a schema, and the relationships and documents of a backup. It returns what the store
 // must then contain, and the token of the last write if that is known.
 func load(ctx context.Context, a *cli.App, cl *cli.Client, b *backupSource, schema string) (want *contents, at string, err error) {
@@ -52,6 +58,7 @@ func load(ctx context.Context, a *cli.App, cl *cli.Client, b *backupSource, sche
 	} else if len(importstate.SuspensionOf(b.head.Schema).Permissions) > 0 {
 		a.Note("warning: the backup was taken during a suspension, so checks of some permissions will fail; see `pemba cluster status`")
 	}
+	ctx = asRestore(ctx)
 	since := ""
 	if schema != "" || b.head.Format < backup.FormatStores {
 		r, err := cl.Schemas.WriteSchema(ctx, &v1.WriteSchemaRequest{Schema: schema})

@@ -104,6 +104,7 @@ func replayBackup(ctx context.Context, a *cli.App, c *archive.Catalog, target ar
 		a.Note("replayed history %s to revision %d, the state as of %s", c.Timeline, r.Revision, timeparse.Format(r.Until))
 		// The token of the full backup only identifies the history.
 		head := backup.Head{Revision: r.Header.Token, Time: timeparse.Format(r.Until), Cluster: r.Header.Cluster, Epoch: max(epoch, r.Header.Epoch)}
+		head.Retention = r.Retention
 		b, err = exportScratch(ctx, scratch, head, work)
 		return err
 	})

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -72,6 +73,27 @@ func (c interfering) Invoke(ctx context.Context, method string, request, respons
 	return c.ClientConnInterface.Invoke(ctx, method, request, response, options...)
 }
 
+// refusedForRestore goes by the text, because OpenFGA's API has its own codes.
+func refusedForRestore(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "a restore is incomplete")
+}
+
+// readAll reads in each API, and returns the errors by name.
+func readAll(t *testing.T, a *cli.App, cl *cli.Client) map[string]error {
+	ctx := t.Context()
+	errs := map[string]error{}
+	read, err := cl.Permissions.ReadRelationships(ctx, &v1.ReadRelationshipsRequest{RelationshipFilter: &v1.RelationshipFilter{ResourceType: "document"}})
+	must(t, err)
+	_, errs["a read"] = read.Recv()
+	for _, err := range cl.Exported(ctx, "") {
+		errs["an export"] = err
+	}
+	_, errs["a list of documents"] = cl.Documents.ListDocuments(ctx, &pembav1.ListDocumentsRequest{})
+	_, errs["a read of tuples"] = fga.NewOpenFGAServiceClient(cl.Conn).Read(ctx, &fga.ReadRequest{StoreId: "01ARZ3NDEKTSV4RRFFQ69G5FAV"})
+	_, errs["a backup"] = writeBackup(ctx, a, cl, io.Discard, "", backup.Key{})
+	return errs
+}
+
 func TestOnlineRestoreAnswersOnlyWhenVerified(t *testing.T) {
 	for _, lose := range []bool{false, true} {
 		t.Run(fmt.Sprint("lose=", lose), func(t *testing.T) {
@@ -93,6 +115,11 @@ func TestOnlineRestoreAnswersOnlyWhenVerified(t *testing.T) {
 				if _, err := cl.Schemas.WriteSchema(t.Context(), &v1.WriteSchemaRequest{Schema: clitest.SmallSchema}); !cli.IsCode(err, codes.FailedPrecondition) {
 					t.Errorf("a schema write during the restore: %v", err)
 				}
+				for name, err := range readAll(t, a, cl) {
+					if !refusedForRestore(err) {
+						t.Errorf("%s during the restore: %v", name, err)
+					}
+				}
 				if lose {
 					clitest.Write(t, cl, v1.RelationshipUpdate_OPERATION_DELETE, "document:b#viewer@user:bo")
 				}
@@ -102,6 +129,11 @@ func TestOnlineRestoreAnswersOnlyWhenVerified(t *testing.T) {
 			}
 			if err := check(); (err != nil) != lose {
 				t.Errorf("a check afterward: %v", err)
+			}
+			for name, err := range readAll(t, a, cl) {
+				if refusedForRestore(err) != lose {
+					t.Errorf("%s afterward: %v", name, err)
+				}
 			}
 			stores, err := fga.NewOpenFGAServiceClient(n.Conn).ListStores(t.Context(), &fga.ListStoresRequest{})
 			if err != nil || (len(stores.Stores) == 0) != lose {

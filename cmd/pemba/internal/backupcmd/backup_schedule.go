@@ -34,7 +34,7 @@ func backupScheduleCommand(a *cli.App) *cobra.Command {
 --every, names it after the time, verifies it, and keeps the newest ones (--keep). It logs
 a line for each run. A backup that fails verification is kept as NAME.suspect (only the
 last one), and a run that fails removes nothing. With only the public
-key, sealed documents are not decrypted for verification.
+key, a backup is verified before it is encrypted, except for its sealed documents.
 
 Exit codes: 0 the last run succeeded, 1 it failed.`,
 		Example: "  pemba backup schedule /var/backups/pemba --every 6h --keep 28",

@@ -17,11 +17,11 @@ import (
 // encodingFlags declares --compress, --encrypt and --backup-key, and returns what reads the key.
 func encodingFlags(c *cobra.Command, p *backup.Encoding) func() (backup.Key, error) {
 	c.Flags().BoolVar(&p.Compress, "compress", false, "compress with zstd")
-	c.Flags().BoolVar(&p.Encrypt, "encrypt", false, "encrypt the whole backup to --backup-key, with age")
-	key := backupKeyOf(c, "public or private key file for encrypting sealed documents")
+	needsKey := c.Flags().Bool("encrypt", false, "fail without --backup-key, which always encrypts")
+	key := backupKeyOf(c, "public or private key file that encrypts the whole backup, with age")
 	return func() (backup.Key, error) {
 		k, err := key()
-		if err == nil && p.Encrypt && k.Public == "" {
+		if err == nil && *needsKey && k.Public == "" {
 			err = cli.Usagef("--encrypt needs --backup-key FILE, with a key from `pemba backup key`")
 		}
 		return k, err
@@ -54,7 +54,8 @@ func saveBackup(ctx context.Context, a *cli.App, cl *cli.Client, name, at string
 		}
 		return printBackup(a, "saved", done)
 	}
-	if out, ok := a.Stdout.(*os.File); ok && p != (backup.Encoding{}) && term.IsTerminal(int(out.Fd())) {
+	binary := p.Compress || key.Public != ""
+	if out, ok := a.Stdout.(*os.File); ok && binary && term.IsTerminal(int(out.Fd())) {
 		return cli.Usagef("a compressed or encrypted backup is not written to a terminal: redirect the output, or specify a file")
 	}
 	if err := write(a.Stdout); err != nil {

@@ -26,8 +26,8 @@ func backupVerifyCommand(a *cli.App) *cobra.Command {
 		Short: "Check that backups are complete and can be restored",
 		Long: `Reads backups in full: compares counts and checksum, compiles the schema, and
 checks every relationship, constraint and hash chain record against it, as a store does. It
-needs no store, but it needs the key if there are sealed documents. With --on-server the
-server reads them from its directory (pemba backup list). - is standard input.
+needs no store, but it needs the private key of an encrypted backup. With --on-server the
+server reads them from its directory (pemba backup list), with its own key. - is standard input.
 
 Given the location of a continuous backup, it loads every full backup and replays all changes
 in a temporary directory (TMPDIR), and compares the state hash of each revision. It then restores

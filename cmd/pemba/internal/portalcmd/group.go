@@ -236,6 +236,8 @@ func sentences(steps []*portalv1.Step) string {
 		all[i] = s.GetSentence()
 		if s.GetWriteTime() != nil {
 			all[i] += " (by " + s.GetWrittenBy() + ", " + when(s.GetWriteTime()) + ")"
+		} else if s.GetWrittenBy() != "" { // restored from a backup
+			all[i] += " (" + s.GetWrittenBy() + ")"
 		}
 	}
 	return strings.Join(all, "; ")

@@ -13,8 +13,29 @@ import (
 // writtenJSON is the last write of a relationship, as data.
 type writtenJSON struct {
 	Revision uint64 `json:"revision"`
-	Time     string `json:"time"`
+	Time     string `json:"time,omitempty"` // of restored relationships, only tuples have one
 	Actor    string `json:"actor,omitempty"`
+	Restored bool   `json:"restored,omitempty"`
+}
+
+func writtenData(w *pembav1.Authorship) *writtenJSON {
+	d := &writtenJSON{Revision: w.GetRevision(), Actor: w.GetActor(), Restored: w.GetRestored()}
+	if w.GetTime() != nil {
+		d.Time = timeparse.Format(w.GetTime().AsTime())
+	}
+	return d
+}
+
+func (w *writtenJSON) text() string {
+	switch {
+	case w.Restored && w.Time == "":
+		return w.Actor
+	case w.Restored:
+		return fmt.Sprintf("at %s, %s", w.Time, w.Actor)
+	case w.Actor == "":
+		return fmt.Sprintf("at %s, revision %d", w.Time, w.Revision)
+	}
+	return fmt.Sprintf("at %s, revision %d, by %s", w.Time, w.Revision, w.Actor)
 }
 
 // authors has the retained writes of an explanation's relationships, by key.
@@ -24,7 +45,7 @@ func authorsOf(steps []*pembav1.ExplainStep) authors {
 	out := authors{}
 	for _, s := range steps {
 		if w := s.GetWritten(); w != nil {
-			out[cli.RelationshipFrom(s.GetRelationship()).Key()] = &writtenJSON{w.GetRevision(), timeparse.Format(w.GetTime().AsTime()), w.GetActor()}
+			out[cli.RelationshipFrom(s.GetRelationship()).Key()] = writtenData(w)
 		}
 	}
 	return out
@@ -38,10 +59,7 @@ func (a authors) text(root *engine.Step) string {
 	walk = func(s *engine.Step) {
 		if w := a.of(s); w != nil && !listed[w] {
 			listed[w] = true
-			fmt.Fprintf(&lines, "\n  %s  at %s, revision %d", s.Relationship.Key().String(), w.Time, w.Revision)
-			if w.Actor != "" {
-				lines.WriteString(", by " + w.Actor)
-			}
+			fmt.Fprintf(&lines, "\n  %s  %s", s.Relationship.Key().String(), w.text())
 		}
 		for _, child := range s.Steps {
 			walk(child)

@@ -24,7 +24,7 @@ type backupFlags struct {
 	dir, key, to                   string
 	encoding                       backup.Encoding
 	interval, fullEvery, retention time.Duration
-	newCluster                     bool
+	newCluster, needsKey           bool
 }
 
 func (f *backupFlags) declare(flags *pflag.FlagSet) {
@@ -33,10 +33,10 @@ func (f *backupFlags) declare(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.interval, "backup-interval", 2*time.Second, "how often changes are shipped to --backup-to")
 	flags.DurationVar(&f.fullEvery, "backup-full-every", 24*time.Hour, "time between full backups in --backup-to")
 	flags.DurationVar(&f.retention, "backup-retention", 7*24*time.Hour, "point-in-time recovery window of --backup-to")
-	flags.StringVar(&f.key, "backup-key", "", "public or private key file that encrypts everything in --backup-to and the sealed documents in --backup-dir")
+	flags.StringVar(&f.key, "backup-key", "", "public or private key file that encrypts everything in --backup-to and --backup-dir")
 	flags.StringVar(&f.dir, "backup-dir", "", "directory for backups that are made through the API or by its schedule")
 	flags.BoolVar(&f.encoding.Compress, "backup-dir-compress", false, "compress the backups that this node writes into --backup-dir")
-	flags.BoolVar(&f.encoding.Encrypt, "backup-dir-encrypt", false, "encrypt entire backups in --backup-dir with --backup-key")
+	flags.BoolVar(&f.needsKey, "backup-dir-encrypt", false, "refuse to start without --backup-key, which always encrypts")
 }
 
 // backups checks the backup flags, and names every fault. The configuration of continuous backup
@@ -55,7 +55,7 @@ func (f *serveFlags) backups(log *slog.Logger) (server.Backups, *archive.Config,
 	if f.backup.key != "" {
 		b.Key, err = backupcmd.ReadBackupKey(f.backup.key)
 		faults = append(faults, err)
-	} else if b.Encoding.Encrypt {
+	} else if f.backup.needsKey {
 		faults = append(faults, errors.New("--backup-dir-encrypt needs --backup-key FILE, with a key from `pemba backup key`"))
 	}
 	if f.backup.to == "" {

@@ -171,7 +171,7 @@ func (n *daemon) openPortal(f *serveFlags, s *settings) error {
 }
 
 // warnOfShortHistory tells the operator of a portal on an older directory that past
-// access is limited to a day. Otherwise the first audit finds that out, too late.
+// access is limited to days. Otherwise the first audit finds that out, too late.
 func (n *daemon) warnOfShortHistory(f *serveFlags, s *settings) {
 	age, _ := n.replica.Retention()
 	if f.portal.on && s.replica.Store.Retention == 0 && age > 0 && age <= store.DefaultRetention {

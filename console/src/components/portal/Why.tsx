@@ -6,7 +6,7 @@ import { Written } from '../Written'
 export function Why({ steps }: { steps: readonly StepJson[] | undefined }) {
   return (
     <List size="sm" type="ordered">
-      {(steps ?? []).map((s, i) => <List.Item key={i} title={`${s.resource}#${s.relation}@${s.subject}`}>{s.sentence}{s.writeTime && <span className="app-step-kind"> · <Written of={{ actor: s.writtenBy, time: s.writeTime }} /></span>}</List.Item>)}
+      {(steps ?? []).map((s, i) => <List.Item key={i} title={`${s.resource}#${s.relation}@${s.subject}`}>{s.sentence}{(s.writeTime ?? s.writtenBy) && <span className="app-step-kind"> · <Written of={{ actor: s.writtenBy, time: s.writeTime }} /></span>}</List.Item>)}
     </List>
   )
 }

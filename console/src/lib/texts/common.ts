@@ -42,6 +42,7 @@ export const common = {
   revision: (n: string) => `revision ${n}`,
   readAt: 'Read at',
   written: 'written',
+  restored: 'restored from a backup', // also how the server names the author of a restore
   by: (name: string) => `by ${name},`,
   momentExample: 'Revision, or 20m',
   badDate: { date: 'Enter a complete, valid date, or clear the field.', 'datetime-local': 'Enter a complete, valid date and time, or clear the field.' },

@@ -110,8 +110,8 @@ export const operations = {
     restore: 'Restore',
     restoreHint: 'Restore a backup from the command line, while no node is using the data directory:',
     restoreCommand: (file: string) => `pemba backup restore ${file} --data-dir DIR`,
-    encrypted: 'Sealed documents are included in backups, encrypted.',
-    notEncrypted: 'The node has no backup key. Backing up sealed documents, such as those of the Customer Portal, requires `pemba serve --backup-key FILE`.',
+    encrypted: 'Backups are encrypted. To restore one, add `--backup-key FILE` with the private key.',
+    notEncrypted: 'The node has no backup key, so its backups are not encrypted. Backing up sealed documents, such as those of the Customer Portal, requires `pemba serve --backup-key FILE`.',
     needsKey: 'The Customer Portal has sealed documents, which leave the server only encrypted. Start the server with --backup-key FILE; `pemba backup key` generates a key.',
   },
   runtime: {

@@ -28,6 +28,21 @@ type Limits struct {
 // Default returns the limits of a cluster for which none were configured.
 func Default() Limits { return Limits{store.DefaultRetention, store.DefaultRetentionRevisions} }
 
+// shortAge is the default where the history takes memory. Up to 0.11.0 it was the default of
+// directories too, which keep it.
+const shortAge = 24 * time.Hour
+
+// Short is Default with shortAge.
+func Short() Limits { return Limits{shortAge, store.DefaultRetentionRevisions} }
+
+func isDefaultAge(age time.Duration) bool { return age == store.DefaultRetention || age == shortAge }
+
+// Configured reports whether a known limit differs from the defaults.
+func (l Limits) Configured() bool {
+	l = l.or(Default())
+	return l != Default() && l != Short()
+}
+
 // Long allows an average of six writes a second, so that the number of revisions bounds
 // the disk but rarely shortens the time.
 func Long() Limits { return Limits{90 * 24 * time.Hour, 50_000_000} }

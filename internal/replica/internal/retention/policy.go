@@ -19,6 +19,7 @@ type Config struct {
 	Explicit Limits
 	Replace  bool // Explicit replaces the record; otherwise it can only raise it
 	Long     bool // a new cluster gets Long instead of Default
+	Short    bool // a new cluster gets Short, unless it gets Long
 	Logger   *slog.Logger
 }
 
@@ -31,6 +32,7 @@ type Policy struct {
 	recorded  Limits
 	inferred  Limits    // defaults that the history is consistent with
 	lastRun   time.Time // the confirmed time at which the previous process ended
+	metShort  bool      // another member has reported shortAge
 }
 
 // New returns a policy whose limits are unknown until Load.
@@ -43,6 +45,8 @@ func (p *Policy) Load(newCluster bool, lastRun time.Time) {
 	initial := Default()
 	if c.Long {
 		initial = Long()
+	} else if c.Short {
+		initial = Short()
 	}
 	if c.Path == "" {
 		p.effective = c.Explicit.or(initial)
@@ -99,7 +103,7 @@ func (p *Policy) UseLong() {
 	defer p.mu.Unlock()
 	current := p.effective.or(Default())
 	var longer Limits
-	if p.config.Explicit.Age == 0 && current.Age == store.DefaultRetention {
+	if p.config.Explicit.Age == 0 && isDefaultAge(current.Age) {
 		longer.Age = Long().Age
 	}
 	if p.config.Explicit.Revisions == 0 && current.Revisions == store.DefaultRetentionRevisions {
@@ -109,14 +113,15 @@ func (p *Policy) UseLong() {
 }
 
 // Adopt raises the limits that are not explicit to those of another member, so that
-// this node does not prune by a default when it leads. Defaults and the absence of a limit are
-// not adopted, because nobody configured them.
+// this node does not prune by a default when it leads. The lowest defaults and the absence of a
+// limit are not adopted, because nobody configured them.
 func (p *Policy) Adopt(member string, theirs Limits) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	explicit := p.config.Explicit
+	p.metShort = p.metShort || theirs.Age == shortAge
 	var longer Limits
-	if explicit.Age == 0 && theirs.Age > max(p.effective.Age, store.DefaultRetention) && theirs.Age < math.MaxInt64 {
+	if explicit.Age == 0 && theirs.Age > max(p.effective.Age, shortAge) && theirs.Age < math.MaxInt64 {
 		longer.Age = theirs.Age
 	}
 	if explicit.Revisions == 0 && theirs.Revisions > max(p.effective.Revisions, store.DefaultRetentionRevisions) && theirs.Revisions < math.MaxUint64 {

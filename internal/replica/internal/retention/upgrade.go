@@ -17,14 +17,19 @@ func (p *Policy) Resolve(s *store.Store) (Limits, error) {
 		slack = Limits{pruneLag, pruneLagRevisions}
 	}
 	if p.effective.Age == 0 {
-		expected, err := s.FloorFor(p.lastRun, store.DefaultRetention+slack.Age, math.MaxUint64)
+		expected, err := s.FloorFor(p.lastRun, shortAge+slack.Age, math.MaxUint64)
 		if err != nil {
 			return Limits{}, err
 		}
-		if expected <= floor {
-			p.inferred.Age = store.DefaultRetention
-		} else {
+		switch {
+		case expected > floor:
 			p.config.Logger.Warn("the directory has history beyond the default retention, and no recorded retention; it is kept until one is configured")
+		case floor > 0 || p.metShort: // the cluster has the short default, and the others would adopt a longer one
+			p.inferred.Age = shortAge
+		default:
+			// Without a record, a later start would find more history than shortAge explains.
+			p.inferred.Age = store.DefaultRetention
+			p.record(p.recorded.or(Limits{Age: p.inferred.Age}))
 		}
 	}
 	if p.effective.Revisions == 0 && uint64(s.Head()-floor) <= store.DefaultRetentionRevisions+slack.Revisions {

@@ -100,9 +100,13 @@ type StatusResponse struct {
 	// notes are sentences for people about what a production cluster should have and this one
 	// lacks, such as a backup. They are not faults, and their wording may change. Members that do
 	// not answer are not considered.
-	Notes         []string `protobuf:"bytes,63,rep,name=notes,proto3" json:"notes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Notes []string `protobuf:"bytes,63,rep,name=notes,proto3" json:"notes,omitempty"`
+	// retention and retention_revisions are this node's limits on the history. Each is unset if
+	// the node has no such limit, or has not determined it yet.
+	Retention          *durationpb.Duration `protobuf:"bytes,70,opt,name=retention,proto3" json:"retention,omitempty"`
+	RetentionRevisions uint64               `protobuf:"varint,71,opt,name=retention_revisions,json=retentionRevisions,proto3" json:"retention_revisions,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -238,6 +242,20 @@ func (x *StatusResponse) GetNotes() []string {
 		return x.Notes
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetRetention() *durationpb.Duration {
+	if x != nil {
+		return x.Retention
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetRetentionRevisions() uint64 {
+	if x != nil {
+		return x.RetentionRevisions
+	}
+	return 0
 }
 
 // Stranger is a node of another cluster, or of another epoch of this one.
@@ -1730,7 +1748,7 @@ var File_pemba_v1_cluster_proto protoreflect.FileDescriptor
 const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x16pemba/v1/cluster.proto\x12\bpemba.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a!pemba/v1/suspension_service.proto\"\x0f\n" +
-	"\rStatusRequest\"\x96\x04\n" +
+	"\rStatusRequest\"\x80\x05\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1f\n" +
 	"\vnot_serving\x18\x02 \x01(\tR\n" +
@@ -1748,7 +1766,9 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\ahistory\x18< \x01(\tR\ahistory\x126\n" +
 	"\vsuspensions\x18= \x03(\v2\x14.pemba.v1.SuspensionR\vsuspensions\x12/\n" +
 	"\x13omitted_suspensions\x18> \x01(\rR\x12omittedSuspensions\x12\x14\n" +
-	"\x05notes\x18? \x03(\tR\x05notes\"\xe4\x01\n" +
+	"\x05notes\x18? \x03(\tR\x05notes\x127\n" +
+	"\tretention\x18F \x01(\v2\x19.google.protobuf.DurationR\tretention\x12/\n" +
+	"\x13retention_revisions\x18G \x01(\x04R\x12retentionRevisions\"\xe4\x01\n" +
 	"\bStranger\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1929,48 +1949,49 @@ var file_pemba_v1_cluster_proto_depIdxs = []int32{
 	4,  // 1: pemba.v1.StatusResponse.autopilot:type_name -> pemba.v1.Autopilot
 	2,  // 2: pemba.v1.StatusResponse.strangers:type_name -> pemba.v1.Stranger
 	26, // 3: pemba.v1.StatusResponse.suspensions:type_name -> pemba.v1.Suspension
-	24, // 4: pemba.v1.Member.serves:type_name -> pemba.v1.Member.ServesEntry
-	27, // 5: pemba.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	27, // 6: pemba.v1.Member.clock_skew:type_name -> google.protobuf.Duration
-	27, // 7: pemba.v1.Member.round_trip:type_name -> google.protobuf.Duration
-	28, // 8: pemba.v1.Member.since:type_name -> google.protobuf.Timestamp
-	27, // 9: pemba.v1.Member.log_write:type_name -> google.protobuf.Duration
-	27, // 10: pemba.v1.Member.check_p50:type_name -> google.protobuf.Duration
-	27, // 11: pemba.v1.Member.check_p99:type_name -> google.protobuf.Duration
-	25, // 12: pemba.v1.Member.certificate_expiries:type_name -> pemba.v1.Member.CertificateExpiriesEntry
-	27, // 13: pemba.v1.Autopilot.cleanup_dead_after:type_name -> google.protobuf.Duration
-	27, // 14: pemba.v1.Autopilot.stabilization:type_name -> google.protobuf.Duration
-	27, // 15: pemba.v1.Autopilot.max_last_contact:type_name -> google.protobuf.Duration
-	4,  // 16: pemba.v1.GetAutopilotResponse.autopilot:type_name -> pemba.v1.Autopilot
-	4,  // 17: pemba.v1.SetAutopilotRequest.autopilot:type_name -> pemba.v1.Autopilot
-	4,  // 18: pemba.v1.SetAutopilotResponse.autopilot:type_name -> pemba.v1.Autopilot
-	23, // 19: pemba.v1.StateHashResponse.hashes:type_name -> pemba.v1.MemberHash
-	28, // 20: pemba.v1.Member.CertificateExpiriesEntry.value:type_name -> google.protobuf.Timestamp
-	0,  // 21: pemba.v1.ClusterService.Status:input_type -> pemba.v1.StatusRequest
-	5,  // 22: pemba.v1.ClusterService.Remove:input_type -> pemba.v1.RemoveRequest
-	7,  // 23: pemba.v1.ClusterService.Promote:input_type -> pemba.v1.PromoteRequest
-	9,  // 24: pemba.v1.ClusterService.Demote:input_type -> pemba.v1.DemoteRequest
-	11, // 25: pemba.v1.ClusterService.TransferLeader:input_type -> pemba.v1.TransferLeaderRequest
-	13, // 26: pemba.v1.ClusterService.Drain:input_type -> pemba.v1.DrainRequest
-	15, // 27: pemba.v1.ClusterService.Join:input_type -> pemba.v1.JoinRequest
-	17, // 28: pemba.v1.ClusterService.GetAutopilot:input_type -> pemba.v1.GetAutopilotRequest
-	19, // 29: pemba.v1.ClusterService.SetAutopilot:input_type -> pemba.v1.SetAutopilotRequest
-	21, // 30: pemba.v1.ClusterService.StateHash:input_type -> pemba.v1.StateHashRequest
-	1,  // 31: pemba.v1.ClusterService.Status:output_type -> pemba.v1.StatusResponse
-	6,  // 32: pemba.v1.ClusterService.Remove:output_type -> pemba.v1.RemoveResponse
-	8,  // 33: pemba.v1.ClusterService.Promote:output_type -> pemba.v1.PromoteResponse
-	10, // 34: pemba.v1.ClusterService.Demote:output_type -> pemba.v1.DemoteResponse
-	12, // 35: pemba.v1.ClusterService.TransferLeader:output_type -> pemba.v1.TransferLeaderResponse
-	14, // 36: pemba.v1.ClusterService.Drain:output_type -> pemba.v1.DrainResponse
-	16, // 37: pemba.v1.ClusterService.Join:output_type -> pemba.v1.JoinResponse
-	18, // 38: pemba.v1.ClusterService.GetAutopilot:output_type -> pemba.v1.GetAutopilotResponse
-	20, // 39: pemba.v1.ClusterService.SetAutopilot:output_type -> pemba.v1.SetAutopilotResponse
-	22, // 40: pemba.v1.ClusterService.StateHash:output_type -> pemba.v1.StateHashResponse
-	31, // [31:41] is the sub-list for method output_type
-	21, // [21:31] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	27, // 4: pemba.v1.StatusResponse.retention:type_name -> google.protobuf.Duration
+	24, // 5: pemba.v1.Member.serves:type_name -> pemba.v1.Member.ServesEntry
+	27, // 6: pemba.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	27, // 7: pemba.v1.Member.clock_skew:type_name -> google.protobuf.Duration
+	27, // 8: pemba.v1.Member.round_trip:type_name -> google.protobuf.Duration
+	28, // 9: pemba.v1.Member.since:type_name -> google.protobuf.Timestamp
+	27, // 10: pemba.v1.Member.log_write:type_name -> google.protobuf.Duration
+	27, // 11: pemba.v1.Member.check_p50:type_name -> google.protobuf.Duration
+	27, // 12: pemba.v1.Member.check_p99:type_name -> google.protobuf.Duration
+	25, // 13: pemba.v1.Member.certificate_expiries:type_name -> pemba.v1.Member.CertificateExpiriesEntry
+	27, // 14: pemba.v1.Autopilot.cleanup_dead_after:type_name -> google.protobuf.Duration
+	27, // 15: pemba.v1.Autopilot.stabilization:type_name -> google.protobuf.Duration
+	27, // 16: pemba.v1.Autopilot.max_last_contact:type_name -> google.protobuf.Duration
+	4,  // 17: pemba.v1.GetAutopilotResponse.autopilot:type_name -> pemba.v1.Autopilot
+	4,  // 18: pemba.v1.SetAutopilotRequest.autopilot:type_name -> pemba.v1.Autopilot
+	4,  // 19: pemba.v1.SetAutopilotResponse.autopilot:type_name -> pemba.v1.Autopilot
+	23, // 20: pemba.v1.StateHashResponse.hashes:type_name -> pemba.v1.MemberHash
+	28, // 21: pemba.v1.Member.CertificateExpiriesEntry.value:type_name -> google.protobuf.Timestamp
+	0,  // 22: pemba.v1.ClusterService.Status:input_type -> pemba.v1.StatusRequest
+	5,  // 23: pemba.v1.ClusterService.Remove:input_type -> pemba.v1.RemoveRequest
+	7,  // 24: pemba.v1.ClusterService.Promote:input_type -> pemba.v1.PromoteRequest
+	9,  // 25: pemba.v1.ClusterService.Demote:input_type -> pemba.v1.DemoteRequest
+	11, // 26: pemba.v1.ClusterService.TransferLeader:input_type -> pemba.v1.TransferLeaderRequest
+	13, // 27: pemba.v1.ClusterService.Drain:input_type -> pemba.v1.DrainRequest
+	15, // 28: pemba.v1.ClusterService.Join:input_type -> pemba.v1.JoinRequest
+	17, // 29: pemba.v1.ClusterService.GetAutopilot:input_type -> pemba.v1.GetAutopilotRequest
+	19, // 30: pemba.v1.ClusterService.SetAutopilot:input_type -> pemba.v1.SetAutopilotRequest
+	21, // 31: pemba.v1.ClusterService.StateHash:input_type -> pemba.v1.StateHashRequest
+	1,  // 32: pemba.v1.ClusterService.Status:output_type -> pemba.v1.StatusResponse
+	6,  // 33: pemba.v1.ClusterService.Remove:output_type -> pemba.v1.RemoveResponse
+	8,  // 34: pemba.v1.ClusterService.Promote:output_type -> pemba.v1.PromoteResponse
+	10, // 35: pemba.v1.ClusterService.Demote:output_type -> pemba.v1.DemoteResponse
+	12, // 36: pemba.v1.ClusterService.TransferLeader:output_type -> pemba.v1.TransferLeaderResponse
+	14, // 37: pemba.v1.ClusterService.Drain:output_type -> pemba.v1.DrainResponse
+	16, // 38: pemba.v1.ClusterService.Join:output_type -> pemba.v1.JoinResponse
+	18, // 39: pemba.v1.ClusterService.GetAutopilot:output_type -> pemba.v1.GetAutopilotResponse
+	20, // 40: pemba.v1.ClusterService.SetAutopilot:output_type -> pemba.v1.SetAutopilotResponse
+	22, // 41: pemba.v1.ClusterService.StateHash:output_type -> pemba.v1.StateHashResponse
+	32, // [32:42] is the sub-list for method output_type
+	22, // [22:32] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_cluster_proto_init() }

@@ -520,10 +520,14 @@ func (x *ExplainStep) GetContextual() bool {
 
 // Authorship says who wrote a relationship, and when.
 type Authorship struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	Time          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
-	Actor         string                 `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"` // empty if the writer was not authenticated
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Revision uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	Time     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
+	Actor    string                 `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"` // empty if the writer was not authenticated
+	// restored is true if the relationship was restored from a backup, which has no authors. actor
+	// then says so, and revision is that of the restore. time is when a store's tuple was
+	// originally written. It is not set for other relationships, whose times a backup lacks.
+	Restored      bool `protobuf:"varint,4,opt,name=restored,proto3" json:"restored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -577,6 +581,13 @@ func (x *Authorship) GetActor() string {
 		return x.Actor
 	}
 	return ""
+}
+
+func (x *Authorship) GetRestored() bool {
+	if x != nil {
+		return x.Restored
+	}
+	return false
 }
 
 // Remedy is a set of changes that together turn a denial into a grant.
@@ -902,12 +913,13 @@ const file_pemba_v1_explain_service_proto_rawDesc = "" +
 	"\vKIND_FOLLOW\x10\a\x12\r\n" +
 	"\tKIND_SELF\x10\b\x12\f\n" +
 	"\bKIND_NIL\x10\tB\x0e\n" +
-	"\f_answered_by\"n\n" +
+	"\f_answered_by\"\x8a\x01\n" +
 	"\n" +
 	"Authorship\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
-	"\x05actor\x18\x03 \x01(\tR\x05actor\"F\n" +
+	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x1a\n" +
+	"\brestored\x18\x04 \x01(\bR\brestored\"F\n" +
 	"\x06Remedy\x12<\n" +
 	"\achanges\x18\x01 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\achanges\"\xc9\x01\n" +
 	"\rExpandRequest\x12=\n" +

@@ -145,6 +145,19 @@ export declare type StatusResponse = Message<"pemba.v1.StatusResponse"> & {
    * @generated from field: repeated string notes = 63;
    */
   notes: string[];
+
+  /**
+   * retention and retention_revisions are this node's limits on the history. Each is unset if
+   * the node has no such limit, or has not determined it yet.
+   *
+   * @generated from field: google.protobuf.Duration retention = 70;
+   */
+  retention?: Duration;
+
+  /**
+   * @generated from field: uint64 retention_revisions = 71;
+   */
+  retentionRevisions: bigint;
 };
 
 /**
@@ -260,6 +273,19 @@ export declare type StatusResponseJson = {
    * @generated from field: repeated string notes = 63;
    */
   notes?: string[];
+
+  /**
+   * retention and retention_revisions are this node's limits on the history. Each is unset if
+   * the node has no such limit, or has not determined it yet.
+   *
+   * @generated from field: google.protobuf.Duration retention = 70;
+   */
+  retention?: DurationJson;
+
+  /**
+   * @generated from field: uint64 retention_revisions = 71;
+   */
+  retentionRevisions?: string;
 };
 
 /**

@@ -556,6 +556,15 @@ export declare type Authorship = Message<"pemba.v1.Authorship"> & {
    * @generated from field: string actor = 3;
    */
   actor: string;
+
+  /**
+   * restored is true if the relationship was restored from a backup, which has no authors. actor
+   * then says so, and revision is that of the restore. time is when a store's tuple was
+   * originally written. It is not set for other relationships, whose times a backup lacks.
+   *
+   * @generated from field: bool restored = 4;
+   */
+  restored: boolean;
 };
 
 /**
@@ -580,6 +589,15 @@ export declare type AuthorshipJson = {
    * @generated from field: string actor = 3;
    */
   actor?: string;
+
+  /**
+   * restored is true if the relationship was restored from a backup, which has no authors. actor
+   * then says so, and revision is that of the restore. time is when a store's tuple was
+   * originally written. It is not set for other relationships, whose times a backup lacks.
+   *
+   * @generated from field: bool restored = 4;
+   */
+  restored?: boolean;
 };
 
 /**
