@@ -179,7 +179,7 @@ func (s *Server) authenticatePortal(ctx context.Context, method string) (context
 			return ctx, err
 		}
 	}
-	ctx = browser.WithCookie(ctx, apiconv.Header(ctx, cookieMetadata))
+	ctx = browser.WithCookie(ctx, apiconv.Header(ctx, headers.SessionCookie))
 	c, err := s.portalCaller(ctx, method)
 	// A browser can sign out after its session has ended, because those that it replaced may be valid.
 	lateSignOut := method == portalv1.SessionService_SignOut_FullMethodName && errors.Is(err, portal.ErrEnded) && browser.HasCookie(ctx)

@@ -78,6 +78,7 @@ func acceptedWatch(ctx context.Context, t *testing.T, conn *grpc.ClientConn) v1.
 func TestRecheckKey(t *testing.T) {
 	for event, end := range map[string]func(*testing.T, *keyedServer){
 		"last key removed": func(t *testing.T, k *keyedServer) { k.replace(t, "") },
+		"line invalid":     func(t *testing.T, k *keyedServer) { k.replace(t, k.line+" rate=fast\n") },
 		"role lowered":     func(t *testing.T, k *keyedServer) { k.replace(t, strings.Replace(k.line, " write ", " check ", 1)) },
 		"expired":          func(_ *testing.T, k *keyedServer) { k.clock.Move(time.Hour) },
 	} {
@@ -137,7 +138,7 @@ func TestKeyFileMetrics(t *testing.T) {
 		valid, expiry float64
 	}{
 		{k.line + " until=1970-01-01", 1, 86400},
-		{k.line + " until=soon", 0, 86400},
+		{k.line + " until=soon", 0, 0},
 		{k.line, 1, 0},
 	} {
 		k.replace(t, step.text)

@@ -74,7 +74,7 @@ func newCertificateCollector(c Certificates) *certificateCollector {
 	return &certificateCollector{
 		Certificates: c,
 		expiry:       prometheus.NewDesc("pemba_certificate_expiry_timestamp_seconds", "Expiry time of a certificate in use: api, client_ca, peer or peer_ca.", []string{"certificate"}, nil),
-		valid:        prometheus.NewDesc("pemba_certificate_files_valid", "0 while the TLS files of a listener (api or peer) cannot be loaded, so that the previous ones stay in effect; otherwise 1.", []string{"listener"}, nil),
+		valid:        prometheus.NewDesc("pemba_certificate_files_valid", "0 while the TLS files of a listener (api or peer) cannot all be loaded, so that a previous certificate or CA may be in effect; otherwise 1.", []string{"listener"}, nil),
 	}
 }
 

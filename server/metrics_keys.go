@@ -13,7 +13,7 @@ type keyCollector struct {
 func newKeyCollector(a *Auth) *keyCollector {
 	return &keyCollector{
 		auth:   a,
-		valid:  prometheus.NewDesc("pemba_key_file_valid", "0 while the key file has an error, so that the previous keys stay in effect; otherwise 1.", nil, nil),
+		valid:  prometheus.NewDesc("pemba_key_file_valid", "0 while the key file is unreadable, incomplete or has an invalid line; otherwise 1.", nil, nil),
 		calls:  prometheus.NewDesc("pemba_key_calls_total", "Requests using a key from the key file, by outcome: allowed, refused (role or scope), limited (rate) or expired.", []string{"key", "outcome"}, nil),
 		expiry: prometheus.NewDesc("pemba_key_expiry_timestamp_seconds", "Expiry time of a key; the earliest if several share the name.", []string{"key"}, nil),
 	}

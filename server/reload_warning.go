@@ -12,17 +12,17 @@ func ReloadWarning(auth *Auth, c Certificates) string {
 	if auth != nil && auth.file != nil {
 		auth.file.Get()
 		if !auth.file.Valid() {
-			faults = append(faults, "its key file (--key-file) cannot be reloaded, so the previous keys stay valid, including removed ones")
+			faults = append(faults, "its key file (--key-file) has an error, so the keys of invalid lines are refused, or the previous keys stay valid if it is unreadable or incomplete")
 		}
 	}
 	if c.API != nil {
 		c.API.current.Get()
 		if !c.API.current.Valid() {
-			faults = append(faults, "its TLS files (--tls-cert, --tls-key, --tls-client-ca) cannot be reloaded, so the previous ones stay in use")
+			faults = append(faults, "its TLS files (--tls-cert, --tls-key, --tls-client-ca) cannot all be reloaded, so a previous certificate or CA may be in use")
 		}
 	}
 	if c.Network != nil && c.Network.Stats().FilesInvalid {
-		faults = append(faults, "its peer TLS files (--peer-cert, --peer-key, --peer-ca) cannot be reloaded, so the previous ones stay in use")
+		faults = append(faults, "its peer TLS files (--peer-cert, --peer-key, --peer-ca) cannot all be reloaded, so a previous certificate or CA may be in use")
 	}
 	if len(faults) == 0 {
 		return ""

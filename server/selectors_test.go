@@ -156,11 +156,21 @@ func TestHarmlessHeaders(t *testing.T) {
 		if p.Form != "first page" {
 			continue
 		}
-		p.Header = []string{"pemba-at-least", s.Head(), "pemba-suspend", "true", "pemba-page-size", "2", "pemba-next", "", "pemba-id-prefix", "", "pemba-where", "", "pemba-future", "1"}
+		p.Header = []string{"pemba-at-least", s.Head(), "pemba-suspend", "true", "pemba-page-size", "2", "pemba-next", "", "pemba-id-prefix", "", "pemba-where", "", "pemba-staleness-ms", "1"}
 		if acceptsSelector["pemba-limit"](p.Path) {
 			p.Header = append(p.Header, "pemba-limit", "10")
 		}
 		s.Answers(t, p)
+	}
+}
+
+func TestUnknownHeader(t *testing.T) {
+	s := servertest.StartCrossing(t)
+	for _, p := range s.Probes {
+		p.Header = []string{"pemba-future", "1"}
+		if _, _, err := s.Send("root", p); err == nil || !strings.Contains(err.Error(), "does not know the header") {
+			t.Errorf("%s: %v", p, err)
+		}
 	}
 }
 
@@ -197,6 +207,17 @@ func TestSelectorsOverHTTP(t *testing.T) {
 		{store + "/access/v1/evaluation", inStore + `,"store_id":"` + s.StoreID + `"`, "", 200, "decision"},
 		{store + "/access/v1/evaluation", inStore + `,"store_id":"other"`, "", 400, "cannot select a store"},
 		{store + "/read?store_id=" + s.StoreID, `{"storeId":"` + s.StoreID + `"`, "", 200, "tuples"},
+
+		{"/v1/permissions/check", check, "Pemba-Atleast: x", 400, "pemba-atleast"},
+		{"/v1/permissions/check", check, "Grpc-Metadata-Pemba-Atleast: x", 400, "pemba-atleast"},
+		{"/v1/permissions/check", check, "Pemba-Zed-Token: x", 200, "HAS_PERMISSION"},
+		{"/v1/permissions/resources", lookup, "Pemba-Prefix: müller/", 400, "pemba-prefix"},
+		{store + "/read", "{", "Pemba-Future: 1", 400, "pemba-future"},
+		{store + "/access/v1/evaluation", inStore, "Pemba-Future: 1", 400, "pemba-future"},
+		{"/access/v1/evaluation", inMain, "Pemba-Future: 1", 400, "pemba-future"},
+		{"/access/v1/evaluation", unknown, "Pemba-Future: 1", 400, "pemba-future"},
+		{"/access/v1/evaluations", inMain + `,"evaluations":[{}]`, "Pemba-Future: 1", 400, "pemba-future"},
+		{"/access/v1/search/resource", unknown, "Pemba-Future: 1", 400, "pemba-future"},
 
 		{"/access/v1/evaluation", inMain, at, 400, headerRefusal},
 		{"/access/v1/search/subject", inMain, at, 400, headerRefusal},

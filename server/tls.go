@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/format/cafile"
 	"github.com/pemba-authz/pemba/internal/format/textfile"
 	"github.com/pemba-authz/pemba/internal/lib/certwatch"
 	"github.com/pemba-authz/pemba/internal/lib/reload"
@@ -52,7 +53,8 @@ func LoadTLS(c TLSConfig) (*TLS, error) {
 	if c.ClientCA != "" {
 		files = append(files, c.ClientCA)
 	}
-	current, err := reload.New(c.Logger, c.Now, c.load, files...)
+	loader := &tlsLoader{config: c, clientCA: cafile.File{Name: c.ClientCA}}
+	current, err := reload.New(c.Logger, c.Now, loader.load, files...)
 	if err != nil {
 		return nil, err
 	}
@@ -76,30 +78,40 @@ func LoadTLS(c TLSConfig) (*TLS, error) {
 	return &TLS{base, current}, nil
 }
 
-func (c TLSConfig) load() (loadedTLS, error) {
-	config := loadedTLS{Config: &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}}}
-	var faults []error
-	cert, err := textfile.KeyPair(c.Cert, c.Key)
+// tlsLoader loads the certificate and the client CAs independently, so that a fault in one does not
+// hold back a change of the other. Its fields have what was last valid.
+type tlsLoader struct {
+	config   TLSConfig
+	cert     tls.Certificate
+	clientCA cafile.File
+}
+
+func (l *tlsLoader) load() (loadedTLS, error) {
+	faults := []error{l.loadCertificate()}
+	loaded := loadedTLS{
+		Config:  &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}, Certificates: []tls.Certificate{l.cert}},
+		expires: certwatch.ChainExpiry(l.cert),
+	}
+	if l.config.ClientCA != "" {
+		if err := l.clientCA.Read(); err != nil {
+			faults = append(faults, fmt.Errorf("TLS client CA: %w", err))
+		}
+		loaded.ClientAuth = tls.RequireAndVerifyClientCert
+		loaded.ClientCAs = l.clientCA.Pool
+		loaded.clientCAExpires = certwatch.AuthorityExpiry(l.clientCA.PEM, nil)
+		loaded.clientCADigest = digestOfAuthorities(l.clientCA.PEM)
+	}
+	return loaded, reload.Partial(errors.Join(faults...))
+}
+
+func (l *tlsLoader) loadCertificate() error {
+	cert, err := textfile.KeyPair(l.config.Cert, l.config.Key)
 	if err != nil {
-		faults = append(faults, fmt.Errorf("TLS certificate %s with key %s: %w", c.Cert, c.Key, err))
+		return fmt.Errorf("TLS certificate %s with key %s: %w", l.config.Cert, l.config.Key, err)
 	}
 	if key, ok := cert.PrivateKey.(crypto.Signer); ok {
 		cert.PrivateKey = newQueuedSigner(key)
 	}
-	config.Certificates = []tls.Certificate{cert}
-	config.expires = certwatch.ChainExpiry(cert)
-	if c.ClientCA != "" {
-		config.ClientAuth = tls.RequireAndVerifyClientCert
-		config.ClientCAs = x509.NewCertPool()
-		pem, err := textfile.ReadPEM(c.ClientCA)
-		switch {
-		case err != nil:
-			faults = append(faults, fmt.Errorf("TLS client CA: %w", err))
-		case !config.ClientCAs.AppendCertsFromPEM(pem):
-			faults = append(faults, fmt.Errorf("TLS client CA %s: the file has no certificate in PEM format", c.ClientCA))
-		}
-		config.clientCAExpires = certwatch.AuthorityExpiry(pem, nil)
-		config.clientCADigest = digestOfAuthorities(pem)
-	}
-	return config, errors.Join(faults...)
+	l.cert = cert
+	return nil
 }

@@ -134,6 +134,50 @@ func TestTLSReload(t *testing.T) {
 	expect("replaced", before, codes.Unavailable)
 }
 
+// TestClientCAWithFaults changes the client CAs while the server's own key is invalid.
+func TestClientCAWithFaults(t *testing.T) {
+	f, kept, other := newFiles(t), newAuthority(t), newAuthority(t)
+	cert, key := kept.issue(t, "server")
+	f.write(t, cert, key)
+	clock := &servertest.ManualClock{At: time.Now()}
+	write := func(text string) {
+		t.Helper()
+		if err := os.WriteFile(f.ca, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		clock.Move(10 * time.Second)
+	}
+	both := string(kept.pem) + string(other.pem)
+	write(both)
+	loaded, err := server.LoadTLS(server.TLSConfig{Cert: f.cert, Key: f.key, ClientCA: f.ca, Now: clock.Now, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := servertest.Listen(t, nil, grpc.Creds(credentials.NewTLS(loaded.Config)))
+	admits := func(a *authority) bool {
+		cert, key := a.issue(t, "client")
+		_, err := v1.NewSchemaServiceClient(p.Dial(t, trusting(t, kept, cert, key))).ReadSchema(t.Context(), &v1.ReadSchemaRequest{})
+		return status.Code(err) == codes.NotFound
+	}
+	f.write(t, cert, []byte("no key"))
+	const badBlock = "-----BEGIN CERTIFICATE-----\n!\n-----END CERTIFICATE-----\n"
+	for _, step := range []struct {
+		name, text string
+		other      bool
+	}{
+		{"empty", "", true},
+		{"cut off", both[:len(both)-100], true},
+		{"removed", string(kept.pem), false},
+		{"added", both, true},
+		{"removed, beside faults", "# J\xf8rn\n" + badBlock + string(kept.pem), false},
+	} {
+		write(step.text)
+		if !admits(kept) || admits(other) != step.other {
+			t.Errorf("%s: admits the kept CA: %t, the other: %t", step.name, admits(kept), admits(other))
+		}
+	}
+}
+
 func TestMutualTLS(t *testing.T) {
 	f, a, other := newFiles(t), newAuthority(t), newAuthority(t)
 	cert, key := a.issue(t, "server")

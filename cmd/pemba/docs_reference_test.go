@@ -79,7 +79,7 @@ func flagReference(flags *pflag.FlagSet, variables bool) string {
 		if f.Shorthand != "" {
 			name += ", `-" + f.Shorthand + "`"
 		}
-		if variables && f.Name != "output" {
+		if variables && f.Name != "output" && f.Name != "check" {
 			name += "<br>`PEMBA_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_")) + "`"
 		}
 		if !slices.Contains([]string{"", "[]", "0", "0s", "false"}, f.DefValue) {

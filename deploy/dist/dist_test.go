@@ -456,7 +456,7 @@ func TestRPM(t *testing.T) {
 	for _, name := range []string{
 		"/usr/bin/pemba", "/usr/lib/systemd/system/pemba.service", "/usr/lib/systemd/system/pemba-sync@.service",
 		"/usr/lib/systemd/system/pemba-source@.service", "/etc/pemba/pemba.env", "/usr/share/pemba/deploy/compose/peer-certs.sh",
-		"/usr/share/pemba/deploy/haproxy/haproxy.cfg", "/usr/share/zsh/site-functions/_pemba",
+		"/usr/share/pemba/deploy/haproxy/haproxy.cfg", "/usr/share/zsh/site-functions/_pemba", "/usr/lib/pemba/check-service",
 		"/usr/share/doc/pemba/CHANGELOG.md", "/usr/share/doc/pemba/changelog/0.1.0.md",
 	} {
 		if !found[name] {

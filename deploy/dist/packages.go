@@ -133,6 +133,7 @@ func (r *release) packageFiles(ctx context.Context) (files.Contents, error) {
 	settings := packaged(project("deploy", "package", "pemba.env"), "/etc/pemba/pemba.env", 0o640)
 	settings.Type = files.TypeConfigNoReplace
 	return append(all, settings,
+		packaged(project("deploy", "package", "check-service.sh"), "/usr/lib/pemba/check-service", 0o755),
 		packaged(project("LICENSE"), docs+"copyright", 0o644),
 		packaged(project("deploy", "systemd", "pemba.env"), docs+"examples/cluster.env", 0o644),
 	), nil

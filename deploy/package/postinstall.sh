@@ -32,6 +32,20 @@ if [ -z "$before" ]; then
 	chmod 0750 /etc/pemba
 fi
 
+# may_restart succeeds if a node runs, and this version accepts its settings. A refusal does not
+# fail the upgrade, because that would block every other package.
+may_restart() {
+	systemctl --quiet is-active pemba.service || return 1
+	/usr/lib/pemba/check-service && return 0
+	cat >&2 <<'END'
+Pemba was NOT restarted, because the new version refuses its settings, as shown above.
+The previous version keeps running, but the next start will fail. Correct the settings now
+(see /etc/pemba/pemba.env, and the upgrade steps in /usr/share/doc/pemba/CHANGELOG.md). Then:
+  /usr/lib/pemba/check-service && systemctl restart pemba
+END
+	return 1
+}
+
 if command -v deb-systemd-helper >/dev/null; then
 	# Debian starts what it installs, unless the machine says otherwise.
 	deb-systemd-helper unmask pemba.service >/dev/null || true
@@ -41,18 +55,18 @@ if command -v deb-systemd-helper >/dev/null; then
 	deb-systemd-helper update-state pemba.service >/dev/null || true
 	if [ -d /run/systemd/system ]; then
 		systemctl daemon-reload || true
-		if [ -n "$before" ]; then
-			deb-systemd-invoke try-restart pemba.service || true
-		else
+		if [ -z "$before" ]; then
 			deb-systemd-invoke start pemba.service || true
+		elif may_restart; then
+			deb-systemd-invoke try-restart pemba.service || true
 		fi
 	fi
 elif [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || true
-	if [ -n "$before" ]; then
-		systemctl try-restart pemba.service || true
-	else
+	if [ -z "$before" ]; then
 		systemctl preset pemba.service || true
+	elif may_restart; then
+		systemctl try-restart pemba.service || true
 	fi
 fi
 

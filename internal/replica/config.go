@@ -202,6 +202,14 @@ func (c *Config) checkCluster() []error {
 	return append(errs, checkAddresses(c.Join)...)
 }
 
+// Check returns the faults that Open would find in the configuration of a node with a peer network.
+// It does not open the directory.
+func (c Config) Check() error {
+	c.Network = newNoNetwork(c.RaftAddr)
+	_, err := c.withDefaults()
+	return err
+}
+
 // begun reports whether the directory belongs to a node. If it does, the settings
 // for founding a cluster no longer matter.
 func (c *Config) begun() bool { return !c.InMemory && Begun(c.Dir) }

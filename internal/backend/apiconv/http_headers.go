@@ -39,7 +39,7 @@ var passedHeaders = func() map[string]string {
 // name there. key must be canonical. Authorization and the caller's address always pass.
 func PassHeader(key string) (string, bool) {
 	switch {
-	case strings.HasPrefix(key, "Io.spicedb."):
+	case strings.HasPrefix(key, "Io.spicedb."), headers.IsUnknownInHTTP(key): // the call refuses the latter
 		return strings.ToLower(key), true
 	case strings.HasPrefix(key, runtime.MetadataHeaderPrefix):
 		name, ok := runtime.DefaultHeaderMatcher(key)

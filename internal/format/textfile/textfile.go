@@ -47,6 +47,20 @@ func ReadFile(name string) ([]byte, error) {
 	return text, nil
 }
 
+// ReadDamaged is ReadFile for a file whose intact lines count even if others are not text. damage
+// is the error that ReadFile returns for those.
+func ReadDamaged(name string) (text string, damage, err error) {
+	data, err := os.ReadFile(name)
+	if err != nil {
+		return "", nil, err
+	}
+	if _, err := Decode(data); err != nil {
+		damage = fmt.Errorf("%s: %w", name, err)
+	}
+	all, err := io.ReadAll(NewUncheckedReader(bytes.NewReader(data)))
+	return string(all), damage, err
+}
+
 // Decode decodes the complete content of a file.
 func Decode(data []byte) ([]byte, error) {
 	return io.ReadAll(NewReader(bytes.NewReader(data)))

@@ -15,9 +15,29 @@ import (
 // every is how often the files are checked for changes.
 const every = time.Second
 
+// A file that changed less than quiet ago may still be being written, so it is read later. That is
+// repeated at most maxDelays times, because a file that never rests must be read too.
+const (
+	quiet     = 250 * time.Millisecond
+	maxDelays = 20
+)
+
+// Partial marks an error of load as one that comes with a value, which replaces the previous
+// one. It returns nil for nil.
+func Partial(err error) error {
+	if err == nil {
+		return nil
+	}
+	return partialError{err}
+}
+
+type partialError struct{ error }
+
+func (e partialError) Unwrap() error { return e.error }
+
 // Value is a value that is read from files, and read again when one of them
 // changes. If a change cannot be read, this is logged and the last good value stays
-// in use. Value is safe for concurrent use. It has no goroutine: Get checks the
+// in use, unless the error is Partial. Value is safe for concurrent use. It has no goroutine: Get checks the
 // files from time to time.
 type Value[T any] struct {
 	files []string
@@ -30,11 +50,12 @@ type Value[T any] struct {
 	began  time.Time
 	next   atomic.Int64 // when to check the files again, in nanoseconds after began
 
-	mu   sync.Mutex    // held while the files are checked
-	seen []os.FileInfo // nil for a file that is missing or forbidden
+	mu     sync.Mutex    // held while the files are checked
+	seen   []os.FileInfo // nil for a file that is missing or forbidden
+	delays int           // checks in a row that found a file being written
 }
 
-// New reads the files for the first time. It returns the error of load.
+// New reads the files for the first time. It returns the error of load, even a Partial one.
 func New[T any](log *slog.Logger, now func() time.Time, load func() (T, error), files ...string) (*Value[T], error) {
 	r := &Value[T]{files: files, load: load, log: log, now: now, seen: look(files)}
 	value, err := load()
@@ -80,7 +101,7 @@ func unchanged(a, b os.FileInfo) bool {
 	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
-// Valid reports whether the last result of Get is that of the files, and not an earlier one.
+// Valid reports whether the last result of Get is that of the files, without a fault.
 func (r *Value[T]) Valid() bool { return !r.broken.Load() }
 
 // Get returns the newest good value.
@@ -88,29 +109,54 @@ func (r *Value[T]) Get() T {
 	if passed := r.now().Sub(r.began); int64(passed) >= r.next.Load() && r.mu.TryLock() {
 		defer r.mu.Unlock()
 		r.next.Store(int64(passed + every))
-		r.refresh()
+		states := look(r.files)
+		if r.delays < maxDelays && r.beingWritten(states) {
+			r.delays++
+			r.next.Store(int64(passed + quiet))
+		} else {
+			r.delays = 0
+			r.refresh(states)
+		}
 	}
 	return *r.value.Load()
+}
+
+// beingWritten reports whether a file was changed in place a moment ago. One that was replaced
+// by a rename is complete.
+func (r *Value[T]) beingWritten(states []os.FileInfo) bool {
+	for i, state := range states {
+		if unchanged(state, r.seen[i]) || !os.SameFile(state, r.seen[i]) {
+			continue
+		}
+		if r.now().Sub(state.ModTime()).Abs() < quiet {
+			return true
+		}
+	}
+	return false
 }
 
 // refresh reads the files again if they changed. While several files are replaced
 // one by one, they may not match for a moment. A failed load is retried, because its
 // cause, such as a permission, can go away without a change.
-func (r *Value[T]) refresh() {
-	states := look(r.files)
+func (r *Value[T]) refresh(states []os.FileInfo) {
 	changed := !slices.EqualFunc(states, r.seen, unchanged)
 	if !changed && r.Valid() {
 		return
 	}
 	r.seen = states
 	value, err := r.load()
-	r.broken.Store(err != nil)
-	if err != nil {
-		if changed {
-			r.log.Error("could not reload changed files; keeping the previous values", "files", r.files, "error", err)
-		}
-		return
+	_, partial := errors.AsType[partialError](err)
+	if err == nil || partial {
+		r.value.Store(&value)
 	}
-	r.value.Store(&value)
-	r.log.Info("reloaded changed files", "files", r.files)
+	r.broken.Store(err != nil)
+	switch {
+	case err == nil:
+		r.log.Info("reloaded changed files", "files", r.files)
+	case !changed: // it has been logged
+	case partial:
+		r.log.Error("could not reload all of the changed files; their valid parts are in use", "files", r.files, "error", err)
+	default:
+		r.log.Error("could not reload changed files; keeping the previous values", "files", r.files, "error", err)
+	}
 }

@@ -92,3 +92,33 @@ func TestLostPermission(t *testing.T) {
 		}
 	}
 }
+
+func TestFileBeingWritten(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "value")
+	clock := time.Unix(1000, 0)
+	write := func(text string) {
+		t.Helper()
+		if err := errors.Join(os.WriteFile(name, []byte(text), 0o600), os.Chtimes(name, clock, clock)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("old")
+	load := func() ([]byte, error) { return os.ReadFile(name) }
+	v, err := reload.New(slog.New(slog.DiscardHandler), func() time.Time { return clock }, load, name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	clock = clock.Add(time.Second)
+	write("n")
+	if got := v.Get(); string(got) != "old" {
+		t.Errorf("%q was read while it was written", got)
+	}
+	for range 30 {
+		clock = clock.Add(time.Second)
+		write("new")
+		v.Get()
+	}
+	if got := v.Get(); string(got) != "new" {
+		t.Errorf("a file that never rests is still %q", got)
+	}
+}

@@ -1,5 +1,6 @@
 // Package headers names the headers of Pemba's APIs, and reads those of a call. The names are
-// the same in gRPC's metadata and in HTTP.
+// the same in gRPC's metadata and in HTTP. A server refuses a Pemba- header that IsUnknown does not
+// list, so a client may send a new one only if all members know it.
 package headers
 
 // Headers that select the state that a read sees, and that describe it.
@@ -90,4 +91,15 @@ const (
 
 	// ForwardedFor has the address that a request came from.
 	ForwardedFor = "x-forwarded-for"
+)
+
+// Headers that the HTTP side of a server adds to its calls.
+const (
+	// SessionCookie carries the session cookie to the calls that replace or delete it. Authorization
+	// would not do: a program that signs in with a token still has that token afterwards. A client may
+	// send this metadata itself, because the token proves that it holds the session.
+	SessionCookie = "pemba-session-cookie"
+
+	// GatewayResponse carries the number of an HTTP response through the pipe.
+	GatewayResponse = "pemba-gateway-response"
 )

@@ -44,7 +44,7 @@ type Stats struct {
 
 	CertificateExpires time.Time // of this member; zero without TLS
 	AuthorityExpires   time.Time // of the authority that issued it
-	FilesInvalid       bool      // the TLS files cannot be loaded or were refused, and earlier ones are in use
+	FilesInvalid       bool      // the TLS files have a fault, so an earlier certificate or CA may be in use
 }
 
 // Traffic counts the connections of one kind and their bytes.

@@ -10,6 +10,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/format/cafile"
 	"github.com/pemba-authz/pemba/internal/format/textfile"
 	"github.com/pemba-authz/pemba/internal/lib/certwatch"
 	"github.com/pemba-authz/pemba/internal/lib/reload"
@@ -26,13 +27,23 @@ type loadedTrust struct {
 	expires, authorityExpires time.Time
 }
 
+// Check returns the faults that Listen would find in the configuration and its files.
+func (c Config) Check() error {
+	c, err := c.withDefaults()
+	if err != nil || c.Cert == "" {
+		return err
+	}
+	_, err = newTrust(&c)
+	return err
+}
+
 // newTrust reads the files. The error names every fault.
 func newTrust(c *Config) (*trust, error) {
 	host, _, err := net.SplitHostPort(cmp.Or(c.Advertise, c.Listen))
 	if err != nil {
 		return nil, err
 	}
-	loader := &trustLoader{config: c, host: host}
+	loader := &trustLoader{config: c, host: host, authorities: cafile.File{Name: c.CA}}
 	current, err := reload.New(c.Logger, c.Now, loader.load, c.Cert, c.Key, c.CA)
 	if err != nil {
 		return nil, err
@@ -43,43 +54,67 @@ func newTrust(c *Config) (*trust, error) {
 // trustLoader refuses to replace a good certificate with one that other members would refuse. Open
 // connections would hide that mistake until the next election. Package reload serializes its calls,
 // and repeats them after a refusal, so a certificate is taken once its authority or its time has come.
+// The authorities follow their file in any case, because one may have been removed after a leak.
 type trustLoader struct {
 	config *Config
 	host   string // that other members dial
 
-	inUse  *loadedTrust // nil at the start
-	proven bool         // files in use have passed verification
+	authorities cafile.File
+	cert        tls.Certificate // in use; empty at the start
+	proven      bool            // a certificate in use has passed verification
 }
 
 func (l *trustLoader) load() (loadedTrust, error) {
+	if !l.proven && l.cert.Certificate != nil { // it may have become valid since it was loaded
+		l.proven = l.verify(l.cert) == nil
+	}
+	var faults []error
+	if err := l.authorities.Read(); err != nil {
+		faults = append(faults, fmt.Errorf("peer CA: %w", err))
+	}
+	faults = append(faults, l.loadCertificate())
+	config := &tls.Config{
+		MinVersion:             tls.VersionTLS13,
+		NextProtos:             []string{protocol},
+		Certificates:           []tls.Certificate{l.cert},
+		RootCAs:                l.authorities.Pool,
+		ClientCAs:              l.authorities.Pool,
+		ClientAuth:             tls.RequireAndVerifyClientCert,
+		SessionTicketsDisabled: true, // every connection must show its certificate
+	}
+	loaded := loadedTrust{config, certwatch.ChainExpiry(l.cert), certwatch.AuthorityExpiry(l.authorities.PEM, l.cert.Certificate)}
+	return loaded, reload.Partial(errors.Join(faults...))
+}
+
+func (l *trustLoader) loadCertificate() error {
 	c := l.config
-	loaded, err := loadTrust(c.Cert, c.Key, c.CA)
+	cert, err := textfile.KeyPair(c.Cert, c.Key)
 	if err != nil {
-		return loadedTrust{}, err
+		return fmt.Errorf("certificate %s with key %s: %w", c.Cert, c.Key, err)
 	}
-	if !l.proven && l.inUse != nil { // they may have become valid since they were loaded
-		l.proven = l.inUse.verify(l.host) == nil
+	if l.authorities.Pool == nil { // the start fails
+		return nil
 	}
-	err = loaded.verify(l.host)
+	err = l.verify(cert)
 	switch {
 	case err == nil:
 		l.proven = true
 	case l.proven:
-		return loadedTrust{}, fmt.Errorf("other members would refuse the certificate %s: %w", c.Cert, err)
+		return fmt.Errorf("other members would refuse the certificate %s: %w", c.Cert, err)
 	default: // there is nothing better to keep, and a single node works with any certificate
 		c.Logger.Warn("other members will refuse this peer certificate", "file", c.Cert, "error", err)
 	}
-	l.inUse = &loaded
-	return loaded, nil
+	l.cert = cert
+	return nil
 }
 
 // verify checks this member's certificate as a member with the same authorities does, in both directions.
-func (t loadedTrust) verify(host string) error {
-	chain, err := x509.ParseCertificates(bytes.Join(t.Certificates[0].Certificate, nil))
+func (l *trustLoader) verify(cert tls.Certificate) error {
+	chain, err := x509.ParseCertificates(bytes.Join(cert.Certificate, nil))
 	if err != nil {
 		return err
 	}
-	options := x509.VerifyOptions{Roots: t.RootCAs, Intermediates: x509.NewCertPool(), DNSName: host}
+	options := x509.VerifyOptions{Roots: l.authorities.Pool, Intermediates: x509.NewCertPool(), DNSName: l.host}
 	for _, c := range chain[1:] {
 		options.Intermediates.AddCert(c)
 	}
@@ -87,36 +122,10 @@ func (t loadedTrust) verify(host string) error {
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		options.KeyUsages = []x509.ExtKeyUsage{usage}
 		if _, err := chain[0].Verify(options); err != nil {
-			return fmt.Errorf("%w; it must be valid now, come from the peer CA, name %s, and allow serverAuth and clientAuth", err, host)
+			return fmt.Errorf("%w; it must be valid now, come from the peer CA, name %s, and allow serverAuth and clientAuth", err, l.host)
 		}
 	}
 	return nil
-}
-
-func loadTrust(certFile, keyFile, caFile string) (loadedTrust, error) {
-	var faults []error
-	cert, err := textfile.KeyPair(certFile, keyFile)
-	if err != nil {
-		faults = append(faults, fmt.Errorf("certificate %s with key %s: %w", certFile, keyFile, err))
-	}
-	authorities := x509.NewCertPool()
-	pem, err := textfile.ReadPEM(caFile)
-	switch {
-	case err != nil:
-		faults = append(faults, fmt.Errorf("authority: %w", err))
-	case !authorities.AppendCertsFromPEM(pem):
-		faults = append(faults, fmt.Errorf("peer CA %s: the file has no certificate in PEM format", caFile))
-	}
-	config := &tls.Config{
-		MinVersion:             tls.VersionTLS13,
-		NextProtos:             []string{protocol},
-		Certificates:           []tls.Certificate{cert},
-		RootCAs:                authorities,
-		ClientCAs:              authorities,
-		ClientAuth:             tls.RequireAndVerifyClientCert,
-		SessionTicketsDisabled: true, // every connection must show its certificate
-	}
-	return loadedTrust{config, certwatch.ChainExpiry(cert), certwatch.AuthorityExpiry(pem, cert.Certificate)}, errors.Join(faults...)
 }
 
 // server returns the listening side of a connection.

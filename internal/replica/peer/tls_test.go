@@ -106,11 +106,7 @@ func TestOldTLS(t *testing.T) {
 		func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS12, tls.VersionTLS12 },
 		func(c *tls.Config) { c.NextProtos = []string{"h2"} },
 	} {
-		loaded, err := loadTrust(c.Cert, c.Key, c.CA)
-		config := loaded.Config
-		if err != nil {
-			t.Fatal(err)
-		}
+		config := n.trust.current.Get().Clone()
 		config.ServerName = "127.0.0.1"
 		change(config)
 		conn, err := tls.Dial("tcp", n.Address(), config)
@@ -203,7 +199,7 @@ func TestRotation(t *testing.T) {
 
 // TestRevokedPeer: open connections end in both directions with the other member's certificate.
 func TestRevokedPeer(t *testing.T) {
-	for _, event := range []string{"authority removed", "expired"} {
+	for _, event := range []string{"authority removed", "authority removed beside an invalid key", "expired"} {
 		t.Run(event, func(t *testing.T) {
 			t.Parallel()
 			ours := newAuthority(t)
@@ -229,6 +225,11 @@ func TestRevokedPeer(t *testing.T) {
 			}
 			if event != "expired" {
 				ours.write(t, config, member(), ours)
+			}
+			if strings.HasSuffix(event, "invalid key") {
+				if err := os.WriteFile(config.Key, []byte("no key"), 0o600); err != nil {
+					t.Fatal(err)
+				}
 			}
 			until(t, "calls fail in both directions", func() bool {
 				_, out := state(t.Context(), t, stays, leaves.Address())
@@ -282,7 +283,7 @@ func TestConfigFaults(t *testing.T) {
 		{Config{Listen: "192.0.2.1:0"}, []string{"controls the cluster"}},
 		{Config{Listen: "0.0.0.0:0", Advertise: "a:1"}, []string{"controls the cluster"}},
 		{Config{Listen: "127.0.0.1:99999"}, []string{"99999"}},
-		{Config{Listen: "127.0.0.1:0", Cert: noPEM, Key: noPEM, CA: noPEM}, []string{"certificate " + noPEM, "peer CA " + noPEM}},
+		{Config{Listen: "127.0.0.1:0", Cert: noPEM, Key: noPEM, CA: noPEM}, []string{"certificate " + noPEM, "peer CA: " + noPEM}},
 		{Config{Listen: "127.0.0.1:0", Cert: good.Cert, Key: good.Key, CA: "/nowhere"}, []string{"/nowhere"}},
 		{Config{Listen: "127.0.0.1:0", Cert: good.Cert, Key: good.Cert, CA: good.CA}, []string{"with key"}},
 	} {

@@ -77,7 +77,8 @@ const DefaultQueue = 16_384
 // found by guessing.
 const leastKey = 16
 
-func (c *Config) check() error {
+// Check returns all faults of the configuration.
+func (c *Config) Check() error {
 	var faults []error
 	if c.To == nil {
 		faults = append(faults, errors.New("the decision log has no destination"))

@@ -61,7 +61,7 @@ const (
 
 // Open starts a log. The log closes the sink at its end.
 func Open(c Config) (*Log, error) {
-	if err := c.check(); err != nil {
+	if err := c.Check(); err != nil {
 		return nil, err
 	}
 	if c.Queue <= 0 {

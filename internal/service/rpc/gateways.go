@@ -11,15 +11,13 @@ import (
 	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/request/grpcconn"
 	"github.com/pemba-authz/pemba/internal/request/unread"
 )
 
 // GatewayWindow is how many bytes of a stream the gateway buffers while its client does not read.
 const GatewayWindow = 256 << 10
-
-// gatewayHeader carries the number of an HTTP response through the pipe.
-const gatewayHeader = "pemba-gateway-response"
 
 // gateways leads from a stream in the pipe to the HTTP response that it feeds.
 type gateways struct {
@@ -38,7 +36,7 @@ func (s *Server) LinkGateway(ctx context.Context, d *grpc.StreamDesc, conn *grpc
 			options = append(options, grpc.ForceCodecV2(resultCodec{encoding.GetCodecV2(proto.Name)}))
 		}
 	}
-	stream, err := next(metadata.AppendToOutgoingContext(ctx, gatewayHeader, number), d, conn, method, options...)
+	stream, err := next(metadata.AppendToOutgoingContext(ctx, headers.GatewayResponse, number), d, conn, method, options...)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +62,7 @@ func (s gatewayStream) RecvMsg(m any) error {
 
 // claim charges the HTTP response of a stream to its owner, and returns it, or nil.
 func (g *gateways) claim(ctx context.Context, owner unread.Owner) *unread.Writer {
-	numbers := metadata.ValueFromIncomingContext(ctx, gatewayHeader)
+	numbers := metadata.ValueFromIncomingContext(ctx, headers.GatewayResponse)
 	if len(numbers) == 0 {
 		return nil
 	}

@@ -99,12 +99,21 @@ func checkUnordered(values func(header string) []string) error {
 	return nil
 }
 
-// checkSelectorsOf applies CheckSelectors to a call. Health checks and reflection read no data, and
-// tools send them the headers of the call that follows.
+// UnknownHeader returns the error for a misspelled header, or one of a newer release. Like a selector,
+// it may change the meaning of a call.
+func UnknownHeader(name string) error {
+	return apiconv.Invalid("this server does not know the header %.80q: correct or omit it, or upgrade the server", strings.ToLower(name))
+}
+
+// checkSelectorsOf applies CheckSelectors to a call, and refuses unknown headers. Health checks and
+// reflection read no data, and tools send them the headers of the call that follows.
 func checkSelectorsOf(ctx context.Context, method string) error {
 	p := PolicyOf(method)
 	if p.Role == RoleNone {
 		return nil
+	}
+	if name := headers.Unknown(ctx); name != "" {
+		return UnknownHeader(name)
 	}
 	return CheckSelectors(p, func(header string) []string { return headers.Values(ctx, header) })
 }

@@ -136,7 +136,7 @@ func keyCheckCommand(a *cli.App) *cobra.Command {
 		Use:   "check FILE",
 		Short: "Check a key file for errors",
 		Long: `Reports every invalid line of a file for serve --key-file, without contacting a server.
-Run it before you deploy the file: a server keeps its previous keys if the file has an error.
+Run it before you deploy the file: a server refuses the keys of invalid lines.
 
 Exit codes: 0 valid, 3 the file has errors or no key.`,
 		Example: "  pemba key check /etc/pemba/keys",

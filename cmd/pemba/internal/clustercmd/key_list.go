@@ -34,7 +34,7 @@ key without a scope.`,
 					return err
 				}
 				if !r.FileValid {
-					a.Note("warning: the node's key file has an error, so these previous keys stay in effect; see its log, or run `pemba key check`")
+					a.Note("warning: the node's key file has an error, so these keys may differ from its lines; see its log, or run `pemba key check`")
 				}
 				return printKeys(a, r.Keys)
 			})

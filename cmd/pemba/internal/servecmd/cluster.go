@@ -313,10 +313,16 @@ func (f *clusterFlags) several() bool { return len(f.join) > 0 || f.expect > 1 }
 
 // network returns the network to other nodes, which listens for them if openPort is set.
 func (f *clusterFlags) network(ctx context.Context, openPort bool, log *slog.Logger) (*peer.Network, error) {
-	return peer.Listen(ctx, peer.Config{
-		Listen: f.raft, Advertise: f.advertise, DialOnly: !openPort,
+	c := f.peerConfig(log)
+	c.DialOnly = !openPort
+	return peer.Listen(ctx, c)
+}
+
+func (f *clusterFlags) peerConfig(log *slog.Logger) peer.Config {
+	return peer.Config{
+		Listen: f.raft, Advertise: f.advertise,
 		Cert: f.peerCert, Key: f.peerKey, CA: f.peerCA, Insecure: f.peerInsecure, Logger: log,
-	})
+	}
 }
 
 // roster is where this node serves, for clients that ask another node. A listener on

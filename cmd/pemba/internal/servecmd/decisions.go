@@ -60,6 +60,19 @@ func (f *decisionFlags) faults(collector string) []error {
 	return faults
 }
 
+// config returns the settings of the log, without its destination.
+func (f *decisionFlags) config() (decisionlog.Config, error) {
+	c := decisionlog.Config{Denied: f.denied, Sample: f.sample, Paths: f.paths, Hide: f.hide}
+	if f.keyFile == "" {
+		return c, nil
+	}
+	var err error
+	if c.Key, err = readHashKey(f.keyFile); err != nil {
+		return c, fmt.Errorf("--decision-log-key: %w", err)
+	}
+	return c, nil
+}
+
 // openDecisions begins the decision log of a node, nil if there is none. stdout is where
 // the program prints.
 func (f *serveFlags) openDecisions(ctx context.Context, node string, stdout io.Writer, logger *slog.Logger) (*decisionlog.Log, error) {
@@ -67,19 +80,17 @@ func (f *serveFlags) openDecisions(ctx context.Context, node string, stdout io.W
 	if d.to == "" {
 		return nil, nil
 	}
-	c := decisionlog.Config{Node: node, Denied: d.denied, Sample: d.sample, Paths: d.paths, Hide: d.hide}
+	c, err := d.config()
+	if err != nil {
+		return nil, err
+	}
+	c.Node = node
 	c.Failing = func(err error) { logger.Warn("decisions cannot be logged", "to", d.to, "error", err) }
 	c.Dropped = func(n uint64) {
 		logger.Warn("decisions were dropped: the sink of the decision log fails or is too slow", "to", d.to, "dropped", n)
 	}
 	c.ReopenFailed = func(err error) {
 		logger.Warn("the decision log could not be reopened; the old file stays in use", "to", d.to, "error", err)
-	}
-	var err error
-	if d.keyFile != "" {
-		if c.Key, err = readHashKey(d.keyFile); err != nil {
-			return nil, fmt.Errorf("--decision-log-key: %w", err)
-		}
 	}
 	switch d.to {
 	case toStdout:

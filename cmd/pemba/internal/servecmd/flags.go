@@ -87,7 +87,7 @@ type settings struct {
 
 func (f *serveFlags) declare(flags *pflag.FlagSet) {
 	flags.StringVar(&f.config, configFlag, "", "YAML file with settings")
-	flags.BoolVar(&f.inMemory, "in-memory", false, "keep everything in memory and nothing on disk; --data-dir is ignored")
+	flags.BoolVar(&f.inMemory, "in-memory", false, "keep everything in memory and nothing on disk, instead of --data-dir")
 	flags.StringArrayVar(&f.bootstrap, "bootstrap", nil, "validation file, OpenFGA store file, schema (.zed) or relationships (.txt) to load into a new store; may be repeated")
 	flags.BoolVar(&f.updateSchema, "bootstrap-update-schema", false, "at every start, replace the stored schema by that of --bootstrap, except for the parts of scoped keys; relationships are loaded at the first start only")
 	flags.StringVar(&f.grpcAddr, "grpc-addr", "127.0.0.1:50051", "gRPC listen address")

@@ -11,7 +11,7 @@ import (
 // topics assigns flags to the sections of the help, by patterns of their names. The first
 // match applies.
 var topics = []struct{ title, patterns string }{
-	{"General", "config help output bootstrap bootstrap-update-schema drain shutdown-*"},
+	{"General", "check config help output bootstrap bootstrap-update-schema drain shutdown-*"},
 	{"Network", "grpc-addr http-addr public-url cors-* trusted-proxies max-connection-age"},
 	{"Authentication and TLS", "allow-unauthenticated allow-plaintext grpc-preshared-key key-file key-group oidc-* tls-*"},
 	{"Storage", "data-dir in-memory cache-size retention* disk-* min-free-disk verify-*"},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 
@@ -34,6 +35,12 @@ func settable(c *cobra.Command) *pflag.FlagSet {
 	return flags
 }
 
+// settleCommand applies settle to the environment of this process, and refuses misspelled variables.
+func settleCommand(c *cobra.Command) (map[string]origin, error) {
+	origins, err := settle(settable(c), os.LookupEnv)
+	return origins, errors.Join(err, misspelledVariables(c.Root(), os.Environ()))
+}
+
 // settle gives every flag that the command line leaves out its value: from the
 // environment (--grpc-addr is PEMBA_GRPC_ADDR), else from the YAML file that
 // --config names, whose keys are the names of the flags, else its default. It
@@ -60,9 +67,11 @@ func settle(flags *pflag.FlagSet, lookup func(string) (string, bool)) (map[strin
 	return given, errors.Join(faults...)
 }
 
+const variablePrefix = "PEMBA_"
+
 // variable is the environment's name of a flag.
 func variable(flag string) string {
-	return "PEMBA_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+	return variablePrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
 // settleFrom gives the flags that are not given their values from a file.
@@ -71,24 +80,25 @@ func settleFrom(name string, flags *pflag.FlagSet, given map[string]origin) []er
 	if err != nil {
 		return []error{fmt.Errorf("--config: %w", err)}
 	}
-	var settings yaml.Node
-	if err := yaml.NewDecoder(bytes.NewReader(data)).Decode(&settings); err != nil {
-		if errors.Is(err, io.EOF) {
-			return nil // an empty file says nothing
-		}
-		line, fault := validationfile.YAMLFault(data, err)
-		if strings.HasPrefix(fault, "unknown anchor") { // the message quotes the value, which may be a key
-			fault = "unknown anchor: quote a value that begins with *"
-		}
-		return []error{fmt.Errorf("%s:%d: not YAML: %s", name, max(line, 1), fault)}
+	top, err := onlyDocument(name, data)
+	if err != nil {
+		return []error{err}
 	}
-	top := settings.Content[0]
+	if top == nil {
+		return nil // an empty file says nothing
+	}
 	if top.Kind != yaml.MappingNode {
 		return []error{fmt.Errorf("%s:%d: settings must be a mapping, such as `grpc-addr: 127.0.0.1:50051`", name, top.Line)}
 	}
 	var faults []error
+	lines := map[string]int{}
 	for i := 0; i < len(top.Content); i += 2 {
-		key, value := top.Content[i], top.Content[i+1]
+		key, value := resolved(top.Content[i]), resolved(top.Content[i+1])
+		if first, repeated := lines[key.Value]; repeated {
+			faults = append(faults, fmt.Errorf("%s:%d: %q is already set in line %d: keep one of the lines, and give several values as a list", name, key.Line, key.Value, first))
+			continue
+		}
+		lines[key.Value] = key.Line
 		set, err := settleOne(flags, given, key.Value, value)
 		if err != nil {
 			faults = append(faults, fmt.Errorf("%s:%d: %w", name, key.Line, err))
@@ -98,6 +108,61 @@ func settleFrom(name string, flags *pflag.FlagSet, given map[string]origin) []er
 		}
 	}
 	return faults
+}
+
+// onlyDocument returns the content of a YAML file, or nil if it has none. Empty documents do not
+// count, because templates often leave a --- at either end.
+func onlyDocument(name string, data []byte) (*yaml.Node, error) {
+	var top *yaml.Node
+	decoder := yaml.NewDecoder(bytes.NewReader(data))
+	for {
+		var document yaml.Node
+		err := decoder.Decode(&document)
+		switch {
+		case errors.Is(err, io.EOF):
+			return top, nil
+		case err != nil:
+			line, fault := validationfile.YAMLFault(data, err)
+			if strings.HasPrefix(fault, "unknown anchor") { // the message quotes the value, which may be a key
+				fault = "unknown anchor: quote a value that begins with *"
+			}
+			return nil, fmt.Errorf("%s:%d: not YAML: %s", name, max(line, 1), fault)
+		case isNull(document.Content[0]):
+		case top != nil:
+			return nil, fmt.Errorf("%s:%d: a second YAML document begins: remove the --- between the settings", name, document.Line)
+		default:
+			top = document.Content[0]
+		}
+	}
+}
+
+// resolved returns the node that an alias stands for, and any other as it is.
+func resolved(n *yaml.Node) *yaml.Node {
+	if n.Kind == yaml.AliasNode {
+		return n.Alias
+	}
+	return n
+}
+
+func isNull(n *yaml.Node) bool { return n.ShortTag() == "!!null" }
+
+// valuesOf returns the text of a value or of a list's items, without nulls.
+func valuesOf(key string, value *yaml.Node) ([]string, error) {
+	items := []*yaml.Node{value}
+	if value.Kind == yaml.SequenceNode {
+		items = value.Content
+	}
+	var values []string
+	for _, item := range items {
+		item = resolved(item)
+		if item.Kind != yaml.ScalarNode {
+			return nil, fmt.Errorf("%s should be a value, or a list of values", key)
+		}
+		if !isNull(item) {
+			values = append(values, item.Value)
+		}
+	}
+	return values, nil
 }
 
 // settleOne sets one flag from a file, unless it is given, and reports whether it
@@ -115,18 +180,11 @@ func settleOne(flags *pflag.FlagSet, given map[string]origin, key string, value 
 		}
 		return false, fmt.Errorf("%q is not a setting%s", key, hint)
 	}
-	var values []string
-	switch value.Kind {
-	case yaml.ScalarNode:
-		values = []string{value.Value}
-	case yaml.SequenceNode:
-		for _, item := range value.Content {
-			values = append(values, item.Value)
-		}
-	default:
-		return false, fmt.Errorf("%s should be a value, or a list of values", key)
+	values, err := valuesOf(key, value)
+	if err != nil {
+		return false, err
 	}
-	if given[key].source != server.FromDefault {
+	if isNull(value) || given[key].source != server.FromDefault {
 		return false, nil
 	}
 	if list, ok := f.Value.(pflag.SliceValue); ok {

@@ -64,7 +64,7 @@ func (*ListKeysRequest) Descriptor() ([]byte, []int) {
 type ListKeysResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Keys  []*ApiKey              `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
-	// file_valid is false while the file has an error and the previous keys stay in effect.
+	// file_valid is false while the file is unreadable, incomplete or has an invalid line.
 	FileValid     bool `protobuf:"varint,2,opt,name=file_valid,json=fileValid,proto3" json:"file_valid,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -41,7 +41,7 @@ export declare type ListKeysResponse = Message<"pemba.v1.ListKeysResponse"> & {
   keys: ApiKey[];
 
   /**
-   * file_valid is false while the file has an error and the previous keys stay in effect.
+   * file_valid is false while the file is unreadable, incomplete or has an invalid line.
    *
    * @generated from field: bool file_valid = 2;
    */
