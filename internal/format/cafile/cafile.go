@@ -26,11 +26,12 @@ var block = regexp.MustCompile(`(?ms)^-.*?(^-----END [^\n]*-----|\z)`)
 
 // Read reads the file again, and applies as much as it can even if it returns an error.
 func (f *File) Read() error {
-	text, fault, err := textfile.ReadDamaged(f.Name)
+	text, err := textfile.ReadPEM(f.Name)
 	if err != nil {
 		return err
 	}
-	blocks, cutOff := reload.Complete(block.FindAllString(text, -1), block.FindAllString(string(f.PEM), -1), false)
+	blocks, cutOff := reload.Complete(block.FindAllString(string(text), -1), block.FindAllString(string(f.PEM), -1), false)
+	var fault error
 	if cutOff {
 		fault = fmt.Errorf("%s: the file ends in the middle of a certificate", f.Name)
 	}

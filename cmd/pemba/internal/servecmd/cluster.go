@@ -210,8 +210,8 @@ func (f *clusterFlags) sharedCAFaults(clientCA string) []error {
 	if clientCA == "" || f.peerCA == "" {
 		return nil
 	}
-	clients, clientsErr := textfile.ReadFile(clientCA)
-	peers, peersErr := textfile.ReadFile(f.peerCA)
+	clients, clientsErr := textfile.ReadPEM(clientCA)
+	peers, peersErr := textfile.ReadPEM(f.peerCA)
 	if clientsErr != nil || peersErr != nil {
 		return nil // loading the file fails too, and names it
 	}

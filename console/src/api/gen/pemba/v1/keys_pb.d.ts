@@ -58,7 +58,7 @@ export declare type ListKeysResponseJson = {
   keys?: ApiKeyJson[];
 
   /**
-   * file_valid is false while the file has an error and the previous keys stay in effect.
+   * file_valid is false while the file is unreadable, incomplete or has an invalid line.
    *
    * @generated from field: bool file_valid = 2;
    */

@@ -19,8 +19,7 @@ export declare const file_pemba_v1_schema_service: GenFile;
  */
 export declare type ReadSchemaTextRequest = Message<"pemba.v1.ReadSchemaTextRequest"> & {
   /**
-   * consistency selects the revision. By default it is the newest one that this node
-   * knows.
+   * consistency selects the revision.
    *
    * @generated from field: authzed.api.v1.Consistency consistency = 1;
    */
@@ -32,8 +31,7 @@ export declare type ReadSchemaTextRequest = Message<"pemba.v1.ReadSchemaTextRequ
  */
 export declare type ReadSchemaTextRequestJson = {
   /**
-   * consistency selects the revision. By default it is the newest one that this node
-   * knows.
+   * consistency selects the revision.
    *
    * @generated from field: authzed.api.v1.Consistency consistency = 1;
    */
