@@ -22,7 +22,7 @@ const t = texts.lookup
 export function LookupPage({ kind, asked, onAsk }: { kind: 'who' | 'what'; asked: Asked; onAsk: (a: Asked) => void }) {
   const words = t[kind]
   const navigate = useNavigate()
-  const [full, setFull] = useState(false)
+  const [full, setFull] = useState(true)
   const [round, setRound] = useState(0)
   const [only, setOnly] = useState('all')
   const where = kind === 'what' ? asked.where : undefined

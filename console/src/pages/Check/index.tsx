@@ -24,7 +24,7 @@ const t = texts.workbench.check
 export function Check() {
   const search = route.useSearch()
   const navigate = route.useNavigate()
-  const [full, setFull] = useState(false)
+  const [full, setFull] = useState(true)
   const { resource, permission, subject, context, contextual, at } = search
   const asked = resource && permission && subject && Object.keys(faultsOfCheck(search)).length === 0 // the form says what is wrong
   const question: Question | undefined = asked

@@ -52,7 +52,7 @@ export function Relationships() {
   const [typed, setTyped] = useFollowing(applied, applied)
   const narrow = useNarrow()
   const outline = useOutline()
-  const [full, setFull] = useState(false)
+  const [full, setFull] = useState(true)
   const [open, setOpen] = useState<Open>()
   const [outcome, setOutcome] = useState<Outcome>()
   const browse = useBrowse(filter, full)
