@@ -89,8 +89,12 @@ func (l *keyLoader) complete(lines []string) ([]string, error) {
 		return lines, nil
 	}
 	lacksLines := len(completed) > len(lines) && strings.TrimSpace(strings.Join(completed[len(lines):], "")) != ""
-	if CheckKeyLine(lines[last]) == nil && !lacksLines { // an editor that adds no newline has removed an option
-		return lines, nil
+	if CheckKeyLine(lines[last]) == nil { // an editor that adds no newline may have removed an option
+		if !lacksLines {
+			return lines, nil
+		}
+		// Neither reading may grant more: the line keeps its options, and the later keys are removed.
+		return completed[:len(lines)], fmt.Errorf("%s:%d: the file may end in the middle of this line, so its previous version applies; if the file is complete, end it with a newline", l.name, len(lines))
 	}
 	return completed, fmt.Errorf("%s:%d: the file ends in the middle of this line, so the previous keys from there on stay valid; if the file is complete, end it with a newline", l.name, len(lines))
 }

@@ -66,7 +66,7 @@ func TestKeyFileWithFaults(t *testing.T) {
 		{"empty", "", "a b c eve", false},
 		{"no key file", "\x00\x00\x00", "a b c eve", false},
 		{"cut off in a name", a + b[:1], "a b c eve", false},
-		{"cut off before a scope", a + b + "reports check oidc:ana", "a b c eve", false},
+		{"cut off before a scope, or edited", a + b + "reports check oidc:ana", "a b eve", false},
 		{"cut off in a new line", a + d[:40], "a b c eve", false},
 	} {
 		write(before)
