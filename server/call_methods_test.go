@@ -92,8 +92,9 @@ func suspend(t *testing.T, s *servertest.Crossing, text string) {
 	}
 	incomplete := s.Head()
 	for _, p := range s.Probes {
+		usesPresent := p.Form == "first page" || strings.HasSuffix(p.Path, "/CompareAccess") || (p.Form == "cursor" && servertest.QueriesPermission(p.Path))
 		switch {
-		case p.InStore || p.Form != "first page" && !strings.HasSuffix(p.Path, "/CompareAccess"): // they read only a complete revision
+		case p.InStore || !usesPresent: // they read only a complete revision
 			s.Answers(t, p)
 		case servertest.QueriesPermission(p.Path):
 			refuses(t, s, p, "suspended")

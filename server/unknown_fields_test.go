@@ -29,7 +29,7 @@ const (
 	anaObject    = `{"objectType":"user","objectId":"ana"@object}`
 	planEnds     = `"resource":{"objectType":"document","objectId":"plan"},"subject":{"object":` + anaObject + `}`
 	deleteAna    = `{"operation":"OPERATION_DELETE","relationship":{` + planEnds + `,"relation":"viewer"@relationship}@update}`
-	usersFilter  = `{"resourceType":"document","optionalSubjectFilter":{"subjectType":"user"@subjects}@filter}`
+	usersFilter  = `{"resourceType":"document","optionalResourceIdPrefix":"p","optionalSubjectFilter":{"subjectType":"user"@subjects}@filter}`
 	precondition = `{"operation":"OPERATION_MUST_MATCH","filter":` + usersFilter + `@precondition}`
 	viewGuard    = `{"requirement":"REQUIREMENT_MUST_HOLD","permission":"view",` + planEnds + `@guard}`
 

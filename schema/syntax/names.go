@@ -150,7 +150,7 @@ func Nearest(name string, known []string) string {
 		if k == name || len(k) > maxPath || abs(len(k)-len(name)) > limit {
 			continue
 		}
-		if d := distance(name, k, limit); d <= limit {
+		if d := Distance(name, k, limit); d <= limit {
 			best = k
 			limit = d - 1
 		}
@@ -158,9 +158,9 @@ func Nearest(name string, known []string) string {
 	return best
 }
 
-// distance is the number of edits from a to b. If there are more than limit, it
+// Distance is the number of edits from a to b. If there are more than limit, it
 // returns any number above limit. Both have at most maxPath bytes.
-func distance(a, b string, limit int) int {
+func Distance(a, b string, limit int) int {
 	var rows [3][maxPath + 1]int // the last three rows of the table, reused in turn
 	for j := range len(b) + 1 {
 		rows[0][j] = j

@@ -216,11 +216,11 @@ func TestDistance(t *testing.T) {
 	words := []string{"", "a", "ab", "ba", "abc", "acb", "abcd", "badc", "viewer"}
 	for _, a := range words {
 		for _, b := range words {
-			d := distance(a, b, 10)
-			if (d == 0) != (a == b) || d != distance(b, a, 10) || d < abs(len(a)-len(b)) || d > max(len(a), len(b)) {
+			d := Distance(a, b, 10)
+			if (d == 0) != (a == b) || d != Distance(b, a, 10) || d < abs(len(a)-len(b)) || d > max(len(a), len(b)) {
 				t.Errorf("distance of %q and %q is %d", a, b, d)
 			}
-			if near := distance(a, b, 1); (near <= 1) != (d <= 1) {
+			if near := Distance(a, b, 1); (near <= 1) != (d <= 1) {
 				t.Errorf("distance of %q and %q is %d, and %d within 1", a, b, d, near)
 			}
 		}

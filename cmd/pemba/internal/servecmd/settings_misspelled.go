@@ -45,12 +45,17 @@ func nearestVariable(name string, known []string) string {
 		byLetters[letters(k)] = k
 	}
 	given := letters(name)
-	for _, suffix := range []string{"", "FILE", "PATH"} {
+	for _, suffix := range []string{"", "FILE", "PATH", "ESS"} {
 		if meant, ok := byLetters[strings.TrimSuffix(given, suffix)]; ok {
 			return meant
 		}
 	}
-	meant := byLetters[syntax.Nearest(given, slices.Sorted(maps.Keys(byLetters)))]
+	nearest := syntax.Nearest(given, slices.Sorted(maps.Keys(byLetters)))
+	typos := 1 + len(given)/12 // more make another word, as DOMAIN is of DRAIN
+	if nearest == "" || syntax.Distance(given, nearest, typos) > typos {
+		return ""
+	}
+	meant := byLetters[nearest]
 	if strings.HasPrefix(name, meant+"_") { // a further word, as in PEMBA_PORTAL_URL, is no typo
 		return ""
 	}
