@@ -118,3 +118,23 @@ func TestRepeatedCallCutsTheSameParts(t *testing.T) {
 		}
 	}
 }
+
+func TestChangeThatFitsOnePartStaysAtomic(t *testing.T) {
+	s := newRunnerTest(t, replica.Config{}, backendtest.Schema)
+	s.runner.readsWait = func() bool { return true }
+	updates := s.NewSpool(store.Touch)
+	for i := range usualPartSize {
+		u := backendtest.Touching("viewer")[0]
+		u.Relationship.Resource.ID = fmt.Sprint(i)
+		s.Must(updates.Add(u))
+	}
+	var sizes []int
+	write := func(_ context.Context, part []store.Update, _ bool) error {
+		sizes = append(sizes, len(part))
+		return nil
+	}
+	s.Must(s.runner.writeChange(t.Context(), Change{Updates: updates, PartSize: usualPartSize, Write: write}))
+	if !slices.Equal(sizes, []int{usualPartSize}) {
+		t.Errorf("the parts have %v", sizes)
+	}
+}
