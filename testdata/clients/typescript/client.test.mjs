@@ -172,8 +172,8 @@ test("lists with a filter, which is never ignored", async (t) => {
   assert.deepEqual([items, (await list(pemba).page(1, next)).items], [["w1"], ["w3"]]);
   assert.deepEqual(await list(pemba.withContextual(owned("w2"))).all(), ["w1", "w2", "w3"]);
   assert.throws(() => list(pemba, { where: undefined }), { code: "INVALID_ARGUMENT" });
-  const older = await proxy(t, (response) => response.writeHead(404).end('{"code":5,"message":"Not Found"}'));
-  await assert.rejects(list(open(older)).all(), { code: "UNIMPLEMENTED", message: /0\.6\.0/ });
+  const unrouted = await proxy(t, (response) => response.writeHead(404).end('{"code":5,"message":"Not Found"}'));
+  await assert.rejects(list(open(unrouted)).all(), { code: "NOT_FOUND" });
 });
 
 test("a faulty member never shortens a list", async (t) => {
@@ -431,12 +431,12 @@ test("contextual relationships", async (t) => {
   assert.deepEqual(await client.lookupResources("document", "view", user("kai")).all(), ["i"]);
   assert.deepEqual(await client.lookupSubjects(doc("i"), "view", "user").all(), [{ id: "kai" }]);
   await assert.rejects(client.commit({ forbid: [[doc("i"), "view", user("kai")]], touch: [viewer("i", "kai")] }), { code: "INVALID_ARGUMENT" });
-  const older = await proxy(t, async (response, forward, incoming) => {
+  const unrouted = await proxy(t, async (response, forward, incoming) => {
     incoming.url = incoming.url.replace("contextual", "unknown");
     const answer = await forward();
     response.writeHead(answer.statusCode).end(await text(answer));
   });
-  await assert.rejects(open(older).withContextual(...groups("kai")).check(doc("i"), "view", user("kai")), { code: "UNIMPLEMENTED" });
+  await assert.rejects(open(unrouted).withContextual(...groups("kai")).check(doc("i"), "view", user("kai")), { code: "NOT_FOUND" });
 });
 
 test("a load returns the token to watch from, and a commit replaces a relation", async () => {
