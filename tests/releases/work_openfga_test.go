@@ -87,7 +87,7 @@ func openFGAWork(r *run) {
 	})
 
 	r.require(named("tuple delete by filter", overCLI), action{"", func(s *side) (any, error) {
-		return s.command("openfga", "tuple", "delete", "--store", s.store, "--object", "document:", "--relation", "parent", "--force")
+		return s.command("openfga", "tuple", "delete", "--store", s.store, "--object", "document", "--relation", "parent", "--force")
 	}})
 	r.read(named("store read", overGRPC), readTuples(overGRPC, nil))
 	r.read(named("store changes", overGRPC), readChanges())
