@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/pemba-authz/pemba/internal/testenv/planted"
@@ -46,6 +48,10 @@ func buildCommit(commit string, patched ...planted.Patch) (string, error) {
 	const script = `git -C ../.. archive --prefix=source/ "$0" | tar -x -C "$1"`
 	if out, err := exec.Command("sh", "-ec", script, commit, dir).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("extracting %s: %w\n%s", commit, err, out)
+	}
+	patched = slices.Clone(patched)
+	for i := range patched { // 0.11.0 has the replica there
+		patched[i].Dir = strings.Replace(patched[i].Dir, "internal/replica", "server/replica", 1)
 	}
 	return compile(filepath.Join(dir, "source"), dir, "pemba-"+commit, planted.OverlayWithoutBugs, patched)
 }
