@@ -107,6 +107,9 @@ func filled(ctx context.Context, n *nemesis, victim int) error {
 	if err := reserve(ballast, max(size, 1)); err != nil {
 		return errors.Join(err, os.Remove(ballast))
 	}
+	if n.cluster.isReplica(victim) { // only a voter's disk stops the cluster's writes
+		return errors.Join(n.writes(ctx, 500), os.Remove(ballast))
+	}
 	before := n.recorder.code(codes.ResourceExhausted)
 	err := until(ctx, readyTimeout, func() bool { return n.recorder.code(codes.ResourceExhausted) > before+10 })
 	if err != nil {
