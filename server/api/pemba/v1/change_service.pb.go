@@ -718,9 +718,14 @@ type UndoSelection struct {
 	// ineffective also selects the revisions in the ranges that changed nothing, such as repetitions
 	// of the mistake, if their actors have made a selected change. Otherwise they are decisions to
 	// keep, unless they are specified by themselves.
-	Ineffective   bool `protobuf:"varint,7,opt,name=ineffective,proto3" json:"ineffective,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Ineffective bool `protobuf:"varint,7,opt,name=ineffective,proto3" json:"ineffective,omitempty"`
+	// included_subjects are at most 1,000 objects, as TYPE:ID, that have not left. The undo does not
+	// skip them as possible leavers. A conflict with a later command still applies.
+	IncludedSubjects []string `protobuf:"bytes,8,rep,name=included_subjects,json=includedSubjects,proto3" json:"included_subjects,omitempty"`
+	// include_leavers does the same for every subject, except for excluded_subjects.
+	IncludeLeavers bool `protobuf:"varint,9,opt,name=include_leavers,json=includeLeavers,proto3" json:"include_leavers,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *UndoSelection) Reset() {
@@ -798,6 +803,20 @@ func (x *UndoSelection) GetWhole() bool {
 func (x *UndoSelection) GetIneffective() bool {
 	if x != nil {
 		return x.Ineffective
+	}
+	return false
+}
+
+func (x *UndoSelection) GetIncludedSubjects() []string {
+	if x != nil {
+		return x.IncludedSubjects
+	}
+	return nil
+}
+
+func (x *UndoSelection) GetIncludeLeavers() bool {
+	if x != nil {
+		return x.IncludeLeavers
 	}
 	return false
 }
@@ -1524,15 +1543,15 @@ func (x *UnsafeUndo) GetSafeSelection() *UndoSelection {
 	return nil
 }
 
-// PossibleLeaver is a subject to which the undo grants access, and that has lost another
-// relationship since the undone change. Its revocation may have been refused or never sent,
-// because the relationship was missing. A scoped key sees only losses within its types.
+// PossibleLeaver is a subject to which the undo grants nothing, because it has lost another
+// relationship since the undone change. Its revocation may never have been sent, because the
+// relationship was missing. See UndoSelection.included_subjects.
 type PossibleLeaver struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Subject *v1.ObjectReference    `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
-	Updates uint64                 `protobuf:"varint,2,opt,name=updates,proto3" json:"updates,omitempty"` // of the undo that grant it access
+	Updates uint64                 `protobuf:"varint,2,opt,name=updates,proto3" json:"updates,omitempty"` // of the undo that are skipped for it, and counted as conflicted
 	// lost is the last relationship that it lost, without caveat and expiration. The other fields
-	// describe that revision.
+	// describe that revision. It is omitted if it lies outside the scope of the key.
 	Lost          *v1.Relationship       `protobuf:"bytes,3,opt,name=lost,proto3" json:"lost,omitempty"`
 	Revision      uint64                 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	Actor         string                 `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
@@ -1626,7 +1645,10 @@ type UndoConflict struct {
 	Unsafe bool `protobuf:"varint,5,opt,name=unsafe,proto3" json:"unsafe,omitempty"`
 	// ineffective is set if the revision lies in a selected range, but changed nothing that is
 	// selected; see UndoSelection.ineffective.
-	Ineffective   bool `protobuf:"varint,6,opt,name=ineffective,proto3" json:"ineffective,omitempty"`
+	Ineffective bool `protobuf:"varint,6,opt,name=ineffective,proto3" json:"ineffective,omitempty"`
+	// leaver is set if it is skipped only because it would give access to a possible leaver. The
+	// revision is then the one at which that subject lost a relationship.
+	Leaver        bool `protobuf:"varint,7,opt,name=leaver,proto3" json:"leaver,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1703,6 +1725,13 @@ func (x *UndoConflict) GetIneffective() bool {
 	return false
 }
 
+func (x *UndoConflict) GetLeaver() bool {
+	if x != nil {
+		return x.Leaver
+	}
+	return false
+}
+
 var File_pemba_v1_change_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_change_service_proto_rawDesc = "" +
@@ -1768,7 +1797,7 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x10EndChangeRequest\x12\x1d\n" +
 	"\n" +
 	"change_ids\x18\x01 \x03(\tR\tchangeIds\"\x13\n" +
-	"\x11EndChangeResponse\"\x93\x02\n" +
+	"\x11EndChangeResponse\"\xe9\x02\n" +
 	"\rUndoSelection\x125\n" +
 	"\trevisions\x18\x01 \x03(\v2\x17.pemba.v1.RevisionRangeR\trevisions\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12:\n" +
@@ -1776,7 +1805,9 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x05force\x18\x04 \x01(\bR\x05force\x12+\n" +
 	"\x11excluded_subjects\x18\x05 \x03(\tR\x10excludedSubjects\x12\x14\n" +
 	"\x05whole\x18\x06 \x01(\bR\x05whole\x12 \n" +
-	"\vineffective\x18\a \x01(\bR\vineffective\"9\n" +
+	"\vineffective\x18\a \x01(\bR\vineffective\x12+\n" +
+	"\x11included_subjects\x18\b \x03(\tR\x10includedSubjects\x12'\n" +
+	"\x0finclude_leavers\x18\t \x01(\bR\x0eincludeLeavers\"9\n" +
 	"\rRevisionRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\"c\n" +
@@ -1850,14 +1881,15 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x04lost\x18\x03 \x01(\v2\x1c.authzed.api.v1.RelationshipR\x04lost\x12\x1a\n" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x12\x14\n" +
 	"\x05actor\x18\x05 \x01(\tR\x05actor\x12.\n" +
-	"\x04time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\xec\x01\n" +
+	"\x04time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\x84\x02\n" +
 	"\fUndoConflict\x12@\n" +
 	"\frelationship\x18\x01 \x01(\v2\x1c.authzed.api.v1.RelationshipR\frelationship\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12.\n" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
 	"\x06unsafe\x18\x05 \x01(\bR\x06unsafe\x12 \n" +
-	"\vineffective\x18\x06 \x01(\bR\vineffective2\x99\x04\n" +
+	"\vineffective\x18\x06 \x01(\bR\vineffective\x12\x16\n" +
+	"\x06leaver\x18\a \x01(\bR\x06leaver2\x99\x04\n" +
 	"\rChangeService\x12m\n" +
 	"\vListChanges\x12\x1c.pemba.v1.ListChangesRequest\x1a\x1d.pemba.v1.ListChangesResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/pemba/v1/changes/list\x12j\n" +
 	"\n" +

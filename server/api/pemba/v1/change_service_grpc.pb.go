@@ -50,7 +50,7 @@ type ChangeServiceClient interface {
 	// never allows what neither the present state nor the undo of their whole changes allows. It
 	// writes transactions of up to 1,000 updates and sends a response after each. An interrupted
 	// call can be repeated.
-	// It cannot know of a revocation that was refused or never sent; see possible_leavers.
+	// It grants nothing to subjects who may have left since; see possible_leavers.
 	Undo(ctx context.Context, in *UndoRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[UndoResponse], error)
 }
 
@@ -143,7 +143,7 @@ type ChangeServiceServer interface {
 	// never allows what neither the present state nor the undo of their whole changes allows. It
 	// writes transactions of up to 1,000 updates and sends a response after each. An interrupted
 	// call can be repeated.
-	// It cannot know of a revocation that was refused or never sent; see possible_leavers.
+	// It grants nothing to subjects who may have left since; see possible_leavers.
 	Undo(*UndoRequest, grpc.ServerStreamingServer[UndoResponse]) error
 	mustEmbedUnimplementedChangeServiceServer()
 }

@@ -741,6 +741,21 @@ export declare type UndoSelection = Message<"pemba.v1.UndoSelection"> & {
    * @generated from field: bool ineffective = 7;
    */
   ineffective: boolean;
+
+  /**
+   * included_subjects are at most 1,000 objects, as TYPE:ID, that have not left. The undo does not
+   * skip them as possible leavers. A conflict with a later command still applies.
+   *
+   * @generated from field: repeated string included_subjects = 8;
+   */
+  includedSubjects: string[];
+
+  /**
+   * include_leavers does the same for every subject, except for excluded_subjects.
+   *
+   * @generated from field: bool include_leavers = 9;
+   */
+  includeLeavers: boolean;
 };
 
 /**
@@ -803,6 +818,21 @@ export declare type UndoSelectionJson = {
    * @generated from field: bool ineffective = 7;
    */
   ineffective?: boolean;
+
+  /**
+   * included_subjects are at most 1,000 objects, as TYPE:ID, that have not left. The undo does not
+   * skip them as possible leavers. A conflict with a later command still applies.
+   *
+   * @generated from field: repeated string included_subjects = 8;
+   */
+  includedSubjects?: string[];
+
+  /**
+   * include_leavers does the same for every subject, except for excluded_subjects.
+   *
+   * @generated from field: bool include_leavers = 9;
+   */
+  includeLeavers?: boolean;
 };
 
 /**
@@ -1614,9 +1644,9 @@ export declare type UnsafeUndoJson = {
 export declare const UnsafeUndoSchema: GenMessage<UnsafeUndo, {jsonType: UnsafeUndoJson}>;
 
 /**
- * PossibleLeaver is a subject to which the undo grants access, and that has lost another
- * relationship since the undone change. Its revocation may have been refused or never sent,
- * because the relationship was missing. A scoped key sees only losses within its types.
+ * PossibleLeaver is a subject to which the undo grants nothing, because it has lost another
+ * relationship since the undone change. Its revocation may never have been sent, because the
+ * relationship was missing. See UndoSelection.included_subjects.
  *
  * @generated from message pemba.v1.PossibleLeaver
  */
@@ -1627,7 +1657,7 @@ export declare type PossibleLeaver = Message<"pemba.v1.PossibleLeaver"> & {
   subject?: ObjectReference;
 
   /**
-   * of the undo that grant it access
+   * of the undo that are skipped for it, and counted as conflicted
    *
    * @generated from field: uint64 updates = 2;
    */
@@ -1635,7 +1665,7 @@ export declare type PossibleLeaver = Message<"pemba.v1.PossibleLeaver"> & {
 
   /**
    * lost is the last relationship that it lost, without caveat and expiration. The other fields
-   * describe that revision.
+   * describe that revision. It is omitted if it lies outside the scope of the key.
    *
    * @generated from field: authzed.api.v1.Relationship lost = 3;
    */
@@ -1658,9 +1688,9 @@ export declare type PossibleLeaver = Message<"pemba.v1.PossibleLeaver"> & {
 };
 
 /**
- * PossibleLeaver is a subject to which the undo grants access, and that has lost another
- * relationship since the undone change. Its revocation may have been refused or never sent,
- * because the relationship was missing. A scoped key sees only losses within its types.
+ * PossibleLeaver is a subject to which the undo grants nothing, because it has lost another
+ * relationship since the undone change. Its revocation may never have been sent, because the
+ * relationship was missing. See UndoSelection.included_subjects.
  *
  * @generated from message pemba.v1.PossibleLeaver
  */
@@ -1671,7 +1701,7 @@ export declare type PossibleLeaverJson = {
   subject?: ObjectReferenceJson;
 
   /**
-   * of the undo that grant it access
+   * of the undo that are skipped for it, and counted as conflicted
    *
    * @generated from field: uint64 updates = 2;
    */
@@ -1679,7 +1709,7 @@ export declare type PossibleLeaverJson = {
 
   /**
    * lost is the last relationship that it lost, without caveat and expiration. The other fields
-   * describe that revision.
+   * describe that revision. It is omitted if it lies outside the scope of the key.
    *
    * @generated from field: authzed.api.v1.Relationship lost = 3;
    */
@@ -1751,6 +1781,14 @@ export declare type UndoConflict = Message<"pemba.v1.UndoConflict"> & {
    * @generated from field: bool ineffective = 6;
    */
   ineffective: boolean;
+
+  /**
+   * leaver is set if it is skipped only because it would give access to a possible leaver. The
+   * revision is then the one at which that subject lost a relationship.
+   *
+   * @generated from field: bool leaver = 7;
+   */
+  leaver: boolean;
 };
 
 /**
@@ -1797,6 +1835,14 @@ export declare type UndoConflictJson = {
    * @generated from field: bool ineffective = 6;
    */
   ineffective?: boolean;
+
+  /**
+   * leaver is set if it is skipped only because it would give access to a possible leaver. The
+   * revision is then the one at which that subject lost a relationship.
+   *
+   * @generated from field: bool leaver = 7;
+   */
+  leaver?: boolean;
 };
 
 /**
@@ -1860,7 +1906,7 @@ export declare const ChangeService: GenService<{
    * never allows what neither the present state nor the undo of their whole changes allows. It
    * writes transactions of up to 1,000 updates and sends a response after each. An interrupted
    * call can be repeated.
-   * It cannot know of a revocation that was refused or never sent; see possible_leavers.
+   * It grants nothing to subjects who may have left since; see possible_leavers.
    *
    * @generated from rpc pemba.v1.ChangeService.Undo
    */
