@@ -4,8 +4,8 @@
 // Reads are fully consistent unless AtLeast is used. Calls take turns among the members. If one
 // is unavailable, overloaded or hung, the call moves to the next. When all have failed, it is
 // retried with pauses of up to 20 s in total. A write carries an idempotency key, so it is applied
-// at most once. If it fails without a result, pass it to Settle before you revert it. Errors carry
-// a gRPC status, which status.Code returns.
+// at most once. If it fails without a result, the same client's delete of its relationships settles
+// it; see Settle. Errors carry a gRPC status, which status.Code returns.
 package client
 
 import (
@@ -52,6 +52,7 @@ type Config struct {
 // Client calls Pemba. It is safe for concurrent use.
 type Client struct {
 	members *members
+	open    *openWrites
 	owned   []*grpc.ClientConn
 
 	token       Token
@@ -62,7 +63,9 @@ type Client struct {
 }
 
 // New returns a client that uses conn, and does not close it.
-func New(conn grpc.ClientConnInterface) *Client { return &Client{members: newMembers(conn)} }
+func New(conn grpc.ClientConnInterface) *Client {
+	return &Client{members: newMembers(conn), open: &openWrites{}}
+}
 
 // Dial returns a client that connects to each member when it first uses it.
 func Dial(config Config) (*Client, error) {
@@ -74,7 +77,7 @@ func Dial(config Config) (*Client, error) {
 	case config.Key != "" && config.KeyFunc != nil:
 		return nil, invalid("Config has both Key and KeyFunc; specify one of them")
 	}
-	c := &Client{}
+	c := &Client{open: &openWrites{}}
 	var conns []grpc.ClientConnInterface
 	for _, address := range config.Addresses {
 		if _, _, err := net.SplitHostPort(address); err != nil || strings.ContainsAny(address, "/ ") {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"maps"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -43,6 +44,48 @@ type replaceStream = pembav1.TransactionService_ReplaceRelationshipsClient
 // fits one transaction, and otherwise in an order that grants no extra access. After an error, a
 // part may have been written; call it again to finish.
 func (c *Client) Replace(ctx context.Context, r Replacement) (Replaced, error) {
+	open := c.coveredWrites(ctx, func(grant Relationship) bool { return matchesAny(r.Filters, grant) })
+	if len(open) == 0 || r.DryRun {
+		return c.replace(ctx, r)
+	}
+	r.Relationships = replayable(r.Relationships)
+	first, err := c.replace(ctx, r)
+	if err != nil {
+		return first, err
+	}
+	r.Digest = "" // it identifies the first difference
+	return deleteAgain(ctx, open, first, func(ctx context.Context) (Replaced, error) {
+		second, err := c.replace(ctx, r)
+		both := first // the second only reverts the settled writes
+		both.Token = second.Token
+		return both, err
+	})
+}
+
+// replayable returns a sequence that yields input, and from then on a copy of it.
+func replayable(input iter.Seq2[Relationship, error]) iter.Seq2[Relationship, error] {
+	var read []Relationship
+	return func(yield func(Relationship, error) bool) {
+		for _, r := range read {
+			if !yield(r, nil) {
+				return
+			}
+		}
+		if input == nil {
+			return
+		}
+		for r, err := range input {
+			if !yield(r, err) {
+				return
+			}
+			r.Context = maps.Clone(r.Context) // the input may reuse it
+			read = append(read, r)
+		}
+		input = nil
+	}
+}
+
+func (c *Client) replace(ctx context.Context, r Replacement) (Replaced, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := c.startReplace(ctx, r)

@@ -64,7 +64,7 @@ func TestRetryAndFailover(t *testing.T) {
 						return nil
 					}})
 				}
-				client := &Client{members: newMembers(conns...)}
+				client := &Client{open: &openWrites{}, members: newMembers(conns...)}
 				client.members.turn.Store(1) // a is next
 				for i, want := range []codes.Code{c.returned, codes.OK, codes.OK} {
 					if _, err := client.WriteSchema(t.Context(), "definition user {}"); status.Code(err) != want {
@@ -97,7 +97,7 @@ func TestCallsSpreadAndAvoidAFailedMember(t *testing.T) {
 				return nil
 			}})
 		}
-		c := &Client{members: newMembers(conns...)}
+		c := &Client{open: &openWrites{}, members: newMembers(conns...)}
 		send := func() [3]int {
 			calls = [3]int{}
 			for range 30 {
@@ -183,7 +183,7 @@ func TestDelayAndSilence(t *testing.T) {
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), c.deadline)
 				defer cancel()
-				_, err := (&Client{members: ms}).WriteSchema(ctx, "definition user {}")
+				_, err := (&Client{open: &openWrites{}, members: ms}).WriteSchema(ctx, "definition user {}")
 				if got := strings.Join(attempts, ", "); err != nil || got != c.want {
 					t.Errorf("attempts %q, error %v; want %q", got, err, c.want)
 				}
@@ -196,7 +196,7 @@ func TestDelayAndSilence(t *testing.T) {
 func TestCancellationMarksAHungMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hung := &scriptedMember{latency: time.Hour, probeLatency: time.Hour, asked: func() {}}
-		c := &Client{members: newMembers(hung, &scriptedMember{asked: func() {}})}
+		c := &Client{open: &openWrites{}, members: newMembers(hung, &scriptedMember{asked: func() {}})}
 		failures := 0
 		for range 10 {
 			ctx, cancel := context.WithCancel(t.Context())

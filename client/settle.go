@@ -39,7 +39,8 @@ var ErrUnknownOutcome = errors.New("the outcome of the write is unknown")
 
 // Settle takes the results of Touch, Delete, Commit, DeleteObject or WriteSchema. If the outcome is
 // unknown, it repeats the write with its idempotency key until it has a result. Otherwise it returns
-// its arguments. Call it before a write that must not be overtaken, such as a revocation:
+// its arguments. A delete does this for the same client's earlier writes of its relationships. Call
+// it before any other write that must not be overtaken, such as another process's revocation:
 //
 //	_, err := client.Settle(c.Touch(ctx, grant))
 //
@@ -60,8 +61,8 @@ func Settle(token Token, err error) (Token, error) {
 
 // unknownOutcomeError has the text and the status of its cause.
 type unknownOutcomeError struct {
-	cause error
-	write *keyedWrite
+	cause  error
+	settle func() (Token, error)
 }
 
 func (e *unknownOutcomeError) Error() string              { return e.cause.Error() }
@@ -69,16 +70,19 @@ func (e *unknownOutcomeError) Unwrap() error              { return e.cause }
 func (e *unknownOutcomeError) Is(target error) bool       { return target == ErrUnknownOutcome }
 func (e *unknownOutcomeError) GRPCStatus() *status.Status { return status.Convert(e.cause) }
 
-func (e *unknownOutcomeError) settle() (Token, error) {
-	w := e.write
-	limit := min(settleTimeout, time.Until(w.repeatUntil()))
-	if limit <= 0 {
-		return "", fmt.Errorf("%w, and it is too old to repeat, because the cluster may forget its key: %w", ErrUnknownOutcome, e)
+func (w *keyedWrite) unknownOutcome(cause error) error {
+	return &unknownOutcomeError{cause, func() (Token, error) { return w.settle(cause, settleTimeout) }}
+}
+
+// settle repeats w, which has failed with the error last, until it has a result or limit has passed.
+func (w *keyedWrite) settle(last error, limit time.Duration) (Token, error) {
+	limit = min(limit, time.Until(w.repeatUntil()))
+	if w.tooOld() {
+		return "", fmt.Errorf("%w, and it is too old to repeat, because the cluster may forget its key: %w", ErrUnknownOutcome, last)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.ctx), limit)
 	defer cancel()
 	var result written
-	last := e.cause
 	loop := retry.Loop{MaxWait: limit, Retryable: mayGetResult}
 	err := loop.Run(ctx, func() error {
 		round, cancel := context.WithTimeout(ctx, firstRoundTimeout<<min(loop.Failures(), 4))
@@ -87,9 +91,10 @@ func (e *unknownOutcomeError) settle() (Token, error) {
 		return last
 	})
 	if err == nil || refusedByLog(last) {
+		w.client.open.record(w, false, last)
 		return result.token, last
 	}
-	return "", &unknownOutcomeError{fmt.Errorf("%w, because its repetition failed: %w", ErrUnknownOutcome, last), w}
+	return "", w.unknownOutcome(fmt.Errorf("%w, because its repetition failed: %w", ErrUnknownOutcome, last))
 }
 
 // written is the response to a keyedWrite.
@@ -102,20 +107,33 @@ type written struct {
 type keyedWrite struct {
 	client *Client
 	ctx    context.Context // has the idempotency key
+	key    string
 	began  time.Time
 	send   func(context.Context, grpc.ClientConnInterface) (written, error)
+
+	grants []Relationship // those that it creates or replaces
+	size   int            // its updates, filters and guards
 }
 
 // write sends a request for one transaction with an idempotency key.
 func (c *Client) write(ctx context.Context, send func(context.Context, grpc.ClientConnInterface) (written, error)) (written, error) {
+	return c.start(ctx, &keyedWrite{send: send})
+}
+
+// start is write for a request that may have grants.
+func (c *Client) start(ctx context.Context, w *keyedWrite) (written, error) {
 	ctx, own, err := c.withKey(ctx)
 	if err != nil {
 		return written{}, err
 	}
-	w := &keyedWrite{client: c, ctx: ctx, began: time.Now(), send: send}
+	w.client = c
+	w.ctx = ctx
+	w.key = idempotencyKey(ctx)
+	w.began = time.Now()
 	result, doubt, err := w.run(ctx)
+	c.open.record(w, doubt, err)
 	if err != nil && (doubt || own) && !refusedByLog(err) {
-		err = &unknownOutcomeError{err, w}
+		err = w.unknownOutcome(err)
 	}
 	return result, err
 }
@@ -134,11 +152,13 @@ func (w *keyedWrite) run(ctx context.Context) (result written, doubt bool, err e
 // repeatUntil counts from the first attempt, because the log cannot have recorded the key earlier.
 func (w *keyedWrite) repeatUntil() time.Time {
 	lifetime := ownKeyLifetime
-	if strings.HasPrefix(idempotencyKey(w.ctx), retry.AutomaticKeyPrefix) {
+	if strings.HasPrefix(w.key, retry.AutomaticKeyPrefix) {
 		lifetime = automaticKeyLifetime
 	}
 	return w.began.Add(lifetime - lifetimeMargin)
 }
+
+func (w *keyedWrite) tooOld() bool { return !time.Now().Before(w.repeatUntil()) }
 
 // lacksVerdict includes the codes that gRPC gives to the failures of a proxy.
 func lacksVerdict(err error) bool {

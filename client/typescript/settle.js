@@ -6,6 +6,7 @@
 // - A caller's own key is in doubt from the start, because another process may have sent it.
 // - No repetition outlasts the key, or the write could be applied twice.
 /** @import { Call } from "./transport.js" */
+/** @import { Covers, OpenWrite, openWrites } from "./open-writes.js" */
 import { errorMetadata, invalid, PembaError, sleep, transient } from "./transport.js";
 
 export const automaticKeyPrefix = "pemba-auto:";
@@ -23,6 +24,10 @@ const firstRoundTimeout = 5000; // doubles with each round; behind a proxy, only
  * @typedef {object} Write
  * @property {string} key
  * @property {boolean} own the caller chose the key
+ * @property {any[]} grants the messages of the relationships that it creates or replaces
+ * @property {number} size its updates, filters and guards
+ * @property {Covers} [covers] is set if it deletes
+ * @property {(first: T) => Promise<T>} again restores its effect, under a new key
  * @property {(options: Pick<Call, "signal" | "timeout" | "failed">) => Promise<T>} send
  */
 
@@ -64,10 +69,11 @@ function unsettled(why, cause) {
 /**
  * Starts a write, and returns a promise that settle() accepts.
  * @template T
- * @param {() => Write<T>} prepare throws for invalid arguments @param {AbortSignal} [signal]
+ * @param {() => Write<T>} prepare throws for invalid arguments
+ * @param {ReturnType<typeof openWrites>} open @param {AbortSignal} [signal]
  * @returns {Promise<T>}
  */
-export function startWrite(prepare, signal) {
+export function startWrite(prepare, open, signal) {
   /** @type {(() => Promise<T>) | undefined} */
   let repeatWrite; // set if the outcome is unknown
 
@@ -76,20 +82,36 @@ export function startWrite(prepare, signal) {
     const lifetime = write.key.startsWith(automaticKeyPrefix) ? automaticKeyLifetime : ownKeyLifetime;
     const repeatUntil = performance.now() + lifetime - lifetimeMargin; // the log cannot have recorded the key earlier
     const active = !signal?.aborted;
-    let doubt = write.own;
+    let doubt = false;
     /** @param {unknown} error */
     function failed(error) {
       if (active && (signal?.aborted || lacksVerdict(error))) doubt = true;
     }
+    const covered = write.covers ? open.covered(write.covers, write.key) : [];
+    /** @param {T} first @param {AbortSignal} [signal] */
+    const finish = (first, signal) => deleteAgain(covered, first, write.again, signal);
+
+    /** @type {T} */
+    let first;
     try {
-      return await write.send({ signal, failed });
+      first = await write.send({ signal, failed });
     } catch (error) {
-      if (doubt && !refusedByLog(error)) {
-        repeatWrite = () => repeat(write, repeatUntil, error);
+      if (refusedByLog(error)) {
+        open.remove(write.key);
+      } else if (doubt || write.own) {
+        /** @param {number} deadline */
+        const repeatOnly = (deadline) => repeat(write, open, { repeatUntil, deadline }, error);
+        /** @param {number} deadline */
+        const settle = (deadline) => repeatOnly(deadline).then(() => {}, (error) => (refusedByLog(error) ? undefined : Promise.reject(error)));
+        if (doubt) open.add(write.key, { grants: write.grants, size: write.size, repeatUntil, settle });
+        repeatWrite = () => repeatOnly(performance.now() + settleTimeout).then(finish);
         if (error instanceof PembaError && error !== signal?.reason) error.unknownOutcome = true;
       }
       throw error;
     }
+    open.remove(write.key);
+    repeatWrite = () => finish(first);
+    return finish(first, signal);
   }
 
   const promise = run();
@@ -97,15 +119,57 @@ export function startWrite(prepare, signal) {
   return promise;
 }
 
-/** @template T @param {Write<T>} write @param {number} repeatUntil @param {unknown} last @returns {Promise<T>} */
-async function repeat(write, repeatUntil, last) {
-  const deadline = Math.min(performance.now() + settleTimeout, repeatUntil);
-  if (performance.now() >= deadline) throw unsettled("and it is too old to repeat, because the cluster may forget its key", last);
+/** Rejects at the first write that has no result in time. @param {OpenWrite[]} writes @param {number} limit in milliseconds */
+export async function settleInOrder(writes, limit) {
+  const deadline = performance.now() + limit;
+  for (const write of writes) if (performance.now() < write.repeatUntil) await write.settle(deadline);
+}
+
+/**
+ * Follows a delete that has succeeded with the result `first`. It settles the writes that the delete
+ * covers, and calls `again`. Both outlast the signal, because settling may apply a grant.
+ * @template T
+ * @param {OpenWrite[]} covered @param {T} first @param {(first: T) => Promise<T>} again @param {AbortSignal} [signal]
+ * @returns {Promise<T>}
+ */
+export async function deleteAgain(covered, first, again, signal) {
+  if (!covered.length) return first;
+  async function run() {
+    const settled = settleInOrder(covered, settleTimeout);
+    await Promise.allSettled([settled]); // a repetition without a result may have been applied too
+    const result = await again(first);
+    await settled;
+    return result;
+  }
+  return new Promise((resolve, reject) => {
+    const abort = () => reject(signal?.reason);
+    signal?.addEventListener("abort", abort);
+    if (signal?.aborted) abort();
+    run()
+      .then(resolve, (cause) => reject(unsettled("because an earlier write of this client may revert this delete, which was applied; repeat it", cause)))
+      .finally(() => signal?.removeEventListener("abort", abort));
+  });
+}
+
+/**
+ * @template T
+ * @param {Write<T>} write @param {ReturnType<typeof openWrites>} open
+ * @param {{ repeatUntil: number, deadline: number }} limits @param {unknown} last
+ * @returns {Promise<T>}
+ */
+async function repeat(write, open, limits, last) {
+  const deadline = Math.min(limits.deadline, limits.repeatUntil);
+  if (performance.now() >= limits.repeatUntil) throw unsettled("and it is too old to repeat, because the cluster may forget its key", last);
   for (let round = 0; performance.now() < deadline; round++) {
     try {
-      return await write.send({ timeout: Math.min(firstRoundTimeout * 2 ** round, deadline - performance.now()) });
+      const result = await write.send({ timeout: Math.min(firstRoundTimeout * 2 ** round, deadline - performance.now()) });
+      open.remove(write.key);
+      return result;
     } catch (error) {
-      if (refusedByLog(error)) throw error;
+      if (refusedByLog(error)) {
+        open.remove(write.key);
+        throw error;
+      }
       last = error;
     }
     const pause = Math.max(Math.min(100 * 2 ** round, 5000), Object(last).retryAfter ?? 0);

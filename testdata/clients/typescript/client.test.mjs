@@ -271,6 +271,44 @@ test("settle sends no write that was never sent, and knows only the client's pro
   assert.deepEqual(sent, []);
 });
 
+test("a late grant does not revert the same client's delete", async () => {
+  const removals = {
+    name: (client, id) => client.delete(viewer(id, id)),
+    key: (client, id) => client.withIdempotencyKey(id).delete(viewer(id, id)),
+    filter: (client, id) =>
+      client.commit({ forbid: [[doc(id), "view", user("next")]], deleteMatching: [{ type: "document", id }], create: [viewer(id, "next")] }),
+    object: (client, id) => client.deleteObject(user(id)),
+    member: (client, id) => client.deleteWithin(user(id), doc(id), { owns: "document#viewer" }),
+    cascade: (client, id) => client.deleteCascade(user(id), "document#viewer"),
+  };
+  for (const [name, remove] of Object.entries(removals)) {
+    const id = `late-${name}`;
+    let deliver;
+    async function delaying(url, request) {
+      if (deliver) return fetch(url, request);
+      deliver = () => fetch(url, { ...request, signal: undefined });
+      return Response.json({ code: 13, message: "delayed" }, { status: 500 });
+    }
+    const client = connect(server.http, key, { timeout: 120_000, fetch: delaying });
+    await assert.rejects(client.touch(viewer(id, id)), { unknownOutcome: true });
+    await remove(client, id);
+    assert.equal((await deliver()).status, 200);
+    assert.equal(await pemba.check(doc(id), "view", user(id)), false, name);
+  }
+});
+
+test("a delete fails until a late grant is settled, and other deletes do not wait", async () => {
+  const { client, sent } = scripted(refusal(13), accepted, accepted, refusal(7), accepted);
+  await assert.rejects(client.touch(viewer("s", "bo")));
+  await client.delete(viewer("s", "cy"));
+  const revocation = client.delete(viewer("s", "bo"));
+  await assert.rejects(revocation, { unknownOutcome: true });
+  await settle(revocation);
+  await client.delete(viewer("s", "bo"));
+  const operations = sent.map(([, body]) => /OPERATION_(\w+)/.exec(body)[1]);
+  assert.equal(operations.join(" "), "TOUCH DELETE DELETE TOUCH DELETE TOUCH DELETE DELETE");
+});
+
 test("a cascade keeps what has another parent", async () => {
   await pemba.touch(viewer("own", "leaver"), viewer("joint", "leaver"), viewer("joint", "stayer"));
   const { deleted, objects, kept, revisions, token } = await pemba.deleteCascade(user("leaver"), "document#viewer");
