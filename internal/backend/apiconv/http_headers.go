@@ -26,7 +26,7 @@ var selectorHeaders = append(DryRunHeaders(), headers.At, headers.Where, headers
 var passedHeaders = func() map[string]string {
 	ordinary := []string{
 		"x-request-id", "traceparent", "tracestate", headers.IdempotencyKey, headers.Suspend, headers.Unordered, headers.AtLeast,
-		headers.ChangeID, headers.ChangePart, headers.Heartbeats, headers.Passive,
+		headers.AllowGain, headers.AllowRemaining, headers.ChangeID, headers.ChangePart, headers.Heartbeats, headers.Passive,
 	}
 	names := map[string]string{"User-Agent": HTTPUserAgent}
 	for _, name := range slices.Concat(ordinary, selectorHeaders) {

@@ -68,6 +68,17 @@ const (
 	// Unordered lets a large change that has no safe order proceed without one ("true").
 	Unordered = "pemba-unordered"
 
+	// AllowGain lets a delete give somebody access ("true").
+	AllowGain = "pemba-allow-gain"
+
+	// AllowRemaining lets the removal of a member or a subject succeed although access remains, and
+	// the export of a tenant although objects do ("true").
+	AllowRemaining = "pemba-allow-remaining"
+
+	// KeptBans, in the response of DeleteRelationships, is the number of matches that stay because
+	// somebody would gain access without them. The response message has no field for it.
+	KeptBans = "pemba-kept-bans"
+
 	// ChangeID has the changeid.ID of a call.
 	ChangeID = "pemba-change-id"
 

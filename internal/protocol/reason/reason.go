@@ -23,6 +23,11 @@ const (
 	StaleCopy   Reason = "STALE_COPY"
 	StaleNode   Reason = "STALE_NODE"
 
+	// WouldGrant refuses a delete before it writes. The other two fail one after it has deleted what it could.
+	WouldGrant  Reason = "WOULD_GRANT"
+	Incomplete  Reason = "INCOMPLETE"
+	NotCompared Reason = "NOT_COMPARED"
+
 	ImportBesideSource Reason = "IMPORT_BESIDE_SOURCE"
 
 	// The command line tells refusals apart by these; see internal/cli/refusal.

@@ -53,11 +53,19 @@ func CheckSelectors(p Policy, values func(header string) []string) error {
 		}
 	}
 	if p.Has(Writes) {
-		if err := cmp.Or(refuseDryRun(values), checkChangeID(values)); err != nil {
+		if err := cmp.Or(refuseDryRun(values), checkChangeID(values), checkBoolean(headers.AllowGain, values), checkBoolean(headers.AllowRemaining, values)); err != nil {
 			return err
 		}
 	}
 	return checkUnordered(values)
+}
+
+func checkBoolean(header string, values func(header string) []string) error {
+	given := values(header)
+	if len(given) > 1 || (len(given) == 1 && !slices.Contains([]string{"true", "false", ""}, given[0])) {
+		return apiconv.Invalid(`the header %s has the values %.80q; send "true" once, or omit it`, header, given)
+	}
+	return nil
 }
 
 func refuseDryRun(values func(header string) []string) error {
@@ -87,16 +95,10 @@ func checkChangeID(values func(header string) []string) error {
 
 // checkUnordered refuses a request whose choice between an outage and excess access is unclear.
 func checkUnordered(values func(header string) []string) error {
-	given := values(headers.Unordered)
-	switch {
-	case len(given) == 0:
-		return nil
-	case len(given) > 1 || !slices.Contains([]string{"true", "false", ""}, given[0]):
-		return apiconv.Invalid(`the header %s has the values %.80q; send "true" once, or omit it`, headers.Unordered, given)
-	case given[0] == "true" && slices.Contains(values(headers.Suspend), "true"):
+	if slices.Contains(values(headers.Unordered), "true") && slices.Contains(values(headers.Suspend), "true") {
 		return apiconv.Invalid("the headers %s and %s are alternatives: send one of them", headers.Unordered, headers.Suspend)
 	}
-	return nil
+	return checkBoolean(headers.Unordered, values)
 }
 
 // UnknownHeader returns the error for a misspelled header, or one of a newer release. Like a selector,

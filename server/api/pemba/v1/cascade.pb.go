@@ -576,8 +576,8 @@ type MemberPlan struct {
 	// unreached counts the member's relationships on types to which none of the cascade's relations
 	// applies, by type. They may belong to other tenants, or reveal a forgotten relation.
 	Unreached map[string]uint64 `protobuf:"bytes,3,rep,name=unreached,proto3" json:"unreached,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// remaining is the access to the cascade's objects, and to shared ones, that is left after the
-	// delete. It is set in a dry run, and in the last plan of a delete.
+	// remaining is the access to the tenant's objects that the member has after the delete, and a
+	// stranger does not. It is set in a dry run, and in the last plan of a delete.
 	Remaining []*RemainingAccess `protobuf:"bytes,4,rep,name=remaining,proto3" json:"remaining,omitempty"`
 	// unfollowed lead from other objects to the cascade's, through relations that an arrow follows but
 	// the cascade does not name. The member keeps all relationships on those objects and below them.
@@ -588,7 +588,10 @@ type MemberPlan struct {
 	Lifted []*RelationshipGroup `protobuf:"bytes,6,rep,name=lifted,proto3" json:"lifted,omitempty"`
 	// unlinked are on objects that belong to no tenant: their type is in the cascade, but they have no
 	// parent or owner.
-	Unlinked      []*RelationshipGroup `protobuf:"bytes,7,rep,name=unlinked,proto3" json:"unlinked,omitempty"`
+	Unlinked []*RelationshipGroup `protobuf:"bytes,7,rep,name=unlinked,proto3" json:"unlinked,omitempty"`
+	// incomplete, unless it is empty, says why the removal fails after it has deleted, unless the call
+	// has the header Pemba-Allow-Remaining: true. It is set when remaining is.
+	Incomplete    string `protobuf:"bytes,8,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -670,6 +673,13 @@ func (x *MemberPlan) GetUnlinked() []*RelationshipGroup {
 		return x.Unlinked
 	}
 	return nil
+}
+
+func (x *MemberPlan) GetIncomplete() string {
+	if x != nil {
+		return x.Incomplete
+	}
+	return ""
 }
 
 // RelationshipGroup is some relationships of one relation.
@@ -1153,7 +1163,7 @@ const file_pemba_v1_cascade_proto_rawDesc = "" +
 	"membership\x18\x01 \x01(\v2\x14.pemba.v1.MembershipR\n" +
 	"membership\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12'\n" +
-	"\x0fexpected_digest\x18\x03 \x01(\tR\x0eexpectedDigest\"\xd7\x03\n" +
+	"\x0fexpected_digest\x18\x03 \x01(\tR\x0eexpectedDigest\"\xf7\x03\n" +
 	"\n" +
 	"MemberPlan\x12/\n" +
 	"\x04bans\x18\x01 \x03(\v2\x1b.pemba.v1.RelationshipGroupR\x04bans\x123\n" +
@@ -1164,7 +1174,10 @@ const file_pemba_v1_cascade_proto_rawDesc = "" +
 	"unfollowed\x18\x05 \x03(\v2\x1b.pemba.v1.RelationshipGroupR\n" +
 	"unfollowed\x123\n" +
 	"\x06lifted\x18\x06 \x03(\v2\x1b.pemba.v1.RelationshipGroupR\x06lifted\x127\n" +
-	"\bunlinked\x18\a \x03(\v2\x1b.pemba.v1.RelationshipGroupR\bunlinked\x1a<\n" +
+	"\bunlinked\x18\a \x03(\v2\x1b.pemba.v1.RelationshipGroupR\bunlinked\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\b \x01(\tR\n" +
+	"incomplete\x1a<\n" +
 	"\x0eUnreachedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x8f\x01\n" +

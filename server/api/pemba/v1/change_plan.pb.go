@@ -44,7 +44,9 @@ type ChangePlan struct {
 	ReadAt *v1.ZedToken `protobuf:"bytes,8,opt,name=read_at,json=readAt,proto3" json:"read_at,omitempty"`
 	// linked is always true: the transactions that belong to one change are recorded as such, so
 	// UndoSelection.whole finds all from any of them.
-	Linked        bool `protobuf:"varint,9,opt,name=linked,proto3" json:"linked,omitempty"`
+	Linked bool `protobuf:"varint,9,opt,name=linked,proto3" json:"linked,omitempty"`
+	// kept_bans match a delete, but are no part of the plan.
+	KeptBans      *KeptBans `protobuf:"bytes,10,opt,name=kept_bans,json=keptBans,proto3" json:"kept_bans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -142,11 +144,72 @@ func (x *ChangePlan) GetLinked() bool {
 	return false
 }
 
+func (x *ChangePlan) GetKeptBans() *KeptBans {
+	if x != nil {
+		return x.KeptBans
+	}
+	return nil
+}
+
+// KeptBans are the relationships of a deleted subject that stay, because somebody would gain access
+// without them. The header Pemba-Allow-Gain: true deletes them too.
+type KeptBans struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Count         uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	Examples      []*v1.Relationship     `protobuf:"bytes,2,rep,name=examples,proto3" json:"examples,omitempty"` // the first 100
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeptBans) Reset() {
+	*x = KeptBans{}
+	mi := &file_pemba_v1_change_plan_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeptBans) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeptBans) ProtoMessage() {}
+
+func (x *KeptBans) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_change_plan_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeptBans.ProtoReflect.Descriptor instead.
+func (*KeptBans) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_change_plan_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *KeptBans) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *KeptBans) GetExamples() []*v1.Relationship {
+	if x != nil {
+		return x.Examples
+	}
+	return nil
+}
+
 var File_pemba_v1_change_plan_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_change_plan_proto_rawDesc = "" +
 	"\n" +
-	"\x1apemba/v1/change_plan.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\"\xc3\x02\n" +
+	"\x1apemba/v1/change_plan.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\"\xf4\x02\n" +
 	"\n" +
 	"ChangePlan\x12\x14\n" +
 	"\x05added\x18\x01 \x01(\x04R\x05added\x12\x18\n" +
@@ -157,7 +220,12 @@ const file_pemba_v1_change_plan_proto_rawDesc = "" +
 	"\x06digest\x18\x06 \x01(\tR\x06digest\x12*\n" +
 	"\x11deletes_may_grant\x18\a \x01(\bR\x0fdeletesMayGrant\x121\n" +
 	"\aread_at\x18\b \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x12\x16\n" +
-	"\x06linked\x18\t \x01(\bR\x06linkedB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
+	"\x06linked\x18\t \x01(\bR\x06linked\x12/\n" +
+	"\tkept_bans\x18\n" +
+	" \x01(\v2\x12.pemba.v1.KeptBansR\bkeptBans\"Z\n" +
+	"\bKeptBans\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\x128\n" +
+	"\bexamples\x18\x02 \x03(\v2\x1c.authzed.api.v1.RelationshipR\bexamplesB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"
 
 var (
 	file_pemba_v1_change_plan_proto_rawDescOnce sync.Once
@@ -171,20 +239,24 @@ func file_pemba_v1_change_plan_proto_rawDescGZIP() []byte {
 	return file_pemba_v1_change_plan_proto_rawDescData
 }
 
-var file_pemba_v1_change_plan_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
+var file_pemba_v1_change_plan_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
 var file_pemba_v1_change_plan_proto_goTypes = []any{
 	(*ChangePlan)(nil),            // 0: pemba.v1.ChangePlan
-	(*v1.RelationshipUpdate)(nil), // 1: authzed.api.v1.RelationshipUpdate
-	(*v1.ZedToken)(nil),           // 2: authzed.api.v1.ZedToken
+	(*KeptBans)(nil),              // 1: pemba.v1.KeptBans
+	(*v1.RelationshipUpdate)(nil), // 2: authzed.api.v1.RelationshipUpdate
+	(*v1.ZedToken)(nil),           // 3: authzed.api.v1.ZedToken
+	(*v1.Relationship)(nil),       // 4: authzed.api.v1.Relationship
 }
 var file_pemba_v1_change_plan_proto_depIdxs = []int32{
-	1, // 0: pemba.v1.ChangePlan.examples:type_name -> authzed.api.v1.RelationshipUpdate
-	2, // 1: pemba.v1.ChangePlan.read_at:type_name -> authzed.api.v1.ZedToken
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	2, // 0: pemba.v1.ChangePlan.examples:type_name -> authzed.api.v1.RelationshipUpdate
+	3, // 1: pemba.v1.ChangePlan.read_at:type_name -> authzed.api.v1.ZedToken
+	1, // 2: pemba.v1.ChangePlan.kept_bans:type_name -> pemba.v1.KeptBans
+	4, // 3: pemba.v1.KeptBans.examples:type_name -> authzed.api.v1.Relationship
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_change_plan_proto_init() }
@@ -198,7 +270,7 @@ func file_pemba_v1_change_plan_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_change_plan_proto_rawDesc), len(file_pemba_v1_change_plan_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   1,
+			NumMessages:   2,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

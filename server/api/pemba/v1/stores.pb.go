@@ -870,7 +870,8 @@ type ReplaceTuplesResponse struct {
 	Updates    []*v1.RelationshipUpdate `protobuf:"bytes,8,rep,name=updates,proto3" json:"updates,omitempty"`                         // of a dry run, unless there are more than 50,000
 	// remaining_usersets are the usersets of the filters' users that keep tuples which no filter selects,
 	// such as team:ops#member for team:ops. TupleFilter.everywhere selects those too.
-	RemainingUsersets []string `protobuf:"bytes,9,rep,name=remaining_usersets,json=remainingUsersets,proto3" json:"remaining_usersets,omitempty"`
+	RemainingUsersets []string  `protobuf:"bytes,9,rep,name=remaining_usersets,json=remainingUsersets,proto3" json:"remaining_usersets,omitempty"`
+	KeptBans          *KeptBans `protobuf:"bytes,10,opt,name=kept_bans,json=keptBans,proto3" json:"kept_bans,omitempty"` // only if the list of tuples is empty
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -964,6 +965,13 @@ func (x *ReplaceTuplesResponse) GetUpdates() []*v1.RelationshipUpdate {
 func (x *ReplaceTuplesResponse) GetRemainingUsersets() []string {
 	if x != nil {
 		return x.RemainingUsersets
+	}
+	return nil
+}
+
+func (x *ReplaceTuplesResponse) GetKeptBans() *KeptBans {
+	if x != nil {
+		return x.KeptBans
 	}
 	return nil
 }
@@ -1066,7 +1074,8 @@ type DeleteTuplesResponse struct {
 	DeletedAt *v1.ZedToken `protobuf:"bytes,5,opt,name=deleted_at,json=deletedAt,proto3" json:"deleted_at,omitempty"`
 	// remaining_usersets are the usersets of the filter's user that keep tuples, such as team:ops#member
 	// for team:ops. TupleFilter.everywhere selects those too.
-	RemainingUsersets []string `protobuf:"bytes,6,rep,name=remaining_usersets,json=remainingUsersets,proto3" json:"remaining_usersets,omitempty"`
+	RemainingUsersets []string  `protobuf:"bytes,6,rep,name=remaining_usersets,json=remainingUsersets,proto3" json:"remaining_usersets,omitempty"`
+	KeptBans          *KeptBans `protobuf:"bytes,7,opt,name=kept_bans,json=keptBans,proto3" json:"kept_bans,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1139,6 +1148,13 @@ func (x *DeleteTuplesResponse) GetDeletedAt() *v1.ZedToken {
 func (x *DeleteTuplesResponse) GetRemainingUsersets() []string {
 	if x != nil {
 		return x.RemainingUsersets
+	}
+	return nil
+}
+
+func (x *DeleteTuplesResponse) GetKeptBans() *KeptBans {
+	if x != nil {
+		return x.KeptBans
 	}
 	return nil
 }
@@ -1957,7 +1973,7 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"allowEmpty\x12\x19\n" +
 	"\bmodel_id\x18\x05 \x01(\tR\amodelId\x12\x17\n" +
 	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12'\n" +
-	"\x0fexpected_digest\x18\a \x01(\tR\x0eexpectedDigest\"\xed\x02\n" +
+	"\x0fexpected_digest\x18\a \x01(\tR\x0eexpectedDigest\"\x9e\x03\n" +
 	"\x15ReplaceTuplesResponse\x12\x14\n" +
 	"\x05added\x18\x01 \x01(\x04R\x05added\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\x04R\achanged\x12\x18\n" +
@@ -1968,14 +1984,16 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"replacedAt\x12(\n" +
 	"\x04plan\x18\a \x01(\v2\x14.pemba.v1.ChangePlanR\x04plan\x12<\n" +
 	"\aupdates\x18\b \x03(\v2\".authzed.api.v1.RelationshipUpdateR\aupdates\x12-\n" +
-	"\x12remaining_usersets\x18\t \x03(\tR\x11remainingUsersets\"\xba\x01\n" +
+	"\x12remaining_usersets\x18\t \x03(\tR\x11remainingUsersets\x12/\n" +
+	"\tkept_bans\x18\n" +
+	" \x01(\v2\x12.pemba.v1.KeptBansR\bkeptBans\"\xba\x01\n" +
 	"\x13DeleteTuplesRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1a\n" +
 	"\brelation\x18\x03 \x01(\tR\brelation\x12\x16\n" +
 	"\x06object\x18\x04 \x01(\tR\x06object\x12\x17\n" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12'\n" +
-	"\x0fexpected_digest\x18\x06 \x01(\tR\x0eexpectedDigest\"\x8e\x02\n" +
+	"\x0fexpected_digest\x18\x06 \x01(\tR\x0eexpectedDigest\"\xbf\x02\n" +
 	"\x14DeleteTuplesResponse\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\x04R\adeleted\x12(\n" +
 	"\x04plan\x18\x02 \x01(\v2\x14.pemba.v1.ChangePlanR\x04plan\x12%\n" +
@@ -1983,7 +2001,8 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\rlast_revision\x18\x04 \x01(\x04R\flastRevision\x127\n" +
 	"\n" +
 	"deleted_at\x18\x05 \x01(\v2\x18.authzed.api.v1.ZedTokenR\tdeletedAt\x12-\n" +
-	"\x12remaining_usersets\x18\x06 \x03(\tR\x11remainingUsersets\"\xaf\x01\n" +
+	"\x12remaining_usersets\x18\x06 \x03(\tR\x11remainingUsersets\x12/\n" +
+	"\tkept_bans\x18\a \x01(\v2\x12.pemba.v1.KeptBansR\bkeptBans\"\xaf\x01\n" +
 	"\x1aDeleteTuplesCascadeRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12\x16\n" +
 	"\x06object\x18\x02 \x01(\tR\x06object\x12\x1c\n" +
@@ -2098,15 +2117,16 @@ var file_pemba_v1_stores_proto_goTypes = []any{
 	(*v1.ZedToken)(nil),                // 29: authzed.api.v1.ZedToken
 	(*ChangePlan)(nil),                 // 30: pemba.v1.ChangePlan
 	(*v1.RelationshipUpdate)(nil),      // 31: authzed.api.v1.RelationshipUpdate
-	(*RefusedItem)(nil),                // 32: pemba.v1.RefusedItem
-	(*DocumentUpdate)(nil),             // 33: pemba.v1.DocumentUpdate
-	(*v1.RelationshipFilter)(nil),      // 34: authzed.api.v1.RelationshipFilter
-	(*WriteBulkRequest)(nil),           // 35: pemba.v1.WriteBulkRequest
-	(*ExplainResponse)(nil),            // 36: pemba.v1.ExplainResponse
-	(*v1.WatchResponse)(nil),           // 37: authzed.api.v1.WatchResponse
-	(*DeleteCascadeResponse)(nil),      // 38: pemba.v1.DeleteCascadeResponse
-	(*WriteTransactionResponse)(nil),   // 39: pemba.v1.WriteTransactionResponse
-	(*WriteBulkResponse)(nil),          // 40: pemba.v1.WriteBulkResponse
+	(*KeptBans)(nil),                   // 32: pemba.v1.KeptBans
+	(*RefusedItem)(nil),                // 33: pemba.v1.RefusedItem
+	(*DocumentUpdate)(nil),             // 34: pemba.v1.DocumentUpdate
+	(*v1.RelationshipFilter)(nil),      // 35: authzed.api.v1.RelationshipFilter
+	(*WriteBulkRequest)(nil),           // 36: pemba.v1.WriteBulkRequest
+	(*ExplainResponse)(nil),            // 37: pemba.v1.ExplainResponse
+	(*v1.WatchResponse)(nil),           // 38: authzed.api.v1.WatchResponse
+	(*DeleteCascadeResponse)(nil),      // 39: pemba.v1.DeleteCascadeResponse
+	(*WriteTransactionResponse)(nil),   // 40: pemba.v1.WriteTransactionResponse
+	(*WriteBulkResponse)(nil),          // 41: pemba.v1.WriteBulkResponse
 }
 var file_pemba_v1_stores_proto_depIdxs = []int32{
 	26, // 0: pemba.v1.Tuple.context:type_name -> google.protobuf.Struct
@@ -2125,53 +2145,55 @@ var file_pemba_v1_stores_proto_depIdxs = []int32{
 	29, // 13: pemba.v1.ReplaceTuplesResponse.replaced_at:type_name -> authzed.api.v1.ZedToken
 	30, // 14: pemba.v1.ReplaceTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
 	31, // 15: pemba.v1.ReplaceTuplesResponse.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	30, // 16: pemba.v1.DeleteTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
-	29, // 17: pemba.v1.DeleteTuplesResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
-	0,  // 18: pemba.v1.WriteTuplesRequest.tuples:type_name -> pemba.v1.Tuple
-	32, // 19: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
-	33, // 20: pemba.v1.WriteSourceRoundRequest.document:type_name -> pemba.v1.DocumentUpdate
-	34, // 21: pemba.v1.WriteSourceRoundRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	31, // 22: pemba.v1.WriteSourceRoundRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	35, // 23: pemba.v1.WriteSourceBulkRequest.request:type_name -> pemba.v1.WriteBulkRequest
-	27, // 24: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
-	27, // 25: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
-	0,  // 26: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
-	27, // 27: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
-	23, // 28: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
-	3,  // 29: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
-	1,  // 30: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
-	5,  // 31: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
-	6,  // 32: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
-	10, // 33: pemba.v1.StoreService.ReplaceTuples:input_type -> pemba.v1.ReplaceTuplesRequest
-	12, // 34: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
-	12, // 35: pemba.v1.StoreService.StreamDeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
-	14, // 36: pemba.v1.StoreService.DeleteTuplesCascade:input_type -> pemba.v1.DeleteTuplesCascadeRequest
-	14, // 37: pemba.v1.StoreService.StreamDeleteTuplesCascade:input_type -> pemba.v1.DeleteTuplesCascadeRequest
-	15, // 38: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
-	17, // 39: pemba.v1.StoreService.WriteSourceRound:input_type -> pemba.v1.WriteSourceRoundRequest
-	18, // 40: pemba.v1.StoreService.WriteSourceBulk:input_type -> pemba.v1.WriteSourceBulkRequest
-	19, // 41: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
-	21, // 42: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
-	24, // 43: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
-	4,  // 44: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
-	36, // 45: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
-	37, // 46: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
-	11, // 47: pemba.v1.StoreService.ReplaceTuples:output_type -> pemba.v1.ReplaceTuplesResponse
-	13, // 48: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	13, // 49: pemba.v1.StoreService.StreamDeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	38, // 50: pemba.v1.StoreService.DeleteTuplesCascade:output_type -> pemba.v1.DeleteCascadeResponse
-	38, // 51: pemba.v1.StoreService.StreamDeleteTuplesCascade:output_type -> pemba.v1.DeleteCascadeResponse
-	16, // 52: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
-	39, // 53: pemba.v1.StoreService.WriteSourceRound:output_type -> pemba.v1.WriteTransactionResponse
-	40, // 54: pemba.v1.StoreService.WriteSourceBulk:output_type -> pemba.v1.WriteBulkResponse
-	20, // 55: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
-	22, // 56: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
-	25, // 57: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
-	44, // [44:58] is the sub-list for method output_type
-	30, // [30:44] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	32, // 16: pemba.v1.ReplaceTuplesResponse.kept_bans:type_name -> pemba.v1.KeptBans
+	30, // 17: pemba.v1.DeleteTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
+	29, // 18: pemba.v1.DeleteTuplesResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
+	32, // 19: pemba.v1.DeleteTuplesResponse.kept_bans:type_name -> pemba.v1.KeptBans
+	0,  // 20: pemba.v1.WriteTuplesRequest.tuples:type_name -> pemba.v1.Tuple
+	33, // 21: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
+	34, // 22: pemba.v1.WriteSourceRoundRequest.document:type_name -> pemba.v1.DocumentUpdate
+	35, // 23: pemba.v1.WriteSourceRoundRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	31, // 24: pemba.v1.WriteSourceRoundRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	36, // 25: pemba.v1.WriteSourceBulkRequest.request:type_name -> pemba.v1.WriteBulkRequest
+	27, // 26: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
+	27, // 27: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
+	0,  // 28: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
+	27, // 29: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
+	23, // 30: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
+	3,  // 31: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
+	1,  // 32: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
+	5,  // 33: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
+	6,  // 34: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
+	10, // 35: pemba.v1.StoreService.ReplaceTuples:input_type -> pemba.v1.ReplaceTuplesRequest
+	12, // 36: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
+	12, // 37: pemba.v1.StoreService.StreamDeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
+	14, // 38: pemba.v1.StoreService.DeleteTuplesCascade:input_type -> pemba.v1.DeleteTuplesCascadeRequest
+	14, // 39: pemba.v1.StoreService.StreamDeleteTuplesCascade:input_type -> pemba.v1.DeleteTuplesCascadeRequest
+	15, // 40: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
+	17, // 41: pemba.v1.StoreService.WriteSourceRound:input_type -> pemba.v1.WriteSourceRoundRequest
+	18, // 42: pemba.v1.StoreService.WriteSourceBulk:input_type -> pemba.v1.WriteSourceBulkRequest
+	19, // 43: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
+	21, // 44: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
+	24, // 45: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
+	4,  // 46: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
+	37, // 47: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
+	38, // 48: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
+	11, // 49: pemba.v1.StoreService.ReplaceTuples:output_type -> pemba.v1.ReplaceTuplesResponse
+	13, // 50: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	13, // 51: pemba.v1.StoreService.StreamDeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	39, // 52: pemba.v1.StoreService.DeleteTuplesCascade:output_type -> pemba.v1.DeleteCascadeResponse
+	39, // 53: pemba.v1.StoreService.StreamDeleteTuplesCascade:output_type -> pemba.v1.DeleteCascadeResponse
+	16, // 54: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
+	40, // 55: pemba.v1.StoreService.WriteSourceRound:output_type -> pemba.v1.WriteTransactionResponse
+	41, // 56: pemba.v1.StoreService.WriteSourceBulk:output_type -> pemba.v1.WriteBulkResponse
+	20, // 57: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
+	22, // 58: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
+	25, // 59: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
+	46, // [46:60] is the sub-list for method output_type
+	32, // [32:46] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_stores_proto_init() }

@@ -581,7 +581,9 @@ type WriteBulkResponse struct {
 	// deleted is the number of stored relationships that were deleted so far.
 	Deleted *uint64 `protobuf:"varint,8,opt,name=deleted,proto3,oneof" json:"deleted,omitempty"`
 	// linked is as in ChangePlan.
-	Linked        bool `protobuf:"varint,9,opt,name=linked,proto3" json:"linked,omitempty"`
+	Linked bool `protobuf:"varint,9,opt,name=linked,proto3" json:"linked,omitempty"`
+	// kept_bans is set with complete, for a delete.
+	KeptBans      *KeptBans `protobuf:"bytes,10,opt,name=kept_bans,json=keptBans,proto3" json:"kept_bans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -677,6 +679,13 @@ func (x *WriteBulkResponse) GetLinked() bool {
 		return x.Linked
 	}
 	return false
+}
+
+func (x *WriteBulkResponse) GetKeptBans() *KeptBans {
+	if x != nil {
+		return x.KeptBans
+	}
+	return nil
 }
 
 type ReplaceRequest struct {
@@ -1653,7 +1662,8 @@ type DeleteObjectResponse struct {
 	Deleted uint64 `protobuf:"varint,2,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	// kept_in_portal is true if the object is a user who still has relationships in the Customer
 	// Portal's types. Those are changed only in the portal.
-	KeptInPortal  bool `protobuf:"varint,3,opt,name=kept_in_portal,json=keptInPortal,proto3" json:"kept_in_portal,omitempty"`
+	KeptInPortal  bool      `protobuf:"varint,3,opt,name=kept_in_portal,json=keptInPortal,proto3" json:"kept_in_portal,omitempty"`
+	KeptBans      *KeptBans `protobuf:"bytes,4,opt,name=kept_bans,json=keptBans,proto3" json:"kept_bans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1709,6 +1719,13 @@ func (x *DeleteObjectResponse) GetKeptInPortal() bool {
 	return false
 }
 
+func (x *DeleteObjectResponse) GetKeptBans() *KeptBans {
+	if x != nil {
+		return x.KeptBans
+	}
+	return nil
+}
+
 var File_pemba_v1_transaction_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_transaction_service_proto_rawDesc = "" +
@@ -1740,7 +1757,7 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\x0eskip_identical\x18\x03 \x01(\bR\rskipIdentical\x124\n" +
 	"\bprogress\x18\x04 \x01(\v2\x18.pemba.v1.DocumentUpdateR\bprogress\x12B\n" +
 	"\x06delete\x18\x05 \x01(\v2*.authzed.api.v1.DeleteRelationshipsRequestR\x06delete\x12'\n" +
-	"\x0fexpected_digest\x18\x06 \x01(\tR\x0eexpectedDigest\"\xb9\x02\n" +
+	"\x0fexpected_digest\x18\x06 \x01(\tR\x0eexpectedDigest\"\xea\x02\n" +
 	"\x11WriteBulkResponse\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x127\n" +
 	"\n" +
@@ -1751,7 +1768,9 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\tunchanged\x18\x06 \x01(\x04R\tunchanged\x12\x14\n" +
 	"\x05total\x18\a \x01(\x04R\x05total\x12\x1d\n" +
 	"\adeleted\x18\b \x01(\x04H\x00R\adeleted\x88\x01\x01\x12\x16\n" +
-	"\x06linked\x18\t \x01(\bR\x06linkedB\n" +
+	"\x06linked\x18\t \x01(\bR\x06linked\x12/\n" +
+	"\tkept_bans\x18\n" +
+	" \x01(\v2\x12.pemba.v1.KeptBansR\bkeptBansB\n" +
 	"\n" +
 	"\b_deleted\"\x9a\x01\n" +
 	"\x0eReplaceRequest\x122\n" +
@@ -1846,12 +1865,13 @@ const file_pemba_v1_transaction_service_proto_rawDesc = "" +
 	"\x13DeleteObjectRequest\x127\n" +
 	"\x06object\x18\x01 \x01(\v2\x1f.authzed.api.v1.ObjectReferenceR\x06object\x12'\n" +
 	"\x0fidempotency_key\x18\x02 \x01(\tR\x0eidempotencyKey\x12'\n" +
-	"\x0fexpected_digest\x18\x03 \x01(\tR\x0eexpectedDigest\"\x8f\x01\n" +
+	"\x0fexpected_digest\x18\x03 \x01(\tR\x0eexpectedDigest\"\xc0\x01\n" +
 	"\x14DeleteObjectResponse\x127\n" +
 	"\n" +
 	"deleted_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\tdeletedAt\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\x04R\adeleted\x12$\n" +
-	"\x0ekept_in_portal\x18\x03 \x01(\bR\fkeptInPortal*c\n" +
+	"\x0ekept_in_portal\x18\x03 \x01(\bR\fkeptInPortal\x12/\n" +
+	"\tkept_bans\x18\x04 \x01(\v2\x12.pemba.v1.KeptBansR\bkeptBans*c\n" +
 	"\rDocumentClass\x12\x1e\n" +
 	"\x1aDOCUMENT_CLASS_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13DOCUMENT_CLASS_OPEN\x10\x01\x12\x19\n" +
@@ -1911,19 +1931,20 @@ var file_pemba_v1_transaction_service_proto_goTypes = []any{
 	(*v1.RelationshipUpdate)(nil),         // 24: authzed.api.v1.RelationshipUpdate
 	(*v1.ZedToken)(nil),                   // 25: authzed.api.v1.ZedToken
 	(v1.RelationshipUpdate_Operation)(0),  // 26: authzed.api.v1.RelationshipUpdate.Operation
-	(*v1.Relationship)(nil),               // 27: authzed.api.v1.Relationship
-	(*v1.RelationshipFilter)(nil),         // 28: authzed.api.v1.RelationshipFilter
-	(*ChangePlan)(nil),                    // 29: pemba.v1.ChangePlan
-	(*v1.Precondition)(nil),               // 30: authzed.api.v1.Precondition
-	(*structpb.Struct)(nil),               // 31: google.protobuf.Struct
-	(*v1.ObjectReference)(nil),            // 32: authzed.api.v1.ObjectReference
-	(*v1.SubjectReference)(nil),           // 33: authzed.api.v1.SubjectReference
-	(*structpb.Value)(nil),                // 34: google.protobuf.Value
-	(*DeleteCascadeRequest)(nil),          // 35: pemba.v1.DeleteCascadeRequest
-	(*DeleteWithinRequest)(nil),           // 36: pemba.v1.DeleteWithinRequest
-	(*ReadCascadeRequest)(nil),            // 37: pemba.v1.ReadCascadeRequest
-	(*DeleteCascadeResponse)(nil),         // 38: pemba.v1.DeleteCascadeResponse
-	(*ReadCascadeResponse)(nil),           // 39: pemba.v1.ReadCascadeResponse
+	(*KeptBans)(nil),                      // 27: pemba.v1.KeptBans
+	(*v1.Relationship)(nil),               // 28: authzed.api.v1.Relationship
+	(*v1.RelationshipFilter)(nil),         // 29: authzed.api.v1.RelationshipFilter
+	(*ChangePlan)(nil),                    // 30: pemba.v1.ChangePlan
+	(*v1.Precondition)(nil),               // 31: authzed.api.v1.Precondition
+	(*structpb.Struct)(nil),               // 32: google.protobuf.Struct
+	(*v1.ObjectReference)(nil),            // 33: authzed.api.v1.ObjectReference
+	(*v1.SubjectReference)(nil),           // 34: authzed.api.v1.SubjectReference
+	(*structpb.Value)(nil),                // 35: google.protobuf.Value
+	(*DeleteCascadeRequest)(nil),          // 36: pemba.v1.DeleteCascadeRequest
+	(*DeleteWithinRequest)(nil),           // 37: pemba.v1.DeleteWithinRequest
+	(*ReadCascadeRequest)(nil),            // 38: pemba.v1.ReadCascadeRequest
+	(*DeleteCascadeResponse)(nil),         // 39: pemba.v1.DeleteCascadeResponse
+	(*ReadCascadeResponse)(nil),           // 40: pemba.v1.ReadCascadeResponse
 }
 var file_pemba_v1_transaction_service_proto_depIdxs = []int32{
 	23, // 0: pemba.v1.DeleteMatchingRequest.delete:type_name -> authzed.api.v1.DeleteRelationshipsRequest
@@ -1936,61 +1957,63 @@ var file_pemba_v1_transaction_service_proto_depIdxs = []int32{
 	20, // 7: pemba.v1.WriteBulkOptions.progress:type_name -> pemba.v1.DocumentUpdate
 	23, // 8: pemba.v1.WriteBulkOptions.delete:type_name -> authzed.api.v1.DeleteRelationshipsRequest
 	25, // 9: pemba.v1.WriteBulkResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	11, // 10: pemba.v1.ReplaceRequest.options:type_name -> pemba.v1.ReplaceOptions
-	27, // 11: pemba.v1.ReplaceRequest.relationships:type_name -> authzed.api.v1.Relationship
-	28, // 12: pemba.v1.ReplaceOptions.filters:type_name -> authzed.api.v1.RelationshipFilter
-	13, // 13: pemba.v1.ReplaceResponse.difference:type_name -> pemba.v1.ReplaceCounts
-	13, // 14: pemba.v1.ReplaceResponse.written:type_name -> pemba.v1.ReplaceCounts
-	25, // 15: pemba.v1.ReplaceResponse.token:type_name -> authzed.api.v1.ZedToken
-	24, // 16: pemba.v1.ReplaceResponse.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	29, // 17: pemba.v1.ReplaceResponse.plan:type_name -> pemba.v1.ChangePlan
-	24, // 18: pemba.v1.ImportTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	20, // 19: pemba.v1.ImportTransactionRequest.progress:type_name -> pemba.v1.DocumentUpdate
-	25, // 20: pemba.v1.ImportTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	30, // 21: pemba.v1.WriteTransactionRequest.preconditions:type_name -> authzed.api.v1.Precondition
-	19, // 22: pemba.v1.WriteTransactionRequest.guards:type_name -> pemba.v1.PermissionGuard
-	24, // 23: pemba.v1.WriteTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	20, // 24: pemba.v1.WriteTransactionRequest.document_updates:type_name -> pemba.v1.DocumentUpdate
-	31, // 25: pemba.v1.WriteTransactionRequest.optional_transaction_metadata:type_name -> google.protobuf.Struct
-	18, // 26: pemba.v1.WriteTransactionRequest.document_preconditions:type_name -> pemba.v1.DocumentPrecondition
-	28, // 27: pemba.v1.WriteTransactionRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	25, // 28: pemba.v1.WriteTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	1,  // 29: pemba.v1.PermissionGuard.requirement:type_name -> pemba.v1.PermissionGuard.Requirement
-	32, // 30: pemba.v1.PermissionGuard.resource:type_name -> authzed.api.v1.ObjectReference
-	33, // 31: pemba.v1.PermissionGuard.subject:type_name -> authzed.api.v1.SubjectReference
-	31, // 32: pemba.v1.PermissionGuard.context:type_name -> google.protobuf.Struct
-	2,  // 33: pemba.v1.DocumentUpdate.operation:type_name -> pemba.v1.DocumentUpdate.Operation
-	0,  // 34: pemba.v1.DocumentUpdate.document_class:type_name -> pemba.v1.DocumentClass
-	34, // 35: pemba.v1.DocumentUpdate.value:type_name -> google.protobuf.Value
-	32, // 36: pemba.v1.DeleteObjectRequest.object:type_name -> authzed.api.v1.ObjectReference
-	25, // 37: pemba.v1.DeleteObjectResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
-	16, // 38: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
-	21, // 39: pemba.v1.TransactionService.DeleteObject:input_type -> pemba.v1.DeleteObjectRequest
-	35, // 40: pemba.v1.TransactionService.DeleteCascade:input_type -> pemba.v1.DeleteCascadeRequest
-	36, // 41: pemba.v1.TransactionService.DeleteWithin:input_type -> pemba.v1.DeleteWithinRequest
-	37, // 42: pemba.v1.TransactionService.ReadCascade:input_type -> pemba.v1.ReadCascadeRequest
-	14, // 43: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
-	7,  // 44: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
-	10, // 45: pemba.v1.TransactionService.ReplaceRelationships:input_type -> pemba.v1.ReplaceRequest
-	10, // 46: pemba.v1.TransactionService.PlanReplacement:input_type -> pemba.v1.ReplaceRequest
-	4,  // 47: pemba.v1.TransactionService.ImportUpdates:input_type -> pemba.v1.ImportUpdatesRequest
-	3,  // 48: pemba.v1.TransactionService.DeleteMatching:input_type -> pemba.v1.DeleteMatchingRequest
-	17, // 49: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
-	22, // 50: pemba.v1.TransactionService.DeleteObject:output_type -> pemba.v1.DeleteObjectResponse
-	38, // 51: pemba.v1.TransactionService.DeleteCascade:output_type -> pemba.v1.DeleteCascadeResponse
-	38, // 52: pemba.v1.TransactionService.DeleteWithin:output_type -> pemba.v1.DeleteCascadeResponse
-	39, // 53: pemba.v1.TransactionService.ReadCascade:output_type -> pemba.v1.ReadCascadeResponse
-	15, // 54: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
-	9,  // 55: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
-	12, // 56: pemba.v1.TransactionService.ReplaceRelationships:output_type -> pemba.v1.ReplaceResponse
-	12, // 57: pemba.v1.TransactionService.PlanReplacement:output_type -> pemba.v1.ReplaceResponse
-	5,  // 58: pemba.v1.TransactionService.ImportUpdates:output_type -> pemba.v1.ImportUpdatesResponse
-	9,  // 59: pemba.v1.TransactionService.DeleteMatching:output_type -> pemba.v1.WriteBulkResponse
-	49, // [49:60] is the sub-list for method output_type
-	38, // [38:49] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	27, // 10: pemba.v1.WriteBulkResponse.kept_bans:type_name -> pemba.v1.KeptBans
+	11, // 11: pemba.v1.ReplaceRequest.options:type_name -> pemba.v1.ReplaceOptions
+	28, // 12: pemba.v1.ReplaceRequest.relationships:type_name -> authzed.api.v1.Relationship
+	29, // 13: pemba.v1.ReplaceOptions.filters:type_name -> authzed.api.v1.RelationshipFilter
+	13, // 14: pemba.v1.ReplaceResponse.difference:type_name -> pemba.v1.ReplaceCounts
+	13, // 15: pemba.v1.ReplaceResponse.written:type_name -> pemba.v1.ReplaceCounts
+	25, // 16: pemba.v1.ReplaceResponse.token:type_name -> authzed.api.v1.ZedToken
+	24, // 17: pemba.v1.ReplaceResponse.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	30, // 18: pemba.v1.ReplaceResponse.plan:type_name -> pemba.v1.ChangePlan
+	24, // 19: pemba.v1.ImportTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	20, // 20: pemba.v1.ImportTransactionRequest.progress:type_name -> pemba.v1.DocumentUpdate
+	25, // 21: pemba.v1.ImportTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	31, // 22: pemba.v1.WriteTransactionRequest.preconditions:type_name -> authzed.api.v1.Precondition
+	19, // 23: pemba.v1.WriteTransactionRequest.guards:type_name -> pemba.v1.PermissionGuard
+	24, // 24: pemba.v1.WriteTransactionRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	20, // 25: pemba.v1.WriteTransactionRequest.document_updates:type_name -> pemba.v1.DocumentUpdate
+	32, // 26: pemba.v1.WriteTransactionRequest.optional_transaction_metadata:type_name -> google.protobuf.Struct
+	18, // 27: pemba.v1.WriteTransactionRequest.document_preconditions:type_name -> pemba.v1.DocumentPrecondition
+	29, // 28: pemba.v1.WriteTransactionRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	25, // 29: pemba.v1.WriteTransactionResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	1,  // 30: pemba.v1.PermissionGuard.requirement:type_name -> pemba.v1.PermissionGuard.Requirement
+	33, // 31: pemba.v1.PermissionGuard.resource:type_name -> authzed.api.v1.ObjectReference
+	34, // 32: pemba.v1.PermissionGuard.subject:type_name -> authzed.api.v1.SubjectReference
+	32, // 33: pemba.v1.PermissionGuard.context:type_name -> google.protobuf.Struct
+	2,  // 34: pemba.v1.DocumentUpdate.operation:type_name -> pemba.v1.DocumentUpdate.Operation
+	0,  // 35: pemba.v1.DocumentUpdate.document_class:type_name -> pemba.v1.DocumentClass
+	35, // 36: pemba.v1.DocumentUpdate.value:type_name -> google.protobuf.Value
+	33, // 37: pemba.v1.DeleteObjectRequest.object:type_name -> authzed.api.v1.ObjectReference
+	25, // 38: pemba.v1.DeleteObjectResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
+	27, // 39: pemba.v1.DeleteObjectResponse.kept_bans:type_name -> pemba.v1.KeptBans
+	16, // 40: pemba.v1.TransactionService.WriteTransaction:input_type -> pemba.v1.WriteTransactionRequest
+	21, // 41: pemba.v1.TransactionService.DeleteObject:input_type -> pemba.v1.DeleteObjectRequest
+	36, // 42: pemba.v1.TransactionService.DeleteCascade:input_type -> pemba.v1.DeleteCascadeRequest
+	37, // 43: pemba.v1.TransactionService.DeleteWithin:input_type -> pemba.v1.DeleteWithinRequest
+	38, // 44: pemba.v1.TransactionService.ReadCascade:input_type -> pemba.v1.ReadCascadeRequest
+	14, // 45: pemba.v1.TransactionService.ImportTransaction:input_type -> pemba.v1.ImportTransactionRequest
+	7,  // 46: pemba.v1.TransactionService.WriteBulk:input_type -> pemba.v1.WriteBulkRequest
+	10, // 47: pemba.v1.TransactionService.ReplaceRelationships:input_type -> pemba.v1.ReplaceRequest
+	10, // 48: pemba.v1.TransactionService.PlanReplacement:input_type -> pemba.v1.ReplaceRequest
+	4,  // 49: pemba.v1.TransactionService.ImportUpdates:input_type -> pemba.v1.ImportUpdatesRequest
+	3,  // 50: pemba.v1.TransactionService.DeleteMatching:input_type -> pemba.v1.DeleteMatchingRequest
+	17, // 51: pemba.v1.TransactionService.WriteTransaction:output_type -> pemba.v1.WriteTransactionResponse
+	22, // 52: pemba.v1.TransactionService.DeleteObject:output_type -> pemba.v1.DeleteObjectResponse
+	39, // 53: pemba.v1.TransactionService.DeleteCascade:output_type -> pemba.v1.DeleteCascadeResponse
+	39, // 54: pemba.v1.TransactionService.DeleteWithin:output_type -> pemba.v1.DeleteCascadeResponse
+	40, // 55: pemba.v1.TransactionService.ReadCascade:output_type -> pemba.v1.ReadCascadeResponse
+	15, // 56: pemba.v1.TransactionService.ImportTransaction:output_type -> pemba.v1.ImportTransactionResponse
+	9,  // 57: pemba.v1.TransactionService.WriteBulk:output_type -> pemba.v1.WriteBulkResponse
+	12, // 58: pemba.v1.TransactionService.ReplaceRelationships:output_type -> pemba.v1.ReplaceResponse
+	12, // 59: pemba.v1.TransactionService.PlanReplacement:output_type -> pemba.v1.ReplaceResponse
+	5,  // 60: pemba.v1.TransactionService.ImportUpdates:output_type -> pemba.v1.ImportUpdatesResponse
+	9,  // 61: pemba.v1.TransactionService.DeleteMatching:output_type -> pemba.v1.WriteBulkResponse
+	51, // [51:62] is the sub-list for method output_type
+	40, // [40:51] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_transaction_service_proto_init() }

@@ -602,8 +602,8 @@ export declare type MemberPlan = Message<"pemba.v1.MemberPlan"> & {
   unreached: { [key: string]: bigint };
 
   /**
-   * remaining is the access to the cascade's objects, and to shared ones, that is left after the
-   * delete. It is set in a dry run, and in the last plan of a delete.
+   * remaining is the access to the tenant's objects that the member has after the delete, and a
+   * stranger does not. It is set in a dry run, and in the last plan of a delete.
    *
    * @generated from field: repeated pemba.v1.RemainingAccess remaining = 4;
    */
@@ -633,6 +633,14 @@ export declare type MemberPlan = Message<"pemba.v1.MemberPlan"> & {
    * @generated from field: repeated pemba.v1.RelationshipGroup unlinked = 7;
    */
   unlinked: RelationshipGroup[];
+
+  /**
+   * incomplete, unless it is empty, says why the removal fails after it has deleted, unless the call
+   * has the header Pemba-Allow-Remaining: true. It is set when remaining is.
+   *
+   * @generated from field: string incomplete = 8;
+   */
+  incomplete: string;
 };
 
 /**
@@ -664,8 +672,8 @@ export declare type MemberPlanJson = {
   unreached?: { [key: string]: string };
 
   /**
-   * remaining is the access to the cascade's objects, and to shared ones, that is left after the
-   * delete. It is set in a dry run, and in the last plan of a delete.
+   * remaining is the access to the tenant's objects that the member has after the delete, and a
+   * stranger does not. It is set in a dry run, and in the last plan of a delete.
    *
    * @generated from field: repeated pemba.v1.RemainingAccess remaining = 4;
    */
@@ -695,6 +703,14 @@ export declare type MemberPlanJson = {
    * @generated from field: repeated pemba.v1.RelationshipGroup unlinked = 7;
    */
   unlinked?: RelationshipGroupJson[];
+
+  /**
+   * incomplete, unless it is empty, says why the removal fails after it has deleted, unless the call
+   * has the header Pemba-Allow-Remaining: true. It is set when remaining is.
+   *
+   * @generated from field: string incomplete = 8;
+   */
+  incomplete?: string;
 };
 
 /**

@@ -6,7 +6,7 @@
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import type { Message } from "@bufbuild/protobuf";
-import type { RelationshipUpdate, RelationshipUpdateJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
+import type { Relationship, RelationshipJson, RelationshipUpdate, RelationshipUpdateJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
 
 /**
  * Describes the file pemba/v1/change_plan.proto.
@@ -81,6 +81,13 @@ export declare type ChangePlan = Message<"pemba.v1.ChangePlan"> & {
    * @generated from field: bool linked = 9;
    */
   linked: boolean;
+
+  /**
+   * kept_bans match a delete, but are no part of the plan.
+   *
+   * @generated from field: pemba.v1.KeptBans kept_bans = 10;
+   */
+  keptBans?: KeptBans;
 };
 
 /**
@@ -151,6 +158,13 @@ export declare type ChangePlanJson = {
    * @generated from field: bool linked = 9;
    */
   linked?: boolean;
+
+  /**
+   * kept_bans match a delete, but are no part of the plan.
+   *
+   * @generated from field: pemba.v1.KeptBans kept_bans = 10;
+   */
+  keptBans?: KeptBansJson;
 };
 
 /**
@@ -158,4 +172,50 @@ export declare type ChangePlanJson = {
  * Use `create(ChangePlanSchema)` to create a new message.
  */
 export declare const ChangePlanSchema: GenMessage<ChangePlan, {jsonType: ChangePlanJson}>;
+
+/**
+ * KeptBans are the relationships of a deleted subject that stay, because somebody would gain access
+ * without them. The header Pemba-Allow-Gain: true deletes them too.
+ *
+ * @generated from message pemba.v1.KeptBans
+ */
+export declare type KeptBans = Message<"pemba.v1.KeptBans"> & {
+  /**
+   * @generated from field: uint64 count = 1;
+   */
+  count: bigint;
+
+  /**
+   * the first 100
+   *
+   * @generated from field: repeated authzed.api.v1.Relationship examples = 2;
+   */
+  examples: Relationship[];
+};
+
+/**
+ * KeptBans are the relationships of a deleted subject that stay, because somebody would gain access
+ * without them. The header Pemba-Allow-Gain: true deletes them too.
+ *
+ * @generated from message pemba.v1.KeptBans
+ */
+export declare type KeptBansJson = {
+  /**
+   * @generated from field: uint64 count = 1;
+   */
+  count?: string;
+
+  /**
+   * the first 100
+   *
+   * @generated from field: repeated authzed.api.v1.Relationship examples = 2;
+   */
+  examples?: RelationshipJson[];
+};
+
+/**
+ * Describes the message pemba.v1.KeptBans.
+ * Use `create(KeptBansSchema)` to create a new message.
+ */
+export declare const KeptBansSchema: GenMessage<KeptBans, {jsonType: KeptBansJson}>;
 

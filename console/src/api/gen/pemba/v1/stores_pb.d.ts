@@ -9,7 +9,7 @@ import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { StructJson, Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 import type { WatchRequest, WatchRequestJson, WatchResponseSchema } from "../../authzed/api/v1/watch_service_pb";
 import type { RelationshipUpdate, RelationshipUpdateJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
-import type { ChangePlan, ChangePlanJson } from "./change_plan_pb";
+import type { ChangePlan, ChangePlanJson, KeptBans, KeptBansJson } from "./change_plan_pb";
 import type { DocumentUpdate, DocumentUpdateJson, RefusedItem, RefusedItemJson, WriteBulkRequest, WriteBulkRequestJson, WriteBulkResponseSchema, WriteTransactionResponseSchema } from "./transaction_service_pb";
 import type { RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
 import type { ExplainResponseSchema } from "./explain_service_pb";
@@ -949,6 +949,13 @@ export declare type ReplaceTuplesResponse = Message<"pemba.v1.ReplaceTuplesRespo
    * @generated from field: repeated string remaining_usersets = 9;
    */
   remainingUsersets: string[];
+
+  /**
+   * only if the list of tuples is empty
+   *
+   * @generated from field: pemba.v1.KeptBans kept_bans = 10;
+   */
+  keptBans?: KeptBans;
 };
 
 /**
@@ -1012,6 +1019,13 @@ export declare type ReplaceTuplesResponseJson = {
    * @generated from field: repeated string remaining_usersets = 9;
    */
   remainingUsersets?: string[];
+
+  /**
+   * only if the list of tuples is empty
+   *
+   * @generated from field: pemba.v1.KeptBans kept_bans = 10;
+   */
+  keptBans?: KeptBansJson;
 };
 
 /**
@@ -1160,6 +1174,11 @@ export declare type DeleteTuplesResponse = Message<"pemba.v1.DeleteTuplesRespons
    * @generated from field: repeated string remaining_usersets = 6;
    */
   remainingUsersets: string[];
+
+  /**
+   * @generated from field: pemba.v1.KeptBans kept_bans = 7;
+   */
+  keptBans?: KeptBans;
 };
 
 /**
@@ -1204,6 +1223,11 @@ export declare type DeleteTuplesResponseJson = {
    * @generated from field: repeated string remaining_usersets = 6;
    */
   remainingUsersets?: string[];
+
+  /**
+   * @generated from field: pemba.v1.KeptBans kept_bans = 7;
+   */
+  keptBans?: KeptBansJson;
 };
 
 /**

@@ -9,7 +9,7 @@ import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobu
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { DeleteRelationshipsRequest, DeleteRelationshipsRequestJson, Precondition, PreconditionJson, RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
 import type { ObjectReference, ObjectReferenceJson, Relationship, RelationshipJson, RelationshipUpdate, RelationshipUpdate_Operation, RelationshipUpdate_OperationJson, RelationshipUpdateJson, SubjectReference, SubjectReferenceJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
-import type { ChangePlan, ChangePlanJson } from "./change_plan_pb";
+import type { ChangePlan, ChangePlanJson, KeptBans, KeptBansJson } from "./change_plan_pb";
 import type { StructJson, Value, ValueJson } from "@bufbuild/protobuf/wkt";
 import type { DeleteCascadeRequestSchema, DeleteCascadeResponseSchema, DeleteWithinRequestSchema, ReadCascadeRequestSchema, ReadCascadeResponseSchema } from "./cascade_pb";
 
@@ -438,6 +438,13 @@ export declare type WriteBulkResponse = Message<"pemba.v1.WriteBulkResponse"> & 
    * @generated from field: bool linked = 9;
    */
   linked: boolean;
+
+  /**
+   * kept_bans is set with complete, for a delete.
+   *
+   * @generated from field: pemba.v1.KeptBans kept_bans = 10;
+   */
+  keptBans?: KeptBans;
 };
 
 /**
@@ -506,6 +513,13 @@ export declare type WriteBulkResponseJson = {
    * @generated from field: bool linked = 9;
    */
   linked?: boolean;
+
+  /**
+   * kept_bans is set with complete, for a delete.
+   *
+   * @generated from field: pemba.v1.KeptBans kept_bans = 10;
+   */
+  keptBans?: KeptBansJson;
 };
 
 /**
@@ -1613,6 +1627,11 @@ export declare type DeleteObjectResponse = Message<"pemba.v1.DeleteObjectRespons
    * @generated from field: bool kept_in_portal = 3;
    */
   keptInPortal: boolean;
+
+  /**
+   * @generated from field: pemba.v1.KeptBans kept_bans = 4;
+   */
+  keptBans?: KeptBans;
 };
 
 /**
@@ -1640,6 +1659,11 @@ export declare type DeleteObjectResponseJson = {
    * @generated from field: bool kept_in_portal = 3;
    */
   keptInPortal?: boolean;
+
+  /**
+   * @generated from field: pemba.v1.KeptBans kept_bans = 4;
+   */
+  keptBans?: KeptBansJson;
 };
 
 /**
