@@ -52,6 +52,11 @@ func (d *runningDemo) paste(t *testing.T, more ...string) []byte {
 	t.Helper()
 	testenv.Eventually(t, "the demo serves", func() bool { return strings.Contains(d.printed.String(), "ask again") })
 	printed := regexp.MustCompile(`(?m)^  demo.*`).FindAllString(d.printed.String(), -1)
+	for i, line := range printed {
+		if strings.HasPrefix(line, "  demo check") {
+			printed[i] += " || test $? = 3" // a denial
+		}
+	}
 	script := strings.Join(append(printed, more...), "\n")
 	shell := exec.CommandContext(t.Context(), "sh", "-ec", script)
 	shell.Env = []string{"HOME=" + t.TempDir(), "LC_ALL=C.UTF-8", "PEMBA_DATA_DIR=first"} // left by another page

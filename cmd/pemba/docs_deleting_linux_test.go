@@ -145,7 +145,7 @@ func deleteTenant(t *testing.T, url string, inStore bool, rules, script string) 
 func (w *appWorld) mayViewAt(revision uint64, inStore bool, user, document string) bool {
 	w.Helper()
 	if !inStore {
-		out, err := w.pemba("check", "document:"+document, "view", "user:"+user, "--at", fmt.Sprint(revision)).Output()
+		out, err := w.pemba("check", "document:"+document, "view", "user:"+user, "--at", fmt.Sprint(revision), "--exit-status=false").Output()
 		w.ok(err)
 		return strings.HasPrefix(string(out), "allow")
 	}

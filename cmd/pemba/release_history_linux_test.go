@@ -61,7 +61,7 @@ func TestReleasedCascades(t *testing.T) {
 			}
 			w.exports("original.txt")
 			w.prints("allow", "check", "doc:g1", "view", "user:bo")
-			w.prints("deny", "check", "doc:i1", "view", "user:eve")
+			w.prints("deny", "check", "doc:i1", "view", "user:eve", "--exit-status=false")
 		})
 	})
 	for _, backup := range []string{"single.backup", "continuous"} {
@@ -129,7 +129,7 @@ func TestReleasedRemoval(t *testing.T) {
 		w.run("relationship", "undo", w.revisionIn("removed.json"), "--whole", "--yes")
 		w.exports("before-removal.txt")
 		w.prints("allow", "check", "doc:a1", "view", "user:cy")
-		w.prints("deny", "check", "doc:a3", "view", "user:cy")
+		w.prints("deny", "check", "doc:a3", "view", "user:cy", "--exit-status=false")
 	})
 }
 
@@ -140,13 +140,13 @@ func TestReleasedRemovalOutlastsUndo(t *testing.T) {
 		w.serve("--data-dir", "data", "--raft-addr", "127.0.0.1:0", "--retention", century)
 		w.exits(6, []string{"relationship", "undo", w.revisionIn("mistake.json"), "--yes"},
 			"doc:a2#viewer@user:cy", "deleted the relationships of user:cy")
-		w.prints("deny", "check", "doc:a2", "view", "user:cy")
+		w.prints("deny", "check", "doc:a2", "view", "user:cy", "--exit-status=false")
 		w.prints("allow", "check", "doc:a2", "view", "user:ana")
 		inOtherTenant := "deny" // the filters cover the cascade's types
 		if before(w.version, "0.11.0") {
 			inOtherTenant = "allow" // they name each of the tenant's objects
 		}
-		w.prints(inOtherTenant, "check", "doc:g1", "view", "user:cy")
+		w.prints(inOtherTenant, "check", "doc:g1", "view", "user:cy", "--exit-status=false")
 	})
 }
 
@@ -203,7 +203,7 @@ func TestReleasedIdempotencyKey(t *testing.T) {
 		if got := retry.GetWrittenAt().GetToken(); got != first.WrittenAt.Token {
 			w.Errorf("the retry returns %s, want %s", got, first.WrittenAt.Token)
 		}
-		w.prints("deny", "check", "doc:plan", "view", "user:cy")
+		w.prints("deny", "check", "doc:plan", "view", "user:cy", "--exit-status=false")
 	})
 }
 

@@ -159,11 +159,11 @@ func (w released) resume(dir string, flags ...string) *background {
 	w.Setenv("PEMBA_TOKEN", key)
 	w.hasAllRelationships()
 	w.prints("allow", "check", "page:plan", "view", "person:ana")
-	w.prints("conditional", "check", "page:plan", "view", "person:cy")
-	w.prints("deny", "check", "page:news", "view", "person:eve")
+	w.prints("conditional", "check", "page:plan", "view", "person:cy", "--exit-status=false")
+	w.prints("deny", "check", "page:news", "view", "person:eve", "--exit-status=false")
 	w.prints("allow", "openfga", "explain", "user:ana", "viewer", "document:plan")
 	w.run("relationship", "delete", "team:staff", "member", "person:ana")
-	w.prints("deny", "check", "page:plan", "view", "person:ana")
+	w.prints("deny", "check", "page:plan", "view", "person:ana", "--exit-status=false")
 	return server
 }
 
@@ -180,7 +180,7 @@ func TestReleasedDirectory(t *testing.T) {
 		// The new segments extend the release's full backup.
 		w.prints("1 full backup", "backup", "list", "continuous")
 		w.run("backup", "restore", "continuous", "--backup-key", "backup.key", "--data-dir", "latest")
-		w.prints("deny", "check", "page:plan", "view", "person:ana", "--data-dir", "latest")
+		w.prints("deny", "check", "page:plan", "view", "person:ana", "--data-dir", "latest", "--exit-status=false")
 		w.run("backup", "restore", "continuous", "--backup-key", "backup.key", "--data-dir", "past", "--at", granted.Revision)
 		w.prints("allow", "check", "page:plan", "view", "person:bo", "--data-dir", "past")
 	})
@@ -209,7 +209,7 @@ func TestReleasedBeforeContinuousBackups(t *testing.T) {
 		w.ok(errors.Join(server.cmd.Process.Signal(os.Interrupt), server.cmd.Wait()))
 		w.endpoint = ""
 		w.run("debug", "verify", "--data-dir", "data")
-		w.prints("deny", "check", "page:plan", "view", "person:ana", "--data-dir", "data")
+		w.prints("deny", "check", "page:plan", "view", "person:ana", "--data-dir", "data", "--exit-status=false")
 	})
 	t.Run("single.backup", func(t *testing.T) {
 		w := unpackRelease(t, "0.2.0", "node.zip")
@@ -226,7 +226,7 @@ func TestReleasedBackupWithDeletions(t *testing.T) {
 		w.run("backup", "verify", "continuous")
 		w.run("backup", "restore", "continuous", "--data-dir", "restored")
 		w.hasAllRelationships("--data-dir", "restored")
-		w.prints("deny", "check", "doc:budget", "view", "user:bo", "--data-dir", "restored")
+		w.prints("deny", "check", "doc:budget", "view", "user:bo", "--data-dir", "restored", "--exit-status=false")
 	})
 }
 
@@ -234,13 +234,13 @@ func TestReleasedBackupWithDeletions(t *testing.T) {
 func (w released) resumeMove(dir string) {
 	w.serve("--data-dir", dir, "--raft-addr", "127.0.0.1:0", "--retention", century)
 	w.hasAllRelationships()
-	w.prints("deny", "check", "page:plan", "view", "person:p1")
+	w.prints("deny", "check", "page:plan", "view", "person:p1", "--exit-status=false")
 	w.prints("allow", "check", "page:plan", "view", "person:p200")
 	w.prints("allow", "check", "page:news", "view", "person:ana")
 
 	w.refused("suspended", "check", "vault:a", "both", "person:ana")
 	w.run("relationship", "move", "vault#old", "new", "--force", "--suspend")
-	w.prints("deny", "check", "vault:a", "both", "person:ana")
+	w.prints("deny", "check", "vault:a", "both", "person:ana", "--exit-status=false")
 	w.prints("allow", "check", "vault:c", "new", "person:ana")
 }
 
@@ -250,7 +250,7 @@ func TestReleasedSuspensionEnds(t *testing.T) {
 		w.refused("vault#both are suspended because a large move is incomplete", "cluster", "status", "--exit-status")
 		w.prints("ended the suspension", "schema", "end-suspension")
 		w.prints("permission both = old & new", "schema", "read")
-		w.prints("deny", "check", "vault:c", "both", "person:ana")
+		w.prints("deny", "check", "vault:c", "both", "person:ana", "--exit-status=false")
 		w.run("cluster", "status", "--exit-status")
 	})
 }
@@ -265,7 +265,7 @@ func TestReleasedChanges(t *testing.T) {
 			var mistake struct{ Revision string }
 			w.ok(json.Unmarshal([]byte(w.read("mistake.json")), &mistake))
 			w.refused("person:bo", "relationship", "undo", mistake.Revision, "--yes")
-			w.prints("deny", "check", "page:news", "view", "person:bo")
+			w.prints("deny", "check", "page:news", "view", "person:bo", "--exit-status=false")
 		})
 	})
 	for _, backup := range []string{"single.backup", "continuous"} {

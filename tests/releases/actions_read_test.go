@@ -71,7 +71,7 @@ func (p paging) list(s *side, via route, method string, request func(*v1.Cursor)
 func (rd reader) check(q question) action {
 	return action{q.String(), func(s *side) (any, error) {
 		if rd.via == overCLI {
-			return rd.command(s, q.context, "check", q.Resource.String(), q.Relation, q.Subject.String())
+			return rd.command(s, q.context, "check", "--exit-status=false", q.Resource.String(), q.Relation, q.Subject.String())
 		}
 		return s.unary(rd.via, permissionsService+"CheckPermission", &v1.CheckPermissionRequest{
 			Consistency: rd.consistency(s), Resource: objectMessage(q.Resource), Permission: q.Relation,

@@ -145,7 +145,7 @@ func TestImportSpiceDBKeepsRevocations(t *testing.T) {
 	run.ends(cli.ExitConflict, "another client changed")
 	m.start("--follow").ends(cli.ExitConflict, "another client changed")
 	m.start("--follow", "--replace").ends(cli.ExitConflict, "another client changed")
-	m.at(m.to, "check", "page:1", "read", "user:ana").ends(cli.ExitOK, "deny")
+	m.at(m.to, "check", "page:1", "read", "user:ana").ends(cli.ExitNegative, "deny")
 
 	m.start("--replace").ends(cli.ExitOK)
 	run = m.start("--follow")

@@ -21,7 +21,7 @@ import (
 // know.
 func PermissionCommands(a *cli.App) *cobra.Command {
 	return cli.Group("permission", "Run checks and lookups with zed's command names", "",
-		CheckCommand(a), ExpandCommand(a), LookupResourcesCommand(a), LookupSubjectsCommand(a))
+		zedCheckCommand(a), ExpandCommand(a), LookupResourcesCommand(a), LookupSubjectsCommand(a))
 }
 
 // askFlags are what every question may be given.
@@ -75,7 +75,21 @@ func ContextFlag(flag, text string) (*structpb.Struct, error) {
 	return nil, cli.Usagef("%s: %w", flag, err)
 }
 
+// CheckCommand fails unless the answer is allow, so that `pemba check … && deploy` is safe.
 func CheckCommand(a *cli.App) *cobra.Command {
+	c := checkCommand(a, true)
+	c.Long += "\n\nThe exit code is 3 unless the answer is allow. With --exit-status=false, it is 0 for every answer."
+	return c
+}
+
+// zedCheckCommand has zed's exit codes, for the scripts that were written for zed.
+func zedCheckCommand(a *cli.App) *cobra.Command {
+	c := checkCommand(a, false)
+	c.Long += "\n\nAs in zed, the exit code is 0 for every answer. To guard a step, use \"pemba check\"."
+	return c
+}
+
+func checkCommand(a *cli.App, exitStatusDefault bool) *cobra.Command {
 	var f askFlags
 	var explain, status bool
 	c := &cobra.Command{
@@ -117,7 +131,7 @@ and for a denial the changes to relationships that would allow it, least access 
 	}
 	f.declare(c)
 	c.Flags().BoolVar(&explain, "explain", false, "show the evaluation trace")
-	c.Flags().BoolVar(&status, "exit-status", false, "exit with 3 unless the answer is allow")
+	c.Flags().BoolVar(&status, "exit-status", exitStatusDefault, "exit with 3 unless the answer is allow")
 	return c
 }
 

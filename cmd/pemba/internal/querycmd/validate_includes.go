@@ -4,7 +4,6 @@ import (
 	"os"
 
 	"github.com/pemba-authz/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/format/textfile"
 	"github.com/pemba-authz/pemba/internal/format/validationfile"
 	"github.com/pemba-authz/pemba/schema"
 )
@@ -66,18 +65,4 @@ func (f inputFile) mustStandAlone() bool {
 	}
 	_, err := os.Stat(beside(f.path, "", "schema.zed"))
 	return err == nil || f.flags.schema != ""
-}
-
-// isSchemaPart reports whether a schema in a subdirectory is valid apart from missing definitions.
-// A team's part may refer to types that only the server has, such as the portal's.
-func (f inputFile) isSchemaPart() bool {
-	if !f.nested || extension(f.path) != ".zed" {
-		return false
-	}
-	text, err := textfile.ReadFile(f.path)
-	if err != nil {
-		return false
-	}
-	_, _, err = cli.CompilePart(f.path, string(text))
-	return err == nil
 }

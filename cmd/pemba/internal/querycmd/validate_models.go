@@ -3,11 +3,13 @@ package querycmd
 import (
 	"context"
 	"path/filepath"
+	"regexp"
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/format/fgafile"
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
+	"github.com/pemba-authz/pemba/internal/format/textfile"
 	"github.com/pemba-authz/pemba/internal/openfga"
 )
 
@@ -16,6 +18,18 @@ var conditionCost = uint64(openfga.Limits{}.WithDefaults().ConditionCost)
 
 // isModelFile reports whether a file is an OpenFGA model, or a part of one.
 func isModelFile(path string) bool { return fgafile.IsModelFile(path) }
+
+// moduleStart matches a module's first line, which only comments may precede.
+var moduleStart = regexp.MustCompile(`\A(?:\s|#[^\r\n]*[\r\n])*module\s`)
+
+// isModule reports whether a file is a module of an OpenFGA model, which cannot compile alone.
+func isModule(path string) bool {
+	if !isModelFile(path) {
+		return false
+	}
+	text, err := textfile.ReadFile(path)
+	return err == nil && moduleStart.Match(text)
+}
 
 // withoutNamedModels leaves out the models and modules that are validated as part of another file.
 func withoutNamedModels(files []inputFile) []inputFile {
