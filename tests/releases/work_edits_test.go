@@ -157,7 +157,8 @@ func replaceEdits(e edits) {
 
 	e.begin("several filters")
 	e.reading(newDocument).do("import - --replace document:draft") // deletes nothing
-	e.reading(changedPlan + "group:eng#member@user:bo\n").do("import - --replace document:plan --replace group#member --batch 2 --yes -o json")
+	e.file("several.txt", changedPlan+"group:eng#member@user:bo\n")
+	e.do("import several.txt --replace document:plan --replace group#member --batch 2 --yes -o json")
 
 	e.begin("empty file")
 	e.exiting(exitRefused).do("import empty.txt --replace document:plan --yes")

@@ -95,7 +95,8 @@ func undoConflictEdits(e edits) {
 	conflict.do("undo <first>..<last> --yes")
 
 	e.begin("revoked role of a replacement")
-	job.reading("document:plan#editor@user:dan\n").doAndKeep("<mistake>", "import - --replace document:plan@user:dan --yes")
+	job.file("dan.txt", "document:plan#editor@user:dan\n")
+	job.doAndKeep("<mistake>", "import dan.txt --replace document:plan@user:dan --yes")
 	hr.do("delete document:plan#editor@user:dan")
 	conflict.do("undo <mistake> --yes -o json")
 

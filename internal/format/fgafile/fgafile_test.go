@@ -88,6 +88,18 @@ func TestDoubts(t *testing.T) {
 	}
 }
 
+func TestContradictoryTuples(t *testing.T) {
+	for second, want := range map[string]int{"c,": 0, "c,{}": 0, ",": 1, "d,": 1, `c,"{""n"":1}"`: 1} {
+		s, err := read(t, withTuples("t.csv", header+"u,a,,r,o,1,c,\nu,a,,r,o,1,"+second))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := Doubts(s.TupleFiles, s.Tuples); len(got) != want {
+			t.Errorf("%s: got %q", second, got)
+		}
+	}
+}
+
 func TestModules(t *testing.T) {
 	s, err := read(t, mod+"module b\nextend type user\n  relations\n    define friend: [user]")
 	if err != nil {

@@ -37,11 +37,14 @@ type spiceDBFlags struct {
 	schemaFile string
 	schema     *schema.Schema // of schemaFile
 	finish     bool
+	count      uint64         // 0 without the flag
 	staleness  *time.Duration // nil keeps the stored limit
 }
 
 // leastImportStaleness allows for the time of the copy being stored in whole seconds.
 const leastImportStaleness = 3 * time.Second
+
+var errCountWithoutBackup = cli.Usagef("--count applies only to a zed backup")
 
 func importSpiceDBCommand(a *cli.App) *cobra.Command {
 	var f spiceDBFlags
@@ -72,6 +75,9 @@ At the cutover, --finish ends the migration.`,
 				}
 				f.staleness = &staleness
 			}
+			if f.count != 0 && len(args) == 0 {
+				return errCountWithoutBackup
+			}
 			if f.schemaFile != "" {
 				var err error
 				if f.schema, _, err = schemacmd.SchemaFromFile(a, f.schemaFile); err != nil {
@@ -83,7 +89,7 @@ At the cutover, --finish ends the migration.`,
 			if len(args) == 0 {
 				return migrationError(importSpiceDBServer(c.Context(), a, f, reporter))
 			}
-			source, err := spiceDBFile(c.Context(), a, filepath.Clean(args[0]), f.schema, reporter)
+			source, err := spiceDBFile(c.Context(), a, filepath.Clean(args[0]), f, reporter)
 			if err == nil {
 				err = importSpiceDB(c.Context(), a, source, f, reporter)
 			}
@@ -99,6 +105,7 @@ At the cutover, --finish ends the migration.`,
 	c.Flags().StringVar(&f.source.Key, "source-key", "", "PEM file of the private key for the client certificate")
 	c.Flags().BoolVar(&f.replace, "replace", false, "copy even if Pemba has data: replaces its schema, and deletes the relationships that the source does not have")
 	c.Flags().StringVar(&f.schemaFile, "schema", "", "use the schema of this file instead of the source's text")
+	c.Flags().Uint64Var(&f.count, "count", 0, "number of relationships that a zed backup must have; required if the file may be truncated")
 	c.Flags().BoolVar(&f.quarantine, "quarantine", false, "copy even if some relationships cannot be stored; checks that depend on them fail")
 	c.Flags().DurationVar(&staleness, "max-staleness", 0, "with --follow, checks fail while the copy is older, even if the import has ended; 0 removes the limit (default: keep the stored limit)")
 	c.Flags().BoolVar(&f.finish, "finish", false, "end the migration: lifts --max-staleness, and stops every import with --follow")
@@ -106,7 +113,7 @@ At the cutover, --finish ends the migration.`,
 }
 
 func finishSpiceDB(a *cli.App, c *cobra.Command, args []string) error {
-	others := []string{"source", "follow", "interval", "verify", "replace", "schema", "quarantine", "max-staleness"}
+	others := []string{"source", "follow", "interval", "verify", "replace", "schema", "quarantine", "count", "max-staleness"}
 	if len(args) > 0 || slices.ContainsFunc(others, c.Flags().Changed) {
 		return cli.Usagef("--finish neither copies nor compares: give it without a source and the other flags of the import")
 	}
@@ -146,7 +153,7 @@ func withSourceFlags(err error) error {
 }
 
 // spiceDBFile reads a backup of zed or a validation file, whatever its name.
-func spiceDBFile(ctx context.Context, a *cli.App, name string, instead *schema.Schema, reporter migrate.Reporter) (*spicedb.Source, error) {
+func spiceDBFile(ctx context.Context, a *cli.App, name string, f spiceDBFlags, reporter migrate.Reporter) (*spicedb.Source, error) {
 	file, size, err := a.OpenInput(name)
 	if err != nil {
 		return nil, err
@@ -159,9 +166,11 @@ func spiceDBFile(ctx context.Context, a *cli.App, name string, instead *schema.S
 	case size < 0:
 		return nil, cli.Usagef("%s is read more than once, so it must be a regular file", name)
 	case string(start) == zedbackup.Magic:
-		return spicedb.Backup(ctx, name, reporter)
+		return spicedb.Backup(ctx, name, f.count, reporter)
+	case f.count != 0:
+		return nil, errCountWithoutBackup
 	}
-	return cli.UntilDone(ctx, func() (*spicedb.Source, error) { return validationSource(a, name, instead) })
+	return cli.UntilDone(ctx, func() (*spicedb.Source, error) { return validationSource(a, name, f.schema) })
 }
 
 func validationSource(a *cli.App, name string, instead *schema.Schema) (*spicedb.Source, error) {

@@ -3,6 +3,7 @@ package migratecmd
 import (
 	"context"
 	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -267,6 +268,25 @@ func zedBackup(t *testing.T, name string) []byte {
 	return data
 }
 
+// uniformBackup returns a backup of one block, which has the schema and n relationships.
+func uniformBackup(n int) []byte {
+	const (
+		marker = "ends every block"
+		fields = "object_type object_id relation subject_object_type subject_object_id subject_relation caveat_name caveat_context"
+	)
+	number := func(n int) string { return string(binary.AppendVarint(nil, int64(n))) }
+	texts := func(all ...string) (encoded string) {
+		for _, text := range all {
+			encoded += number(len(text)) + text
+		}
+		return encoded
+	}
+	union := `[{"fields":[{"name":"schema_text"}]},{"fields":[{"name":"` + strings.ReplaceAll(fields, " ", `"},{"name":"`) + `"}]}]`
+	block := number(0) + texts("definition user { relation friend: user }")
+	block += strings.Repeat(number(1)+texts("user", "a", "friend", "user", "b", "", "", ""), n)
+	return []byte("Obj\x01" + number(1) + texts("avro.schema", union) + number(0) + marker + number(n+1) + texts(block) + marker)
+}
+
 func TestImportZedBackup(t *testing.T) {
 	to, name := pembatest.New(t), filepath.Join(t.TempDir(), "backup")
 	start := func(data []byte, args ...string) *importRun {
@@ -277,6 +297,8 @@ func TestImportZedBackup(t *testing.T) {
 	}
 	whole := zedBackup(t, "current")
 	start(whole[:len(whole)-20]).ends(cli.ExitFailure, "damaged after 4 relationships: it is truncated")
+	start(uniformBackup(99)).ends(cli.ExitFailure, "may be truncated", "--count")
+	start(uniformBackup(99), "--count", "250").ends(cli.ExitFailure, "has 99 relationships, but --count is 250")
 	start(zedBackup(t, "old")).ends(cli.ExitFailure, "page#reader would never expire")
 	start(zedBackup(t, "unknown-field")).ends(cli.ExitFailure, "valid_from", "does not know")
 	startImport(t.Context(), t, to.Address, "schema", "read").ends(cli.ExitRefused)
@@ -286,6 +308,7 @@ func TestImportZedBackup(t *testing.T) {
 		"page:0#reader@user:ana\n", `"most":1152921504606846976`, "page:2#reader@user:ana[expiration:2999-01-02T03:04:05Z]")
 	start(zedBackup(t, "lasting-old"), "--replace").ends(cli.ExitOK, "verified: 4 relationships")
 	start(zedBackup(t, "lasting-current"), "--replace").ends(cli.ExitRefused, "page:2#reader@user:ana is refused")
+	start(uniformBackup(99), "--replace", "--count", "99").ends(cli.ExitOK)
 	if err := os.WriteFile(name+".lock", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -191,7 +191,7 @@ func TestUndoAfterLostResponse(t *testing.T) {
 		{"import - --batch 1", newViewers},
 		{"import FILE --create --resume", newViewers},
 		{deployViewers, newViewers},
-		{"import - --replace document#viewer --yes --batch 1", newViewers},
+		{"import - --replace document#viewer --yes --input-complete --batch 1", newViewers},
 		{"delete document:a#viewer@user:ana", ""},
 		{"delete -", manyViewers() + "document:a#viewer@user:ana"},
 		{"bulk-delete document --yes", ""},

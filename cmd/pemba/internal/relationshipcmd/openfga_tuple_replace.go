@@ -33,6 +33,7 @@ or by --yes.`,
 	filters := c.Flags().StringArray("filter", nil, "parts of a tuple, such as document:plan, team#member or @user:ana (repeatable)")
 	objects := c.Flags().StringArray("everywhere", nil, "select `TYPE:ID` as object, as user and in its usersets (repeatable)")
 	c.Flags().BoolVar(&r.AllowEmpty, "allow-empty", false, "accept a file with an empty list, which deletes all matches")
+	asIs := c.Flags().Bool("as-is", false, "write doubtful tuples too, such as those with NULL or a rounded number as an id")
 	var flags changeFlags
 	c.Flags().BoolVar(&flags.yes, "yes", false, "delete without confirmation")
 	flags.declare(c)
@@ -40,7 +41,7 @@ or by --yes.`,
 		if r.Filters, err = parseTupleFilters(*filters, *objects); err != nil {
 			return err
 		}
-		if r.Tuples, err = readDesiredTuples(a, args[0]); err != nil {
+		if r.Tuples, err = readDesiredTuples(args[0], *asIs); err != nil {
 			return err
 		}
 		if len(r.Tuples) == 0 && !r.AllowEmpty {
@@ -87,25 +88,27 @@ func objectOrType(typeName, id string) (object, wholeType *string) {
 	return nil, nil
 }
 
-func readDesiredTuples(a *cli.App, path string) (tuples []*pembav1.DesiredTuple, _ error) {
+func readDesiredTuples(path string, asIs bool) (tuples []*pembav1.DesiredTuple, _ error) {
 	if path == "-" {
 		return nil, cli.Usagef("specify a file instead of standard input, because its extension gives the format")
 	}
 	keys, err := fgafile.ReadTuples(path)
-	for i, key := range keys {
-		if err := refuseRoundedIDs(fgafile.IDOf(key.Object), fgafile.IDOf(key.User)); err != nil {
-			return nil, cli.Refusedf("%s: tuple %d: %w", path, i+1, err)
+	if err != nil {
+		return nil, err
+	}
+	if !asIs {
+		if err := cli.RefuseDoubts(fgafile.Doubts([]string{path}, keys)); err != nil {
+			return nil, fmt.Errorf("nothing was written: %s: %w", path, err)
 		}
+	}
+	for _, key := range keys {
 		t := &pembav1.DesiredTuple{User: key.User, Relation: key.Relation, Object: key.Object}
 		if c := key.Condition; c != nil {
 			t.Condition = &pembav1.TupleCondition{Name: c.Name, Context: c.Context}
 		}
 		tuples = append(tuples, t)
 	}
-	for _, warning := range fgafile.Doubts([]string{path}, keys) {
-		a.Note("warning: %s", warning)
-	}
-	return tuples, err
+	return tuples, nil
 }
 
 // tupleReplacement is "openfga tuple replace".

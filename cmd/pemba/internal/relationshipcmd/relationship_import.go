@@ -26,6 +26,7 @@ import (
 // ImportFlags are what an import may be given.
 type ImportFlags struct {
 	Create, touch, resume bool
+	asIs                  bool
 	batch                 int
 	change                changeFlags
 	streamErr             error                            // why an earlier attempt could not send the input as one stream
@@ -33,6 +34,7 @@ type ImportFlags struct {
 	finalID               func() changeid.ID               // see cli.BulkWrite; may be nil
 	earlierIDs            []changeid.ID                    // of the attempt that has failed with streamErr
 	warnings              *doubtWarnings                   // of all attempts; may be nil
+	inspected             *savedInput                      // what to read instead of the named input; nil with asIs
 }
 
 // CreateBatch is the default number of relationships per transaction.
@@ -56,6 +58,9 @@ func importCommand(a *cli.App) *cobra.Command {
 The caveat, its context and the expiration are optional. JSON is an array, or one object per line.
 Columns and fields can also have OpenFGA's or SpiceDB's names, such as user,relation,object.
 
+The whole input is checked first. Nothing is written if a line is invalid or doubtful: contradictory
+lines, NULL as an id, a rounded id, or SpiceDB's table without its column for deleted rows.
+
 The import is written in transactions of %d. The server orders them so that a partial
 import grants nothing that the complete one would not. If it stops early, it prints how much was
 written. To continue, repeat the command; with --create, add --resume.
@@ -63,7 +68,8 @@ If the server is overloaded or short of memory, the import waits for up to two m
 
 With --replace, the relationships that match a filter become equal to the file, and every line
 must match one. Only the difference is written, atomically if it fits one transaction. Deleting
-requires a "y" on a terminal, --confirm or --yes. OpenFGA stores are not supported.`, CreateBatch),
+requires a "y" on a terminal, --confirm or --yes. From a pipe, --yes also needs --input-complete.
+OpenFGA stores are not supported.`, CreateBatch),
 		Example: "  pemba relationship import relationships.txt\n  pemba relationship import big.ndjson --create --resume\n" +
 			"  pemba relationship import groups.txt --replace group#member",
 		Args: cli.ExactArgs(1, "FILE or -"),
@@ -77,7 +83,6 @@ requires a "y" on a terminal, --confirm or --yes. OpenFGA stores are not support
 			if err := replace.validate(c, f.change.enabled); err != nil {
 				return err
 			}
-			defer warnOfDuplicates(c, a, f.Create).close()
 			if len(replace.filters) > 0 {
 				return replaceFrom(c.Context(), a, args[0], f, replace)
 			}
@@ -85,6 +90,9 @@ requires a "y" on a terminal, --confirm or --yes. OpenFGA stores are not support
 				a.Note("--resume has no effect without --create: every relationship is written again")
 			}
 			f.warnings = &doubtWarnings{app: a}
+			if !f.asIs {
+				return inspectAndImport(c.Context(), a, args[0], f)
+			}
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
 				return importFrom(c.Context(), a, cl, args[0], f)
 			})
@@ -95,6 +103,7 @@ requires a "y" on a terminal, --confirm or --yes. OpenFGA stores are not support
 	c.MarkFlagsMutuallyExclusive("touch", "create")
 	c.Flags().BoolVar(&f.resume, "resume", false, "continue an interrupted import with --create: skip relationships that are stored identically")
 	c.Flags().IntVar(&f.batch, "batch", 0, "relationships per transaction")
+	c.Flags().BoolVar(&f.asIs, "as-is", false, "write doubtful lines too, without checking the whole input first; of contradictory lines, the last counts")
 	replace.declare(c)
 	c.Flags().BoolVar(&f.change.yes, "yes", false, "with --replace, delete without confirmation")
 	f.change.declare(c)
@@ -104,17 +113,50 @@ requires a "y" on a terminal, --confirm or --yes. OpenFGA stores are not support
 	return c
 }
 
-func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f ImportFlags) error {
-	in, size, err := a.OpenInput(name)
+func inspectAndImport(ctx context.Context, a *cli.App, name string, f ImportFlags) error {
+	in, err := saveInput(ctx, a, name)
 	if err != nil {
-		return err
+		return fmt.Errorf("nothing was written: %w", err)
 	}
-	defer func() { _ = in.Close() }() // it was only read
-	var s *schema.Schema
+	defer in.close()
+	f.inspected = in
+	return a.WithClient(ctx, func(cl *cli.Client) error {
+		s, err := storedSchema(ctx, cl)
+		if err != nil {
+			return err
+		}
+		err = in.inspect(ctx, s, func(r engine.Relationship) error { return engine.Validate(s, r) })
+		if err != nil {
+			return fmt.Errorf("nothing was written: %w", err)
+		}
+		return importFrom(ctx, a, cl, name, f)
+	})
+}
+
+func storedSchema(ctx context.Context, cl *cli.Client) (s *schema.Schema, err error) {
 	err = whileOverloaded(ctx, func() (err error) {
 		s, err = cl.Schema(ctx)
 		return err
 	})
+	return s, err
+}
+
+// open returns the input and its size, as cli.App.OpenInput does.
+func (f *ImportFlags) open(a *cli.App, name string) (io.ReadCloser, int64, error) {
+	if f.inspected == nil {
+		return a.OpenInput(name)
+	}
+	in, err := f.inspected.open()
+	return in, f.inspected.size, err
+}
+
+func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f ImportFlags) error {
+	in, size, err := f.open(a, name)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = in.Close() }() // it was only read
+	s, err := storedSchema(ctx, cl)
 	if err != nil {
 		return err
 	}
@@ -122,10 +164,12 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 	sum := sha256.New()
 	text := bufio.NewReaderSize(textfile.NewReader(&countedReader{Reader: io.TeeReader(in, sum), bar: bar}), cli.MaxLine)
 	source := &source{in: text, check: func(r engine.Relationship) error { return engine.Validate(s, r) }, warnings: f.warnings, bar: bar}
-	source.duplicates = duplicateWarningOf(ctx).begin(s, bar)
 	relationships := source.relationships()
 	if cli.StartsValidation(text) {
 		found, err := cli.UntilDone(ctx, func() ([]engine.Relationship, error) { return a.RelationshipsOf(name, text, s) })
+		if err == nil && !f.asIs {
+			err = refuseRoundedIDs(found...)
+		}
 		if err != nil {
 			bar.Finish()
 			return fmt.Errorf("nothing was written: %w", err)
@@ -136,7 +180,7 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 	run := &changeRun{app: a, client: cl, flags: &f.change, name: "import", done: "written"}
 	run.change.ids = f.earlierIDs
 	op := &fileImport{changeRun: run, options: f, name: name, source: source, relationships: relationships, bar: bar, sum: sum}
-	op.isFile = size > 0
+	op.isFile = size > 0 && (f.inspected == nil || f.inspected.chunks == nil)
 	err = run.run(ctx, op)
 	if errors.Is(err, errNeedsUnary) {
 		f.streamErr = op.streamErr

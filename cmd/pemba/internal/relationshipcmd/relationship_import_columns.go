@@ -136,8 +136,8 @@ func (r *rowReader) setHeader(names []string) error {
 		return errors.New(`"relation" is missing or empty`)
 	}
 	if r.mayHaveDeletedRows(names) {
-		r.doubts.add(undeletedRows, "this is SpiceDB's table without deleted_xid (in MySQL, deleted_transaction), so its deleted rows are read too; "+
-			"unless you have done so, export only the rows WHERE deleted_xid = '%s'", liveTransaction)
+		r.doubts.add(undeletedRows, "the header is that of SpiceDB's table without deleted_xid (in MySQL, deleted_transaction), so deleted rows look like the others: "+
+			"include that column, and export only the rows WHERE deleted_xid = '%s'", liveTransaction)
 	}
 	return cmp.Or(
 		r.checkObjectColumns("resource", resourceColumn, resourceTypeColumn, resourceIDColumn),
@@ -188,7 +188,7 @@ func (r *rowReader) convert(cells []string) (row exportedRow, err error) {
 		case isNull:
 			continue
 		case cell == "NULL" && (c.isRequired() || c == caveatColumn):
-			r.doubts.add(nullValue, "%s is NULL, which is how MySQL prints a missing value, but it is read as that text; correct the export unless that is meant", r.names[c])
+			r.doubts.add(nullValue, "%s is NULL, which is how MySQL prints a missing value, but it is read as that text: leave out such rows, or fill them in", r.names[c])
 		}
 		values[c] = cell
 	}

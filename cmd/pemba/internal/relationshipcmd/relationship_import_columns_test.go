@@ -170,15 +170,15 @@ func TestImportRefusesRepeatedKeysInValidationFiles(t *testing.T) {
 	}
 }
 
-func TestImportWarnsOfFaultyExports(t *testing.T) {
+func TestImportRefusesFaultyExports(t *testing.T) {
 	const (
 		columns = "namespace,object_id,relation,userset_namespace,userset_object_id"
 		row     = "\ndocument,a,viewer,user,"
 	)
 	s := startLossyServer(t)
 	for input, want := range map[string]string{
-		"object,relation,user_type,user_id\ndocument:a,viewer,user,NULL\ndocument:b,viewer,user,NULL": "warning: line 2: user_id is NULL",
-		columns + row + "bo" + row + "cy":                            "warning: this is SpiceDB's table without deleted_xid",
+		"object,relation,user_type,user_id\ndocument:a,viewer,user,NULL\ndocument:b,viewer,user,NULL": "line 2: user_id is NULL",
+		columns + row + "bo" + row + "cy":                            "SpiceDB's table without deleted_xid",
 		columns + ",deleted_xid" + row + "bo," + liveTransaction:     "",
 		columns + ",timestamp" + row + "bo,2026-01-01":               "",
 		"sep=,\n" + columns + ",timestamp" + row + "bo,2026-01-01":   "",
@@ -186,6 +186,14 @@ func TestImportWarnsOfFaultyExports(t *testing.T) {
 		"document:a#viewer@user:NULL":                                "",
 	} {
 		for _, command := range []string{"import FILE -o json", "import - --dry-run", deployViewers} {
+			if want != "" && !strings.HasPrefix(want, "warning:") {
+				before := s.stored()
+				_, err := s.run(command, input+"\n")
+				if cli.ExitCode(err) != cli.ExitRefused || !strings.Contains(err.Error(), want) || s.stored() != before {
+					t.Errorf("%s of %s: %v", command, input, err)
+				}
+				command += " --as-is"
+			}
 			output := s.must(command, input+"\n")
 			if strings.Count(output, "warning:") != min(len(want), 1) || !strings.Contains(output, want) {
 				t.Errorf("%s of %s:\n%s", command, input, output)

@@ -1,6 +1,7 @@
 package relationshipcmd
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 
@@ -9,12 +10,13 @@ import (
 	"github.com/pemba-authz/pemba/internal/protocol/objectid"
 )
 
-// doubtKind is a sign of a faulty export. It causes only a warning, because it can also be meant.
+// doubtKind is a sign of a faulty export. It can also be meant, so an import refuses it only
+// without --as-is. A delete only warns, because it must not withhold a revocation.
 type doubtKind int
 
 const (
 	undeletedRows doubtKind = iota
-	skippedTitle
+	skippedTitle            // only a warning, since checkTitle refuses whatever could be a relationship
 	nullValue
 	roundedID
 	doubtKinds
@@ -38,7 +40,7 @@ func (d *doubts) add(kind doubtKind, format string, args ...any) {
 func (d *doubts) endLine(line int, r *engine.Relationship) {
 	for _, id := range [...]string{objectid.ID.Decode(r.Resource.ID), objectid.ID.Decode(r.Subject.ID)} {
 		if objectid.IsRounded(id) {
-			d.add(roundedID, "unless it is meant, %s", objectid.DescribeRounded(id))
+			d.add(roundedID, "%s", objectid.DescribeRounded(id))
 		}
 	}
 	for i := range d {
@@ -46,6 +48,31 @@ func (d *doubts) endLine(line int, r *engine.Relationship) {
 			d[i].line = line
 		}
 	}
+}
+
+func (d *doubts) describe(kind doubtKind) string {
+	if d[kind].line == 0 || kind == undeletedRows || kind == skippedTitle {
+		return d[kind].text
+	}
+	return fmt.Sprintf("line %d: %s", d[kind].line, d[kind].text)
+}
+
+// faults describes the doubts that stop an import.
+func (d *doubts) faults() (texts []string) {
+	for kind := range doubtKinds {
+		if kind != skippedTitle && d[kind].text != "" {
+			texts = append(texts, d.describe(kind))
+		}
+	}
+	return texts
+}
+
+// explanation is for a pass that has ended at an invalid line, whose cause may be NULL.
+func (d *doubts) explanation() error {
+	if d[nullValue].text == "" {
+		return nil
+	}
+	return errors.New(d.describe(nullValue))
 }
 
 // doubtWarnings prints each kind once, however often a command reads its input.
@@ -69,10 +96,6 @@ func (w *doubtWarnings) print(found *doubts, bar *cli.Progress) {
 		}
 		w.printed[kind] = true
 		bar.Finish()
-		if d.line == 0 || doubtKind(kind) == undeletedRows || doubtKind(kind) == skippedTitle {
-			w.app.Note("warning: %s", d.text)
-		} else {
-			w.app.Note("warning: line %d: %s", d.line, d.text)
-		}
+		w.app.Note("warning: %s", found.describe(doubtKind(kind)))
 	}
 }

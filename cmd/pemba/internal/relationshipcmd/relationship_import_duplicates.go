@@ -39,7 +39,7 @@ type contradiction struct {
 //   - Every key with several lines is in repeated, so all of its lines are sorted.
 //
 // Keys and traits are compared by hashes of 64 bits. Among 20 million keys two collide once in
-// 100,000 runs, which can cause a needless warning but does not affect what is written.
+// 100,000 runs, which can cause a needless refusal. The next run has another seed.
 type duplicateFinder struct {
 	schema         *schema.Schema
 	seed           maphash.Seed

@@ -1,17 +1,12 @@
 package relationshipcmd
 
 import (
-	"bufio"
-	"context"
 	"fmt"
+	"io"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli"
@@ -150,135 +145,37 @@ func TestDuplicateFinder(t *testing.T) {
 	}
 }
 
-// warningCommand is the part of a command that warns of duplicates.
-type warningCommand struct {
-	*duplicateWarning
-	cobra  cobra.Command
-	schema *schema.Schema
-	stderr strings.Builder
-}
-
-func newWarningCommand(t *testing.T, create bool) *warningCommand {
-	c := &warningCommand{schema: compileTraitSchema(t)}
-	c.cobra.SetContext(t.Context())
-	c.duplicateWarning = warnOfDuplicates(&c.cobra, &cli.App{Stderr: &c.stderr}, create)
-	c.patience = time.Hour
-	t.Cleanup(c.close)
-	return c
-}
-
-// read makes a pass, which it abandons after limit relationships.
-func (c *warningCommand) read(t *testing.T, text string, limit int) {
+// inspectText inspects standard input.
+func inspectText(t *testing.T, text string) error {
 	t.Helper()
-	in := &source{in: bufio.NewReader(strings.NewReader(text)), check: func(engine.Relationship) error { return nil }, duplicates: c.begin(c.schema, nil)}
-	for _, err := range in.relationships() {
-		if err != nil {
-			t.Fatal(err)
-		}
-		if int(in.lines) == limit {
-			return
-		}
-	}
-}
-
-func (c *warningCommand) expect(t *testing.T, part string, count int) {
-	t.Helper()
-	if got := strings.Count(c.stderr.String(), part); got != count {
-		t.Fatalf("%q appears %d times, want %d: %s", part, got, count, &c.stderr)
-	}
-}
-
-const (
-	contradictory = permanent + "\n" + expired + "\n" + permanent + "\n"
-	noLimit       = -1
-)
-
-func TestDuplicateWarningAppearsOnce(t *testing.T) {
-	c := newWarningCommand(t, false)
-	c.app.Stdin = strings.NewReader(contradictory)
-	in, err := saveInput(c.cobra.Context(), c.app, cli.StdinName)
+	in, err := saveInput(t.Context(), &cli.App{Stdin: strings.NewReader(text), Stderr: io.Discard}, cli.StdinName)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer in.close()
-	lines := in.relationships(func() (*schema.Schema, error) { return c.schema, nil }, func(engine.Relationship) error { return nil })
-	if _, err := firstKeys(lines, 1); err != nil {
-		t.Fatal(err)
-	}
-	c.expect(t, "warning", 0)
-	for range 2 {
-		if _, err := firstKeys(lines, noLimit); err != nil {
-			t.Fatal(err)
+	return in.inspect(t.Context(), compileTraitSchema(t), func(engine.Relationship) error { return nil })
+}
+
+func TestRefusalNamesTheFirstContradictions(t *testing.T) {
+	err := inspectText(t, strings.Repeat(permanent+"\n", shownContradictions+3)+expired+"\ndoc:a#owner@user:1E+17")
+	for part, want := range map[string]int{
+		"line 24 repeats": shownContradictions, "repeats line 20 ": 1, "3 more contradictory lines": 1, "line 25: the id": 1, "--as-is": 1,
+	} {
+		if got := strings.Count(fmt.Sprint(err), part); got != want {
+			t.Errorf("%q appears %d times, want %d: %v", part, got, want, err)
 		}
-		c.expect(t, "warning", 1)
-		c.expect(t, "line 3 repeats line 2", 1)
 	}
 }
 
-func TestDuplicateWarningOfIncompleteInput(t *testing.T) {
-	for create, want := range map[bool]int{false: 0, true: 1} {
-		c := newWarningCommand(t, create)
-		c.read(t, contradictory, 2)
-		c.close()
-		c.expect(t, "line 2 repeats line 1", want)
+func TestRefusalNamesDecorations(t *testing.T) {
+	for input, want := range map[string]string{
+		"```text\n" + permanent + "\n```":                              "Markdown",
+		"```csv\nresource,relation,subject\ndoc:a,viewer,user:bo\n```": "Markdown",
+		"sep=,\n" + permanent:                                          "sep= belongs",
+		"All viewers\n" + permanent:                                    "if it is a title",
+	} {
+		if err := inspectText(t, input); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s\ngot %v, want %q", input, err, want)
+		}
 	}
-}
-
-func TestDuplicateWarningIgnoresAbandonedPass(t *testing.T) {
-	c := newWarningCommand(t, false)
-	abandoned := c.begin(c.schema, nil)
-	current := c.begin(c.schema, nil)
-	current.add(1, validRelationship(t, c.schema, permanent))
-	abandoned.add(1, validRelationship(t, c.schema, permanent))
-	abandoned.end()
-	current.add(2, validRelationship(t, c.schema, expired))
-	current.end()
-	c.expect(t, "line 2 repeats line 1", 1)
-	if abandoned.finder.lines > 0 {
-		t.Error("a closed finder was used, which would leave its file open")
-	}
-}
-
-func TestDuplicateWarningNamesTheFirst(t *testing.T) {
-	c := newWarningCommand(t, false)
-	c.read(t, strings.Repeat(permanent+"\n", shownContradictions+3)+expired, noLimit)
-	c.expect(t, "line 24 counts", shownContradictions)
-	c.expect(t, "repeats line 20 ", 1)
-	c.expect(t, "3 more contradictory lines", 1)
-}
-
-func TestDuplicateWarningWithoutTemporaryFile(t *testing.T) {
-	for text, want := range map[string]int{contradictory: 1, permanent: 0} {
-		c := newWarningCommand(t, false)
-		c.scratch = spool.Config{Dir: filepath.Join(t.TempDir(), "missing"), Memory: 1}
-		c.read(t, text, noLimit)
-		c.expect(t, "was not checked", want)
-	}
-}
-
-func TestDuplicateWarningIsInterrupted(t *testing.T) {
-	c := newWarningCommand(t, false)
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	c.ctx = ctx
-	c.read(t, contradictory, noLimit)
-	c.expect(t, "warning", 0)
-}
-
-func TestDuplicateWarningDoesNotHoldUpInput(t *testing.T) {
-	c := newWarningCommand(t, false)
-	c.patience = 0
-	disk := make(chan struct{})
-	p := c.begin(c.schema, nil)
-	p.add(1, validRelationship(t, c.schema, permanent))
-	p.add(2, validRelationship(t, c.schema, expired))
-	p.finder.log.Memory = 1
-	p.finder.log.CheckSpace = func() error {
-		<-disk
-		return nil
-	}
-	p.end()
-	close(disk)
-	c.close()
-	c.expect(t, "line 2 repeats line 1", 1)
 }

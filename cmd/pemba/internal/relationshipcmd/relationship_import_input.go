@@ -23,8 +23,7 @@ type savedInput struct {
 	size   int64
 	chunks *spool.Spool // the copy of a pipe or terminal; nil for a regular file
 
-	duplicates *duplicateWarning // nil unless the command warns of them
-	warnings   *doubtWarnings
+	warnings *doubtWarnings
 }
 
 // saveInput reads a pipe to its end. Call it before opening a data directory, which the command
@@ -35,7 +34,7 @@ func saveInput(ctx context.Context, a *cli.App, name string) (*savedInput, error
 		return nil, err
 	}
 	defer func() { _ = file.Close() }() // it was only read
-	in := &savedInput{app: a, name: name, duplicates: duplicateWarningOf(ctx), warnings: &doubtWarnings{app: a}}
+	in := &savedInput{app: a, name: name, warnings: &doubtWarnings{app: a}}
 	if size >= 0 {
 		in.size = size
 		return in, nil
@@ -53,7 +52,10 @@ func saveInput(ctx context.Context, a *cli.App, name string) (*savedInput, error
 // Write appends to the copy.
 func (in *savedInput) Write(p []byte) (int, error) {
 	in.size += int64(len(p))
-	return len(p), in.chunks.Add(p)
+	if err := in.chunks.Add(p); err != nil {
+		return 0, fmt.Errorf("%w (set TMPDIR to a writable directory with free space, or name a file)", err)
+	}
+	return len(p), nil
 }
 
 func (in *savedInput) close() {
@@ -69,8 +71,7 @@ func (in *savedInput) open() (io.ReadCloser, error) {
 	return io.NopCloser(&chunkReader{chunks: in.chunks}), nil
 }
 
-// relationships reads any format of import. Only a validation file and the warning of duplicates
-// need the stored schema.
+// relationships reads any format of import. Only a validation file needs the stored schema.
 func (in *savedInput) relationships(stored func() (*schema.Schema, error), check func(engine.Relationship) error) iter.Seq2[engine.Relationship, error] {
 	read := func(yield func(engine.Relationship, error) bool) error {
 		file, err := in.open()
@@ -81,18 +82,14 @@ func (in *savedInput) relationships(stored func() (*schema.Schema, error), check
 		bar := in.app.ByteProgress(in.size, "reading")
 		defer bar.Finish()
 		text := bufio.NewReaderSize(textfile.NewReader(&countedReader{Reader: file, bar: bar}), cli.MaxLine)
-		validation := cli.StartsValidation(text)
-		var s *schema.Schema
-		if validation || in.duplicates != nil {
-			s, err = stored()
-			if err != nil {
-				return err
-			}
-		}
-		if !validation {
-			lines := &source{in: text, check: check, duplicates: in.duplicates.begin(s, bar), warnings: in.warnings, bar: bar}
+		if !cli.StartsValidation(text) {
+			lines := &source{in: text, check: check, warnings: in.warnings, bar: bar}
 			lines.relationships()(yield)
 			return nil
+		}
+		s, err := stored()
+		if err != nil {
+			return err
 		}
 		found, err := in.app.RelationshipsOf(in.name, text, s) // refuses duplicates
 		if err != nil {

@@ -26,6 +26,10 @@ var (
 	textFormStart = regexp.MustCompile(`^[^#]*#[^#,;\t\[]*@`)
 )
 
+var errFence = errors.New("this is the fence of a Markdown code block: keep only the lines between the fences")
+
+func isFence(line string) bool { return strings.HasPrefix(line, "```") }
+
 // lineParser parses the lines of one input.
 type lineParser struct {
 	objects rowReader
@@ -45,6 +49,10 @@ func (p *lineParser) decode(line string) (engine.Relationship, error) {
 	switch {
 	case err == nil:
 		return r, nil
+	case isFence(line):
+		return r, errFence
+	case strings.HasPrefix(strings.ToLower(line), "sep="):
+		return r, errors.New("sep= belongs only above the header of a table: delete the line, or follow it with " + expectedHeader)
 	case line == "{":
 		return r, errors.New("expected a JSON array, or a whole object on each line, such as " + expectedObject)
 	case strings.HasPrefix(line, "{"):
@@ -63,7 +71,7 @@ func (p *lineParser) decode(line string) (engine.Relationship, error) {
 		}
 		// Without a header, the subject may be first, as in OpenFGA, and a time need not be an expiration.
 		return r, fmt.Errorf("%.200q is neither type:id#relation@type:id nor RESOURCE RELATION SUBJECT; "+
-			"to import a table, begin it with %s", line, expectedHeader)
+			"if it is a title, delete it; to import a table, begin it with %s", line, expectedHeader)
 	}
 	return r, err
 }

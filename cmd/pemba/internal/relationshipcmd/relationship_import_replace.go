@@ -16,7 +16,6 @@ import (
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
-	"github.com/pemba-authz/pemba/internal/protocol/objectid"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -26,18 +25,20 @@ import (
 type replaceFlags struct {
 	filters                 []string
 	allowEmpty, failOnDrift bool
+	inputComplete           bool
 }
 
 func (f *replaceFlags) declare(c *cobra.Command) {
 	c.Flags().StringArrayVar(&f.filters, "replace", nil, "make the relationships that match this filter, such as group#member, equal to the file (repeatable)")
 	c.Flags().BoolVar(&f.allowEmpty, "allow-empty", false, "with --replace, accept a file without relationships, which deletes all matches")
 	c.Flags().BoolVar(&f.failOnDrift, "fail-on-drift", false, "with --replace and --dry-run, exit with 3 if any relationship differs")
+	c.Flags().BoolVar(&f.inputComplete, "input-complete", false, "with --replace, let --yes delete although the input is a pipe, whose producer may have failed")
 	c.MarkFlagsMutuallyExclusive("replace", "create")
 	c.MarkFlagsMutuallyExclusive("replace", "resume")
 }
 
 func (f *replaceFlags) validate(c *cobra.Command, dryRun bool) error {
-	for _, name := range []string{"yes", "allow-empty", "fail-on-drift"} {
+	for _, name := range []string{"yes", "allow-empty", "fail-on-drift", "input-complete"} {
 		if c.Flags().Changed(name) && len(f.filters) == 0 {
 			return cli.Usagef("--%s requires --replace: nothing was written", name)
 		}
@@ -58,6 +59,8 @@ type replacement struct {
 	options     *pembav1.ReplaceOptions
 	filters     []store.Filter // with both spellings of an id prefix
 	failOnDrift bool
+	asIs        bool
+	mayBeCut    bool // the input is a pipe that nobody vouches for, so --yes confirms no delete
 
 	listed       []*v1.RelationshipUpdate // by the latest call
 	unconfirmed  *pembav1.ReplaceResponse // the plan that the latest write did not carry out
@@ -68,8 +71,9 @@ type replacement struct {
 
 func replaceFrom(ctx context.Context, a *cli.App, name string, f ImportFlags, flags replaceFlags) (err error) {
 	run := &changeRun{app: a, flags: &f.change, name: replacementName, done: "written"}
-	r := &replacement{changeRun: run, failOnDrift: flags.failOnDrift, options: &pembav1.ReplaceOptions{
-		AllowEmpty: flags.allowEmpty, AllowDeletes: f.change.yes, BatchSize: uint32(min(f.batch, 1<<30)), ListLimit: maxDryImport + 1,
+	mayBeCut := !flags.inputComplete && isPipe(a, name)
+	r := &replacement{changeRun: run, asIs: f.asIs, mayBeCut: mayBeCut, failOnDrift: flags.failOnDrift, options: &pembav1.ReplaceOptions{
+		AllowEmpty: flags.allowEmpty, AllowDeletes: f.change.yes && !mayBeCut, BatchSize: uint32(min(f.batch, 1<<30)), ListLimit: maxDryImport + 1,
 		ListDeletes: true,
 	}}
 	for _, text := range flags.filters {
@@ -92,6 +96,11 @@ func replaceFrom(ctx context.Context, a *cli.App, name string, f ImportFlags, fl
 		if err := r.readSchema(ctx); err != nil {
 			return err
 		}
+		if !f.asIs {
+			if err := r.input.inspect(ctx, r.schema, r.checkValid); err != nil {
+				return fmt.Errorf("nothing was written: %w", err)
+			}
+		}
 		return run.run(ctx, r)
 	})
 }
@@ -108,22 +117,24 @@ func matcherOf(f *v1.RelationshipFilter) store.Filter {
 	return m
 }
 
-func (r *replacement) readSchema(ctx context.Context) error {
+func (r *replacement) readSchema(ctx context.Context) (err error) {
 	for _, f := range r.options.Filters {
 		if err := checkMatchable(ctx, r.client, "", "", f, "@"); err != nil {
 			return fmt.Errorf("--replace: %w", err)
 		}
 	}
-	return whileOverloaded(ctx, func() (err error) {
-		r.schema, err = r.client.Schema(ctx)
-		return err
-	})
+	r.schema, err = storedSchema(ctx, r.client)
+	return err
 }
 
 func (r *replacement) check(line engine.Relationship) error {
-	if err := refuseRoundedIDs(objectid.ID.Decode(line.Resource.ID), objectid.ID.Decode(line.Subject.ID)); err != nil {
-		return err
+	if r.asIs {
+		return r.checkValid(line)
 	}
+	return cmp.Or(r.checkValid(line), refuseRoundedIDs(line))
+}
+
+func (r *replacement) checkValid(line engine.Relationship) error {
 	if !slices.ContainsFunc(r.filters, func(f store.Filter) bool { return f.Matches(&line) }) {
 		return fmt.Errorf("%s matches no filter of --replace: remove it, or add a filter for it", line.Key())
 	}
@@ -224,6 +235,7 @@ func (r *replacement) propose(m *pembav1.ReplaceResponse) *proposal {
 	if n := p.plan.Deleted; n > 0 {
 		p.question = humanize.Count(n, "relationship") + " would be deleted"
 	}
+	p.examine = func(context.Context) error { return r.refusePipedDeletes(p) }
 	p.access = func() (*pembav1.CompareAccessRequest, error) {
 		if len(listed) > maxDryImport {
 			return nil, errTooLargeToCompare

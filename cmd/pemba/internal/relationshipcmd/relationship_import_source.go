@@ -16,18 +16,19 @@ type source struct {
 	in    *bufio.Reader
 	check func(engine.Relationship) error
 	lines int64 // that held a relationship
+	found doubts
 
 	// These may be nil.
-	duplicates *duplicatePass
+	duplicates *duplicateFinder
 	warnings   *doubtWarnings
 	bar        *cli.Progress
 }
 
 func (s *source) relationships() iter.Seq2[engine.Relationship, error] {
 	return func(yield func(engine.Relationship, error) bool) {
-		var found doubts
-		parser := lineParser{objects: rowReader{doubts: &found}}
-		for l, err := range readRecords(s.in, &found) {
+		found := &s.found
+		parser := lineParser{objects: rowReader{doubts: found}}
+		for l, err := range readRecords(s.in, found) {
 			if err != nil {
 				yield(engine.Relationship{}, err)
 				return
@@ -41,18 +42,19 @@ func (s *source) relationships() iter.Seq2[engine.Relationship, error] {
 				err = s.check(r)
 			}
 			if err != nil {
-				s.warnings.print(&found, s.bar) // NULL may be the cause
+				s.warnings.print(found, s.bar) // NULL may be the cause
 				yield(engine.Relationship{}, cli.Refusedf("%w", l.Fault(err)))
 				return
 			}
 			found.endLine(l.Number, &r)
-			s.duplicates.add(l.Number, &r)
+			if s.duplicates != nil && allowsTrait(s.duplicates.schema, &r) {
+				s.duplicates.add(l.Number, &r)
+			}
 			if !yield(r, nil) {
 				return
 			}
 		}
-		s.warnings.print(&found, s.bar)
-		s.duplicates.end()
+		s.warnings.print(found, s.bar)
 	}
 }
 

@@ -80,6 +80,9 @@ func readHeader(line int, names []string, found *doubts) (*rowReader, error) {
 
 func (emit emitRecord) row(line int, rows *rowReader, cells []string) error {
 	if len(cells) != len(rows.columns) {
+		if isFence(strings.Join(cells, "")) {
+			return fmt.Errorf("line %d: %w", line, errFence)
+		}
 		if id := objectid.RoundedWithComma(strings.Join(cells, ",")); id != "" {
 			return fmt.Errorf("line %d: %s", line, objectid.DescribeRounded(id))
 		}

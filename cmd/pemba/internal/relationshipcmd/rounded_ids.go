@@ -1,18 +1,15 @@
 package relationshipcmd
 
 import (
-	"fmt"
-
-	"github.com/pemba-authz/pemba/internal/protocol/objectid"
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/cli"
 )
 
-// refuseRoundedIDs is for commands that delete what a file omits, where such ids would take the
-// place of the real ones.
-func refuseRoundedIDs(ids ...string) error {
-	for _, id := range ids {
-		if objectid.IsRounded(id) {
-			return fmt.Errorf("%s. If it is a real id, remove its line, and write it afterwards", objectid.DescribeRounded(id))
-		}
+// refuseRoundedIDs is for the relationships of a validation file, which savedInput.inspect skips.
+func refuseRoundedIDs(relationships ...engine.Relationship) error {
+	var found doubts
+	for i := range relationships {
+		found.endLine(0, &relationships[i])
 	}
-	return nil
+	return cli.RefuseDoubts(found.faults())
 }

@@ -1,7 +1,6 @@
 package relationshipcmd
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,7 +27,7 @@ func TestRoundedIDsInTupleFiles(t *testing.T) {
 			if err := os.WriteFile(path, []byte(strings.Replace(text, "ID", id, 1)), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			_, err := readDesiredTuples(&cli.App{Stderr: io.Discard}, path)
+			_, err := readDesiredTuples(path, false)
 			if (err != nil) != rounded || (rounded && !strings.Contains(err.Error(), roundedRefusal)) {
 				t.Errorf("%s in %s: %v", id, name, err)
 			}
@@ -36,20 +35,23 @@ func TestRoundedIDsInTupleFiles(t *testing.T) {
 	}
 }
 
-func TestRoundedIDsReplaceNoRelationships(t *testing.T) {
+func TestRoundedIDsAreNotImported(t *testing.T) {
 	s := startLossyServer(t)
 	before := s.stored()
 	for _, input := range []string{
 		"document:a#viewer@user:1E+17",
+		"relationships: |\n  document:a#viewer@user:1E+17",
 		"document:a#viewer@user:" + objectid.ID.Encode("1.04858E+17"),
 		"resource_type,resource_id,relation,subject_type,subject_id\ndocument,2E+11,viewer,user,ana",
 	} {
-		output, err := s.run(deployViewers, input+"\n")
-		if err == nil || !strings.Contains(output+err.Error(), roundedRefusal) || s.stored() != before {
-			t.Errorf("%s: %v\n%s", input, err, output)
+		for _, command := range []string{deployViewers, "import FILE"} {
+			output, err := s.run(command, input+"\n")
+			if err == nil || !strings.Contains(output+err.Error(), roundedRefusal) || s.stored() != before {
+				t.Errorf("%s of %s: %v\n%s", command, input, err, output)
+			}
 		}
 	}
-	output := s.must("import FILE", "document:a#viewer@user:1E+17\n") // it deletes nothing
+	output := s.must("import FILE --as-is", "document:a#viewer@user:1E+17\n")
 	if !strings.Contains(output, "warning: line 1: ") || !strings.Contains(output, roundedRefusal) {
 		t.Errorf("no warning: %s", output)
 	}

@@ -32,6 +32,7 @@ type Source struct {
 	readAt   time.Time                // just before revision was read
 
 	noExpirations bool // the format of the file has none
+	mayBeCut      bool // see zedbackup.Reader.MayBeCut
 }
 
 // Assertion is an answer that a validation file expects.
@@ -65,17 +66,30 @@ func List(name, schema string, relationships []*v1.Relationship) *Source {
 }
 
 // Backup returns what a backup of zed holds. It reads the whole file once, so that damage
-// shows before anything is written.
-func Backup(ctx context.Context, path string, r migrate.Reporter) (*Source, error) {
+// shows before anything is written. count is how many relationships it must have, or 0 if that
+// is unknown.
+func Backup(ctx context.Context, path string, count uint64, r migrate.Reporter) (*Source, error) {
 	if _, err := os.Stat(path + ".lock"); err == nil {
 		return nil, fmt.Errorf("%s is not complete, as %[1]s.lock shows: run `zed backup create %[1]s` again to finish it", path)
 	}
 	s := &Source{Name: path}
 	s.each = s.readBackup
-	return s, s.each(ctx, nil, func(*v1.Relationship) error {
+	var found uint64
+	err := s.each(ctx, nil, func(*v1.Relationship) error {
+		found++
 		r.Progress("relationships found in the backup", 1)
 		return nil
 	})
+	switch {
+	case err != nil:
+		return nil, err
+	case count != 0 && found != count:
+		return nil, fmt.Errorf("nothing was written: %s has %d relationships, but --count is %d: copy or create the backup again", path, found, count)
+	case count == 0 && s.mayBeCut:
+		return nil, fmt.Errorf("nothing was written: %s may be truncated, because it ends with a full block, after %d relationships. "+
+			"Copy or create the backup again, or pass --count with the number of relationships that SpiceDB had when it was made", path, found)
+	}
+	return s, nil
 }
 
 func (s *Source) readBackup(ctx context.Context, _ *migrate.Backoff, f visitor) error {
@@ -93,6 +107,7 @@ func (s *Source) readBackup(ctx context.Context, _ *migrate.Backoff, f visitor) 
 	for ctx.Err() == nil {
 		r, err := backup.Next()
 		if errors.Is(err, io.EOF) {
+			s.mayBeCut = backup.MayBeCut()
 			return nil
 		} else if err != nil {
 			return fmt.Errorf("%s: %w", s.Name, err)

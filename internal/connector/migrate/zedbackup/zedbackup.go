@@ -29,7 +29,8 @@ const Magic = "Obj\x01"
 
 const (
 	markerSize = 16       // of the random bytes that end the header and each block
-	maxLength  = 64 << 20 // of a block; zed puts 100 records into one
+	maxLength  = 64 << 20 // of a block
+	fullBlock  = 100      // records, after which zed begins the next block
 
 	// The fields of the records. Older versions of zed have no expiration.
 	schemaFields       = "schema_text"
@@ -46,7 +47,8 @@ type Reader struct {
 	kinds       []string // the fields of each branch of the union
 	compressed  bool
 	marker      []byte
-	left        int64 // records in the block
+	records     int64 // in the block
+	left        int64 // of those records
 	read        int   // relationships so far
 }
 
@@ -128,6 +130,11 @@ func (r *Reader) Next() (*v1.Relationship, error) {
 	}
 }
 
+// MayBeCut reports, after Next has returned io.EOF, whether the last block is full. The format has
+// no end marker, so that is the only sign of a cut between two blocks. About one complete backup
+// in 100 has it too.
+func (r *Reader) MayBeCut() bool { return r.records == fullBlock }
+
 func (r *Reader) relationship(expiring bool) (*v1.Relationship, error) {
 	d := &r.block
 	out := &v1.Relationship{
@@ -177,7 +184,8 @@ func (r *Reader) nextBlock() (err error) {
 	if _, err := r.file.in.Peek(1); err != nil {
 		return err
 	}
-	r.left = r.file.long()
+	r.records = r.file.long()
+	r.left = r.records
 	data, marker := r.file.bytes(), r.file.fixed(markerSize)
 	switch {
 	case r.file.err != nil:
