@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/store"
 
 	"github.com/pemba-authz/pemba/internal/replica"
@@ -20,6 +21,8 @@ type Written struct {
 	Transactions int
 	Revision     store.Revision // of the last transaction
 	Token        string         // of the last transaction
+
+	Kept []engine.Relationship // the matches of a finished delete that stay: see package gain
 }
 
 func (w *Written) Add(r replica.Result, count int) {

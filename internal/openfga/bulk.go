@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/replica"
@@ -43,6 +44,7 @@ type bulkWriter struct {
 	// For a delete.
 	dryRun      bool // stop with errWouldWrite
 	filter      *store.Filter
+	verdict     *gain.Verdict
 	usersets    []string // of the filter's user, whose tuples stay
 	remaining   int
 	deleted     uint64

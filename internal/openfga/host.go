@@ -6,6 +6,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -24,6 +25,9 @@ type Host interface {
 
 	// WriteChange splits a change so that no revision grants what neither its start nor its end grants.
 	WriteChange(ctx context.Context, c Change) error
+
+	// ReviewDelete returns what becomes of a delete by filters, under all models of a store.
+	ReviewDelete(ctx context.Context, snap *replica.Snapshot, models []*schema.Schema, filters []store.Filter) (*gain.Verdict, error)
 
 	// Work waits until the call may use a processor.
 	Work(ctx context.Context, long bool) (done func(), err error)

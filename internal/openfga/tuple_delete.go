@@ -64,6 +64,9 @@ func (s *Service) deleteTuples(ctx context.Context, r *pembav1.DeleteTuplesReque
 	if w.usersets, err = v.remainingUsersets(ctx, filter, w.models); err != nil {
 		return nil, err
 	}
+	if err := w.review(ctx); err != nil {
+		return nil, err
+	}
 	if r.GetDryRun() || r.GetExpectedDigest() != "" {
 		plan, err := w.planDelete(ctx, r.GetExpectedDigest())
 		if err != nil {
@@ -75,14 +78,22 @@ func (s *Service) deleteTuples(ctx context.Context, r *pembav1.DeleteTuplesReque
 		w.confirmed = true
 	}
 	err = w.deleteAll(ctx)
+	if err == nil {
+		err = w.verdict.Incomplete(w.prefix.Type)
+	}
 	if err != nil && w.deleted > 0 {
 		err = &stoppedDeleteError{deleted: w.deleted, token: s.config.Replica.Token(w.last), err: err}
 	}
 	return w.totals(), err
 }
 
+func (w *bulkWriter) review(ctx context.Context) (err error) {
+	w.verdict, err = w.reviewDelete(ctx, w.models, []store.Filter{*w.filter})
+	return err
+}
+
 func (w *bulkWriter) totals() *pembav1.DeleteTuplesResponse {
-	resp := &pembav1.DeleteTuplesResponse{Deleted: w.deleted, RemainingUsersets: w.usersets}
+	resp := &pembav1.DeleteTuplesResponse{Deleted: w.deleted, RemainingUsersets: w.usersets, KeptBans: w.keptBans(w.verdict)}
 	if w.deleted > 0 {
 		resp.FirstRevision = uint64(w.first)
 		resp.LastRevision = uint64(w.last)
@@ -115,6 +126,9 @@ func (e *stoppedDeleteError) Details() map[string]string {
 func (w *bulkWriter) planDelete(ctx context.Context, digest string) (*bulk.Summary, error) {
 	plan := bulk.NewSummary()
 	err := forEach(w.snap.Relationships(ctx, *w.filter, nil), func(r engine.Relationship) error {
+		if w.verdict.Keeps(&r) {
+			return nil
+		}
 		if err := w.service.host.CheckOwner(&r); err != nil {
 			return ForDelete(err)
 		}
@@ -140,7 +154,8 @@ func (w *bulkWriter) previewDelete(ctx context.Context, summary *bulk.Summary) (
 	if err != nil {
 		return nil, err
 	}
-	return &pembav1.DeleteTuplesResponse{Deleted: summary.Deleted, Plan: plan, RemainingUsersets: w.usersets}, nil
+	plan.KeptBans = w.keptBans(w.verdict)
+	return &pembav1.DeleteTuplesResponse{Deleted: summary.Deleted, Plan: plan, RemainingUsersets: w.usersets, KeptBans: plan.KeptBans}, nil
 }
 
 // deleteAll records the filter even without a match, so that no undo restores what it selects.
@@ -186,6 +201,9 @@ func (w *bulkWriter) restoredMeanwhile(ctx context.Context, v *view) iter.Seq2[e
 func (w *bulkWriter) deleteListed(ctx context.Context, tuples iter.Seq2[engine.Relationship, error]) error {
 	return w.run(ctx, store.Delete, func(add func(...store.Update) error) error {
 		err := forEach(tuples, func(r engine.Relationship) error {
+			if w.verdict.Keeps(&r) {
+				return nil
+			}
 			if err := w.service.host.CheckOwner(&r); err != nil {
 				return ForDelete(err)
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/internal/change/bulk"
+	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/protocol/relproto"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
@@ -33,6 +34,19 @@ func (v *view) changePlan(ctx context.Context, s *bulk.Summary, models []*schema
 		Examples: examples, Digest: s.Digest(), DeletesMayGrant: mayGrant,
 		ReadAt: &v1.ZedToken{Token: v.snap.Token()}, Linked: true,
 	}, err
+}
+
+// reviewDelete fails if a delete is refused, and otherwise returns what it keeps.
+func (v *view) reviewDelete(ctx context.Context, models []*schema.Schema, filters []store.Filter) (*gain.Verdict, error) {
+	verdict, err := v.service.host.ReviewDelete(ctx, v.snap, models, filters)
+	if err != nil {
+		return nil, err
+	}
+	return verdict, verdict.Refusal(v.prefix.Type)
+}
+
+func (v *view) keptBans(verdict *gain.Verdict) *pembav1.KeptBans {
+	return gain.KeptBans(verdict.Bans(), v.prefix.Plain)
 }
 
 var operations = map[store.Op]v1.RelationshipUpdate_Operation{

@@ -17,6 +17,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/change/bulk"
+	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
 	"github.com/pemba-authz/pemba/internal/graph"
 	"github.com/pemba-authz/pemba/internal/lib/errtype"
@@ -71,7 +72,8 @@ type replacement struct {
 	summary *bulk.Summary
 	updates []store.Update // as bulk.Counts takes them
 
-	usersets []string // that keep their tuples
+	usersets []string      // that keep their tuples
+	verdict  *gain.Verdict // nil unless the list is empty
 }
 
 func (s *Service) tryReplace(ctx context.Context, r *pembav1.ReplaceTuplesRequest, keyed *keyedRequest) (*pembav1.ReplaceTuplesResponse, error) {
@@ -106,12 +108,18 @@ func (p *replacement) run(ctx context.Context, r *pembav1.ReplaceTuplesRequest) 
 	}
 	resp := &pembav1.ReplaceTuplesResponse{
 		Added: p.summary.Added, Changed: p.summary.Changed, Deleted: p.summary.Deleted, Unchanged: p.summary.Unchanged,
-		RemainingUsersets: p.usersets,
+		RemainingUsersets: p.usersets, KeptBans: p.keptBans(p.verdict),
 	}
 	if r.DryRun {
 		return resp, p.preview(ctx, resp)
 	}
-	return resp, p.write(ctx, resp)
+	if err := p.write(ctx, resp); err != nil {
+		return nil, err
+	}
+	if err := p.verdict.Incomplete(p.prefix.Type); err != nil {
+		return nil, &stoppedDeleteError{deleted: resp.Deleted, token: p.written, err: err}
+	}
+	return resp, nil
 }
 
 func (p *replacement) plan(ctx context.Context, r *pembav1.ReplaceTuplesRequest) error {
@@ -129,6 +137,11 @@ func (p *replacement) plan(ctx context.Context, r *pembav1.ReplaceTuplesRequest)
 			return err
 		}
 	}
+	if len(r.Tuples) == 0 { // a list says what is to be, including its bans
+		if err := p.review(ctx); err != nil {
+			return err
+		}
+	}
 	wanted, err := p.readDesired(ctx, r.Tuples)
 	if err != nil {
 		return err
@@ -141,6 +154,15 @@ func (p *replacement) plan(ctx context.Context, r *pembav1.ReplaceTuplesRequest)
 		return err
 	}
 	return p.summary.Confirm(r.ExpectedDigest)
+}
+
+func (p *replacement) review(ctx context.Context) error {
+	models, err := p.models(ctx)
+	if err != nil {
+		return err
+	}
+	p.verdict, err = p.reviewDelete(ctx, models, p.filters)
+	return err
 }
 
 // conditions maps the keys of tuples to their conditions, which may be nil.
@@ -226,6 +248,9 @@ func (p *replacement) compare(ctx context.Context, wanted conditions) error {
 }
 
 func (p *replacement) compareStored(r engine.Relationship, wanted conditions) error {
+	if p.verdict.Keeps(&r) {
+		return nil
+	}
 	condition, stays := wanted[r.Key()]
 	if !stays {
 		return p.add(store.Delete, r)
@@ -279,7 +304,11 @@ func (p *replacement) preview(ctx context.Context, resp *pembav1.ReplaceTuplesRe
 		deletes.Filters = p.filters
 	}
 	resp.Plan, err = p.changePlan(ctx, p.summary, models, deletes)
-	if err == nil && len(p.updates) <= maxListedUpdates {
+	if err != nil {
+		return err
+	}
+	resp.Plan.KeptBans = resp.KeptBans
+	if len(p.updates) <= maxListedUpdates {
 		resp.Updates, err = p.plainUpdates(p.updates)
 	}
 	return err

@@ -54,20 +54,37 @@ func (s *Runner) DeleteCascade(ctx context.Context, c Cascade, call CascadeCall)
 			round = &cascadeRound{sequence: q, cascade: c, confirmed: call.Digest != "", covered: covered}
 			return round.produce(ctx)
 		},
-		Digest:    call.Digest,
-		Review:    func(*Plan) (bool, error) { return true, cmp.Or(round.checkJournal(), call.Planned(round.plan)) },
+		Digest: call.Digest,
+		Review: func(*Plan) (bool, error) {
+			if err := round.plan.Refusal(ctx); err != nil {
+				return false, err
+			}
+			return true, cmp.Or(round.checkJournal(), call.Planned(round.plan))
+		},
 		Contended: c.contended(),
 	})
 	if err == nil && round.plan.writer != nil {
 		err = round.plan.writer.Resume(ctx)
 	}
-	if err == nil {
+	if err == nil && !round.plan.Plan.Verdict.Uncompared() { // otherwise a repetition needs it
 		err = s.removeJournal(ctx, round.plan.Journal)
 	}
-	if err == nil { // only now, because a call that finds the journal continues the change
-		err = q.completeCascade(ctx, c)
+	if err != nil {
+		return q.done, err
 	}
-	return q.done, err
+	if incomplete := round.plan.incomplete(ctx); incomplete != nil {
+		return q.done, q.endIncomplete(ctx, incomplete)
+	}
+	return q.done, q.completeCascade(ctx, c) // only now, because a call that finds the journal continues the change
+}
+
+// endIncomplete ends the change without the idempotency key, so that a repeated call fails too.
+func (q *sequence) endIncomplete(ctx context.Context, incomplete error) error {
+	q.done.Next = nextIfIncomplete
+	if q.labels.Open() {
+		return cmp.Or(q.endChange(ctx), incomplete)
+	}
+	return incomplete
 }
 
 func (c Cascade) contended() string {
@@ -117,6 +134,7 @@ func (r *cascadeRound) produce(ctx context.Context) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.plan.hadMember = r.done.Count > 0
 	if r.plan.Total == 0 {
 		if err := r.FindRemaining(ctx, snap, r.plan); err != nil {
 			r.plan.Close()

@@ -19,7 +19,7 @@ import (
 type Ownership struct {
 	Owned, Shared map[string]uint64 // by type
 	SharedBy      []engine.Relationship
-	Unowned       Links // see cascade.Set.Unowned
+	Unowned       Links // see cascade.Boundary.Unowned
 }
 
 // ownedThrough returns the types for which cascade.Set.NamesOwned accepts a relation.
@@ -90,7 +90,7 @@ func (t *cascadeTarget) ownership(ctx context.Context, set *cascade.Set) *Owners
 		holders := t.typesLeadingToMember()
 		matters = func(name string) bool { return holders[name] && key.Type(name) }
 	}
-	for link := range set.Unowned(matters) {
+	for link := range cascade.BoundaryOf(set).Unowned(matters) {
 		o.Unowned.add(nil, link)
 	}
 	return o

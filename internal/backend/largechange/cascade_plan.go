@@ -76,6 +76,8 @@ type CascadePlan struct {
 	Resumed bool     // the journal exists
 	Stale   bool     // it is older than the history, which would show what has left the root since
 	Earlier []uint64 // the revisions that have deleted a part, as far as they can be undone
+
+	hadMember bool // an earlier round has deleted something, so the root existed
 }
 
 // Links are some relationships, by their TYPE#RELATION.
@@ -107,7 +109,8 @@ func (all Links) add(in *openfga.State, link engine.Relationship) {
 // Close removes the temporary files.
 func (p *CascadePlan) Close() { p.Plan.Close() }
 
-// PreviewCascade returns the plan of DeleteCascade, or the error with which that would fail.
+// PreviewCascade returns the plan of DeleteCascade, or the error with which that would fail, except
+// for CascadePlan.Refusal.
 func (s *Runner) PreviewCascade(ctx context.Context, snap *replica.Snapshot, c Cascade) (*CascadePlan, error) {
 	p, err := s.planCascade(ctx, snap, c)
 	if err != nil {
@@ -175,6 +178,9 @@ func (s *Runner) listCascade(ctx context.Context, snap *replica.Snapshot, p *Cas
 	if err := p.Find(); err != nil {
 		return err
 	}
+	if err := s.reviewCascade(ctx, snap, p); err != nil {
+		return err
+	}
 	if p.Member != nil {
 		if err := cmp.Or(p.listKept(ctx), p.checkLastHolder(ctx, snap)); err != nil {
 			return err
@@ -216,7 +222,9 @@ func (s *Runner) listCascade(ctx context.Context, snap *replica.Snapshot, p *Cas
 	deletes := spooledDeletes(mayGrant, p.Plan.Updates)
 	deletes.models = p.Plan.Models
 	deletes.namespace = p.Store.Filter().Namespace
-	p.Plan.DeletesMayGrant, err = s.deletesMayGrant(ctx, snap, deletes)
+	if backend.AllowsGain(ctx) || p.Plan.Verdict.Refuses() { // otherwise the review has ruled it out
+		p.Plan.DeletesMayGrant, err = s.deletesMayGrant(ctx, snap, deletes)
+	}
 	if err != nil {
 		return err
 	}

@@ -50,6 +50,9 @@ func (s *Runner) ReadCascade(ctx context.Context, snap *replica.Snapshot, now ti
 		return nil, err
 	}
 	summary := &CascadeSummary{Kept: set.Kept, KeptBy: set.KeptBy, Outbound: Links{}, Inbound: Links{}, Ownership: target.ownership(ctx, set)}
+	if err := checkWhole(ctx, set, summary.Ownership); err != nil {
+		return nil, err
+	}
 	links := effect.Model{Schemas: target.schemas}.Links()
 	summary.Objects, err = set.Each(func(r engine.Relationship, own bool) error {
 		switch {

@@ -15,6 +15,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/change/bulk"
+	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/lib/retry"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
@@ -55,6 +56,8 @@ type deleter struct {
 	filters []store.Filter
 	next    store.Transaction // what the next transaction has besides its deletes
 
+	verdict *gain.Verdict // nil if all matches are deleted, or before the review
+
 	exceedsAtomic bool // the store has refused to delete all matches in one transaction
 }
 
@@ -70,7 +73,29 @@ func (s *Runner) newDeleter(tx store.Transaction, progress func(backend.Written)
 // preconditions, and the last always has the filters.
 func (s *Runner) DeleteAll(ctx context.Context, tx store.Transaction, progress func(backend.Written) error) (backend.Written, error) {
 	d := s.newDeleter(tx, progress)
+	if err := d.review(ctx, tx, apiconv.Header(ctx, headers.IdempotencyKey)); err != nil {
+		return d.done, err
+	}
+	if d.verdict.Limits() {
+		return d.deleteListed(ctx, tx, "", false)
+	}
 	err := s.Run(ctx, Job{Produce: d.planAll, Contended: deleteContended})
+	return d.done, err
+}
+
+// DeleteAtomic deletes the matches of tx in one transaction. key is as in ConfirmedDelete.
+func (s *Runner) DeleteAtomic(ctx context.Context, tx store.Transaction, key string) (backend.Written, error) {
+	d := s.newDeleter(tx, nil)
+	if err := d.review(ctx, tx, cmp.Or(key, apiconv.Header(ctx, headers.IdempotencyKey))); err != nil {
+		return d.done, err
+	}
+	if d.verdict.Limits() {
+		return d.deleteListed(ctx, tx, "", true)
+	}
+	result, err := s.ProposeOnce(ctx, tx, key)
+	if err == nil {
+		d.done.Add(result, result.Deleted)
+	}
 	return d.done, err
 }
 
@@ -135,10 +160,23 @@ func (s *Runner) DeleteConfirmed(ctx context.Context, tx store.Transaction, c Co
 		return backend.Written{}, err
 	}
 	d := s.newDeleter(tx, c.Progress)
+	if err := d.review(ctx, tx, ""); err != nil {
+		return d.done, err
+	}
+	return d.deleteListed(ctx, tx, c.Digest, c.Atomic)
+}
+
+// deleteListed deletes the present matches that the verdict does not keep. It ignores an idempotency
+// key, because a repeated call would list others.
+func (d *deleter) deleteListed(ctx context.Context, tx store.Transaction, digest string, atomic bool) (backend.Written, error) {
 	d.keyless = true
-	produce := func(ctx context.Context) (*Plan, error) { return d.planConfirmed(ctx, tx, c.Atomic) }
-	err := s.Run(ctx, Job{Produce: produce, Digest: c.Digest, Contended: deleteContended})
-	return d.done, err
+	produce := func(ctx context.Context) (*Plan, error) { return d.planConfirmed(ctx, tx, atomic) }
+	if err := d.Run(ctx, Job{Produce: produce, Digest: digest, Contended: deleteContended}); err != nil {
+		return d.done, err
+	}
+	d.done.Kept = d.verdict.Bans()
+	d.done.Next = nextIfIncomplete
+	return d.done, d.verdict.Incomplete(visibleTypes(ctx))
 }
 
 // refuseOwnKey accepts only the idempotency keys that a client adds to every call.
@@ -280,6 +318,9 @@ func (d *deleter) listAt(ctx context.Context, snap *replica.Snapshot, c *Change,
 	c.Updates = d.NewSpool(store.Delete)
 	count := d.summarizeDelete(summary)
 	err := eachMatch(ctx, snap, d.filters, func(r engine.Relationship) error {
+		if d.verdict.Keeps(&r) {
+			return nil
+		}
 		if err := c.Updates.Add(store.Update{Op: store.Delete, Relationship: r}); err != nil || summary == nil {
 			return err
 		}

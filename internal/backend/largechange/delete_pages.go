@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/replica"
@@ -20,6 +21,16 @@ func (s *Runner) DeletePage(ctx context.Context, tx store.Transaction) (_ backen
 	} else if free {
 		more, err = d.deleteMatching(ctx, tx.Deletes[0].Limit, true)
 		return d.done, more, err
+	}
+	// A review reads all matches, so it is made only as often as a plan is.
+	if !d.pages.has(pageRequest(d.filters, tx.Deletes[0].Limit)) {
+		if err := d.review(ctx, tx, apiconv.Header(ctx, headers.IdempotencyKey)); err != nil {
+			return d.done, false, err
+		}
+	}
+	if d.verdict.Limits() { // pages would never get past the kept matches
+		done, err := d.deleteListed(ctx, tx, "", false)
+		return done, false, err
 	}
 	more, err = d.deleteOrderedPage(ctx, tx.Deletes[0].Limit)
 	return d.done, more, err

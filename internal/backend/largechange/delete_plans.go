@@ -67,6 +67,12 @@ func pagedBudget(l backend.Limits) int64 {
 	return min(l.Memory/pagedMemoryShare, maxPagedMemory)
 }
 
+func (all *pagedDeletes) has(request string) bool {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return len(all.idle[request]) > 0
+}
+
 // take returns a plan of a request, or nil. The caller must pass it to put or discard.
 func (all *pagedDeletes) take(request string) *pagedDelete {
 	all.mu.Lock()

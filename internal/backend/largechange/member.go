@@ -7,7 +7,6 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/analysis/effect"
-	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/change/cascade"
 	"github.com/pemba-authz/pemba/internal/replica"
@@ -32,16 +31,10 @@ type MemberKeeps struct {
 	Unlinked  Links             // on objects of its types that have neither a parent nor an owner
 	Remaining []*Remaining      // see FindRemaining
 
-	Unfollowed Links // see cascade.Set.Unfollowed; only if the member has relationships that were not reached
-	Lifted     Links // are deleted, although an exclusion subtracts their relation
-}
+	Incomplete string // why the removal fails, if it does; set with Remaining
 
-// Remaining is a permission that a member keeps on some objects.
-type Remaining struct {
-	Permission *schema.Relation
-	Subtracted bool
-	Count      uint64
-	Examples   []string // ids
+	Unfollowed Links // see cascade.Boundary.Unfollowed; only if the member has relationships that were not reached
+	Lifted     Links // are deleted, although an exclusion subtracts their relation
 }
 
 // admitMember completes the target. It requires that the caller could delete the member from each
@@ -122,7 +115,7 @@ func (p *CascadePlan) listKept(ctx context.Context) error {
 			hasUnreached = true
 			if !slices.Contains(types, p.Schemas[0].Type(r.Resource.Type)) {
 				p.Keeps.Unreached[r.Resource.Type]++
-			} else if p.IsOrphan(r.Resource) {
+			} else if cascade.BoundaryOf(p.Set).IsOrphan(r.Resource) {
 				p.Keeps.Unlinked.add(nil, r)
 			}
 		}
@@ -130,7 +123,7 @@ func (p *CascadePlan) listKept(ctx context.Context) error {
 	if !hasUnreached {
 		return p.Err()
 	}
-	for link := range p.Unfollowed {
+	for link := range cascade.BoundaryOf(p.Set).Unfollowed {
 		if key.Type(link.Resource.Type) {
 			p.Keeps.Unfollowed.add(nil, link)
 		}
@@ -162,55 +155,4 @@ func (p *CascadePlan) checkLastHolder(ctx context.Context, snap *replica.Snapsho
 		}
 	}
 	return nil
-}
-
-// FindRemaining sets the access that the member of a plan has after it, on the reached objects. It
-// checks each of them, because a lookup would follow a wildcard into all other tenants.
-func (s *Runner) FindRemaining(ctx context.Context, snap *replica.Snapshot, p *CascadePlan) error {
-	if p.Member == nil {
-		return nil
-	}
-	done, err := s.Work(ctx, backend.LongWork)
-	if err != nil {
-		return err
-	}
-	defer done()
-	byType := map[string][]*Remaining{}
-	var all []*Remaining
-	for _, r := range (effect.Model{Schemas: p.Schemas}).Roots() {
-		if !r.IsPermission() && slices.ContainsFunc(r.Type.Members, (*schema.Relation).IsPermission) {
-			continue // the permissions say what it grants
-		}
-		one := &Remaining{Permission: r, Subtracted: p.Member.Bans[r]}
-		byType[r.Type.Name] = append(byType[r.Type.Name], one)
-		all = append(all, one)
-	}
-	// An overlay bypasses the result cache, which these checks would flood.
-	e := &engine.Engine{Schema: p.Schemas[0], Reader: engine.Overlay(snap, nil), Now: p.Now, Limits: s.Limits.Engine, Pause: backend.Pause}
-	if p.Total > 0 {
-		e.Reader = engine.Without(e.Reader, p.Deletes)
-	}
-	for o := range p.Reached {
-		for _, one := range byType[o.Type] {
-			answer, err := e.Check(ctx, o, one.Permission.Name, engine.Subject{Object: p.Member.Object})
-			if err != nil && !engine.Unanswerable(err) {
-				return err
-			}
-			if err != nil || answer.State != engine.No {
-				one.add(o.ID)
-			}
-		}
-		if err := backend.Pause(ctx); err != nil {
-			return err
-		}
-	}
-	p.Keeps.Remaining = slices.DeleteFunc(all, func(one *Remaining) bool { return one.Count == 0 })
-	return p.Err()
-}
-
-func (r *Remaining) add(id string) {
-	r.Count++
-	if r.Count <= groupExamples {
-		r.Examples = append(r.Examples, id)
-	}
 }

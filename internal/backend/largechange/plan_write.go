@@ -37,12 +37,15 @@ func (s *Runner) PlanWrite(ctx context.Context, snap *replica.Snapshot, tx store
 	case len(tx.Moves) > 0:
 		return p, s.summarizeMove(ctx, snap, tx.Moves[0], p.Summary)
 	case len(filters) > 0:
-		err = eachMatch(ctx, snap, filters, s.summarizeDelete(p.Summary))
+		err = s.summarizeFilters(ctx, snap, tx, p)
 	default:
 		err = s.summarizeUpdates(snap, tx.Updates, p.Summary)
 	}
 	if err != nil {
 		return nil, err
+	}
+	if compared, err := s.compareForPlan(ctx, snap, tx, p); compared || err != nil {
+		return p, err
 	}
 	each := func(visit func(engine.Relationship) error) error {
 		for _, u := range tx.Updates { // a touch with a past expiration deletes too
@@ -54,6 +57,24 @@ func (s *Runner) PlanWrite(ctx context.Context, snap *replica.Snapshot, tx store
 	}
 	p.DeletesMayGrant, err = s.deletesMayGrant(ctx, snap, plannedDeletes{kinds: p.Summary.DeletedKinds, filters: filters, each: each})
 	return p, err
+}
+
+func (s *Runner) summarizeFilters(ctx context.Context, snap *replica.Snapshot, tx store.Transaction, p *Plan) (err error) {
+	filters := filtersOf(&tx)
+	p.Verdict, err = s.ReviewFilters(ctx, snap, nil, filters)
+	if err != nil {
+		return err
+	}
+	if err := s.refusal(ctx, snap, tx, p.Verdict); err != nil {
+		return err
+	}
+	count := s.summarizeDelete(p.Summary)
+	return eachMatch(ctx, snap, filters, func(r engine.Relationship) error {
+		if p.Verdict.Keeps(&r) {
+			return nil
+		}
+		return count(r)
+	})
 }
 
 func filtersOf(tx *store.Transaction) (filters []store.Filter) {

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"math"
+	"sync/atomic"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/change/bulk"
+	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
@@ -18,7 +20,8 @@ import (
 type Runner struct {
 	*backend.Backend
 	pages     pagedDeletes
-	readsWait func() bool // see part_size.go
+	rules     atomic.Pointer[gain.Rules] // see rulesOf
+	readsWait func() bool                // see part_size.go
 }
 
 // NewRunner returns a Runner that writes through b.
@@ -32,7 +35,8 @@ type Plan struct {
 	Change
 	Summary         *bulk.Summary // may be nil if the job has no digest
 	DeletesMayGrant bool
-	Atomic          bool // the updates are one transaction, whatever their size
+	Verdict         *gain.Verdict // of a delete; its kept relationships are not in the plan
+	Atomic          bool          // the updates are one transaction, whatever their size
 
 	// Batch, unless it is nil, commits the next part of a change for which any order is safe.
 	Batch func(context.Context) (more bool, _ error)

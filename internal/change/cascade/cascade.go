@@ -65,10 +65,9 @@ type Set struct {
 
 	reached   spool.Dictionary // the root, those of the journal, and then the others
 	journaled int
+	states    []state // one for each of reached
 
-	// By number. All but the first may be shorter, and then lack only false values.
-	kept, owned    []bool
-	shared, beyond []bool // of the kept ones; see listShared
+	keeps func(*engine.Relationship) bool // see Keep; may be nil
 
 	all, parents, owning kinds
 	toTenants            func() kinds
@@ -76,6 +75,23 @@ type Set struct {
 
 	watch watch
 }
+
+// state is what the set knows of a reached object.
+type state struct {
+	fate    fate
+	owned   bool // an owner has led to it
+	watched bool // see watch.go
+}
+
+// fate says whether an object survives, and why. Only listShared tells the last two from kept.
+type fate uint8
+
+const (
+	deleted fate = iota
+	kept         // it has a surviving parent
+	shared       // see owned.go
+	beyond       // only a shared object leads to it
+)
 
 // kinds lists the kinds of relationships by the type at either end.
 type kinds struct{ byResource, bySubject map[string][]effect.Kind }
@@ -108,9 +124,21 @@ func New(c Config) *Set {
 	s.toTenants = sync.OnceValue(s.kindsToTenants)
 	s.journal.Config = c.Scratch
 	s.reached.Config = c.Scratch
-	s.reached.Add(c.Root.String())
+	s.reach(c.Root.String(), false)
 	return s
 }
+
+// reach adds an object, unless it was reached before.
+func (s *Set) reach(o string, owned bool) {
+	n := int(s.reached.Add(o))
+	for len(s.states) <= n {
+		s.states = append(s.states, state{})
+	}
+	s.states[n].owned = s.states[n].owned || owned
+}
+
+// Keep exempts some relationships from the delete. Their objects stay in the set.
+func (s *Set) Keep(keeps func(*engine.Relationship) bool) { s.keeps = keeps }
 
 // Err returns the first failure.
 func (s *Set) Err() error { return cmp.Or(s.err, s.journal.Err(), s.reached.Err()) }
@@ -120,9 +148,19 @@ func (s *Set) Close() {
 	_ = errors.Join(s.journal.Close(), s.reached.Close()) // their content is no longer needed
 }
 
-// object splits at the last colon, because the stored types of a store have one, and no id does.
-func (s *Set) object(n int) engine.Object {
-	text := s.reached.At(uint32(n))
+func (s *Set) object(n int) engine.Object { return parseObject(s.reached.At(uint32(n))) }
+
+// deletedObjects yields the root and the objects that are deleted with it, with their numbers.
+func (s *Set) deletedObjects(yield func(uint32, engine.Object) bool) {
+	for n := 0; n < len(s.states) && s.Err() == nil; n++ {
+		if s.states[n].fate == deleted && !yield(uint32(n), s.object(n)) {
+			return
+		}
+	}
+}
+
+// parseObject splits at the last colon, because the stored types of a store have one, and no id does.
+func parseObject(text string) engine.Object {
 	colon := strings.LastIndexByte(text, ':')
 	if colon < 0 { // the set has failed
 		return engine.Object{}
@@ -135,25 +173,24 @@ func (s *Set) Find() error {
 	s.reachJournal()
 	for n := 0; n < s.reached.Len() && s.Err() == nil; n++ {
 		o := s.object(n)
-		s.eachChild(o, func(child engine.Object) { s.reached.Add(child.String()) })
-		s.eachOwned(o, func(owned engine.Object) { s.markOwned(s.reached.Add(owned.String())) })
+		s.eachChild(o, func(child engine.Object) { s.reach(child.String(), false) })
+		s.eachOwned(o, func(owned engine.Object) { s.reach(owned.String(), true) })
 	}
-	s.kept = make([]bool, s.reached.Len())
-	for n := 1; n < len(s.kept) && s.Err() == nil; n++ {
+	for n := 1; n < len(s.states) && s.Err() == nil; n++ {
 		for link := range s.fromObject(s.parents, s.object(n)) {
 			s.keep(link)
 		}
-		if len(s.Owning) > 0 && !s.kept[n] {
+		if len(s.Owning) > 0 && s.states[n].fate == deleted {
 			if reference, isShared := s.sharing(uint32(n)); isShared {
 				s.keep(reference)
 			}
 		}
 	}
-	if len(s.Owning) > 0 && slices.Contains(s.kept, true) {
+	if len(s.Owning) > 0 && len(s.Kept) > 0 {
 		s.listShared()
 	}
-	for n, kept := range s.kept {
-		if !kept && s.isOwned(uint32(n)) {
+	for n, state := range s.states {
+		if state.fate == deleted && s.isOwned(uint32(n)) {
 			s.Owned[s.object(n).Type]++
 		}
 	}
@@ -178,7 +215,7 @@ func (s *Set) keep(first engine.Relationship) {
 			return
 		}
 		n, _ := s.reached.Find(o.String())
-		s.kept[n] = true
+		s.states[n].fate = kept
 		s.Kept[o.Type]++
 		s.KeptBy = withExample(s.KeptBy, link)
 		todo = append(todo, n)
@@ -225,21 +262,24 @@ func (s *Set) Has(o engine.Object) bool {
 		return o == s.Root
 	}
 	n, reached := s.reached.Find(o.String())
-	return reached && !s.kept[n]
+	return reached && s.states[n].fate == deleted
 }
 
 // Deletes reports whether a relationship is deleted.
 func (s *Set) Deletes(r engine.Relationship) bool {
 	if s.Member != nil {
-		return s.Member.selects(&r) && s.Has(r.Resource) && !s.IsOwnedMember(r.Resource)
+		return s.Member.selects(&r) && s.Has(r.Resource) && !s.IsOwnedMember(r.Resource) && !s.isKept(&r)
 	}
 	// A reference from outside to an owned object of the set has expired, and may be another tenant's.
 	return (s.Has(r.Resource) || (s.Has(r.Subject.Object) && !s.hasOwned(r.Subject.Object))) && !s.spares(&r)
 }
 
 func (s *Set) spares(r *engine.Relationship) bool {
-	return (r.Resource == s.Root || r.Subject.Object == s.Root) && s.Spares(r)
+	namesRoot := r.Resource == s.Root || r.Subject.Object == s.Root
+	return (namesRoot && s.Spares(r)) || s.isKept(r)
 }
+
+func (s *Set) isKept(r *engine.Relationship) bool { return s.keeps != nil && s.keeps(r) }
 
 // Each calls visit once for every deleted relationship, and counts by type the deleted objects
 // that have any. own is false if the relationship's resource survives.
@@ -249,16 +289,12 @@ func (s *Set) Each(visit func(r engine.Relationship, own bool) error) (map[strin
 	}
 	objects := map[string]uint64{}
 	s.Unlinked = 0
-	for n, kept := range s.kept {
-		if kept {
-			continue
-		}
-		o := s.object(n)
+	for n, o := range s.deletedObjects {
 		exists := false
 		linked := n == 0
 		for _, own := range []bool{true, false} {
 			for r := range s.ofObject(o, !own) {
-				if s.spares(&r) || (!own && s.isOwned(uint32(n)) && !s.Has(r.Resource)) {
+				if s.spares(&r) || (!own && s.isOwned(n) && !s.Has(r.Resource)) {
 					continue
 				}
 				exists = true
@@ -285,10 +321,9 @@ func (s *Set) Each(visit func(r engine.Relationship, own bool) error) (map[strin
 // Descendants yields the deleted objects other than the root, and whether each can lose relationships
 // of other objects as their subject. An owned one cannot: they would have shared it.
 func (s *Set) Descendants(yield func(o engine.Object, subject bool) bool) {
-	for n := 1; n < len(s.kept); n++ {
-		o := s.object(n)
-		isSubject := s.all.bySubject[o.Type] != nil && !s.isOwned(uint32(n))
-		if !s.kept[n] && !yield(o, isSubject) {
+	for n, o := range s.deletedObjects {
+		isSubject := s.all.bySubject[o.Type] != nil && !s.isOwned(n)
+		if n > 0 && !yield(o, isSubject) {
 			return
 		}
 	}
@@ -296,10 +331,10 @@ func (s *Set) Descendants(yield func(o engine.Object, subject bool) bool) {
 
 var errStopped = errors.New("the caller has stopped the iteration")
 
-// Relationships yields those of Each. An error ends the sequence.
+// Relationships yields those of Each, with their traits. An error ends the sequence.
 func (s *Set) Relationships(yield func(engine.Relationship, error) bool) {
 	_, err := s.Each(func(r engine.Relationship, _ bool) error {
-		if !yield(r.Key(), nil) {
+		if !yield(r, nil) {
 			return errStopped
 		}
 		return nil

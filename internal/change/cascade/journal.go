@@ -99,12 +99,8 @@ func (s *Set) Changed(r *engine.Relationship, by Editor) bool {
 // reachJournal adds the objects for which the journal still speaks.
 func (s *Set) reachJournal() {
 	for n, entry := range s.listed {
-		if entry.editor != ByCascade {
-			continue
-		}
-		number := s.reached.Add(s.journal.At(uint32(n)))
-		if entry.owned {
-			s.markOwned(number)
+		if entry.editor == ByCascade {
+			s.reach(s.journal.At(uint32(n)), entry.owned)
 		}
 	}
 	s.journaled = s.reached.Len()
@@ -115,10 +111,10 @@ func (s *Set) reachJournal() {
 // NewPages yields pages with the deleted objects that the journal lacks.
 func (s *Set) NewPages() iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		for s.journaled < len(s.kept) {
+		for s.journaled < len(s.states) {
 			var objects []json.RawMessage
-			for size := 0; size < pageBytes && s.journaled < len(s.kept); s.journaled++ {
-				if !s.kept[s.journaled] {
+			for size := 0; size < pageBytes && s.journaled < len(s.states); s.journaled++ {
+				if s.states[s.journaled].fate == deleted {
 					// The ids of a store can need escapes, which take up to six times the space.
 					o, _ := json.Marshal(s.journalText(uint32(s.journaled))) // every string has an encoding
 					objects = append(objects, o)

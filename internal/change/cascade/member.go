@@ -2,10 +2,8 @@ package cascade
 
 import (
 	"iter"
-	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/schema"
 )
 
@@ -50,7 +48,7 @@ func (s *Set) eachOfMember(visit func(r engine.Relationship, own bool) error) er
 // MayDelete reports whether a relationship is deleted now, or would be once its resource has joined the set.
 func (s *Set) MayDelete(r engine.Relationship) bool {
 	if s.Member != nil {
-		return s.Member.selects(&r)
+		return s.Member.selects(&r) && !s.isKept(&r)
 	}
 	return s.Deletes(r)
 }
@@ -58,62 +56,15 @@ func (s *Set) MayDelete(r engine.Relationship) bool {
 // Reaches reports whether an object is in the set, is kept for another parent, or is shared.
 func (s *Set) Reaches(o engine.Object) bool {
 	n, reached := s.reached.Find(o.String())
-	return reached && (s.beyond == nil || !s.beyond[n])
+	return reached && s.states[n].fate != beyond
 }
 
-// IsOrphan reports whether an object other than a tenant has neither a parent nor an owner.
-func (s *Set) IsOrphan(o engine.Object) bool {
-	if o.Type == s.Root.Type {
-		return false
-	}
-	for _, links := range []iter.Seq[engine.Relationship]{s.fromObject(s.parents, o), s.toObject(s.owning, o)} {
-		for link := range links {
-			if link.Trait.Alive(s.Now) {
-				return false
-			}
-		}
-	}
-	return true
-}
-
-// Reached yields the objects of the set, and those that are kept for another parent. A shared
-// object, such as a global role, counts only if the member has a relationship on it.
-func (s *Set) Reached(yield func(engine.Object) bool) {
-	held := map[uint32]bool{}
-	if s.shared != nil && s.Member != nil {
-		for r := range s.OfMember() {
-			n, reached := s.reached.Find(r.Resource.String())
-			if reached && s.shared[n] && r.Trait.Alive(s.Now) && s.Member.selects(&r) {
-				held[n] = true
-			}
-		}
-	}
-	for n := range s.kept {
-		isForeign := s.beyond != nil && (s.beyond[n] || (s.shared[n] && !held[uint32(n)]))
-		o := s.object(n)
-		if !isForeign && !s.IsOwnedMember(o) && !yield(o) {
+// Reached yields the objects of the tenant, and whether each also has a parent outside it.
+func (s *Set) Reached(yield func(o engine.Object, hasOtherParent bool) bool) {
+	for n, state := range s.states {
+		belongs := state.fate == deleted || state.fate == kept
+		if belongs && !yield(s.object(n), state.fate == kept) {
 			return
-		}
-	}
-}
-
-// Unfollowed yields the links by which objects that were not reached refer to an object of the set as
-// a child does: through a relation that an arrow follows, but that the cascade does not name.
-func (s *Set) Unfollowed(yield func(engine.Relationship) bool) {
-	links := kinds{bySubject: map[string][]effect.Kind{}}
-	for _, k := range (effect.Model{Schemas: s.Schemas}).Links().Kinds {
-		if k.SubjectRelation == "" && !slices.Contains(s.parents.byResource[k.Type], k) {
-			links.bySubject[k.SubjectType] = append(links.bySubject[k.SubjectType], k)
-		}
-	}
-	for n, kept := range s.kept {
-		if kept {
-			continue
-		}
-		for link := range s.toObject(links, s.object(n)) {
-			if link.Trait.Alive(s.Now) && !s.Reaches(link.Resource) && !yield(link) {
-				return
-			}
 		}
 	}
 }

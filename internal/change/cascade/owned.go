@@ -1,7 +1,6 @@
 package cascade
 
 import (
-	"iter"
 	"maps"
 	"slices"
 
@@ -43,14 +42,7 @@ func (s *Set) eachOwned(o engine.Object, visit func(engine.Object)) {
 	}
 }
 
-func (s *Set) markOwned(n uint32) {
-	if missing := int(n) + 1 - len(s.owned); missing > 0 {
-		s.owned = append(s.owned, make([]bool, missing)...)
-	}
-	s.owned[n] = true
-}
-
-func (s *Set) isOwned(n uint32) bool { return n > 0 && int(n) < len(s.owned) && s.owned[n] }
+func (s *Set) isOwned(n uint32) bool { return n > 0 && s.states[n].owned }
 
 // shares reports whether a relationship of a surviving object keeps its subject, which would be deleted.
 func (s *Set) shares(r *engine.Relationship) bool {
@@ -86,24 +78,30 @@ func (s *Set) sharing(n uint32) (_ engine.Relationship, found bool) {
 	return engine.Relationship{}, false
 }
 
-// kindsToTenants returns the kinds whose subject has the type of the root, and those that lead to one as a link
-// to a parent does: an arrow follows them, or no permission uses them. A grant to a user is neither.
-func (s *Set) kindsToTenants() kinds {
-	found := kinds{byResource: map[string][]effect.Kind{}}
-	for _, k := range s.all.bySubject[s.Root.Type] {
-		found.byResource[k.Type] = append(found.byResource[k.Type], k)
-	}
+// linkKinds returns the kinds that can be links to a parent: an arrow follows them, or no permission
+// uses them. A grant to a user is neither. The caller must leave out usersets.
+func (s *Set) linkKinds() []effect.Kind {
 	model := effect.Model{Schemas: s.Schemas}
 	links := slices.Clone(model.Links().Kinds)
 	granting := model.Granting()
 	excluding := model.Excluding()
 	for _, typeName := range slices.Sorted(maps.Keys(s.all.byResource)) {
 		for _, k := range s.all.byResource[typeName] {
-			if !granting[k] && !excluding[k] {
+			if !granting[k] && !excluding[k] && !slices.Contains(links, k) {
 				links = append(links, k)
 			}
 		}
 	}
+	return links
+}
+
+// kindsToTenants returns the kinds whose subject has the type of the root, and the links that lead to one.
+func (s *Set) kindsToTenants() kinds {
+	found := kinds{byResource: map[string][]effect.Kind{}}
+	for _, k := range s.all.bySubject[s.Root.Type] {
+		found.byResource[k.Type] = append(found.byResource[k.Type], k)
+	}
+	links := s.linkKinds()
 	for grown := true; grown; {
 		grown = false
 		for _, k := range links {
@@ -119,7 +117,10 @@ func (s *Set) kindsToTenants() kinds {
 
 // namesOtherTenant reports whether a relationship has a surviving object of the root's type as its
 // subject, or an unreached one that leads to it. A grant to that tenant's members, which is a userset, does not count.
-func (s *Set) namesOtherTenant(r *engine.Relationship) bool {
+func (s *Set) namesOtherTenant(r *engine.Relationship) bool { return s.leadsOutside(r, s.Has) }
+
+// leadsOutside is namesOtherTenant for a tenant that has these objects.
+func (s *Set) leadsOutside(r *engine.Relationship, inTenant func(engine.Object) bool) bool {
 	seen := map[engine.Object]bool{}
 	for todo := []engine.Relationship{*r}; len(todo) > 0; todo = todo[1:] {
 		link := &todo[0]
@@ -127,7 +128,7 @@ func (s *Set) namesOtherTenant(r *engine.Relationship) bool {
 		if link.Subject.Relation != "" || link.Subject.IsWildcard() || !link.Trait.Alive(s.Now) || seen[o] {
 			continue
 		}
-		if o.Type == s.Root.Type && !s.Has(o) {
+		if o.Type == s.Root.Type && !inTenant(o) {
 			return true
 		}
 		if !slices.Contains(s.toTenants().byResource[link.Resource.Type], effect.KindOf(link)) {
@@ -147,7 +148,7 @@ func (s *Set) hasOwned(o engine.Object) bool {
 		return false
 	}
 	n, reached := s.reached.Find(o.String())
-	return reached && s.isOwned(n) && !s.kept[n]
+	return reached && s.isOwned(n) && s.states[n].fate == deleted
 }
 
 // OwnsAny reports whether an object owns another.
@@ -160,25 +161,26 @@ func (s *Set) OwnsAny(o engine.Object) (found bool) {
 func (s *Set) listShared() {
 	clear(s.Kept)
 	s.KeptBy = nil
-	s.beyond = slices.Clone(s.kept)
+	for n := range s.states {
+		if s.states[n].fate == kept {
+			s.states[n].fate = beyond
+		}
+	}
 	var todo []uint32
 	add := func(o engine.Object) {
-		if n, _ := s.reached.Find(o.String()); s.beyond[n] {
-			s.beyond[n] = false
+		if n, _ := s.reached.Find(o.String()); s.states[n].fate == beyond {
+			s.states[n].fate = kept
 			todo = append(todo, n)
 		}
 	}
-	for n := 0; n < len(s.kept) && s.Err() == nil; n++ {
-		if !s.kept[n] {
-			s.eachChild(s.object(n), add)
-			s.eachOwned(s.object(n), add)
-		}
+	for _, o := range s.deletedObjects {
+		s.eachChild(o, add)
+		s.eachOwned(o, add)
 	}
-	var shared []uint32
 	for i := 0; i < len(todo) && s.Err() == nil; i++ {
 		o := s.object(int(todo[i]))
 		if reference, isShared := s.sharing(todo[i]); isShared {
-			shared = append(shared, todo[i])
+			s.states[todo[i]].fate = shared
 			s.Shared[o.Type]++
 			s.SharedBy = withExample(s.SharedBy, reference)
 			continue
@@ -186,10 +188,6 @@ func (s *Set) listShared() {
 		s.listKept(o)
 		s.eachChild(o, add)
 		s.eachOwned(o, add)
-	}
-	s.shared = make([]bool, len(s.kept))
-	for _, n := range shared {
-		s.shared[n] = true
 	}
 }
 
@@ -209,83 +207,4 @@ func withExample(examples []engine.Relationship, r engine.Relationship) []engine
 		return examples
 	}
 	return append(examples, r.Key())
-}
-
-// Unowned yields the links to objects that were not reached, although only objects of the set refer to
-// them, and they have relationships of their own. Their relation probably ought to be an owning one.
-// It considers only relations through which access flows, by an arrow or a userset, to a type that matters.
-// It ends after maxExamples links of each relation and type of subject, which suffice as advice.
-func (s *Set) Unowned(matters func(subjectType string) bool) iter.Seq[engine.Relationship] {
-	links := kinds{byResource: map[string][]effect.Kind{}}
-	for _, k := range (effect.Model{Schemas: s.Schemas}).Links().Kinds {
-		link := engine.Relationship{Resource: engine.Object{Type: k.Type}, Relation: k.Relation}
-		if k.SubjectType != s.Root.Type && matters(k.SubjectType) && !s.NamesParent(&link) && !s.NamesOwned(&link) {
-			links.byResource[k.Type] = append(links.byResource[k.Type], k)
-		}
-	}
-	return func(yield func(engine.Relationship) bool) {
-		exclusive := map[engine.Object]bool{}
-		open := kinds{byResource: maps.Clone(links.byResource)}
-		found := map[effect.Kind]int{}
-		for n := 0; n < len(s.kept) && len(open.byResource) > 0; n++ {
-			if s.kept[n] {
-				continue
-			}
-			for link := range s.fromObject(open, s.object(n)) {
-				k := effect.KindOf(&link)
-				if found[k] == maxExamples || !s.isUnowned(&link, exclusive) {
-					continue
-				}
-				if !yield(link) {
-					return
-				}
-				found[k]++
-				if found[k] == maxExamples {
-					open.remove(k)
-				}
-			}
-		}
-	}
-}
-
-// remove removes a kind from byResource, without changing a list that is being read.
-func (all kinds) remove(k effect.Kind) {
-	rest := slices.DeleteFunc(slices.Clone(all.byResource[k.Type]), func(other effect.Kind) bool { return other == k })
-	all.byResource[k.Type] = rest
-	if len(rest) == 0 {
-		delete(all.byResource, k.Type)
-	}
-}
-
-// isUnowned remembers the results of isExclusive, because many links may lead to one object.
-func (s *Set) isUnowned(link *engine.Relationship, exclusive map[engine.Object]bool) bool {
-	const maxRemembered = 10_000
-	o := link.Subject.Object
-	if !link.Trait.Alive(s.Now) || link.Subject.IsWildcard() || s.Reaches(o) {
-		return false
-	}
-	if _, known := exclusive[o]; !known {
-		if len(exclusive) == maxRemembered {
-			clear(exclusive)
-		}
-		exclusive[o] = s.isExclusive(o)
-	}
-	return exclusive[o]
-}
-
-// isExclusive reports whether an object has relationships, and would not be shared if it were owned.
-func (s *Set) isExclusive(o engine.Object) bool {
-	for r := range s.ofObject(o, true) {
-		if r.Trait.Alive(s.Now) && r.Resource != o && !s.Has(r.Resource) {
-			return false
-		}
-	}
-	exists := false
-	for r := range s.ofObject(o, false) {
-		if s.namesOtherTenant(&r) {
-			return false
-		}
-		exists = true
-	}
-	return exists
 }

@@ -2,11 +2,9 @@ package cascade
 
 import "github.com/pemba-authz/pemba/engine"
 
-// watch has the objects on which the removal of a member depends: those on which it deletes
+// watch concerns the watched objects, on which the removal of a member depends: those on which it deletes
 // something, and those whose survival would keep one of them. Others may move while it runs.
 type watch struct {
-	objects []bool // by number
-
 	// An unwatched object may have left the set, and a watched one has got a link from or to an object
 	// of the set. Together, they may keep the watched one.
 	left, linked bool
@@ -14,14 +12,11 @@ type watch struct {
 
 // Watch adds an object of the set, on which the member loses a relationship.
 func (s *Set) Watch(first engine.Object) {
-	if s.watch.objects == nil {
-		s.watch.objects = make([]bool, len(s.kept))
-	}
 	var todo []uint32
 	add := func(o engine.Object) {
 		n, reached := s.reached.Find(o.String())
-		if reached && n > 0 && !s.watch.objects[n] {
-			s.watch.objects[n] = true
+		if reached && n > 0 && !s.states[n].watched {
+			s.states[n].watched = true
 			todo = append(todo, n)
 		}
 	}
@@ -44,7 +39,7 @@ func (s *Set) Watch(first engine.Object) {
 
 func (s *Set) isWatched(o engine.Object) bool {
 	n, reached := s.reached.Find(o.String())
-	return reached && s.watch.objects != nil && s.watch.objects[n]
+	return reached && s.states[n].watched
 }
 
 // Outdates takes the relationships that were written after Find. It reports whether they may keep an

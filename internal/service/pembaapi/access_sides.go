@@ -13,6 +13,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/analysis/accessdiff"
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/format/textfile"
 	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -68,7 +69,11 @@ func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *
 		v.undo, err = proposeUndo(ctx, s.runner, v.before, after.Undo, c)
 		return err
 	}
-	err = cmp.Or(proposeDeletes(ctx, c, v.before, write.Deletes), proposeMoves(c, r.GetWrite().GetMoves(), false))
+	verdict, err := s.reviewProposed(ctx, v.before, write)
+	if err != nil {
+		return err
+	}
+	err = cmp.Or(proposeDeletes(ctx, c, v.before, write.Deletes, verdict), proposeMoves(c, r.GetWrite().GetMoves(), false))
 	proposeUpdates(c, write.Updates)
 	return err
 }
@@ -202,8 +207,20 @@ func proposeMoves(c *accessdiff.Comparison, moves []*pembav1.ProposedMove, renam
 	return nil
 }
 
+// reviewProposed returns what a delete by filters would keep. One that would be refused is compared whole.
+func (s *accessService) reviewProposed(ctx context.Context, v *backend.ReadView, write *store.Transaction) (*gain.Verdict, error) {
+	if len(write.Updates) > 0 {
+		return nil, nil
+	}
+	var filters []store.Filter
+	for _, d := range write.Deletes {
+		filters = append(filters, d.Filter)
+	}
+	return s.runner.ReviewFilters(ctx, v.Snap, v.Store, filters)
+}
+
 // proposeDeletes applies filter deletes to the second state.
-func proposeDeletes(ctx context.Context, c *accessdiff.Comparison, v *backend.ReadView, deletes []store.FilterDelete) error {
+func proposeDeletes(ctx context.Context, c *accessdiff.Comparison, v *backend.ReadView, deletes []store.FilterDelete, verdict *gain.Verdict) error {
 	first := len(c.Changed)
 	for _, d := range deletes {
 		if err := listChanged(ctx, c, v.Snap.Relationships(ctx, d.Filter, nil)); err != nil {
@@ -211,10 +228,10 @@ func proposeDeletes(ctx context.Context, c *accessdiff.Comparison, v *backend.Re
 		}
 	}
 	if keys := c.Changed[first:]; !c.Unlisted && len(keys) <= maxDeletedKeys {
-		c.After.Reader = engine.WithoutKeys(c.After.Reader, keys)
+		c.After.Reader = engine.WithoutKeys(c.After.Reader, slices.DeleteFunc(slices.Clone(keys), func(r engine.Relationship) bool { return verdict.Keeps(&r) }))
 	} else {
 		c.After.Reader = engine.Without(c.After.Reader, func(r engine.Relationship) bool {
-			return slices.ContainsFunc(deletes, func(d store.FilterDelete) bool { return d.Filter.Matches(&r) })
+			return !verdict.Keeps(&r) && slices.ContainsFunc(deletes, func(d store.FilterDelete) bool { return d.Filter.Matches(&r) })
 		})
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/backend/largechange"
+	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -21,6 +22,7 @@ func fromPlan(b *backend.Backend, in *openfga.State, p *largechange.Plan, at sto
 	out := &pembav1.ChangePlan{
 		Added: s.Added, Changed: s.Changed, Deleted: s.Deleted, Unchanged: s.Unchanged, Digest: s.Digest(),
 		DeletesMayGrant: p.DeletesMayGrant, ReadAt: apiconv.FromToken(b.Replica.Token(at)), Linked: true,
+		KeptBans: gain.KeptBans(p.Verdict.Bans(), in.Plain),
 	}
 	for _, u := range s.Examples {
 		example, err := exampleUpdate(in, u)

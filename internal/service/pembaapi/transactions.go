@@ -33,10 +33,15 @@ func (t *transactionService) WriteTransaction(ctx context.Context, r *pembav1.Wr
 	if err != nil {
 		return nil, err
 	}
+	verdict, err := t.runner.ReviewTransaction(ctx, &tx, r.IdempotencyKey)
+	if err != nil {
+		return nil, err
+	}
 	result, err := t.ProposeOnce(ctx, tx, r.IdempotencyKey)
 	if err != nil {
 		return nil, err
 	}
+	backend.ReportKept(ctx, verdict.Bans())
 	resp := &pembav1.WriteTransactionResponse{WrittenAt: apiconv.FromToken(result.Token), Repeated: result.Repeated, DeletesApplied: true}
 	for _, u := range tx.Documents {
 		if u.Value != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/backend/largechange"
+	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/protocol/changeid"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -51,6 +52,7 @@ func (t *transactionService) bulkResponse(w backend.Written) *pembav1.WriteBulkR
 func (t *transactionService) lastBulkResponse(w backend.Written) *pembav1.WriteBulkResponse {
 	last := t.bulkResponse(w)
 	last.Complete = true
+	last.KeptBans = gain.KeptBans(w.Kept, nil)
 	last.WrittenAt = apiconv.FromToken(t.Replica.Token(t.Replica.Head()))
 	return last
 }

@@ -144,6 +144,9 @@ func describeCascade(ctx context.Context, runner *largechange.Runner, snap *repl
 		return nil, explainCascadeRefusal(c, err)
 	}
 	defer plan.Close()
+	if err := plan.Refusal(ctx); err != nil {
+		return nil, err
+	}
 	if err := runner.FindRemaining(ctx, snap, plan); err != nil {
 		return nil, err
 	}

@@ -52,7 +52,7 @@ func fromMemberKeeps(keeps *largechange.MemberKeeps) (*pembav1.MemberPlan, error
 	unfollowed, unfollowedErr := fromGroups(nil, keeps.Unfollowed)
 	lifted, liftedErr := fromGroups(nil, keeps.Lifted)
 	unlinked, unlinkedErr := fromGroups(nil, keeps.Unlinked)
-	plan := &pembav1.MemberPlan{Bans: bans, Shared: shared, Unreached: keeps.Unreached, Unfollowed: unfollowed, Lifted: lifted, Unlinked: unlinked}
+	plan := &pembav1.MemberPlan{Bans: bans, Shared: shared, Unreached: keeps.Unreached, Unfollowed: unfollowed, Lifted: lifted, Unlinked: unlinked, Incomplete: keeps.Incomplete}
 	for _, r := range keeps.Remaining {
 		plan.Remaining = append(plan.Remaining, &pembav1.RemainingAccess{
 			Permission: r.Permission.String(), Objects: r.Count, ExampleIds: r.Examples, Subtracted: r.Subtracted,

@@ -9,6 +9,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/backend/largechange"
+	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/lib/retry"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -24,18 +25,16 @@ func (t *transactionService) DeleteObject(ctx context.Context, r *pembav1.Delete
 	if err != nil {
 		return nil, err
 	}
-	if r.ExpectedDigest != "" {
-		done, err := t.runner.DeleteConfirmed(ctx, tx, largechange.ConfirmedDelete{Digest: r.ExpectedDigest, Key: r.IdempotencyKey, Atomic: true})
-		if err != nil {
-			return nil, explainObjectRefusal(t.Backend, o, err)
-		}
-		return &pembav1.DeleteObjectResponse{DeletedAt: apiconv.FromToken(done.Token), Deleted: done.Count, KeptInPortal: kept}, nil
+	var done backend.Written
+	if r.ExpectedDigest == "" {
+		done, err = t.runner.DeleteAtomic(ctx, tx, r.IdempotencyKey)
+	} else {
+		done, err = t.runner.DeleteConfirmed(ctx, tx, largechange.ConfirmedDelete{Digest: r.ExpectedDigest, Key: r.IdempotencyKey, Atomic: true})
 	}
-	result, err := t.ProposeOnce(ctx, tx, r.IdempotencyKey)
 	if err != nil {
-		return nil, explainObjectRefusal(t.Backend, o, err)
+		return nil, done.Stopped(explainObjectRefusal(t.Backend, o, err))
 	}
-	return &pembav1.DeleteObjectResponse{DeletedAt: apiconv.FromToken(result.Token), Deleted: uint64(result.Deleted), KeptInPortal: kept}, nil
+	return &pembav1.DeleteObjectResponse{DeletedAt: apiconv.FromToken(done.Token), Deleted: done.Count, KeptInPortal: kept, KeptBans: gain.KeptBans(done.Kept, nil)}, nil
 }
 
 // explainObjectRefusal describes an error in terms of the object, because the caller sent no filters.

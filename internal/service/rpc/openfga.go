@@ -16,12 +16,14 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/backend/largechange"
 	"github.com/pemba-authz/pemba/internal/backend/metrics"
+	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/service/pembaapi"
 	"github.com/pemba-authz/pemba/internal/store"
+	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -79,6 +81,10 @@ func (h openFGAHost) WriteChange(ctx context.Context, c openfga.Change) error {
 	}
 	plan := &largechange.Plan{Change: largechange.Change{Updates: updates, Models: c.Models, PartSize: c.PartSize, SuspendStore: c.Suspend, Write: write}}
 	return h.runner.Run(ctx, largechange.Job{Produce: func(context.Context) (*largechange.Plan, error) { return plan, nil }})
+}
+
+func (h openFGAHost) ReviewDelete(ctx context.Context, snap *replica.Snapshot, models []*schema.Schema, filters []store.Filter) (*gain.Verdict, error) {
+	return h.runner.ReviewTuples(ctx, snap, models, filters)
 }
 
 func (h openFGAHost) IsAdmin(ctx context.Context) bool { return h.backend.Access.IsAdmin(ctx) }

@@ -30,15 +30,12 @@ func (p *permissionsService) DeleteRelationships(ctx context.Context, r *v1.Dele
 	case r.OptionalAllowPartialDeletions:
 		done, more, err = p.runner.DeletePage(ctx, tx)
 	default:
-		result, err := p.Propose(ctx, tx)
-		if err != nil {
-			return nil, err
-		}
-		done.Add(result, result.Deleted)
+		done, err = p.runner.DeleteAtomic(ctx, tx, "")
 	}
 	if err != nil {
 		return nil, done.Stopped(err)
 	}
+	backend.ReportKept(ctx, done.Kept)
 	resp := &v1.DeleteRelationshipsResponse{
 		DeletedAt: apiconv.FromToken(done.Token), RelationshipsDeletedCount: done.Count,
 		DeletionProgress: v1.DeleteRelationshipsResponse_DELETION_PROGRESS_COMPLETE,

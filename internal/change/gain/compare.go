@@ -1,0 +1,184 @@
+package gain
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/analysis/accessdiff"
+	"github.com/pemba-authz/pemba/internal/analysis/effect"
+	"github.com/pemba-authz/pemba/schema"
+)
+
+// maxListed is the size up to which a delete is held in memory, and evaluated on the graph index.
+const maxListed = 50_000
+
+// StrangerID stands for the subjects that no relationship names.
+const StrangerID = "=_=00stranger"
+
+var errStop = errors.New("the comparison has its result")
+
+// comparison is one review of a delete.
+type comparison struct {
+	*Delete
+	kept map[engine.Relationship]keptBan // by key; these are not deleted
+
+	listed   []engine.Relationship // the keys of the delete, unless streamed
+	streamed bool
+	personal bool // no restriction of the delete affects anybody but its Subject
+}
+
+// modelGain is a gain under one schema.
+type modelGain struct {
+	Gain
+	schema *schema.Schema
+}
+
+func (c *comparison) list(r engine.Relationship) {
+	if len(c.listed) == maxListed {
+		c.streamed = true
+		c.listed = nil
+	}
+	if !c.streamed {
+		c.listed = append(c.listed, r.Key())
+	}
+}
+
+// changed yields the keys of the delete, including the kept ones.
+func (c *comparison) changed(yield func(engine.Relationship, error) bool) {
+	if c.streamed {
+		c.All(func(r engine.Relationship, err error) bool { return yield(r.Key(), err) })
+		return
+	}
+	for _, r := range c.listed {
+		if !yield(r, nil) {
+			return
+		}
+	}
+}
+
+// engine evaluates the stored state. An overlay bypasses the result cache, which a comparison would flood.
+func (c *comparison) engine(s *schema.Schema) engine.Engine {
+	e := c.Engine
+	e.Schema = s
+	e.Reader = engine.Overlay(c.Snap, nil)
+	return e
+}
+
+// after evaluates the state after the delete, except for some relationships.
+func (c *comparison) after(s *schema.Schema, kept map[engine.Relationship]keptBan) engine.Engine {
+	isKept := func(key engine.Relationship) bool {
+		_, ok := kept[key]
+		return ok
+	}
+	e := c.engine(s)
+	if c.streamed {
+		e.Reader = engine.Without(e.Reader, func(key engine.Relationship) bool { return c.Has(key) && !isKept(key) })
+	} else {
+		e.Reader = engine.WithoutKeys(e.Reader, slices.DeleteFunc(slices.Clone(c.listed), isKept))
+	}
+	return e
+}
+
+// eachGain visits the gains of the delete without the relationships that were kept before the call.
+func (c *comparison) eachGain(ctx context.Context, visit func(modelGain) error) error {
+	kept := c.keptNow()
+	for _, s := range c.Rules.Schemas {
+		diff := accessdiff.Comparison{Before: c.engine(s), After: c.after(s, kept), Changed: c.listed}
+		if c.streamed {
+			diff.Streamed = c.changed
+		}
+		if c.personal {
+			diff.Subject = c.Subject
+		}
+		// To gain a permission that is only subtracted is to lose access.
+		err := c.run(ctx, diff, effect.Bans(s), func(g modelGain, certain bool) error {
+			if certain {
+				return visit(g)
+			}
+			lifted, err := c.lifted(ctx, g)
+			if len(lifted) == 0 { // the condition has only lost a grant
+				return err
+			}
+			return visit(g)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// run visits the gains of a comparison in what applications may check, except for ignored permissions.
+// A gain is uncertain if the check is conditional on both sides, or had no result before.
+func (c *comparison) run(ctx context.Context, diff accessdiff.Comparison, ignored map[*schema.Relation]bool, visit func(g modelGain, certain bool) error) error {
+	s := diff.Before.Schema
+	for _, r := range (effect.Model{Schemas: []*schema.Schema{s}}).Roots() {
+		if !ignored[r] {
+			diff.Permissions = append(diff.Permissions, accessdiff.Name{Type: r.Type.Name, Relation: r.Name})
+		}
+	}
+	lacksSubject := diff.Subject.Type != "" && s.Type(diff.Subject.Type) == nil // an earlier model
+	if len(diff.Permissions) == 0 || lacksSubject {
+		return nil
+	}
+	diff.Indexes = []engine.Enumerator{c.Snap}
+	diff.Scratch = c.Scratch
+	defer diff.Close()
+	return diff.Run(ctx, engine.Object{}, func(_ engine.Object, changes []accessdiff.Change) error {
+		for i := range changes {
+			for d := range changes[i].All() {
+				if d.Kind == accessdiff.Lost || d.After.Err != nil || d.After.State == engine.No {
+					continue
+				}
+				g := modelGain{Gain{d.Resource, d.Permission, d.Subject.Object}, s}
+				if err := visit(g, d.Kind == accessdiff.Gained); err != nil {
+					return err
+				}
+			}
+		}
+		return ctx.Err()
+	})
+}
+
+// lifted repeats the check of a gain after the delete. Unless that denies, it returns the deleted
+// restrictions that the check has looked for. Without any, it allows no more than before the delete.
+func (c *comparison) lifted(ctx context.Context, g modelGain) ([]engine.Relationship, error) {
+	var sought []engine.Relationship
+	seen := map[engine.Relationship]bool{}
+	e := c.engine(g.schema)
+	e.Reader = engine.Without(e.Reader, func(key engine.Relationship) bool {
+		if _, kept := c.kept[key]; kept || !c.Has(key) {
+			return false
+		}
+		if c.Rules.Restricts(&key) && !seen[key] {
+			seen[key] = true
+			sought = append(sought, key)
+		}
+		return true
+	})
+	subject := engine.Subject{Object: g.Subject}
+	if subject.IsWildcard() {
+		subject.ID = StrangerID
+	}
+	answer, err := e.Check(ctx, g.Resource, g.Permission, subject)
+	switch {
+	case engine.Unanswerable(err):
+		return nil, nil
+	case err != nil || answer.State == engine.No:
+		return nil, err
+	}
+	var stored []engine.Relationship
+	for _, r := range sought {
+		trait, exists, err := c.Snap.Find(r.Resource, r.Relation, r.Subject)
+		if err != nil {
+			return nil, err
+		}
+		if exists && trait.Alive(e.Now) {
+			r.Trait = trait
+			stored = append(stored, r)
+		}
+	}
+	return stored, nil
+}

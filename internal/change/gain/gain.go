@@ -1,0 +1,183 @@
+// Package gain keeps a delete from giving access as a side effect.
+//
+// A restriction is a relationship whose absence can give access: a ban, a membership of a group
+// that can be banned, or a link through which a ban is inherited. [Delete.Review] compares access
+// before and after a delete that matches one. If somebody would gain:
+//
+//   - The delete of a person proceeds, because a revocation is never withheld. It keeps the
+//     restrictions that prevent the gains (keep.go).
+//   - Any other delete is refused.
+//
+// Deleting anything but restrictions gives nobody access. So if the comparison is too large, that
+// part proceeds.
+package gain
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/analysis/effect"
+	"github.com/pemba-authz/pemba/internal/change/bulk"
+	"github.com/pemba-authz/pemba/internal/lib/errtype"
+	"github.com/pemba-authz/pemba/internal/lib/spool"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/store"
+)
+
+// maxComparison bounds the time for which a comparison delays a revocation.
+const maxComparison = 10 * time.Second
+
+// State is the data in which a delete is reviewed.
+type State struct {
+	Rules     *Rules
+	Snap      *replica.Snapshot
+	Namespace store.Namespace
+	Engine    engine.Engine // without Schema and Reader; it must have Pause
+	Scratch   spool.Config
+
+	// Work waits until the call may use a processor.
+	Work func(ctx context.Context, long bool) (done func(), err error)
+}
+
+// Delete is a set of stored relationships.
+type Delete struct {
+	State
+	All iter.Seq2[engine.Relationship, error] // may be read several times
+	Has func(engine.Relationship) bool
+
+	// Subject, unless it is zero, is the object whose access the delete is meant to end.
+	Subject engine.Object
+
+	// Erases reports whether an object is left without any relationship, as resource and as subject.
+	Erases func(engine.Object) bool
+
+	filters []store.Filter // that select it, if any
+}
+
+// ByFilters returns the delete of all matches.
+func (s State) ByFilters(ctx context.Context, filters []store.Filter) *Delete {
+	d := &Delete{State: s, Subject: subjectOf(filters), filters: filters}
+	d.Has = func(r engine.Relationship) bool { return matchesAny(filters, &r) }
+	d.Erases = func(o engine.Object) bool { return erases(filters, o) }
+	d.All = func(yield func(engine.Relationship, error) bool) {
+		for i, f := range filters {
+			for r, err := range s.Snap.Relationships(ctx, f, nil) {
+				isNew := err != nil || !matchesAny(filters[:i], &r)
+				if isNew && !yield(r, err) {
+					return
+				}
+			}
+		}
+	}
+	return d
+}
+
+func matchesAny(filters []store.Filter, r *engine.Relationship) bool {
+	return slices.ContainsFunc(filters, func(f store.Filter) bool { return f.Matches(r) })
+}
+
+// Gain is a check that a delete turns from a denial into an allow, or may, by a caveat.
+type Gain struct {
+	Resource   engine.Object
+	Permission string
+	Subject    engine.Object // may be a wildcard
+}
+
+// Review decides what becomes of a delete. It returns nil if all of it may be written.
+func (d *Delete) Review(ctx context.Context) (*Verdict, error) {
+	if len(d.Rules.restrictions) == 0 {
+		return nil, nil
+	}
+	c := &comparison{Delete: d, kept: map[engine.Relationship]keptBan{}}
+	suspect, err := c.scan(ctx)
+	if !suspect || err != nil {
+		return nil, err
+	}
+	done, err := d.Work(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	limited, cancel := context.WithTimeout(ctx, patience(ctx))
+	defer cancel()
+	verdict, err := c.decide(limited)
+	isTooLarge := limited.Err() != nil || errtype.Is[*engine.LimitError](err) || errors.Is(err, errUnexplained)
+	if err != nil && isTooLarge && ctx.Err() == nil {
+		return &Verdict{uncompared: d.Rules}, nil
+	}
+	return verdict, err
+}
+
+// patience leaves half of a call's time to the delete itself.
+func patience(ctx context.Context) time.Duration {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return maxComparison
+	}
+	return min(maxComparison, time.Until(deadline)/2)
+}
+
+// scan reads the delete once, and reports whether it needs a comparison, which can cost far more.
+func (c *comparison) scan(ctx context.Context) (suspect bool, _ error) {
+	kinds := map[effect.Kind]bool{}
+	c.personal = c.Subject != engine.Object{}
+	for r, err := range c.All {
+		if err := cmp.Or(err, c.Engine.Pause(ctx)); err != nil {
+			return false, err
+		}
+		c.list(r)
+		if !c.Rules.Restricts(&r) || !r.Trait.Alive(c.Engine.Now) {
+			continue
+		}
+		k := effect.KindOf(&r)
+		c.personal = c.personal && r.Subject.Object == c.Subject && !c.Rules.isLink(k)
+		// An erased object has no permission left, and affects others only through the links to it.
+		if !kinds[k] && (!c.Erases(r.Resource) || c.Rules.usesSelf(k.Type)) {
+			kinds[k] = true
+		}
+	}
+	if len(kinds) == 0 {
+		return false, nil
+	}
+	deletes := bulk.Deletes{
+		Kinds: kinds, Filters: c.filters, Model: effect.Model{Schemas: c.Rules.Schemas}, Namespace: c.Namespace,
+		Visible: func(string) bool { return true },
+		Each:    func(visit func(engine.Relationship) error) error { return each(c.changed, visit) },
+		EachMatch: func(f store.Filter, visit func(engine.Relationship) error) error {
+			return each(c.Snap.Relationships(ctx, f, nil), visit)
+		},
+	}
+	return deletes.MayGrant()
+}
+
+func each(all iter.Seq2[engine.Relationship, error], visit func(engine.Relationship) error) error {
+	for r, err := range all {
+		if err != nil {
+			return err
+		}
+		if err := visit(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *comparison) decide(ctx context.Context) (*Verdict, error) {
+	if c.Rules.isPerson(c.Subject) {
+		return c.keepBans(ctx)
+	}
+	var first *Gain
+	err := c.eachGain(ctx, func(g modelGain) error {
+		first = &g.Gain
+		return errStop
+	})
+	if first == nil {
+		return nil, err
+	}
+	return &Verdict{gain: first}, nil
+}

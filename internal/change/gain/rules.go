@@ -1,0 +1,107 @@
+package gain
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/analysis/effect"
+	"github.com/pemba-authz/pemba/internal/store"
+	"github.com/pemba-authz/pemba/schema"
+)
+
+// Rules is what the main schema, or all models of a store, say about restrictions. It is safe for
+// concurrent use.
+type Rules struct {
+	Schemas []*schema.Schema
+
+	restrictions map[effect.Kind]bool // deleting one of these can give access
+	granting     func() map[effect.Kind]bool
+	links        func() effect.Links
+}
+
+// NewRules analyzes schemas.
+func NewRules(schemas ...*schema.Schema) *Rules {
+	m := effect.Model{Schemas: schemas}
+	return &Rules{Schemas: schemas, restrictions: m.Excluding(), granting: sync.OnceValue(m.Granting), links: sync.OnceValue(m.Links)}
+}
+
+// Restricts reports whether deleting a relationship of this kind can give access.
+func (r *Rules) Restricts(relationship *engine.Relationship) bool {
+	return r.restrictions[effect.KindOf(relationship)]
+}
+
+// MayLift reports whether filters can match a restriction that they do not name. A filter names
+// the restrictions of its relation, except for links to a parent, which are no bans themselves.
+func (r *Rules) MayLift(filters []store.Filter) bool {
+	for k := range r.restrictions {
+		for _, f := range filters {
+			if selects(&f, k) && (f.Relation == "" || r.leadsToParent(k)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func selects(f *store.Filter, k effect.Kind) bool {
+	allows := func(wanted, actual string) bool { return wanted == "" || wanted == actual }
+	if !allows(f.ResourceType, k.Type) || !allows(f.Relation, k.Relation) {
+		return false
+	}
+	return f.Subject == nil || allows(f.Subject.Type, k.SubjectType)
+}
+
+func (r *Rules) isLink(k effect.Kind) bool { return r.links().Bit(k) != 0 }
+
+func (r *Rules) leadsToParent(k effect.Kind) bool { return k.SubjectRelation == "" && r.isLink(k) }
+
+// isPerson reports whether an object can be banned itself, as opposed to passing on a ban, as a
+// group or a folder does.
+func (r *Rules) isPerson(o engine.Object) bool {
+	if o.ID == "" || o.ID == engine.Wildcard {
+		return false
+	}
+	for k := range r.restrictions {
+		if k.SubjectType == o.Type && !r.isLink(k) {
+			return true
+		}
+	}
+	return false
+}
+
+// subjectOf returns the one object to which all filters are confined, if one of them has it as its subject.
+func subjectOf(filters []store.Filter) engine.Object {
+	i := slices.IndexFunc(filters, func(f store.Filter) bool { return f.Subject != nil })
+	if i < 0 {
+		return engine.Object{}
+	}
+	o := engine.Object{Type: filters[i].Subject.Type, ID: filters[i].Subject.ID}
+	for _, f := range filters {
+		asResource := f.ResourceType == o.Type && f.ResourceID == o.ID
+		asSubject := f.Subject != nil && f.Subject.Type == o.Type && f.Subject.ID == o.ID
+		if !asResource && !asSubject {
+			return engine.Object{}
+		}
+	}
+	return o
+}
+
+// erases reports whether filters match every relationship of an object, as resource and as subject.
+func erases(filters []store.Filter, o engine.Object) bool {
+	asResource := func(f store.Filter) bool {
+		return f == store.Filter{Namespace: f.Namespace, ResourceType: o.Type, ResourceID: o.ID}
+	}
+	asSubject := func(f store.Filter) bool {
+		onlySubject := f == store.Filter{Namespace: f.Namespace, Subject: f.Subject}
+		return onlySubject && f.Subject != nil && *f.Subject == store.SubjectFilter{Type: o.Type, ID: o.ID}
+	}
+	return slices.ContainsFunc(filters, asResource) && slices.ContainsFunc(filters, asSubject)
+}
+
+func (r *Rules) usesSelf(typeName string) bool {
+	return slices.ContainsFunc(r.Schemas, func(s *schema.Schema) bool {
+		t := s.Type(typeName)
+		return t != nil && effect.UsesSelf(t)
+	})
+}

@@ -1,0 +1,112 @@
+package gain
+
+import (
+	"fmt"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/codes"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/protocol/reason"
+	"github.com/pemba-authz/pemba/internal/protocol/relproto"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+const optOut = "--allow-gain (the header Pemba-Allow-Gain: true)"
+
+// maxExamples is the number of kept bans that a response lists.
+const maxExamples = 100
+
+// Verdict is the outcome for a delete that cannot simply be written. Exactly one of gain, kept and
+// uncompared is set. The methods accept nil, which lets all of a delete proceed.
+type Verdict struct {
+	Kept []engine.Relationship // sorted, with their traits
+
+	gain       *Gain
+	kept       map[engine.Relationship]keptBan
+	retained   *Gain  // only with kept: see findRetained
+	uncompared *Rules // all restrictions stay
+}
+
+// Names returns the name by which the caller knows a stored type, or "" if it may not read that type.
+type Names func(storedType string) string
+
+// Refuses reports whether nothing may be written.
+func (v *Verdict) Refuses() bool { return v != nil && v.gain != nil }
+
+// Limits reports whether only a part may be written.
+func (v *Verdict) Limits() bool { return v != nil && v.gain == nil }
+
+// Uncompared reports whether the comparison was too large.
+func (v *Verdict) Uncompared() bool { return v != nil && v.uncompared != nil }
+
+// Bans returns Kept.
+func (v *Verdict) Bans() []engine.Relationship {
+	if v == nil {
+		return nil
+	}
+	return v.Kept
+}
+
+// Keeps reports whether a relationship of the delete must stay.
+func (v *Verdict) Keeps(r *engine.Relationship) bool {
+	switch {
+	case v == nil:
+		return false
+	case v.uncompared != nil:
+		return v.uncompared.Restricts(r)
+	}
+	_, kept := v.kept[r.Key()]
+	return kept
+}
+
+// Refusal returns the error with which a delete fails before it writes, or nil.
+func (v *Verdict) Refusal(names Names) error {
+	if !v.Refuses() {
+		return nil
+	}
+	return reason.WouldGrant.Errorf(codes.FailedPrecondition, "nothing was deleted, because the delete lifts a ban, and would give %s. "+
+		"Delete that grant first, or add its object's relation to the cascade; if the access is intended, pass %s", v.gain.describe(names), optOut)
+}
+
+// Incomplete returns the error with which a delete fails after it has written its part, or nil.
+func (v *Verdict) Incomplete(names Names) error {
+	switch {
+	case v.Uncompared():
+		return reason.NotCompared.Errorf(codes.FailedPrecondition, "the delete is too large to find out whether it gives access, so it keeps what can restrict access, "+
+			"such as bans and memberships of groups that can be banned. Repeat it, or delete those too with %s", optOut)
+	case v != nil && v.retained != nil:
+		return reason.Incomplete.Errorf(codes.FailedPrecondition, "a relationship is kept, because it holds a ban, but it also gives %s. "+
+			"Ban the subject directly and repeat the delete, or lift the ban with %s", v.retained.describe(names), optOut)
+	}
+	return nil
+}
+
+func (g *Gain) describe(names Names) string {
+	resource := engine.Object{Type: names(g.Resource.Type), ID: g.Resource.ID}
+	subject := engine.Object{Type: names(g.Subject.Type), ID: g.Subject.ID}
+	if resource.Type == "" || subject.Type == "" {
+		return "access in types outside the scope of this key"
+	}
+	return fmt.Sprintf("%s the permission %s on %s", subject, g.Permission, resource)
+}
+
+// KeptBans describes the keys of kept relationships, or returns nil. plain, unless it is nil, replaces
+// the stored names of a store.
+func KeptBans(kept []engine.Relationship, plain func(engine.Relationship) engine.Relationship) *pembav1.KeptBans {
+	if len(kept) == 0 {
+		return nil
+	}
+	bans := &pembav1.KeptBans{Count: uint64(len(kept))}
+	for _, r := range kept[:min(len(kept), maxExamples)] {
+		if plain != nil {
+			r = plain(r)
+		}
+		bans.Examples = append(bans.Examples, &v1.Relationship{Resource: relproto.Object(r.Resource), Relation: r.Relation, Subject: relproto.Subject(r.Subject)})
+	}
+	return bans
+}
+
+// ErrIndivisible refuses a transaction whose verdict is Incomplete, because a transaction that fails has no effect.
+var ErrIndivisible = reason.WouldGrant.Errorf(codes.FailedPrecondition, "nothing was written, because the deletes of the transaction may lift a ban: "+
+	"call DeleteObject or DeleteRelationships, which delete what they safely can, or pass %s", optOut)
