@@ -95,7 +95,7 @@ func TestScopedUndo(t *testing.T) {
 
 	first, last := s.Change("root", "-"+grant), s.Change("root", "-"+member)
 	undo(first, last, "", outside)
-	undo(first, last, own, "could grant access")
+	undo(first, last, own+" include_leavers: true", "could grant access")
 	undo(s.Change("root", "-"+ban), 0, own, outside)
 }
 
@@ -105,7 +105,7 @@ func TestScopedLeavers(t *testing.T) {
 	selection := fmt.Sprintf("selection { revisions { first: %d } ", s.Change("root", "-one/doc:a#viewer@user:eve"))
 	hidden := s.Change("root", "-marker/doc:x#viewer@user:eve")
 	for key, want := range map[string]bool{"root": true, "one": false} {
-		if got := fmt.Sprint(s.Must(key, "/PlanUndo", selection+"}")); strings.Contains(got, "possible_leaver") != want {
+		if got := fmt.Sprint(s.Must(key, "/PlanUndo", selection+"}")); !strings.Contains(got, "possible_leaver") || strings.Contains(got, "marker") != want {
 			t.Errorf("the key %s got %s after the loss at revision %d", key, got, hidden)
 		}
 	}

@@ -93,7 +93,7 @@ func (r *requestMaker) wanted(f protoreflect.FieldDescriptor) bool {
 	switch {
 	case strings.HasPrefix(name, "optional_"), name == "context", name == "with_tracing", name == "with_debug", name == "guards", name == "preconditions":
 		return r.chance(25)
-	case name == "model_id", name == "excluded_subjects", name == "expected_digest", f.FullName() == "pemba.v1.PlanWriteRequest.cascade", f.FullName() == "pemba.v1.CompareAccessRequest.cursor":
+	case name == "model_id", name == "excluded_subjects", name == "included_subjects", name == "expected_digest", f.FullName() == "pemba.v1.PlanWriteRequest.cascade", f.FullName() == "pemba.v1.CompareAccessRequest.cursor":
 		return r.chance(3)
 	case f.FullName() == "pemba.v1.PlanWriteRequest.membership": // it excludes the other fields
 		return r.chance(3)
@@ -163,6 +163,7 @@ var fieldWords = map[protoreflect.FullName][]string{
 	"pemba.v1.CompareAccessRequest.permissions":       {"doc#view", "doc#viewer", "folder#view"},
 	"pemba.v1.CompareAccessRequest.resource":          {"doc", "doc:a"},
 	"pemba.v1.UndoSelection.excluded_subjects":        {"user:a"},
+	"pemba.v1.UndoSelection.included_subjects":        {"user:a"},
 	"pemba.v1.CompareAccessRequest.subject":           {"user", "user:a"},
 	"pemba.v1.ProposedMove.resource_type":             {"doc"},
 	"pemba.v1.Cascade.relations":                      {"doc#parent", "doc#viewer", "doc#banned"},

@@ -66,7 +66,27 @@ func checkRounded(ctx context.Context, s *schema.Schema, name string, values map
 
 // Propose writes a transaction for the request that ctx belongs to.
 func (s *Backend) Propose(ctx context.Context, tx store.Transaction) (replica.Result, error) {
-	return s.ProposeKeyed(ctx, tx, apiconv.Header(ctx, headers.IdempotencyKey))
+	result, err := s.ProposeKeyed(ctx, tx, apiconv.Header(ctx, headers.IdempotencyKey))
+	if failed, ok := errors.AsType[*store.PreconditionError](err); ok && failed.Precondition.MustMatch {
+		err = cmp.Or(s.recordRefusedDeletes(ctx, tx.Updates, failed.Precondition.Filter), err)
+	}
+	return result, err
+}
+
+// recordRefusedDeletes commits an empty revision for the deletes that were refused because their
+// relationships are missing. Callers take that for "already revoked", so an undo must not restore them.
+func (s *Backend) recordRefusedDeletes(ctx context.Context, updates []store.Update, missing store.Filter) error {
+	var record store.Transaction
+	for _, u := range updates {
+		if u.Op == store.Delete && missing.Matches(&u.Relationship) {
+			record.PartOf = append(record.PartOf, store.Deletion{Filter: store.FilterFor("", u.Relationship)})
+		}
+	}
+	if len(record.PartOf) == 0 {
+		return nil
+	}
+	_, err := s.ProposeKeyed(ctx, record, "")
+	return err
 }
 
 // ProposeKeyed admits and commits a transaction, again if a schema or a claim overtakes it. The

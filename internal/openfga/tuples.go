@@ -49,6 +49,41 @@ func (v *view) writeTuples(ctx context.Context, r *fga.WriteRequest) error {
 		return err
 	}
 	_, err = v.propose(ctx, &store.Transaction{Tuples: updates})
+	if err != nil && codeOf(err) == code(fga.ErrorCode_write_failed_due_to_invalid_input) {
+		return cmp.Or(v.recordRefusedDeletes(ctx, updates), err)
+	}
+	return err
+}
+
+// recordRefusedDeletes commits an empty revision for the deletes of missing tuples in a refused write.
+// Callers take the refusal for "already revoked", so an undo must not restore these tuples.
+func (v *view) recordRefusedDeletes(ctx context.Context, updates []store.TupleUpdate) error {
+	if updates[0].Op != store.Delete {
+		return nil
+	}
+	latest, err := v.service.openStore(ctx, v.id)
+	if err != nil {
+		return err
+	}
+	defer latest.snap.Close()
+	var record store.Transaction
+	for _, u := range updates {
+		if u.Op != store.Delete {
+			break
+		}
+		r := u.Relationship
+		_, stored, err := latest.snap.Find(r.Resource, r.Relation, r.Subject)
+		if err != nil {
+			return err
+		}
+		if !stored {
+			record.PartOf = append(record.PartOf, store.Deletion{Filter: store.FilterFor(v.Space.namespace(), r)})
+		}
+	}
+	if len(record.PartOf) == 0 {
+		return nil
+	}
+	_, err = latest.commit(ctx, &record)
 	return err
 }
 

@@ -20,7 +20,9 @@ export type ConflictGroup = [UndoConflictJson, ...UndoConflictJson[]]
 export function groupConflicts({ conflicts = [] }: UndoSummaryJson): ConflictGroup[] {
   const groups = new Map<string | undefined, ConflictGroup>()
   for (const c of conflicts) {
-    const cause = c.unsafe ? 'unsafe' : c.revision
+    let cause = c.revision
+    if (c.unsafe) cause = 'unsafe'
+    if (c.leaver) cause = 'leaver'
     const group = groups.get(cause)
     if (group) group.push(c)
     else groups.set(cause, [c])
@@ -29,7 +31,7 @@ export function groupConflicts({ conflicts = [] }: UndoSummaryJson): ConflictGro
 }
 
 /** isLaterChange reports whether selecting the revision of a conflict can resolve it. */
-export const isLaterChange = (c: UndoConflictJson): boolean => !c.unsafe && Number(c.revision ?? 0) > 0
+export const isLaterChange = (c: UndoConflictJson): boolean => !c.unsafe && !c.leaver && Number(c.revision ?? 0) > 0
 
 /** keptDeletions are the unselected revisions that deleted a whole subject. They may be offboardings, so none is ever added. */
 export const keptDeletions = (s: UndoSummaryJson): SubjectDeletionJson[] => s.subjectDeletions?.filter((d) => !d.selected) ?? []

@@ -87,10 +87,10 @@ const focus = (button: HTMLButtonElement | null) => button?.focus()
 
 /** Choices lists what the user has added to the selection, with a way back. */
 function Choices({ selection, onSelect }: { selection: UndoSelectionJson; onSelect: Select }) {
-  const { excludedSubjects = [] } = selection
+  const { includedSubjects = [] } = selection
   return (
     <>
-      {excludedSubjects.length > 0 && <Choice text={t.excludedSubjects(excludedSubjects)} action={t.includeAll} onClick={() => onSelect({ ...selection, excludedSubjects: [] })} />}
+      {includedSubjects.length > 0 && <Choice text={t.includedSubjects(includedSubjects)} action={t.skipLeavers} onClick={() => onSelect({ ...selection, includedSubjects: [] })} />}
       {selection.ineffective && <Choice text={t.ineffectiveIncluded} action={t.keepIneffective} onClick={() => onSelect({ ...selection, ineffective: false })} />}
     </>
   )
@@ -106,19 +106,18 @@ const Choice = ({ text, action, onClick }: { text: string; action: string; onCli
 function Plan({ plan, selection, onSelect }: { plan: PlanUndoResponseJson; selection: UndoSelectionJson; onSelect: Select }) {
   const summary = plan.summary ?? {}
   const total = updatesOf(summary)
-  const exclude = (subject: string) => onSelect({ ...selection, excludedSubjects: [...(selection.excludedSubjects ?? []), subject] })
+  const include = (subject: string) => onSelect({ ...selection, includedSubjects: [...(selection.includedSubjects ?? []), subject] })
   return (
     <>
       {total === 0 && !summary.unsafe && <Text size="sm" fw={600}>{Number(summary.conflicted ?? 0) > 0 ? t.allSkipped : t.nothing}</Text>}
       {offersIneffective(summary) && <Choice text={t.ineffective} action={t.selectIneffective} onClick={() => onSelect({ ...selection, ineffective: true })} />}
       <Summary of={summary} />
+      <UndoLeavers of={summary} onInclude={include} />
       {plan.onlyRecords && !summary.unsafe && <Text size="sm">{t.onlyRecords}</Text>}
       {total > 0 && (
         <>
           <Updates first={plan.examples?.slice(0, few) ?? []} total={total} planned />
           {selection.filter && <Text size="sm">{t.filtered}</Text>}
-          <Text size="sm">{t.unknown}</Text>
-          <UndoLeavers of={summary} onExclude={exclude} />
           {/* The token makes a new plan start a new comparison. */}
           <Comparison request={{ undo: selection, consistency: { atLeastAsFresh: plan.readAt } }} />
         </>

@@ -24,6 +24,7 @@ const shownExamples = 3 // of each cause
 
 function Cause({ of: c }: { of: UndoConflictJson }) {
   if (c.unsafe) return t.conflictUnsafe
+  if (c.leaver) return t.conflictLeaver
   if (c.ineffective)
     return (
       <>
@@ -42,7 +43,7 @@ export function UndoConflicts({ of: s }: { of: UndoSummaryJson }) {
   return (
     <div>
       <Text size="sm" fw={600}>
-        {s.unsafe || conflicts.some((c) => c.ineffective) ? t.skipped(conflicted) : t.conflicts(conflicted)}
+        {s.unsafe || conflicts.some((c) => c.ineffective || c.leaver) ? t.skipped(conflicted) : t.conflicts(conflicted)}
       </Text>
       {groups.slice(0, shownCauses).map((group, i) => (
         <div key={i} className="app-change">

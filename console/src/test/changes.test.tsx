@@ -94,21 +94,22 @@ test('an undo warns of earlier undos that overlap it', async () => {
   expect(screen.getByText(/may reinstate changes of revision 3,/)).toBeVisible()
 })
 
-test('a possible leaver is excluded', async () => {
-  const excluded = { restored: '1', excluded: '1' }
+test('a possible leaver is skipped until included', async () => {
+  const included = { restored: '2' }
   const subject = { objectType: 'user', objectId: 'eve' }
   const lost = { resource: { objectType: 'model', objectId: 'b' }, relation: 'viewer', subject: { object: subject } }
-  const whole = { restored: '2', possibleLeaverCount: '1', possibleLeavers: [{ subject, lost, revision: '8' }] }
+  const conflicts = [{ relationship: lost, revision: '8', leaver: true }]
+  const skipped = { restored: '1', conflicted: '1', conflicts, possibleLeaverCount: '1', possibleLeavers: [{ subject, lost, revision: '8' }] }
   server.use(
     answer('/pemba/v1/changes/list', { changes: [{ revision: '7', deleted: '2' }] }),
-    http.post<never, { selection: { excludedSubjects?: string[] } }>('*/pemba/v1/changes/plan-undo', async ({ request }) => {
+    http.post<never, { selection: { includedSubjects?: string[] } }>('*/pemba/v1/changes/plan-undo', async ({ request }) => {
       const { selection } = await request.json()
-      return HttpResponse.json({ summary: selection.excludedSubjects?.includes('user:eve') ? excluded : whole, plan: { digest: 'd' } })
+      return HttpResponse.json({ summary: selection.includedSubjects?.includes('user:eve') ? included : skipped, plan: { digest: 'd' } })
     }),
   )
   visit('/workbench/changes')
   await userEvent.click(await screen.findByRole('button', { name: 'Undo revision 7' }))
-  expect(await screen.findByText(/rejected or skipped/)).toBeVisible()
-  await userEvent.click(screen.getByRole('button', { name: 'Exclude user:eve' }))
-  expect(await screen.findByText('Excluded: 1 relationship.')).toBeVisible()
+  expect(await screen.findByText(/Skipped because the subject may have left/)).toBeVisible()
+  await userEvent.click(screen.getByRole('button', { name: 'Include user:eve' }))
+  expect(await screen.findByText('The undo also restores the access of user:eve.')).toBeVisible()
 })

@@ -143,13 +143,15 @@ func (p *Plan) willGrant(e *entry, now time.Time) bool {
 	return e.next(now).writes() && p.grants(&e.key, e.have.action(e.want, now))
 }
 
-// settle skips the roles whose replacements were revoked, and all grants of an unsafe partial undo.
+// settle skips the roles whose replacements were revoked, the grants of leavers and on orphans, and
+// all grants of an unsafe partial undo.
 func (p *Plan) settle(ctx context.Context, src Source) error {
 	if !p.unsettled {
 		return nil
 	}
 	p.unsettled = false
 	now := p.config.Now()
+	p.skipLeavers(src, now)
 	grants := false
 	for e := range p.selected {
 		if e.revoked.exists() && p.willGrant(e, now) {
@@ -164,12 +166,25 @@ func (p *Plan) settle(ctx context.Context, src Source) error {
 	if err := p.checkRemainders(); err != nil || !grants {
 		return err
 	}
-	if err := p.checkSafety(ctx, src, now); err != nil || p.Unsafe == nil {
+	err := p.checkSafety(ctx, src, now)
+	if err == nil && p.Unsafe == nil && p.skipOrphans(ctx, src, now) { // an unsafe plan has the better advice
+		err = p.checkSafety(ctx, src, now)
+	}
+	if err != nil || p.Unsafe == nil {
 		return err
 	}
 	p.Revised = true
 	p.skipUnsafe(func(e *entry) bool { return p.willGrant(e, now) })
 	return nil
+}
+
+// withhold turns an update into a conflict, although no later command has covered it.
+func (p *Plan) withhold(e *entry, by cause, now time.Time) {
+	e.other = by
+	p.withholds = p.withholds || p.skipsRestriction(e, now)
+	p.trimmed = true
+	p.Revised = true
+	p.save(e)
 }
 
 // SkipAll makes an unsafe plan write nothing, for when its revocations alone violate a constraint.

@@ -119,7 +119,7 @@ func (e *entry) encode() []byte {
 	w.uint64(uint64(e.deletedAt))
 	w.bool(e.moved)
 	w.bool(e.disputed)
-	w.bool(e.benefited)
+	w.bool(e.leaver)
 	w.bool(e.excluded)
 	w.bool(e.unsafe)
 	w.bool(e.undone)
@@ -140,7 +140,7 @@ func decodeEntry(key engine.Relationship, r decoder) *entry {
 		deletedAt: store.Revision(r.uint64()),
 		moved:     r.bool(),
 		disputed:  r.bool(),
-		benefited: r.bool(),
+		leaver:    r.bool(),
 		excluded:  r.bool(),
 		unsafe:    r.bool(),
 		undone:    r.bool(),

@@ -96,7 +96,7 @@ type entry struct {
 	moved     bool           // other moved it to another relation
 	disputed  bool           // other may be a real revocation, which a selected change has reversed
 	written   Outcome        // what Write did
-	benefited bool           // that granted access to its subject
+	leaver    bool           // other is the loss of its subject, who may have left
 	excluded  bool           // it would grant access to an excluded subject
 	unsafe    bool           // other stands for Plan.Unsafe
 

@@ -6,7 +6,8 @@
 // plan.go and replay.go. commands.go finds the revisions of a command, and retractions.go the later
 // commands that were undone. standing.go finds the undos that overlap this one. safety.go
 // decides whether a partial undo is safe, leavers.go who may have left, subject_deletions.go what no advice
-// may select, and scope.go what a key may undo. run.go writes.
+// may select, and scope.go what a key may undo. orphans.go and removals.go apply later cascades and
+// removals to what these could not find. run.go writes.
 //
 // # Invariants
 //
@@ -101,8 +102,11 @@ type Plan struct {
 	lastCover store.Revision  // the last unselected revision that covered an entry
 
 	granting, excluding map[effect.Kind]bool
+	bans                map[effect.Kind]bool // see banKinds
+	links, references   []effect.Kind        // see effect.Links and referenceKinds
 
 	unsettled     bool // settle has work to do
+	hasLosses     bool // a subject of an entry has one
 	doubtful      bool // a revision in a range is kept because it had no effect, but may be part of the mistake
 	splitsCommand bool // an unselected revision of a selected command has covered an entry
 	trimmed       bool // an update is skipped although no later command has covered it
@@ -162,9 +166,11 @@ func replayed(ctx context.Context, src Source, s Selection, c Config, known reve
 		requested: requested, selection: s, revisions: s.Revisions(), commands: newCommands(),
 		plannedAt: src.Revision(), reversals: known, labeled: map[store.Revision]bool{}, redoes: map[string]bool{},
 		granting: model.Granting(), excluding: model.Excluding(), unsettled: true,
+		links: model.Links().Kinds, references: referenceKinds(c.Schemas),
 		actors: map[string]bool{}, remainders: map[string]*remainder{}, affected: map[engine.Object]bool{},
 		subjectDeletions: newSubjectDeletions(),
 	}
+	p.bans = p.banKinds()
 	p.covered = p.noteCovered
 	p.undecided = p.isUndecided
 	p.widens = p.grants
@@ -178,7 +184,7 @@ func replayed(ctx context.Context, src Source, s Selection, c Config, known reve
 }
 
 func (p *Plan) build(ctx context.Context, src Source) error {
-	if err := p.checkExcluded(); err != nil {
+	if err := p.checkSubjects(); err != nil {
 		return err
 	}
 	if err := p.selectWhole(ctx, src); err != nil {
@@ -214,6 +220,9 @@ func (p *Plan) decide(ctx context.Context, src Source) error {
 	}
 	p.exclude(p.selected)
 	if err := p.settle(ctx, src); err != nil {
+		return err
+	}
+	if err := p.completeRemovals(ctx, src); err != nil {
 		return err
 	}
 	return cmp.Or(p.checkExpired(src), p.checkLegacy())
@@ -335,6 +344,7 @@ func (p *Plan) followRecord(src Source, r *Record) error {
 		return err
 	}
 	if p.decidesNothing(r) && !p.selection.covers(r) {
+		p.trackRepeatedOffboarding(r)
 		p.observe(r)
 		return nil
 	}
@@ -415,11 +425,13 @@ type Conflict struct {
 	Relationship engine.Relationship
 	By           *store.RecordHead // has the revision 0 if the cause is an excluded subject
 	Unsafe       bool              // it is skipped only because of Plan.Unsafe
+	Leaver       bool              // it is skipped only because its subject has lost something at By
 	Ineffective  bool              // By had no effect, and Selection.Ineffective would select it
 }
 
 func (p *Plan) conflict(e *entry) Conflict {
-	return Conflict{e.key, p.head(e.other), e.unsafe, !e.unsafe && p.mayRepeat(e.other)}
+	ineffective := !e.unsafe && !e.leaver && p.mayRepeat(e.other)
+	return Conflict{Relationship: e.key, By: p.head(e.other), Unsafe: e.unsafe, Leaver: e.leaver, Ineffective: ineffective}
 }
 
 // Summary counts the outcomes, planned or written, and returns up to limit conflicts. The caller

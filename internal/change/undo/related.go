@@ -82,11 +82,6 @@ func (l *related) addRequests(src Source, after store.Revision, entries *tables)
 	l.add(revisions, Range{after, known})
 }
 
-func filterFor(in store.Namespace, r engine.Relationship) store.Filter {
-	subject := &store.SubjectFilter{Type: r.Subject.Type, ID: r.Subject.ID, Relation: &r.Subject.Relation}
-	return store.Filter{Namespace: in, ResourceType: r.Resource.Type, ResourceID: r.Resource.ID, Relation: r.Relation, Subject: subject}
-}
-
 // seekDistance is the number of revisions or changes from which a seek is cheaper than skipping
 // records one at a time. A seek discards that many records that the store has read ahead.
 const seekDistance = 128

@@ -156,6 +156,7 @@ func (y *replay) cover(e *entry, was state, by cause) {
 	if y.covered != nil {
 		y.covered(e, was, by)
 	}
+	e.leaver = false // it is now an ordinary conflict
 	switch {
 	case e.moved:
 	case y.decides(by) == y.decides(e.other):

@@ -52,7 +52,7 @@ func (p *Plan) mayBeRetracted(ctx context.Context, src Source, revisions []store
 			changed = append(changed, d.Filter)
 		}
 		for c := range r.Changes(store.Select(store.Filter{Namespace: in})) {
-			changed = append(changed, filterFor(in, c.Relationship))
+			changed = append(changed, store.FilterFor(in, c.Relationship))
 		}
 		if err := r.Err(); err != nil {
 			return false, err

@@ -78,11 +78,9 @@ type keyOutcome struct {
 }
 
 func (p *Plan) markWritten(outcomes []keyOutcome) {
-	now := p.config.Now()
 	for _, o := range outcomes {
 		p.written[o.outcome]++
 		if e := p.find(o.key); e != nil {
-			e.benefited = p.benefits(e, now)
 			e.written = o.outcome
 			p.save(e)
 		}

@@ -26,6 +26,10 @@ type Selection struct {
 	// Excluded are subjects to which, and to whose usersets, the undo grants nothing.
 	Excluded []engine.Object
 
+	// These subjects, or all, are not skipped as leavers. They are no part of the identity of an undo.
+	Included       []engine.Object
+	IncludeLeavers bool
+
 	single map[store.Revision]bool // the revisions that were specified by themselves
 }
 

@@ -7,11 +7,12 @@ import (
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
 // A revision that deleted a whole subject is probably an offboarding, even if a mistake had left it
-// nothing to delete. No advice may add it to a selection. This file affects only advice, never an update.
+// nothing to delete. No advice may add it to a selection.
 
 // SubjectDeletion is a revision that deleted an object, or deleted by a filter for a subject.
 type SubjectDeletion struct {
@@ -21,7 +22,10 @@ type SubjectDeletion struct {
 	Others   bool          // it deleted more than one
 	Selected bool
 
-	inRange bool // the selection has it, or a wider one with the same ranges would
+	cascades  bool // it also deleted the objects that it could find below them
+	covers    bool // it is a cascade or a removal, which records all that it means to revoke
+	liftsBans bool // it deleted a relationship that can restrict access
+	inRange   bool // the selection has it, or a wider one with the same ranges would
 }
 
 type subjectDeletions struct {
@@ -57,6 +61,8 @@ func deletedSubject(r *Record, in store.Namespace) (d SubjectDeletion, found boo
 		if r.Label.ID != 0 && r.Count(store.Select(f))[store.Create] > 0 { // a replacement gave it new relationships
 			continue
 		}
+		d.covers = d.covers || removesMember(r, deletion)
+		d.cascades = d.cascades || (r.Label.ID != 0 && deletion.More && f.ResourceType == "")
 		subject := engine.Object{Type: f.Subject.Type, ID: f.Subject.ID}
 		if found && subject != d.Subject {
 			d.Others = true
@@ -95,9 +101,22 @@ func (p *Plan) trackSubjectDeletion(r *Record) {
 	if _, isPart := p.commands.find(r.Revision); isPart && !covered {
 		return
 	}
+	d.liftsBans = !d.cascades && p.deletesRestriction(r)
 	d.Selected = covered && p.ignoresRequests(r)
 	d.inRange = d.Selected || (covered && p.actors[r.Actor])
 	p.subjectDeletions.byRevision[r.Revision] = d
+}
+
+func (p *Plan) deletesRestriction(r *Record) bool {
+	if len(p.excluding) == 0 {
+		return false
+	}
+	for c := range r.Changes(store.Select(store.Filter{Namespace: p.config.Namespace})) {
+		if c.Op == store.Delete && p.excluding[effect.KindOf(&c.Relationship)] {
+			return true
+		}
+	}
+	return false
 }
 
 // suggest sets Safe, unless that would add the deletion of a subject. It reads the ranges again,

@@ -361,5 +361,5 @@ func (t *tables) findSubject(o engine.Object) (s subjectState, found bool) {
 }
 
 func (t *tables) saveSubject(o engine.Object, s subjectState) {
-	t.subjects.Set(objectKey(o), s.encode())
+	t.subjectTable().Set(objectKey(o), s.encode())
 }

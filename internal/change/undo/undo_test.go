@@ -249,7 +249,7 @@ func TestIneffectiveRevisionInRange(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			w.write(c.before)
-			selection := &undo.Selection{Ranges: []undo.Range{w.write(c.mistake)}, Filters: c.filters}
+			selection := &undo.Selection{Ranges: []undo.Range{w.write(c.mistake)}, Filters: c.filters, IncludeLeavers: true}
 			present := w.export()
 			for !selection.Ineffective {
 				plan, err := w.plan(*selection)

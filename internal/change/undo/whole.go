@@ -3,6 +3,7 @@ package undo
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -236,7 +237,7 @@ func (w *wholeUndo) related(ctx context.Context, after store.Revision) (l relate
 			l.addAll()
 			return l, nil
 		}
-		keys = append(keys, filterFor(config.Namespace, e.key))
+		keys = append(keys, store.FilterFor(config.Namespace, e.key))
 	}
 	changed, ok, err := w.src.RevisionsOf(ctx, keys)
 	if !ok {
@@ -260,8 +261,7 @@ type reach struct {
 }
 
 func (p *Plan) newReach(state *view, limit int) *reach {
-	links := effect.Model{Schemas: p.config.Schemas}.Links().Kinds
-	return &reach{state: state, links: links, limit: min(limit, maxRelevant), known: map[engine.Object]bool{}}
+	return &reach{state: state, links: p.links, limit: min(limit, maxRelevant), known: map[engine.Object]bool{}}
 }
 
 func (r *reach) hasAll() bool { return len(r.objects) > r.limit }
@@ -286,10 +286,7 @@ func (r *reach) addGranted(p *Plan) {
 	for i := 0; i < len(r.objects) && !r.hasAll(); i++ {
 		for _, k := range r.links {
 			if k.SubjectType == r.objects[i].Type {
-				subject := engine.Subject{Object: r.objects[i], Relation: k.SubjectRelation}
-				r.addListed(k.Type, func(after string) ([]engine.Entry, bool, error) {
-					return r.state.Resources(subject, k.Type, k.Relation, after)
-				})
+				r.addAll(r.state.resourcesOf(r.state, r.objects[i], k))
 			}
 		}
 	}
@@ -301,26 +298,18 @@ func (r *reach) descend() {
 		o := r.objects[r.descended]
 		for _, k := range r.links {
 			if k.Type == o.Type {
-				r.addListed(k.SubjectType, func(after string) ([]engine.Entry, bool, error) {
-					return r.state.Subjects(o, k.Relation, k.SubjectType, k.SubjectRelation, after)
-				})
+				r.addAll(r.state.subjectsOf(r.state, o, k))
 			}
 		}
 	}
 }
 
-func (r *reach) addListed(objectType string, list func(after string) ([]engine.Entry, bool, error)) {
-	r.state.fail(r.state.pause())
-	for after := ""; !r.hasAll() && r.state.err == nil; {
-		page, more, err := list(after)
-		r.state.fail(err)
-		for _, e := range page {
-			r.add(engine.Object{Type: objectType, ID: e.ID})
-			after = e.ID
-		}
-		if !more {
+func (r *reach) addAll(objects iter.Seq[engine.Object]) {
+	for o := range objects {
+		if r.hasAll() {
 			return
 		}
+		r.add(o)
 	}
 }
 

@@ -14,11 +14,13 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/protocol/changeid"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv/cascademodel"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
@@ -161,6 +163,9 @@ type history struct {
 func startHistory(t *testing.T, random *rand.Rand) *history {
 	callers, withKeys := servertest.TeamKeys(t, "", "")
 	h := &history{Stepper: startWithDeleteLimit(t, historyDeleteLimit, withKeys), Rand: random}
+	for i, caller := range callers { // the plain model of a delete keeps no ban
+		callers[i] = metadata.AppendToOutgoingContext(caller, headers.AllowGain, "true")
+	}
 	h.callers = map[string]context.Context{jobActor: callers[0], otherActor: callers[1]}
 	_, err := h.Schemas.WriteSchema(callers[0], &v1.WriteSchemaRequest{Schema: historySchema})
 	h.Require(err)

@@ -63,7 +63,7 @@ func (o *undoOracle) fail(format string, args ...any) {
 }
 
 func (o *undoOracle) drawSelection() *pembav1.UndoSelection {
-	sel := &pembav1.UndoSelection{}
+	sel := &pembav1.UndoSelection{IncludeLeavers: true} // TestUndoReadmitsNobody has the default
 	mode := []string{"singles", "range", "ineffective", "part", "part", "whole"}[o.IntN(6)]
 	// The first command that the job changed something with is always selected.
 	first := o.steps[slices.IndexFunc(o.steps, func(s pastStep) bool { return s.revision != 0 && len(s.covers) > 0 && s.command.actor == jobActor })]
@@ -359,6 +359,9 @@ func (o *undoOracle) replayPart(m *selectionMeaning) (_ storedState, known bool)
 
 // expected returns the result of a selection, if the guard does not interfere.
 func (o *undoOracle) expected(m *selectionMeaning, summary *pembav1.UndoSummary) (_ storedState, known bool) {
+	if leavesOrphan(summary) {
+		return nil, false
+	}
 	replay := o.replayWithout(m.omitted)
 	if m.partial {
 		replay, known = o.replayPart(m)
@@ -383,6 +386,15 @@ func (o *undoOracle) expected(m *selectionMeaning, summary *pembav1.UndoSummary)
 		}
 	}
 	return want, true
+}
+
+// leavesOrphan reports whether a document's link is skipped because its tenant was deleted. The replay
+// does not know what that cascade would have found; TestUndoReadmitsNobody does.
+func leavesOrphan(summary *pembav1.UndoSummary) bool {
+	return slices.ContainsFunc(summary.Conflicts, func(c *pembav1.UndoConflict) bool {
+		isCause := func(d *pembav1.SubjectDeletion) bool { return d.Revision == c.Revision }
+		return c.Relationship.Relation == "tenant" && !c.Unsafe && slices.ContainsFunc(summary.SubjectDeletions, isCause)
+	})
 }
 
 // isUndecided reports whether a command of the range that changed nothing lies between two selected

@@ -138,6 +138,11 @@ func TestUndoKeepsRepeatedRevocation(t *testing.T) {
 			}
 			remove(again, "user:eve")
 			s.Require(runUndo(job, s, selection))
+			if slices.Contains(readState(s, s.Replica.Head()).lines(), "doc:a#viewer@user:eve") {
+				t.Fatal("the undo readmits a possible leaver")
+			}
+			selection.IncludeLeavers = true
+			s.Require(runUndo(job, s, selection))
 			got := readState(s, s.Replica.Head()).lines()
 			if slices.Contains(got, "doc:a#viewer@user:eve") != (difference == "none") {
 				t.Errorf("the undo leaves %s", got)

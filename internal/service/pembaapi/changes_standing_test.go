@@ -45,7 +45,7 @@ func (o overlaps) apply(lines ...string) *pembav1.UndoSelection {
 }
 
 func (o overlaps) last() *pembav1.UndoSelection {
-	return &pembav1.UndoSelection{Revisions: []*pembav1.RevisionRange{{First: uint64(o.Replica.Head())}}}
+	return &pembav1.UndoSelection{Revisions: []*pembav1.RevisionRange{{First: uint64(o.Replica.Head())}}, IncludeLeavers: true}
 }
 
 func (o overlaps) undo(selections ...*pembav1.UndoSelection) {

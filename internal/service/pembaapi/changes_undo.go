@@ -135,17 +135,24 @@ func toUndoSelection(ctx context.Context, in *openfga.State, s *pembav1.UndoSele
 		}
 		ranges = append(ranges, undo.Range{First: store.Revision(first), Last: store.Revision(last)})
 	}
-	excluded, err := toExcluded(in, s.ExcludedSubjects)
+	excluded, err := toUndoSubjects(in, "excluded", s.ExcludedSubjects)
+	if err != nil {
+		return undo.Selection{}, err
+	}
+	included, err := toUndoSubjects(in, "included", s.IncludedSubjects)
 	if err != nil {
 		return undo.Selection{}, err
 	}
 	filters, err := optionalFilter(ctx, in, s.Filter)
-	return undo.Selection{Ranges: ranges, Actor: s.Actor, Filters: filters, Force: s.Force, Excluded: excluded, Whole: s.Whole, Ineffective: s.Ineffective}, err
+	return undo.Selection{
+		Ranges: ranges, Actor: s.Actor, Filters: filters, Force: s.Force, Whole: s.Whole, Ineffective: s.Ineffective,
+		Excluded: excluded, Included: included, IncludeLeavers: s.IncludeLeavers,
+	}, err
 }
 
-func toExcluded(in *openfga.State, texts []string) (excluded []engine.Object, _ error) {
+func toUndoSubjects(in *openfga.State, adjective string, texts []string) (subjects []engine.Object, _ error) {
 	if len(texts) > maxChanges {
-		return nil, apiconv.Invalid("the selection excludes %d subjects; the maximum is %d", len(texts), maxChanges)
+		return nil, apiconv.Invalid("the selection has %d %s subjects; the maximum is %d", len(texts), adjective, maxChanges)
 	}
 	parse := engine.ParseObject
 	if in != nil {
@@ -153,16 +160,16 @@ func toExcluded(in *openfga.State, texts []string) (excluded []engine.Object, _ 
 	}
 	for _, text := range texts {
 		if object, _, isUserset := strings.Cut(text, "#"); isUserset {
-			return nil, apiconv.Invalid("the excluded subject %.200q has a relation; specify %.200q, which includes its usersets", text, object)
+			return nil, apiconv.Invalid("the %s subject %.200q has a relation; specify %.200q, which includes its usersets", adjective, text, object)
 		}
 		if strings.HasSuffix(text, ":"+engine.Wildcard) {
-			return nil, apiconv.Invalid("the excluded subject %.200q is a wildcard; specify one object, as TYPE:ID", text)
+			return nil, apiconv.Invalid("the %s subject %.200q is a wildcard; specify one object, as TYPE:ID", adjective, text)
 		}
 		o, err := parse(text)
 		if err != nil {
-			return nil, apiconv.Invalid("the excluded subject %.200q is not TYPE:ID: %v", text, err)
+			return nil, apiconv.Invalid("the %s subject %.200q is not TYPE:ID: %v", adjective, text, err)
 		}
-		excluded = append(excluded, engine.Object{Type: in.StoredType(o.Type), ID: o.ID})
+		subjects = append(subjects, engine.Object{Type: in.StoredType(o.Type), ID: o.ID})
 	}
-	return excluded, nil
+	return subjects, nil
 }

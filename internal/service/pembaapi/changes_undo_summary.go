@@ -38,7 +38,7 @@ func undoSummary(ctx context.Context, in *openfga.State, plan *undo.Plan, asked 
 		if err != nil {
 			return nil, err
 		}
-		conflict := &pembav1.UndoConflict{Relationship: r, Revision: uint64(c.By.Revision), Actor: c.By.Actor, Unsafe: c.Unsafe, Ineffective: c.Ineffective}
+		conflict := &pembav1.UndoConflict{Relationship: r, Revision: uint64(c.By.Revision), Actor: c.By.Actor, Unsafe: c.Unsafe, Leaver: c.Leaver, Ineffective: c.Ineffective}
 		if c.By.Revision != 0 {
 			conflict.Time = apiconv.FromTime(c.By.Time)
 		}
@@ -58,6 +58,9 @@ func undoSummary(ctx context.Context, in *openfga.State, plan *undo.Plan, asked 
 		lost, err := apiconv.FromRelationship(plain)
 		if err != nil {
 			return nil, err
+		}
+		if in == nil && !scope.Of(ctx).Type(plain.Resource.Type) {
+			lost = nil
 		}
 		out.PossibleLeavers = append(out.PossibleLeavers, &pembav1.PossibleLeaver{
 			Subject: relproto.Object(plain.Subject.Object), Updates: l.Updates,

@@ -236,7 +236,11 @@ func selectionRule(s *scope.Scope, at place, r interface{ GetSelection() *pembav
 }
 
 func undoRule(s *scope.Scope, at place, u *pembav1.UndoSelection) error {
-	return cmp.Or(optionalFilterRule(s, at, u.GetFilter()), eachInScope(s, "excluded subject", u.GetExcludedSubjects(), restrictionRule))
+	return cmp.Or(
+		optionalFilterRule(s, at, u.GetFilter()),
+		eachInScope(s, "excluded subject", u.GetExcludedSubjects(), restrictionRule),
+		eachInScope(s, "included subject", u.GetIncludedSubjects(), restrictionRule),
+	)
 }
 
 func optionalFilterRule(s *scope.Scope, at place, f *v1.RelationshipFilter) error {

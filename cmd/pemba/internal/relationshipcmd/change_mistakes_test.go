@@ -19,6 +19,9 @@ func TestFirstPrintedUndoRevertsCommonMistakes(t *testing.T) {
 		{"wrong scheduled file", deployViewers, newViewers},
 	} {
 		for _, runs := range []int{1, 2, 10} {
+			if c.name == "wrong user" && runs > 1 { // she may have left meanwhile; see undo_leavers.txtar
+				continue
+			}
 			t.Run(fmt.Sprint(c.name, "/", runs), func(t *testing.T) {
 				s := startLossyServer(t)
 				s.must("touch document:b#viewer@user:ana", "")

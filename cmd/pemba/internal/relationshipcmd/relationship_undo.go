@@ -45,8 +45,8 @@ as the delete of an absent relationship. If you select a part of a change, and i
 neither the present state nor the undo of the whole change allows, nothing is granted. In both
 cases the exit code is 6, and a wider undo is printed with the revisions that it would override.
 
-An undo cannot know of a revocation that was refused or never sent because its relationship was
-missing. It warns of subjects who have lost other relationships since; see --exclude-subject.
+A subject who has lost other relationships since may have left, and is granted nothing. The exit
+code is then 6 too, and the command that includes the subject is printed.
 
 More than 1000 updates take several transactions. If interrupted, repeat the command.`,
 		Example: "  pemba relationship undo 1234 --whole --dry-run\n  pemba relationship undo 1234..1240 --actor shop --yes\n  pemba relationship undo 30m..20m --filter group:eng",
@@ -70,6 +70,8 @@ More than 1000 updates take several transactions. If interrupted, repeat the com
 	c.Flags().StringVar(&u.selection.Actor, "actor", "", "undo only the revisions of this key or person")
 	c.Flags().StringVar(&u.filter, "filter", "", "undo only changes to matching relationships, such as document:plan or @user:ana")
 	c.Flags().StringArrayVar(&u.selection.ExcludedSubjects, "exclude-subject", nil, "restore no grant and lift no ban of this subject, as TYPE:ID (repeatable)")
+	c.Flags().StringArrayVar(&u.selection.IncludedSubjects, "include-subject", nil, "restore the access of this subject although it may have left, as TYPE:ID (repeatable)")
+	c.Flags().BoolVar(&u.selection.IncludeLeavers, "include-leavers", false, "restore the access of all subjects who may have left")
 	c.Flags().BoolVar(&u.flags.yes, "yes", false, "undo without comparison or confirmation")
 	c.Flags().BoolVar(&u.selection.Force, "force", false, "undo even if the history may lack a revocation or ban, as below cluster version 7")
 	u.store.declare(c)
@@ -224,9 +226,6 @@ func (u *undoRun) finish(ctx context.Context, _ *written) error {
 		u.result = &pembav1.UndoResponse{Summary: u.planned}
 	}
 	s := u.result.Summary
-	if s.GetPossibleLeaverCount() > u.planned.GetPossibleLeaverCount() { // someone left meanwhile
-		u.noteLeavers(s)
-	}
 	if err := cmp.Or(u.printResult(), u.conflictError(ctx, s, "were")); err != nil {
 		if u.storeID == "" {
 			u.app.NoteSuspension(ctx, u.client)

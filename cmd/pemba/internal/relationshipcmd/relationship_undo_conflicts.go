@@ -74,6 +74,8 @@ func conflictCause(c *pembav1.UndoConflict) string {
 	switch {
 	case c.Unsafe:
 		return "withheld because this part of the change is unsafe"
+	case c.Leaver:
+		return "of subjects who may have left"
 	case c.Revision == 0:
 		return "that could grant too much, given the excluded subjects; write any ban yourself"
 	case c.Ineffective:
@@ -96,13 +98,13 @@ func (u *undoRun) conflictError(ctx context.Context, s *pembav1.UndoSummary, ver
 	}
 	count := humanize.Count(s.GetConflicted(), "relationship")
 	problem := fmt.Sprintf("later changes to %s %s kept; if they are right, no other undo is needed", count, verb)
-	if slices.ContainsFunc(s.GetConflicts(), func(c *pembav1.UndoConflict) bool { return c.Revision == 0 }) {
+	if slices.ContainsFunc(s.GetConflicts(), func(c *pembav1.UndoConflict) bool { return c.Revision == 0 || c.Leaver }) {
 		problem = fmt.Sprintf("the changes to %s %s not undone", count, verb)
 	}
 	if unsafe := u.unsafeData(s); unsafe != nil {
 		problem = unsafe.explain()
 	}
-	return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf("%s%s", problem, u.nextStep(ctx, s))}
+	return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf("%s%s%s", problem, u.leaverLines(s), u.nextStep(ctx, s))}
 }
 
 func (j *unsafeJSON) explain() string {

@@ -80,6 +80,10 @@ func (u *undoRun) command(s *pembav1.UndoSelection) string {
 	for _, subject := range s.ExcludedSubjects {
 		words = append(words, "--exclude-subject "+cli.ShellWord(subject))
 	}
+	for _, subject := range s.IncludedSubjects {
+		words = append(words, "--include-subject "+cli.ShellWord(subject))
+	}
+	words.add(s.IncludeLeavers, "--include-leavers")
 	words.add(s.Force, "--force")
 	words.add(u.undoFlags != "", u.undoFlags)
 	return strings.Join(append(words, u.app.TargetFlags()), " ")
@@ -120,6 +124,7 @@ type conflictJSON struct {
 	Time         string              `json:"time,omitempty"`
 	Actor        string              `json:"actor,omitempty"`
 	Unsafe       bool                `json:"unsafe,omitempty"`      // the cause is the unsafe part, not the revision
+	Leaver       bool                `json:"leaver,omitempty"`      // its subject lost another relationship at the revision
 	Ineffective  bool                `json:"ineffective,omitempty"` // the revision is in a selected range, but changed nothing
 }
 
@@ -127,6 +132,7 @@ func conflictsData(s *pembav1.UndoSummary) (all []conflictJSON) {
 	for _, c := range s.GetConflicts() {
 		conflict := conflictJSON{Relationship: backup.RelationshipData(cli.RelationshipFrom(c.Relationship)), Revision: c.Revision, Actor: c.Actor}
 		conflict.Unsafe = c.Unsafe
+		conflict.Leaver = c.Leaver
 		conflict.Ineffective = c.Ineffective
 		if c.Time != nil {
 			conflict.Time = timeparse.Format(c.Time.AsTime())

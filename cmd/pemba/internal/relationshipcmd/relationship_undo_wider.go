@@ -188,7 +188,7 @@ func (w *widerUndo) addIneffective() {
 func (w *widerUndo) selectable() []conflictGroup {
 	return slices.DeleteFunc(groupConflicts(w.summary), func(g conflictGroup) bool {
 		c := g[0]
-		isLaterChange := !c.Unsafe && c.Revision != 0
+		isLaterChange := !c.Unsafe && !c.Leaver && c.Revision != 0
 		if !isLaterChange || w.kept[c.Revision] != nil {
 			return true
 		}

@@ -1,0 +1,260 @@
+package undo
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/analysis/effect"
+	"github.com/pemba-authz/pemba/internal/store"
+)
+
+// The removal of a member does not find an object that the mistake had detached from the tenant, and
+// leaves the member's grants on it. Restoring the link would readmit her, and skipping it would keep
+// everybody else out. So the plan completes the removal: it also deletes those grants.
+
+// removal is the removal of a member from a tenant.
+type removal struct {
+	by      cause
+	member  engine.Object
+	tenant  engine.Object  // zero if it has no relation for the member, so that no filter names it
+	filters []store.Filter // by type. None matches a relation that can restrict access
+}
+
+// completeRemovals adds the deletes to the plan, and skips such grants if it would restore them.
+func (p *Plan) completeRemovals(ctx context.Context, src Source) error {
+	now := p.config.Now()
+	if !p.restoresLinks(now) {
+		return nil
+	}
+	removals, err := p.findRemovals(ctx, src)
+	if err != nil || len(removals) == 0 {
+		return err
+	}
+	planned := p.newView(src, now)
+	missed := map[engine.Relationship]cause{}
+	for _, m := range removals {
+		for key := range p.leftBy(planned, m) {
+			if !p.reattaches(src, planned, key.Resource, m.tenant) || p.isInBannedGroup(planned, &key) {
+				continue
+			}
+			regranted, err := p.namedSince(ctx, src, key, m.by.revision)
+			if err != nil {
+				return err
+			}
+			if !regranted {
+				missed[key] = m.by
+			}
+		}
+	}
+	if err := p.revoke(src, missed, now); err != nil {
+		return err
+	}
+	return p.settle(ctx, src)
+}
+
+func (p *Plan) restoresLinks(now time.Time) bool {
+	for e := range p.selected {
+		if e.next(now) == Restored && slices.Contains(p.references, effect.KindOf(&e.key)) {
+			return true
+		}
+	}
+	return false
+}
+
+// findRemovals reads the head of every later record, because a removal need not concern any entry.
+func (p *Plan) findRemovals(ctx context.Context, src Source) (all []removal, _ error) {
+	for reader, err := range src.Records(ctx, p.first.revision, p.config.Pause) {
+		if err != nil {
+			return nil, err
+		}
+		if reader.Label.ID == 0 {
+			continue
+		}
+		r := &Record{RecordReader: reader}
+		m := p.removalOf(r)
+		if m.by.exists() && !p.isMistaken(NewRecord(reader, p.config.Namespace)) {
+			all = append(all, m)
+		}
+		if err := reader.Err(); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// isMistaken reports whether a revision is undone by this plan, or was undone before.
+func (p *Plan) isMistaken(r *Record) bool {
+	_, isPart := p.commands.find(r.Revision)
+	return isPart || p.ignoresRequests(r) || p.hasReversed(r.Revision)
+}
+
+// removalOf has no cause for any other revision. The tenant's filters precede those by type.
+func (p *Plan) removalOf(r *Record) removal {
+	var m removal
+	for _, d := range r.deletions() {
+		f := d.Filter
+		if !removesMember(r, d) || f.Namespace != p.config.Namespace || f.ResourceType == "" {
+			continue
+		}
+		if !m.by.exists() {
+			m.by = p.newCause(r.Revision, r.Time, r.Actor)
+			m.member = engine.Object{Type: f.Subject.Type, ID: f.Subject.ID}
+			if f.ResourceID != "" {
+				m.tenant = engine.Object{Type: f.ResourceType, ID: f.ResourceID}
+			}
+		}
+		if f.ResourceID == "" {
+			m.filters = append(m.filters, f)
+		}
+	}
+	return m
+}
+
+// leftBy yields the member's grants of the kinds that a removal deletes, in any tenant.
+func (p *Plan) leftBy(planned *view, m removal) iter.Seq[engine.Relationship] {
+	return func(yield func(engine.Relationship) bool) {
+		for k, grants := range p.granting {
+			if !grants || p.bans[k] || k.SubjectType != m.member.Type || k.SubjectRelation != "" {
+				continue
+			}
+			for resource := range p.resourcesOf(planned, m.member, k) {
+				key := engine.Relationship{Resource: resource, Relation: k.Relation, Subject: engine.Subject{Object: m.member}}
+				matches := slices.ContainsFunc(m.filters, func(f store.Filter) bool { return f.Matches(&key) })
+				unrecorded := p.excluding[k] && slices.Contains(p.ancestors(planned, resource), m.tenant)
+				if (matches || unrecorded) && !yield(key) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// reattaches reports whether the plan returns an object to a tenant. If that is unknown, the object
+// must now have no parent or no owner at all, so that the member's other tenants are not affected.
+func (p *Plan) reattaches(src Source, planned *view, o, tenant engine.Object) bool {
+	if tenant != (engine.Object{}) {
+		return p.belongsTo(planned, o, tenant) && !p.belongsTo(src, o, tenant)
+	}
+	gainsParent := len(p.parentsOf(src, o)) == 0 && len(p.parentsOf(planned, o)) > 0
+	gainsOwner := !p.isReferenced(src, o) && p.isReferenced(planned, o)
+	return gainsParent || gainsOwner
+}
+
+// belongsTo follows the links upward. An object that has no way up to a tenant of that type, such as a
+// role binding, belongs to the objects that refer to it.
+func (p *Plan) belongsTo(state engine.Reader, o, tenant engine.Object) bool {
+	above := p.ancestors(state, o)
+	if slices.ContainsFunc(above, func(a engine.Object) bool { return a.Type == tenant.Type }) {
+		return slices.Contains(above, tenant)
+	}
+	for owner := range p.ownersOf(state, o) {
+		if slices.Contains(p.ancestors(state, owner), tenant) {
+			return true
+		}
+	}
+	return false
+}
+
+// ancestors includes the object itself.
+func (p *Plan) ancestors(state engine.Reader, o engine.Object) []engine.Object {
+	all := []engine.Object{o}
+	known := map[engine.Object]bool{o: true}
+	for i := 0; i < len(all); i++ {
+		for _, parent := range p.parentsOf(state, all[i]) {
+			if !known[parent] {
+				known[parent] = true
+				all = append(all, parent)
+			}
+		}
+	}
+	return all
+}
+
+// parentsOf also follows the relations that no arrow uses, because a cascade may.
+func (p *Plan) parentsOf(state engine.Reader, o engine.Object) (parents []engine.Object) {
+	for _, k := range p.references {
+		if k.Type == o.Type {
+			parents = slices.AppendSeq(parents, p.subjectsOf(state, o, k))
+		}
+	}
+	return parents
+}
+
+func (p *Plan) ownersOf(state engine.Reader, o engine.Object) iter.Seq[engine.Object] {
+	return func(yield func(engine.Object) bool) {
+		for _, k := range p.references {
+			if k.SubjectType != o.Type {
+				continue
+			}
+			for owner := range p.resourcesOf(state, o, k) {
+				if !yield(owner) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (p *Plan) isReferenced(state engine.Reader, o engine.Object) bool {
+	for range p.ownersOf(state, o) {
+		return true
+	}
+	return false
+}
+
+// namedSince reports whether a stored relationship was written after a revision, even without effect.
+func (p *Plan) namedSince(ctx context.Context, src Source, key engine.Relationship, after store.Revision) (bool, error) {
+	filter := store.FilterFor(p.config.Namespace, key)
+	changed, ok, err := src.RevisionsOf(ctx, []store.Filter{filter})
+	if err != nil {
+		return false, err
+	}
+	requested, known := src.RequestsFor(after, slices.Values([]engine.Relationship{key}), nil)
+	var candidates related
+	candidates.add(append(changed, requested...), Range{after, known})
+	if !ok {
+		candidates.addAll()
+	}
+	for r, err := range candidates.records(ctx, src, p.config, after, src.Revision()) {
+		if err != nil {
+			return false, err
+		}
+		named := r.Has(store.Select(filter))
+		for range r.Unchanged(store.Select(filter)) {
+			named = true
+		}
+		if err := r.Err(); err != nil || named {
+			return named, err
+		}
+	}
+	return false, nil
+}
+
+// revoke makes the plan leave some relationships absent. The caller must then call settle.
+func (p *Plan) revoke(src Source, keys map[engine.Relationship]cause, now time.Time) error {
+	if len(keys) == 0 {
+		return p.Err()
+	}
+	added := p.newTable()
+	for key, by := range keys {
+		trait, stored, err := src.Find(key.Resource, key.Relation, key.Subject)
+		if err != nil {
+			return err
+		}
+		if e := p.find(key); e != nil && !stored {
+			p.withhold(e, by, now)
+			continue
+		}
+		e := entry{key: key, since: p.seen, matches: true, have: storedWith(p.encodeTrait(trait))}
+		added.Add(entryKey(key), e.encode())
+		p.addKind(key)
+		p.withholds = p.withholds || p.excluding[effect.KindOf(&key)]
+	}
+	p.extend(added)
+	p.trackKinds()
+	p.unsettled = true
+	return p.Err()
+}
