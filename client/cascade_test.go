@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"errors"
 	"reflect"
 	"testing"
 
@@ -26,10 +27,10 @@ func TestDeleteWithin(t *testing.T) {
 	got, err := pemba.Connect().DeleteWithin(t.Context(), client.Object{Type: "user", ID: "bo"}, client.Object{Type: "org", ID: "acme"}, "doc#org")
 	want := client.WithinResult{
 		Deleted: 2, Bans: map[string]uint64{"doc#banned": 1}, Shared: map[string]uint64{"doc#viewer": 1},
-		Unreached: map[string]uint64{"team": 1}, Unfollowed: map[string]uint64{}, Remaining: map[string]uint64{"doc#view": 2}, Token: got.Token,
+		Unreached: map[string]uint64{"team": 1}, Unfollowed: map[string]uint64{}, Remaining: map[string]uint64{"doc#view": 1}, Token: got.Token,
 		Unlinked: map[string]uint64{}, Lifted: map[string]uint64{}, Ownership: client.Ownership{Unowned: map[string]uint64{}},
 	}
-	if err != nil || got.Token == "" || !reflect.DeepEqual(got, want) {
+	if !errors.Is(err, client.ErrIncomplete) || got.Token == "" || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 }

@@ -60,6 +60,9 @@ type Client struct {
 	conditional *conditional // nil: a conditional result is an error
 	affinity    *affinity    // nil: each call chooses a member
 	ownKey      *string      // nil: each write gets an automatic idempotency key
+
+	allowGain      bool
+	allowRemaining bool
 }
 
 // New returns a client that uses conn, and does not close it.

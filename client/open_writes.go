@@ -86,11 +86,12 @@ func settleInOrder(open []*keyedWrite, deadline time.Time) error {
 	return nil
 }
 
-// deleteAgain follows a delete that has succeeded with the result first. It settles the writes that
-// the delete covers, and calls again. Both outlast ctx, because settling may apply a grant.
-func deleteAgain[T any](ctx context.Context, open []*keyedWrite, first T, again func(context.Context) (T, error)) (T, error) {
-	if len(open) == 0 {
-		return first, nil
+// deleteAgain follows a delete that has returned first and firstErr. If that ran to its end, it
+// settles the writes that the delete covers, and calls again, whose verdict counts. Both outlast ctx,
+// because settling may apply a grant.
+func deleteAgain[T any](ctx context.Context, open []*keyedWrite, first T, firstErr error, again func(context.Context) (T, error)) (T, error) {
+	if len(open) == 0 || !ranToEnd(firstErr) {
+		return first, firstErr
 	}
 	var second T
 	done := make(chan error, 1)
@@ -100,17 +101,17 @@ func deleteAgain[T any](ctx context.Context, open []*keyedWrite, first T, again 
 		defer cancel()
 		var err error
 		second, err = again(detached)
-		if err == nil {
+		if ranToEnd(err) && unsettled != nil {
 			err = unsettled
 		}
 		done <- err
 	}()
 	select {
 	case err := <-done:
-		if err != nil {
+		if !ranToEnd(err) {
 			return first, notFinal(err)
 		}
-		return second, nil
+		return second, err
 	case <-ctx.Done():
 		return first, notFinal(fmt.Errorf("%w: %w", ctx.Err(), status.FromContextError(ctx.Err()).Err()))
 	}
@@ -133,14 +134,14 @@ func finishDelete(ctx context.Context, open []*keyedWrite, first written, err er
 	if unknown, ok := err.(*unknownOutcomeError); ok {
 		return first, &unknownOutcomeError{unknown.cause, func() (Token, error) { return resume(unknown.settle()) }}
 	}
-	if err != nil {
+	if !ranToEnd(err) {
 		return first, err
 	}
-	result, err := deleteAgain(ctx, open, first, again)
-	if err != nil {
+	result, err := deleteAgain(ctx, open, first, err, again)
+	if !ranToEnd(err) {
 		return result, &unknownOutcomeError{err, func() (Token, error) { return resume(first.token, nil) }}
 	}
-	return result, nil
+	return result, err
 }
 
 // names reports whether o is the resource or the subject of r.

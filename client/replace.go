@@ -50,11 +50,8 @@ func (c *Client) Replace(ctx context.Context, r Replacement) (Replaced, error) {
 	}
 	r.Relationships = replayable(r.Relationships)
 	first, err := c.replace(ctx, r)
-	if err != nil {
-		return first, err
-	}
 	r.Digest = "" // it identifies the first difference
-	return deleteAgain(ctx, open, first, func(ctx context.Context) (Replaced, error) {
+	return deleteAgain(ctx, open, first, err, func(ctx context.Context) (Replaced, error) {
 		second, err := c.replace(ctx, r)
 		both := first // the second only reverts the settled writes
 		both.Token = second.Token

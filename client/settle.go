@@ -48,8 +48,9 @@ var ErrUnknownOutcome = errors.New("the outcome of the write is unknown")
 // closed. It does not cancel the write: a nil error means that the write was applied.
 //
 // If the error still matches ErrUnknownOutcome, it can be settled again, until 90 s after the write
-// began, or 9.5 minutes with WithIdempotencyKey. After any other error, the write is never applied.
-// All this holds for as long as the cluster remembers the key.
+// began, or 9.5 minutes with WithIdempotencyKey. After any other error, the write is never applied,
+// except for the part that ErrIncomplete and ErrNotCompared report. All this holds for as long as the
+// cluster remembers the key.
 func Settle(token Token, err error) (Token, error) {
 	for e := err; e != nil; e = errors.Unwrap(e) { // errors.As would settle only one of several joined writes
 		if unknown, ok := e.(*unknownOutcomeError); ok {
@@ -101,6 +102,7 @@ func (w *keyedWrite) settle(last error, limit time.Duration) (Token, error) {
 type written struct {
 	token   Token
 	deleted int
+	kept    KeptBans
 }
 
 // keyedWrite is a request for one transaction. It does not change, so it can be sent again.
@@ -122,7 +124,7 @@ func (c *Client) write(ctx context.Context, send func(context.Context, grpc.Clie
 
 // start is write for a request that may have grants.
 func (c *Client) start(ctx context.Context, w *keyedWrite) (written, error) {
-	ctx, own, err := c.withKey(ctx)
+	ctx, own, err := c.withKey(c.withOptOuts(ctx))
 	if err != nil {
 		return written{}, err
 	}
@@ -146,6 +148,10 @@ func (w *keyedWrite) run(ctx context.Context) (result written, doubt bool, err e
 		doubt = doubt || (active && lacksVerdict(err))
 		return result, err
 	})
+	err = markDeleteError(err)
+	if fellShort(err) {
+		result = writtenBefore(err)
+	}
 	return result, doubt, err
 }
 
@@ -175,8 +181,12 @@ func mayGetResult(err error) bool {
 }
 
 // refusedByLog recognizes the refusals that a write with a key can get only from the log. Others,
-// such as an unknown relation, may come from the member that received the request.
+// such as an unknown relation or ErrWouldGrant, may come from the member that received the request.
+// A delete that fell short counts if it has committed a transaction.
 func refusedByLog(err error) bool {
+	if fellShort(err) {
+		return writtenBefore(err).token != ""
+	}
 	s := status.Convert(err)
 	for _, d := range s.Details() {
 		info, ok := d.(*errdetails.ErrorInfo)

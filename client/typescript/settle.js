@@ -41,9 +41,33 @@ const settlers = new WeakMap();
 /** Includes the codes for the failures of a proxy. @param {unknown} error */
 const lacksVerdict = (error) => error instanceof PembaError && ["CANCELLED", "DEADLINE_EXCEEDED", "UNAVAILABLE", "UNKNOWN", "INTERNAL"].includes(error.code);
 
+/** Recognizes a delete that has failed with a result. @param {unknown} error @returns {error is PembaError} */
+const fellShort = (error) => error instanceof PembaError && error.result !== undefined;
+
+/**
+ * Returns a handler for the failure of a delete. It continues with the result of one that fell short
+ * if that must be sent again, because the second verdict counts.
+ * @param {OpenWrite[]} covered @returns {(error: unknown) => any}
+ */
+export const continueIfCovered = (covered) => (error) => (covered.length && fellShort(error) ? error.result : Promise.reject(error));
+
+/**
+ * Converts the result of a delete, also if it fell short.
+ * @template T
+ * @param {Promise<T>} deleting @param {(result: T) => T} convert @returns {Promise<T>}
+ */
+export async function mapResult(deleting, convert) {
+  try {
+    return convert(await deleting);
+  } catch (error) {
+    if (fellShort(error)) error.result = convert(error.result);
+    throw error;
+  }
+}
+
 /**
  * Recognizes the refusals that a write with a key can get only from the log. Others, such as an
- * unknown relation, may come from the member that received the request.
+ * unknown relation or WOULD_GRANT, may come from the member that received the request.
  * @param {unknown} error
  */
 function refusedByLog(error) {
@@ -51,6 +75,7 @@ function refusedByLog(error) {
   const metadata = errorMetadata.get(error) ?? {};
   return Boolean(
     metadata.details_omitted || // a remembered refusal
+      error.result !== undefined || // a delete that fell short
       metadata.guard_resource ||
       (metadata.constraint_name && error.code === "FAILED_PRECONDITION") || // a schema's has another code
       error.reason === "ERROR_REASON_ATTEMPT_TO_RECREATE_RELATIONSHIP" ||
@@ -94,7 +119,7 @@ export function startWrite(prepare, open, signal) {
     /** @type {T} */
     let first;
     try {
-      first = await write.send({ signal, failed });
+      first = await write.send({ signal, failed }).catch(continueIfCovered(covered));
     } catch (error) {
       if (refusedByLog(error)) {
         open.remove(write.key);
@@ -104,7 +129,7 @@ export function startWrite(prepare, open, signal) {
         /** @param {number} deadline */
         const settle = (deadline) => repeatOnly(deadline).then(() => {}, (error) => (refusedByLog(error) ? undefined : Promise.reject(error)));
         if (doubt) open.add(write.key, { grants: write.grants, size: write.size, repeatUntil, settle });
-        repeatWrite = () => repeatOnly(performance.now() + settleTimeout).then(finish);
+        repeatWrite = () => repeatOnly(performance.now() + settleTimeout).catch(continueIfCovered(covered)).then(finish);
         if (error instanceof PembaError && error !== signal?.reason) error.unknownOutcome = true;
       }
       throw error;
@@ -115,7 +140,7 @@ export function startWrite(prepare, open, signal) {
   }
 
   const promise = run();
-  settlers.set(promise, () => promise.catch((error) => repeatWrite?.() ?? Promise.reject(error)));
+  settlers.set(promise, () => promise.catch((error) => (repeatWrite && !fellShort(error) ? repeatWrite() : Promise.reject(error))));
   return promise;
 }
 
@@ -126,7 +151,7 @@ export async function settleInOrder(writes, limit) {
 }
 
 /**
- * Follows a delete that has succeeded with the result `first`. It settles the writes that the delete
+ * Follows a delete that has ended with the result `first`. It settles the writes that the delete
  * covers, and calls `again`. Both outlast the signal, because settling may apply a grant.
  * @template T
  * @param {OpenWrite[]} covered @param {T} first @param {(first: T) => Promise<T>} again @param {AbortSignal} [signal]
@@ -137,16 +162,19 @@ export async function deleteAgain(covered, first, again, signal) {
   async function run() {
     const settled = settleInOrder(covered, settleTimeout);
     await Promise.allSettled([settled]); // a repetition without a result may have been applied too
-    const result = await again(first);
+    const second = again(first);
+    await second.catch(continueIfCovered(covered));
     await settled;
-    return result;
+    return second;
   }
+  /** @param {unknown} cause */
+  const explain = (cause) => (fellShort(cause) ? cause : unsettled("because an earlier write of this client may revert this delete, which was applied; repeat it", cause));
   return new Promise((resolve, reject) => {
     const abort = () => reject(signal?.reason);
     signal?.addEventListener("abort", abort);
     if (signal?.aborted) abort();
     run()
-      .then(resolve, (cause) => reject(unsettled("because an earlier write of this client may revert this delete, which was applied; repeat it", cause)))
+      .then(resolve, (cause) => reject(explain(cause)))
       .finally(() => signal?.removeEventListener("abort", abort));
   });
 }

@@ -324,7 +324,7 @@ test("a tenant owns the groups to which it points", async () => {
   await pemba.touch(grant("owning", "owned"), grant("owning", "common"), grant("foreign", "common"));
   await pemba.touch(member("owned", "ola"), member("owned", "pia"), member("common", "ola"));
   const owns = { owns: "document#viewer" };
-  const removed = await pemba.deleteWithin(user("ola"), doc("owning"), owns);
+  const removed = await pemba.allowRemaining().deleteWithin(user("ola"), doc("owning"), owns);
   assert.deepEqual([removed.deleted, removed.ownership], [1, { owned: { group: 1 }, shared: { group: 1 }, unowned: {} }]);
   const deleted = await pemba.deleteCascade(doc("owning"), owns);
   assert.deepEqual([deleted.deleted, deleted.ownership], [3, removed.ownership]);
@@ -336,11 +336,68 @@ test("a member leaves a tenant, and keeps her bans", async () => {
   const team = ["group", "within"];
   const shared = [doc("within"), "viewer", ["group#member", "within"]];
   await pemba.touch([team, "member", user("mo")], shared, [doc("within"), "owner", user("mo")], [doc("within"), "banned", user("mo")], [doc("beyond"), "owner", user("mo")]);
-  const { token, ownership, lifted, unlinked, ...result } = await pemba.deleteWithin(user("mo"), team, "document#viewer");
-  assert.deepEqual(result, { deleted: 2, bans: { "document#banned": 1 }, shared: {}, unreached: {}, unfollowed: {}, remaining: {} });
+  const { token, ownership, lifted, unlinked, keptBans, ...result } = await pemba.allowRemaining().deleteWithin(user("mo"), team, "document#viewer");
+  assert.deepEqual(result, { deleted: 2, bans: { "document#banned": 1 }, shared: {}, unreached: {}, unfollowed: {}, remaining: { "document#share": 1, "document#view": 1 } });
   assert.deepEqual([ownership.owned, lifted, unlinked], [{}, {}, { "document#owner": 1 }]);
   assert.deepEqual(await pemba.atLeast(token).checkEach([doc("within"), "share", user("mo")], [doc("beyond"), "share", user("mo")]), [false, true]);
   await assert.rejects(pemba.deleteWithin(user("mo"), team), { code: "INVALID_ARGUMENT" });
+});
+
+test("a delete gives nobody access, and an incomplete one has its result", async (t) => {
+  const own = await start({
+    schema: `definition user {}
+      definition org { relation member: user }
+      definition team { relation member: user }
+      definition doc {
+        relation org: org
+        relation viewer: user | user:* | team#member
+        relation banned: user | team#member
+        permission view = viewer - banned
+      }`,
+    relationships: [
+      "doc:public#viewer@user:*", "doc:public#banned@user:eve", "doc:public#banned@team:out#member", "team:out#member@user:bo",
+      "org:acme#member@user:bo", "doc:theirs#org@org:acme", "doc:theirs#viewer@team:out#member",
+    ],
+  });
+  t.after(() => own.stop());
+  const client = open(own.http);
+  const failure = (call) => call.then(() => assert.fail("the call succeeded"), (error) => error);
+  /** Returns a client whose first request times out, and is then delivered by deliver(). */
+  function delayed() {
+    const late = {};
+    late.client = connect(own.http, key, {
+      timeout: 120_000,
+      async fetch(url, request) {
+        if (late.deliver) return fetch(url, request);
+        late.deliver = () => fetch(url, { ...request, signal: undefined });
+        return Response.json({ code: 13, message: "delayed" }, { status: 500 });
+      },
+    });
+    return late;
+  }
+
+  const { keptBans } = await client.deleteObject(user("eve"));
+  assert.deepEqual(keptBans, { count: 1, examples: [[["doc", "public"], "banned", user("eve")]] });
+  assert.equal((await client.allowGain().deleteObject(user("eve"))).deleted, 1);
+
+  const removal = [user("bo"), ["org", "acme"], "doc#org"];
+  for (const deleted of [1, 0]) {
+    const { reason, result } = await failure(client.deleteWithin(...removal));
+    assert.deepEqual([reason, result.deleted, result.remaining["doc#view"], typeof result.token], ["INCOMPLETE", deleted, 1, "string"]);
+  }
+  await client.allowRemaining().deleteWithin(...removal);
+
+  const late = delayed();
+  await assert.rejects(late.client.touch([["doc", "late"], "viewer", user("bo")]), { unknownOutcome: true });
+  const { reason, result, unknownOutcome } = await failure(settle(late.client.deleteObject(user("bo"))));
+  assert.deepEqual([reason, result.deleted, unknownOutcome], ["INCOMPLETE", 1, false]);
+  await late.deliver();
+  assert.equal(await client.check(["doc", "late"], "view", user("bo")), false);
+
+  const team = ["team", "out"];
+  await assert.rejects(client.deleteObject(team), { reason: "WOULD_GRANT", unknownOutcome: false });
+  await assert.rejects(settle(delayed().client.deleteObject(team)), { reason: "WOULD_GRANT", unknownOutcome: true });
+  assert.equal((await client.allowGain().deleteObject(team)).deleted, 3);
 });
 
 test("a timeout or a signal ends a call", async (t) => {

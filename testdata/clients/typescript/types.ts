@@ -13,6 +13,7 @@ pemba.checkEach([doc, "view", bo], [doc, "share", bo]);
 pemba.touch([doc, "viewer", ["group#member", "hr"]], [doc, "viewer", ["user:*"]], [doc, "viewer", bo, { expiresAt: new Date() }]);
 pemba.commit({ require: [[doc, "share", bo]], delete: await pemba.read({ type: "document", relation: "viewer", subject: bo }).all() });
 pemba.deleteObject(bo);
+(await pemba.allowGain().allowRemaining().deleteObject(bo)).keptBans.count satisfies number;
 (await settle(pemba.withIdempotencyKey("job-1").deleteObject(bo))).deleted satisfies number;
 // @ts-expect-error settle takes the promise of a write, not its result
 settle(await pemba.touch([doc, "viewer", bo]));
