@@ -12,14 +12,18 @@ import type {
   CompareAccessResponseJson,
   RelatedComparisonJson,
 } from './gen/pemba/v1/access_service_pb'
+import { gainHeaders } from './gain'
 import { InStore } from './inStore'
 
 const examplesPerPermission = 10
 const reuseMillis = 60_000
 
+/** Asked is a request with its header. Unless allowGain is set, a proposed delete keeps the bans of a person. */
+export type Asked = CompareAccessRequestJson & { allowGain?: boolean }
+
 /** Compared is a comparison so far. It is complete only if its summary says so. Examples are keyed by TYPE#PERMISSION. */
 export type Compared = Tally & {
-  request: CompareAccessRequestJson
+  request: Asked
   examples: Record<string, AccessDifferenceJson[]>
   examined: number
   total: number
@@ -37,7 +41,7 @@ export const subjectOf = (d: AccessDifferenceJson): string => subjectText({ obje
 export const isWildcard = (d: AccessDifferenceJson): boolean => d.subject?.objectId === '*'
 export const differs = (c: Compared): boolean => Object.keys(c.counts).length + Object.keys(c.examples).length > 0
 
-const unstarted = (request: CompareAccessRequestJson): Compared => ({
+const unstarted = (request: Asked): Compared => ({
   request,
   counts: {},
   totals: {},
@@ -59,12 +63,14 @@ function withExamples(c: Compared, differences: AccessDifferenceJson[] = []): Co
 }
 
 /** compare runs a comparison, and continues it after a limit for as long as it advances. */
-async function compare(request: CompareAccessRequestJson, signal: AbortSignal, onProgress?: (c: Compared) => void): Promise<Compared> {
+async function compare(request: Asked, signal: AbortSignal, onProgress?: (c: Compared) => void): Promise<Compared> {
+  const { allowGain, ...body } = request
+  const headers = gainHeaders(allowGain)
   let now = unstarted(request)
   for (let cursor = ''; ;) {
     const earlier = now
     let next = ''
-    for await (const m of stream<CompareAccessResponseJson>('POST', '/pemba/v1/access/compare', { ...request, cursor }, { signal })) {
+    for await (const m of stream<CompareAccessResponseJson>('POST', '/pemba/v1/access/compare', { ...body, cursor }, { signal, headers })) {
       const first = !differs(now)
       now = withExamples(now, m.differences)
       const summary = m.summary ?? m.progress?.partial
@@ -84,7 +90,7 @@ async function compare(request: CompareAccessRequestJson, signal: AbortSignal, o
 }
 
 /** pinned is the request of a comparison, at the revisions that it used. */
-function pinned({ request, summary }: Compared): CompareAccessRequestJson {
+function pinned({ request, summary }: Compared): Asked {
   const exact = { ...request }
   if (summary?.beforeAt && !request.consistency?.atExactSnapshot) exact.consistency = { atExactSnapshot: summary.beforeAt }
   if (summary?.afterAt && request.revision && !request.revision.atExactSnapshot) exact.revision = { atExactSnapshot: summary.afterAt }
@@ -92,7 +98,7 @@ function pinned({ request, summary }: Compared): CompareAccessRequestJson {
 }
 
 /** compareAll runs a comparison, and then the related ones in turn. */
-async function compareAll(request: CompareAccessRequestJson, signal: AbortSignal, onProgress: (run: Run) => void): Promise<Run> {
+async function compareAll(request: Asked, signal: AbortSignal, onProgress: (run: Run) => void): Promise<Run> {
   const related: Related[] = []
   const enqueue = (parent: Compared, storeName?: string) => {
     for (const of of parent.summary?.coverage?.related ?? []) {
@@ -131,7 +137,7 @@ export const once = { staleTime: 'static', gcTime: 0, retry: false } as const
  * useComparison runs a comparison while it is shown. Components with the same arguments share one run.
  * With the version of the live schema, a complete result also outlasts them briefly.
  */
-export function useComparison(asked: CompareAccessRequestJson, schemaVersion?: string) {
+export function useComparison(asked: Asked, schemaVersion?: string) {
   const request = { ...asked, storeId: use(InStore), usersets: true, foldExamples: true }
   const client = useQueryClient()
   const queryKey = ['comparison', request, schemaVersion]

@@ -6,7 +6,8 @@ import { post } from './client'
 import type { RelationshipJson, ZedTokenJson } from './gen/authzed/api/v1/core_pb'
 import type { ProposedWriteJson } from './gen/pemba/v1/access_service_pb'
 import type { DeleteObjectResponseJson, WriteBulkResponseJson } from './gen/pemba/v1/transaction_service_pb'
-import { partialDelete, planWrite, recheck, usePlannedChange, type Outcome, type Planned } from './plans'
+import { gainHeaders, useGainChoice } from './gain'
+import { partialDelete, planWrite, recheck, usePlannedChange, type Outcome, type Planned, type PlannedDelete } from './plans'
 import { update, write } from './relationships'
 import { revisionAt } from './revisions'
 
@@ -17,7 +18,7 @@ export type Delete = { write: ProposedWriteJson; run: (shown: Planned, signal: A
 
 /** outcome is that of a delete of n relationships. One without effect gave no access, whatever was planned. */
 function outcome(text: string, planned: Planned, n: number, revision: () => Promise<string>): Outcome {
-  return n > 0 ? { text, planned, revision } : { text, planned: { ...planned, plan: {} } }
+  return n > 0 ? { text, planned, revision } : { text, planned: { ...planned, plan: { keptBans: planned.plan.keptBans } } }
 }
 
 const at = (token: ZedTokenJson | undefined) => () => revisionAt(token)
@@ -41,7 +42,10 @@ export function deleteMatching(filter: Filter): Delete {
     write: { deletes: [relationshipFilter] },
     run: async (shown, signal) => {
       const request = { delete: { relationshipFilter }, expectedDigest: shown.plan.digest }
-      const r = await post<WriteBulkResponseJson>('/pemba/v1/transactions/delete-matching', request, { signal })
+      const r = await post<WriteBulkResponseJson>('/pemba/v1/transactions/delete-matching', request, {
+        signal,
+        headers: gainHeaders(shown.allowGain),
+      })
       const n = Number(r.deleted ?? 0)
       // written_at may be a later revision, of somebody else.
       return outcome(t.bulkDone(n), shown, n, () => Promise.resolve(r.revision ?? '0'))
@@ -55,19 +59,22 @@ export function deleteObject(object: string): Delete {
     write: { atomic: true, deletes: [object, '@' + object].map((f) => toRequest(parseFilter(f))) },
     run: async (shown) => {
       const request = { object: parseObject(object), expectedDigest: shown.plan.digest }
-      const r = await post<DeleteObjectResponseJson>('/pemba/v1/objects/delete', request)
+      const r = await post<DeleteObjectResponseJson>('/pemba/v1/objects/delete', request, { headers: gainHeaders(shown.allowGain) })
       const n = Number(r.deleted ?? 0)
-      const text = r.keptInPortal ? t.deleteObject.doneOutsidePortal(object, n) : t.deleteObject.done(object, n)
+      const none = n === 0 && !r.keptBans?.examples?.length
+      const done = none ? t.deleteObject.none(object) : t.deleteObject.done(object, n)
+      const text = r.keptInPortal ? t.deleteObject.doneOutsidePortal(object, n) : done
       return outcome(text, shown, n, at(r.deletedAt))
     },
   }
 }
 
 /** useDelete plans a delete, if there is one. onOutcome also learns of one that has ended halfway, or after its dialog. */
-export function useDelete(d: Delete | undefined, onOutcome: (o: Outcome) => void) {
-  return usePlannedChange({
-    key: ['delete', d?.write],
-    plan: d && ((signal) => planWrite(d.write, signal)),
+export function useDelete(d: Delete | undefined, onOutcome: (o: Outcome) => void): PlannedDelete {
+  const gain = useGainChoice(d?.write)
+  const change = usePlannedChange({
+    key: ['delete', d?.write, gain.allowed],
+    plan: d && ((signal) => planWrite({ write: d.write, allowGain: gain.allowed }, signal)),
     write: async (shown: Planned, signal) => {
       try {
         if (d) onOutcome(await d.run(shown, signal))
@@ -82,4 +89,5 @@ export function useDelete(d: Delete | undefined, onOutcome: (o: Outcome) => void
       }
     },
   })
+  return { ...change, gain }
 }

@@ -11,7 +11,8 @@ export type Input = { lines: Line[]; mode: 'touch' | 'create' }
 
 const updatesOf = ({ lines, mode }: Input) => lines.map((l) => update(mode, l.relationship))
 
-export const planImport = (input: Input, signal: AbortSignal): Promise<Planned> => planWrite({ updates: updatesOf(input) }, signal, true)
+export const planImport = (input: Input, signal: AbortSignal): Promise<Planned> =>
+  planWrite({ write: { updates: updatesOf(input) }, skipRefused: true }, signal)
 
 /** runImport sends everything at once, because only the server can split it safely. */
 export async function runImport(input: Input, shown: Planned, signal: AbortSignal): Promise<{ result: Imported; outcome?: Outcome }> {

@@ -5,10 +5,11 @@ import { count } from '../lib/format'
 import type { Item } from '../lib/items'
 import { texts } from '../lib/texts'
 import { post } from './client'
-import { once } from './comparison'
+import { once, type Asked } from './comparison'
 import { ApiError, isApiError, isDeclined } from './errors'
-import type { CompareAccessRequestJson, PlanWriteResponseJson, ProposedWriteJson } from './gen/pemba/v1/access_service_pb'
+import type { PlanWriteResponseJson, ProposedWriteJson } from './gen/pemba/v1/access_service_pb'
 import type { ChangePlanJson } from './gen/pemba/v1/change_plan_pb'
+import { gainHeaders, type GainChoice } from './gain'
 import { useForget } from './relationships'
 import { revisionAt } from './revisions'
 
@@ -16,7 +17,7 @@ const planChanged = 'PLAN_CHANGED'
 const doubleClickMillis = 500
 
 /** Planned is a write with its plan. */
-export type Planned = { write: ProposedWriteJson; skipRefused?: boolean; plan: ChangePlanJson }
+export type Planned = { write: ProposedWriteJson; skipRefused?: boolean; allowGain?: boolean; plan: ChangePlanJson }
 
 /** Outcome is a change that was written. */
 export type Outcome = {
@@ -32,9 +33,12 @@ export type Outcome = {
 
 export const sizeOf = (p: ChangePlanJson): number => Number(p.added ?? 0) + Number(p.changed ?? 0) + Number(p.deleted ?? 0)
 
+export const keptBansOf = (p: ChangePlanJson): number => Number(p.keptBans?.count ?? 0)
+
 /** comparisonOf compares access at the revision of a plan, so the result is the same before and after the write. */
-export const comparisonOf = ({ write, plan }: Planned): CompareAccessRequestJson => ({
+export const comparisonOf = ({ write, plan, allowGain }: Planned): Asked => ({
   write,
+  allowGain,
   consistency: { atExactSnapshot: plan.readAt },
 })
 
@@ -45,16 +49,19 @@ const lastWritten = (e: unknown): string | undefined => (isApiError(e) ? e.metad
 export function partialDelete(e: unknown, planned: Planned): Outcome | undefined {
   const token = lastWritten(e)
   if (!token || !isApiError(e)) return undefined
-  const text = texts.relationships.bulkStopped(count(e.metadata['relationships_deleted_count'] ?? '0'))
+  const deleted = e.metadata['relationships_deleted_count'] ?? '0'
+  if (deleted === '0') return undefined
+  const text = texts.relationships.bulkStopped(count(deleted))
   return { text, planned, interrupted: true, revision: () => revisionAt({ token }) }
 }
 
 /** WithPlan is a response that always has its plan, which the generated types make optional. */
 export type WithPlan<T> = T & { plan: ChangePlanJson }
 
-export async function planWrite(write: ProposedWriteJson, signal?: AbortSignal, skipRefused?: boolean): Promise<Planned> {
-  const { plan } = await post<WithPlan<PlanWriteResponseJson>>('/pemba/v1/access/plan-write', { write, skipRefused }, { signal })
-  return { write, skipRefused, plan }
+export async function planWrite({ write, skipRefused, allowGain }: Omit<Planned, 'plan'>, signal?: AbortSignal): Promise<Planned> {
+  const options = { signal, headers: gainHeaders(allowGain) }
+  const { plan } = await post<WithPlan<PlanWriteResponseJson>>('/pemba/v1/access/plan-write', { write, skipRefused }, options)
+  return { write, skipRefused, allowGain, plan }
 }
 
 /**
@@ -62,7 +69,7 @@ export async function planWrite(write: ProposedWriteJson, signal?: AbortSignal, 
  * accepts an empty plan, so that a write can be repeated after a lost response.
  */
 export async function recheck(shown: Planned, signal?: AbortSignal): Promise<Planned> {
-  const now = await planWrite(shown.write, signal, shown.skipRefused)
+  const now = await planWrite(shown, signal)
   if (now.plan.digest === shown.plan.digest || sizeOf(now.plan) === 0) return now
   const details = [{ '@type': 'type.googleapis.com/google.rpc.ErrorInfo', reason: planChanged }]
   throw new ApiError({ code: 'aborted', message: texts.plan.changed, details }, '', 0)
@@ -94,6 +101,8 @@ export type PlannedChange<Plan = unknown, Result = unknown> = {
   /** reset forgets the last confirmation. Call it when the input changes. */
   reset: () => void
 }
+
+export type PlannedDelete = PlannedChange<Planned, void> & { gain: GainChoice }
 
 /** usePlannedChange plans a change, and writes it on confirmation. If the plan was outdated, it plans again and waits for another. */
 export function usePlannedChange<Plan, Result>(o: Options<Plan, Result>): PlannedChange<Plan, Result> {

@@ -7,7 +7,8 @@ import { get, patch, post, query, send, type Options } from './client'
 import type { ProposedWriteJson } from './gen/pemba/v1/access_service_pb'
 import type { ExplainResponseJson } from './gen/pemba/v1/explain_service_pb'
 import type { DeleteTuplesRequestJson, DeleteTuplesResponseJson, DescribeStoreResponseJson, TupleJson, WriteTuplesResponseJson } from './gen/pemba/v1/stores_pb'
-import { partialDelete, usePlannedChange, type Outcome, type Planned, type WithPlan } from './plans'
+import { gainHeaders, useGainChoice } from './gain'
+import { partialDelete, usePlannedChange, type Outcome, type Planned, type PlannedDelete, type WithPlan } from './plans'
 import { kept } from './portal/lists'
 import { resolve } from './revisions'
 
@@ -192,8 +193,8 @@ export async function writeModel(storeId: string, json: string, seen: string): P
   return (await post<{ authorization_model_id: string }>(path(storeId, 'authorization-models'), json)).authorization_model_id
 }
 
-const deleteTuples = <T = DeleteTuplesResponseJson>(request: DeleteTuplesRequestJson, signal?: AbortSignal) =>
-  post<T>('/pemba/v1/stores/delete-tuples', request, { signal })
+const deleteTuples = <T = DeleteTuplesResponseJson>(request: DeleteTuplesRequestJson, allowGain?: boolean, signal?: AbortSignal) =>
+  post<T>('/pemba/v1/stores/delete-tuples', request, { signal, headers: gainHeaders(allowGain) })
 
 /** proposedDelete converts a filter that DeleteTuples has accepted. */
 function proposedDelete({ user, relation, object }: Key): ProposedWriteJson {
@@ -207,17 +208,19 @@ function proposedDelete({ user, relation, object }: Key): ProposedWriteJson {
 }
 
 /** useDeleteTuples plans a delete, and writes only that plan. onOutcome also learns of one that has ended halfway. */
-export function useDeleteTuples(storeId: string, filter: Key, onOutcome: (o: Outcome) => void) {
-  const remove = useChange((expectedDigest: string | undefined) => deleteTuples({ storeId, ...filter, expectedDigest }))
-  return usePlannedChange({
-    key: ['delete tuples', storeId, filter],
+export function useDeleteTuples(storeId: string, filter: Key, onOutcome: (o: Outcome) => void): PlannedDelete {
+  const gain = useGainChoice([storeId, filter])
+  const remove = useChange((shown: Planned) => deleteTuples({ storeId, ...filter, expectedDigest: shown.plan.digest }, shown.allowGain))
+  const change = usePlannedChange({
+    key: ['delete tuples', storeId, filter, gain.allowed],
     plan: async (signal): Promise<Planned> => ({
       write: proposedDelete(filter),
-      plan: (await deleteTuples<WithPlan<DeleteTuplesResponseJson>>({ storeId, ...filter, dryRun: true }, signal)).plan,
+      allowGain: gain.allowed,
+      plan: (await deleteTuples<WithPlan<DeleteTuplesResponseJson>>({ storeId, ...filter, dryRun: true }, gain.allowed, signal)).plan,
     }),
     write: async (planned) => {
       try {
-        const { deleted = '0', firstRevision = '0' } = await remove.mutateAsync(planned.plan.digest)
+        const { deleted = '0', firstRevision = '0' } = await remove.mutateAsync(planned)
         const revision = firstRevision === '0' ? undefined : () => Promise.resolve(firstRevision)
         onOutcome({ text: texts.stores.deleted(texts.stores.size(deleted)), planned, revision })
       } catch (e) {
@@ -227,4 +230,5 @@ export function useDeleteTuples(storeId: string, filter: Key, onOutcome: (o: Out
       }
     },
   })
+  return { ...change, gain }
 }

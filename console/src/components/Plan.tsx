@@ -1,4 +1,5 @@
 import { Alert, Stack, Text } from '@mantine/core'
+import { needsAllowGain } from '../api/gain'
 import type { ChangePlanJson } from '../api/gen/pemba/v1/change_plan_pb'
 import { sizeOf, type PlannedChange } from '../api/plans'
 import { texts } from '../lib/texts'
@@ -21,7 +22,9 @@ export function PlanStatus<Plan, Result>({ of: change, what = t.planning }: { of
         </Alert>
       )}
       {change.planning && <Loading rows={2} label={what} />}
-      {change.planError && <Failure error={change.planError} what={what} retry={change.replan} />}
+      {change.planError && (
+        <Failure error={change.planError} what={what} retry={needsAllowGain(change.planError) ? undefined : change.replan} />
+      )}
     </>
   )
 }

@@ -14,6 +14,13 @@ export const plan = {
   changed: 'The plan has changed',
   changedHint: 'Nothing was written, because the relationships changed after you saw the plan. Review the new plan, and confirm again.',
   stopped: 'The change was stopped. Some or all of it may have been written; you can undo that in Changes.',
+  allowGain: 'Allow this delete to give access',
+  allowGainHint: 'Nothing is deleted until you have seen the new plan and confirmed it.',
+  keptBans: {
+    planned: (n: string) => `${relationships(n)} would be kept`,
+    written: (n: string) => `${relationships(n)} kept`,
+    why: 'Deleting a ban that still has an effect would give access.',
+  },
   gains: {
     planned: 'This change gives access',
     written: 'This change gave access',

@@ -1,14 +1,16 @@
 import type { ReactNode } from 'react'
-import { comparisonOf, sizeOf, type Planned, type PlannedChange } from '../../api/plans'
+import { comparisonOf, sizeOf, type PlannedDelete } from '../../api/plans'
+import { AllowGain } from '../../components/AllowGain'
 import { Comparison } from '../../components/Comparison'
 import { Gains } from '../../components/Comparison/Gains'
 import { DialogForm } from '../../components/DialogForm'
 import { Failure } from '../../components/Failure'
+import { KeptBans } from '../../components/KeptBans'
 import { PlanStatus, PlanSummary } from '../../components/Plan'
 import { texts } from '../../lib/texts'
 
 type Props = {
-  change: PlannedChange<Planned, void>
+  change: PlannedDelete
   /** what names the delete in an error. */
   what: string
   examples?: number
@@ -36,6 +38,8 @@ export function DeleteForm({ change, what, examples, stoppable, onInvalid, onDon
     >
       {children}
       <PlanStatus of={change} />
+      {planned && <KeptBans of={planned.plan} stage="planned" />}
+      <AllowGain of={change} />
       {planned && <Gains of={planned} stage="planned" />}
       {planned && <PlanSummary of={planned.plan} examples={examples} />}
       {planned && sizeOf(planned.plan) > 0 && <Comparison request={comparisonOf(planned)} />}

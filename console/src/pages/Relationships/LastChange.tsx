@@ -3,6 +3,7 @@ import { useMutation } from '@tanstack/react-query'
 import type { Outcome } from '../../api/plans'
 import { Affected } from '../../components/Affected'
 import { Gains } from '../../components/Comparison/Gains'
+import { KeptBans } from '../../components/KeptBans'
 import { Failure } from '../../components/Failure'
 import { Undo } from '../../components/Undo'
 import { WriteButton } from '../../components/WriteButton'
@@ -28,6 +29,7 @@ export function LastChange({ outcome, onClose }: { outcome: Outcome; onClose: ()
         </Group>
         <Affected past items={outcome.items ?? []} inView={2} />
       </Alert>
+      <KeptBans of={outcome.planned.plan} stage="written" />
       <Gains of={outcome.planned} stage={outcome.interrupted ? 'interrupted' : 'written'} />
       {current && found.isError && <Failure error={found.error} what={t.planning} />}
       {current && found.data && (

@@ -1,13 +1,15 @@
 import { useState } from 'react'
 import { Text } from '@mantine/core'
 import { isApiError } from '../../api/errors'
-import { sizeOf, type Outcome } from '../../api/plans'
+import { keptBansOf, sizeOf, type Outcome } from '../../api/plans'
 import { useAddTuple, useDeleteTuples, useModel, type Key, type Scope } from '../../api/stores'
+import { AllowGain } from '../../components/AllowGain'
 import { saved } from '../../components/Announcer'
 import { Gains } from '../../components/Comparison/Gains'
 import { Dialog } from '../../components/Dialog'
 import { DialogForm } from '../../components/DialogForm'
 import { Failure } from '../../components/Failure'
+import { KeptBans } from '../../components/KeptBans'
 import { PlanStatus } from '../../components/Plan'
 import { texts } from '../../lib/texts'
 import { faultsOf, isEmpty, keyOf, keyParts, keyText, pick, tupleOf, type Fields } from './fields'
@@ -52,13 +54,16 @@ type DeleteProps = { storeId: string; filter: Key; onDeleted: (outcome: Outcome)
 export function DeleteTuples({ storeId, filter, onDeleted, onClose }: DeleteProps) {
   const remove = useDeleteTuples(storeId, filter, onDeleted)
   const matches = remove.plan ? sizeOf(remove.plan.plan) : 0
+  const noEffect = remove.plan && keptBansOf(remove.plan.plan) > 0 ? texts.plan.nothing : t.noMatch
   return (
     <Dialog opened onClose={onClose} title={t.deleteTitle}>
       <DialogForm action={texts.common.delete} danger dirty={false} ready={matches > 0} busy={remove.writing} onCancel={onClose} onSubmit={() => remove.confirm(onClose)}>
         <div>{keyParts.map((part) => <Text key={part} size="sm">{texts.stores.fields[part]}: {filter[part] ? <span className="app-mono">{filter[part].replace(/:$/, ':…')}</span> : t.any}</Text>)}</div>
         <PlanStatus of={remove} what={t.counting} />
+        {remove.plan && <KeptBans of={remove.plan.plan} stage="planned" />}
+        <AllowGain of={remove} />
         {remove.plan && <Gains of={remove.plan} stage="planned" />}
-        {remove.plan && <Text size="sm" role="status">{matches > 0 ? t.deleteEffect(matches) : t.noMatch}</Text>}
+        {remove.plan && <Text size="sm" role="status">{matches > 0 ? t.deleteEffect(matches) : noEffect}</Text>}
         {remove.error && <Failure error={remove.error} what={texts.common.delete} />}
       </DialogForm>
     </Dialog>
