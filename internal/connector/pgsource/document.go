@@ -13,9 +13,11 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -156,6 +158,9 @@ func (s *Source) write(ctx context.Context, doc Document, deletes []*v1.Relation
 	u, err := s.documentUpdate(doc)
 	if err != nil {
 		return err
+	}
+	if len(deletes) > 0 { // they mirror the database, also where that lifts a ban
+		ctx = metadata.AppendToOutgoingContext(ctx, headers.AllowGain, "true")
 	}
 	version, err := s.transact(ctx, doc.Store, &pembav1.WriteTransactionRequest{Deletes: deletes, Updates: updates, DocumentUpdates: []*pembav1.DocumentUpdate{u}})
 	if err == nil {
