@@ -72,7 +72,11 @@ func (s *Runner) DeleteCascade(ctx context.Context, c Cascade, call CascadeCall)
 	if err != nil {
 		return q.done, err
 	}
-	if incomplete := round.plan.incomplete(ctx); incomplete != nil {
+	incomplete := round.plan.incomplete(ctx)
+	if c.hasMember() && len(round.plan.Keeps.Remaining) == 0 { // a store also explains a tenant that is missing here
+		incomplete = cmp.Or(s.CheckForgottenStores(ctx, c.Member, q.done), incomplete)
+	}
+	if incomplete != nil {
 		return q.done, q.endIncomplete(ctx, incomplete)
 	}
 	return q.done, q.completeCascade(ctx, c) // only now, because a call that finds the journal continues the change

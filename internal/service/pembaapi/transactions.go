@@ -41,6 +41,11 @@ func (t *transactionService) WriteTransaction(ctx context.Context, r *pembav1.Wr
 	if err != nil {
 		return nil, err
 	}
+	var done backend.Written
+	done.Add(result, result.Deleted)
+	if err := t.CheckForgottenStoresOf(ctx, &tx, done); err != nil {
+		return nil, err
+	}
 	backend.ReportKept(ctx, verdict.Bans())
 	resp := &pembav1.WriteTransactionResponse{WrittenAt: apiconv.FromToken(result.Token), Repeated: result.Repeated, DeletesApplied: true}
 	for _, u := range tx.Documents {

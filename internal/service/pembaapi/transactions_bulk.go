@@ -78,6 +78,9 @@ func (t *transactionService) DeleteMatching(ctx context.Context, r *pembav1.Dele
 	if err != nil {
 		return nil, done.Stopped(err)
 	}
+	if err := t.CheckForgottenStoresOf(ctx, &tx, done); err != nil {
+		return nil, err
+	}
 	return t.lastBulkResponse(done), nil
 }
 
@@ -110,7 +113,11 @@ func (t *transactionService) deleteBulk(stream pembav1.TransactionService_WriteB
 			return backend.Written{}, err
 		}
 	}
-	return t.deleteMatches(stream.Context(), tx, o.ExpectedDigest, progress)
+	done, err := t.deleteMatches(stream.Context(), tx, o.ExpectedDigest, progress)
+	if err != nil {
+		return done, err
+	}
+	return done, t.CheckForgottenStoresOf(stream.Context(), &tx, done)
 }
 
 func (t *transactionService) importBulk(stream pembav1.TransactionService_WriteBulkServer, o *pembav1.WriteBulkOptions, progress func(backend.Written) error) (backend.Written, error) {

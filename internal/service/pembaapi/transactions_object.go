@@ -34,6 +34,9 @@ func (t *transactionService) DeleteObject(ctx context.Context, r *pembav1.Delete
 	if err != nil {
 		return nil, done.Stopped(explainObjectRefusal(t.Backend, o, err))
 	}
+	if err := t.CheckForgottenStores(ctx, o, done); err != nil {
+		return nil, err
+	}
 	return &pembav1.DeleteObjectResponse{DeletedAt: apiconv.FromToken(done.Token), Deleted: done.Count, KeptInPortal: kept, KeptBans: gain.KeptBans(done.Kept, nil)}, nil
 }
 

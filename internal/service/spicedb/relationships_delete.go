@@ -35,6 +35,11 @@ func (p *permissionsService) DeleteRelationships(ctx context.Context, r *v1.Dele
 	if err != nil {
 		return nil, done.Stopped(err)
 	}
+	if r.OptionalCursor == nil { // otherwise an earlier page has deleted something
+		if err := p.CheckForgottenStoresOf(ctx, &tx, done); err != nil {
+			return nil, err
+		}
+	}
 	backend.ReportKept(ctx, done.Kept)
 	resp := &v1.DeleteRelationshipsResponse{
 		DeletedAt: apiconv.FromToken(done.Token), RelationshipsDeletedCount: done.Count,
