@@ -101,7 +101,8 @@ func TestScopeLimitsOwnedTypes(t *testing.T) {
 func TestScopeLimitsCallsWithinATenant(t *testing.T) {
 	s := servertest.StartScopeServer(t, nil, "reads types=user,one/* writes=one/page", "one types=user,one/* writes=one/*")
 	s.Must("root", "/WriteSchema", fmt.Sprintf("schema: %q", servertest.ScopeSchema+"definition one/page { relation doc: one/doc }"))
-	s.Must("root", "/WriteRelationships", servertest.TouchText("one/doc:a#viewer@user:ana")+servertest.TouchText("marker/doc:a#marker_viewer@user:ana"))
+	s.Must("root", "/WriteRelationships", servertest.TouchText("one/doc:a#viewer@user:ana")+servertest.TouchText("marker/doc:a#marker_viewer@user:ana")+
+		servertest.TouchText("one/doc:a#viewer@user:bo"))
 	const cascade = "object { object_type: 'one/doc' object_id: 'a' } relations: 'one/page#doc'"
 	const membership = "membership { member { object_type: 'user' object_id: 'ana' } within { " + cascade + " } }"
 	if _, err := s.Ask("reads", "/DeleteWithin", membership); status.Code(err) != codes.PermissionDenied {

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/internal/testenv/enginetest"
@@ -201,6 +202,11 @@ func (s *sequence) replace() {
 	}})
 }
 
+// liftingBans lets a delete have all its matches, although that gives access.
+func liftingBans(ctx context.Context) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, headers.AllowGain, "true")
+}
+
 func (s *sequence) deleteMatching() {
 	f := &v1.RelationshipFilter{ResourceType: s.pick("doc", "doc", "group"), OptionalResourceId: s.pick("", "a", "b")}
 	if s.IntN(3) == 0 {
@@ -209,7 +215,7 @@ func (s *sequence) deleteMatching() {
 	limit := uint32(s.IntN(3))
 	s.perform(operation{name: fmt.Sprint("delete ", f, " limit ", limit), run: func(ctx context.Context) error {
 		for {
-			r, err := s.Permissions.DeleteRelationships(ctx, &v1.DeleteRelationshipsRequest{RelationshipFilter: f, OptionalLimit: limit, OptionalAllowPartialDeletions: limit > 0})
+			r, err := s.Permissions.DeleteRelationships(liftingBans(ctx), &v1.DeleteRelationshipsRequest{RelationshipFilter: f, OptionalLimit: limit, OptionalAllowPartialDeletions: limit > 0})
 			if strings.Contains(fmt.Sprint(err), "without optional_limit") { // only that can suspend
 				limit = 0
 			} else if r.GetAfterResultCursor() == nil {

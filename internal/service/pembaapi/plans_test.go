@@ -49,7 +49,7 @@ func TestDeletesMayGrant(t *testing.T) {
 			}
 		}
 		for _, typeName := range []string{"doc", "group"} {
-			s.Require(deleteWithDigest(t.Context(), s.Stepper, &v1.RelationshipFilter{ResourceType: typeName}, ""))
+			s.Require(deleteWithDigest(liftingBans(t.Context()), s.Stepper, &v1.RelationshipFilter{ResourceType: typeName}, ""))
 		}
 	}
 	t.Logf("%d deletes give access, and %d are reported as harmless", gains, harmless)
@@ -102,11 +102,15 @@ func (s *sequence) grantedBy(stored []engine.Relationship) (checks []string) {
 func (s *sequence) planRandomDelete(stored []engine.Relationship) (name string, _ *pembav1.ChangePlan, deletes func(engine.Relationship) bool) {
 	one := stored[s.IntN(len(stored))]
 	isOne := func(r engine.Relationship) bool { return r.Key() == one.Key() }
+	ctx := liftingBans(s.Context())
 	w := &pembav1.ProposedWrite{}
 	switch s.IntN(7) {
 	case 0:
 		root := engine.Object{Type: "doc", ID: s.pick("a", "b", "c")}
-		return fmt.Sprint("the cascade from ", root), planOfCascade(s.Stepper, root.String(), "doc#parent").Change, cascademodel.Deleted(stored, root, "doc#parent")
+		cascade := &pembav1.Cascade{Object: servertest.Object(s, root.String()), Relations: []string{"doc#parent"}}
+		r, err := pembav1.NewAccessServiceClient(s.Conn).PlanWrite(ctx, &pembav1.PlanWriteRequest{Cascade: cascade})
+		s.Require(err)
+		return fmt.Sprint("the cascade from ", root), r.Cascade.Change, cascademodel.Deleted(stored, root, "doc#parent")
 	case 1:
 		return fmt.Sprint("a replacement without ", one), s.planReplacement(slices.DeleteFunc(slices.Clone(stored), isOne)), isOne
 	case 2:
@@ -119,7 +123,7 @@ func (s *sequence) planRandomDelete(stored []engine.Relationship) (name string, 
 			w.Deletes = append(w.Deletes, s.randomFilter(stored[s.IntN(len(stored))]))
 		}
 	}
-	plan, err := planOfWrite(s.Context(), s.Stepper, w)
+	plan, err := planOfWrite(ctx, s.Stepper, w)
 	s.Require(err)
 	return w.String(), plan, func(r engine.Relationship) bool {
 		return len(w.Updates) > 0 && isOne(r) || slices.ContainsFunc(w.Deletes, func(f *v1.RelationshipFilter) bool {

@@ -284,8 +284,15 @@ func TestStoreCascadeEqualsReference(t *testing.T) {
 			ctx := t.Context()
 			request.DryRun = true
 			preview, err := s.stores.DeleteTuplesCascade(ctx, request)
-			if servertest.PembaReason(err) == "NO_SAFE_ORDER" {
-				ctx = metadata.AppendToOutgoingContext(ctx, server.SuspendHeader, "true")
+			refused := false
+			for range 2 { // it may need both headers
+				switch servertest.PembaReason(err) {
+				case "NO_SAFE_ORDER":
+					ctx = metadata.AppendToOutgoingContext(ctx, server.SuspendHeader, "true")
+				case "WOULD_GRANT":
+					refused = true
+					ctx = liftingBans(ctx)
+				}
 				preview, err = s.stores.DeleteTuplesCascade(ctx, request)
 			}
 			s.Require(err)
@@ -314,10 +321,10 @@ func TestStoreCascadeEqualsReference(t *testing.T) {
 			}
 
 			before := s.accessAt(start)
-			for access := range s.accessAt(s.Replica.Head()) {
-				if !before[access] && !preview.Plan.Change.DeletesMayGrant {
-					t.Errorf("the plan does not warn of %s", access)
-				}
+			gained := s.accessAt(s.Replica.Head())
+			maps.DeleteFunc(gained, func(access string, _ bool) bool { return before[access] })
+			if gives := len(gained) > 0; gives != refused || gives != preview.Plan.Change.DeletesMayGrant {
+				t.Errorf("it gives %v, but refused is %t, and deletes_may_grant %t", gained, refused, preview.Plan.Change.DeletesMayGrant)
 			}
 
 			revision := slices.Max(append(done.Plan.EarlierRevisions, done.Revision))

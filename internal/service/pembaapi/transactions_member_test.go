@@ -226,10 +226,11 @@ func checkRemoval(t *testing.T, s *servertest.Stepper, m *tenantModel) {
 	ofBo := func(r engine.Relationship) bool { return r.Subject.Object == m.boObject }
 	want := m.where(func(r engine.Relationship) bool { return !ofBo(r) || !m.owns(r.Resource) || r.Relation == "banned" })
 	start := s.Replica.Head()
-	preview, err := removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{DryRun: true})
+	ctx := liftingBans(t.Context()) // the model takes Bo out of banned teams too
+	preview, err := removeBo(ctx, s, &pembav1.DeleteWithinRequest{DryRun: true})
 	s.Require(err)
-	responses, err := removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{ExpectedDigest: preview[0].Plan.Change.Digest})
-	s.Require(err)
+	responses, err := removeBo(ctx, s, &pembav1.DeleteWithinRequest{ExpectedDigest: preview[0].Plan.Change.Digest})
+	requireOutcome(s, err, slices.ContainsFunc(preview[0].Plan.Member.Remaining, func(r *pembav1.RemainingAccess) bool { return !r.Subtracted }))
 	if left := storedAtHead(s); !slices.Equal(left, want) {
 		t.Fatalf("of %s, it leaves %s", m.all, left)
 	}
@@ -242,13 +243,7 @@ func checkRemoval(t *testing.T, s *servertest.Stepper, m *tenantModel) {
 			}
 		}
 	}
-	var remaining []string
-	for question := range after {
-		if id, isBo := strings.CutSuffix(question, "@bo"); isBo && m.reached[engine.Object{Type: "folder", ID: id}] {
-			remaining = append(remaining, id)
-		}
-	}
-	slices.Sort(remaining)
+	remaining := m.remainingFolders(t, want)
 	bans := m.where(func(r engine.Relationship) bool { return ofBo(r) && m.owns(r.Resource) && r.Relation == "banned" })
 	shared := m.where(func(r engine.Relationship) bool { return ofBo(r) && !m.owns(r.Resource) && m.reached[r.Resource] })
 	for _, keeps := range []*pembav1.MemberPlan{preview[0].Plan.Member, lastPlan(responses).Member} {
@@ -261,6 +256,40 @@ func checkRemoval(t *testing.T, s *servertest.Stepper, m *tenantModel) {
 		if !slices.Equal(listed, remaining) || countGroups(keeps.Bans) != len(bans) || countGroups(keeps.Shared) != len(shared) {
 			t.Errorf("in %s, Bo keeps %v", m.all, keeps)
 		}
+	}
+}
+
+// remainingFolders returns the ids on which Bo has more than a stranger after his removal: in the tenant,
+// unless he has a shared folder through another tenant, and on those of his folders that have no link.
+func (m *tenantModel) remainingFolders(t *testing.T, left []engine.Relationship) (ids []string) {
+	without := func(drops func(engine.Object) bool) map[string]bool {
+		return viewers(t, slices.DeleteFunc(slices.Clone(left), func(r engine.Relationship) bool { return r.Subject.Object == m.boObject && drops(r.Resource) }))
+	}
+	stranger := without(func(engine.Object) bool { return true })
+	inside := without(func(o engine.Object) bool { return !m.reached[o] })
+	for question := range viewers(t, left) {
+		id, isBo := strings.CutSuffix(question, "@bo")
+		o := engine.Object{Type: "folder", ID: id}
+		links := m.where(func(r engine.Relationship) bool {
+			return r.Resource == o && slices.Contains(tenantRelations, "folder#"+r.Relation)
+		})
+		own := m.where(func(r engine.Relationship) bool { return r.Resource == o && r.Subject.Object == m.boObject })
+		counts := m.owns(o) || (m.reached[o] && inside[question]) || (len(links) == 0 && len(own) > 0)
+		if isBo && counts && !stranger[question] {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// requireOutcome takes the error of a removal, which must fail exactly if it leaves Bo some access.
+func requireOutcome(s *servertest.Stepper, err error, leavesAccess bool) {
+	s.Helper()
+	if leavesAccess {
+		s.Fails(err, codes.FailedPrecondition, "user:bo keeps")
+	} else {
+		s.Require(err)
 	}
 }
 
@@ -317,7 +346,7 @@ func TestRemovalMissesNoConcurrentShare(t *testing.T) {
 				s := startTenants(t, 4, append(bosFolders(), "folder:private#viewer@user:bo")...)
 				beforeTransaction(s, before, func(context.Context) { s.Write(late...) })
 				_, err := removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{})
-				s.Require(err)
+				requireOutcome(s, err, len(late) > 1) // his private folder belongs to no tenant
 				if len(late) == 1 {
 					requireOnlyKept(s)
 				} else {
@@ -366,7 +395,7 @@ func TestRemovalPlansAgainOnlyForMovesThatConcernIt(t *testing.T) {
 			s := startTenants(t, 4, append(bosFolders(), "folder:idle#org@org:acme", "folder:top#org@org:acme", "folder:z#parent@folder:top", "folder:z#viewer@user:bo")...)
 			beforeTransaction(s, 1, func(context.Context) { s.Write(c.moves...) })
 			responses, err := removeBo(t.Context(), s, &pembav1.DeleteWithinRequest{})
-			s.Require(err)
+			requireOutcome(s, err, c.kept != nil)
 			requireOnlyKept(s, c.kept...)
 			plans := slices.DeleteFunc(responses, func(r *pembav1.DeleteCascadeResponse) bool { return r.Plan.GetRelationships() == 0 })
 			if c.kept == nil && len(plans) != 1 {

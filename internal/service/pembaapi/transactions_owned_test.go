@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
@@ -79,8 +81,12 @@ func deleteOwning(ctx context.Context, s *servertest.Stepper, c *pembav1.Cascade
 }
 
 func removeWithin(s *servertest.Stepper, member string, c *pembav1.Cascade, request *pembav1.DeleteWithinRequest) ([]*pembav1.DeleteCascadeResponse, error) {
+	return removeWithinContext(s.Context(), s, member, c, request)
+}
+
+func removeWithinContext(ctx context.Context, s *servertest.Stepper, member string, c *pembav1.Cascade, request *pembav1.DeleteWithinRequest) ([]*pembav1.DeleteCascadeResponse, error) {
 	request.Membership = &pembav1.Membership{Member: servertest.Object(s, member), Within: c}
-	stream, err := pembav1.NewTransactionServiceClient(s.Conn).DeleteWithin(s.Context(), request)
+	stream, err := pembav1.NewTransactionServiceClient(s.Conn).DeleteWithin(ctx, request)
 	s.Require(err)
 	return servertest.Drain(stream)
 }
@@ -232,7 +238,8 @@ func TestCallsWithOwnedObjectsEqualModel(t *testing.T) {
 }
 
 func checkOwnedExport(t *testing.T, s *servertest.Stepper, m *ownedModel) {
-	stream, err := pembav1.NewTransactionServiceClient(s.Conn).ReadCascade(t.Context(), &pembav1.ReadCascadeRequest{Cascade: m.Cascade})
+	ctx := metadata.AppendToOutgoingContext(t.Context(), headers.AllowRemaining, "true") // the cascade omits random relations
+	stream, err := pembav1.NewTransactionServiceClient(s.Conn).ReadCascade(ctx, &pembav1.ReadCascadeRequest{Cascade: m.Cascade})
 	s.Require(err)
 	pages, err := servertest.Drain(stream)
 	s.Require(err)
@@ -260,10 +267,11 @@ func checkOwnedRemoval(t *testing.T, s *servertest.Stepper, m *ownedModel) {
 		return r.Subject.Object == boObject && m.has[r.Resource] && r.Relation != "banned"
 	})
 	start := s.Replica.Head()
-	preview, err := removeWithin(s, "user:bo", m.Cascade, &pembav1.DeleteWithinRequest{DryRun: true})
+	ctx := liftingBans(t.Context()) // the model takes Bo out of banned teams too
+	preview, err := removeWithinContext(ctx, s, "user:bo", m.Cascade, &pembav1.DeleteWithinRequest{DryRun: true})
 	s.Require(err)
-	responses, err := removeWithin(s, "user:bo", m.Cascade, &pembav1.DeleteWithinRequest{ExpectedDigest: preview[0].Plan.Change.Digest})
-	s.Require(err)
+	responses, err := removeWithinContext(ctx, s, "user:bo", m.Cascade, &pembav1.DeleteWithinRequest{ExpectedDigest: preview[0].Plan.Change.Digest})
+	requireOutcome(s, err, preview[0].Plan.Member.Incomplete != "")
 	if left := storedAtHead(s); !slices.Equal(left, want) {
 		t.Fatalf("the removal leaves %s, want %s", left, want)
 	}
@@ -305,7 +313,7 @@ func checkOwnedRemoval(t *testing.T, s *servertest.Stepper, m *ownedModel) {
 func checkOwnedDeletion(t *testing.T, s *servertest.Stepper, m *ownedModel, random *rand.Rand) {
 	for attempt := 0; ; attempt++ {
 		start := s.Replica.Head()
-		ctx := t.Context()
+		ctx := liftingBans(t.Context())
 		if attempt < 2 {
 			ctx = interrupted(ctx, s, 2+random.IntN(6))
 		}
@@ -432,7 +440,7 @@ func TestCallsWithinATenantNeedCurrentLinks(t *testing.T) {
 		"folder#org@org": true, "folder#binding@binding": true, "folder#banned@team#member": true, "org#member@user": false,
 	} {
 		t.Run(kind, func(t *testing.T) {
-			s := startBindings(t)
+			s := startBindings(t, "org:acme#binding@binding:b")
 			s.Transact(t.Context(), codes.OK, servertest.SourceRequest(t, "app", 0,
 				fmt.Sprintf(`"id": "1", "owns": [%q], "max_staleness": 1000000000, "created": "2020-01-01T00:00:00Z"`, kind)))
 			c := owning(s)
@@ -561,12 +569,14 @@ func TestOwnedObjectBelowAnotherTenantIsShared(t *testing.T) {
 	}
 }
 
-func TestRemovalReportsAccessToASharedObject(t *testing.T) {
+// A shared object may be another tenant's, so what he has on it leaves the removal complete.
+func TestRemovalReportsRelationshipsOfASharedObject(t *testing.T) {
 	s := startDepartments(t, "folder:a#org@org:acme", "folder:a#viewer@team:t#member", "folder:g#viewer@team:t#member", "team:t#maintainer@user:bo")
 	responses, err := removeWithin(s, "user:bo", owningTeams(s), &pembav1.DeleteWithinRequest{DryRun: true})
 	s.Require(err)
-	if remaining := responses[0].Plan.Member.Remaining; len(remaining) != 1 || remaining[0].Permission != "team#manage" {
-		t.Errorf("remaining: %v", remaining)
+	keeps := responses[0].Plan.Member
+	if len(keeps.Shared) != 1 || keeps.Shared[0].Relation != "team#maintainer" || len(keeps.Remaining) > 0 || keeps.Incomplete != "" {
+		t.Errorf("Bo keeps %v", keeps)
 	}
 }
 
