@@ -99,7 +99,7 @@ func (w *BulkWrite) Run(updates Updates, progress func(*pembav1.WriteBulkRespons
 			last = r
 			progress(r)
 			continue
-		case last.Complete:
+		case last.Complete && !Incomplete(err):
 			return last, nil
 		case errors.Is(err, io.EOF):
 			err = io.ErrUnexpectedEOF

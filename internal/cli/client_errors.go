@@ -14,6 +14,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/cli/refusal"
 	"github.com/pemba-authz/pemba/internal/openfga"
+	"github.com/pemba-authz/pemba/internal/protocol/reason"
 )
 
 // ServerError is what a server answered instead of what was asked for.
@@ -98,6 +99,18 @@ func PlanChanged(err error) bool {
 	return ok && e.reason() == "PLAN_CHANGED"
 }
 
+// WouldGrant reports whether a delete was refused because somebody would gain access.
+func WouldGrant(err error) bool {
+	e, ok := errors.AsType[*ServerError](err)
+	return ok && e.reason() == string(reason.WouldGrant)
+}
+
+// Incomplete reports whether a call has done all that it safely could, and fails because of the rest.
+func Incomplete(err error) bool {
+	e, ok := errors.AsType[*ServerError](err)
+	return ok && (e.reason() == string(reason.Incomplete) || e.reason() == string(reason.NotCompared))
+}
+
 // StreamReset recognizes how a proxy enforces its size limit once the response has begun.
 func StreamReset(err error) bool {
 	e, ok := errors.AsType[*ServerError](err)
@@ -147,6 +160,12 @@ func transportHint(detail string) string {
 func (e *ServerError) exitCode() int {
 	if e.ofPortal() && e.Status.Code() == codes.InvalidArgument {
 		return ExitUsage
+	}
+	switch reason.Reason(e.reason()) {
+	case reason.WouldGrant, reason.Incomplete:
+		return ExitNegative
+	case reason.NotCompared:
+		return ExitConflict
 	}
 	switch e.Status.Code() {
 	case codes.Unavailable, codes.DeadlineExceeded:

@@ -139,6 +139,16 @@ func (c *comparison) outcome(o *accessRun) error {
 	return nil
 }
 
+// checkScope applies --fail-on gain to the types that a scoped key cannot compare, unless a flag
+// selects other ones. For those types, the plan is the only evidence.
+func (c *comparison) checkScope(plan *pembav1.ChangePlan, summary *pembav1.AccessSummary) error {
+	allTypes := len(c.permissions) == 0 && c.resource == ""
+	if slices.Contains(c.failOn, "gain") && allTypes && summary.GetCoverage().GetScoped() && plan.GetDeletesMayGrant() {
+		return &cli.CodedError{Code: cli.ExitNegative, Err: errors.New("--fail-on gain applies, because the deletes may give access outside the scope of this key; a key that may read all types shows who gains")}
+	}
+	return nil
+}
+
 // guard is run for a comparison that precedes a write. It prints text to standard error, and
 // may stop early, without an error, once decides accepts the counts so far, which can be nil.
 func (c *comparison) guard(ctx context.Context, a *cli.App, cl *cli.Client, r *pembav1.CompareAccessRequest, decides func(*pembav1.AccessSummary) bool) (*pembav1.AccessSummary, error) {

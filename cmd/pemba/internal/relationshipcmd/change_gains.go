@@ -84,8 +84,8 @@ func gainers(t *pembav1.AccessTotal) string {
 	return firstOf(names, int(t.Subjects))
 }
 
-// planBefore proposes a write again at the revision before its first transaction. A delete that asks
-// no question does that afterward, so that nothing delays a revocation.
+// planBefore proposes a named delete again at the revision before its first transaction. It asks no
+// question, and does that afterward, so that nothing delays a revocation.
 func planBefore(ctx context.Context, cl *cli.Client, w *pembav1.ProposedWrite, first uint64) *proposal {
 	if first < 2 { // it deleted nothing
 		return nil

@@ -76,6 +76,7 @@ func (r *changeRun) show(p *proposal) {
 		}
 	}
 	r.app.Note("%d to add, %d to change, %d to delete, %d unchanged; digest %s", plan.Added, plan.Changed, plan.Deleted, plan.Unchanged, plan.Digest)
+	keptBansData(plan.KeptBans).note(r.app)
 	if p.show != nil {
 		p.show()
 	}
@@ -103,6 +104,7 @@ type planJSON struct {
 	Examples   examplesJSON   `json:"examples"`
 	Conflicts  []conflictJSON `json:"conflicts"`
 	Digest     string         `json:"digest"`
+	KeptBans   *keptBansJSON  `json:"kept_bans,omitempty"`
 }
 
 type examplesJSON struct {
@@ -116,6 +118,7 @@ func planData(p *proposal) *planJSON {
 	return &planJSON{
 		Added: plan.Added, Changed: plan.Changed, Deleted: plan.Deleted, Unchanged: plan.Unchanged, Digest: plan.Digest,
 		Conflicted: p.details.conflicted, Conflicts: append([]conflictJSON{}, p.details.conflicts...),
+		KeptBans: keptBansData(plan.KeptBans),
 		Examples: examplesJSON{
 			Added:   examplesOf(plan, v1.RelationshipUpdate_OPERATION_CREATE),
 			Changed: examplesOf(plan, v1.RelationshipUpdate_OPERATION_TOUCH),

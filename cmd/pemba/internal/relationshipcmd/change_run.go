@@ -38,7 +38,7 @@ type proposal struct {
 	plan *pembav1.ChangePlan
 
 	// access returns the request that compares access before and after the change. deletes does so
-	// for its deletes alone; it is nil if those are not worth a warning.
+	// for its deletes alone; it is nil if those are not worth a warning, or if the server compares them.
 	access, deletes func() (*pembav1.CompareAccessRequest, error)
 
 	question string // what a person must confirm; "" for nothing
@@ -151,7 +151,7 @@ func (r *changeRun) run(ctx context.Context, op operation) error {
 			r.noteUndo(ctx, w, err)
 			r.notePartial(ctx, w)
 		}
-		r.release(w, false)
+		r.release(w, cli.Incomplete(err))
 		return err
 	}
 	r.unseen = r.findUnseen(ctx, w)
@@ -166,7 +166,7 @@ func (r *changeRun) run(ctx context.Context, op operation) error {
 	if *w.gains != "" {
 		r.app.Note("warning: %s", *w.gains)
 	}
-	return op.finish(ctx, w)
+	return cmp.Or(op.finish(ctx, w), w.incomplete)
 }
 
 // write plans and confirms as often as the plan changes.
@@ -192,6 +192,7 @@ func (r *changeRun) write(ctx context.Context, op operation, w *written) error {
 		}
 		err := r.send(ctx, op, digest, w)
 		w.unanswered = cli.OutcomeUnknown(err) && !cli.NeverConnected(err)
+		w.unnumbered = w.unnumbered || (cli.Incomplete(err) && len(w.revisions) == 0)
 		plans = true
 		r.begun = len(w.revisions) > 0
 		switch {
@@ -278,6 +279,9 @@ func (r *changeRun) guard(ctx context.Context, p *proposal) error {
 	if err == nil {
 		summary, err = r.flags.guard(ctx, r.app, r.client, request, nil)
 	}
+	if err == nil {
+		err = r.flags.checkScope(p.plan, summary)
+	}
 	if err != nil {
 		return fmt.Errorf("%w: %s", err, r.nothing())
 	}
@@ -353,6 +357,12 @@ func askYes(ctx context.Context, a *cli.App, answers *bufio.Reader, question, ot
 // preview is the dry run. Its comparison is the command's output.
 func (r *changeRun) preview(ctx context.Context, op operation) error {
 	p, err := op.plan(ctx)
+	var refusal error
+	if cli.WouldGrant(err) { // the refusal has one example, but the comparison shows everybody who would gain
+		refusal = err
+		ctx = cli.AllowingGain(ctx)
+		p, err = op.plan(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -372,9 +382,13 @@ func (r *changeRun) preview(ctx context.Context, op operation) error {
 	if !compared {
 		err = errors.Join(err, r.flags.printUncompared(r.app, err))
 	}
+	if err == nil {
+		err = r.flags.checkScope(p.plan, summary)
+	}
 	if p.judge != nil {
 		err = p.judge(summary, err)
 	}
+	err = cmp.Or(refusal, err)
 	if summary.GetComplete() && cli.ExitCode(err) != cli.ExitNegative {
 		r.app.Note("dry run: nothing was %s", r.done)
 	}

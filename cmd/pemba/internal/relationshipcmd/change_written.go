@@ -18,6 +18,9 @@ type written struct {
 	unnumbered bool // it has reported one, but not its number
 	uncounted  bool // the responses do not show whether its revisions have changed anything
 
+	// incomplete, unless it is nil, fails the command after its result is printed; see cli.Incomplete.
+	incomplete error
+
 	// before returns the proposal of what was written, if it is known. It may be nil.
 	before func(context.Context) *proposal
 	gains  *string // see changeRun.gains; nil until it is known
@@ -86,10 +89,8 @@ func (w *written) first() uint64 {
 func (r *changeRun) notePartial(ctx context.Context, w *written) {
 	ctx, cancel := cli.AfterInterruption(ctx)
 	defer cancel()
-	switch p := w.proposal(ctx); {
-	case p == nil && r.name == "delete":
-		r.app.Note("note: if the unfinished delete has removed exclusions, it may have given access; pemba access diff can compare two revisions")
-	case p != nil && p.deletes != nil && p.plan.GetDeletesMayGrant():
+	p := w.proposal(ctx)
+	if p != nil && p.deletes != nil && p.plan.GetDeletesMayGrant() {
 		r.app.Note("warning: the unfinished %s removes exclusions, so it may have given access; pemba access diff can compare two revisions", r.name)
 	}
 	if r.flags.digest != "" && len(w.revisions) > 0 {

@@ -78,8 +78,4 @@ func TestNotesOfInterruptedChange(t *testing.T) {
 			t.Errorf("%q is missing in:\n%s", want, notes.String())
 		}
 	}
-	run.flags.digest = "" // so it has no plan
-	if err := run.run(t.Context(), interruptedDelete{}); err == nil || !strings.Contains(notes.String(), "if the unfinished delete has removed exclusions") {
-		t.Errorf("got %v, and the notes:\n%s", err, notes.String())
-	}
 }

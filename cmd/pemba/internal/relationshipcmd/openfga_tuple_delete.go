@@ -26,7 +26,9 @@ Up to 1,000 are one transaction. More are ordered so that no intermediate state 
 access under any model.
 
 --user team:ops leaves the tuples of usersets such as team:ops#member. To delete those too, use
-"pemba relationship delete-object team:ops --store STORE".`,
+"pemba relationship delete-object team:ops --store STORE".
+
+` + gainHelp,
 		Example: "  pemba openfga tuple delete --user user:anne --dry-run\n  pemba openfga tuple delete --object document --relation viewer --yes",
 		Args:    cli.ExactArgs(0, ""),
 	}
@@ -63,6 +65,7 @@ access under any model.
 		})
 	}
 	cli.SuspendStoreFlag(c)
+	cli.AllowDeleteFlags(c)
 	return c
 }
 
@@ -72,6 +75,7 @@ type tupleDelete struct {
 	request *pembav1.DeleteTuplesRequest
 	matches uint64 // of the latest plan
 	deleted uint64
+	kept    *keptBansJSON
 
 	usersets []string // that keep their tuples
 }
@@ -97,7 +101,9 @@ func (d *tupleDelete) plan(ctx context.Context) (*proposal, error) {
 	write := proposedTupleDelete(d.request)
 	p := &proposal{plan: found.Plan, count: found.Deleted, judge: judgeWrite}
 	p.access = func() (*pembav1.CompareAccessRequest, error) { return comparedWrite(p.plan, write), nil }
-	p.deletes = p.access
+	if d.request.Relation != "" {
+		p.deletes = p.access
+	}
 	matches := "the filter matches " + humanize.Count(p.count, "tuple")
 	if d.flags.enabled {
 		p.show = func() { d.app.Note("%s", matches) }
@@ -141,6 +147,7 @@ func (d *tupleDelete) writeStream(ctx context.Context, w *written) error {
 			return err
 		}
 		d.deleted = r.Deleted
+		d.kept = keptBansData(r.KeptBans)
 		w.add(r.FirstRevision)
 		w.add(r.LastRevision)
 		bar.Set(int64(r.Deleted), int64(max(d.matches, r.Deleted)))
@@ -152,13 +159,15 @@ type deletedTuplesJSON struct {
 	Deleted uint64 `json:"deleted"`
 	Warning string `json:"warning,omitempty"`
 
-	RemainingUsersets []string `json:"remaining_usersets,omitempty"`
+	RemainingUsersets []string      `json:"remaining_usersets,omitempty"`
+	KeptBans          *keptBansJSON `json:"kept_bans,omitempty"`
 }
 
 func (d *tupleDelete) finish(ctx context.Context, w *written) error {
+	d.kept.note(d.app)
 	err := d.app.One([]string{"deleted"}, cli.Item{
 		Text: "deleted " + humanize.Count(d.deleted, "tuple"), Cells: []string{fmt.Sprint(d.deleted)},
-		Value: deletedTuplesJSON{d.deleted, *w.gains, d.usersets},
+		Value: deletedTuplesJSON{d.deleted, *w.gains, d.usersets, d.kept},
 	})
 	if err != nil {
 		return err

@@ -52,6 +52,7 @@ or by --yes.`,
 			return run.run(c.Context(), newTupleReplacement(run, id, r))
 		})
 	}
+	cli.AllowDeleteFlags(c)
 	return c
 }
 
@@ -187,8 +188,9 @@ func (t *tupleReplacement) finish(ctx context.Context, w *written) error {
 	result := replacedJSON{
 		Revision: t.client.Number(ctx, token), Token: token, Transactions: len(w.revisions),
 		Added: r.Added, Changed: r.Changed, Deleted: r.Deleted, Unchanged: r.Unchanged, Warning: *w.gains,
-		RemainingUsersets: r.RemainingUsersets,
+		RemainingUsersets: r.RemainingUsersets, KeptBans: keptBansData(r.KeptBans),
 	}
+	result.KeptBans.note(t.app)
 	return result.print(t.app)
 }
 
@@ -219,12 +221,12 @@ func (d storeObjectDelete) plan(ctx context.Context) (*proposal, error) {
 	typeName, id, _ := strings.Cut(d.object, ":")
 	write := &pembav1.ProposedWrite{Deletes: objectFilters(typeName, id)}
 	p.access = func() (*pembav1.CompareAccessRequest, error) { return comparedWrite(p.plan, write), nil }
-	p.deletes = p.access
+	p.deletes = nil
 	p.question = fmt.Sprintf("%s will lose %s, as object, as user and in its usersets", d.object, humanize.Count(p.plan.Deleted, "tuple"))
 	return p, nil
 }
 
 func (d storeObjectDelete) finish(ctx context.Context, w *written) error {
 	revision := d.client.Number(ctx, d.result.ReplacedAt.GetToken())
-	return printDeleted(d.app, deletedJSON{Revision: revision, Deleted: int64(d.result.Deleted)}, w)
+	return printDeleted(d.app, deletedJSON{Revision: revision, Deleted: int64(d.result.Deleted), KeptBans: keptBansData(d.result.KeptBans)}, w)
 }

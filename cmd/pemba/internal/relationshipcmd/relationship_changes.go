@@ -5,14 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	fga "github.com/openfga/api/proto/openfga/v1"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/types/known/timestamppb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/pemba-authz/pemba/internal/backup"
 	"github.com/pemba-authz/pemba/internal/cli"
@@ -24,6 +27,8 @@ import (
 const (
 	changeKinds = "created, replaced, deleted, schema or expired"
 	changesPage = 1_000
+
+	examinedStores = 20 // each costs a call
 )
 
 func relationshipChangesCommand(a *cli.App) *cobra.Command {
@@ -114,12 +119,33 @@ func listChanges(ctx context.Context, a *cli.App, cl *cli.Client, req *pembav1.L
 		if out.Items == 0 {
 			a.Note("no retained revision matches")
 		}
+		if req.StoreId == "" {
+			noteOmittedStore(ctx, a, cl, req.Filter.GetOptionalSubjectFilter().GetSubjectType())
+		}
 		if req.ToRevision != 0 {
 			a.Note("stopped at --limit %d; continue with --to %d", limit, req.ToRevision)
 		} else if page.GetRetainedFrom() > 0 {
 			a.Note("changes up to revision %d (%s) are no longer retained", page.GetRetainedFrom(), timeparse.Format(page.GetRetainedSince().AsTime()))
 		}
 		return err
+	}
+}
+
+// noteOmittedStore names a store that a filter with this subject type could match. Stores that cannot
+// be read must not fail the command.
+func noteOmittedStore(ctx context.Context, a *cli.App, cl *cli.Client, subjectType string) {
+	if subjectType == "" {
+		return
+	}
+	page, _ := cl.OpenFGA.ListStores(ctx, &fga.ListStoresRequest{PageSize: wrapperspb.Int32(examinedStores)})
+	for _, s := range page.GetStores() {
+		if slices.ContainsFunc(modelShapes(ctx, cl, s.Id), func(s shape) bool { return s.subjectType == subjectType }) {
+			a.Note("note: the filter covers only the main schema, but the store %q also has the type %s; add --store %s", s.Name, subjectType, s.Id)
+			return
+		}
+	}
+	if page.GetContinuationToken() != "" {
+		a.Note("note: the filter covers only the main schema; for a store, add --store")
 	}
 }
 

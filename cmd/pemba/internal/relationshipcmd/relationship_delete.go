@@ -15,6 +15,10 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
+// gainHelp ends the help of the deletes that the server compares.
+const gainHelp = `Nobody gains access as a side effect: a deleted user keeps the bans that would otherwise admit them,
+and any other such delete is refused with exit code 3. --allow-gain deletes regardless.`
+
 func bulkDeleteCommand(a *cli.App) *cobra.Command {
 	var flags changeFlags
 	var count int64
@@ -29,7 +33,9 @@ dry run, or by --yes. Only --yes also deletes matches that are written meanwhile
 deleted atomically; larger deletes use several transactions, grants before exclusions.
 
 @SUBJECT_TYPE:ID selects the relationships of a subject, on resources of all types. To delete an
-object both as resource and as subject, use delete-object.`, store.MaxDelete),
+object both as resource and as subject, use delete-object.
+
+`+gainHelp, store.MaxDelete),
 		Example: "  pemba relationship bulk-delete document:plan --count 3\n  pemba relationship bulk-delete @user:bo --dry-run",
 		Args:    cli.RangeArgs(1, 3, filterArgs),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -67,6 +73,7 @@ object both as resource and as subject, use delete-object.`, store.MaxDelete),
 	preconditionFlags(c, &mustMatch, &mustNotMatch)
 	flags.declare(c)
 	cli.SuspendFlag(c)
+	cli.AllowDeleteFlags(c)
 	return c
 }
 
@@ -93,6 +100,9 @@ func (d *filterDelete) plan(ctx context.Context) (*proposal, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if f.OptionalRelation == "" {
+		p.deletes = nil
 	}
 	d.matches = int64(p.count)
 	if p.count > 0 {
@@ -126,7 +136,7 @@ func (d *filterDelete) write(ctx context.Context, digest string, w *written) err
 		w.addBulk(r)
 	})
 	bar.Finish()
-	d.result = deletedJSON{Revision: fmt.Sprint(done.Revision), Deleted: int64(done.Written)}
+	d.result = deletedJSON{Revision: fmt.Sprint(done.Revision), Deleted: int64(done.Written), KeptBans: keptBansData(done.KeptBans)}
 	d.transactions = done.Transactions
 	if err == nil {
 		return nil
@@ -156,10 +166,13 @@ type deletedJSON struct {
 	Revision string `json:"revision"` // the last
 	Deleted  int64  `json:"deleted"`
 	Warning  string `json:"warning,omitempty"` // that it gives access
+
+	KeptBans *keptBansJSON `json:"kept_bans,omitempty"`
 }
 
 func printDeleted(a *cli.App, d deletedJSON, w *written) error {
 	d.Warning = *w.gains
+	d.KeptBans.note(a)
 	return a.One([]string{"revision", "deleted"}, cli.Item{
 		Text:  fmt.Sprintf("revision %s: %d deleted", d.Revision, d.Deleted),
 		Cells: []string{d.Revision, fmt.Sprint(d.Deleted)},

@@ -126,7 +126,7 @@ func cascadePlanData(plan *pembav1.CascadePlan) *cascadePlanJSON {
 	return j
 }
 
-func (c *cascadeDelete) finish(ctx context.Context, w *written) error {
+func (c *cascadeDelete) finish(ctx context.Context, _ *written) error {
 	if c.answers == nil { // otherwise the question has shown this
 		c.noteResumed(c.first)
 		c.noteSurvivors(c.first)
@@ -135,7 +135,7 @@ func (c *cascadeDelete) finish(ctx context.Context, w *written) error {
 		c.app.Note("other clients wrote to these objects meanwhile; the counts of objects are those at the start")
 		c.noteSurvivors(c.latest)
 	}
-	d := deletedJSON{Revision: c.client.Number(ctx, c.deletedAt), Deleted: int64(c.deleted), Warning: *w.gains}
+	d := c.result(ctx)
 	err := c.app.One([]string{"revision", "deleted"}, cli.Item{
 		Text:  fmt.Sprintf("revision %s: %s and %s deleted", d.Revision, objectCounts(c.first.GetObjects()), humanize.Count(int(d.Deleted), c.noun())),
 		Cells: []string{d.Revision, fmt.Sprint(d.Deleted)},

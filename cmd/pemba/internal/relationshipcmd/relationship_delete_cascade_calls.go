@@ -65,7 +65,6 @@ func (c *cascadeCalls) propose(plan *pembav1.CascadePlan) *proposal {
 		request.Consistency = atPlan(p.plan)
 		return request, nil
 	}
-	p.deletes = p.access
 	return p
 }
 
@@ -82,7 +81,7 @@ func (c *cascadeCalls) call(ctx context.Context, dryRun bool, digest string, vis
 		}
 	}
 	switch {
-	case complete:
+	case complete && !cli.Incomplete(err):
 		return nil
 	case errors.Is(err, io.EOF):
 		return io.ErrUnexpectedEOF
@@ -108,8 +107,12 @@ func (c *cascadeCalls) write(ctx context.Context, digest string, w *written) err
 	})
 	bar.Finish()
 	c.deleted += last.GetDeleted()
-	c.deletedAt = last.GetDeletedAt().GetToken()
+	c.deletedAt = cmp.Or(last.GetDeletedAt().GetToken(), c.latest.GetChange().GetReadAt().GetToken())
 	if err == nil {
+		return nil
+	}
+	if cli.Incomplete(err) && last != nil {
+		w.incomplete = err
 		return nil
 	}
 	if c.inStore() {
@@ -123,6 +126,15 @@ func (c *cascadeCalls) write(ctx context.Context, digest string, w *written) err
 	return err
 }
 
+// result lists the kept bans, unless the question has shown them.
+func (c *cascadeCalls) result(ctx context.Context) deletedJSON {
+	kept := keptBansData(c.latest.GetChange().GetKeptBans())
+	if c.answers == nil {
+		kept.note(c.app)
+	}
+	return deletedJSON{Revision: c.client.Number(ctx, c.deletedAt), Deleted: int64(c.deleted), KeptBans: kept}
+}
+
 // planned takes each plan that a write reports. The first describes the change, once it has begun.
 func (c *cascadeCalls) planned(plan *pembav1.CascadePlan, w *written) {
 	c.latest = plan
@@ -130,9 +142,7 @@ func (c *cascadeCalls) planned(plan *pembav1.CascadePlan, w *written) {
 		return
 	}
 	c.first = plan
-	if w.gains == nil {
-		w.planned(c.propose(plan))
-	}
+	w.planned(c.propose(plan))
 	w.revisions = nil
 	for _, revision := range plan.EarlierRevisions {
 		w.add(revision)

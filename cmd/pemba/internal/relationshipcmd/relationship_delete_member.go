@@ -72,6 +72,9 @@ func (m *memberRemoval) plan(ctx context.Context) (*proposal, error) {
 	p.details.Cascade = cascadePlanData(plan)
 	p.show = func() {
 		m.noteKeeps(plan)
+		if why := plan.GetMember().GetIncomplete(); why != "" && !m.failOnRemaining {
+			m.app.Note("the removal would be incomplete: %s", why)
+		}
 		if m.flags.enabled {
 			m.app.Note("%s", p.question)
 		}
@@ -80,7 +83,7 @@ func (m *memberRemoval) plan(ctx context.Context) (*proposal, error) {
 }
 
 func (m *memberRemoval) finish(ctx context.Context, w *written) error {
-	if m.deleted == 0 && m.latest != nil {
+	if m.deleted == 0 && m.latest != nil && w.incomplete == nil {
 		m.app.Note("warning: %s had nothing to lose within %s; unless this is a repetition, check the spelling of both", m.member, m.tenant)
 	}
 	keeps := m.latest.GetMember()
@@ -90,7 +93,7 @@ func (m *memberRemoval) finish(ctx context.Context, w *written) error {
 	if m.answers == nil { // otherwise the question has shown this
 		m.noteKeeps(m.latest)
 	}
-	d := deletedJSON{Revision: m.client.Number(ctx, m.deletedAt), Deleted: int64(m.deleted), Warning: *w.gains}
+	d := m.result(ctx)
 	err := m.app.One([]string{"revision", "deleted"}, cli.Item{
 		Text:  fmt.Sprintf("revision %s: %s of %s deleted within %s", d.Revision, humanize.Count(m.deleted, "relationship"), m.member, m.tenant),
 		Cells: []string{d.Revision, fmt.Sprint(d.Deleted)},
@@ -99,11 +102,7 @@ func (m *memberRemoval) finish(ctx context.Context, w *written) error {
 	if err != nil {
 		return err
 	}
-	err = m.app.CheckChange(ctx, m.client, cli.Change{Large: m.transactions > 1, Writes: func(string, string) bool { return true }})
-	if err != nil || !m.failOnRemaining {
-		return err
-	}
-	return m.checkRemoved()
+	return m.app.CheckChange(ctx, m.client, cli.Change{Large: m.transactions > 1, Writes: func(string, string) bool { return true }})
 }
 
 // noteKeeps shows what the member keeps.
@@ -117,7 +116,7 @@ func (m *memberRemoval) noteKeeps(whole *pembav1.CascadePlan) {
 	for _, name := range slices.Sorted(maps.Keys(unreached)) {
 		m.app.Note("kept, because no --cascade or --owns reaches that type: %s on %s", humanize.Count(unreached[name], "relationship"), name)
 	}
-	noteGroups(m.app, "warning: no --cascade follows these links, so nothing is deleted on their resources or below them:", plan.GetUnfollowed())
+	noteGroups(m.app, "no --cascade follows these links, so nothing is deleted on their resources or below them:", plan.GetUnfollowed())
 	for _, g := range plan.GetUnfollowed() {
 		adviseCascade(m.app, m.membership.Within, g.Relation, g.Examples)
 	}
@@ -127,7 +126,7 @@ func (m *memberRemoval) noteKeeps(whole *pembav1.CascadePlan) {
 		if access.Subtracted {
 			m.app.Note("%s keeps %s, which counts as a ban because the schema only subtracts it", m.member, objects)
 		} else {
-			m.app.Note("warning: %s keeps %s", m.member, objects)
+			m.app.Note("%s keeps %s", m.member, objects)
 		}
 	}
 }
@@ -142,6 +141,7 @@ type memberJSON struct {
 	Unfollowed []groupJSON `json:"unfollowed"`
 	Lifted     []groupJSON `json:"lifted"`
 	Unlinked   []groupJSON `json:"unlinked"`
+	Incomplete string      `json:"incomplete,omitempty"`
 }
 
 type groupJSON struct {
@@ -163,7 +163,7 @@ func memberData(plan *pembav1.MemberPlan) *memberJSON {
 	}
 	j := &memberJSON{
 		Bans: groupsData(plan.Bans), Shared: groupsData(plan.Shared), Unreached: plan.Unreached, Remaining: []remainingJSON{},
-		Unfollowed: groupsData(plan.Unfollowed), Lifted: groupsData(plan.Lifted), Unlinked: groupsData(plan.Unlinked),
+		Unfollowed: groupsData(plan.Unfollowed), Lifted: groupsData(plan.Lifted), Unlinked: groupsData(plan.Unlinked), Incomplete: plan.Incomplete,
 	}
 	for _, r := range plan.Remaining {
 		j.Remaining = append(j.Remaining, remainingJSON{r.Permission, r.Objects, r.ExampleIds, r.Subtracted})

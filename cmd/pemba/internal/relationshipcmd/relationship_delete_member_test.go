@@ -41,6 +41,7 @@ func TestRemovalMeetsChanges(t *testing.T) {
 	})
 	touch(t, n, "doc:plan#org@org:acme")
 	touch(t, n, "doc:plan#viewer@user:bo")
+	touch(t, n, "team:outside#member@user:bo")
 	for _, c := range []struct {
 		name    string
 		owns    []string
@@ -50,9 +51,9 @@ func TestRemovalMeetsChanges(t *testing.T) {
 	}{
 		{"a grant after the preview", nil, func(r *pembav1.DeleteWithinRequest) {
 			if !r.DryRun {
-				touch(t, n, "doc:plan#viewer@user:*")
+				touch(t, n, "doc:plan#viewer@team:outside#member")
 			}
-		}, cli.ExitNegative, "the removal is complete"},
+		}, cli.ExitNegative, "doc#view"},
 	} {
 		cl := cli.NewClient(n.Conn)
 		cl.Transactions = beforeRemoval{cl.Transactions, c.do}

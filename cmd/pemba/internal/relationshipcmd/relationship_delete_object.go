@@ -37,10 +37,13 @@ role bindings do. Such an object is kept if anything outside the tenant refers t
 
 --within removes the object from one tenant instead. It deletes the relationships that have it as their
 subject, on the tenant and on the objects that belong only to the tenant through --cascade and --owns.
-Its bans stay. With --fail-on remaining, it deletes nothing if the object would keep any access to them.
+Its bans stay. The command then exits with 3 if the object keeps more access than a stranger has,
+unless you pass --allow-remaining. With --fail-on remaining, it deletes nothing in that case.
 
 With --store, it deletes the object's tuples in an OpenFGA store: as object, as user and in its
-usersets. Without --cascade, the server's --max-import-relationships limits that transaction.`, store.MaxDelete),
+usersets. Without --cascade, the server's --max-import-relationships limits that transaction.
+
+`+gainHelp, store.MaxDelete),
 		Example: "  pemba relationship delete-object user:bo --dry-run\n  pemba relationship delete-object group:staff --yes\n" +
 			"  pemba relationship delete-object tenant:acme --cascade folder#tenant --cascade document#folder\n" +
 			"  pemba relationship delete-object user:bo --within tenant:acme --cascade document#tenant\n" +
@@ -89,6 +92,7 @@ usersets. Without --cascade, the server's --max-import-relationships limits that
 	flags.declare(c)
 	guard.declare(c)
 	cli.SuspendFlag(c)
+	cli.AllowDeleteFlags(c)
 	return c
 }
 
@@ -97,10 +101,6 @@ type objectDelete struct {
 	*changeRun
 	object engine.Object
 	result deletedJSON
-}
-
-func (d *objectDelete) proposed() *pembav1.ProposedWrite {
-	return &pembav1.ProposedWrite{Atomic: true, Deletes: objectFilters(d.object.Type, d.object.ID)}
 }
 
 // objectFilters select an object as resource and as subject.
@@ -116,10 +116,11 @@ func (d *objectDelete) identity() (string, error) {
 }
 
 func (d *objectDelete) plan(ctx context.Context) (*proposal, error) {
-	p, err := planWrite(ctx, d.client, d.proposed(), "")
+	p, err := planWrite(ctx, d.client, &pembav1.ProposedWrite{Atomic: true, Deletes: objectFilters(d.object.Type, d.object.ID)}, "")
 	if err != nil {
 		return nil, err
 	}
+	p.deletes = nil
 	p.question = fmt.Sprintf("%s will lose %s, as resource and as subject", d.object, humanize.Count(p.count, "relationship"))
 	return p, nil
 }
@@ -132,13 +133,10 @@ func (d *objectDelete) write(ctx context.Context, digest string, w *written) err
 	if r.KeptInPortal {
 		noteKeptInPortal(d.app, d.object)
 	}
-	d.result = deletedJSON{Revision: w.addToken(ctx, d.client, r.GetDeletedAt().GetToken()), Deleted: int64(r.Deleted)}
+	d.result = deletedJSON{Revision: w.addToken(ctx, d.client, r.GetDeletedAt().GetToken()), Deleted: int64(r.Deleted), KeptBans: keptBansData(r.KeptBans)}
 	w.linked = true // it is one transaction, but --whole also covers its reruns
 	if r.Deleted == 0 {
 		w.revisions = nil
-	}
-	if w.before == nil {
-		w.before = func(ctx context.Context) *proposal { return planBefore(ctx, d.client, d.proposed(), w.first()) }
 	}
 	return nil
 }

@@ -22,7 +22,8 @@ func exportCommand(a *cli.App) *cobra.Command {
 of -o; import reads them all. A FILE is written atomically; - is standard output.
 
 --within exports one tenant: what delete-object with the same --cascade and --owns would delete.
-It names the shared objects and outside groups because of which a copy would give other answers.`,
+It names the shared objects and outside groups because of which a copy would give other answers.
+It exits with 3, and prints nothing, if those flags miss some of the tenant's objects.`,
 		Example: "  pemba relationship export relationships.txt\n  pemba relationship export -o jsonl\n  pemba relationship export acme.txt --within tenant:acme --cascade document#tenant",
 		Args:    cli.RangeArgs(0, 1, "at most one FILE"),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -325,7 +325,8 @@ type replacedJSON struct {
 	Unchanged    uint64 `json:"unchanged"`
 	Warning      string `json:"warning,omitempty"` // that its deletes give access
 
-	RemainingUsersets []string `json:"remaining_usersets,omitempty"` // in a store
+	RemainingUsersets []string      `json:"remaining_usersets,omitempty"`
+	KeptBans          *keptBansJSON `json:"kept_bans,omitempty"` // in a store
 }
 
 func (d *replacedJSON) add(last *pembav1.ReplaceResponse) {

@@ -82,9 +82,6 @@ func (r *relationshipRead) print(ctx context.Context, at string) error {
 			return err
 		}
 	}
-	if r.tenant != nil {
-		r.tenant.noteEmpty(r.app)
-	}
 	if p.Items == 0 && r.filter.RelationshipFilter != nil {
 		if err := checkMatchable(ctx, r.client, "", at, r.filter.RelationshipFilter, "@"); err != nil {
 			return err

@@ -36,12 +36,13 @@ func (t *tenantFlag) Set(value string) error {
 	return nil
 }
 
-// declare adds the flags of a read.
+// declare adds the flags of a read to a command that has its RunE.
 func (f *withinFlags) declare(c *cobra.Command) {
 	c.Flags().Var(&f.tenant, "within", "only what deleting this tenant, `TYPE:ID`, with --cascade and --owns would remove")
 	c.Flags().StringSliceVar(&f.links.parents, "cascade", nil, "with --within, the objects that belong to it through `TYPE#RELATION`; repeatable")
 	c.Flags().StringSliceVar(&f.links.owns, "owns", nil, "with --within, the objects to which its objects point through `TYPE#RELATION`; repeatable")
 	c.Flags().BoolVar(&f.ownOnly, "own-only", false, "with --within, leave out the relationships of other objects that refer to the tenant's")
+	cli.AllowRemainingFlag(c, "with --within, succeed even if the tenant does not exist, or the flags miss some of its objects")
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedName() == "store" {
 			return cli.Usagef("%s is for the main schema: export a whole store with `pemba export openfga`, or read its tuples with OpenFGA's Read", cli.Verb(c))
@@ -107,16 +108,8 @@ func (t *tenantRead) relationships(ctx context.Context, cl *cli.Client, at strin
 	}
 }
 
-// noteEmpty warns of a tenant that is probably misspelled.
-func (t *tenantRead) noteEmpty(a *cli.App) {
-	if t.summary != nil && len(t.summary.Objects) == 0 {
-		a.Note("warning: %s has no relationships", cli.ObjectOf(t.request.Cascade.Object))
-	}
-}
-
 // noteDifferences says where a store with only these relationships would answer differently.
 func (t *tenantRead) noteDifferences(a *cli.App) {
-	t.noteEmpty(a)
 	if len(t.summary.Kept) > 0 {
 		a.Note("not exported, because they also belong to another parent: %s, such as", objectCounts(t.summary.Kept))
 	}
