@@ -75,6 +75,10 @@ func pembaReasons(t *testing.T, source string) map[string]string {
 		"STALE_COPY":    "FailedPrecondition, Unavailable",
 		"STALE_NODE":    "Unavailable",
 
+		"WOULD_GRANT":  "FailedPrecondition",
+		"NOT_COMPARED": "FailedPrecondition",
+		"INCOMPLETE":   "FailedPrecondition",
+
 		"IMPORT_BESIDE_SOURCE": "FailedPrecondition",
 
 		"KEY_RATE_EXCEEDED": "ResourceExhausted",
@@ -180,9 +184,14 @@ var reasonDescriptions = map[string]string{
 
 	"NO_SAFE_ORDER": "A large change cannot be split safely. Split it, or send `pemba-suspend: true` or `pemba-unordered: true`; see [Large changes](../build/large-changes.md#without-a-safe-order).",
 	"PLAN_CHANGED":  "The change would no longer write the plan that `expected_digest` confirms. Preview it again; see [Large changes](../build/large-changes.md#review-and-confirm).",
-	"SUSPENDED":     "A large change, an import or a restore is incomplete, so a permission, a schema write or a store (Unavailable) is refused. See [the runbook](../operate/runbook.md#checks-are-suspended).",
-	"STALE_COPY":    "A source or an import is further behind than its `--max-staleness`. Stores and permission sets return Unavailable.",
-	"STALE_NODE":    "The node's data is older than the `--max-staleness` of `pemba serve`. Retry on another node.",
+
+	"WOULD_GRANT":  "The delete would give somebody access, so nothing was deleted. Delete the grants too, or send `pemba-allow-gain: true`; see [Writes and deletes](writes.md#gains-and-remaining-access).",
+	"NOT_COMPARED": "The delete was too large to compare, so it kept what can restrict access. Repeat it, or send `pemba-allow-gain: true`.",
+	"INCOMPLETE":   "A removal has deleted, but access remains; or an export would miss objects. Add the relations that the message names, or send `pemba-allow-remaining: true`.",
+
+	"SUSPENDED":  "A large change, an import or a restore is incomplete, so a permission, a schema write or a store (Unavailable) is refused. See [the runbook](../operate/runbook.md#checks-are-suspended).",
+	"STALE_COPY": "A source or an import is further behind than its `--max-staleness`. Stores and permission sets return Unavailable.",
+	"STALE_NODE": "The node's data is older than the `--max-staleness` of `pemba serve`. Retry on another node.",
 
 	"IMPORT_BESIDE_SOURCE": "A PostgreSQL source and an import that follows or suspends would write to the same store, or both to the main schema. The message says which to end.",
 

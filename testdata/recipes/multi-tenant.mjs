@@ -72,12 +72,12 @@ await refused(invite(acme, cy, address(cy), day));
 await pemba.touch([acme, "owner", cy]);
 await refused(useOwn(own));
 
-// A removal that would leave access fails, and keeps the membership.
+// A removal that leaves access behind a forgotten relation fails, but ends the membership.
 const schema = readFileSync("examples/recipes/organizations.zed", "utf8");
-await pemba.writeSchema(schema.replace("permission deploy =", "relation guest: user:*\npermission deploy = guest +"));
-await pemba.touch([apollo, "guest", ["user:*"]]);
+await pemba.writeSchema(schema + "definition vault { relation org: org\nrelation reader: user\npermission read = reader }");
+await pemba.touch([["vault", "keys"], "org", acme], [["vault", "keys"], "reader", bo]);
 assert.throws(() => remove(bo), { status: 3 });
-assert.equal(await pemba.check(acme, "member", bo), true);
+assert.equal(await pemba.check(acme, "member", bo), false);
 
 // Whoever takes the ids of a deleted organization inherits no member, grant or invitation.
 await pemba.deleteCascade(acme, "invitation#org", "role#org", "project#org");

@@ -175,7 +175,7 @@ func deleteEdits(e edits) {
 	e.do("bulk-delete document:plan --count 0")
 	e.do("bulk-delete @user:bo --force")
 	e.exiting(exitNegative).do("bulk-delete group:outsiders --dry-run --fail-on gain")
-	e.do("bulk-delete group:outsiders --yes") // lifts a ban
+	e.do("bulk-delete group:outsiders member --yes") // lifts a ban
 
 	e.begin("count")
 	e.exiting(exitUsage).do("bulk-delete document viewer")
@@ -211,7 +211,6 @@ func deleteObjectEdits(e edits) {
 	e.do("delete-object group:eng --yes")
 	e.exiting(exitUsage).do("delete-object user:bo")
 	e.do("delete-object user:bo --yes")
-	e.do("delete-object group:outsiders --yes") // lifts a ban
 
 	// The offer is kept, because it is also in the other tenant's folder.
 	e.inEachFormat("cascade", func(format string) {
