@@ -14,8 +14,10 @@ import (
 	materialize "github.com/authzed/authzed-go/proto/authzed/api/materialize/v0"
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -52,7 +54,8 @@ func (w setsWorld) change(h *servertest.Harness) string {
 	if w.IntN(3) > 0 {
 		return h.Write(w.relationship())
 	}
-	resp, err := h.Permissions.DeleteRelationships(h.TB.Context(), &v1.DeleteRelationshipsRequest{RelationshipFilter: &v1.RelationshipFilter{
+	ctx := metadata.AppendToOutgoingContext(h.TB.Context(), headers.AllowGain, "true") // a lifted ban is a change too
+	resp, err := h.Permissions.DeleteRelationships(ctx, &v1.DeleteRelationshipsRequest{RelationshipFilter: &v1.RelationshipFilter{
 		ResourceType: []string{"group", "folder", "document"}[w.IntN(3)], OptionalResourceId: []string{"g1", "f1", "d1", "g2"}[w.IntN(4)],
 	}})
 	if err != nil {
