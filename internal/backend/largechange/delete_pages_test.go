@@ -8,8 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc/metadata"
+
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/change/bulk"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv"
@@ -30,10 +33,13 @@ definition file {
 	constraint owned = at_least_one(owner)
 }`
 
-type pagedTest struct{ *runnerTest }
+type pagedTest struct {
+	*runnerTest
+	header metadata.MD // of each delete
+}
 
 func newPagedTest(t *testing.T) pagedTest {
-	return pagedTest{newRunnerTest(t, replica.Config{}, pagedSchema)}
+	return pagedTest{runnerTest: newRunnerTest(t, replica.Config{}, pagedSchema)}
 }
 
 func (s pagedTest) touch(texts ...string) {
@@ -47,7 +53,8 @@ func (s pagedTest) touch(texts ...string) {
 }
 
 func (s pagedTest) deletePage(f store.Filter, limit int) (more bool) {
-	_, more, err := s.runner.DeletePage(s.T.Context(), store.Transaction{Deletes: filterDeletes([]store.Filter{f}, limit, true)})
+	ctx := metadata.NewIncomingContext(s.T.Context(), s.header)
+	_, more, err := s.runner.DeletePage(ctx, store.Transaction{Deletes: filterDeletes([]store.Filter{f}, limit, true)})
 	s.Must(err)
 	return more
 }
@@ -109,6 +116,7 @@ func (s pagedTest) viewers(f store.Filter) (now, end map[string]bool) {
 // No page may grant what neither the state after the last write nor the end of the delete grants.
 func TestPagesAreSafeBesideLateMatches(t *testing.T) {
 	s := newPagedTest(t)
+	s.header = metadata.Pairs(headers.AllowGain, "true")
 	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	formats := []string{
 		"team:%d#member@user:%d", "team:%d#member@user:%d", "doc:%d#viewer@user:%d", "doc:%d#viewer@team:%d#member",
@@ -160,7 +168,7 @@ func TestLateGrantPrecedesItsBan(t *testing.T) {
 // The late match grants nothing until the schema changes, which leaves the order of the bans valid.
 func TestLateMatchFollowsSchema(t *testing.T) {
 	unused := strings.Replace(pagedSchema, "permission view", "relation guest: user\npermission view", 1)
-	s := pagedTest{newRunnerTest(t, replica.Config{}, unused)}
+	s := pagedTest{runnerTest: newRunnerTest(t, replica.Config{}, unused)}
 	for doc := range 6 {
 		s.touch(fmt.Sprintf("doc:%d#banned@user:0", doc))
 	}
