@@ -136,10 +136,30 @@ func importAll(via route, relationships []engine.Relationship, flags ...string) 
 	}}
 }
 
+const allowGainHeader = "pemba-allow-gain"
+
+// allowingGain lets a delete lift bans in the working tree, as the release always does.
+func (r *run) allowingGain(a action) action {
+	do := a.do
+	a.do = func(s *side) (any, error) {
+		s.allowsGain = s == r.new
+		defer func() { s.allowsGain = false }()
+		return do(s)
+	}
+	return a
+}
+
+func (s *side) deleteCommand(args ...string) (any, error) {
+	if s.allowsGain {
+		args = append(args, "--allow-gain")
+	}
+	return s.command(args...)
+}
+
 func deleteMatches(via route, f filter) action {
 	return action{f.String(), func(s *side) (any, error) {
 		if via == overCLI {
-			return s.command(append([]string{"relationship", "bulk-delete", "--force"}, f.arguments()...)...)
+			return s.deleteCommand(append([]string{"relationship", "bulk-delete", "--force"}, f.arguments()...)...)
 		}
 		return s.unary(via, permissionsService+"DeleteRelationships", &v1.DeleteRelationshipsRequest{RelationshipFilter: f.message()})
 	}}
@@ -171,7 +191,7 @@ func deleteInPages(via route, f filter, pageSize int) action {
 func deleteObject(via route, o engine.Object) action {
 	return action{o.String(), func(s *side) (any, error) {
 		if via == overCLI {
-			return s.command("relationship", "delete-object", o.String(), "--yes")
+			return s.deleteCommand("relationship", "delete-object", o.String(), "--yes")
 		}
 		return s.post("/pemba/v1/objects/delete", object{"object": requestJSON(objectMessage(o))})
 	}}

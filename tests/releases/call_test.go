@@ -99,6 +99,9 @@ func (s *side) streamGRPC(ctx context.Context, method protoreflect.MethodDescrip
 		return err
 	}
 	path := fmt.Sprintf("/%s/%s", method.Parent().FullName(), method.Name())
+	if s.allowsGain {
+		ctx = metadata.AppendToOutgoingContext(ctx, allowGainHeader, "true")
+	}
 	stream, err := s.conn.NewStream(s.authorized(ctx), &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, path)
 	if err != nil {
 		return err
@@ -228,6 +231,9 @@ func (s *side) send(ctx context.Context, path string, body []byte) (io.ReadClose
 		return nil, err
 	}
 	request.Header.Set("Content-Type", "application/json")
+	if s.allowsGain {
+		request.Header.Set(allowGainHeader, "true")
+	}
 	if s.token != "" {
 		request.Header.Set("Authorization", "Bearer "+s.token)
 	}

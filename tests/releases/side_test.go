@@ -37,6 +37,8 @@ type side struct {
 	http        *http.Client
 	exitedCPU   time.Duration // of the processes that have ended
 
+	allowsGain bool // only during the action of allowingGain
+
 	// In a cluster, the side itself is the first leader.
 	followers []*side
 	token     string // of the key that makes the side's requests

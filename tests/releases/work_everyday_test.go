@@ -137,7 +137,7 @@ func (e everyday) deletes(via route) {
 			continue
 		}
 		f := e.world.filter(e.Rand)
-		if e.change(d.name("a filter"), d.action(f, e.pageSize())) {
+		if e.change(d.name("a filter"), e.allowingGain(d.action(f, e.pageSize()))) {
 			e.change(named("later import", d.via), importAll(d.via, e.world.matching(f.matches)))
 		}
 	}
@@ -146,7 +146,7 @@ func (e everyday) deletes(via route) {
 	if via == overGRPC {
 		via = overHTTP // this package does not link Pemba's own protos
 	}
-	if !e.change(named("delete of an object", via), deleteObject(via, o)) {
+	if !e.change(named("delete of an object", via), e.allowingGain(deleteObject(via, o))) {
 		return
 	}
 	mentions := e.world.matching(func(r engine.Relationship) bool { return r.Resource == o || r.Subject.Object == o })

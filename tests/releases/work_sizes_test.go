@@ -80,12 +80,12 @@ func largestSizes(r *run) {
 // cycle adds a tenant, and deletes first its large part, then the rest.
 func (c *churn) cycle(g growth, s size, via route, d deletion) {
 	t := c.add(g, s, via)
-	c.change(d.name(s.name+" relationships"), d.action(g.part(t), defaultLimits().page))
+	c.change(d.name(s.name+" relationships"), c.allowingGain(d.action(g.part(t), defaultLimits().page)))
 	c.read(named("bulk check after a large delete", overGRPC), c.bulkCheck(t))
 
 	var rest []action
 	for _, typeName := range []string{"tenant", "document", "folder", "group"} {
-		rest = append(rest, deleteMatches(overGRPC, t.all(typeName)))
+		rest = append(rest, c.allowingGain(deleteMatches(overGRPC, t.all(typeName))))
 	}
 	c.change(named("delete of a tenant", overGRPC), rest...)
 }
