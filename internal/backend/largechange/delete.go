@@ -58,6 +58,10 @@ type deleter struct {
 
 	verdict *gain.Verdict // nil if all matches are deleted, or before the review
 
+	callKey  string         // the call's idempotency key
+	listedAt store.Revision // at which a repeated call lists the matches; otherwise 0, for the newest
+	once     bool           // bans are kept, and the listed rest is one transaction, which has callKey
+
 	exceedsAtomic bool // the store has refused to delete all matches in one transaction
 }
 
@@ -167,7 +171,7 @@ func (s *Runner) DeleteConfirmed(ctx context.Context, tx store.Transaction, c Co
 }
 
 // deleteListed deletes the present matches that the verdict does not keep. It ignores an idempotency
-// key, because a repeated call would list others.
+// key, because a repeated call would list others, except as the field once describes.
 func (d *deleter) deleteListed(ctx context.Context, tx store.Transaction, digest string, atomic bool) (backend.Written, error) {
 	d.keyless = true
 	produce := func(ctx context.Context) (*Plan, error) { return d.planConfirmed(ctx, tx, atomic) }
@@ -188,7 +192,7 @@ func refuseOwnKey(key string) error {
 }
 
 func (d *deleter) planConfirmed(ctx context.Context, tx store.Transaction, atomic bool) (*Plan, error) {
-	snap, err := d.SnapshotForWrite(ctx, 0)
+	snap, err := d.SnapshotForWrite(ctx, d.listedAt)
 	if err != nil {
 		return nil, err
 	}
@@ -211,6 +215,7 @@ func (d *deleter) planConfirmed(ctx context.Context, tx store.Transaction, atomi
 		return nil, err
 	}
 	p.Atomic = atomic || p.Updates.Len() <= min(d.Limits.Delete, d.Replica.MaxAtomic())
+	d.once = p.Atomic && d.callKey != "" && len(d.verdict.Bans()) > 0
 	if p.Updates.Len() == 0 { // the filters are recorded even without a match
 		p.Finish = func(ctx context.Context) error { return d.deletePart(ctx, nil, true) }
 	}
@@ -260,7 +265,7 @@ func (d *deleter) deletePart(ctx context.Context, part []store.Update, last bool
 	for _, f := range d.filters {
 		tx.PartOf = append(tx.PartOf, store.Deletion{Filter: f, More: !last})
 	}
-	result, err := d.propose(ctx, tx)
+	result, err := d.proposePart(ctx, tx)
 	if err != nil {
 		return err
 	}
@@ -269,6 +274,13 @@ func (d *deleter) deletePart(ctx context.Context, part []store.Update, last bool
 		expired = d.expiredIn(ctx, result.Revision, now, expired)
 	}
 	return d.committed(ctx, result, max(result.Deleted-expired, 0))
+}
+
+func (d *deleter) proposePart(ctx context.Context, tx store.Transaction) (replica.Result, error) {
+	if d.once {
+		return d.ProposeOnce(ctx, tx, d.callKey)
+	}
+	return d.propose(ctx, tx)
 }
 
 // expiredIn counts the expired relationships that a revision has deleted. The part is committed,

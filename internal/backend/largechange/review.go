@@ -80,11 +80,32 @@ func (s *Runner) reviewUnder(ctx context.Context, snap *replica.Snapshot, rules 
 
 // review sets the verdict, or refuses the delete.
 func (d *deleter) review(ctx context.Context, tx store.Transaction, key string) (err error) {
-	if d.isRepeated(ctx, key) { // it deletes nothing, and must have the first call's result
-		return nil
+	d.callKey = key
+	if d.isRepeated(ctx, key) {
+		d.verdict, d.listedAt, err = d.reviewAgain(ctx, tx, key)
+	} else {
+		d.verdict, err = d.reviewNewest(ctx, tx)
 	}
-	d.verdict, err = d.reviewNewest(ctx, tx)
 	return err
+}
+
+// reviewAgain is for a repeated call, which has the first call's result only if it proposes the same
+// transaction. If that has kept bans, it returns them, and the revision that the first call has seen.
+func (s *Runner) reviewAgain(ctx context.Context, tx store.Transaction, key string) (*gain.Verdict, store.Revision, error) {
+	first, committed := s.Replica.ResultOf(backend.CallerName(ctx), key)
+	if !committed {
+		return nil, 0, nil
+	}
+	snap, err := s.Replica.AnyClock().SnapshotAt(first.Revision - 1)
+	if err != nil { // the revision is too old; the key still keeps the call from writing
+		return nil, 0, nil
+	}
+	defer snap.Close()
+	verdict, err := s.ReviewFilters(ctx, snap, nil, filtersOf(&tx))
+	if len(verdict.Bans()) == 0 {
+		return nil, 0, err
+	}
+	return verdict, snap.Revision(), err
 }
 
 func (s *Runner) isRepeated(ctx context.Context, key string) bool {
@@ -137,12 +158,13 @@ func (s *Runner) ReviewTransaction(ctx context.Context, tx *store.Transaction, k
 	if len(tx.Deletes) == 0 || len(tx.Updates) > 0 {
 		return nil, nil
 	}
-	verdict, err := s.reviewNewest(ctx, *tx)
-	if err == nil && verdict.Incomplete(visibleTypes(ctx)) != nil {
-		err = gain.ErrIndivisible
-	}
-	if err != nil && !s.isRepeated(ctx, cmp.Or(key, apiconv.Header(ctx, headers.IdempotencyKey))) {
+	d := s.newDeleter(*tx, nil)
+	if err := d.review(ctx, *tx, cmp.Or(key, apiconv.Header(ctx, headers.IdempotencyKey))); err != nil {
 		return nil, err
+	}
+	verdict := d.verdict
+	if verdict.Incomplete(visibleTypes(ctx)) != nil {
+		return nil, gain.ErrIndivisible
 	}
 	for _, r := range verdict.Bans() {
 		tx.Updates = append(tx.Updates, store.Update{Op: store.Touch, Relationship: r})

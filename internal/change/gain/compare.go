@@ -7,7 +7,6 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/analysis/accessdiff"
-	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/schema"
 )
 
@@ -84,16 +83,15 @@ func (c *comparison) after(s *schema.Schema, kept map[engine.Relationship]keptBa
 // eachGain visits the gains of the delete without the relationships that were kept before the call.
 func (c *comparison) eachGain(ctx context.Context, visit func(modelGain) error) error {
 	kept := c.keptNow()
-	for _, s := range c.Rules.Schemas {
-		diff := accessdiff.Comparison{Before: c.engine(s), After: c.after(s, kept), Changed: c.listed}
+	for _, m := range c.Rules.models() {
+		diff := accessdiff.Comparison{Before: c.engine(m.schema), After: c.after(m.schema, kept), Changed: c.listed, Permissions: m.compared}
 		if c.streamed {
 			diff.Streamed = c.changed
 		}
 		if c.personal {
 			diff.Subject = c.Subject
 		}
-		// To gain a permission that is only subtracted is to lose access.
-		err := c.run(ctx, diff, effect.Bans(s), func(g modelGain, certain bool) error {
+		err := c.run(ctx, diff, func(g modelGain, certain bool) error {
 			if certain {
 				return visit(g)
 			}
@@ -110,15 +108,10 @@ func (c *comparison) eachGain(ctx context.Context, visit func(modelGain) error) 
 	return nil
 }
 
-// run visits the gains of a comparison in what applications may check, except for ignored permissions.
+// run visits the gains of a comparison in its Permissions.
 // A gain is uncertain if the check is conditional on both sides, or had no result before.
-func (c *comparison) run(ctx context.Context, diff accessdiff.Comparison, ignored map[*schema.Relation]bool, visit func(g modelGain, certain bool) error) error {
+func (c *comparison) run(ctx context.Context, diff accessdiff.Comparison, visit func(g modelGain, certain bool) error) error {
 	s := diff.Before.Schema
-	for _, r := range (effect.Model{Schemas: []*schema.Schema{s}}).Roots() {
-		if !ignored[r] {
-			diff.Permissions = append(diff.Permissions, accessdiff.Name{Type: r.Type.Name, Relation: r.Name})
-		}
-	}
 	lacksSubject := diff.Subject.Type != "" && s.Type(diff.Subject.Type) == nil // an earlier model
 	if len(diff.Permissions) == 0 || lacksSubject {
 		return nil

@@ -125,7 +125,7 @@ func patience(ctx context.Context) time.Duration {
 // scan reads the delete once, and reports whether it needs a comparison, which can cost far more.
 func (c *comparison) scan(ctx context.Context) (suspect bool, _ error) {
 	kinds := map[effect.Kind]bool{}
-	c.personal = c.Subject != engine.Object{}
+	c.personal = c.Rules.isPerson(c.Subject)
 	for r, err := range c.All {
 		if err := cmp.Or(err, c.Engine.Pause(ctx)); err != nil {
 			return false, err

@@ -9,7 +9,6 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/analysis/accessdiff"
-	"github.com/pemba-authz/pemba/internal/analysis/effect"
 )
 
 // keptBan is a restriction that stays, with its trait.
@@ -92,7 +91,7 @@ func (c *comparison) worth(r *engine.Relationship) int {
 	switch {
 	case r.Trait != nil:
 		return 0
-	case c.Rules.granting()[effect.KindOf(r)]:
+	case c.Rules.grants(r):
 		return 1
 	}
 	return 2
@@ -130,7 +129,7 @@ func (c *comparison) keptList() (all []engine.Relationship) {
 
 func (c *comparison) keepsGrants() bool {
 	for key := range c.kept {
-		if c.Rules.granting()[effect.KindOf(&key)] {
+		if c.Rules.grants(&key) {
 			return true
 		}
 	}
@@ -143,10 +142,12 @@ func (c *comparison) findRetained(ctx context.Context) (retained *Gain, _ error)
 	if !c.keepsGrants() {
 		return nil, nil
 	}
-	for _, s := range c.Rules.Schemas {
-		diff := accessdiff.Comparison{Before: c.after(s, nil), After: c.after(s, c.kept), Changed: slices.Collect(maps.Keys(c.kept)), Subject: c.Subject}
-		// The membership of a banned team is the ban itself.
-		err := c.run(ctx, diff, effect.Subtracted(s), func(g modelGain, certain bool) error {
+	for _, m := range c.Rules.models() {
+		diff := accessdiff.Comparison{
+			Before: c.after(m.schema, nil), After: c.after(m.schema, c.kept), Changed: slices.Collect(maps.Keys(c.kept)),
+			Permissions: m.access, Subject: c.Subject,
+		}
+		err := c.run(ctx, diff, func(g modelGain, certain bool) error {
 			if !certain {
 				return nil
 			}

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/analysis/accessdiff"
 	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
@@ -16,14 +17,57 @@ type Rules struct {
 	Schemas []*schema.Schema
 
 	restrictions map[effect.Kind]bool // deleting one of these can give access
-	granting     func() map[effect.Kind]bool
 	links        func() effect.Links
+	models       func() []model
+}
+
+// model is the analysis of one schema.
+type model struct {
+	schema *schema.Schema
+
+	// To gain a permission that is only subtracted is to lose access, so it is not compared.
+	compared []accessdiff.Name
+	granting map[effect.Kind]bool // can give one of compared
+
+	// access also lacks what both grants and bans, because the membership of a banned team is the ban itself.
+	access []accessdiff.Name
+}
+
+func newModel(s *schema.Schema) model {
+	m := model{schema: s}
+	bans := effect.Bans(s)
+	subtracted := effect.Subtracted(s)
+	analysis := effect.Model{Schemas: []*schema.Schema{s}}
+	for _, r := range analysis.Roots() {
+		name := accessdiff.Name{Type: r.Type.Name, Relation: r.Name}
+		if bans[r] {
+			analysis.Suspended = append(analysis.Suspended, r.String())
+		} else {
+			m.compared = append(m.compared, name)
+		}
+		if !subtracted[r] {
+			m.access = append(m.access, name)
+		}
+	}
+	m.granting = analysis.Granting()
+	return m
 }
 
 // NewRules analyzes schemas.
 func NewRules(schemas ...*schema.Schema) *Rules {
 	m := effect.Model{Schemas: schemas}
-	return &Rules{Schemas: schemas, restrictions: m.Excluding(), granting: sync.OnceValue(m.Granting), links: sync.OnceValue(m.Links)}
+	models := func() (all []model) {
+		for _, s := range schemas {
+			all = append(all, newModel(s))
+		}
+		return all
+	}
+	return &Rules{Schemas: schemas, restrictions: m.Excluding(), links: sync.OnceValue(m.Links), models: sync.OnceValue(models)}
+}
+
+// grants reports whether a relationship of this kind can give access.
+func (r *Rules) grants(relationship *engine.Relationship) bool {
+	return slices.ContainsFunc(r.models(), func(m model) bool { return m.granting[effect.KindOf(relationship)] })
 }
 
 // Restricts reports whether deleting a relationship of this kind can give access.

@@ -1,0 +1,224 @@
+package gain_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
+	"github.com/pemba-authz/pemba/server"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+func with(t *testing.T, header string) context.Context {
+	return metadata.AppendToOutgoingContext(t.Context(), header, "true")
+}
+
+func ofEve() *v1.RelationshipFilter {
+	return &v1.RelationshipFilter{OptionalSubjectFilter: &v1.SubjectFilter{SubjectType: "user", OptionalSubjectId: "eve"}}
+}
+
+var bannedFromPublic = []string{"folder:public#viewer@user:*", "folder:public#banned@user:eve"}
+
+func TestPersonKeepsOnlyTheBanThatMatters(t *testing.T) {
+	others := []string{"folder:private#viewer@user:eve", "folder:private#banned@user:eve"}
+	s := startMain(t, nil, slices.Concat(bannedFromPublic, others)...)
+	deleted, err := s.deleteObject(t.Context(), "user:eve")
+	must(t, err)
+	if kept := deleted.KeptBans; deleted.Deleted != 2 || kept.GetCount() != 1 || kept.Examples[0].Resource.ObjectId != "public" {
+		t.Errorf("the response is %v", deleted)
+	}
+	s.expect(bannedFromPublic...)
+
+	var header metadata.MD
+	_, err = s.Permissions.DeleteRelationships(t.Context(), &v1.DeleteRelationshipsRequest{RelationshipFilter: ofEve()}, grpc.Header(&header))
+	must(t, err)
+	if got := header.Get(headers.KeptBans); !slices.Equal(got, []string{"1"}) {
+		t.Errorf("the header is %q", got)
+	}
+	_, err = s.deleteObject(with(t, headers.AllowGain), "user:eve")
+	must(t, err)
+	s.expect("folder:public#viewer@user:*")
+}
+
+func TestFilterThatNamesABanDeletesIt(t *testing.T) {
+	s := startMain(t, nil, bannedFromPublic...)
+	_, err := s.Permissions.DeleteRelationships(t.Context(), &v1.DeleteRelationshipsRequest{
+		RelationshipFilter: &v1.RelationshipFilter{ResourceType: "folder", OptionalRelation: "banned"},
+	})
+	must(t, err)
+	s.expect("folder:public#viewer@user:*")
+}
+
+func TestTeamThatGrantsAndBans(t *testing.T) {
+	stays := []string{"team:temps#member@user:eve", "folder:public#viewer@user:*", "folder:public#banned@team:temps#member", "folder:rota#viewer@team:temps#member"}
+	all := append([]string{"folder:own#viewer@user:eve"}, stays...)
+	s := startMain(t, nil, all...)
+	_, err := s.deleteObject(t.Context(), "team:temps")
+	fails(t, err, "WOULD_GRANT", "user:eve the permission view on folder:public", "--allow-gain")
+	_, err = s.client.WriteTransaction(t.Context(), &pembav1.WriteTransactionRequest{Deletes: []*v1.RelationshipFilter{ofEve()}})
+	fails(t, err, "WOULD_GRANT", "nothing was written")
+	s.expect(all...)
+
+	_, err = s.deleteObject(t.Context(), "user:eve")
+	fails(t, err, "INCOMPLETE", "folder:rota", "Ban the subject directly")
+	s.expect(stays...)
+
+	s.Write("folder:public#banned@user:eve")
+	_, err = s.deleteObject(t.Context(), "user:eve")
+	must(t, err)
+	s.expect(append(stays[1:], "folder:public#banned@user:eve")...)
+}
+
+func TestSharedFolder(t *testing.T) {
+	globex := []string{"folder:shared#org@org:globex", "org:globex#member@user:eve", "org:globex#member@user:bo"}
+	all := append([]string{"folder:shared#org@org:acme", "org:acme#banned@user:eve"}, globex...)
+	s := startMain(t, nil, all...)
+	acme := s.cascade("org:acme", tenantRelations...)
+
+	s.Write("org:acme#member@user:bo")
+	must(t, s.remove(t.Context(), "user:bo", acme)) // he keeps the folder through his other tenant
+	s.expect(all...)
+
+	s.Write("folder:shared#viewer@user:cy")
+	fails(t, s.remove(t.Context(), "user:cy", acme), "INCOMPLETE", "view on folder:shared", "--allow-remaining")
+	must(t, s.remove(with(t, headers.AllowRemaining), "user:cy", acme))
+
+	fails(t, s.deleteCascade(t.Context(), acme), "WOULD_GRANT", "user:eve the permission view on folder:shared")
+	s.expect(append(all, "folder:shared#viewer@user:cy")...)
+	must(t, s.deleteCascade(with(t, headers.AllowGain), acme))
+	s.expect(append(globex, "folder:shared#viewer@user:cy")...)
+}
+
+func TestRemovalFailsForWhatItCannotReach(t *testing.T) {
+	s := startMain(t, nil, "org:acme#member@user:eve", "folder:top#org@org:acme", "folder:sub#parent@folder:top", "folder:sub#viewer@user:eve")
+	fails(t, s.remove(t.Context(), "user:eve", s.cascade("org:acne", tenantRelations...)), "INCOMPLETE", "spelling")
+	fails(t, s.remove(t.Context(), "user:eve", s.cascade("org:acme", "folder#org")), "INCOMPLETE", "--cascade folder#parent")
+	must(t, s.remove(t.Context(), "user:eve", s.cascade("org:acme", tenantRelations...)))
+	s.Write("folder:loose#viewer@user:eve")
+	fails(t, s.remove(t.Context(), "user:eve", s.cascade("org:acme", tenantRelations...)), "INCOMPLETE", "folder:loose", "belong to no tenant")
+}
+
+func TestTooLargeComparisonStillDeletesGrants(t *testing.T) {
+	stays := []string{"folder:public#viewer@user:*", "folder:public#banned@team:temps#member", "team:temps#member@user:eve"}
+	for i := range 50 {
+		stays = append(stays, fmt.Sprintf("team:temps#member@team:%d#member", i), fmt.Sprintf("team:%d#member@user:%[1]d", i))
+	}
+	s := startMain(t, func(c *server.Config) { c.Limits.Engine.Reads = 1 }, append(stays, "folder:own#viewer@user:eve")...)
+	_, err := s.deleteObject(t.Context(), "user:eve")
+	fails(t, err, "NOT_COMPARED", "--allow-gain")
+	s.expect(stays...)
+	_, err = s.deleteObject(with(t, headers.AllowGain), "user:eve")
+	must(t, err)
+	s.expect(without(stays, "team:temps#member@user:eve")...)
+}
+
+func TestScopedKeyLearnsNoNames(t *testing.T) {
+	s := servertest.StartScopeServer(t, nil, "one types=user,one/* writes=one/*")
+	s.Must("root", "/WriteSchema", fmt.Sprintf("schema: %q", `definition user {}
+		definition one/team { relation member: user }
+		definition marker/doc {
+			relation marker_viewer: user:* | one/team#member
+			relation marker_banned: one/team#member
+			permission marker_view = marker_viewer - marker_banned
+		}`))
+	s.Change("root", "one/team:temps#member@user:eve", "marker/doc:marker#marker_viewer@user:*", "marker/doc:marker#marker_banned@one/team:temps#member",
+		"marker/doc:marker2#marker_viewer@one/team:temps#member")
+	for filter, reason := range map[string]string{
+		``: "WOULD_GRANT",
+		`optional_subject_filter { subject_type: "user" optional_subject_id: "eve" }`: "INCOMPLETE",
+	} {
+		_, err := s.Ask("one", "PermissionsService/DeleteRelationships", `relationship_filter { resource_type: "one/team" `+filter+` }`)
+		fails(t, err, reason, "outside the scope of this key")
+		if text := servertest.PrintError(t, err); strings.Contains(text, "marker") {
+			t.Errorf("the key learns %s", text)
+		}
+	}
+	check := s.Must("root", "PermissionsService/CheckPermission", "consistency { fully_consistent: true } resource `marker/doc:marker` permission: 'marker_view' subject `user:eve`")
+	if got := check[0].(*v1.CheckPermissionResponse).Permissionship; got != v1.CheckPermissionResponse_PERMISSIONSHIP_NO_PERMISSION {
+		t.Errorf("the check returns %s", got)
+	}
+}
+
+// A retry has the first call's result, although the same delete would now be refused.
+func TestRetryIsNotReviewedAgain(t *testing.T) {
+	s := startMain(t, nil, "team:temps#member@user:eve")
+	request := &pembav1.DeleteObjectRequest{Object: servertest.Object(t, "team:temps"), IdempotencyKey: "first"}
+	first, err := s.client.DeleteObject(t.Context(), request)
+	must(t, err)
+	later := []string{"team:temps#member@user:eve", "folder:public#viewer@user:*", "folder:public#banned@team:temps#member"}
+	s.Write(later...)
+	second, err := s.client.DeleteObject(t.Context(), request)
+	must(t, err)
+	if second.DeletedAt.Token != first.DeletedAt.Token {
+		t.Errorf("the retry returns %v, and the first call %v", second, first)
+	}
+	s.expect(later...)
+}
+
+// A retry of a delete that has kept a ban deletes neither that nor a later grant.
+func TestRetryAfterAKeptBan(t *testing.T) {
+	for name, call := range map[string]func(s *mainSchema) error{
+		"object": func(s *mainSchema) error {
+			_, err := s.client.DeleteObject(s.Context(), &pembav1.DeleteObjectRequest{Object: servertest.Object(s, "user:eve"), IdempotencyKey: "first"})
+			return err
+		},
+		"filter": func(s *mainSchema) error {
+			ctx := metadata.AppendToOutgoingContext(s.Context(), headers.IdempotencyKey, "first")
+			_, err := s.Permissions.DeleteRelationships(ctx, &v1.DeleteRelationshipsRequest{RelationshipFilter: ofEve()})
+			return err
+		},
+		"transaction": func(s *mainSchema) error {
+			_, err := s.client.WriteTransaction(s.Context(), &pembav1.WriteTransactionRequest{Deletes: []*v1.RelationshipFilter{ofEve()}, IdempotencyKey: "first"})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := startMain(t, nil, append(bannedFromPublic, "folder:old#viewer@user:eve")...)
+			must(t, call(s))
+			s.expect(bannedFromPublic...)
+			s.Write("folder:new#viewer@user:eve")
+			must(t, call(s))
+			s.expect(append(bannedFromPublic, "folder:new#viewer@user:eve")...)
+		})
+	}
+}
+
+func TestExportFailsForAForgottenRelation(t *testing.T) {
+	s := startMain(t, nil, "folder:top#org@org:acme", "folder:sub#parent@folder:top", "folder:sub#viewer@team:readers#member", "team:readers#member@user:eve")
+	export := func(ctx context.Context, c *pembav1.Cascade) (relationships int, _ error) {
+		stream, err := s.client.ReadCascade(ctx, &pembav1.ReadCascadeRequest{Cascade: c, Consistency: servertest.FullyConsistent})
+		must(t, err)
+		pages, err := servertest.Drain(stream)
+		for _, page := range pages {
+			relationships += len(page.Relationships)
+		}
+		return relationships, err
+	}
+	whole := s.cascade("org:acme", "folder#org", "folder#parent")
+	for advice, c := range map[string]*pembav1.Cascade{
+		"spelling":                s.cascade("org:acne", "folder#org"),
+		"--cascade folder#parent": s.cascade("org:acme", "folder#org"),
+		"--owns folder#viewer":    whole,
+	} {
+		n, err := export(t.Context(), c)
+		fails(t, err, "INCOMPLETE", advice, "--allow-remaining")
+		if n > 0 {
+			t.Errorf("%v has sent %d relationships before it failed", c, n)
+		}
+		_, err = export(with(t, headers.AllowRemaining), c)
+		must(t, err)
+	}
+	s.Write("team:readers#org@org:acme")
+	n, err := export(t.Context(), s.cascade("org:acme", tenantRelations...))
+	if err != nil || n != len(s.stored()) {
+		t.Errorf("the whole export has %d relationships (%v)", n, err)
+	}
+}

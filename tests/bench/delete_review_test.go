@@ -1,0 +1,110 @@
+package bench_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"google.golang.org/grpc/metadata"
+
+	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
+	"github.com/pemba-authz/pemba/internal/testenv/servertest"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
+)
+
+const reviewedSchema = `definition user {}
+definition org {
+	relation member: user
+	relation banned: user
+	permission access = member - banned
+}
+definition group {
+	relation org: org
+	relation member: user
+}
+definition document {
+	relation org: org
+	relation viewer: user | user:* | group#member
+	relation banned: user | group#member
+	permission view = (viewer + org->access) - (banned + org->banned)
+}`
+
+// reviewedDeletes have the relationships of an object in a tenant. The first operand is the number
+// of the object, and the second that of the tenant.
+var reviewedDeletes = []struct {
+	name, typeName string
+	relationships  []string
+}{
+	{"document", "document", []string{"document:x%d#org@org:%d", "document:x%d#viewer@group:staff%d#member", "document:x%d#banned@user:%d_0"}},
+	{"member", "user", []string{"org:%[2]d#member@user:x%[1]d", "document:%[2]d_1#viewer@user:x%[1]d"}},
+	{"group-member", "user", []string{"org:%[2]d#member@user:x%[1]d", "group:staff%[2]d#member@user:x%[1]d"}},
+	{"banned-group-member", "user", []string{"org:%[2]d#member@user:x%[1]d", "group:temps%[2]d#member@user:x%[1]d"}},
+	{"banned-from-public", "user", []string{"org:%[2]d#member@user:x%[1]d", "document:%[2]d_0#banned@user:x%[1]d"}},
+}
+
+// reviewedTenants have 20 documents each, of which one is public, and one bans a group.
+func reviewedTenants(b *testing.B, tenants int) (all []engine.Relationship) {
+	add := func(format string, args ...any) {
+		all = append(all, servertest.ParseRelationship(b, fmt.Sprintf(format, args...)))
+	}
+	for t := range tenants {
+		add("group:staff%d#org@org:%[1]d", t)
+		add("group:temps%d#org@org:%[1]d", t)
+		add("document:%d_0#viewer@user:*", t)
+		add("document:%d_1#banned@group:temps%[1]d#member", t)
+		for i := range 20 {
+			add("org:%d#member@user:%[1]d_%d", t, i)
+			add("group:staff%d#member@user:%[1]d_%d", t, i)
+			add("document:%d_%d#org@org:%[1]d", t, i)
+			add("document:%d_%d#viewer@group:staff%[1]d#member", t, i)
+		}
+	}
+	return all
+}
+
+// BenchmarkDeleteReview reports the CPU time of DeleteObject, and its ratio to the same call without
+// the comparison of access. The ratio must be at most 2.
+func BenchmarkDeleteReview(b *testing.B) {
+	const batch = 100
+	for _, tenants := range []int{100, 1000} {
+		b.Run(fmt.Sprint(tenants, "-tenants"), func(b *testing.B) {
+			node := servertest.StartNode(b)
+			node.WriteSchema(b, reviewedSchema)
+			node.Load(b, reviewedTenants(b, tenants))
+			client := pembav1.NewTransactionServiceClient(node.Conn)
+			next := 0
+			for _, c := range reviewedDeletes {
+				microseconds := func(b *testing.B, ctx context.Context) float64 {
+					var relationships []engine.Relationship
+					for n := next; n < next+batch; n++ {
+						for _, format := range c.relationships {
+							relationships = append(relationships, servertest.ParseRelationship(b, fmt.Sprintf(format, n, n%tenants)))
+						}
+					}
+					node.Load(b, relationships)
+					start := cpuTime()
+					for range batch {
+						request := &pembav1.DeleteObjectRequest{Object: servertest.Object(b, fmt.Sprint(c.typeName, ":x", next))}
+						deleted, err := client.DeleteObject(ctx, request)
+						if err != nil || deleted.Deleted == 0 {
+							b.Fatalf("%v returns %v (%v)", request, deleted, err)
+						}
+						next++
+					}
+					return float64((cpuTime() - start).Microseconds()) / batch
+				}
+				b.Run(c.name, func(b *testing.B) {
+					unreviewed := metadata.AppendToOutgoingContext(b.Context(), headers.AllowGain, "true")
+					var with, without []float64
+					for b.Loop() {
+						with = append(with, microseconds(b, b.Context()))
+						without = append(without, microseconds(b, unreviewed))
+					}
+					b.ReportMetric(median(with), "cpu-µs")
+					b.ReportMetric(median(with)/median(without), "cpu-ratio")
+				})
+			}
+		})
+	}
+}
