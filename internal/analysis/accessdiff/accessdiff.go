@@ -53,6 +53,10 @@ type Comparison struct {
 	Resource, Subject engine.Object // empty fields match everything
 	SubjectRelation   string        // restricts Subject to its usersets of this relation
 
+	// MaxChecked is the number of resources of a type above the change up to which one Subject is
+	// checked on each, without a lookup.
+	MaxChecked int
+
 	// Without Permissions, relations are compared if no permission uses them, if Checked names
 	// them, or with AllRelations.
 	Checked      []Name
@@ -142,7 +146,7 @@ type run struct {
 	listed         bool                              // AllChanged is the whole change
 	edits          map[engine.SetRef][]engine.Object // changed direct subjects; nil unless they are listed and fit in memory
 	reached        map[engine.Object]bool            // the objects above Changed; nil if unknown
-	accessible     map[string][]string               // sorted ids to which the one subject has access on either side, for the types where that is known
+	accessible     map[string][]string               // sorted ids that include all to which the one subject has access on either side, for the types where that is known
 	kinds          []*subjectKind
 
 	slots    map[string]int // the number of formulas of each type

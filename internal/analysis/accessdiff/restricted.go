@@ -55,6 +55,10 @@ func (r *run) findAccessible(targets [][]target, resume engine.Object) {
 		if typeName < resume.Type || (r.reached != nil && reached[typeName] == 0) {
 			continue
 		}
+		if r.reached != nil && reached[typeName] <= r.MaxChecked {
+			r.accessible[typeName], _ = r.resourceSources(typeName)
+			continue
+		}
 		s := resourceSearch{run: r, ids: map[string]bool{}, available: available, alternative: reached[typeName]}
 		if typeName == resume.Type {
 			s.from = resume.ID

@@ -13,6 +13,10 @@ import (
 // maxListed is the size up to which a delete is held in memory, and evaluated on the graph index.
 const maxListed = 50_000
 
+// maxChecked is the number of resources up to which checks of a person cost less than a lookup, which
+// follows a wildcard into all tenants.
+const maxChecked = 64
+
 // StrangerID stands for the subjects that no relationship names.
 const StrangerID = "=_=00stranger"
 
@@ -118,6 +122,7 @@ func (c *comparison) run(ctx context.Context, diff accessdiff.Comparison, visit 
 	}
 	diff.Indexes = []engine.Enumerator{c.Snap}
 	diff.Scratch = c.Scratch
+	diff.MaxChecked = maxChecked
 	defer diff.Close()
 	return diff.Run(ctx, engine.Object{}, func(_ engine.Object, changes []accessdiff.Change) error {
 		for i := range changes {
