@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	"github.com/pemba-authz/pemba/internal/store"
 
 	"github.com/pemba-authz/pemba/internal/replica"
@@ -13,7 +14,7 @@ import (
 // Written counts what a call with several transactions has written so far.
 type Written struct {
 	What         string // "deleted", "imported"
-	Next         string // how the caller can continue after an error
+	Next         string // how the caller can continue after an error; "" if the call has done all that it may
 	Count        uint64 // relationships
 	Unchanged    uint64 // relationships that were skipped
 	Deleted      uint64 // stored relationships that were deleted
@@ -48,6 +49,9 @@ type stoppedError struct {
 }
 
 func (e *stoppedError) Error() string {
+	if e.Next == "" {
+		return fmt.Sprintf("%v (%s %s)", e.err, humanize.Count(e.Count, "relationship"), e.What)
+	}
 	transactions := "one transaction, at"
 	if e.Transactions > 1 {
 		transactions = fmt.Sprintf("%d transactions, the last at", e.Transactions)

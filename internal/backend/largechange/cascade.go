@@ -84,7 +84,7 @@ func (s *Runner) DeleteCascade(ctx context.Context, c Cascade, call CascadeCall)
 
 // endIncomplete ends the change without the idempotency key, so that a repeated call fails too.
 func (q *sequence) endIncomplete(ctx context.Context, incomplete error) error {
-	q.done.Next = nextIfIncomplete
+	q.done.Next = ""
 	if q.labels.Open() {
 		return cmp.Or(q.endChange(ctx), incomplete)
 	}

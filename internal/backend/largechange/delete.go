@@ -179,7 +179,7 @@ func (d *deleter) deleteListed(ctx context.Context, tx store.Transaction, digest
 		return d.done, err
 	}
 	d.done.Kept = d.verdict.Bans()
-	d.done.Next = nextIfIncomplete
+	d.done.Next = ""
 	return d.done, d.verdict.Incomplete(visibleTypes(ctx))
 }
 

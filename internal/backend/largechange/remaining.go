@@ -117,9 +117,12 @@ func (s *Runner) newRemainingSearch(snap *replica.Snapshot, p *CascadePlan) *rem
 	if len(p.Plan.Verdict.Bans()) > 0 { // the membership of a banned team is the ban itself
 		bans = effect.Subtracted(p.Schemas[0])
 	}
-	for _, r := range (effect.Model{Schemas: p.Schemas}).Roots() {
+	for _, r := range p.Schemas[0].Relations() {
 		if !r.IsPermission() && slices.ContainsFunc(r.Type.Members, (*schema.Relation).IsPermission) {
 			continue // the permissions say what it grants
+		}
+		if !r.Reaches(p.Member.Type, "") {
+			continue
 		}
 		one := &Remaining{Permission: r, Subtracted: bans[r]}
 		search.byType[r.Type.Name] = append(search.byType[r.Type.Name], one)

@@ -19,9 +19,6 @@ import (
 // Every delete that does not name its relationships is reviewed by package gain, at the newest
 // revision before it writes. The review reads all types, whatever the scope of the caller's key.
 
-// nextIfIncomplete is Written.Next for a call that has deleted all that it may.
-const nextIfIncomplete = "a repetition is harmless"
-
 // rulesOf remembers the analysis of the main schema, which every delete needs.
 func (s *Runner) rulesOf(main *schema.Schema) *gain.Rules {
 	rules := s.rules.Load()
