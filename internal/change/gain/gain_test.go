@@ -222,3 +222,12 @@ func TestExportFailsForAForgottenRelation(t *testing.T) {
 		t.Errorf("the whole export has %d relationships (%v)", n, err)
 	}
 }
+
+// The check is conditional before and after the delete, but would no longer depend on the ban.
+func TestConditionalBanOverAConditionalGrant(t *testing.T) {
+	all := []string{"folder:top#banned@user:eve[abroad]", "folder:sub#parent@folder:top", "folder:sub#viewer@user:eve[by_day]"}
+	s := startMain(t, nil, all...)
+	_, err := s.deleteObject(t.Context(), "folder:top")
+	fails(t, err, "WOULD_GRANT", "user:eve the permission view on folder:sub")
+	s.expect(all...)
+}
