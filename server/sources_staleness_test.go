@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
+	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -89,6 +90,33 @@ definition doc {
 
 	round(30 * time.Second)
 	expect("view", false)
+}
+
+func TestSourceLimitCountsFromRevocations(t *testing.T) {
+	h := startForTokens(t, time.Minute, nil)
+	h.WriteSchema("definition user {}\ndefinition group { relation member: user }")
+	h.Transact(t.Context(), codes.OK, servertest.SourceRequest(t, "app", 0, fmt.Sprintf(
+		`"id": "1", "owns": ["group#member@user"], "max_staleness": %d, "created": "2000-01-01T00:00:00Z", "revoked": %q`,
+		time.Minute, h.Clock.Now().Format(time.RFC3339))))
+	const check = "resource `group:a` permission: 'member' subject `user:ana`"
+	h.Replies(codes.OK, "", "CheckPermission", check)
+	h.Clock.Set(servertest.StartOfTime.Add(2 * time.Minute))
+	h.Replies(codes.FailedPrecondition, "pemba source follow app", "CheckPermission", check)
+}
+
+func TestOnlyDefaultImportLimitLapses(t *testing.T) {
+	for origin, afterWrite := range map[string]codes.Code{"default": codes.OK, "chosen": codes.FailedPrecondition} {
+		h := startForTokens(t, time.Minute, nil)
+		h.WriteSchema("definition user {}\ndefinition group { relation member: user }")
+		progress := servertest.SourceRequest(t, "app", 0,
+			fmt.Sprintf(`"following": true, "current_as_of": "2000-01-01T00:00:00Z", "max_staleness_seconds": 3600, "max_staleness_origin": %q`, origin))
+		progress.DocumentUpdates[0].Key = importstate.Key
+		h.Transact(t.Context(), codes.OK, progress)
+		const check = "resource `group:a` permission: 'member' subject `user:ana`"
+		h.Replies(codes.FailedPrecondition, "--finish", "CheckPermission", check)
+		h.Write("group:a#member@user:ana")
+		h.Replies(afterWrite, "", "CheckPermission", check)
+	}
 }
 
 func TestEveryRPCOnAStaleSource(t *testing.T) {

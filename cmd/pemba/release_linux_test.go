@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
 // century keeps the history of a fixture, however old it is.
@@ -321,6 +323,15 @@ func TestReleasedPostgres(t *testing.T) {
 		}
 		w.await("d1 d3", pgIDs, "ana")
 
+		// Only continuous processes store the default limit.
+		w.await("true", "SELECT max_staleness IS NOT NULL FROM pemba.sync")
+		if w.sourceIsLimited() {
+			w.Error("--once has stored a staleness limit")
+		}
+		follower := w.start(w.command("follow", "app")...)
+		testenv.Eventually(w, "the source has a staleness limit", w.sourceIsLimited)
+		follower.kill()
+
 		w.install(w.read("app.yaml"))
 		w.run(w.command("verify", "app")...)
 		w.run(w.command("remove", "app")...)
@@ -330,6 +341,11 @@ func TestReleasedPostgres(t *testing.T) {
 			w.Errorf("the upgrade loaded all rows:\n%s", &sync.stderr)
 		}
 	})
+}
+
+func (w released) sourceIsLimited() bool {
+	status, _ := w.pemba("source", "status").Output() // a lag changes the exit code
+	return strings.Contains(string(status), "no revocations were applied for 1h")
 }
 
 // TestReleasedDerivedSets continues a sync whose tables have derived sets, without a reload.

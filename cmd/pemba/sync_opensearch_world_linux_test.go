@@ -64,7 +64,7 @@ func newSearchWorld(t *testing.T, url string) *searchWorld {
 }
 
 func (w *searchWorld) printFilter(flags ...string) string {
-	out := w.sync(0, append(flags, "--print-query")...)
+	out := w.sync(0, append([]string{"--print-query", "--max-staleness=0"}, flags...)...)
 	return out[strings.Index(out, "{"):]
 }
 

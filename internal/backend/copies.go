@@ -14,6 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
+	"github.com/pemba-authz/pemba/internal/protocol/staleness"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/request/upstream"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -29,6 +30,8 @@ type Copies struct {
 	imported importstate.State
 	keys     []string // of the documents that describe them
 	revision store.Revision
+
+	awaitsSwitch bool // the import has the default limit, and no client has written since the import did
 }
 
 func (s *Backend) headCopies() (*Copies, error) {
@@ -65,14 +68,21 @@ func (s *Backend) CopiesAt(snap *replica.Snapshot) (*Copies, error) {
 func readCopies(snap *replica.Snapshot) (*Copies, error) {
 	c := &Copies{
 		All: map[string][]*upstream.Copy{}, limited: map[string][]*upstream.Copy{},
-		revision: snap.Revision(), keys: []string{importstate.Key, store.ClaimsKey},
+		revision: snap.Revision(), keys: []string{importstate.Key, importstate.SwitchedKey, store.ClaimsKey},
 	}
 	doc, _, err := snap.Document(importstate.Key)
 	if err != nil {
 		return nil, err
 	}
 	c.imported, _ = importstate.Parse(doc.Value) // no import wrote it, so it sets no limit
-	if at := c.imported; !at.CurrentAsOf.IsZero() && (at.Following || at.MaxStaleness > 0) {
+	switched, _, err := snap.Document(importstate.SwitchedKey)
+	if err != nil {
+		return nil, err
+	}
+	hasDefault := c.imported.LimitOrigin == staleness.ByDefault
+	lapsed := hasDefault && switched.Version > doc.Version
+	c.awaitsSwitch = hasDefault && !lapsed
+	if at := c.imported; !lapsed && !at.CurrentAsOf.IsZero() && (at.Following || at.MaxStaleness > 0) {
 		c.add("", &upstream.Copy{
 			Name: "the copy of SpiceDB", AsOf: at.CurrentAsOf, Heartbeat: at.CurrentAsOf,
 			Remedy: "run `pemba import spicedb --follow`, or after the switch `pemba import spicedb --finish`",
@@ -95,7 +105,10 @@ func readCopies(snap *replica.Snapshot) (*Copies, error) {
 			stored := storedKind(listed.Prefixes[name], g)
 			owned[g.Type+"#"+stored.Relation] = true
 		}
-		copied := &upstream.Copy{Name: fmt.Sprintf("source %q", name), Remedy: "see `pemba source status`", AsOf: state.AsOf(), Relations: owned}
+		copied := &upstream.Copy{
+			Name: fmt.Sprintf("source %q", name), AsOf: state.RevokedAsOf(), Relations: owned,
+			Remedy: fmt.Sprintf("see `pemba source status`, and run `pemba source follow %s`, with --max-staleness 0 to lift the limit", name),
+		}
 		c.add(state.Store, copied, state.MaxStaleness)
 	}
 	return c, nil
@@ -107,32 +120,6 @@ func (c *Copies) add(storeID string, one *upstream.Copy, limit time.Duration) {
 		one.StaleAt = one.AsOf.Add(limit)
 		c.limited[storeID] = append(c.limited[storeID], one)
 	}
-}
-
-// UnlimitedCopies names the sources and following imports that have no staleness limit, at this
-// node's newest revision.
-func (s *Backend) UnlimitedCopies(ctx context.Context) ([]string, error) {
-	copies, err := s.headCopies()
-	if err != nil {
-		return nil, err
-	}
-	var names []string
-	for _, ofStore := range copies.All {
-		for _, c := range ofStore {
-			if !c.Limited() {
-				names = append(names, c.Name)
-			}
-		}
-	}
-	slices.Sort(names)
-	stores, err := s.Stores.UnlimitedImports(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for _, id := range stores {
-		names = append(names, "the copy of OpenFGA's store "+id)
-	}
-	return names, nil
 }
 
 // copyGate decides which permissions may be evaluated at a time. The zero value allows all.

@@ -10,6 +10,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
+	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
@@ -48,6 +49,18 @@ func (a *admission) checkSoleWriter(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// recordSwitch follows a client's write, after which no import can follow. The default staleness
+// limit lapses, so that a migration without --finish does not end in an outage. After a failure,
+// the limit remains until the next write.
+func (s *Backend) recordSwitch(ctx context.Context) {
+	copies, err := s.headCopies()
+	if err != nil || !copies.awaitsSwitch {
+		return
+	}
+	record := store.DocumentUpdate{Key: importstate.SwitchedKey, Class: store.ClassOpen, Value: []byte("true")}
+	_, _ = s.Replica.AnyClock().Propose(ctx, replica.Proposal{Tx: store.Transaction{Documents: []store.DocumentUpdate{record}}})
 }
 
 // SuspendedDefinition is in the schema while an import has written only part of a state.

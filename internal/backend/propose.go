@@ -106,6 +106,9 @@ func (s *Backend) ProposeKeyed(ctx context.Context, tx store.Transaction, key st
 		_, moved := errors.AsType[*store.SchemaMovedError](err)
 		return (moved && tx.Schema == nil) || (schemaReplaced(err) && tx.SchemaSeen == nil), err
 	})
+	if err == nil && writerOf(ctx) == byClient && len(tx.Updates)+len(tx.Deletes) > 0 {
+		s.recordSwitch(ctx)
+	}
 	return result, err
 }
 

@@ -111,6 +111,8 @@ type storeDocument struct {
 	StaleAt   time.Time `json:"stale_at,omitzero"`
 	AsOf      time.Time `json:"current_as_of,omitzero"`
 	Mirror    bool      `json:"mirror,omitempty"`
+
+	DefaultLimit bool `json:"default_limit,omitempty"` // nobody chose StaleAt, so it applies only to a Mirror
 }
 
 // put returns the update that writes a value as JSON, if the document has that version.

@@ -2,6 +2,7 @@ package openfga
 
 import (
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
+	"github.com/pemba-authz/pemba/internal/protocol/staleness"
 	"github.com/pemba-authz/pemba/internal/request/upstream"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -45,8 +47,22 @@ func (v *view) suspension() error {
 	})
 }
 
+// staleAt lets the default limit lapse at a client's first write, which completes the migration.
+func (d *storeDocument) staleAt() time.Time {
+	if d.DefaultLimit && !d.Mirror {
+		return time.Time{}
+	}
+	return d.StaleAt
+}
+
+// hasDefaultLimit reads the progress of `pemba import openfga`. That of other programs can be any text.
+func hasDefaultLimit(progress string) bool {
+	var p struct{ Staleness staleness.Limit }
+	return json.Unmarshal([]byte(progress), &p) == nil && p.Staleness.Origin == staleness.ByDefault
+}
+
 func (d *storeDocument) upstream() upstream.Copy {
-	c := upstream.Copy{Name: "the copy of OpenFGA", Remedy: "run `pemba import openfga --follow`, or after the switch `pemba openfga store resume`", StaleAt: d.StaleAt}
+	c := upstream.Copy{Name: "the copy of OpenFGA", Remedy: "run `pemba import openfga --follow`, or after the switch `pemba openfga store resume`", StaleAt: d.staleAt()}
 	if d.Mirror || c.Limited() { // otherwise its writers have switched to Pemba
 		c.AsOf = d.AsOf
 	}
@@ -63,7 +79,7 @@ func (t *State) Upstream() *upstream.Copy {
 
 func (v *view) importState() *pembav1.ImportState {
 	state := &pembav1.ImportState{Suspended: v.Suspended}
-	if !v.StaleAt.IsZero() {
+	if !v.staleAt().IsZero() {
 		state.StaleAt = timestamppb.New(v.StaleAt)
 	}
 	if !v.AsOf.IsZero() {
@@ -130,6 +146,7 @@ func (v *view) addImportedDocuments(ctx context.Context, tx *store.Transaction, 
 		if doc.StaleAt, err = timeOr(state.GetStaleAt(), time.Time{}); err != nil {
 			return err
 		}
+		doc.DefaultLimit = !doc.StaleAt.IsZero() && hasDefaultLimit(r.GetProgress())
 	}
 	seen := map[string]bool{}
 	for i, encoded := range r.GetModels() {

@@ -41,11 +41,10 @@ func (k *knownStore) describeSuspension() *pembav1.Suspension {
 // suspendedStores caches the suspended stores, because every scrape of the metrics asks for them.
 // It also has the imports without a staleness limit, for the status. Both are exact at revision.
 type suspendedStores struct {
-	mu        sync.Mutex
-	revision  store.Revision
-	byID      map[string]*pembav1.Suspension
-	unlimited map[string]bool
-	scanned   int // stores at the last scan
+	mu       sync.Mutex
+	revision store.Revision
+	byID     map[string]*pembav1.Suspension
+	scanned  int // stores at the last scan
 }
 
 // Suspensions returns the suspended stores at this node's newest revision, ordered by id. The
@@ -62,26 +61,6 @@ func (s *Service) Suspensions(ctx context.Context) ([]*pembav1.Suspension, error
 	}
 	byID := func(a, b *pembav1.Suspension) int { return strings.Compare(a.StoreId, b.StoreId) }
 	return slices.SortedFunc(maps.Values(c.byID), byID), nil
-}
-
-// UnlimitedImports returns the sorted ids of the stores that follow OpenFGA without a staleness
-// limit. s is nil if OpenFGA's API is off.
-func (s *Service) UnlimitedImports(ctx context.Context) ([]string, error) {
-	if s == nil {
-		return nil, nil
-	}
-	c := &s.suspended
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err := c.refresh(ctx, s.config.Replica); err != nil {
-		return nil, err
-	}
-	return slices.Sorted(maps.Keys(c.unlimited)), nil
-}
-
-func (d *storeDocument) followsWithoutLimit() bool {
-	c := d.upstream()
-	return !c.AsOf.IsZero() && !c.Limited()
 }
 
 // refresh advances to the newest revision. The caller holds mu.
@@ -123,7 +102,6 @@ func (c *suspendedStores) replay(ctx context.Context, snap *store.Snapshot) erro
 		}
 	}
 	next := maps.Clone(c.byID)
-	unlimited := maps.Clone(c.unlimited)
 	for key := range changed {
 		found := &knownStore{id: strings.TrimPrefix(key, StoresPrefix)}
 		if !IsID(found.id) {
@@ -133,23 +111,17 @@ func (c *suspendedStores) replay(ctx context.Context, snap *store.Snapshot) erro
 			return err
 		}
 		delete(next, found.id)
-		delete(unlimited, found.id)
 		if d := found.describeSuspension(); d != nil {
 			next[found.id] = d
 		}
-		if found.followsWithoutLimit() {
-			unlimited[found.id] = true
-		}
 	}
 	c.byID = next
-	c.unlimited = unlimited
 	c.revision = snap.Revision()
 	return nil
 }
 
 func (c *suspendedStores) scan(ctx context.Context, snap *store.Snapshot) error {
 	next := map[string]*pembav1.Suspension{}
-	unlimited := map[string]bool{}
 	count := 0
 	for found, err := range storesAfter(ctx, snap, "") {
 		if err != nil {
@@ -159,12 +131,8 @@ func (c *suspendedStores) scan(ctx context.Context, snap *store.Snapshot) error 
 		if d := found.describeSuspension(); d != nil {
 			next[found.id] = d
 		}
-		if found.followsWithoutLimit() {
-			unlimited[found.id] = true
-		}
 	}
 	c.byID = next
-	c.unlimited = unlimited
 	c.revision = snap.Revision()
 	c.scanned = count
 	return nil

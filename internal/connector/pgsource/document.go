@@ -206,7 +206,8 @@ func (s *Source) own(ctx context.Context, owns []sourcestate.Kind) error {
 		claimed := sourcestate.State{ID: s.id, Owns: owns, Begun: before.Begun, Created: cmp.Or(before.Position.Time, before.Created, time.Now().UTC())}
 		claimed.Store = s.storeID
 		doc := Document{State: claimed, StoreName: s.Store}
-		doc.MaxStaleness = before.MaxStaleness
+		doc.SetLimit(before.Limit())
+		doc.Revoked = before.Revoked
 		if s.database.Table != 0 {
 			doc.Database = s.database
 		}

@@ -174,6 +174,9 @@ func (f *Follower) rounds(ctx context.Context) error {
 			}
 			return err
 		}
+		if err := f.setDefaultLimit(ctx); err != nil {
+			return err
+		}
 		if (first || !f.Once) && f.audit.startIfDue(ctx, f, rd) && f.Once {
 			<-f.audit.done
 			continue

@@ -28,6 +28,7 @@ type revoker struct {
 	task
 	cursors      map[sourcestate.Kind]*cursor
 	allowDeletes bool
+	confirmed    bool // it has written Revoked
 
 	// Beside a slow round:
 	slow      *round
@@ -42,6 +43,8 @@ type cursor struct {
 	whole   bool // the rule must be compared in full
 	guarded bool // against deleting most of it
 	retryAt time.Time
+
+	appliedAt time.Time // of the snapshot of the last successful pass
 }
 
 func (f *Follower) newRevoker() *revoker {
@@ -66,10 +69,11 @@ func (f *Follower) revokeBeside(ctx context.Context, rd *round) {
 func (f *Follower) stopRevoker() *revoker {
 	v := cmp.Or(f.revoker, &revoker{})
 	v.stop()
-	if len(v.written) > 0 && v.version > f.version {
+	if (len(v.written) > 0 || v.confirmed) && v.version > f.version {
 		f.doc = v.doc
 		f.version = v.version
-		v.slow.next.Ahead = true
+		v.slow.next.Ahead = len(v.written) > 0
+		v.slow.next.Revoked = v.doc.Revoked
 	}
 	return v
 }
@@ -93,6 +97,7 @@ func (v *revoker) run(ctx context.Context, deadline time.Time) {
 				}
 			}
 		}
+		v.confirm(ctx)
 		if (!deadline.IsZero() && time.Until(deadline) < revokeEvery) || retry.Sleep(ctx, revokeEvery) != nil {
 			return
 		}
@@ -137,6 +142,7 @@ func (v *revoker) pass(ctx context.Context, r *rule, c *cursor, whole bool) erro
 	if err == nil {
 		c.since = new(rd.next.Position.Snapshot)
 		c.whole = c.whole && !whole
+		c.appliedAt = rd.next.Position.Time
 	}
 	return err
 }

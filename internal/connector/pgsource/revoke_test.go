@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
+	"github.com/pemba-authz/pemba/internal/protocol/staleness"
 	"github.com/pemba-authz/pemba/pembatest"
 )
 
@@ -58,6 +60,20 @@ func TestSlowRoundKeepsLaterRevocations(t *testing.T) {
 	err, revoked := cmp.Or(f.revoker.writeAhead(t.Context(), []string{spelled("-Vold")}), f.apply(t.Context(), rd)), 0
 	if _, fault := f.compare(t.Context(), "", rd, func(difference) { revoked++ }); cmp.Or(err, fault) != nil || revoked != 1 || !f.doc.Ahead {
 		t.Errorf("%d revocations remain, with %+v: %v", revoked, f.doc, cmp.Or(err, fault))
+	}
+}
+
+func TestRevocationsCountOnlyFromEveryRule(t *testing.T) {
+	f, _ := revokingFollower(t, "")
+	f.doc.SetLimit(staleness.Limit{}.OrDefault(0))
+	v := f.newRevoker()
+	oldest := time.Now().Add(time.Minute)
+	for i, r := range f.Rules {
+		v.cursors[r.Gives] = &cursor{appliedAt: oldest.Add(time.Duration(i) * time.Second)}
+		v.confirm(t.Context())
+		if all := i == len(f.Rules)-1; v.doc.RevokedAsOf().Equal(oldest) != all {
+			t.Errorf("after %d rules, revocations count until %v", i+1, v.doc.RevokedAsOf())
+		}
 	}
 }
 

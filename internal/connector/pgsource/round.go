@@ -184,6 +184,7 @@ func (f *Follower) stamp(ctx context.Context, tx pgx.Tx, rd *round) error {
 	next.Queries = queryDigests(rd.rules)
 	next.Problem = ""
 	next.Ahead = false
+	next.Revoked = time.Time{}
 	next.Database = f.database
 	next.Position.Copy = f.database.id()
 	next.Addresses = f.server.addresses

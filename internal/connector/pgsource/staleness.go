@@ -9,27 +9,69 @@ import (
 // starts again, so that the time since setup does not count. The limit is stored in the same write, so
 // a connector that restarts gains nothing.
 func (f *Follower) setLimit(ctx context.Context) error {
-	if f.MaxStaleness == nil || *f.MaxStaleness == f.doc.MaxStaleness {
+	limit := f.doc.Limit().With(f.MaxStaleness)
+	if limit == f.doc.Limit() {
 		return nil
 	}
 	doc := f.doc
 	if doc.MaxStaleness == 0 && doc.Begun == 0 {
 		doc.Created = time.Now().UTC()
 	}
-	doc.MaxStaleness = *f.MaxStaleness
+	doc.SetLimit(limit)
 	return f.write(ctx, doc, nil, nil)
+}
+
+// setDefaultLimit follows a complete round.
+func (f *Follower) setDefaultLimit(ctx context.Context) error {
+	limit := f.doc.Limit().OrDefault(f.doc.Lag(time.Now()))
+	if f.Once || limit == f.doc.Limit() {
+		return nil
+	}
+	doc := f.doc
+	doc.SetLimit(limit)
+	return f.write(ctx, doc, nil, nil)
+}
+
+// confirmEvery bounds how often a revoker writes only to record its progress.
+const confirmEvery = 15 * time.Second
+
+// confirm records until when the revocations of every rule are applied, so that a slow or blocked
+// round does not exceed the limit. A chosen limit still applies to a source that is not loaded.
+func (v *revoker) confirm(ctx context.Context) {
+	if v.doc.MaxStaleness == 0 || (v.doc.Done == 0 && v.doc.Limit().Chosen()) {
+		return
+	}
+	var oldest time.Time
+	for _, g := range v.doc.Owns {
+		c := v.cursors[g]
+		if c == nil || c.appliedAt.IsZero() {
+			return
+		}
+		if oldest.IsZero() || c.appliedAt.Before(oldest) {
+			oldest = c.appliedAt
+		}
+	}
+	if oldest.Sub(v.doc.RevokedAsOf()) < min(v.doc.MaxStaleness/4, confirmEvery) {
+		return
+	}
+	doc := v.doc
+	doc.Revoked = oldest
+	// It is not canceled, because an unknown outcome would fail the slow round. The next pass repeats a failure.
+	if v.write(context.WithoutCancel(ctx), doc, nil, nil) == nil {
+		v.confirmed = true
+	}
 }
 
 // warnOfLimit says if the limit fails checks now, or will unless a first round is quick enough.
 func (f *Follower) warnOfLimit() {
 	limit := f.doc.MaxStaleness
-	lag := f.doc.Lag(time.Now())
+	lag := time.Since(f.doc.RevokedAsOf())
 	switch {
 	case limit == 0:
 	case lag >= limit:
 		f.Reporter.Note("warning: the lag of %v exceeds --max-staleness %v, so checks that depend on %s fail until a round completes",
 			lag.Round(time.Second), limit, f.Name)
-	case f.doc.Done == 0:
+	case f.doc.Done == 0 && f.doc.Limit().Chosen():
 		f.Reporter.Note("warning: under --max-staleness %v, checks that depend on %s fail unless its first round completes within %v",
 			limit, f.Name, (limit - lag).Round(time.Second))
 	}

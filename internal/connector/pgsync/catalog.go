@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -84,7 +85,7 @@ func (t *Tables) prepare(ctx context.Context) (state, error) {
 		if err := t.assignTables(ctx, tx, s.Follow); err != nil || !t.current(&s) {
 			return err
 		}
-		return t.install(ctx, tx)
+		return t.install(ctx, tx, 0)
 	})
 	if err != nil {
 		return s, err
@@ -153,15 +154,15 @@ func (t *Tables) assignTables(ctx context.Context, tx pgx.Tx, stored string) err
 }
 
 // install stores the names, settings and functions of complete tables.
-func (t *Tables) install(ctx context.Context, tx pgx.Tx) error {
+func (t *Tables) install(ctx context.Context, tx pgx.Tx, load time.Duration) error {
+	if err := t.installLimit(ctx, tx, load); err != nil {
+		return err
+	}
 	b := &pgx.Batch{}
 	for set, name := range t.tables {
 		b.Queue("INSERT INTO "+t.name(registry)+" VALUES ($1, $2) ON CONFLICT (permission) DO NOTHING", set, name)
 	}
 	b.Queue("UPDATE "+t.name("sync")+" SET cluster_list = $1", t.options.ClusterList)
-	if limit := t.options.MaxStaleness; limit != nil {
-		b.Queue("UPDATE "+t.name("sync")+" SET max_staleness = nullif(make_interval(secs => $1), '0')", limit.Seconds())
-	}
 	sizes := map[string]int{}
 	for _, r := range t.Roots {
 		var size int

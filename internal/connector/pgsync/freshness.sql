@@ -8,7 +8,7 @@ BEGIN
 		RAISE 'permissions are not loaded' USING ERRCODE = 'PM001', HINT = 'Run pemba sync postgres.';
 	ELSIF s.max_staleness IS NOT NULL AND (s.age BETWEEN -s.max_staleness AND s.max_staleness) IS NOT TRUE THEN
 		RAISE 'permissions are stale: their age is %, and the limit is %', coalesce(s.age::text, 'unknown'), s.max_staleness
-			USING ERRCODE = 'PM001', HINT = 'Check that pemba sync postgres runs and reaches the cluster.';
+			USING ERRCODE = 'PM001', HINT = 'Check that pemba sync postgres runs and reaches the cluster. If the tables need not stay current, run it with --once --max-staleness 0.';
 	ELSIF permission = ANY (s.missing) THEN
 		RAISE 'the schema in Pemba lacks %', permission USING ERRCODE = 'PM002';
 	ELSIF strpos(' ' || s.follow || ' ', ' ' || permission || ' ') = 0 THEN

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -24,6 +25,7 @@ const renumberAbove = 1 << 30
 // that applications read are never replaced, truncated or locked against readers.
 type load struct {
 	tables  *Tables
+	began   time.Time
 	sets    map[engine.SetRef]setNumber
 	last    int32             // the highest number
 	waiting map[string][]byte // rows to copy, by table, in PostgreSQL's text format
@@ -59,7 +61,7 @@ func (t *Tables) Load(ctx context.Context) (setrows.Load, error) {
 	if err := t.prepareOnce(ctx); err != nil {
 		return nil, err
 	}
-	l := &load{tables: t, sets: map[engine.SetRef]setNumber{}, waiting: map[string][]byte{}}
+	l := &load{tables: t, began: time.Now(), sets: map[engine.SetRef]setNumber{}, waiting: map[string][]byte{}}
 	return l, t.conn.Write(ctx, func(tx pgx.Tx) error {
 		if err := t.clearStaging(ctx, tx); err != nil {
 			return err
@@ -189,7 +191,7 @@ func (l *load) Finish(ctx context.Context, p setrows.Position) error {
 		if err := tx.SendBatch(ctx, b).Close(); err != nil {
 			return err
 		}
-		if err := t.install(ctx, tx); err != nil {
+		if err := t.install(ctx, tx, time.Since(l.began)); err != nil {
 			return err
 		}
 		return t.clearStaging(ctx, tx)

@@ -27,6 +27,9 @@ type Options struct {
 	// limit, and nil keeps the stored limit.
 	MaxStaleness *time.Duration
 
+	// Once says that the process exits after its first heartbeat, and so sets no default limit.
+	Once bool
+
 	// ClusterList says that the followed permissions are those of the cluster.
 	ClusterList bool
 
@@ -149,7 +152,10 @@ func (t *Tables) Heartbeat(ctx context.Context, age time.Duration) error {
 	}
 	return t.conn.Write(ctx, func(tx pgx.Tx) error {
 		// now() is the start of the transaction, so a delay only makes the heartbeat older.
-		return t.updateState(ctx, tx, "heartbeat = now() - make_interval(secs => $2)", time.Since(proven).Seconds())
+		if err := t.updateState(ctx, tx, "heartbeat = now() - make_interval(secs => $2)", time.Since(proven).Seconds()); err != nil {
+			return err
+		}
+		return t.keepDefaultLimit(ctx, tx, age)
 	})
 }
 

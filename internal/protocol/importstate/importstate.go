@@ -5,11 +5,16 @@ package importstate
 import (
 	"encoding/json"
 	"time"
+
+	"github.com/pemba-authz/pemba/internal/protocol/staleness"
 )
 
 const (
 	// Key is the key of the document.
 	Key = "pemba-import/spicedb"
+	// SwitchedKey is the key of a document that the server writes after a client's write. While it is
+	// newer than the import's document, the default staleness limit does not apply.
+	SwitchedKey = Key + "/switched"
 	// Diverged begins the error for an import's write that could undo those of other clients.
 	Diverged = "the import could undo revocations made in Pemba"
 )
@@ -31,6 +36,8 @@ type State struct {
 	MaxStaleness float64   `json:"max_staleness_seconds"` // 0 for no limit
 	Finished     bool      `json:"finished"`
 	Exported     bool      `json:"exported"`
+
+	LimitOrigin staleness.Origin `json:"max_staleness_origin"`
 
 	// SoleWriterSince, unless 0, makes the write of this state fail if another client has
 	// changed relationships or the schema after that revision.

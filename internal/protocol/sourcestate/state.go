@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/protocol/staleness"
 )
 
 const (
@@ -62,8 +63,10 @@ type State struct {
 	Problem string    `json:"problem,omitempty"` // why no round completes
 	Kept    int       `json:"kept,omitempty"`    // relationships that stay as they are, because their rows are bad
 
-	MaxStaleness time.Duration `json:"max_staleness,omitempty"` // the lag from which its relationships decide nothing; 0 for no limit
-	Repaired     time.Time     `json:"repaired,omitzero"`       // when a periodic comparison last found a difference
+	MaxStaleness time.Duration    `json:"max_staleness,omitempty"` // how long after RevokedAsOf its relationships decide; 0 for no limit
+	LimitOrigin  staleness.Origin `json:"max_staleness_origin,omitempty"`
+	Revoked      time.Time        `json:"revoked,omitzero"`  // revocations until then were applied while a round was slow or blocked
+	Repaired     time.Time        `json:"repaired,omitzero"` // when a periodic comparison last found a difference
 }
 
 // Parse decodes and validates a document. It ignores fields that only the follower uses.
@@ -90,6 +93,25 @@ func (s *State) AsOf() time.Time {
 		return s.Created
 	}
 	return s.Position.Time
+}
+
+// RevokedAsOf returns the time until which revocations are applied, from which the limit counts.
+func (s *State) RevokedAsOf() time.Time {
+	if s.Revoked.After(s.AsOf()) {
+		return s.Revoked
+	}
+	return s.AsOf()
+}
+
+// Limit returns the staleness limit.
+func (s *State) Limit() staleness.Limit {
+	return staleness.Limit{Max: s.MaxStaleness, Origin: s.LimitOrigin}
+}
+
+// SetLimit changes the staleness limit.
+func (s *State) SetLimit(l staleness.Limit) {
+	s.MaxStaleness = l.Max
+	s.LimitOrigin = l.Origin
 }
 
 // Lag returns the time since AsOf.

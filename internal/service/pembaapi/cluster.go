@@ -61,9 +61,6 @@ func (s *clusterService) Status(ctx context.Context, _ *pembav1.StatusRequest) (
 	if all, err := s.Suspensions(ctx); err == nil {
 		resp.Suspensions, resp.OmittedSuspensions = firstSuspensions(all)
 	}
-	if copies, err := s.UnlimitedCopies(ctx); err == nil && len(copies) > 0 {
-		resp.Notes = append(resp.Notes, stalenessNote(copies))
-	}
 	return resp, nil
 }
 

@@ -41,11 +41,7 @@ func memberNotes(members []replica.Member) []string {
 	return notes
 }
 
-func stalenessNote(copies []string) string {
-	return fmt.Sprintf("There is no staleness limit for %s, so revoked access stays while the copying process is down. Pass --max-staleness to that process.", firstNames(copies))
-}
-
-// firstNames keeps a note short, even with thousands of imported stores.
+// firstNames keeps a note short.
 func firstNames(names []string) string {
 	const most = 10
 	if len(names) <= most {

@@ -10,9 +10,12 @@ import (
 	"time"
 
 	"github.com/oklog/ulid/v2"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/testenv"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // post waits until Pemba's answer at a path of the first store contains a text.
@@ -136,6 +139,42 @@ func TestImportOpenFGAMaxStaleness(t *testing.T) {
 		lift().ends(cli.ExitOK)
 		m.answers("page:a", "true")
 	}
+}
+
+func TestImportOpenFGADefaultLimit(t *testing.T) {
+	m := newOpenFGAMove(t, 1)
+	limitedAfter := func(want bool, flags ...string) {
+		t.Helper()
+		run := m.start(append(flags, "--follow", "--verify=0")...)
+		run.prints("0 behind")
+		run.interrupt()
+		run.ends(cli.ExitOK)
+		if got := m.isLimited(); got != want {
+			t.Errorf("limited after %v: %t", flags, got)
+		}
+	}
+	limitedAfter(true)
+	m.post("/write", `{"writes":{"tuple_keys":[{"object":"page:own","relation":"reader","user":"user:ana"}]}}`, "{}")
+	if m.isLimited() {
+		t.Error("the default outlasts a client's write")
+	}
+	limitedAfter(true, "--max-staleness=1h")
+	limitedAfter(true)
+	limitedAfter(false, "--max-staleness=0")
+	limitedAfter(false)
+}
+
+func (m *openFGAMove) isLimited() bool {
+	conn, err := grpc.NewClient(m.to.Address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	defer func() { _ = conn.Close() }()
+	d, err := pembav1.NewStoreServiceClient(conn).DescribeStore(m.t.Context(), &pembav1.DescribeStoreRequest{StoreId: m.store.id})
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return d.GetImportState().GetStaleAt() != nil
 }
 
 func TestImportOpenFGARestartAfterTheSwitch(t *testing.T) {

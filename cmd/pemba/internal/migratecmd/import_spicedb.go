@@ -107,7 +107,7 @@ At the cutover, --finish ends the migration.`,
 	c.Flags().StringVar(&f.schemaFile, "schema", "", "use the schema of this file instead of the source's text")
 	c.Flags().Uint64Var(&f.count, "count", 0, "number of relationships that a zed backup must have; required if the file may be truncated")
 	c.Flags().BoolVar(&f.quarantine, "quarantine", false, "copy even if some relationships cannot be stored; checks that depend on them fail")
-	c.Flags().DurationVar(&staleness, "max-staleness", 0, "with --follow, checks fail while the copy is older, even if the import has ended; 0 removes the limit (default: keep the stored limit)")
+	c.Flags().DurationVar(&staleness, "max-staleness", 0, "with --follow, checks fail while the copy is older, even if the import has ended; 0 removes the limit (default: the stored limit, or 1h)")
 	c.Flags().BoolVar(&f.finish, "finish", false, "end the migration: lifts --max-staleness, and stops every import with --follow")
 	return c
 }

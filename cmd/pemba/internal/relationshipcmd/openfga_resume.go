@@ -13,7 +13,7 @@ func storeResumeCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "resume",
 		Short: "Resume a suspended or stale imported store",
-		Long: `Removes the limit that "pemba import openfga --max-staleness" has set. With --force, it also
+		Long: `Removes the staleness limit that "pemba import openfga --follow" has set. With --force, it also
 resumes a store whose copy is incomplete, and which may therefore have a grant without its ban.
 End the import first.`,
 		Example: "  pemba openfga store resume --store docs",

@@ -92,7 +92,7 @@ func statusItem(name string, d pgsource.Document) (_ cli.Item, healthy bool) {
 		lines = append(lines, "no recent round: the source connector is stopped, disconnected or in a long round; see its log")
 	}
 	if d.MaxStaleness > 0 {
-		lines = append(lines, fmt.Sprintf("checks fail beyond a lag of %v", d.MaxStaleness))
+		lines = append(lines, fmt.Sprintf("checks fail once no revocations were applied for %v", d.MaxStaleness))
 	}
 	if d.BadRows > 0 {
 		lines = append(lines, fmt.Sprintf("bad rows: %d, such as %s", d.BadRows, d.BadRow))

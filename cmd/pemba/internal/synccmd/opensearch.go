@@ -12,6 +12,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/connector/searchsync"
 	"github.com/pemba-authz/pemba/internal/connector/setrows"
+	"github.com/pemba-authz/pemba/internal/protocol/staleness"
 )
 
 func syncOpenSearchCommand(a *cli.App) *cobra.Command {
@@ -38,13 +39,13 @@ field, and is not found until the next check (--check-every) restores it.`
 	c.Flags().BoolVar(&config.NoCreate, "no-create", false, "never create the application's indexes or documents")
 	c.Flags().BoolVar(&config.AllowFieldLoss, "allow-field-loss", false, "sync an index that keeps fields out of _source, although each update erases them from the document")
 	c.Flags().DurationVar(&config.CheckEvery, "check-every", time.Second, "how often to check the documents that the application has written")
-	c.Flags().DurationVar(&config.MaxStaleness, "max-staleness", 0, "with --print-query: the filter matches nothing once the heartbeat is older (needs OpenSearch 3.2)")
+	c.Flags().DurationVar(&config.MaxStaleness, "max-staleness", staleness.Default, "with --print-query: the filter matches nothing once the heartbeat is older; 0 for no limit, as OpenSearch before 3.2 requires")
 	c.PreRunE = func(*cobra.Command, []string) error {
 		config.StoreIDs = c.Flags().Changed("store")
 		switch {
 		case config.CheckEvery < 0:
 			return cli.Usagef("--check-every must not be negative")
-		case config.MaxStaleness != 0 && !f.print:
+		case c.Flags().Changed("max-staleness") && !f.print:
 			return cli.Usagef("--max-staleness is part of the search filter: use it with --print-query, and put that filter into the application")
 		case config.MaxStaleness != 0 && config.MaxStaleness < 2*time.Second:
 			return cli.Usagef("--max-staleness must be at least 2s, because the heartbeat is written once a second")

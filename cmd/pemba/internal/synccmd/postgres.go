@@ -44,11 +44,11 @@ func syncPostgresCommand(a *cli.App) *cobra.Command {
 	c.Use = "postgres"
 	c.Short = "Synchronize permission sets to PostgreSQL"
 	c.Long = syncPostgresHelp
-	c.Example = "  pemba sync postgres --url postgres://app@db/app --follow document#view@user --max-staleness 1m\n  pemba sync postgres --follow document#view@user --print-sql --table files --key-type uuid"
+	c.Example = "  pemba sync postgres --url postgres://app@db/app --follow document#view@user\n  pemba sync postgres --follow document#view@user --print-sql --table files --key-type uuid"
 	flags := c.Flags()
 	flags.StringVar(&url, "url", "", "address of the database, as postgres://USER:PASSWORD@HOST/DATABASE")
 	flags.StringVar(&schema, "schema", "pemba", "schema of the tables")
-	flags.DurationVar(&staleness, "max-staleness", 0, "age of the heartbeat above which queries fail; 0 removes the limit (default: keep the stored limit)")
+	flags.DurationVar(&staleness, "max-staleness", 0, "age of the heartbeat above which queries fail; 0 removes the limit (default: the stored limit, or 1h)")
 	flags.StringVar(&listing.Table, "table", "", "your table in --print-sql, as TABLE or SCHEMA.TABLE (default: the type with an s)")
 	flags.StringVar(&listing.Key, "key-column", "id", "column with the object's id in --print-sql")
 	flags.StringVar(&listing.KeyType, "key-type", "text", "type of the key column in --print-sql: text, uuid or bigint")
@@ -64,6 +64,7 @@ func syncPostgresCommand(a *cli.App) *cobra.Command {
 		if flags.Changed("max-staleness") {
 			options.MaxStaleness = &staleness
 		}
+		options.Once = f.once
 		options.ClusterList = len(f.follow) == 0
 		return nil
 	}

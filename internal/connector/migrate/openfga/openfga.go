@@ -27,6 +27,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/pemba-authz/pemba/internal/connector/migrate"
+	"github.com/pemba-authz/pemba/internal/protocol/staleness"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -43,9 +44,9 @@ type Config struct {
 	Checks     int           // to verify each store by; 0 verifies nothing
 	Forever    bool          // Follow comes next, so Copy keeps finished stores up to date
 
-	Interval     time.Duration // between the steps of a store during Copy; 0 means a second
-	CompareEvery time.Duration // how often Follow compares all tuples; 0 means never
-	MaxStaleness time.Duration // after which a store stops answering; 0 means never
+	Interval     time.Duration  // between the steps of a store during Copy; 0 means a second
+	CompareEvery time.Duration  // how often Follow compares all tuples; 0 means never
+	MaxStaleness *time.Duration // after which a store stops answering; 0 means never, and nil keeps the stored limit
 
 	// Explain puts an explanation of Pemba into words.
 	Explain func(*pembav1.ExplainResponse, error) string
@@ -93,6 +94,7 @@ type Result struct {
 type store struct {
 	*Import
 	Result
+	limit    staleness.Limit // which the next write stores
 	original *fga.Store
 	unlisted bool // the source's catalog lacked it from the start, so it cannot show a deletion
 

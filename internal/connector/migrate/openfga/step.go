@@ -222,6 +222,10 @@ func (s *store) apply(ctx context.Context, st *step) error {
 	if s.scan != nil {
 		s.repair(b)
 	}
+	if s.Forever && !b.after.Unchecked {
+		s.limit = s.limit.OrDefault(time.Since(st.at))
+	}
+	b.after.Staleness = s.limit
 	b.state = s.stateAfter(b.after, st.at)
 	busy := added || len(b.changes) > 0
 	if busy || !reflect.DeepEqual(b.after, s.progress) || !proto.Equal(b.state, s.state) {
@@ -287,15 +291,15 @@ func (s *store) stateAfter(after progress, at time.Time) *pembav1.ImportState {
 			return &pembav1.ImportState{Suspended: fmt.Sprintf("Pemba cannot store the tuple %.200s, which may be a ban; delete or replace it at the source", strconv.Quote(ban))}
 		}
 		return incomplete()
-	case s.MaxStaleness == 0 && !s.Forever:
+	case !s.Forever:
 		return &pembav1.ImportState{}
 	case at.Sub(s.state.GetCurrentAsOf().AsTime()) >= idleSave:
-	case s.MaxStaleness == 0 && s.state.GetStaleAt() == nil, left > s.MaxStaleness*3/4 && left <= s.MaxStaleness:
+	case s.limit.Max == 0 && s.state.GetStaleAt() == nil, left > s.limit.Max*3/4 && left <= s.limit.Max:
 		return s.state // an idle store is not written at every step
 	}
 	state := &pembav1.ImportState{CurrentAsOf: timestamppb.New(at)}
-	if s.MaxStaleness > 0 {
-		state.StaleAt = timestamppb.New(at.Add(s.MaxStaleness))
+	if s.limit.Max > 0 {
+		state.StaleAt = timestamppb.New(at.Add(s.limit.Max))
 	}
 	return state
 }

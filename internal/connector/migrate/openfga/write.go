@@ -15,6 +15,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/cli/refusal"
 	"github.com/pemba-authz/pemba/internal/connector/migrate"
+	"github.com/pemba-authz/pemba/internal/protocol/staleness"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -30,6 +31,8 @@ type progress struct {
 	Unchecked bool      `json:"unchecked,omitempty"` // the store is suspended until its tuples are compared
 	Repaired  time.Time `json:"repaired,omitzero"`   // when tuples were last taken from a comparison
 	Lossy     bool      `json:"lossy,omitempty"`     // a tuple is left out that a new model could make a ban
+
+	Staleness staleness.Limit `json:"staleness,omitzero"` // the server reads it too
 }
 
 // Limits of one transaction.
@@ -81,7 +84,21 @@ func (s *store) loadProgress(ctx context.Context) error {
 	if s.saved != "" && json.Unmarshal([]byte(s.saved), &s.progress) != nil && !s.Replace {
 		return migrate.Conflictf("another program has imported this store; --replace starts over")
 	}
+	s.limit = s.storedLimit().With(s.MaxStaleness)
 	return nil
+}
+
+// storedLimit returns the limit that a run takes over. One that does not follow ends the migration,
+// and so removes it.
+func (s *store) storedLimit() staleness.Limit {
+	switch {
+	case !s.Forever:
+		return staleness.Limit{}
+	case s.progress.Staleness == (staleness.Limit{}) && s.state.GetStaleAt() != nil && s.state.GetCurrentAsOf() != nil:
+		// Earlier releases stored only the deadline.
+		return staleness.Limit{Max: s.state.GetStaleAt().AsTime().Sub(s.state.GetCurrentAsOf().AsTime())}
+	}
+	return s.progress.Staleness
 }
 
 func incomplete() *pembav1.ImportState {
@@ -138,6 +155,7 @@ func (s *store) write(ctx context.Context, b batch) error {
 		return err
 	}
 	b.after.Batch = rand.Text()
+	b.after.Staleness = s.limit
 	encoded, err := json.Marshal(b.after)
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/internal/connector/migrate"
+	"github.com/pemba-authz/pemba/internal/protocol/staleness"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -68,7 +69,7 @@ func (m *Import) Limit() time.Duration {
 	if m.state.ended() != nil {
 		return 0
 	}
-	return m.state.limit
+	return m.state.limit.Max
 }
 
 // stamped completes a state that is about to be written. It also returns the revision after
@@ -77,14 +78,15 @@ func (m *Import) stamped(next state) (state, uint64) {
 	next.exported = false
 	next.finished = false
 	next.following = m.Forever
-	next.limit = 0
+	next.limit = staleness.Limit{}
 	next.checked = 0
 	if m.state.ended() == nil && m.Source.conn != nil {
 		next.following = m.Forever || m.state.following
 		next.limit = m.state.limit
 	}
-	if m.MaxStaleness != nil {
-		next.limit = *m.MaxStaleness
+	next.limit = next.limit.With(m.MaxStaleness)
+	if m.Forever && next.complete {
+		next.limit = next.limit.OrDefault(time.Since(next.current))
 	}
 	if m.Replace && !m.Forever { // a service that restarts a follower repeats its --replace too
 		return next, 0

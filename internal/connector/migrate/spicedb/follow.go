@@ -257,7 +257,7 @@ func (f *follower) step(ctx context.Context, changes batch, schemaAt string) err
 // saveDue reports whether the state must be saved without changes: at the start, periodically,
 // and when a stale copy has caught up.
 func (f *follower) saveDue() bool {
-	every := min(idleSave, cmp.Or(f.state.limit/4, idleSave))
+	every := min(idleSave, cmp.Or(f.state.limit.Max/4, idleSave))
 	return time.Since(f.saved) >= every || f.next.current.Sub(f.state.current) >= every
 }
 

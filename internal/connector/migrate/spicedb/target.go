@@ -22,6 +22,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/cli/refusal"
 	"github.com/pemba-authz/pemba/internal/connector/migrate"
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
+	"github.com/pemba-authz/pemba/internal/protocol/staleness"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -39,10 +40,10 @@ type state struct {
 	exported bool      // an export has written to the source since
 	version  uint64    // of the document; writes depend on it, so that two runs do not mix
 
-	finished  bool          // by Finish
-	following bool          // a follower is expected to keep the copy current
-	limit     time.Duration // see Import.MaxStaleness
-	checked   uint64        // revision of Pemba up to which no other client has written; 0 means version
+	finished  bool            // by Finish
+	following bool            // a follower is expected to keep the copy current
+	limit     staleness.Limit // see Import.MaxStaleness
+	checked   uint64          // revision of Pemba up to which no other client has written; 0 means version
 }
 
 func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
@@ -61,7 +62,10 @@ func (m *Import) loadTarget(ctx context.Context) error {
 		source: f["source"].GetStringValue(), complete: f["complete"].GetBoolValue(), schema: f["schema"].GetStringValue(),
 		position: position{token: f["revision"].GetStringValue()}, version: read.GetDocument().GetVersion(), exported: f["exported"].GetBoolValue(),
 		finished: f["finished"].GetBoolValue(), following: f["following"].GetBoolValue(), checked: uint64(f["checked"].GetNumberValue()),
-		limit: time.Duration(f["max_staleness_seconds"].GetNumberValue() * float64(time.Second)),
+		limit: staleness.Limit{
+			Max:    time.Duration(f["max_staleness_seconds"].GetNumberValue() * float64(time.Second)),
+			Origin: staleness.Origin(f["max_staleness_origin"].GetStringValue()),
+		},
 	}
 	if at := f["current_as_of"].GetStringValue(); at != "" {
 		err := errors.Join(m.state.current.UnmarshalText([]byte(at)), json.Unmarshal([]byte(f["seen"].GetStringValue()), &m.state.position.seen))
@@ -116,7 +120,7 @@ func (m *Import) transact(ctx context.Context, tx *pembav1.ImportTransactionRequ
 	value, err := structpb.NewValue(map[string]any{
 		"source": s.source, "complete": s.complete, "revision": s.position.token, "seen": string(seen),
 		"schema": s.schema, "current_as_of": timeText(s.current), "quarantined": len(m.held),
-		"following": s.following, "max_staleness_seconds": s.limit.Seconds(),
+		"following": s.following, "max_staleness_seconds": s.limit.Max.Seconds(), "max_staleness_origin": string(s.limit.Origin),
 		"checked": s.checked, "sole_writer_since": strconv.FormatUint(soleWriterSince, 10),
 	})
 	if err != nil {
