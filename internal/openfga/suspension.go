@@ -39,7 +39,7 @@ func (k *knownStore) describeSuspension() *pembav1.Suspension {
 }
 
 // suspendedStores caches the suspended stores, because every scrape of the metrics asks for them.
-// It also has the imports without a staleness limit, for the status. Both are exact at revision.
+// It is exact at revision.
 type suspendedStores struct {
 	mu       sync.Mutex
 	revision store.Revision
