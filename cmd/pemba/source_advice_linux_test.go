@@ -163,9 +163,24 @@ func (w *appWorld) zonedExpires() {
 	for _, expires := range []string{"interval '2 hours' + zoned", "date_trunc('day', zoned, 'UTC')", "(zoned AT TIME ZONE 'UTC' + interval '7 days') AT TIME ZONE 'UTC'"} {
 		w.run(w.command("setup", w.file(rules(expires)), "--print-sql")...)
 	}
-	// On UTC, setup stores the rule as an earlier release did in any zone.
-	w.run(w.command("setup", w.file(rules(nested)), "--url", w.url+" timezone=UTC")...)
-	w.tolerates(fault, rules(nested))
+	w.refused(fault, w.command("setup", w.file(rules(nested)), "--url", w.url+" timezone=UTC")...)
+
+	// An earlier release accepted such a rule, and recorded no zone.
+	w.install(rules("zoned"))
+	w.exec("UPDATE ends SET zoned = NULL")
+	query := "SELECT ((1)\n) AS resource, ('ana'::text\n) AS subject, (" + nested + "\n) AS expires FROM \"ends\""
+	w.exec("CREATE OR REPLACE VIEW pemba_app.rule_1 AS " + strings.Replace(query, nested, nested+"::timestamptz(3)", 1))
+	w.exec("UPDATE pemba_app.state SET rules = jsonb_set(rules::jsonb - 'time_zone', '{rules,0,query}', to_jsonb($$" + query + "$$::text))")
+	w.ok(w.once())
+	want := w.stored()
+	if !strings.Contains(want, "2099-01-01T08:00:00Z") {
+		w.Fatalf("stored %s", want)
+	}
+	w.admin.exec("ALTER DATABASE " + w.db.Config().Database + " SET timezone = 'Asia/Tokyo'")
+	w.gives(want, "UPDATE ends SET plain = plain + '1 day'; UPDATE ends SET plain = plain - interval '1 day'")
+	w.exits(0, w.dryRun(rules(nested)))
+	w.install(rules(nested))
+	w.gives(want, "-- setup keeps the zone")
 	w.gives("", "DELETE FROM ends")
 	w.refusedRules(fault, rules("least(zoned, plain::text::timestamptz)"))
 }

@@ -78,5 +78,5 @@ func (w *appWorld) retyped() {
 	// An earlier release stored no format, and accepted this rule.
 	w.exec("UPDATE pemba_app.state SET rules = rules::jsonb - 'format'")
 	w.ok(w.once())
-	w.prints("assumes the database's time zone", "source", "status")
+	w.prints("current", "source", "status")
 }

@@ -38,6 +38,11 @@ func (f *Follower) bind(ctx context.Context) error {
 			return err
 		}
 	}
+	if !f.legacy && f.Zone == "" {
+		if err := f.reinstall(ctx, func(ctx context.Context, in *installer) error { return in.recordZone(ctx) }); err != nil {
+			return err
+		}
+	}
 	var failed []error
 	err := f.reinstall(ctx, func(ctx context.Context, in *installer) (err error) {
 		failed, err = in.rebind(ctx)
@@ -52,7 +57,13 @@ func (f *Follower) bind(ctx context.Context) error {
 // reinstall changes the installation in a transaction, and leaves the follower with the stored one.
 func (f *Follower) reinstall(ctx context.Context, change func(context.Context, *installer) error) error {
 	err := f.watched(ctx, "PostgreSQL", func(ctx context.Context) error {
-		return f.db.Write(ctx, func(tx pgx.Tx) error { return change(ctx, &installer{Source: f.Source, tx: tx}) })
+		return f.db.Write(ctx, func(tx pgx.Tx) error {
+			in := &installer{Source: f.Source, tx: tx}
+			if err := in.pinZone(ctx); err != nil {
+				return err
+			}
+			return change(ctx, in)
+		})
 	})
 	if err != nil {
 		f.installation, _ = parseInstallation(f.rulesJSON) // it was parsed before

@@ -101,8 +101,13 @@ func (s *Source) readQueries(ctx context.Context, rd *round, isNew func(*rule) b
 	if err := s.checkDatabase(ctx); err != nil {
 		return err
 	}
+	// The source may not exist yet, or the role may be unable to read it.
+	err = s.query(ctx, s.sql("SELECT coalesce(rules::json->>'time_zone', '') FROM @.state"), &s.Zone)
+	if transient(err) {
+		return err
+	}
 	return s.watched(ctx, "PostgreSQL", func(ctx context.Context) error {
-		return s.db.Snapshot(ctx, "SET TRANSACTION READ ONLY; "+rowSettings, func(tx pgx.Tx) error {
+		return s.db.Snapshot(ctx, "SET TRANSACTION READ ONLY; "+rowSettings+s.zoneSetting(), func(tx pgx.Tx) error {
 			parser.installer = &installer{Source: s, tx: tx}
 			for _, r := range rd.rules {
 				s.allow(1)

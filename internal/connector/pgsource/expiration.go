@@ -9,8 +9,9 @@ import (
 )
 
 // A conversion between timestamptz and timestamp or date uses the session's time zone, and so can
-// shift an expiration by hours without any error. Outside UTC, setup and rounds therefore refuse
-// a rule whose column expires has one, and resume refuses a migration that may introduce one.
+// shift an expiration by hours without any error. Setup refuses a new rule whose column expires has one.
+// If the source's zone (zone.go) is not UTC, rounds refuse a rule that has gained one, and resume
+// refuses a migration that may introduce one.
 
 // localZone selects the session's time zone, or an empty text if it equals UTC.
 const localZone = `CASE WHEN extract(timezone FROM timestamptz '2030-01-01Z') = 0 AND extract(timezone FROM timestamptz '2030-07-01Z') = 0
@@ -72,24 +73,35 @@ func (in *installer) traceExpiration(ctx context.Context, r *rule) (e expiration
 	return e, zone, err
 }
 
-// findExpiresFault applies the check of a context's time zone to expires, which finds more than
-// traceExpiration. It returns what else is wrong and what to write instead, or "".
-func (in *installer) findExpiresFault(ctx context.Context, r *rule) (string, error) {
-	if r.Columns["expires"] == "" || r.Expiration.Zoned {
-		return "", nil
+// checkExpires refuses a new or changed rule whose column expires depends on the time zone, and any
+// rule that would block rounds. It applies the check of a context, which finds more than traceExpiration.
+func (in *installer) checkExpires(ctx context.Context, r *rule) error {
+	if r.Columns["expires"] == "" {
+		return nil
 	}
 	var zone string
-	if err := in.tx.QueryRow(ctx, "SELECT "+localZone).Scan(&zone); err != nil || zone == "" {
-		return "", err
+	if err := in.tx.QueryRow(ctx, "SELECT "+localZone).Scan(&zone); err != nil {
+		return err
+	}
+	blocks := r.Expiration.Zoned && zone != ""
+	if in.isSetUp(r) && !blocks {
+		return nil
+	}
+	zone = cmp.Or(zone, "UTC")
+	if r.Expiration.Zoned {
+		return errZone(zone)
 	}
 	t := &tracer{}
 	if err := in.trace(ctx, t, r, "expires"); err != nil {
-		return "", err
+		return err
 	}
 	zoned, err := in.zonedCalls(ctx, t)
 	if err != nil || (!t.zoned && len(zoned) == 0) {
-		return "", err
+		return err
 	}
 	columns, err := in.quotedInputs(ctx, t)
-	return zoneFault(zone, cmp.Or(calculationAdvice(t, columns, zoned), zoneAdvice)), err
+	if err != nil {
+		return err
+	}
+	return errors.New(zoneFault(zone, cmp.Or(calculationAdvice(t, columns, zoned), zoneAdvice)))
 }

@@ -14,8 +14,9 @@ import (
 type installation struct {
 	Path   string  `json:"search_path"` // under which the queries were written
 	Rules  []*rule `json:"rules"`
-	Format int     `json:"format,omitempty"` // 0 if an earlier release wrote it; see upgrade.go
-	Store  string  `json:"store,omitempty"`  // the name or id of an OpenFGA store; "" for the main schema
+	Format int     `json:"format,omitempty"`    // 0 if an earlier release wrote it; see upgrade.go
+	Store  string  `json:"store,omitempty"`     // the name or id of an OpenFGA store; "" for the main schema
+	Zone   string  `json:"time_zone,omitempty"` // "" until a follower records it; see zone.go
 
 	legacy bool // it is from release 0.3
 }

@@ -66,7 +66,7 @@ const rowSettings = "SET LOCAL jit = off; SET LOCAL DateStyle = ISO"
 // snapshot reads the state and runs f. It locks the views before it takes the snapshot,
 // because a table that is truncated later would appear empty.
 func (s *Source) snapshot(ctx context.Context, rd *round, f func(context.Context, pgx.Tx) error) error {
-	prelude := "SET LOCAL synchronous_commit = on; " + rowSettings + "; LOCK " + strings.Join(s.views(rd.rules), ", ") + " IN ACCESS SHARE MODE NOWAIT"
+	prelude := "SET LOCAL synchronous_commit = on; " + rowSettings + s.zoneSetting() + "; LOCK " + strings.Join(s.views(rd.rules), ", ") + " IN ACCESS SHARE MODE NOWAIT"
 	err := s.watched(ctx, "PostgreSQL", func(ctx context.Context) error {
 		return s.db.Snapshot(ctx, prelude, func(tx pgx.Tx) error {
 			if err := s.readState(ctx, tx, rd); err != nil {
@@ -113,7 +113,7 @@ func (s *Source) readState(ctx context.Context, tx pgx.Tx, rd *round) error {
 // judge sets the round's warning, and why it cannot complete. zone is the value of localZone.
 func (rd *round) judge(found []inspection, zone string) {
 	var unbound error
-	var shifted, misread string
+	var misread string
 	warning := rd.next.warning()
 	for i, x := range found {
 		r := rd.rules[i]
@@ -121,12 +121,8 @@ func (rd *round) judge(found []inspection, zone string) {
 		if r.Unstable != "" {
 			warning = cmp.Or(warning, fmt.Sprintf("every round compares the whole rule for %s: %s", r.Gives, unstableAdvice(r.Unstable)))
 		}
-		if r.Expiration.Zoned && zone != "" {
-			if r.ZoneAccepted {
-				shifted = cmp.Or(shifted, (&ruleError{r, errZone(zone)}).Error())
-			} else {
-				x.problem = cmp.Or(x.problem, fmt.Errorf("%w; correct the rules file, and run pemba source setup again", errZone(zone)))
-			}
+		if r.Expiration.Zoned && zone != "" && !r.ZoneAccepted {
+			x.problem = cmp.Or(x.problem, fmt.Errorf("%w; correct the rules file, and run pemba source setup again", errZone(zone)))
 		}
 		if r.contextFault != "" {
 			misread = cmp.Or(misread, (&ruleError{r, errors.New(r.contextFault)}).Error())
@@ -137,7 +133,7 @@ func (rd *round) judge(found []inspection, zone string) {
 			unbound = &ruleError{r, x.problem}
 		}
 	}
-	warnings := []string{warning, shifted, misread, toleratedWarning(rd.rules), unkeyedWarning(rd.rules)}
+	warnings := []string{warning, misread, toleratedWarning(rd.rules), unkeyedWarning(rd.rules)}
 	rd.next.Warning = strings.Join(slices.DeleteFunc(warnings, func(w string) bool { return w == "" }), "; ")
 	rd.unbound = unbound
 }

@@ -17,7 +17,7 @@ func TestWarningsAndProblemsOfARound(t *testing.T) {
 	}{
 		{"a conversion in UTC", rule{binding: zoned}, "", "", false},
 		{"a conversion elsewhere", rule{binding: zoned}, "Asia/Tokyo", "", true},
-		{"one that an earlier release accepted", rule{binding: zoned, ZoneAccepted: true}, "Asia/Tokyo", "Asia/Tokyo", false},
+		{"one that an earlier release accepted", rule{binding: zoned, ZoneAccepted: true}, "Asia/Tokyo", "", false},
 		{"a faulty context", rule{contextFault: "misspelled", ContextChecked: true}, "", "misspelled", false},
 		{"one of an earlier release", rule{contextFault: "misspelled"}, "", "misspelled", false},
 		{"keys", rule{binding: binding{Watches: []watch{{Table: "docs", Keys: [2]string{"id"}}}}}, "Asia/Tokyo", "", false},

@@ -123,6 +123,7 @@ func (s *Source) readRule(ctx context.Context, tx pgx.Tx, rd *round, r *rule) er
 			err = errors.New(r.contextFault) // a shifted time would pass the validation
 		}
 		if err == nil {
+			s.normalizeTimes(relationship)
 			err = s.validate(relationship)
 		}
 		if err == nil {

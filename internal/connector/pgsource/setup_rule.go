@@ -127,12 +127,7 @@ func (in *installer) checkAnalyzed(ctx context.Context, r *rule) error {
 		}
 		return errors.New(unstableAdvice(name))
 	}
-	var zone string
-	err := in.tx.QueryRow(ctx, "SELECT "+localZone).Scan(&zone)
-	if r.Expiration.Zoned && zone != "" {
-		err = errZone(zone)
-	}
-	if err := cmp.Or(err, in.checkRequired(r)); err != nil {
+	if err := cmp.Or(in.checkExpires(ctx, r), in.checkRequired(r)); err != nil {
 		return err
 	}
 	if err := in.checkTolerated(ctx, r); err != nil {

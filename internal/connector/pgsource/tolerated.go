@@ -55,11 +55,7 @@ func (in *installer) findToleratedFaults(ctx context.Context, r *rule) (faults [
 	if keyword != "" && keyword != r.Unstable { // that has its own warning
 		faults = append(faults, keywordFault(keyword))
 	}
-	fault, err := in.findExpiresFault(ctx, r)
-	if fault != "" {
-		faults = append(faults, fault)
-	}
-	return faults, err
+	return faults, nil
 }
 
 // keywordOf returns a connectionKeyword in a rule or in the views that it reads, or "".

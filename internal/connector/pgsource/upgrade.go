@@ -116,7 +116,7 @@ func (in *installer) declareEntries(ctx context.Context, r *rule) error {
 	return nil
 }
 
-// acceptFormerRules finds the unchanged rules that an earlier release has set up.
+// acceptFormerRules finds the unchanged rules that an earlier release has set up, and keeps the source's time zone.
 func (in *installer) acceptFormerRules(ctx context.Context) error {
 	var text string
 	if err := in.tx.QueryRow(ctx, in.sql("SELECT coalesce(rules, '{}') FROM @.state")).Scan(&text); err != nil {
@@ -124,6 +124,12 @@ func (in *installer) acceptFormerRules(ctx context.Context) error {
 	}
 	former, _ := parseInstallation(text) // setup also repairs an unreadable one
 	in.former = former.Rules
+	in.Zone = former.Zone
+	if in.Zone != "" { // otherwise the follower's zone counts, which may not be this connection's
+		if err := in.pinZone(ctx); err != nil {
+			return err
+		}
+	}
 	for _, r := range in.Rules {
 		r.written.accepted = slices.ContainsFunc(former.Rules, func(o *rule) bool {
 			return o.Gives == r.Gives && !o.ContextChecked && slices.Equal(strings.Fields(o.Query), strings.Fields(r.Query))
