@@ -293,8 +293,17 @@ func TestReleasedPostgres(t *testing.T) {
 		w.expect("d1 d3", pgIDs, "bo")
 		w.refused("source", "relationship", "touch", "group:staff", "member", "user:eve")
 
+		if !before(w.version, "0.4.0") { // views stay bound to the release's functions
+			w.exec(`CREATE VIEW encoding AS SELECT pemba.document_view_keys('user', pemba.encode_id('cy@acme.example'));
+				CREATE VIEW trusting AS SELECT pemba.document_view_check('user', '=_cy=40acme=2eexample', 'd2')`)
+		}
 		sync := w.start(w.sync()...)
 		w.await("d1", pgIDs, "bo")
+		if !before(w.version, "0.4.0") {
+			w.expect("d2 d3", "TABLE encoding")
+			w.expect("22023", "TABLE trusting")
+			w.expect("22023", "SELECT pemba.document_view_keys('user', $1)", "=_cy=40acme=2eexample")
+		}
 		if !before(w.version, "0.4.0") { // the source has recorded its database, and a dump is another one
 			w.refused("--replace", w.command("follow", "app", "--once")...)
 			w.run(w.command("follow", "app", "--once", "--replace")...)

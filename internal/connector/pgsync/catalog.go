@@ -183,6 +183,9 @@ func (t *Tables) install(ctx context.Context, tx pgx.Tx, load time.Duration) err
 	if err := tx.SendBatch(ctx, b).Close(); err != nil {
 		return err
 	}
+	if err := t.retireTextIDs(ctx, tx); err != nil {
+		return fmt.Errorf("upgrading the functions in %s: %w", t.schema, err)
+	}
 	_, err := tx.Exec(ctx, t.functions(sizes))
 	return err
 }

@@ -24,7 +24,46 @@ var (
 	subjectsSQL string
 	//go:embed permission.sql
 	permissionSQL string
+	//go:embed entry.sql
+	entrySQL string
 )
+
+// storeIDsSQL keeps the ids of a store as text, because the type encoded_id ignores trailing spaces.
+const storeIDsSQL = `CREATE OR REPLACE FUNCTION {schema}.encode_id(key text) RETURNS text LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE AS $$ SELECT key $$;
+GRANT EXECUTE ON FUNCTION {schema}.encode_id(text) TO PUBLIC;
+`
+
+// entry is a function of a permission that applications call with a subject.
+type entry struct {
+	suffix  string
+	returns string // empty for the arrays of a page
+	key     string // the type of the object's key, if it takes one
+}
+
+var entries = []entry{
+	{"rows", "SETOF text", ""}, {"ids", "SETOF text", ""}, {"keys", "SETOF text", ""},
+	{"uuids", "SETOF uuid", ""}, {"bigints", "SETOF bigint", ""}, {"page", "", ""},
+	{"check", "bool", "text"}, {"check", "bool", "uuid"}, {"check", "bool", "bigint"},
+}
+
+// placeholders returns the replacements for entry.sql.
+func (e entry) placeholders(prefix string) []string {
+	selection := "* FROM"
+	returns := "RETURNS " + e.returns
+	var parameters, arguments string
+	switch {
+	case e.key != "":
+		selection = "" // without FROM, the planner inlines the call
+		parameters = ", k " + e.key
+		arguments = ", k"
+	case e.returns == "":
+		returns = ""
+		parameters = ", OUT few text[], OUT many text[]"
+	default:
+		returns += " ROWS 100"
+	}
+	return []string{"{prefix}", prefix, "{suffix}", e.suffix, "{select}", selection, "{returns}", returns, "{parameters}", parameters, "{arguments}", arguments}
+}
 
 // fewRows returns up to how many rows what somebody sees is listed, in a table of some size.
 // Listing costs more the more they see, and walking the objects by date costs less: the two
@@ -40,8 +79,11 @@ func (t *Tables) functions(sizes map[string]int) string {
 		IF EXISTS (SELECT FROM %[2]s e JOIN %[2]s w USING (id) WHERE e.set_id = own AND e.state < 2 AND w.set_id = wild AND w.state = 2) THEN RETURN true; END IF;
 	END IF; `, literal(t.name(table)), t.name(table))
 	}
-	all.WriteString(t.expand(freshnessSQL+idsSQL+subjectsSQL, "{encode}", objectid.EncodeSQL,
+	all.WriteString(t.expand(freshnessSQL+idsSQL+subjectsSQL, "{encode}", strings.ReplaceAll(objectid.EncodeSQL, "$1", "key"),
 		"{store}", strconv.FormatBool(t.OfStore()), "{max}", strconv.Itoa(engine.MaxObjectID), "{exceptions}", exceptions.String()))
+	if t.OfStore() {
+		all.WriteString(t.expand(storeIDsSQL))
+	}
 	anonymous := "*"
 	if !t.OfStore() { // there * is a login, but no text in PostgreSQL has a zero byte
 		anonymous = objectid.ID.Encode("\x00")
@@ -49,6 +91,9 @@ func (t *Tables) functions(sizes map[string]int) string {
 	for _, r := range t.Roots { // neither schemas nor the command allow quotes in names
 		all.WriteString(t.expand(permissionSQL, "{anonymous}", anonymous,
 			"{permission}", r.Set, "{prefix}", prefixOf(r.Set), "{table}", t.tables[r.Set], "{few}", strconv.Itoa(fewRows(sizes[r.Set]))))
+		for _, e := range entries {
+			all.WriteString(t.expand(entrySQL, e.placeholders(prefixOf(r.Set))...))
+		}
 	}
 	return all.String()
 }

@@ -1,9 +1,24 @@
 -- The tables hold ids as Pemba does; a key is the application's spelling of an id. The
 -- encoding is namecode.ID, and stores have none.
 
-CREATE OR REPLACE FUNCTION {schema}.encode_id(key text) RETURNS text LANGUAGE plpgsql IMMUTABLE STRICT PARALLEL SAFE AS $$
+-- The type tells an id from a login with the same text. Clients read it as a string. Its base
+-- type is not text, so that it can select an overload; see entry.sql.
+DO $$ BEGIN
+	CREATE DOMAIN {schema}.encoded_id AS bpchar;
+EXCEPTION WHEN duplicate_object THEN
+	NULL; -- by an earlier start
+END $$;
+GRANT USAGE ON DOMAIN {schema}.encoded_id TO PUBLIC;
+
+-- VARIADIC leaves the signature encode_id(text) free for a function that returns text, which then
+-- takes precedence. Stores have one, and release 0.11.0 creates one after a rollback.
+CREATE OR REPLACE FUNCTION {schema}.encode_id(VARIADIC keys text[]) RETURNS {schema}.encoded_id LANGUAGE plpgsql IMMUTABLE STRICT PARALLEL SAFE AS $$
+DECLARE key text := keys[1];
 BEGIN
-	IF {store} OR key COLLATE "C" !~ '[^a-zA-Z0-9/_|+-]' AND octet_length(key) <= {max} THEN
+	IF cardinality(keys) <> 1 THEN
+		RAISE invalid_parameter_value USING MESSAGE = 'encode_id takes one argument';
+	END IF;
+	IF key IS NULL OR (key COLLATE "C" !~ '[^a-zA-Z0-9/_|+-]' AND octet_length(key) <= {max}) THEN
 		RETURN key; -- without starting a query
 	END IF;
 	RETURN {encode};
@@ -15,6 +30,19 @@ CREATE OR REPLACE FUNCTION {schema}.is_encoded(id text) RETURNS bool LANGUAGE sq
 	SELECT NOT {store} AND id COLLATE "C" ~ '^=_(?:[a-zA-Z0-9/_|+-]|=(?:[0189a-f][0-9a-f]|2[0-9ace]|3[a-f]|[46]0|5[b-e]|7[bd-f]))*$'
 		AND id COLLATE "C" ~ '^=_=3d_|.=(?:[^3]|3[^d])'
 $$;
+
+-- Returns a login unchanged, unless it spells an encoded id. Its caller may mean either, and a
+-- wrong guess would give it another user's access, or lift a ban.
+CREATE OR REPLACE FUNCTION {schema}.as_login(login text) RETURNS text LANGUAGE plpgsql STABLE STRICT PARALLEL SAFE AS $$
+BEGIN
+	IF starts_with(login COLLATE "C", '=_') AND {schema}.is_encoded(login) THEN
+		RAISE invalid_parameter_value USING MESSAGE = 'the subject ' || login || ' could be a login or an encoded id: '
+			'pass a login directly through encode_id, or cast an id to the type encoded_id',
+			HINT = 'If a view or policy already calls encode_id, create it again from its original definition.';
+	END IF;
+	RETURN login;
+END $$;
+GRANT EXECUTE ON FUNCTION {schema}.as_login(text) TO PUBLIC;
 
 -- An id stays encoded if the database's encoding cannot represent its key.
 CREATE OR REPLACE FUNCTION {schema}.decode_id(id text) RETURNS text LANGUAGE plpgsql IMMUTABLE STRICT AS $$
@@ -35,7 +63,7 @@ END $$;
 -- The id for either spelling: a valid id denotes itself.
 CREATE OR REPLACE FUNCTION {schema}.stored_id(k text) RETURNS text LANGUAGE plpgsql IMMUTABLE STRICT PARALLEL SAFE AS $$
 BEGIN
-	RETURN CASE WHEN k COLLATE "C" ~ '[^a-zA-Z0-9/_|=+-]' THEN {schema}.encode_id(k) ELSE k END;
+	RETURN CASE WHEN k COLLATE "C" ~ '[^a-zA-Z0-9/_|=+-]' THEN {schema}.encode_id(k)::text ELSE k END;
 END $$;
 
 -- The keys that stored_id changes into these ids. Any other key is itself an id, possibly of
@@ -46,5 +74,5 @@ BEGIN
 	RETURN ARRAY (SELECT k FROM (SELECT {schema}.decode_id(id) AS k FROM unnest(ids) id WHERE NOT {store} AND ascii(id) = ascii('=') OFFSET 0) q
 		WHERE k COLLATE "C" ~ '[^a-zA-Z0-9/_|=+-]');
 END $$;
-GRANT EXECUTE ON FUNCTION {schema}.encode_id(text), {schema}.is_encoded(text), {schema}.decode_id(text),
+GRANT EXECUTE ON FUNCTION {schema}.encode_id(text[]), {schema}.is_encoded(text), {schema}.decode_id(text),
 	{schema}.stored_id(text), {schema}.other_spellings(text[]) TO PUBLIC;

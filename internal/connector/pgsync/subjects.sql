@@ -14,7 +14,7 @@ BEGIN
 		IF {schema}.is_encoded(i) THEN RETURN i; END IF;
 		IF {schema}.subject_number(t, i) <> 0 OR EXISTS (SELECT FROM {schema}.members WHERE type = t AND id = i) THEN RETURN i; END IF;
 	END IF;
-	RETURN {schema}.encode_id(i);
+	RETURN {schema}.encode_id(i)::text;
 END $$;
 
 -- The sets that a subject is in, including itself and the wildcard.
