@@ -186,11 +186,7 @@ func (s *Source) amend(ctx context.Context, f func() error) (failed error) {
 
 // claim makes the source own what its rules give.
 func (s *Source) claim(ctx context.Context) error {
-	var owns []sourcestate.Kind
-	for _, r := range s.Rules {
-		owns = append(owns, r.Gives)
-	}
-	return s.own(ctx, owns)
+	return s.own(ctx, s.given())
 }
 
 // own records a changed id or ownership, which makes the next round a full comparison.
@@ -220,11 +216,6 @@ func (s *Source) own(ctx context.Context, owns []sourcestate.Kind) error {
 			return fmt.Errorf("%w: %w", errUnclaimed, err)
 		} else if err != nil {
 			return fmt.Errorf("claiming the relationships: %w", err)
-		}
-		for _, g := range before.Owns {
-			if !slices.Contains(owns, g) {
-				s.Reporter.Note("warning: no rule gives %s any longer; its relationships remain until you delete them", g)
-			}
 		}
 		return nil
 	})

@@ -19,7 +19,18 @@ import (
 // fails where it can tell that setup would. It needs only SELECT on the tables, and reads them in a
 // read-only transaction. With keepAll, the report has every finding. The caller must close it.
 func (s *Source) DryRun(ctx context.Context, rules *Rules, keepAll bool) (*Report, error) {
-	return s.dryRun(ctx, rules, keepAll, nil)
+	report, err := s.dryRun(ctx, rules, keepAll, nil)
+	if err != nil {
+		return nil, err
+	}
+	err = s.checkChoices(ctx)
+	if errors.Is(err, errDropped) { // the preview of the other rules is still wanted
+		report.Blocked = append(report.Blocked, err.Error())
+	} else if err != nil {
+		report.Close()
+		return nil, err
+	}
+	return report, nil
 }
 
 // dryRun checks all rules. If isNew is set, it compares only those that it selects.

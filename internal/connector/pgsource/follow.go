@@ -58,7 +58,9 @@ func transient(err error) bool {
 func (f *Follower) Run(ctx context.Context) error {
 	var last error
 	var logged string
-	f.loop = retry.Loop{Retryable: func(err error) bool { return transient(err) || (f.started && !f.Once) }}
+	f.loop = retry.Loop{Retryable: func(err error) bool {
+		return transient(err) || ((f.started || errors.Is(err, errDropped)) && !f.Once)
+	}}
 	if f.Once {
 		f.loop.MaxAttempts = onceAttempts
 	}
@@ -125,9 +127,9 @@ func (f *Follower) acquire(ctx context.Context) error {
 
 func (f *Follower) session(ctx context.Context) (err error) {
 	defer f.audit.stop()
-	for _, step := range []func(context.Context) error{f.acquire, f.load, f.identify, f.checkClone, f.claim, f.adopt, f.readSchema} {
+	for _, step := range []func(context.Context) error{f.acquire, f.load, f.identify, f.checkClone, f.checkDropped, f.claim, f.adopt, f.readSchema} {
 		err = step(ctx)
-		if errors.Is(err, errUnclaimed) && f.isFollowed() {
+		if (errors.Is(err, errUnclaimed) || errors.Is(err, errDropped)) && f.isFollowed() {
 			f.accepted = true
 			f.Rules = slices.DeleteFunc(f.Rules, func(r *rule) bool { return !slices.Contains(f.doc.Owns, r.Gives) })
 			f.report(ctx, err)

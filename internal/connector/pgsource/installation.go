@@ -18,6 +18,8 @@ type installation struct {
 	Store  string  `json:"store,omitempty"`     // the name or id of an OpenFGA store; "" for the main schema
 	Zone   string  `json:"time_zone,omitempty"` // "" until a follower records it; see zone.go
 
+	Drops Drops `json:"drops,omitzero"` // the choices of the setup
+
 	legacy bool // it is from release 0.3
 }
 

@@ -42,7 +42,11 @@ func (s *Source) Setup(ctx context.Context, rules *Rules, rollBack bool) (script
 		return "", err
 	}
 	s.installation = installation{Rules: rules.rules, Format: currentFormat, Store: rules.store}
+	s.Drops = s.Choices
 	if err := s.readSchema(ctx); err != nil {
+		return "", err
+	}
+	if err := s.tryChoices(ctx, rollBack); err != nil {
 		return "", err
 	}
 	if err := s.tryRules(ctx, rules, rollBack); err != nil {
@@ -122,11 +126,15 @@ func (s *Source) withClaim(ctx context.Context, newID bool, install func() error
 		return err
 	}
 	before := s.doc
-	if err := s.claim(ctx); err != nil {
+	dropped := s.dropped() // they stay owned while their rules may run
+	if err := s.own(ctx, append(s.given(), dropped...)); err != nil {
 		return s.locate(err)
 	}
 	failed := install()
 	if failed == nil {
+		if err := s.deleteDropped(ctx, dropped); err != nil {
+			return err
+		}
 		return s.claim(ctx) // a follower may have claimed the former rules meanwhile
 	}
 	ctx = context.WithoutCancel(ctx)

@@ -51,6 +51,9 @@ type Source struct {
 	ExpectDeletes    bool          // set up a rule whose first round deletes most of its relationships
 	Patience         time.Duration // replaces defaultPatience
 
+	Choices   Drops // of this setup
+	AllowGain bool  // its deletes may lift a ban
+
 	watchdog *time.Timer
 	stalls   int // since the last complete round
 

@@ -1,0 +1,73 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestSourceDroppedRules(t *testing.T) {
+	appCases(t, map[string]func(*appWorld){"setup": (*appWorld).droppedBySetup, "script": (*appWorld).droppedByScript})
+}
+
+const (
+	viewerKind = "document#viewer@user"
+	bannedKind = "document#banned@user"
+)
+
+// grantRulesWithout returns a file of grantRules that lacks the rule for a kind.
+func (w *appWorld) grantRulesWithout(kind string) string {
+	return w.file(strings.Replace(grantRules, "  - {gives: "+kind, "# ", 1))
+}
+
+func (w *appWorld) withGrantAndBan() {
+	w.exec("CREATE TABLE grants (LIKE bans); INSERT INTO grants VALUES (1, 'a'); INSERT INTO bans VALUES (1, 'b')")
+	w.install(grantRules)
+	w.ok(w.once())
+}
+
+func (w *appWorld) droppedBySetup() {
+	w.withGrantAndBan()
+	onlyBans := w.grantRulesWithout(viewerKind)
+	w.refused("--delete '"+viewerKind, w.command("setup", onlyBans)...)
+	w.refused("--delete '"+viewerKind, w.command("setup", onlyBans, "--print-sql")...)
+	w.exits(2, w.command("setup", onlyBans, "--delete", bannedKind), "a rule still gives")
+	w.gives("1#banned@b 2#viewer@a", "UPDATE grants SET doc = 2") // the former rules still run
+
+	w.exec("INSERT INTO grants SELECT generate_series(3, 2500), 'a'")
+	w.ok(w.once())
+	w.run(w.command("setup", onlyBans, "--delete", viewerKind)...)
+	w.gives("1#banned@b", "SELECT")
+	w.run(w.command("setup", onlyBans, "--delete", viewerKind)...) // a job repeats it
+
+	w.exec("DELETE FROM grants WHERE doc > 2")
+	w.install(grantRules)
+	w.gives("1#banned@b 2#viewer@a", "SELECT")
+	onlyGrants := w.grantRulesWithout(bannedKind)
+	w.refused("may lift a ban", w.command("setup", onlyGrants, "--delete", bannedKind)...)
+	w.run(w.command("setup", onlyGrants, "--release", bannedKind)...)
+	w.change("document:1#banned@user:c")
+	w.gives("1#banned@b 1#banned@c 2#viewer@a", "SELECT")
+
+	w.install(grantRules)
+	w.run(w.command("setup", onlyGrants, "--delete", bannedKind, "--allow-gain")...)
+	w.gives("2#viewer@a", "SELECT")
+}
+
+func (w *appWorld) droppedByScript() {
+	w.withGrantAndBan()
+	onlyGrants := w.grantRulesWithout(bannedKind)
+	apply := func(flags ...string) {
+		script, err := w.pemba(w.command("setup", append(flags, onlyGrants, "--print-sql")...)...).Output()
+		w.ok(err)
+		w.exec(string(script))
+	}
+	apply("--delete", bannedKind, "--allow-gain")
+	w.exec("UPDATE grants SET doc = 2")
+	w.refused("a rule was dropped", w.command("follow", "app", "--once")...)
+	if got := w.stored(); got != "1#banned@b" {
+		w.Errorf("got %s, want the revocation, but not the grant", got)
+	}
+	apply("--release", bannedKind)
+	w.gives("1#banned@b 2#viewer@a", "SELECT")
+	w.change("-document:1#banned@user:b")
+}
