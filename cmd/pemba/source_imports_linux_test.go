@@ -53,6 +53,11 @@ func (m *migration) conflicts(reason string, args ...string) {
 	}
 }
 
+// discarding makes an import replace everything that was written so far.
+func (m *migration) discarding(args []string) []string {
+	return append(args, "--replace", fmt.Sprint("--discard-through=", m.head()))
+}
+
 func (w *appWorld) head() uint64 {
 	w.Helper()
 	r, err := pembav1.NewRevisionServiceClient(w.cl.Conn).ResolveRevision(w.Context(), &pembav1.ResolveRevisionRequest{})
@@ -96,7 +101,7 @@ func TestSourceBesideImportOfStore(t *testing.T) {
 	m.refused("run it once without --follow", setup...) // although clients write to Pemba
 	follower.kill()
 
-	m.run(append(once, "--replace")...)
+	m.run(m.discarding(once)...)
 	m.run(setup...)
 
 	m.conflicts("pemba source remove app", append(once, "--follow")...)
@@ -129,12 +134,12 @@ func TestSourceBesideImportOfSchema(t *testing.T) {
 	m.run("import", "spicedb", "--finish")
 	m.run(setup...)
 	m.run(m.command("remove", "app")...)
-	m.run(append(once, "--replace")...)
+	m.run(m.discarding(once)...)
 	m.run(setup...)
 
 	m.conflicts("pemba source remove app", append(once, "--follow")...)
 	m.old.change("document:1#banned@user:bo")
-	m.run(append(once, "--replace")...)
+	m.run(m.discarding(once)...)
 
 	var large strings.Builder // more than one transaction
 	for i := range 2200 {

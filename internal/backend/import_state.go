@@ -33,7 +33,9 @@ func (a *admission) checkSoleWriter(ctx context.Context) error {
 	if err != nil || doc.Version != *progress.IfVersion { // a retry or a conflict, which the log decides
 		return err
 	}
-	for r, err := range snap.Records(ctx, min(store.Revision(next.SoleWriterSince), doc.Version), nil) {
+	since := min(store.Revision(next.SoleWriterSince), doc.Version)
+	since = max(since, store.Revision(next.DiscardThrough))
+	for r, err := range snap.Records(ctx, since, nil) {
 		if _, expired := errors.AsType[*store.ExpiredRevisionError](err); expired {
 			return reason.ImportDiverged.Errorf(codes.FailedPrecondition, "%s: the history since its last write is no longer retained", importstate.Diverged)
 		} else if err != nil {

@@ -42,6 +42,8 @@ type State struct {
 	// SoleWriterSince, unless 0, makes the write of this state fail if another client has
 	// changed relationships or the schema after that revision.
 	SoleWriterSince uint64 `json:"sole_writer_since,string"`
+	// DiscardThrough exempts the changes up to that revision.
+	DiscardThrough uint64 `json:"discard_through,string"`
 }
 
 // Parse decodes the document. An import that has ended has the zero State.

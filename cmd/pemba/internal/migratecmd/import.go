@@ -25,12 +25,26 @@ type migrationFlags struct {
 	follow   bool
 	interval time.Duration
 	verify   int
+
+	discardThrough uint64
 }
 
 func (f *migrationFlags) declare(c *cobra.Command) {
 	c.Flags().BoolVar(&f.follow, "follow", false, "after the copy, apply the source's changes until interrupted")
 	c.Flags().DurationVar(&f.interval, "interval", time.Second, "how often --follow applies changes")
 	c.Flags().IntVar(&f.verify, "verify", 1000, "number of sample checks to run on both sides after the data is compared; 0 disables verification")
+}
+
+// declareDiscard adds the flag of the commands that write to Pemba.
+func (f *migrationFlags) declareDiscard(c *cobra.Command) {
+	c.Flags().Uint64Var(&f.discardThrough, "discard-through", 0, "with --replace, undo what clients have written since the last import, up to the revision that the refusal names")
+}
+
+func (f *migrationFlags) checkDiscard(replace bool) error {
+	if f.discardThrough != 0 && (!replace || f.follow) {
+		return cli.Usagef("--discard-through requires --replace, and is for a single run without --follow")
+	}
+	return nil
 }
 
 // check refuses what does not go together. server is the value of the flag that names a

@@ -2,6 +2,7 @@ package migratecmd
 
 import (
 	"fmt"
+	"net/http"
 	"testing"
 	"time"
 
@@ -80,13 +81,41 @@ func TestImportOpenFGAAbandonedCopyKeepsRevocations(t *testing.T) {
 	m.client("deletes", "page:a")
 	m.start().ends(cli.ExitConflict, "would undo", "--replace")
 	m.answers("page:a", "false")
-	m.start("--replace").ends(cli.ExitOK)
+	consent := m.start("--replace").consent()
+	m.answers("page:a", "false")
+	m.start("--replace", consent).ends(cli.ExitOK)
 	m.answers("page:a", "true")
 
 	// A finished copy is not repeated.
 	m.client("deletes", "page:a")
 	m.start("--from-tuples", "--verify=0").ends(cli.ExitOK)
+	m.start("--replace", consent).consent()
 	m.answers("page:a", "false")
+}
+
+func TestImportOpenFGAKeepsStoreDeleted(t *testing.T) {
+	m := newOpenFGAMove(t, 0)
+	m.store.write(oldChange{object: "page:a", user: "user:ana"})
+	m.start().ends(cli.ExitOK)
+	remove := func() {
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, m.to.URL+"/stores/"+m.store.id, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = answer.Body.Close() // it is empty
+	}
+	remove()
+	m.start().ends(cli.ExitOK, "is skipped")
+	m.start("--replace").ends(cli.ExitOK, "is skipped")
+	consent := m.start("--store", m.store.id).consent()
+	m.start("--replace", consent).ends(cli.ExitOK)
+	m.answers("page:a", "true")
+	remove()
+	m.start("--replace", consent).ends(cli.ExitOK, "is skipped")
 }
 
 // TestImportOpenFGACorrectionBeforeSwitch has a revocation begin just before the import corrects its tuple.

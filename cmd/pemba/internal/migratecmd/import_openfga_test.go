@@ -162,7 +162,7 @@ func TestImportOpenFGADiffers(t *testing.T) {
 		"the source says allow, Pemba says deny", "no relationship page:c#reader@user:ana", "only in Pemba: page:own", "--replace")
 	m.start("--from-tuples").ends(cli.ExitConflict, "would undo", "--replace")
 	m.answers("page:own", "true")
-	m.start("--from-tuples", "--replace").ends(cli.ExitOK, "4 changes applied\nverified: 2 tuples")
+	m.start("--from-tuples", "--replace", m.start("--replace").consent()).ends(cli.ExitOK, "4 changes applied\nverified: 2 tuples")
 
 	m.change(func() {
 		m.store.generated = 9_500

@@ -66,7 +66,7 @@ At the cutover, --finish ends the migration.`,
 			if f.finish {
 				return finishSpiceDB(a, c, args)
 			}
-			if err := f.check(c, args, "source", f.source.Endpoint); err != nil {
+			if err := cmp.Or(f.check(c, args, "source", f.source.Endpoint), f.checkDiscard(f.replace)); err != nil {
 				return err
 			}
 			if c.Flags().Changed("max-staleness") {
@@ -97,6 +97,7 @@ At the cutover, --finish ends the migration.`,
 		},
 	}
 	f.declare(c)
+	f.declareDiscard(c)
 	c.Flags().StringVar(&f.source.Endpoint, "source", "", "gRPC address of SpiceDB, as HOST:PORT")
 	c.Flags().StringVar(&f.source.Token, "source-token", "", "preshared key or token for SpiceDB (or ZED_TOKEN)")
 	c.Flags().BoolVar(&f.source.Insecure, "source-insecure", false, "connect to SpiceDB without TLS")
@@ -113,7 +114,7 @@ At the cutover, --finish ends the migration.`,
 }
 
 func finishSpiceDB(a *cli.App, c *cobra.Command, args []string) error {
-	others := []string{"source", "follow", "interval", "verify", "replace", "schema", "quarantine", "count", "max-staleness"}
+	others := []string{"source", "follow", "interval", "verify", "replace", "discard-through", "schema", "quarantine", "count", "max-staleness"}
 	if len(args) > 0 || slices.ContainsFunc(others, c.Flags().Changed) {
 		return cli.Usagef("--finish neither copies nor compares: give it without a source and the other flags of the import")
 	}
@@ -221,6 +222,7 @@ func selfContained(s *schema.Schema) string {
 func importSpiceDB(ctx context.Context, a *cli.App, source *spicedb.Source, f spiceDBFlags, reporter *migrationReporter) error {
 	return a.WithNewClient(ctx, func(cl *cli.Client) error {
 		m := &spicedb.Import{Source: source, Pemba: cl.Conn, Replace: f.replace, Quarantine: f.quarantine, MaxStaleness: f.staleness}
+		m.DiscardThrough = f.discardThrough
 		if f.schema != nil {
 			m.Schema = selfContained(f.schema)
 		}

@@ -147,7 +147,7 @@ func TestImportSpiceDBKeepsRevocations(t *testing.T) {
 	m.start("--follow", "--replace").ends(cli.ExitConflict, "another client changed")
 	m.at(m.to, "check", "page:1", "read", "user:ana").ends(cli.ExitNegative, "deny")
 
-	m.start("--replace").ends(cli.ExitOK)
+	m.start("--replace", m.start("--replace").consent()).ends(cli.ExitOK)
 	run = m.start("--follow")
 	run.prints("waiting for changes")
 	m.finish().ends(cli.ExitOK)
@@ -156,4 +156,23 @@ func TestImportSpiceDBKeepsRevocations(t *testing.T) {
 	run.ends(cli.ExitConflict, "was finished")
 	m.start("--follow", "--replace").ends(cli.ExitConflict, "was finished")
 	m.finish().ends(cli.ExitOK)
+}
+
+func TestImportSpiceDBOldJob(t *testing.T) {
+	m := newSpiceDBMove(t)
+	revoke := func() { m.at(m.to, "relationship", "delete", "team:a", "member", "user:ana").ends(cli.ExitOK) }
+	m.start("--replace").ends(cli.ExitOK)
+	m.finish().ends(cli.ExitOK)
+	m.start("--replace").ends(cli.ExitOK) // no client has written
+	revoke()
+	m.finish().ends(cli.ExitOK)
+	consent := m.start("--replace").consent()
+	m.start("--replace", "--discard-through=1000000").ends(cli.ExitConflict, "newest revision is")
+	m.start(consent).ends(cli.ExitUsage, "requires --replace")
+	m.at(m.to, "check", "page:1", "read", "user:ana").ends(cli.ExitNegative, "deny")
+
+	m.start("--replace", consent).ends(cli.ExitOK, "1 relationship written")
+	revoke()
+	m.start("--replace", consent).consent()
+	m.at(m.to, "check", "page:1", "read", "user:ana").ends(cli.ExitNegative, "deny")
 }

@@ -200,8 +200,8 @@ func TestImportSpiceDBFollows(t *testing.T) {
 
 func TestExportSpiceDBEndsTheImport(t *testing.T) {
 	m := newSpiceDBMove(t)
-	forth := func(flag string) *importRun {
-		return m.at(m.to, "import", "spicedb", "--source", m.from.Address, "--source-insecure", "--interval=5ms", "--verify=0", flag)
+	forth := func(flags ...string) *importRun {
+		return m.at(m.to, append([]string{"import", "spicedb", "--source", m.from.Address, "--source-insecure", "--interval=5ms", "--verify=0"}, flags...)...)
 	}
 	back := func(to *pembatest.Server) *importRun {
 		return m.at(m.to, "export", "spicedb", "--target", to.Address, "--target-insecure", "--verify=0", "--replace")
@@ -216,7 +216,7 @@ func TestExportSpiceDBEndsTheImport(t *testing.T) {
 	back(m.from).ends(cli.ExitOK)
 	run.ends(cli.ExitConflict, "has ended this import")
 	forth("--follow").ends(cli.ExitConflict, "has ended this import")
-	forth("--replace").ends(cli.ExitOK)
+	forth("--replace", forth("--replace").consent()).ends(cli.ExitOK)
 	forth("--follow=false").ends(cli.ExitOK, "imported before")
 }
 
@@ -244,7 +244,7 @@ func TestImportSpiceDBVerifies(t *testing.T) {
 	m.to.Load(movedSchema+"\ndefinition own { relation owner: user }", "page:4#reader@user:cy", "own:1#owner@user:ana")
 	m.start().ends(cli.ExitNegative, "nothing is written", "only at the source: its schema", "only in Pemba: own:1#owner@user:ana",
 		"only at the source: page:4#reader@user:cy[expiration:2999-01-02T03:04:05.678Z]")
-	m.start("--replace").ends(cli.ExitOK, "1 relationship written, 1 deleted")
+	m.start("--replace", m.start("--replace").consent()).ends(cli.ExitOK, "1 relationship written, 1 deleted")
 	m.same()
 
 	m.sending.Store(func(answer proto.Message) error {

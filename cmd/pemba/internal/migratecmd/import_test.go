@@ -3,6 +3,7 @@ package migratecmd
 import (
 	"context"
 	"io"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -69,6 +70,13 @@ func (r *importRun) prints(want string) {
 			r.Fatalf("still no %q:\n%s", want, r.output())
 		}
 	}
+}
+
+// consent demands a refusal to discard Pemba's own writes, and returns the flag that it offers.
+func (r *importRun) consent() string {
+	r.Helper()
+	out := r.ends(cli.ExitConflict, "--replace --discard-through ")
+	return "--discard-through=" + regexp.MustCompile(`--discard-through (\d+)`).FindStringSubmatch(out)[1]
 }
 
 // ends waits for the end, demands an exit code and texts, and returns what was printed.

@@ -62,7 +62,8 @@ func (m *Import) File(ctx context.Context, file *fgafile.Store) (Result, error) 
 }
 
 // openForFile finds the store that was named, or the one of this name that a file has made.
-// Otherwise it creates one. Files without a name never share a store: they may be unrelated.
+// Otherwise it creates one, unless the name is taken: applications find their store by it. Files
+// without a name never share a store: they may be unrelated.
 func (s *store) openForFile(ctx context.Context, file *fgafile.Store) (created bool, err error) {
 	if len(s.Stores) > 0 {
 		s.ID = s.Stores[0]
@@ -78,14 +79,17 @@ func (s *store) openForFile(ctx context.Context, file *fgafile.Store) (created b
 			if other.GetName() != s.Name {
 				continue
 			}
+			s.ID = other.GetId()
 			if file.Unnamed {
-				s.Reporter.Note("warning: the file has no name, so it gets a new store; --store %s would update the existing store %q", other.GetId(), s.Name)
 				break
 			}
-			s.ID = other.GetId()
 			if err := s.loadProgress(ctx); err != nil || s.progress.File {
 				return false, err
 			}
+		}
+		if s.ID != "" {
+			return false, migrate.Conflictf("nothing was imported: a store named %q exists; --store %s adds the file to it, and --store %s creates a second store of that name",
+				s.Name, s.ID, ulid.Make())
 		}
 		s.ID = ulid.Make().String()
 	}

@@ -6,7 +6,8 @@
 // its tuples equal to the source's. From then on, step.go moves it from one state of the
 // source to the next: window.go reads such a state from the changes, history.go corrects
 // their order, and write.go stores them together with new models and the progress.
-// superseded.go keeps them from undoing what clients have written to Pemba since.
+// superseded.go keeps them from undoing what clients have written to Pemba since, and
+// discard.go does the same for whole copies.
 //
 // run.go schedules the stores, lag.go reports on them, client.go calls the source, verify.go
 // compares answers, and file.go imports a store file.
@@ -44,6 +45,9 @@ type Config struct {
 	Checks     int           // to verify each store by; 0 verifies nothing
 	Forever    bool          // Follow comes next, so Copy keeps finished stores up to date
 
+	// DiscardThrough lets Replace undo what clients have done to an imported store, up to this revision.
+	DiscardThrough uint64
+
 	Interval     time.Duration  // between the steps of a store during Copy; 0 means a second
 	CompareEvery time.Duration  // how often Follow compares all tuples; 0 means never
 	MaxStaleness *time.Duration // after which a store stops answering; 0 means never, and nil keeps the stored limit
@@ -61,6 +65,9 @@ type Import struct {
 	listedAt time.Time     // when stores was read
 	turns    chan struct{} // held by a store that is copied or compared
 	followed atomic.Int64  // changes applied since the copy
+
+	documents pembav1.DocumentServiceClient
+	skipped   map[string]bool // ids of the stores that Pemba has deleted
 }
 
 // New prepares an import.
@@ -72,7 +79,8 @@ func New(c Config) *Import {
 	c.Interval = cmp.Or(c.Interval, time.Second)
 	return &Import{
 		Config: c, from: fga.NewOpenFGAServiceClient(source), to: fga.NewOpenFGAServiceClient(pemba), imports: pembav1.NewStoreServiceClient(pemba),
-		turns: make(chan struct{}, storesAtOnce),
+		turns:     make(chan struct{}, storesAtOnce),
+		documents: pembav1.NewDocumentServiceClient(pemba), skipped: map[string]bool{},
 	}
 }
 
@@ -200,14 +208,25 @@ func (s *store) open(ctx context.Context) (err error) {
 	s.Name = cmp.Or(s.original.GetName(), s.ID)
 	s.applied = nil
 	s.scan = nil
+	needsMark, err := s.checkNotDeleted(ctx, s.ID)
+	if err != nil {
+		return err
+	}
 	_, err = s.imports.ImportStore(ctx, &pembav1.ImportStoreRequest{StoreId: s.ID, Name: s.Name, CreatedAt: s.original.GetCreatedAt(), UpdatedAt: s.original.GetUpdatedAt()})
+	if err == nil && needsMark {
+		err = s.mark(ctx)
+	}
 	if err == nil {
 		err = s.loadProgress(ctx)
 	}
 	first := s.saved == "" || s.progress.File
 	// A copy whose store has not answered since it began continues as if it had not been interrupted.
 	resumes := s.progress.Copying && s.state.GetSuspended() == incomplete().Suspended
-	mayCopy := s.mirror || s.Replace || first || resumes
+	ownWrites := !s.mirror && !first && !resumes
+	if err == nil && ownWrites && s.Replace && !s.begun {
+		err = s.checkDiscard(ctx)
+	}
+	mayCopy := s.Replace || !ownWrites
 	switch {
 	case err != nil:
 	case !s.Replace && s.Tuples > 0 && first:

@@ -11,12 +11,16 @@ import (
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 
+	"github.com/pemba-authz/pemba/internal/connector/migrate"
 	"github.com/pemba-authz/pemba/internal/lib/retry"
 )
 
 // Copy brings every store up to date, and verifies it. A store that fails does not stop the
 // others: its result has the error, and the first such error is returned too.
 func (m *Import) Copy(ctx context.Context) ([]Result, error) {
+	if err := migrate.CheckDiscard(ctx, m.Pemba, m.DiscardThrough); err != nil {
+		return nil, err
+	}
 	if _, err := m.findStores(ctx); err != nil {
 		return nil, err
 	}
@@ -266,6 +270,15 @@ func (m *Import) findStores(ctx context.Context) (deleted []*store, err error) {
 			return nil, err
 		}
 		for _, original := range listed {
+			if known[original.GetId()] == nil {
+				skip, err := m.skips(ctx, original.GetId())
+				if err != nil {
+					return nil, err
+				}
+				if skip {
+					continue
+				}
+			}
 			keep(original.GetId(), original)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 
 const (
 	finishTries = 100
-	startOver   = "to discard Pemba's own writes, run once with --replace and without --follow"
+	startOver   = "to start over, run once with --replace and without --follow"
 )
 
 var errFinished = migrate.Conflictf("the migration was finished with --finish, and the import could now undo revocations made in Pemba; " + startOver)
@@ -40,6 +40,7 @@ func Finish(ctx context.Context, pemba grpc.ClientConnInterface, reporter migrat
 			return "", migrate.Conflictf("the copy of %s is incomplete; let the import complete it before --finish", source)
 		}
 		fields["finished"] = structpb.NewBoolValue(true)
+		fields["checked"] = structpb.NewNumberValue(cmp.Or(fields["checked"].GetNumberValue(), float64(doc.Version)))
 		_, err = documents.WriteDocument(ctx, &pembav1.WriteDocumentRequest{
 			Key: stateKey, DocumentClass: pembav1.DocumentClass_DOCUMENT_CLASS_OPEN, Value: doc.Value, IfVersion: &doc.Version,
 		})
@@ -88,10 +89,14 @@ func (m *Import) stamped(next state) (state, uint64) {
 	if m.Forever && next.complete {
 		next.limit = next.limit.OrDefault(time.Since(next.current))
 	}
-	if m.Replace && !m.Forever { // a service that restarts a follower repeats its --replace too
-		return next, 0
+	since := cmp.Or(m.state.checked, m.state.version)
+	if m.Replace && !m.Forever {
+		if m.wrote { // to stop now would leave the copy suspended
+			return next, 0
+		}
+		return next, since
 	}
 	// The ranges overlap, because a client may write between the server's check and the commit.
 	next.checked = m.state.version
-	return next, cmp.Or(m.state.checked, m.state.version)
+	return next, since
 }

@@ -34,6 +34,9 @@ type Import struct {
 	Replace  bool // copy although Pemba has data of its own, or a complete copy
 	Forever  bool // the run follows, so it keeps trying while a server is away
 
+	// DiscardThrough lets Replace undo what clients have written since the last import, up to
+	// this revision.
+	DiscardThrough uint64
 	// Schema, if set, is used instead of the text that the source has at the start.
 	Schema string
 	// MaxStaleness is the age of the copy above which Pemba fails checks. Zero means no limit,
@@ -58,6 +61,7 @@ type Import struct {
 	scanTime  time.Duration // of the last comparison of both sides
 
 	started bool // Follow was called
+	wrote   bool // this run has committed a transaction
 }
 
 // Begin checks that the import may write to Pemba, and reports whether an earlier run has
@@ -79,12 +83,18 @@ func (m *Import) Begin(ctx context.Context) (complete bool, err error) {
 			return false, migrate.Conflictf("%s is the Pemba that is imported into: --source names SpiceDB, and --endpoint names Pemba", m.Source.Name)
 		}
 	}
+	if err := migrate.CheckDiscard(ctx, m.Pemba, m.DiscardThrough); err != nil {
+		return false, err
+	}
 	const hint = "--replace makes it a copy of %s, and deletes all other relationships"
 	switch {
 	case m.Replace && m.Back:
 		return false, m.endImport(ctx)
 	case m.Forever && m.state.ended() != nil:
 		return false, m.state.ended()
+	case m.Replace && m.state.ended() != nil && m.state.checked == 0 && m.DiscardThrough < m.state.version:
+		// The end has overwritten the version, which was the only record of the import's last write.
+		return false, migrate.RefuseDiscard(ctx, m.Pemba, "the migration has ended, and the import could undo revocations made in Pemba")
 	case m.Replace:
 		return false, nil
 	case m.state.exported:

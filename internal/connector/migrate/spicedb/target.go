@@ -104,6 +104,7 @@ func (m *Import) commit(ctx context.Context, s *schema.Schema, updates []*v1.Rel
 		next.version, err = m.transact(ctx, &pembav1.ImportTransactionRequest{Schema: text, Updates: updates}, next, since)
 	}
 	if err == nil {
+		m.wrote = true
 		m.state = next
 		m.stored = s
 	}
@@ -122,6 +123,7 @@ func (m *Import) transact(ctx context.Context, tx *pembav1.ImportTransactionRequ
 		"schema": s.schema, "current_as_of": timeText(s.current), "quarantined": len(m.held),
 		"following": s.following, "max_staleness_seconds": s.limit.Max.Seconds(), "max_staleness_origin": string(s.limit.Origin),
 		"checked": s.checked, "sole_writer_since": strconv.FormatUint(soleWriterSince, 10),
+		"discard_through": strconv.FormatUint(m.DiscardThrough, 10),
 	})
 	if err != nil {
 		return 0, err
@@ -140,7 +142,7 @@ func (m *Import) transact(ctx context.Context, tx *pembav1.ImportTransactionRequ
 	case refusal.ImportBesideSource.Matches(err):
 		return 0, migrate.Conflictf("%v", err)
 	case code == codes.FailedPrecondition && refusal.ImportDiverged.Matches(err):
-		return 0, migrate.Conflictf("%v; if clients have switched, run `pemba import spicedb --finish`; %s", err, startOver)
+		return 0, migrate.RefuseDiscard(ctx, m.Pemba, fmt.Sprintf("%v; `pemba import spicedb --finish` ends the migration", err))
 	case code == codes.FailedPrecondition && m.loadTarget(ctx) == nil && m.state.version != mine:
 		if err := m.state.ended(); err != nil {
 			return 0, err
