@@ -71,3 +71,28 @@ func (w *appWorld) droppedByScript() {
 	w.gives("1#banned@b 2#viewer@a", "SELECT")
 	w.change("-document:1#banned@user:b")
 }
+
+// TestSourceDroppedRuleOfStore deletes a kind beside its wildcard, while a follower runs.
+func TestSourceDroppedRuleOfStore(t *testing.T) {
+	pg := &pgWorld{synced: newSynced(t, startPostgres(t))}
+	pg.serve("--in-memory")
+	w := newFedWorld(pg)
+	w.run(w.command("setup", w.file(fedRules))...)
+	w.feeds("INSERT INTO viewers VALUES (1, 'auth0|ana'); INSERT INTO published VALUES (2)")
+	follower := w.start(w.command("follow", "app")...)
+	without := func(kind string) string { return w.file(strings.Replace(fedRules, "  - {gives: "+kind+",", "# ", 1)) }
+	w.refused("--delete 'doc#viewer@user'", w.command("setup", without("doc#viewer@user"))...)
+	withoutBans, _, _ := strings.Cut(fedRules, "  - gives: doc#banned@user")
+	w.exec("INSERT INTO blocks VALUES (2, 'bo')")
+	has := func(want string) func() bool {
+		return func() bool {
+			got, err := w.tuples()
+			return err == nil && got == want
+		}
+	}
+	w.until(follower, has("doc:1#viewer@user:auth0|ana doc:2#banned@user:bo doc:2#viewer@user:*"))
+	w.refused("may lift a ban", w.command("setup", w.file(withoutBans), "--delete", "doc#banned@user")...)
+	w.run(w.command("setup", without("doc#viewer@user"), "--delete", "doc#viewer@user")...)
+	w.exec("INSERT INTO published VALUES (3)")
+	w.until(follower, has("doc:2#banned@user:bo doc:2#viewer@user:* doc:3#viewer@user:*"))
+}
