@@ -223,6 +223,8 @@ func exportedMetrics(t *testing.T) map[string]bool {
 	nodes[0].overload(t)
 	names := map[string]bool{}
 	nodes[1].addSyncMetrics(t, names)
+	// This has a series only while an index is protected. TestRealOpenSearch in cmd/pemba scrapes it.
+	names["pemba_sync_protected_index"] = true
 	for _, n := range nodes {
 		n.await(t, "/metrics", func(_ int, body string) bool { return strings.Contains(body, "\npemba_cluster_member_healthy{") })
 		_, body, err := n.get(t, "/metrics")

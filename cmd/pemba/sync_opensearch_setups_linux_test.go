@@ -42,6 +42,7 @@ func TestRealOpenSearch(t *testing.T) {
 		"rollover": searchRollover, "reindex": searchReindex, "routing": searchRouting, "blocked": searchBlocked, "closed": searchClosed,
 		"refused": searchRefused, "stale": searchStale, "takeover": searchTakeover, "pages": searchPages, "invalid-ids": searchInvalidIDs,
 		"field-loss-mappings": searchFieldLossMappings, "field-loss-rollover": searchFieldLossRollover, "field-loss-template": searchFieldLossTemplate,
+		"unreadable-mapping": searchUnreadableMapping, "filtered-alias": searchFilteredAlias, "pipeline": searchPipeline,
 		"faults-plain": func(w *searchWorld) {
 			w.plainDocuments()
 			searchUnderFaults(w, 2, allSearchFaults()...)

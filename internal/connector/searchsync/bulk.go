@@ -47,7 +47,7 @@ func (x *Indexes) bulk(ctx context.Context, c *collection, changes []*change, co
 		Error  cause
 	}
 	var done struct {
-		Items []struct{ Update, Delete result }
+		Items []struct{ Update, Delete, Index result } // Index if an ingest pipeline fails
 	}
 	err := x.send(ctx, http.MethodPost, "/_bulk?timeout="+shardTimeout.String(), body, &done)
 	if half := len(changes) / 2; statusOf(err) == http.StatusRequestEntityTooLarge {
@@ -66,7 +66,13 @@ func (x *Indexes) bulk(ctx context.Context, c *collection, changes []*change, co
 		if err != nil {
 			continue
 		}
-		r := cmp.Or(done.Items[i].Update, done.Items[i].Delete)
+		r := cmp.Or(done.Items[i].Update, done.Items[i].Delete, done.Items[i].Index)
+		// A pipeline's refusal can have status 500, but is not transient, and must not hold up other writes.
+		if ch.absent && done.Items[i].Index.Error.Type != "" && r.Status != http.StatusTooManyRequests {
+			ch.err = fmt.Errorf("%w %s in %s: the ingest pipeline refused a new document with only permission fields (%s: %s); "+
+				"let it accept those, or pass --no-create to write no placeholders", errItem, ch.ID, ch.Index, r.Error.Type, r.Error.Reason)
+			continue
+		}
 		if r.Status == http.StatusNotFound { // deleted since it was read
 			r.Status = http.StatusConflict
 		}

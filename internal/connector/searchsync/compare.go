@@ -57,7 +57,8 @@ func (x *Indexes) readCheckpoints(ctx context.Context, c *collection) (map[shard
 // compare marks the documents that differ from the rows. After the first time it reads only
 // those that were written since, by the application or by a request that arrived late.
 func (x *Indexes) compare(ctx context.Context, c *collection) error {
-	if time.Since(c.retried) > retryEvery {
+	retry := time.Since(c.retried) > retryEvery
+	if retry {
 		maps.Copy(c.dirty, c.refused)
 		c.retried = time.Now()
 	}
@@ -70,7 +71,7 @@ func (x *Indexes) compare(ctx context.Context, c *collection) error {
 			c.compared = time.Time{}
 		}
 	}
-	if x.checked.IsZero() || c.compared.IsZero() || now == nil || len(now) != len(c.checkpoints) {
+	if x.checked.IsZero() || c.compared.IsZero() || now == nil || len(now) != len(c.checkpoints) || (retry && c.denied && !c.own && !x.AllowFieldLoss) {
 		err = x.prepare(ctx, c, false)
 	}
 	switch {
@@ -115,15 +116,17 @@ func (x *Indexes) compareWritten(ctx context.Context, c *collection, now map[sha
 		return err
 	}
 	written := map[string][]any{} // by shard number
+	indexes := map[string][]string{}
 	for s, checkpoint := range now {
 		if before := c.checkpoints[s]; checkpoint > before {
+			indexes[s.number] = append(indexes[s.number], s.index)
 			written[s.number] = append(written[s.number], object{"bool": object{"filter": []any{
 				object{"term": object{"_index": s.index}}, object{"range": object{"_seq_no": object{"gt": before}}},
 			}}})
 		}
 	}
 	for number, ranges := range written {
-		if err := x.scan(ctx, c, search{query: object{"bool": object{"should": ranges}}, shard: number}, c.inspect); err != nil {
+		if err := x.scanIndexes(ctx, c, indexes[number], search{query: object{"bool": object{"should": ranges}}, shard: number}, c.inspect); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 type layout struct {
 	indexes  []string        // concrete, sorted; none if the name does not exist
 	mapped   map[string]bool // those in which the fields are mapped; nil if mappings were not read
+	denied   bool            // the last attempt to read the mappings was refused
 	routed   bool            // an ID does not determine its shard
 	segments bool            // replicas lag behind a refresh
 
@@ -60,19 +61,55 @@ func (c *collection) properties() map[string]object {
 	return properties
 }
 
+// readMappings returns the mapping of each index behind a collection's name, or none if the
+// role may not read them.
+func (x *Indexes) readMappings(ctx context.Context, c *collection) (found map[string]struct{ Mappings mapping }, err error) {
+	err = x.call(ctx, http.MethodGet, pathOf(c.name, "_mapping"), nil, &found)
+	if statusOf(err) == http.StatusForbidden {
+		return nil, nil
+	}
+	return found, err
+}
+
+// resolve finds the indexes behind a collection's name without writing. It returns their
+// mappings if it may read them.
+func (x *Indexes) resolve(ctx context.Context, c *collection) (map[string]struct{ Mappings mapping }, error) {
+	found, err := x.readMappings(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	indexes := slices.Sorted(maps.Keys(found))
+	if len(found) == 0 {
+		var settings map[string]struct{}
+		err = x.call(ctx, http.MethodGet, pathOf(c.name, "_settings", "index.uuid"), nil, &settings)
+		if err != nil && statusOf(err) != http.StatusForbidden {
+			return nil, err
+		}
+		indexes = slices.Sorted(maps.Keys(settings))
+	}
+	if len(indexes) == 0 { // assume one index; _mget fails if there are more
+		indexes = []string{c.name}
+		if !c.own {
+			x.warnOnce("cannot tell whether %s is an alias, whose filter would hide documents from revocations; add indices:monitor/settings/get to the role", c.name)
+		}
+	}
+	if !slices.Equal(indexes, c.indexes) {
+		c.indexes = indexes
+		c.compared = time.Time{}
+	}
+	return found, nil
+}
+
 // prepare resolves a collection's name and maps its fields. It creates a missing index if
 // create is set, and the index of subjects always.
 func (x *Indexes) prepare(ctx context.Context, c *collection, create bool) error {
-	var found map[string]struct{ Mappings mapping }
-	err := x.call(ctx, http.MethodGet, pathOf(c.name, "_mapping"), nil, &found)
-	forbidden := statusOf(err) == http.StatusForbidden
-	if forbidden && !c.own && !x.AllowFieldLoss {
-		x.warnOnce("cannot read the mapping of %s (indices:admin/mappings/get), so it is unknown whether writing permissions erases fields that are not in _source", c.name)
-	}
-	if forbidden || (err == nil && len(found) == 0) {
-		// Without the right to read mappings, assume one index; _mget fails if there are more.
-		c.indexes = []string{c.name}
+	found, err := x.resolve(ctx, c)
+	c.denied = err == nil && len(found) == 0
+	if c.denied {
 		c.mapped = nil
+		for _, index := range c.indexes {
+			x.protect(c, index, unreadableMapping(c.name))
+		}
 		err = x.putMapping(ctx, c.name, c.properties())
 	}
 	if isMissingIndex(err) {
@@ -86,15 +123,11 @@ func (x *Indexes) prepare(ctx context.Context, c *collection, create bool) error
 	if err != nil || len(found) == 0 {
 		return err
 	}
-	if indexes := slices.Sorted(maps.Keys(found)); !slices.Equal(indexes, c.indexes) {
-		c.indexes = indexes
-		c.compared = time.Time{}
-	}
 	c.mapped = map[string]bool{}
 	for _, index := range c.indexes {
 		m := found[index].Mappings
 		c.routed = c.routed || m.Routing.Required
-		x.protect(c, index, &m)
+		x.protect(c, index, m.fieldLoss(index))
 		failed := x.mapFields(ctx, c, index, &m)
 		c.mapped[index] = failed == nil
 		err = cmp.Or(err, failed)

@@ -89,20 +89,12 @@ func (x *Indexes) Load(ctx context.Context) (setrows.Load, error) {
 // prepareAll refuses an unsuitable index at the start. Later it must not stop revocations in others.
 func (x *Indexes) prepareAll(ctx context.Context, all collections, written map[string]string) error {
 	if x.collections != nil {
-		if x.writer.mustLoad { // another process may have synced more indexes
-			if err := x.readSynced(ctx, written); err != nil {
-				return err
-			}
-		}
 		for _, c := range all {
 			_ = x.prepare(ctx, c, !x.NoCreate && x.collections.named(c.name) == nil) // compare meets the failure again
 		}
 		return nil
 	}
 	if err := x.refuseFieldLoss(ctx, all, written); err != nil {
-		return err
-	}
-	if err := x.readSynced(ctx, written); err != nil {
 		return err
 	}
 	for _, c := range all {

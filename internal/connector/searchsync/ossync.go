@@ -50,6 +50,9 @@ type Config struct {
 	// from those whose documents were deleted.
 	ListRows func(ctx context.Context, token string, f func([]setrows.Row) error) error
 
+	// Protected, if set, is told at each step which indexes get only revocations, and what each lacks.
+	Protected func(lacks map[string]string)
+
 	// Log, if set, receives notices for the operator.
 	Log func(format string, args ...any)
 }
@@ -78,9 +81,8 @@ type Indexes struct {
 	waits       map[waiter]wait  // who was left behind by the last step
 	maxChecks   int              // checksPerStep, except in tests
 
-	synced    []string        // the indexes that the status lists
-	protected map[string]bool // indexes that get only revocations (source.go)
-	warned    map[string]bool // by message
+	protected map[string]string // what each index lacks that gets only revocations (source.go)
+	warned    map[string]bool   // by message
 }
 
 // Open connects to OpenSearch.
@@ -90,7 +92,7 @@ func Open(ctx context.Context, c *Config) (*Indexes, error) {
 		return nil, err
 	}
 	x := &Indexes{Config: c, client: cl, writer: writer{id: rand.Text()}, maxChecks: checksPerStep}
-	x.protected = map[string]bool{}
+	x.protected = map[string]string{}
 	x.warned = map[string]bool{}
 	x.skip = func(what string) { x.log("skipped %s", what) }
 	err = x.call(ctx, http.MethodGet, "/", nil, nil)
@@ -264,6 +266,7 @@ func (x *Indexes) step(ctx context.Context, heartbeat time.Time) (err error) {
 			err = cmp.Or(err, x.compare(ctx, c))
 		}
 	}
+	x.reportProtected()
 	if due && err == nil {
 		x.forgetDeleted(ctx)
 		x.checked = time.Now()

@@ -6,12 +6,16 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 )
 
 const (
 	batchSize = 1000 // documents per request
+
+	// An index name has up to 255 bytes, and a request line up to 4,096.
+	indexesPerSearch = 15
 
 	// OpenSearch waits a minute for a missing shard, which would delay revocations on the others.
 	shardTimeout   = 5 * time.Second
@@ -94,7 +98,7 @@ func (p *page) check(index string) error {
 	return nil
 }
 
-func (s *search) request(c *collection) (path string, body object) {
+func (s *search) request(c *collection, indexes []string) (path string, body object) {
 	var preference []string
 	if s.shard != "" {
 		preference = append(preference, "_shards:"+s.shard)
@@ -102,7 +106,7 @@ func (s *search) request(c *collection) (path string, body object) {
 	if c.segments {
 		preference = append(preference, "_primary")
 	}
-	path = pathOf(c.name, "_search") + "?scroll=1m"
+	path = pathOf(strings.Join(indexes, ","), "_search") + "?scroll=1m"
 	if preference != nil {
 		path += "&preference=" + url.QueryEscape(strings.Join(preference, "|"))
 	}
@@ -114,9 +118,29 @@ func (s *search) request(c *collection) (path string, body object) {
 }
 
 // scan calls f for each hit. If some shards fail, it reads the others and then returns an error.
-func (x *Indexes) scan(ctx context.Context, c *collection, s search, f func(*hit)) (partial error) {
+// It names the concrete indexes, because an alias's filter or routing hides documents that
+// have permissions.
+func (x *Indexes) scan(ctx context.Context, c *collection, s search, f func(*hit)) error {
+	if len(c.indexes) == 0 {
+		return fmt.Errorf("%w: the indexes behind %s are unknown", errIncomplete, c.name)
+	}
+	return x.scanIndexes(ctx, c, c.indexes, s, f)
+}
+
+func (x *Indexes) scanIndexes(ctx context.Context, c *collection, indexes []string, s search, f func(*hit)) (partial error) {
+	for part := range slices.Chunk(indexes, indexesPerSearch) {
+		err := x.scroll(ctx, c, part, s, f)
+		if isMissingIndex(err) { // the next attempt resolves the name again
+			err = fmt.Errorf("%w: an index of %s was deleted: %w", errIncomplete, c.name, err)
+		}
+		partial = cmp.Or(partial, err)
+	}
+	return partial
+}
+
+func (x *Indexes) scroll(ctx context.Context, c *collection, indexes []string, s search, f func(*hit)) (partial error) {
 	var p page
-	path, body := s.request(c)
+	path, body := s.request(c, indexes)
 	if err := x.call(ctx, http.MethodPost, path, body, &p); err != nil {
 		return err
 	}

@@ -4,19 +4,17 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/http"
 	"regexp"
 	"slices"
 	"strings"
 )
 
 // An update rebuilds a document from its _source, and so erases the fields that the index keeps
-// out of it. Unless the operator allows that:
+// out of it. An index whose mapping cannot be read may do so too. Unless the operator allows that:
 //
 //   - a process refuses to start on such an index or alias if it has never been synced;
-//   - such an index that is already synced gets a warning, as stopping would keep revoked access;
-//   - such an index that appears under a synced name is protected: only documents that need a
-//     revocation are written. The status does not list it, so it is still protected after a restart.
+//   - under a synced name, where stopping would keep revoked access, such an index is protected:
+//     only documents that need a revocation are written.
 
 // sourceFilter is the _source of a mapping.
 type sourceFilter struct {
@@ -44,7 +42,6 @@ func covers(patterns []string, field string) bool {
 // mappedFields describes the fields of a mapping, by their full paths.
 type mappedFields struct {
 	leaves  map[string]bool // true if the field holds data
-	copied  map[string]bool // targets of copy_to, which an update fills again
 	dynamic bool            // a document can add a field
 }
 
@@ -55,10 +52,6 @@ func addsFields(dynamic any) bool {
 func (f *mappedFields) add(path string, field object) {
 	if dynamic, set := field["dynamic"]; set && addsFields(dynamic) {
 		f.dynamic = true
-	}
-	targets, _ := field["copy_to"].([]any)
-	for _, target := range targets {
-		f.copied[fmt.Sprint(target)] = true
 	}
 	children, _ := field["properties"].(object)
 	for name, child := range children {
@@ -73,16 +66,17 @@ func (f *mappedFields) add(path string, field object) {
 	}
 }
 
-// erased describes what an update would erase, or returns "".
+// erased describes what an update would erase, or returns "". A target of copy_to counts,
+// because the mapping does not show whether the application also writes it.
 func (m *mapping) erased() string {
 	s := &m.Source
-	fields := mappedFields{leaves: map[string]bool{}, copied: map[string]bool{}, dynamic: addsFields(m.Dynamic)}
+	fields := mappedFields{leaves: map[string]bool{}, dynamic: addsFields(m.Dynamic)}
 	for name, field := range m.Properties {
 		fields.add(name, field)
 	}
 	var lost []string
 	for _, path := range slices.Sorted(maps.Keys(fields.leaves)) {
-		if fields.leaves[path] && !fields.copied[path] && !s.keeps(path) {
+		if fields.leaves[path] && !s.keeps(path) {
 			lost = append(lost, path)
 		}
 	}
@@ -106,19 +100,25 @@ func (m *mapping) erased() string {
 	return ""
 }
 
-// hasPermissions reports whether the two fields of some permission are mapped.
-func (m *mapping) hasPermissions() bool {
-	for name := range m.Properties {
-		if m.Properties[notField(name)] != nil {
-			return true
-		}
-	}
-	return false
+// hazard says why an index cannot be written safely. The zero value means that it can.
+type hazard struct {
+	lacks string // for an alert
+	err   error
 }
 
-func fieldLoss(index, erased string) error {
-	return fmt.Errorf("the index %s does not keep %s in _source, so writing permissions to a document erases them; "+
-		"reload the documents into an index whose _source keeps all fields, or pass --allow-field-loss", index, erased)
+func (m *mapping) fieldLoss(index string) hazard {
+	erased := m.erased()
+	if erased == "" {
+		return hazard{}
+	}
+	return hazard{erased + " in _source", fmt.Errorf("the index %s does not keep %s in _source, so writing permissions to a document erases them; "+
+		"reload the documents into an index whose _source keeps all fields, or pass --allow-field-loss if you can do without them or only copy_to fills them", index, erased)}
+}
+
+func unreadableMapping(name string) hazard {
+	const privilege = "indices:admin/mappings/get"
+	return hazard{"the privilege " + privilege, fmt.Errorf("cannot read the mapping of %s, so writing permissions may erase fields that are not in _source; "+
+		"add %s to the role, or pass --allow-field-loss", name, privilege)}
 }
 
 // refuseFieldLoss checks, without writing, the collections that are not synced yet. written has
@@ -129,10 +129,15 @@ func (x *Indexes) refuseFieldLoss(ctx context.Context, all collections, written 
 		if c.own || x.AllowFieldLoss || slices.Contains(synced, c.name) {
 			continue
 		}
-		var found map[string]struct{ Mappings mapping }
-		err := x.call(ctx, http.MethodGet, pathOf(c.name, "_mapping"), nil, &found)
-		if err != nil && statusOf(err) != http.StatusForbidden && !isMissingIndex(err) {
+		found, err := x.readMappings(ctx, c)
+		if isMissingIndex(err) {
+			continue
+		}
+		if err != nil {
 			return err
+		}
+		if len(found) == 0 {
+			return unreadableMapping(c.name).err
 		}
 		for _, index := range slices.Sorted(maps.Keys(found)) {
 			m := found[index].Mappings
@@ -141,48 +146,54 @@ func (x *Indexes) refuseFieldLoss(ctx context.Context, all collections, written 
 					return err
 				}
 			}
-			if erased := m.erased(); erased != "" {
-				return fieldLoss(index, erased)
+			if h := m.fieldLoss(index); h.err != nil {
+				return h.err
 			}
 		}
 	}
 	return nil
 }
 
-// readSynced learns which indexes the previous process synced.
-func (x *Indexes) readSynced(ctx context.Context, written map[string]string) error {
-	s, err := x.readStatus(ctx)
-	if err != nil {
-		return err
-	}
-	x.synced = s.Source.Indexes
-	if s.Source.Kept.Writer == "" { // the earliest releases stored neither the writer nor the indexes
-		x.synced = slices.AppendSeq(x.synced, maps.Values(written))
-	}
-	return nil
-}
-
-// protect decides whether an index is protected. It must see the mapping before mapFields
-// changes it: an index without permission fields is new, even if it has the name of a synced one.
-func (x *Indexes) protect(c *collection, index string, m *mapping) {
-	erased := m.erased()
-	if c.own || x.AllowFieldLoss || erased == "" {
+// protect decides whether an index is protected.
+func (x *Indexes) protect(c *collection, index string, h hazard) {
+	if c.own || x.AllowFieldLoss || h.err == nil {
 		delete(x.protected, index)
 		return
 	}
-	loss := fieldLoss(index, erased)
-	listed := slices.Contains(x.synced, index) || slices.Contains(x.synced, c.name)
-	if listed && m.hasPermissions() && !x.protected[index] {
-		x.warnOnce("%v. The index is already synced, so syncing continues: stopping would keep revoked access", loss)
+	x.protected[index] = h.lacks
+	x.warnOnce("%v. Until then, its documents get no grants, and only those that need a revocation are written", h.err)
+}
+
+// reportProtected leaves out the indexes that have left their alias.
+func (x *Indexes) reportProtected() {
+	if x.Protected == nil {
 		return
 	}
-	x.protected[index] = true
-	x.warnOnce("%v. Until then, its documents get no grants, and only those that need a revocation are written", loss)
+	lacks := maps.Clone(x.protected)
+	maps.DeleteFunc(lacks, func(index, _ string) bool {
+		return !slices.ContainsFunc(x.collections, func(c *collection) bool { return slices.Contains(c.indexes, index) })
+	})
+	x.Protected(lacks)
+}
+
+// covered returns the indexes for the status, given those that it lists now. A protected index
+// gets its revocations, so it stays. It is not added, because after a rollback 0.11.0 would
+// write grants to it.
+func (x *Indexes) covered(listed []string) (indexes []string) {
+	for _, c := range x.collections {
+		for _, index := range c.indexes {
+			stays := slices.Contains(listed, index) || slices.Contains(listed, c.name)
+			if !c.own && (x.protected[index] == "" || stays) {
+				indexes = append(indexes, index)
+			}
+		}
+	}
+	return indexes
 }
 
 // spares reports whether a copy stays unwritten because its index is protected.
 func (w *flush) spares(m *move, h *hit) bool {
-	if !w.protected[h.Index] {
+	if w.protected[h.Index] == "" {
 		return false
 	}
 	_, revokes := m.effect(h, m.want)

@@ -10,17 +10,17 @@ func TestErasedFields(t *testing.T) {
 	const properties = `"properties":{"title":{"type":"text","copy_to":["all"]},"all":{"type":"text"},
 		"raw":{"type":"object","enabled":false},"parts":{"type":"nested","properties":{"vector":{"type":"knn_vector"}}}}`
 	for settings, want := range map[string]string{
-		`"_source":{}`:                                     "",
-		`"_source":{"includes":["*"]}`:                     "",
-		`"_source":{"excludes":["all","raw"]}`:             "",
-		`"_source":{"enabled":false}`:                      "parts.vector, title",
-		`"_source":{"excludes":["parts"]}`:                 "parts.vector",
-		`"_source":{"excludes":["*tor"]}`:                  "parts.vector",
-		`"_source":{"includes":["parts.*"]}`:               "title",
-		`"_source":{"excludes":["tmp*"]}`:                  `new fields that match "tmp*"`,
-		`"_source":{"includes":["parts","title"]}`:         "new fields outside _source.includes",
-		`"dynamic":"strict","_source":{"excludes":["ti"]}`: "",
-		`"dynamic":"false","_source":{"includes":["*t*"]}`: "",
+		`"_source":{}`:                                           "",
+		`"_source":{"includes":["*"]}`:                           "",
+		`"_source":{"excludes":["all","raw"]}`:                   "all",
+		`"_source":{"enabled":false}`:                            "all, parts.vector, title",
+		`"_source":{"excludes":["parts"]}`:                       "parts.vector",
+		`"_source":{"excludes":["*tor"]}`:                        "parts.vector",
+		`"_source":{"includes":["parts.*"]}`:                     "all, title",
+		`"_source":{"excludes":["tmp*"]}`:                        `new fields that match "tmp*"`,
+		`"_source":{"includes":["all","parts","title"]}`:         "new fields outside _source.includes",
+		`"dynamic":"strict","_source":{"excludes":["ti"]}`:       "",
+		`"dynamic":"false","_source":{"includes":["*t*","all"]}`: "",
 	} {
 		var m mapping
 		if err := json.Unmarshal([]byte("{"+settings+","+properties+"}"), &m); err != nil {

@@ -200,16 +200,10 @@ func (x *Indexes) commit(ctx context.Context, heartbeat time.Time) error {
 	}
 	x.collections = slices.DeleteFunc(x.collections, func(c *collection) bool { return len(c.fields) == 0 })
 	s.Source.Kept = position{Follow: x.Follow, Revision: x.at.Revision, Token: x.at.Token, Time: x.at.Time, Epoch: s.Source.Kept.Epoch, Fields: x.fieldsOf(x.Follow)}
-	s.Source.Indexes = nil
+	s.Source.Indexes = x.covered(s.Source.Indexes)
 	for _, c := range x.collections {
 		c.retired = nil
-		for _, index := range c.indexes {
-			if !c.own && !x.protected[index] {
-				s.Source.Indexes = append(s.Source.Indexes, index)
-			}
-		}
 	}
-	x.synced = s.Source.Indexes
 	if !heartbeat.IsZero() {
 		s.Source.Heartbeat = heartbeat.UTC().Truncate(time.Millisecond)
 	}

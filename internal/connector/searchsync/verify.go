@@ -88,6 +88,9 @@ func (x *Indexes) Rows(ctx context.Context) (map[setrows.Key]engine.State, error
 
 func (x *Indexes) readAll(ctx context.Context, all collections, f func(c *collection, id string, is entries)) error {
 	for _, c := range all {
+		if _, err := x.resolve(ctx, c); err != nil {
+			return err
+		}
 		if err := x.refresh(ctx, c); err != nil {
 			return err
 		}

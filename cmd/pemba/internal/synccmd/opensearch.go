@@ -67,6 +67,7 @@ type searchKeeper struct {
 func (k *searchKeeper) attach(s *syncer) {
 	k.syncer = s
 	k.config.Log = s.app.Note
+	k.config.Protected = func(lacks map[string]string) { s.metrics.setProtected(lacks) }
 	s.rebuild = cmp.Or(s.rebuild, "the process started")
 	k.config.ListRows = func(ctx context.Context, token string, f func([]setrows.Row) error) error {
 		_, err := s.rows(ctx, token, f)
