@@ -398,14 +398,13 @@ func TestReleasedContextTimes(t *testing.T) {
 		w.dial()
 		w.run(w.command("follow", "app", "--once", "--replace")...) // a dump is another database
 		w.hasAllRelationships()
-		before := w.stored()
 		w.exec("CREATE OR REPLACE VIEW deadline AS SELECT plain::timestamptz AS zoned FROM contract")
-		w.keeps(before)
+		w.omitsAll()
 		w.gives("", "DELETE FROM viewers")
 	})
 }
 
-// TestReleasedBadRows continues a source that keeps a relationship for a bad row.
+// TestReleasedBadRows continues a source that kept a relationship for a bad row, which the first round deletes.
 func TestReleasedBadRows(t *testing.T) {
 	eachRelease(t, "bad-rows.zip", func(w released) {
 		w.url = startPostgres(w)
@@ -417,8 +416,9 @@ func TestReleasedBadRows(t *testing.T) {
 		// No connector has run yet, so only setup's record knows the column's type.
 		w.resumed("can change its contexts", "ALTER TABLE viewers ALTER ends TYPE timestamp")
 
-		w.keeps(w.stored(), "--replace") // a dump is another database
 		w.hasAllRelationships()
+		w.omitsAll("--replace") // a dump is another database
+		w.expect("omitted", "SELECT decision FROM pemba_app.bad_rows")
 		w.gives("", "DELETE FROM viewers")
 		w.prints("current", "source", "status")
 	})

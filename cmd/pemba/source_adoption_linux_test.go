@@ -18,15 +18,14 @@ func TestSourceAdoption(t *testing.T) {
 	})
 }
 
-// keeps requires that a round completes with these relationships, and that bad rows are reported.
-func (w *appWorld) keeps(want string, flags ...string) {
+// omitsAll requires that a round completes without a relationship, and that bad rows are reported.
+func (w *appWorld) omitsAll(flags ...string) {
 	w.Helper()
-	const reason = "whose rows are bad"
 	w.run(w.command("follow", append([]string{"app", "--once"}, flags...)...)...)
-	w.exits(3, []string{"source", "status"}, "app: current", reason)
-	w.exits(3, w.command("verify", "app"), reason)
-	if got := w.stored(); got != want {
-		w.Fatalf("got %.500s, want %s", got, want)
+	w.exits(0, []string{"source", "status"}, "app: current", "bad rows: ")
+	w.run(w.command("verify", "app")...)
+	if got := w.stored(); got != "" {
+		w.Fatalf("got %.500s, want nothing", got)
 	}
 }
 
@@ -46,10 +45,10 @@ func (w *appWorld) adoptedBadRows() {
 	w.prints("there are no sources", "source", "status")
 	w.prints(reason, w.command("setup", w.file(levelRules), "--print-sql")...)
 	w.installByScript(levelRules)
-	w.keeps("1#viewer@a")
+	w.omitsAll()
 	w.exec("UPDATE grants SET caveat = 'other' WHERE doc = 1; DELETE FROM grants WHERE doc = 0")
 	w.run(w.command("setup", w.file(levelRules))...) // unchanged
-	w.keeps("1#viewer@a")
+	w.omitsAll()
 	w.gives("1#viewer@a 2#viewer@b", "UPDATE grants SET caveat = NULL; INSERT INTO grants VALUES (2, 'b')")
 	w.run("source", "status")
 
@@ -61,7 +60,7 @@ func (w *appWorld) adoptedBadRows() {
 	w.gives("1#viewer@a", "DELETE FROM grants WHERE doc = 2")
 
 	w.exec("UPDATE grants SET caveat = 'unknown'; UPDATE pemba_app.state SET id = DEFAULT")
-	w.keeps("1#viewer@a", "--replace")
+	w.omitsAll("--replace")
 	w.gives("", "DELETE FROM grants")
 
 	w.exec("INSERT INTO grants SELECT generate_series(1, 1001), 'a'")
@@ -86,8 +85,8 @@ func (w *appWorld) adoptedBadTuples() {
 	w.exits(3, w.dryRun(rules), "Pemba has doc:1#viewer@user:ana@x.org", "blocked: the first round")
 	w.refused("whose rows are bad", w.command("setup", w.file(rules))...)
 	w.installByScript(rules)
-	w.keeps("")
-	w.exits(0, w.dryRun(fedRules))
+	w.omitsAll()
+	w.exits(3, w.dryRun(fedRules), "missing: doc:1#viewer@user:ana@x.org")
 }
 
 // withDeadlines has a caveat and a condition, and a share that ends at 2040-01-01T00:00:00Z or lasts
@@ -232,10 +231,9 @@ func (w *appWorld) earlierTimes() {
 	w.exec("CREATE VIEW ends AS SELECT zoned FROM acl")
 	rules := endsRules("(TABLE ends)")
 	w.install(rules)
-	before := w.stored()
 	w.exec("CREATE OR REPLACE VIEW ends AS SELECT plain::timestamptz AS zoned FROM acl")
-	w.keeps(before)
-	w.exits(3, []string{"source", "status"}, zone)
+	w.omitsAll()
+	w.prints(zone, "source", "status")
 	w.refused(zone, w.command("setup", w.file(rules))...)
 
 	// An earlier release accepted this rule, and stored no such field.
@@ -276,7 +274,6 @@ func (w *appWorld) contextTypes() {
 	w.ok(w.once())
 	rollsBack()
 
-	first, _, _ := strings.Cut(w.stored(), " ")
 	w.exec("SELECT pemba_app.suspend('acl'); " + retype + "; DROP VIEW pemba_app.suspended; DELETE FROM acl WHERE doc = 2")
-	w.keeps(first)
+	w.omitsAll()
 }

@@ -174,7 +174,7 @@ func TestSourceOfStore(t *testing.T) {
 	// A ban that the model does not allow applies without its condition, until a model allows it.
 	w.exec("INSERT INTO blocks VALUES (3, 'cy', 'later', 2); INSERT INTO viewers VALUES (3, 'cy'); DELETE FROM teams")
 	w.ok(w.once())
-	w.exits(3, []string{"source", "status"}, "kept: 1")
+	w.exits(3, []string{"source", "status"}, "stored as bans: 1")
 	if got, err := w.tuples(); err != nil || got != strings.Replace(w.answer(fedTuples), "?later2", "", 1) {
 		t.Errorf("with a bad ban: %s, %v", got, err)
 	}

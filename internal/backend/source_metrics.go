@@ -14,7 +14,7 @@ func (s *Backend) registerSourceMetrics() {
 		prometheus.NewDesc("pemba_source_last_repair_timestamp_seconds",
 			"Unix time at which a source's periodic comparison last repaired a difference; 0 if it never has.", []string{"source"}, nil),
 		prometheus.NewDesc("pemba_source_kept_relationships",
-			"Relationships that a source cannot update, because their rows are bad.", []string{"source"}, nil)})
+			"Bad rows of a source that are quarantined or stored as bans.", []string{"source"}, nil)})
 }
 
 func (c sourceCollector) Describe(out chan<- *prometheus.Desc) {

@@ -85,15 +85,15 @@ func (f *Follower) applyDifferences(ctx context.Context, rd *round) error {
 		if err := rd.checkSafe(r); err != nil {
 			return err
 		}
+		if err := f.checkSpoiled(ctx, rd, r); err != nil {
+			return err
+		}
 		if n := deleted[r.Gives]; deletesMost(n, stored[r.Gives]) && !f.AllowDeletes {
 			if c := f.cursors[r.Gives]; c != nil {
 				c.whole = false // the revoker would find the same
 			}
 			return f.errMassDeletion(r, n, stored[r.Gives])
 		}
-	}
-	if err := f.recordKeeping(ctx, rd); err != nil {
-		return err
 	}
 	if len(ahead.written) == 0 {
 		return f.writeParts(ctx, rd, updates, onlyTouches)

@@ -1,138 +1,88 @@
 package pgsource
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgtype"
-
 	"github.com/pemba-authz/pemba/internal/cli"
 )
 
-// TestWhatABadRowStores puts the row behind more bad rows than a round records.
-func TestWhatABadRowStores(t *testing.T) {
+func TestDecide(t *testing.T) {
 	for _, c := range []struct {
-		row            string
-		rule           int
-		update         string
-		keeps, refused bool
+		power       power
+		allowsPlain bool
+		want        decision
 	}{
-		{"Vold", 0, "", true, false},
-		{"Bold", 1, "", true, false},
-		{"Oold", 2, "", true, false},
-		{"Vnew", 0, "", false, false},
-		{"Bnew", 1, "Bnew", true, false},
-		{"Onew", 2, "", false, true}, // groups both grant and ban
+		{power{}, false, omitted},
+		{power{}, true, omitted},
+		{power{grants: true}, false, omitted},
+		{power{grants: true}, true, omitted},
+		{power{restricts: true}, false, quarantined},
+		{power{restricts: true}, true, unconditional},
+		{power{grants: true, restricts: true}, false, quarantined},
+		{power{grants: true, restricts: true}, true, quarantined},
 	} {
-		f, rd := revokingFollower(t, strings.Replace("Vold Bold Sold Oold", c.row, "", 1))
-		rd.bad = make([]badRow, maxBadRows)
-		r, err := parse(spelled(c.row))
-		if err != nil {
-			t.Fatal(err)
-		}
-		rd.addBadRow(f.Rules[c.rule], &row{key: key{r.Resource.ID, r.Subject.ID}}, r, errors.New("misspelled"))
-		var updates string
-		_, err = f.compare(t.Context(), "", rd, func(d difference) { updates += d.update() })
-		refusal := rd.checkSafe(f.Rules[c.rule])
-		if err != nil || updates != spelled(c.update) || (len(rd.keeping) == 1) != c.keeps || (refusal != nil) != c.refused {
-			t.Errorf("%s: updates %q, keeping %v, refusal %v, error %v", c.row, updates, rd.keeping, refusal, err)
+		if got := decide(c.power, c.allowsPlain); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
 		}
 	}
 }
 
-func TestKeepingHidesNoRevocation(t *testing.T) {
-	const share = "doc:d#viewer@user:u"
-	const ban = "doc:d#banned@user:u"
-	const lock = "doc:d#locked@user:u"
-	const membership = "team:t#member@user:u"
-	const first = `[until:{"end":"2040-01-01T00:00:00Z"}]`
-	compiled, err := cli.StoredSchema{Text: `caveat until(now timestamp, end timestamp) { now < end }
+func TestWhatStandsInForABadRow(t *testing.T) {
+	compiled, err := cli.StoredSchema{Text: `use expiration
+		caveat until(now timestamp, ends timestamp) { now < ends }
+		caveat on_site(site string) { site == "office" }
+		caveat either(urgent bool, level int) { urgent || level > 1 }
 		definition user {}
 		definition team {
-			relation member: user with until
+			relation member: user | user with on_site | user with either | user with until
 		}
 		definition doc {
 			relation viewer: user with until | team#member
 			relation banned: user | user with until | team#member
-			relation locked: user with until
-			permission view = viewer - banned - locked
+			relation locked: user with until and expiration
+			relation paused: user with expiration
+			permission view = viewer - banned - locked - paused
 		}`}.Compile()
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := &Source{}
 	s.usage = usageOf(compiled)
+	const member = "team:t#member@user:u"
+	const forever = "[expiration:9999-01-01T00:00:00Z]"
+	const none = "none"
+	badDate := row{caveat: "until", context: `{"ends": "2020-01-01"}`}
 	for _, c := range []struct {
-		ids, update string
-		ends        []string
-		refused     bool
+		ids      string
+		row      row
+		decision decision
+		trait    string
 	}{
-		{share, "", []string{"2040-01-01T01:00:00+01:00", "2050-01-01T00:00:00Z"}, false},
-		{share, "-" + share, []string{"2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z"}, false},
-		{ban, ban, []string{"2040-01-01T00:00:00Z", "2050-01-01T00:00:00Z"}, false},
-		{lock, "", []string{"2040-01-01T00:00:00Z", "2050-01-01T00:00:00Z"}, true},
-		{membership, "", []string{"2040-01-01T00:00:00Z", "2050-01-01T00:00:00Z"}, true},
-		{membership, "-" + membership, []string{"2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z"}, true},
+		{"doc:d#viewer@user:u", badDate, omitted, none},
+		{"doc:d#banned@user:u", badDate, unconditional, ""},
+		{"doc:d#paused@user:u", row{}, unconditional, forever},
+		{"doc:d#locked@user:u", badDate, quarantined, "[until]" + forever},
+		{member + strings.Repeat("u", 1024), badDate, omitted, none},
+		{member, badDate, quarantined, "[until]"},
+		{member, row{caveat: "unknown", context: badDate.context}, quarantined, "[until]"},
+		{member, row{caveats: []string{"", "until"}, contexts: []string{"", badDate.context}}, quarantined, "[until]"},
+		{member, row{caveat: "either", context: `{"level": "high"}`}, quarantined, "[either]"},
+		{member, row{caveat: "unknown", context: `{"level": 2}`}, quarantined, none}, // urgent would decide it
+		{member, row{caveat: "unknown"}, quarantined, none},                          // a request may have every parameter
 	} {
-		stored, err := parse(c.ids + first)
+		ids, err := parse(c.ids)
 		if err != nil {
 			t.Fatal(err)
 		}
-		wanted := stored
-		wanted.Trait = nil
-		d := difference{stored: &stored, wanted: &wanted, line: c.ids, badRow: "duplicates"}
-		for _, end := range c.ends {
-			d.variants = append(d.variants, c.ids+`[until:{"end":"`+end+`"}]`)
+		decided, standIn := s.standIn(&c.row, ids)
+		trait := none
+		if standIn != nil {
+			trait = strings.TrimPrefix(standIn.String(), c.ids)
 		}
-		var rd round
-		var updates string
-		s.settleBadRow(&rd, d, func(d difference) { updates += d.update() })
-		if updates != c.update || (len(rd.unsafe) > 0) != c.refused {
-			t.Errorf("%s until %v: updates %q, refusals %v", c.ids, c.ends, updates, rd.unsafe)
-		}
-	}
-}
-
-func TestAShorterExpirationSupersedes(t *testing.T) {
-	g := mustGive(t, "doc#viewer@user")
-	const share = "doc:d#viewer@user:u[first]"
-	const until2040 = share + "[expiration:2040-01-01T00:00:00Z]"
-	year := func(n int) pgtype.Int8 {
-		return pgtype.Int8{Int64: time.Date(n, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro(), Valid: true}
-	}
-	var never pgtype.Int8
-	duplicates := func(first pgtype.Int8) row {
-		return row{caveats: []string{"first", "second"}, contexts: []string{"", ""}, expirations: []pgtype.Int8{first, never}}
-	}
-	for _, c := range []struct {
-		stored string
-		row    row
-		want   bool
-	}{
-		{until2040, row{expires: year(2039)}, true},
-		{until2040, row{expires: year(2040)}, false},
-		{until2040, row{expires: never}, false},
-		{share, row{expires: year(2040)}, true},
-		{until2040, duplicates(year(2039)), true},
-		{until2040, duplicates(year(2040)), false},
-		{until2040, duplicates(never), false},
-		{share, duplicates(year(2040)), true},
-	} {
-		stored, err := parse(c.stored)
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.row.key = key{"d", "u"}
-		d := difference{stored: &stored}
-		err = d.parseBadRow(c.row.describe(&rule{Gives: g}, "invalid"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := new(Source).superseded(d)
-		if got != c.want {
-			t.Errorf("%s with the row %+v: superseded is %t", c.stored, c.row, got)
+		if decided != c.decision || trait != c.trait {
+			t.Errorf("%.40s with %+v: %s as %q, want %s as %q", c.ids, c.row, decided, trait, c.decision, c.trait)
 		}
 	}
 }

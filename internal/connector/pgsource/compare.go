@@ -3,6 +3,7 @@ package pgsource
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"hash/maphash"
 	"io"
@@ -30,17 +31,11 @@ type difference struct {
 	stored, wanted *engine.Relationship
 	line           string // the text of relationship()
 
-	// For a bad row, wanted has only its ids. The visitor of compare sees none of these.
-	badRow   string    // why it is bad
-	expires  time.Time // the latest of its duplicates; zero for never
-	variants []string  // of conflicting duplicates
+	bad *badRow // if set, wanted is its stand-in, and both sides may be nil until settleBadRow
 }
 
-// badRowMark separates the ids of a spooled bad row from the reason. No caveat's name begins like this.
+// badRowMark separates the ids of a spooled bad row from the rest. No caveat's name begins like this.
 const badRowMark = "[!"
-
-// variantMark precedes the expiration and each variant after the reason. PostgreSQL's text cannot contain it.
-const variantMark = "\x00"
 
 func (d difference) relationship() engine.Relationship {
 	if d.wanted != nil {
@@ -173,7 +168,7 @@ func (s *Source) compare(ctx context.Context, at string, rd *round, visit func(d
 		counts[r.Gives] = stored.lines - before
 	}
 	return counts, differences(ctx, &stored, &rd.rows, int(size/bucketBytes)+1, func(d difference) {
-		if d.badRow == "" {
+		if d.bad == nil {
 			if s.keepSpellings(&d) {
 				visit(d)
 			}
@@ -182,7 +177,7 @@ func (s *Source) compare(ctx context.Context, at string, rd *round, visit func(d
 		if rd.visitsBad != nil {
 			rd.visitsBad(d)
 		}
-		s.settleBadRow(rd, d, visit)
+		rd.settleBadRow(d, visit)
 	})
 }
 
@@ -247,11 +242,12 @@ func bucketDifferences(stored, wanted *spool, visit func(difference)) error {
 			return nil
 		}
 		var d difference
-		if k := keyOf(after); strings.HasPrefix(after[len(k):], badRowMark) {
-			if err := d.parseBadRow(after[len(k)+len(badRowMark):]); err != nil {
+		ids := keyOf(after)
+		if text, isBad := strings.CutPrefix(after[len(ids):], badRowMark); isBad {
+			if err := json.Unmarshal([]byte(text), &d.bad); err != nil {
 				return err
 			}
-			after = k
+			after = d.bad.StandIn
 		}
 		var sides [2]*engine.Relationship
 		for i, line := range [...]string{before, after} {
@@ -265,7 +261,7 @@ func bucketDifferences(stored, wanted *spool, visit func(difference)) error {
 		}
 		d.stored = sides[0]
 		d.wanted = sides[1]
-		d.line = cmp.Or(after, before)
+		d.line = cmp.Or(after, before, ids)
 		visit(d)
 		return nil
 	}

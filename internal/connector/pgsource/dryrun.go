@@ -58,7 +58,8 @@ func (s *Source) dryRun(ctx context.Context, rules *Rules, keepAll bool, isNew f
 	}
 	report.begin(rd)
 	stored, err := s.compare(ctx, "", rd, func(d difference) {
-		if !rd.explains(d) {
+		omitsBadRow := d.bad != nil && d.wanted == nil // that is a finding already
+		if !omitsBadRow && !rd.explains(d) {
 			report.add(s.finding(d))
 		}
 	})
@@ -70,7 +71,7 @@ func (s *Source) dryRun(ctx context.Context, rules *Rules, keepAll bool, isNew f
 		if err := rd.checkSafe(r); err != nil {
 			report.Blocked = append(report.Blocked, err.Error())
 		}
-		if err := rd.checkKept(r); err != nil && !slices.Contains(s.doc.Queries, r.digest()) {
+		if err := rd.checkAdoption(r); err != nil && !slices.Contains(s.doc.Queries, r.digest()) {
 			report.Blocked = append(report.Blocked, err.Error())
 		}
 		if n := report.Rules[i].Surplus; deletesMost(n, stored[r.Gives]) && !s.ExpectDeletes {

@@ -127,7 +127,7 @@ func (f *Follower) acquire(ctx context.Context) error {
 
 func (f *Follower) session(ctx context.Context) (err error) {
 	defer f.audit.stop()
-	for _, step := range []func(context.Context) error{f.acquire, f.load, f.identify, f.checkClone, f.checkDropped, f.claim, f.adopt, f.readSchema} {
+	for _, step := range []func(context.Context) error{f.acquire, f.load, f.identify, f.checkClone, f.checkDropped, f.claim, f.adopt, f.readSchema, f.addDecisionColumn} {
 		err = step(ctx)
 		if (errors.Is(err, errUnclaimed) || errors.Is(err, errDropped)) && f.isFollowed() {
 			f.accepted = true
@@ -171,7 +171,7 @@ func (f *Follower) rounds(ctx context.Context) error {
 		}
 		if err != nil {
 			f.wasted = time.Since(began)
-			if slices.ContainsFunc(rd.rules, func(r *rule) bool { return rd.unsafe != nil && rd.scope(r).whole() }) {
+			if slices.ContainsFunc(rd.rules, func(r *rule) bool { return (rd.unsafe != nil || rd.spoiled != nil) && rd.scope(r).whole() }) {
 				f.wasted = max(f.wasted, unsafePause)
 			}
 			return err

@@ -73,7 +73,7 @@ type Report struct {
 // newReport returns a report that receives the round's bad rows.
 func (s *Source) newReport(rd *round) *Report {
 	report := &Report{byKind: map[sourcestate.Kind]*RuleReport{}}
-	rd.visitsBad = func(d difference) { report.add(s.finding(d)) }
+	rd.visitsBad = func(d difference) { report.add(s.badRowFinding(d)) }
 	return report
 }
 
@@ -113,11 +113,18 @@ func (p *Report) Close() {
 	}
 }
 
+func (s *Source) badRowFinding(d difference) Finding {
+	ids, _ := parse(keyOf(d.line)) // only a caveat or an expiration can be malformed
+	f := Finding{Kind: BadRow, Gives: sourcestate.KindOf(&ids), Reason: d.bad.Reason}
+	if d.stored != nil {
+		f.Stored = s.plain(*d.stored).String()
+	}
+	return f
+}
+
 func (s *Source) finding(d difference) Finding {
-	f := Finding{Gives: sourcestate.KindOf(new(d.relationship())), Reason: d.badRow}
+	f := Finding{Gives: sourcestate.KindOf(new(d.relationship()))}
 	switch {
-	case d.badRow != "":
-		f.Kind = BadRow
 	case d.stored == nil:
 		f.Kind = Missing
 	case d.wanted == nil:
@@ -128,7 +135,7 @@ func (s *Source) finding(d difference) Finding {
 	if d.stored != nil {
 		f.Stored = s.plain(*d.stored).String()
 	}
-	if d.wanted != nil && d.badRow == "" {
+	if d.wanted != nil {
 		f.Wanted = s.plain(*d.wanted).String()
 	}
 	return f

@@ -152,21 +152,40 @@ func (v *revoker) revoke(ctx context.Context, rd *round, guarded bool) (err erro
 	if err := v.readSchema(ctx); err != nil {
 		return err
 	}
-	var updates spool
+	var updates, ofBadRows spool
 	defer updates.close()
+	defer ofBadRows.close()
 	p := newPolarity(v)
 	deleted := 0
 	stored, fault := v.compare(ctx, "", rd, func(d difference) {
-		if d.wanted == nil {
+		if d.wanted == nil && d.bad == nil {
 			deleted++
 		}
-		if p.revokes(ctx, d) {
+		if !p.revokes(ctx, d) {
+			return
+		}
+		if d.bad != nil {
+			ofBadRows.add(d.update())
+		} else {
 			updates.add(d.update())
 		}
 	})
 	if err := cmp.Or(fault, p.err); err != nil || (guarded && deletesMost(deleted, stored[rd.rules[0].Gives])) {
 		return err
 	}
+	if err := v.writeAllAhead(ctx, &updates); err != nil {
+		return err
+	}
+	if !v.allowDeletes {
+		most, err := v.spoilsMost(ctx, rd, rd.rules[0])
+		if most || err != nil {
+			return err
+		}
+	}
+	return v.writeAllAhead(ctx, &ofBadRows)
+}
+
+func (v *revoker) writeAllAhead(ctx context.Context, updates *spool) error {
 	var lines []string
 	left := updates.lines
 	size := 0

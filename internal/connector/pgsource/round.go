@@ -36,14 +36,14 @@ type round struct {
 	all     bool                      // that applies to every rule
 	rows    spool                     // the relationships and bad rows in scope
 	valid   map[sourcestate.Kind]int  // the number of those relationships
-	bad     []badRow
-	unbound error // why the triggers may have missed changes
+	unbound error                     // why the triggers may have missed changes
 
-	// What compare finds out about the bad rows; see bad_rows.go.
-	keeping   []badRow // those with a relationship after the round
-	kept      map[sourcestate.Kind]keptRows
-	unsafe    map[sourcestate.Kind]string // the reason of one that can be neither omitted nor stored
-	visitsBad func(difference)            // if set, compare passes it every bad row
+	// The bad rows in scope; see bad_rows.go.
+	bad               []badRowRecord
+	omitted, standIns int              // their numbers, which bad may not reach
+	unsafe            badRowTallies    // those that need a placeholder, and have none
+	spoiled           badRowTallies    // those for which compare deletes or replaces a relationship
+	visitsBad         func(difference) // if set, compare passes it every one
 
 	// The row of the table state.
 	number, cleared int64
@@ -153,11 +153,15 @@ func (s *Source) unmarked(rd *round) string {
 		return "the last comparison did not complete"
 	case d.Nonce != rd.nonce && d.Nonce != rd.base:
 		return "the last round came from a displaced source connector or a copy of the database"
-	case rd.next.BadRows > 0 && rd.schemaHash != s.schemaHash:
-		return "the schema has changed and there are bad rows"
+	case rd.next.BadRows > 0 && rd.schemaHash != s.badRowBasis():
+		return "the schema or the release has changed, and there are bad rows"
 	}
 	return ""
 }
+
+// badRowBasis identifies what bad rows were decided by. Release 0.11 stored the bare hash, and kept
+// their relationships, so the first round after it decides them again.
+func (s *Source) badRowBasis() string { return "stand-ins " + s.schemaHash }
 
 // stamp records the round, and deletes the marks that Pemba has applied.
 func (f *Follower) stamp(ctx context.Context, tx pgx.Tx, rd *round) error {
@@ -193,6 +197,6 @@ func (f *Follower) stamp(ctx context.Context, tx pgx.Tx, rd *round) error {
 		return nil
 	})
 	b.Queue(f.sql("UPDATE @.state SET round = $1, cleared = $2, compared = $3, schema_hash = $4, nonce = $5, base = $6"),
-		f.stamped, f.doc.Done, rd.compared, f.schemaHash, next.Nonce, base)
+		f.stamped, f.doc.Done, rd.compared, f.badRowBasis(), next.Nonce, base)
 	return tx.SendBatch(ctx, b).Close()
 }

@@ -28,19 +28,6 @@ type row struct {
 
 	// Those of each duplicate, if the caveats or contexts differ. Otherwise all are empty.
 	caveats, contexts []string
-	expirations       []pgtype.Int8
-}
-
-// variants returns what each of the conflicting duplicates would store.
-func (v *row) variants(g sourcestate.Kind) (all []string) {
-	for i := range v.caveats {
-		single := row{key: v.key, expires: v.expirations[i], caveat: v.caveats[i], context: v.contexts[i]}
-		r, err := single.relationship(g)
-		if err == nil {
-			all = append(all, r.String())
-		}
-	}
-	return all
 }
 
 // plain reports whether the rule's rows are only keys, which need no aggregation.
@@ -72,8 +59,7 @@ func (s *Source) rowsSQL(r *rule, conditions []string) string {
 		coalesce(%s::text, '') COLLATE "C", coalesce(nullif(nullif(%s::jsonb, 'null'), '{}')::text, '') COLLATE "C" FROM %s WHERE `,
 		column("subject"), column("expires"), column(r.caveatColumn()), column("context"), s.from(r))
 	return fmt.Sprintf(`SELECT r, s, CASE WHEN max(e) < '10000-01-01Z' THEN (extract(epoch FROM max(e)) * 1000000)::bigint END,
-		min(c), min(x), CASE WHEN %[2]s THEN array_agg(c) END, CASE WHEN %[2]s THEN array_agg(x) END,
-		CASE WHEN %[2]s THEN array_agg(CASE WHEN e < '10000-01-01Z' THEN (extract(epoch FROM e) * 1000000)::bigint END) END
+		min(c), min(x), CASE WHEN %[2]s THEN array_agg(c) END, CASE WHEN %[2]s THEN array_agg(x) END
 		FROM (%[1]s) v (r, s, e, c, x) WHERE e > now() GROUP BY r, s ORDER BY r, s`,
 		selection+strings.Join(conditions, " UNION ALL "+selection), "min(c) <> max(c) OR min(x) <> max(x)")
 }
@@ -106,7 +92,7 @@ func (s *Source) readRule(ctx context.Context, tx pgx.Tx, rd *round, r *rule) er
 	sc := rd.scope(r)
 	var last key
 	var read, valid int
-	fields := []any{&v.resource, &v.subject, &v.expires, &v.caveat, &v.context, &v.caveats, &v.contexts, &v.expirations}
+	fields := []any{&v.resource, &v.subject, &v.expires, &v.caveat, &v.context, &v.caveats, &v.contexts}
 	if r.plain() {
 		fields = fields[:2]
 	}
@@ -130,7 +116,7 @@ func (s *Source) readRule(ctx context.Context, tx pgx.Tx, rd *round, r *rule) er
 			rd.rows.add(relationship.String())
 			valid++
 		} else {
-			rd.addBadRow(r, &v, relationship, err)
+			s.addBadRow(rd, &v, relationship, err)
 		}
 		read++
 		if read%sourcestate.MaxUpdates == 0 {

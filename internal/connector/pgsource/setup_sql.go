@@ -100,7 +100,7 @@ func (s *Source) tablesSQL() string {
   IF created THEN
     CREATE TABLE @.state (id text PRIMARY KEY DEFAULT gen_random_uuid(), rules text, round bigint DEFAULT 0, cleared bigint DEFAULT 0,
       nonce text DEFAULT '', base text DEFAULT '', fingerprint text DEFAULT '', schema_hash text DEFAULT '', compared timestamptz DEFAULT now());
-    CREATE TABLE @.bad_rows (gives text, resource text, subject text, reason text);
+    CREATE TABLE @.bad_rows (gives text, resource text, subject text, reason text, decision text);
     ALTER TABLE @.bad_rows REPLICA IDENTITY FULL;
   END IF;
   INSERT INTO @.state SELECT WHERE NOT EXISTS (TABLE @.state);

@@ -26,19 +26,18 @@ func queryDigests(rules []*rule) (all []string) {
 	return all
 }
 
-// checkKept fails if bad rows of a new rule stand for stored relationships. The application or
+// checkAdoption fails if bad rows of a new rule stand for stored relationships. The application or
 // another query wrote those, so the likely mistake is the rule.
-func (rd *round) checkKept(r *rule) error {
-	kept := rd.kept[r.Gives]
-	count := kept.count + kept.replaced
-	if count == 0 {
+func (rd *round) checkAdoption(r *rule) error {
+	spoiled := rd.spoiled[r.Gives]
+	if spoiled.count == 0 {
 		return nil
 	}
 	return fmt.Errorf("the first round cannot update %d relationships %s whose rows are bad, such as %s; "+
-		"correct the rule or the rows, or exclude the rows from the rule if their relationships should be deleted", count, r.Gives, kept.example)
+		"correct the rule or the rows, or exclude the rows from the rule if their relationships should be deleted", spoiled.count, r.Gives, spoiled.example)
 }
 
-// tryRules refuses rules whose first round would fail or keep a relationship. A script may be meant
+// tryRules refuses rules whose first round would fail, or lose a relationship to a bad row. A script may be meant
 // for another database, so for one it only warns.
 func (s *Source) tryRules(ctx context.Context, rules *Rules, forScript bool) error {
 	reasons, err := s.fork().firstRoundProblems(ctx, rules)

@@ -21,7 +21,7 @@
 //     This assumes that declared keys are correct, which the periodic comparison checks (audit.go).
 //   - While a round is slow or blocked, only changes that cannot grant are written (revoke.go). Their
 //     marks remain, and a round with an older snapshot does not overwrite them.
-//   - Nothing changes or deletes a relationship while its row is bad (bad_rows.go).
+//   - After a round, no bad row grants access or lifts a ban (bad_rows_decision.go).
 //   - Every write to Pemba is conditional on the version of the source's document, which names the
 //     database (identity.go) and its last round (clone.go).
 package pgsource

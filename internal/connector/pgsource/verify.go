@@ -22,7 +22,7 @@ type Verification struct {
 	Surplus       int      `json:"surplus"`
 	Pending       int      `json:"pending"` // differences that the next round applies
 	BadRows       int      `json:"bad_rows"`
-	Kept          int      `json:"kept"` // bad rows whose relationships Pemba has
+	Kept          int      `json:"kept"` // bad rows that are not omitted
 	Examples      []string `json:"examples,omitempty"`
 	Blocked       []string `json:"blocked,omitempty"` // rules whose changes do not arrive
 
@@ -102,9 +102,9 @@ func (s *Source) verify(ctx context.Context, v *Verification) error {
 	v.Missing = verdict.Missing
 	v.Surplus = verdict.Surplus
 	v.BadRows = report.BadRows
+	v.Kept = rd.standIns
 	v.Rules = report.Rules
 	for _, r := range rd.rules {
-		v.Kept += rd.kept[r.Gives].count
 		if err := rd.checkSafe(r); err != nil {
 			v.Blocked = append(v.Blocked, err.Error())
 		}

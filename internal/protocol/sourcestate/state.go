@@ -61,7 +61,7 @@ type State struct {
 
 	Created time.Time `json:"created,omitzero"`  // the lag counts from here until a round is done: setup, or the first staleness limit
 	Problem string    `json:"problem,omitempty"` // why no round completes
-	Kept    int       `json:"kept,omitempty"`    // relationships that stay as they are, because their rows are bad
+	Kept    int       `json:"kept,omitempty"`    // bad rows that are quarantined or stored as bans
 
 	MaxStaleness time.Duration    `json:"max_staleness,omitempty"` // how long after RevokedAsOf its relationships decide; 0 for no limit
 	LimitOrigin  staleness.Origin `json:"max_staleness_origin,omitempty"`

@@ -23,7 +23,7 @@ const staleAfter = 30 * time.Second
 func statusCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show each source's lag, relationships and problems", Args: cli.ExactArgs(0, ""),
-		Long: "Exits with 3 if a source is blocked, stale or not loaded, has suspended permissions, or keeps relationships\nwhose rows are bad.",
+		Long: "Exits with 3 if a source is blocked, stale or not loaded, has suspended permissions, or has a bad row that\nis quarantined or stored as a ban.",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
 				all, err := pgsource.List(c.Context(), cl)
@@ -115,15 +115,15 @@ func statusItem(name string, d pgsource.Document) (_ cli.Item, healthy bool) {
 }
 
 func keptText(count int) string {
-	return fmt.Sprintf("kept: %d relationships whose rows are bad; they stay as they are until you correct or delete the rows", count)
+	return fmt.Sprintf("quarantined or stored as bans: %d relationships whose rows are bad; correct or delete the rows", count)
 }
 
 func verifyCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "verify NAME", Short: "Compare a source's queries with the stored relationships", Args: cli.ExactArgs(1, "NAME"),
-		Long: `Writes nothing, and exits with 3 if relationships are missing, surplus or kept for bad rows, or a
-rule is blocked. Changes that wait for the next round count as pending, so it can run beside
-pemba source follow.`,
+		Long: `Writes nothing, and exits with 3 if relationships are missing or surplus, a rule is blocked, or a
+bad row is quarantined or stored as a ban. Changes that wait for the next round count as pending,
+so it can run beside pemba source follow.`,
 	}
 	s := newSource(a, c)
 	c.RunE = func(c *cobra.Command, args []string) error {
