@@ -39,6 +39,7 @@ var auditActions = []struct{ names, meaning string }{
 	{"mail.get mail.test", "the mail server was checked; only refusals are recorded"},
 	{"operator.set", "a user became operator or observer, or no longer is one"},
 	{"password.set password.change", "a password was set by one-time link, or changed by its user"},
+	{"password.reset", "an administrator created a link that sets a user's password"},
 	{"policies.set", "the security policies were changed"},
 	{"policies.read", "the security policies were read; only refusals are recorded"},
 	{"scim.token.create scim.token.revoke", "a token for the company's directory was created or revoked"},

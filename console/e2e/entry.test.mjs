@@ -58,12 +58,13 @@ export const firstRun = async ({ server, browser, page }) => {
   await audit(other, 'home-no-service')
 
   // A link is good once.
+  browser.expect(/400 /) // there is no mail server to send another
   await other.goto(link)
   await titled(other, 'This link is no longer valid')
   await audit(other, 'invite-gone')
   await other.getByLabel('Email').fill(ben.email)
   await other.getByRole('button', { name: 'Send me a new link' }).click()
-  await other.getByText('If the address is known', { exact: false }).waitFor()
+  await other.getByText('ask an administrator', { exact: false }).waitFor()
 }
 
 /** over: a session ends by the clock while its page is open, and goes on where it was when one signs in again. */

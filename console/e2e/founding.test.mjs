@@ -71,7 +71,7 @@ export const provider = async () => {
 export const recovery = async () => {
   const [server, other] = await Promise.all([serve(['--portal']), serve(['--portal'])])
   const browser = await open(server.base, other.base)
-  browser.expect(/401 /)
+  browser.expect(/40[01] /)
   try {
     await judged(browser, async () => {
       const callback = server.base + '/portal/v1/oidc/callback'
@@ -103,7 +103,7 @@ export const recovery = async () => {
       await press('Sign in with a password')
       await page.keyboard.type(ada.password) // the address was kept
       await press('Forgot your password?')
-      await page.getByRole('status').getByText('we have sent it a link').waitFor()
+      await page.getByRole('alert').getByText('ask an administrator').waitFor()
       await audit(page, 'sso-password')
       const log = () => server.api('/portal/v1/audit', undefined, { Authorization: 'Bearer ' + own.session })
       await until(async () => (await log()).records.some((r) => r.result === 'refused'), () => 'the failure is not recorded')

@@ -42,6 +42,10 @@ type userLinkDoc struct {
 	Expires time.Time `json:"expires"`
 	Mailed  bool      `json:"mailed,omitempty"` // it was sent only to the user's address
 	Issuer  string    `json:"issuer,omitempty"` // id of the administrator to whom it was shown instead
+
+	// NoBypass is set if the link was made on the occasion forgot or reset. Such a link works
+	// only while it would not bypass single sign-on.
+	NoBypass bool `json:"no_bypass,omitempty"`
 }
 
 // linkToken is the prefix of link tokens.
@@ -56,8 +60,21 @@ const (
 	invited   occasion = iota // an authorized caller creates or invites the user
 	reinvited                 // the call that created the user is repeated: it creates a link only if the first call did not
 	forgot                    // requested by somebody who is not signed in
-	queued                    // the queued mail of one of the other occasions is being sent
+	queued                    // the queued mail of an invitation is being sent
+	reset                     // an administrator resets a password, or the queued mail of any reset is being sent
 )
+
+// resets reports whether the occasion is a forgotten password, not an invitation.
+func (on occasion) resets() bool { return on == forgot || on == reset }
+
+// whenSent returns the occasion for the link of a queued mail. It is exempt from the limits
+// on repetition, because each try needs a new link.
+func (on occasion) whenSent() occasion {
+	if on.resets() {
+		return reset
+	}
+	return queued
+}
 
 // linkPause is the minimum time between two links for a forgotten password.
 const linkPause = 5 * time.Minute
@@ -65,9 +82,12 @@ const linkPause = 5 * time.Minute
 // errLink is the answer to every link that does not work, whatever the reason.
 var errLink = &Error{Code: NotFound, Msg: "this link was used, has expired or never existed: ask for a new one"}
 
+// errSingleSignOn is the answer to a valid link whose user must sign in at a provider.
+var errSingleSignOn = ruleViolation("17", "your company uses single sign-on: enter your email address on the sign-in page")
+
 // sendLink creates a one-time link with which a user of a company sets their password; it
 // replaces an earlier link. The link is mailed to the user, and the result is empty.
-// Without a mail server the link is logged and returned. Call it after the transaction
+// Without a mail server the link is returned. Call it after the transaction
 // that created the user. note is a message from the person who invites, and may be empty.
 func (p *Portal) sendLink(ctx context.Context, company, userID, note string, on occasion) (link string, err error) {
 	inviter := &Caller{Company: company, RequestID: CallerOf(ctx).RequestID}
@@ -110,14 +130,11 @@ func (p *Portal) linkURL(m *message, token string) string {
 	return p.publicURL() + "/console/invite/" + token
 }
 
-// handOver logs and returns a link that no mail server can send.
+// handOver returns a link that no mail server can send. The link must stay out of the log,
+// whose readers could otherwise sign in as the user.
 func (p *Portal) handOver(m *message, company, userID, token string) string {
-	link := p.linkURL(m, token)
-	if m.kind == linkSignIn {
-		return link
-	}
-	p.log.Warn("a one-time link was made; no mail server is configured, so deliver it manually", "kind", m.kind, "user", userID, "company", company, "link", link)
-	return link
+	p.log.Debug("a one-time link was made for the caller to pass on", "kind", m.kind, "user", userID, "company", company)
+	return p.linkURL(m, token)
 }
 
 // planLink plans a new link for a user. It returns nil if the user should not get one.
@@ -130,8 +147,13 @@ func (v *view) planLink(ctx context.Context, a *action, userID, token string, on
 	if active, err := v.active(userID); err != nil || !active {
 		return nil, err
 	}
+	if on.resets() {
+		if bypasses, err := v.resetBypassesProvider(ctx, of, userID, u.Email); err != nil || bypasses {
+			return nil, err
+		}
+	}
 	if ok, err := v.portal.byPassword(ctx, of, userID, u.Email); err != nil || !ok {
-		if err != nil || on == forgot { // a forgotten password cannot be checked
+		if err != nil || on.resets() {
 			return nil, err
 		}
 		return &message{user: userID, to: u.Email, name: u.name(), kind: linkSignIn}, nil
@@ -155,6 +177,7 @@ func (v *view) planLink(ctx context.Context, a *action, userID, token string, on
 		return nil, nil
 	}
 	d := userLinkDoc{Hash: hashSecret(token), Kind: linkActivation, Made: now, Expires: now.Add(policies.link()), Mailed: v.portal.config.Mailer != nil}
+	d.NoBypass = on.resets()
 	if !d.Mailed {
 		d.Issuer = v.caller.User
 	}
@@ -227,12 +250,15 @@ func (v *view) findLink(a *action, token string) (*link, error) {
 	return l, v.unrevoked(a, revokedKey(l.Company, l.User, credLinks), l.version, errLink)
 }
 
-// RequestLink sends a link to the user with an address. It answers before it looks the
+// RequestLink mails a link to the user with an address. It answers before it looks the
 // address up, so the answer does not reveal whether a user has it.
 func (s *sessionService) RequestLink(_ context.Context, r *portalv1.RequestLinkRequest) (*portalv1.RequestLinkResponse, error) {
 	address, err := email("email", r.Email)
 	if err != nil { // the error does not repeat the input: people enter passwords in the wrong field
 		return nil, invalid("email", "not an email address; use the form name@example.com")
+	}
+	if s.config.Mailer == nil {
+		return nil, ruleViolation("18", "this portal cannot send email; ask an administrator of your company for a link")
 	}
 	s.mailer.ask(address)
 	return &portalv1.RequestLinkResponse{}, nil
@@ -272,7 +298,7 @@ func (s *sessionService) RedeemLink(ctx context.Context, r *portalv1.RedeemLinkR
 	}
 	if ok, err := s.byPassword(ctx, l.Company, l.User, l.user.Email); err != nil || !ok {
 		if err == nil {
-			err = ruleViolation("17", "your company uses single sign-on: enter your email address on the sign-in page")
+			err = errSingleSignOn
 		}
 		return nil, err
 	}
@@ -345,6 +371,15 @@ func (v *view) planRedeem(ctx context.Context, a *action, r *portalv1.RedeemLink
 			err = errLink // the user was deactivated meanwhile
 		}
 		return err
+	}
+	if l.NoBypass { // the provider may have been added, or the factor removed, since the link was made
+		bypasses, err := v.resetBypassesProvider(ctx, l.Company, l.User, l.user.Email)
+		if err != nil {
+			return err
+		}
+		if bypasses {
+			return errSingleSignOn
+		}
 	}
 	var u userDoc
 	version, err := v.document(userKey(l.Company, l.User), &u)

@@ -309,12 +309,14 @@ func TestImportUsers_Interrupted(t *testing.T) {
 	}
 }
 
-// linkCounter counts the links in a log, and calls first for the first one.
+// linkCounter counts the links whose creation is logged, and calls first for the first one.
 type linkCounter struct {
 	slog.Handler
 	first func()
 	count atomic.Int32
 }
+
+func (c *linkCounter) Enabled(context.Context, slog.Level) bool { return true }
 
 func (c *linkCounter) Handle(_ context.Context, r slog.Record) error {
 	if strings.HasPrefix(r.Message, "a one-time link") && c.count.Add(1) == 1 {

@@ -75,13 +75,13 @@ func (v *view) queueLink(ctx context.Context, a *action, userID, note string, on
 		a.document(at(version, putSealed(key, old)))
 		return nil
 	}
-	if m == nil || (version != 0 && on != invited) {
+	if m == nil || (version != 0 && on != invited && on != reset) {
 		a.unchanged = true
 		return nil
 	}
 	a.document(at(version, putSealed(key, mailDoc{
 		Company: v.caller.Company, User: userID, Link: true, Note: note, By: v.caller.User, Occasion: on, Made: v.engine.Now, Next: v.engine.Now,
-		Urgent: on == forgot || m.kind == linkReset,
+		Urgent: on.resets() || m.kind == linkReset,
 	})))
 	return nil
 }
@@ -157,11 +157,11 @@ func (p *Portal) takeMail(ctx context.Context, key string) (*outgoing, error) {
 			of := *v.caller
 			of.Company = d.Company
 			v.caller = &of
-			m, err := v.planLink(ctx, a, d.User, token, queued)
+			m, err := v.planLink(ctx, a, d.User, token, d.Occasion.whenSent())
 			if err != nil {
 				return err
 			}
-			if m == nil || (m.kind == linkSignIn && d.Occasion == forgot) {
+			if m == nil {
 				*a = action{name: a.name, system: true, quiet: true}
 				a.document(at(version, drop(key)))
 				return nil

@@ -56,7 +56,7 @@ func (s *peopleService) ResendInvitation(ctx context.Context, r *portalv1.Resend
 			if err != nil {
 				return err
 			}
-			return ruleViolation("18", "%s has already set a password, and can request a new one on the sign-in page", a.called)
+			return ruleViolation("18", "%s has already set a password; reset it instead", a.called)
 		}
 		a.sentence = fmt.Sprintf("sent a new invitation to %s", a.called)
 		if s.config.Mailer != nil {

@@ -41,7 +41,7 @@ type Config struct {
 
 	Build, Node string // of the program and its member, shown to operators
 
-	// Mailer sends one-time links; nil: they are written to the log.
+	// Mailer sends one-time links; nil: they are returned to the administrator who creates them.
 	Mailer Mailer
 
 	// Resolver looks up the records that prove domains; nil: the resolver of this

@@ -34,7 +34,7 @@ func memberNotes(members []replica.Member) []string {
 	} else {
 		add("--backup-to is not set on %s, so any continuous backup depends on the other members.", withoutBackup)
 	}
-	add("The portal cannot send mail on %s, so one-time links go to the log. Set --smtp-addr.",
+	add("The portal cannot send mail on %s, so administrators must pass on invitations and reset links by hand. Set --smtp-addr.",
 		named(func(m *replica.Member) bool { return m.Lacks.Mail }))
 	add("A change of keys has not reached all members yet: those of %s differ. This becomes a warning if it lasts.",
 		named(func(m *replica.Member) bool { return m.KeysPending }))

@@ -368,6 +368,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"PreviewDeactivation":  {RoleAdmin, nil, Strict},
 		"EraseUser":            {RoleAdmin, nil, Writes},
 		"ResendInvitation":     {RoleAdmin, nil, Writes},
+		"ResetUserPassword":    {RoleAdmin, nil, Writes},
 		"ImportUsers":          {RoleAdmin, nil, Writes},
 		"ReadUserFile":         {RoleAdmin, nil, 0},
 		"ExportUsers":          {RoleAdmin, nil, Strict},

@@ -24,8 +24,9 @@ func LoginCommand(a *cli.App) *cobra.Command {
 		Long: `Signs in with email and password and keeps a token for this machine in the current context,
 or in a new one that is named after the server. The token acts as you, until it expires or
 is revoked. With --link it first sets the password, using the one-time link of an
-invitation. With --forgot it sends a link for setting a new password if a user has the
-address; the response does not reveal whether the user exists.`,
+invitation. With --forgot it mails a link for setting a new password if a user has the
+address; the response does not reveal whether the user exists. Without a mail server, ask an
+administrator for the link.`,
 		Example: "  pemba login portal.example.com:50051 --email ada@acme.example\n" +
 			"  pemba login portal.example.com:50051 --link https://portal.example.com/console/invite/pemba_link_…",
 		Args: cli.RangeArgs(0, 1, "at most ENDPOINT"),
@@ -105,7 +106,7 @@ func login(ctx context.Context, a *cli.App, f *loginFlags) error {
 			if _, err := p.Session.RequestLink(ctx, &portalv1.RequestLinkRequest{Email: f.email}); err != nil {
 				return err
 			}
-			p.Note("if %s is the address of a user, a link is on its way", f.email)
+			p.Note("if %s is the address of a user who can reset a password, a link is on its way; if none arrives, ask an administrator", f.email)
 			return nil
 		})
 	}

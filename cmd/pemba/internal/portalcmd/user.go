@@ -13,7 +13,7 @@ import (
 func UserCommands(a *cli.App) *cobra.Command {
 	return cli.Group("user", "Manage the users of the company", "Name a user by email address, by name if it is unique, or by id.",
 		userListCommand(a), userShowCommand(a), userCreateCommand(a), userEditCommand(a), userActivateCommand(a), userDeactivateCommand(a), userEraseCommand(a),
-		userInviteCommand(a), userFactorsCommand(a), userUnlinkCommand(a), userImportCommand(a), userExportCommand(a), userByRoleCommand(a), userAccessCommand(a), userSessionsCommand(a))
+		userInviteCommand(a), userResetPasswordCommand(a), userFactorsCommand(a), userUnlinkCommand(a), userImportCommand(a), userExportCommand(a), userByRoleCommand(a), userAccessCommand(a), userSessionsCommand(a))
 }
 
 // userFilter are the flags that select users.

@@ -87,6 +87,21 @@ func userInviteCommand(a *cli.App) *cobra.Command {
 	})
 }
 
+func userResetPasswordCommand(a *cli.App) *cobra.Command {
+	return onUser(a, "reset-password", "Give a user a link that sets a new password", `The link is mailed to the user, or printed if there is no mail server. It replaces any earlier
+link, and the old password works until the new one is set. The user still needs their second
+factor. With single sign-on, only administrators who have a second factor can get a link.`, func(ctx context.Context, p *Client, id, word string) error {
+		w, err := p.People.ResetUserPassword(ctx, &portalv1.ResetUserPasswordRequest{Id: id})
+		if err != nil {
+			return err
+		}
+		if w.GetLink() == "" {
+			return did(p.App, w, "a reset link is being mailed to %s", word)
+		}
+		return did(p.App, w, "created a reset link for %s", word)
+	})
+}
+
 func userSessionsCommand(a *cli.App) *cobra.Command {
 	var end string
 	c := onUser(a, "sessions", "List or end the sessions of a user", `The user's machine tokens are listed too, and "--end all" revokes them with the sessions.`, func(ctx context.Context, p *Client, id, word string) error {

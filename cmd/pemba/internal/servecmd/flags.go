@@ -82,7 +82,7 @@ type settings struct {
 	authZEN server.AuthZENConfig
 	first   first
 	archive *archive.Config // nil: no continuous backup
-	mailer  portal.Mailer   // nil: one-time links are written to the log
+	mailer  portal.Mailer   // nil: administrators pass on one-time links
 }
 
 func (f *serveFlags) declare(flags *pflag.FlagSet) {

@@ -39,7 +39,7 @@ func (f *portalFlags) declare(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.rawWrites, "portal-raw-writes", false, "with --portal: the other APIs may write the portal's relationships and documents too, bypassing its rules and its audit log")
 	flags.StringSliceVar(&f.trustedProxies, "trusted-proxies", nil, "addresses or networks of proxies whose X-Forwarded-For and PROXY headers are trusted, such as 10.0.0.0/8; may be repeated")
 	flags.StringVar(&f.dnsServer, "dns-server", "", "HOST:PORT of the DNS server for domain verification (default: the system's resolvers)")
-	flags.StringVar(&f.smtpAddr, "smtp-addr", "", "HOST:PORT of the mail server that sends one-time links; without it they are written to the log")
+	flags.StringVar(&f.smtpAddr, "smtp-addr", "", "HOST:PORT of the mail server that sends one-time links; without it administrators pass them on")
 	flags.StringVar(&f.smtpFrom, "smtp-from", "", "sender address of outgoing mail")
 	flags.StringVar(&f.smtpUser, "smtp-user", "", "user name for the mail server, if it requires one")
 	flags.StringVar(&f.smtpPasswordFile, "smtp-password-file", "", "file with the password of --smtp-user")
@@ -110,7 +110,7 @@ func (f *portalFlags) proxies() ([]netip.Prefix, error) {
 	return out, nil
 }
 
-// mailer returns nil when links are written to the log.
+// mailer returns nil without a mail server.
 func (f *portalFlags) mailer() (portal.Mailer, error) {
 	if f.smtpAddr == "" {
 		return nil, nil

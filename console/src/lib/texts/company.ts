@@ -30,6 +30,11 @@ export const company = {
     title: (n: string) => `Deactivate ${n}?`, about: 'They lose all access and are signed out immediately. Their roles are kept for reactivation.',
     owns: (n: string, w: string) => `${n} is the only owner of ${w}.`, choose: 'Choose a new owner, or leave the workspaces without one.',
   },
+  resetPassword: {
+    action: 'Reset password', title: (n: string) => `Reset the password of ${n}?`, confirm: 'Create link',
+    about: 'The user gets a link that sets a new password: by email, or from you if there is no mail server. It replaces any earlier link. Their password works until they use the link, and they still need their second factor.',
+    created: (n: string) => `A reset link was created for ${n}`, mailed: (n: string) => `A reset link is being emailed to ${n}`,
+  },
   person: {
     reading: 'Loading the user', tabs: { profile: 'Profile', access: 'Access', groups: 'Groups', sessions: 'Sign-ins and sessions', activity: 'Activity' },
     administrator: 'Company administrator',

@@ -18,7 +18,7 @@ export function ResetFactor({ of: u }: { of: UserJson }) {
   const reset = useChange(() => post(path('users', u.id ?? '', 'factors', 'reset'), {}))
   if (!can(u.allowed, 'edit')) return null
   return (
-    <Group mt="xl">
+    <Group mt="sm">
       <WriteButton variant="default" onClick={() => setAsking(true)}>{t.reset}</WriteButton>
       <Confirm opened={asking} onClose={() => setAsking(false)} title={t.resetTitle(userName(u))} action={t.reset} onConfirm={async () => { await reset.mutateAsync(); saved(t.resetDone) }}>
         <Text size="sm">{t.resetAbout}</Text>

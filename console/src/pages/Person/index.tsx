@@ -20,6 +20,7 @@ import { Erase } from './Erase'
 import { Groups } from './Groups'
 import { Profile } from './Profile'
 import { ResetFactor } from './ResetFactor'
+import { ResetPassword } from './ResetPassword'
 import { SessionsTab } from './SessionsTab'
 import { Unlink } from './Unlink'
 
@@ -61,7 +62,7 @@ function Sections({ of: u, audit }: { of: UserJson; audit: boolean }) {
       <Tabs.Panel value="profile"><Profile of={u} /><Erase of={u} /></Tabs.Panel>
       <Tabs.Panel value="access"><Access of={u} /></Tabs.Panel>
       <Tabs.Panel value="groups"><Groups of={u} /></Tabs.Panel>
-      <Tabs.Panel value="sessions"><SessionsTab of={u} /><ResetFactor of={u} /><Unlink of={u} /></Tabs.Panel>
+      <Tabs.Panel value="sessions"><SessionsTab of={u} /><ResetPassword of={u} /><ResetFactor of={u} /><Unlink of={u} /></Tabs.Panel>
       <Tabs.Panel value="activity"><Activity of={u} /></Tabs.Panel>
     </Tabs>
   )

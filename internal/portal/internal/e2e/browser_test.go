@@ -37,7 +37,6 @@ type front struct {
 	codes   chan string // of the first run, one of each member
 	mails   chan letter // nil: there is no mail server
 	secrets []string
-	logged  []string // secrets that the log has by design
 	kept    []string // secrets that the database has, sealed, by design
 	reasons []string // that the audit log has to have
 }
@@ -56,7 +55,7 @@ const (
 	operatorKey  = "a-key-of-the-operators-0123456789"
 )
 
-// open starts the server with a company. Without mail its links are in the log.
+// open starts the server with a company.
 func open(t *testing.T, mail bool) *front {
 	t.Helper()
 	f := openEmpty(t, mail)
@@ -137,7 +136,7 @@ func (f *front) found() {
 	if f.mails != nil {
 		token = f.link("ada@acme.example")
 	} else {
-		f.logged = append(f.logged, token)
+		f.secrets = append(f.secrets, token)
 	}
 	f.browser().redeem(token, adasPassword)
 }
@@ -214,7 +213,7 @@ func (f *front) searchSecrets() {
 		f.Error("the database has no documents: nothing could be found in it")
 	}
 	for _, secret := range slices.Concat(f.secrets, f.kept) {
-		if i := strings.Index(text, secret); i >= 0 && !slices.Contains(f.logged, secret) {
+		if i := strings.Index(text, secret); i >= 0 {
 			f.Errorf("the log has the secret %q: …%s", secret, text[max(0, i-200):i+len(secret)])
 		}
 	}

@@ -242,12 +242,7 @@ func (w *credentialWorld) issueSignIns() {
 	w.device = w.session("session", "email", w.email, "password", adasPassword)
 	w.recoveryCode = w.nested(w.addFactor(), "recoveryCodes").([]any)[0].(string)
 	w.held[credTicket] = w.nested(w.post("", "session", "email", w.email, "password", adasPassword), "secondFactor", "ticket").(string)
-	logged := len(w.leader.Logs.Text())
-	w.post("", "links/request", "email", w.email)
-	testenv.Eventually(w, "the reset link is logged", func() bool {
-		w.held[credLink] = linkIn(w.leader.Logs.Text()[logged:])
-		return w.held[credLink] != ""
-	})
+	w.held[credLink] = linkIn(w.post(w.ada, "users/"+w.bob+"/reset-password").field("link"))
 }
 
 func (w *credentialWorld) addFactor() answer {

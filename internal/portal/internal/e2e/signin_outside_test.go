@@ -120,15 +120,10 @@ func TestRule17SignIn(t *testing.T) {
 		t.Errorf("%q is signed in at the second time", b.signedIn())
 	}
 
-	// A password opens nothing to them any more, nor does a link; to ada it does.
+	// A password opens nothing to them any more; to ada it does.
 	if got := a.browser().signIn("eli@acme.example", "Eli-counts-27-sheep"); got.status != http.StatusUnauthorized || got.field("message") != signInFails {
 		t.Errorf("with the password of before: %v", got)
 	}
-	a.pass(10 * time.Minute)
-	for _, email := range []string{"eli@acme.example", "ada@acme.example"} {
-		a.browser().must("/portal/v1/links/request", asJSON(t, "email", email))
-	}
-	a.link("ada@acme.example") // and none to eli before
 	if a.front.ada().signedIn() == "" {
 		t.Error("who may repair the authenticator is locked out")
 	}

@@ -537,25 +537,3 @@ func TestSecretsStayOut(t *testing.T) {
 	b.header = http.Header{"Authorization": {"Bearer " + secret("a-wrong-key-as-a-token")}}
 	b.get("/portal/v1/me")
 }
-
-// TestLinkInLog proves that without a mail server a link is in the log once, for
-// the operator of the server, and nothing else is.
-func TestLinkInLog(t *testing.T) {
-	f := open(t, false)
-	if len(f.logged) != 1 || f.logged[0] == "" {
-		t.Fatalf("the links are %q", f.logged)
-	}
-	found := 0
-	for line := range strings.Lines(f.log.Text()) {
-		if !strings.Contains(line, f.logged[0]) {
-			continue
-		}
-		found++
-		if !strings.Contains(line, "level=WARN") || !strings.Contains(line, "deliver it manually") {
-			t.Errorf("the log says %s", line)
-		}
-	}
-	if found != 1 {
-		t.Errorf("%d lines of the log have the link", found)
-	}
-}

@@ -131,7 +131,7 @@ func (x ImportRow_Result) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ImportRow_Result.Descriptor instead.
 func (ImportRow_Result) EnumDescriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{23, 0}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{24, 0}
 }
 
 type UnlinkUserRequest struct {
@@ -1451,6 +1451,50 @@ func (x *ResendInvitationRequest) GetId() string {
 	return ""
 }
 
+type ResetUserPasswordRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResetUserPasswordRequest) Reset() {
+	*x = ResetUserPasswordRequest{}
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResetUserPasswordRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResetUserPasswordRequest) ProtoMessage() {}
+
+func (x *ResetUserPasswordRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResetUserPasswordRequest.ProtoReflect.Descriptor instead.
+func (*ResetUserPasswordRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ResetUserPasswordRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
 type ImportUsersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// csv is a table with a header row, of at most 2 MiB and 10,000 rows. The columns are
@@ -1497,7 +1541,7 @@ type ImportUsersRequest struct {
 
 func (x *ImportUsersRequest) Reset() {
 	*x = ImportUsersRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[18]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1509,7 +1553,7 @@ func (x *ImportUsersRequest) String() string {
 func (*ImportUsersRequest) ProtoMessage() {}
 
 func (x *ImportUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[18]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1522,7 +1566,7 @@ func (x *ImportUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUsersRequest.ProtoReflect.Descriptor instead.
 func (*ImportUsersRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{18}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ImportUsersRequest) GetCsv() string {
@@ -1611,7 +1655,7 @@ type ReadUserFileRequest struct {
 
 func (x *ReadUserFileRequest) Reset() {
 	*x = ReadUserFileRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[19]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1667,7 @@ func (x *ReadUserFileRequest) String() string {
 func (*ReadUserFileRequest) ProtoMessage() {}
 
 func (x *ReadUserFileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[19]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1636,7 +1680,7 @@ func (x *ReadUserFileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadUserFileRequest.ProtoReflect.Descriptor instead.
 func (*ReadUserFileRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{19}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReadUserFileRequest) GetFile() []byte {
@@ -1662,7 +1706,7 @@ type ReadUserFileResponse struct {
 
 func (x *ReadUserFileResponse) Reset() {
 	*x = ReadUserFileResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[20]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1674,7 +1718,7 @@ func (x *ReadUserFileResponse) String() string {
 func (*ReadUserFileResponse) ProtoMessage() {}
 
 func (x *ReadUserFileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[20]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1687,7 +1731,7 @@ func (x *ReadUserFileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadUserFileResponse.ProtoReflect.Descriptor instead.
 func (*ReadUserFileResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{20}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReadUserFileResponse) GetEncoding() string {
@@ -1754,7 +1798,7 @@ type UserFileColumn struct {
 
 func (x *UserFileColumn) Reset() {
 	*x = UserFileColumn{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[21]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1766,7 +1810,7 @@ func (x *UserFileColumn) String() string {
 func (*UserFileColumn) ProtoMessage() {}
 
 func (x *UserFileColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[21]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1779,7 +1823,7 @@ func (x *UserFileColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserFileColumn.ProtoReflect.Descriptor instead.
 func (*UserFileColumn) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{21}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UserFileColumn) GetName() string {
@@ -1835,7 +1879,7 @@ type ImportUsersResponse struct {
 
 func (x *ImportUsersResponse) Reset() {
 	*x = ImportUsersResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[22]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +1891,7 @@ func (x *ImportUsersResponse) String() string {
 func (*ImportUsersResponse) ProtoMessage() {}
 
 func (x *ImportUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[22]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +1904,7 @@ func (x *ImportUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportUsersResponse.ProtoReflect.Descriptor instead.
 func (*ImportUsersResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{22}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ImportUsersResponse) GetRows() []*ImportRow {
@@ -1974,7 +2018,7 @@ type ImportRow struct {
 
 func (x *ImportRow) Reset() {
 	*x = ImportRow{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[23]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1986,7 +2030,7 @@ func (x *ImportRow) String() string {
 func (*ImportRow) ProtoMessage() {}
 
 func (x *ImportRow) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[23]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1999,7 +2043,7 @@ func (x *ImportRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportRow.ProtoReflect.Descriptor instead.
 func (*ImportRow) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{23}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ImportRow) GetLine() uint32 {
@@ -2149,7 +2193,7 @@ type ExportUsersRequest struct {
 
 func (x *ExportUsersRequest) Reset() {
 	*x = ExportUsersRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[24]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2205,7 @@ func (x *ExportUsersRequest) String() string {
 func (*ExportUsersRequest) ProtoMessage() {}
 
 func (x *ExportUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[24]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2218,7 @@ func (x *ExportUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportUsersRequest.ProtoReflect.Descriptor instead.
 func (*ExportUsersRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{24}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ExportUsersRequest) GetSearch() string {
@@ -2228,7 +2272,7 @@ type ExportUsersResponse struct {
 
 func (x *ExportUsersResponse) Reset() {
 	*x = ExportUsersResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[25]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2240,7 +2284,7 @@ func (x *ExportUsersResponse) String() string {
 func (*ExportUsersResponse) ProtoMessage() {}
 
 func (x *ExportUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[25]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2253,7 +2297,7 @@ func (x *ExportUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportUsersResponse.ProtoReflect.Descriptor instead.
 func (*ExportUsersResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{25}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ExportUsersResponse) GetCsv() string {
@@ -2277,7 +2321,7 @@ type ListUsersByRoleRequest struct {
 
 func (x *ListUsersByRoleRequest) Reset() {
 	*x = ListUsersByRoleRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[26]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2289,7 +2333,7 @@ func (x *ListUsersByRoleRequest) String() string {
 func (*ListUsersByRoleRequest) ProtoMessage() {}
 
 func (x *ListUsersByRoleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[26]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2302,7 +2346,7 @@ func (x *ListUsersByRoleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersByRoleRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersByRoleRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{26}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListUsersByRoleRequest) GetPaging() *Paging {
@@ -2346,7 +2390,7 @@ type RoleHolder struct {
 
 func (x *RoleHolder) Reset() {
 	*x = RoleHolder{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[27]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2358,7 +2402,7 @@ func (x *RoleHolder) String() string {
 func (*RoleHolder) ProtoMessage() {}
 
 func (x *RoleHolder) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[27]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2371,7 +2415,7 @@ func (x *RoleHolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleHolder.ProtoReflect.Descriptor instead.
 func (*RoleHolder) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{27}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RoleHolder) GetPerson() *Person {
@@ -2419,7 +2463,7 @@ type ListUsersByRoleResponse struct {
 
 func (x *ListUsersByRoleResponse) Reset() {
 	*x = ListUsersByRoleResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[28]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2431,7 +2475,7 @@ func (x *ListUsersByRoleResponse) String() string {
 func (*ListUsersByRoleResponse) ProtoMessage() {}
 
 func (x *ListUsersByRoleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[28]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2444,7 +2488,7 @@ func (x *ListUsersByRoleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersByRoleResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersByRoleResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{28}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListUsersByRoleResponse) GetHolders() []*RoleHolder {
@@ -2470,7 +2514,7 @@ type GetUserAccessRequest struct {
 
 func (x *GetUserAccessRequest) Reset() {
 	*x = GetUserAccessRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[29]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2482,7 +2526,7 @@ func (x *GetUserAccessRequest) String() string {
 func (*GetUserAccessRequest) ProtoMessage() {}
 
 func (x *GetUserAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[29]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2495,7 +2539,7 @@ func (x *GetUserAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserAccessRequest.ProtoReflect.Descriptor instead.
 func (*GetUserAccessRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{29}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetUserAccessRequest) GetId() string {
@@ -2525,7 +2569,7 @@ type AccessLine struct {
 
 func (x *AccessLine) Reset() {
 	*x = AccessLine{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[30]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2537,7 +2581,7 @@ func (x *AccessLine) String() string {
 func (*AccessLine) ProtoMessage() {}
 
 func (x *AccessLine) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[30]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2550,7 +2594,7 @@ func (x *AccessLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessLine.ProtoReflect.Descriptor instead.
 func (*AccessLine) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{30}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AccessLine) GetResource() string {
@@ -2641,7 +2685,7 @@ type GetUserAccessResponse struct {
 
 func (x *GetUserAccessResponse) Reset() {
 	*x = GetUserAccessResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[31]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2653,7 +2697,7 @@ func (x *GetUserAccessResponse) String() string {
 func (*GetUserAccessResponse) ProtoMessage() {}
 
 func (x *GetUserAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[31]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2666,7 +2710,7 @@ func (x *GetUserAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserAccessResponse.ProtoReflect.Descriptor instead.
 func (*GetUserAccessResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{31}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GetUserAccessResponse) GetLines() []*AccessLine {
@@ -2699,7 +2743,7 @@ type ListUserSessionsRequest struct {
 
 func (x *ListUserSessionsRequest) Reset() {
 	*x = ListUserSessionsRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[32]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2711,7 +2755,7 @@ func (x *ListUserSessionsRequest) String() string {
 func (*ListUserSessionsRequest) ProtoMessage() {}
 
 func (x *ListUserSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[32]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2724,7 +2768,7 @@ func (x *ListUserSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUserSessionsRequest.ProtoReflect.Descriptor instead.
 func (*ListUserSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{32}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListUserSessionsRequest) GetId() string {
@@ -2744,7 +2788,7 @@ type EndUserSessionsRequest struct {
 
 func (x *EndUserSessionsRequest) Reset() {
 	*x = EndUserSessionsRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[33]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2756,7 +2800,7 @@ func (x *EndUserSessionsRequest) String() string {
 func (*EndUserSessionsRequest) ProtoMessage() {}
 
 func (x *EndUserSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[33]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2769,7 +2813,7 @@ func (x *EndUserSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndUserSessionsRequest.ProtoReflect.Descriptor instead.
 func (*EndUserSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{33}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *EndUserSessionsRequest) GetId() string {
@@ -2794,7 +2838,7 @@ type ListAdministratorsRequest struct {
 
 func (x *ListAdministratorsRequest) Reset() {
 	*x = ListAdministratorsRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[34]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2806,7 +2850,7 @@ func (x *ListAdministratorsRequest) String() string {
 func (*ListAdministratorsRequest) ProtoMessage() {}
 
 func (x *ListAdministratorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[34]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2819,7 +2863,7 @@ func (x *ListAdministratorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAdministratorsRequest.ProtoReflect.Descriptor instead.
 func (*ListAdministratorsRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{34}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{35}
 }
 
 type ListAdministratorsResponse struct {
@@ -2834,7 +2878,7 @@ type ListAdministratorsResponse struct {
 
 func (x *ListAdministratorsResponse) Reset() {
 	*x = ListAdministratorsResponse{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[35]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2846,7 +2890,7 @@ func (x *ListAdministratorsResponse) String() string {
 func (*ListAdministratorsResponse) ProtoMessage() {}
 
 func (x *ListAdministratorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[35]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2859,7 +2903,7 @@ func (x *ListAdministratorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAdministratorsResponse.ProtoReflect.Descriptor instead.
 func (*ListAdministratorsResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{35}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListAdministratorsResponse) GetAdministrators() []*User {
@@ -2892,7 +2936,7 @@ type IncludeAdministratorRequest struct {
 
 func (x *IncludeAdministratorRequest) Reset() {
 	*x = IncludeAdministratorRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[36]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2904,7 +2948,7 @@ func (x *IncludeAdministratorRequest) String() string {
 func (*IncludeAdministratorRequest) ProtoMessage() {}
 
 func (x *IncludeAdministratorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[36]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2917,7 +2961,7 @@ func (x *IncludeAdministratorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncludeAdministratorRequest.ProtoReflect.Descriptor instead.
 func (*IncludeAdministratorRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{36}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *IncludeAdministratorRequest) GetUserId() string {
@@ -2936,7 +2980,7 @@ type RemoveAdministratorRequest struct {
 
 func (x *RemoveAdministratorRequest) Reset() {
 	*x = RemoveAdministratorRequest{}
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[37]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2948,7 +2992,7 @@ func (x *RemoveAdministratorRequest) String() string {
 func (*RemoveAdministratorRequest) ProtoMessage() {}
 
 func (x *RemoveAdministratorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_portal_v1_people_proto_msgTypes[37]
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2961,7 +3005,7 @@ func (x *RemoveAdministratorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAdministratorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveAdministratorRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{37}
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RemoveAdministratorRequest) GetUserId() string {
@@ -3090,6 +3134,8 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\aread_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x12=\n" +
 	"\vsuccessions\x18\x04 \x03(\v2\x1b.pemba.portal.v1.SuccessionR\vsuccessions\")\n" +
 	"\x17ResendInvitationRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"*\n" +
+	"\x18ResetUserPasswordRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\xa7\x04\n" +
 	"\x12ImportUsersRequest\x12\x10\n" +
 	"\x03csv\x18\x01 \x01(\tR\x03csv\x12J\n" +
@@ -3235,7 +3281,7 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\x16USER_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12USER_STATE_INVITED\x10\x01\x12\x15\n" +
 	"\x11USER_STATE_ACTIVE\x10\x02\x12\x1a\n" +
-	"\x16USER_STATE_DEACTIVATED\x10\x032\x8f\x16\n" +
+	"\x16USER_STATE_DEACTIVATED\x10\x032\x9b\x17\n" +
 	"\rPeopleService\x12l\n" +
 	"\tListUsers\x12!.pemba.portal.v1.ListUsersRequest\x1a\".pemba.portal.v1.ListUsersResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/portal/v1/users\x12k\n" +
 	"\aGetUser\x12\x1f.pemba.portal.v1.GetUserRequest\x1a .pemba.portal.v1.GetUserResponse\"\x1d\x82\xd3\xe4\x93\x02\x17\x12\x15/portal/v1/users/{id}\x12r\n" +
@@ -3248,7 +3294,8 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\x0eDeactivateUser\x12&.pemba.portal.v1.DeactivateUserRequest\x1a\x18.pemba.portal.v1.Written\"+\x82\xd3\xe4\x93\x02%:\x01*\" /portal/v1/users/{id}/deactivate\x12\x8e\x01\n" +
 	"\x13PreviewDeactivation\x12+.pemba.portal.v1.PreviewDeactivationRequest\x1a .pemba.portal.v1.PreviewResponse\"(\x82\xd3\xe4\x93\x02\"\x12 /portal/v1/users/{id}/deactivate\x12p\n" +
 	"\tEraseUser\x12!.pemba.portal.v1.EraseUserRequest\x1a\x18.pemba.portal.v1.Written\"&\x82\xd3\xe4\x93\x02 :\x01*\"\x1b/portal/v1/users/{id}/erase\x12\x7f\n" +
-	"\x10ResendInvitation\x12(.pemba.portal.v1.ResendInvitationRequest\x1a\x18.pemba.portal.v1.Written\"'\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/portal/v1/users/{id}/invite\x12|\n" +
+	"\x10ResendInvitation\x12(.pemba.portal.v1.ResendInvitationRequest\x1a\x18.pemba.portal.v1.Written\"'\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/portal/v1/users/{id}/invite\x12\x89\x01\n" +
+	"\x11ResetUserPassword\x12).pemba.portal.v1.ResetUserPasswordRequest\x1a\x18.pemba.portal.v1.Written\"/\x82\xd3\xe4\x93\x02):\x01*\"$/portal/v1/users/{id}/reset-password\x12|\n" +
 	"\vImportUsers\x12#.pemba.portal.v1.ImportUsersRequest\x1a$.pemba.portal.v1.ImportUsersResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/portal/v1/users:import\x12}\n" +
 	"\fReadUserFile\x12$.pemba.portal.v1.ReadUserFileRequest\x1a%.pemba.portal.v1.ReadUserFileResponse\" \x82\xd3\xe4\x93\x02\x1a:\x01*\"\x15/portal/v1/users:read\x12{\n" +
 	"\vExportUsers\x12#.pemba.portal.v1.ExportUsersRequest\x1a$.pemba.portal.v1.ExportUsersResponse\"\x1f\x82\xd3\xe4\x93\x02\x19\x12\x17/portal/v1/users:export0\x01\x12\x86\x01\n" +
@@ -3276,7 +3323,7 @@ func file_pemba_portal_v1_people_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_portal_v1_people_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_pemba_portal_v1_people_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_pemba_portal_v1_people_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_pemba_portal_v1_people_proto_goTypes = []any{
 	(UserState)(0),                      // 0: pemba.portal.v1.UserState
 	(ImportRow_Result)(0),               // 1: pemba.portal.v1.ImportRow.Result
@@ -3298,88 +3345,89 @@ var file_pemba_portal_v1_people_proto_goTypes = []any{
 	(*PreviewDeactivationRequest)(nil),  // 17: pemba.portal.v1.PreviewDeactivationRequest
 	(*PreviewResponse)(nil),             // 18: pemba.portal.v1.PreviewResponse
 	(*ResendInvitationRequest)(nil),     // 19: pemba.portal.v1.ResendInvitationRequest
-	(*ImportUsersRequest)(nil),          // 20: pemba.portal.v1.ImportUsersRequest
-	(*ReadUserFileRequest)(nil),         // 21: pemba.portal.v1.ReadUserFileRequest
-	(*ReadUserFileResponse)(nil),        // 22: pemba.portal.v1.ReadUserFileResponse
-	(*UserFileColumn)(nil),              // 23: pemba.portal.v1.UserFileColumn
-	(*ImportUsersResponse)(nil),         // 24: pemba.portal.v1.ImportUsersResponse
-	(*ImportRow)(nil),                   // 25: pemba.portal.v1.ImportRow
-	(*ExportUsersRequest)(nil),          // 26: pemba.portal.v1.ExportUsersRequest
-	(*ExportUsersResponse)(nil),         // 27: pemba.portal.v1.ExportUsersResponse
-	(*ListUsersByRoleRequest)(nil),      // 28: pemba.portal.v1.ListUsersByRoleRequest
-	(*RoleHolder)(nil),                  // 29: pemba.portal.v1.RoleHolder
-	(*ListUsersByRoleResponse)(nil),     // 30: pemba.portal.v1.ListUsersByRoleResponse
-	(*GetUserAccessRequest)(nil),        // 31: pemba.portal.v1.GetUserAccessRequest
-	(*AccessLine)(nil),                  // 32: pemba.portal.v1.AccessLine
-	(*GetUserAccessResponse)(nil),       // 33: pemba.portal.v1.GetUserAccessResponse
-	(*ListUserSessionsRequest)(nil),     // 34: pemba.portal.v1.ListUserSessionsRequest
-	(*EndUserSessionsRequest)(nil),      // 35: pemba.portal.v1.EndUserSessionsRequest
-	(*ListAdministratorsRequest)(nil),   // 36: pemba.portal.v1.ListAdministratorsRequest
-	(*ListAdministratorsResponse)(nil),  // 37: pemba.portal.v1.ListAdministratorsResponse
-	(*IncludeAdministratorRequest)(nil), // 38: pemba.portal.v1.IncludeAdministratorRequest
-	(*RemoveAdministratorRequest)(nil),  // 39: pemba.portal.v1.RemoveAdministratorRequest
-	nil,                                 // 40: pemba.portal.v1.ImportUsersRequest.ColumnsEntry
-	nil,                                 // 41: pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntry
-	nil,                                 // 42: pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntry
-	(*timestamppb.Timestamp)(nil),       // 43: google.protobuf.Timestamp
-	(Service)(0),                        // 44: pemba.portal.v1.Service
-	(*Person)(nil),                      // 45: pemba.portal.v1.Person
-	(*Member)(nil),                      // 46: pemba.portal.v1.Member
-	(*Paging)(nil),                      // 47: pemba.portal.v1.Paging
-	(*Page)(nil),                        // 48: pemba.portal.v1.Page
-	(*v1.ZedToken)(nil),                 // 49: authzed.api.v1.ZedToken
-	(*Effect)(nil),                      // 50: pemba.portal.v1.Effect
-	(*Succession)(nil),                  // 51: pemba.portal.v1.Succession
-	(*Step)(nil),                        // 52: pemba.portal.v1.Step
-	(*Written)(nil),                     // 53: pemba.portal.v1.Written
-	(*ListSessionsResponse)(nil),        // 54: pemba.portal.v1.ListSessionsResponse
+	(*ResetUserPasswordRequest)(nil),    // 20: pemba.portal.v1.ResetUserPasswordRequest
+	(*ImportUsersRequest)(nil),          // 21: pemba.portal.v1.ImportUsersRequest
+	(*ReadUserFileRequest)(nil),         // 22: pemba.portal.v1.ReadUserFileRequest
+	(*ReadUserFileResponse)(nil),        // 23: pemba.portal.v1.ReadUserFileResponse
+	(*UserFileColumn)(nil),              // 24: pemba.portal.v1.UserFileColumn
+	(*ImportUsersResponse)(nil),         // 25: pemba.portal.v1.ImportUsersResponse
+	(*ImportRow)(nil),                   // 26: pemba.portal.v1.ImportRow
+	(*ExportUsersRequest)(nil),          // 27: pemba.portal.v1.ExportUsersRequest
+	(*ExportUsersResponse)(nil),         // 28: pemba.portal.v1.ExportUsersResponse
+	(*ListUsersByRoleRequest)(nil),      // 29: pemba.portal.v1.ListUsersByRoleRequest
+	(*RoleHolder)(nil),                  // 30: pemba.portal.v1.RoleHolder
+	(*ListUsersByRoleResponse)(nil),     // 31: pemba.portal.v1.ListUsersByRoleResponse
+	(*GetUserAccessRequest)(nil),        // 32: pemba.portal.v1.GetUserAccessRequest
+	(*AccessLine)(nil),                  // 33: pemba.portal.v1.AccessLine
+	(*GetUserAccessResponse)(nil),       // 34: pemba.portal.v1.GetUserAccessResponse
+	(*ListUserSessionsRequest)(nil),     // 35: pemba.portal.v1.ListUserSessionsRequest
+	(*EndUserSessionsRequest)(nil),      // 36: pemba.portal.v1.EndUserSessionsRequest
+	(*ListAdministratorsRequest)(nil),   // 37: pemba.portal.v1.ListAdministratorsRequest
+	(*ListAdministratorsResponse)(nil),  // 38: pemba.portal.v1.ListAdministratorsResponse
+	(*IncludeAdministratorRequest)(nil), // 39: pemba.portal.v1.IncludeAdministratorRequest
+	(*RemoveAdministratorRequest)(nil),  // 40: pemba.portal.v1.RemoveAdministratorRequest
+	nil,                                 // 41: pemba.portal.v1.ImportUsersRequest.ColumnsEntry
+	nil,                                 // 42: pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntry
+	nil,                                 // 43: pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntry
+	(*timestamppb.Timestamp)(nil),       // 44: google.protobuf.Timestamp
+	(Service)(0),                        // 45: pemba.portal.v1.Service
+	(*Person)(nil),                      // 46: pemba.portal.v1.Person
+	(*Member)(nil),                      // 47: pemba.portal.v1.Member
+	(*Paging)(nil),                      // 48: pemba.portal.v1.Paging
+	(*Page)(nil),                        // 49: pemba.portal.v1.Page
+	(*v1.ZedToken)(nil),                 // 50: authzed.api.v1.ZedToken
+	(*Effect)(nil),                      // 51: pemba.portal.v1.Effect
+	(*Succession)(nil),                  // 52: pemba.portal.v1.Succession
+	(*Step)(nil),                        // 53: pemba.portal.v1.Step
+	(*Written)(nil),                     // 54: pemba.portal.v1.Written
+	(*ListSessionsResponse)(nil),        // 55: pemba.portal.v1.ListSessionsResponse
 }
 var file_pemba_portal_v1_people_proto_depIdxs = []int32{
 	0,  // 0: pemba.portal.v1.User.state:type_name -> pemba.portal.v1.UserState
-	43, // 1: pemba.portal.v1.User.created_at:type_name -> google.protobuf.Timestamp
-	43, // 2: pemba.portal.v1.User.seen_at:type_name -> google.protobuf.Timestamp
-	44, // 3: pemba.portal.v1.User.services:type_name -> pemba.portal.v1.Service
-	45, // 4: pemba.portal.v1.User.manager:type_name -> pemba.portal.v1.Person
+	44, // 1: pemba.portal.v1.User.created_at:type_name -> google.protobuf.Timestamp
+	44, // 2: pemba.portal.v1.User.seen_at:type_name -> google.protobuf.Timestamp
+	45, // 3: pemba.portal.v1.User.services:type_name -> pemba.portal.v1.Service
+	46, // 4: pemba.portal.v1.User.manager:type_name -> pemba.portal.v1.Person
 	6,  // 5: pemba.portal.v1.User.inclusions:type_name -> pemba.portal.v1.Inclusion
 	5,  // 6: pemba.portal.v1.User.identity_links:type_name -> pemba.portal.v1.IdentityLink
-	43, // 7: pemba.portal.v1.IdentityLink.linked_at:type_name -> google.protobuf.Timestamp
-	44, // 8: pemba.portal.v1.Inclusion.service:type_name -> pemba.portal.v1.Service
-	46, // 9: pemba.portal.v1.Inclusion.groups:type_name -> pemba.portal.v1.Member
-	47, // 10: pemba.portal.v1.ListUsersRequest.paging:type_name -> pemba.portal.v1.Paging
+	44, // 7: pemba.portal.v1.IdentityLink.linked_at:type_name -> google.protobuf.Timestamp
+	45, // 8: pemba.portal.v1.Inclusion.service:type_name -> pemba.portal.v1.Service
+	47, // 9: pemba.portal.v1.Inclusion.groups:type_name -> pemba.portal.v1.Member
+	48, // 10: pemba.portal.v1.ListUsersRequest.paging:type_name -> pemba.portal.v1.Paging
 	0,  // 11: pemba.portal.v1.ListUsersRequest.state:type_name -> pemba.portal.v1.UserState
-	44, // 12: pemba.portal.v1.ListUsersRequest.service:type_name -> pemba.portal.v1.Service
+	45, // 12: pemba.portal.v1.ListUsersRequest.service:type_name -> pemba.portal.v1.Service
 	4,  // 13: pemba.portal.v1.ListUsersResponse.users:type_name -> pemba.portal.v1.User
-	48, // 14: pemba.portal.v1.ListUsersResponse.page:type_name -> pemba.portal.v1.Page
+	49, // 14: pemba.portal.v1.ListUsersResponse.page:type_name -> pemba.portal.v1.Page
 	4,  // 15: pemba.portal.v1.GetUserResponse.user:type_name -> pemba.portal.v1.User
-	49, // 16: pemba.portal.v1.GetUserResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	50, // 16: pemba.portal.v1.GetUserResponse.read_at:type_name -> authzed.api.v1.ZedToken
 	4,  // 17: pemba.portal.v1.CreateUserResponse.user:type_name -> pemba.portal.v1.User
-	49, // 18: pemba.portal.v1.CreateUserResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	50, // 19: pemba.portal.v1.PreviewResponse.effects:type_name -> pemba.portal.v1.Effect
-	49, // 20: pemba.portal.v1.PreviewResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	51, // 21: pemba.portal.v1.PreviewResponse.successions:type_name -> pemba.portal.v1.Succession
-	40, // 22: pemba.portal.v1.ImportUsersRequest.columns:type_name -> pemba.portal.v1.ImportUsersRequest.ColumnsEntry
-	41, // 23: pemba.portal.v1.ImportUsersRequest.guessed_columns:type_name -> pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntry
-	23, // 24: pemba.portal.v1.ReadUserFileResponse.columns:type_name -> pemba.portal.v1.UserFileColumn
-	25, // 25: pemba.portal.v1.ImportUsersResponse.rows:type_name -> pemba.portal.v1.ImportRow
-	49, // 26: pemba.portal.v1.ImportUsersResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	50, // 27: pemba.portal.v1.ImportUsersResponse.effects:type_name -> pemba.portal.v1.Effect
-	42, // 28: pemba.portal.v1.ImportUsersResponse.reactivating_columns:type_name -> pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntry
+	50, // 18: pemba.portal.v1.CreateUserResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	51, // 19: pemba.portal.v1.PreviewResponse.effects:type_name -> pemba.portal.v1.Effect
+	50, // 20: pemba.portal.v1.PreviewResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	52, // 21: pemba.portal.v1.PreviewResponse.successions:type_name -> pemba.portal.v1.Succession
+	41, // 22: pemba.portal.v1.ImportUsersRequest.columns:type_name -> pemba.portal.v1.ImportUsersRequest.ColumnsEntry
+	42, // 23: pemba.portal.v1.ImportUsersRequest.guessed_columns:type_name -> pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntry
+	24, // 24: pemba.portal.v1.ReadUserFileResponse.columns:type_name -> pemba.portal.v1.UserFileColumn
+	26, // 25: pemba.portal.v1.ImportUsersResponse.rows:type_name -> pemba.portal.v1.ImportRow
+	50, // 26: pemba.portal.v1.ImportUsersResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	51, // 27: pemba.portal.v1.ImportUsersResponse.effects:type_name -> pemba.portal.v1.Effect
+	43, // 28: pemba.portal.v1.ImportUsersResponse.reactivating_columns:type_name -> pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntry
 	1,  // 29: pemba.portal.v1.ImportRow.result:type_name -> pemba.portal.v1.ImportRow.Result
 	0,  // 30: pemba.portal.v1.ExportUsersRequest.state:type_name -> pemba.portal.v1.UserState
-	44, // 31: pemba.portal.v1.ExportUsersRequest.service:type_name -> pemba.portal.v1.Service
-	47, // 32: pemba.portal.v1.ListUsersByRoleRequest.paging:type_name -> pemba.portal.v1.Paging
-	44, // 33: pemba.portal.v1.ListUsersByRoleRequest.service:type_name -> pemba.portal.v1.Service
-	45, // 34: pemba.portal.v1.RoleHolder.person:type_name -> pemba.portal.v1.Person
-	46, // 35: pemba.portal.v1.RoleHolder.through:type_name -> pemba.portal.v1.Member
-	29, // 36: pemba.portal.v1.ListUsersByRoleResponse.holders:type_name -> pemba.portal.v1.RoleHolder
-	48, // 37: pemba.portal.v1.ListUsersByRoleResponse.page:type_name -> pemba.portal.v1.Page
-	44, // 38: pemba.portal.v1.AccessLine.service:type_name -> pemba.portal.v1.Service
-	46, // 39: pemba.portal.v1.AccessLine.through:type_name -> pemba.portal.v1.Member
-	52, // 40: pemba.portal.v1.AccessLine.why:type_name -> pemba.portal.v1.Step
-	32, // 41: pemba.portal.v1.GetUserAccessResponse.lines:type_name -> pemba.portal.v1.AccessLine
-	49, // 42: pemba.portal.v1.GetUserAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	45, // 31: pemba.portal.v1.ExportUsersRequest.service:type_name -> pemba.portal.v1.Service
+	48, // 32: pemba.portal.v1.ListUsersByRoleRequest.paging:type_name -> pemba.portal.v1.Paging
+	45, // 33: pemba.portal.v1.ListUsersByRoleRequest.service:type_name -> pemba.portal.v1.Service
+	46, // 34: pemba.portal.v1.RoleHolder.person:type_name -> pemba.portal.v1.Person
+	47, // 35: pemba.portal.v1.RoleHolder.through:type_name -> pemba.portal.v1.Member
+	30, // 36: pemba.portal.v1.ListUsersByRoleResponse.holders:type_name -> pemba.portal.v1.RoleHolder
+	49, // 37: pemba.portal.v1.ListUsersByRoleResponse.page:type_name -> pemba.portal.v1.Page
+	45, // 38: pemba.portal.v1.AccessLine.service:type_name -> pemba.portal.v1.Service
+	47, // 39: pemba.portal.v1.AccessLine.through:type_name -> pemba.portal.v1.Member
+	53, // 40: pemba.portal.v1.AccessLine.why:type_name -> pemba.portal.v1.Step
+	33, // 41: pemba.portal.v1.GetUserAccessResponse.lines:type_name -> pemba.portal.v1.AccessLine
+	50, // 42: pemba.portal.v1.GetUserAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
 	4,  // 43: pemba.portal.v1.ListAdministratorsResponse.administrators:type_name -> pemba.portal.v1.User
-	49, // 44: pemba.portal.v1.ListAdministratorsResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	50, // 44: pemba.portal.v1.ListAdministratorsResponse.read_at:type_name -> authzed.api.v1.ZedToken
 	7,  // 45: pemba.portal.v1.PeopleService.ListUsers:input_type -> pemba.portal.v1.ListUsersRequest
 	9,  // 46: pemba.portal.v1.PeopleService.GetUser:input_type -> pemba.portal.v1.GetUserRequest
 	11, // 47: pemba.portal.v1.PeopleService.CreateUser:input_type -> pemba.portal.v1.CreateUserRequest
@@ -3390,42 +3438,44 @@ var file_pemba_portal_v1_people_proto_depIdxs = []int32{
 	17, // 52: pemba.portal.v1.PeopleService.PreviewDeactivation:input_type -> pemba.portal.v1.PreviewDeactivationRequest
 	16, // 53: pemba.portal.v1.PeopleService.EraseUser:input_type -> pemba.portal.v1.EraseUserRequest
 	19, // 54: pemba.portal.v1.PeopleService.ResendInvitation:input_type -> pemba.portal.v1.ResendInvitationRequest
-	20, // 55: pemba.portal.v1.PeopleService.ImportUsers:input_type -> pemba.portal.v1.ImportUsersRequest
-	21, // 56: pemba.portal.v1.PeopleService.ReadUserFile:input_type -> pemba.portal.v1.ReadUserFileRequest
-	26, // 57: pemba.portal.v1.PeopleService.ExportUsers:input_type -> pemba.portal.v1.ExportUsersRequest
-	28, // 58: pemba.portal.v1.PeopleService.ListUsersByRole:input_type -> pemba.portal.v1.ListUsersByRoleRequest
-	31, // 59: pemba.portal.v1.PeopleService.GetUserAccess:input_type -> pemba.portal.v1.GetUserAccessRequest
-	34, // 60: pemba.portal.v1.PeopleService.ListUserSessions:input_type -> pemba.portal.v1.ListUserSessionsRequest
-	35, // 61: pemba.portal.v1.PeopleService.EndUserSessions:input_type -> pemba.portal.v1.EndUserSessionsRequest
-	36, // 62: pemba.portal.v1.PeopleService.ListAdministrators:input_type -> pemba.portal.v1.ListAdministratorsRequest
-	38, // 63: pemba.portal.v1.PeopleService.IncludeAdministrator:input_type -> pemba.portal.v1.IncludeAdministratorRequest
-	39, // 64: pemba.portal.v1.PeopleService.RemoveAdministrator:input_type -> pemba.portal.v1.RemoveAdministratorRequest
-	3,  // 65: pemba.portal.v1.PeopleService.ResetUserFactors:input_type -> pemba.portal.v1.ResetUserFactorsRequest
-	2,  // 66: pemba.portal.v1.PeopleService.UnlinkUser:input_type -> pemba.portal.v1.UnlinkUserRequest
-	8,  // 67: pemba.portal.v1.PeopleService.ListUsers:output_type -> pemba.portal.v1.ListUsersResponse
-	10, // 68: pemba.portal.v1.PeopleService.GetUser:output_type -> pemba.portal.v1.GetUserResponse
-	12, // 69: pemba.portal.v1.PeopleService.CreateUser:output_type -> pemba.portal.v1.CreateUserResponse
-	53, // 70: pemba.portal.v1.PeopleService.UpdateUser:output_type -> pemba.portal.v1.Written
-	18, // 71: pemba.portal.v1.PeopleService.PreviewUpdate:output_type -> pemba.portal.v1.PreviewResponse
-	53, // 72: pemba.portal.v1.PeopleService.ActivateUser:output_type -> pemba.portal.v1.Written
-	53, // 73: pemba.portal.v1.PeopleService.DeactivateUser:output_type -> pemba.portal.v1.Written
-	18, // 74: pemba.portal.v1.PeopleService.PreviewDeactivation:output_type -> pemba.portal.v1.PreviewResponse
-	53, // 75: pemba.portal.v1.PeopleService.EraseUser:output_type -> pemba.portal.v1.Written
-	53, // 76: pemba.portal.v1.PeopleService.ResendInvitation:output_type -> pemba.portal.v1.Written
-	24, // 77: pemba.portal.v1.PeopleService.ImportUsers:output_type -> pemba.portal.v1.ImportUsersResponse
-	22, // 78: pemba.portal.v1.PeopleService.ReadUserFile:output_type -> pemba.portal.v1.ReadUserFileResponse
-	27, // 79: pemba.portal.v1.PeopleService.ExportUsers:output_type -> pemba.portal.v1.ExportUsersResponse
-	30, // 80: pemba.portal.v1.PeopleService.ListUsersByRole:output_type -> pemba.portal.v1.ListUsersByRoleResponse
-	33, // 81: pemba.portal.v1.PeopleService.GetUserAccess:output_type -> pemba.portal.v1.GetUserAccessResponse
-	54, // 82: pemba.portal.v1.PeopleService.ListUserSessions:output_type -> pemba.portal.v1.ListSessionsResponse
-	53, // 83: pemba.portal.v1.PeopleService.EndUserSessions:output_type -> pemba.portal.v1.Written
-	37, // 84: pemba.portal.v1.PeopleService.ListAdministrators:output_type -> pemba.portal.v1.ListAdministratorsResponse
-	53, // 85: pemba.portal.v1.PeopleService.IncludeAdministrator:output_type -> pemba.portal.v1.Written
-	53, // 86: pemba.portal.v1.PeopleService.RemoveAdministrator:output_type -> pemba.portal.v1.Written
-	53, // 87: pemba.portal.v1.PeopleService.ResetUserFactors:output_type -> pemba.portal.v1.Written
-	53, // 88: pemba.portal.v1.PeopleService.UnlinkUser:output_type -> pemba.portal.v1.Written
-	67, // [67:89] is the sub-list for method output_type
-	45, // [45:67] is the sub-list for method input_type
+	20, // 55: pemba.portal.v1.PeopleService.ResetUserPassword:input_type -> pemba.portal.v1.ResetUserPasswordRequest
+	21, // 56: pemba.portal.v1.PeopleService.ImportUsers:input_type -> pemba.portal.v1.ImportUsersRequest
+	22, // 57: pemba.portal.v1.PeopleService.ReadUserFile:input_type -> pemba.portal.v1.ReadUserFileRequest
+	27, // 58: pemba.portal.v1.PeopleService.ExportUsers:input_type -> pemba.portal.v1.ExportUsersRequest
+	29, // 59: pemba.portal.v1.PeopleService.ListUsersByRole:input_type -> pemba.portal.v1.ListUsersByRoleRequest
+	32, // 60: pemba.portal.v1.PeopleService.GetUserAccess:input_type -> pemba.portal.v1.GetUserAccessRequest
+	35, // 61: pemba.portal.v1.PeopleService.ListUserSessions:input_type -> pemba.portal.v1.ListUserSessionsRequest
+	36, // 62: pemba.portal.v1.PeopleService.EndUserSessions:input_type -> pemba.portal.v1.EndUserSessionsRequest
+	37, // 63: pemba.portal.v1.PeopleService.ListAdministrators:input_type -> pemba.portal.v1.ListAdministratorsRequest
+	39, // 64: pemba.portal.v1.PeopleService.IncludeAdministrator:input_type -> pemba.portal.v1.IncludeAdministratorRequest
+	40, // 65: pemba.portal.v1.PeopleService.RemoveAdministrator:input_type -> pemba.portal.v1.RemoveAdministratorRequest
+	3,  // 66: pemba.portal.v1.PeopleService.ResetUserFactors:input_type -> pemba.portal.v1.ResetUserFactorsRequest
+	2,  // 67: pemba.portal.v1.PeopleService.UnlinkUser:input_type -> pemba.portal.v1.UnlinkUserRequest
+	8,  // 68: pemba.portal.v1.PeopleService.ListUsers:output_type -> pemba.portal.v1.ListUsersResponse
+	10, // 69: pemba.portal.v1.PeopleService.GetUser:output_type -> pemba.portal.v1.GetUserResponse
+	12, // 70: pemba.portal.v1.PeopleService.CreateUser:output_type -> pemba.portal.v1.CreateUserResponse
+	54, // 71: pemba.portal.v1.PeopleService.UpdateUser:output_type -> pemba.portal.v1.Written
+	18, // 72: pemba.portal.v1.PeopleService.PreviewUpdate:output_type -> pemba.portal.v1.PreviewResponse
+	54, // 73: pemba.portal.v1.PeopleService.ActivateUser:output_type -> pemba.portal.v1.Written
+	54, // 74: pemba.portal.v1.PeopleService.DeactivateUser:output_type -> pemba.portal.v1.Written
+	18, // 75: pemba.portal.v1.PeopleService.PreviewDeactivation:output_type -> pemba.portal.v1.PreviewResponse
+	54, // 76: pemba.portal.v1.PeopleService.EraseUser:output_type -> pemba.portal.v1.Written
+	54, // 77: pemba.portal.v1.PeopleService.ResendInvitation:output_type -> pemba.portal.v1.Written
+	54, // 78: pemba.portal.v1.PeopleService.ResetUserPassword:output_type -> pemba.portal.v1.Written
+	25, // 79: pemba.portal.v1.PeopleService.ImportUsers:output_type -> pemba.portal.v1.ImportUsersResponse
+	23, // 80: pemba.portal.v1.PeopleService.ReadUserFile:output_type -> pemba.portal.v1.ReadUserFileResponse
+	28, // 81: pemba.portal.v1.PeopleService.ExportUsers:output_type -> pemba.portal.v1.ExportUsersResponse
+	31, // 82: pemba.portal.v1.PeopleService.ListUsersByRole:output_type -> pemba.portal.v1.ListUsersByRoleResponse
+	34, // 83: pemba.portal.v1.PeopleService.GetUserAccess:output_type -> pemba.portal.v1.GetUserAccessResponse
+	55, // 84: pemba.portal.v1.PeopleService.ListUserSessions:output_type -> pemba.portal.v1.ListSessionsResponse
+	54, // 85: pemba.portal.v1.PeopleService.EndUserSessions:output_type -> pemba.portal.v1.Written
+	38, // 86: pemba.portal.v1.PeopleService.ListAdministrators:output_type -> pemba.portal.v1.ListAdministratorsResponse
+	54, // 87: pemba.portal.v1.PeopleService.IncludeAdministrator:output_type -> pemba.portal.v1.Written
+	54, // 88: pemba.portal.v1.PeopleService.RemoveAdministrator:output_type -> pemba.portal.v1.Written
+	54, // 89: pemba.portal.v1.PeopleService.ResetUserFactors:output_type -> pemba.portal.v1.Written
+	54, // 90: pemba.portal.v1.PeopleService.UnlinkUser:output_type -> pemba.portal.v1.Written
+	68, // [68:91] is the sub-list for method output_type
+	45, // [45:68] is the sub-list for method input_type
 	45, // [45:45] is the sub-list for extension type_name
 	45, // [45:45] is the sub-list for extension extendee
 	0,  // [0:45] is the sub-list for field type_name
@@ -3445,7 +3495,7 @@ func file_pemba_portal_v1_people_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_portal_v1_people_proto_rawDesc), len(file_pemba_portal_v1_people_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   41,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -31,6 +31,7 @@ const (
 	PeopleService_PreviewDeactivation_FullMethodName  = "/pemba.portal.v1.PeopleService/PreviewDeactivation"
 	PeopleService_EraseUser_FullMethodName            = "/pemba.portal.v1.PeopleService/EraseUser"
 	PeopleService_ResendInvitation_FullMethodName     = "/pemba.portal.v1.PeopleService/ResendInvitation"
+	PeopleService_ResetUserPassword_FullMethodName    = "/pemba.portal.v1.PeopleService/ResetUserPassword"
 	PeopleService_ImportUsers_FullMethodName          = "/pemba.portal.v1.PeopleService/ImportUsers"
 	PeopleService_ReadUserFile_FullMethodName         = "/pemba.portal.v1.PeopleService/ReadUserFile"
 	PeopleService_ExportUsers_FullMethodName          = "/pemba.portal.v1.PeopleService/ExportUsers"
@@ -89,6 +90,13 @@ type PeopleServiceClient interface {
 	EraseUser(ctx context.Context, in *EraseUserRequest, opts ...grpc.CallOption) (*Written, error)
 	// ResendInvitation sends a new activation link. The previous link becomes invalid.
 	ResendInvitation(ctx context.Context, in *ResendInvitationRequest, opts ...grpc.CallOption) (*Written, error)
+	// ResetUserPassword needs edit_user. It mails the user a one-time link that sets a new
+	// password, or returns the link if no mail server is configured. The previous link
+	// becomes invalid, while the old password works until the new one is set.
+	//
+	// The link does not replace a second factor. Of the users of single sign-on, only
+	// administrators who have a second factor can get one.
+	ResetUserPassword(ctx context.Context, in *ResetUserPasswordRequest, opts ...grpc.CallOption) (*Written, error)
 	// ImportUsers creates and changes users from the rows of a CSV file. Each row is
 	// applied separately, so an error in one does not affect the others.
 	ImportUsers(ctx context.Context, in *ImportUsersRequest, opts ...grpc.CallOption) (*ImportUsersResponse, error)
@@ -227,6 +235,16 @@ func (c *peopleServiceClient) ResendInvitation(ctx context.Context, in *ResendIn
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Written)
 	err := c.cc.Invoke(ctx, PeopleService_ResendInvitation_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peopleServiceClient) ResetUserPassword(ctx context.Context, in *ResetUserPasswordRequest, opts ...grpc.CallOption) (*Written, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Written)
+	err := c.cc.Invoke(ctx, PeopleService_ResetUserPassword_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -406,6 +424,13 @@ type PeopleServiceServer interface {
 	EraseUser(context.Context, *EraseUserRequest) (*Written, error)
 	// ResendInvitation sends a new activation link. The previous link becomes invalid.
 	ResendInvitation(context.Context, *ResendInvitationRequest) (*Written, error)
+	// ResetUserPassword needs edit_user. It mails the user a one-time link that sets a new
+	// password, or returns the link if no mail server is configured. The previous link
+	// becomes invalid, while the old password works until the new one is set.
+	//
+	// The link does not replace a second factor. Of the users of single sign-on, only
+	// administrators who have a second factor can get one.
+	ResetUserPassword(context.Context, *ResetUserPasswordRequest) (*Written, error)
 	// ImportUsers creates and changes users from the rows of a CSV file. Each row is
 	// applied separately, so an error in one does not affect the others.
 	ImportUsers(context.Context, *ImportUsersRequest) (*ImportUsersResponse, error)
@@ -479,6 +504,9 @@ func (UnimplementedPeopleServiceServer) EraseUser(context.Context, *EraseUserReq
 }
 func (UnimplementedPeopleServiceServer) ResendInvitation(context.Context, *ResendInvitationRequest) (*Written, error) {
 	return nil, status.Error(codes.Unimplemented, "method ResendInvitation not implemented")
+}
+func (UnimplementedPeopleServiceServer) ResetUserPassword(context.Context, *ResetUserPasswordRequest) (*Written, error) {
+	return nil, status.Error(codes.Unimplemented, "method ResetUserPassword not implemented")
 }
 func (UnimplementedPeopleServiceServer) ImportUsers(context.Context, *ImportUsersRequest) (*ImportUsersResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportUsers not implemented")
@@ -713,6 +741,24 @@ func _PeopleService_ResendInvitation_Handler(srv interface{}, ctx context.Contex
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(PeopleServiceServer).ResendInvitation(ctx, req.(*ResendInvitationRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _PeopleService_ResetUserPassword_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ResetUserPasswordRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeopleServiceServer).ResetUserPassword(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PeopleService_ResetUserPassword_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeopleServiceServer).ResetUserPassword(ctx, req.(*ResetUserPasswordRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -972,6 +1018,10 @@ var PeopleService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ResendInvitation",
 			Handler:    _PeopleService_ResendInvitation_Handler,
+		},
+		{
+			MethodName: "ResetUserPassword",
+			Handler:    _PeopleService_ResetUserPassword_Handler,
 		},
 		{
 			MethodName: "ImportUsers",

@@ -93,8 +93,9 @@ type SessionServiceClient interface {
 	CreateMyToken(ctx context.Context, in *CreateMyTokenRequest, opts ...grpc.CallOption) (*CreateMyTokenResponse, error)
 	ListMyTokens(ctx context.Context, in *ListMyTokensRequest, opts ...grpc.CallOption) (*ListMyTokensResponse, error)
 	RevokeMyToken(ctx context.Context, in *RevokeMyTokenRequest, opts ...grpc.CallOption) (*Written, error)
-	// RequestLink sends a link to set a new password. The response does not reveal whether
-	// the address is known.
+	// RequestLink mails a link to set a new password. The response does not reveal whether
+	// the address is known. Of the users of single sign-on, only administrators who have a
+	// second factor get one. Without a mail server it is FAILED_PRECONDITION.
 	RequestLink(ctx context.Context, in *RequestLinkRequest, opts ...grpc.CallOption) (*RequestLinkResponse, error)
 	// InspectLink returns the user that a one-time link belongs to. It is NOT_FOUND if the
 	// link is unknown, used or expired.
@@ -362,8 +363,9 @@ type SessionServiceServer interface {
 	CreateMyToken(context.Context, *CreateMyTokenRequest) (*CreateMyTokenResponse, error)
 	ListMyTokens(context.Context, *ListMyTokensRequest) (*ListMyTokensResponse, error)
 	RevokeMyToken(context.Context, *RevokeMyTokenRequest) (*Written, error)
-	// RequestLink sends a link to set a new password. The response does not reveal whether
-	// the address is known.
+	// RequestLink mails a link to set a new password. The response does not reveal whether
+	// the address is known. Of the users of single sign-on, only administrators who have a
+	// second factor get one. Without a mail server it is FAILED_PRECONDITION.
 	RequestLink(context.Context, *RequestLinkRequest) (*RequestLinkResponse, error)
 	// InspectLink returns the user that a one-time link belongs to. It is NOT_FOUND if the
 	// link is unknown, used or expired.

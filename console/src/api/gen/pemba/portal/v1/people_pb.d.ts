@@ -1251,6 +1251,32 @@ export declare type ResendInvitationRequestJson = {
 export declare const ResendInvitationRequestSchema: GenMessage<ResendInvitationRequest, {jsonType: ResendInvitationRequestJson}>;
 
 /**
+ * @generated from message pemba.portal.v1.ResetUserPasswordRequest
+ */
+export declare type ResetUserPasswordRequest = Message<"pemba.portal.v1.ResetUserPasswordRequest"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+};
+
+/**
+ * @generated from message pemba.portal.v1.ResetUserPasswordRequest
+ */
+export declare type ResetUserPasswordRequestJson = {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id?: string;
+};
+
+/**
+ * Describes the message pemba.portal.v1.ResetUserPasswordRequest.
+ * Use `create(ResetUserPasswordRequestSchema)` to create a new message.
+ */
+export declare const ResetUserPasswordRequestSchema: GenMessage<ResetUserPasswordRequest, {jsonType: ResetUserPasswordRequestJson}>;
+
+/**
  * @generated from message pemba.portal.v1.ImportUsersRequest
  */
 export declare type ImportUsersRequest = Message<"pemba.portal.v1.ImportUsersRequest"> & {
@@ -2994,6 +3020,21 @@ export declare const PeopleService: GenService<{
   resendInvitation: {
     methodKind: "unary";
     input: typeof ResendInvitationRequestSchema;
+    output: typeof WrittenSchema;
+  },
+  /**
+   * ResetUserPassword needs edit_user. It mails the user a one-time link that sets a new
+   * password, or returns the link if no mail server is configured. The previous link
+   * becomes invalid, while the old password works until the new one is set.
+   *
+   * The link does not replace a second factor. Of the users of single sign-on, only
+   * administrators who have a second factor can get one.
+   *
+   * @generated from rpc pemba.portal.v1.PeopleService.ResetUserPassword
+   */
+  resetUserPassword: {
+    methodKind: "unary";
+    input: typeof ResetUserPasswordRequestSchema;
     output: typeof WrittenSchema;
   },
   /**

@@ -2092,8 +2092,9 @@ export declare const SessionService: GenService<{
     output: typeof WrittenSchema;
   },
   /**
-   * RequestLink sends a link to set a new password. The response does not reveal whether
-   * the address is known.
+   * RequestLink mails a link to set a new password. The response does not reveal whether
+   * the address is known. Of the users of single sign-on, only administrators who have a
+   * second factor get one. Without a mail server it is FAILED_PRECONDITION.
    *
    * @generated from rpc pemba.portal.v1.SessionService.RequestLink
    */
