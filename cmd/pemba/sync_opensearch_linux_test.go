@@ -73,7 +73,7 @@ func TestSyncOpenSearch(t *testing.T) {
 	s.run(append(sync, "--once")...)
 	s.run(append(sync, "--verify")...)
 
-	printed, err := s.pemba(append(sync, "--print-query")...).Output()
+	printed, err := s.pemba(append(sync, "--print-query", "--max-staleness=0")...).Output()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -43,6 +43,7 @@ func TestRealOpenSearch(t *testing.T) {
 		"refused": searchRefused, "stale": searchStale, "takeover": searchTakeover, "pages": searchPages, "invalid-ids": searchInvalidIDs,
 		"field-loss-mappings": searchFieldLossMappings, "field-loss-rollover": searchFieldLossRollover, "field-loss-template": searchFieldLossTemplate,
 		"unreadable-mapping": searchUnreadableMapping, "filtered-alias": searchFilteredAlias, "pipeline": searchPipeline,
+		"stored-limit": searchStoredLimit, "shared-index": searchSharedIndex, "opaque-alias": searchOpaqueAlias,
 		"faults-plain": func(w *searchWorld) {
 			w.plainDocuments()
 			searchUnderFaults(w, 2, allSearchFaults()...)

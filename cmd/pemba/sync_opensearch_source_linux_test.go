@@ -9,6 +9,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -112,15 +113,15 @@ func searchFieldLossTemplate(w *searchWorld) {
 	w.contains(w.sync(1, "--once"), "does not keep body in _source")
 }
 
-// forbidMappings puts a proxy before OpenSearch that refuses to read mappings.
-func (w *searchWorld) forbidMappings() {
+// forbid puts a proxy before OpenSearch that refuses to read the paths that contain one of parts.
+func (w *searchWorld) forbid(parts ...string) {
 	target, err := url.Parse(w.url)
 	if err != nil {
 		w.Fatal(err)
 	}
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	web := httptest.NewServer(http.HandlerFunc(func(to http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/_mapping") {
+		if r.Method == http.MethodGet && slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(r.URL.Path, part) }) {
 			http.Error(to, `{"error":{"type":"security_exception","reason":"no permissions"}}`, http.StatusForbidden)
 			return
 		}
@@ -139,7 +140,7 @@ func searchUnreadableMapping(w *searchWorld) {
 	w.write("document:a#viewer@user:ana", "document:c#viewer@user:ana")
 	w.sync(0, "--once", "--allow-field-loss")
 	w.do("PUT /DOCS/_doc/b", `{"body":"needle"}`)
-	w.forbidMappings()
+	w.forbid("/_mapping")
 	w.write("-document:a#viewer@user:ana", "document:b#viewer@user:ana")
 	address := testenv.FreeAddresses(w, 1)[0]
 	log, _ := w.start("--metrics-addr", address)

@@ -15,6 +15,7 @@ type layout struct {
 	indexes  []string        // concrete, sorted; none if the name does not exist
 	mapped   map[string]bool // those in which the fields are mapped; nil if mappings were not read
 	denied   bool            // the last attempt to read the mappings was refused
+	opaque   bool            // the role cannot tell whether the name is an alias, which may hide documents
 	routed   bool            // an ID does not determine its shard
 	segments bool            // replicas lag behind a refresh
 
@@ -56,6 +57,8 @@ func (c *collection) properties() map[string]object {
 	if c.own {
 		properties["kept"] = object{"type": "object", "enabled": false}
 		properties["heartbeat"] = object{"type": "date"}
+		properties["loading"] = object{"type": "date"}
+		properties["limit"] = object{"type": "keyword"}
 		properties["indexes"] = object{"type": "keyword"}
 	}
 	return properties
@@ -87,7 +90,8 @@ func (x *Indexes) resolve(ctx context.Context, c *collection) (map[string]struct
 		}
 		indexes = slices.Sorted(maps.Keys(settings))
 	}
-	if len(indexes) == 0 { // assume one index; _mget fails if there are more
+	c.opaque = len(indexes) == 0
+	if c.opaque { // assume one index; _mget fails if there are more
 		indexes = []string{c.name}
 		if !c.own {
 			x.warnOnce("cannot tell whether %s is an alias, whose filter would hide documents from revocations; add indices:monitor/settings/get to the role", c.name)

@@ -98,6 +98,11 @@ func (x *Indexes) prepareAll(ctx context.Context, all collections, written map[s
 		return err
 	}
 	for _, c := range all {
+		if err := x.refuseShared(ctx, c); err != nil {
+			return err
+		}
+	}
+	for _, c := range all {
 		if err := x.prepare(ctx, c, !x.NoCreate); err != nil {
 			return err
 		}
@@ -115,6 +120,7 @@ func (l *load) Add(ctx context.Context, rows []setrows.Row) error {
 
 // Finish implements setrows.Load.
 func (l *load) Finish(ctx context.Context, p setrows.Position) error {
+	defer func() { l.writer.excused = false }()
 	if l.from.Writer != l.writer.id && p.Revision < l.from.Revision { // this would undo the previous writer's revocations
 		return setrows.ErrAgain
 	}

@@ -41,6 +41,8 @@ type Config struct {
 	NoCreate     bool          // never create the application's indexes or documents
 	CheckEvery   time.Duration // minimum time between checks for documents that others wrote
 	MaxStaleness time.Duration // if positive, Query matches nothing once the heartbeat is older
+	StoredLimit  bool          // MaxStaleness is the default, from which the status can exempt the indexes
+	Once         bool          // the process ends when the indexes are up to date, so it stores no limit
 
 	AllowFieldLoss bool // write to indexes in which that erases the fields outside _source
 
@@ -95,7 +97,12 @@ func Open(ctx context.Context, c *Config) (*Indexes, error) {
 	x.protected = map[string]string{}
 	x.warned = map[string]bool{}
 	x.skip = func(what string) { x.log("skipped %s", what) }
-	err = x.call(ctx, http.MethodGet, "/", nil, nil)
+	var server struct{ Version release }
+	err = x.call(ctx, http.MethodGet, "/", nil, &server)
+	if server.Version.rejectsLimit() {
+		x.log("warning: the server has version %s, and searches with the default filter fail before OpenSearch 3.2; "+
+			"print the filter with --print-query --max-staleness 0, and check the heartbeat in the application", server.Version.Number)
+	}
 	if statusOf(err) == http.StatusForbidden { // the role need not allow that, but it must allow this
 		_, err = x.readStatus(ctx)
 	}
@@ -229,6 +236,7 @@ func (x *Indexes) Apply(ctx context.Context, rows []setrows.Row, p setrows.Posit
 		}
 	}
 	x.at = p
+	x.writer.excused = false // an abandoned load
 	return x.step(ctx, time.Time{})
 }
 
@@ -238,6 +246,7 @@ func (x *Indexes) Heartbeat(ctx context.Context, age time.Duration) error {
 		x.writer.mustLoad = true
 		return setrows.ErrAgain
 	}
+	x.writer.excused = false // an abandoned load
 	return x.step(ctx, time.Now().Add(-age))
 }
 

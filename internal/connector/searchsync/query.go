@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/connector/setrows"
@@ -41,8 +40,7 @@ func (c *Config) Query(root *setrows.Root, subjectType string) (string, error) {
 	script := object{"source": invalidSubject, "params": object{"subject": subject, "start": len(subjectType) + 1, "encodes": !c.StoreIDs}}
 	filter["must_not"] = object{"function_score": object{"script_score": object{"script": script}, "boost_mode": "replace", "min_score": 1}}
 	if c.MaxStaleness > 0 {
-		fresh := object{"range": object{"heartbeat": object{"gte": fmt.Sprintf("now-%ds", c.MaxStaleness/time.Second)}}}
-		filter["filter"] = object{"terms": object{"_index": object{"index": index, "path": "indexes", "query": fresh}}}
+		filter["filter"] = object{"terms": object{"_index": object{"index": index, "path": "indexes", "query": c.freshness()}}}
 	}
 	var text strings.Builder
 	encoder := json.NewEncoder(&text)

@@ -23,6 +23,10 @@ type status struct {
 	Kept      position  `json:"kept"`
 	Heartbeat time.Time `json:"heartbeat,omitzero"`
 	Indexes   []string  `json:"indexes,omitempty"` // concrete indexes that the heartbeat covers
+
+	// Only the default filter reads these (staleness.go).
+	Limit   string    `json:"limit,omitempty"`
+	Loading time.Time `json:"loading,omitzero"` // the last progress of a long load
 }
 
 type position struct {
@@ -47,6 +51,7 @@ type writer struct {
 	touched   time.Time // last attempt to write the status; zero without a claim
 	mustLoad  bool
 	mayGrant  bool // the epoch has changed since the last wave with a revocation
+	excused   bool // a load is under way, and its progress stands in for the heartbeat
 	displaced int  // times since the last commit
 }
 
@@ -162,6 +167,7 @@ func (x *Indexes) claim(ctx context.Context, fields map[string]string) error {
 	if err != nil {
 		return err
 	}
+	x.writer.excused = s.Source.excusesLoad()
 	s.Source.Kept.Fields = fields
 	s.Source.Kept.Epoch = rand.Text()
 	x.writer.mayGrant = false // revocations of the previous writer may not be searchable yet
@@ -180,7 +186,8 @@ func (x *Indexes) keepAlive(ctx context.Context) error {
 	}
 	x.writer.touched = time.Now()
 	if err == nil && s.Found {
-		_ = x.writeStatus(ctx, &s, false)
+		x.recordLoad(&s.Source)
+		_ = x.writeStatus(ctx, &s, x.writer.excused)
 	}
 	return nil
 }
@@ -193,7 +200,9 @@ func (x *Indexes) commit(ctx context.Context, heartbeat time.Time) error {
 	}
 	if !s.Found { // the index was deleted or emptied
 		x.collections.named(x.subjects()).layout = layout{}
-		if err := x.claim(ctx, x.fieldsOf(x.Follow)); err != nil {
+		err := x.claim(ctx, x.fieldsOf(x.Follow))
+		x.writer.excused = false // no load follows, which would end it
+		if err != nil {
 			return err
 		}
 		return fmt.Errorf("%w: %s has lost its position, and is compared again", errIncomplete, x.subjects())
@@ -207,6 +216,8 @@ func (x *Indexes) commit(ctx context.Context, heartbeat time.Time) error {
 	if !heartbeat.IsZero() {
 		s.Source.Heartbeat = heartbeat.UTC().Truncate(time.Millisecond)
 	}
+	x.recordLimit(&s.Source)
+	x.recordLoad(&s.Source)
 	x.writer.displaced = 0
-	return x.writeStatus(ctx, &s, !heartbeat.IsZero())
+	return x.writeStatus(ctx, &s, !heartbeat.IsZero() || x.writer.excused)
 }

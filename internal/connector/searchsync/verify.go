@@ -3,6 +3,7 @@ package searchsync
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -42,6 +43,9 @@ func (x *Indexes) Verify(ctx context.Context, at setrows.Position, differs func(
 		return err
 	}
 	for _, c := range all {
+		if c.opaque && !c.own && !different {
+			return fmt.Errorf("%s cannot be verified, because it may be an alias that hides documents; add indices:admin/mappings/get to the role", c.name)
+		}
 		if c.own {
 			for id := range c.dirty {
 				check(c, id, nil)

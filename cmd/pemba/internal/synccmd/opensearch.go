@@ -42,6 +42,8 @@ field, and is not found until the next check (--check-every) restores it.`
 	c.Flags().DurationVar(&config.MaxStaleness, "max-staleness", staleness.Default, "with --print-query: the filter matches nothing once the heartbeat is older; 0 for no limit, as OpenSearch before 3.2 requires")
 	c.PreRunE = func(*cobra.Command, []string) error {
 		config.StoreIDs = c.Flags().Changed("store")
+		config.StoredLimit = !c.Flags().Changed("max-staleness")
+		config.Once = f.once
 		switch {
 		case config.CheckEvery < 0:
 			return cli.Usagef("--check-every must not be negative")
