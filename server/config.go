@@ -41,7 +41,7 @@ type Config struct {
 	TLS     *TLS          // of the listeners, for metrics; nil for plain text
 
 	Portal   *portal.Portal // nil: the Customer Portal is off
-	Reserved *Reserved      // names that only the portal may write; nil if there are none
+	Reserved *Reserved      // names that only the portal may write; nil: those of a stored portal that has a company
 
 	OpenFGA OpenFGAConfig
 

@@ -66,8 +66,9 @@ export const publishing = async ({ d, as }) => {
   await page.getByRole('note').getByText('Only owners can change or delete').waitFor()
   await audit(page, 'diagrams-restricted')
   await button(page, 'Actions for Audit trail').click()
-  assert.ok(await entry('Delete').isDisabled())
-  assert.ok(await entry('Set audience').isDisabled())
+  await entry('Comments').waitFor()
+  assert.equal(await entry('Delete').count(), 0)
+  assert.equal(await entry('Set audience').count(), 0)
 
   await go(page, '/')
   const link = page.getByRole('region', { name: 'My processes' }).getByRole('link', { name: 'Audit trail' })

@@ -387,6 +387,8 @@ func DiagramsWithComment(s DiagramCanAudience) client.Lookup[Diagram] {
 }
 
 // CanCheckOut returns a check of diagram#check_out.
+//
+// A diagram has one content, so changing a published one is publishing.
 func (id Diagram) CanCheckOut(s DiagramCanAudience) client.Query {
 	return client.Query{Resource: id.Object(), Permission: "check_out", Subject: s.diagramCanAudience()}
 }

@@ -75,6 +75,7 @@ type admission struct {
 	tx         *store.Transaction // a shallow copy, in which rules may replace fields
 	snap       *replica.Snapshot
 	stored     *schema.Schema // empty if there is none
+	reserved   *Reserved      // set by checkReserved
 	consistent bool           // snap includes all acknowledged writes
 	claims     bool           // tx changes what sources own
 }
@@ -220,13 +221,17 @@ func (a *admission) checkJournals(context.Context) error {
 }
 
 // OwnerOf completes "relationships that …" if no client may revert a change, and otherwise returns "".
-func (s *Backend) OwnerOf(changes iter.Seq[store.Change]) (string, error) {
+func (s *Backend) OwnerOf(ctx context.Context, changes iter.Seq[store.Change]) (string, error) {
+	reserved, err := s.LocalReserved(ctx)
+	if err != nil {
+		return "", err
+	}
 	sources, err := s.Sources()
 	if err != nil {
 		return "", err
 	}
 	for c := range changes {
-		if r := &c.Relationship; s.Reserved.Check(r) != nil {
+		if r := &c.Relationship; reserved.Check(r) != nil {
 			return "the portal manages", nil
 		} else if sources.Check(r) != nil {
 			return "a source owns", nil

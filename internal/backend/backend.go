@@ -36,7 +36,7 @@ type Config struct {
 	Clock     func() time.Time
 	Limits    Limits
 	Access    Access
-	Reserved  *Reserved        // nil: nothing is reserved
+	Reserved  *Reserved        // nil: the stored data decides; see ReservedAt
 	Tracer    trace.Tracer     // nil: no traces
 	Decisions *decisionlog.Log // nil: decisions are not logged
 

@@ -22,7 +22,11 @@ const portalUser = "user"
 func (s *Backend) ObjectDelete(ctx context.Context, o engine.Object) (_ store.Transaction, kept bool, _ error) {
 	asResource := store.Filter{ResourceType: o.Type, ResourceID: o.ID}
 	asSubject := store.Filter{Subject: &store.SubjectFilter{Type: o.Type, ID: o.ID}}
-	reserved := s.Reserved.Types()
+	portal, err := s.LocalReserved(ctx)
+	if err != nil {
+		return store.Transaction{}, false, err
+	}
+	reserved := portal.Types()
 	if !slices.Contains(reserved, o.Type) {
 		return s.Deleting(asResource, asSubject), false, nil
 	}
@@ -31,7 +35,7 @@ func (s *Backend) ObjectDelete(ctx context.Context, o engine.Object) (_ store.Tr
 		return store.Transaction{}, false, err
 	}
 	defer view.Close()
-	if s.Reserved.Conflicts != nil && s.Reserved.Conflicts(ctx, view.Snap.Snapshot) {
+	if portal.Conflicts != nil && portal.Conflicts(ctx, view.Snap.Snapshot) {
 		return s.Deleting(asResource, asSubject), false, nil
 	}
 	inPortal := []store.Filter{asResource}

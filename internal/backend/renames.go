@@ -67,7 +67,11 @@ func (s *Backend) checkMoves(ctx context.Context, tx *store.Transaction) error {
 // CheckMove refuses a move for reasons that the store does not know. next is the new schema
 // of a rename, and otherwise nil.
 func (s *Backend) CheckMove(ctx context.Context, snap *replica.Snapshot, m store.Move, next *schema.Schema) error {
-	if slices.Contains(s.Reserved.Types(), m.Type) {
+	reserved, err := s.ReservedAt(ctx, snap)
+	if err != nil {
+		return err
+	}
+	if slices.Contains(reserved.Types(), m.Type) {
 		return reservedType(m.Type)
 	}
 	if all, err := s.sourcesAt(snap); err != nil {

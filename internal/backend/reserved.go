@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
@@ -42,12 +45,14 @@ func reservedType(name string) error {
 // checkReserved refuses a transaction that writes what is reserved. It is asked
 // where a request arrives, before anything goes to another member.
 func (a *admission) checkReserved(ctx context.Context) error {
-	if a.Reserved == nil {
-		return nil
+	reserved, err := a.ReservedAt(ctx, a.snap)
+	if err != nil || reserved == nil {
+		return err
 	}
+	a.reserved = reserved
 	refusal := a.reservedRefusal()
 	// Only the newest state shows that the portal has not been installed since.
-	if refusal != nil && a.consistent && a.Reserved.Conflicts != nil && a.Reserved.Conflicts(ctx, a.snap.Snapshot) {
+	if refusal != nil && a.consistent && a.reserved.Conflicts != nil && a.reserved.Conflicts(ctx, a.snap.Snapshot) {
 		return nil
 	}
 	return refusal
@@ -60,21 +65,21 @@ func (a *admission) reservedRefusal() error {
 			return err
 		}
 	}
-	if a.Reserved.rawWrites {
+	if a.reserved.rawWrites {
 		return nil
 	}
 	for i := range tx.Updates {
-		if err := a.Reserved.Check(&tx.Updates[i].Relationship); err != nil {
+		if err := a.reserved.Check(&tx.Updates[i].Relationship); err != nil {
 			return fmt.Errorf("update %d: %w", i, err)
 		}
 	}
 	for i, u := range tx.Documents {
-		if err := a.Reserved.checkKey(u.Key); err != nil {
+		if err := a.reserved.checkKey(u.Key); err != nil {
 			return fmt.Errorf("document update %d: %w", i, err)
 		}
 	}
 	for i, r := range tx.Records {
-		if err := a.Reserved.checkKey(r.Chain + "/"); err != nil {
+		if err := a.reserved.checkKey(r.Chain + "/"); err != nil {
 			return fmt.Errorf("record %d: %w", i, err)
 		}
 	}
@@ -116,13 +121,13 @@ func (r *Reserved) checkKey(key string) error {
 func (a *admission) checkReservedDeletes(deletes []store.FilterDelete) error {
 	for i := range deletes {
 		f := &deletes[i].Filter
-		if a.Reserved.schema.Type(f.ResourceType) != nil {
+		if a.reserved.schema.Type(f.ResourceType) != nil {
 			return reservedType(f.ResourceType)
 		}
 		if f.ResourceType != "" {
 			continue
 		}
-		if reached := a.Reserved.reached(a.stored, f); reached != "" {
+		if reached := a.reserved.reached(a.stored, f); reached != "" {
 			return fmt.Errorf("the filter names no resource type and reaches %q: %w", reached, reservedType(reached))
 		}
 	}
@@ -178,11 +183,14 @@ func (a *admission) checkReservedSchema() error {
 	if err != nil {
 		return nil
 	}
+	if a.SuspensionOf(next).restoring && !a.reserved.rawWrites { // which would end the protection: see ReservedAt
+		return status.Error(codes.FailedPrecondition, "a restore cannot begin beside the Customer Portal: restore into an empty store, served without --portal")
+	}
 	a.bindSchema()
 	stored := a.stored
 	refusal := &apiconv.ReservedSchemaError{}
 	note := func(c schema.Change) {
-		if name := a.Reserved.Named(c); name != "" {
+		if name := a.reserved.Named(c); name != "" {
 			refusal.Changes = append(refusal.Changes, c.String())
 			if !slices.Contains(refusal.Names, name) {
 				refusal.Names = append(refusal.Names, name)
@@ -194,7 +202,7 @@ func (a *admission) checkReservedSchema() error {
 			note(c)
 		}
 	}
-	for _, c := range schema.Diff(a.Reserved.schema, next) {
+	for _, c := range schema.Diff(a.reserved.schema, next) {
 		if c.Kind == schema.DefinitionRemoved || c.Kind == schema.CaveatRemoved {
 			continue
 		}

@@ -99,7 +99,7 @@ func (s *Backend) claim(ctx context.Context, snap *replica.Snapshot, all *Source
 	tx.Documents = []store.DocumentUpdate{u} // the caller's slice must not grow
 	var prefix fgamodel.Prefix
 	if storeID == "" {
-		err = s.claimInSchema(snap, all, tx, w)
+		err = s.claimInSchema(ctx, snap, all, tx, w)
 	} else if w.state != nil {
 		prefix, err = s.claimInStore(ctx, snap, all, tx, w)
 	}
@@ -200,7 +200,7 @@ func checkSourceScope(key *scope.Scope, name, storeID string, owns []sourcestate
 }
 
 // claimInSchema adds the unchanged schema to tx: see store.ClaimsKey.
-func (s *Backend) claimInSchema(snap *replica.Snapshot, all *Sources, tx *store.Transaction, w *sourceWrite) error {
+func (s *Backend) claimInSchema(ctx context.Context, snap *replica.Snapshot, all *Sources, tx *store.Transaction, w *sourceWrite) error {
 	current, err := snap.Schema()
 	if err != nil {
 		return err
@@ -215,9 +215,13 @@ func (s *Backend) claimInSchema(snap *replica.Snapshot, all *Sources, tx *store.
 			return err
 		}
 	}
+	reserved, err := s.ReservedAt(ctx, snap)
+	if err != nil {
+		return err
+	}
 	for _, g := range w.state.Owns {
 		switch owner := all.owner[g]; {
-		case s.Reserved != nil && s.Reserved.schema.Type(g.Type) != nil:
+		case reserved != nil && reserved.schema.Type(g.Type) != nil:
 			return reservedType(g.Type)
 		case owner != "" && owner != w.name:
 			return alreadyOwned(g, owner)

@@ -167,10 +167,14 @@ func (s *Backend) Suspending(ctx context.Context, op Operation, permissions []st
 	case state.Covers(permissions):
 		return nil, nil
 	}
+	reserved, err := s.ReservedAt(ctx, snap)
+	if err != nil {
+		return nil, err
+	}
 	next := &SuspensionState{Suspension: importstate.Suspension{Operation: cmp.Or(state.Operation, op), Text: state.Original.Source()}}
 	var added, visible []string
 	for _, r := range effect.Dependents(state.Original, slices.Concat(permissions, state.Permissions)) {
-		if s.Reserved != nil && s.Reserved.schema.Type(r.Type.Name) != nil {
+		if reserved != nil && reserved.schema.Type(r.Type.Name) != nil {
 			return nil, reason.OrderRefusal("%v; the portal's permissions cannot be suspended, so split the change", refusal)
 		}
 		next.Permissions = append(next.Permissions, r.String())

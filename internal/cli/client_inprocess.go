@@ -97,11 +97,20 @@ func (a *App) StartNode(ctx context.Context, dir string, config store.Config) (*
 }
 
 func (a *App) StartNodeOf(ctx context.Context, config replica.Config) (*Node, error) {
+	return startNode(ctx, config, nil)
+}
+
+// StartNodeForRestore is StartNodeOf without the protection of the portal's data.
+func (a *App) StartNodeForRestore(ctx context.Context, config replica.Config) (*Node, error) {
+	return startNode(ctx, config, &server.Reserved{RawWrites: true})
+}
+
+func startNode(ctx context.Context, config replica.Config, reserved *server.Reserved) (*Node, error) {
 	r, err := replica.Open(ctx, config)
 	if err != nil {
 		return nil, err
 	}
-	n, err := ServeInProcess(config.Dir, server.Config{Replica: r, Logger: config.Logger})
+	n, err := ServeInProcess(config.Dir, server.Config{Replica: r, Logger: config.Logger, Reserved: reserved})
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
 	}

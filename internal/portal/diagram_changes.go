@@ -93,7 +93,7 @@ func (s *diagramService) Save(ctx context.Context, r *portalv1.SaveRequest) (*po
 		if err := v.need(ctx, on, "check_out"); err != nil {
 			return err
 		}
-		if err := v.protectPublished(ctx, a, on); err != nil {
+		if err := v.protectPublished(a, on); err != nil {
 			return err
 		}
 		if err := v.holdsLock(on); err != nil {
@@ -149,7 +149,7 @@ func (s *diagramService) DeleteDiagram(ctx context.Context, r *portalv1.DeleteDi
 		if err := v.need(ctx, on, a.permission); err != nil {
 			return err
 		}
-		if err := v.protectPublished(ctx, a, on); err != nil {
+		if err := v.protectPublished(a, on); err != nil {
 			return err
 		}
 		holder, err := v.single(on, "checked_out_by", "user")

@@ -173,7 +173,7 @@ func (s *diagramService) SetAudience(ctx context.Context, r *portalv1.SetAudienc
 		if err := v.replaceAudience(a, on, wanted); err != nil || a.unchanged {
 			return err
 		}
-		return v.protectPublished(ctx, a, on)
+		return v.protectPublished(a, on)
 	})
 }
 

@@ -2,8 +2,8 @@ package portal
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -177,25 +177,40 @@ func (s *diagramService) Unpublish(ctx context.Context, r *portalv1.UnpublishReq
 	})
 }
 
-// protectPublished makes an action need publish if the diagram is published (rule 14): a
-// diagram has one content, so its readers see every change at once. An action on a draft
-// depends on its still being one, so that it is planned again after a concurrent Publish.
-func (v *view) protectPublished(ctx context.Context, a *action, on engine.Object) error {
+// protectPublished makes an action need publish if the diagram is published (rule 14). The schema
+// says so too, but that of 0.11.0 does not, and is stored at times during a rolling upgrade.
+func (v *view) protectPublished(a *action, on engine.Object) error {
 	published, err := v.has(on, "published", everybody)
 	if err != nil {
 		return err
 	}
-	if !published {
+	if published {
+		a.also = append(a.also, permissionOn{on, "publish"})
+	} else {
 		a.requireRelationship(on, "published", everybody, false)
-		return nil
 	}
-	a.also = append(a.also, permissionOn{on, "publish"})
-	err = v.need(ctx, on, "publish")
-	if refusal, ok := errors.AsType[*Error](err); ok {
-		refusal.Rule = "14"
-		refusal.Msg = "only owners can change or delete a published diagram in this subscription, so an owner must unpublish it first: " + refusal.Msg
+	return nil
+}
+
+// lacksOnlyPublish reports whether the caller, who lacks a permission, would have it on a draft.
+func (v *view) lacksOnlyPublish(ctx context.Context, on engine.Object, permission string) (bool, error) {
+	if on.Type != "diagram" || !slices.Contains([]string{"check_out", "save", "delete"}, permission) {
+		return false, nil
 	}
-	return err
+	published, err := v.has(on, "published", everybody)
+	if err != nil || !published {
+		return false, err
+	}
+	model, err := v.single(on, "model", "model")
+	if err != nil {
+		return false, err
+	}
+	edits, err := v.may(ctx, engine.Object{Type: "model", ID: model}, "edit")
+	if err != nil || !edits {
+		return false, err
+	}
+	publishes, err := v.may(ctx, on, "publish")
+	return !publishes, err
 }
 
 // setPublished plans to publish or unpublish a diagram.

@@ -1,8 +1,11 @@
 package portal
 
 import (
+	"slices"
 	"testing"
 
+	"github.com/pemba-authz/pemba/internal/store"
+	"github.com/pemba-authz/pemba/internal/testenv"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -58,7 +61,13 @@ func TestRule14_ChangingPublishedDiagramsNeedsPublish(t *testing.T) {
 			if !got.Diagram.RequiresPublish || got.Content != "<xml/>" {
 				t.Errorf("after the refusal: %v", got)
 			}
+			for _, permission := range []string{"check_out", "save", "delete"} {
+				if slices.Contains(got.Diagram.Allowed, permission) {
+					t.Errorf("a check of %s allows what the portal refuses", permission)
+				}
+			}
 			done(t, p.checkIn("eli", p.id))
+			missing(t, p.checkOut("eli", p.id), "publish")
 			done(t, p.checkOut("uli", p.id))
 			done(t, change(p, "uli"))
 
@@ -89,7 +98,7 @@ func TestProtectPublishedHoldsAtCommit(t *testing.T) {
 				a.name = "diagram.save"
 				a.on = diagram(p.id)
 				a.permission = "save"
-				if err := v.protectPublished(ctx, a, a.on); err != nil {
+				if err := v.protectPublished(a, a.on); err != nil {
 					return err
 				}
 				plans++
@@ -100,6 +109,24 @@ func TestProtectPublishedHoldsAtCommit(t *testing.T) {
 			})
 			missing(t, err, "publish")
 		})
+	}
+}
+
+// TestRule14_BesideAnEarlierRelease writes the schema as a member of 0.11.0 does at its start.
+func TestRule14_BesideAnEarlierRelease(t *testing.T) {
+	p := newPublishing(t)
+	p.setOpen(false)
+	p.publish()
+	for range 2 {
+		propose(t, p.Portal, store.Transaction{Schema: new(secondSchema + "definition report {}")})
+		missing(t, p.save("eli", p.id), "publish")
+		testenv.Eventually(t, "the current schema is back", func() bool {
+			_, differs := merged(storedSchema(t, p.Portal), compiled())
+			return !differs
+		})
+	}
+	if storedSchema(t, p.Portal).Type("report") == nil {
+		t.Error("the application's definition is gone")
 	}
 }
 

@@ -60,6 +60,50 @@ func (p *Portal) install() bool {
 	}
 }
 
+// keepInstalled upgrades the definitions again whenever a member of an earlier release has
+// installed its own, as it does at each start.
+func (p *Portal) keepInstalled() {
+	tick := time.NewTicker(installRetry)
+	defer tick.Stop()
+	var examined string
+	for {
+		select {
+		case <-tick.C:
+		case <-p.ctx.Done():
+			return
+		}
+		present, err := p.localSchema()
+		if err != nil || present.Source() == examined { // the replica reports its own failures
+			continue
+		}
+		examined = present.Source()
+		if isOutdated(present) {
+			p.log.Warn("a member of an earlier release has installed its portal schema, which allows more; installing the current one again. Upgrade that member")
+			p.install()
+			examined = "" // that member may start again before the next tick
+		}
+	}
+}
+
+// localSchema returns the newest schema that this member has applied.
+func (p *Portal) localSchema() (*schema.Schema, error) {
+	snap, err := p.replica.AnyClock().SnapshotAt(p.replica.Head())
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	return snap.Schema()
+}
+
+// isOutdated reports whether a schema has the definitions of an earlier release. Unknown ones may
+// be those of a later release, whose members would replace ours in turn, without end.
+func isOutdated(present *schema.Schema) bool {
+	return slices.ContainsFunc(released()[1:], func(earlier *schema.Schema) bool {
+		_, differs := merged(present, earlier)
+		return !differs
+	})
+}
+
 // Install adds the portal's definitions to the schema, unless it already has them. Every
 // node may call it, any number of times. It returns a *ConflictError, and writes nothing, if
 // an application uses their names.

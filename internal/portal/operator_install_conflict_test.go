@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
@@ -57,6 +58,7 @@ func TestInstallConflicts(t *testing.T) {
 		"an identical definition":   {text: "/** Ours. */\ndefinition user {}\ndefinition report { relation reader: user }"},
 		"only a caveat":             {text: "caveat soon(x int) { x < 3 }"},
 		"the first release":         {text: firstSchema},
+		"release 0.11.0":            {text: secondSchema},
 		"an edited portal in use":   {text: edited, company: true},
 		"an edited copy":            {text: edited, conflicts: []string{`definition "company"`}},
 		"another definition":        {text: ownGroup, conflicts: []string{`definition "group"`}},
@@ -90,6 +92,32 @@ func TestInstallConflicts(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestUnknownDefinitionsAreNotOutdated(t *testing.T) {
+	later := strings.Replace(Schema, "permission comment = model->comment", "permission comment = model->edit", 1)
+	if isOutdated(mustCompile(later)) || isOutdated(compiled()) {
+		t.Error("members would keep replacing each other's schema")
+	}
+}
+
+func TestGroupIsNotManagedFromAnotherCompany(t *testing.T) {
+	for home, want := range map[string]engine.State{"acme": engine.Yes, "other": engine.No} {
+		var stored []engine.Relationship
+		for _, text := range []string{
+			"company:acme#pool_user@user:u", "subscription:s#company@company:acme", "subscription:s#owner@user:u",
+			"group:g#subscription@subscription:s", "group:g#company@company:" + home,
+		} {
+			r, err := engine.ParseRelationship(text)
+			done(t, err)
+			stored = append(stored, r)
+		}
+		e := engine.Engine{Schema: compiled(), Reader: engine.NewMemory(stored...)}
+		got, err := e.Check(t.Context(), group("g"), "manage", subject(user("u"), ""))
+		if err != nil || got.State != want {
+			t.Errorf("a group of %s: got %v, %v; want %v", home, got.State, err, want)
+		}
 	}
 }
 

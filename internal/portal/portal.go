@@ -121,6 +121,7 @@ func Open(c Config) (*Portal, error) {
 	p.running.Go(p.watchErasures)
 	p.running.Go(func() {
 		if p.install() {
+			p.running.Go(p.keepInstalled)
 			p.running.Go(p.watchDeletions)
 			p.offerFirstRun()
 		}

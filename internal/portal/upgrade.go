@@ -17,10 +17,13 @@ import (
 //go:embed schema_0.1.0.zed
 var firstSchema string
 
+//go:embed schema_0.11.0.zed
+var secondSchema string // since 0.2.0
+
 // released returns every schema that a release has installed, the current one first. When Schema
 // changes, its predecessor must be added, or an installation without a company cannot be upgraded.
 var released = sync.OnceValue(func() []*schema.Schema {
-	return []*schema.Schema{compiled(), mustCompile(firstSchema)}
+	return []*schema.Schema{compiled(), mustCompile(secondSchema), mustCompile(firstSchema)}
 })
 
 // presumePasswordOnly is passwordOnly for machine tokens of version 0.2.0, which do not record the

@@ -218,8 +218,17 @@ func (v *view) lacks(ctx context.Context, on engine.Object, permission string) e
 	if err != nil {
 		return err
 	}
+	onlyPublish, err := v.lacksOnlyPublish(ctx, on, permission)
+	if err != nil {
+		return err
+	}
 	r.Msg = fmt.Sprintf("you lack the permission %s on %s", permission, v.called(on))
-	if permission == "check_out" { // saving and other edits need it too
+	if onlyPublish {
+		r.Rule = "14"
+		r.Permission = "publish"
+		r.Msg = "only owners can change or delete a published diagram in this subscription, so an owner must unpublish it first: " +
+			"you lack the permission publish on " + v.called(on)
+	} else if permission == "check_out" { // saving and other edits need it too
 		r.Msg = "you lack the permission to edit " + v.called(on) + " (check_out)"
 	}
 	if permission == "access_portal" {

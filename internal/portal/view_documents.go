@@ -15,7 +15,7 @@ const DocumentPrefix = apiconv.PortalDocuments
 
 // Keys of documents. Each company has its own prefix, so that a list, export or search of
 // one company never reads another's documents.
-const companyPrefixes = DocumentPrefix + "c/"
+const companyPrefixes = apiconv.PortalCompanies
 
 func companyPrefix(company string) string       { return companyPrefixes + company + "/" }
 func companyKey(company string) string          { return companyPrefix(company) + "company" }

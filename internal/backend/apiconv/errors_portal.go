@@ -6,9 +6,10 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// These are portal.DocumentPrefix and portal.ErasedPrefix, for packages that must not link the portal.
+// These begin the keys of the portal's documents. They are here for packages that must not link the portal.
 const (
 	PortalDocuments = "portal/"
+	PortalCompanies = PortalDocuments + "c/"
 	ErasedDocuments = PortalDocuments + "erased/"
 )
 

@@ -58,7 +58,11 @@ func (t *schemaTools) ReviewSchema(ctx context.Context, r *consolev1.ReviewSchem
 	}
 	counts = maps.Clone(counts) // obstacles and renames report only the kinds that are counted
 	maps.DeleteFunc(counts, func(k store.Kind, _ int64) bool { return !scope.Of(ctx).Type(k.Type) })
-	v := &review{ReadView: live, counts: counts, text: text, renames: plan.Tx.Moves, left: reviewReads, reserved: t.Reserved}
+	reserved, err := t.ReservedAt(ctx, live.Snap)
+	if err != nil {
+		return nil, err
+	}
+	v := &review{ReadView: live, counts: counts, text: text, renames: plan.Tx.Moves, left: reviewReads, reserved: reserved}
 	if err := v.decide(ctx, t.API, plan, resp); err != nil {
 		return nil, err
 	}

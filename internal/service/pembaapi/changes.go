@@ -110,7 +110,7 @@ func (s *changeService) list(ctx context.Context, v *backend.ReadView, req *pemb
 			return err
 		}
 		work += r.Len
-		summary, err := s.summarize(v.Store, req, r, selector)
+		summary, err := s.summarize(ctx, v.Store, req, r, selector)
 		if err := cmp.Or(r.Err(), err); err != nil {
 			return err
 		}
@@ -169,7 +169,7 @@ func listsRecord(req *pembav1.ListChangesRequest, r *undo.Record, counts [store.
 }
 
 // summarize returns nil for a revision that the request does not list.
-func (s *changeService) summarize(in *openfga.State, req *pembav1.ListChangesRequest, reader *store.RecordReader, selector store.Selector) (out *pembav1.RevisionChanges, err error) {
+func (s *changeService) summarize(ctx context.Context, in *openfga.State, req *pembav1.ListChangesRequest, reader *store.RecordReader, selector store.Selector) (out *pembav1.RevisionChanges, err error) {
 	counts := reader.Count(selector)
 	reader.Schema = in.SchemaChanged(reader)
 	r := undo.NewRecord(reader, in.Filter().Namespace)
@@ -185,7 +185,7 @@ func (s *changeService) summarize(in *openfga.State, req *pembav1.ListChangesReq
 			out.Tuples += n
 		}
 	}
-	owner, err := s.OwnerOf(r.Changes(selector))
+	owner, err := s.OwnerOf(ctx, r.Changes(selector))
 	if err != nil {
 		return nil, err
 	} else if owner != "" {

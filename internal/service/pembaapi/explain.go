@@ -65,7 +65,11 @@ func Explain(ctx context.Context, e *backend.Backend, r *pembav1.ExplainRequest,
 		return nil, err
 	}
 	resp.CheckedAt = a.Token()
-	if e.Reserved != nil {
+	reserved, err := e.ReservedAt(ctx, a.Snap)
+	if err != nil {
+		return nil, err
+	}
+	if reserved != nil {
 		explainEnded(resp)
 	}
 	if contextual != nil {

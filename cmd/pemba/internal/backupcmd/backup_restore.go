@@ -208,7 +208,7 @@ func restoreNode(ctx context.Context, a *cli.App, config replica.Config, b *back
 		config.Store.CacheBytes = -1 // nothing is read
 		defer func() { err = errors.Join(err, b.sorted.Close()) }()
 	}
-	n, err := a.StartNodeOf(ctx, config)
+	n, err := a.StartNodeForRestore(ctx, config)
 	if err != nil {
 		return err
 	}

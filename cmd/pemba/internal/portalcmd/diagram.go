@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -24,11 +23,7 @@ func DiagramCommands(a *cli.App) *cobra.Command {
 		call             func(p *Client, ctx context.Context, id string) (*portalv1.Written, error)
 	}{
 		{"check-out", "Lock a diagram so that only you can save it", "checked out", func(p *Client, ctx context.Context, id string) (*portalv1.Written, error) {
-			written, err := p.Diagrams.CheckOut(ctx, &portalv1.CheckOutRequest{Id: id})
-			if err == nil {
-				p.warnIfRequiresPublish(ctx, id)
-			}
-			return written, err
+			return p.Diagrams.CheckOut(ctx, &portalv1.CheckOutRequest{Id: id})
 		}},
 		{"check-in", "Release your lock on a diagram", "checked in", func(p *Client, ctx context.Context, id string) (*portalv1.Written, error) {
 			return p.Diagrams.CheckIn(ctx, &portalv1.CheckInRequest{Id: id})
@@ -58,19 +53,6 @@ func DiagramCommands(a *cli.App) *cobra.Command {
 		}))
 	}
 	return c
-}
-
-// requiresPublish explains Diagram.requires_publish to an editor.
-const requiresPublish = "this diagram is published, and only owners can change or delete a published diagram; ask an owner to unpublish it before you edit it"
-
-// warnIfRequiresPublish tells an editor before the work that saving it would be refused.
-func (p *Client) warnIfRequiresPublish(ctx context.Context, id string) {
-	r, err := p.Diagrams.GetDiagram(ctx, &portalv1.GetDiagramRequest{Id: id})
-	if err != nil {
-		p.Note("could not check whether you can save this diagram: %v", err)
-	} else if r.GetDiagram().GetRequiresPublish() {
-		p.Note(requiresPublish)
-	}
 }
 
 var diagramColumns = []string{"name", "state", "checked out by", "changed", "id"}
@@ -211,9 +193,6 @@ func diagramShowCommand(a *cli.App) *cobra.Command {
 			return err
 		}
 		d := r.GetDiagram()
-		if d.GetRequiresPublish() && slices.Contains(d.GetAllowed(), "check_out") {
-			p.Note(requiresPublish)
-		}
 		var audience []string
 		for _, m := range d.GetAudience() {
 			audience = append(audience, memberWords(m))

@@ -36,7 +36,7 @@ type portalFlags struct {
 
 func (f *portalFlags) declare(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.on, "portal", false, "serve the Customer Portal: its definitions become part of the schema, and only it writes their relationships")
-	flags.BoolVar(&f.rawWrites, "portal-raw-writes", false, "with --portal: the other APIs may write the portal's relationships and documents too, bypassing its rules and its audit log")
+	flags.BoolVar(&f.rawWrites, "portal-raw-writes", false, "the other APIs may write the portal's relationships and documents too, bypassing its rules and its audit log; without --portal, also its definitions")
 	flags.StringSliceVar(&f.trustedProxies, "trusted-proxies", nil, "addresses or networks of proxies whose X-Forwarded-For and PROXY headers are trusted, such as 10.0.0.0/8; may be repeated")
 	flags.StringVar(&f.dnsServer, "dns-server", "", "HOST:PORT of the DNS server for domain verification (default: the system's resolvers)")
 	flags.StringVar(&f.smtpAddr, "smtp-addr", "", "HOST:PORT of the mail server that sends one-time links; without it administrators pass them on")
@@ -55,9 +55,6 @@ func (f *portalFlags) declare(flags *pflag.FlagSet) {
 // faults returns what does not go together.
 func (f *portalFlags) faults() []error {
 	var faults []error
-	if f.rawWrites && !f.on {
-		faults = append(faults, errors.New("--portal-raw-writes requires --portal"))
-	}
 	if f.smtpAddr != "" && !f.on {
 		faults = append(faults, errors.New("--smtp-addr requires --portal"))
 	}

@@ -4,8 +4,6 @@ export const diagrams = {
   download: 'Download',
   showMore: 'Show more',
   restricted: 'Only owners can change or delete a published diagram. Ask an owner to unpublish it before you edit it.',
-  restrictedAction: 'Only owners can do this while the diagram is published.',
-  restrictedMatrix: 'Saving or deleting a published diagram also requires the Publish permission.',
   editDrafts: 'edit draft diagrams',
   audience: {
     action: 'Set audience',

@@ -39,9 +39,6 @@ const steps: { permission: string; call: string; label: string; when: (d: Diagra
   { permission: 'unpublish', call: 'unpublish', label: t.unpublish, when: (d) => !!d.published },
 ]
 
-/** restriction is why an editor cannot change a diagram, if it is published and only owners publish. */
-const restriction = (d: DiagramJson) => (d.requiresPublish ? { reason: texts.diagrams.restrictedAction } : {})
-
 /** lock is why an editor cannot change a diagram, if another user has checked it out. */
 const lock = (d: DiagramJson) => (d.checkedOutBy && !can(d.allowed, 'save') ? { reason: texts.diagrams.audience.locked(personName(d.checkedOutBy)) } : {})
 
@@ -63,11 +60,11 @@ export function Diagrams({ of: w }: { of: WorkspaceJson }) {
       label: s.label,
       onClick: () => step.mutate({ d, call: s.call }, { onSuccess: () => saved(t.done(d.name ?? '', s.label.toLowerCase())) }),
     })),
-    ...(can(d.allowed, 'check_out') ? [{ label: texts.diagrams.audience.action, onClick: () => setOpen({ what: 'audience', diagram: d }), ...lock(d), ...restriction(d) }] : []),
+    ...(can(d.allowed, 'check_out') ? [{ label: texts.diagrams.audience.action, onClick: () => setOpen({ what: 'audience', diagram: d }), ...lock(d) }] : []),
     { label: t.comments, onClick: () => setOpen({ what: 'comments', diagram: d }) },
     ...(can(w.allowed, 'share') ? [{ label: t.matrix, onClick: () => setOpen({ what: 'rights', diagram: d }) }] : []),
     ...(d.checkedOutBy && can(d.allowed, 'force_check_in') && !can(d.allowed, 'save') ? [{ label: t.force, onClick: () => setOpen({ what: 'force', diagram: d }) }] : []),
-    ...(can(d.allowed, 'delete') ? [{ label: t.delete, danger: true, onClick: () => setOpen({ what: 'delete', diagram: d }), ...restriction(d) }] : []),
+    ...(can(d.allowed, 'delete') ? [{ label: t.delete, danger: true, onClick: () => setOpen({ what: 'delete', diagram: d }) }] : []),
   ]
   const chosen = (what: Open['what']) => (open?.what === what && 'diagram' in open ? open.diagram : undefined)
   const close = () => setOpen(undefined)

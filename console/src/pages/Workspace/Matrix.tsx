@@ -4,7 +4,6 @@ import type { MemberJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import type { DiagramJson, GetPermissionMatrixResponseJson } from '../../api/gen/pemba/portal/v1/diagrams_pb'
 import type { WorkspaceJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
 import { path, usePaged } from '../../api/portal/lists'
-import { useSwitches } from '../../api/portal/roles'
 import { memberName } from '../../api/portal/words'
 import { searchCandidates, useAccess } from '../../api/portal/workspaces'
 import { Dialog } from '../../components/Dialog'
@@ -29,13 +28,12 @@ export function Matrix({ opened, onClose, ...of }: Props & { opened: boolean; on
 
 function Body({ workspace: w, diagram }: Props) {
   const [person, setPerson] = useState<MemberJson[]>([])
-  const switches = useSwitches()('model')
   const user = person[0]?.user ?? ''
   const present = (useAccess(w.id ?? '').data?.entries ?? []).flatMap((e) => (e.member?.user ? [e.member] : [])).slice(0, offered)
   const people = async (search: string, signal: AbortSignal) => ((await searchCandidates(w.id ?? '', search, signal)).members ?? []).filter((m) => m.user)
   return (
     <Stack>
-      <Text size="sm">{diagram ? t.matrixPeople : t.matrixAbout} {switches && !switches.publishOpen && texts.diagrams.restrictedMatrix}</Text>
+      <Text size="sm">{diagram ? t.matrixPeople : t.matrixAbout}</Text>
       {!diagram && <MemberPicker label={t.person} value={person} onChange={(m) => setPerson(m.slice(-1))} of={`matrix ${w.id}`} search={people} first />}
       {!diagram && <Group gap={6}>{present.map((m) => <Button key={m.user} size="compact-sm" variant={m.user === user ? 'light' : 'default'} aria-pressed={m.user === user} onClick={() => setPerson([m])}>{memberName(m)}</Button>)}</Group>}
       {(diagram ?? user) && <Rights key={user} workspace={w.id ?? ''} user={user} diagram={diagram?.id ?? ''} />}

@@ -99,14 +99,17 @@ func (m *Modeler) diagram(ctx context.Context, w http.ResponseWriter, r *http.Re
 	if err != nil {
 		return err
 	}
-	may, err := m.pemba.may(ctx, s.user, d.Id, "check_out", "force_check_in", "save", "comment", "publish", "unpublish")
+	may, err := m.pemba.may(ctx, s.user, "diagram", d.Id, "check_out", "force_check_in", "save", "comment", "publish", "unpublish")
 	if err != nil {
 		return err
 	}
-	// The permission save does not cover the restriction on published diagrams.
-	restricted := d.RequiresPublish && may["check_out"]
-	if restricted {
-		may["save"] = false
+	restricted := false // an editor is told why this diagram is an exception
+	if d.RequiresPublish {
+		onModel, err := m.pemba.may(ctx, s.user, "model", d.WorkspaceId, "edit")
+		if err != nil {
+			return err
+		}
+		restricted = onModel["edit"]
 	}
 	var comments []*portalv1.Comment
 	if may["comment"] {

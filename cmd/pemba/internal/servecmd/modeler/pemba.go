@@ -72,12 +72,12 @@ func (p *pemba) readable(ctx context.Context, user string) ([]string, error) {
 	}
 }
 
-// may says which of some permissions a user has on a diagram, all at one revision.
-func (p *pemba) may(ctx context.Context, user, diagram string, permissions ...string) (map[string]bool, error) {
+// may says which of some permissions a user has on an object, all at one revision.
+func (p *pemba) may(ctx context.Context, user, objectType, id string, permissions ...string) (map[string]bool, error) {
 	r := &v1.CheckBulkPermissionsRequest{Consistency: fresh()}
 	for _, permission := range permissions {
 		r.Items = append(r.Items, &v1.CheckBulkPermissionsRequestItem{
-			Resource: &v1.ObjectReference{ObjectType: "diagram", ObjectId: diagram}, Permission: permission, Subject: person(user),
+			Resource: &v1.ObjectReference{ObjectType: objectType, ObjectId: id}, Permission: permission, Subject: person(user),
 		})
 	}
 	resp, err := p.permissions.CheckBulkPermissions(bearing(ctx, p.key), r)
