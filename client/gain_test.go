@@ -103,10 +103,11 @@ func TestIncompleteDeleteIsAResult(t *testing.T) {
 	db := openWithBans(t, bannedTeam...)
 	must(t, db.Write(ctx, "doc:theirs#viewer@team:outcasts#member", "doc:own#viewer@user:eve"))
 	deleted, token, err := db.Client().WithIdempotencyKey("job").DeleteObject(ctx, objectEve)
-	if deleted != 1 || token == "" || !errors.Is(err, client.ErrIncomplete) || errors.Is(err, client.ErrUnknownOutcome) {
+	if deleted != 2 || token == "" || !errors.Is(err, client.ErrIncomplete) || errors.Is(err, client.ErrUnknownOutcome) {
 		t.Errorf("got %d, %q, %v", deleted, token, err)
 	}
 
+	must(t, db.Write(ctx, "team:outcasts#member@user:eve"))
 	network := &delaying{ClientConnInterface: db.Conn()}
 	c := client.New(network)
 	_, _ = c.Touch(ctx, eveViewsOwn) // it times out

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
@@ -11,9 +12,11 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/store"
+	"github.com/pemba-authz/pemba/schema"
 )
 
 const maxNamedStores = 5
@@ -36,6 +39,10 @@ func (s *Backend) CheckForgottenStores(ctx context.Context, o engine.Object, don
 		return err
 	}
 	defer snap.Close()
+	state, err := s.SuspensionAt(snap)
+	if err != nil || isResource(state.Original, o.Type) {
+		return err
+	}
 	var stores []string
 	for name, err := range openfga.StoresNaming(ctx, snap.Snapshot, o) {
 		if err != nil {
@@ -51,6 +58,23 @@ func (s *Backend) CheckForgottenStores(ctx context.Context, o engine.Object, don
 		return nil
 	}
 	return forgottenStoresError(o, stores, done.Token)
+}
+
+// isResource reports whether a type has relations or permissions, and cannot hold a grant directly.
+// Its delete is no offboarding.
+func isResource(s *schema.Schema, typeName string) bool {
+	if t := s.Type(typeName); t == nil || len(t.Members) == 0 {
+		return false
+	}
+	links := effect.Model{Schemas: []*schema.Schema{s}}.Links()
+	return !slices.ContainsFunc(s.Relations(), func(r *schema.Relation) bool {
+		if r.IsPermission() {
+			return r.Reaches(typeName, "")
+		}
+		return slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool {
+			return a.Type.Name == typeName && links.Bit(effect.AllowedKind(r, a)) == 0
+		})
+	})
 }
 
 // CheckForgottenStoresOf is CheckForgottenStores for a delete by filters. That is an offboarding

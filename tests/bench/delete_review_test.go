@@ -30,12 +30,14 @@ definition document {
 	permission view = (viewer + org->access) - (banned + org->banned)
 }`
 
-// reviewedDeletes have the relationships of an object in a tenant. The first operand is the number
+// reviewedDelete has the relationships of an object in a tenant. The first operand is the number
 // of the object, and the second that of the tenant.
-var reviewedDeletes = []struct {
+type reviewedDelete struct {
 	name, typeName string
 	relationships  []string
-}{
+}
+
+var reviewedDeletes = []reviewedDelete{
 	{"document", "document", []string{"document:x%d#org@org:%d", "document:x%d#viewer@group:staff%d#member", "document:x%d#banned@user:%d_0"}},
 	{"member", "user", []string{"org:%[2]d#member@user:x%[1]d", "document:%[2]d_1#viewer@user:x%[1]d"}},
 	{"group-member", "user", []string{"org:%[2]d#member@user:x%[1]d", "group:staff%[2]d#member@user:x%[1]d"}},
@@ -63,23 +65,51 @@ func reviewedTenants(b *testing.B, tenants int) (all []engine.Relationship) {
 	return all
 }
 
+// largeTenant has no public document.
+func largeTenant(b *testing.B, name string, documents int) (all []engine.Relationship) {
+	for i := range documents { // the ids of all tenants are interleaved
+		all = append(all, servertest.ParseRelationship(b, fmt.Sprintf("document:%d_%s#org@org:%[2]s", i, name)))
+	}
+	return all
+}
+
+// bannedByTenant is the delete of a user whom a tenant bans.
+func bannedByTenant(name, tenant string) reviewedDelete {
+	return reviewedDelete{name, "user", []string{"org:" + tenant + "#member@user:x%[1]d", "org:" + tenant + "#banned@user:x%[1]d"}}
+}
+
 // BenchmarkDeleteReview reports the CPU time of DeleteObject, and its ratio to the same call without
 // the comparison of access. The ratio must be at most 2.
 func BenchmarkDeleteReview(b *testing.B) {
 	const batch = 100
-	for _, tenants := range []int{100, 1000} {
+	for _, tenants := range []int{0, 100, 1000} {
 		b.Run(fmt.Sprint(tenants, "-tenants"), func(b *testing.B) {
 			node := servertest.StartNode(b)
 			node.WriteSchema(b, reviewedSchema)
-			node.Load(b, reviewedTenants(b, tenants))
+			var deletes []reviewedDelete
+			for _, documents := range []int{500, 5000} {
+				private := fmt.Sprint("private", documents)
+				node.Load(b, largeTenant(b, private, documents))
+				deletes = append(deletes, bannedByTenant("banned-by-"+private, private))
+				if tenants == 0 { // no wildcard is stored
+					continue
+				}
+				public := fmt.Sprint("public", documents)
+				node.Load(b, append(largeTenant(b, public, documents), servertest.ParseRelationship(b, "document:7_"+public+"#viewer@user:*")))
+				deletes = append(deletes, bannedByTenant("banned-by-"+public, public))
+			}
+			if tenants > 0 {
+				node.Load(b, reviewedTenants(b, tenants))
+				deletes = append(deletes, reviewedDeletes...)
+			}
 			client := pembav1.NewTransactionServiceClient(node.Conn)
 			next := 0
-			for _, c := range reviewedDeletes {
+			for _, c := range deletes {
 				microseconds := func(b *testing.B, ctx context.Context) float64 {
 					var relationships []engine.Relationship
 					for n := next; n < next+batch; n++ {
 						for _, format := range c.relationships {
-							relationships = append(relationships, servertest.ParseRelationship(b, fmt.Sprintf(format, n, n%tenants)))
+							relationships = append(relationships, servertest.ParseRelationship(b, fmt.Sprintf(format, n, n%max(tenants, 1))))
 						}
 					}
 					node.Load(b, relationships)

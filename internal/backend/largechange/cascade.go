@@ -47,11 +47,15 @@ func (s *Runner) DeleteCascade(ctx context.Context, c Cascade, call CascadeCall)
 		return q.done, q.completeCascade(ctx, c) // it fails if the key was used for another request
 	}
 	var round *cascadeRound
+	var lifted error // of an earlier round, whose gain later plans no longer see
 	err := s.Run(ctx, Job{
 		Produce: func(ctx context.Context) (*Plan, error) {
+			if round != nil && round.hasLifted() {
+				lifted = round.plan.Plan.Verdict.Incomplete(round.plan.names(ctx))
+			}
 			// A removal always ends with another round, which must not record all objects again.
 			covered := c.hasMember() && round != nil && round.covered
-			round = &cascadeRound{sequence: q, cascade: c, confirmed: call.Digest != "", covered: covered}
+			round = &cascadeRound{sequence: q, cascade: c, confirmed: call.Digest != "", covered: covered, deletedBefore: q.done.Count}
 			return round.produce(ctx)
 		},
 		Digest: call.Digest,
@@ -76,6 +80,7 @@ func (s *Runner) DeleteCascade(ctx context.Context, c Cascade, call CascadeCall)
 	if c.hasMember() && len(round.plan.Keeps.Remaining) == 0 { // a store also explains a tenant that is missing here
 		incomplete = cmp.Or(s.CheckForgottenStores(ctx, c.Member, q.done), incomplete)
 	}
+	incomplete = cmp.Or(lifted, incomplete) // a repetition reports the latter, but not the former
 	if incomplete != nil {
 		return q.done, q.endIncomplete(ctx, incomplete)
 	}
@@ -122,9 +127,16 @@ type cascadeRound struct {
 	plan      *CascadePlan
 	covered   bool // see cover
 
+	deletedBefore uint64 // by earlier rounds
+
 	seen       store.Revision
 	late       *lateMatches
 	incomplete bool // there are late matches
+}
+
+// hasLifted reports whether the round has begun a delete that gives its person access.
+func (r *cascadeRound) hasLifted() bool {
+	return r.plan != nil && r.plan.Plan.Verdict.Lifts() && r.done.Count > r.deletedBefore
 }
 
 func (r *cascadeRound) produce(ctx context.Context) (*Plan, error) {

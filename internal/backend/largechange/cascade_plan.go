@@ -222,7 +222,7 @@ func (s *Runner) listCascade(ctx context.Context, snap *replica.Snapshot, p *Cas
 	deletes := spooledDeletes(mayGrant, p.Plan.Updates)
 	deletes.models = p.Plan.Models
 	deletes.namespace = p.Store.Filter().Namespace
-	if backend.AllowsGain(ctx) || p.Plan.Verdict.Refuses() { // otherwise the review has ruled it out
+	if backend.AllowsGain(ctx) || p.Plan.Verdict.Refuses() || p.Plan.Verdict.Lifts() { // otherwise the review has ruled it out
 		p.Plan.DeletesMayGrant, err = s.deletesMayGrant(ctx, snap, deletes)
 	}
 	if err != nil {

@@ -60,7 +60,7 @@ type deleter struct {
 
 	callKey  string         // the call's idempotency key
 	listedAt store.Revision // at which a repeated call lists the matches; otherwise 0, for the newest
-	once     bool           // bans are kept, and the listed rest is one transaction, which has callKey
+	once     bool           // bans are kept or lifted, and the listed rest is one transaction, which has callKey
 
 	exceedsAtomic bool // the store has refused to delete all matches in one transaction
 }
@@ -215,7 +215,7 @@ func (d *deleter) planConfirmed(ctx context.Context, tx store.Transaction, atomi
 		return nil, err
 	}
 	p.Atomic = atomic || p.Updates.Len() <= min(d.Limits.Delete, d.Replica.MaxAtomic())
-	d.once = p.Atomic && d.callKey != "" && len(d.verdict.Bans()) > 0
+	d.once = p.Atomic && d.callKey != "" && d.verdict.IsPersonal()
 	if p.Updates.Len() == 0 { // the filters are recorded even without a match
 		p.Finish = func(ctx context.Context) error { return d.deletePart(ctx, nil, true) }
 	}

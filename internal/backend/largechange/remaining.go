@@ -70,6 +70,9 @@ func (s *Runner) FindRemaining(ctx context.Context, snap *replica.Snapshot, p *C
 		p.Keeps.Incomplete = fmt.Sprintf("%s has no relationships, so %s has lost nothing: check the spelling of the tenant", p.Root, p.Member.Object)
 		return p.Err()
 	}
+	if p.Plan.Verdict.Lifts() {
+		p.Keeps.Incomplete = p.Plan.Verdict.DescribeLifted(p.names(ctx))
+	}
 	if !p.leavesMember() {
 		return p.Err()
 	}
@@ -169,6 +172,9 @@ func (s *remainingSearch) examine(ctx context.Context, o engine.Object, hasOther
 		return false, nil
 	}
 	for _, one := range s.byType[o.Type] {
+		if o == s.Root && isRelay(s.Schemas[0], one.Permission) {
+			continue
+		}
 		exceeds, err := s.exceedsStranger(ctx, s.after, o, one.Permission.Name)
 		if exceeds && hasOtherParent {
 			exceeds, err = s.exceedsStranger(ctx, s.inside, o, one.Permission.Name)
@@ -182,6 +188,18 @@ func (s *remainingSearch) examine(ctx context.Context, o engine.Object, hasOther
 		}
 	}
 	return keeps, backend.Pause(ctx)
+}
+
+// isRelay reports whether a permission only passes on a set of another object, such as the members
+// of the tenant's platform. The permissions that use it say what that grants. One that nothing uses
+// may be an action, unless its name only repeats its arrow.
+func isRelay(s *schema.Schema, r *schema.Relation) bool {
+	arrow, isArrow := r.Expr.(*schema.ArrowExpr)
+	if !isArrow {
+		return false
+	}
+	repeatsArrow := func(target *schema.Relation) bool { return target != nil && r.Name == arrow.Left.Name+"_"+target.Name }
+	return slices.ContainsFunc(arrow.Targets, repeatsArrow) || slices.ContainsFunc(s.NeededBy(r), func(user *schema.Relation) bool { return user != r && user.IsPermission() })
 }
 
 // exceedsStranger counts a check without a result as access, unless the stranger's has none either.
@@ -233,7 +251,7 @@ func (s *remainingSearch) report(key *scope.Scope) {
 	if s.isolated {
 		advice += ", and link the objects that belong to no tenant"
 	}
-	s.Keeps.Incomplete = fmt.Sprintf("%s keeps %s, which a stranger does not have: %s", s.Member.Object, example, advice)
+	s.Keeps.Incomplete = cmp.Or(s.Keeps.Incomplete, fmt.Sprintf("%s keeps %s, which a stranger does not have: %s", s.Member.Object, example, advice))
 }
 
 // flagsFor returns a space and a flag for each TYPE#RELATION that the caller may read.

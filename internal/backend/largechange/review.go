@@ -87,7 +87,7 @@ func (d *deleter) review(ctx context.Context, tx store.Transaction, key string) 
 }
 
 // reviewAgain is for a repeated call, which has the first call's result only if it proposes the same
-// transaction. If that has kept bans, it returns them, and the revision that the first call has seen.
+// transaction. If that has kept or lifted bans, it returns them, and the revision that the first call has seen.
 func (s *Runner) reviewAgain(ctx context.Context, tx store.Transaction, key string) (*gain.Verdict, store.Revision, error) {
 	first, committed := s.Replica.ResultOf(backend.CallerName(ctx), key)
 	if !committed {
@@ -99,7 +99,7 @@ func (s *Runner) reviewAgain(ctx context.Context, tx store.Transaction, key stri
 	}
 	defer snap.Close()
 	verdict, err := s.ReviewFilters(ctx, snap, nil, filtersOf(&tx))
-	if len(verdict.Bans()) == 0 {
+	if !verdict.IsPersonal() {
 		return nil, 0, err
 	}
 	return verdict, snap.Revision(), err
@@ -176,7 +176,8 @@ func (s *Runner) compareForPlan(ctx context.Context, snap *replica.Snapshot, tx 
 		return false, err
 	}
 	filters := filtersOf(&tx)
-	if !backend.AllowsGain(ctx) && rules.MayLift(filters) { // the review has ruled it out
+	if !backend.AllowsGain(ctx) && rules.MayLift(filters) { // the review has decided it
+		p.DeletesMayGrant = p.Verdict.Lifts()
 		return true, nil
 	}
 	if scope.Of(ctx).AllTypes() {

@@ -27,6 +27,11 @@ type comparison struct {
 	*Delete
 	kept map[engine.Relationship]keptBan // by key; these are not deleted
 
+	// revoked are keys that must not be kept, because they also grant. Both sides of a comparison lack them.
+	revoked []engine.Relationship
+
+	matches, restrictions int // of the delete, without expired ones
+
 	listed   []engine.Relationship // the keys of the delete, unless streamed
 	streamed bool
 	personal bool // no restriction of the delete affects anybody but its Subject
@@ -66,6 +71,9 @@ func (c *comparison) engine(s *schema.Schema) engine.Engine {
 	e := c.Engine
 	e.Schema = s
 	e.Reader = engine.Overlay(c.Snap, nil)
+	if len(c.revoked) > 0 {
+		e.Reader = engine.WithoutKeys(e.Reader, c.revoked)
+	}
 	return e
 }
 
@@ -88,14 +96,7 @@ func (c *comparison) after(s *schema.Schema, kept map[engine.Relationship]keptBa
 func (c *comparison) eachGain(ctx context.Context, visit func(modelGain) error) error {
 	kept := c.keptNow()
 	for _, m := range c.Rules.models() {
-		diff := accessdiff.Comparison{Before: c.engine(m.schema), After: c.after(m.schema, kept), Changed: c.listed, Permissions: m.compared}
-		if c.streamed {
-			diff.Streamed = c.changed
-		}
-		if c.personal {
-			diff.Subject = c.Subject
-		}
-		err := c.run(ctx, diff, func(g modelGain, certain bool) error {
+		err := c.compareUnder(ctx, &m, kept, func(g modelGain, certain bool) error {
 			if certain {
 				return visit(g)
 			}
@@ -106,6 +107,47 @@ func (c *comparison) eachGain(ctx context.Context, visit func(modelGain) error) 
 			return visit(g)
 		})
 		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// firstGain returns nil if nobody gains.
+func (c *comparison) firstGain(ctx context.Context) (first *Gain, _ error) {
+	err := c.eachGain(ctx, func(g modelGain) error {
+		first = &g.Gain
+		return errStop
+	})
+	if first != nil {
+		return first, nil
+	}
+	return nil, err
+}
+
+// compareUnder is run for the delete under one model.
+func (c *comparison) compareUnder(ctx context.Context, m *model, kept map[engine.Relationship]keptBan, visit func(g modelGain, certain bool) error) error {
+	resources := []engine.Object{{}} // the zero object selects all
+	if c.personal && !c.streamed {
+		few, err := c.candidates(ctx, m, kept)
+		switch {
+		case errors.Is(err, errTooMany):
+		case err != nil || len(few) == 0:
+			return err
+		default:
+			resources = few
+		}
+	}
+	diff := accessdiff.Comparison{Before: c.engine(m.schema), After: c.after(m.schema, kept), Changed: c.listed, Permissions: m.compared}
+	if c.streamed {
+		diff.Streamed = c.changed
+	}
+	if c.personal {
+		diff.Subject = c.Subject
+	}
+	for _, o := range resources {
+		diff.Resource = o
+		if err := c.run(ctx, diff, visit); err != nil {
 			return err
 		}
 	}
@@ -150,7 +192,7 @@ func (c *comparison) lifted(ctx context.Context, g modelGain) ([]engine.Relation
 		if _, kept := c.kept[key]; kept || !c.Has(key) {
 			return false
 		}
-		if c.Rules.Restricts(&key) && !seen[key] {
+		if c.Rules.Restricts(&key) && !seen[key] && !slices.Contains(c.revoked, key) {
 			seen[key] = true
 			sought = append(sought, key)
 		}

@@ -5,7 +5,7 @@
 // before and after a delete that matches one. If somebody would gain:
 //
 //   - The delete of a person proceeds, because a revocation is never withheld. It keeps the
-//     restrictions that prevent the gains (keep.go).
+//     restrictions that prevent the gains, unless they also grant her something (keep.go).
 //   - Any other delete is refused.
 //
 // Deleting anything but restrictions gives nobody access. So if the comparison is too large, that
@@ -131,9 +131,14 @@ func (c *comparison) scan(ctx context.Context) (suspect bool, _ error) {
 			return false, err
 		}
 		c.list(r)
-		if !c.Rules.Restricts(&r) || !r.Trait.Alive(c.Engine.Now) {
+		if !r.Trait.Alive(c.Engine.Now) {
 			continue
 		}
+		c.matches++
+		if !c.Rules.Restricts(&r) {
+			continue
+		}
+		c.restrictions++
 		k := effect.KindOf(&r)
 		c.personal = c.personal && r.Subject.Object == c.Subject && !c.Rules.isLink(k)
 		// An erased object has no permission left, and affects others only through the links to it.
@@ -171,11 +176,7 @@ func (c *comparison) decide(ctx context.Context) (*Verdict, error) {
 	if c.Rules.isPerson(c.Subject) {
 		return c.keepBans(ctx)
 	}
-	var first *Gain
-	err := c.eachGain(ctx, func(g modelGain) error {
-		first = &g.Gain
-		return errStop
-	})
+	first, err := c.firstGain(ctx)
 	if first == nil {
 		return nil, err
 	}

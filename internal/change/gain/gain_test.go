@@ -68,13 +68,87 @@ func TestTeamThatGrantsAndBans(t *testing.T) {
 	s.expect(all...)
 
 	_, err = s.deleteObject(t.Context(), "user:eve")
-	fails(t, err, "INCOMPLETE", "folder:rota", "Ban the subject directly")
-	s.expect(stays...)
+	fails(t, err, "INCOMPLETE", "user:eve the permission view on folder:public", "Ban the subject directly")
+	s.expect(stays[1:]...)
 
-	s.Write("folder:public#banned@user:eve")
+	s.Write(stays[0], "folder:public#banned@user:eve")
 	_, err = s.deleteObject(t.Context(), "user:eve")
 	must(t, err)
 	s.expect(append(stays[1:], "folder:public#banned@user:eve")...)
+}
+
+// The revoked membership has covered the direct ban, which must stay in its place.
+func TestRevocationKeepsOtherBans(t *testing.T) {
+	stays := []string{
+		"folder:a#viewer@user:*", "folder:a#banned@user:eve", "folder:a#banned@team:temps#member",
+		"folder:b#viewer@user:*", "folder:b#banned@team:temps#member", "folder:rota#viewer@team:temps#member",
+		"folder:c#viewer@user:*", "folder:c#banned@team:spam#member", "team:spam#member@user:eve",
+	}
+	s := startMain(t, nil, append(stays, "team:temps#member@user:eve")...)
+	_, err := s.deleteObject(t.Context(), "user:eve")
+	fails(t, err, "INCOMPLETE", "view on folder:b")
+	s.expect(stays...)
+}
+
+func TestLiftedBanFailsARemovalAndARetry(t *testing.T) {
+	const membership = "team:temps#member@user:eve"
+	stays := []string{"team:temps#org@org:acme", "folder:public#viewer@user:*", "folder:public#banned@team:temps#member", "folder:rota#viewer@team:temps#member"}
+	s := startMain(t, nil, append(stays, membership)...)
+	acme := s.cascade("org:acme", tenantRelations...)
+	plans, err := s.client.DeleteWithin(t.Context(), &pembav1.DeleteWithinRequest{Membership: &pembav1.Membership{Member: servertest.Object(t, "user:eve"), Within: acme}, DryRun: true})
+	must(t, err)
+	planned, err := plans.Recv()
+	if err != nil || !strings.Contains(planned.GetPlan().GetMember().GetIncomplete(), "view on folder:public") {
+		t.Errorf("the dry run returns %v (%v)", planned, err)
+	}
+	fails(t, s.remove(with(t, headers.AllowRemaining), "user:eve", acme), "INCOMPLETE", "view on folder:public")
+	s.expect(stays...)
+	s.Write(membership)
+	must(t, s.remove(with(t, headers.AllowGain), "user:eve", acme))
+
+	s.Write(membership)
+	for range 2 {
+		_, err := s.client.DeleteObject(t.Context(), &pembav1.DeleteObjectRequest{Object: servertest.Object(t, "user:eve"), IdempotencyKey: "first"})
+		fails(t, err, "INCOMPLETE", "view on folder:public")
+		s.expect(stays...)
+	}
+}
+
+func TestFilterOfOnlyABanIsRefused(t *testing.T) {
+	s := startMain(t, nil, append(bannedFromPublic, "folder:public#viewer@user:eve")...)
+	request := &v1.DeleteRelationshipsRequest{RelationshipFilter: ofEve()}
+	request.RelationshipFilter.ResourceType = "folder"
+	request.RelationshipFilter.OptionalResourceId = "public"
+	_, err := s.Permissions.DeleteRelationships(t.Context(), request)
+	must(t, err) // it revokes her grant
+	_, err = s.Permissions.DeleteRelationships(t.Context(), request)
+	fails(t, err, "WOULD_GRANT", "view on folder:public", "--allow-gain")
+	s.expect(bannedFromPublic...)
+}
+
+func TestRemovalIgnoresThePlatformsMembers(t *testing.T) {
+	h := servertest.Start(t, nil)
+	h.WriteSchema(`definition user {}
+		definition platform {
+			relation member: user
+			relation admin: user
+		}
+		definition org {
+			relation platform: platform
+			relation member: user
+			permission platform_member = platform->member
+			permission neighbor = platform->member
+			permission delete = platform->admin
+		}
+		definition project {
+			relation org: org
+			permission join = org->member & org->neighbor
+		}`)
+	h.Write("org:acme#platform@platform:main", "project:x#org@org:acme", "org:acme#member@user:eve", "org:acme#member@user:root",
+		"platform:main#member@user:eve", "platform:main#admin@user:root")
+	s := &mainSchema{h, pembav1.NewTransactionServiceClient(h.Conn)}
+	must(t, s.remove(t.Context(), "user:eve", s.cascade("org:acme", "project#org")))
+	fails(t, s.remove(t.Context(), "user:root", s.cascade("org:acme", "project#org")), "INCOMPLETE", "delete on org:acme")
 }
 
 func TestSharedFolder(t *testing.T) {
@@ -131,17 +205,18 @@ func TestScopedKeyLearnsNoNames(t *testing.T) {
 		}`))
 	s.Change("root", "one/team:temps#member@user:eve", "marker/doc:marker#marker_viewer@user:*", "marker/doc:marker#marker_banned@one/team:temps#member",
 		"marker/doc:marker2#marker_viewer@one/team:temps#member")
-	for filter, reason := range map[string]string{
-		``: "WOULD_GRANT",
-		`optional_subject_filter { subject_type: "user" optional_subject_id: "eve" }`: "INCOMPLETE",
+	for _, c := range [][2]string{
+		{``, "WOULD_GRANT"},
+		{`optional_subject_filter { subject_type: "user" optional_subject_id: "eve" }`, "INCOMPLETE"},
 	} {
+		filter, reason := c[0], c[1]
 		_, err := s.Ask("one", "PermissionsService/DeleteRelationships", `relationship_filter { resource_type: "one/team" `+filter+` }`)
 		fails(t, err, reason, "outside the scope of this key")
 		if text := servertest.PrintError(t, err); strings.Contains(text, "marker") {
 			t.Errorf("the key learns %s", text)
 		}
 	}
-	check := s.Must("root", "PermissionsService/CheckPermission", "consistency { fully_consistent: true } resource `marker/doc:marker` permission: 'marker_view' subject `user:eve`")
+	check := s.Must("root", "PermissionsService/CheckPermission", "consistency { fully_consistent: true } resource `marker/doc:marker2` permission: 'marker_view' subject `user:eve`")
 	if got := check[0].(*v1.CheckPermissionResponse).Permissionship; got != v1.CheckPermissionResponse_PERMISSIONSHIP_NO_PERMISSION {
 		t.Errorf("the check returns %s", got)
 	}
@@ -230,4 +305,33 @@ func TestConditionalBanOverAConditionalGrant(t *testing.T) {
 	_, err := s.deleteObject(t.Context(), "folder:top")
 	fails(t, err, "WOULD_GRANT", "user:eve the permission view on folder:sub")
 	s.expect(all...)
+}
+
+// The sizes select each way to find the resources on which a person may gain.
+func TestBanAmongManyFolders(t *testing.T) {
+	for _, size := range []struct{ hers, elsewhere int }{{3, 2100}, {600, 2100}, {600, 10}} {
+		s := startMain(t, nil, "folder:hers2#viewer@user:*", "org:acme#banned@user:eve", "org:acme#member@user:eve", "org:acme#banned@user:bo")
+		var others []string
+		for i := range size.hers {
+			others = append(others, fmt.Sprintf("folder:hers%d#org@org:acme", i))
+		}
+		for i := range size.elsewhere {
+			others = append(others, fmt.Sprintf("folder:elsewhere%d#viewer@user:*", i))
+		}
+		for part := range slices.Chunk(others, 500) {
+			s.Write(part...)
+		}
+		deleted, err := s.deleteObject(t.Context(), "user:eve")
+		if err != nil || deleted.KeptBans.GetCount() != 1 {
+			t.Errorf("%v with a public folder: %v (%v)", size, deleted, err)
+		}
+		_, err = s.Permissions.DeleteRelationships(t.Context(), &v1.DeleteRelationshipsRequest{
+			RelationshipFilter: &v1.RelationshipFilter{ResourceType: "folder", OptionalResourceId: "hers2", OptionalRelation: "viewer"},
+		})
+		must(t, err)
+		deleted, err = s.deleteObject(t.Context(), "user:bo")
+		if err != nil || deleted.Deleted != 1 {
+			t.Errorf("%v without one: %v (%v)", size, deleted, err)
+		}
+	}
 }

@@ -25,24 +25,78 @@ const maxReleases = 3
 
 // keepBans finds the restrictions that a person's delete must keep.
 func (c *comparison) keepBans(ctx context.Context) (*Verdict, error) {
-	for attempt := 0; ; attempt++ {
-		if err := c.preventGains(ctx); err != nil || len(c.kept) == 0 {
+	for { // it ends, because each round revokes more
+		if err := c.keepFewest(ctx); err != nil {
 			return nil, err
 		}
-		if attempt == maxReleases {
-			break
-		}
-		// A ban that was kept for one resource may be covered by another's, such as its tenant's.
-		released, err := c.release(ctx, c.keptList())
+		retained, err := c.findRetained(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if !released {
-			break
+		if retained == nil || !c.personal { // her revocation must not give others access
+			return c.verdict(ctx, retained)
+		}
+		if err := c.revokeGrants(ctx); err != nil {
+			return nil, err
+		}
+		clear(c.kept) // a revoked ban may have covered others, which are needed now
+	}
+}
+
+func (c *comparison) verdict(ctx context.Context, retained *Gain) (_ *Verdict, err error) {
+	v := &Verdict{Kept: c.keptList(), kept: c.kept, retained: retained}
+	if len(c.revoked) > 0 {
+		c.revoked = nil // to compare with the stored state again
+		v.lifted, err = c.firstGain(ctx)
+	}
+	switch {
+	case err != nil || (len(v.Kept) == 0 && v.lifted == nil):
+		return nil, err
+	case len(v.Kept) == c.matches && namesPair(c.filters): // it revokes nothing, so it is meant to lift the ban
+		ban := c.kept[v.Kept[0].Key()]
+		return &Verdict{gain: &ban.prevents.Gain}, nil
+	}
+	return v, nil
+}
+
+// keepFewest prevents all gains with as few restrictions as it can.
+func (c *comparison) keepFewest(ctx context.Context) error {
+	for attempt := 0; ; attempt++ {
+		if err := c.preventGains(ctx); err != nil || attempt == maxReleases {
+			return err
+		}
+		// A ban that was kept for one resource may be covered by another's, such as its tenant's.
+		released, err := c.release(ctx, c.keptList())
+		if err != nil || !released {
+			return err
 		}
 	}
-	retained, err := c.findRetained(ctx)
-	return &Verdict{Kept: c.keptList(), kept: c.kept, retained: retained}, err
+}
+
+// revokeGrants gives up the kept restrictions through which the person would retain access.
+func (c *comparison) revokeGrants(ctx context.Context) error {
+	granting := slices.DeleteFunc(c.keptList(), func(r engine.Relationship) bool { return !c.Rules.grants(&r) })
+	bans := c.keptNow()
+	for _, r := range granting {
+		delete(c.kept, r.Key())
+	}
+	var revoked []engine.Relationship
+	for _, r := range granting {
+		c.kept[r.Key()] = bans[r.Key()]
+		retained, err := c.findRetained(ctx)
+		if err != nil {
+			return err
+		}
+		if retained != nil {
+			delete(c.kept, r.Key())
+			revoked = append(revoked, r.Key())
+		}
+	}
+	if len(revoked) == 0 {
+		return errUnexplained
+	}
+	c.revoked = append(c.revoked, revoked...)
+	return nil
 }
 
 // preventGains keeps restrictions until nobody gains. It ends, because each round keeps more.
@@ -52,9 +106,15 @@ func (c *comparison) preventGains(ctx context.Context) error {
 		found := false
 		err := c.eachGain(ctx, func(g modelGain) error {
 			found = true
-			return c.prevent(ctx, g)
+			err := c.prevent(ctx, g)
+			if err == nil && len(c.kept)+len(c.revoked) == c.restrictions { // no other gain is possible
+				return errStop
+			}
+			return err
 		})
 		switch {
+		case errors.Is(err, errStop):
+			return nil
 		case err != nil || !found:
 			return err
 		case len(c.kept) == before:

@@ -29,12 +29,14 @@ type model struct {
 	compared []accessdiff.Name
 	granting map[effect.Kind]bool // can give one of compared
 
+	links, grantingLinks map[string][]effect.Kind // by the type of their subjects
+
 	// access also lacks what both grants and bans, because the membership of a banned team is the ban itself.
 	access []accessdiff.Name
 }
 
 func newModel(s *schema.Schema) model {
-	m := model{schema: s}
+	m := model{schema: s, links: map[string][]effect.Kind{}, grantingLinks: map[string][]effect.Kind{}}
 	bans := effect.Bans(s)
 	subtracted := effect.Subtracted(s)
 	analysis := effect.Model{Schemas: []*schema.Schema{s}}
@@ -50,6 +52,12 @@ func newModel(s *schema.Schema) model {
 		}
 	}
 	m.granting = analysis.Granting()
+	for _, k := range analysis.Links().Kinds {
+		m.links[k.SubjectType] = append(m.links[k.SubjectType], k)
+		if m.granting[k] {
+			m.grantingLinks[k.SubjectType] = append(m.grantingLinks[k.SubjectType], k)
+		}
+	}
 	return m
 }
 
@@ -129,6 +137,11 @@ func subjectOf(filters []store.Filter) engine.Object {
 		}
 	}
 	return o
+}
+
+// namesPair reports whether filters select only what one subject has on one resource, under any relation.
+func namesPair(filters []store.Filter) bool {
+	return len(filters) == 1 && filters[0].ResourceID != "" && filters[0].Relation == "" && filters[0].Subject != nil
 }
 
 // erases reports whether filters match every relationship of an object, as resource and as subject.

@@ -36,7 +36,7 @@ func TestDeletesGiveNoAccessInRandomSchemas(t *testing.T) {
 	}
 }
 
-// deleteFromWorld requires that no answer about an object rises, and updates the world's relationships.
+// deleteFromWorld requires that no answer about an object rises unreported, and updates the world's relationships.
 func deleteFromWorld(t *testing.T, w *servertest.World, o engine.Object) {
 	original := w.World
 	request := &pembav1.DeleteObjectRequest{Object: servertest.Object(t, o.String())}
@@ -44,6 +44,7 @@ func deleteFromWorld(t *testing.T, w *servertest.World, o engine.Object) {
 	if reason := servertest.PembaReason(err); reason != "WOULD_GRANT" && reason != "INCOMPLETE" {
 		must(t, err)
 	}
+	lifts := liftsBan(err)
 	snap, err := w.Replica.SnapshotAt(w.Replica.Head())
 	must(t, err)
 	defer snap.Close()
@@ -61,7 +62,7 @@ func deleteFromWorld(t *testing.T, w *servertest.World, o engine.Object) {
 	must(t, err)
 	for _, q := range w.Questions {
 		asked := compiled.Relation(q.Resource.Type, q.Relation)
-		if !asked.IsPermission() || bans[asked] || q.Subject.Relation != "" {
+		if !asked.IsPermission() || bans[asked] || q.Subject.Relation != "" || (lifts && q.Subject.Object == o) {
 			continue
 		}
 		was := before.Check(q.Resource, q.Relation, q.Subject)

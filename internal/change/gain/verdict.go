@@ -25,6 +25,7 @@ type Verdict struct {
 	gain       *Gain
 	kept       map[engine.Relationship]keptBan
 	retained   *Gain  // only with kept: see findRetained
+	lifted     *Gain  // only with kept, which may then be empty: see revokeGrants
 	uncompared *Rules // all restrictions stay
 }
 
@@ -36,6 +37,18 @@ func (v *Verdict) Refuses() bool { return v != nil && v.gain != nil }
 
 // Limits reports whether only a part may be written.
 func (v *Verdict) Limits() bool { return v != nil && v.gain == nil }
+
+// IsPersonal reports whether the delete of a person keeps or lifts a ban.
+func (v *Verdict) IsPersonal() bool { return v != nil && v.kept != nil }
+
+// Lifts reports whether a person gains access, because a relationship that grants her something also holds a ban.
+func (v *Verdict) Lifts() bool { return v != nil && v.lifted != nil }
+
+// DescribeLifted requires Lifts.
+func (v *Verdict) DescribeLifted(names Names) string {
+	return fmt.Sprintf("a revoked relationship also holds a ban, whose loss gives %s. "+
+		"Ban the subject directly; if that access is intended, pass %s", v.lifted.describe(names), optOut)
+}
 
 // Uncompared reports whether the comparison was too large.
 func (v *Verdict) Uncompared() bool { return v != nil && v.uncompared != nil }
@@ -75,6 +88,8 @@ func (v *Verdict) Incomplete(names Names) error {
 	case v.Uncompared():
 		return reason.NotCompared.Errorf(codes.FailedPrecondition, "the delete is too large to find out whether it gives access, so it keeps what can restrict access, "+
 			"such as bans and memberships of groups that can be banned. Repeat it, or delete those too with %s", optOut)
+	case v.Lifts():
+		return reason.Incomplete.Errorf(codes.FailedPrecondition, "%s", v.DescribeLifted(names))
 	case v != nil && v.retained != nil:
 		return reason.Incomplete.Errorf(codes.FailedPrecondition, "a relationship is kept, because it holds a ban, but it also gives %s. "+
 			"Ban the subject directly and repeat the delete, or lift the ban with %s", v.retained.describe(names), optOut)

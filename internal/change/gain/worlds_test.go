@@ -127,7 +127,10 @@ func (w *world) apply(c command) outcome {
 	o.access = accessIn(w.T, o.left)
 	w.place.add(without(w.all, o.left...))
 	kept := without(o.left, o.wanted...)
-	if gains := o.access.gainsOver(w.access); len(gains) > 0 {
+	if gains := o.access.gainsOver(w.access); liftsBan(o.err) {
+		w.seen["lifted"]++
+		w.checkLifted(c, o, gains)
+	} else if len(gains) > 0 {
 		w.fail(c, o, "it gives %v", gains)
 	}
 	if lost := without(o.wanted, o.left...); len(lost) > 0 {
@@ -154,6 +157,30 @@ func (w *world) apply(c command) outcome {
 	return o
 }
 
+func liftsBan(err error) bool {
+	return servertest.PembaReason(err) == "INCOMPLETE" && strings.Contains(err.Error(), "whose loss gives")
+}
+
+// checkLifted requires that only the person gains, and that only a grant of hers could have prevented it.
+func (w *world) checkLifted(c command, o outcome, gains []question) {
+	if !o.access.mayGainOver(w.access) {
+		w.fail(c, o, "nobody gains")
+	}
+	for _, text := range without(w.all, o.left...) {
+		person := servertest.ParseRelationship(w, text).Subject.Object
+		if slices.ContainsFunc(gains, func(q question) bool { return q.subject != person }) {
+			w.fail(c, o, "it gives others %v", gains)
+		}
+		restored := append(slices.Clone(o.left), text)
+		access := accessIn(w.T, restored)
+		prevents := slices.ContainsFunc(gains, func(q question) bool { return access[q] < o.access[q] })
+		viewers := map[string]string{"folder": "viewer"} // applications may check it too
+		if prevents && len(accessBy(w.T, restored, viewers).gainsOver(accessBy(w.T, o.wanted, viewers))) == 0 {
+			w.fail(c, o, "it could have kept %s", text)
+		}
+	}
+}
+
 func (w *world) fail(c command, o outcome, format string, args ...any) {
 	w.Helper()
 	w.Fatalf("%s returns %v, and %s. It deletes %s of\n%s", c.name, o.err, fmt.Sprintf(format, args...), without(w.all, o.left...), strings.Join(w.all, "\n"))
@@ -170,19 +197,16 @@ func (w *world) checkRefusal(c command, o outcome) {
 	}
 }
 
-// check runs a command other than a removal. It is incomplete if what it keeps also grants.
+// check runs a command other than a removal. What it keeps must not grant.
 func (w *world) check(c command) {
 	o := w.apply(c)
 	if !c.person || o.reason == "WOULD_GRANT" {
 		return
 	}
-	grants := len(o.access.gainsOver(accessIn(w.T, o.wanted))) > 0
-	viewers := map[string]string{"folder": "viewer"} // applications may check it too
-	makesViewer := len(accessBy(w.T, o.left, viewers).gainsOver(accessBy(w.T, o.wanted, viewers))) > 0
-	if o.err == nil && grants {
+	if len(o.access.gainsOver(accessIn(w.T, o.wanted))) > 0 {
 		w.fail(c, o, "what it keeps gives access")
 	}
-	if o.err != nil && !grants && !makesViewer {
+	if o.err != nil && !liftsBan(o.err) {
 		w.fail(c, o, "it is complete")
 	}
 }
@@ -218,7 +242,7 @@ func (w *world) checkRemoval(s *mainSchema, person string, relations []string) {
 	switch {
 	case o.err == nil && keeps:
 		w.fail(c, o, "she has more than a stranger on %v", remaining)
-	case o.err != nil && !mayKeep:
+	case o.err != nil && !mayKeep && !liftsBan(o.err):
 		w.fail(c, o, "it is complete")
 	case o.err != nil:
 		w.seen["incomplete"]++
@@ -332,7 +356,7 @@ func TestDeletesEqualModel(t *testing.T) {
 				w.checkRemoval(s, person, relations)
 			}
 		}
-	}, "deleted", "kept", "refused", "incomplete")
+	}, "deleted", "kept", "lifted", "refused", "incomplete")
 }
 
 func TestDeletesInAStoreEqualModel(t *testing.T) {

@@ -68,6 +68,10 @@ func TestOffboardingNamesForgottenStores(t *testing.T) {
 		s.Require(offboard(t.Context(), "stranger"))
 	}
 
+	s.Require(errorOf(transactions.DeleteObject(t.Context(), &pembav1.DeleteObjectRequest{Object: servertest.Object(t, "doc:plan")})))
+	// A resource is not offboarded, so its stores do not matter.
+	s.Require(errorOf(transactions.DeleteObject(t.Context(), &pembav1.DeleteObjectRequest{Object: servertest.Object(t, "doc:plan")})))
+
 	narrow := subject("bo")
 	narrow.ResourceType = "org"
 	s.Require(errorOf(s.Permissions.DeleteRelationships(t.Context(), &v1.DeleteRelationshipsRequest{RelationshipFilter: narrow})))

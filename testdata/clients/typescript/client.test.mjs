@@ -390,11 +390,12 @@ test("a delete gives nobody access, and an incomplete one has its result", async
   const late = delayed();
   await assert.rejects(late.client.touch([["doc", "late"], "viewer", user("bo")]), { unknownOutcome: true });
   const { reason, result, unknownOutcome } = await failure(settle(late.client.deleteObject(user("bo"))));
-  assert.deepEqual([reason, result.deleted, unknownOutcome], ["INCOMPLETE", 1, false]);
+  assert.deepEqual([reason, result.deleted, unknownOutcome], ["INCOMPLETE", 2, false]);
   await late.deliver();
   assert.equal(await client.check(["doc", "late"], "view", user("bo")), false);
 
   const team = ["team", "out"];
+  await client.touch([team, "member", user("bo")]);
   await assert.rejects(client.deleteObject(team), { reason: "WOULD_GRANT", unknownOutcome: false });
   await assert.rejects(settle(delayed().client.deleteObject(team)), { reason: "WOULD_GRANT", unknownOutcome: true });
   assert.equal((await client.allowGain().deleteObject(team)).deleted, 3);

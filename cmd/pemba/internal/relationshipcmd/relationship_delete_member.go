@@ -109,7 +109,7 @@ func (m *memberRemoval) finish(ctx context.Context, w *written) error {
 func (m *memberRemoval) noteKeeps(whole *pembav1.CascadePlan) {
 	plan := whole.GetMember()
 	noteOwnership(m.app, whole.GetOwnership())
-	noteGroups(m.app, "kept, because they can only restrict access:", plan.GetBans())
+	noteGroups(m.app, "kept, because they can restrict access:", plan.GetBans())
 	noteGroups(m.app, "kept, because their objects also belong to another parent:", plan.GetShared())
 	noteGroups(m.app, "kept, because no --cascade or --owns connects their objects to any tenant:", plan.GetUnlinked())
 	unreached := plan.GetUnreached()
