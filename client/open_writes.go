@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -87,7 +88,7 @@ func settleInOrder(open []*keyedWrite, deadline time.Time) error {
 }
 
 // deleteAgain follows a delete that has returned first and firstErr. If that ran to its end, it
-// settles the writes that the delete covers, and calls again, whose verdict counts. Both outlast ctx,
+// settles the writes that the delete covers, and calls again. Both outlast ctx,
 // because settling may apply a grant.
 func deleteAgain[T any](ctx context.Context, open []*keyedWrite, first T, firstErr error, again func(context.Context) (T, error)) (T, error) {
 	if len(open) == 0 || !ranToEnd(firstErr) {
@@ -110,6 +111,9 @@ func deleteAgain[T any](ctx context.Context, open []*keyedWrite, first T, firstE
 	case err := <-done:
 		if !ranToEnd(err) {
 			return first, notFinal(err)
+		}
+		if err == nil && errors.Is(firstErr, ErrIncomplete) { // the second cannot see a ban that the first has lifted
+			return second, firstErr
 		}
 		return second, err
 	case <-ctx.Done():

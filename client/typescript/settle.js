@@ -38,6 +38,13 @@ const firstRoundTimeout = 5000; // doubles with each round; behind a proxy, only
  */
 const settlers = new WeakMap();
 
+/**
+ * The errors of incomplete deletes that are sent again, by their results. The second delete cannot
+ * see a ban that the first has lifted.
+ * @type {WeakMap<any, PembaError>}
+ */
+const incomplete = new WeakMap();
+
 /** Includes the codes for the failures of a proxy. @param {unknown} error */
 const lacksVerdict = (error) => error instanceof PembaError && ["CANCELLED", "DEADLINE_EXCEEDED", "UNAVAILABLE", "UNKNOWN", "INTERNAL"].includes(error.code);
 
@@ -46,10 +53,14 @@ const fellShort = (error) => error instanceof PembaError && error.result !== und
 
 /**
  * Returns a handler for the failure of a delete. It continues with the result of one that fell short
- * if that must be sent again, because the second verdict counts.
+ * if that must be sent again.
  * @param {OpenWrite[]} covered @returns {(error: unknown) => any}
  */
-export const continueIfCovered = (covered) => (error) => (covered.length && fellShort(error) ? error.result : Promise.reject(error));
+export const continueIfCovered = (covered) => (error) => {
+  if (!covered.length || !fellShort(error)) return Promise.reject(error);
+  if (error.reason === "INCOMPLETE" && typeof error.result === "object") incomplete.set(error.result, error);
+  return error.result;
+};
 
 /**
  * Converts the result of a delete, also if it fell short.
@@ -165,7 +176,10 @@ export async function deleteAgain(covered, first, again, signal) {
     const second = again(first);
     await second.catch(continueIfCovered(covered));
     await settled;
-    return second;
+    const result = await second;
+    const error = incomplete.get(first);
+    if (error) throw Object.assign(error, { result });
+    return result;
   }
   /** @param {unknown} cause */
   const explain = (cause) => (fellShort(cause) ? cause : unsettled("because an earlier write of this client may revert this delete, which was applied; repeat it", cause));
