@@ -203,6 +203,9 @@ func scratchContents(ctx context.Context, scratch *store.Store) (*contents, erro
 	document := func(doc store.Document) error {
 		sealed := doc.Class == store.ClassSealed
 		if sealed {
+			if portal.EndsWithRestore(doc.Key, doc.Value) {
+				return nil
+			}
 			if revoked, err := portal.Revoked(ctx, &replica.Snapshot{Snapshot: snap}, doc); err != nil || revoked {
 				return err
 			}

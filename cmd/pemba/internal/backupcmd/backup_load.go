@@ -19,6 +19,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	"github.com/pemba-authz/pemba/internal/openfga"
+	"github.com/pemba-authz/pemba/internal/portal"
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/server"
@@ -95,12 +96,16 @@ func load(ctx context.Context, a *cli.App, cl *cli.Client, b *backupSource, sche
 	return want, at, nil
 }
 
-// read yields the relationships of the backup, passes on its documents, and adds both to seen. It
-// ends with an error if they are not those of the replayed state.
+// read yields the relationships of the backup, passes on the documents that a restore keeps, and
+// adds both to seen. It ends with an error if they are not those of the replayed state.
 func (b *backupSource) read(seen *contents, document func(*backup.Document) error, progress func() error) iter.Seq2[engine.Relationship, error] {
 	return func(yield func(engine.Relationship, error) bool) {
 		seen.schema = b.head.Schema
 		lines := &backup.Reader{Key: b.key, Each: progress, Documents: func(d *backup.Document) error {
+			if d.Sealed && portal.EndsWithRestore(d.Key, d.Value) {
+				b.endsSessions = true
+				return nil
+			}
 			return cmp.Or(document(d), seen.addDocument(d))
 		}}
 		for r, err := range lines.Relationships(b.file) {

@@ -82,6 +82,7 @@ func restoreServer(ctx context.Context, a *cli.App, open backupOpener) (err erro
 		if err := restoreOnline(ctx, a, cl, b); err != nil {
 			return err
 		}
+		b.noteEndedSessions(a)
 		return printBackup(a, "restored", b.summary())
 	})
 }
@@ -137,6 +138,15 @@ type backupSource struct {
 
 	// sorted, if not nil, takes the relationships instead of the client, for replica.Fill.
 	sorted *store.Sorted
+
+	endsSessions bool // read has left out a session or a one-time link
+}
+
+// noteEndedSessions says what users and administrators must do after the restore.
+func (b *backupSource) noteEndedSessions(a *cli.App) {
+	if b.endsSessions {
+		a.Note("sessions and one-time links were not restored: users sign in again, and open invitations must be sent again")
+	}
 }
 
 func (b *backupSource) summary() backupJSON {
@@ -188,6 +198,7 @@ func restoreDir(ctx context.Context, a *cli.App, dir string, open backupOpener, 
 	done := b.summary()
 	d := restoredJSON{done, fmt.Sprintf("%016x", config.Cluster), config.Epoch, fmt.Sprintf("%016x", config.Ancestry.ID)}
 	noteRestored(a, config)
+	b.noteEndedSessions(a)
 	return a.One([]string{"revision", "relationships", "documents", "sealed", "cluster", "epoch"}, cli.Item{
 		Text:  done.text("restored"),
 		Cells: []string{d.Revision, fmt.Sprint(d.Relationships), fmt.Sprint(d.Documents), fmt.Sprint(d.Sealed), d.Cluster, fmt.Sprint(d.Epoch)},
