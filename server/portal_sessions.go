@@ -50,7 +50,7 @@ func (k *sessionService) SignInWithKey(ctx context.Context, r *portalv1.SignInWi
 	defer snap.Close()
 	c := portal.CallerOf(ctx)
 	now := s.config.Now().UTC().Truncate(time.Millisecond)
-	token, updates, err := browser.Begin(ctx, snap, session.Record{
+	signIn, err := browser.Begin(ctx, snap, session.Record{
 		Operator: key.Name, Role: key.Role.String(), Proof: key.proof(), Begun: now, Expires: now.Add(keySession),
 		Address: c.Address, Agent: c.Agent[:min(len(c.Agent), 200)], By: "key",
 	})
@@ -58,12 +58,15 @@ func (k *sessionService) SignInWithKey(ctx context.Context, r *portalv1.SignInWi
 		return nil, err
 	}
 	result, err := s.backend.Replica.Propose(ctx, replica.Proposal{
-		Tx: store.Transaction{Documents: updates, Actor: "key:" + key.Name}, RequestID: c.RequestID,
+		Tx: store.Transaction{Documents: signIn.Updates, Actor: "key:" + key.Name}, RequestID: c.RequestID,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &portalv1.SignInResponse{Token: token, ExpiresAt: timestamppb.New(now.Add(keySession)), WrittenAt: apiconv.FromToken(result.Token)}, nil
+	if s.config.Portal != nil {
+		s.config.Portal.ReportDisplaced(ctx, signIn.Displaced)
+	}
+	return &portalv1.SignInResponse{Token: signIn.Token, ExpiresAt: timestamppb.New(now.Add(keySession)), WrittenAt: apiconv.FromToken(result.Token)}, nil
 }
 
 var (

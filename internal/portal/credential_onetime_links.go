@@ -343,6 +343,7 @@ func (s *sessionService) RedeemLink(ctx context.Context, r *portalv1.RedeemLinkR
 		second, err := s.second(ctx, who, "link")
 		return &portalv1.SignInResponse{SecondFactor: second, WrittenAt: written.WrittenAt}, err
 	}
+	s.ReportDisplaced(ctx, session.displaced)
 	return &portalv1.SignInResponse{Token: session.token, ExpiresAt: timestamppb.New(session.expires), WrittenAt: written.WrittenAt}, nil
 }
 

@@ -202,9 +202,10 @@ const maxSessions = 100
 
 // begun is a session that is about to be written.
 type begun struct {
-	token   string
-	expires time.Time
-	updates []store.DocumentUpdate
+	token     string
+	expires   time.Time
+	updates   []store.DocumentUpdate
+	displaced []*session.Session // for ReportDisplaced
 }
 
 // newSession creates a session for a person and the call of ctx; methods are how they
@@ -213,15 +214,15 @@ func (v *view) newSession(ctx context.Context, who *account, by string, methods 
 	c := CallerOf(ctx)
 	now := v.portal.now()
 	expires := now.Add(who.policies.session())
-	token, updates, err := browser.Begin(ctx, v.snap, session.Record{
+	signIn, err := browser.Begin(ctx, v.snap, session.Record{
 		User: who.User, Company: who.Company, Authenticator: who.authenticator, Begun: now, Expires: expires,
 		Address: cutText(c.Address, 64), Agent: cutText(c.Agent, 200), By: by, Methods: methods,
 	})
 	if err != nil {
 		return nil, err
 	}
-	updates = append(updates, wasSeen(who.Company, who.User, now)) // also record users who leave at once
-	return &begun{token: token, expires: expires, updates: updates}, nil
+	updates := append(signIn.Updates, wasSeen(who.Company, who.User, now)) // also record users who leave at once
+	return &begun{token: signIn.Token, expires: expires, updates: updates, displaced: signIn.Displaced}, nil
 }
 
 // endOldestSessions plans to end the session that a person has not used for longest, if
@@ -289,8 +290,9 @@ func (v *view) endSessions(ctx context.Context, a *action, company, userID, but 
 		default:
 			e.sessions++
 		}
-		// A new password or factor is no reason to end another user's session. The marker revokes
-		// this one, and its record stays, so that the browser's sign-out finds those that it replaced.
+		// A new password or factor is no reason to end another user's session, which a member of
+		// 0.11.0 may have listed. The marker revokes this one, and its record stays, so that the
+		// browser's sign-out finds those that it replaced.
 		if len(s.Replaced) > 0 && !machines {
 			continue
 		}

@@ -180,6 +180,7 @@ func (p *Portal) enterBy(ctx context.Context, who *account, by, sentence string,
 	if err != nil {
 		return nil, err
 	}
+	p.ReportDisplaced(ctx, session.displaced)
 	p.noteAttempt(ctx, who, sentence, "")
 	return &portalv1.SignInResponse{Token: session.token, ExpiresAt: timestamppb.New(session.expires), WrittenAt: written.WrittenAt}, nil
 }

@@ -30,8 +30,13 @@ func (s *sessionService) SignOut(ctx context.Context, _ *portalv1.SignOutRequest
 		if err != nil {
 			return err
 		}
-		entries = v.signOutEntries(ending)
+		entries = nil
 		a.unchanged = len(ending) == 0
+		if a.unchanged {
+			return nil
+		}
+		// A browser whose newest session has expired calls as nobody.
+		entries = v.signOutEntries(ending, cmp.Or(v.caller.User, ending[0].User))
 		a.document(browser.End(ending)...)
 		return nil
 	})
@@ -45,9 +50,27 @@ func (s *sessionService) SignOut(ctx context.Context, _ *portalv1.SignOutRequest
 	return &portalv1.SignOutResponse{WrittenAt: written.WrittenAt}, nil
 }
 
-// signOutEntries returns an audit entry for each user whose sessions a sign-out ends. The sessions
-// name the users, because a browser whose newest session has expired calls as nobody.
-func (v *view) signOutEntries(ending []*session.Session) []pendingNote {
+// ReportDisplaced tells the audit log and the services that a sign-in has ended other people's
+// sessions in its browser.
+func (p *Portal) ReportDisplaced(ctx context.Context, displaced []*session.Session) {
+	if len(displaced) == 0 {
+		return
+	}
+	p.announceSignOut(displaced)
+	v, err := p.newest(p.actingAs(ctx, &emailDoc{})) // the new user may belong to another company
+	if err != nil {
+		p.log.Warn("an audit record could not be written", "error", err)
+		return
+	}
+	defer v.close()
+	for _, e := range v.signOutEntries(displaced, "") {
+		p.notes.add(e.company, e.entry)
+	}
+}
+
+// signOutEntries returns an audit entry for each user whose sessions end. by is the id of the
+// user who signs out, or "".
+func (v *view) signOutEntries(ending []*session.Session, by string) []pendingNote {
 	var entries []pendingNote
 	seen := map[emailDoc]bool{}
 	for _, s := range ending {
@@ -66,7 +89,7 @@ func (v *view) signOutEntries(ending []*session.Session) []pendingNote {
 		e.ActorEmail = d.Email
 		e.Result = resultAllowed
 		e.Sentence = signedOut
-		if s.User != cmp.Or(v.caller.User, ending[0].User) {
+		if s.User != by {
 			e.Sentence = "was signed out by another user of the same browser"
 		}
 		entries = append(entries, pendingNote{s.Company, e})

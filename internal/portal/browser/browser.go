@@ -2,7 +2,8 @@
 // shows errors during a sign-in.
 //
 // A browser has one session cookie, which each sign-in replaces. Services may still use the
-// replaced session, so it stays valid under these invariants:
+// replaced session. If it is another person's, it ends, or the services would go on acting in
+// that person's name. Otherwise it stays valid under these invariants:
 //
 //   - The session in the cookie lists every earlier session of the browser that is still stored.
 //     The list is flat, so the end of one session does not hide another.
@@ -60,23 +61,38 @@ func WithReplaced(state session.State, s *session.Session) ([]*session.Session, 
 	return all, nil
 }
 
+// SignIn is a session that is about to replace the cookie of a request.
+type SignIn struct {
+	Token     string
+	Updates   []store.DocumentUpdate // for the caller to write
+	Displaced []*session.Session     // other people's sessions, which the updates end
+}
+
 // Begin is session.Begin for a session that replaces the cookie of a request. The updates also
-// end the browser's earlier sessions that the new one cannot list.
-func Begin(ctx context.Context, state session.State, r session.Record) (token string, updates []store.DocumentUpdate, err error) {
+// end the browser's earlier sessions that are another person's, or that the new one cannot list.
+func Begin(ctx context.Context, state session.State, r session.Record) (*SignIn, error) {
 	earlier, err := Sessions(ctx, state)
 	if err != nil {
-		return "", nil, err
+		return nil, err
 	}
-	var unlisted []*session.Session
+	var displaced, unlisted []*session.Session
 	for _, s := range earlier {
-		if len(r.Replaced) == maxReplaced || s.Expires.After(r.Expires) {
+		switch {
+		case !samePerson(s.Record, r):
+			displaced = append(displaced, s)
+		case len(r.Replaced) == maxReplaced || s.Expires.After(r.Expires):
 			unlisted = append(unlisted, s)
-		} else {
+		default:
 			r.Replaced = append(r.Replaced, s.ID)
 		}
 	}
-	token, _, updates = session.Begin(r)
-	return token, slices.Concat(updates, End(unlisted)), nil
+	token, _, updates := session.Begin(r)
+	return &SignIn{Token: token, Updates: slices.Concat(updates, End(displaced), End(unlisted)), Displaced: displaced}, nil
+}
+
+// samePerson reports whether two sessions are those of one user, or of keys with one name and role.
+func samePerson(a, b session.Record) bool {
+	return a.Company == b.Company && a.User == b.User && a.Operator == b.Operator && a.Role == b.Role
 }
 
 // End returns the updates that end sessions. It skips repetitions, because a transaction may

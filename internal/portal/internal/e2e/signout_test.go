@@ -82,34 +82,38 @@ func (b *browser) setPolicy(name string, value any) {
 	}
 }
 
-func TestSignOutEndsSessionsOfEverySignIn(t *testing.T) {
+func TestSignInEndsOnlyOtherPeoplesSessions(t *testing.T) {
 	f := open(t, true)
 	elsewhere := f.ada()
 	b := f.ada()
 	replaced := map[string]*browser{}
-	replace := func(by string, signIn func()) {
+	const samePerson, anotherPerson = true, false
+	replace := func(by string, stays bool, signIn func()) {
 		t.Helper()
 		old := b.clone()
 		replaced[by] = old
 		f.pass(time.Minute) // visitors are counted
 		signIn()
-		if b.cookies[sessionCookie] == old.cookies[sessionCookie] || !old.hasSession() {
-			t.Fatalf("%s: want a new cookie, and the old session to stay", by)
+		if b.cookies[sessionCookie] == old.cookies[sessionCookie] || old.hasSession() != stays {
+			t.Errorf("%s: want a new cookie, and the old session to stay: %t", by, stays)
 		}
 	}
-	replace("a password", func() { b.signIn("ada@acme.example", adasPassword) })
-	replace("a key", b.signInWithKey)
-	replace("an invitation", func() {
+	byPassword := func() { b.signIn("ada@acme.example", adasPassword) }
+	replace("a password", samePerson, byPassword)
+	replace("a key", anotherPerson, b.signInWithKey)
+	replace("the same key", samePerson, b.signInWithKey)
+	replace("a password after a key", anotherPerson, byPassword)
+	replace("an invitation", anotherPerson, func() {
 		elsewhere.must("/portal/v1/users", asJSON(t, "email", "bea@acme.example", "givenName", "Bea"))
 		b.redeem(f.link("bea@acme.example"), beasPassword)
 	})
-	replace("a reset", func() {
+	replace("a reset", anotherPerson, func() {
 		f.person(elsewhere, "cy", beasPassword)
 		f.pass(6 * time.Minute) // since the last link
 		b.must("/portal/v1/links/request", asJSON(t, "email", "cy@acme.example"))
 		b.redeem(f.link("cy@acme.example"), beasPassword)
 	})
-	replace("a second factor", func() {
+	replace("a second factor", samePerson, func() {
 		code := b.enrolApp(beasPassword)
 		var first struct{ SecondFactor struct{ Ticket string } }
 		if err := json.Unmarshal([]byte(b.signIn("cy@acme.example", beasPassword).body), &first); err != nil {
@@ -117,6 +121,10 @@ func TestSignOutEndsSessionsOfEverySignIn(t *testing.T) {
 		}
 		b.must("/portal/v1/session/second", asJSON(t, "ticket", first.SecondFactor.Ticket, "code", code))
 	})
+	f.portal.FlushAudit(t.Context())
+	if log := elsewhere.get("/portal/v1/audit").body; strings.Count(log, "was signed out by another user of the same browser") != 3 {
+		t.Errorf("want records for ada, twice, and for bea: %s", log)
+	}
 	b.signOut()
 	for by, old := range replaced {
 		if old.hasSession() {
@@ -151,11 +159,10 @@ func TestEveryEndReachesReplacedSessions(t *testing.T) {
 	f.subscribed()
 	ada := f.ada()
 	client, secret := f.service(ada, nil)
-	bea := f.person(ada, "bea", beasPassword)
-	f.person(ada, "cy", beasPassword)
+	f.person(ada, "bea", beasPassword)
 	// idle lets the cookie's session time out, while a service uses the first.
 	idle := func(b, first *browser) {
-		b.signInWithKey()
+		b.signIn("ada@acme.example", adasPassword)
 		for range 2 {
 			f.pass(40 * time.Minute)
 			first.hasSession()
@@ -185,22 +192,12 @@ func TestEveryEndReachesReplacedSessions(t *testing.T) {
 		},
 		"sign-in when idle, and sign-out": func(b, first *browser) {
 			idle(b, first)
-			b.signInWithKey()
+			b.signIn("ada@acme.example", adasPassword)
 			b.signOut()
 		},
-		"the next user changes their password elsewhere, and sign-out": func(b, first *browser) {
-			b.signIn("cy@acme.example", beasPassword)
-			other := f.browser()
-			other.signIn("cy@acme.example", beasPassword)
-			other.must("/portal/v1/me/password", asJSON(t, "present", beasPassword, "password", "Another-one-for-27-sheep"))
-			if b.hasSession() || !first.hasSession() {
-				t.Fatal("want only the first session to be valid")
-			}
-			b.signOut()
-		},
-		"the next user is deactivated": func(b, _ *browser) {
-			b.signIn("bea@acme.example", beasPassword)
-			ada.must("/portal/v1/users/"+bea+"/deactivate", "{}")
+		"another user signs in when idle": func(b, first *browser) {
+			idle(b, first)
+			b.clone().signIn("bea@acme.example", beasPassword)
 		},
 		"the user ends the session from another browser": func(b, _ *browser) {
 			b.signIn("ada@acme.example", adasPassword)
@@ -245,7 +242,8 @@ func TestReplacedSessionsAreCountedOnce(t *testing.T) {
 
 func TestSignOutAfterEarlierSessionExpired(t *testing.T) {
 	f := open(t, true)
-	b := f.ada()
+	b := f.browser()
+	b.signInWithKey()
 	f.pass(11*time.Hour + 30*time.Minute)
 	b.signInWithKey()
 	second := b.clone()
@@ -265,7 +263,8 @@ func TestReplacedSessionDoesNotOutliveCookie(t *testing.T) {
 	f.ada().setPolicy("sessionHours", 24)
 	b := f.ada()
 	first := b.clone()
-	b.signInWithKey() // for 12 hours
+	b.setPolicy("sessionHours", 12)
+	b.signIn("ada@acme.example", adasPassword)
 	if first.hasSession() {
 		t.Error("the replaced session would stay after the browser drops its cookie")
 	}
