@@ -1,7 +1,8 @@
 import type { ReactNode } from 'react'
+import { Alert } from '@mantine/core'
 import type { UseFormReturnType } from '@mantine/form'
 import { useMutation } from '@tanstack/react-query'
-import { isConflict } from '../../api/errors'
+import { isApiError, isConflict } from '../../api/errors'
 import { faults } from '../../api/portal/fields'
 import { texts } from '../../lib/texts'
 import { DialogForm } from '../DialogForm'
@@ -50,6 +51,7 @@ export function StoredForm<V extends Versioned, N extends keyof V & string>(p: P
     save.reset()
   }
   const conflict = isConflict(save.error)
+  const deleted = !p.fresh && isApiError(save.error, 'NOT_FOUND') // the server's text has only an id
   const action = p.action ?? texts.common.save
   return (
     <DialogForm onCancel={p.onClose} onSubmit={form.onSubmit((v) => void send(v))} action={action} dirty={form.isDirty() || !!p.dirty} ready={p.fresh || form.isDirty()} busy={save.isPending}>
@@ -60,7 +62,8 @@ export function StoredForm<V extends Versioned, N extends keyof V & string>(p: P
           <Differences of={p.compared.map((n) => ({ label: p.labels[n] ?? n, stored: String(stored[n]), mine: String(form.values[n]) }))} />
         </Conflict>
       )}
-      {!conflict && <FormFailure error={save.error} what={action} errors={form.errors} labels={p.labels} />}
+      {deleted && <Alert color="red" role="alert" title={texts.common.gone}>{texts.common.deletedMeanwhile}</Alert>}
+      {!conflict && !deleted && <FormFailure error={save.error} what={action} errors={form.errors} labels={p.labels} />}
     </DialogForm>
   )
 }

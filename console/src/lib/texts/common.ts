@@ -66,6 +66,7 @@ export const common = {
   offline: 'The server cannot be reached. What you see may be out of date.',
   old: (why: string) => `What you see may be out of date: the refresh failed. ${why}`,
   gone: 'Not found',
+  deletedMeanwhile: 'Nothing was saved. What you are editing, or something that it refers to, has been deleted.',
   goneHint: 'It may have been deleted, or the URL may be incorrect.',
   ended: 'This subscription has ended', endedHint: 'Its data and roles are kept. Ask your vendor to resume it.',
   notFound: 'Page not found',

@@ -57,7 +57,7 @@ export function Workspace() {
       {seen && <PublishedOnly all={published} />}
       {one.isError && !seen && !published.isLoading && <Refused error={one.error} what={t.loading} permission="read" retry={one.refetch} />}
       {w && <Sections of={w} />}
-      <EditWorkspace subscription={sid} noun={workspaceNoun(w?.service).one} opened={open === 'edit'} {...(w ? { workspace: w } : {})} onClose={close} />
+      <EditWorkspace subscription={sid} noun={workspaceNoun(w?.service).one} opened={!!only('edit')} {...(w ? { workspace: w } : {})} onClose={close} />
       <Share workspace={only('share')} onClose={close} />
       <DeleteWorkspace workspace={only('delete')} onClose={close} onDeleted={() => void navigate({ to: '/services/$sid', params: { sid } })} />
     </Page>

@@ -52,6 +52,11 @@ func (m *Modeler) explain(r *http.Request, err error) (code int, note string) {
 			return http.StatusForbidden, "You no longer have access to Modeler." // signing in required it
 		}
 	}
+	for _, kind := range []string{"model", "diagram"} {
+		if r.PathValue(kind) != "" && status.Code(err) == codes.NotFound { // Pemba's text has only its id
+			return http.StatusNotFound, "This " + kind + " does not exist. It may have been deleted."
+		}
+	}
 	if code, ok := answers[status.Code(err)]; ok {
 		return code, humanize.Capital(status.Convert(err).Message()) + "."
 	}

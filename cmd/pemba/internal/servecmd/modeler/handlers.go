@@ -80,7 +80,7 @@ func (m *Modeler) model(ctx context.Context, w http.ResponseWriter, r *http.Requ
 // create makes a diagram and opens it for editing.
 func (m *Modeler) create(ctx context.Context, w http.ResponseWriter, r *http.Request, _ *session) error {
 	name := r.PostForm.Get("name")
-	id, err := m.pemba.create(ctx, r.PathValue("model"), name, bpmn.From(name, ""))
+	id, err := m.pemba.create(ctx, r.PathValue("model"), name, bpmn.From(name, ""), r.PostForm.Get("form"))
 	if err != nil {
 		return err
 	}
@@ -158,7 +158,7 @@ func (m *Modeler) act(ctx context.Context, w http.ResponseWriter, r *http.Reques
 	id, name := r.PathValue("diagram"), r.PathValue("action")
 	action, ok := actions[name]
 	if !ok {
-		return status.Errorf(codes.NotFound, "there is no action %.40q", name)
+		return status.Errorf(codes.InvalidArgument, "there is no action %.40q", name)
 	}
 	if r.PostForm.Has("content") {
 		if err := actions["save"].do(ctx, m.pemba, id, r.PostForm); err != nil {

@@ -7,8 +7,10 @@ import (
 	"net/url"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
@@ -41,13 +43,22 @@ var actions = map[string]struct {
 		return err
 	}},
 	"comment": {"Commented", func(ctx context.Context, p *pemba, id string, form url.Values) error {
-		_, err := p.diagrams.AddComment(ctx, &portalv1.AddCommentRequest{Id: id, Text: form.Get("text")})
+		text := form.Get("text")
+		_, err := p.diagrams.AddComment(once(ctx, form.Get("form"), text), &portalv1.AddCommentRequest{Id: id, Text: text})
 		return err
 	}},
 }
 
 // mark tells contents apart.
 func mark(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(content))) }
+
+// once is a context whose call writes once, however often a form is sent with the same input.
+func once(ctx context.Context, formID, input string) context.Context {
+	if formID == "" {
+		return ctx
+	}
+	return metadata.AppendToOutgoingContext(ctx, headers.IdempotencyKey, mark(formID+"\x00"+input))
+}
 
 // save replaces the content with the mark shown; "" replaces any. The check-out keeps
 // other users away, but not another window of the same user.
@@ -64,8 +75,8 @@ func (p *pemba) save(ctx context.Context, id, content, encoding, shown string) e
 }
 
 // create makes a diagram, checks it out, and returns its id.
-func (p *pemba) create(ctx context.Context, model, name, content string) (string, error) {
-	made, err := p.diagrams.CreateDiagram(ctx, &portalv1.CreateDiagramRequest{WorkspaceId: model, Name: name, Content: content})
+func (p *pemba) create(ctx context.Context, model, name, content, formID string) (string, error) {
+	made, err := p.diagrams.CreateDiagram(once(ctx, formID, name), &portalv1.CreateDiagramRequest{WorkspaceId: model, Name: name, Content: content})
 	if err != nil {
 		return "", err
 	}

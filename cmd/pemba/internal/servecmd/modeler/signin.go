@@ -17,6 +17,7 @@ import (
 
 const (
 	sessionCookie = "modeler-session"
+	stateCookie   = "modeler-state-" // followed by the state, so that each tab has its own
 	signInTime    = 10 * time.Minute
 	sessionTime   = 12 * time.Hour
 	maxPending    = 10_000
@@ -117,7 +118,7 @@ func (s *signIns) begin(w http.ResponseWriter, r *http.Request) {
 	}
 	s.pending[state] = p
 	s.mu.Unlock()
-	http.SetCookie(w, s.cookie("modeler-state", state, signInTime))
+	http.SetCookie(w, s.cookie(stateCookie+state, "1", signInTime))
 	http.Redirect(w, r, party.AuthCodeURL(state, oauth2.S256ChallengeOption(p.verifier), oidc.Nonce(p.nonce)), http.StatusFound)
 }
 
@@ -133,7 +134,7 @@ var errState = errors.New("this sign-in has expired, or was started in another b
 // callback takes the answer of the identity provider.
 func (s *signIns) callback(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	p, err := s.take(r, q.Get("state"))
+	p, err := s.take(w, r, q.Get("state"))
 	if err == nil && q.Get("error") != "" {
 		err = errors.New(cmp.Or(q.Get("error_description"), q.Get("error")))
 	}
@@ -159,12 +160,16 @@ func (s *signIns) callback(w http.ResponseWriter, r *http.Request) {
 }
 
 // take returns the sign-in of a state, once, to the browser that began it.
-func (s *signIns) take(r *http.Request, state string) (pending, error) {
-	c, err := r.Cookie("modeler-state")
+func (s *signIns) take(w http.ResponseWriter, r *http.Request, state string) (pending, error) {
+	c, err := r.Cookie(stateCookie + state)
+	if err != nil {
+		return pending{}, errState
+	}
+	http.SetCookie(w, s.cookie(c.Name, "", -time.Second))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p, ok := s.pending[state]
-	if err != nil || c.Value != state || !ok || time.Since(p.begun) > signInTime {
+	if !ok || time.Since(p.begun) > signInTime {
 		return pending{}, errState
 	}
 	delete(s.pending, state)

@@ -1,6 +1,7 @@
 package modeler
 
 import (
+	"crypto/rand"
 	"fmt"
 	"html/template"
 	"slices"
@@ -18,6 +19,7 @@ var words = template.FuncMap{
 	"ago":     ago,
 	"capital": humanize.Capital,
 	"counted": counted,
+	"formID":  rand.Text, // see once
 }
 
 func counted(n uint32, noun string) string {

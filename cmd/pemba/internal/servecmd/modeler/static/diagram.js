@@ -55,7 +55,7 @@ async function act(action) {
   finishLabel()
   await keeping
   const sent = unsaved
-  const body = new URLSearchParams({ ...sent && { content: sent.xml, encoding: sent.encoding ?? '', shown }, ...action === 'comment' && { text: $('comment').value } })
+  const body = new URLSearchParams({ ...sent && { content: sent.xml, encoding: sent.encoding ?? '', shown }, ...action === 'comment' && { text: $('comment').value, form: $('diagram').dataset.form } })
   const answer = await fetch(`${location.pathname}/${action}`, { method: 'POST', body, headers: { Accept: 'text/plain' }, signal: AbortSignal.timeout(30_000 + Math.ceil((sent?.xml.length ?? 0) / 20)) })
     .catch(() => new Response('Modeler Services cannot be reached. Try again.', { status: 503 }))
   if (answer.headers.has('Saved')) {
@@ -165,6 +165,7 @@ if (editable) {
     target.value = '' // so that the same file can be chosen again
   }
   addEventListener('beforeunload', (e) => {
+    if (document.body.hidden) return // history.js reloads a page that the user has already left
     if (unsaved || waiting || bpmn.get('directEditing').isActive()) e.preventDefault()
     finishLabel()
   })
