@@ -7,26 +7,16 @@ import { free } from './ports.mjs'
 
 // The shell draws pages as Chromium does, and takes half the time.
 const names = ['chromium-headless-shell', 'chrome-headless-shell', 'chromium', 'chromium-browser', 'google-chrome']
-const program =
-  process.env.PEMBA_CHROMIUM ||
-  names.flatMap((name) => (process.env.PATH ?? '').split(delimiter).map((dir) => join(dir, name))).find(existsSync)
+const program = process.env.PEMBA_CHROMIUM || names.flatMap((name) => (process.env.PATH ?? '').split(delimiter).map((dir) => join(dir, name))).find(existsSync)
 if (!program || !existsSync(program)) {
   console.error(`${program ?? 'Chromium'} was not found: install Chromium on PATH, or set PEMBA_CHROMIUM to the path of Chromium or Chrome`)
   process.exit(1)
 }
 const flags = [
-  '--disable-gpu',
-  '--disable-quic',
-  '--no-first-run',
-  '--disable-background-networking',
-  '--disable-component-update',
-  '--disable-sync',
-  '--in-process-gpu',
-  '--enable-features=NetworkServiceInProcess2', // each process less saves messages
-  '--renderer-process-limit=1',
-  '--disable-site-isolation-trials', // the pages of a profile share a process, and what it has compiled
-  '--host-resolver-rules=MAP pemba.test 127.0.0.1',
-  '--no-proxy-server', // a name on which plain HTTP is not secure
+  '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync',
+  '--in-process-gpu', '--enable-features=NetworkServiceInProcess2', // each process less saves messages
+  '--renderer-process-limit=1', '--disable-site-isolation-trials', // the pages of a profile share a process, and what it has compiled
+  '--host-resolver-rules=MAP pemba.test 127.0.0.1', '--no-proxy-server', // a name on which plain HTTP is not secure
   '--js-flags=--max-opt=1', // pages are closed before V8's optimizers would pay
 ]
 
@@ -37,35 +27,23 @@ const idle = [] // browsers that nobody uses
  * on its address finds the console in the caches of its profiles.
  */
 export async function borrow() {
-  return (
-    idle.pop() ?? {
-      address: `127.0.0.1:${await free()}`,
-      chrome: await chromium.launch({ executablePath: program, headless: true, args: flags }),
-      spare: [], // profiles that nobody uses
-    }
-  )
+  return idle.pop() ?? {
+    address: `127.0.0.1:${await free()}`,
+    chrome: await chromium.launch({ executablePath: program, headless: true, args: flags }),
+    spare: [], // profiles that nobody uses
+  }
 }
 
 /** borrowWithPageCache returns a browser with the back/forward cache, which Playwright turns off. Its user closes it. */
 export async function borrowWithPageCache() {
-  const options = {
-    executablePath: program,
-    headless: true,
-    args: [...flags, '--enable-bfcache'],
-    ignoreDefaultArgs: ['--disable-back-forward-cache'],
-  }
+  const options = { executablePath: program, headless: true, args: [...flags, '--enable-bfcache'], ignoreDefaultArgs: ['--disable-back-forward-cache'] }
   return { chrome: await chromium.launch(options), spare: [] }
 }
 
 /** giveBack keeps a browser for the next user. Its address has to be free again. */
 export async function giveBack(browser) {
   browser.spare = browser.spare.filter((p) => p.base === `http://${browser.address}`)
-  await Promise.all(
-    browser.chrome
-      .contexts()
-      .filter((c) => !browser.spare.some((p) => p.context === c))
-      .map((c) => c.close()),
-  )
+  await Promise.all(browser.chrome.contexts().filter((c) => !browser.spare.some((p) => p.context === c)).map((c) => c.close()))
   if (browser.chrome.isConnected()) idle.push(browser)
 }
 
