@@ -67,3 +67,34 @@ func TestOpenFGACopiesOfReplacements(t *testing.T) {
 		t.Errorf("%d changes (%v), want %d", got, err, want)
 	}
 }
+
+// TestOpenFGACopiesOfCreateStore sends each request to all members at once.
+func TestOpenFGACopiesOfCreateStore(t *testing.T) {
+	const members = 3
+	all := servertest.StartCluster(t, members, nil)
+	requests := []struct{ key, name string }{{"a", "docs"}, {"b", "docs"}, {"a", "wiki"}}
+	for _, r := range requests {
+		ctx := metadata.AppendToOutgoingContext(t.Context(), "idempotency-key", r.key)
+		var copies [members]*fga.CreateStoreResponse
+		var running sync.WaitGroup
+		for i, member := range all {
+			running.Go(func() {
+				var err error
+				copies[i], err = fga.NewOpenFGAServiceClient(member.Conn).CreateStore(ctx, &fga.CreateStoreRequest{Name: r.name})
+				if err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		running.Wait()
+		for _, resp := range copies {
+			if resp.GetName() != r.name || !proto.Equal(resp, copies[0]) {
+				t.Fatalf("the copies of %v returned %v", r, copies)
+			}
+		}
+	}
+	list, err := fga.NewOpenFGAServiceClient(all[0].Conn).ListStores(t.Context(), &fga.ListStoresRequest{})
+	if got := len(list.GetStores()); got != len(requests) {
+		t.Errorf("%d stores (%v), want %d", got, err, len(requests))
+	}
+}

@@ -42,7 +42,7 @@ func (s *Service) ImportStore(ctx context.Context, r *pembav1.ImportStoreRequest
 		if !isNotFound(err) {
 			return &pembav1.ImportStoreResponse{}, err
 		}
-		if err = s.create(ctx, r.GetStoreId(), storeDocument{Name: r.GetName(), Created: created, Updated: updated}); !isConflict(err) {
+		if err = s.create(ctx, r.GetStoreId(), storeDocument{Name: r.GetName(), Created: created, Updated: updated}, ""); !isConflict(err) {
 			return &pembav1.ImportStoreResponse{Created: true}, err
 		}
 	}

@@ -10,13 +10,14 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// Write and ReplaceTuples use the idempotency table of package replica, which applies at most one
+// Write, ReplaceTuples and CreateStore use the idempotency table of package replica, which applies at most one
 // transaction under a key.
 //
 //   - That key combines the caller's with a digest of the request. OpenFGA's SDKs send the same headers
@@ -60,6 +61,50 @@ func keyedReplacement(ctx context.Context, r *pembav1.ReplaceTuplesRequest) *key
 		return nil
 	}
 	return &keyedRequest{key, "ReplaceTuples", r.StoreId, r.ModelId, []string{r.ExpectedDigest, digestSet(r.Filters), digestSet(r.Tuples)}}
+}
+
+// creationKey returns "" for a request without a key.
+func creationKey(ctx context.Context, r *fga.CreateStoreRequest) string {
+	key := header(ctx, headers.IdempotencyKey)
+	if key == "" {
+		return ""
+	}
+	return requestKey(key, "CreateStore", r.GetName())
+}
+
+// createdBefore returns the store that an earlier attempt has created under a key, or else failure.
+func (s *Service) createdBefore(ctx context.Context, key string, failure error) (*fga.CreateStoreResponse, error) {
+	newest, err := s.host.Snapshot(ctx, true, "") // this member may not have applied that attempt yet
+	if err != nil {
+		return nil, err
+	}
+	newest.Close()
+	_, caller := s.host.Call(ctx)
+	first, committed := s.config.Replica.ResultOf(caller, key)
+	if !committed {
+		return nil, failure
+	}
+	snap, err := s.config.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.AtExactSnapshot, Token: first.Token})
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	for doc, err := range snap.DocumentsBackward(ctx, StoresPrefix, "") { // ids grow with time
+		if err != nil {
+			return nil, err
+		}
+		if doc.Version != first.Revision {
+			continue
+		}
+		var made storeDocument
+		if err := parse(doc, &made); err != nil {
+			return nil, err
+		}
+		id := strings.TrimPrefix(doc.Key, StoresPrefix)
+		s.setHeaders(ctx, id, "", first.Token)
+		return &fga.CreateStoreResponse{Id: id, Name: made.Name, CreatedAt: timestamppb.New(made.Created), UpdatedAt: timestamppb.New(made.Updated)}, nil
+	}
+	return nil, failure
 }
 
 // keyInUse returns the key of an earlier attempt, if the table has a result under it followed by a

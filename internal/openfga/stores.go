@@ -10,6 +10,8 @@ import (
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/pemba-authz/pemba/internal/lib/errtype"
+	"github.com/pemba-authz/pemba/internal/replica"
 	keyscope "github.com/pemba-authz/pemba/internal/request/scope"
 	"github.com/pemba-authz/pemba/internal/store"
 )
@@ -18,7 +20,12 @@ import (
 func (s *Service) CreateStore(ctx context.Context, r *fga.CreateStoreRequest) (*fga.CreateStoreResponse, error) {
 	id := ulid.Make().String()
 	now := s.config.Now().UTC()
-	if err := s.create(ctx, id, storeDocument{Name: r.GetName(), Created: now, Updated: now}); err != nil {
+	key := creationKey(ctx, r)
+	err := s.create(ctx, id, storeDocument{Name: r.GetName(), Created: now, Updated: now}, key)
+	if errtype.Is[*replica.RetryMismatchError](err) { // each attempt has another id
+		return s.createdBefore(ctx, key, err)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return &fga.CreateStoreResponse{Id: id, Name: r.GetName(), CreatedAt: timestamppb.New(now), UpdatedAt: timestamppb.New(now)}, nil
@@ -27,13 +34,13 @@ func (s *Service) CreateStore(ctx context.Context, r *fga.CreateStoreRequest) (*
 // spaceLength gives a space 50 random bits. The transaction refuses one that is in use.
 const spaceLength = 10
 
-func (s *Service) create(ctx context.Context, id string, doc storeDocument) error {
+func (s *Service) create(ctx context.Context, id string, doc storeDocument, idempotencyKey string) error {
 	doc.Space = space(rand.Text()[:spaceLength])
 	update, err := put(StoresPrefix+id, doc, 0)
 	if err != nil {
 		return err
 	}
-	result, err := s.host.Propose(ctx, store.Transaction{Documents: []store.DocumentUpdate{update, marker(doc.Space.alive()), marker(doc.Space.listed())}}, "")
+	result, err := s.host.Propose(ctx, store.Transaction{Documents: []store.DocumentUpdate{update, marker(doc.Space.alive()), marker(doc.Space.listed())}}, idempotencyKey)
 	if err == nil {
 		s.setHeaders(ctx, id, "", result.Token)
 	}
