@@ -180,5 +180,5 @@ type created struct {
 
 // errOnce refuses the repetition of a call whose first answer contained a secret.
 func errOnce(what string) error {
-	return conflict("%s was created by the first call with this idempotency key, whose response contained the only copy of its secret; create another one", what)
+	return conflict("%s was created by an earlier attempt of this request, whose response contained the only copy of its secret; create another one", what)
 }

@@ -424,3 +424,41 @@ func TestRepeat_SaveAuthenticator(t *testing.T) {
 		t.Errorf("%v and then %v", first, second)
 	}
 }
+
+// TestRepeat_Factors never returns a secret or recovery codes that were not stored.
+func TestRepeat_Factors(t *testing.T) {
+	d := newDoor(t)
+	call := func(name string) context.Context { return named(as(t, "acme", d.ada), name, "") }
+	var secret string
+	for range 2 {
+		begun, err := d.factors.BeginMyFactor(call("begin"), &portalv1.BeginMyFactorRequest{Kind: kindCode, Password: goodPassword})
+		done(t, err)
+		secret = begun.Secret
+	}
+	add := &portalv1.AddMyFactorRequest{Code: d.code(secret)}
+	_, err := d.factors.AddMyFactor(call("add"), add)
+	done(t, err)
+	_, err = d.factors.AddMyFactor(call("add"), add)
+	denied(t, "the first recovery codes", err, Conflict, "")
+
+	renew := &portalv1.RenewMyRecoveryCodesRequest{Password: goodPassword}
+	renewed, err := d.factors.RenewMyRecoveryCodes(call("renew"), renew)
+	done(t, err)
+	_, err = d.factors.RenewMyRecoveryCodes(call("renew"), renew)
+	denied(t, "new recovery codes", err, Conflict, "")
+	_, err = d.complete(d.signIn().SecondFactor.Ticket, renewed.RecoveryCodes[0])
+	done(t, err)
+}
+
+// TestRepeat_InvitationLink reports no success without the link that the caller must pass on.
+func TestRepeat_InvitationLink(t *testing.T) {
+	f := found(t)
+	made, err := f.people.CreateUser(as(t, "acme", f.ada), &portalv1.CreateUserRequest{Email: "new@acme.example", GivenName: "New"})
+	done(t, err)
+	ctx := named(as(t, "acme", f.ada), "k", "")
+	resend := &portalv1.ResendInvitationRequest{Id: made.User.Id}
+	_, err = f.people.ResendInvitation(ctx, resend)
+	done(t, err)
+	_, err = f.people.ResendInvitation(ctx, resend)
+	denied(t, "a link", err, Conflict, "")
+}

@@ -123,9 +123,9 @@ func (s *factorService) proves(ctx context.Context, password string) error {
 	return invalid("password", "the password is wrong")
 }
 
-// change changes the caller's own factors.
-func (s *factorService) change(ctx context.Context, name string, plan func(v *view, a *action, d *factorsDoc) error) (*portalv1.Written, error) {
-	return s.act(ctx, func(v *view, a *action) error {
+// change changes the caller's own factors. answer is that of Portal.answer.
+func (s *factorService) change(ctx context.Context, name string, answer any, plan func(v *view, a *action, d *factorsDoc) error) (outcome, error) {
+	return s.answer(ctx, answer, func(v *view, a *action) error {
 		if err := v.own(ctx, a, name); err != nil {
 			return err
 		}
@@ -156,7 +156,7 @@ func (s *factorService) RemoveMyFactor(ctx context.Context, r *portalv1.RemoveMy
 	if err := s.proves(ctx, r.Password); err != nil {
 		return nil, err
 	}
-	return s.change(ctx, "factor.remove", func(v *view, a *action, d *factorsDoc) error {
+	written, err := s.change(ctx, "factor.remove", nil, func(v *view, a *action, d *factorsDoc) error {
 		i := slices.IndexFunc(d.Passkeys, func(k passkeyDoc) bool { return k.ID == r.Id })
 		switch {
 		case r.Id == kindCode && d.Secret != "":
@@ -183,6 +183,7 @@ func (s *factorService) RemoveMyFactor(ctx context.Context, r *portalv1.RemoveMy
 		}
 		return err
 	})
+	return written.Written, err
 }
 
 // RenewMyRecoveryCodes replaces the caller's recovery codes.
@@ -191,7 +192,7 @@ func (s *factorService) RenewMyRecoveryCodes(ctx context.Context, r *portalv1.Re
 		return nil, err
 	}
 	codes, hashes := mfa.NewRecoveryCodes()
-	written, err := s.change(ctx, "factor.recovery", func(_ *view, a *action, d *factorsDoc) error {
+	written, err := s.change(ctx, "factor.recovery", nil, func(_ *view, a *action, d *factorsDoc) error {
 		if d.none() {
 			return ruleViolation("18", "recovery codes replace a second factor that you have lost; set one up first")
 		}
@@ -201,6 +202,9 @@ func (s *factorService) RenewMyRecoveryCodes(ctx context.Context, r *portalv1.Re
 	})
 	if err != nil {
 		return nil, err
+	}
+	if written.again {
+		return nil, errOnce("a set of recovery codes")
 	}
 	return &portalv1.RenewMyRecoveryCodesResponse{RecoveryCodes: codes, WrittenAt: written.WrittenAt}, nil
 }

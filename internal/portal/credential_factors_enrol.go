@@ -84,7 +84,8 @@ func (s *factorService) BeginMyFactor(ctx context.Context, r *portalv1.BeginMyFa
 		return nil, err
 	}
 	d.Begun = v.engine.Now
-	_, err = s.act(ctx, func(v *view, a *action) error {
+	// A repetition begins anew, because the secret that it returns must be the stored one.
+	_, err = s.act(further(ctx), func(v *view, a *action) error {
 		a.quiet = true
 		if err := v.own(ctx, a, "factor.begin"); err != nil {
 			return err
@@ -134,11 +135,10 @@ func (s *factorService) AddMyFactor(ctx context.Context, r *portalv1.AddMyFactor
 		return nil, err
 	}
 	codes, hashes := mfa.NewRecoveryCodes()
-	var given []string
-	written, err := s.change(ctx, "factor.add", func(v *view, a *action, d *factorsDoc) error {
-		given = nil
-		if d.none() {
-			given = codes
+	var first bool // the user had no factor, and so gets recovery codes
+	written, err := s.change(ctx, "factor.add", &first, func(v *view, a *action, d *factorsDoc) error {
+		first = d.none()
+		if first {
 			d.Recovery = hashes
 		}
 		if err := v.planAddFactor(a, d, r, name); err != nil {
@@ -168,7 +168,15 @@ func (s *factorService) AddMyFactor(ctx context.Context, r *portalv1.AddMyFactor
 	if err != nil {
 		return nil, err
 	}
-	return &portalv1.AddMyFactorResponse{RecoveryCodes: given, WrittenAt: written.WrittenAt}, nil
+	resp := &portalv1.AddMyFactorResponse{WrittenAt: written.WrittenAt}
+	if !first {
+		return resp, nil
+	}
+	if written.again {
+		return nil, conflict("the second factor was added by an earlier attempt of this request, whose response contained the only copy of your recovery codes; generate new ones")
+	}
+	resp.RecoveryCodes = codes
+	return resp, nil
 }
 
 // planAddFactor plans that the factor that is being set up becomes valid, if its code or passkey

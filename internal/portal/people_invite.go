@@ -69,7 +69,10 @@ func (s *peopleService) ResendInvitation(ctx context.Context, r *portalv1.Resend
 		return nil, err
 	}
 	s.mailer.wake()
-	if !written.again && m != nil {
+	if written.again && s.config.Mailer == nil {
+		return nil, errOnce("the invitation link")
+	}
+	if m != nil {
 		written.Link = s.handOver(m, CallerOf(ctx).Company, r.Id, token)
 	}
 	return written.Written, nil
