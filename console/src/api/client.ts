@@ -2,6 +2,7 @@
 // through the hooks beside it.
 import { ApiError, offline, type Status } from './errors'
 import { learn, portalToken } from './freshness'
+import { isWrite, writeOnce } from './idempotency'
 import { forever, hasLeft } from './owner'
 import { reportsUse } from './presence'
 import { sessionEnded } from './session'
@@ -35,8 +36,20 @@ function hasIdPrefix(value: unknown): boolean {
   return Boolean(fields['optionalResourceIdPrefix']) || filterFields.some((name) => hasIdPrefix(fields[name]))
 }
 
+/** exchange sends a request, a write with its idempotency key. It includes reading, because a response can also be lost halfway. */
+function exchange<T>(method: Method, path: string, body: unknown, o: Options, read: (answer: Response) => Promise<T>): Promise<T> {
+  if (!isWrite(method, path, body)) return request(method, path, body, o).then(read)
+  return writeOnce(JSON.stringify([method, path, body, o.headers]), (key) => {
+    const headers = { ...o.headers, 'Idempotency-Key': key }
+    return request(method, path, body, { ...o, headers }).then(read)
+  })
+}
+
 /** send is for callers that need the headers of an answer, or get no body. */
-export async function send(method: Method, path: string, body: unknown, o: Options): Promise<Response> {
+export const send = (method: Method, path: string, body: unknown, o: Options): Promise<Response> =>
+  exchange(method, path, body, o, (answer) => Promise.resolve(answer))
+
+async function request(method: Method, path: string, body: unknown, o: Options): Promise<Response> {
   if (hasLeft()) await forever() // the cookie may be the next user's
   const headers: Record<string, string> = { ...o.headers }
   if (body !== undefined) headers['Content-Type'] = 'application/json'
@@ -78,8 +91,7 @@ async function refusal(answer: Response): Promise<ApiError> {
 }
 
 async function call<T>(method: Method, path: string, body: unknown, o: Options): Promise<T> {
-  const answer = await send(method, path, body, o)
-  const value = (await answer.json()) as T
+  const value = await exchange(method, path, body, o, (answer) => answer.json() as Promise<T>)
   learn(value)
   return value
 }
@@ -108,7 +120,7 @@ type Line<T> = { result?: T; error?: Status }
  * {"error": …} a line. Leaving the loop, or the signal, ends the call.
  */
 export async function* stream<T>(method: 'GET' | 'POST', path: string, body: unknown, o: Options = {}): AsyncGenerator<T> {
-  const answer = await send(method, path, body, o)
+  const answer = await request(method, path, body, o) // the one stream that writes, Undo, is bound by its digest instead of a key
   const id = answer.headers.get('X-Request-Id') ?? ''
   if (!answer.body) return
   const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader()

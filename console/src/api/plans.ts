@@ -108,6 +108,8 @@ export type PlannedDelete = PlannedChange<Planned, void> & { gain: GainChoice }
 export function usePlannedChange<Plan, Result>(o: Options<Plan, Result>): PlannedChange<Plan, Result> {
   const forget = useForget()
   const running = useRef<AbortController>(null)
+  // confirmed is set from a confirmation until its write has ended. isPending is only set by a later render.
+  const confirmed = useRef(false)
   const stop = () => running.current?.abort(new Error(texts.plan.stopped))
   useEffect(() => () => running.current?.abort(new Error(texts.plan.stopped)), [])
   const produce = o.plan
@@ -122,7 +124,10 @@ export function usePlannedChange<Plan, Result>(o: Options<Plan, Result>): Planne
       // The write stays pending meanwhile, so that the second half of a double click cannot confirm the new plan.
       await Promise.all([query.refetch(), new Promise((resolve) => setTimeout(resolve, doubleClickMillis))])
     },
-    onSettled: forget, // a failed change may have written some parts
+    onSettled: async () => {
+      await forget() // a failed change may have written some parts
+      confirmed.current = false
+    },
   })
   const plan = query.isSuccess && !mutation.isSuccess ? query.data : undefined
   const changed = isApiError(mutation.error) && mutation.error.reason === planChanged && !lastWritten(mutation.error)
@@ -134,7 +139,9 @@ export function usePlannedChange<Plan, Result>(o: Options<Plan, Result>): Planne
     changed,
     ready: plan !== undefined,
     confirm: (onWritten) => {
-      if (plan !== undefined && !mutation.isPending) mutation.mutate(plan, { onSuccess: (result) => onWritten?.(result) })
+      if (plan === undefined || confirmed.current) return
+      confirmed.current = true
+      mutation.mutate(plan, { onSuccess: (result) => onWritten?.(result) })
     },
     writing: mutation.isPending,
     stop,

@@ -1,5 +1,6 @@
 import { createContext, use, useEffect, useRef, useState, type ReactNode, type RefObject } from 'react'
 import { Button, Group, Modal, Text, type MantineSize } from '@mantine/core'
+import { endRetries } from '../api/idempotency'
 import { focusList } from '../lib/focusList'
 import { texts } from '../lib/texts'
 
@@ -41,6 +42,10 @@ export function Dialog({ opened, onClose, title, size = 'md', unconcealed = fals
   const [unsaved, setUnsaved] = useState(false)
   const content = useRef<HTMLDivElement>(null)
   const [asking, setAsking] = useState(false)
+  // A dialog that is opened again is a new action. The one for an ended session only interrupts an action.
+  useEffect(() => {
+    if (opened && !unconcealed) endRetries()
+  }, [opened, unconcealed])
   const leave = () => {
     if (!onClose || !isOnTop(content.current)) return
     if (unsaved) setAsking(true)

@@ -1,3 +1,4 @@
+import type { MouseEvent } from 'react'
 import { Button, Tooltip, type ButtonProps } from '@mantine/core'
 import { useMe } from '../api/me'
 import { texts } from '../lib/texts'
@@ -9,7 +10,12 @@ import { texts } from '../lib/texts'
 export function WriteButton({ reason, onClick, children, type = 'button', ...rest }: ButtonProps & { reason?: string; onClick?: () => void; type?: 'button' | 'submit'; 'aria-label'?: string; 'aria-describedby'?: string }) {
   const { readOnly } = useMe()
   const why = readOnly ? texts.common.writesOff(readOnly) : (reason ?? '')
-  if (!why) return <Button type={type} {...(onClick ? { onClick } : {})} {...rest}>{children}</Button>
+  const click = (e: MouseEvent) => {
+    // The second half of a double click is no second action, even if the first has already ended.
+    if (e.detail > 1) e.preventDefault()
+    else onClick?.()
+  }
+  if (!why) return <Button type={type} onClick={click} {...rest}>{children}</Button>
   return (
     <Tooltip label={why} multiline maw={320} withArrow events={{ hover: true, focus: true, touch: true }}>
       <Button {...rest} type="button" data-disabled aria-disabled="true" aria-description={why} onClick={(e) => e.preventDefault()}>{children}</Button>
