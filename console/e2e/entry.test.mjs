@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
-import { audit, inServer, oneTimeCode, said, signIn, until } from './harness.mjs'
+import { audit, inServer, oneTimeCode, signIn, until } from './harness.mjs'
 
 // What is written past the portal are sessions, to bring their end nearer.
 export const world = inServer(['--portal', '--portal-raw-writes'])
@@ -41,7 +41,7 @@ export const firstRun = async ({ server, browser, page }) => {
   await page.keyboard.press('Control+Enter')
   await page.getByRole('row', { name: /Ben/ }).waitFor()
 
-  const link = await said(server, /"link":"[^"]*(\/console\/invite\/[^"]+)"/)
+  const link = await page.getByText(/pemba_link_/).innerText()
   const other = await browser.window()
   await other.goto(link)
   await other.getByText('You were invited to Acme.').waitFor()

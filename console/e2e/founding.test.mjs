@@ -103,7 +103,7 @@ export const recovery = async () => {
       await press('Sign in with a password')
       await page.keyboard.type(ada.password) // the address was kept
       await press('Forgot your password?')
-      await page.getByRole('alert').getByText('ask an administrator').waitFor()
+      await page.getByRole('alert').getByText('cannot send email').waitFor()
       await audit(page, 'sso-password')
       const log = () => server.api('/portal/v1/audit', undefined, { Authorization: 'Bearer ' + own.session })
       await until(async () => (await log()).records.some((r) => r.result === 'refused'), () => 'the failure is not recorded')

@@ -27,7 +27,9 @@ export function ResetPassword({ of: u }: { of: UserJson }) {
   }
   return (
     <Group mt="xl">
-      <WriteButton variant="default" onClick={() => setAsking(true)}>{t.action}</WriteButton>
+      <WriteButton variant="default" onClick={() => setAsking(true)}>
+        {t.action}
+      </WriteButton>
       <Confirm opened={asking} onClose={() => setAsking(false)} title={t.title(name)} action={t.confirm} onConfirm={confirm}>
         <Text size="sm">{t.about}</Text>
       </Confirm>
