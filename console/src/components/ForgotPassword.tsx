@@ -1,6 +1,7 @@
 import { useState } from 'react'
 import { Anchor, Text } from '@mantine/core'
 import { post } from '../api/client'
+import { sentence } from '../lib/sentence'
 import { texts } from '../lib/texts'
 
 const t = texts.common.session
@@ -14,7 +15,7 @@ export function ForgotPassword({ email, onError }: { email: string; onError: (me
       await post('/portal/v1/links/request', { email })
       setRequested(email)
     } catch (e) {
-      onError(e instanceof Error ? e.message : String(e))
+      onError(sentence(e instanceof Error ? e.message : String(e)))
     }
   }
   return (
