@@ -86,8 +86,8 @@ func (m *rowModel) next(limits map[string]int) (stored map[levelRow]int, bad map
 	stored = map[levelRow]int{}
 	bad = map[levelRow]bool{}
 	for id, all := range levels {
-		if slices.Min(all) == slices.Max(all) && all[0] != 3 {
-			stored[id] = all[0]
+		if slices.Min(all) == 0 || (slices.Min(all) == slices.Max(all) && all[0] != 3) {
+			stored[id] = slices.Min(all)
 			continue
 		}
 		bad[id] = true

@@ -45,6 +45,10 @@ func (s *Source) standIn(v *row, ids engine.Relationship) (decision, *engine.Rel
 	plain := s.lasting(ids, "")
 	switch d := decide(s.powerOf(ids), plain != nil); d {
 	case unconditional:
+		// With request = member - view, the viewers look like a ban, although applications check view.
+		if placeholder := s.placeholder(v, ids); placeholder != nil && s.addsToPermission(sourcestate.KindOf(&ids)) {
+			return quarantined, placeholder
+		}
 		return d, plain
 	case quarantined:
 		return d, s.placeholder(v, ids)
@@ -136,6 +140,17 @@ func (u usage) onlyBans(g sourcestate.Kind) bool {
 		u = *u.cautious
 	}
 	return u.roles[u.relation(g)]&grants == 0
+}
+
+// addsToPermission reports whether a permission contains a relation, although that one may only be subtracted.
+func (u usage) addsToPermission(g sourcestate.Kind) bool {
+	r := u.relation(g)
+	if own := u.schema.Relation(g.Type, g.Relation); own != nil && own != r { // in a store, that names the stored relation
+		if _, isAlias := own.Expr.(*schema.Ref); isAlias {
+			r = own
+		}
+	}
+	return slices.ContainsFunc(u.uses[r], func(x use) bool { return !x.inverted })
 }
 
 // unreachable reports whether a relationship only concerns an id that no check can name.

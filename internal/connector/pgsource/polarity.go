@@ -236,14 +236,35 @@ func (p *polarity) revokesInSchema(ctx context.Context, d difference) bool {
 	return p.exceptionsAreSettled(ctx)
 }
 
+// mayRevoke reports whether a difference can reduce access under any model, whatever else it does.
+func (p *polarity) mayRevoke(ctx context.Context, d difference) bool {
+	r := d.relationship()
+	action := d.action()
+	for _, in := range append([]*polarity{p}, p.byModel...) {
+		role := in.roles[in.relation(sourcestate.KindOf(&r))]
+		adds := action != effect.Remove && role&bans != 0 && (role&grants == 0 || in.reaches(ctx, r, true))
+		removes := action != effect.Add && role&grants != 0
+		p.err = cmp.Or(p.err, in.err)
+		if adds || removes {
+			return true
+		}
+	}
+	return false
+}
+
+func (d difference) action() effect.Action {
+	switch {
+	case d.wanted == nil:
+		return effect.Remove
+	case d.stored == nil:
+		return effect.Add
+	}
+	return effect.Replacing(d.stored.Trait, d.wanted.Trait)
+}
+
 func (p *polarity) revokesByRoles(ctx context.Context, d difference) bool {
 	r := d.relationship()
-	action := effect.Add
-	if d.wanted == nil {
-		action = effect.Remove
-	} else if d.stored != nil {
-		action = effect.Replacing(d.stored.Trait, d.wanted.Trait)
-	}
+	action := d.action()
 	switch role := p.roles[p.relation(sourcestate.KindOf(&r))]; {
 	case role&bans == 0:
 		return action == effect.Remove

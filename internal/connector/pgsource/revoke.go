@@ -44,7 +44,10 @@ type cursor struct {
 	guarded bool // against deleting most of it
 	retryAt time.Time
 
-	appliedAt time.Time // of the snapshot of the last successful pass
+	// appliedAt is the time of a snapshot up to which all revocations are applied. Once one is withheld,
+	// it stays: later passes no longer see that change.
+	appliedAt time.Time
+	withholds bool
 }
 
 func (f *Follower) newRevoker() *revoker {
@@ -136,22 +139,29 @@ func (v *revoker) pass(ctx context.Context, r *rule, c *cursor, whole bool) erro
 		rd.all = whole
 		return v.readRows(ctx, tx, rd)
 	})
+	complete := true
 	if err == nil && len(rd.scope(r)) > 0 {
-		err = v.revoke(ctx, rd, whole && c.guarded && !v.allowDeletes)
+		complete, err = v.revoke(ctx, rd, whole && c.guarded && !v.allowDeletes)
 	}
-	if err == nil {
-		c.since = new(rd.next.Position.Snapshot)
-		c.whole = c.whole && !whole
-		c.appliedAt = rd.next.Position.Time
-	}
-	return err
-}
-
-// revoke writes those differences of a round that can only reduce access.
-func (v *revoker) revoke(ctx context.Context, rd *round, guarded bool) (err error) {
-	if err := v.readSchema(ctx); err != nil {
+	if err != nil {
 		return err
 	}
+	c.since = new(rd.next.Position.Snapshot)
+	c.whole = c.whole && !whole
+	c.withholds = c.withholds || !complete
+	if !c.withholds {
+		c.appliedAt = rd.next.Position.Time
+	}
+	return nil
+}
+
+// revoke writes those differences of a round that can only reduce access. It is complete if no other
+// difference could reduce access too.
+func (v *revoker) revoke(ctx context.Context, rd *round, guarded bool) (complete bool, _ error) {
+	if err := v.readSchema(ctx); err != nil {
+		return false, err
+	}
+	complete = true
 	var updates, ofBadRows spool
 	defer updates.close()
 	defer ofBadRows.close()
@@ -162,6 +172,7 @@ func (v *revoker) revoke(ctx context.Context, rd *round, guarded bool) (err erro
 			deleted++
 		}
 		if !p.revokes(ctx, d) {
+			complete = complete && !p.mayRevoke(ctx, d)
 			return
 		}
 		if d.bad != nil {
@@ -171,18 +182,18 @@ func (v *revoker) revoke(ctx context.Context, rd *round, guarded bool) (err erro
 		}
 	})
 	if err := cmp.Or(fault, p.err); err != nil || (guarded && deletesMost(deleted, stored[rd.rules[0].Gives])) {
-		return err
+		return false, err
 	}
 	if err := v.writeAllAhead(ctx, &updates); err != nil {
-		return err
+		return false, err
 	}
 	if !v.allowDeletes {
 		most, err := v.spoilsMost(ctx, rd, rd.rules[0])
 		if most || err != nil {
-			return err
+			return false, err
 		}
 	}
-	return v.writeAllAhead(ctx, &ofBadRows)
+	return complete, v.writeAllAhead(ctx, &ofBadRows)
 }
 
 func (v *revoker) writeAllAhead(ctx context.Context, updates *spool) error {

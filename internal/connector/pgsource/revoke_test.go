@@ -53,6 +53,17 @@ func TestOnlyRevocationsGoAhead(t *testing.T) {
 	}
 }
 
+// A revocation that waits for the round must let the staleness limit run. A grant that waits must not.
+func TestWithheldRevocationIsIncomplete(t *testing.T) {
+	for rows, want := range map[string]bool{"Vold Vnew Sold Snew Oold Onew": true, "Vold Bold Sold": false} {
+		f, rd := revokingFollower(t, rows)
+		complete, err := f.newRevoker().revoke(t.Context(), rd, false)
+		if complete != want || err != nil {
+			t.Errorf("%s: complete is %t: %v", rows, complete, err)
+		}
+	}
+}
+
 func TestSlowRoundKeepsLaterRevocations(t *testing.T) {
 	f, rd := revokingFollower(t, "Vold Bold Sold Oold")
 	f.revoker = f.newRevoker()

@@ -61,8 +61,12 @@ func (s *Source) rowsSQL(r *rule, conditions []string) string {
 	return fmt.Sprintf(`SELECT r, s, CASE WHEN max(e) < '10000-01-01Z' THEN (extract(epoch FROM max(e)) * 1000000)::bigint END,
 		min(c), min(x), CASE WHEN %[2]s THEN array_agg(c) END, CASE WHEN %[2]s THEN array_agg(x) END
 		FROM (%[1]s) v (r, s, e, c, x) WHERE e > now() GROUP BY r, s ORDER BY r, s`,
-		selection+strings.Join(conditions, " UNION ALL "+selection), "min(c) <> max(c) OR min(x) <> max(x)")
+		selection+strings.Join(conditions, " UNION ALL "+selection), conflictSQL)
 }
+
+// conflictSQL holds for duplicates that no one relationship can stand for. One without a caveat that
+// lasts as long as any other applies whenever they do.
+const conflictSQL = "(min(c) <> max(c) OR min(x) <> max(x)) AND max(e) FILTER (WHERE c = '' AND x = '') IS DISTINCT FROM max(e)"
 
 // readRows reads the views in the round's scope.
 func (s *Source) readRows(ctx context.Context, tx pgx.Tx, rd *round) error {
