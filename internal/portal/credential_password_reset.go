@@ -39,7 +39,10 @@ func (s *peopleService) ResetUserPassword(ctx context.Context, r *portalv1.Reset
 		return nil, err
 	}
 	s.mailer.wake()
-	if !written.again && m != nil {
+	if written.again && s.config.Mailer == nil {
+		return nil, errOnce("the reset link")
+	}
+	if m != nil {
 		written.Link = s.handOver(m, CallerOf(ctx).Company, r.Id, token)
 	}
 	return written.Written, nil
