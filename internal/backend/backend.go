@@ -45,6 +45,8 @@ type Config struct {
 	TrustedProxies []netip.Prefix
 	ScopedKeys     func() []ScopedKey
 
+	Unauthenticated bool // no credential is required, so every caller has the role admin
+
 	// Revoked is portal.Revoked, or refuses the backup where the portal is not linked.
 	Revoked RevokedFunc
 

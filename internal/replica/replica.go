@@ -278,6 +278,9 @@ func (r *Replica) remember(f *files) {
 	r.timeline.Store(&h)
 }
 
+// InMemory reports whether the replica keeps nothing on disk.
+func (r *Replica) InMemory() bool { return r.config.InMemory }
+
 // Failed returns a channel that is closed when the node cannot continue, because
 // its storage failed or the log has entries that this version does not know. The
 // node serves no requests from then on, and must be closed.

@@ -23,7 +23,7 @@ func TestImportUpdatesReportsRefusals(t *testing.T) {
 		s.Require(err)
 		resp, err := client.ImportUpdates(t.Context(), r)
 		s.Require(err)
-		if planned.Plan.Added != resp.Written || (resp.Revision != 0) != (resp.Written > 0) {
+		if planned.Plan.Added != resp.Written || len(planned.Refused) != len(resp.Refused) || (resp.Revision != 0) != (resp.Written > 0) {
 			t.Errorf("%v was planned as %v", resp, planned)
 		}
 		if int(resp.Written) != 3-len(want) || !slices.EqualFunc(resp.Refused, want, func(item *pembav1.RefusedItem, i uint64) bool { return item.Index == i }) {

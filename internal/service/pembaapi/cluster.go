@@ -52,7 +52,7 @@ func (s *clusterService) Status(ctx context.Context, _ *pembav1.StatusRequest) (
 		resp.Retention = durationpb.New(kept.Age)
 	}
 	resp.RetentionRevisions = kept.Revisions
-	resp.Notes = memberNotes(c.Members)
+	resp.Notes = append(s.nodeNotes(), memberNotes(c.Members)...)
 	if err := s.Replica.Serving(); err != nil {
 		resp.NotServing = err.Error()
 		return resp, nil

@@ -9,6 +9,18 @@ import (
 	"github.com/pemba-authz/pemba/internal/replica"
 )
 
+// nodeNotes say what only the answering node knows that it lacks for production.
+func (s *clusterService) nodeNotes() []string {
+	var notes []string
+	if s.Replica.InMemory() {
+		notes = append(notes, "The data is in memory, and is lost when this node exits. To keep it, run pemba serve with --data-dir.")
+	}
+	if s.Unauthenticated {
+		notes = append(notes, "This node requires no key, so anybody who reaches it is an administrator. Set --grpc-preshared-key.")
+	}
+	return notes
+}
+
 // memberNotes say what the members lack for production. A member that is silent, or too old to
 // say, lacks nothing.
 func memberNotes(members []replica.Member) []string {

@@ -58,9 +58,10 @@ func (s *accessService) PlanWrite(ctx context.Context, r *pembav1.PlanWriteReque
 		return &pembav1.PlanWriteResponse{Plan: plan.GetChange(), Cascade: plan}, err
 	}
 	var tx store.Transaction
+	var refused []*pembav1.RefusedItem
 	if r.SkipRefused {
 		tx.Bulk = true
-		tx.Updates, _, err = screen(v.Snap, s.Now(), r.Write.Updates)
+		tx.Updates, refused, err = screen(v.Snap, s.Now(), r.Write.Updates)
 	} else {
 		tx, err = s.toProposed(ctx, r.Write)
 	}
@@ -75,5 +76,5 @@ func (s *accessService) PlanWrite(ctx context.Context, r *pembav1.PlanWriteReque
 		return nil, err
 	}
 	described, err := fromPlan(s.Backend, nil, plan, plan.At)
-	return &pembav1.PlanWriteResponse{Plan: described}, err
+	return &pembav1.PlanWriteResponse{Plan: described, Refused: refused}, err
 }

@@ -164,6 +164,7 @@ type PlanWriteResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Plan          *ChangePlan            `protobuf:"bytes,1,opt,name=plan,proto3" json:"plan,omitempty"`
 	Cascade       *CascadePlan           `protobuf:"bytes,2,opt,name=cascade,proto3" json:"cascade,omitempty"` // for a cascade or a membership
+	Refused       []*RefusedItem         `protobuf:"bytes,3,rep,name=refused,proto3" json:"refused,omitempty"` // the updates that skip_refused has left out
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -208,6 +209,13 @@ func (x *PlanWriteResponse) GetPlan() *ChangePlan {
 func (x *PlanWriteResponse) GetCascade() *CascadePlan {
 	if x != nil {
 		return x.Cascade
+	}
+	return nil
+}
+
+func (x *PlanWriteResponse) GetRefused() []*RefusedItem {
+	if x != nil {
+		return x.Refused
 	}
 	return nil
 }
@@ -1817,7 +1825,7 @@ var File_pemba_v1_access_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1apemba/v1/change_plan.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\"\x86\x02\n" +
+	"\x1dpemba/v1/access_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1apemba/v1/change_plan.proto\x1a\x1dpemba/v1/change_service.proto\x1a\x1epemba/v1/explain_service.proto\x1a\"pemba/v1/transaction_service.proto\"\x86\x02\n" +
 	"\x10PlanWriteRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x12-\n" +
 	"\x05write\x18\x02 \x01(\v2\x17.pemba.v1.ProposedWriteR\x05write\x12+\n" +
@@ -1825,10 +1833,11 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\fskip_refused\x18\x04 \x01(\bR\vskipRefused\x124\n" +
 	"\n" +
 	"membership\x18\x05 \x01(\v2\x14.pemba.v1.MembershipR\n" +
-	"membership\"n\n" +
+	"membership\"\x9f\x01\n" +
 	"\x11PlanWriteResponse\x12(\n" +
 	"\x04plan\x18\x01 \x01(\v2\x14.pemba.v1.ChangePlanR\x04plan\x12/\n" +
-	"\acascade\x18\x02 \x01(\v2\x15.pemba.v1.CascadePlanR\acascade\"\xfd\x06\n" +
+	"\acascade\x18\x02 \x01(\v2\x15.pemba.v1.CascadePlanR\acascade\x12/\n" +
+	"\arefused\x18\x03 \x03(\v2\x15.pemba.v1.RefusedItemR\arefused\"\xfd\x06\n" +
 	"\x14CompareAccessRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x129\n" +
 	"\brevision\x18\x02 \x01(\v2\x1b.authzed.api.v1.ConsistencyH\x00R\brevision\x122\n" +
@@ -2032,17 +2041,18 @@ var file_pemba_v1_access_service_proto_goTypes = []any{
 	(*Membership)(nil),                             // 22: pemba.v1.Membership
 	(*ChangePlan)(nil),                             // 23: pemba.v1.ChangePlan
 	(*CascadePlan)(nil),                            // 24: pemba.v1.CascadePlan
-	(*UndoSelection)(nil),                          // 25: pemba.v1.UndoSelection
-	(*structpb.Struct)(nil),                        // 26: google.protobuf.Struct
-	(*v1.RelationshipUpdate)(nil),                  // 27: authzed.api.v1.RelationshipUpdate
-	(*v1.RelationshipFilter)(nil),                  // 28: authzed.api.v1.RelationshipFilter
-	(*v1.Precondition)(nil),                        // 29: authzed.api.v1.Precondition
-	(*v1.ObjectReference)(nil),                     // 30: authzed.api.v1.ObjectReference
-	(v1.CheckPermissionResponse_Permissionship)(0), // 31: authzed.api.v1.CheckPermissionResponse.Permissionship
-	(*v1.Relationship)(nil),                        // 32: authzed.api.v1.Relationship
-	(*ExplainResponse)(nil),                        // 33: pemba.v1.ExplainResponse
-	(*v1.ZedToken)(nil),                            // 34: authzed.api.v1.ZedToken
-	(*timestamppb.Timestamp)(nil),                  // 35: google.protobuf.Timestamp
+	(*RefusedItem)(nil),                            // 25: pemba.v1.RefusedItem
+	(*UndoSelection)(nil),                          // 26: pemba.v1.UndoSelection
+	(*structpb.Struct)(nil),                        // 27: google.protobuf.Struct
+	(*v1.RelationshipUpdate)(nil),                  // 28: authzed.api.v1.RelationshipUpdate
+	(*v1.RelationshipFilter)(nil),                  // 29: authzed.api.v1.RelationshipFilter
+	(*v1.Precondition)(nil),                        // 30: authzed.api.v1.Precondition
+	(*v1.ObjectReference)(nil),                     // 31: authzed.api.v1.ObjectReference
+	(v1.CheckPermissionResponse_Permissionship)(0), // 32: authzed.api.v1.CheckPermissionResponse.Permissionship
+	(*v1.Relationship)(nil),                        // 33: authzed.api.v1.Relationship
+	(*ExplainResponse)(nil),                        // 34: pemba.v1.ExplainResponse
+	(*v1.ZedToken)(nil),                            // 35: authzed.api.v1.ZedToken
+	(*timestamppb.Timestamp)(nil),                  // 36: google.protobuf.Timestamp
 }
 var file_pemba_v1_access_service_proto_depIdxs = []int32{
 	20, // 0: pemba.v1.PlanWriteRequest.consistency:type_name -> authzed.api.v1.Consistency
@@ -2051,54 +2061,55 @@ var file_pemba_v1_access_service_proto_depIdxs = []int32{
 	22, // 3: pemba.v1.PlanWriteRequest.membership:type_name -> pemba.v1.Membership
 	23, // 4: pemba.v1.PlanWriteResponse.plan:type_name -> pemba.v1.ChangePlan
 	24, // 5: pemba.v1.PlanWriteResponse.cascade:type_name -> pemba.v1.CascadePlan
-	20, // 6: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
-	20, // 7: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
-	5,  // 8: pemba.v1.CompareAccessRequest.schema:type_name -> pemba.v1.ProposedSchema
-	6,  // 9: pemba.v1.CompareAccessRequest.write:type_name -> pemba.v1.ProposedWrite
-	21, // 10: pemba.v1.CompareAccessRequest.cascade:type_name -> pemba.v1.Cascade
-	22, // 11: pemba.v1.CompareAccessRequest.membership:type_name -> pemba.v1.Membership
-	25, // 12: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
-	4,  // 13: pemba.v1.CompareAccessRequest.no_access:type_name -> pemba.v1.NoAccess
-	26, // 14: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
-	8,  // 15: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
-	27, // 16: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	28, // 17: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	8,  // 18: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
-	29, // 19: pemba.v1.ProposedWrite.preconditions:type_name -> authzed.api.v1.Precondition
-	7,  // 20: pemba.v1.ProposedWrite.import:type_name -> pemba.v1.ProposedImport
-	10, // 21: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
-	11, // 22: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
-	12, // 23: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
-	0,  // 24: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
-	30, // 25: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
-	30, // 26: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
-	31, // 27: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	31, // 28: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	32, // 29: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
-	33, // 30: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
-	33, // 31: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
-	12, // 32: pemba.v1.AccessProgress.partial:type_name -> pemba.v1.AccessSummary
-	34, // 33: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
-	34, // 34: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
-	17, // 35: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
-	16, // 36: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
-	13, // 37: pemba.v1.AccessSummary.totals:type_name -> pemba.v1.AccessTotal
-	14, // 38: pemba.v1.AccessSummary.coverage:type_name -> pemba.v1.AccessCoverage
-	0,  // 39: pemba.v1.AccessTotal.kind:type_name -> pemba.v1.AccessDifference.Kind
-	35, // 40: pemba.v1.AccessCoverage.before_time:type_name -> google.protobuf.Timestamp
-	35, // 41: pemba.v1.AccessCoverage.after_time:type_name -> google.protobuf.Timestamp
-	15, // 42: pemba.v1.AccessCoverage.related:type_name -> pemba.v1.RelatedComparison
-	18, // 43: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
-	19, // 44: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
-	3,  // 45: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
-	1,  // 46: pemba.v1.AccessService.PlanWrite:input_type -> pemba.v1.PlanWriteRequest
-	9,  // 47: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
-	2,  // 48: pemba.v1.AccessService.PlanWrite:output_type -> pemba.v1.PlanWriteResponse
-	47, // [47:49] is the sub-list for method output_type
-	45, // [45:47] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	25, // 6: pemba.v1.PlanWriteResponse.refused:type_name -> pemba.v1.RefusedItem
+	20, // 7: pemba.v1.CompareAccessRequest.consistency:type_name -> authzed.api.v1.Consistency
+	20, // 8: pemba.v1.CompareAccessRequest.revision:type_name -> authzed.api.v1.Consistency
+	5,  // 9: pemba.v1.CompareAccessRequest.schema:type_name -> pemba.v1.ProposedSchema
+	6,  // 10: pemba.v1.CompareAccessRequest.write:type_name -> pemba.v1.ProposedWrite
+	21, // 11: pemba.v1.CompareAccessRequest.cascade:type_name -> pemba.v1.Cascade
+	22, // 12: pemba.v1.CompareAccessRequest.membership:type_name -> pemba.v1.Membership
+	26, // 13: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
+	4,  // 14: pemba.v1.CompareAccessRequest.no_access:type_name -> pemba.v1.NoAccess
+	27, // 15: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
+	8,  // 16: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
+	28, // 17: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	29, // 18: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	8,  // 19: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
+	30, // 20: pemba.v1.ProposedWrite.preconditions:type_name -> authzed.api.v1.Precondition
+	7,  // 21: pemba.v1.ProposedWrite.import:type_name -> pemba.v1.ProposedImport
+	10, // 22: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
+	11, // 23: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
+	12, // 24: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
+	0,  // 25: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
+	31, // 26: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
+	31, // 27: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
+	32, // 28: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	32, // 29: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	33, // 30: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
+	34, // 31: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
+	34, // 32: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
+	12, // 33: pemba.v1.AccessProgress.partial:type_name -> pemba.v1.AccessSummary
+	35, // 34: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
+	35, // 35: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
+	17, // 36: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
+	16, // 37: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
+	13, // 38: pemba.v1.AccessSummary.totals:type_name -> pemba.v1.AccessTotal
+	14, // 39: pemba.v1.AccessSummary.coverage:type_name -> pemba.v1.AccessCoverage
+	0,  // 40: pemba.v1.AccessTotal.kind:type_name -> pemba.v1.AccessDifference.Kind
+	36, // 41: pemba.v1.AccessCoverage.before_time:type_name -> google.protobuf.Timestamp
+	36, // 42: pemba.v1.AccessCoverage.after_time:type_name -> google.protobuf.Timestamp
+	15, // 43: pemba.v1.AccessCoverage.related:type_name -> pemba.v1.RelatedComparison
+	18, // 44: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
+	19, // 45: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
+	3,  // 46: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
+	1,  // 47: pemba.v1.AccessService.PlanWrite:input_type -> pemba.v1.PlanWriteRequest
+	9,  // 48: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
+	2,  // 49: pemba.v1.AccessService.PlanWrite:output_type -> pemba.v1.PlanWriteResponse
+	48, // [48:50] is the sub-list for method output_type
+	46, // [46:48] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_access_service_proto_init() }
@@ -2110,6 +2121,7 @@ func file_pemba_v1_access_service_proto_init() {
 	file_pemba_v1_change_plan_proto_init()
 	file_pemba_v1_change_service_proto_init()
 	file_pemba_v1_explain_service_proto_init()
+	file_pemba_v1_transaction_service_proto_init()
 	file_pemba_v1_access_service_proto_msgTypes[2].OneofWrappers = []any{
 		(*CompareAccessRequest_Revision)(nil),
 		(*CompareAccessRequest_Schema)(nil),
