@@ -66,7 +66,7 @@ export const watch = () => scenario(fixture, async ({ page, server }) => {
   await audit(page, 'watch')
   await page.getByRole('button', { name: 'Pause' }).click()
   await write('later')
-  await page.getByText('changes are waiting', { exact: false }).waitFor()
+  await page.getByText(/1 change is waiting|\d+ changes are waiting/).waitFor()
   assert.equal(await page.getByText('user:later').count(), 0)
   await page.getByRole('button', { name: 'Resume' }).click()
   await page.getByText('user:later').waitFor()

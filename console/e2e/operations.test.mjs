@@ -10,6 +10,8 @@ export const cluster = () => scenario([], async ({ page, browser, server }) => {
   await go(page, '/ops/cluster', 'Cluster')
   await page.locator('[data-health=good]').waitFor()
   await page.getByRole('note', { name: 'Notes for production' }).getByText('There is no continuous backup').waitFor()
+  await page.getByText('The data is in memory, and is lost when this node exits').waitFor()
+  await page.getByText('anybody who reaches it is an administrator').waitFor()
   await audit(page, 'cluster')
   await show(page, 'Replication')
   const columns = await page.getByRole('columnheader').allTextContents()
@@ -98,6 +100,47 @@ async function trio(dir) {
   const raft = [await free(), await free(), await free()].map((p) => `127.0.0.1:${p}`)
   const start = (i) => serve(['--data-dir', `${dir}/n${i}`, '--raft-addr', raft[i], '--bootstrap-expect', '3', '--join', raft.filter((_, j) => j !== i).join(',')])
   return Promise.all([0, 1, 2].map(start))
+}
+
+export const membersAreManagedThroughAFollower = async () => {
+  const { dir, remove } = temporary()
+  const nodes = await trio(dir)
+  const status = (node) => node.api('/pemba/v1/cluster/status', {})
+  const views = await Promise.all(nodes.map(status))
+  const at = views.findIndex((s) => s.node !== s.leader)
+  const { node: self, leader } = views[at]
+  const third = views.find((s) => s.node !== self && s.node !== leader).node
+  const browser = await open(nodes[at].base)
+  try {
+    browser.expect(/(404|50[13]) /) // no portal, no schema, and a moment without a leader
+    const page = await browser.window()
+    const row = (id) => page.getByRole('row').filter({ has: page.locator(`a[href$="/${id}"]`) })
+    const act = async (id, action) => {
+      await row(id).getByRole('button', { name: /^Actions for/ }).click()
+      await page.getByRole('menuitem', { name: action }).click()
+      await page.getByRole('dialog').getByRole('button', { name: action }).click()
+      await page.getByRole('dialog').waitFor({ state: 'detached' })
+    }
+    await go(page, '/ops/cluster', 'Cluster')
+    await page.getByText('Can lose 1 of 3 voters.').waitFor()
+    await row(self).getByText('this node').waitFor()
+    await row(leader).getByText('Leader', { exact: true }).waitFor()
+    assert.equal(await page.getByText('The data is in memory').count(), 0)
+
+    await act(third, 'Demote to read replica')
+    await row(third).getByText('Read replica', { exact: true }).waitFor()
+    await page.getByText('Can lose 0 of 2 voters.').waitFor()
+    await act(third, 'Promote to voter')
+    await page.getByText('Can lose 1 of 3 voters.').waitFor()
+    await act(self, 'Transfer leadership')
+    await row(self).getByText('Leader', { exact: true }).waitFor()
+    assert.equal((await status(nodes[at])).leader, self)
+    assert.deepEqual(browser.problems(), [])
+  } finally {
+    await browser.close()
+    for (const n of nodes) await n.stop()
+    remove()
+  }
 }
 
 export const nodesAreLost = async () => {

@@ -146,7 +146,7 @@ export const importIsBoundAndUndoneWhole = flow(async ({ page, write, stored, di
   await text.fill(['doc:plan#no_such@user:cy', 'doc:plan#viewer@user:ann', ...viewers(2)].join('\n'))
   await shown(dialog, '2 relationships would be added. 1 relationship would not change.')
   await write('DELETE', 'doc:plan#viewer@user:ann') // the import would now reverse a revocation
-  await press(dialog, 'Import 4')
+  await press(dialog, 'Import 3')
   await shown(dialog, 'The plan has changed')
   await shown(dialog, '3 relationships would be added.')
   assert.equal(await stored(), 2)
@@ -157,7 +157,7 @@ export const importIsBoundAndUndoneWhole = flow(async ({ page, write, stored, di
   await press(dialog, 'Choose a file')
   await (await choosing).setFiles({ name: 'large.txt', mimeType: 'text/plain', buffer: Buffer.from(large.join('\n')) })
   await shown(dialog, '10,050 relationships would be added.')
-  await press(dialog, 'Import 10,051')
+  await press(dialog, 'Import 10,050')
   await shown(dialog, '10,050 of 10,051 done')
   await press(dialog, 'Close')
   await shown(page, '10,050 relationships imported.')

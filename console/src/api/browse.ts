@@ -3,7 +3,7 @@ import { stream } from './client'
 import { consistency } from './freshness'
 import type { RelationshipJson } from './gen/authzed/api/v1/core_pb'
 import type { ConsistencyJson, ExportBulkRelationshipsResponseJson, ReadRelationshipsResponseJson } from './gen/authzed/api/v1/permission_service_pb'
-import { filterText, selects, toRequest, type Filter } from '../lib/filter'
+import { exactly, filterText, selects, toRequest, type Filter } from '../lib/filter'
 
 export type Batch = { rows: RelationshipJson[]; token: string; cursor: string }
 const pageSize = 100
@@ -21,6 +21,14 @@ export async function page(filter: Filter, from: { cursor: string; token: string
     batch.cursor = m.afterResultCursor?.token ?? ''
   }
   return batch
+}
+
+/** stored reads the current version of a relationship; undefined if it has been deleted or has expired. */
+export async function stored(r: RelationshipJson): Promise<RelationshipJson | undefined> {
+  const body = { consistency: consistency(true), relationshipFilter: exactly(r) }
+  let found: RelationshipJson | undefined
+  for await (const m of stream<ReadRelationshipsResponseJson>('POST', '/v1/relationships/read', body)) found = m.relationship
+  return found
 }
 
 /** useBrowse reads what a filter selects, page by page at one revision. */

@@ -1,9 +1,10 @@
 // Importing relationships into the main schema.
-import { imported, type Imported, type Line } from '../lib/importer'
+import { imported, refusals, type Fault, type Imported, type Line } from '../lib/importer'
 import { texts } from '../lib/texts'
 import { post } from './client'
+import type { PlanWriteResponseJson } from './gen/pemba/v1/access_service_pb'
 import type { ImportUpdatesResponseJson } from './gen/pemba/v1/transaction_service_pb'
-import { planWrite, recheck, sizeOf, type Outcome, type Planned } from './plans'
+import { recheck, sizeOf, type Outcome, type Planned, type WithPlan } from './plans'
 import { update } from './relationships'
 
 /** Input is what to import. In the mode create, the server refuses the lines whose relationships exist. */
@@ -11,8 +12,15 @@ export type Input = { lines: Line[]; mode: 'touch' | 'create' }
 
 const updatesOf = ({ lines, mode }: Input) => lines.map((l) => update(mode, l.relationship))
 
-export const planImport = (input: Input, signal: AbortSignal): Promise<Planned> =>
-  planWrite({ write: { updates: updatesOf(input) }, skipRefused: true }, signal)
+/** PlannedImport also has the lines that the import would skip. */
+export type PlannedImport = Planned & { refused: Fault[] }
+
+export async function planImport(input: Input, signal: AbortSignal): Promise<PlannedImport> {
+  const request = { write: { updates: updatesOf(input) }, skipRefused: true }
+  const { plan, refused } = await post<WithPlan<PlanWriteResponseJson>>('/pemba/v1/access/plan-write', request, { signal })
+  const items = input.lines.map((l) => `${l.number}: ${l.text}`)
+  return { ...request, plan, refused: refusals(items, refused) }
+}
 
 /** runImport sends everything at once, because only the server can split it safely. */
 export async function runImport(input: Input, shown: Planned, signal: AbortSignal): Promise<{ result: Imported; outcome?: Outcome }> {

@@ -2,12 +2,12 @@ import { useEffect, useReducer, useRef } from 'react'
 import { stream } from './client'
 import type { ConsistencyJson, LookupResourcesResponseJson, LookupSubjectsResponseJson, ResolvedSubjectJson } from './gen/authzed/api/v1/permission_service_pb'
 import { at } from './revisions'
+import type { Found } from '../lib/compare'
 import { parseContext, parseObject, parseSubject, parseWhere } from '../lib/relationship'
 
 /** Lookup is who can (resource is an object, subject a type), or what can (the other way round). */
 export type Lookup = { kind: 'who' | 'what'; resource: string; permission: string; subject: string; where?: string; context?: string; at?: string; full?: boolean }
 
-export type Found = { id: string; conditional: string[] | undefined; excluded: string[] }
 export type State = { rows: readonly Found[]; running: boolean; stopped: boolean; error: unknown; token: string; time: number }
 
 type Answer = { /** of is what was asked. */ of: string; state: State }
@@ -26,8 +26,9 @@ async function* who(l: Lookup, consistency: ConsistencyJson, signal: AbortSignal
     ...(l.context ? { context: parseContext(l.context) } : {}),
   }, { signal })
   const name = (s: ResolvedSubjectJson) => `${type}:${s.subjectObjectId ?? ''}${relation ? '#' + relation : ''}`
+  const held = (s: ResolvedSubjectJson) => ({ id: name(s), conditional: conditionOf(s) })
   for await (const m of messages) {
-    if (m.subject) yield { found: { id: name(m.subject), conditional: conditionOf(m.subject), excluded: (m.excludedSubjects ?? []).map(name) }, token: m.lookedUpAt?.token ?? '' }
+    if (m.subject) yield { found: { ...held(m.subject), excluded: (m.excludedSubjects ?? []).map(held) }, token: m.lookedUpAt?.token ?? '' }
   }
 }
 

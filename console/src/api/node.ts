@@ -12,8 +12,8 @@ export const absent = (e: unknown): boolean => isApiError(e, 'UNIMPLEMENTED') ||
 export const useSeries = () =>
   useQuery({ queryKey: ['node', 'series'], queryFn: ({ signal }) => post<ReadSeriesResponseJson>(path + 'series', {}, { signal }), refetchInterval: every, retry: false })
 
-export const useNode = (node: string) =>
-  useQuery({ queryKey: ['node', 'describe', node], queryFn: ({ signal }) => post<DescribeNodeResponseJson>(path + 'describe', node ? { optionalNode: node } : {}, { signal }), refetchInterval: every, retry: false })
+export const useNode = (node: string, enabled = true) =>
+  useQuery({ queryKey: ['node', 'describe', node], enabled, queryFn: ({ signal }) => post<DescribeNodeResponseJson>(path + 'describe', node ? { optionalNode: node } : {}, { signal }), refetchInterval: every, retry: false })
 
 export const useSettings = () =>
   useQuery({ queryKey: ['node', 'settings'], queryFn: ({ signal }) => post<ReadSettingsResponseJson>(path + 'settings', {}, { signal }) })

@@ -25,7 +25,7 @@ export function DateInput({ value, onChange, ...field }: Props) {
       {...field}
       max={field.type === 'date' ? '9999-12-31' : '9999-12-31T23:59:59'}
       value={draft.text}
-      error={draft.bad && texts.common.badDate[field.type]}
+      error={draft.bad ? texts.common.badDate[field.type] : field.error}
       onChange={read}
       onKeyUp={read}
       onBlur={read}

@@ -11,7 +11,9 @@ type Props = { label: string; description?: string; error?: string; value: strin
 export function MomentInput({ value, onChange, ...field }: Props) {
   const [picked, setPicked] = useState('') // as typed: a partial year does not survive the conversion
   const [edits, setEdits] = useState(0) // typed text replaces an incomplete date in the picker
+  const [typed, setTyped] = useState('') // with the space at its end: without it, "12 5" would become revision 125
   const type = (text: string) => {
+    setTyped(text)
     setEdits(edits + 1)
     onChange(fromDisplayed(text.trim()))
   }
@@ -20,7 +22,7 @@ export function MomentInput({ value, onChange, ...field }: Props) {
     onChange(fromLocalTime(local))
   }
   return (
-    <TextInput {...field} value={value} onChange={(e) => type(e.currentTarget.value)} placeholder={t.momentExample} autoComplete="off" spellCheck={false}
+    <TextInput {...field} value={typed.trim() === value ? typed : value} onChange={(e) => type(e.currentTarget.value)} placeholder={t.momentExample} autoComplete="off" spellCheck={false}
       inputContainer={(text) => (
         <div className="app-moment">
           {text}

@@ -32,8 +32,8 @@ type Check = { resource?: string; subject?: string; context?: string; contextual
 export const faultsOfCheck = (q: Check): Faults<keyof Check> =>
   faultsOf({ resource: parseObject, subject: parseSubject, context: parseContext, contextual: parseRelationshipLines, at: parseMoment }, q)
 
-type Look = { resource?: string; subject?: string; at?: string; vs?: string; vsAt?: string; where?: string }
+type Look = { resource?: string; subject?: string; at?: string; vs?: string; vsAt?: string; where?: string; context?: string }
 
 /** faultsOfLookup leaves out the type that is looked for, which only a schema knows. */
 export const faultsOfLookup = (kind: 'who' | 'what', a: Look): Faults<keyof Look> =>
-  faultsOf<keyof Look>({ ...(kind === 'who' ? { resource: parseObject, vs: parseObject } : { subject: parseSubject, vs: parseSubject, where: parseWhere }), at: parseMoment, vsAt: parseMoment }, a)
+  faultsOf<keyof Look>({ ...(kind === 'who' ? { resource: parseObject, vs: parseObject } : { subject: parseSubject, vs: parseSubject, where: parseWhere }), context: parseContext, at: parseMoment, vsAt: parseMoment }, a)

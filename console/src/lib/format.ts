@@ -26,7 +26,7 @@ export function ago(d: Date, now: Date): string {
   for (const [unit, size] of steps) {
     if (Math.abs(seconds) >= size) return relative.format(Math.round(seconds / size), unit)
   }
-  return relative.format(Math.round(seconds), 'second')
+  return Math.round(seconds) === 0 ? 'just now' : relative.format(Math.round(seconds), 'second')
 }
 
 /** bytes writes a size in the decimal units of disks. */

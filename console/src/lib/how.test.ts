@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { compare, how } from './how'
+import { how } from './how'
 import { parseRelationship } from './relationship'
 import { tree } from './steps'
 
@@ -26,8 +26,4 @@ test('through another object it is inherited', () => {
 
 test('nothing is none', () => {
   expect(how(undefined)).toBe('none')
-})
-
-test('two answers beside each other', () => {
-  expect([...compare(['b', 'a'], ['b', 'c'])]).toEqual([['a', 'first'], ['b', 'both'], ['c', 'second']])
 })

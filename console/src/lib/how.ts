@@ -14,13 +14,3 @@ export function how(root: Step | undefined): How {
   if (found.relationships.some((r) => r.subject?.optionalRelation)) return 'group'
   return found.relationships.length > 1 ? 'inherited' : 'direct'
 }
-
-/** Compared is in which of two answers something is. */
-export type Compared = 'both' | 'first' | 'second'
-
-/** compare puts two answers beside each other, in the order of their ids. */
-export function compare(first: string[], second: string[]): Map<string, Compared> {
-  const a = new Set(first)
-  const b = new Set(second)
-  return new Map([...new Set([...first, ...second])].sort().map((id) => [id, a.has(id) ? (b.has(id) ? 'both' : 'first') : 'second']))
-}

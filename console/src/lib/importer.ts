@@ -1,6 +1,6 @@
 import { parseRelationship } from './relationship'
 import type { RelationshipJson } from '../api/gen/authzed/api/v1/core_pb'
-import type { ImportUpdatesResponseJson } from '../api/gen/pemba/v1/transaction_service_pb'
+import type { ImportUpdatesResponseJson, RefusedItemJson } from '../api/gen/pemba/v1/transaction_service_pb'
 
 export type Line = { number: number; text: string; relationship: RelationshipJson }
 export type Fault = { item: string; reason: string }
@@ -23,8 +23,8 @@ export function readLines(text: string): { lines: Line[]; faults: Fault[] } {
 
 export type Imported = { done: number; failed: Fault[] }
 
-/** imported pairs the refusals of a response with the items that were sent. */
-export const imported = (items: string[], r: ImportUpdatesResponseJson): Imported => ({
-  done: Number(r.written ?? 0),
-  failed: (r.refused ?? []).map(({ index, reason = '' }) => ({ item: items[Number(index ?? 0)] ?? '', reason })),
-})
+/** refusals pairs those of a response with the items that were sent. */
+export const refusals = (items: string[], refused: RefusedItemJson[] = []): Fault[] =>
+  refused.map(({ index, reason = '' }) => ({ item: items[Number(index ?? 0)] ?? '', reason }))
+
+export const imported = (items: string[], r: ImportUpdatesResponseJson): Imported => ({ done: Number(r.written ?? 0), failed: refusals(items, r.refused) })

@@ -138,6 +138,16 @@ export const shortened = (text: string): string => text.replace(/(:[\w/|\-=+]{6}
 /** keyText is a relationship without what it depends on: what makes it one and the same. */
 export const keyText = (r: RelationshipJson): string => `${objectText(r.resource)}#${r.relation ?? ''}@${subjectText(r.subject)}`
 
+const byKey = (_: string, value: unknown): unknown =>
+  typeof value === 'object' && value !== null && !Array.isArray(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value
+
+/** isSame compares relationships with their caveats and expirations, however those are spelled. */
+export function isSame(a: RelationshipJson, b: RelationshipJson): boolean {
+  const meaning = (r: RelationshipJson) =>
+    JSON.stringify([keyText(r), r.optionalCaveat?.caveatName ?? '', r.optionalCaveat?.context ?? {}, Date.parse(r.optionalExpiresAt ?? '')], byKey)
+  return meaning(a) === meaning(b)
+}
+
 export function relationshipText(r: RelationshipJson): string {
   const c = r.optionalCaveat
   const values = c?.context && Object.keys(c.context).length > 0 ? ':' + JSON.stringify(c.context) : ''

@@ -120,11 +120,11 @@ test('check: what it depends on is named', async () => {
 test('who can: conditional ones and everybody are marked', async () => {
   server.use(lines('/v1/permissions/subjects', [
     { lookedUpAt: { token: 't' }, subject: { subjectObjectId: 'maria', permissionship: 'LOOKUP_PERMISSIONSHIP_CONDITIONAL_PERMISSION', partialCaveatInfo: { missingRequiredContext: ['ip'] } } },
-    { lookedUpAt: { token: 't' }, subject: { subjectObjectId: '*', permissionship: 'LOOKUP_PERMISSIONSHIP_HAS_PERMISSION' }, excludedSubjects: [{ subjectObjectId: 'ben' }] },
+    { lookedUpAt: { token: 't' }, subject: { subjectObjectId: '*', permissionship: 'LOOKUP_PERMISSIONSHIP_HAS_PERMISSION' }, excludedSubjects: [{ subjectObjectId: 'ben' }, { subjectObjectId: 'maria' }] },
   ]))
   visit('/workbench/who?resource=model%3Aclaims&permission=edit&subject=user')
   expect(await screen.findByText('depends on ip')).toBeVisible()
-  expect(screen.getByText('everyone except 1')).toBeVisible()
+  expect(screen.getByText('everyone except user:ben and user:maria')).toBeVisible()
   expect(screen.getByText('2 found')).toBeVisible()
 })
 

@@ -1,4 +1,4 @@
-import { Autocomplete, Button, Grid } from '@mantine/core'
+import { Autocomplete, Button, Grid, TextInput } from '@mantine/core'
 import { definitionOf, membersOf, useOutline, type Outline } from '../../api/schema'
 import { faultOf, faultsOfLookup } from '../../lib/faults'
 import { parseObject, parseSubject } from '../../lib/relationship'
@@ -61,6 +61,11 @@ export function LookupForm({ kind, initial, busy, onAsk }: { kind: 'who' | 'what
         <Grid.Col span={{ base: 12, sm: 3 }}>{choice('permission', c.permission, membersOf(outline, type))}</Grid.Col>
         <Grid.Col span={{ base: 12, sm: 3 }}>{kind === 'who' ? choice('subject', words.type, kindsOf(outline), words.typeHint) : choice('resource', words.type, outline?.definitions.map((d) => d.name) ?? [], words.typeHint)}</Grid.Col>
         <Grid.Col span={{ base: 12, sm: 2 }} className="app-beside-label"><Button type="submit" fullWidth loading={busy}>{t.run}</Button></Grid.Col>
+        {initial.context && (
+          <Grid.Col span={{ base: 12, sm: 7 }}>
+            <TextInput label={c.context} value={a.context} onChange={(e) => set({ context: e.currentTarget.value })} spellCheck={false} classNames={{ input: 'app-mono' }} {...error('context')} />
+          </Grid.Col>
+        )}
         {kind === 'what' && (
           <Grid.Col span={{ base: 12, sm: 7 }}>
             <Autocomplete label={t.where} description={t.whereHint} data={filtersOf(outline, type)} value={a.where} onChange={(where) => set({ where })}

@@ -1,28 +1,65 @@
-import { Badge } from '@mantine/core'
-import type { Found } from '../../api/lookup'
-import type { Compared, How } from '../../lib/how'
+import { Badge, Text } from '@mantine/core'
+import { isWildcard, type Compared, type Found } from '../../lib/compare'
+import { csv } from '../../lib/download'
+import type { How } from '../../lib/how'
 import { list } from '../../lib/format'
 import { texts } from '../../lib/texts'
 import type { Column } from '../DataTable'
 import { Named } from '../Named'
+import { useDecoder } from '../useDecoder'
 
 const t = texts.lookup
-export type Row = Found & { how: How | undefined; compared: Compared | undefined }
+const shownExceptions = 10
+
+/** Row has second and compared only in a comparison. */
+export type Row = { id: string; first: Found | undefined; second?: Found | undefined; compared?: Compared; how?: How | undefined }
 
 const hues: Record<How, string> = { direct: 'sea', group: 'blue', inherited: 'gray', conditional: 'violet', none: 'red' }
-const places: Record<Compared, string> = { both: 'gray', first: 'blue', second: 'orange' }
+const places: Record<Compared, string> = { both: 'gray', first: 'blue', second: 'orange', conditional: 'violet' }
 
 export function columns(header: string, show: { how: boolean; compared: boolean }): Column<Row>[] {
+  const id: Column<Row> = { id: 'id', header, width: 'minmax(200px, 2fr)', cell: (r) => <Named of={r.id} /> }
+  if (show.compared) {
+    return [
+      id,
+      { id: 'first', phone: 'labeled', header: t.columns.first, width: 'minmax(140px, 2fr)', cell: (r) => <Answer of={r.first} /> },
+      { id: 'second', phone: 'labeled', header: t.columns.second, width: 'minmax(140px, 2fr)', cell: (r) => <Answer of={r.second} /> },
+      { id: 'in', phone: 'title', header: t.columns.in, width: 'minmax(170px, 1fr)', cell: (r) => (r.compared ? <Badge variant="light" color={places[r.compared]}>{t.in[r.compared]}</Badge> : '') },
+    ]
+  }
   return [
-    { id: 'id', header, width: 'minmax(200px, 3fr)', cell: (r) => <Named of={r.id} /> },
-    { id: 'answer', phone: 'title', header: t.columns.answer, width: 'minmax(140px, 1fr)', cell: (r) => <Answer row={r} /> },
-    ...(show.how ? [{ id: 'how', phone: 'summary' as const, header: t.columns.how, width: 'minmax(140px, 1fr)', cell: (r: Row) => (r.how ? <Badge variant="light" color={hues[r.how]}>{t.how[r.how]}</Badge> : '') }] : []),
-    ...(show.compared ? [{ id: 'in', phone: 'summary' as const, header: t.columns.in, width: 'minmax(110px, 1fr)', cell: (r: Row) => (r.compared ? <Badge variant="light" color={places[r.compared]}>{t.in[r.compared]}</Badge> : '') }] : []),
+    id,
+    { id: 'answer', phone: 'summary', header: t.columns.answer, width: 'minmax(140px, 2fr)', cell: (r) => <Answer of={r.first} /> },
+    ...(show.how ? [{ id: 'how', phone: 'title' as const, header: t.columns.how, width: 'minmax(140px, 1fr)', cell: (r: Row) => (r.how ? <Badge variant="light" color={hues[r.how]}>{t.how[r.how]}</Badge> : '') }] : []),
   ]
 }
 
-function Answer({ row }: { row: Row }) {
-  if (row.conditional) return <Badge variant="light" color="violet">{t.conditional(list(row.conditional))}</Badge>
-  if (row.id.endsWith(':*')) return <Badge variant="light" color="yellow" title={row.excluded.join(', ')}>{t.wildcard(row.excluded.length)}</Badge>
-  return <>{t.granted}</>
+function Answer({ of: found }: { of: Found | undefined }) {
+  const decode = useDecoder()
+  if (!found) return <>{t.denied}</>
+  const condition = found.conditional && <Badge variant="light" color="violet">{t.conditional(list(found.conditional))}</Badge>
+  if (!isWildcard(found.id)) return condition ?? <>{t.granted}</>
+  const shown = found.excluded.slice(0, shownExceptions).map((e) => decode(e.id))
+  const { everyone, except } = texts.accessReview
+  return (
+    <div style={{ overflowWrap: 'anywhere' }}>
+      {condition}
+      <Text size="sm" fw={600}>{shown.length > 0 ? except(shown, found.excluded.length - shown.length) : everyone}</Text>
+    </div>
+  )
+}
+
+/** cells are the answer and the exceptions. */
+function cells(found: Found | undefined): string[] {
+  if (!found) return [t.denied, '']
+  return [found.conditional ? t.conditional(found.conditional.join(' ')) : t.granted, found.excluded.map((e) => e.id).join(' ')]
+}
+
+export function toCSV(header: string, rows: Row[], compared: boolean): string {
+  const c = t.columns
+  if (!compared) return csv([[header, c.answer, c.exceptions], ...rows.map((r) => [r.id, ...cells(r.first)])])
+  return csv([
+    [header, c.first, c.firstExceptions, c.second, c.secondExceptions, c.in],
+    ...rows.map((r) => [r.id, ...cells(r.first), ...cells(r.second), r.compared ? t.in[r.compared] : '']),
+  ])
 }

@@ -2,21 +2,24 @@ import { useState } from 'react'
 import { Button, Group, SegmentedControl, Stack, Text } from '@mantine/core'
 import { useNavigate } from '@tanstack/react-router'
 import { useLookup, type Lookup } from '../../api/lookup'
-import { compare, type How } from '../../lib/how'
-import { csv, download } from '../../lib/download'
+import { compare, holders, isWildcard } from '../../lib/compare'
+import { download } from '../../lib/download'
 import { count } from '../../lib/format'
 import { faultsOfLookup } from '../../lib/faults'
 import { texts } from '../../lib/texts'
+import { useFollowing } from '../../lib/useFollowing'
 import { AsOf } from '../AsOf'
 import { DataTable } from '../DataTable'
 import { Empty } from '../Empty'
 import { Refused } from '../Failure'
 import { Page } from '../Page'
-import { columns, type Row } from './columns'
+import { columns, toCSV, type Row } from './columns'
 import { LookupForm, type Asked } from './LookupForm'
 import { useHows } from './useHows'
 
 const t = texts.lookup
+const places = ['first', 'second', 'both', 'conditional'] as const
+const sources = ['direct', 'group', 'inherited', 'conditional'] as const
 
 /** LookupPage asks who can do something, or what somebody can do it with. */
 export function LookupPage({ kind, asked, onAsk }: { kind: 'who' | 'what'; asked: Asked; onAsk: (a: Asked) => void }) {
@@ -24,7 +27,7 @@ export function LookupPage({ kind, asked, onAsk }: { kind: 'who' | 'what'; asked
   const navigate = useNavigate()
   const [full, setFull] = useState(true)
   const [round, setRound] = useState(0)
-  const [only, setOnly] = useState('all')
+  const [chosen, setOnly] = useFollowing(JSON.stringify(asked), 'all')
   const where = kind === 'what' ? asked.where : undefined
   const complete = !!(asked.resource && asked.permission && asked.subject) && Object.keys(faultsOfLookup(kind, asked)).length === 0 // the form says what is wrong
   const first: Lookup | undefined = complete ? { kind, resource: asked.resource ?? '', permission: asked.permission ?? '', subject: asked.subject ?? '', full, ...(where ? { where } : {}), ...(asked.context ? { context: asked.context } : {}), ...(asked.at ? { at: asked.at } : {}) } : undefined
@@ -32,16 +35,21 @@ export function LookupPage({ kind, asked, onAsk }: { kind: 'who' | 'what'; asked
   const one = useLookup(first, round)
   const two = useLookup(second, round)
   const running = one.running || two.running
-  const both = second && !running && !one.stopped && !two.stopped ? compare(one.rows.map((r) => r.id), two.rows.map((r) => r.id)) : undefined
-  const found = new Map([...two.rows, ...one.rows].map((r) => [r.id, r]))
-  const hows = useHows(first, round, running ? [] : one.rows.map((r) => r.id))
-  const rows: Row[] = (both ? [...both.keys()] : one.rows.map((r) => r.id)).flatMap((id) => {
-    const f = found.get(id)
-    return f ? [{ ...f, how: hows.hows.get(id), compared: both?.get(id) }] : []
-  }).filter((r) => only === 'all' || r.how === only || r.compared === only)
   const error = one.error ?? two.error
-  const save = () => download(`${kind}-can.csv`, csv([[words.column, t.columns.answer, ...(both ? [t.columns.in] : [])], ...rows.map((r) => [r.id, r.conditional ? t.conditional(r.conditional.join(' ')) : t.granted, ...(r.compared ? [t.in[r.compared]] : [])])]), 'text/csv')
-  const choices = both ? (['first', 'second', 'both'] as const).map((c) => ({ value: c as string, label: t.in[c] as string })) : hows.done ? (['direct', 'group', 'inherited', 'conditional'] as How[]).map((h) => ({ value: h as string, label: t.how[h] as string })) : []
+  // A comparison, or a file, of partial results would pass what is missing off as denied.
+  const ended = !running && !one.stopped && !two.stopped && error === undefined
+  const comparing = !!second && ended
+  const all: Row[] = comparing ? compare(one.rows, two.rows) : holders(one.rows).map((found) => ({ id: found.id, first: found }))
+  const hows = useHows(first, round, running || comparing ? [] : all.map((r) => r.id))
+  const howChoices = hows.done ? sources.map((value) => ({ value, label: t.how[value] })) : []
+  const choices: { value: string; label: string }[] = comparing ? places.map((value) => ({ value, label: t.in[value] })) : howChoices
+  const only = choices.some((c) => c.value === chosen) ? chosen : 'all' // a filter applies only while it is shown
+  const rows = all.map((r) => ({ ...r, how: hows.hows.get(r.id) })).filter((r) => only === 'all' || r.how === only || r.compared === only)
+  const save = () => download(`${kind}-can.csv`, toCSV(words.column, rows, comparing), 'text/csv')
+  const explain = (of: Lookup | undefined, id: string) => {
+    if (of) void navigate({ to: '/workbench/check', search: questionOf(of, id) })
+  }
+  const why = (label: string, of: Lookup | undefined, id: string) => ({ label, onClick: () => explain(of, id), ...(isWildcard(id) ? { reason: texts.workbench.wildcard } : {}) })
   return (
     <Page title={words.title} about={words.about} fill>
       <Stack gap="sm" className="app-fill">
@@ -57,17 +65,18 @@ export function LookupPage({ kind, asked, onAsk }: { kind: 'who' | 'what'; asked
             </Group>
             <Group gap="xs">
               {choices.length > 0 && <SegmentedControl size="xs" className="app-scroll-box" aria-label={t.filterHow} value={only} onChange={setOnly} data={[{ value: 'all', label: t.all }, ...choices]} />}
-              {!running && !both && rows.length > 0 && !hows.done && <Button variant="default" size="compact-sm" loading={hows.busy} onClick={hows.start} title={t.showHowHint(hows.most)}>{t.showHow}</Button>}
-              {rows.length > 0 && <Button variant="default" size="compact-sm" onClick={save}>{t.csv}</Button>}
+              {!running && !comparing && rows.length > 0 && !hows.done && <Button variant="default" size="compact-sm" loading={hows.busy} onClick={hows.start} title={t.showHowHint(hows.most)}>{t.showHow}</Button>}
+              {ended && rows.length > 0 && <Button variant="default" size="compact-sm" onClick={save}>{t.csv}</Button>}
             </Group>
           </Group>
         )}
-        {complete && !running && error === undefined && one.rows.length + two.rows.length === 0 && <Empty kind="noMatch" title={words.none}>{where ? t.noneWhere(where) : words.noneHint}</Empty>}
+        {hows.done && all.length > hows.most && <Text size="sm">{t.partlyExplained(hows.most)}</Text>}
+        {complete && ended && one.rows.length + two.rows.length === 0 && <Empty kind="noMatch" title={words.none}>{where ? t.noneWhere(where) : words.noneHint}</Empty>}
         {rows.length > 0 && (
-          <DataTable<Row> label={t.results} counted rows={rows} rowKey={(r) => r.id} rowName={(r) => r.id} columns={columns(words.column, { how: hows.done || hows.busy, compared: !!both })}
-            onOpen={(r) => void navigate({ to: '/workbench/check', search: questionOf(kind, asked, r.id) })}
+          <DataTable<Row> label={t.results} counted rows={rows} rowKey={(r) => r.id} rowName={(r) => r.id} columns={columns(words.column, { how: hows.done || hows.busy, compared: comparing })}
+            onOpen={(r) => explain(r.first ? first : second, r.id)}
             actions={(r) => [
-              { label: t.why, onClick: () => void navigate({ to: '/workbench/check', search: questionOf(kind, asked, r.id) }), ...(r.id.endsWith(':*') ? { reason: texts.workbench.wildcard } : {}) },
+              ...(comparing ? [why(t.whyFirst, first, r.id), why(t.whySecond, second, r.id)] : [why(t.why, first, r.id)]),
               { label: t.relationships, onClick: () => void navigate({ to: '/workbench/relationships', search: { filter: kind === 'who' ? '@' + r.id : r.id } }) },
             ]} />
         )}
@@ -82,7 +91,7 @@ function other(first: Lookup, asked: Asked): Lookup {
   return first.kind === 'who' ? { ...l, resource: asked.vs } : { ...l, subject: asked.vs }
 }
 
-function questionOf(kind: 'who' | 'what', a: Asked, id: string) {
-  const q = kind === 'who' ? { resource: a.resource ?? '', subject: id } : { resource: id, subject: a.subject ?? '' }
-  return { ...q, permission: a.permission ?? '', ...(a.context ? { context: a.context } : {}), ...(a.at ? { at: a.at } : {}) }
+function questionOf(a: Lookup, id: string) {
+  const q = a.kind === 'who' ? { resource: a.resource, subject: id } : { resource: id, subject: a.subject }
+  return { ...q, permission: a.permission, ...(a.context ? { context: a.context } : {}), ...(a.at ? { at: a.at } : {}) }
 }

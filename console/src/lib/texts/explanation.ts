@@ -1,5 +1,8 @@
 import { count, list } from '../format'
 
+/** held words a relation: a noun is "owner of", and a participle "banned on". */
+const held = (relation: string): string => `${relation} ${/[^e]ed$/.test(relation) ? 'on' : 'of'}`
+
 export const explanation = {
   answers: { yes: 'Granted', no: 'Not granted', conditional: 'Depends on values', undecided: 'No answer' },
   /** words are the same of an assertion. */
@@ -8,8 +11,8 @@ export const explanation = {
   notGranted: 'Not granted',
   dependsOn: (names: string[]) => (names.length === 0 ? 'Depends on missing context values' : `Depends on ${list(names)}`),
   undecided: 'The check could not be decided',
-  is: (subject: string, relation: string, resource: string) => `${subject} is ${relation} of ${resource}`,
-  isNoLonger: (subject: string, relation: string, resource: string) => `${subject} is no longer ${relation} of ${resource}`,
+  is: (subject: string, relation: string, resource: string) => `${subject} is ${held(relation)} ${resource}`,
+  isNoLonger: (subject: string, relation: string, resource: string) => `${subject} is no longer ${held(relation)} ${resource}`,
   /** portal words the portal's relations whose names do not fit into "is … of". */
   portal: (subject: string, relation: string, resource: string, deleted: boolean): string | undefined => {
     const is = deleted ? 'is no longer' : 'is'

@@ -4,7 +4,7 @@ export const sandbox = {
   filesLabel: 'Sandbox files',
   run: 'Run',
   live: 'Start from live schema',
-  liveEffect: 'The live schema replaces the sandbox schema. No data is copied, and the other files are kept.',
+  liveEffect: 'The live schema replaces the sandbox schema. No data is copied. Of the other files, those of the example are cleared, and yours are kept.',
   noLive: 'The server has no schema. The sandbox is unchanged.',
   open: 'Open file',
   save: 'Save file',

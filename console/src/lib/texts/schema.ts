@@ -58,7 +58,7 @@ export const schema = {
   written: 'The schema was written.',
   writeFirst: 'Fix the errors before writing the schema.',
   nothingToWrite: 'There are no changes.',
-  conflict: (who: string, when: string, why: string) => `${who} changed the schema ${when}${why ? `: “${why}”` : '.'}`,
+  conflict: (who: string, when: string, why: string) => `${who || 'Someone'} changed the schema${when && ` ${when}`}${why ? `: “${why}”` : '.'}`,
   conflictTheirs: 'Their changes',
   takeTheirs: 'Use theirs',
   keepMine: 'Keep mine',

@@ -1,3 +1,5 @@
+import { plural } from '../format'
+
 export const watch = {
   about: 'Relationship changes in real time. Open a change to see its author.',
   filter: 'Filter',
@@ -7,9 +9,9 @@ export const watch = {
   clear: 'Clear',
   waiting: 'Waiting for changes',
   waitingHint: 'New changes appear here as they are written.',
-  paused: (n: string) => `Paused; ${n} changes are waiting`,
+  paused: (n: number) => `Paused; ${plural(n, 'change is', 'changes are')} waiting`,
   rate: (n: string) => `${n} changes per second`,
-  total: (n: string) => `${n} changes`,
+  total: (n: number) => plural(n, 'change'),
   kept: (n: string) => `the newest ${n} are kept`,
   failed: 'Watch',
   ended: 'The server ended the watch, perhaps because a node stopped. Try again to continue from now.',

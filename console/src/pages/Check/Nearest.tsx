@@ -43,7 +43,7 @@ export function Nearest({ remedies: all, past, subject }: { remedies: RemedyJson
   const grants = all.flatMap((r) => (ours.has(placeOf(r)) ? grantOf(r) ?? [] : []))
   const remedies = grants.length > 0 ? all.filter((r) => !ours.has(placeOf(r)) && !reservedBy(me, r)) : all
   if (remedies.length === 0) return grants.length > 0 ? <Mend grants={grants} subject={subject} /> : null
-  const updates = (chosen?.changes ?? []).map((c): RelationshipUpdateJson => ({ ...c, operation: c.operation === 'OPERATION_DELETE' ? c.operation : 'OPERATION_TOUCH' }))
+  const updates = chosen?.changes ?? [] // a create fails, where a touch would remove the caveat that somebody has written since
   const apply = async () => {
     await write.mutateAsync({ updates })
     saved(t.applied)

@@ -1,5 +1,6 @@
 import { useState } from 'react'
 import { Button, Group, Paper, SimpleGrid, Table, Text, Title } from '@mantine/core'
+import { atLeast, useMe } from '../../api/me'
 import { useNode, useSeries } from '../../api/node'
 import type { SeriesPointJson } from '../../api/gen/pemba/console/v1/node_pb'
 import type { MemberJson } from '../../api/gen/pemba/v1/cluster_pb'
@@ -19,7 +20,8 @@ const short = (n: number | undefined): string | undefined => (n === undefined ? 
 export function Activity({ member }: { member: MemberJson | undefined }) {
   const [table, setTable] = useState(false)
   const points = useSeries().data?.points ?? []
-  const commit = useNode(member?.id ?? '').data?.raft?.commitIndex
+  const mayDescribe = atLeast(useMe().operations, 'admin')
+  const commit = useNode(member?.id ?? '', mayDescribe).data?.raft?.commitIndex
   const times = points.map((p) => Date.parse(p.time ?? ''))
   const line = (value: (p: SeriesPointJson) => number | undefined, name = '') => ({ name, values: points.map(value) })
   return (

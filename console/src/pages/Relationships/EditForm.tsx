@@ -1,9 +1,11 @@
 import { useRef, useState } from 'react'
 import { Button, Select, Textarea } from '@mantine/core'
+import { useMutation } from '@tanstack/react-query'
+import { stored } from '../../api/browse'
 import { isApiError } from '../../api/errors'
 import type { RelationshipJson } from '../../api/gen/authzed/api/v1/core_pb'
 import { useMe } from '../../api/me'
-import { update, useWrite, type Operation } from '../../api/relationships'
+import { update, useForget, useWrite, type Operation } from '../../api/relationships'
 import { definitionOf, useOutline } from '../../api/schema'
 import { saved } from '../../components/Announcer'
 import { Comparison } from '../../components/Comparison'
@@ -17,15 +19,17 @@ import { Conflict } from '../../components/Outcome'
 import { Said } from '../../components/Said'
 import { exactly, type Filter } from '../../lib/filter'
 import { localTime } from '../../lib/moment'
-import { keyText, objectText, parseContext, parseObject, parseSubject, subjectText } from '../../lib/relationship'
+import { isSame, keyText, objectText, parseContext, parseObject, parseSubject, subjectText } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
 
 const t = texts.relationships
-const labels = { resource: texts.workbench.check.resource, relation: t.columns.relation, subject: texts.workbench.check.subject, values: t.values }
+const labels = { resource: texts.workbench.check.resource, relation: t.columns.relation, subject: texts.workbench.check.subject, values: t.values, expires: t.expires }
 type Faults = Partial<Record<keyof typeof labels, string>>
 
 const toMinute = (at: string | undefined): string => localTime(at).slice(0, 16)
+
+const hasPassed = (local: string): boolean => new Date(local).getTime() <= Date.now()
 
 /** explained replaces the two refusals of an edit that the server states in terms of its transaction. */
 function explained(error: unknown): unknown {
@@ -39,6 +43,9 @@ export function EditForm({ relationship, filter, onDone }: { relationship?: Rela
   const outline = useOutline().data
   const { reserved } = useMe()
   const write = useWrite()
+  const reread = useMutation({ mutationFn: stored })
+  const forget = useForget()
+  const [newer, setNewer] = useState<RelationshipJson>() // what somebody else has made of the edited relationship
   const [first] = useState({
     resource: relationship ? objectText(relationship.resource) : filter.type ? `${filter.type}:${filter.id.endsWith('%') ? '' : filter.id}` : '',
     relation: relationship?.relation ?? filter.relation,
@@ -71,6 +78,7 @@ export function EditForm({ relationship, filter, onDone }: { relationship?: Rela
     const context = attempt('values', () => (f.caveat && f.values.trim() ? parseContext(f.values) : undefined))
     if (resource && reserved.includes(resource.objectType ?? '')) found.resource = t.reserved
     if (!f.relation) found.relation = t.chooseRelation
+    if (f.expires !== first.expires && hasPassed(f.expires)) found.expires = t.expiresPast
     setFaults(found)
     if (Object.keys(found).length > 0 || !resource || !subject) return undefined
     return {
@@ -82,9 +90,7 @@ export function EditForm({ relationship, filter, onDone }: { relationship?: Rela
   // A new subject makes a new relationship. One transaction replaces the old one, so constraints see only the result.
   const updates = (operation: Operation, r: RelationshipJson) =>
     relationship && keyText(r) !== keyText(relationship) ? [update('delete', relationship), update('create', r)] : [update(operation, r)]
-  const submit = (operation: Operation) => {
-    const r = read()
-    if (!r) return
+  const save = (operation: Operation, r: RelationshipJson) => {
     const there = relationship ? { preconditions: [{ operation: 'OPERATION_MUST_MATCH' as const, filter: exactly(relationship) }] } : {} // else it would be made again
     const onSuccess = () => {
       saved(t.added)
@@ -92,9 +98,26 @@ export function EditForm({ relationship, filter, onDone }: { relationship?: Rela
     }
     write.mutate({ updates: updates(operation, r), ...there }, { onSuccess })
   }
+  /** submit writes, unless the stored relationship is no longer the one that the user has seen. */
+  const submit = (operation: Operation, seen: RelationshipJson | undefined) => {
+    const r = read()
+    if (!r) return
+    if (!seen) return save(operation, r)
+    // Preconditions cannot name a caveat or an expiration, so those are compared just before the write.
+    const onSuccess = (now: RelationshipJson | undefined) => {
+      const changed = now !== undefined && !isSame(now, seen) && !isSame(now, r) // it equals r after a lost response
+      setNewer(changed ? now : undefined)
+      if (!changed) save(operation, r)
+    }
+    reread.mutate(seen, { onSuccess })
+  }
+  const reload = () => {
+    void forget()
+    onDone()
+  }
   const dirty = (Object.keys(f) as (keyof typeof f)[]).some((k) => f[k] !== first[k])
   return (
-    <DialogForm onSubmit={() => submit(relationship ? 'touch' : 'create')} onCancel={onDone} action={relationship ? texts.common.save : t.add} dirty={dirty} busy={write.isPending}
+    <DialogForm onSubmit={() => submit(relationship ? 'touch' : 'create', relationship)} onCancel={onDone} action={relationship ? texts.common.save : t.add} dirty={dirty} busy={reread.isPending || write.isPending}
       aside={<Button variant="subtle" onClick={() => preview(read())}>{texts.comparison.preview}</Button>}>
       {relationship
         ? <Said of={relationship} />
@@ -107,11 +130,13 @@ export function EditForm({ relationship, filter, onDone }: { relationship?: Rela
       <ObjectInput kind="subject" label={labels.subject} data-path="subject" value={f.subject} {...(relationship ? { first: true, description: t.subjectHint } : {})} onChange={(subject) => set({ subject })} {...(faults.subject ? { error: faults.subject } : {})} />
       {(outline?.caveats.length ?? 0) > 0 && <Select label={t.caveat} data={outline?.caveats.map((c) => c.name) ?? []} value={f.caveat || null} onChange={(caveat) => set({ caveat: caveat ?? '' })} placeholder={t.noCaveat} clearable />}
       {f.caveat && <Textarea label={labels.values} data-path="values" value={f.values} onChange={(e) => set({ values: e.currentTarget.value })} autosize minRows={2} classNames={{ input: 'app-mono' }} spellCheck={false} {...(faults.values ? { error: faults.values } : {})} />}
-      <DateInput ref={expiry} type="datetime-local" label={t.expires} description={t.expiresHint} value={f.expires} onChange={(expires) => set({ expires })} />
+      <DateInput ref={expiry} type="datetime-local" label={labels.expires} data-path="expires" description={t.expiresHint} error={faults.expires} value={f.expires} onChange={(expires) => set({ expires })} />
       {previewed && <Comparison request={{ write: { updates: updates('touch', previewed) } }} />}
       <FormFailure error={undefined} what={t.add} errors={faults} labels={labels} />
+      {newer && <Conflict onReload={reload} onApply={() => submit('touch', newer)}>{t.editedChanged}<Said of={newer} /></Conflict>}
+      {reread.isError && <Failure error={reread.error} what={t.edit} />}
       {!relationship && isApiError(write.error, 'ALREADY_EXISTS')
-        ? <Conflict onReload={onDone} onApply={() => submit('touch')}>{t.exists}</Conflict>
+        ? <Conflict onReload={reload} onApply={() => submit('touch', undefined)}>{t.exists}</Conflict>
         : write.isError && <Failure error={explained(write.error)} what={relationship ? t.edit : t.add} />}
     </DialogForm>
   )

@@ -2,8 +2,8 @@ import { useMemo, useState } from 'react'
 import { Alert, Button, FileButton, List, SegmentedControl, Text, Textarea } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
 import { useMutation } from '@tanstack/react-query'
-import { planImport, runImport, type Input } from '../../api/imports'
-import { comparisonOf, usePlannedChange, type Outcome, type Planned } from '../../api/plans'
+import { planImport, runImport, type Input, type PlannedImport } from '../../api/imports'
+import { comparisonOf, sizeOf, usePlannedChange, type Outcome } from '../../api/plans'
 import { announce } from '../../components/Announcer'
 import { Coded } from '../../components/Coded'
 import { Comparison } from '../../components/Comparison'
@@ -13,13 +13,23 @@ import { Failure } from '../../components/Failure'
 import { Partial } from '../../components/Outcome'
 import { PlanStatus, PlanSummary } from '../../components/Plan'
 import { count } from '../../lib/format'
-import { readLines } from '../../lib/importer'
+import { readLines, type Fault } from '../../lib/importer'
 import { readText } from '../../lib/textFile'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
 
 const t = texts.relationships
 const shown = 10
+
+/** Skipped lists the first lines that will not be imported. */
+function Skipped({ title, faults }: { title: string; faults: Fault[] }) {
+  if (faults.length === 0) return null
+  return (
+    <Alert color="yellow" title={title} style={{ overflowWrap: 'anywhere' }}>
+      <List size="sm">{faults.slice(0, shown).map((f) => <List.Item key={f.item}><span className="app-mono">{f.item}</span>: <Coded>{f.reason}</Coded></List.Item>)}</List>
+    </Alert>
+  )
+}
 
 /** Import writes relationships from a file or a text, and keeps what is refused. */
 export function Import({ onOutcome, onDone }: { onOutcome: (o: Outcome) => void; onDone: () => void }) {
@@ -31,7 +41,7 @@ export function Import({ onOutcome, onDone }: { onOutcome: (o: Outcome) => void;
   const change = usePlannedChange({
     key: ['import', mode, text],
     plan: settled === text && lines.length > 0 ? (signal) => planImport({ lines, mode }, signal) : undefined,
-    write: async (confirmed: Planned, signal) => {
+    write: async (confirmed: PlannedImport, signal) => {
       const { result, outcome } = await runImport({ lines, mode }, confirmed, signal)
       if (outcome) onOutcome(outcome)
       announce(t.imported(count(result.done), count(lines.length)))
@@ -39,6 +49,7 @@ export function Import({ onOutcome, onDone }: { onOutcome: (o: Outcome) => void;
     },
   })
   const { plan: planned, writing, result } = change
+  const action = planned ? t.importRun(count(sizeOf(planned.plan) + Number(planned.plan.unchanged ?? 0))) : t.import
   const opening = useMutation({ mutationFn: (file: File) => readText(file) })
   const edit = (value: string) => {
     opening.reset()
@@ -51,7 +62,7 @@ export function Import({ onOutcome, onDone }: { onOutcome: (o: Outcome) => void;
   }
   return (
     <DialogForm onSubmit={() => change.confirm()} onCancel={writing ? change.stop : onDone} cancel={writing ? texts.common.stop : texts.common.close}
-      action={t.importRun(count(lines.length))} dirty={text.trim() !== '' && !result} busy={writing} ready={change.ready}
+      action={action} dirty={text.trim() !== '' && !result} busy={writing} ready={change.ready}
       aside={<Button variant="subtle" disabled={writing || lines.length === 0 || !!result} onClick={() => setPreviewing(true)}>{texts.comparison.preview}</Button>}>
       <div>
         <Text size="sm"><Coded>{t.importHint}</Coded></Text>
@@ -63,11 +74,8 @@ export function Import({ onOutcome, onDone }: { onOutcome: (o: Outcome) => void;
       {opening.isError && <Failure error={opening.error} what={t.import} />}
       <Textarea label={t.importText} value={text} readOnly={writing} onChange={(e) => edit(e.currentTarget.value)} rows={8} classNames={{ input: 'app-mono' }} spellCheck={false} data-autofocus />
       <SegmentedControl aria-label={t.importMode} value={mode} readOnly={writing} onChange={chooseMode} data={[{ value: 'touch', label: t.importReplace }, { value: 'create', label: t.importKeep }]} orientation="vertical" fullWidth classNames={{ label: 'app-wrap' }} />
-      {faults.length > 0 && !result && (
-        <Alert color="yellow" title={t.importFaults(count(faults.length))}>
-          <List size="sm">{faults.slice(0, shown).map((f) => <List.Item key={f.item}><span className="app-mono">{f.item}</span>: {f.reason}</List.Item>)}</List>
-        </Alert>
-      )}
+      {!result && <Skipped title={t.importFaults(count(faults.length))} faults={faults} />}
+      {planned && <Skipped title={t.importRefused(planned.refused.length)} faults={planned.refused} />}
       <PlanStatus of={change} />
       {planned && <Gains of={planned} stage="planned" />}
       {planned && <PlanSummary of={planned.plan} />}

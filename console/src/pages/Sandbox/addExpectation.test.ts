@@ -10,6 +10,10 @@ test.each([
   ['# assertFalse: []\n', '# assertFalse: []\nassertFalse:\n  - a#b@c\n'],
   ['assertFalse: []\n', "assertFalse: ['a#b@c']\n"],
   ['{"assertFalse": ["x"]}', `{"assertFalse": ['a#b@c', "x"]}`],
+  ['assertFalse: null\nassertTrue: null\n', 'assertFalse:\n  - a#b@c\nassertTrue: null\n'],
+  ['assertFalse: ~ # none\n', 'assertFalse: # none\n  - a#b@c\n'],
+  ['{"assertFalse":null}', `{"assertFalse": ['a#b@c']}`],
+  ['{}\n', 'assertFalse:\n  - a#b@c\n'],
 ])('adds an item to %j', (before, after) => {
   expect(addExpectation(before, 'assertFalse', '- a#b@c')).toBe(after)
 })

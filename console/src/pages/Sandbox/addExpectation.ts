@@ -1,5 +1,14 @@
+/** withoutNull replaces a null, in place of the list or of all assertions, with something that takes items. */
+function withoutNull(assertions: string, section: string): string {
+  if (/^\s*(null|~|\{\s*\})\s*$/i.test(assertions)) return ''
+  const inBraces = assertions.trimStart().startsWith('{')
+  const nullList = new RegExp(`^([^#\\n]*?["']?${section}["']?\\s*:) *(null|Null|NULL|~)(?![^\\s,}])`, 'm')
+  return assertions.replace(nullList, inBraces ? '$1 []' : '$1')
+}
+
 /** addExpectation returns the YAML of the assertions with one more item, such as "- a#b@c", in a list. */
-export function addExpectation(assertions: string, section: string, item: string): string {
+export function addExpectation(yaml: string, section: string, item: string): string {
+  const assertions = withoutNull(yaml, section)
   const flow = new RegExp(`^[^#\\n]*?["']?${section}["']?\\s*:\\s*\\[`, 'm').exec(assertions)
   if (flow) {
     const end = flow.index + flow[0].length

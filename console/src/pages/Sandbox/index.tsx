@@ -67,7 +67,9 @@ export function Sandbox() {
   const copyLiveSchema = async () => {
     const { schemaText } = filesOf((await start.mutateAsync()).files)
     if (schemaText === '') return // keeps the user's draft
-    replace({ schemaText })
+    // The example does not fit another schema, but what the user has written may.
+    const untouched = order.filter(({ key }) => files[key] === exampleFiles[key])
+    replace({ ...Object.fromEntries(untouched.map(({ key }) => [key, ''])), schemaText })
     show('schemaText')
   }
   const open = async (file: File) => {

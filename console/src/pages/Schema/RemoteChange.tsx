@@ -18,7 +18,7 @@ export function RemoteChange({ base, live, text, onTake, onKeep, onMerge }: Prop
   const when = v?.time ? ago(new Date(v.time), new Date(history.dataUpdatedAt)) : ''
   return (
     <Alert color="yellow" role="alert" variant="light" title={texts.common.conflict} mb="sm" className="app-no-shrink">
-      <Text size="sm">{t.conflict(v?.actor || texts.workbench.history.nobody, when, v?.reason ?? '')}</Text>
+      <Text size="sm">{t.conflict(v?.actor ?? '', when, v?.reason ?? '')}</Text>
       <Text size="sm" fw={600} mt="xs">{t.conflictTheirs}</Text>
       <Diff from={base?.revision ?? '0'} to={live?.revision ?? ''} />
       <Group mt="xs">

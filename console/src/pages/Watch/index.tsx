@@ -62,7 +62,7 @@ export function Watch() {
           <Button variant="default" onClick={tail.clear}>{t.clear}</Button>
         </Group>
         <Text size="sm" c="dimmed">
-          {paused && tail.waiting > 0 ? t.paused(count(tail.waiting)) : `${t.total(count(tail.total))} · ${t.rate(tail.rate.toFixed(1))}${tail.total > kept ? ' · ' + t.kept(count(kept)) : ''}`}
+          {paused && tail.waiting > 0 ? t.paused(tail.waiting) : `${t.total(tail.total)} · ${t.rate(tail.rate.toFixed(1))}${tail.total > kept ? ' · ' + t.kept(count(kept)) : ''}`}
         </Text>
         {tail.error !== undefined && <Refused error={tail.error} what={t.failed} permission={texts.workbench.permission} retry={() => setRound(round + 1)} />}
         {tail.changes.length === 0 && tail.error === undefined && !fault && <Empty kind="nothing" title={t.waiting}>{t.waitingHint}</Empty>}

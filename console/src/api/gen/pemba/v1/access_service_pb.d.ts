@@ -9,6 +9,7 @@ import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { CheckPermissionResponse_Permissionship, CheckPermissionResponse_PermissionshipJson, Consistency, ConsistencyJson, Precondition, PreconditionJson, RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
 import type { Cascade, CascadeJson, CascadePlan, CascadePlanJson, Membership, MembershipJson } from "./cascade_pb";
 import type { ChangePlan, ChangePlanJson } from "./change_plan_pb";
+import type { RefusedItem, RefusedItemJson } from "./transaction_service_pb";
 import type { UndoSelection, UndoSelectionJson } from "./change_service_pb";
 import type { StructJson, Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 import type { ObjectReference, ObjectReferenceJson, Relationship, RelationshipJson, RelationshipUpdate, RelationshipUpdateJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
@@ -120,6 +121,13 @@ export declare type PlanWriteResponse = Message<"pemba.v1.PlanWriteResponse"> & 
    * @generated from field: pemba.v1.CascadePlan cascade = 2;
    */
   cascade?: CascadePlan;
+
+  /**
+   * the updates that skip_refused has left out
+   *
+   * @generated from field: repeated pemba.v1.RefusedItem refused = 3;
+   */
+  refused: RefusedItem[];
 };
 
 /**
@@ -137,6 +145,13 @@ export declare type PlanWriteResponseJson = {
    * @generated from field: pemba.v1.CascadePlan cascade = 2;
    */
   cascade?: CascadePlanJson;
+
+  /**
+   * the updates that skip_refused has left out
+   *
+   * @generated from field: repeated pemba.v1.RefusedItem refused = 3;
+   */
+  refused?: RefusedItemJson[];
 };
 
 /**
