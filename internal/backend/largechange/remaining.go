@@ -25,7 +25,7 @@ import (
 //
 //   - the cascade reaches, unless the object and the access both belong to another tenant too;
 //   - it would reach with a relation that the caller has forgotten; or
-//   - has one of the cascade's types, but no link to any tenant.
+//   - has a type that names its parent, but no link to any tenant.
 
 const allowRemaining = "--allow-remaining (the header Pemba-Allow-Remaining: true)"
 
@@ -149,7 +149,7 @@ func (s *remainingSearch) run(ctx context.Context) error {
 			return err
 		}
 	}
-	types := s.types()
+	types := s.childTypes() // a role binding without an owner grants nothing
 	seen := map[engine.Object]bool{}
 	for r := range s.OfMember() {
 		o := r.Resource

@@ -187,10 +187,31 @@ func (c *comparison) keptList() (all []engine.Relationship) {
 	return all
 }
 
+// keepsGrants reports whether a kept restriction may also give access. That spares the comparisons for
+// the usual membership of a group that is only banned.
 func (c *comparison) keepsGrants() bool {
 	for key := range c.kept {
-		if c.Rules.grants(&key) {
+		if c.Rules.grants(&key) && c.leadsToAccess(key.Resource) {
 			return true
+		}
+	}
+	return false
+}
+
+// leadsToAccess reports whether an object has permissions of its own, or a link that can grant refers to it.
+func (c *comparison) leadsToAccess(o engine.Object) bool {
+	for _, m := range c.Rules.models() {
+		if slices.ContainsFunc(m.access, func(n accessdiff.Name) bool { return n.Type == o.Type }) {
+			return true
+		}
+		for _, k := range c.Rules.links().Kinds {
+			if k.SubjectType != o.Type || !m.granting[k] {
+				continue
+			}
+			links, _, err := c.Snap.Resources(engine.Subject{Object: o, Relation: k.SubjectRelation}, k.Type, k.Relation, "")
+			if len(links) > 0 || err != nil { // the comparison then reports the error
+				return true
+			}
 		}
 	}
 	return false
