@@ -7,7 +7,7 @@ import (
 
 // Canonical prints the schema as ReadSchema returns it: the flags in use, caveats
 // by name, definitions by name with their members in source order, partials
-// expanded, without annotations. It compiles to an equal schema. There is no
+// expanded, without annotations, with all statements. It compiles to an equal schema. There is no
 // newline at the end.
 func (s *Schema) Canonical() string {
 	var blocks []string
@@ -18,11 +18,15 @@ func (s *Schema) Canonical() string {
 	if len(uses) > 0 {
 		blocks = append(blocks, strings.Join(uses, "\n"))
 	}
+	statements := s.statementLines()
+	if len(statements[""]) > 0 {
+		blocks = append(blocks, strings.Join(statements[""], "\n"))
+	}
 	for _, c := range s.caveatSet {
 		blocks = append(blocks, c.canonical())
 	}
 	for _, t := range s.sorted {
-		blocks = append(blocks, t.canonical())
+		blocks = append(blocks, t.canonical(statements[t.Name]))
 	}
 	return strings.Join(blocks, "\n\n")
 }
@@ -43,11 +47,11 @@ func (c *Caveat) canonical() string {
 	return b.String()
 }
 
-func (t *Type) canonical() string {
+func (t *Type) canonical(statements []string) string {
 	var b strings.Builder
 	writeLines(&b, "", docLines(t.Doc))
 	b.WriteString("definition " + t.Name + " {")
-	if len(t.Members)+len(t.Constraints) == 0 {
+	if len(t.Members)+len(t.Constraints)+len(statements) == 0 {
 		b.WriteString("}")
 		return b.String()
 	}
@@ -73,6 +77,10 @@ func (t *Type) canonical() string {
 		write(r.Doc, r.Declaration())
 	}
 	constraintsAt(len(t.Members))
+	if len(statements) > 0 && !first {
+		b.WriteString("\n")
+	}
+	writeLines(&b, "\t", statements)
 	b.WriteString("}")
 	return b.String()
 }

@@ -64,6 +64,7 @@ func (c *compiler) compile() (*Schema, error) {
 	c.checkPermissions()
 	c.checkConstraints()
 	c.checkReserved()
+	c.collectStatements()
 	if c.o.Lenient {
 		return c.s, c.faults()
 	}

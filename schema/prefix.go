@@ -7,11 +7,12 @@ import (
 
 // ReplacePrefix returns a copy of the schema in which every type begins with to instead of from,
 // which must begin every type. That is much cheaper than compiling the renamed schema. The copy has
-// no source and no warnings, because they name the former types, and it shares the caveats.
+// no source, warnings or statements, because they name the former types, and it shares the caveats.
 func (s *Schema) ReplacePrefix(from, to string) *Schema {
 	next := *s
 	next.source = ""
 	next.warnings = nil
+	next.statements = nil
 	next.types = make(map[string]*Type, len(s.types))
 	next.entries = make(map[string][]Entry, len(s.entries))
 	c := &copier{

@@ -132,7 +132,10 @@ func (c *Comparison) confirm(ctx context.Context, x *Example, d Direction) bool 
 	if errBefore != nil || errAfter != nil {
 		return false
 	}
-	if d == Gain {
+	if d == holds {
+		x.Before = engine.No
+	}
+	if d != Loss {
 		x.Violations = engine.NewMemory(after...).Violations(c.after)
 		return x.After > x.Before
 	}

@@ -69,7 +69,7 @@ func (s *search) expand(n *node) bool {
 			}
 		}
 	}
-	return s.choose(0)
+	return s.assumePremises(n.typ) && s.choose(0)
 }
 
 // assume adds a goal and all that it forces. It reports false for a contradiction.
@@ -167,13 +167,17 @@ func (s *search) canSatisfy(first int) bool {
 
 // edgeFor returns the relationship with the smallest example that satisfies a demand, or the zero edge.
 func (s *search) edgeFor(demand goal) (best edge) {
-	only := s.isConstrained(demand.set, schema.AtMostOne) // one relationship must satisfy all demands
+	// One relationship must satisfy all demands.
+	only := s.isConstrained(demand.set, schema.AtMostOne) || (s.premises != nil && s.premises.atMostOne[demand.set])
 	for i, f := range s.formsOf(demand.set) {
 		if demand.operands[i] == s.never || !s.mayUse(f) {
 			continue
 		}
 		for _, isSubject := range s.identities(f.typ) {
 			if f.wildcard && isSubject != (f.typ == s.subject.Type) { // the wildcard of its type stands for the subject
+				continue
+			}
+			if s.anonymous && isSubject && !f.wildcard {
 				continue
 			}
 			s.steps--

@@ -41,6 +41,10 @@ type mode struct {
 	subject Set  // a type, and the relation of a userset
 	proves  bool // otherwise it finds examples
 	preferences
+
+	// For a Prover.
+	anonymous bool      // only wildcards lead to the subject
+	premises  *premises // may be nil
 }
 
 // preferences restrict examples.
@@ -92,7 +96,7 @@ func (s *search) solve(typ string, literals ...literal) (*node, outcome) {
 			goals[i] = goal{literal: l}
 		}
 		root, _ := s.nodeOf(typ, isSubject, goals)
-		if root == nil {
+		if root == nil || (s.anonymous && isSubject) {
 			continue
 		}
 		if result := s.solveNode(root); result != impossible {

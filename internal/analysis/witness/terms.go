@@ -346,13 +346,13 @@ func (t *terms) formsOf(relation Set) []form {
 	before := t.before.Relation(relation.Type, relation.Name)
 	after := t.after.Relation(relation.Type, relation.Name)
 	var forms []form
-	for _, r := range []*schema.Relation{after, before} {
+	for i, r := range []*schema.Relation{after, before} {
 		if r == nil {
 			continue
 		}
 		for _, a := range r.Allowed {
 			k := kindOf(a)
-			if r == before && allows(after, k) {
+			if i == 1 && allows(after, k) { // the two may be one relation
 				continue
 			}
 			inBoth := allows(before, k) && allows(after, k)

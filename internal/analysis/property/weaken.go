@@ -1,0 +1,99 @@
+package property
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pemba-authz/pemba/schema"
+)
+
+// Weakening is an edit after which a proof promises less.
+type Weakening struct {
+	Statement schema.Statement
+	IsAdded   bool // it is an assumption of the later model, and otherwise a property of the earlier one
+	Message   string
+}
+
+// Weakenings returns the properties that a later model no longer states in full, and the assumptions
+// that the earlier one did not make. It compares their text, apart from names and layout, so an operand
+// that is rewritten counts too. Invalid statements state nothing.
+func Weakenings(before, after *Model) (all []Weakening) {
+	earlier := before.valid()
+	later := after.valid()
+	for _, s := range earlier {
+		if s.assumed {
+			continue
+		}
+		// The properties of a type that is removed have nothing left to protect.
+		survives := func(c claim) bool {
+			t := after.Schema.Type(c.typ.Name)
+			return t != nil && (c.match == "" || t.Relation(c.match) != nil)
+		}
+		if slices.ContainsFunc(s.claims, survives) && !s.isCovered(later, survives) {
+			all = append(all, Weakening{Statement: s.source, Message: fmt.Sprintf("the property %s is removed, weakened or rewritten", s.title())})
+		}
+	}
+	for _, s := range later {
+		if s.assumed && !s.isCovered(earlier, func(claim) bool { return true }) {
+			all = append(all, Weakening{Statement: s.source, IsAdded: true, Message: fmt.Sprintf("the assumption %s is added or widened", s.title())})
+		}
+	}
+	return all
+}
+
+// stated is a valid statement.
+type stated struct {
+	*resolved
+	source schema.Statement
+}
+
+func (m *Model) valid() (all []stated) {
+	for _, source := range m.Statements {
+		if r, f := m.resolve(&source); f == nil {
+			all = append(all, stated{r, source})
+		}
+	}
+	return all
+}
+
+func (s stated) title() string {
+	if s.source.Type == "" {
+		return s.name.text
+	}
+	return s.source.Type + "#" + s.name.text
+}
+
+// isCovered reports whether one of some statements says at least as much, for the claims that count, and
+// also for the types and permissions that may be added later.
+func (s stated) isCovered(others []stated, counts func(claim) bool) bool {
+	return slices.ContainsFunc(others, func(other stated) bool {
+		sameScope := other.source.Type == "" || other.source.Type == s.source.Type
+		if !sameScope || other.assumed != s.assumed || !other.hasOperandsOf(s.statement) || !other.concernsSubjectsOf(s) || !other.exceptsNoMoreThan(s.statement) {
+			return false
+		}
+		claimed := map[[2]string]bool{}
+		for _, c := range other.claims {
+			claimed[[2]string{c.typ.Name, c.match}] = true
+		}
+		return !slices.ContainsFunc(s.claims, func(c claim) bool { return counts(c) && !claimed[[2]string{c.typ.Name, c.match}] })
+	})
+}
+
+func (s *statement) hasOperandsOf(other *statement) bool {
+	const placeholder = "*"
+	same := func(a, b *expr) bool { return a.format(placeholder) == b.format(placeholder) }
+	return s.function.text == other.function.text && slices.EqualFunc(s.operands, other.operands, same) && matches(s.pattern.text, other.pattern.text)
+}
+
+func (s stated) concernsSubjectsOf(other stated) bool {
+	if s.subjectTypes == nil {
+		return true
+	}
+	return other.subjectTypes != nil && !slices.ContainsFunc(other.subjectTypes, func(t string) bool { return !slices.Contains(s.subjectTypes, t) })
+}
+
+func (s *statement) exceptsNoMoreThan(other *statement) bool {
+	return !slices.ContainsFunc(s.except, func(exception word) bool {
+		return !slices.ContainsFunc(other.except, func(earlier word) bool { return matches(earlier.text, exception.text) })
+	})
+}
