@@ -31,6 +31,7 @@ export const account = () => company(async ({ d, browser, as }) => {
   const token = await page.locator('[data-secret]').filter({ hasNotText: secret }).textContent()
 
   await page.getByRole('tab', { name: 'Preferences' }).click()
+  await page.getByRole('dialog', { name: 'Leave without copying?' }).getByRole('button', { name: 'Leave' }).click()
   await page.getByLabel('Dark').check()
   assert.equal(await page.evaluate(() => document.documentElement.dataset.mantineColorScheme), 'dark')
   await audit(page, 'me-settings')

@@ -206,7 +206,7 @@ func (v *view) ends(resp *portalv1.ListAuditRecordsResponse) error {
 // openAudit refuses callers who may not read the audit log, and records that it was
 // opened if note is set.
 func (s *auditService) openAudit(ctx context.Context, v *view, name, sentence string, note bool) error {
-	a := &action{name: name, on: v.company(), permission: "read_audit", sentence: sentence}
+	a := &action{name: name, on: v.company(), permission: "read_audit"}
 	if err := v.need(ctx, a.on, a.permission); err != nil {
 		s.refused(ctx, a, err)
 		return err

@@ -88,7 +88,10 @@ func (n *notes) refused(ctx context.Context, a *action, err error) {
 	e.Service = a.service
 	e.Result = resultRefused
 	e.Reason = r.Msg
-	e.Sentence = a.sentence
+	e.Sentence = attemptSentence(a.name, e.TargetName)
+	if target == v.company() { // every record of the log concerns the company
+		e.Sentence = attemptSentence(a.name, "")
+	}
 	if r.Permission != "" {
 		e.Permission = r.Resource.String() + "#" + r.Permission
 	}

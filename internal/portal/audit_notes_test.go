@@ -42,7 +42,7 @@ func TestNotes_TenAMinuteAreRecorded(t *testing.T) {
 	n := f.notes
 	try := func(times int) {
 		for range times {
-			n.refused(as(t, "acme", bea), &action{name: "user.create", on: company("acme"), sentence: "created somebody"},
+			n.refused(as(t, "acme", bea), &action{name: "user.create", on: company("acme")},
 				&Error{Code: NotAllowed, Resource: company("acme"), Permission: "create_user", Msg: "you may not"})
 		}
 	}

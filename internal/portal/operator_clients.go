@@ -373,7 +373,7 @@ func (p *Portal) Enter(ctx context.Context, userID string, c *ServiceClient) (*E
 	}
 	if err := v.need(ctx, sub, "access_portal"); err != nil {
 		if !session.IsPassive(ctx) {
-			p.refused(ctx, &action{name: "service.enter", on: sub, permission: "access_portal", service: c.Service, sentence: "was denied access to " + c.Name}, err)
+			p.refused(ctx, &action{name: "service.enter", on: sub, permission: "access_portal", service: c.Service, called: c.Name}, err)
 		}
 		return nil, err
 	}

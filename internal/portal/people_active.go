@@ -31,6 +31,9 @@ func (s *peopleService) ActivateUser(ctx context.Context, r *portalv1.ActivateUs
 		if err := v.confirmReturn(a, r.Id); err != nil || a.unchanged {
 			return err
 		}
+		if err := v.reportUninvited(ctx, a, r.Id); err != nil {
+			return err
+		}
 		return v.planLicenses(ctx, a)
 	})
 }
@@ -76,7 +79,7 @@ func (v *view) neverActive(id string) (bool, error) {
 
 // DeactivateUser takes all rights from a user, but keeps the roles. If the user is the
 // only holder of a role that must be held, a successor gets it in the same transaction,
-// unless there are very many workspaces.
+// unless there are very many workspaces. Such ownership is not kept.
 func (s *peopleService) DeactivateUser(ctx context.Context, r *portalv1.DeactivateUserRequest) (*portalv1.Written, error) {
 	for {
 		written, err := s.act(ctx, func(v *view, a *action) error {
@@ -204,7 +207,8 @@ func (s *peopleService) PreviewDeactivation(ctx context.Context, r *portalv1.Pre
 	}
 	who := v.person(r.Id)
 	for _, role := range roles {
-		if role.has && (!role.last || r.Successor != "") {
+		staysAdministrator := role.relation != roleOwner && r.Successor != ""
+		if role.has && (!role.last || staysAdministrator) {
 			resp.Effects = append(resp.Effects, v.kept(who, role.on, role.relation))
 		}
 	}

@@ -175,6 +175,11 @@ func (v *view) planUpdateUserRequest(ctx context.Context, a *action, r *portalv1
 			return err
 		}
 	}
+	if slices.Contains(changes, "email") {
+		if err := v.reportVoidedLink(a, r.Id, *change.email); err != nil {
+			return err
+		}
+	}
 	if err := v.settle(ctx, a, t); err != nil {
 		return err
 	}

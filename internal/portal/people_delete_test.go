@@ -156,10 +156,9 @@ func (f *firm) actuary(models int) string {
 // the audit log of its model.
 func TestEveryWayOfLeaving(t *testing.T) {
 	for name, c := range map[string]struct {
-		leave     func(f *firm, id string) error
-		keepsRole bool
+		leave func(f *firm, id string) error
 	}{
-		"deactivation":   {keepsRole: true, leave: func(f *firm, id string) error { return f.succeed(f.ada, id, f.ada) }},
+		"deactivation":   {leave: func(f *firm, id string) error { return f.succeed(f.ada, id, f.ada) }},
 		"out of a group": {leave: func(f *firm, _ string) error { return f.members("actuaries", "-job_title:"+f.title("Actuary")) }},
 		"import without title": {leave: func(f *firm, _ string) error {
 			f.imports(&portalv1.ImportUsersRequest{Csv: "email,job_title,active\nlea@acme.example,,false\n", Update: true, Successors: []string{f.ada}})
@@ -208,7 +207,7 @@ func TestEveryWayOfLeaving(t *testing.T) {
 				t.Errorf("%d of %d models have records", len(told), models)
 			}
 			for model, text := range told {
-				if strings.Count(text, "made ") != 1 || strings.Contains(text, "removed ") == c.keepsRole {
+				if strings.Count(text, "made ") != 1 || !strings.Contains(text, "removed ") {
 					t.Fatalf("the log of %s:\n%s", model, text)
 				}
 			}

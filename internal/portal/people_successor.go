@@ -97,7 +97,8 @@ func (l *legacy) successions() []*succession {
 }
 
 // planHandOver plans that the successor gets what only the user holds. Roles come first,
-// because a new owner of a subscription may then get its workspaces.
+// because a new owner of a subscription may then get its workspaces. The user gives up the
+// ownership that passes on, so that it does not return with a reactivation.
 func (v *view) planHandOver(ctx context.Context, a *action, l *legacy) error {
 	if err := v.maySucceed(a, l); err != nil {
 		return err
@@ -105,6 +106,9 @@ func (v *view) planHandOver(ctx context.Context, a *action, l *legacy) error {
 	for _, role := range l.roles {
 		if err := v.planHandOverRole(ctx, a, subject(user(l.successor), ""), role); err != nil {
 			return err
+		}
+		if role.relation == roleOwner {
+			a.relation(store.Delete, role.on, roleOwner, subject(user(l.user), ""))
 		}
 	}
 	return v.planHandOverWorkspaces(a, l)
@@ -183,8 +187,8 @@ func (v *view) planHandOverRole(ctx context.Context, a *action, who engine.Subje
 	return v.requireEvenIfEnded(ctx, a, role.on, "set_owner")
 }
 
-// planHandOverWorkspaces plans to make the successor an owner of workspaces. The user keeps
-// their roles as data. As when a user is removed, the successor must own the subscription
+// planHandOverWorkspaces plans to make the successor the owner of workspaces, in place of
+// the user. As when a user is removed, the successor must own the subscription
 // (rule 8), or become its owner in the same transaction.
 func (v *view) planHandOverWorkspaces(a *action, l *legacy) error {
 	who := subject(user(l.successor), "")
@@ -207,6 +211,7 @@ func (v *view) planHandOverWorkspaces(a *action, l *legacy) error {
 			return ruleViolation("8", "successor: %s is not an owner of %s, of which %s alone owns %s; name an owner as successor", v.called(who.Object), v.called(subscription(sub)), v.person(l.user), v.called(on))
 		}
 		a.requireRelationship(on, roleOwner, subject(user(l.user), ""), true)
+		a.relation(store.Delete, on, roleOwner, subject(user(l.user), ""))
 		if err := v.handOver(a, on, who); err != nil {
 			return err
 		}

@@ -15,7 +15,7 @@ func (f *firm) succeed(by, id, successor string) error {
 }
 
 // TestRule12_ASuccessorGetsTheRoles deactivates the only administrator, who alone owns
-// a subscription, in one step: they keep the roles as data.
+// a subscription, in one step: they stay administrator, but give up the ownership.
 func TestRule12_ASuccessorGetsTheRoles(t *testing.T) {
 	f := found(t)
 	sub := f.buys(portalv1.Service_SERVICE_MODELER, 5, "admin")
@@ -31,7 +31,7 @@ func TestRule12_ASuccessorGetsTheRoles(t *testing.T) {
 	ask := &portalv1.PreviewDeactivationRequest{Id: f.ada, Successor: cid}
 	preview, err := f.people.PreviewDeactivation(as(t, "acme", f.ada), ask)
 	done(t, err)
-	if !preview.Allowed || !says(preview, "role_handed_over", "cid becomes administrator") || !says(preview, "role_handed_over", "cid becomes owner") {
+	if !preview.Allowed || !says(preview, "role_handed_over", "cid becomes administrator") || !says(preview, "role_handed_over", "cid becomes owner") || says(preview, "role_kept", "stays owner") {
 		t.Errorf("%v", preview)
 	}
 	ask.Successor = bea
@@ -54,8 +54,12 @@ func TestRule12_ASuccessorGetsTheRoles(t *testing.T) {
 		got, err := v.holders(on, role)
 		done(t, err)
 		slices.Sort(got)
-		if want := slices.Sorted(slices.Values([]string{f.ada, cid})); !slices.Equal(got, want) {
-			t.Errorf("%s of %s: %v, want %v", role, on, got, want)
+		holders := []string{cid}
+		if role != roleOwner {
+			holders = slices.Sorted(slices.Values([]string{f.ada, cid}))
+		}
+		if !slices.Equal(got, holders) {
+			t.Errorf("%s of %s: %v, want %v", role, on, got, holders)
 		}
 	}
 	if role, err := v.subscriptionRole(sub, subject(user(cid), "")); err != nil || role != roleOwner {
@@ -107,7 +111,8 @@ func TestRule08_ASuccessorGetsTheWorkspaces(t *testing.T) {
 		t.Errorf("%v", preview)
 	}
 	done(t, f.succeed(f.ada, o.id["eli"], o.id["uli"]))
-	for id, want := range map[string]string{alone: "eli:owner uli:owner", both: "eli:owner ada:owner"} {
+	done(t, f.turn(o.id["eli"], true))
+	for id, want := range map[string]string{alone: "eli: uli:owner", both: "eli:owner ada:owner"} {
 		for _, part := range strings.Fields(want) {
 			name, role, _ := strings.Cut(part, ":")
 			if got := o.roleOf(id, name); got != role {
@@ -135,15 +140,19 @@ func TestRaceSuccession(t *testing.T) {
 				return
 			}
 			done(t, f.turn(bea, true))
+			done(t, assignRole(f, sub, bea, roleOwner))
 			done(t, demote(f, sub, cid))
 		}
 	})
 }
 
 // demote makes an owner of a subscription a plain user of it.
-func demote(f *firm, sub, id string) error {
+func demote(f *firm, sub, id string) error { return assignRole(f, sub, id, roleUser) }
+
+// assignRole changes the role of a user of a subscription.
+func assignRole(f *firm, sub, id, role string) error {
 	_, err := (&subscriptionService{Portal: f.Portal}).SetSubscriptionRole(as(f.t, f.id, f.ada), &portalv1.SetSubscriptionRoleRequest{
-		Id: sub, Member: theUser(id), Role: roleUser,
+		Id: sub, Member: theUser(id), Role: role,
 	})
 	return err
 }

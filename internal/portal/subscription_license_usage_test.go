@@ -39,7 +39,7 @@ func TestLicenses_Excess(t *testing.T) {
 	done(t, o.turn("uli", true))
 	written, err := (&peopleService{Portal: o.Portal}).ActivateUser(o.as("ada"), &portalv1.ActivateUserRequest{Id: o.id["eli"]})
 	done(t, err)
-	if len(written.Effects) != 1 || written.Effects[0].Kind != "licences_exceeded" {
+	if len(written.Effects) != 2 || written.Effects[0].Kind != effectNoLink || written.Effects[1].Kind != "licences_exceeded" {
 		t.Errorf("effects: %v", written.Effects)
 	}
 	o.wantInUse(5)

@@ -26,8 +26,8 @@ func userDeactivateCommand(a *cli.App) *cobra.Command {
 	var successor string
 	c := onUser(a, "deactivate", "Deactivate a user", `The user keeps all roles, but they stop granting access immediately. If the user
 is the only active administrator, or the only active owner of a subscription or workspace, a
-successor takes over that role. With --without-owner, workspaces may stay without an active
-owner instead.`, func(ctx context.Context, p *Client, id, word string) error {
+successor takes over that role. Transferred ownership does not return with a reactivation.
+With --without-owner, workspaces may stay without an active owner instead.`, func(ctx context.Context, p *Client, id, word string) error {
 		heir := ""
 		if successor != "" {
 			var err error

@@ -2,7 +2,7 @@
 import { useInfiniteQuery, useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
 import { get, query, type Query } from '../client'
 import { takesAway } from '../errors'
-import type { PageJson } from '../gen/pemba/portal/v1/common_pb'
+import type { PageJson, WrittenJson } from '../gen/pemba/portal/v1/common_pb'
 
 type Paged = { page?: PageJson }
 
@@ -57,6 +57,9 @@ export function useChange<V = void, R = unknown>(change: (variables: V) => Promi
     ]),
   })
 }
+
+/** hasChanged is false if everything was already as requested: only a change gets an audit record. */
+export const hasChanged = (written: WrittenJson): boolean => Number(written.audit ?? 0) > 0
 
 /** path makes an address of parts that may hold anything. */
 export const path = (...parts: string[]): string => '/portal/v1/' + parts.map(encodeURIComponent).join('/')

@@ -9,7 +9,7 @@ import { Visits } from '../Page'
 import { EffectList, isLoss } from './Effects'
 import { remainingText, remainingTitle } from './remaining'
 
-type Given = { id: number; kind: 'oneTimeLink' | 'result' | 'grant'; title: string; note?: string; link?: string; effects?: EffectJson[] }
+type Given = { id: number; kind: 'oneTimeLink' | 'result' | 'grant'; title: string; note?: string; link?: string; user?: string; effects?: EffectJson[] }
 const t = texts.portal.handOver
 let given: readonly Given[] = []
 let last = 0
@@ -25,11 +25,17 @@ function subscribe(f: () => void): () => void {
   return () => listeners.delete(f)
 }
 
-/** handOver shows the one-time link that somebody is to be sent who got no mail; with a mail server there is none. */
-export function handOver(link: string | undefined, whom: string): void {
+/** handOver shows the one-time link that somebody is to be sent who got no mail; with a mail server there is none. It replaces the user's earlier link. */
+export function handOver(link: string | undefined, whom: string, user?: string): void {
   if (!link) return
-  set([{ id: ++last, kind: 'oneTimeLink', link, title: t.title(whom) }, ...given])
+  withdrawLink(user)
+  set([{ id: ++last, kind: 'oneTimeLink', link, user, title: t.title(whom) }, ...given])
   announce(t.title(whom))
+}
+
+/** withdrawLink stops offering a user's one-time link, after a change that has invalidated it. */
+export function withdrawLink(user: string | undefined): void {
+  if (user) set(given.filter((g) => g.user !== user))
 }
 
 /** needsAttention is false for a grant, and for a result that only confirms a loss. The next result replaces it, so that routine removals do not fill the page. */

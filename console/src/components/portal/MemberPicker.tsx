@@ -22,12 +22,14 @@ type Props = {
   first?: boolean
   /** note is what has to be known of somebody before picking them. */
   note?: (member: MemberJson) => string
+  /** nobody replaces “No results” where the search leaves out people whom the user may look for. */
+  nobody?: string
   /** onText is told what is typed, for hints below the field. */
   onText?: (text: string) => void
 }
 
 /** MemberPicker finds people and groups while one types; several may be picked. Its list does not open by itself, as it would hide what stands below. */
-export function MemberPicker({ label, value, onChange, search, of, description, error, first, note, onText }: Props) {
+export function MemberPicker({ label, value, onChange, search, of, description, error, first, note, nobody, onText }: Props) {
   const t = texts.portal
   const [text, setText] = useState('')
   const [asked] = useDebouncedValue(text, 200)
@@ -107,8 +109,8 @@ export function MemberPicker({ label, value, onChange, search, of, description, 
               </Group>
             </Combobox.Option>
           ))}
-          {options.length === 0 && <Combobox.Empty>{isList(text) ? texts.removals.paste.enter : found.isFetching ? t.searching : found.error ? found.error.message : t.nobody}</Combobox.Empty>}
         </Combobox.Options>
+        {options.length === 0 && <Combobox.Empty>{isList(text) ? texts.removals.paste.enter : found.isFetching ? t.searching : found.error ? found.error.message : (nobody ?? t.nobody)}</Combobox.Empty>}
       </Combobox.Dropdown>
     </Combobox>
   )

@@ -76,6 +76,7 @@ export const common = {
   brokenHint: 'Reloading the page may help.',
   newVersion: 'A new version of the console is available. Reload the page.',
   leaving: { title: 'Leave without saving?', about: 'Your changes will be lost.', stay: 'Keep editing', leave: 'Leave' },
+  leavingSecret: { title: 'Leave without copying?', about: 'What this page shows cannot be shown again.' },
   conflict: 'Another user has changed this',
   partial: (done: string, all: string) => `${done} of ${all} done`,
   download: 'Download failed rows',

@@ -27,7 +27,7 @@ export const company = {
     none: 'empty', field: 'Field', sides: 'Current value', mine: 'Your value',
   },
   deactivate: {
-    title: (n: string) => `Deactivate ${n}?`, about: 'They lose all access and are signed out immediately. Their roles are kept for reactivation.',
+    title: (n: string) => `Deactivate ${n}?`, about: 'They lose all access and are signed out immediately. Their roles are kept for reactivation, except ownership that you transfer.',
     owns: (n: string, w: string) => `${n} is the only owner of ${w}.`, choose: 'Choose a new owner, or leave the workspaces without one.',
   },
   resetPassword: {
@@ -49,7 +49,7 @@ export const company = {
   group: {
     about: 'Groups assign a role to many users at once. A group can contain users, other groups and job titles.', reading: 'Loading groups', search: 'Search by name', create: 'Create group', edit: 'Edit', editTitle: (n: string) => `Edit ${n}`, delete: 'Delete', deleteTitle: (n: string) => `Delete ${n}?`, deleteAbout: 'This cannot be undone.', stillUsed: (where: string) => `This group is still in use. Remove it from ${where} first.`, deleted: (n: string) => `${n} was deleted`, notEmpty: 'This group has members. Remove them first.', saved: (n: string) => `${n} was saved`,
     none: 'No groups yet', noneHint: 'Create a group, then assign roles to it as you would to a user.', company: 'The company', belongs: 'Belongs to', belongsHint: 'The owners of a subscription manage its groups.', direct: 'Direct members', members: 'Members',
-    kind: 'Group', readingOne: 'Loading the group', tabs: { members: 'Members', uses: 'Used by', effective: 'Effective members' }, add: 'Add members', addTitle: (n: string) => `Add members to ${n}`, added: 'The members were added', remove: 'Remove', removeTitle: (n: string, g: string) => `Remove ${n} from ${g}?`, removeAbout: 'They lose the roles that they have only through this group.',
+    kind: 'Group', readingOne: 'Loading the group', tabs: { members: 'Members', uses: 'Used by', effective: 'Effective members' }, add: 'Add members', addTitle: (n: string) => `Add members to ${n}`, added: 'The members were added', alreadyMembers: 'Nothing changed: they are already members', remove: 'Remove', removeTitle: (n: string, g: string) => `Remove ${n} from ${g}?`, removeAbout: 'They lose the roles that they have only through this group.',
     noMembers: 'No members yet', noMembersHint: 'Add users, groups or job titles.', open: (n: string) => `Show the members of ${n}`, fold: (n: string) => `Hide the members of ${n}`, noUses: 'This group has no roles yet', noUsesHint: 'Share a workspace with the group, or include it in a service.', place: 'Resource', noEffective: 'No direct or indirect members', way: 'Membership', cycle: 'A group cannot contain itself',
     changedMeanwhile: 'Someone else changed this group while you were editing.', leave: 'Remove from group', removed: (n: string, g: string) => `${n} was removed from ${g}`,
   },
@@ -119,12 +119,12 @@ export const company = {
   bulk: {
     label: 'Selected users', collecting: 'Finding matching users',
     activate: 'Activate', deactivate: 'Deactivate', group: 'Add to a group', service: 'Add to a service', titles: { activate: 'Activate users', deactivate: 'Deactivate users', group: 'Add users to a group', service: 'Add users to a service' },
-    deactivateAbout: (n: string) => `${n} will lose all access until reactivated. Their roles are kept. Required users, such as the last administrator, are not deactivated. Sole owners of workspaces are skipped unless you choose an option below.`,
+    deactivateAbout: (n: string) => `${n} will lose all access until reactivated. Their roles are kept, except ownership that you transfer. Required users, such as the last administrator, are not deactivated. Sole owners of workspaces are skipped unless you choose an option below.`,
     activateAbout: (n: string) => `${n} will be able to sign in again, with the roles that were kept. Ownership that was transferred does not return.`,
     notYourself: 'Your own account is left out, because deactivating it would sign you out.',
     already: { activate: (n: string) => `Left out: ${n} not deactivated.`, deactivate: (n: string) => `Left out: ${n} already deactivated.` },
     groupAbout: (n: string) => `${n} will get all of the group’s roles.`, serviceAbout: (n: string) => `${n} will be included in the service. Each uses one license.`,
-    results: { activate: 'Activated:', deactivate: 'Deactivated:', group: 'Added to the group:', service: 'Added to the service:' },
+    results: { activate: 'Activated:', deactivate: 'Deactivated:', group: 'Now in the group:', service: 'Now in the service:' },
     pickGroup: 'Group', pickService: 'Service', go: 'Apply', progress: (n: string, all: string) => `${n} of ${all}`, done: (n: string, all: string) => `${n} of ${all} done`, stopped: 'Stopped. The changes made so far are kept.',
   },
 } as const

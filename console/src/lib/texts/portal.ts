@@ -12,9 +12,12 @@ export const portal = {
   successors: {
     heirIn: (service: string) => `New owner in ${service}`, takesOver: (workspaces: string) => `Takes over ${workspaces}.`, choose: 'Choose an owner of the subscription',
     heir: 'New owner', heirHint: 'Takes over wherever this user is the only owner or administrator.', heirHintMany: 'Takes over wherever one of these users is the only owner or administrator.', suggest: (name: string) => `Transfer to ${name}`, without: 'Leave workspaces without an owner',
+    owns: (subscriptions: string) => `owner of ${subscriptions}`, mayOwn: (subscriptions: string) => `user of ${subscriptions}`,
+    noHeir: 'No match. The new owner must own the subscription, and must not be among the selected users.',
     withoutAll: 'Deactivate without transferring any workspaces. You can assign owners later, under “Without active owner”.',
     withoutSome: 'Skip workspaces that cannot be transferred to the new owner. You can assign owners later, under “Without active owner”.',
   },
+  noMember: 'No match among the users of this service.', noOutsider: 'No match. Those who are already included, or deactivated, are not listed.',
   pick: 'Type a name or an email address', nobody: 'No results', searching: 'Searching',
   home: {
     ended: 'ended', endedAt: (time: string) => `The subscription ended on ${time}.`,
@@ -63,6 +66,7 @@ export const portal = {
   },
   share: {
     title: (n: string) => `Share ${n}`, who: 'Users or groups', role: 'Role', roleOfAll: 'Role for everyone selected', present: 'Users with access', also: (n: number) => `Also have access (${n})`,
+    onlyMembers: 'No match in this service. To share with another colleague, ask an owner of the subscription to include them.',
     outside: 'not in this service yet', save: 'Save changes',
     saved: {
       removed: (names: string) => `Removed ${names}.`,

@@ -5,7 +5,7 @@ import { isApiError } from '../../api/errors'
 import type { MemberJson, WrittenJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import type { GroupJson } from '../../api/gen/pemba/portal/v1/groups_pb'
 import { someMembers } from '../../api/portal/groups'
-import { path, useChange } from '../../api/portal/lists'
+import { hasChanged, path, useChange } from '../../api/portal/lists'
 import { asMember } from '../../api/portal/words'
 import { Dialog } from '../../components/Dialog'
 import { DialogForm } from '../../components/DialogForm'
@@ -30,7 +30,8 @@ function Form({ group, onClose }: { group: GroupJson; onClose: () => void }) {
   const preview = useReturning(at + '/preview', request, members.length > 0)
   const add = useChange(() => post<WrittenJson>(at, request))
   const submit = async () => {
-    savedWith(t.added, await add.mutateAsync())
+    const written = await add.mutateAsync()
+    savedWith(hasChanged(written) ? t.added : t.alreadyMembers, written)
     onClose()
   }
   // A cycle is refused with its path, by rule 10.

@@ -39,7 +39,7 @@ function Form({ onClose }: { onClose: () => void }) {
       const { user, link } = await create.mutateAsync(v)
       saved(t.people.added(userName(user)))
       onClose()
-      handOver(link, userName(user))
+      handOver(link, userName(user), user?.id)
     } catch (e) {
       form.setErrors(faults(e, fieldNames))
     }

@@ -12,7 +12,7 @@ import { Dialog } from '../../components/Dialog'
 import { DialogButtons } from '../../components/DialogButtons'
 import { DialogForm } from '../../components/DialogForm'
 import { Partial } from '../../components/Outcome'
-import { savedWith } from '../../components/portal/HandOver'
+import { savedWith, withdrawLink } from '../../components/portal/HandOver'
 import { MemberPicker } from '../../components/portal/MemberPicker'
 import { noHeir, PickHeir, type Heir } from '../../components/portal/Successors'
 import { count, plural } from '../../lib/format'
@@ -24,7 +24,8 @@ import { useRun } from './useRun'
 
 const t = texts.company.bulk
 
-type Props = Targets & { what: What; onStart: () => void; onClose: () => void }
+/** onEnd gets the users who failed, or whom the run has not reached. */
+type Props = Targets & { what: What; onStart: () => void; onEnd: (rest: readonly Item[]) => void; onClose: () => void }
 
 /** Bulk does one thing to many people, shows how far it is, and can be stopped. */
 export function Bulk(props: Props) {
@@ -43,7 +44,7 @@ function actOn(what: What, target: string, heir: Heir, restoreRoles: boolean): [
   return [100, (part) => post(path('subscriptions', target, 'users'), { members: members(part), role: 'user', restoreRoles })]
 }
 
-function Body({ what, items, leftOut, onStart, onClose }: Props) {
+function Body({ what, items, leftOut, onStart, onEnd, onClose }: Props) {
   const client = useQueryClient()
   const [target, setTarget] = useState('')
   const [heir, setHeir] = useState(noHeir)
@@ -53,7 +54,9 @@ function Body({ what, items, leftOut, onStart, onClose }: Props) {
     onStart()
     const [size, act] = actOn(what, target, heir, restoreRoles)
     const effects: EffectJson[] = []
-    await start(items, size, async (part) => effects.push(...((await act(part)).effects ?? [])))
+    const end = await start(items, size, async (part) => effects.push(...((await act(part)).effects ?? [])))
+    onEnd([...end.failed.map((f) => f.item), ...untouched(items, end)])
+    if (what === 'deactivate') end.done.forEach((i) => withdrawLink(i.id))
     if (effects.some((e) => e.restorable || what === 'activate')) savedWith(t.titles[what], { effects })
     await client.invalidateQueries({ queryKey: ['portal'] })
   }
@@ -65,7 +68,7 @@ function Body({ what, items, leftOut, onStart, onClose }: Props) {
       <DialogForm onSubmit={() => void run()} onCancel={onClose} action={submit[what]} danger={danger} dirty={target !== '' || heir !== noHeir} busy={false} ready={adds ? target !== '' : items.length > 0}>
         {notes}
         <Affected title={about[what](plural(items.length, 'user'))} items={items} />
-        {danger && items.length > 0 && <PickHeir candidates={[]} many={items.length > 1} value={heir} onChange={setHeir} />}
+        {danger && items.length > 0 && <PickHeir candidates={[]} leaving={items.map((i) => i.id)} value={heir} onChange={setHeir} />}
         {what === 'group' && <PickGroup onPick={setTarget} />}
         {what === 'service' && <PickService onPick={setTarget} />}
         {adds && <Checkbox label={texts.removals.retained.restore} description={texts.removals.retained.restoreAbout} checked={restoreRoles} onChange={(e) => setRestoreRoles(e.currentTarget.checked)} />}

@@ -11,6 +11,7 @@ import { Confirm } from '../../components/Confirm'
 import { Failure } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
 import { blockedBy, Effects } from '../../components/portal/Effects'
+import { withdrawLink } from '../../components/portal/HandOver'
 import { noHeir, PickHeir } from '../../components/portal/Successors'
 import { plural } from '../../lib/format'
 import { texts } from '../../lib/texts'
@@ -33,6 +34,7 @@ export function Deactivate({ user, onClose }: { user: UserJson | undefined; onCl
   }
   const confirm = async () => {
     await deactivate.mutateAsync()
+    withdrawLink(user?.id)
     saved(t.people.deactivated(userName(user)))
   }
   const alone = preview.data?.successions ?? []

@@ -11,7 +11,7 @@ import { Dialog } from '../../components/Dialog'
 import { Failure } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
 import { Effects } from '../../components/portal/Effects'
-import { savedWith } from '../../components/portal/HandOver'
+import { savedWith, withdrawLink } from '../../components/portal/HandOver'
 import { RestoreRoles } from '../../components/portal/Returning'
 import { StoredForm } from '../../components/portal/StoredForm'
 import { Successors } from '../../components/portal/Successors'
@@ -76,6 +76,7 @@ function Form({ stored, onClose }: { stored: UserJson; onClose: () => void }) {
   const update = useChange((v: typeof form.values) => patch<WrittenJson>(path('users', stored.id ?? ''), { ...changed(before, v, fieldNames), ifVersion: v.version, successors, restoreRoles }))
   const save = async (v: typeof form.values) => {
     const written = await update.mutateAsync(v)
+    if (written.effects?.some((e) => e.kind === 'link_needed')) withdrawLink(stored.id)
     savedWith(t.people.saved(userName({ ...stored, ...v })), written)
   }
   return (

@@ -1,5 +1,6 @@
 import { useEffect, useRef } from 'react'
 import { Alert, Button, Group, Paper, Stack, Text, TextInput } from '@mantine/core'
+import { useBlocker } from '@tanstack/react-router'
 import { CopyButton } from '../../components/CopyButton'
 import { useUnsaved } from '../../components/Dialog'
 import { DialogButtons } from '../../components/DialogButtons'
@@ -18,6 +19,7 @@ export function Invitations({ of: all, total, running, onStop, onRetry, onClose 
   const status = useRef<HTMLParagraphElement>(null)
   useEffect(() => status.current?.focus(), [running]) // the button that had the focus is gone
   useUnsaved(running || links.length > 0)
+  useBlocker({ shouldBlockFn: () => false, enableBeforeUnload: links.length > 0 }) // within the console, the links move to notices
   return (
     <Stack>
       <Text ref={status} tabIndex={-1} role="status" size="sm" fw={600} style={{ outline: 'none' }}>{t.progress(all.length - failed, total)}</Text>
@@ -47,7 +49,7 @@ export function InvitationList({ of: all }: { of: readonly Invitation[] }) {
               <CopyButton value={i.link} size="xs" w={88}>{t.copy}</CopyButton>
             </Group>
           )}
-          {!i.link && i.state && <Text size="sm" c="dimmed">{t.states[i.failure && i.state === 'extended' ? 'known' : i.state]}</Text>}
+          {!i.link && i.state && <Text size="sm" c="dimmed">{t.states[i.state]}</Text>}
           {i.failure && <Text size="sm" w="100%" c="var(--mantine-color-error)">{i.failure}</Text>}
         </li>
       ))}

@@ -16,6 +16,7 @@ import { texts } from '../../lib/texts'
 import { readAddresses } from './addresses'
 import { Invitations } from './Invitations'
 import { invite, type Invitation, type Offer } from './invite'
+import { useLinks } from './useLinks'
 
 const t = texts.invite
 const most = 200
@@ -34,6 +35,7 @@ function Body({ onClose }: { onClose: () => void }) {
   const [results, setResults] = useState<Invitation[]>([])
   const stop = useRef<AbortController>(undefined)
   useEffect(() => () => stop.current?.abort(), [])
+  const links = useLinks()
   const { people, unread } = readAddresses(text)
   const change = (part: Partial<Offer>) => setOffer({ ...offer, ...part })
 
@@ -47,11 +49,17 @@ function Body({ onClose }: { onClose: () => void }) {
     setStep('running')
     for (const who of people) {
       continueWork()
-      all.set(who.email, { link: all.get(who.email)?.link, ...await invite(who, offer, stop.current.signal) })
+      const invitation = await invite(who, offer, stop.current.signal)
+      links.keep(invitation)
+      all.set(who.email, { link: all.get(who.email)?.link, ...invitation })
       setResults([...all.values()])
     }
     setStep('done')
     await client.invalidateQueries({ queryKey: ['portal'] })
+  }
+  const finish = () => {
+    links.forget()
+    onClose()
   }
   const retry = () => {
     setText(results.filter((r) => r.failure).map((r) => `${r.name} <${r.email}>`).join('\n'))
@@ -61,7 +69,7 @@ function Body({ onClose }: { onClose: () => void }) {
   if (step !== 'form') {
     const running = step === 'running'
     const total = running ? new Set([...results, ...people].map((p) => p.email)).size : results.length
-    return <Invitations of={results} total={total} running={running} onStop={() => stop.current?.abort()} onRetry={retry} onClose={onClose} />
+    return <Invitations of={results} total={total} running={running} onStop={() => stop.current?.abort()} onRetry={retry} onClose={finish} />
   }
   return (
     <DialogForm onCancel={results.length > 0 ? () => setStep('done') : onClose} onSubmit={send} action={t.send(people.length)} dirty={text !== '' || results.length > 0} ready={people.length + unread.length > 0} busy={false}>

@@ -80,23 +80,27 @@ function List({ users, filter, onOrder }: { users: Users; filter: Filter; onOrde
   const me = useMe()
   const go = useNavigate()
   const selection = useSelection(users.rows, item, { beyondRows: true })
-  const [doing, setDoing] = useState<{ what: What } & Targets>()
+  const [doing, setDoing] = useState<{ what: What; selected: readonly UserJson[] } & Targets>()
   const row = useActions()
   const all = useMutation({ mutationFn: () => everyone(filter, new AbortController().signal), onSuccess: selection.replace })
+  const reselect = (rest: readonly Item[]) => {
+    const ids = new Set(rest.map((i) => i.id))
+    if (doing && ids.size > 0) selection.replace(doing.selected.filter((u) => ids.has(u.id ?? '')))
+  }
   const open = (u: UserJson) => void go({ to: '/people/$id', params: { id: u.id ?? '' } })
   return (
     <>
       {row.failure && <Failure {...row.failure} />}
       {all.isError && <Failure error={all.error} what={t.bulk.collecting} retry={() => all.mutate()} />}
       <SelectionBar label={t.bulk.label} of={selection} all={{ total: users.total ?? users.rows.length, loading: all.isPending, onClick: () => all.mutate() }}>
-        <BulkActions users={selection.rows} onDo={(what) => setDoing({ what, ...targets(what, selection, me.person?.id) })} />
+        <BulkActions users={selection.rows} onDo={(what) => setDoing({ what, selected: selection.rows, ...targets(what, selection, me.person?.id) })} />
       </SelectionBar>
       {users.rows.length > 0 && (
         <DataTable label={t.pages.people} columns={columnsFor(filter.service)} rows={users.rows} rowKey={(u) => u.id ?? ''} rowName={userName}
           total={users.total} hasMore={users.hasNextPage} loadingMore={users.isFetchingNextPage} onMore={users.more}
           {...selection.table} onOpen={open} actions={(u) => row.actions(u, () => open(u))} order={filter.order ?? 'name'} onOrder={onOrder} />
       )}
-      {doing && <Bulk {...doing} onStart={selection.clear} onClose={() => setDoing(undefined)} />}
+      {doing && <Bulk {...doing} onStart={selection.clear} onEnd={reselect} onClose={() => setDoing(undefined)} />}
       <EditPerson user={row.edited} onClose={row.close} />
       <Deactivate user={row.deactivated} onClose={row.close} />
     </>

@@ -16,6 +16,7 @@ export function useRun(summarize: (end: Progress) => string) {
     const end = await runAll(items, size, act, setProgress, signal)
     const tell = signal.reason === closed ? saved : announce
     tell(summarize(end))
+    return end
   }
   return { progress, start, stop: () => running.current?.abort() }
 }

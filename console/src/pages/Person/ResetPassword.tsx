@@ -23,7 +23,7 @@ export function ResetPassword({ of: u }: { of: UserJson }) {
   const confirm = async () => {
     const { link } = await reset.mutateAsync()
     saved(link ? t.created(name) : t.mailed(name))
-    handOver(link, name)
+    handOver(link, name, u.id)
   }
   return (
     <Group mt="xl">

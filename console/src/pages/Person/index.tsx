@@ -36,7 +36,7 @@ export function Person() {
   const u = one.data?.user
   return (
     <Page title={titleOf(one, u && userName(u), texts.portal.diagram.person)} trail={<TextLink to="/people">{t.pages.people}</TextLink>} about={u && <Group gap="xs"><span>{u.email}</span><State of={u.state} /></Group>}
-      actions={u && menu.actions(u).map((a) => <WriteButton key={a.label} variant="default" onClick={a.onClick} {...(a.label === t.people.deactivate && u.id === me.person?.id ? { reason: t.people.self } : {})}>{a.label}</WriteButton>)}>
+      actions={u && menu.actions(u).map((a) => <WriteButton key={a.label} variant="default" onClick={a.onClick} reason={a.reason}>{a.label}</WriteButton>)}>
       {menu.failure && <Failure {...menu.failure} />}
       {one.isPending && <Loading />}
       {one.isError && <Refused error={one.error} what={t.person.reading} permission="list_users" retry={one.refetch} />}

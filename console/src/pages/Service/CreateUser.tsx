@@ -27,10 +27,10 @@ function Form({ of: s, onClose }: { of: SubscriptionJson; onClose: () => void })
   const create = useChange((v: typeof form.values) => post<CreateSubscriptionUserResponseJson>(path('subscriptions', s.id ?? '') + '/users:create', v))
   const submit = async (v: typeof form.values) => {
     try {
-      const { link } = await create.mutateAsync(v)
+      const { link, userId } = await create.mutateAsync(v)
       saved(`${t.service.included}: ${v.givenName} ${v.surname}`)
       onClose()
-      handOver(link, `${v.givenName} ${v.surname}`.trim())
+      handOver(link, `${v.givenName} ${v.surname}`.trim(), userId)
     } catch (e) {
       const field = isApiError(e) ? e.metadata['field'] : undefined
       if (field && e instanceof Error) form.setFieldError(fields[field] ?? field, e.message)

@@ -44,7 +44,7 @@ function Form({ of: s, onClose }: { of: SubscriptionJson; onClose: () => void })
   return (
     <DialogForm onCancel={onClose} onSubmit={() => void submit().catch(() => undefined)} action={t.include} dirty={members.length > 0} ready={members.length > 0} busy={include.isPending}>
       <Text size="sm">{t.includeAbout}</Text>
-      <MemberPicker label={texts.portal.share.who} value={members} onChange={setMembers} of={`pool ${id}`} search={(text, signal) => searchPool(id, text, signal)} first />
+      <MemberPicker label={texts.portal.share.who} value={members} onChange={setMembers} of={`pool ${id}`} search={(text, signal) => searchPool(id, text, signal)} nobody={texts.portal.noOutsider} first />
       <Select label={texts.portal.role} value={role} onChange={(r) => setRole(r ?? 'user')} allowDeselect={false} data={roles.map((r) => ({ value: r, label: roleLabel(r) }))} description={roleAbout(role, 'subscription', s.id)} />
       <Textarea label={t.message} autosize minRows={2} maxRows={6} maxLength={1000} value={message} onChange={(e) => setMessage(e.currentTarget.value)} />
       <Returning preview={preview} restore={restoreRoles} onRestore={setRestoreRoles} />

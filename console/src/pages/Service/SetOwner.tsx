@@ -63,7 +63,7 @@ function Form({ of: s, chosen, onDone, onClose }: Props) {
       {found.isLoading && <Loading rows={2} />}
       {found.isError && <Failure error={found.error} what={t.setOwner} retry={found.refetch} />}
       <Affected title={chosen ? t.chosenAbout(plural(items.length, 'workspace')) : t.setOwnerAbout} items={items} />
-      <MemberPicker label={t.newOwner} value={picked} onChange={(m) => setPicked(m.slice(-1))} of={`owners ${id}`} search={find} first />
+      <MemberPicker label={t.newOwner} value={picked} onChange={(m) => setPicked(m.slice(-1))} of={`owners ${id}`} search={find} nobody={texts.portal.noMember} first />
       {set.isError && <Failure error={set.error} what={t.setOwner} />}
     </DialogForm>
   )

@@ -5,6 +5,7 @@ import { post } from '../../api/client'
 import { isConflict } from '../../api/errors'
 import type { MemberJson, WrittenJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import type { ListAccessResponseJson, WorkspaceJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
+import { useMe } from '../../api/me'
 import { path, useChange } from '../../api/portal/lists'
 import { searchCandidates, useAccess } from '../../api/portal/workspaces'
 import { can, memberKey, memberName, roleLabel } from '../../api/portal/words'
@@ -65,6 +66,7 @@ function Form({ workspace, access, begin, outside: first, onReload, onClose }: F
   const id = workspace.id ?? ''
   const roles = access.roles ?? []
   const shares = can(access.allowed, 'share')
+  const findsOutsiders = useMe().services.some((s) => s.id === workspace.subscriptionId && s.permissions.includes('include_user'))
   const [picked, setPicked] = useState<MemberJson[]>([])
   const [role, setRole] = useState(roles.find((r) => r !== 'owner') ?? roles[0] ?? '')
   const [message, setMessage] = useState('')
@@ -102,7 +104,7 @@ function Form({ workspace, access, begin, outside: first, onReload, onClose }: F
       {roles.length === 0 && <Alert color="gray">{t.noRights}</Alert>}
       {shares && (
         <>
-          <MemberPicker label={t.who} value={picked} onChange={setPicked} of={`candidates ${id}`} search={find} description={texts.removals.paste.hint} first note={(m) => (outsiders.has(memberKey(m)) ? t.outside : '')} />
+          <MemberPicker label={t.who} value={picked} onChange={setPicked} of={`candidates ${id}`} search={find} description={texts.removals.paste.hint} first note={(m) => (outsiders.has(memberKey(m)) ? t.outside : '')} nobody={findsOutsiders ? undefined : t.onlyMembers} />
           <SimpleGrid cols={{ base: 1, xs: 2 }} verticalSpacing="xs">
             <Select renderOption={roleOption} label={picked.length > 0 ? t.roleOfAll : t.role} value={role} onChange={(r) => setRole(r ?? role)} allowDeselect={false} data={roles.map((r) => ({ value: r, label: roleLabel(r) }))} description={<RoleAbout role={role} />} inputWrapperOrder={['label', 'input', 'description']} />
             <Textarea autosize minRows={1} maxRows={6} label={t.notify} value={message} maxLength={500} onChange={(e) => setMessage(e.currentTarget.value)} />
