@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/pemba-authz/pemba/internal/format/textfile"
+	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/schema/syntax"
 )
 
@@ -18,6 +19,8 @@ type Positions struct {
 	Start        syntax.Pos
 	Declarations map[string]Declaration // by "type#relation", or the name of a condition
 	Comments     []syntax.Comment       // without their #
+
+	statements []schema.Statement // without their File
 }
 
 // Declaration is the position of a relation or condition.
@@ -49,6 +52,7 @@ func (s *Store) positionsIn(file, text string) Positions {
 		p.scanJSON(text)
 	} else {
 		p.scan(text, s.modelLine, s.modelLines)
+		p.statements = s.statementsIn(text)
 	}
 	return p
 }

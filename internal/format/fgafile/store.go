@@ -29,6 +29,8 @@ type Store struct {
 
 	modelPath             string
 	modelLine, modelLines int // the line of an inline model's key, and its number of lines; otherwise 0
+
+	inlineModel *yaml.Node // nil if the model has its own file
 }
 
 // Test is one entry under "tests".
@@ -151,6 +153,7 @@ func (s *Store) readModel(path string, text yaml.Node, file string) (err error) 
 		return fmt.Errorf("%s needs either model or model_file", path)
 	case inline:
 		s.modelPath = path
+		s.inlineModel = &text
 		s.modelLine = text.Line
 		s.modelLines = strings.Count(text.Value, "\n") + 1
 		s.Model, err = parseModel(path, text.Line+1, text.Value, false)
