@@ -166,7 +166,7 @@ func merged(present, ours *schema.Schema) (text string, ok bool) {
 }
 
 // blocks splits the canonical text of a schema into one block for each flag, caveat and
-// definition.
+// definition, and one for the statements outside all definitions.
 func blocks(s *schema.Schema) []string {
 	var out []string
 	text := s.Canonical()
@@ -177,6 +177,12 @@ func blocks(s *schema.Schema) []string {
 		}
 		out = append(out, "use "+strings.TrimSpace(flag))
 		text = text[len(line):]
+	}
+	// As part of the next block, these would be lost when the portal replaces that definition.
+	if slices.ContainsFunc(s.Statements(), func(statement schema.Statement) bool { return statement.Type == "" }) {
+		statements, rest, _ := strings.Cut(strings.TrimSpace(text), "\n\n")
+		out = append(out, statements)
+		text = rest
 	}
 	// A block ends with the brace at the beginning of a line.
 	for _, b := range strings.SplitAfter(text, "\n}") {

@@ -95,6 +95,22 @@ func TestInstallConflicts(t *testing.T) {
 	}
 }
 
+// TestInstallStatesProperties upgrades a schema whose own statement stands directly above one of the
+// portal's definitions in the canonical text.
+func TestInstallStatesProperties(t *testing.T) {
+	const own = "// property own = implies(peek, reader)\n\ndefinition report {\nrelation reader: user\npermission peek = reader\n}\n"
+	p := uninstalled(t)
+	propose(t, p, store.Transaction{Schema: new(secondSchema + own)})
+	done(t, p.Install(t.Context()))
+	after := storedSchema(t, p)
+	if got, want := len(after.Statements()), len(compiled().Statements())+1; got != want {
+		t.Errorf("got %d statements, want %d, in\n%s", got, want, after.Source())
+	}
+	if _, again := merged(after, compiled()); again {
+		t.Error("every start would write the schema again")
+	}
+}
+
 func TestUnknownDefinitionsAreNotOutdated(t *testing.T) {
 	later := strings.Replace(Schema, "permission comment = model->comment", "permission comment = model->edit", 1)
 	if isOutdated(mustCompile(later)) || isOutdated(compiled()) {
