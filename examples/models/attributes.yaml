@@ -9,6 +9,7 @@ schema: |-
   definition report {
     relation viewer: user with trusted_session
     permission view = viewer
+    // property never_public = private(*)
   }
 relationships: |-
   report:audit#viewer@user:ana[trusted_session:{"network":"10.0.0.0/8"}]

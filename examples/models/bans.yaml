@@ -6,12 +6,14 @@ schema: |-
     relation reader: user | user:*
     relation banned: user
     permission view = reader - banned
+    // property bans_win = exclusive(*, banned)
   }
 
   definition post {
     relation forum: forum
     relation author: user
     permission view = (author + forum->view) - forum->banned
+    // property bans_win = exclusive(*, forum->banned)
   }
 relationships: |-
   forum:general#reader@user:*

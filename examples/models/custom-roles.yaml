@@ -17,6 +17,7 @@ schema: |-
     relation deployer: role#assignee
     permission close_issue = issue_closer & tenant->member
     permission deploy = deployer & tenant->member
+    // property isolated = implies(*, tenant->member)
   }
 relationships: |-
   tenant:acme#member@user:ana

@@ -6,12 +6,14 @@ schema: |-
     relation parent: folder
     relation viewer: user
     permission view = viewer + parent->view
+    // property inherits = implies(parent->*, *)
   }
 
   definition document {
     relation parent: folder
     relation viewer: user
     permission view = viewer + parent->view
+    // property inherits = implies(parent->*, *)
   }
 relationships: |-
   folder:root#viewer@user:ana

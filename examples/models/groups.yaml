@@ -9,6 +9,7 @@ schema: |-
   definition document {
     relation viewer: user | group#member
     permission view = viewer
+    // property never_public = private(*)
   }
 relationships: |-
   group:engineering#member@group:backend#member

@@ -17,6 +17,8 @@ schema: |-
     permission view = (viewer & tenant->access) + tenant->manage
     constraint has_tenant = at_least_one(tenant)
     constraint single_tenant = at_most_one(tenant)
+    // property isolated = implies(*, tenant->access)
+    // property admin_has_all = implies(tenant->admin, *)
   }
 relationships: |-
   tenant:acme#admin@user:ana

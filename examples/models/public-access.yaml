@@ -9,6 +9,7 @@ schema: |-
     relation viewer: user | user:* | anonymous:*
     permission edit = editor
     permission view = viewer + edit
+    // property only_view_is_public = private(*) except view
   }
 relationships: |-
   document:handbook#viewer@user:*

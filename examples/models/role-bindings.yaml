@@ -21,6 +21,7 @@ schema: |-
     relation binding: binding
     permission view = binding->view
     permission deploy = binding->deploy
+    // property only_bound_subjects = implies(*, binding->subject)
   }
 relationships: |-
   role:reader#viewer@user:*

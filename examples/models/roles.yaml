@@ -9,6 +9,8 @@ schema: |-
     permission manage = admin
     permission edit = editor + manage
     permission view = viewer + edit
+    // property admin_has_all = implies(admin, *)
+    // property all_can_view = implies(*, view)
   }
 relationships: |-
   project:apollo#admin@user:ana

@@ -21,6 +21,7 @@ schema: |-
     relation active: user:* with expiration
     permission manage = company->manage
     permission access = seat & active & company->access
+    // property isolated = implies(*, company->access)
   }
 
   definition model {
@@ -30,12 +31,16 @@ schema: |-
     permission share = subscription->manage
     permission edit = editor & subscription->access
     permission view = (viewer + editor) & subscription->access
+    // property isolated = implies(*, subscription->company->access)
+    // property needs_seat = implies(*, subscription->seat) except share
   }
 
   definition diagram {
     relation model: model
     permission edit = model->edit
     permission view = model->view
+    // property isolated = implies(*, model->subscription->company->access)
+    // property needs_seat = implies(*, model->subscription->seat)
   }
 relationships: |-
   company:acme#admin@user:ana

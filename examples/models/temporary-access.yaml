@@ -12,6 +12,7 @@ schema: |-
     relation member: user | group#member
     relation guest: user with expiration | group#member with expiration
     permission view = member + guest
+    // property never_public = private(*)
   }
 relationships: |-
   project:apollo#member@user:ana

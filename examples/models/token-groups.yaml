@@ -10,6 +10,7 @@ schema: |-
     relation viewer: user | group#member
     relation banned: user | group#member
     permission view = viewer - banned
+    // property bans_win = exclusive(*, banned)
   }
 relationships: |-
   document:handbook#viewer@group:engineering#member
