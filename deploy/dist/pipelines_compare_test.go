@@ -31,18 +31,44 @@ printf "schema: '1.2'\ncontents:\n  - core.fga\n" >fga.mod
 printf 'module core\n\ntype user\n\ntype folder\n  relations\n    define viewer: [user]\n' >core.fga
 echo '*.zed export-ignore' >.gitattributes
 echo 'definition user {}' >other.zed
+printf 'model\n  schema 1.1\ntype user\ntype file\n  relations\n    define owner: [user]\n    define guest: [user]\n    define read: owner\n' >model.fga
+printf 'definition user {}\ndefinition file {\n  relation owner: user\n  relation guest: user\n  permission read = owner\n}\n' >single.zed
 commit
 git tag start
 edit 's/edit = owner/edit = owner + guest/' "$PART"
 commit
 commit
-for branch in widens harmless adds moves opens breaks; do
+for branch in widens harmless adds moves opens breaks splits splits-wider modules wraps adds-beside drops-part; do
 	git checkout -q -b $branch start
 	case $branch in
 	widens | moves) edit 's/view = owner/view = owner + guest/' "$PART" ;;
 	adds) echo 'definition team {}' >new.zed ;;
 	opens) edit 's/.user.$/[user, user:*]/' core.fga ;;
 	breaks) edit 's/view = owner/view = nobody/' "$PART" ;;
+	splits*)
+		git mv single.zed file.zed
+		printf 'use import\nimport "file.zed"\n' >root.zed
+		[ $branch = splits ] || edit 's/read = owner/read = owner + guest/' file.zed
+		;;
+	modules)
+		edit '1d; s/  schema 1.1/module file/; s/read: owner/read: owner or guest/' model.fga
+		mkdir modular
+		mv model.fga modular/file.fga
+		printf "schema: '1.2'\ncontents:\n  - file.fga\n" >modular/fga.mod
+		;;
+	wraps)
+		printf 'use import\nimport "single.zed"\n' >root.zed
+		edit 's/read = owner/read = owner + guest/' single.zed
+		;;
+	adds-beside)
+		echo 'definition team {}' >new.zed
+		edit 's/read: owner/read: owner or guest/' model.fga
+		git mv single.zed moved.zed
+		;;
+	drops-part)
+		echo 'definition team {}' >new.zed
+		git mv "$PART" "$FOLDER/renamed.zed"
+		;;
 	esac
 	[ $branch != moves ] || git mv "$ROOT" "$FOLDER/moved.zed"
 	commit
@@ -113,6 +139,13 @@ func (p pipeline) compare(t *testing.T, origin, branch, prepare string, inputs m
 	for name, value := range p.variables {
 		variables[name] = strings.NewReplacer("HEAD", commits[0], "PARENT", commits[1], "START", commits[2]).Replace(value)
 	}
+	if before, ok := variables["github.event.before"]; ok {
+		variables["GITHUB_EVENT_PATH"] = filepath.Join(t.TempDir(), "event.json")
+		event := `{"before": "` + before + `", "head_commit": {"message": "\"before\": \"0\""}}`
+		if err := os.WriteFile(variables["GITHUB_EVENT_PATH"], []byte(event), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
 	all := map[string]string{"files": "other.zed", "compare": rootSchema, "target-branch": p.target}
 	maps.Copy(all, inputs)
 	const state = "git rev-parse HEAD; git status --porcelain --untracked-files=no"
@@ -171,19 +204,25 @@ func TestJobsCompare(t *testing.T) {
 			code, marks     int
 			log             string
 		}{
-			"only annotates":   {branch: "widens", marks: 1},
-			"fails on a loss":  {branch: "widens", inputs: inputs{"fail-on": "loss"}, marks: 1},
-			"several schemas":  {branch: "widens", inputs: inputs{"compare": "other.zed\n./" + rootSchema + "\nother.zed\n", "fail-on": "gain"}, code: 3, marks: 1},
-			"sparse checkout":  {branch: "widens", prepare: "git sparse-checkout set auth*", inputs: inputs{"fail-on": "gain"}, code: 3, marks: 1},
-			"new schema":       {branch: "adds", inputs: inputs{"compare": "new.zed", "fail-on": "gain,loss"}, log: "new.zed is new on this branch"},
-			"moved schema":     {branch: "moves", inputs: inputs{"compare": schemaFolder + "/moved.zed", "fail-on": "gain"}, code: 3, marks: 1},
-			"OpenFGA modules":  {branch: "opens", inputs: inputs{"compare": "fga.mod", "fail-on": "gain"}, code: 3, marks: 1, log: "core.fga:7:"},
-			"invalid schema":   {branch: "breaks", code: 4, log: "nobody"},
-			"misspelled name":  {branch: "widens", inputs: inputs{"compare": "shema.zed"}, code: 1, log: "shema.zed is not a file"},
-			"generated schema": {branch: "widens", prepare: "cp other.zed made.zed", inputs: inputs{"compare": "made.zed"}, code: 1, log: "made.zed is not a file"},
-			"no schema":        {branch: "widens", inputs: inputs{"compare": "", "fail-on": "gain"}, code: 1, log: "fail-on needs the input compare"},
-			"unknown fail-on":  {branch: "widens", inputs: inputs{"fail-on": "gian"}, code: 2, log: "gian"},
-			"a test fails too": {branch: "widens", prepare: "echo 'definition team { relation member: usr }' >bad.zed", inputs: inputs{"files": "bad.zed"}, code: 3, marks: 2},
+			"only annotates":    {branch: "widens", marks: 1},
+			"fails on a loss":   {branch: "widens", inputs: inputs{"fail-on": "loss"}, marks: 1},
+			"several schemas":   {branch: "widens", inputs: inputs{"compare": "other.zed\n./" + rootSchema + "\nother.zed\n", "fail-on": "gain"}, code: 3, marks: 1},
+			"sparse checkout":   {branch: "widens", prepare: "git sparse-checkout set auth*", inputs: inputs{"fail-on": "gain"}, code: 3, marks: 1},
+			"new schema":        {branch: "adds", inputs: inputs{"compare": "new.zed", "fail-on": "gain,loss"}, log: "new.zed is new on this branch"},
+			"moved schema":      {branch: "moves", inputs: inputs{"compare": schemaFolder + "/moved.zed", "fail-on": "gain"}, code: 3, marks: 1},
+			"split":             {branch: "splits", inputs: inputs{"compare": "root.zed", "fail-on": "gain,loss"}, log: "Comparing root.zed with single.zed"},
+			"split and wider":   {branch: "splits-wider", inputs: inputs{"compare": "root.zed", "fail-on": "gain"}, code: 3, marks: 1},
+			"made modular":      {branch: "modules", inputs: inputs{"compare": "modular/fga.mod", "fail-on": "gain"}, code: 3, marks: 1},
+			"new root":          {branch: "wraps", inputs: inputs{"compare": "root.zed", "fail-on": "gain"}, code: 3, marks: 1},
+			"new beside others": {branch: "adds-beside", inputs: inputs{"compare": "new.zed\nmoved.zed", "fail-on": "gain,loss"}, log: "new.zed is new on this branch"},
+			"replaces a part":   {branch: "drops-part", inputs: inputs{"compare": "new.zed", "fail-on": "gain"}, code: 1, log: "cannot be compared"},
+			"OpenFGA modules":   {branch: "opens", inputs: inputs{"compare": "fga.mod", "fail-on": "gain"}, code: 3, marks: 1, log: "core.fga:7:"},
+			"invalid schema":    {branch: "breaks", code: 4, log: "nobody"},
+			"misspelled name":   {branch: "widens", inputs: inputs{"compare": "shema.zed"}, code: 1, log: "shema.zed is not a file"},
+			"generated schema":  {branch: "widens", prepare: "cp other.zed made.zed", inputs: inputs{"compare": "made.zed"}, code: 1, log: "made.zed is not a file"},
+			"no schema":         {branch: "widens", inputs: inputs{"compare": "", "fail-on": "gain"}, code: 1, log: "fail-on needs the input compare"},
+			"unknown fail-on":   {branch: "widens", inputs: inputs{"fail-on": "gian"}, code: 2, log: "gian"},
+			"a test fails too":  {branch: "widens", prepare: "echo 'definition team { relation member: usr }' >bad.zed", inputs: inputs{"files": "bad.zed"}, code: 3, marks: 2},
 		} {
 			t.Run(system+"/"+name, func(t *testing.T) {
 				t.Parallel()
@@ -196,14 +235,75 @@ func TestJobsCompare(t *testing.T) {
 	}
 }
 
-// TestGitHubActionNeedsThePullRequest has the event whose default checkout is the target branch itself.
+// TestJobsOnPush runs on the branch `widens`, whose gain is two commits old.
+func TestJobsOnPush(t *testing.T) {
+	t.Parallel()
+	origin := repository(t)
+	none := strings.Repeat("0", 40)
+	for name, c := range map[string]struct {
+		event, defaultBranch, target, before string
+		code                                 int
+		log                                  string
+	}{
+		"default branch": {event: "push", defaultBranch: "widens", before: "START", code: 3, log: "document#view"},
+		"named target":   {event: "push", defaultBranch: "harmless", target: "widens", before: "START", code: 3, log: "document#view"},
+		"forced":         {event: "push", defaultBranch: "widens", before: "PARENT", code: 3, log: "document#view"},
+		"lost commit":    {event: "push", defaultBranch: "widens", before: strings.Repeat("1", 40), code: 1, log: "Cannot fetch"},
+		"first push":     {event: "push", defaultBranch: "widens", before: none, log: "Nothing was compared"},
+		"new branch":     {event: "push", defaultBranch: targetBranch, before: none, code: 3, log: "document#view"},
+		"later push":     {event: "push", defaultBranch: targetBranch, before: "HEAD", code: 3, log: "document#view"},
+		"merged branch":  {event: "push", defaultBranch: "merge/widens", before: none, log: "Nothing was compared"},
+		"schedule":       {event: "schedule", defaultBranch: "widens", before: none, log: "Nothing was compared"},
+	} {
+		for system, p := range map[string]pipeline{
+			"GitHub": {run: runAction, deepens: true, target: c.target, variables: map[string]string{
+				"GITHUB_EVENT_NAME": c.event, "GITHUB_SHA": "HEAD", "GITHUB_REF": "refs/heads/widens",
+				"github.event.before": c.before, "github.event.repository.default_branch": c.defaultBranch,
+			}},
+			"GitLab": {run: runGitLabJob, deepens: true, target: c.target, variables: map[string]string{
+				"CI_COMMIT_BRANCH": "widens", "CI_COMMIT_BEFORE_SHA": c.before, "CI_DEFAULT_BRANCH": c.defaultBranch,
+			}},
+		} {
+			t.Run(system+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				r := p.compare(t, origin, "widens", "", map[string]string{"fail-on": "gain"})
+				if r.code != c.code || !strings.Contains(r.log, c.log) {
+					t.Errorf("%+v", r)
+				}
+			})
+		}
+	}
+}
+
+// TestGitHubActionNeedsThePullRequest has checkouts of the target, or of the default branch.
 func TestGitHubActionNeedsThePullRequest(t *testing.T) {
 	t.Parallel()
-	p := pipeline{run: runAction, deepens: true, variables: map[string]string{
-		"GITHUB_EVENT_NAME": "pull_request_target", "GITHUB_SHA": "HEAD", "GITHUB_BASE_REF": targetBranch,
-	}}
-	r := p.compare(t, repository(t), targetBranch, "", nil)
-	if r.code != 1 || !strings.Contains(r.log, "not the pull request") {
+	origin := repository(t)
+	for _, c := range []struct{ event, commit, checkout string }{
+		{"pull_request_target", "HEAD", targetBranch},
+		{"pull_request_target", "HEAD", "harmless"},
+		{"pull_request_target", "START", targetBranch},
+		{"pull_request", "START", targetBranch},
+	} {
+		p := pipeline{run: runAction, deepens: true, variables: map[string]string{
+			"GITHUB_EVENT_NAME": c.event, "GITHUB_SHA": c.commit, "GITHUB_BASE_REF": targetBranch,
+		}}
+		r := p.compare(t, origin, c.checkout, "", nil)
+		if r.code != 1 || !strings.Contains(r.log, "not the pull request") {
+			t.Errorf("%v: %+v", c, r)
+		}
+	}
+}
+
+// TestGitHubActionInContainer has git take the workspace for another user's.
+func TestGitHubActionInContainer(t *testing.T) {
+	t.Parallel()
+	p := pipelines["GitHub pull request"]
+	p.variables = maps.Clone(p.variables)
+	p.variables["GIT_TEST_ASSUME_DIFFERENT_OWNER"] = "1"
+	// Git would distrust the origin too, so the checkout has the target's commit already.
+	r := p.compare(t, repository(t), "widens", "git fetch -q --deepen 1", map[string]string{"fail-on": "gain"})
+	if r.code != 3 || !r.marked(partSchema, 4, "document#view") {
 		t.Errorf("%+v", r)
 	}
 }

@@ -4,6 +4,9 @@
 #     include:
 #       - remote: https://raw.githubusercontent.com/pemba-authz/pemba/v0.12.0/deploy/gitlab/validate.yml
 #         inputs: { version: 0.12.0, files: authorization }
+#
+# It runs in merge request pipelines only if the project has workflow:rules, as in docs/model/testing.md.
+# Rules of its own would give a project with only branch pipelines a second one, with this job alone.
 spec:
   inputs:
     files:
@@ -73,44 +76,87 @@ pemba-validate:
         printf 'error: %s\n' "$*" >&2
         exit 1
       }
-      # Sets base to the last commit that the checkout shares with the target.
+      notice() {
+        printf '%s\n' "$*"
+      }
+      # Sets head to the commit of the checkout, and base to the one to compare it with.
       find_base() {
         shallow=$(git rev-parse --is-shallow-repository) || fail "compare needs a git checkout"
         [ "$shallow" = true ] || shallow=
-        # The first is set only if the checkout is a merge with the target.
-        base=${CI_MERGE_REQUEST_TARGET_BRANCH_SHA:-${CI_MERGE_REQUEST_DIFF_BASE_SHA:-}}
-        if [ -n "$base" ] && [ -z "${SCHEMA_TARGET_BRANCH:-}" ]; then
+        head=$(git rev-parse HEAD)
+        target=${SCHEMA_TARGET_BRANCH:-${CI_MERGE_REQUEST_TARGET_BRANCH_NAME:-${CI_DEFAULT_BRANCH:-}}}
+        base=
+        if [ -n "${CI_COMMIT_BRANCH:-}" ] && [ "$CI_COMMIT_BRANCH" = "$target" ]; then
+          # It is all zeros for a first push, a schedule and a manual run.
+          case "${CI_COMMIT_BEFORE_SHA:-}" in
+          *[!0]*) base=$CI_COMMIT_BEFORE_SHA ;;
+          *) base=$head ;;
+          esac
+        elif [ -z "${SCHEMA_TARGET_BRANCH:-}" ]; then
+          # The first is set only if the checkout is a merge with the target.
+          base=${CI_MERGE_REQUEST_TARGET_BRANCH_SHA:-${CI_MERGE_REQUEST_DIFF_BASE_SHA:-}}
+        fi
+        if [ -n "$base" ]; then
           git cat-file -e "$base^{commit}" 2> /dev/null ||
             git fetch --quiet --no-tags --no-recurse-submodules ${shallow:+--depth=1} origin "$base" ||
             fail "Cannot fetch the commit $base of the target branch"
           return
         fi
-        target=${SCHEMA_TARGET_BRANCH:-${CI_MERGE_REQUEST_TARGET_BRANCH_NAME:-$CI_DEFAULT_BRANCH}}
         # In a part of the history, merge-base can find too old a commit.
         git fetch --quiet --no-tags --no-recurse-submodules ${shallow:+--unshallow} origin "+refs/heads/$target:refs/pemba/target" ||
           fail "Cannot fetch the target branch $target"
         base=$(git merge-base HEAD refs/pemba/target) || fail "The checkout shares no commit with the target branch $target"
       }
-      # Prints the path that the file $1 had in base.
+      # Prints the path in base of the schema $1, which may have moved since, or may not exist there.
       old_path() {
+        path=$(git --literal-pathspecs ls-files -z --full-name -- "$1" | tr -d '\0')
+        # A generated file, or one in a submodule, would look new on every branch.
+        { [ -f "$1" ] && [ -n "$path" ]; } || fail "compare: $1 is not a file that this repository tracks"
         git diff -z --name-status --no-relative --find-renames --diff-filter=R "$base" HEAD | tr '\0' '\n' | {
-          path=$1
+          old=$path
           while read -r _ && IFS= read -r from && IFS= read -r to; do
-            [ "$to" != "$1" ] || path=$from
+            [ "$to" != "$path" ] || old=$from
           done
-          printf '%s\n' "$path"
+          printf '%s\n' "$old"
         }
       }
-      compare() {
-        path=$(git --literal-pathspecs ls-files -z --full-name -- "$1" | tr -d '\0')
-        { [ -f "$1" ] && [ -n "$path" ]; } || fail "compare: $1 is not a file that this repository tracks"
-        [ -e "$work/old/$path" ] || path=$(old_path "$path")
-        if [ ! -e "$work/old/$path" ]; then
-          printf '%s is new on this branch, so there is nothing to compare it with\n' "$1"
-          return
+      # Prints the files of base that the new file $1 may continue, as after a split into imports or modules:
+      # the schemas that the change deletes, or edits and starts to import, unless they are compared anyway.
+      predecessors() {
+        git diff --no-relative --no-renames "$base" HEAD -- ':/*.zed' ':/*fga.mod' ":(literal)$1" | sed -n '/^+++ /d; /^+/p' >"$work/added"
+        git diff -z --name-status --no-relative --no-renames --diff-filter=DMT "$base" HEAD | tr '\0' '\n' |
+          while read -r change && IFS= read -r file; do
+            [ "$change" = D ] || grep -qF -e "${file##*/}" "$work/added" || continue
+            grep -qsE '^[[:space:]]*(definition |import "|schema 1\.|contents:)|"type_definitions"' "$work/old/$file" || continue
+            grep -qxF -e "$file" "$work/compared" || printf '%s\n' "$file"
+          done
+      }
+      # Compares the schema $2 with the file $1 of base.
+      compare_with() {
+        printf 'Comparing %s with %s of commit %s\n' "$2" "$1" "$base"
+        annotate "/tmp/$name/pemba" schema diff --access ${SCHEMA_FAIL_ON:+"--fail-on=$SCHEMA_FAIL_ON"} -o codequality -- "$work/old/$1" "$2" || code=$?
+      }
+      # Compares the file $1, which base does not have, with each predecessor that is a whole schema.
+      compare_new() {
+        predecessors "$1" >"$work/predecessors"
+        whole=
+        part=
+        while IFS= read -r file <&5; do
+          loads=0
+          "/tmp/$name/pemba" schema diff -- "$work/old/$file" "$1" >/dev/null 2>&1 || loads=$?
+          case "$loads:$file" in
+          0:* | 3:*)
+            whole=$file
+            compare_with "$file" "$1"
+            ;;
+          *.zed | *.fga | *fga.mod) part=$file ;;
+          esac
+        done 5<"$work/predecessors"
+        [ -z "$whole" ] || return 0
+        if [ -n "$part" ] && [ -n "${SCHEMA_FAIL_ON:-}" ]; then
+          fail "$1 is new and may replace $part, but the two cannot be compared. Both must be valid, whole schemas; if they are unrelated, change them separately"
         fi
-        printf 'Comparing %s with commit %s\n' "$1" "$base"
-        annotate "/tmp/$name/pemba" schema diff --access ${SCHEMA_FAIL_ON:+"--fail-on=$SCHEMA_FAIL_ON"} -o codequality -- "$work/old/$path" "$1" || code=$?
+        notice "$1 is new on this branch, so there is nothing to compare it with"
       }
     - |
       if [ -n "${SCHEMA_COMPARE:-}" ]; then
@@ -120,10 +166,21 @@ pemba-validate:
         mkdir "$work/old"
         GIT_INDEX_FILE=$work/index GIT_LFS_SKIP_SMUDGE=1 git --work-tree="$work/old" read-tree --reset -u --no-recurse-submodules "$base" ||
           fail "Cannot read the files of commit $base"
-        printf '%s\n' "$SCHEMA_COMPARE" > "$work/schemas"
+        printf '%s\n' "$SCHEMA_COMPARE" | sed '/^$/d' >"$work/schemas"
         while IFS= read -r schema <&3; do
-          [ -z "$schema" ] || compare "$schema"
-        done 3< "$work/schemas"
+          old_path "$schema"
+        done 3<"$work/schemas" >"$work/compared"
+        if [ "$base" = "$head" ] && git diff --quiet HEAD; then
+          notice "Nothing was compared: the checkout is already part of the target branch, and this run names no earlier commit"
+        else
+          while IFS= read -r schema <&3 && IFS= read -r old <&4; do
+            if [ -e "$work/old/$old" ]; then
+              compare_with "$old" "$schema"
+            else
+              compare_new "$schema"
+            fi
+          done 3<"$work/schemas" 4<"$work/compared"
+        fi
       elif [ -n "${SCHEMA_FAIL_ON:-}" ]; then
         fail "fail-on needs the input compare, which names the schema"
       fi
