@@ -96,6 +96,7 @@ func (c *caseSearch) find(ctx context.Context) (*Proposal, string) {
 	}
 	// The changed permissions are compared, not those that use them: an expectation can name any.
 	comparison := witness.New(original, c.mutant, c.engine.OpenFGA)
+	comparison.AddSubjectsOf(c.engine.Schema)
 	directions := []witness.Direction{witness.Loss, witness.Gain}
 	if c.mutation.rule.Kind != Grant {
 		slices.Reverse(directions)

@@ -36,6 +36,21 @@ func New(before, after *schema.Schema, openFGA bool) *Comparison {
 	}
 }
 
+// AddSubjectsOf makes a comparison of two excerpts also ask about the usersets that only the rest of
+// their schema allows.
+func (c *Comparison) AddSubjectsOf(whole *schema.Schema) {
+	for _, r := range whole.Relations() {
+		for _, a := range r.Allowed {
+			if a.Relation == nil || c.before.Relation(a.Type.Name, a.Relation.Name) == nil {
+				continue
+			}
+			if !slices.Contains(c.subjects, setOf(a.Relation)) {
+				c.subjects = append(c.subjects, setOf(a.Relation))
+			}
+		}
+	}
+}
+
 func subjectsOf(schemas ...*schema.Schema) []Set {
 	uses := map[Set]int{}
 	for _, s := range schemas {

@@ -12,7 +12,7 @@ import (
 type Report struct {
 	// Permissions are those that both schemas have, in the order of the later one. In one of the
 	// schemas, each may be a relation. A relation that no permission uses is probably checked directly,
-	// so it counts as a permission if an edit can affect it, or it is removed.
+	// so it counts as a permission if an edit can affect it, or it is added or removed.
 	Permissions []*Permission
 
 	Added, Removed []Set // permissions
@@ -39,13 +39,15 @@ type Effect struct {
 func (c *Comparison) Report(ctx context.Context, progress func(done, total int)) (*Report, error) {
 	report := &Report{}
 	found := map[Set]*Permission{}
-	usedBefore := usedByPermissions(c.before)
-	usedAfter := usedByPermissions(c.after)
+	usedBefore := usedByPermissions(c.before, c.before)
+	usedAfter := usedByPermissions(c.after, c.after)
+	stillUsed := usedByPermissions(c.after, c.before) // a new permission is not compared, so it vouches for nothing
 	for _, r := range c.after.Relations() {
 		before := c.before.Relation(r.Type.Name, r.Name)
-		standsAlone := !usedAfter[setOf(r)] && c.earlier.affected[setOf(r)]
+		isCovered := usedBefore[setOf(r)] && stillUsed[setOf(r)]
+		standsAlone := !isCovered && c.earlier.affected[setOf(r)]
 		switch {
-		case before == nil && r.IsPermission():
+		case before == nil && (r.IsPermission() || !usedAfter[setOf(r)]):
 			report.Added = append(report.Added, setOf(r))
 		case before != nil && (before.IsPermission() || r.IsPermission() || standsAlone):
 			found[setOf(r)] = &Permission{Set: setOf(r)}
@@ -80,8 +82,9 @@ func (c *Comparison) Report(ctx context.Context, progress func(done, total int))
 	return report, ctx.Err()
 }
 
-// usedByPermissions returns the permissions, and all that they refer to.
-func usedByPermissions(s *schema.Schema) map[Set]bool {
+// usedByPermissions returns the permissions of s whose names are also in another schema, and all that
+// they refer to.
+func usedByPermissions(s, alsoIn *schema.Schema) map[Set]bool {
 	used := map[Set]bool{}
 	var visit func(Set)
 	visit = func(set Set) {
@@ -91,7 +94,7 @@ func usedByPermissions(s *schema.Schema) map[Set]bool {
 		}
 	}
 	for _, r := range s.Relations() {
-		if r.IsPermission() {
+		if r.IsPermission() && alsoIn.Relation(r.Type.Name, r.Name) != nil {
 			visit(setOf(r))
 		}
 	}

@@ -2,6 +2,7 @@ package schemacmd
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/pemba-authz/pemba/internal/cli"
@@ -27,6 +28,14 @@ func printOrAnnotate(a *cli.App, r *accessReport, after *source, failOn []string
 			n.Severity = cli.SeverityMinor
 		}
 		all = append(all, n)
+	}
+	if len(r.Removed) == 0 { // otherwise the additions are among the undecided edits
+		for _, e := range additions(r.Added, after) {
+			all = append(all, cli.Annotation{
+				File: e.File, Line: e.Line, Column: e.Column, Check: "access-new", Severity: cli.SeverityInfo,
+				Message: fmt.Sprintf("new in %s, and not compared: %s", e.Name, e.shortNames()),
+			})
+		}
 	}
 	return a.PrintAnnotations(all, func() error { return printAccess(a, r) })
 }

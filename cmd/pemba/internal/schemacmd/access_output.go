@@ -25,7 +25,11 @@ func printAccess(a *cli.App, r *accessReport) error {
 	}
 	p := a.List("direction", "file", "line", "column", "edit", "permission")
 	for _, e := range r.Edits {
-		for _, permission := range e.Permissions {
+		permissions := e.Permissions
+		if len(permissions) == 0 {
+			permissions = []string{""} // a constraint or statement still needs its row
+		}
+		for _, permission := range permissions {
 			cells := []string{e.Direction, e.File, strconv.Itoa(e.Line), strconv.Itoa(e.Column), e.Name, permission}
 			if err := p.Add(cli.Item{Cells: cells}); err != nil {
 				return err
@@ -66,7 +70,7 @@ func (r *accessReport) details(e *accessEdit) []string {
 	if after != "" {
 		lines = append(lines, "+ "+after)
 	}
-	if e.Direction == directionUndecided {
+	if e.Direction == directionUndecided && len(e.Permissions) > 0 {
 		return append(lines, permissionLines("Review by hand:", e.Permissions)...)
 	}
 	if len(e.Examples) == 0 {
@@ -187,6 +191,9 @@ func (r *accessReport) summary() string {
 		humanize.Count(len(r.Permissions), "permission"), counts["gains"], counts["loses"], counts["undecided"], counts["unchanged"])
 	if len(r.Added)+len(r.Removed) > 0 {
 		text += fmt.Sprintf(" %d new, %d removed.", len(r.Added), len(r.Removed))
+	}
+	if r.unjudged > 0 {
+		text += fmt.Sprintf(" Also undecided: %s.", humanize.Count(r.unjudged, "edit"))
 	}
 	return text
 }

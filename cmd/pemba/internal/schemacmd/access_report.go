@@ -27,18 +27,19 @@ var directionNames = [...]string{witness.Gain: directionGain, witness.Loss: dire
 
 // accessReport is the result of schema diff --access. All names are those in the user's files.
 type accessReport struct {
-	Edits       []*accessEdit      `json:"edits"`       // by direction, and then the farthest-reaching first
+	Edits       []*accessEdit      `json:"edits"`       // in the order of compareEdits
 	Permissions []accessPermission `json:"permissions"` // that both schemas have
 	Added       []string           `json:"added"`
 	Removed     []string           `json:"removed"`
 
-	openFGA bool
+	openFGA  bool
+	unjudged int // undecided edits that are no verdict on a permission
 }
 
 // accessEdit is a declaration with the permissions that it changes in one direction, or leaves undecided.
 type accessEdit struct {
 	Direction string `json:"direction"`
-	Name      string `json:"name"` // type#name, a caveat, or a type that has lost permissions
+	Name      string `json:"name"` // type#name, a caveat, or the type of a statement or of added or removed permissions
 	File      string `json:"file"`
 	Line      int    `json:"line"`
 	Column    int    `json:"column"`
@@ -73,6 +74,7 @@ type accessExample struct {
 
 	subjectType   string
 	isConditional bool
+	needsNewData  bool // the old schema refuses one of its relationships, other than a wildcard
 }
 
 type exampleRelationship struct {
@@ -81,8 +83,11 @@ type exampleRelationship struct {
 }
 
 func diffAccess(ctx context.Context, a *cli.App, before, after *source, failOn []string) error {
-	if len(before.schema.Types()) == 0 { // a failed export leaves such a file, and would pass every gate
-		a.Note("warning: %s defines nothing, so every permission is new and none is compared", before.file)
+	if doubt := doubtAboutOld(before, after); doubt != "" {
+		if len(failOn) > 0 {
+			return cli.Refusedf("%s", doubt)
+		}
+		a.Note("warning: %s", doubt)
 	}
 	progress, finish := comparisonProgress(a)
 	found, err := witness.New(before.schema, after.schema, after.openFGA).Report(ctx, progress)
@@ -158,10 +163,28 @@ func newAccessReport(before, after *source, found *witness.Report) *accessReport
 		e.Message = e.message(key.reason)
 		e.moveClearestFirst()
 	}
-	slices.SortStableFunc(b.Edits, func(x, y *accessEdit) int {
-		return cmp.Or(cmp.Compare(x.Direction, y.Direction), len(y.Permissions)-len(x.Permissions), cmp.Compare(x.File, y.File), x.Line-y.Line)
-	})
+	unjudged := slices.Concat(b.possibleRenames(), weakenedConstraints(before, after), weakenedStatements(before, after))
+	b.unjudged = len(unjudged)
+	b.Edits = append(b.Edits, unjudged...)
+	slices.SortStableFunc(b.Edits, compareEdits)
 	return b.accessReport
+}
+
+// compareEdits orders by direction, then by urgency, and then puts the farthest-reaching first.
+func compareEdits(x, y *accessEdit) int {
+	return cmp.Or(
+		cmp.Compare(x.Direction, y.Direction), x.urgency()-y.urgency(), len(y.Permissions)-len(x.Permissions),
+		cmp.Compare(x.File, y.File), x.Line-y.Line,
+	)
+}
+
+// urgency is lowest for a gain on existing data or by a new wildcard. Other gains wait until
+// somebody writes a new kind of relationship, which is usually the purpose of the edit.
+func (e *accessEdit) urgency() int {
+	if e.Direction == directionGain && slices.ContainsFunc(e.Examples, func(x *accessExample) bool { return !x.needsNewData }) {
+		return 0
+	}
+	return 1
 }
 
 func permissionOf(x *witness.Example) witness.Set {
@@ -217,6 +240,7 @@ func (b *reportBuilder) example(x *witness.Example) *accessExample {
 		switch {
 		case r.RefusedBefore:
 			shown.RefusedBy = "old"
+			out.needsNewData = out.needsNewData || r.Subject.ID != engine.Wildcard
 		case r.RefusedAfter:
 			shown.RefusedBy = "new"
 		}
@@ -298,17 +322,22 @@ func (e *accessEdit) moveClearestFirst() {
 	e.Permissions = slices.Insert(slices.Delete(e.Permissions, i, i+1), 0, permission)
 }
 
+// shortNames lists the permissions of an edit whose name is their type.
+func (e *accessEdit) shortNames() string {
+	var names []string
+	for _, p := range e.Permissions {
+		names = append(names, strings.TrimPrefix(p, e.Name+"#"))
+	}
+	return someOf(names)
+}
+
 func (e *accessEdit) message(reason string) string {
 	count := humanize.Count(len(e.Permissions), "permission")
 	switch {
 	case e.Direction == directionUndecided:
 		return fmt.Sprintf("%s may have changed: %s", count, reason)
 	case e.Examples == nil:
-		var names []string
-		for _, p := range e.Permissions {
-			names = append(names, strings.TrimPrefix(p, e.Name+"#"))
-		}
-		return fmt.Sprintf("%s no longer has %s", e.Name, someOf(names))
+		return fmt.Sprintf("%s no longer has %s", e.Name, e.shortNames())
 	case e.Direction == directionGain:
 		return fmt.Sprintf("%s widens %s", e.Name, count)
 	}

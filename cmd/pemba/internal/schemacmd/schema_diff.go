@@ -29,8 +29,10 @@ be schemas, validation files, or OpenFGA's models, fga.mod files and store files
 --access instead compares each permission of two files for all possible relationships, without
 a server. It shows an example for each edit by which a subject gains or loses a permission.
 Every other permission is proved unchanged, or reported as undecided with the reason. A new
-permission is only listed, and a removed one is a loss. The exit code is 0, unless --fail-on
-is given: then it is 3 for the differences that it names, and for an undecided permission.
+permission is only listed, and a removed one is a loss. Also undecided are a change that both
+adds and removes permissions, a removed or weakened constraint or property, and an added
+assumption. The exit code is 0, unless --fail-on is given: then it is 3 for the differences
+that it names and for anything undecided, and 4 if OLD is empty or shares a file with NEW.
 
 To annotate the edits in CI, -o also takes github, and codequality for GitLab. Both imply
 --access, and print the usual report on standard error.`,
@@ -56,7 +58,7 @@ To annotate the edits in CI, -o also takes github, and codequality for GitLab. B
 	}
 	c.Annotations = map[string]string{cli.ExtraFormat: cli.AnnotationFormats}
 	c.Flags().BoolVar(&flags.access, "access", false, "show who could gain or lose a permission, for all possible relationships")
-	c.Flags().StringSliceVar(&flags.failOn, "fail-on", nil, "exit with 3 for these `DIFFERENCES` (gain, loss) or an undecided permission; implies --access")
+	c.Flags().StringSliceVar(&flags.failOn, "fail-on", nil, "exit with 3 for these `DIFFERENCES` (gain, loss) or anything undecided; implies --access")
 	return c
 }
 
