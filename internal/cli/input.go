@@ -134,14 +134,15 @@ func CompileWithImports(name, text string) (*schema.Schema, []string, error) {
 	options := schemaOptions(name)
 	read := options.Import
 	options.Import = func(path string) (string, error) {
-		imports = append(imports, importPath(name, path))
+		imports = append(imports, ImportPath(name, path))
 		return read(path)
 	}
 	compiled, err := schema.Compile(text, options)
 	return compiled, imports, err
 }
 
-func importPath(from, path string) string {
+// ImportPath returns the file that the schema in the file from imports as path.
+func ImportPath(from, path string) string {
 	return filepath.Join(filepath.Dir(from), filepath.FromSlash(path))
 }
 
@@ -154,7 +155,7 @@ func schemaOptions(name string) schema.Options {
 	return schema.Options{
 		Caveats: caveat.New(),
 		Import: func(path string) (string, error) {
-			data, err := textfile.ReadFile(importPath(name, path))
+			data, err := textfile.ReadFile(ImportPath(name, path))
 			return string(data), err
 		},
 	}

@@ -5,7 +5,8 @@
 //
 // lsp.go keeps the open files and dispatches requests. wire.go has the messages,
 // document.go the texts and their places, and names.go the uses of names.
-// diagnose.go, complete.go, look.go and change.go answer the requests.
+// diagnose.go, complete.go, look.go and change.go answer the requests. model.go finds
+// the problems of OpenFGA models.
 package lsp
 
 import (
@@ -21,6 +22,7 @@ import (
 
 	"go.lsp.dev/jsonrpc2"
 
+	"github.com/pemba-authz/pemba/internal/format/fgafile"
 	"github.com/pemba-authz/pemba/internal/format/validationfile"
 )
 
@@ -85,6 +87,8 @@ type server struct {
 	open    map[string]*document // by URI
 	waiting map[string]bool      // URIs of the files to check
 	changed chan struct{}
+
+	interrupt context.CancelFunc // ends the running checks, which an edit makes obsolete; nil before the first
 }
 
 // handle answers one message. Messages are handled one after the other.
@@ -117,6 +121,9 @@ func (s *server) handle(_ context.Context, r *jsonrpc2.Request) (any, error) {
 	s.mu.Unlock()
 	if d == nil {
 		return nil, jsonrpc2.Errorf(jsonrpc2.InvalidParams, "%s is not open", p.TextDocument.URI)
+	}
+	if fgafile.IsModelFile(d.path) { // the answers know only the schema language
+		return nil, nil
 	}
 	result, err := answer(s, d, &p)
 	if refused, ok := errors.AsType[*refusal](err); ok {
@@ -189,6 +196,9 @@ func (s *server) change(method string, text []byte) error {
 		s.open[uri] = newDocument(uri, p.TextDocument.Version, p.ContentChanges[len(p.ContentChanges)-1].Text)
 	}
 	s.waiting[uri] = true
+	if s.interrupt != nil {
+		s.interrupt()
+	}
 	select {
 	case s.changed <- struct{}{}:
 	default:

@@ -27,17 +27,12 @@ func ReadModel(path string) (*fga.AuthorizationModel, error) {
 
 // parseModel parses a text that begins at a line of a file.
 func parseModel(path string, line int, text string, modular bool) (model *fga.AuthorizationModel, err error) {
-	defer func() { // the library walks the trees of broken texts too, and may miss a node there
-		if recover() != nil {
-			model = nil
-			err = fmt.Errorf("%s:%d: the model has a syntax error that the parser cannot locate", path, line)
-		}
-	}()
+	defer recoverParser(path, line, &err)
 	switch {
 	case strings.TrimSpace(text) == "":
 		err = errors.New("the model is empty")
 	case modular:
-		return readModules(path, text)
+		return readModules(path, text, textfile.ReadFile)
 	case isJSON(text):
 		model, err = transformer.LoadJSONStringToProto(text)
 	default:
@@ -49,9 +44,16 @@ func parseModel(path string, line int, text string, modular bool) (model *fga.Au
 	return model, located(path, line, err)
 }
 
+// recoverParser must be deferred: the library walks the trees of broken texts too, and may miss a node there.
+func recoverParser(path string, line int, err *error) {
+	if recover() != nil {
+		*err = fmt.Errorf("%s:%d: the model has a syntax error that the parser cannot locate", path, line)
+	}
+}
+
 func isJSON(text string) bool { return strings.HasPrefix(strings.TrimSpace(text), "{") }
 
-func readModules(path, text string) (*fga.AuthorizationModel, error) {
+func readModules(path, text string, read func(file string) ([]byte, error)) (*fga.AuthorizationModel, error) {
 	list, err := transformer.TransformModFile(text)
 	if err != nil {
 		return nil, located(path, 1, err)
@@ -59,7 +61,7 @@ func readModules(path, text string) (*fga.AuthorizationModel, error) {
 	var modules []transformer.ModuleFile
 	for _, entry := range list.Contents.Value {
 		file := beside(path, entry.Value)
-		data, err := textfile.ReadFile(file)
+		data, err := read(file)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}

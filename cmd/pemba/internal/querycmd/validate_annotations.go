@@ -1,8 +1,6 @@
 package querycmd
 
 import (
-	"strings"
-
 	"github.com/pemba-authz/pemba/internal/analysis/coverage"
 	"github.com/pemba-authz/pemba/internal/cli"
 )
@@ -12,12 +10,14 @@ func printAnnotations(a *cli.App, reports []report, covered *coverageResult) err
 	var all []cli.Annotation
 	for _, r := range reports {
 		for _, o := range r.outcomes {
-			if o.failure != "" {
-				all = append(all, cli.Annotation{
-					File: o.at.File, Line: o.at.Line, Column: o.at.Column, Check: o.result(),
-					Severity: cli.SeverityBlocker, Message: strings.TrimPrefix(o.name+": "+o.failure, ": "),
-				})
+			if o.failure == "" {
+				continue
 			}
+			n := cli.Annotation{File: o.at.File, Line: o.at.Line, Column: o.at.Column, Check: o.result(), Severity: cli.SeverityBlocker, Message: o.text()}
+			if o.verdict != "" { // a refutation means little without its relationships
+				n.Detail = o.detail
+			}
+			all = append(all, n)
 		}
 	}
 	for _, it := range covered.items() {

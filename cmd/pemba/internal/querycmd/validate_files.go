@@ -65,15 +65,13 @@ func findFiles(ctx context.Context, args []string, flags validateFlags) (*fileSe
 // dropRepeats makes `validate DIR DIR/tests` run each test once.
 func (s *fileSearch) dropRepeats() {
 	seen := map[string]bool{}
-	// A link to a file is distinct from its target: it may be beside another schema.
-	id := func(path string) string { return filepath.Join(realPath(filepath.Dir(path)), filepath.Base(path)) }
 	for _, file := range s.files {
 		if !file.nested {
-			seen[id(file.path)] = true
+			seen[fileID(file.path)] = true
 		}
 	}
 	repeated := func(path string) bool {
-		key := id(path)
+		key := fileID(path)
 		before := seen[key]
 		seen[key] = true
 		return before
@@ -187,4 +185,9 @@ func realPath(path string) string {
 		return resolved
 	}
 	return path
+}
+
+// fileID is the same for all paths of a file. A link is distinct from its target: it may be beside another schema.
+func fileID(path string) string {
+	return filepath.Join(realPath(filepath.Dir(path)), filepath.Base(path))
 }

@@ -12,7 +12,8 @@ import (
 type includeRecorder struct {
 	validationfile.Files
 	paths         []string
-	relationships string // the last of paths that has relationships
+	imports       []string // those of paths that are schemas
+	relationships string   // the last of paths that has relationships
 }
 
 func recordIncludes(s *validationfile.ValidationFile) *includeRecorder {
@@ -21,6 +22,7 @@ func recordIncludes(s *validationfile.ValidationFile) *includeRecorder {
 	s.CompileSchema = func(file, text string) (*schema.Schema, error) {
 		compiled, imports, err := cli.CompileWithImports(file, text)
 		r.paths = append(r.paths, imports...)
+		r.imports = imports
 		return compiled, err
 	}
 	return r

@@ -88,6 +88,8 @@ func printJUnit(w io.Writer, reports []report, covered *coverageResult) error {
 			c := junitCase{Class: r.file, Name: o.at.String() + " " + o.name}
 			fault := newJUnitFault(o.failure, o.detail)
 			switch o.result() {
+			case "pass":
+				c.Output = o.verdict
 			case "fail":
 				c.Failure = fault
 				s.Failures++

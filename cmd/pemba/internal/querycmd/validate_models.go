@@ -50,9 +50,12 @@ func withoutNamedModels(files []inputFile) []inputFile {
 // reportOnModel compiles an OpenFGA model that has no store file.
 func reportOnModel(ctx context.Context, name string) (report, error) {
 	r := report{file: name}
-	source, err := fgafile.ReadModel(name)
+	file, err := fgafile.ReadStoreOrModel(name)
 	if err == nil {
-		_, err = fgamodel.Compile(source, "", caveat.NewOpenFGA(conditionCost))
+		_, err = fgamodel.Compile(file.Model, "", caveat.NewOpenFGA(conditionCost))
+	}
+	if err == nil {
+		r.properties, err = propertiesOfModel(file)
 	}
 	if err != nil {
 		r.outcomes = []outcome{fileError(name, err)}

@@ -51,12 +51,13 @@ func marked(mark string, lines []string) []string {
 	return out
 }
 
-// outcome is what became of one claim.
+// outcome is what became of one claim or property.
 type outcome struct {
 	at      validationfile.Place
 	name    string
 	failure string // empty when it holds
 	detail  string // lines that explain the failure
+	verdict string // of a property, as a sentence that names it; empty for an expectation
 }
 
 // explain answers a question here, as a server does.
