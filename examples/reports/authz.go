@@ -1490,7 +1490,8 @@ func SubscriptionsWithCreateWorkspace(s DiagramCanAudience) client.Lookup[Subscr
 // services, and the workspaces (models and projects) in them. Rights flow
 // downward: whoever may do it above, may do it below. Every path ends at
 // company#active_user, so a deactivated user keeps his roles as data and has no
-// right at all.
+// right at all. The properties at the end of a definition state such rules, and
+// Pemba proves them for all data.
 // A person of the identity provider. Names and e-mail addresses are documents.
 type User string
 
