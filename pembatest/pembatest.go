@@ -24,8 +24,11 @@ import (
 
 	"github.com/pemba-authz/pemba/client"
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/analysis/property"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
+	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server"
 )
 
@@ -130,6 +133,7 @@ func (s *Server) Client() *authzed.ClientWithExperimental { return s.client }
 func (s *Server) Load(schema string, relationships ...string) {
 	s.t.Helper()
 	if schema != "" {
+		s.must(prove(s.t.Context(), schema))
 		s.write(store.Transaction{Schema: &schema})
 	}
 	updates := make([]store.Update, len(relationships))
@@ -141,6 +145,15 @@ func (s *Server) Load(schema string, relationships ...string) {
 	if len(updates) > 0 {
 		s.write(store.Transaction{Updates: updates})
 	}
+}
+
+// prove refuses the properties that a server would, because write passes no admission.
+func prove(ctx context.Context, text string) error {
+	compiled, err := schema.Compile(text, schema.Options{Caveats: caveat.New()})
+	if err != nil {
+		return err
+	}
+	return property.Check(ctx, compiled)
 }
 
 func (s *Server) write(tx store.Transaction) {

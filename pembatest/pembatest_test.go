@@ -85,6 +85,7 @@ func TestWrongInput(t *testing.T) {
 		schema, relationship, want string
 	}{
 		"schema":       {"definition document { relation viewer: nobody }", "", "nobody"},
+		"property":     {"definition user {}\ndefinition page {\nrelation reader: user:*\n// property closed = private(reader)\n}", "", "property closed is refuted"},
 		"relationship": {schema, "document:plan viewer user:ana", "document:plan viewer"},
 		"type":         {schema, "document:plan#viewer@group:staff", "group"},
 	} {

@@ -34,6 +34,38 @@ export const firstSchema = () => scenario([], async ({ page, server, browser }) 
   await audit(page, 'schema-history')
 })
 
+export const properties = () => scenario([], async ({ page, server }) => {
+  const schema = (view) => `definition user {}
+
+definition doc {
+  relation viewer: user
+  relation banned: user
+  // property no_banned = exclusive(*, banned)
+  permission view = ${view}
+}
+`
+  const refutation = /property no_banned is refuted for doc#view: .* given doc:\w+#/
+  const markedLine = page.locator('.cm-line').filter({ has: page.locator('.cm-lintRange-error') })
+  await page.setViewportSize({ width: 1360, height: 800 })
+  await server.api('/v1/schema/write', { schema: schema('viewer - banned') })
+  await go(page, '/workbench/schema', 'Schema')
+  await page.getByText('No problems').waitFor()
+  await put(page, schema('viewer'))
+  await page.getByRole('tabpanel', { name: 'Problems' }).getByText(refutation).waitFor()
+  assert.match(await markedLine.textContent(), /property no_banned/)
+  assert.ok(await page.getByRole('button', { name: 'Write', exact: true }).isDisabled())
+  await audit(page, 'schema-refuted')
+  await put(page, schema('(viewer - banned)'))
+  await page.getByText('No problems').waitFor()
+
+  await go(page, '/workbench/sandbox?new', 'Sandbox')
+  await put(page, schema('viewer'))
+  await page.getByRole('button', { name: 'Run' }).click()
+  await page.getByRole('region', { name: 'Problems' }).getByText(refutation).waitFor()
+  assert.match(await markedLine.textContent(), /property no_banned/)
+  await audit(page, 'sandbox-refuted')
+})
+
 export const editor = () => scenario(fixture, async ({ page }) => {
   await go(page, '/workbench/schema', 'Schema')
   await page.locator('.cm-content').waitFor()

@@ -65,6 +65,7 @@ var admissionRules = []struct {
 	{ByImport, (*admission).checkSoleWriter},
 	{byRequest, func(a *admission, ctx context.Context) error { return a.checkMoves(ctx, a.tx) }},
 	{byRequest, (*admission).checkReserved},
+	{byClient | ByImport, (*admission).checkProperties},
 	{byClient | ByImport | ByStore, (*admission).checkSources}, // late, because a claim adds the unchanged schema
 	{byClient | ByImport, (*admission).checkRecordedMoves},
 }
@@ -75,9 +76,18 @@ type admission struct {
 	tx         *store.Transaction // a shallow copy, in which rules may replace fields
 	snap       *replica.Snapshot
 	stored     *schema.Schema // empty if there is none
+	next       *schema.Schema // see nextSchema
 	reserved   *Reserved      // set by checkReserved
 	consistent bool           // snap includes all acknowledged writes
 	claims     bool           // tx changes what sources own
+}
+
+// nextSchema compiles the schema of the transaction, once for all rules.
+func (a *admission) nextSchema() (_ *schema.Schema, err error) {
+	if a.next == nil || a.next.Source() != *a.tx.Schema {
+		a.next, err = compileSchema(*a.tx.Schema)
+	}
+	return a.next, err
 }
 
 // errNeedsConsistency makes admit repeat the rules on a fully consistent snapshot.

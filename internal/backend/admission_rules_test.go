@@ -96,6 +96,9 @@ func ruleCases() []ruleCase {
 			reserveDocs(s)
 			return store.Transaction{Updates: backendtest.Touching("viewer")}
 		}},
+		{"properties", []backend.Writer{backend.ByClient, backend.ByImport}, "property closed is refuted", func(*admissionTest, *backend.Call) store.Transaction {
+			return store.Transaction{Schema: new(rulesSchema + "\ndefinition page {\nrelation reader: user:*\n// property closed = private(reader)\n}")}
+		}},
 		{"sources", []backend.Writer{backend.ByClient, backend.ByImport, backend.ByStore}, "is owned by source", func(s *admissionTest, _ *backend.Call) store.Transaction {
 			s.claimViewers()
 			return store.Transaction{Updates: backendtest.Touching("viewer")}

@@ -240,7 +240,7 @@ func (a *admission) checkGuardsOnCopy(context.Context) error {
 	}
 	schemas := []*schema.Schema{a.stored}
 	if a.tx.Schema != nil {
-		if next, err := compileSchema(*a.tx.Schema); err == nil { // the store reports errors
+		if next, err := a.nextSchema(); err == nil { // the store reports errors
 			schemas = append(schemas, next)
 		}
 	}

@@ -179,7 +179,7 @@ func (s *Backend) StoredSchema(ctx context.Context) (*schema.Schema, store.Revis
 // The transaction is made to depend on the stored schema's being still that one: the
 // portal may write a newer one before it is applied.
 func (a *admission) checkReservedSchema() error {
-	next, err := compileSchema(*a.tx.Schema)
+	next, err := a.nextSchema()
 	if err != nil {
 		return nil
 	}

@@ -105,6 +105,11 @@ func (ts teams) overrides(stored *schema.Schema, text string, renames []store.Mo
 			lines = append(lines, fmt.Sprintf("%s (in the part of key %q)", c, t.key))
 		}
 	}
+	for _, s := range schemapart.Dropped(stored, next) {
+		if t := ts.owner(s.Type); t.recorded {
+			lines = append(lines, fmt.Sprintf("%s no longer states %q (in the part of key %q)", s.Type, s.Text, t.key))
+		}
+	}
 	return lines, nil
 }
 
@@ -126,10 +131,15 @@ func (ts teams) keep(log *slog.Logger, stored *schema.Schema, text string) (stri
 			}
 		}
 	}
+	for _, s := range schemapart.Dropped(stored, next) {
+		if ts.owner(s.Type).recorded {
+			kept[s.Type] = true
+		}
+	}
 	if len(kept) == 0 {
 		return text, nil
 	}
-	rest := schemapart.Team{Sees: func(string) bool { return true }, Owns: func(name string) bool { return !kept[name] }}
+	rest := schemapart.Team{Sees: func(string) bool { return true }, Owns: func(name string) bool { return !kept[name] }, Whole: next}
 	text, _ = schemapart.Only(text, rest.Owns)
 	return schemapart.Join(stored, text, rest, caveat.New())
 }

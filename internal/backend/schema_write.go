@@ -39,7 +39,8 @@ type SchemaPlan struct {
 	Renames   []store.Move      // as requested; Tx lacks those that are already done
 	Overrides []string          // the changes to parts of other keys
 
-	refusal              error // of Overrides, unless the caller selected them
+	sent                 string // the text of the request
+	refusal              error  // of Overrides, unless the caller selected them
 	unchanged, suspended bool
 }
 
@@ -72,6 +73,7 @@ func (s *Backend) writeSchemaOnce(ctx context.Context, w SchemaWrite) (replica.R
 		}
 		return inForce, nil
 	}
+	ctx = context.WithValue(ctx, sentTextKey{}, p.sent)
 	result, err := s.ProposeOnce(ctx, p.Tx, w.IdempotencyKey)
 	if _, reused := errors.AsType[*replica.RetryMismatchError](err); reused && len(p.Tx.Moves) < len(p.Renames) {
 		p.Tx.Moves = p.Renames // the key may belong to the write that made the renames
@@ -118,7 +120,8 @@ func (s *Backend) PlanSchema(ctx context.Context, snap *replica.Snapshot, w Sche
 	if err != nil {
 		return p, err
 	}
-	text, err := state.withoutMarker(strings.TrimPrefix(w.Text, textfile.Mark))
+	p.sent = strings.TrimPrefix(w.Text, textfile.Mark)
+	text, err := state.withoutMarker(p.sent)
 	if err != nil {
 		return p, err
 	}
@@ -176,6 +179,7 @@ func (s *Backend) PreviewSchema(ctx context.Context, v *ReadView, w SchemaWrite)
 
 // ValidateSchema returns the error with which the write of a plan would fail at snap.
 func (s *Backend) ValidateSchema(ctx context.Context, snap *replica.Snapshot, p SchemaPlan) error {
+	ctx = context.WithValue(ctx, sentTextKey{}, p.sent)
 	if err := cmp.Or(p.refusal, s.CheckWrite(ctx, &p.Tx)); err != nil {
 		return err
 	}

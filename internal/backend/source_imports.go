@@ -90,7 +90,7 @@ func (a *admission) checkImportBesideSource(context.Context) error {
 	if a.tx.Schema == nil || suspendedByImport(a.stored) {
 		return nil
 	}
-	if next, err := compileSchema(*a.tx.Schema); err == nil && suspendedByImport(next) { // the store reports errors
+	if next, err := a.nextSchema(); err == nil && suspendedByImport(next) { // the store reports errors
 		return besideSource("source %q owns relationships of the main schema, so the import could not finish once it has suspended all permissions: "+
 			"run `pemba source remove %[1]s` first", name)
 	}

@@ -34,6 +34,9 @@ type Model struct {
 
 	// Prefix begins the types of an OpenFGA model, and is "" for a schema.
 	Prefix string
+
+	// Pause lets a server run other calls during a proof; see witness.Prover.
+	Pause func(context.Context) error
 }
 
 // Of returns the model of a schema.
@@ -85,6 +88,7 @@ func (m *Model) Prove(ctx context.Context, needs bool) ([]*Result, error) {
 		t = m.newTheory(results)
 	}
 	prover := witness.NewProver(t.schema, t.premises, m.isOpenFGA(), maxSteps)
+	prover.Pause = m.Pause
 	for _, g := range t.goals {
 		m.decide(ctx, prover, g)
 	}

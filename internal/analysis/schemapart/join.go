@@ -1,6 +1,7 @@
 package schemapart
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,7 +14,12 @@ import (
 )
 
 // Team holds the names that a caller may refer to and, among them, those that it may define.
-type Team struct{ Sees, Owns Names }
+type Team struct {
+	Sees, Owns Names
+
+	// Whole, unless it is nil, supplies the statements outside all definitions instead of the stored schema.
+	Whole *schema.Schema
+}
 
 // DeniedError means that a text defines or refers to a name outside the team's scope.
 type DeniedError struct {
@@ -48,7 +54,7 @@ func Join(stored *schema.Schema, text string, team Team, caveats schema.CaveatCo
 	team.Sees = Visible(stored, team.Sees)
 	file, _ := syntax.Parse(text) // Compile has reported its faults
 	j := &joiner{team, schema.Options{Caveats: caveats}, stored, text, file, part}
-	for _, check := range []func() error{j.checkDeclarations, j.checkReferences, j.checkDependents} {
+	for _, check := range []func() error{j.checkDeclarations, j.checkStatements, j.checkReferences, j.checkDependents} {
 		if err := check(); err != nil {
 			return "", err
 		}
@@ -209,10 +215,11 @@ func (j *joiner) print(next *schema.Schema, old map[string]string) (string, erro
 			texts[name] = text // a repetition may lack the comments
 		}
 	}
-	if maps.Equal(texts, old) {
+	general := General(cmp.Or(j.Whole, j.stored))
+	if maps.Equal(texts, old) && general == General(j.stored) {
 		return j.stored.Source(), nil
 	}
-	text := assemble(next, func(string) bool { return true }, texts) + "\n"
+	text := assemble(next, func(string) bool { return true }, general, texts) + "\n"
 	if len(text) > syntax.MaxText {
 		return "", tooLarge()
 	}

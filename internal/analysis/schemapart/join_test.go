@@ -136,3 +136,16 @@ func TestReadAndWriteBack(t *testing.T) {
 		t.Errorf("without placeholders: %v\n%s", err, again)
 	}
 }
+
+// Canonical prints them before the first declaration, which here is the team's.
+func TestJoinKeepsGeneralStatements(t *testing.T) {
+	const general = "// property closed = private(*)"
+	s := compile(t, general+"\ndefinition user {}\ndefinition team/old {}")
+	joined, err := join(s, "definition team/new {}")
+	if err != nil || schemapart.General(compile(t, joined)) != general {
+		t.Errorf("joined: %s, %v", joined, err)
+	}
+	if text, err := schemapart.Text(s, sees); err != nil || strings.Contains(text, general) {
+		t.Errorf("visible: %s, %v", text, err)
+	}
+}

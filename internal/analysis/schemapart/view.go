@@ -28,13 +28,14 @@ func Visible(s *schema.Schema, selected Names) Names {
 	return func(name string) bool { return used[name] || selected(name) }
 }
 
-// Text returns the canonical text of the selected declarations, or "" if there are none.
+// Text returns the canonical text of the selected declarations, or "" if there are none. It
+// omits the statements outside all definitions, which may name any other.
 func Text(s *schema.Schema, selected Names) (string, error) {
 	texts, err := declarations(s)
 	if err != nil {
 		return "", err
 	}
-	return assemble(s, selected, texts), nil
+	return assemble(s, selected, "", texts), nil
 }
 
 // declarations splits the canonical text by name.
@@ -46,9 +47,11 @@ func declarations(s *schema.Schema) (map[string]string, error) {
 	}
 	texts := map[string]string{}
 	start := 0
+	general := General(s) // precedes the first declaration
 	for _, d := range file.Decls {
 		if name := declared(d).Name; name != "" {
-			texts[name] = strings.TrimSpace(text[start:endOf(d)])
+			texts[name] = strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(text[start:endOf(d)]), general))
+			general = ""
 		}
 		start = endOf(d)
 	}
@@ -72,9 +75,13 @@ func tooLarge() error {
 	return &ConflictError{fmt.Sprintf("the canonical form of the whole schema exceeds a limit, such as its size of %d bytes", syntax.MaxText)}
 }
 
-// assemble puts the selected texts in the canonical order of s, after the flags that they need.
-func assemble(s *schema.Schema, selected Names, texts map[string]string) string {
+// assemble puts the selected texts in the canonical order of s, after the flags that they need and
+// the general statements.
+func assemble(s *schema.Schema, selected Names, general string, texts map[string]string) string {
 	flags, blocks := collect(s, selected, texts)
+	if general != "" {
+		blocks = slices.Insert(blocks, 0, general)
+	}
 	if len(flags) > 0 {
 		blocks = slices.Insert(blocks, 0, "use "+strings.Join(flags, "\nuse "))
 	}

@@ -45,6 +45,9 @@ type premises struct {
 // that no object of a real world has: a set that is empty on every object is a goal of every node, and
 // the one relationship of a relation must satisfy all demands on it.
 type Prover struct {
+	// Pause, unless it is nil, is called before each search. It fails only if ctx has ended.
+	Pause func(context.Context) error
+
 	c     *Comparison
 	all   []Premise
 	given *premises // all
@@ -149,6 +152,9 @@ func (p *Prover) doubt(ctx context.Context, claim Claim, subjectType string, giv
 }
 
 func (p *Prover) solve(ctx context.Context, claim Claim, m mode) (*node, outcome) {
+	if p.Pause != nil && p.Pause(ctx) != nil {
+		return nil, exhausted
+	}
 	if p.steps <= 0 || ctx.Err() != nil {
 		return nil, exhausted
 	}

@@ -32,7 +32,7 @@ const (
 
 // DiagnoseSchema returns the errors, warnings and declarations of a schema text,
 // and the text in standard format.
-func (t *schemaTools) DiagnoseSchema(_ context.Context, r *consolev1.DiagnoseSchemaRequest) (*consolev1.DiagnoseSchemaResponse, error) {
+func (t *schemaTools) DiagnoseSchema(ctx context.Context, r *consolev1.DiagnoseSchemaRequest) (*consolev1.DiagnoseSchemaResponse, error) {
 	resp := &consolev1.DiagnoseSchemaResponse{}
 	if len(r.SchemaText) > syntax.MaxText {
 		return nil, apiconv.Oversized("the schema text has %d bytes; at most %d are allowed", len(r.SchemaText), syntax.MaxText)
@@ -41,7 +41,11 @@ func (t *schemaTools) DiagnoseSchema(_ context.Context, r *consolev1.DiagnoseSch
 	in := newRanges(r.SchemaText)
 	compiled, err := schema.Compile(r.SchemaText, schema.Options{Caveats: t.caveats})
 	if err == nil {
-		resp.Problems = in.problems(consolev1.Problem_SEVERITY_WARNING, compiled.Warnings())
+		unproved, err := t.PropertyFaults(ctx, compiled)
+		if err != nil {
+			return nil, err
+		}
+		resp.Problems = append(in.problems(consolev1.Problem_SEVERITY_ERROR, unproved), in.problems(consolev1.Problem_SEVERITY_WARNING, compiled.Warnings())...)
 	} else {
 		faults := syntax.ErrorList(nil)
 		if !errors.As(err, &faults) {

@@ -59,13 +59,19 @@ func (s *sandboxService) StartSandbox(ctx context.Context, r *consolev1.StartSan
 	return &consolev1.StartSandboxResponse{Files: files}, nil
 }
 
-// RunSandbox checks all assertions and expected relations of the files.
+// RunSandbox proves the properties, and checks all assertions and expected relations of the files.
 func (s *sandboxService) RunSandbox(ctx context.Context, r *consolev1.RunSandboxRequest) (*consolev1.RunSandboxResponse, error) {
 	resp := &consolev1.RunSandboxResponse{}
 	return resp, s.within(ctx, func(ctx context.Context) error {
 		b, err := s.read(r.Files)
 		if err != nil {
 			return err
+		}
+		if b.Schema != nil {
+			b.faults, err = s.PropertyFaults(ctx, b.Schema)
+			if err != nil {
+				return err
+			}
 		}
 		resp.Problems = b.problems()
 		if !b.sound() {

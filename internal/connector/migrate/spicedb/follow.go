@@ -124,6 +124,9 @@ func (f *follower) adopt(ctx context.Context, now *Source) error {
 		f.Reporter.Note("warning: the source's schema has changed, so --schema no longer applies")
 	}
 	err := f.useSchema(cmp.Or(f.Schema, now.Schema))
+	if err == nil {
+		err = f.proveSchema(ctx)
+	}
 	if err != nil {
 		f.Reporter.Note("%s grants no permission until the copy has a usable schema", f.target())
 		return errors.Join(err, f.suspend(ctx, f.stored))

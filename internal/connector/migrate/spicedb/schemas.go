@@ -14,6 +14,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/analysis/property"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/server"
 )
@@ -81,6 +82,17 @@ func (m *Import) useSchema(text string) error {
 		}
 	}
 	m.schema = compiled
+	return nil
+}
+
+// proveSchema anticipates Pemba, which would refuse a property only at the end of a copy, and so stay suspended.
+func (m *Import) proveSchema(ctx context.Context) error {
+	if m.Back || len(m.schema.Statements()) == 0 || m.schema.Canonical() == m.stored.Canonical() {
+		return nil
+	}
+	if err := property.Check(ctx, m.schema); err != nil {
+		return fmt.Errorf("the schema of %s: %w\n--schema FILE replaces it", m.Source.Name, err)
+	}
 	return nil
 }
 

@@ -73,6 +73,9 @@ func (m *Import) Begin(ctx context.Context) (complete bool, err error) {
 	if err := m.loadTarget(ctx); err != nil {
 		return false, err
 	}
+	if err := m.proveSchema(ctx); err != nil {
+		return false, err
+	}
 	if m.Source.conn != nil {
 		_, err := pembav1.NewRevisionServiceClient(m.Pemba).ResolveRevision(ctx, &pembav1.ResolveRevisionRequest{
 			Of: &pembav1.ResolveRevisionRequest_Token{Token: m.Source.revision},

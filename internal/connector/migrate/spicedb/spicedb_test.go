@@ -109,6 +109,17 @@ func TestFollowSkipsRepetitionsAndPlacesSchemas(t *testing.T) {
 	}
 }
 
+func TestRefutedPropertyStopsTheImportAtOnce(t *testing.T) {
+	w := newWorld(t, "postgres")
+	m, err := (&run{world: w}).begin(t.Context(), false)
+	must(t, err)
+	m.Pemba = w.target
+	m.Schema = m.Source.Schema + "\ndefinition page {\nrelation reader: user:*\n// property closed = private(reader)\n}"
+	if _, err := m.Begin(t.Context()); err == nil || !strings.Contains(err.Error(), "property closed is refuted") {
+		t.Errorf("Begin: %v", err)
+	}
+}
+
 func TestFollowFromCollectedRevision(t *testing.T) {
 	w := newWorld(t, "postgres")
 	w.write(0, touch(relationship("viewer", 0, "")))
