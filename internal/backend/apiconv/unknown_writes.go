@@ -42,6 +42,7 @@ var parts = map[protoreflect.FullName]part{
 
 	"pemba.v1.DeleteTuplesRequest":           flatFilterPart,
 	"pemba.v1.DeleteTuplesCascadeRequest":    flatFilterPart,
+	"pemba.v1.DeleteTuplesWithinRequest":     flatFilterPart,
 	"pemba.v1.ReplaceTuplesRequest":          flatFilterPart,
 	"pemba.v1.MoveRelationshipsRequest":      flatFilterPart,
 	"pemba.v1.EndSuspensionRequest":          flatFilterPart,

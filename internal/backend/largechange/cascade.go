@@ -77,7 +77,7 @@ func (s *Runner) DeleteCascade(ctx context.Context, c Cascade, call CascadeCall)
 		return q.done, err
 	}
 	incomplete := round.plan.incomplete(ctx)
-	if c.hasMember() && len(round.plan.Keeps.Remaining) == 0 { // a store also explains a tenant that is missing here
+	if c.hasMember() && c.StoreID == "" && len(round.plan.Keeps.Remaining) == 0 { // a store also explains a tenant that is missing here
 		incomplete = cmp.Or(s.CheckForgottenStores(ctx, c.Member, q.done), incomplete)
 	}
 	incomplete = cmp.Or(lifted, incomplete) // a repetition reports the latter, but not the former

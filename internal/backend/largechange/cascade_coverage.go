@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
 )
@@ -31,10 +30,10 @@ func (r *cascadeRound) cover(ctx context.Context) (filters []store.Deletion, _ e
 	}
 	objectFilters := r.plan.objectFilters
 	if r.plan.member != nil {
-		subtracted := effect.Subtracted(r.plan.Schemas[0])
+		subtracted := r.plan.subtracted()
 		filters = append(filters, r.plan.memberCoverage(subtracted)...)
 		objectFilters = func(o engine.Object, _ bool) []store.Filter {
-			return r.plan.someMemberFilters(o, func(r *schema.Relation) bool { return subtracted[r] })
+			return r.plan.someMemberFilters(o, func(r *schema.Relation) bool { return subtracted(r.Type.Name, r.Name) })
 		}
 	}
 	size := 0
@@ -59,9 +58,9 @@ func (r *cascadeRound) cover(ctx context.Context) (filters []store.Deletion, _ e
 // and so that the record does not grow with it. An undo thus also skips the member's grants on
 // other tenants' objects of these types. That must lift no ban, so the subtracted relations are
 // recorded for each object instead.
-func (t *cascadeTarget) memberCoverage(subtracted map[*schema.Relation]bool) (filters []store.Deletion) {
+func (t *cascadeTarget) memberCoverage(subtracted func(typeName, relation string) bool) (filters []store.Deletion) {
 	for _, of := range distinctTypes(t.childTypes(), t.ownedTypes()) {
-		for _, f := range t.someMemberFilters(engine.Object{Type: of.Name}, func(r *schema.Relation) bool { return !subtracted[r] }) {
+		for _, f := range t.someMemberFilters(engine.Object{Type: of.Name}, func(r *schema.Relation) bool { return !subtracted(r.Type.Name, r.Name) }) {
 			filters = append(filters, store.Deletion{Filter: f, More: true})
 		}
 	}

@@ -27,7 +27,7 @@ func (t *cascadeTarget) ownedThrough(r *schema.Relation) (types []*schema.Type) 
 	for _, a := range r.Allowed {
 		isTenant := a.Type.Name == t.root.Type && r.Type.Name != t.root.Type
 		if !a.Wildcard && !isTenant {
-			types = append(types, a.Type)
+			types = append(types, t.typeNamed(a.Type.Name))
 		}
 	}
 	return types
@@ -78,20 +78,20 @@ func (s *Runner) admitOwned(ctx context.Context, t *cascadeTarget) error {
 
 // ownership leaves out the types that the caller may not read. The caller must check set.Err.
 func (t *cascadeTarget) ownership(ctx context.Context, set *cascade.Set) *Ownership {
-	key := scope.Of(ctx)
+	isVisible := t.visible(ctx)
 	o := &Ownership{Owned: set.Owned, Shared: set.Shared, Unowned: Links{}}
 	for _, r := range set.SharedBy {
-		if key.Type(r.Resource.Type) && key.Type(r.Subject.Type) {
+		if isVisible(r.Resource.Type) && isVisible(r.Subject.Type) {
 			o.SharedBy = append(o.SharedBy, r)
 		}
 	}
-	matters := key.Type
+	matters := isVisible
 	if t.member != nil { // a role that only lists permissions has nothing to remove
 		holders := t.typesLeadingToMember()
-		matters = func(name string) bool { return holders[name] && key.Type(name) }
+		matters = func(name string) bool { return holders[name] && isVisible(name) }
 	}
 	for link := range cascade.BoundaryOf(set).Unowned(matters) {
-		o.Unowned.add(nil, link)
+		o.Unowned.add(t.Store, link)
 	}
 	return o
 }

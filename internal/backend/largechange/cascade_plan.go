@@ -24,7 +24,7 @@ type Cascade struct {
 	StoreID   string // empty for the main schema
 	Root      engine.Object
 	Relations []string
-	Owns      []string // their subjects belong to their resource; only in the main schema
+	Owns      []string // their subjects belong to their resource
 
 	// Member, unless it is zero, is removed from these objects, which stay. See member.go.
 	Member engine.Object
@@ -71,7 +71,7 @@ type CascadePlan struct {
 	Severed Links
 	Keeps   *MemberKeeps // nil without a member
 
-	Ownership *Ownership // nil in a store
+	Ownership *Ownership
 
 	Resumed bool     // the journal exists
 	Stale   bool     // it is older than the history, which would show what has left the root since
@@ -186,9 +186,7 @@ func (s *Runner) listCascade(ctx context.Context, snap *replica.Snapshot, p *Cas
 			return err
 		}
 	}
-	if p.Store == nil {
-		p.Ownership = p.ownership(ctx, p.Set)
-	}
+	p.Ownership = p.ownership(ctx, p.Set)
 	constrained := s.NewSpool(store.Delete) // a deleted object keeps no relationship, so it violates nothing
 	defer constrained.Close()
 	count := s.summarizeDelete(p.Plan.Summary)

@@ -3,12 +3,12 @@ package largechange
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/internal/backend"
-	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/change/bulk"
+	"github.com/pemba-authz/pemba/internal/change/cascade"
 	"github.com/pemba-authz/pemba/internal/request/scope"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
@@ -23,45 +23,83 @@ type CascadeSummary struct {
 	Ownership     *Ownership
 }
 
-// ReadCascade visits the unexpired relationships that a cascade in the main schema would delete,
-// including those that only their owner could. own is false if the resource is outside the cascade.
-func (s *Runner) ReadCascade(ctx context.Context, snap *replica.Snapshot, now time.Time, c Cascade, visit func(r engine.Relationship, own bool) error) (*CascadeSummary, error) {
-	target, err := s.namesInSchema(ctx, snap, c)
+// Tenant has the objects of a cascade, with stored names. The caller must call Close.
+type Tenant struct {
+	*cascade.Set
+	target    cascadeTarget
+	ownership *Ownership
+	scratch   *bulk.Spool
+}
+
+// Close removes the temporary files.
+func (t *Tenant) Close() {
+	t.Set.Close()
+	t.scratch.Close()
+}
+
+// FindTenant returns the objects that a cascade reaches in a view. It fails if the caller has
+// forgotten a relation, unless that allows it. The caller must have a turn of long work.
+func (s *Runner) FindTenant(ctx context.Context, v *backend.ReadView, c Cascade) (*Tenant, error) {
+	target, err := s.namesForRead(ctx, v, c)
 	if err != nil {
 		return nil, err
 	}
+	target.rootFilters = []store.Filter{target.filter(target.root, false), target.filter(target.root, true)}
+	t := &Tenant{target: target, scratch: s.NewSpool(store.Delete)}
+	t.Set = s.newSet(ctx, v.Snap, v.Engine.Now, &t.target, t.scratch.Scratch)
+	err = t.Find()
+	if err == nil {
+		t.ownership = target.ownership(ctx, t.Set)
+		err = target.checkWhole(ctx, t.Set, t.ownership)
+	}
+	if err != nil {
+		t.Close()
+		return nil, err
+	}
+	return t, nil
+}
+
+func (s *Runner) namesForRead(ctx context.Context, v *backend.ReadView, c Cascade) (cascadeTarget, error) {
+	if v.Store != nil {
+		models, err := v.Store.Models(ctx)
+		if err != nil {
+			return cascadeTarget{}, err
+		}
+		return s.namesInStore(ctx, v.Store, models, c)
+	}
+	target, err := s.namesInSchema(ctx, v.Snap, c)
+	if err != nil {
+		return target, err
+	}
 	if err := target.checkReadable(scope.Of(ctx)); err != nil {
-		return nil, err
+		return target, err
 	}
-	if err := s.checkSourcesCurrent(ctx, &target); err != nil {
-		return nil, err
-	}
+	return target, s.checkSourcesCurrent(ctx, &target)
+}
+
+// ReadCascade visits the unexpired relationships that a cascade would delete, including those that
+// only their owner could. own is false if the resource is outside the cascade.
+func (s *Runner) ReadCascade(ctx context.Context, v *backend.ReadView, c Cascade, visit func(r engine.Relationship, own bool) error) (*CascadeSummary, error) {
 	done, err := s.Work(ctx, backend.LongWork)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	target.rootFilters = []store.Filter{target.filter(c.Root, false), target.filter(c.Root, true)}
-	scratch := s.NewSpool(store.Delete)
-	defer scratch.Close()
-	set := s.newSet(ctx, snap, now, &target, scratch.Scratch)
+	set, err := s.FindTenant(ctx, v, c)
+	if err != nil {
+		return nil, err
+	}
 	defer set.Close()
-	if err := set.Find(); err != nil {
-		return nil, err
-	}
-	summary := &CascadeSummary{Kept: set.Kept, KeptBy: set.KeptBy, Outbound: Links{}, Inbound: Links{}, Ownership: target.ownership(ctx, set)}
-	if err := checkWhole(ctx, set, summary.Ownership); err != nil {
-		return nil, err
-	}
-	links := effect.Model{Schemas: target.schemas}.Links()
+	summary := &CascadeSummary{Kept: set.Kept, KeptBy: set.KeptBy, Outbound: Links{}, Inbound: Links{}, Ownership: set.ownership}
+	links := effect.Model{Schemas: set.Schemas}.Links()
 	summary.Objects, err = set.Each(func(r engine.Relationship, own bool) error {
 		switch {
-		case !r.Trait.Alive(now):
+		case !r.Trait.Alive(set.Now):
 			return nil
 		case !own:
-			summary.Inbound.add(nil, r)
+			summary.Inbound.add(v.Store, r)
 		case links.Bit(effect.KindOf(&r)) != 0 && !set.Has(r.Subject.Object):
-			summary.Outbound.add(nil, r)
+			summary.Outbound.add(v.Store, r)
 		}
 		return visit(r, own)
 	})

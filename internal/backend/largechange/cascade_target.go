@@ -112,22 +112,67 @@ func (s *Runner) admitCascade(ctx context.Context, tx store.Transaction, root en
 	return nil
 }
 
-// resolveInStore accepts the names of every model, because an application may still use any of them.
-func (s *Runner) resolveInStore(ctx context.Context, snap *replica.Snapshot, c Cascade) (t cascadeTarget, _ error) {
+func (s *Runner) resolveInStore(ctx context.Context, snap *replica.Snapshot, c Cascade) (cascadeTarget, error) {
 	w, err := s.Stores.NewPartWriter(ctx, snap, c.StoreID, "delete of "+c.String(), ErrOutdated)
 	if err != nil {
+		return cascadeTarget{}, err
+	}
+	t, err := s.namesInStore(ctx, w.State, w.Models, c)
+	t.Journal = c.journal(w.Journals)
+	t.writer = w
+	if err != nil || !c.hasMember() {
 		return t, err
 	}
-	t = cascadeTarget{Store: w.State, Journal: c.journal(w.Journals), writer: w, schemas: w.Models}
-	t.root = engine.Object{Type: t.Store.StoredType(c.Root.Type), ID: c.Root.ID}
-	if !slices.ContainsFunc(t.schemas, func(m *schema.Schema) bool { return m.Type(t.root.Type) != nil }) {
-		return t, t.Store.Defines(c.Root.Type, "")
+	member := engine.Object{Type: t.Store.StoredType(c.Member.Type), ID: c.Member.ID}
+	if t.typeNamed(member.Type) == nil {
+		return t, t.Store.Defines(c.Member.Type, "")
+	}
+	_, err = t.setMember(member)
+	return t, err
+}
+
+// namesInStore accepts the names of every model, because an application may still use any of them.
+func (s *Runner) namesInStore(ctx context.Context, in *openfga.State, models []*schema.Schema, c Cascade) (cascadeTarget, error) {
+	t := cascadeTarget{Store: in, schemas: models, root: engine.Object{Type: in.StoredType(c.Root.Type), ID: c.Root.ID}}
+	if t.typeNamed(t.root.Type) == nil {
+		return t, in.Defines(c.Root.Type, "")
 	}
 	t.rootFilters = []store.Filter{t.filter(t.root, false), t.filter(t.root, true)}
 	if err := t.resolveLinks(c, t.relationInModels); err != nil {
 		return t, err
 	}
-	return t, s.checkLinksCurrent(ctx, t.Store, t.parents)
+	return t, s.checkLinksCurrent(ctx, in, slices.Concat(t.parents, t.references()))
+}
+
+// typeNamed returns the newest definition of a type, or nil. It stands for those of all models.
+func (t *cascadeTarget) typeNamed(name string) *schema.Type {
+	for _, s := range t.schemas {
+		if found := s.Type(name); found != nil {
+			return found
+		}
+	}
+	return nil
+}
+
+// relationsOf returns the relations of a type that hold relationships, in any model.
+func (t *cascadeTarget) relationsOf(typeName string) (all []*schema.Relation) {
+	for _, s := range t.schemas {
+		if found := s.Type(typeName); found != nil {
+			all = append(all, found.Members...)
+		}
+	}
+	return slices.DeleteFunc(all, (*schema.Relation).IsPermission)
+}
+
+// nameOf returns the TYPE#RELATION of a stored relationship, as the caller would write it.
+func (t *cascadeTarget) nameOf(r engine.Relationship) string {
+	plain := t.Store.Plain(r.Key())
+	return plain.Resource.Type + "#" + plain.Relation
+}
+
+// plain returns an object under the name that the caller knows.
+func (t *cascadeTarget) plain(o engine.Object) engine.Object {
+	return engine.Object{Type: t.Store.PlainType(o.Type), ID: o.ID}
 }
 
 // checkLinksCurrent fails if a stale source owns links, because one to a surviving parent may be missing.
@@ -150,7 +195,7 @@ func (t *cascadeTarget) relationInModels(typeName, relation string) (*schema.Rel
 	merged := &schema.Relation{Name: stored}
 	for _, m := range t.schemas {
 		if r := m.Relation(t.Store.StoredType(typeName), stored); r != nil {
-			merged.Type = r.Type
+			merged.Type = t.typeNamed(r.Type.Name)
 			merged.Allowed = append(merged.Allowed, r.Allowed...)
 		}
 	}
@@ -175,12 +220,12 @@ func (t *cascadeTarget) resolveLinks(c Cascade, resolve relationResolver) (err e
 	if err != nil {
 		return err
 	}
-	for _, r := range t.owning {
-		if slices.Contains(t.parents, r) {
-			return apiconv.Invalid("%s is specified in both directions: its subjects are either the parents of its resource, or owned by it", r)
+	for i, r := range t.owning {
+		if slices.Contains(c.Relations, c.Owns[i]) {
+			return apiconv.Invalid("%s is specified in both directions: its subjects are either the parents of its resource, or owned by it", c.Owns[i])
 		}
 		if len(t.ownedThrough(r)) == 0 {
-			return apiconv.Invalid("owns %s leads to no object that can be owned: a wildcard or another %s never is", r, t.root.Type)
+			return apiconv.Invalid("owns %s leads to no object that can be owned: a wildcard or another %s never is", c.Owns[i], c.Root.Type)
 		}
 	}
 	return t.checkConnected(c)
@@ -227,9 +272,9 @@ func (t *cascadeTarget) checkConnected(c Cascade) error {
 	if i := slices.IndexFunc(t.parents, isDetached); i >= 0 {
 		return apiconv.Invalid("cascade %s does not lead to %s: specify every relation on the way from the child to it", c.Relations[i], c.Root)
 	}
-	for _, r := range t.owning {
+	for i, r := range t.owning {
 		if !reached[r.Type.Name] {
-			return apiconv.Invalid("owns %s is not connected to %s: specify every relation on the way from it to the type %s", r, c.Root, r.Type.Name)
+			return apiconv.Invalid("owns %s is not connected to %s: specify every relation on the way from it to the type %s", c.Owns[i], c.Root, t.Store.PlainType(r.Type.Name))
 		}
 	}
 	return nil
@@ -249,7 +294,7 @@ func (t *cascadeTarget) filter(o engine.Object, asSubject bool) store.Filter {
 
 // types returns the types of the objects that the cascade can reach.
 func (t *cascadeTarget) types() []*schema.Type {
-	return distinctTypes([]*schema.Type{t.schemas[0].Type(t.root.Type)}, t.childTypes(), t.ownedTypes())
+	return distinctTypes([]*schema.Type{t.typeNamed(t.root.Type)}, t.childTypes(), t.ownedTypes())
 }
 
 // childTypes returns the types of the objects that can name a parent.

@@ -3,6 +3,7 @@ package largechange
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -10,7 +11,6 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/change/cascade"
 	"github.com/pemba-authz/pemba/internal/replica"
-	"github.com/pemba-authz/pemba/internal/request/scope"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
 )
@@ -40,24 +40,48 @@ type MemberKeeps struct {
 // admitMember completes the target. It requires that the caller could delete the member from each
 // type by a filter. The schema decides that, so a refusal reveals no data, and does not come halfway.
 func (s *Runner) admitMember(ctx context.Context, t *cascadeTarget, member engine.Object) error {
-	current := t.schemas[0]
-	if err := engine.CheckType(current, member.Type); err != nil {
+	if err := engine.CheckType(t.schemas[0], member.Type); err != nil {
 		return err
 	}
-	t.member = &cascade.Member{Object: member, Schema: current, Bans: effect.Bans(current)}
-	var filters []store.Filter
-	for _, of := range t.types() {
-		filters = append(filters, t.memberFilters(engine.Object{Type: of.Name})...)
+	filters, err := t.setMember(member)
+	if err != nil {
+		return err
 	}
-	if len(filters) == 0 {
-		return apiconv.Invalid("no relation of %s or its cascade grants anything to the type %s: specify the member, and a cascade that reaches its grants", t.root, member.Type)
-	}
-	t.rootFilters = t.memberFilters(t.root)
 	tx := s.Deleting(filters...)
 	if err := s.CheckWrite(ctx, &tx); err != nil {
 		return fmt.Errorf("cannot delete %s within %s: %w", member, t.root, err)
 	}
 	return nil
+}
+
+// setMember takes a stored name. It returns what the member can lose on the cascade's types.
+func (t *cascadeTarget) setMember(member engine.Object) (filters []store.Filter, _ error) {
+	t.member = &cascade.Member{Object: member, Schemas: t.schemas, Bans: t.inAllSchemas(effect.Bans)}
+	for _, of := range t.types() {
+		filters = append(filters, t.memberFilters(engine.Object{Type: of.Name})...)
+	}
+	if len(filters) == 0 {
+		return nil, apiconv.Invalid("no relation of %s or its cascade grants anything to the type %s: specify the member, and a cascade that reaches its grants", t.plain(t.root), t.plain(member).Type)
+	}
+	t.rootFilters = t.memberFilters(t.root)
+	return filters, nil
+}
+
+// inAllSchemas joins the relations that an analysis finds in each schema.
+func (t *cascadeTarget) inAllSchemas(find func(*schema.Schema) map[*schema.Relation]bool) map[*schema.Relation]bool {
+	all := map[*schema.Relation]bool{}
+	for _, s := range t.schemas {
+		maps.Copy(all, find(s))
+	}
+	return all
+}
+
+// subtracted reports which relations an exclusion of any schema subtracts.
+func (t *cascadeTarget) subtracted() func(typeName, relation string) bool {
+	found := t.inAllSchemas(effect.Subtracted)
+	return func(typeName, relation string) bool {
+		return slices.ContainsFunc(t.schemas, func(s *schema.Schema) bool { return found[s.Relation(typeName, relation)] })
+	}
 }
 
 // memberFilters select what the member loses on an object, or on all of a type.
@@ -67,14 +91,16 @@ func (t *cascadeTarget) memberFilters(o engine.Object) []store.Filter {
 
 // someMemberFilters is memberFilters for the wanted relations.
 func (t *cascadeTarget) someMemberFilters(o engine.Object, wanted func(*schema.Relation) bool) []store.Filter {
-	all := store.Filter{ResourceType: o.Type, ResourceID: o.ID, Subject: &store.SubjectFilter{Type: t.member.Type, ID: t.member.ID}}
+	all := t.filter(o, false)
+	all.Subject = &store.SubjectFilter{Type: t.member.Type, ID: t.member.ID}
 	var filters []store.Filter
 	omits := false
-	for _, r := range t.member.Schema.Type(o.Type).Members {
+	for _, r := range t.relationsOf(o.Type) {
 		switch {
 		case !slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return a.Type.Name == t.member.Type && !a.Wildcard }):
-		case t.member.Bans[r] || !wanted(r):
+		case t.member.IsBan(o.Type, r.Name) || !wanted(r):
 			omits = true
+		case slices.ContainsFunc(filters, func(f store.Filter) bool { return f.Relation == r.Name }): // of another model
 		default:
 			f := all
 			f.Relation = r.Name
@@ -91,32 +117,33 @@ func (t *cascadeTarget) someMemberFilters(o engine.Object, wanted func(*schema.R
 func (p *CascadePlan) listKept(ctx context.Context) error {
 	p.Keeps = &MemberKeeps{Bans: Links{}, Shared: Links{}, Unreached: map[string]uint64{}, Unfollowed: Links{}, Lifted: Links{}, Unlinked: Links{}}
 	types := p.types()
-	subtracted := effect.Subtracted(p.Schemas[0])
-	key := scope.Of(ctx)
+	subtracted := p.subtracted()
+	isVisible := p.visible(ctx)
+	member := p.plain(p.Member.Object)
 	hasUnreached := false
 	for r := range p.OfMember() {
 		switch {
 		case p.Has(r.Resource) && p.NamesParent(&r):
-			return apiconv.Invalid("%s is the parent of %s, so it is no member of %s: to delete it with what belongs to it, use a cascade from %[1]s", p.Member.Object, r.Resource, p.Root)
+			return apiconv.Invalid("%s is the parent of %s, so it is no member of %s: to delete it with what belongs to it, use a cascade from %[1]s", member, p.plain(r.Resource), p.plain(p.Root))
 		case !r.Trait.Alive(p.Now) || p.IsOwnedMember(r.Resource):
 		case p.Deletes(r):
 			if p.NamesOwned(&r) && p.Has(p.Member.Object) && p.OwnsAny(p.Member.Object) {
-				return apiconv.Invalid("%s is owned by %s and owns other objects, so it is no member of %s: to delete it with what it owns, use a cascade from %[1]s", p.Member.Object, r.Resource, p.Root)
+				return apiconv.Invalid("%s is owned by %s and owns other objects, so it is no member of %s: to delete it with what it owns, use a cascade from %[1]s", member, p.plain(r.Resource), p.plain(p.Root))
 			}
 			p.Watch(r.Resource)
-			if subtracted[p.Schemas[0].Relation(r.Resource.Type, r.Relation)] {
-				p.Keeps.Lifted.add(nil, r)
+			if subtracted(r.Resource.Type, r.Relation) {
+				p.Keeps.Lifted.add(p.Store, r)
 			}
 		case p.Has(r.Resource):
-			p.Keeps.Bans.add(nil, r)
+			p.Keeps.Bans.add(p.Store, r)
 		case p.Reaches(r.Resource):
-			p.Keeps.Shared.add(nil, r)
-		case key.Type(r.Resource.Type):
+			p.Keeps.Shared.add(p.Store, r)
+		case isVisible(r.Resource.Type):
 			hasUnreached = true
-			if !slices.Contains(types, p.Schemas[0].Type(r.Resource.Type)) {
+			if !slices.Contains(types, p.typeNamed(r.Resource.Type)) {
 				p.Keeps.Unreached[r.Resource.Type]++
 			} else if cascade.BoundaryOf(p.Set).IsOrphan(r.Resource) {
-				p.Keeps.Unlinked.add(nil, r)
+				p.Keeps.Unlinked.add(p.Store, r)
 			}
 		}
 	}
@@ -124,8 +151,8 @@ func (p *CascadePlan) listKept(ctx context.Context) error {
 		return p.Err()
 	}
 	for link := range cascade.BoundaryOf(p.Set).Unfollowed {
-		if key.Type(link.Resource.Type) {
-			p.Keeps.Unfollowed.add(nil, link)
+		if isVisible(link.Resource.Type) {
+			p.Keeps.Unfollowed.add(p.Store, link)
 		}
 	}
 	return p.Err()
@@ -135,7 +162,7 @@ func (p *CascadePlan) listKept(ctx context.Context) error {
 // would take that for its deletion, but here its objects stay. They keep their links, so the store
 // checks them itself.
 func (p *CascadePlan) checkLastHolder(ctx context.Context, snap *replica.Snapshot) error {
-	for _, c := range p.Schemas[0].Type(p.Root.Type).Constraints {
+	for _, c := range p.typeNamed(p.Root.Type).Constraints {
 		if c.Kind != schema.AtLeastOne {
 			continue
 		}

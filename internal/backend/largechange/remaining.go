@@ -17,7 +17,6 @@ import (
 	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/replica"
-	"github.com/pemba-authz/pemba/internal/request/scope"
 	"github.com/pemba-authz/pemba/schema"
 )
 
@@ -67,7 +66,7 @@ func (s *Runner) FindRemaining(ctx context.Context, snap *replica.Snapshot, p *C
 	}
 	defer done()
 	if !p.hadMember && !cascade.BoundaryOf(p.Set).RootExists() {
-		p.Keeps.Incomplete = fmt.Sprintf("%s has no relationships, so %s has lost nothing: check the spelling of the tenant", p.Root, p.Member.Object)
+		p.Keeps.Incomplete = fmt.Sprintf("%s has no relationships, so %s has lost nothing: check the spelling of the tenant", p.plain(p.Root), p.plain(p.Member.Object))
 		return p.Err()
 	}
 	if p.Plan.Verdict.Lifts() {
@@ -80,7 +79,7 @@ func (s *Runner) FindRemaining(ctx context.Context, snap *replica.Snapshot, p *C
 	if err := search.run(ctx); err != nil {
 		return err
 	}
-	search.report(scope.Of(ctx))
+	search.report(p.visible(ctx))
 	return p.Err()
 }
 
@@ -107,7 +106,7 @@ type remainingSearch struct {
 
 func (s *Runner) newRemainingSearch(snap *replica.Snapshot, p *CascadePlan) *remainingSearch {
 	// An overlay bypasses the result cache, which these checks would flood.
-	after := engine.Engine{Schema: p.Schemas[0], Reader: engine.Overlay(snap, nil), Now: p.Now, Limits: s.Limits.Engine, Pause: backend.Pause}
+	after := engine.Engine{Schema: p.Schemas[0], Reader: engine.Overlay(snap, nil), Now: p.Now, Limits: s.Limits.Engine, Pause: backend.Pause, OpenFGA: p.Store != nil}
 	if p.Total > 0 {
 		after.Reader = engine.Without(after.Reader, p.Deletes)
 	}
@@ -143,7 +142,7 @@ func (s *remainingSearch) run(ctx context.Context) error {
 	boundary := cascade.BoundaryOf(s.Set)
 	for link := range boundary.Forgotten {
 		if !s.NamesParent(&link) {
-			s.forgotten[link.Resource.Type+"#"+link.Relation] = true
+			s.forgotten[s.nameOf(link)] = true
 		}
 		if _, err := s.examine(ctx, link.Resource, false); err != nil {
 			return err
@@ -153,7 +152,7 @@ func (s *remainingSearch) run(ctx context.Context) error {
 	seen := map[engine.Object]bool{}
 	for r := range s.OfMember() {
 		o := r.Resource
-		if seen[o] || s.Reaches(o) || !slices.Contains(types, s.Schemas[0].Type(o.Type)) || !boundary.IsIsolated(o) {
+		if seen[o] || s.Reaches(o) || !slices.Contains(types, s.typeNamed(o.Type)) || !boundary.IsIsolated(o) {
 			continue
 		}
 		seen[o] = true
@@ -198,7 +197,8 @@ func isRelay(s *schema.Schema, r *schema.Relation) bool {
 	if !isArrow {
 		return false
 	}
-	repeatsArrow := func(target *schema.Relation) bool { return target != nil && r.Name == arrow.Left.Name+"_"+target.Name }
+	left := strings.TrimSuffix(arrow.Left.Name, ":") // as in a model
+	repeatsArrow := func(target *schema.Relation) bool { return target != nil && r.Name == left+"_"+target.Name }
 	return slices.ContainsFunc(arrow.Targets, repeatsArrow) || slices.ContainsFunc(s.NeededBy(r), func(user *schema.Relation) bool { return user != r && user.IsPermission() })
 }
 
@@ -222,19 +222,19 @@ func (s *remainingSearch) exceedsStranger(ctx context.Context, e *engine.Engine,
 }
 
 // report leaves out the names that the caller may not read.
-func (s *remainingSearch) report(key *scope.Scope) {
+func (s *remainingSearch) report(isVisible func(typeName string) bool) {
 	var example string
 	hidden := false
 	for _, one := range s.all {
 		isAccess := one.Count > 0 && !one.Subtracted
 		switch {
 		case one.Count == 0:
-		case !key.Type(one.Permission.Type.Name):
+		case !isVisible(one.Permission.Type.Name):
 			hidden = hidden || isAccess
 		default:
 			s.Keeps.Remaining = append(s.Keeps.Remaining, one)
 			if isAccess && example == "" {
-				example = fmt.Sprintf("%s on %s:%s", one.Permission.Name, one.Permission.Type.Name, one.Examples[0])
+				example = fmt.Sprintf("%s on %s:%s", one.Permission.Name, s.Store.PlainType(one.Permission.Type.Name), one.Examples[0])
 			}
 		}
 	}
@@ -245,19 +245,19 @@ func (s *remainingSearch) report(key *scope.Scope) {
 		return
 	}
 	advice := "revoke what grants it, which `pemba check --explain` shows"
-	if flags := flagsFor(key, "--cascade", s.forgotten) + flagsFor(key, "--owns", s.Ownership.Unowned); flags != "" {
+	if flags := flagsFor(isVisible, "--cascade", s.forgotten) + flagsFor(isVisible, "--owns", s.Ownership.Unowned); flags != "" {
 		advice = "repeat the removal with" + flags + " if those relations connect the tenant's objects, or " + advice
 	}
 	if s.isolated {
 		advice += ", and link the objects that belong to no tenant"
 	}
-	s.Keeps.Incomplete = cmp.Or(s.Keeps.Incomplete, fmt.Sprintf("%s keeps %s, which a stranger does not have: %s", s.Member.Object, example, advice))
+	s.Keeps.Incomplete = cmp.Or(s.Keeps.Incomplete, fmt.Sprintf("%s keeps %s, which a stranger does not have: %s", s.plain(s.Member.Object), example, advice))
 }
 
 // flagsFor returns a space and a flag for each TYPE#RELATION that the caller may read.
-func flagsFor[V any](key *scope.Scope, flag string, relations map[string]V) (flags string) {
+func flagsFor[V any](isVisible func(typeName string) bool, flag string, relations map[string]V) (flags string) {
 	for _, name := range slices.Sorted(maps.Keys(relations)) {
-		if typeName, _, _ := strings.Cut(name, "#"); key.Type(typeName) {
+		if typeName, _, _ := strings.Cut(name, "#"); isVisible(typeName) {
 			flags += " " + flag + " " + name
 		}
 	}
@@ -265,20 +265,20 @@ func flagsFor[V any](key *scope.Scope, flag string, relations map[string]V) (fla
 }
 
 // checkWhole refuses the export of a tenant that would lack some of its objects.
-func checkWhole(ctx context.Context, set *cascade.Set, ownership *Ownership) error {
+func (t *cascadeTarget) checkWhole(ctx context.Context, set *cascade.Set, ownership *Ownership) error {
 	if backend.AllowsRemaining(ctx) {
 		return nil
 	}
 	boundary := cascade.BoundaryOf(set)
 	if !boundary.RootExists() {
-		return cmp.Or(set.Err(), reason.Incomplete.Errorf(codes.FailedPrecondition, "%s has no relationships: check the spelling of the tenant, or pass %s", set.Root, allowRemaining))
+		return cmp.Or(set.Err(), reason.Incomplete.Errorf(codes.FailedPrecondition, "%s has no relationships: check the spelling of the tenant, or pass %s", t.plain(set.Root), allowRemaining))
 	}
-	key := scope.Of(ctx)
+	isVisible := t.visible(ctx)
 	var missing *engine.Object
 	forgotten := map[string]bool{}
 	for link := range boundary.Forgotten {
 		if !set.NamesParent(&link) {
-			forgotten[link.Resource.Type+"#"+link.Relation] = true
+			forgotten[t.nameOf(link)] = true
 		}
 		if missing == nil && boundary.HasMore(link.Resource, false) {
 			missing = &link.Resource
@@ -298,9 +298,9 @@ func checkWhole(ctx context.Context, set *cascade.Set, ownership *Ownership) err
 		return err
 	}
 	example := "objects outside the scope of this key"
-	if key.Type(missing.Type) {
-		example = missing.String()
+	if isVisible(missing.Type) {
+		example = t.plain(*missing).String()
 	}
 	return reason.Incomplete.Errorf(codes.FailedPrecondition, "the result would lack the relationships of %s, which no other tenant has: add%s, or pass %s",
-		example, flagsFor(key, "--cascade", forgotten)+flagsFor(key, "--owns", unowned), allowRemaining)
+		example, flagsFor(isVisible, "--cascade", forgotten)+flagsFor(isVisible, "--owns", unowned), allowRemaining)
 }

@@ -230,9 +230,17 @@ func (s *Runner) reviewCascade(ctx context.Context, snap *replica.Snapshot, p *C
 // Refusal returns the error of a cascade that would give access.
 func (p *CascadePlan) Refusal(ctx context.Context) error { return p.Plan.Verdict.Refusal(p.names(ctx)) }
 
-func (p *CascadePlan) names(ctx context.Context) gain.Names {
-	if p.Store != nil {
-		return p.Store.PlainType
+// visible reports which stored types the caller may read. A key has all of a store or nothing.
+func (t *cascadeTarget) visible(ctx context.Context) func(typeName string) bool {
+	if t.Store != nil {
+		return func(string) bool { return true }
+	}
+	return scope.Of(ctx).Type
+}
+
+func (t *cascadeTarget) names(ctx context.Context) gain.Names {
+	if t.Store != nil {
+		return t.Store.PlainType
 	}
 	return visibleTypes(ctx)
 }

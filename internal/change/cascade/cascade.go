@@ -30,7 +30,7 @@ type Config struct {
 	Now     time.Time
 	Root    engine.Object
 	Parents []*schema.Relation
-	Owning  []*schema.Relation // their subjects belong to their resource; not for a store
+	Owning  []*schema.Relation // their subjects belong to their resource
 
 	// Spares reports whether a relationship of the root belongs to another owner, and stays.
 	Spares func(*engine.Relationship) bool

@@ -346,7 +346,7 @@ func TestKeepExemptsOnlyRelationships(t *testing.T) {
 	eachWorld(t, func(s *schema.Schema, m *model, random *rand.Rand) {
 		exempt := randomHalf(random, m.relationships)
 		eve := engine.Object{Type: "user", ID: "1"}
-		for _, member := range []*Member{nil, {Object: eve, Schema: s}} {
+		for _, member := range []*Member{nil, {Object: eve, Schemas: []*schema.Schema{s}}} {
 			set := m.newSet(t, s)
 			set.Member = member
 			find(t, set).Keep(func(r *engine.Relationship) bool { return exempt[r.Key()] })

@@ -11,13 +11,26 @@ import (
 // their parents, so a repeated call finds them again without a journal.
 type Member struct {
 	engine.Object
-	Schema *schema.Schema
-	Bans   map[*schema.Relation]bool // its relationships in these stay
+	Schemas []*schema.Schema
+	Bans    map[*schema.Relation]bool // of all Schemas
+}
+
+// IsBan reports whether a relation is a ban in every schema that has it. The member's relationships in it stay.
+func (m *Member) IsBan(typeName, relation string) (isBan bool) {
+	for _, s := range m.Schemas {
+		if r := s.Relation(typeName, relation); r != nil {
+			if !m.Bans[r] {
+				return false
+			}
+			isBan = true
+		}
+	}
+	return isBan
 }
 
 // selects reports whether a relationship is deleted if its resource is in the set.
 func (m *Member) selects(r *engine.Relationship) bool {
-	return r.Subject.Object == m.Object && !m.Bans[m.Schema.Relation(r.Resource.Type, r.Relation)]
+	return r.Subject.Object == m.Object && !m.IsBan(r.Resource.Type, r.Relation)
 }
 
 // IsOwnedMember reports whether an object is the member, whom an owning relation has led to. Its own

@@ -3,6 +3,7 @@ package cascade
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/analysis/effect"
@@ -87,7 +88,9 @@ func (s *Set) linkKinds() []effect.Kind {
 	excluding := model.Excluding()
 	for _, typeName := range slices.Sorted(maps.Keys(s.all.byResource)) {
 		for _, k := range s.all.byResource[typeName] {
-			if !granting[k] && !excluding[k] && !slices.Contains(links, k) {
+			// In a store every relation can be checked, so none is unused.
+			isUnused := (!granting[k] && !excluding[k]) || (k.SubjectType == s.Root.Type && strings.HasSuffix(k.Relation, ":"))
+			if isUnused && !slices.Contains(links, k) {
 				links = append(links, k)
 			}
 		}

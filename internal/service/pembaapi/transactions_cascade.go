@@ -25,17 +25,20 @@ import (
 const maxCascadeRelations = 1000
 
 // toCascade converts a cascade in a store, or in the main schema if storeID is "".
-func toCascade(storeID string, c *pembav1.Cascade) (out largechange.Cascade, err error) {
-	out = largechange.Cascade{StoreID: storeID}
-	if o := c.GetObject(); storeID == "" {
-		out.Root, err = apiconv.ToObject(o, "cascade.object")
-	} else {
-		out.Root, err = toStoreObject(o.GetObjectType() + ":" + o.GetObjectId())
-	}
+func toCascade(storeID string, c *pembav1.Cascade) (largechange.Cascade, error) {
+	root, err := toObjectIn(storeID, c.GetObject(), "cascade.object")
 	if err != nil {
-		return out, err
+		return largechange.Cascade{}, err
 	}
-	return withRelations(out, c)
+	return withRelations(largechange.Cascade{StoreID: storeID, Root: root}, c)
+}
+
+// toObjectIn applies OpenFGA's rules for names if there is a store.
+func toObjectIn(storeID string, o *v1.ObjectReference, field string) (engine.Object, error) {
+	if storeID == "" {
+		return apiconv.ToObject(o, field)
+	}
+	return toStoreObject(o.GetObjectType() + ":" + o.GetObjectId())
 }
 
 // withRelations adds the relations of a request, in both directions.
@@ -44,8 +47,6 @@ func withRelations(out largechange.Cascade, c *pembav1.Cascade) (largechange.Cas
 	out.Owns = c.GetOwns()
 	hasOwns := len(out.Owns) > 0
 	switch {
-	case hasOwns && out.StoreID != "":
-		return out, apiconv.Invalid("owns is for the main schema: in a store, specify only relations that lead from a child to its parent")
 	case hasOwns && len(c.GetRelations()) > 0:
 		return out, apiconv.Invalid("the cascade has both owns and relations: move relations to parents")
 	case !hasOwns && len(c.GetParents()) > 0:
@@ -75,27 +76,39 @@ func (t *transactionService) DeleteCascade(r *pembav1.DeleteCascadeRequest, stre
 	if err != nil {
 		return err
 	}
-	if r.DryRun {
-		return previewCascade(stream.Context(), t.runner, c, stream.Send)
-	}
-	return deleteCascade(stream.Context(), t.runner, c, r.ExpectedDigest, stream.Send)
+	return runCascade(stream.Context(), t.runner, c, r, stream.Send)
 }
 
 // DeleteTuplesCascade is DeleteCascade for a store. It is not a field of that call, because an older
 // server would ignore the field, and delete in the main schema.
 func DeleteTuplesCascade(ctx context.Context, runner *largechange.Runner, r *pembav1.DeleteTuplesCascadeRequest, send func(*pembav1.DeleteCascadeResponse) error) error {
 	if r.StoreId == "" {
-		return apiconv.Invalid("store_id is missing")
+		return errNoStoreID
 	}
 	root, err := toStoreObject(r.Object)
-	if err := cmp.Or(err, checkCascadeRelations(r.Relations)); err != nil {
+	if err != nil {
 		return err
 	}
-	c := largechange.Cascade{StoreID: r.StoreId, Root: root, Relations: r.Relations}
-	if r.DryRun {
+	c, err := withRelations(largechange.Cascade{StoreID: r.StoreId, Root: root}, &pembav1.Cascade{Relations: r.Relations, Owns: r.Owns, Parents: r.Parents})
+	if err != nil {
+		return err
+	}
+	return runCascade(ctx, runner, c, r, send)
+}
+
+var errNoStoreID = apiconv.Invalid("store_id is missing")
+
+// cascadeOptions are those of every request that deletes a cascade or removes a member.
+type cascadeOptions interface {
+	GetDryRun() bool
+	GetExpectedDigest() string
+}
+
+func runCascade(ctx context.Context, runner *largechange.Runner, c largechange.Cascade, o cascadeOptions, send func(*pembav1.DeleteCascadeResponse) error) error {
+	if o.GetDryRun() {
 		return previewCascade(ctx, runner, c, send)
 	}
-	return deleteCascade(ctx, runner, c, r.ExpectedDigest, send)
+	return deleteCascade(ctx, runner, c, o.GetExpectedDigest(), send)
 }
 
 func deleteCascade(ctx context.Context, runner *largechange.Runner, c largechange.Cascade, digest string, send func(*pembav1.DeleteCascadeResponse) error) error {
@@ -172,11 +185,11 @@ func fromCascadePlan(b *backend.Backend, p *largechange.CascadePlan) (out *pemba
 	for _, group := range severed {
 		out.Severed = append(out.Severed, &pembav1.SeveredLinks{Relation: group.Relation, Relationships: group.Relationships, Examples: group.Examples})
 	}
-	out.Member, err = fromMemberKeeps(p.Keeps)
+	out.Member, err = fromMemberKeeps(p.Store, p.Keeps)
 	if err != nil {
 		return nil, err
 	}
-	out.Ownership, err = fromOwnership(p.Ownership)
+	out.Ownership, err = fromOwnership(p.Store, p.Ownership)
 	if err != nil {
 		return nil, err
 	}
@@ -188,13 +201,13 @@ func fromCascadePlan(b *backend.Backend, p *largechange.CascadePlan) (out *pemba
 	return out, err
 }
 
-func fromOwnership(o *largechange.Ownership) (*pembav1.Ownership, error) {
+func fromOwnership(in *openfga.State, o *largechange.Ownership) (*pembav1.Ownership, error) {
 	if o == nil {
 		return nil, nil
 	}
-	sharedBy, sharedErr := fromLinks(nil, o.SharedBy)
-	unowned, unownedErr := fromGroups(nil, o.Unowned)
-	return &pembav1.Ownership{Owned: o.Owned, Shared: o.Shared, SharedBy: sharedBy, Unowned: unowned}, cmp.Or(sharedErr, unownedErr)
+	sharedBy, sharedErr := fromLinks(in, o.SharedBy)
+	unowned, unownedErr := fromGroups(in, o.Unowned)
+	return &pembav1.Ownership{Owned: byPlainType(in, o.Owned), Shared: byPlainType(in, o.Shared), SharedBy: sharedBy, Unowned: unowned}, cmp.Or(sharedErr, unownedErr)
 }
 
 func byPlainType(in *openfga.State, counts map[string]uint64) map[string]uint64 {

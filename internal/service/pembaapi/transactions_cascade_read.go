@@ -11,6 +11,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/backend/largechange"
+	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -20,12 +21,23 @@ const cascadePageBytes = 128 << 10
 
 // ReadCascade implements pemba.v1.
 func (t *transactionService) ReadCascade(r *pembav1.ReadCascadeRequest, stream pembav1.TransactionService_ReadCascadeServer) error {
-	ctx := stream.Context()
-	c, err := toCascade("", r.Cascade)
+	return readCascade(stream.Context(), t.runner, "", r, stream.Send)
+}
+
+// ReadTuplesCascade is ReadCascade for a store.
+func ReadTuplesCascade(ctx context.Context, runner *largechange.Runner, r *pembav1.ReadTuplesCascadeRequest, send func(*pembav1.ReadCascadeResponse) error) error {
+	if r.StoreId == "" {
+		return errNoStoreID
+	}
+	return readCascade(ctx, runner, r.StoreId, cmp.Or(r.Read, &pembav1.ReadCascadeRequest{}), send)
+}
+
+func readCascade(ctx context.Context, runner *largechange.Runner, storeID string, r *pembav1.ReadCascadeRequest, send func(*pembav1.ReadCascadeResponse) error) error {
+	c, err := toCascade(storeID, r.Cascade)
 	if err != nil {
 		return err
 	}
-	v, err := t.NewReadView(ctx, cmp.Or(r.Consistency, apiconv.FullyConsistent), nil)
+	v, err := runner.ReadViewIn(ctx, storeID, "", cmp.Or(r.Consistency, apiconv.FullyConsistent), nil)
 	if err != nil {
 		return err
 	}
@@ -36,11 +48,11 @@ func (t *transactionService) ReadCascade(r *pembav1.ReadCascadeRequest, stream p
 	}
 	page := &pembav1.ReadCascadeResponse{}
 	bytes := 0
-	summary, err := t.runner.ReadCascade(ctx, v.Snap, v.Engine.Now, c, func(found engine.Relationship, own bool) error {
+	summary, err := runner.ReadCascade(ctx, v, c, func(found engine.Relationship, own bool) error {
 		if (r.OwnOnly && !own) || !slices.ContainsFunc(filters, func(f store.Filter) bool { return f.Matches(&found) }) {
 			return nil
 		}
-		relationship, err := apiconv.Writable(v.Engine.Schema, found)
+		relationship, err := apiconv.Writable(v.Engine.Schema, v.Store.Plain(found))
 		if err != nil {
 			return err
 		}
@@ -49,7 +61,7 @@ func (t *transactionService) ReadCascade(r *pembav1.ReadCascadeRequest, stream p
 		if bytes < cascadePageBytes {
 			return nil
 		}
-		err = stream.Send(page)
+		err = send(page)
 		page = &pembav1.ReadCascadeResponse{}
 		bytes = 0
 		return err
@@ -57,22 +69,26 @@ func (t *transactionService) ReadCascade(r *pembav1.ReadCascadeRequest, stream p
 	if err != nil {
 		return err
 	}
-	page.Summary, err = fromCascadeSummary(summary)
+	page.Summary, err = fromCascadeSummary(v.Store, summary)
 	if err != nil {
 		return err
 	}
 	page.Summary.ReadAt = v.Token()
-	return stream.Send(page)
+	return send(page)
 }
 
 // cascadeFilters returns the spellings of a request's filter, or one that matches everything.
 func cascadeFilters(ctx context.Context, v *backend.ReadView, r *pembav1.ReadCascadeRequest) ([]store.Filter, error) {
 	if r.Filter == nil {
-		return []store.Filter{{}}, nil
+		return []store.Filter{v.Store.Filter()}, nil
 	}
 	filter, err := apiconv.ToFilter(r.Filter)
 	if err != nil {
 		return nil, err
+	}
+	if v.Store != nil { // its ids are not encoded, and an earlier model may have the names
+		filter, err = v.Store.StoredFilter(filter)
+		return []store.Filter{filter}, err
 	}
 	if err := backend.CheckFilter(v.Engine.Schema, filter); err != nil {
 		return nil, err
@@ -80,11 +96,11 @@ func cascadeFilters(ctx context.Context, v *backend.ReadView, r *pembav1.ReadCas
 	return apiconv.Spellings(ctx, filter)
 }
 
-func fromCascadeSummary(s *largechange.CascadeSummary) (*pembav1.CascadeSummary, error) {
-	keptBy, keptErr := fromLinks(nil, s.KeptBy)
-	outbound, outboundErr := fromGroups(nil, s.Outbound)
-	inbound, inboundErr := fromGroups(nil, s.Inbound)
-	ownership, ownershipErr := fromOwnership(s.Ownership)
-	summary := &pembav1.CascadeSummary{Objects: s.Objects, Kept: s.Kept, KeptBy: keptBy, Outbound: outbound, Inbound: inbound, Ownership: ownership}
+func fromCascadeSummary(in *openfga.State, s *largechange.CascadeSummary) (*pembav1.CascadeSummary, error) {
+	keptBy, keptErr := fromLinks(in, s.KeptBy)
+	outbound, outboundErr := fromGroups(in, s.Outbound)
+	inbound, inboundErr := fromGroups(in, s.Inbound)
+	ownership, ownershipErr := fromOwnership(in, s.Ownership)
+	summary := &pembav1.CascadeSummary{Objects: byPlainType(in, s.Objects), Kept: byPlainType(in, s.Kept), KeptBy: keptBy, Outbound: outbound, Inbound: inbound, Ownership: ownership}
 	return summary, cmp.Or(keptErr, outboundErr, inboundErr, ownershipErr)
 }

@@ -2,28 +2,38 @@ package pembaapi
 
 import (
 	"cmp"
+	"context"
 
-	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/backend/largechange"
+	"github.com/pemba-authz/pemba/internal/openfga"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // DeleteWithin implements pemba.v1.
 func (t *transactionService) DeleteWithin(r *pembav1.DeleteWithinRequest, stream pembav1.TransactionService_DeleteWithinServer) error {
-	c, err := toMembership(r.Membership)
+	c, err := toMembership("", r.Membership)
 	if err != nil {
 		return err
 	}
-	if r.DryRun {
-		return previewCascade(stream.Context(), t.runner, c, stream.Send)
-	}
-	return deleteCascade(stream.Context(), t.runner, c, r.ExpectedDigest, stream.Send)
+	return runCascade(stream.Context(), t.runner, c, r, stream.Send)
 }
 
-func toMembership(m *pembav1.Membership) (largechange.Cascade, error) {
-	member, memberErr := apiconv.ToObject(m.GetMember(), "membership.member")
-	root, rootErr := apiconv.ToObject(m.GetWithin().GetObject(), "membership.within.object")
-	c, relationsErr := withRelations(largechange.Cascade{Root: root, Member: member}, m.GetWithin())
+// DeleteTuplesWithin is DeleteWithin for a store.
+func DeleteTuplesWithin(ctx context.Context, runner *largechange.Runner, r *pembav1.DeleteTuplesWithinRequest, send func(*pembav1.DeleteCascadeResponse) error) error {
+	if r.StoreId == "" {
+		return errNoStoreID
+	}
+	c, err := toMembership(r.StoreId, r.Membership)
+	if err != nil {
+		return err
+	}
+	return runCascade(ctx, runner, c, r, send)
+}
+
+func toMembership(storeID string, m *pembav1.Membership) (largechange.Cascade, error) {
+	member, memberErr := toObjectIn(storeID, m.GetMember(), "membership.member")
+	root, rootErr := toObjectIn(storeID, m.GetWithin().GetObject(), "membership.within.object")
+	c, relationsErr := withRelations(largechange.Cascade{StoreID: storeID, Root: root, Member: member}, m.GetWithin())
 	return c, cmp.Or(memberErr, rootErr, relationsErr)
 }
 
@@ -34,28 +44,25 @@ type cascadeRequest interface {
 }
 
 func toSelected(storeID string, r cascadeRequest) (largechange.Cascade, error) {
-	switch {
-	case r.GetMembership() == nil:
+	if r.GetMembership() == nil {
 		return toCascade(storeID, r.GetCascade())
-	case storeID != "":
-		return largechange.Cascade{}, apiconv.Invalid("a membership is for the main schema: in a store, use DeleteTuples with the user, for each object")
 	}
-	return toMembership(r.GetMembership())
+	return toMembership(storeID, r.GetMembership())
 }
 
-func fromMemberKeeps(keeps *largechange.MemberKeeps) (*pembav1.MemberPlan, error) {
+func fromMemberKeeps(in *openfga.State, keeps *largechange.MemberKeeps) (*pembav1.MemberPlan, error) {
 	if keeps == nil {
 		return nil, nil
 	}
-	bans, bansErr := fromGroups(nil, keeps.Bans)
-	shared, sharedErr := fromGroups(nil, keeps.Shared)
-	unfollowed, unfollowedErr := fromGroups(nil, keeps.Unfollowed)
-	lifted, liftedErr := fromGroups(nil, keeps.Lifted)
-	unlinked, unlinkedErr := fromGroups(nil, keeps.Unlinked)
-	plan := &pembav1.MemberPlan{Bans: bans, Shared: shared, Unreached: keeps.Unreached, Unfollowed: unfollowed, Lifted: lifted, Unlinked: unlinked, Incomplete: keeps.Incomplete}
+	bans, bansErr := fromGroups(in, keeps.Bans)
+	shared, sharedErr := fromGroups(in, keeps.Shared)
+	unfollowed, unfollowedErr := fromGroups(in, keeps.Unfollowed)
+	lifted, liftedErr := fromGroups(in, keeps.Lifted)
+	unlinked, unlinkedErr := fromGroups(in, keeps.Unlinked)
+	plan := &pembav1.MemberPlan{Bans: bans, Shared: shared, Unreached: byPlainType(in, keeps.Unreached), Unfollowed: unfollowed, Lifted: lifted, Unlinked: unlinked, Incomplete: keeps.Incomplete}
 	for _, r := range keeps.Remaining {
 		plan.Remaining = append(plan.Remaining, &pembav1.RemainingAccess{
-			Permission: r.Permission.String(), Objects: r.Count, ExampleIds: r.Examples, Subtracted: r.Subtracted,
+			Permission: in.PlainType(r.Permission.String()), Objects: r.Count, ExampleIds: r.Examples, Subtracted: r.Subtracted,
 		})
 	}
 	return plan, cmp.Or(bansErr, sharedErr, unfollowedErr, liftedErr, unlinkedErr)

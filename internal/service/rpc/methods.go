@@ -228,6 +228,8 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 
 		"DeleteTuplesCascade":       {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware | ChangesMatches | AwaitsSource},
 		"StreamDeleteTuplesCascade": {RoleWrite, ruleFor(storeRule), Writes | NoTimeout | ClockAware | ChangesMatches | AwaitsSource},
+		"DeleteTuplesWithin":        {RoleWrite, ruleFor(storeRule), Writes | NoTimeout | ClockAware | ChangesMatches | AwaitsSource},
+		"ReadTuplesCascade":         {RoleRead, ruleFor(storeRule), ReadsData | ClockAware},
 	},
 	"pemba.v1.SuspensionService": {
 		"ListSuspensions": {RoleRead, storeOr(ruleFor(schemaRule)), ClockAware},

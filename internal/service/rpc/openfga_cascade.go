@@ -34,3 +34,13 @@ func (s storeService) DeleteTuplesCascade(ctx context.Context, r *pembav1.Delete
 	}
 	return result, nil
 }
+
+// DeleteTuplesWithin is DeleteWithin for a store.
+func (s storeService) DeleteTuplesWithin(r *pembav1.DeleteTuplesWithinRequest, stream grpc.ServerStreamingServer[pembav1.DeleteCascadeResponse]) error {
+	return pembaapi.DeleteTuplesWithin(stream.Context(), s.server.runner, r, stream.Send)
+}
+
+// ReadTuplesCascade is ReadCascade for a store.
+func (s storeService) ReadTuplesCascade(r *pembav1.ReadTuplesCascadeRequest, stream grpc.ServerStreamingServer[pembav1.ReadCascadeResponse]) error {
+	return pembaapi.ReadTuplesCascade(stream.Context(), s.server.runner, r, stream.Send)
+}

@@ -32,7 +32,7 @@ type Cascade struct {
 	Relations []string `protobuf:"bytes,2,rep,name=relations,proto3" json:"relations,omitempty"`
 	// owns are relations whose subjects belong to their resource, as TYPE#RELATION, such as
 	// project#binding. Such a subject is shared if an object outside the cascade refers to it. It is
-	// then kept, and nothing is followed through it. This is for the main schema only.
+	// then kept, and nothing is followed through it.
 	//
 	// With owns, relations must be empty, and parents takes its place.
 	Owns []string `protobuf:"bytes,3,rep,name=owns,proto3" json:"owns,omitempty"`
@@ -269,9 +269,8 @@ type CascadePlan struct {
 	// have left the object since, so deleting them requires expected_digest.
 	Unlinked uint64 `protobuf:"varint,10,opt,name=unlinked,proto3" json:"unlinked,omitempty"`
 	// member is set by DeleteWithin, which deletes no objects.
-	Member *MemberPlan `protobuf:"bytes,11,opt,name=member,proto3" json:"member,omitempty"`
-	// ownership is set in the main schema.
-	Ownership     *Ownership `protobuf:"bytes,12,opt,name=ownership,proto3" json:"ownership,omitempty"`
+	Member        *MemberPlan `protobuf:"bytes,11,opt,name=member,proto3" json:"member,omitempty"`
+	Ownership     *Ownership  `protobuf:"bytes,12,opt,name=ownership,proto3" json:"ownership,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -569,7 +568,7 @@ func (x *DeleteWithinRequest) GetExpectedDigest() string {
 // MemberPlan is what a member keeps.
 type MemberPlan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// bans are on the cascade's objects, and can only restrict access.
+	// bans are on the cascade's objects. They can only restrict access, or prevent a gain.
 	Bans []*RelationshipGroup `protobuf:"bytes,1,rep,name=bans,proto3" json:"bans,omitempty"`
 	// shared are on objects that also have a parent outside the cascade.
 	Shared []*RelationshipGroup `protobuf:"bytes,2,rep,name=shared,proto3" json:"shared,omitempty"`

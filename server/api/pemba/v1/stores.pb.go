@@ -1169,8 +1169,11 @@ type DeleteTuplesCascadeRequest struct {
 	// These are as in DeleteCascadeRequest.
 	DryRun         bool   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	ExpectedDigest string `protobuf:"bytes,5,opt,name=expected_digest,json=expectedDigest,proto3" json:"expected_digest,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// These are as in Cascade.
+	Owns          []string `protobuf:"bytes,6,rep,name=owns,proto3" json:"owns,omitempty"`
+	Parents       []string `protobuf:"bytes,7,rep,name=parents,proto3" json:"parents,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteTuplesCascadeRequest) Reset() {
@@ -1238,6 +1241,141 @@ func (x *DeleteTuplesCascadeRequest) GetExpectedDigest() string {
 	return ""
 }
 
+func (x *DeleteTuplesCascadeRequest) GetOwns() []string {
+	if x != nil {
+		return x.Owns
+	}
+	return nil
+}
+
+func (x *DeleteTuplesCascadeRequest) GetParents() []string {
+	if x != nil {
+		return x.Parents
+	}
+	return nil
+}
+
+type DeleteTuplesWithinRequest struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	StoreId    string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	Membership *Membership            `protobuf:"bytes,2,opt,name=membership,proto3" json:"membership,omitempty"`
+	// These are as in DeleteCascadeRequest.
+	DryRun         bool   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	ExpectedDigest string `protobuf:"bytes,4,opt,name=expected_digest,json=expectedDigest,proto3" json:"expected_digest,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *DeleteTuplesWithinRequest) Reset() {
+	*x = DeleteTuplesWithinRequest{}
+	mi := &file_pemba_v1_stores_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteTuplesWithinRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteTuplesWithinRequest) ProtoMessage() {}
+
+func (x *DeleteTuplesWithinRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_stores_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteTuplesWithinRequest.ProtoReflect.Descriptor instead.
+func (*DeleteTuplesWithinRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *DeleteTuplesWithinRequest) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
+func (x *DeleteTuplesWithinRequest) GetMembership() *Membership {
+	if x != nil {
+		return x.Membership
+	}
+	return nil
+}
+
+func (x *DeleteTuplesWithinRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *DeleteTuplesWithinRequest) GetExpectedDigest() string {
+	if x != nil {
+		return x.ExpectedDigest
+	}
+	return ""
+}
+
+type ReadTuplesCascadeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	StoreId       string                 `protobuf:"bytes,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	Read          *ReadCascadeRequest    `protobuf:"bytes,2,opt,name=read,proto3" json:"read,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadTuplesCascadeRequest) Reset() {
+	*x = ReadTuplesCascadeRequest{}
+	mi := &file_pemba_v1_stores_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadTuplesCascadeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadTuplesCascadeRequest) ProtoMessage() {}
+
+func (x *ReadTuplesCascadeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_stores_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadTuplesCascadeRequest.ProtoReflect.Descriptor instead.
+func (*ReadTuplesCascadeRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ReadTuplesCascadeRequest) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
+func (x *ReadTuplesCascadeRequest) GetRead() *ReadCascadeRequest {
+	if x != nil {
+		return x.Read
+	}
+	return nil
+}
+
 // WriteTuplesRequest has model and skip_invalid only in the first message.
 type WriteTuplesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1251,7 +1389,7 @@ type WriteTuplesRequest struct {
 
 func (x *WriteTuplesRequest) Reset() {
 	*x = WriteTuplesRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[15]
+	mi := &file_pemba_v1_stores_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1263,7 +1401,7 @@ func (x *WriteTuplesRequest) String() string {
 func (*WriteTuplesRequest) ProtoMessage() {}
 
 func (x *WriteTuplesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[15]
+	mi := &file_pemba_v1_stores_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1276,7 +1414,7 @@ func (x *WriteTuplesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteTuplesRequest.ProtoReflect.Descriptor instead.
 func (*WriteTuplesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{15}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WriteTuplesRequest) GetStoreId() string {
@@ -1318,7 +1456,7 @@ type WriteTuplesResponse struct {
 
 func (x *WriteTuplesResponse) Reset() {
 	*x = WriteTuplesResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[16]
+	mi := &file_pemba_v1_stores_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1468,7 @@ func (x *WriteTuplesResponse) String() string {
 func (*WriteTuplesResponse) ProtoMessage() {}
 
 func (x *WriteTuplesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[16]
+	mi := &file_pemba_v1_stores_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1481,7 @@ func (x *WriteTuplesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteTuplesResponse.ProtoReflect.Descriptor instead.
 func (*WriteTuplesResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{16}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *WriteTuplesResponse) GetWritten() uint64 {
@@ -1382,7 +1520,7 @@ type WriteSourceRoundRequest struct {
 
 func (x *WriteSourceRoundRequest) Reset() {
 	*x = WriteSourceRoundRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[17]
+	mi := &file_pemba_v1_stores_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1394,7 +1532,7 @@ func (x *WriteSourceRoundRequest) String() string {
 func (*WriteSourceRoundRequest) ProtoMessage() {}
 
 func (x *WriteSourceRoundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[17]
+	mi := &file_pemba_v1_stores_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1407,7 +1545,7 @@ func (x *WriteSourceRoundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteSourceRoundRequest.ProtoReflect.Descriptor instead.
 func (*WriteSourceRoundRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{17}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *WriteSourceRoundRequest) GetStoreId() string {
@@ -1448,7 +1586,7 @@ type WriteSourceBulkRequest struct {
 
 func (x *WriteSourceBulkRequest) Reset() {
 	*x = WriteSourceBulkRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[18]
+	mi := &file_pemba_v1_stores_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1460,7 +1598,7 @@ func (x *WriteSourceBulkRequest) String() string {
 func (*WriteSourceBulkRequest) ProtoMessage() {}
 
 func (x *WriteSourceBulkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[18]
+	mi := &file_pemba_v1_stores_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1473,7 +1611,7 @@ func (x *WriteSourceBulkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteSourceBulkRequest.ProtoReflect.Descriptor instead.
 func (*WriteSourceBulkRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{18}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WriteSourceBulkRequest) GetStoreId() string {
@@ -1502,7 +1640,7 @@ type ImportStoreRequest struct {
 
 func (x *ImportStoreRequest) Reset() {
 	*x = ImportStoreRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[19]
+	mi := &file_pemba_v1_stores_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1514,7 +1652,7 @@ func (x *ImportStoreRequest) String() string {
 func (*ImportStoreRequest) ProtoMessage() {}
 
 func (x *ImportStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[19]
+	mi := &file_pemba_v1_stores_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1527,7 +1665,7 @@ func (x *ImportStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportStoreRequest.ProtoReflect.Descriptor instead.
 func (*ImportStoreRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{19}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ImportStoreRequest) GetStoreId() string {
@@ -1567,7 +1705,7 @@ type ImportStoreResponse struct {
 
 func (x *ImportStoreResponse) Reset() {
 	*x = ImportStoreResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[20]
+	mi := &file_pemba_v1_stores_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1579,7 +1717,7 @@ func (x *ImportStoreResponse) String() string {
 func (*ImportStoreResponse) ProtoMessage() {}
 
 func (x *ImportStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[20]
+	mi := &file_pemba_v1_stores_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1592,7 +1730,7 @@ func (x *ImportStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportStoreResponse.ProtoReflect.Descriptor instead.
 func (*ImportStoreResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{20}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ImportStoreResponse) GetCreated() bool {
@@ -1612,7 +1750,7 @@ type ImportModelRequest struct {
 
 func (x *ImportModelRequest) Reset() {
 	*x = ImportModelRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[21]
+	mi := &file_pemba_v1_stores_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1624,7 +1762,7 @@ func (x *ImportModelRequest) String() string {
 func (*ImportModelRequest) ProtoMessage() {}
 
 func (x *ImportModelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[21]
+	mi := &file_pemba_v1_stores_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1637,7 +1775,7 @@ func (x *ImportModelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportModelRequest.ProtoReflect.Descriptor instead.
 func (*ImportModelRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{21}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ImportModelRequest) GetStoreId() string {
@@ -1663,7 +1801,7 @@ type ImportModelResponse struct {
 
 func (x *ImportModelResponse) Reset() {
 	*x = ImportModelResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[22]
+	mi := &file_pemba_v1_stores_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1675,7 +1813,7 @@ func (x *ImportModelResponse) String() string {
 func (*ImportModelResponse) ProtoMessage() {}
 
 func (x *ImportModelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[22]
+	mi := &file_pemba_v1_stores_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1688,7 +1826,7 @@ func (x *ImportModelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportModelResponse.ProtoReflect.Descriptor instead.
 func (*ImportModelResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{22}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ImportModelResponse) GetInvalid() string {
@@ -1709,7 +1847,7 @@ type TupleChange struct {
 
 func (x *TupleChange) Reset() {
 	*x = TupleChange{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[23]
+	mi := &file_pemba_v1_stores_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1721,7 +1859,7 @@ func (x *TupleChange) String() string {
 func (*TupleChange) ProtoMessage() {}
 
 func (x *TupleChange) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[23]
+	mi := &file_pemba_v1_stores_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1734,7 +1872,7 @@ func (x *TupleChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TupleChange.ProtoReflect.Descriptor instead.
 func (*TupleChange) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{23}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *TupleChange) GetTuple() *Tuple {
@@ -1777,7 +1915,7 @@ type ImportChangesRequest struct {
 
 func (x *ImportChangesRequest) Reset() {
 	*x = ImportChangesRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[24]
+	mi := &file_pemba_v1_stores_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1789,7 +1927,7 @@ func (x *ImportChangesRequest) String() string {
 func (*ImportChangesRequest) ProtoMessage() {}
 
 func (x *ImportChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[24]
+	mi := &file_pemba_v1_stores_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1802,7 +1940,7 @@ func (x *ImportChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportChangesRequest.ProtoReflect.Descriptor instead.
 func (*ImportChangesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{24}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ImportChangesRequest) GetStoreId() string {
@@ -1862,7 +2000,7 @@ type ImportChangesResponse struct {
 
 func (x *ImportChangesResponse) Reset() {
 	*x = ImportChangesResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[25]
+	mi := &file_pemba_v1_stores_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1874,7 +2012,7 @@ func (x *ImportChangesResponse) String() string {
 func (*ImportChangesResponse) ProtoMessage() {}
 
 func (x *ImportChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[25]
+	mi := &file_pemba_v1_stores_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1887,7 +2025,7 @@ func (x *ImportChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportChangesResponse.ProtoReflect.Descriptor instead.
 func (*ImportChangesResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{25}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{27}
 }
 
 var File_pemba_v1_stores_proto protoreflect.FileDescriptor
@@ -2002,13 +2140,25 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\n" +
 	"deleted_at\x18\x05 \x01(\v2\x18.authzed.api.v1.ZedTokenR\tdeletedAt\x12-\n" +
 	"\x12remaining_usersets\x18\x06 \x03(\tR\x11remainingUsersets\x12/\n" +
-	"\tkept_bans\x18\a \x01(\v2\x12.pemba.v1.KeptBansR\bkeptBans\"\xaf\x01\n" +
+	"\tkept_bans\x18\a \x01(\v2\x12.pemba.v1.KeptBansR\bkeptBans\"\xdd\x01\n" +
 	"\x1aDeleteTuplesCascadeRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12\x16\n" +
 	"\x06object\x18\x02 \x01(\tR\x06object\x12\x1c\n" +
 	"\trelations\x18\x03 \x03(\tR\trelations\x12\x17\n" +
 	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12'\n" +
-	"\x0fexpected_digest\x18\x05 \x01(\tR\x0eexpectedDigest\"\x91\x01\n" +
+	"\x0fexpected_digest\x18\x05 \x01(\tR\x0eexpectedDigest\x12\x12\n" +
+	"\x04owns\x18\x06 \x03(\tR\x04owns\x12\x18\n" +
+	"\aparents\x18\a \x03(\tR\aparents\"\xae\x01\n" +
+	"\x19DeleteTuplesWithinRequest\x12\x19\n" +
+	"\bstore_id\x18\x01 \x01(\tR\astoreId\x124\n" +
+	"\n" +
+	"membership\x18\x02 \x01(\v2\x14.pemba.v1.MembershipR\n" +
+	"membership\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12'\n" +
+	"\x0fexpected_digest\x18\x04 \x01(\tR\x0eexpectedDigest\"g\n" +
+	"\x18ReadTuplesCascadeRequest\x12\x19\n" +
+	"\bstore_id\x18\x01 \x01(\tR\astoreId\x120\n" +
+	"\x04read\x18\x02 \x01(\v2\x1c.pemba.v1.ReadCascadeRequestR\x04read\"\x91\x01\n" +
 	"\x12WriteTuplesRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12'\n" +
 	"\x06tuples\x18\x02 \x03(\v2\x0f.pemba.v1.TupleR\x06tuples\x12\x14\n" +
@@ -2053,7 +2203,7 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\x05state\x18\x06 \x01(\v2\x15.pemba.v1.ImportStateR\x05state\x12\x1f\n" +
 	"\vmark_mirror\x18\a \x01(\bR\n" +
 	"markMirror\"\x17\n" +
-	"\x15ImportChangesResponse2\xc3\r\n" +
+	"\x15ImportChangesResponse2\xd2\x0f\n" +
 	"\fStoreService\x12v\n" +
 	"\rDescribeStore\x12\x1e.pemba.v1.DescribeStoreRequest\x1a\x1f.pemba.v1.DescribeStoreResponse\"$\x82\xd3\xe4\x93\x02\x1e:\x01*\"\x19/pemba/v1/stores/describe\x12m\n" +
 	"\fExplainCheck\x12\x1d.pemba.v1.ExplainCheckRequest\x1a\x19.pemba.v1.ExplainResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/stores/explain\x12m\n" +
@@ -2063,7 +2213,9 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\fDeleteTuples\x12\x1d.pemba.v1.DeleteTuplesRequest\x1a\x1e.pemba.v1.DeleteTuplesResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/pemba/v1/stores/delete-tuples\x12\x87\x01\n" +
 	"\x12StreamDeleteTuples\x12\x1d.pemba.v1.DeleteTuplesRequest\x1a\x1e.pemba.v1.DeleteTuplesResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/pemba/v1/stores/stream-delete-tuples0\x01\x12\x88\x01\n" +
 	"\x13DeleteTuplesCascade\x12$.pemba.v1.DeleteTuplesCascadeRequest\x1a\x1f.pemba.v1.DeleteCascadeResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/pemba/v1/stores/delete-cascade\x12\x97\x01\n" +
-	"\x19StreamDeleteTuplesCascade\x12$.pemba.v1.DeleteTuplesCascadeRequest\x1a\x1f.pemba.v1.DeleteCascadeResponse\"1\x82\xd3\xe4\x93\x02+:\x01*\"&/pemba/v1/stores/stream-delete-cascade0\x01\x12v\n" +
+	"\x19StreamDeleteTuplesCascade\x12$.pemba.v1.DeleteTuplesCascadeRequest\x1a\x1f.pemba.v1.DeleteCascadeResponse\"1\x82\xd3\xe4\x93\x02+:\x01*\"&/pemba/v1/stores/stream-delete-cascade0\x01\x12\x87\x01\n" +
+	"\x12DeleteTuplesWithin\x12#.pemba.v1.DeleteTuplesWithinRequest\x1a\x1f.pemba.v1.DeleteCascadeResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/pemba/v1/stores/delete-within0\x01\x12\x82\x01\n" +
+	"\x11ReadTuplesCascade\x12\".pemba.v1.ReadTuplesCascadeRequest\x1a\x1d.pemba.v1.ReadCascadeResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/stores/read-cascade0\x01\x12v\n" +
 	"\vWriteTuples\x12\x1c.pemba.v1.WriteTuplesRequest\x1a\x1d.pemba.v1.WriteTuplesResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/stores/write-tuples(\x01\x12\x83\x01\n" +
 	"\x10WriteSourceRound\x12!.pemba.v1.WriteSourceRoundRequest\x1a\".pemba.v1.WriteTransactionResponse\"(\x82\xd3\xe4\x93\x02\":\x01*\"\x1d/pemba/v1/stores/source-round\x12T\n" +
 	"\x0fWriteSourceBulk\x12 .pemba.v1.WriteSourceBulkRequest\x1a\x1b.pemba.v1.WriteBulkResponse(\x010\x01\x12n\n" +
@@ -2083,7 +2235,7 @@ func file_pemba_v1_stores_proto_rawDescGZIP() []byte {
 	return file_pemba_v1_stores_proto_rawDescData
 }
 
-var file_pemba_v1_stores_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_pemba_v1_stores_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_pemba_v1_stores_proto_goTypes = []any{
 	(*Tuple)(nil),                      // 0: pemba.v1.Tuple
 	(*DescribeStoreRequest)(nil),       // 1: pemba.v1.DescribeStoreRequest
@@ -2100,100 +2252,111 @@ var file_pemba_v1_stores_proto_goTypes = []any{
 	(*DeleteTuplesRequest)(nil),        // 12: pemba.v1.DeleteTuplesRequest
 	(*DeleteTuplesResponse)(nil),       // 13: pemba.v1.DeleteTuplesResponse
 	(*DeleteTuplesCascadeRequest)(nil), // 14: pemba.v1.DeleteTuplesCascadeRequest
-	(*WriteTuplesRequest)(nil),         // 15: pemba.v1.WriteTuplesRequest
-	(*WriteTuplesResponse)(nil),        // 16: pemba.v1.WriteTuplesResponse
-	(*WriteSourceRoundRequest)(nil),    // 17: pemba.v1.WriteSourceRoundRequest
-	(*WriteSourceBulkRequest)(nil),     // 18: pemba.v1.WriteSourceBulkRequest
-	(*ImportStoreRequest)(nil),         // 19: pemba.v1.ImportStoreRequest
-	(*ImportStoreResponse)(nil),        // 20: pemba.v1.ImportStoreResponse
-	(*ImportModelRequest)(nil),         // 21: pemba.v1.ImportModelRequest
-	(*ImportModelResponse)(nil),        // 22: pemba.v1.ImportModelResponse
-	(*TupleChange)(nil),                // 23: pemba.v1.TupleChange
-	(*ImportChangesRequest)(nil),       // 24: pemba.v1.ImportChangesRequest
-	(*ImportChangesResponse)(nil),      // 25: pemba.v1.ImportChangesResponse
-	(*structpb.Struct)(nil),            // 26: google.protobuf.Struct
-	(*timestamppb.Timestamp)(nil),      // 27: google.protobuf.Timestamp
-	(*v1.WatchRequest)(nil),            // 28: authzed.api.v1.WatchRequest
-	(*v1.ZedToken)(nil),                // 29: authzed.api.v1.ZedToken
-	(*ChangePlan)(nil),                 // 30: pemba.v1.ChangePlan
-	(*v1.RelationshipUpdate)(nil),      // 31: authzed.api.v1.RelationshipUpdate
-	(*KeptBans)(nil),                   // 32: pemba.v1.KeptBans
-	(*RefusedItem)(nil),                // 33: pemba.v1.RefusedItem
-	(*DocumentUpdate)(nil),             // 34: pemba.v1.DocumentUpdate
-	(*v1.RelationshipFilter)(nil),      // 35: authzed.api.v1.RelationshipFilter
-	(*WriteBulkRequest)(nil),           // 36: pemba.v1.WriteBulkRequest
-	(*ExplainResponse)(nil),            // 37: pemba.v1.ExplainResponse
-	(*v1.WatchResponse)(nil),           // 38: authzed.api.v1.WatchResponse
-	(*DeleteCascadeResponse)(nil),      // 39: pemba.v1.DeleteCascadeResponse
-	(*WriteTransactionResponse)(nil),   // 40: pemba.v1.WriteTransactionResponse
-	(*WriteBulkResponse)(nil),          // 41: pemba.v1.WriteBulkResponse
+	(*DeleteTuplesWithinRequest)(nil),  // 15: pemba.v1.DeleteTuplesWithinRequest
+	(*ReadTuplesCascadeRequest)(nil),   // 16: pemba.v1.ReadTuplesCascadeRequest
+	(*WriteTuplesRequest)(nil),         // 17: pemba.v1.WriteTuplesRequest
+	(*WriteTuplesResponse)(nil),        // 18: pemba.v1.WriteTuplesResponse
+	(*WriteSourceRoundRequest)(nil),    // 19: pemba.v1.WriteSourceRoundRequest
+	(*WriteSourceBulkRequest)(nil),     // 20: pemba.v1.WriteSourceBulkRequest
+	(*ImportStoreRequest)(nil),         // 21: pemba.v1.ImportStoreRequest
+	(*ImportStoreResponse)(nil),        // 22: pemba.v1.ImportStoreResponse
+	(*ImportModelRequest)(nil),         // 23: pemba.v1.ImportModelRequest
+	(*ImportModelResponse)(nil),        // 24: pemba.v1.ImportModelResponse
+	(*TupleChange)(nil),                // 25: pemba.v1.TupleChange
+	(*ImportChangesRequest)(nil),       // 26: pemba.v1.ImportChangesRequest
+	(*ImportChangesResponse)(nil),      // 27: pemba.v1.ImportChangesResponse
+	(*structpb.Struct)(nil),            // 28: google.protobuf.Struct
+	(*timestamppb.Timestamp)(nil),      // 29: google.protobuf.Timestamp
+	(*v1.WatchRequest)(nil),            // 30: authzed.api.v1.WatchRequest
+	(*v1.ZedToken)(nil),                // 31: authzed.api.v1.ZedToken
+	(*ChangePlan)(nil),                 // 32: pemba.v1.ChangePlan
+	(*v1.RelationshipUpdate)(nil),      // 33: authzed.api.v1.RelationshipUpdate
+	(*KeptBans)(nil),                   // 34: pemba.v1.KeptBans
+	(*Membership)(nil),                 // 35: pemba.v1.Membership
+	(*ReadCascadeRequest)(nil),         // 36: pemba.v1.ReadCascadeRequest
+	(*RefusedItem)(nil),                // 37: pemba.v1.RefusedItem
+	(*DocumentUpdate)(nil),             // 38: pemba.v1.DocumentUpdate
+	(*v1.RelationshipFilter)(nil),      // 39: authzed.api.v1.RelationshipFilter
+	(*WriteBulkRequest)(nil),           // 40: pemba.v1.WriteBulkRequest
+	(*ExplainResponse)(nil),            // 41: pemba.v1.ExplainResponse
+	(*v1.WatchResponse)(nil),           // 42: authzed.api.v1.WatchResponse
+	(*DeleteCascadeResponse)(nil),      // 43: pemba.v1.DeleteCascadeResponse
+	(*ReadCascadeResponse)(nil),        // 44: pemba.v1.ReadCascadeResponse
+	(*WriteTransactionResponse)(nil),   // 45: pemba.v1.WriteTransactionResponse
+	(*WriteBulkResponse)(nil),          // 46: pemba.v1.WriteBulkResponse
 }
 var file_pemba_v1_stores_proto_depIdxs = []int32{
-	26, // 0: pemba.v1.Tuple.context:type_name -> google.protobuf.Struct
+	28, // 0: pemba.v1.Tuple.context:type_name -> google.protobuf.Struct
 	0,  // 1: pemba.v1.DescribeStoreRequest.inspect:type_name -> pemba.v1.Tuple
-	27, // 2: pemba.v1.ImportState.stale_at:type_name -> google.protobuf.Timestamp
-	27, // 3: pemba.v1.ImportState.current_as_of:type_name -> google.protobuf.Timestamp
+	29, // 2: pemba.v1.ImportState.stale_at:type_name -> google.protobuf.Timestamp
+	29, // 3: pemba.v1.ImportState.current_as_of:type_name -> google.protobuf.Timestamp
 	2,  // 4: pemba.v1.DescribeStoreResponse.reports:type_name -> pemba.v1.TupleReport
 	3,  // 5: pemba.v1.DescribeStoreResponse.import_state:type_name -> pemba.v1.ImportState
-	26, // 6: pemba.v1.ExplainCheckRequest.context:type_name -> google.protobuf.Struct
+	28, // 6: pemba.v1.ExplainCheckRequest.context:type_name -> google.protobuf.Struct
 	0,  // 7: pemba.v1.ExplainCheckRequest.contextual_tuples:type_name -> pemba.v1.Tuple
-	28, // 8: pemba.v1.WatchStoreRequest.watch:type_name -> authzed.api.v1.WatchRequest
+	30, // 8: pemba.v1.WatchStoreRequest.watch:type_name -> authzed.api.v1.WatchRequest
 	9,  // 9: pemba.v1.DesiredTuple.condition:type_name -> pemba.v1.TupleCondition
-	26, // 10: pemba.v1.TupleCondition.context:type_name -> google.protobuf.Struct
+	28, // 10: pemba.v1.TupleCondition.context:type_name -> google.protobuf.Struct
 	7,  // 11: pemba.v1.ReplaceTuplesRequest.filters:type_name -> pemba.v1.TupleFilter
 	8,  // 12: pemba.v1.ReplaceTuplesRequest.tuples:type_name -> pemba.v1.DesiredTuple
-	29, // 13: pemba.v1.ReplaceTuplesResponse.replaced_at:type_name -> authzed.api.v1.ZedToken
-	30, // 14: pemba.v1.ReplaceTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
-	31, // 15: pemba.v1.ReplaceTuplesResponse.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	32, // 16: pemba.v1.ReplaceTuplesResponse.kept_bans:type_name -> pemba.v1.KeptBans
-	30, // 17: pemba.v1.DeleteTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
-	29, // 18: pemba.v1.DeleteTuplesResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
-	32, // 19: pemba.v1.DeleteTuplesResponse.kept_bans:type_name -> pemba.v1.KeptBans
-	0,  // 20: pemba.v1.WriteTuplesRequest.tuples:type_name -> pemba.v1.Tuple
-	33, // 21: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
-	34, // 22: pemba.v1.WriteSourceRoundRequest.document:type_name -> pemba.v1.DocumentUpdate
-	35, // 23: pemba.v1.WriteSourceRoundRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	31, // 24: pemba.v1.WriteSourceRoundRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	36, // 25: pemba.v1.WriteSourceBulkRequest.request:type_name -> pemba.v1.WriteBulkRequest
-	27, // 26: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
-	27, // 27: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
-	0,  // 28: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
-	27, // 29: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
-	23, // 30: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
-	3,  // 31: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
-	1,  // 32: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
-	5,  // 33: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
-	6,  // 34: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
-	10, // 35: pemba.v1.StoreService.ReplaceTuples:input_type -> pemba.v1.ReplaceTuplesRequest
-	12, // 36: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
-	12, // 37: pemba.v1.StoreService.StreamDeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
-	14, // 38: pemba.v1.StoreService.DeleteTuplesCascade:input_type -> pemba.v1.DeleteTuplesCascadeRequest
-	14, // 39: pemba.v1.StoreService.StreamDeleteTuplesCascade:input_type -> pemba.v1.DeleteTuplesCascadeRequest
-	15, // 40: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
-	17, // 41: pemba.v1.StoreService.WriteSourceRound:input_type -> pemba.v1.WriteSourceRoundRequest
-	18, // 42: pemba.v1.StoreService.WriteSourceBulk:input_type -> pemba.v1.WriteSourceBulkRequest
-	19, // 43: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
-	21, // 44: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
-	24, // 45: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
-	4,  // 46: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
-	37, // 47: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
-	38, // 48: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
-	11, // 49: pemba.v1.StoreService.ReplaceTuples:output_type -> pemba.v1.ReplaceTuplesResponse
-	13, // 50: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	13, // 51: pemba.v1.StoreService.StreamDeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	39, // 52: pemba.v1.StoreService.DeleteTuplesCascade:output_type -> pemba.v1.DeleteCascadeResponse
-	39, // 53: pemba.v1.StoreService.StreamDeleteTuplesCascade:output_type -> pemba.v1.DeleteCascadeResponse
-	16, // 54: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
-	40, // 55: pemba.v1.StoreService.WriteSourceRound:output_type -> pemba.v1.WriteTransactionResponse
-	41, // 56: pemba.v1.StoreService.WriteSourceBulk:output_type -> pemba.v1.WriteBulkResponse
-	20, // 57: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
-	22, // 58: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
-	25, // 59: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
-	46, // [46:60] is the sub-list for method output_type
-	32, // [32:46] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	31, // 13: pemba.v1.ReplaceTuplesResponse.replaced_at:type_name -> authzed.api.v1.ZedToken
+	32, // 14: pemba.v1.ReplaceTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
+	33, // 15: pemba.v1.ReplaceTuplesResponse.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	34, // 16: pemba.v1.ReplaceTuplesResponse.kept_bans:type_name -> pemba.v1.KeptBans
+	32, // 17: pemba.v1.DeleteTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
+	31, // 18: pemba.v1.DeleteTuplesResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
+	34, // 19: pemba.v1.DeleteTuplesResponse.kept_bans:type_name -> pemba.v1.KeptBans
+	35, // 20: pemba.v1.DeleteTuplesWithinRequest.membership:type_name -> pemba.v1.Membership
+	36, // 21: pemba.v1.ReadTuplesCascadeRequest.read:type_name -> pemba.v1.ReadCascadeRequest
+	0,  // 22: pemba.v1.WriteTuplesRequest.tuples:type_name -> pemba.v1.Tuple
+	37, // 23: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
+	38, // 24: pemba.v1.WriteSourceRoundRequest.document:type_name -> pemba.v1.DocumentUpdate
+	39, // 25: pemba.v1.WriteSourceRoundRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	33, // 26: pemba.v1.WriteSourceRoundRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	40, // 27: pemba.v1.WriteSourceBulkRequest.request:type_name -> pemba.v1.WriteBulkRequest
+	29, // 28: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
+	29, // 29: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
+	0,  // 30: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
+	29, // 31: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
+	25, // 32: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
+	3,  // 33: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
+	1,  // 34: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
+	5,  // 35: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
+	6,  // 36: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
+	10, // 37: pemba.v1.StoreService.ReplaceTuples:input_type -> pemba.v1.ReplaceTuplesRequest
+	12, // 38: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
+	12, // 39: pemba.v1.StoreService.StreamDeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
+	14, // 40: pemba.v1.StoreService.DeleteTuplesCascade:input_type -> pemba.v1.DeleteTuplesCascadeRequest
+	14, // 41: pemba.v1.StoreService.StreamDeleteTuplesCascade:input_type -> pemba.v1.DeleteTuplesCascadeRequest
+	15, // 42: pemba.v1.StoreService.DeleteTuplesWithin:input_type -> pemba.v1.DeleteTuplesWithinRequest
+	16, // 43: pemba.v1.StoreService.ReadTuplesCascade:input_type -> pemba.v1.ReadTuplesCascadeRequest
+	17, // 44: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
+	19, // 45: pemba.v1.StoreService.WriteSourceRound:input_type -> pemba.v1.WriteSourceRoundRequest
+	20, // 46: pemba.v1.StoreService.WriteSourceBulk:input_type -> pemba.v1.WriteSourceBulkRequest
+	21, // 47: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
+	23, // 48: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
+	26, // 49: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
+	4,  // 50: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
+	41, // 51: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
+	42, // 52: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
+	11, // 53: pemba.v1.StoreService.ReplaceTuples:output_type -> pemba.v1.ReplaceTuplesResponse
+	13, // 54: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	13, // 55: pemba.v1.StoreService.StreamDeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	43, // 56: pemba.v1.StoreService.DeleteTuplesCascade:output_type -> pemba.v1.DeleteCascadeResponse
+	43, // 57: pemba.v1.StoreService.StreamDeleteTuplesCascade:output_type -> pemba.v1.DeleteCascadeResponse
+	43, // 58: pemba.v1.StoreService.DeleteTuplesWithin:output_type -> pemba.v1.DeleteCascadeResponse
+	44, // 59: pemba.v1.StoreService.ReadTuplesCascade:output_type -> pemba.v1.ReadCascadeResponse
+	18, // 60: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
+	45, // 61: pemba.v1.StoreService.WriteSourceRound:output_type -> pemba.v1.WriteTransactionResponse
+	46, // 62: pemba.v1.StoreService.WriteSourceBulk:output_type -> pemba.v1.WriteBulkResponse
+	22, // 63: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
+	24, // 64: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
+	27, // 65: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
+	50, // [50:66] is the sub-list for method output_type
+	34, // [34:50] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_stores_proto_init() }
@@ -2212,7 +2375,7 @@ func file_pemba_v1_stores_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_stores_proto_rawDesc), len(file_pemba_v1_stores_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

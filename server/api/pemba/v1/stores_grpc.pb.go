@@ -30,6 +30,8 @@ const (
 	StoreService_StreamDeleteTuples_FullMethodName        = "/pemba.v1.StoreService/StreamDeleteTuples"
 	StoreService_DeleteTuplesCascade_FullMethodName       = "/pemba.v1.StoreService/DeleteTuplesCascade"
 	StoreService_StreamDeleteTuplesCascade_FullMethodName = "/pemba.v1.StoreService/StreamDeleteTuplesCascade"
+	StoreService_DeleteTuplesWithin_FullMethodName        = "/pemba.v1.StoreService/DeleteTuplesWithin"
+	StoreService_ReadTuplesCascade_FullMethodName         = "/pemba.v1.StoreService/ReadTuplesCascade"
 	StoreService_WriteTuples_FullMethodName               = "/pemba.v1.StoreService/WriteTuples"
 	StoreService_WriteSourceRound_FullMethodName          = "/pemba.v1.StoreService/WriteSourceRound"
 	StoreService_WriteSourceBulk_FullMethodName           = "/pemba.v1.StoreService/WriteSourceBulk"
@@ -73,6 +75,11 @@ type StoreServiceClient interface {
 	// StreamDeleteTuplesCascade is DeleteTuplesCascade with the responses of DeleteCascade, and
 	// without a timeout.
 	StreamDeleteTuplesCascade(ctx context.Context, in *DeleteTuplesCascadeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteCascadeResponse], error)
+	// DeleteTuplesWithin is TransactionService.DeleteWithin for a store. A tuple is a ban if it is one
+	// in every model, and the newest model decides what access remains.
+	DeleteTuplesWithin(ctx context.Context, in *DeleteTuplesWithinRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteCascadeResponse], error)
+	// ReadTuplesCascade is TransactionService.ReadCascade for a store.
+	ReadTuplesCascade(ctx context.Context, in *ReadTuplesCascadeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadCascadeResponse], error)
 	// WriteTuples adds any number of tuples, with the guarantee of DeleteTuples. It skips those
 	// that exist with the same condition, and writes nothing before the stream ends.
 	WriteTuples(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[WriteTuplesRequest, WriteTuplesResponse], error)
@@ -209,9 +216,47 @@ func (c *storeServiceClient) StreamDeleteTuplesCascade(ctx context.Context, in *
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type StoreService_StreamDeleteTuplesCascadeClient = grpc.ServerStreamingClient[DeleteCascadeResponse]
 
+func (c *storeServiceClient) DeleteTuplesWithin(ctx context.Context, in *DeleteTuplesWithinRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteCascadeResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[3], StoreService_DeleteTuplesWithin_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[DeleteTuplesWithinRequest, DeleteCascadeResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StoreService_DeleteTuplesWithinClient = grpc.ServerStreamingClient[DeleteCascadeResponse]
+
+func (c *storeServiceClient) ReadTuplesCascade(ctx context.Context, in *ReadTuplesCascadeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadCascadeResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[4], StoreService_ReadTuplesCascade_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ReadTuplesCascadeRequest, ReadCascadeResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StoreService_ReadTuplesCascadeClient = grpc.ServerStreamingClient[ReadCascadeResponse]
+
 func (c *storeServiceClient) WriteTuples(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[WriteTuplesRequest, WriteTuplesResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[3], StoreService_WriteTuples_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[5], StoreService_WriteTuples_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -234,7 +279,7 @@ func (c *storeServiceClient) WriteSourceRound(ctx context.Context, in *WriteSour
 
 func (c *storeServiceClient) WriteSourceBulk(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteSourceBulkRequest, WriteBulkResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[4], StoreService_WriteSourceBulk_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[6], StoreService_WriteSourceBulk_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -310,6 +355,11 @@ type StoreServiceServer interface {
 	// StreamDeleteTuplesCascade is DeleteTuplesCascade with the responses of DeleteCascade, and
 	// without a timeout.
 	StreamDeleteTuplesCascade(*DeleteTuplesCascadeRequest, grpc.ServerStreamingServer[DeleteCascadeResponse]) error
+	// DeleteTuplesWithin is TransactionService.DeleteWithin for a store. A tuple is a ban if it is one
+	// in every model, and the newest model decides what access remains.
+	DeleteTuplesWithin(*DeleteTuplesWithinRequest, grpc.ServerStreamingServer[DeleteCascadeResponse]) error
+	// ReadTuplesCascade is TransactionService.ReadCascade for a store.
+	ReadTuplesCascade(*ReadTuplesCascadeRequest, grpc.ServerStreamingServer[ReadCascadeResponse]) error
 	// WriteTuples adds any number of tuples, with the guarantee of DeleteTuples. It skips those
 	// that exist with the same condition, and writes nothing before the stream ends.
 	WriteTuples(grpc.ClientStreamingServer[WriteTuplesRequest, WriteTuplesResponse]) error
@@ -362,6 +412,12 @@ func (UnimplementedStoreServiceServer) DeleteTuplesCascade(context.Context, *Del
 }
 func (UnimplementedStoreServiceServer) StreamDeleteTuplesCascade(*DeleteTuplesCascadeRequest, grpc.ServerStreamingServer[DeleteCascadeResponse]) error {
 	return status.Error(codes.Unimplemented, "method StreamDeleteTuplesCascade not implemented")
+}
+func (UnimplementedStoreServiceServer) DeleteTuplesWithin(*DeleteTuplesWithinRequest, grpc.ServerStreamingServer[DeleteCascadeResponse]) error {
+	return status.Error(codes.Unimplemented, "method DeleteTuplesWithin not implemented")
+}
+func (UnimplementedStoreServiceServer) ReadTuplesCascade(*ReadTuplesCascadeRequest, grpc.ServerStreamingServer[ReadCascadeResponse]) error {
+	return status.Error(codes.Unimplemented, "method ReadTuplesCascade not implemented")
 }
 func (UnimplementedStoreServiceServer) WriteTuples(grpc.ClientStreamingServer[WriteTuplesRequest, WriteTuplesResponse]) error {
 	return status.Error(codes.Unimplemented, "method WriteTuples not implemented")
@@ -525,6 +581,28 @@ func _StoreService_StreamDeleteTuplesCascade_Handler(srv interface{}, stream grp
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type StoreService_StreamDeleteTuplesCascadeServer = grpc.ServerStreamingServer[DeleteCascadeResponse]
 
+func _StoreService_DeleteTuplesWithin_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(DeleteTuplesWithinRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(StoreServiceServer).DeleteTuplesWithin(m, &grpc.GenericServerStream[DeleteTuplesWithinRequest, DeleteCascadeResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StoreService_DeleteTuplesWithinServer = grpc.ServerStreamingServer[DeleteCascadeResponse]
+
+func _StoreService_ReadTuplesCascade_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(ReadTuplesCascadeRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(StoreServiceServer).ReadTuplesCascade(m, &grpc.GenericServerStream[ReadTuplesCascadeRequest, ReadCascadeResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StoreService_ReadTuplesCascadeServer = grpc.ServerStreamingServer[ReadCascadeResponse]
+
 func _StoreService_WriteTuples_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(StoreServiceServer).WriteTuples(&grpc.GenericServerStream[WriteTuplesRequest, WriteTuplesResponse]{ServerStream: stream})
 }
@@ -669,6 +747,16 @@ var StoreService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "StreamDeleteTuplesCascade",
 			Handler:       _StoreService_StreamDeleteTuplesCascade_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "DeleteTuplesWithin",
+			Handler:       _StoreService_DeleteTuplesWithin_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "ReadTuplesCascade",
+			Handler:       _StoreService_ReadTuplesCascade_Handler,
 			ServerStreams: true,
 		},
 		{

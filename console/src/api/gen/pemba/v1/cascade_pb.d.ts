@@ -36,7 +36,7 @@ export declare type Cascade = Message<"pemba.v1.Cascade"> & {
   /**
    * owns are relations whose subjects belong to their resource, as TYPE#RELATION, such as
    * project#binding. Such a subject is shared if an object outside the cascade refers to it. It is
-   * then kept, and nothing is followed through it. This is for the main schema only.
+   * then kept, and nothing is followed through it.
    *
    * With owns, relations must be empty, and parents takes its place.
    *
@@ -73,7 +73,7 @@ export declare type CascadeJson = {
   /**
    * owns are relations whose subjects belong to their resource, as TYPE#RELATION, such as
    * project#binding. Such a subject is shared if an object outside the cascade refers to it. It is
-   * then kept, and nothing is followed through it. This is for the main schema only.
+   * then kept, and nothing is followed through it.
    *
    * With owns, relations must be empty, and parents takes its place.
    *
@@ -321,8 +321,6 @@ export declare type CascadePlan = Message<"pemba.v1.CascadePlan"> & {
   member?: MemberPlan;
 
   /**
-   * ownership is set in the main schema.
-   *
    * @generated from field: pemba.v1.Ownership ownership = 12;
    */
   ownership?: Ownership;
@@ -410,8 +408,6 @@ export declare type CascadePlanJson = {
   member?: MemberPlanJson;
 
   /**
-   * ownership is set in the main schema.
-   *
    * @generated from field: pemba.v1.Ownership ownership = 12;
    */
   ownership?: OwnershipJson;
@@ -580,7 +576,7 @@ export declare const DeleteWithinRequestSchema: GenMessage<DeleteWithinRequest, 
  */
 export declare type MemberPlan = Message<"pemba.v1.MemberPlan"> & {
   /**
-   * bans are on the cascade's objects, and can only restrict access.
+   * bans are on the cascade's objects. They can only restrict access, or prevent a gain.
    *
    * @generated from field: repeated pemba.v1.RelationshipGroup bans = 1;
    */
@@ -650,7 +646,7 @@ export declare type MemberPlan = Message<"pemba.v1.MemberPlan"> & {
  */
 export declare type MemberPlanJson = {
   /**
-   * bans are on the cascade's objects, and can only restrict access.
+   * bans are on the cascade's objects. They can only restrict access, or prevent a gain.
    *
    * @generated from field: repeated pemba.v1.RelationshipGroup bans = 1;
    */

@@ -10,10 +10,10 @@ import type { StructJson, Timestamp, TimestampJson } from "@bufbuild/protobuf/wk
 import type { WatchRequest, WatchRequestJson, WatchResponseSchema } from "../../authzed/api/v1/watch_service_pb";
 import type { RelationshipUpdate, RelationshipUpdateJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
 import type { ChangePlan, ChangePlanJson, KeptBans, KeptBansJson } from "./change_plan_pb";
+import type { DeleteCascadeResponseSchema, Membership, MembershipJson, ReadCascadeRequest, ReadCascadeRequestJson, ReadCascadeResponseSchema } from "./cascade_pb";
 import type { DocumentUpdate, DocumentUpdateJson, RefusedItem, RefusedItemJson, WriteBulkRequest, WriteBulkRequestJson, WriteBulkResponseSchema, WriteTransactionResponseSchema } from "./transaction_service_pb";
 import type { RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
 import type { ExplainResponseSchema } from "./explain_service_pb";
-import type { DeleteCascadeResponseSchema } from "./cascade_pb";
 
 /**
  * Describes the file pemba/v1/stores.proto.
@@ -1271,6 +1271,18 @@ export declare type DeleteTuplesCascadeRequest = Message<"pemba.v1.DeleteTuplesC
    * @generated from field: string expected_digest = 5;
    */
   expectedDigest: string;
+
+  /**
+   * These are as in Cascade.
+   *
+   * @generated from field: repeated string owns = 6;
+   */
+  owns: string[];
+
+  /**
+   * @generated from field: repeated string parents = 7;
+   */
+  parents: string[];
 };
 
 /**
@@ -1308,6 +1320,18 @@ export declare type DeleteTuplesCascadeRequestJson = {
    * @generated from field: string expected_digest = 5;
    */
   expectedDigest?: string;
+
+  /**
+   * These are as in Cascade.
+   *
+   * @generated from field: repeated string owns = 6;
+   */
+  owns?: string[];
+
+  /**
+   * @generated from field: repeated string parents = 7;
+   */
+  parents?: string[];
 };
 
 /**
@@ -1315,6 +1339,102 @@ export declare type DeleteTuplesCascadeRequestJson = {
  * Use `create(DeleteTuplesCascadeRequestSchema)` to create a new message.
  */
 export declare const DeleteTuplesCascadeRequestSchema: GenMessage<DeleteTuplesCascadeRequest, {jsonType: DeleteTuplesCascadeRequestJson}>;
+
+/**
+ * @generated from message pemba.v1.DeleteTuplesWithinRequest
+ */
+export declare type DeleteTuplesWithinRequest = Message<"pemba.v1.DeleteTuplesWithinRequest"> & {
+  /**
+   * @generated from field: string store_id = 1;
+   */
+  storeId: string;
+
+  /**
+   * @generated from field: pemba.v1.Membership membership = 2;
+   */
+  membership?: Membership;
+
+  /**
+   * These are as in DeleteCascadeRequest.
+   *
+   * @generated from field: bool dry_run = 3;
+   */
+  dryRun: boolean;
+
+  /**
+   * @generated from field: string expected_digest = 4;
+   */
+  expectedDigest: string;
+};
+
+/**
+ * @generated from message pemba.v1.DeleteTuplesWithinRequest
+ */
+export declare type DeleteTuplesWithinRequestJson = {
+  /**
+   * @generated from field: string store_id = 1;
+   */
+  storeId?: string;
+
+  /**
+   * @generated from field: pemba.v1.Membership membership = 2;
+   */
+  membership?: MembershipJson;
+
+  /**
+   * These are as in DeleteCascadeRequest.
+   *
+   * @generated from field: bool dry_run = 3;
+   */
+  dryRun?: boolean;
+
+  /**
+   * @generated from field: string expected_digest = 4;
+   */
+  expectedDigest?: string;
+};
+
+/**
+ * Describes the message pemba.v1.DeleteTuplesWithinRequest.
+ * Use `create(DeleteTuplesWithinRequestSchema)` to create a new message.
+ */
+export declare const DeleteTuplesWithinRequestSchema: GenMessage<DeleteTuplesWithinRequest, {jsonType: DeleteTuplesWithinRequestJson}>;
+
+/**
+ * @generated from message pemba.v1.ReadTuplesCascadeRequest
+ */
+export declare type ReadTuplesCascadeRequest = Message<"pemba.v1.ReadTuplesCascadeRequest"> & {
+  /**
+   * @generated from field: string store_id = 1;
+   */
+  storeId: string;
+
+  /**
+   * @generated from field: pemba.v1.ReadCascadeRequest read = 2;
+   */
+  read?: ReadCascadeRequest;
+};
+
+/**
+ * @generated from message pemba.v1.ReadTuplesCascadeRequest
+ */
+export declare type ReadTuplesCascadeRequestJson = {
+  /**
+   * @generated from field: string store_id = 1;
+   */
+  storeId?: string;
+
+  /**
+   * @generated from field: pemba.v1.ReadCascadeRequest read = 2;
+   */
+  read?: ReadCascadeRequestJson;
+};
+
+/**
+ * Describes the message pemba.v1.ReadTuplesCascadeRequest.
+ * Use `create(ReadTuplesCascadeRequestSchema)` to create a new message.
+ */
+export declare const ReadTuplesCascadeRequestSchema: GenMessage<ReadTuplesCascadeRequest, {jsonType: ReadTuplesCascadeRequestJson}>;
 
 /**
  * WriteTuplesRequest has model and skip_invalid only in the first message.
@@ -2008,6 +2128,27 @@ export declare const StoreService: GenService<{
     methodKind: "server_streaming";
     input: typeof DeleteTuplesCascadeRequestSchema;
     output: typeof DeleteCascadeResponseSchema;
+  },
+  /**
+   * DeleteTuplesWithin is TransactionService.DeleteWithin for a store. A tuple is a ban if it is one
+   * in every model, and the newest model decides what access remains.
+   *
+   * @generated from rpc pemba.v1.StoreService.DeleteTuplesWithin
+   */
+  deleteTuplesWithin: {
+    methodKind: "server_streaming";
+    input: typeof DeleteTuplesWithinRequestSchema;
+    output: typeof DeleteCascadeResponseSchema;
+  },
+  /**
+   * ReadTuplesCascade is TransactionService.ReadCascade for a store.
+   *
+   * @generated from rpc pemba.v1.StoreService.ReadTuplesCascade
+   */
+  readTuplesCascade: {
+    methodKind: "server_streaming";
+    input: typeof ReadTuplesCascadeRequestSchema;
+    output: typeof ReadCascadeResponseSchema;
   },
   /**
    * WriteTuples adds any number of tuples, with the guarantee of DeleteTuples. It skips those
