@@ -258,6 +258,22 @@ func TestJobsValidate(t *testing.T) {
 	}
 }
 
+func TestJobsFailOnRefutedProperty(t *testing.T) {
+	t.Parallel()
+	const schema = "definition user {}\ndefinition document {\n  // property only_owners = implies(view, owner)\n" +
+		"  relation owner: user\n  relation guest: user\n  permission view = owner + guest\n}\n"
+	for name, run := range map[string]runJob{"GitHub": runAction, "GitLab": runGitLabJob} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, "schema.zed"), []byte(schema), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		r := run(t, dir, map[string]string{"files": "schema.zed"}, nil)
+		if r.code != 3 || !r.marked("schema.zed", 3, "property only_owners is refuted") {
+			t.Errorf("%s: %+v", name, r)
+		}
+	}
+}
+
 func TestGitHubActionRefuses(t *testing.T) {
 	t.Parallel()
 	for want, inputs := range map[string]map[string]string{
