@@ -37,3 +37,19 @@ func EndsWithRestore(key string, value []byte) bool {
 	}
 	return false
 }
+
+// VisitPrefix begins the names under which the identity provider records in the Vault which
+// services to notify when a session ends.
+const VisitPrefix = "visit/"
+
+// IsVisit reports whether a sealed document is such a record. A copy that runs beside the original
+// leaves these out: it lacks the sessions, so it would sign the original's users out of their
+// services.
+func IsVisit(key string, value []byte) bool {
+	if !strings.HasPrefix(key, vaultPrefix+VisitPrefix) {
+		return false
+	}
+	var d struct{ Session, Client string }
+	err := json.Unmarshal(value, &d)
+	return err == nil && d.Session != "" && d.Client != ""
+}

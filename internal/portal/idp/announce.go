@@ -35,9 +35,7 @@ type visit struct {
 	Next    time.Time `json:"next,omitzero"` // no member tries again before this time
 }
 
-const visitPrefix = "visit/"
-
-func visitsOf(user string) string { return visitPrefix + user + "/" }
+func visitsOf(user string) string { return portal.VisitPrefix + user + "/" }
 func (v *visit) name() string     { return visitsOf(v.User) + v.Session + "/" + v.Client }
 
 // remember stores a visit, if the service wants to be told.
@@ -66,7 +64,7 @@ func (p *Provider) announce(ctx context.Context) {
 			if !p.config.Portal.Leads() {
 				continue
 			}
-			whose = visitPrefix
+			whose = portal.VisitPrefix
 		case <-ctx.Done():
 			return
 		}

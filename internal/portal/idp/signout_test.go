@@ -122,7 +122,7 @@ func TestBackchannel(t *testing.T) {
 	p.claims() // the same session again
 	tell := func() {
 		t.Helper()
-		if err := p.provider.tell(t.Context(), visitPrefix); err != nil {
+		if err := p.provider.tell(t.Context(), portal.VisitPrefix); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -164,7 +164,7 @@ func TestBackchannel(t *testing.T) {
 		t.Errorf("it opens userinfo: %d", resp.StatusCode)
 	}
 	p.eventually("the visit is forgotten", func() bool {
-		for _, err := range p.provider.store.vault.All(t.Context(), visitPrefix) {
+		for _, err := range p.provider.store.vault.All(t.Context(), portal.VisitPrefix) {
 			return err != nil
 		}
 		return true

@@ -106,6 +106,12 @@ func (b *backupSource) read(seen *contents, document func(*backup.Document) erro
 				b.endsSessions = true
 				return nil
 			}
+			if d.Sealed && b.newCluster && portal.IsVisit(d.Key, d.Value) {
+				if b.replayed != nil {
+					delete(b.replayed.documents, d.Key)
+				}
+				return nil
+			}
 			return cmp.Or(document(d), seen.addDocument(d))
 		}}
 		for r, err := range lines.Relationships(b.file) {

@@ -139,6 +139,7 @@ type backupSource struct {
 	// sorted, if not nil, takes the relationships instead of the client, for replica.Fill.
 	sorted *store.Sorted
 
+	newCluster   bool // the result runs beside the original, so read leaves out the portal's visits
 	endsSessions bool // read has left out a session or a one-time link
 }
 
@@ -181,6 +182,7 @@ func restoreDir(ctx context.Context, a *cli.App, dir string, open backupOpener, 
 	if err != nil {
 		return errors.Join(err, s.discard())
 	}
+	b.newCluster = flags.newCluster
 	config, err := restoreConfig(a, dir, s, b.head, flags)
 	if err == nil {
 		err = restoreNode(ctx, a, config, b)
