@@ -55,7 +55,7 @@ export const granted = () => scenario(fixture, async ({ page }) => {
 export const contextual = () => scenario(fixture, async ({ page }) => {
   await go(page, '/workbench/check?' + new URLSearchParams({ subject: 'user:modeler_subscription_user', permission: 'edit', resource: 'model:sales' }), 'Check')
   await page.locator('[data-answer=no]').waitFor()
-  const remedy = (await page.getByRole('button', { name: /^Add:/ }).first().getAttribute('aria-label')).match(/\S+#\S+@\S+/)[0]
+  const remedy = (await page.getByRole('button', { name: /^Apply:/ }).first().getAttribute('aria-label')).match(/\S+#\S+@\S+/)[0]
   await page.getByRole('button', { name: 'Context and point in time' }).click()
   const field = page.getByRole('textbox', { name: 'Contextual relationships' })
   await field.fill(`${remedy}\n\nsales`)
@@ -79,12 +79,12 @@ export const refusedAndTurned = () => scenario(fixture, async ({ page, server })
   await go(page, at, 'Check')
   await page.locator('[data-answer=no]').waitFor()
   await audit(page, 'check-refused')
-  await page.getByRole('button', { name: /^Add:/ }).first().click()
+  await page.getByRole('button', { name: /^Apply:/ }).first().click()
   const dialog = page.getByRole('dialog', { name: 'Change the relationships?' })
   await dialog.waitFor()
   assert.equal(await page.evaluate(() => document.activeElement.textContent), 'Cancel')
   await audit(page, 'check-turn')
-  await dialog.getByRole('button', { name: 'Add', exact: true }).click()
+  await dialog.getByRole('button', { name: 'Apply', exact: true }).click()
   await page.locator('[data-answer=yes]').waitFor()
   const check = await server.api('/v1/permissions/check', {
     consistency: { fullyConsistent: true }, resource: { objectType: 'model', objectId: 'sales' }, permission: 'edit', subject: { object: { objectType: 'user', objectId: 'modeler_subscription_user' } },

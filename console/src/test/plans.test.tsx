@@ -123,6 +123,19 @@ test('the Undo of an import selects its own revision', async () => {
   expect(undos).toEqual([{ selection: { revisions: [{ first: '9' }], whole: true } }])
 })
 
+test('the button and the result of an import count a repeated line alike', async () => {
+  const refused = [{ index: '2', reason: 'no such relation' }]
+  inTurn(planWrite, { plan: { added: '1', digest: 'd' }, refused })
+  inTurn('/pemba/v1/transactions/import-updates', { written: '2', refused })
+  visitRows()
+  await press('Import')
+  await userEvent.click(screen.getByRole('textbox', { name: 'Or paste them' }))
+  await userEvent.paste('model:a#editor@user:ann\nmodel:a#editor@user:ann\nmodel:a#nosuch@user:ann')
+  await screen.findByText('1 relationship would be added.')
+  await press('Import 2')
+  expect(await screen.findByText('2 of 3 done')).toBeVisible()
+})
+
 async function undoRow() {
   server.use(answer('/pemba/v1/changes/list', { changes: [{ revision: '7', deleted: '1' }] }))
   visit('/workbench/changes')

@@ -66,7 +66,7 @@ test('check: a refusal offers what would turn it', async () => {
   }))
   visit(check)
   expect(await screen.findByText('✕ Not granted')).toBeVisible()
-  expect(screen.getByRole('button', { name: 'Add: add model:claims#editor@user:maria' })).toBeVisible()
+  expect(screen.getByRole('button', { name: 'Apply: add model:claims#editor@user:maria' })).toBeVisible()
 })
 
 test('check: a refusal by type says who can be let in, and how much is not shown', async () => {
@@ -164,7 +164,7 @@ test('what the portal alone writes is not offered to be written', async () => {
   )
   visit(check)
   expect(await screen.findByRole('button', { name: 'Make editor: Editor of Motor claims' })).toBeVisible()
-  expect(screen.queryByRole('button', { name: /^Add:/ })).toBeNull()
+  expect(screen.queryByRole('button', { name: /^Apply:/ })).toBeNull()
 })
 
 test('a backup that needs a key says so before it is begun', async () => {

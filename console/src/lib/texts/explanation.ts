@@ -96,7 +96,7 @@ export const explanation = {
   nearest: 'Changes that would grant access',
   andChange: 'and ',
   nearestHint: 'Any one of these would change the answer; each was checked. Those that grant the least access come first.',
-  addIt: 'Add',
+  apply: 'Apply',
   byPortal: 'This can be changed only in the Customer Portal.',
   mend: {
     title: (name: string) => `How to give ${name} access`,

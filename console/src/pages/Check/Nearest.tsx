@@ -63,13 +63,13 @@ export function Nearest({ remedies: all, past, subject }: { remedies: RemedyJson
               <Group justify="space-between" wrap="nowrap">
                 <span className="app-grow">{changes.map((c, k) => <span key={c} className="app-mono app-wide">{k > 0 && t.andChange}<ShortId of={c} /></span>)}</span>
                 {mayWrite && reserved && <InPortal resource={reserved.relationship?.resource} />}
-                {mayWrite && !reserved && <WriteButton className="app-no-shrink" size="compact-sm" variant="default" onClick={() => setChosen(r)} aria-label={`${t.addIt}: ${changes.join(', ')}`}>{t.addIt}</WriteButton>}
+                {mayWrite && !reserved && <WriteButton className="app-no-shrink" size="compact-sm" variant="default" onClick={() => setChosen(r)} aria-label={`${t.apply}: ${changes.join(', ')}`}>{t.apply}</WriteButton>}
               </Group>
             </List.Item>
           )
         })}
       </List>
-      <Confirm opened={chosen !== undefined} onClose={() => setChosen(undefined)} title={t.applyTitle} action={t.addIt} danger={false} size="lg" onConfirm={apply}>
+      <Confirm opened={chosen !== undefined} onClose={() => setChosen(undefined)} title={t.applyTitle} action={t.apply} danger={false} size="lg" onConfirm={apply}>
         {(chosen?.changes ?? []).map((c) => <Text key={say(c)} className="app-mono" size="sm">{say(c)}</Text>)}
         <Text size="sm" mt="xs">{t.applyEffect}</Text>
         <Comparison request={{ write: { updates } }} />

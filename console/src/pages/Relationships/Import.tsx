@@ -3,7 +3,7 @@ import { Alert, Button, FileButton, List, SegmentedControl, Text, Textarea } fro
 import { useDebouncedValue } from '@mantine/hooks'
 import { useMutation } from '@tanstack/react-query'
 import { planImport, runImport, type Input, type PlannedImport } from '../../api/imports'
-import { comparisonOf, sizeOf, usePlannedChange, type Outcome } from '../../api/plans'
+import { comparisonOf, usePlannedChange, type Outcome } from '../../api/plans'
 import { announce } from '../../components/Announcer'
 import { Coded } from '../../components/Coded'
 import { Comparison } from '../../components/Comparison'
@@ -49,7 +49,8 @@ export function Import({ onOutcome, onDone }: { onOutcome: (o: Outcome) => void;
     },
   })
   const { plan: planned, writing, result } = change
-  const action = planned ? t.importRun(count(sizeOf(planned.plan) + Number(planned.plan.unchanged ?? 0))) : t.import
+  // The button counts lines, as the result does. The plan counts a repeated line once.
+  const action = planned ? t.importRun(count(lines.length - planned.refused.length)) : t.import
   const opening = useMutation({ mutationFn: (file: File) => readText(file) })
   const edit = (value: string) => {
     opening.reset()
