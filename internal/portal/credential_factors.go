@@ -229,6 +229,9 @@ func (s *peopleService) ResetUserFactors(ctx context.Context, r *portalv1.ResetU
 		if a.unchanged {
 			return nil
 		}
+		if err := v.checkInstallationRole(ctx, r.Id, "reset their second factor, or to "+suspendRole); err != nil {
+			return err
+		}
 		a.document(at(version, drop(factorsKey(of, r.Id))))
 		e, err := v.revoke(ctx, a, of, r.Id, "", signInCredentials(false)...)
 		if err != nil {

@@ -217,7 +217,7 @@ type link struct {
 
 // findLink returns the link of a token, or errLink. Unless a is nil, a fails if the link
 // is revoked before it commits.
-func (v *view) findLink(a *action, token string) (*link, error) {
+func (v *view) findLink(ctx context.Context, a *action, token string) (*link, error) {
 	if !strings.HasPrefix(token, linkToken) {
 		return nil, errLink
 	}
@@ -246,6 +246,14 @@ func (v *view) findLink(a *action, token string) (*link, error) {
 		if err := v.unrevoked(a, revokedKey(l.Company, l.Issuer, credDelegated), l.version, errLink); err != nil {
 			return nil, err
 		}
+		// The user may have been given a role since the link was shown.
+		outranks, err := v.outranks(ctx, l.User, subject(user(l.Issuer), ""))
+		if err != nil {
+			return nil, err
+		}
+		if outranks {
+			return nil, errLink
+		}
 	}
 	return l, v.unrevoked(a, revokedKey(l.Company, l.User, credLinks), l.version, errLink)
 }
@@ -271,7 +279,7 @@ func (s *sessionService) InspectLink(ctx context.Context, r *portalv1.InspectLin
 		return nil, err
 	}
 	defer v.close()
-	l, err := v.findLink(nil, r.Token)
+	l, err := v.findLink(ctx, nil, r.Token)
 	if err != nil {
 		return nil, err
 	}
@@ -354,7 +362,7 @@ func (p *Portal) openLink(ctx context.Context, token string) (*link, *policiesDo
 		return nil, nil, err
 	}
 	defer v.close()
-	l, err := v.findLink(nil, token)
+	l, err := v.findLink(ctx, nil, token)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -363,7 +371,7 @@ func (p *Portal) openLink(ctx context.Context, token string) (*link, *policiesDo
 }
 
 func (v *view) planRedeem(ctx context.Context, a *action, r *portalv1.RedeemLinkRequest, names userDoc, password *passwordDoc, session *begun) error {
-	l, err := v.findLink(a, r.Token)
+	l, err := v.findLink(ctx, a, r.Token)
 	if err != nil {
 		return err
 	}

@@ -79,26 +79,17 @@ func (v *view) checkResettable(ctx context.Context, userID string) error {
 	return nil
 }
 
-// checkMaySeeLink refuses to show the caller a link that would give them more than they have:
-// a password of their own without the current one, or a role on the installation.
+// checkMaySeeLink refuses to show the caller a reset link that would give them more than they
+// have: a password of their own without the current one, a role on the installation, or a
+// session in place of a machine token.
 func (v *view) checkMaySeeLink(ctx context.Context, userID string) error {
 	if userID == v.caller.User {
 		return ruleViolation("18", "you cannot reset your own password; change it on your account page, or ask another administrator")
 	}
-	for _, permission := range []string{"operate", "observe"} {
-		theirs, err := v.can(ctx, userID, installation, permission)
-		if err != nil {
-			return err
-		}
-		mine, err := v.may(ctx, installation, permission)
-		if err != nil {
-			return err
-		}
-		if theirs && !mine {
-			return ruleViolation("12", "%s has a role on the installation that you lack; ask an operator to reset their password or recover their account", v.person(userID))
-		}
+	if err := v.checkInstallationRole(ctx, userID, "reset their password or recover their account"); err != nil {
+		return err
 	}
-	return nil
+	return v.inPerson()
 }
 
 // resetBypassesProvider reports whether a reset link alone would sign in a user whose domain

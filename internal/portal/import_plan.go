@@ -328,7 +328,7 @@ func (im *importing) change(ctx context.Context, p *importPlan, part *action, ro
 		part.sentence = statusChange.sentence
 		return err
 	}
-	changes, err := p.planEditUser(part, p.titles, id, row.columns(), 0)
+	changes, err := p.planEditUser(ctx, part, p.titles, id, row.columns(), 0)
 	if err != nil {
 		return err
 	}

@@ -161,7 +161,7 @@ func (v *view) planUpdateUserRequest(ctx context.Context, a *action, r *portalv1
 		return err
 	}
 	t := v.titles(a)
-	changes, err := v.planEditUser(a, t, r.Id, change, store.Revision(r.IfVersion))
+	changes, err := v.planEditUser(ctx, a, t, r.Id, change, store.Revision(r.IfVersion))
 	if err != nil {
 		return err
 	}
@@ -231,7 +231,7 @@ func (c *userChange) clean() error {
 // planEditUser plans changes to a user and returns the names of the changed fields, sorted. The
 // user must have the given version; 0 means any. Afterwards t must be finished, and then
 // the licenses counted.
-func (v *view) planEditUser(a *action, t *titles, id string, c *userChange, version store.Revision) ([]string, error) {
+func (v *view) planEditUser(ctx context.Context, a *action, t *titles, id string, c *userChange, version store.Revision) ([]string, error) {
 	var d userDoc
 	has, err := v.document(userKey(v.caller.Company, id), &d)
 	if err != nil {
@@ -254,7 +254,7 @@ func (v *view) planEditUser(a *action, t *titles, id string, c *userChange, vers
 	if d == before {
 		return nil, nil
 	}
-	if err := v.moveEmail(a, id, before.Email, d.Email); err != nil {
+	if err := v.moveEmail(ctx, a, id, before.Email, d.Email); err != nil {
 		return nil, err
 	}
 	if err := v.moveUserName(a, id, before.UserName, d.UserName); err != nil {
@@ -299,9 +299,12 @@ func words(names []string) []string {
 
 // moveEmail plans to change a user's address. A link that was sent to the old address
 // becomes invalid, because somebody else may read the mail there now.
-func (v *view) moveEmail(a *action, id, from, to string) error {
+func (v *view) moveEmail(ctx context.Context, a *action, id, from, to string) error {
 	if emailKey(from) == emailKey(to) {
 		return nil
+	}
+	if err := v.checkInstallationRole(ctx, id, "change their address, or to "+suspendRole); err != nil {
+		return err
 	}
 	var old emailDoc
 	had, err := v.document(emailKey(from), &old)

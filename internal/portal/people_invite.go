@@ -63,7 +63,10 @@ func (s *peopleService) ResendInvitation(ctx context.Context, r *portalv1.Resend
 			return v.queueLink(ctx, a, r.Id, "", invited)
 		}
 		m, err = v.planLink(ctx, a, r.Id, token, invited)
-		return err
+		if err != nil || m == nil || m.kind == linkSignIn {
+			return err
+		}
+		return v.checkInstallationRole(ctx, r.Id, "invite them, or to "+suspendRole)
 	})
 	if err != nil {
 		return nil, err

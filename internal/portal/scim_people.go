@@ -302,7 +302,7 @@ func (v *view) planUpdateUser(ctx context.Context, a *action, id string, u *Dire
 		return back, err
 	}
 	t := v.titles(a)
-	changes, err := v.planEditUser(a, t, id, c, 0)
+	changes, err := v.planEditUser(ctx, a, t, id, c, 0)
 	if err != nil {
 		return back, err
 	}

@@ -46,7 +46,7 @@ type signedIn struct {
 }
 
 // asPerson asks for the password and runs f in a new session, because a machine token cannot
-// change factors or create tokens.
+// change factors, create tokens or see reset links.
 func asPerson(ctx context.Context, a *cli.App, fromStdin bool, f func(ctx context.Context, p *Client, s signedIn) error) error {
 	return withPortal(ctx, a, func(p *Client) error {
 		me, err := p.Session.GetMe(ctx, &portalv1.GetMeRequest{})

@@ -233,6 +233,8 @@ func WhoamiCommand(a *cli.App) *cobra.Command {
 		})
 }
 
+func isMachineToken(token string) bool { return strings.HasPrefix(token, "pemba_machine_") }
+
 func tokenCreateCommand(a *cli.App) *cobra.Command {
 	var days uint32
 	var fromStdin bool
@@ -246,7 +248,7 @@ account page in the console.`,
 			if err != nil {
 				return err
 			}
-			if !strings.HasPrefix(t.Token, "pemba_machine_") {
+			if !isMachineToken(t.Token) {
 				return withPortal(c.Context(), a, func(p *Client) error { return p.createToken(c.Context(), args[0], days) })
 			}
 			return asPerson(c.Context(), a, fromStdin, func(ctx context.Context, p *Client, _ signedIn) error {

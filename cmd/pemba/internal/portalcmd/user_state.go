@@ -88,18 +88,47 @@ func userInviteCommand(a *cli.App) *cobra.Command {
 }
 
 func userResetPasswordCommand(a *cli.App) *cobra.Command {
-	return onUser(a, "reset-password", "Give a user a link that sets a new password", `The link is mailed to the user, or printed if there is no mail server. It replaces any earlier
+	var fromStdin bool
+	c := onUser(a, "reset-password", "Give a user a link that sets a new password", `The link is mailed to the user, or printed if there is no mail server. It replaces any earlier
 link, and the old password works until the new one is set. The user still needs their second
-factor. With single sign-on, only administrators who have a second factor can get a link.`, func(ctx context.Context, p *Client, id, word string) error {
-		w, err := p.People.ResetUserPassword(ctx, &portalv1.ResetUserPasswordRequest{Id: id})
+factor. With single sign-on, only administrators who have a second factor can get a link.
+
+Before it prints a link, the command asks for your password, because a machine token is not
+shown one. If you have no password, use the console.`, func(ctx context.Context, p *Client, id, word string) error {
+		needed, err := p.resetNeedsPassword(ctx)
 		if err != nil {
 			return err
 		}
-		if w.GetLink() == "" {
-			return did(p.App, w, "a reset link is being mailed to %s", word)
+		if !needed {
+			return p.resetPassword(ctx, id, word)
 		}
-		return did(p.App, w, "created a reset link for %s", word)
+		return asPerson(ctx, a, fromStdin, func(ctx context.Context, p *Client, _ signedIn) error {
+			return p.resetPassword(ctx, id, word)
+		})
 	})
+	c.Flags().BoolVar(&fromStdin, "password-stdin", false, "read your password, and then the code, from stdin")
+	return c
+}
+
+// resetNeedsPassword reports whether a reset link would be shown to a machine token.
+func (p *Client) resetNeedsPassword(ctx context.Context) (bool, error) {
+	t, err := p.App.Target()
+	if err != nil || !isMachineToken(t.Token) {
+		return false, err
+	}
+	mail, err := p.mail.GetMail(ctx, &portalv1.GetMailRequest{})
+	return !mail.GetConfigured(), err
+}
+
+func (p *Client) resetPassword(ctx context.Context, id, word string) error {
+	w, err := p.People.ResetUserPassword(ctx, &portalv1.ResetUserPasswordRequest{Id: id})
+	if err != nil {
+		return err
+	}
+	if w.GetLink() == "" {
+		return did(p.App, w, "a reset link is being mailed to %s", word)
+	}
+	return did(p.App, w, "created a reset link for %s", word)
 }
 
 func userSessionsCommand(a *cli.App) *cobra.Command {

@@ -204,6 +204,7 @@ func (c *credentialCluster) world(t *testing.T, company string) *credentialWorld
 	w.bob = w.nested(bob, "user", "id").(string)
 	w.post(w.ada, "administrators", "userId", w.bob)
 	w.post(operatorKey, "operator/operators", "email", w.email, "role", "observer")
+	w.post(operatorKey, "operator/operators", "email", ada, "role", "observer") // or she could not reset his credentials
 	w.do(w.ada, http.MethodPost, "subscriptions/"+company+"-modeler/users", fmt.Sprintf(`{"members": [{"user": %q}], "role": "user"}`, w.bob))
 	w.held[credSession] = w.session("links/redeem", "token", linkIn(bob.field("link")), "password", adasPassword)
 	w.issueKeys()

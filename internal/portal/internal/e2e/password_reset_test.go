@@ -10,8 +10,6 @@ import (
 	"github.com/pquerna/otp/totp"
 
 	"github.com/pemba-authz/pemba/internal/portal"
-	"github.com/pemba-authz/pemba/internal/portal/internal/portaltest"
-	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
 const resetPassword = "a-password-set-by-a-reset"
@@ -51,6 +49,8 @@ func TestResetWithoutMail(t *testing.T) {
 
 	bea.refuses(resetPath(ada.id()), "{}", "edit_user")
 	ada.refuses(resetPath(ada.id()), "{}", "your own password")
+	script := f.bearer(ada.must("/portal/v1/me/tokens", asJSON(t, "name", "script")).field("token"))
+	script.refuses(resetPath(id), "{}", "a machine token")
 	link := linkIn(ada.must(resetPath(id), "{}").field("link"))
 	f.reasons = append(f.reasons, "was shown a password reset link for Bea")
 	if bea.signedIn() == "" {
@@ -62,10 +62,7 @@ func TestResetWithoutMail(t *testing.T) {
 		t.Errorf("the link signs in %q, and the earlier session is that of %q", next.signedIn(), bea.signedIn())
 	}
 
-	ctx := portal.WithCaller(f.Context(), &portal.Caller{Operator: "ops", Admin: true})
-	if _, err := portaltest.Operators(f.portal).SetOperator(ctx, &portalv1.SetOperatorRequest{Email: "bea@acme.example", Role: "observer"}); err != nil {
-		t.Fatal(err)
-	}
+	f.setOperator("bea@acme.example", "observer")
 	ada.refuses(resetPath(id), "{}", "ask an operator")
 }
 
@@ -74,7 +71,8 @@ func TestResetByMail(t *testing.T) {
 	f := open(t, true)
 	ada := f.ada()
 	id := f.person(ada, "bea", beasPassword)
-	if link := ada.must(resetPath(id), "{}").field("link"); link != "" {
+	script := f.bearer(ada.must("/portal/v1/me/tokens", asJSON(t, "name", "script")).field("token"))
+	if link := script.must(resetPath(id), "{}").field("link"); link != "" {
 		t.Errorf("the administrator sees %s", link)
 	}
 	f.browser().redeem(f.link("bea@acme.example"), resetPassword)
