@@ -92,7 +92,7 @@ type ListChangesRequest struct {
 	ToRevision   uint64                 `protobuf:"varint,2,opt,name=to_revision,json=toRevision,proto3" json:"to_revision,omitempty"`
 	Since        *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
 	Until        *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=until,proto3" json:"until,omitempty"`
-	// actor selects the revisions of one key or person.
+	// actor selects the revisions of one key or person, and those written on behalf of that person.
 	Actor string `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
 	// filter selects revisions that changed a matching relationship. Counts and examples then
 	// cover only those relationships.
@@ -701,7 +701,8 @@ type UndoSelection struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// revisions has 1 to 1,000 ranges, in any order.
 	Revisions []*RevisionRange `protobuf:"bytes,1,rep,name=revisions,proto3" json:"revisions,omitempty"`
-	// actor, if set, selects only the revisions of this key or person.
+	// actor, if set, selects only the revisions of this key or person, and those written on behalf of
+	// that person.
 	Actor string `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
 	// filter, if set, selects only changes to matching relationships.
 	Filter *v1.RelationshipFilter `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`

@@ -527,7 +527,11 @@ type Authorship struct {
 	// restored is true if the relationship was restored from a backup, which has no authors. actor
 	// then says so, and revision is that of the restore. time is when a store's tuple was
 	// originally written. It is not set for other relationships, whose times a backup lacks.
-	Restored      bool `protobuf:"varint,4,opt,name=restored,proto3" json:"restored,omitempty"`
+	Restored bool `protobuf:"varint,4,opt,name=restored,proto3" json:"restored,omitempty"`
+	// on_behalf_of and reason are the actor's claims, from the headers Pemba-On-Behalf-Of and
+	// Pemba-Reason.
+	OnBehalfOf    string `protobuf:"bytes,5,opt,name=on_behalf_of,json=onBehalfOf,proto3" json:"on_behalf_of,omitempty"`
+	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -588,6 +592,20 @@ func (x *Authorship) GetRestored() bool {
 		return x.Restored
 	}
 	return false
+}
+
+func (x *Authorship) GetOnBehalfOf() string {
+	if x != nil {
+		return x.OnBehalfOf
+	}
+	return ""
+}
+
+func (x *Authorship) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
 }
 
 // Remedy is a set of changes that together turn a denial into a grant.
@@ -913,13 +931,16 @@ const file_pemba_v1_explain_service_proto_rawDesc = "" +
 	"\vKIND_FOLLOW\x10\a\x12\r\n" +
 	"\tKIND_SELF\x10\b\x12\f\n" +
 	"\bKIND_NIL\x10\tB\x0e\n" +
-	"\f_answered_by\"\x8a\x01\n" +
+	"\f_answered_by\"\xc4\x01\n" +
 	"\n" +
 	"Authorship\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x1a\n" +
-	"\brestored\x18\x04 \x01(\bR\brestored\"F\n" +
+	"\brestored\x18\x04 \x01(\bR\brestored\x12 \n" +
+	"\fon_behalf_of\x18\x05 \x01(\tR\n" +
+	"onBehalfOf\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"F\n" +
 	"\x06Remedy\x12<\n" +
 	"\achanges\x18\x01 \x03(\v2\".authzed.api.v1.RelationshipUpdateR\achanges\"\xc9\x01\n" +
 	"\rExpandRequest\x12=\n" +

@@ -1359,7 +1359,9 @@ type SchemaVersion struct {
 	Actor    string                 `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
 	Reason   string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"` // may be empty: only this API requires one
 	// bytes is the size of the text.
-	Bytes         uint64 `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Bytes uint64 `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// on_behalf_of is the actor's claim, from the header Pemba-On-Behalf-Of.
+	OnBehalfOf    string `protobuf:"bytes,8,opt,name=on_behalf_of,json=onBehalfOf,proto3" json:"on_behalf_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1441,6 +1443,13 @@ func (x *SchemaVersion) GetBytes() uint64 {
 		return x.Bytes
 	}
 	return 0
+}
+
+func (x *SchemaVersion) GetOnBehalfOf() string {
+	if x != nil {
+		return x.OnBehalfOf
+	}
+	return ""
 }
 
 type ReadSchemaRequest struct {
@@ -2034,7 +2043,7 @@ const file_pemba_console_v1_schema_tools_proto_rawDesc = "" +
 	"\aread_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x129\n" +
 	"\aschemas\x18\x02 \x03(\v2\x1f.pemba.console.v1.SchemaVersionR\aschemas\x12F\n" +
 	"\x13after_result_cursor\x18\x03 \x01(\v2\x16.authzed.api.v1.CursorR\x11afterResultCursor\x12#\n" +
-	"\rrecorded_from\x18\x04 \x01(\x04R\frecordedFrom\"\xf4\x01\n" +
+	"\rrecorded_from\x18\x04 \x01(\x04R\frecordedFrom\"\x96\x02\n" +
 	"\rSchemaVersion\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x127\n" +
 	"\n" +
@@ -2043,7 +2052,9 @@ const file_pemba_console_v1_schema_tools_proto_rawDesc = "" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05actor\x18\x05 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05bytes\x18\a \x01(\x04R\x05bytes\"n\n" +
+	"\x05bytes\x18\a \x01(\x04R\x05bytes\x12 \n" +
+	"\fon_behalf_of\x18\b \x01(\tR\n" +
+	"onBehalfOf\"n\n" +
 	"\x11ReadSchemaRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\"\xa3\x01\n" +

@@ -43,7 +43,7 @@ export declare type ListChangesRequest = Message<"pemba.v1.ListChangesRequest"> 
   until?: Timestamp;
 
   /**
-   * actor selects the revisions of one key or person.
+   * actor selects the revisions of one key or person, and those written on behalf of that person.
    *
    * @generated from field: string actor = 5;
    */
@@ -113,7 +113,7 @@ export declare type ListChangesRequestJson = {
   until?: TimestampJson;
 
   /**
-   * actor selects the revisions of one key or person.
+   * actor selects the revisions of one key or person, and those written on behalf of that person.
    *
    * @generated from field: string actor = 5;
    */
@@ -695,7 +695,8 @@ export declare type UndoSelection = Message<"pemba.v1.UndoSelection"> & {
   revisions: RevisionRange[];
 
   /**
-   * actor, if set, selects only the revisions of this key or person.
+   * actor, if set, selects only the revisions of this key or person, and those written on behalf of
+   * that person.
    *
    * @generated from field: string actor = 2;
    */
@@ -772,7 +773,8 @@ export declare type UndoSelectionJson = {
   revisions?: RevisionRangeJson[];
 
   /**
-   * actor, if set, selects only the revisions of this key or person.
+   * actor, if set, selects only the revisions of this key or person, and those written on behalf of
+   * that person.
    *
    * @generated from field: string actor = 2;
    */

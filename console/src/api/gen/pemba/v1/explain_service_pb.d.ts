@@ -565,6 +565,19 @@ export declare type Authorship = Message<"pemba.v1.Authorship"> & {
    * @generated from field: bool restored = 4;
    */
   restored: boolean;
+
+  /**
+   * on_behalf_of and reason are the actor's claims, from the headers Pemba-On-Behalf-Of and
+   * Pemba-Reason.
+   *
+   * @generated from field: string on_behalf_of = 5;
+   */
+  onBehalfOf: string;
+
+  /**
+   * @generated from field: string reason = 6;
+   */
+  reason: string;
 };
 
 /**
@@ -598,6 +611,19 @@ export declare type AuthorshipJson = {
    * @generated from field: bool restored = 4;
    */
   restored?: boolean;
+
+  /**
+   * on_behalf_of and reason are the actor's claims, from the headers Pemba-On-Behalf-Of and
+   * Pemba-Reason.
+   *
+   * @generated from field: string on_behalf_of = 5;
+   */
+  onBehalfOf?: string;
+
+  /**
+   * @generated from field: string reason = 6;
+   */
+  reason?: string;
 };
 
 /**

@@ -1447,6 +1447,13 @@ export declare type SchemaVersion = Message<"pemba.console.v1.SchemaVersion"> & 
    * @generated from field: uint64 bytes = 7;
    */
   bytes: bigint;
+
+  /**
+   * on_behalf_of is the actor's claim, from the header Pemba-On-Behalf-Of.
+   *
+   * @generated from field: string on_behalf_of = 8;
+   */
+  onBehalfOf: string;
 };
 
 /**
@@ -1498,6 +1505,13 @@ export declare type SchemaVersionJson = {
    * @generated from field: uint64 bytes = 7;
    */
   bytes?: string;
+
+  /**
+   * on_behalf_of is the actor's claim, from the header Pemba-On-Behalf-Of.
+   *
+   * @generated from field: string on_behalf_of = 8;
+   */
+  onBehalfOf?: string;
 };
 
 /**
