@@ -267,7 +267,12 @@ type CompareAccessRequest struct {
 	// all_relations extends the default of permissions to every relation.
 	AllRelations bool `protobuf:"varint,18,opt,name=all_relations,json=allRelations,proto3" json:"all_relations,omitempty"`
 	// fold_examples sends only one example for a permission that changes like an earlier one.
-	FoldExamples  bool `protobuf:"varint,19,opt,name=fold_examples,json=foldExamples,proto3" json:"fold_examples,omitempty"`
+	FoldExamples bool `protobuf:"varint,19,opt,name=fold_examples,json=foldExamples,proto3" json:"fold_examples,omitempty"`
+	// within restricts the resources to the objects of a tenant, on either side. It requires revision
+	// or no_access. Like ReadCascade, the call fails if a relation seems to be missing from it.
+	Within *Cascade `protobuf:"bytes,27,opt,name=within,proto3" json:"within,omitempty"`
+	// via, with no_access, says through what each access comes.
+	Via           bool `protobuf:"varint,28,opt,name=via,proto3" json:"via,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -475,6 +480,20 @@ func (x *CompareAccessRequest) GetAllRelations() bool {
 func (x *CompareAccessRequest) GetFoldExamples() bool {
 	if x != nil {
 		return x.FoldExamples
+	}
+	return false
+}
+
+func (x *CompareAccessRequest) GetWithin() *Cascade {
+	if x != nil {
+		return x.Within
+	}
+	return nil
+}
+
+func (x *CompareAccessRequest) GetVia() bool {
+	if x != nil {
+		return x.Via
 	}
 	return false
 }
@@ -849,11 +868,13 @@ func (x *ProposedMove) GetSubjects() bool {
 
 // CompareAccessResponse has exactly one of differences, progress and summary.
 type CompareAccessResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Differences   []*AccessDifference    `protobuf:"bytes,1,rep,name=differences,proto3" json:"differences,omitempty"`
-	Progress      *AccessProgress        `protobuf:"bytes,2,opt,name=progress,proto3" json:"progress,omitempty"`
-	Summary       *AccessSummary         `protobuf:"bytes,3,opt,name=summary,proto3" json:"summary,omitempty"`
-	StoreId       string                 `protobuf:"bytes,4,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // as in the request
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Differences []*AccessDifference    `protobuf:"bytes,1,rep,name=differences,proto3" json:"differences,omitempty"`
+	Progress    *AccessProgress        `protobuf:"bytes,2,opt,name=progress,proto3" json:"progress,omitempty"`
+	Summary     *AccessSummary         `protobuf:"bytes,3,opt,name=summary,proto3" json:"summary,omitempty"`
+	StoreId     string                 `protobuf:"bytes,4,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // as in the request
+	// within confirms the request's. A server of 0.11.0 ignores that, and compares all tenants.
+	Within        bool `protobuf:"varint,5,opt,name=within,proto3" json:"within,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -916,6 +937,13 @@ func (x *CompareAccessResponse) GetStoreId() string {
 	return ""
 }
 
+func (x *CompareAccessResponse) GetWithin() bool {
+	if x != nil {
+		return x.Within
+	}
+	return false
+}
+
 // AccessDifference is a check whose result differs, or may differ.
 type AccessDifference struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -945,8 +973,12 @@ type AccessDifference struct {
 	// missing_context names the caveat parameters on which conditional access depends. It is set
 	// only with no_access.
 	MissingContext []string `protobuf:"bytes,14,rep,name=missing_context,json=missingContext,proto3" json:"missing_context,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// via is one way in which the access reaches the resource: "direct", "self", "group SUBJECT",
+	// "parent OBJECT" or "wildcard TYPE:*". The parts of an intersection are joined by " and ". It is
+	// empty if the check has no result, or if the caller's key may not explain the permission.
+	Via           string `protobuf:"bytes,15,opt,name=via,proto3" json:"via,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AccessDifference) Reset() {
@@ -1075,6 +1107,13 @@ func (x *AccessDifference) GetMissingContext() []string {
 		return x.MissingContext
 	}
 	return nil
+}
+
+func (x *AccessDifference) GetVia() string {
+	if x != nil {
+		return x.Via
+	}
+	return ""
 }
 
 type AccessProgress struct {
@@ -1434,8 +1473,12 @@ type AccessCoverage struct {
 	MoreRelated uint32               `protobuf:"varint,11,opt,name=more_related,json=moreRelated,proto3" json:"more_related,omitempty"` // beyond the first 2,000
 	// changed_expirations is set if the change sets or removes an expiration, so access may differ later.
 	ChangedExpirations bool `protobuf:"varint,12,opt,name=changed_expirations,json=changedExpirations,proto3" json:"changed_expirations,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// omitted_model_ids, with no_access and without model_id, are the store's distinct earlier models,
+	// newest first. An application that pins one may get other answers. Only the call without a
+	// cursor lists them.
+	OmittedModelIds []string `protobuf:"bytes,13,rep,name=omitted_model_ids,json=omittedModelIds,proto3" json:"omitted_model_ids,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AccessCoverage) Reset() {
@@ -1550,6 +1593,13 @@ func (x *AccessCoverage) GetChangedExpirations() bool {
 		return x.ChangedExpirations
 	}
 	return false
+}
+
+func (x *AccessCoverage) GetOmittedModelIds() []string {
+	if x != nil {
+		return x.OmittedModelIds
+	}
+	return nil
 }
 
 type RelatedComparison struct {
@@ -1837,7 +1887,7 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\x11PlanWriteResponse\x12(\n" +
 	"\x04plan\x18\x01 \x01(\v2\x14.pemba.v1.ChangePlanR\x04plan\x12/\n" +
 	"\acascade\x18\x02 \x01(\v2\x15.pemba.v1.CascadePlanR\acascade\x12/\n" +
-	"\arefused\x18\x03 \x03(\v2\x15.pemba.v1.RefusedItemR\arefused\"\xfd\x06\n" +
+	"\arefused\x18\x03 \x03(\v2\x15.pemba.v1.RefusedItemR\arefused\"\xba\a\n" +
 	"\x14CompareAccessRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x129\n" +
 	"\brevision\x18\x02 \x01(\v2\x1b.authzed.api.v1.ConsistencyH\x00R\brevision\x122\n" +
@@ -1863,7 +1913,9 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\bmodel_id\x18\x10 \x01(\tR\amodelId\x12\x1a\n" +
 	"\busersets\x18\x11 \x01(\bR\busersets\x12#\n" +
 	"\rall_relations\x18\x12 \x01(\bR\fallRelations\x12#\n" +
-	"\rfold_examples\x18\x13 \x01(\bR\ffoldExamplesB\a\n" +
+	"\rfold_examples\x18\x13 \x01(\bR\ffoldExamples\x12)\n" +
+	"\x06within\x18\x1b \x01(\v2\x11.pemba.v1.CascadeR\x06within\x12\x10\n" +
+	"\x03via\x18\x1c \x01(\bR\x03viaB\a\n" +
 	"\x05after\"\n" +
 	"\n" +
 	"\bNoAccess\"l\n" +
@@ -1886,12 +1938,13 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\rresource_type\x18\x01 \x01(\tR\fresourceType\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12\x1a\n" +
-	"\bsubjects\x18\x04 \x01(\bR\bsubjects\"\xd9\x01\n" +
+	"\bsubjects\x18\x04 \x01(\bR\bsubjects\"\xf1\x01\n" +
 	"\x15CompareAccessResponse\x12<\n" +
 	"\vdifferences\x18\x01 \x03(\v2\x1a.pemba.v1.AccessDifferenceR\vdifferences\x124\n" +
 	"\bprogress\x18\x02 \x01(\v2\x18.pemba.v1.AccessProgressR\bprogress\x121\n" +
 	"\asummary\x18\x03 \x01(\v2\x17.pemba.v1.AccessSummaryR\asummary\x12\x19\n" +
-	"\bstore_id\x18\x04 \x01(\tR\astoreId\"\xc1\x06\n" +
+	"\bstore_id\x18\x04 \x01(\tR\astoreId\x12\x16\n" +
+	"\x06within\x18\x05 \x01(\bR\x06within\"\xd3\x06\n" +
 	"\x10AccessDifference\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.pemba.v1.AccessDifference.KindR\x04kind\x12;\n" +
 	"\bresource\x18\x02 \x01(\v2\x1f.authzed.api.v1.ObjectReferenceR\bresource\x12\x1e\n" +
@@ -1912,7 +1965,8 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\x12explanation_before\x18\v \x01(\v2\x19.pemba.v1.ExplainResponseR\x11explanationBefore\x12F\n" +
 	"\x11explanation_after\x18\f \x01(\v2\x19.pemba.v1.ExplainResponseR\x10explanationAfter\x12)\n" +
 	"\x10subject_relation\x18\r \x01(\tR\x0fsubjectRelation\x12'\n" +
-	"\x0fmissing_context\x18\x0e \x03(\tR\x0emissingContext\"M\n" +
+	"\x0fmissing_context\x18\x0e \x03(\tR\x0emissingContext\x12\x10\n" +
+	"\x03via\x18\x0f \x01(\tR\x03via\"M\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vKIND_GAINED\x10\x01\x12\r\n" +
@@ -1949,7 +2003,7 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\vsubject_ids\x18\x06 \x03(\tR\n" +
 	"subjectIds\x12 \n" +
 	"\vpermissions\x18\a \x03(\tR\vpermissions\x12\x1c\n" +
-	"\tresources\x18\b \x01(\x04R\tresources\"\x82\x04\n" +
+	"\tresources\x18\b \x01(\x04R\tresources\"\xae\x04\n" +
 	"\x0eAccessCoverage\x12 \n" +
 	"\vpermissions\x18\x01 \x01(\rR\vpermissions\x12\x1c\n" +
 	"\trelations\x18\x02 \x01(\rR\trelations\x12\x1a\n" +
@@ -1965,7 +2019,8 @@ const file_pemba_v1_access_service_proto_rawDesc = "" +
 	"\arelated\x18\n" +
 	" \x03(\v2\x1b.pemba.v1.RelatedComparisonR\arelated\x12!\n" +
 	"\fmore_related\x18\v \x01(\rR\vmoreRelated\x12/\n" +
-	"\x13changed_expirations\x18\f \x01(\bR\x12changedExpirations\"h\n" +
+	"\x13changed_expirations\x18\f \x01(\bR\x12changedExpirations\x12*\n" +
+	"\x11omitted_model_ids\x18\r \x03(\tR\x0fomittedModelIds\"h\n" +
 	"\x11RelatedComparison\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x12\x1d\n" +
 	"\n" +
@@ -2071,45 +2126,46 @@ var file_pemba_v1_access_service_proto_depIdxs = []int32{
 	26, // 13: pemba.v1.CompareAccessRequest.undo:type_name -> pemba.v1.UndoSelection
 	4,  // 14: pemba.v1.CompareAccessRequest.no_access:type_name -> pemba.v1.NoAccess
 	27, // 15: pemba.v1.CompareAccessRequest.context:type_name -> google.protobuf.Struct
-	8,  // 16: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
-	28, // 17: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	29, // 18: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	8,  // 19: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
-	30, // 20: pemba.v1.ProposedWrite.preconditions:type_name -> authzed.api.v1.Precondition
-	7,  // 21: pemba.v1.ProposedWrite.import:type_name -> pemba.v1.ProposedImport
-	10, // 22: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
-	11, // 23: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
-	12, // 24: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
-	0,  // 25: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
-	31, // 26: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
-	31, // 27: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
-	32, // 28: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	32, // 29: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
-	33, // 30: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
-	34, // 31: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
-	34, // 32: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
-	12, // 33: pemba.v1.AccessProgress.partial:type_name -> pemba.v1.AccessSummary
-	35, // 34: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
-	35, // 35: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
-	17, // 36: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
-	16, // 37: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
-	13, // 38: pemba.v1.AccessSummary.totals:type_name -> pemba.v1.AccessTotal
-	14, // 39: pemba.v1.AccessSummary.coverage:type_name -> pemba.v1.AccessCoverage
-	0,  // 40: pemba.v1.AccessTotal.kind:type_name -> pemba.v1.AccessDifference.Kind
-	36, // 41: pemba.v1.AccessCoverage.before_time:type_name -> google.protobuf.Timestamp
-	36, // 42: pemba.v1.AccessCoverage.after_time:type_name -> google.protobuf.Timestamp
-	15, // 43: pemba.v1.AccessCoverage.related:type_name -> pemba.v1.RelatedComparison
-	18, // 44: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
-	19, // 45: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
-	3,  // 46: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
-	1,  // 47: pemba.v1.AccessService.PlanWrite:input_type -> pemba.v1.PlanWriteRequest
-	9,  // 48: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
-	2,  // 49: pemba.v1.AccessService.PlanWrite:output_type -> pemba.v1.PlanWriteResponse
-	48, // [48:50] is the sub-list for method output_type
-	46, // [46:48] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	21, // 16: pemba.v1.CompareAccessRequest.within:type_name -> pemba.v1.Cascade
+	8,  // 17: pemba.v1.ProposedSchema.renames:type_name -> pemba.v1.ProposedMove
+	28, // 18: pemba.v1.ProposedWrite.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	29, // 19: pemba.v1.ProposedWrite.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	8,  // 20: pemba.v1.ProposedWrite.moves:type_name -> pemba.v1.ProposedMove
+	30, // 21: pemba.v1.ProposedWrite.preconditions:type_name -> authzed.api.v1.Precondition
+	7,  // 22: pemba.v1.ProposedWrite.import:type_name -> pemba.v1.ProposedImport
+	10, // 23: pemba.v1.CompareAccessResponse.differences:type_name -> pemba.v1.AccessDifference
+	11, // 24: pemba.v1.CompareAccessResponse.progress:type_name -> pemba.v1.AccessProgress
+	12, // 25: pemba.v1.CompareAccessResponse.summary:type_name -> pemba.v1.AccessSummary
+	0,  // 26: pemba.v1.AccessDifference.kind:type_name -> pemba.v1.AccessDifference.Kind
+	31, // 27: pemba.v1.AccessDifference.resource:type_name -> authzed.api.v1.ObjectReference
+	31, // 28: pemba.v1.AccessDifference.subject:type_name -> authzed.api.v1.ObjectReference
+	32, // 29: pemba.v1.AccessDifference.before:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	32, // 30: pemba.v1.AccessDifference.after:type_name -> authzed.api.v1.CheckPermissionResponse.Permissionship
+	33, // 31: pemba.v1.AccessDifference.granted_by:type_name -> authzed.api.v1.Relationship
+	34, // 32: pemba.v1.AccessDifference.explanation_before:type_name -> pemba.v1.ExplainResponse
+	34, // 33: pemba.v1.AccessDifference.explanation_after:type_name -> pemba.v1.ExplainResponse
+	12, // 34: pemba.v1.AccessProgress.partial:type_name -> pemba.v1.AccessSummary
+	35, // 35: pemba.v1.AccessSummary.before_at:type_name -> authzed.api.v1.ZedToken
+	35, // 36: pemba.v1.AccessSummary.after_at:type_name -> authzed.api.v1.ZedToken
+	17, // 37: pemba.v1.AccessSummary.permissions:type_name -> pemba.v1.AccessCount
+	16, // 38: pemba.v1.AccessSummary.model_plan:type_name -> pemba.v1.ModelPlan
+	13, // 39: pemba.v1.AccessSummary.totals:type_name -> pemba.v1.AccessTotal
+	14, // 40: pemba.v1.AccessSummary.coverage:type_name -> pemba.v1.AccessCoverage
+	0,  // 41: pemba.v1.AccessTotal.kind:type_name -> pemba.v1.AccessDifference.Kind
+	36, // 42: pemba.v1.AccessCoverage.before_time:type_name -> google.protobuf.Timestamp
+	36, // 43: pemba.v1.AccessCoverage.after_time:type_name -> google.protobuf.Timestamp
+	15, // 44: pemba.v1.AccessCoverage.related:type_name -> pemba.v1.RelatedComparison
+	18, // 45: pemba.v1.ModelPlan.ignored_tuples:type_name -> pemba.v1.ModelPlan.IgnoredTuplesEntry
+	19, // 46: pemba.v1.ModelPlan.revived_tuples:type_name -> pemba.v1.ModelPlan.RevivedTuplesEntry
+	3,  // 47: pemba.v1.AccessService.CompareAccess:input_type -> pemba.v1.CompareAccessRequest
+	1,  // 48: pemba.v1.AccessService.PlanWrite:input_type -> pemba.v1.PlanWriteRequest
+	9,  // 49: pemba.v1.AccessService.CompareAccess:output_type -> pemba.v1.CompareAccessResponse
+	2,  // 50: pemba.v1.AccessService.PlanWrite:output_type -> pemba.v1.PlanWriteResponse
+	49, // [49:51] is the sub-list for method output_type
+	47, // [47:49] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_access_service_proto_init() }

@@ -105,7 +105,10 @@ type ListChangesRequest struct {
 	Examples uint32 `protobuf:"varint,9,opt,name=examples,proto3" json:"examples,omitempty"`
 	// store_id lists only the changes of an OpenFGA store. Its tuples are then represented and
 	// counted as relationships, and a new model as a change of the schema.
-	StoreId       string `protobuf:"bytes,10,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	StoreId string `protobuf:"bytes,10,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	// within selects, like filter, the relationships whose resource belonged to a tenant at the time
+	// of the change. Like ReadCascade, the call fails if a relation seems to be missing from it.
+	Within        *Cascade `protobuf:"bytes,12,opt,name=within,proto3" json:"within,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -210,6 +213,13 @@ func (x *ListChangesRequest) GetStoreId() string {
 	return ""
 }
 
+func (x *ListChangesRequest) GetWithin() *Cascade {
+	if x != nil {
+		return x.Within
+	}
+	return nil
+}
+
 type ListChangesResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Changes []*RevisionChanges     `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
@@ -220,6 +230,8 @@ type ListChangesResponse struct {
 	RetainedFrom  uint64                 `protobuf:"varint,3,opt,name=retained_from,json=retainedFrom,proto3" json:"retained_from,omitempty"`
 	RetainedSince *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=retained_since,json=retainedSince,proto3" json:"retained_since,omitempty"`
 	StoreId       string                 `protobuf:"bytes,5,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // as in the request
+	// within confirms the request's. A server of 0.11.0 ignores that, and lists all tenants' changes.
+	Within        bool `protobuf:"varint,6,opt,name=within,proto3" json:"within,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -287,6 +299,13 @@ func (x *ListChangesResponse) GetStoreId() string {
 		return x.StoreId
 	}
 	return ""
+}
+
+func (x *ListChangesResponse) GetWithin() bool {
+	if x != nil {
+		return x.Within
+	}
+	return false
 }
 
 // RevisionChanges summarizes one revision.
@@ -1737,7 +1756,7 @@ var File_pemba_v1_change_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpemba/v1/change_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1apemba/v1/change_plan.proto\"\x8c\x04\n" +
+	"\x1dpemba/v1/change_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1apemba/v1/change_plan.proto\"\xb7\x04\n" +
 	"\x12ListChangesRequest\x12#\n" +
 	"\rfrom_revision\x18\x01 \x01(\x04R\ffromRevision\x12\x1f\n" +
 	"\vto_revision\x18\x02 \x01(\x04R\n" +
@@ -1750,20 +1769,22 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\x05limit\x18\b \x01(\rR\x05limit\x12\x1a\n" +
 	"\bexamples\x18\t \x01(\rR\bexamples\x12\x19\n" +
 	"\bstore_id\x18\n" +
-	" \x01(\tR\astoreId\"v\n" +
+	" \x01(\tR\astoreId\x12)\n" +
+	"\x06within\x18\f \x01(\v2\x11.pemba.v1.CascadeR\x06within\"v\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_CREATED\x10\x01\x12\x11\n" +
 	"\rKIND_REPLACED\x10\x02\x12\x10\n" +
 	"\fKIND_DELETED\x10\x03\x12\x0f\n" +
 	"\vKIND_SCHEMA\x10\x04\x12\x10\n" +
-	"\fKIND_EXPIRED\x10\x05\"\xf2\x01\n" +
+	"\fKIND_EXPIRED\x10\x05\"\x8a\x02\n" +
 	"\x13ListChangesResponse\x123\n" +
 	"\achanges\x18\x01 \x03(\v2\x19.pemba.v1.RevisionChangesR\achanges\x12#\n" +
 	"\rnext_revision\x18\x02 \x01(\x04R\fnextRevision\x12#\n" +
 	"\rretained_from\x18\x03 \x01(\x04R\fretainedFrom\x12A\n" +
 	"\x0eretained_since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\rretainedSince\x12\x19\n" +
-	"\bstore_id\x18\x05 \x01(\tR\astoreId\"\xfa\x03\n" +
+	"\bstore_id\x18\x05 \x01(\tR\astoreId\x12\x16\n" +
+	"\x06within\x18\x06 \x01(\bR\x06within\"\xfa\x03\n" +
 	"\x0fRevisionChanges\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x127\n" +
 	"\n" +
@@ -1936,63 +1957,65 @@ var file_pemba_v1_change_service_proto_goTypes = []any{
 	(*UndoConflict)(nil),          // 19: pemba.v1.UndoConflict
 	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
 	(*v1.RelationshipFilter)(nil), // 21: authzed.api.v1.RelationshipFilter
-	(*v1.ZedToken)(nil),           // 22: authzed.api.v1.ZedToken
-	(*structpb.Struct)(nil),       // 23: google.protobuf.Struct
-	(*v1.RelationshipUpdate)(nil), // 24: authzed.api.v1.RelationshipUpdate
-	(*ChangePlan)(nil),            // 25: pemba.v1.ChangePlan
-	(*v1.ObjectReference)(nil),    // 26: authzed.api.v1.ObjectReference
-	(*v1.Relationship)(nil),       // 27: authzed.api.v1.Relationship
+	(*Cascade)(nil),               // 22: pemba.v1.Cascade
+	(*v1.ZedToken)(nil),           // 23: authzed.api.v1.ZedToken
+	(*structpb.Struct)(nil),       // 24: google.protobuf.Struct
+	(*v1.RelationshipUpdate)(nil), // 25: authzed.api.v1.RelationshipUpdate
+	(*ChangePlan)(nil),            // 26: pemba.v1.ChangePlan
+	(*v1.ObjectReference)(nil),    // 27: authzed.api.v1.ObjectReference
+	(*v1.Relationship)(nil),       // 28: authzed.api.v1.Relationship
 }
 var file_pemba_v1_change_service_proto_depIdxs = []int32{
 	20, // 0: pemba.v1.ListChangesRequest.since:type_name -> google.protobuf.Timestamp
 	20, // 1: pemba.v1.ListChangesRequest.until:type_name -> google.protobuf.Timestamp
 	21, // 2: pemba.v1.ListChangesRequest.filter:type_name -> authzed.api.v1.RelationshipFilter
 	0,  // 3: pemba.v1.ListChangesRequest.kind:type_name -> pemba.v1.ListChangesRequest.Kind
-	3,  // 4: pemba.v1.ListChangesResponse.changes:type_name -> pemba.v1.RevisionChanges
-	20, // 5: pemba.v1.ListChangesResponse.retained_since:type_name -> google.protobuf.Timestamp
-	22, // 6: pemba.v1.RevisionChanges.written_at:type_name -> authzed.api.v1.ZedToken
-	20, // 7: pemba.v1.RevisionChanges.time:type_name -> google.protobuf.Timestamp
-	23, // 8: pemba.v1.RevisionChanges.metadata:type_name -> google.protobuf.Struct
-	24, // 9: pemba.v1.RevisionChanges.examples:type_name -> authzed.api.v1.RelationshipUpdate
-	6,  // 10: pemba.v1.FindChangeResponse.runs:type_name -> pemba.v1.ChangeRun
-	10, // 11: pemba.v1.UndoSelection.revisions:type_name -> pemba.v1.RevisionRange
-	21, // 12: pemba.v1.UndoSelection.filter:type_name -> authzed.api.v1.RelationshipFilter
-	9,  // 13: pemba.v1.PlanUndoRequest.selection:type_name -> pemba.v1.UndoSelection
-	22, // 14: pemba.v1.PlanUndoResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	15, // 15: pemba.v1.PlanUndoResponse.summary:type_name -> pemba.v1.UndoSummary
-	24, // 16: pemba.v1.PlanUndoResponse.examples:type_name -> authzed.api.v1.RelationshipUpdate
-	20, // 17: pemba.v1.PlanUndoResponse.changed_at:type_name -> google.protobuf.Timestamp
-	25, // 18: pemba.v1.PlanUndoResponse.plan:type_name -> pemba.v1.ChangePlan
-	9,  // 19: pemba.v1.UndoRequest.selection:type_name -> pemba.v1.UndoSelection
-	15, // 20: pemba.v1.UndoResponse.summary:type_name -> pemba.v1.UndoSummary
-	22, // 21: pemba.v1.UndoResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	19, // 22: pemba.v1.UndoSummary.conflicts:type_name -> pemba.v1.UndoConflict
-	18, // 23: pemba.v1.UndoSummary.possible_leavers:type_name -> pemba.v1.PossibleLeaver
-	17, // 24: pemba.v1.UndoSummary.unsafe:type_name -> pemba.v1.UnsafeUndo
-	16, // 25: pemba.v1.UndoSummary.subject_deletions:type_name -> pemba.v1.SubjectDeletion
-	26, // 26: pemba.v1.UnsafeUndo.resource:type_name -> authzed.api.v1.ObjectReference
-	26, // 27: pemba.v1.UnsafeUndo.subject:type_name -> authzed.api.v1.ObjectReference
-	9,  // 28: pemba.v1.UnsafeUndo.safe_selection:type_name -> pemba.v1.UndoSelection
-	26, // 29: pemba.v1.PossibleLeaver.subject:type_name -> authzed.api.v1.ObjectReference
-	27, // 30: pemba.v1.PossibleLeaver.lost:type_name -> authzed.api.v1.Relationship
-	20, // 31: pemba.v1.PossibleLeaver.time:type_name -> google.protobuf.Timestamp
-	27, // 32: pemba.v1.UndoConflict.relationship:type_name -> authzed.api.v1.Relationship
-	20, // 33: pemba.v1.UndoConflict.time:type_name -> google.protobuf.Timestamp
-	1,  // 34: pemba.v1.ChangeService.ListChanges:input_type -> pemba.v1.ListChangesRequest
-	4,  // 35: pemba.v1.ChangeService.FindChange:input_type -> pemba.v1.FindChangeRequest
-	7,  // 36: pemba.v1.ChangeService.EndChange:input_type -> pemba.v1.EndChangeRequest
-	11, // 37: pemba.v1.ChangeService.PlanUndo:input_type -> pemba.v1.PlanUndoRequest
-	13, // 38: pemba.v1.ChangeService.Undo:input_type -> pemba.v1.UndoRequest
-	2,  // 39: pemba.v1.ChangeService.ListChanges:output_type -> pemba.v1.ListChangesResponse
-	5,  // 40: pemba.v1.ChangeService.FindChange:output_type -> pemba.v1.FindChangeResponse
-	8,  // 41: pemba.v1.ChangeService.EndChange:output_type -> pemba.v1.EndChangeResponse
-	12, // 42: pemba.v1.ChangeService.PlanUndo:output_type -> pemba.v1.PlanUndoResponse
-	14, // 43: pemba.v1.ChangeService.Undo:output_type -> pemba.v1.UndoResponse
-	39, // [39:44] is the sub-list for method output_type
-	34, // [34:39] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	22, // 4: pemba.v1.ListChangesRequest.within:type_name -> pemba.v1.Cascade
+	3,  // 5: pemba.v1.ListChangesResponse.changes:type_name -> pemba.v1.RevisionChanges
+	20, // 6: pemba.v1.ListChangesResponse.retained_since:type_name -> google.protobuf.Timestamp
+	23, // 7: pemba.v1.RevisionChanges.written_at:type_name -> authzed.api.v1.ZedToken
+	20, // 8: pemba.v1.RevisionChanges.time:type_name -> google.protobuf.Timestamp
+	24, // 9: pemba.v1.RevisionChanges.metadata:type_name -> google.protobuf.Struct
+	25, // 10: pemba.v1.RevisionChanges.examples:type_name -> authzed.api.v1.RelationshipUpdate
+	6,  // 11: pemba.v1.FindChangeResponse.runs:type_name -> pemba.v1.ChangeRun
+	10, // 12: pemba.v1.UndoSelection.revisions:type_name -> pemba.v1.RevisionRange
+	21, // 13: pemba.v1.UndoSelection.filter:type_name -> authzed.api.v1.RelationshipFilter
+	9,  // 14: pemba.v1.PlanUndoRequest.selection:type_name -> pemba.v1.UndoSelection
+	23, // 15: pemba.v1.PlanUndoResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	15, // 16: pemba.v1.PlanUndoResponse.summary:type_name -> pemba.v1.UndoSummary
+	25, // 17: pemba.v1.PlanUndoResponse.examples:type_name -> authzed.api.v1.RelationshipUpdate
+	20, // 18: pemba.v1.PlanUndoResponse.changed_at:type_name -> google.protobuf.Timestamp
+	26, // 19: pemba.v1.PlanUndoResponse.plan:type_name -> pemba.v1.ChangePlan
+	9,  // 20: pemba.v1.UndoRequest.selection:type_name -> pemba.v1.UndoSelection
+	15, // 21: pemba.v1.UndoResponse.summary:type_name -> pemba.v1.UndoSummary
+	23, // 22: pemba.v1.UndoResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	19, // 23: pemba.v1.UndoSummary.conflicts:type_name -> pemba.v1.UndoConflict
+	18, // 24: pemba.v1.UndoSummary.possible_leavers:type_name -> pemba.v1.PossibleLeaver
+	17, // 25: pemba.v1.UndoSummary.unsafe:type_name -> pemba.v1.UnsafeUndo
+	16, // 26: pemba.v1.UndoSummary.subject_deletions:type_name -> pemba.v1.SubjectDeletion
+	27, // 27: pemba.v1.UnsafeUndo.resource:type_name -> authzed.api.v1.ObjectReference
+	27, // 28: pemba.v1.UnsafeUndo.subject:type_name -> authzed.api.v1.ObjectReference
+	9,  // 29: pemba.v1.UnsafeUndo.safe_selection:type_name -> pemba.v1.UndoSelection
+	27, // 30: pemba.v1.PossibleLeaver.subject:type_name -> authzed.api.v1.ObjectReference
+	28, // 31: pemba.v1.PossibleLeaver.lost:type_name -> authzed.api.v1.Relationship
+	20, // 32: pemba.v1.PossibleLeaver.time:type_name -> google.protobuf.Timestamp
+	28, // 33: pemba.v1.UndoConflict.relationship:type_name -> authzed.api.v1.Relationship
+	20, // 34: pemba.v1.UndoConflict.time:type_name -> google.protobuf.Timestamp
+	1,  // 35: pemba.v1.ChangeService.ListChanges:input_type -> pemba.v1.ListChangesRequest
+	4,  // 36: pemba.v1.ChangeService.FindChange:input_type -> pemba.v1.FindChangeRequest
+	7,  // 37: pemba.v1.ChangeService.EndChange:input_type -> pemba.v1.EndChangeRequest
+	11, // 38: pemba.v1.ChangeService.PlanUndo:input_type -> pemba.v1.PlanUndoRequest
+	13, // 39: pemba.v1.ChangeService.Undo:input_type -> pemba.v1.UndoRequest
+	2,  // 40: pemba.v1.ChangeService.ListChanges:output_type -> pemba.v1.ListChangesResponse
+	5,  // 41: pemba.v1.ChangeService.FindChange:output_type -> pemba.v1.FindChangeResponse
+	8,  // 42: pemba.v1.ChangeService.EndChange:output_type -> pemba.v1.EndChangeResponse
+	12, // 43: pemba.v1.ChangeService.PlanUndo:output_type -> pemba.v1.PlanUndoResponse
+	14, // 44: pemba.v1.ChangeService.Undo:output_type -> pemba.v1.UndoResponse
+	40, // [40:45] is the sub-list for method output_type
+	35, // [35:40] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_change_service_proto_init() }
@@ -2000,6 +2023,7 @@ func file_pemba_v1_change_service_proto_init() {
 	if File_pemba_v1_change_service_proto != nil {
 		return
 	}
+	file_pemba_v1_cascade_proto_init()
 	file_pemba_v1_change_plan_proto_init()
 	file_pemba_v1_change_service_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}

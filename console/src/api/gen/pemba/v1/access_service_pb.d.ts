@@ -322,6 +322,21 @@ export declare type CompareAccessRequest = Message<"pemba.v1.CompareAccessReques
    * @generated from field: bool fold_examples = 19;
    */
   foldExamples: boolean;
+
+  /**
+   * within restricts the resources to the objects of a tenant, on either side. It requires revision
+   * or no_access. Like ReadCascade, the call fails if a relation seems to be missing from it.
+   *
+   * @generated from field: pemba.v1.Cascade within = 27;
+   */
+  within?: Cascade;
+
+  /**
+   * via, with no_access, says through what each access comes.
+   *
+   * @generated from field: bool via = 28;
+   */
+  via: boolean;
 };
 
 /**
@@ -471,6 +486,21 @@ export declare type CompareAccessRequestJson = {
    * @generated from field: bool fold_examples = 19;
    */
   foldExamples?: boolean;
+
+  /**
+   * within restricts the resources to the objects of a tenant, on either side. It requires revision
+   * or no_access. Like ReadCascade, the call fails if a relation seems to be missing from it.
+   *
+   * @generated from field: pemba.v1.Cascade within = 27;
+   */
+  within?: CascadeJson;
+
+  /**
+   * via, with no_access, says through what each access comes.
+   *
+   * @generated from field: bool via = 28;
+   */
+  via?: boolean;
 };
 
 /**
@@ -786,6 +816,13 @@ export declare type CompareAccessResponse = Message<"pemba.v1.CompareAccessRespo
    * @generated from field: string store_id = 4;
    */
   storeId: string;
+
+  /**
+   * within confirms the request's. A server of 0.11.0 ignores that, and compares all tenants.
+   *
+   * @generated from field: bool within = 5;
+   */
+  within: boolean;
 };
 
 /**
@@ -815,6 +852,13 @@ export declare type CompareAccessResponseJson = {
    * @generated from field: string store_id = 4;
    */
   storeId?: string;
+
+  /**
+   * within confirms the request's. A server of 0.11.0 ignores that, and compares all tenants.
+   *
+   * @generated from field: bool within = 5;
+   */
+  within?: boolean;
 };
 
 /**
@@ -919,6 +963,15 @@ export declare type AccessDifference = Message<"pemba.v1.AccessDifference"> & {
    * @generated from field: repeated string missing_context = 14;
    */
   missingContext: string[];
+
+  /**
+   * via is one way in which the access reaches the resource: "direct", "self", "group SUBJECT",
+   * "parent OBJECT" or "wildcard TYPE:*". The parts of an intersection are joined by " and ". It is
+   * empty if the check has no result, or if the caller's key may not explain the permission.
+   *
+   * @generated from field: string via = 15;
+   */
+  via: string;
 };
 
 /**
@@ -1017,6 +1070,15 @@ export declare type AccessDifferenceJson = {
    * @generated from field: repeated string missing_context = 14;
    */
   missingContext?: string[];
+
+  /**
+   * via is one way in which the access reaches the resource: "direct", "self", "group SUBJECT",
+   * "parent OBJECT" or "wildcard TYPE:*". The parts of an intersection are joined by " and ". It is
+   * empty if the check has no result, or if the caller's key may not explain the permission.
+   *
+   * @generated from field: string via = 15;
+   */
+  via?: string;
 };
 
 /**
@@ -1548,6 +1610,15 @@ export declare type AccessCoverage = Message<"pemba.v1.AccessCoverage"> & {
    * @generated from field: bool changed_expirations = 12;
    */
   changedExpirations: boolean;
+
+  /**
+   * omitted_model_ids, with no_access and without model_id, are the store's distinct earlier models,
+   * newest first. An application that pins one may get other answers. Only the call without a
+   * cursor lists them.
+   *
+   * @generated from field: repeated string omitted_model_ids = 13;
+   */
+  omittedModelIds: string[];
 };
 
 /**
@@ -1634,6 +1705,15 @@ export declare type AccessCoverageJson = {
    * @generated from field: bool changed_expirations = 12;
    */
   changedExpirations?: boolean;
+
+  /**
+   * omitted_model_ids, with no_access and without model_id, are the store's distinct earlier models,
+   * newest first. An application that pins one may get other answers. Only the call without a
+   * cursor lists them.
+   *
+   * @generated from field: repeated string omitted_model_ids = 13;
+   */
+  omittedModelIds?: string[];
 };
 
 /**

@@ -8,6 +8,7 @@ import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobu
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { StructJson, Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 import type { RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
+import type { Cascade, CascadeJson } from "./cascade_pb";
 import type { ObjectReference, ObjectReferenceJson, Relationship, RelationshipJson, RelationshipUpdate, RelationshipUpdateJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
 import type { ChangePlan, ChangePlanJson } from "./change_plan_pb";
 
@@ -84,6 +85,14 @@ export declare type ListChangesRequest = Message<"pemba.v1.ListChangesRequest"> 
    * @generated from field: string store_id = 10;
    */
   storeId: string;
+
+  /**
+   * within selects, like filter, the relationships whose resource belonged to a tenant at the time
+   * of the change. Like ReadCascade, the call fails if a relation seems to be missing from it.
+   *
+   * @generated from field: pemba.v1.Cascade within = 12;
+   */
+  within?: Cascade;
 };
 
 /**
@@ -154,6 +163,14 @@ export declare type ListChangesRequestJson = {
    * @generated from field: string store_id = 10;
    */
   storeId?: string;
+
+  /**
+   * within selects, like filter, the relationships whose resource belonged to a tenant at the time
+   * of the change. Like ReadCascade, the call fails if a relation seems to be missing from it.
+   *
+   * @generated from field: pemba.v1.Cascade within = 12;
+   */
+  within?: CascadeJson;
 };
 
 /**
@@ -246,6 +263,13 @@ export declare type ListChangesResponse = Message<"pemba.v1.ListChangesResponse"
    * @generated from field: string store_id = 5;
    */
   storeId: string;
+
+  /**
+   * within confirms the request's. A server of 0.11.0 ignores that, and lists all tenants' changes.
+   *
+   * @generated from field: bool within = 6;
+   */
+  within: boolean;
 };
 
 /**
@@ -283,6 +307,13 @@ export declare type ListChangesResponseJson = {
    * @generated from field: string store_id = 5;
    */
   storeId?: string;
+
+  /**
+   * within confirms the request's. A server of 0.11.0 ignores that, and lists all tenants' changes.
+   *
+   * @generated from field: bool within = 6;
+   */
+  within?: boolean;
 };
 
 /**
