@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"strings"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
@@ -26,6 +27,9 @@ import (
 
 const pageSize = 100 // the maximum of Read
 
+// ErrNoModel is the result for a store before its first model.
+var ErrNoModel = errors.New("the store has no model at this revision")
+
 // Export is one export. Write sets the counts, and ModelID if it is empty.
 type Export struct {
 	Client                 fga.OpenFGAServiceClient
@@ -37,18 +41,17 @@ type Export struct {
 
 // Write writes the file, one page of tuples at a time.
 func (e *Export) Write(ctx context.Context, to io.Writer) error {
-	ctx = metadata.AppendToOutgoingContext(ctx, headers.At, e.Token)
 	source, err := e.readModel(ctx)
 	if err != nil {
 		return err
 	}
 	e.ModelID = source.Id
 	source.Id = ""
-	compiled, err := fgamodel.Compile(source, "~:", caveat.NewOpenFGA(uint64(openfga.Limits{}.WithDefaults().ConditionCost)))
+	compiled, err := compile(source)
 	if err != nil {
 		return fmt.Errorf("model %s: %w", e.ModelID, err)
 	}
-	assertions, err := pinned(ctx, e.Client.ReadAssertions, &fga.ReadAssertionsRequest{StoreId: e.StoreID, AuthorizationModelId: e.ModelID})
+	assertions, err := pinned(ctx, e.Token, e.Client.ReadAssertions, &fga.ReadAssertionsRequest{StoreId: e.StoreID, AuthorizationModelId: e.ModelID})
 	if err != nil {
 		return err
 	}
@@ -76,9 +79,9 @@ func (e *Export) Write(ctx context.Context, to io.Writer) error {
 }
 
 // pinned makes a call, and fails if the server has ignored the revision.
-func pinned[Q, R any](ctx context.Context, call func(context.Context, Q, ...grpc.CallOption) (R, error), request Q) (R, error) {
+func pinned[Q, R any](ctx context.Context, token string, call func(context.Context, Q, ...grpc.CallOption) (R, error), request Q) (R, error) {
 	var header metadata.MD
-	response, err := call(ctx, request, grpc.Header(&header))
+	response, err := call(metadata.AppendToOutgoingContext(ctx, headers.At, token), request, grpc.Header(&header))
 	if err == nil && len(header.Get(headers.At)) == 0 {
 		err = errors.New("the server cannot read a store at a fixed revision: upgrade it")
 	}
@@ -87,32 +90,62 @@ func pinned[Q, R any](ctx context.Context, call func(context.Context, Q, ...grpc
 
 func (e *Export) readModel(ctx context.Context) (*fga.AuthorizationModel, error) {
 	if e.ModelID != "" {
-		r, err := pinned(ctx, e.Client.ReadAuthorizationModel, &fga.ReadAuthorizationModelRequest{StoreId: e.StoreID, Id: e.ModelID})
+		r, err := pinned(ctx, e.Token, e.Client.ReadAuthorizationModel, &fga.ReadAuthorizationModelRequest{StoreId: e.StoreID, Id: e.ModelID})
 		return r.GetAuthorizationModel(), err
 	}
-	r, err := pinned(ctx, e.Client.ReadAuthorizationModels, &fga.ReadAuthorizationModelsRequest{StoreId: e.StoreID, PageSize: wrapperspb.Int32(1)})
+	r, err := pinned(ctx, e.Token, e.Client.ReadAuthorizationModels, &fga.ReadAuthorizationModelsRequest{StoreId: e.StoreID, PageSize: wrapperspb.Int32(1)})
 	if err != nil || len(r.GetAuthorizationModels()) == 0 {
-		return nil, cmp.Or(err, errors.New("the store has no model at this revision, and a store file needs one"))
+		return nil, cmp.Or(err, ErrNoModel)
 	}
 	return r.AuthorizationModels[0], nil
 }
 
+func compile(source *fga.AuthorizationModel) (*fgamodel.Model, error) {
+	return fgamodel.Compile(source, "~:", caveat.NewOpenFGA(uint64(openfga.Limits{}.WithDefaults().ConditionCost)))
+}
+
+// Model returns the model of the export, which decides the tuples that an import accepts.
+func (e *Export) Model(ctx context.Context) (*fgamodel.Model, error) {
+	source, err := e.readModel(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return compile(source)
+}
+
+// Read yields the tuples of the revision that match a filter, or all for nil.
+func (e *Export) Read(ctx context.Context, filter *fga.ReadRequestTupleKey) iter.Seq2[*fga.TupleKey, error] {
+	return func(yield func(*fga.TupleKey, error) bool) {
+		r := &fga.ReadRequest{StoreId: e.StoreID, TupleKey: filter, PageSize: wrapperspb.Int32(pageSize)}
+		for {
+			page, err := pinned(ctx, e.Token, e.Client.Read, r)
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, t := range page.GetTuples() {
+				if !yield(t.GetKey(), nil) {
+					return
+				}
+			}
+			r.ContinuationToken = page.GetContinuationToken()
+			if r.ContinuationToken == "" {
+				return
+			}
+		}
+	}
+}
+
 func (e *Export) writeTuples(ctx context.Context, w io.Writer, m *fgamodel.Model) error {
-	for r := (&fga.ReadRequest{StoreId: e.StoreID, PageSize: wrapperspb.Int32(pageSize)}); ; {
-		page, err := pinned(ctx, e.Client.Read, r)
+	for key, err := range e.Read(ctx, nil) {
 		if err != nil {
 			return err
 		}
-		for _, t := range page.GetTuples() {
-			if err := e.writeTuple(w, m, t.GetKey()); err != nil {
-				return err
-			}
-		}
-		r.ContinuationToken = page.GetContinuationToken()
-		if r.ContinuationToken == "" {
-			return nil
+		if err := e.writeTuple(w, m, key); err != nil {
+			return err
 		}
 	}
+	return nil
 }
 
 func (e *Export) writeTuple(w io.Writer, m *fgamodel.Model, key *fga.TupleKey) error {

@@ -15,11 +15,13 @@ import (
 func exportCommand(a *cli.App) *cobra.Command {
 	var at string
 	var within withinFlags
+	var in storeFlag
 	c := &cobra.Command{
 		Use:   "export [FILE]",
 		Short: "Print all relationships of a revision",
 		Long: `Prints every stored relationship that has not expired, in the text form, or in the format
 of -o; import reads them all. A FILE is written atomically; - is standard output.
+With --store, it leaves out the tuples that the newest model does not allow; read prints those too.
 
 --within exports one tenant: what delete-object with the same --cascade and --owns would delete.
 It names the shared objects and outside groups because of which a copy would give other answers.
@@ -32,25 +34,31 @@ It exits with 3, and prints nothing, if those flags miss some of the tenant's ob
 				return err
 			}
 			return a.WithClientAt(c.Context(), at, func(cl *cli.Client, at string) error {
+				storeID, err := in.id(c.Context(), cl)
+				if err != nil {
+					return err
+				}
 				if len(args) == 0 || args[0] == "-" {
-					return export(c.Context(), a, cl, at, tenant)
+					return export(c.Context(), a, cl, storeID, at, tenant)
 				}
 				return backup.Whole(args[0], func(f io.Writer) error {
 					into := *a
 					into.Stdout = f
-					return export(c.Context(), &into, cl, at, tenant)
+					return export(c.Context(), &into, cl, storeID, at, tenant)
 				})
 			})
 		},
 	}
 	cli.AtFlag(c, &at)
 	within.declare(c)
+	in.declare(c)
+	c.MarkFlagsMutuallyExclusive("store", "within")
 	return c
 }
 
 // export prints all relationships if tenant is nil.
-func export(ctx context.Context, a *cli.App, cl *cli.Client, at string, tenant *tenantRead) error {
-	stored, err := cl.SchemaText(ctx, at) // and the revision, which exports do not tell
+func export(ctx context.Context, a *cli.App, cl *cli.Client, storeID, at string, tenant *tenantRead) error {
+	token, err := exportedRevision(ctx, cl, storeID, at)
 	if err != nil {
 		return err
 	}
@@ -60,8 +68,12 @@ func export(ctx context.Context, a *cli.App, cl *cli.Client, at string, tenant *
 	}
 	defer bar.Finish()
 	p := a.List(relationshipColumns...)
-	at = cmp.Or(at, stored.ReadAt) // at may also carry a time
+	at = cmp.Or(at, token) // at may also carry a time
 	relationships := cl.Exported(ctx, at)
+	tuples := storeExport(cl, storeID, at)
+	if storeID != "" {
+		relationships = allowedTuples(ctx, tuples)
+	}
 	if tenant != nil {
 		relationships = tenant.relationships(ctx, cl, at)
 	}
@@ -81,6 +93,21 @@ func export(ctx context.Context, a *cli.App, cl *cli.Client, at string, tenant *
 	if tenant != nil {
 		tenant.noteDifferences(a)
 	}
-	a.Note("exported %s at revision %s", humanize.Count(p.Items, "relationship"), cl.Number(ctx, stored.ReadAt))
+	if tuples.Ignored > 0 {
+		a.Note("warning: left out %s that the newest model does not allow; pemba relationship read prints such tuples", humanize.Count(tuples.Ignored, "tuple"))
+	}
+	a.Note("exported %s at revision %s", humanize.Count(p.Items, "relationship"), cl.Number(ctx, token))
 	return nil
+}
+
+// exportedRevision returns the token of the revision, which exports do not tell.
+func exportedRevision(ctx context.Context, cl *cli.Client, storeID, at string) (string, error) {
+	if storeID != "" {
+		return storeRevision(ctx, cl, storeID, at)
+	}
+	stored, err := cl.SchemaText(ctx, at)
+	if err != nil {
+		return "", err
+	}
+	return stored.ReadAt, nil
 }

@@ -16,6 +16,8 @@ type filter struct {
 	text string // as it was given
 }
 
+var errSubjectTwice = cli.Usagef("the subject is given twice: as an argument and as --subject-filter")
+
 // filterOf makes a filter of the arguments RESOURCE_TYPE[:ID] [RELATION]
 // [SUBJECT_TYPE[:ID[#RELATION]]].
 func filterOf(args []string, subject string) (filter, error) {
@@ -25,7 +27,7 @@ func filterOf(args []string, subject string) (filter, error) {
 	}
 	if len(args) > 2 {
 		if subject != "" {
-			return filter{}, cli.Usagef("the subject is given twice: as an argument and as --subject-filter")
+			return filter{}, errSubjectTwice
 		}
 		subject = args[2]
 	}

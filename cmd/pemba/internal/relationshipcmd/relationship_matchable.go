@@ -15,7 +15,7 @@ import (
 )
 
 // shape is a kind of relationship that a schema or a model allows.
-type shape struct{ resourceType, relation, subjectType string }
+type shape struct{ resourceType, relation, subjectType, subjectRelation string }
 
 // checkMatchable refuses a filter that can never match, such as user:bo for @user:bo, because
 // its empty result would look like a confirmation. Call it after an empty result where
@@ -91,7 +91,7 @@ func schemaShapes(ctx context.Context, cl *cli.Client, at string) (shapes []shap
 	}
 	for _, r := range s.Relations() {
 		for _, a := range r.Allowed {
-			shapes = append(shapes, shape{r.Type.Name, r.Name, a.Type.Name})
+			shapes = append(shapes, shape{resourceType: r.Type.Name, relation: r.Name, subjectType: a.Type.Name})
 		}
 	}
 	return shapes
@@ -109,7 +109,7 @@ func modelShapes(ctx context.Context, cl *cli.Client, storeID string) (shapes []
 			for _, t := range m.GetTypeDefinitions() {
 				for name, r := range t.GetMetadata().GetRelations() {
 					for _, user := range r.GetDirectlyRelatedUserTypes() {
-						shapes = append(shapes, shape{t.GetType(), name, user.GetType()})
+						shapes = append(shapes, shape{t.GetType(), name, user.GetType(), user.GetRelation()})
 					}
 				}
 			}

@@ -17,6 +17,7 @@ func readCommand(a *cli.App) *cobra.Command {
 	var at, subject string
 	var limit int
 	var within withinFlags
+	var in storeFlag
 	c := &cobra.Command{
 		Use:   "read " + filterArgs,
 		Short: "Print stored relationships",
@@ -41,13 +42,17 @@ those of one tenant, and then needs no filter.`,
 			}
 			var f filter
 			if len(args) > 0 {
-				f, err = filterOf(args, subject)
+				f, err = in.filterOf(args, subject)
 			}
 			if err != nil {
 				return err
 			}
 			return a.WithClientAt(c.Context(), at, func(cl *cli.Client, at string) error {
-				return (&relationshipRead{app: a, client: cl, filter: f, tenant: tenant, limit: limit}).print(c.Context(), at)
+				storeID, err := in.id(c.Context(), cl)
+				if err != nil {
+					return err
+				}
+				return (&relationshipRead{app: a, client: cl, storeID: storeID, filter: f, tenant: tenant, limit: limit}).print(c.Context(), at)
 			})
 		},
 		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg, cli.RelationArg, cli.SubjectArg),
@@ -56,6 +61,8 @@ those of one tenant, and then needs no filter.`,
 	c.Flags().IntVar(&limit, "limit", 0, "print at most this many (0: all)")
 	c.Flags().StringVar(&subject, "subject-filter", "", "select by subject, as SUBJECT_TYPE[:ID[#RELATION]], without naming a relation")
 	within.declare(c)
+	in.declare(c)
+	c.MarkFlagsMutuallyExclusive("store", "within")
 	return c
 }
 
@@ -66,6 +73,8 @@ type relationshipRead struct {
 	filter filter
 	tenant *tenantRead
 	limit  int
+
+	storeID string // empty for the main schema
 }
 
 func (r *relationshipRead) print(ctx context.Context, at string) error {
@@ -83,7 +92,7 @@ func (r *relationshipRead) print(ctx context.Context, at string) error {
 		}
 	}
 	if p.Items == 0 && r.filter.RelationshipFilter != nil {
-		if err := checkMatchable(ctx, r.client, "", at, r.filter.RelationshipFilter, "@"); err != nil {
+		if err := checkMatchable(ctx, r.client, r.storeID, at, r.filter.RelationshipFilter, "@"); err != nil {
 			return err
 		}
 	}
@@ -91,6 +100,9 @@ func (r *relationshipRead) print(ctx context.Context, at string) error {
 }
 
 func (r *relationshipRead) relationships(ctx context.Context, at string) iter.Seq2[engine.Relationship, error] {
+	if r.tenant == nil && r.storeID != "" {
+		return matchingTuples(ctx, r.client, r.storeID, r.filter.RelationshipFilter, at)
+	}
 	if r.tenant == nil {
 		return matching(ctx, r.client, r.filter, at)
 	}
