@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/internal/format/jsonkeys"
 	"github.com/pemba-authz/pemba/internal/format/table"
@@ -49,6 +50,13 @@ func ReadTuples(path string) ([]*fga.TupleKey, error) {
 		return nil, err
 	}
 	return parseTuples(path, data)
+}
+
+// ParseContext reads the context of a condition from JSON, as a tuple file has it.
+func ParseContext(data []byte) (*structpb.Struct, error) {
+	var v values
+	err := v.UnmarshalJSON(data)
+	return v.fields, err
 }
 
 func checkText(path string, data []byte) error {

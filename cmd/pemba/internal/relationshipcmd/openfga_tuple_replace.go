@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	fga "github.com/openfga/api/proto/openfga/v1"
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/internal/cli"
@@ -58,15 +59,9 @@ or by --yes.`,
 
 func parseTupleFilters(filters, objects []string) (all []*pembav1.TupleFilter, _ error) {
 	for _, text := range filters {
-		m := tupleFilter.FindStringSubmatch(text)
-		if m == nil || m[1]+m[4] == "" || (m[5] == "" && m[6] != "") || strings.HasSuffix(m[2], "%") {
-			return nil, cli.Usagef("--filter %q: specify whole parts of a tuple, such as document:plan#viewer, document or @user:ana", text)
-		}
-		f := &pembav1.TupleFilter{}
-		f.Object, f.ObjectType = objectOrType(m[1], m[2])
-		f.User, f.UserType = objectOrType(m[4], strings.TrimSuffix(m[5]+"#"+m[6], "#"))
-		if m[3] != "" {
-			f.Relation = &m[3]
+		f, err := parseTupleFilter("--filter", text)
+		if err != nil {
+			return nil, err
 		}
 		all = append(all, f)
 	}
@@ -77,6 +72,20 @@ func parseTupleFilters(filters, objects []string) (all []*pembav1.TupleFilter, _
 		return nil, cli.Usagef("specify the tuples to replace with --filter or --everywhere")
 	}
 	return all, nil
+}
+
+func parseTupleFilter(flag, text string) (*pembav1.TupleFilter, error) {
+	m := tupleFilter.FindStringSubmatch(text)
+	if m == nil || m[1]+m[4] == "" || (m[5] == "" && m[6] != "") || strings.HasSuffix(m[2], "%") {
+		return nil, cli.Usagef("%s %q: specify whole parts of a tuple, such as document:plan#viewer, document or @user:ana", flag, text)
+	}
+	f := &pembav1.TupleFilter{}
+	f.Object, f.ObjectType = objectOrType(m[1], m[2])
+	f.User, f.UserType = objectOrType(m[4], strings.TrimSuffix(m[5]+"#"+m[6], "#"))
+	if m[3] != "" {
+		f.Relation = &m[3]
+	}
+	return f, nil
 }
 
 func objectOrType(typeName, id string) (object, wholeType *string) {
@@ -102,6 +111,10 @@ func readDesiredTuples(path string, asIs bool) (tuples []*pembav1.DesiredTuple, 
 			return nil, fmt.Errorf("nothing was written: %s: %w", path, err)
 		}
 	}
+	return desiredTuples(keys), nil
+}
+
+func desiredTuples(keys []*fga.TupleKey) (tuples []*pembav1.DesiredTuple) {
 	for _, key := range keys {
 		t := &pembav1.DesiredTuple{User: key.User, Relation: key.Relation, Object: key.Object}
 		if c := key.Condition; c != nil {
@@ -109,10 +122,10 @@ func readDesiredTuples(path string, asIs bool) (tuples []*pembav1.DesiredTuple, 
 		}
 		tuples = append(tuples, t)
 	}
-	return tuples, nil
+	return tuples
 }
 
-// tupleReplacement is "openfga tuple replace".
+// tupleReplacement is "openfga tuple replace", and "import --replace" in a store.
 type tupleReplacement struct {
 	*changeRun
 	request *pembav1.ReplaceTuplesRequest

@@ -56,6 +56,7 @@ transaction, and otherwise in a safe order. The number that existed is printed t
 func writeCommand(a *cli.App, op v1.RelationshipUpdate_Operation, name, short string) *cobra.Command {
 	var f writeFlags
 	var flags changeFlags
+	var in storeFlag
 	c := &cobra.Command{
 		Use:   name + " RESOURCE RELATION SUBJECT | RELATIONSHIP… | -",
 		Short: short,
@@ -67,6 +68,12 @@ them from stdin (one per line, in either form or as JSON). They are applied in o
 			"  pemba relationship " + name + " 'document:plan#viewer@user:ana' 'document:plan#viewer@group:staff#member'",
 		Args: cli.MinArgs(1, "RESOURCE RELATION SUBJECT, or relationships, or -"),
 		RunE: func(c *cobra.Command, args []string) error {
+			if err := in.refuseMainFlags(c); err != nil {
+				return err
+			}
+			if in != "" {
+				return writeInStore(c.Context(), a, in, op, args, &f, &flags)
+			}
 			if op == v1.RelationshipUpdate_OPERATION_DELETE && slices.Equal(args, []string{cli.StdinName}) {
 				return deleteFromStdin(c.Context(), a, &f, &flags)
 			}
@@ -93,8 +100,10 @@ them from stdin (one per line, in either form or as JSON). They are applied in o
 		c.Flags().StringVar(&f.expires, "expiration-time", "", "alias of --expires-at")
 		c.MarkFlagsMutuallyExclusive("expires-at", "expiration-time")
 	}
+	c.Long += "\n\nWith --store, ids follow OpenFGA's rules, and a command takes up to 1,000 tuples."
 	preconditionFlags(c, &f.mustMatch, &f.mustNotMatch)
 	flags.declare(c)
+	in.declare(c)
 	return c
 }
 
@@ -153,7 +162,7 @@ func preconditionFlags(c *cobra.Command, mustMatch, mustNotMatch *[]string) {
 // relationshipArgs reads the arguments of a write.
 func relationshipArgs(a *cli.App, args []string) ([]engine.Relationship, error) {
 	if len(args) == 1 && args[0] == cli.StdinName {
-		return readAllRelationships(a.Stdin)
+		return readAllRelationships(a.Stdin, lineParser{})
 	}
 	if len(args) == 3 && !strings.Contains(args[0], "@") {
 		r, err := relationshipOf(args[0], args[1], args[2])
@@ -165,7 +174,7 @@ func relationshipArgs(a *cli.App, args []string) ([]engine.Relationship, error) 
 	relationships := make([]engine.Relationship, len(args))
 	for i, arg := range args {
 		if !strings.Contains(arg, "@") {
-			return nil, cli.Usagef("%q is not a relationship: specify RESOURCE RELATION SUBJECT, or type:id#relation@type:id", arg)
+			return nil, notRelationshipError(arg)
 		}
 		var err error
 		if relationships[i], err = engine.ParseRelationship(arg); err != nil {
@@ -175,6 +184,10 @@ func relationshipArgs(a *cli.App, args []string) ([]engine.Relationship, error) 
 	return relationships, nil
 }
 
+func notRelationshipError(arg string) error {
+	return cli.Usagef("%q is not a relationship: specify RESOURCE RELATION SUBJECT, or type:id#relation@type:id", arg)
+}
+
 // relationshipOf joins the three parts in which a relationship may be given.
 func relationshipOf(resource, relation, subject string) (engine.Relationship, error) {
 	o, s, err := querycmd.ParseQuestion(resource, relation, subject)
@@ -182,10 +195,9 @@ func relationshipOf(resource, relation, subject string) (engine.Relationship, er
 }
 
 // readAllRelationships reads relationships from lines, all of them or none.
-func readAllRelationships(r io.Reader) ([]engine.Relationship, error) {
+func readAllRelationships(r io.Reader, parser lineParser) ([]engine.Relationship, error) {
 	var relationships []engine.Relationship
 	var faults []error
-	var parser lineParser
 	for l, err := range cli.ReadLines(r) {
 		if err != nil {
 			return nil, cli.Usagef("%w", errors.Join(append(faults, err)...))
@@ -209,18 +221,9 @@ func readAllRelationships(r io.Reader) ([]engine.Relationship, error) {
 // request makes the request that writes relationships with what the flags add to
 // them.
 func (f *writeFlags) request(op v1.RelationshipUpdate_Operation, relationships []engine.Relationship) (*v1.WriteRelationshipsRequest, error) {
-	trait, err := f.trait()
+	err := f.addTrait(relationships)
 	if err != nil {
 		return nil, err
-	}
-	for i, r := range relationships {
-		if trait == nil {
-			break
-		}
-		if r.Trait != nil {
-			return nil, cli.Usagef("%s has its own caveat or expiration: omit --caveat and --expires-at", r)
-		}
-		relationships[i].Trait = trait
 	}
 	request := &v1.WriteRelationshipsRequest{}
 	if request.Updates, err = updatesOf(op, relationships); err != nil {
@@ -228,6 +231,20 @@ func (f *writeFlags) request(op v1.RelationshipUpdate_Operation, relationships [
 	}
 	request.OptionalPreconditions, err = preconditions(f.mustMatch, f.mustNotMatch)
 	return request, err
+}
+
+func (f *writeFlags) addTrait(relationships []engine.Relationship) error {
+	trait, err := f.trait()
+	if trait == nil {
+		return err
+	}
+	for i, r := range relationships {
+		if r.Trait != nil {
+			return cli.Usagef("%s has its own caveat or expiration: omit --caveat and --expires-at", r)
+		}
+		relationships[i].Trait = trait
+	}
+	return nil
 }
 
 func updatesOf(op v1.RelationshipUpdate_Operation, relationships []engine.Relationship) ([]*v1.RelationshipUpdate, error) {
@@ -327,8 +344,13 @@ func relationshipItem(r engine.Relationship) cli.Item {
 		text, _ := humanize.JSON(data.Context)
 		context = string(text)
 	}
+	line := r.String()
+	if strings.Contains(data.Subject, "[") { // of a tuple; the text form would read it as a condition
+		text, _ := humanize.JSON(data)
+		line = string(text)
+	}
 	return cli.Item{
-		Text:  r.String(),
+		Text:  line,
 		Cells: []string{data.Resource, data.Relation, data.Subject, data.Caveat, context, data.Expires},
 		Value: data,
 	}

@@ -43,6 +43,7 @@ const CreateBatch = 10_000
 func importCommand(a *cli.App) *cobra.Command {
 	var f ImportFlags
 	var replace replaceFlags
+	var in storeFlag
 	c := &cobra.Command{
 		Use:   "import FILE|-",
 		Short: "Bulk import relationships from an export or a validation file",
@@ -69,7 +70,9 @@ If the server is overloaded or short of memory, the import waits for up to two m
 With --replace, the relationships that match a filter become equal to the file, and every line
 must match one. Only the difference is written, atomically if it fits one transaction. Deleting
 requires a "y" on a terminal, --confirm or --yes. From a pipe, --yes also needs --input-complete.
-OpenFGA stores are not supported.`, CreateBatch),
+
+With --store, ids follow OpenFGA's rules. Up to 1,000 tuples are one transaction; a larger import
+cannot change the condition of a stored tuple. A replacement is always one transaction.`, CreateBatch),
 		Example: "  pemba relationship import relationships.txt\n  pemba relationship import big.ndjson --create --resume\n" +
 			"  pemba relationship import groups.txt --replace group#member",
 		Args: cli.ExactArgs(1, "FILE or -"),
@@ -77,17 +80,20 @@ OpenFGA stores are not supported.`, CreateBatch),
 			if f.batch < 0 {
 				return cli.Usagef("--batch %d: must not be negative", f.batch)
 			}
-			if c.Flags().Changed("store") {
-				return cli.Usagef("import and --replace apply only to the main schema, not to an OpenFGA store: see pemba openfga --help")
+			if err := in.refuseMainFlags(c); err != nil {
+				return err
 			}
 			if err := replace.validate(c, f.change.enabled); err != nil {
 				return err
 			}
-			if len(replace.filters) > 0 {
-				return replaceFrom(c.Context(), a, args[0], f, replace)
-			}
 			if f.resume && !f.Create {
 				a.Note("--resume has no effect without --create: every relationship is written again")
+			}
+			if in != "" {
+				return importIntoStore(c.Context(), a, in, args[0], f, replace)
+			}
+			if len(replace.filters) > 0 {
+				return replaceFrom(c.Context(), a, args[0], f, replace)
 			}
 			f.warnings = &doubtWarnings{app: a}
 			if !f.asIs {
@@ -107,8 +113,7 @@ OpenFGA stores are not supported.`, CreateBatch),
 	replace.declare(c)
 	c.Flags().BoolVar(&f.change.yes, "yes", false, "with --replace, delete without confirmation")
 	f.change.declare(c)
-	c.Flags().String("store", "", "not supported") // related commands have it, so its refusal needs a reason
-	c.Flags().Lookup("store").Hidden = true
+	in.declare(c)
 	cli.SuspendFlag(c)
 	return c
 }
@@ -318,7 +323,7 @@ func (m *fileImport) finish(ctx context.Context, _ *written) error {
 		return err
 	}
 	if m.unseen.unchanged {
-		m.app.Note("note: this import changed nothing; its relationships were already stored")
+		m.app.Note(noEffectNote)
 	}
 	return m.app.CheckChange(ctx, m.client, cli.Change{
 		Large:  m.options.resume || done.Transactions > 1 || m.source.lines > int64(cmp.Or(m.options.batch, CreateBatch)),
@@ -355,6 +360,11 @@ func (f *ImportFlags) continuation() string {
 	return "to continue, repeat the command"
 }
 
+const noEffectNote = "note: this import changed nothing; its relationships were already stored"
+
+// uncountedTransactions is importedJSON.Transactions if the server does not report them.
+const uncountedTransactions = -1
+
 // importedJSON is what an import answers with.
 type importedJSON struct {
 	Revision      string `json:"revision"` // has all that was imported
@@ -367,8 +377,10 @@ type importedJSON struct {
 }
 
 func printImported(a *cli.App, done importedJSON) error {
-	text := fmt.Sprintf("revision %s: %s imported in %s", done.Revision,
-		humanize.Count(int(done.Relationships), "relationship"), humanize.Count(done.Transactions, "transaction"))
+	text := fmt.Sprintf("revision %s: %s imported", done.Revision, humanize.Count(int(done.Relationships), "relationship"))
+	if done.Transactions != uncountedTransactions {
+		text += " in " + humanize.Count(done.Transactions, "transaction")
+	}
 	if done.Unchanged > 0 {
 		text += fmt.Sprintf(", %d already stored", done.Unchanged)
 	}

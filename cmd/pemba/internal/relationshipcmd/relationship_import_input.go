@@ -23,6 +23,7 @@ type savedInput struct {
 	size   int64
 	chunks *spool.Spool // the copy of a pipe or terminal; nil for a regular file
 
+	tuples   bool // as in lineParser
 	warnings *doubtWarnings
 }
 
@@ -83,7 +84,7 @@ func (in *savedInput) relationships(stored func() (*schema.Schema, error), check
 		defer bar.Finish()
 		text := bufio.NewReaderSize(textfile.NewReader(&countedReader{Reader: file, bar: bar}), cli.MaxLine)
 		if !cli.StartsValidation(text) {
-			lines := &source{in: text, check: check, warnings: in.warnings, bar: bar}
+			lines := &source{in: text, check: check, warnings: in.warnings, bar: bar, tuples: in.tuples}
 			lines.relationships()(yield)
 			return nil
 		}

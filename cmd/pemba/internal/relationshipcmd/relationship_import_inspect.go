@@ -31,7 +31,7 @@ func (in *savedInput) inspect(ctx context.Context, s *schema.Schema, check func(
 	}
 	duplicates := newDuplicateFinder(s, spool.Config{Dir: os.TempDir()})
 	defer duplicates.close()
-	lines := &source{in: text, check: check, duplicates: duplicates}
+	lines := &source{in: text, check: check, duplicates: duplicates, tuples: in.tuples}
 	for _, err := range lines.relationships() {
 		if ctx.Err() != nil {
 			return ctx.Err()

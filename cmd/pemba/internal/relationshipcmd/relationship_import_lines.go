@@ -33,6 +33,7 @@ func isFence(line string) bool { return strings.HasPrefix(line, "```") }
 // lineParser parses the lines of one input.
 type lineParser struct {
 	objects rowReader
+	tuples  bool // names and ids follow OpenFGA's rules
 }
 
 func (p *lineParser) parse(line string) (engine.Relationship, error) {
@@ -45,6 +46,9 @@ func (p *lineParser) parse(line string) (engine.Relationship, error) {
 
 // decode tries the forms of export first, so that they stay fast.
 func (p *lineParser) decode(line string) (engine.Relationship, error) {
+	if p.tuples {
+		return p.decodeTuple(line)
+	}
 	r, err := backup.ParseLine(line)
 	switch {
 	case err == nil:
@@ -76,6 +80,17 @@ func (p *lineParser) decode(line string) (engine.Relationship, error) {
 	return r, err
 }
 
+func (p *lineParser) decodeTuple(line string) (engine.Relationship, error) {
+	if !strings.HasPrefix(line, "{") {
+		return parseTuple(line)
+	}
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal([]byte(line), &fields); err != nil {
+		return engine.Relationship{}, fmt.Errorf("%w: expected a JSON array, or a whole object on each line, such as %s", err, expectedObject)
+	}
+	return p.parseObject(fields)
+}
+
 // parseObject treats a JSON object as a row with its own header.
 func (p *lineParser) parseObject(fields map[string]json.RawMessage) (engine.Relationship, error) {
 	names, cells := flattenObject("", fields)
@@ -93,6 +108,9 @@ func (p *lineParser) parseObject(fields map[string]json.RawMessage) (engine.Rela
 	}
 	if err := jsonkeys.CheckContext(string(row.Context)); err != nil { // in the line, it may be a string
 		return engine.Relationship{}, err
+	}
+	if p.tuples {
+		return row.tuple()
 	}
 	text, err := humanize.JSON(row)
 	if err != nil {

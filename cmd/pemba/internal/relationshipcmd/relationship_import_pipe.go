@@ -24,9 +24,9 @@ func isPipe(a *cli.App, name string) bool {
 }
 
 // refusePipedDeletes accepts deletes that somebody has seen: by their digest, or on a terminal.
-func (r *replacement) refusePipedDeletes(p *proposal) error {
+func (r *changeRun) refusePipedDeletes(p *proposal, mayBeCut bool) error {
 	asksPerson := !r.flags.yes && isInteractive(r.app)
-	if !r.mayBeCut || p.plan.Deleted == 0 || r.flags.digest != "" || asksPerson {
+	if !mayBeCut || p.plan.Deleted == 0 || r.flags.digest != "" || asksPerson {
 		return nil
 	}
 	return cli.Usagef("%s: %s, but the input is a pipe, which does not show whether its producer has failed. "+

@@ -150,8 +150,12 @@ func (r *replacement) relationships(yield func(engine.Relationship, error) bool)
 		}
 	}
 	if empty && !r.options.AllowEmpty {
-		yield(engine.Relationship{}, cli.Refusedf("%s is empty, which would delete every match: pass --allow-empty if that is intended", cli.DisplayName(r.input.name)))
+		yield(engine.Relationship{}, emptyReplacementError(r.input.name))
 	}
+}
+
+func emptyReplacementError(input string) error {
+	return cli.Refusedf("%s is empty, which would delete every match: pass --allow-empty if that is intended", cli.DisplayName(input))
 }
 
 // call sends the whole input, as a dry run if w is nil. Its result is that of cli.Client.Replace.
@@ -235,7 +239,7 @@ func (r *replacement) propose(m *pembav1.ReplaceResponse) *proposal {
 	if n := p.plan.Deleted; n > 0 {
 		p.question = humanize.Count(n, "relationship") + " would be deleted"
 	}
-	p.examine = func(context.Context) error { return r.refusePipedDeletes(p) }
+	p.examine = func(context.Context) error { return r.refusePipedDeletes(p, r.mayBeCut) }
 	p.access = func() (*pembav1.CompareAccessRequest, error) {
 		if len(listed) > maxDryImport {
 			return nil, errTooLargeToCompare
@@ -254,11 +258,16 @@ func (r *replacement) propose(m *pembav1.ReplaceResponse) *proposal {
 			err = fmt.Errorf("--dry-run sends the whole difference in one request: %w", err)
 		}
 		if r.failOnDrift && !isEmpty(p.plan) {
-			return &cli.CodedError{Code: cli.ExitNegative, Err: errors.Join(err, fmt.Errorf("the stored relationships differ from %s", cli.DisplayName(r.input.name)))}
+			return driftError(r.input.name, err)
 		}
 		return err
 	}
 	return p
+}
+
+// driftError is the result of --fail-on-drift. err is that of the comparison, and may be nil.
+func driftError(input string, err error) error {
+	return &cli.CodedError{Code: cli.ExitNegative, Err: errors.Join(err, fmt.Errorf("the stored relationships differ from %s", cli.DisplayName(input)))}
 }
 
 var errTooLargeToCompare = cli.Refusedf("--dry-run and --fail-on compare access for at most %d updates: narrow the filters, or replace in a restored copy and run pemba access diff there", maxDryImport)

@@ -18,6 +18,8 @@ type source struct {
 	lines int64 // that held a relationship
 	found doubts
 
+	tuples bool // as in lineParser
+
 	// These may be nil.
 	duplicates *duplicateFinder
 	warnings   *doubtWarnings
@@ -27,7 +29,7 @@ type source struct {
 func (s *source) relationships() iter.Seq2[engine.Relationship, error] {
 	return func(yield func(engine.Relationship, error) bool) {
 		found := &s.found
-		parser := lineParser{objects: rowReader{doubts: found}}
+		parser := lineParser{objects: rowReader{doubts: found}, tuples: s.tuples}
 		for l, err := range readRecords(s.in, found) {
 			if err != nil {
 				yield(engine.Relationship{}, err)
@@ -47,7 +49,7 @@ func (s *source) relationships() iter.Seq2[engine.Relationship, error] {
 				return
 			}
 			found.endLine(l.Number, &r)
-			if s.duplicates != nil && allowsTrait(s.duplicates.schema, &r) {
+			if s.duplicates != nil && (s.tuples || allowsTrait(s.duplicates.schema, &r)) {
 				s.duplicates.add(l.Number, &r)
 			}
 			if !yield(r, nil) {

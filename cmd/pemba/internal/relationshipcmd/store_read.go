@@ -86,7 +86,7 @@ func allowedTuples(ctx context.Context, e *fgaexport.Export) iter.Seq2[engine.Re
 	}
 }
 
-// matchingTuples is matching for a store. Read has no id prefixes, so they are applied here.
+// matchingTuples is matching for a store. It applies the parts of the filter that Read lacks.
 func matchingTuples(ctx context.Context, cl *cli.Client, storeID string, f *v1.RelationshipFilter, at string) iter.Seq2[engine.Relationship, error] {
 	return func(yield func(engine.Relationship, error) bool) {
 		token, err := storeRevision(ctx, cl, storeID, at)
@@ -118,9 +118,9 @@ func matchingTuples(ctx context.Context, cl *cli.Client, storeID string, f *v1.R
 // not select team:ops#member.
 func usersToRead(ctx context.Context, cl *cli.Client, storeID string, f *v1.SubjectFilter) []string {
 	user := engine.Subject{Object: engine.Object{Type: f.GetSubjectType(), ID: f.GetOptionalSubjectId()}}
-	wholeType := []string{objectText(user.Type, "")}
+	anyUser := []string{""} // Read cannot select a type of users
 	if user.ID == "" {
-		return wholeType
+		return anyUser
 	}
 	if f.OptionalRelation != nil || user.IsWildcard() {
 		user.Relation = f.OptionalRelation.GetRelation()
@@ -128,7 +128,7 @@ func usersToRead(ctx context.Context, cl *cli.Client, storeID string, f *v1.Subj
 	}
 	shapes := modelShapes(ctx, cl, storeID)
 	if len(shapes) == 0 {
-		return wholeType
+		return anyUser
 	}
 	users := []string{user.String()}
 	for _, s := range shapes {

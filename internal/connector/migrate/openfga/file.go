@@ -9,6 +9,7 @@ import (
 
 	"github.com/oklog/ulid/v2"
 	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -127,19 +128,24 @@ func (s *store) writeServed(ctx context.Context, file *fgafile.Store, withModel 
 	if len(file.Tuples) <= maxAtomicTuples {
 		ctx = metadata.AppendToOutgoingContext(ctx, headers.ChangeID, changeid.New().String())
 	}
-	stream, err := pembav1.NewStoreServiceClient(s.Pemba).WriteTuples(ctx)
+	done, err := WriteTuples(ctx, pembav1.NewStoreServiceClient(s.Pemba), r, file.Tuples)
+	s.Reporter.Progress("tuples written", int(done.GetWritten()))
+	return done.GetModelId(), err
+}
+
+// WriteTuples sends a first message, and then the tuples.
+func WriteTuples(ctx context.Context, to pembav1.StoreServiceClient, r *pembav1.WriteTuplesRequest, tuples []*fga.TupleKey, options ...grpc.CallOption) (*pembav1.WriteTuplesResponse, error) {
+	stream, err := to.WriteTuples(ctx, options...)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	for rest := file.Tuples; stream.Send(r) == nil && len(rest) > 0; rest = rest[len(r.Tuples):] { // CloseAndRecv has the error
-		r = &pembav1.WriteTuplesRequest{StoreId: s.ID}
+	for rest := tuples; stream.Send(r) == nil && len(rest) > 0; rest = rest[len(r.Tuples):] { // CloseAndRecv has the error
+		r = &pembav1.WriteTuplesRequest{StoreId: r.StoreId}
 		for _, k := range rest[:fitting(rest, batchChanges)] {
 			r.Tuples = append(r.Tuples, wireTuple(k))
 		}
 	}
-	done, err := stream.CloseAndRecv()
-	s.Reporter.Progress("tuples written", int(done.GetWritten()))
-	return done.GetModelId(), err
+	return stream.CloseAndRecv()
 }
 
 // writeInOrder writes the model, unless its id is given, and then the tuples as the file lists them.
