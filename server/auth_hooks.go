@@ -23,6 +23,9 @@ func (callers) Received(ctx context.Context, method string, req proto.Message) (
 }
 
 func (s callers) Admit(ctx context.Context, c *backend.Call, req any) error {
+	if err := s.admitRole(c, req); err != nil {
+		return err
+	}
 	if k := keyOf(c); k != nil {
 		return s.admitMessage(ctx, c, k, req)
 	}
@@ -37,7 +40,7 @@ func (s callers) Settle(c *backend.Call, err error) {
 
 func (s callers) Count(c *backend.Call, err error) {
 	if k := keyOf(c); k != nil {
-		s.countOutcome(k, err)
+		s.countOutcome(k, c.Method, err)
 	}
 }
 

@@ -47,6 +47,9 @@ func (s *Server) recheck(ctx context.Context) error {
 		// After this code, clients reconnect, and get a new token for that.
 		return &apiconv.Denial{Code: codes.Unavailable, Why: "expired_stream", Msg: d.Msg + "; reconnect with a new token", Retry: 0}
 	}
+	if now := Role(again.Call.Role); err == nil && now.onlyDryRuns(c.Method) && now < Role(c.Role) { // the call may be writing
+		return refuseRole(now, c.Method)
+	}
 	if now := again.Call.Scope; err == nil && !now.Covers(c.Scope) {
 		return &narrowedError{now.Refuse("had its scope narrowed during the call"), now}
 	}
@@ -95,6 +98,7 @@ type leaseKey struct {
 	authorization, method string
 	http                  bool
 	scope                 *scope.Scope // under which the streams began
+	role                  Role         // likewise
 }
 
 // lease is the right of some streams to go on.
@@ -113,7 +117,7 @@ func (s *Server) lease(ctx context.Context) (valid context.Context, release func
 		return context.Background(), func() {}
 	}
 	p, known := peer.FromContext(ctx)
-	key := leaseKey{apiconv.Header(ctx, "authorization"), c.Method, known && throttle.InProcess(p), c.Scope}
+	key := leaseKey{apiconv.Header(ctx, "authorization"), c.Method, known && throttle.InProcess(p), c.Scope, Role(c.Role)}
 	s.leases.mu.Lock()
 	defer s.leases.mu.Unlock()
 	l := s.leases.open[key]

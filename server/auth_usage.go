@@ -220,9 +220,11 @@ func items(req any) int {
 }
 
 // countOutcome counts a call of a restricted key. Others are counted at authentication.
-func (s *Server) countOutcome(k *Key, err error) {
+func (s *Server) countOutcome(k *Key, method string, err error) {
 	switch {
-	case !k.restricted():
+	case !k.dependsOnRequest(method):
+	case lacksRole(err):
+		k.shared.refused.Add(1)
 	case rpc.OutOfScope(err):
 		k.shared.refused.Add(1)
 		s.backend.Metrics.Denials.WithLabelValues(whyScope).Inc()
@@ -231,6 +233,11 @@ func (s *Server) countOutcome(k *Key, err error) {
 	default:
 		k.shared.allowed.Add(1)
 	}
+}
+
+// dependsOnRequest reports whether a call that the key has authenticated may still be refused.
+func (k *Key) dependsOnRequest(method string) bool {
+	return k.restricted() || k.Role.onlyDryRuns(method)
 }
 
 const whyScope = "scope"

@@ -33,6 +33,9 @@ type Call struct {
 	Key   any          // the caller's *server.Key, if it is from the key file
 	Scope *scope.Scope // of the caller's key; nil if it has none
 
+	// OnlyDryRun means that the caller's role allows no write, so Backend proposes nothing for the call.
+	OnlyDryRun bool
+
 	// NeedsWholeData means that Backend.Snapshot refuses the data of an incomplete restore.
 	NeedsWholeData bool
 

@@ -92,6 +92,9 @@ func (s *Backend) recordRefusedDeletes(ctx context.Context, updates []store.Upda
 // ProposeKeyed admits and commits a transaction, again if a schema or a claim overtakes it. The
 // idempotency key may be empty. A client's schema goes through WriteSchema.
 func (s *Backend) ProposeKeyed(ctx context.Context, tx store.Transaction, key string) (result replica.Result, err error) {
+	if c := CallOf(ctx); c != nil && c.OnlyDryRun {
+		return result, errDryRunWrites
+	}
 	if writerOf(ctx) != bySuspension { // permissions must not stay suspended for a key's debt
 		if err := s.Access.AwaitRate(ctx); err != nil {
 			return result, err
@@ -118,6 +121,8 @@ const (
 	MaxAttempts  = 200
 	retryBackoff = 20 * time.Millisecond
 )
+
+var errDryRunWrites = errors.New("a dry run has tried to write; nothing was written")
 
 var errSchemaChanges = &replica.UnavailableError{Msg: "the schema is being changed concurrently; retry the request"}
 

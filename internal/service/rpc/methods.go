@@ -35,6 +35,7 @@ const (
 	AwaitsSource                           // is a write whose plan depends on what a source has written, so it waits for that source's token
 	ReportsProgress                        // streams its progress, although it writes nothing
 	ReadsData                              // returns relationships, tuples or documents, so it fails during a restore
+	HasDryRun                              // is a write whose request has dry_run, for which the role read suffices
 
 	// The headers that select data. CheckSelectors enforces these traits.
 
@@ -217,18 +218,18 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"ExplainCheck":       {RoleRead, ruleFor(storeRule), Decides | ClockAware | TakesAt},
 		"WatchStore":         {RoleRead, ruleFor(storeRule), Watches | ClockAware},
 		"WriteTuples":        {RoleWrite, ruleFor(storeRule), Writes | NoTimeout | Paced | ClockAware},
-		"ReplaceTuples":      {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware | ChangesMatches},
-		"DeleteTuples":       {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware | ChangesMatches},
-		"StreamDeleteTuples": {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware | ChangesMatches},
+		"ReplaceTuples":      {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware | ChangesMatches | HasDryRun},
+		"DeleteTuples":       {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware | ChangesMatches | HasDryRun},
+		"StreamDeleteTuples": {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware | ChangesMatches | HasDryRun},
 		"WriteSourceRound":   {RoleWrite, ruleFor(sourceRoundRule), Writes | ClockAware | ChangesMatches},
 		"WriteSourceBulk":    {RoleWrite, ruleFor(sourceBulkRule), Writes | NoTimeout | Paced | ClockAware},
 		"ImportStore":        {RoleAdmin, nil, Writes | ClockAware},
 		"ImportModel":        {RoleAdmin, nil, Writes | ClockAware},
 		"ImportChanges":      {RoleAdmin, nil, Writes | ClockAware},
 
-		"DeleteTuplesCascade":       {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware | ChangesMatches | AwaitsSource},
-		"StreamDeleteTuplesCascade": {RoleWrite, ruleFor(storeRule), Writes | NoTimeout | ClockAware | ChangesMatches | AwaitsSource},
-		"DeleteTuplesWithin":        {RoleWrite, ruleFor(storeRule), Writes | NoTimeout | ClockAware | ChangesMatches | AwaitsSource},
+		"DeleteTuplesCascade":       {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware | ChangesMatches | AwaitsSource | HasDryRun},
+		"StreamDeleteTuplesCascade": {RoleWrite, ruleFor(storeRule), Writes | NoTimeout | ClockAware | ChangesMatches | AwaitsSource | HasDryRun},
+		"DeleteTuplesWithin":        {RoleWrite, ruleFor(storeRule), Writes | NoTimeout | ClockAware | ChangesMatches | AwaitsSource | HasDryRun},
 		"ReadTuplesCascade":         {RoleRead, ruleFor(storeRule), ReadsData | ClockAware},
 	},
 	"pemba.v1.SuspensionService": {
@@ -237,8 +238,8 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 	},
 	"pemba.v1.TransactionService": {
 		"WriteTransaction":  {RoleWrite, ruleFor(transactionRule), Writes | ClockAware | ChangesMatches},
-		"DeleteCascade":     {RoleWrite, ruleFor(deleteCascadeRule), Writes | NoTimeout | ChangesMatches},
-		"DeleteWithin":      {RoleWrite, ruleFor(deleteWithinRule), Writes | NoTimeout | ChangesMatches},
+		"DeleteCascade":     {RoleWrite, ruleFor(deleteCascadeRule), Writes | NoTimeout | ChangesMatches | HasDryRun},
+		"DeleteWithin":      {RoleWrite, ruleFor(deleteWithinRule), Writes | NoTimeout | ChangesMatches | HasDryRun},
 		"ReadCascade":       {RoleRead, ruleFor(readCascadeRule), ReadsData},
 		"DeleteMatching":    {RoleWrite, ruleFor(deleteMatchingRule), Writes | LongRunning | ClockAware | ChangesMatches},
 		"DeleteObject":      {RoleWrite, ruleFor(deleteObjectRule), Writes | LongRunning | ClockAware | ChangesMatches},

@@ -25,6 +25,21 @@ func (r Role) String() string { return RoleNames[r] }
 
 func needs(method string) Role { return PolicyOf(method).Role }
 
+// LeastRole is the role that a caller needs before its request is read. If that is less than Role,
+// the request must be a dry run.
+func (p Policy) LeastRole() Role {
+	if p.Has(HasDryRun) {
+		return RoleRead
+	}
+	return p.Role
+}
+
+// IsDryRun reports whether a request of a write asks only for its plan.
+func (p Policy) IsDryRun(req any) bool {
+	r, ok := req.(interface{ GetDryRun() bool })
+	return ok && p.Has(HasDryRun) && r.GetDryRun()
+}
+
 // PortalPrefix begins the methods of the Customer Portal.
 const PortalPrefix = "/pemba.portal.v1."
 
