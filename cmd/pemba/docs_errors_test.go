@@ -87,6 +87,8 @@ func pembaReasons(t *testing.T, source string) map[string]string {
 		"STORES_DISABLED":   "Unimplemented",
 		"IMPORT_DIVERGED":   "FailedPrecondition",
 
+		"EVALUATION_LIMIT_EXCEEDED": "FailedPrecondition",
+
 		"CONDITION_FAILED":        "InvalidArgument",
 		"CONDITION_COST_EXCEEDED": "InvalidArgument",
 	}
@@ -201,8 +203,9 @@ var reasonDescriptions = map[string]string{
 	"STORES_DISABLED":   "The request names a store, but the server runs with `--openfga=false`.",
 	"IMPORT_DIVERGED":   "An import from SpiceDB could undo another client's revocations.",
 
-	"CONDITION_FAILED":        "In a store, the answer depends on a condition whose values are missing or invalid. OpenFGA's API has the code `validation_error`.",
-	"CONDITION_COST_EXCEEDED": "In a store, a condition exceeded `--openfga-max-condition-cost`. OpenFGA's API has the code `validation_error`.",
+	"CONDITION_FAILED":          "In a store, the answer depends on a condition whose values are missing or invalid. OpenFGA's API has the code `validation_error`.",
+	"EVALUATION_LIMIT_EXCEEDED": "In a store, a query exceeded the limit named in the message. OpenFGA's API has the code `resource_exhausted`.",
+	"CONDITION_COST_EXCEEDED":   "In a store, a condition exceeded `--openfga-max-condition-cost`. OpenFGA's API has the code `validation_error`.",
 
 	"NOT_SIGNED_IN": "Credentials are missing or invalid.",
 	"NOT_ALLOWED":   "The caller lacks a required permission.",
@@ -235,7 +238,7 @@ var reasonDescriptions = map[string]string{
 	"page_size_invalid":                             "The page size is out of range.",
 	"query_string_type_continuation_token_mismatch": "The ReadChanges token was issued for another type.",
 	"relation_not_found":                            "A list request names an undefined relation.",
-	"resource_exhausted":                            "Evaluation exceeded a limit, or the disk is full. Overload returns HTTP 429 with `Retry-After`.",
+	"resource_exhausted":                            "The disk is full. An exceeded evaluation limit returns HTTP 400, and overload 429 with `Retry-After`.",
 	"store_id_not_found":                            "The store does not exist.",
 	"tuple_key_value_not_specified":                 "`tuple_key` is missing.",
 	"type_definitions_too_few_items":                "The model has no types.",

@@ -32,6 +32,9 @@ func (e *refusal) Error() string { return e.message }
 
 // GRPCStatus returns the error with a code of gRPC, for logs, metrics and pemba.v1.
 func (e *refusal) GRPCStatus() *status.Status {
+	if e.reason == reason.EvaluationLimit { // as in the main schema: RESOURCE_EXHAUSTED is HTTP 429, which clients retry
+		return e.reason.Status(codes.FailedPrecondition, e.message)
+	}
 	if e.reason != "" {
 		return e.reason.Status(e.code.plain(), e.message)
 	}
@@ -121,7 +124,7 @@ func unanswered(err error) error {
 	case errtype.Is[*engine.DepthError](err):
 		return refuse(fga.ErrorCode_authorization_model_resolution_too_complex, "Authorization Model resolution required too many rewrite rules to be resolved: %s", sharedPrefix.Reword(err.Error()))
 	case errtype.Is[*engine.LimitError](err):
-		return refuse(fga.InternalErrorCode_resource_exhausted, "%s", sharedPrefix.Reword(err.Error()))
+		return &refusal{code: code(fga.InternalErrorCode_resource_exhausted), message: messagef("%s", sharedPrefix.Reword(err.Error())), reason: reason.EvaluationLimit}
 	case failed && evaluation.ExceedsCost():
 		return failedCondition(reason.ConditionCost, "%s", sharedPrefix.Reword(err.Error()))
 	case failed, errtype.Is[*caveat.ParamError](err):

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
+	"github.com/pemba-authz/pemba/internal/protocol/reason"
 )
 
 // Path begins every path of the API over HTTP.
@@ -113,14 +114,14 @@ func (g Gateway) answerError(ctx context.Context, _ *runtime.ServeMux, _ runtime
 	}
 	g.RetryAfter(w.Header(), err)
 	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(c.httpStatus(w.Header().Get("Retry-After") != ""))
+	w.WriteHeader(c.httpStatus(err, w.Header().Get("Retry-After") != ""))
 	// An error means that the client is gone.
 	_ = json.NewEncoder(w).Encode(map[string]string{"code": c.name(), "message": message})
 }
 
-func (c code) httpStatus(retry bool) int {
+func (c code) httpStatus(err error, retry bool) int {
 	switch plain := c.plain(); {
-	case c.isInput():
+	case c.isInput(), reason.EvaluationLimit.Matches(err): // the SDKs would repeat it after 429 or 500
 		return http.StatusBadRequest
 	case plain == codes.Unimplemented:
 		return http.StatusNotFound
@@ -139,6 +140,9 @@ func streamError(_ context.Context, err error) *status.Status {
 	message := status.Convert(err).Message()
 	if c.isInput() {
 		return status.New(codes.InvalidArgument, message)
+	}
+	if reason.EvaluationLimit.Matches(err) {
+		return status.New(codes.FailedPrecondition, message)
 	}
 	return status.New(c.plain(), message)
 }

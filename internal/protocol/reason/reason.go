@@ -30,6 +30,9 @@ const (
 
 	ImportBesideSource Reason = "IMPORT_BESIDE_SOURCE"
 
+	// EvaluationLimit fails a query in a store that would fail again if it were repeated.
+	EvaluationLimit Reason = "EVALUATION_LIMIT_EXCEEDED"
+
 	// The command line tells refusals apart by these; see internal/cli/refusal.
 	KeyRate        Reason = "KEY_RATE_EXCEEDED"
 	InvalidToken   Reason = "INVALID_TOKEN"

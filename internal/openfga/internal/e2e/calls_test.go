@@ -138,7 +138,7 @@ func TestOverload(t *testing.T) {
 
 func TestListOverMemoryBudget(t *testing.T) {
 	n := start(t, server.Config{Limits: server.Limits{Engine: engine.Limits{CandidateBytes: 64, CandidateBytesSetting: "--memory-limit"}}})
-	n.wantHTTP(t, 500, "--memory-limit", "/stores/"+n.newStore(t, pages, manyPages(1100)...)+"/list-objects", listBody)
+	n.wantHTTP(t, 400, "--memory-limit", "/stores/"+n.newStore(t, pages, manyPages(1100)...)+"/list-objects", listBody)
 }
 
 func TestListsAreNeverCut(t *testing.T) {
@@ -149,7 +149,8 @@ func TestListsAreNeverCut(t *testing.T) {
 		t.Errorf("%d objects", strings.Count(text, "page:"))
 	}
 	n.load(t, id, manyPages(1200)...)
-	n.wantHTTP(t, 500, "--max-lookup-candidates", path, listBody)
+	n.wantHTTP(t, 400, "--max-lookup-candidates", path, listBody)
+	n.wantHTTP(t, 400, `"resource_exhausted"`, path, listBody)
 	if _, text := n.request(t, http.MethodPost, "/stores/"+id+"/streamed-list-objects", listBody); strings.Count(text, "page:") != 1200 {
 		t.Errorf("%d objects in the stream", strings.Count(text, "page:"))
 	}
