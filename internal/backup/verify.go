@@ -27,7 +27,13 @@ func Verify(name string, lines *Reader) (Head, End, error) {
 func VerifyStream(f io.Reader, lines *Reader) (Head, End, error) {
 	j := &validator{lines: lines}
 	records := chains{}
-	lines.Documents = records.add
+	visit := lines.Documents
+	lines.Documents = func(d *Document) error {
+		if err := records.add(d); err != nil || visit == nil {
+			return err
+		}
+		return visit(d)
+	}
 	head, end, err := check(f, lines, j.add)
 	if err == nil {
 		err = errors.Join(records.end(), j.done())

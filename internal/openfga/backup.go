@@ -53,6 +53,18 @@ func Export(ctx context.Context, snap *store.Snapshot, each func(store.Document)
 // HoldsTuples reports whether a document of a backup is a page of tuples.
 func HoldsTuples(key string) bool { return strings.HasPrefix(key, tuplesPrefix) && Reserves(key) }
 
+// CountTuples returns the number of tuples in a document of a backup.
+func CountTuples(key string, value []byte) (int64, error) {
+	if !HoldsTuples(key) {
+		return 0, nil
+	}
+	page, err := store.ParseTuplePage(value)
+	if err != nil {
+		return 0, fmt.Errorf("document %q: %w", key, err)
+	}
+	return int64(len(page.Updates)), nil
+}
+
 // Spaces tells the data of existing stores from the remains of deleted ones, which Export omits.
 type Spaces struct{ existing map[space]bool }
 

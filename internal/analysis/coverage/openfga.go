@@ -36,7 +36,7 @@ func OfStore(path string, e engine.Engine, conditionCost uint64) (*Suite, error)
 	if err != nil {
 		return nil, err
 	}
-	if fgafile.IsModelFile(path) {
+	if fgafile.IsModelOrJSON(path) {
 		return s, nil
 	}
 	s.fixtures, err = (&storeReader{path: path, model: m}).fixtures(file)

@@ -2,6 +2,7 @@ package fgafile
 
 import (
 	"path/filepath"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -13,9 +14,14 @@ func IsModelFile(path string) bool {
 	return filepath.Ext(path) == ".fga" || filepath.Base(path) == "fga.mod"
 }
 
+// IsModelOrJSON is IsModelFile for commands, to which a file in JSON can only be a model.
+func IsModelOrJSON(path string) bool {
+	return IsModelFile(path) || strings.EqualFold(filepath.Ext(path), ".json")
+}
+
 // ReadStoreOrModel is ReadStore, but reads a model as a store without tuples and tests.
 func ReadStoreOrModel(path string) (*Store, error) {
-	if !IsModelFile(path) {
+	if !IsModelOrJSON(path) {
 		return ReadStore(path)
 	}
 	model, err := ReadModel(path)

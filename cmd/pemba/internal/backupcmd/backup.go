@@ -45,8 +45,12 @@ type backupJSON struct {
 	Sealed        int64  `json:"sealed"`
 }
 
-func (b backupJSON) text(did string) string {
+// text mentions tuples only if some were counted.
+func (b backupJSON) text(did string, tuples int64) string {
 	what := []string{humanize.Count(int(b.Relationships), "relationship")}
+	if tuples > 0 {
+		what = append(what, humanize.Count(int(tuples), "tuple"))
+	}
 	if b.Documents > 0 {
 		what = append(what, humanize.Count(int(b.Documents), "document"))
 	}
@@ -62,7 +66,7 @@ func (b backupJSON) text(did string) string {
 
 func printBackup(a *cli.App, did string, b backupJSON) error {
 	return a.One([]string{"revision", "relationships", "documents", "sealed"}, cli.Item{
-		Text:  b.text(did),
+		Text:  b.text(did, 0),
 		Cells: []string{b.Revision, fmt.Sprint(b.Relationships), fmt.Sprint(b.Documents), fmt.Sprint(b.Sealed)},
 		Value: b,
 	})

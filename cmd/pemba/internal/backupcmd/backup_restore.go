@@ -202,7 +202,7 @@ func restoreDir(ctx context.Context, a *cli.App, dir string, open backupOpener, 
 	noteRestored(a, config)
 	b.noteEndedSessions(a)
 	return a.One([]string{"revision", "relationships", "documents", "sealed", "cluster", "epoch"}, cli.Item{
-		Text:  done.text("restored"),
+		Text:  done.text("restored", 0),
 		Cells: []string{d.Revision, fmt.Sprint(d.Relationships), fmt.Sprint(d.Documents), fmt.Sprint(d.Sealed), d.Cluster, fmt.Sprint(d.Epoch)},
 		Value: d,
 	})

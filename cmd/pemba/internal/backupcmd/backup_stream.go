@@ -61,7 +61,7 @@ func saveBackup(ctx context.Context, a *cli.App, cl *cli.Client, name, at string
 	if err := write(a.Stdout); err != nil {
 		return err
 	}
-	a.Note("%s", done.text("saved"))
+	a.Note("%s", done.text("saved", 0))
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/backup"
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 )
@@ -57,7 +58,7 @@ Exit codes: 0 all backups are valid, 3 at least one is invalid, 1 a backup could
 }
 
 func verifyBackups(ctx context.Context, a *cli.App, names []string, history string, key backup.Key) error {
-	out := a.List("file", "revision", "relationships", "documents", "sealed", "error")
+	out := a.List("file", "revision", "relationships", "documents", "sealed", "error", "tuples")
 	var verdict error
 	for _, name := range names {
 		results, err := verifyBackup(ctx, a, name, history, key)
@@ -66,7 +67,7 @@ func verifyBackups(ctx context.Context, a *cli.App, names []string, history stri
 		}
 		for _, d := range results {
 			label := cli.Words(name, d.Timeline)
-			text := backupJSON{d.Revision, d.Relationships, d.Documents, d.Sealed}.text(label + " holds")
+			text := backupJSON{d.Revision, d.Relationships, d.Documents, d.Sealed}.text(label+" holds", d.Tuples)
 			if d.Until != "" {
 				text += ", the state as of " + d.Until
 			}
@@ -81,7 +82,7 @@ func verifyBackups(ctx context.Context, a *cli.App, names []string, history stri
 			for _, skipped := range d.Unverified {
 				a.Note("warning: %s", skipped)
 			}
-			cells := []string{label, d.Revision, fmt.Sprint(d.Relationships), fmt.Sprint(d.Documents), fmt.Sprint(d.Sealed), d.Error}
+			cells := []string{label, d.Revision, fmt.Sprint(d.Relationships), fmt.Sprint(d.Documents), fmt.Sprint(d.Sealed), d.Error, fmt.Sprint(d.Tuples)}
 			if err := out.Add(cli.Item{Text: text, Cells: cells, Value: d}); err != nil {
 				return err
 			}
@@ -98,8 +99,13 @@ func verifyBackup(ctx context.Context, a *cli.App, name, history string, key bac
 		return nil, cli.Usagef("--history needs the location of a continuous backup, and %s is neither a directory nor an s3:// URL", name)
 	}
 	d := verifiedBackupJSON{File: name}
+	count := func(doc *backup.Document) error {
+		n, err := openfga.CountTuples(doc.Key, doc.Value)
+		d.Tuples += n
+		return err
+	}
 	err := readStream(ctx, a, name, func(r io.Reader) error {
-		head, end, err := backup.VerifyStream(r, &backup.Reader{Key: key})
+		head, end, err := backup.VerifyStream(r, &backup.Reader{Key: key, Documents: count})
 		d.Revision = head.Name()
 		d.Relationships = end.Relationships
 		d.Documents = end.Documents
@@ -139,6 +145,7 @@ func (d *verifiedBackupJSON) rehearse(ctx context.Context, a *cli.App, scratch *
 	}
 	d.Revision = b.head.Name()
 	d.Relationships = b.end.Relationships
+	d.Tuples = b.replayed.tuples.count
 	d.Documents = b.end.Documents
 	d.Sealed = b.end.Sealed
 	return err
@@ -150,6 +157,7 @@ type verifiedBackupJSON struct {
 	Timeline      string `json:"history,omitempty"`
 	Revision      string `json:"revision"`
 	Relationships int64  `json:"relationships"`
+	Tuples        int64  `json:"tuples,omitempty"` // of all stores
 	Documents     int64  `json:"documents"`
 	Sealed        int64  `json:"sealed"`
 	Error         string `json:"error,omitempty"`

@@ -178,7 +178,7 @@ decision table (.csv). The schema and the relationships in the file are ignored.
 // setOf reads a set from a file.
 func setOf(a *cli.App, name, description, file string) (*consolev1.AssertionSet, error) {
 	s := cli.NewValidationFile(file)
-	if err := readValidationFile(s, validateFlags{}); err != nil {
+	if err := readValidationFile(s, validateFlags{tableAlone: true}); err != nil {
 		return nil, err
 	}
 	for _, p := range s.Errors {

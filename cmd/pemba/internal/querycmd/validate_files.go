@@ -52,7 +52,7 @@ func findFiles(ctx context.Context, args []string, flags validateFlags) (*fileSe
 		case slices.Contains(suiteExtensions, extension(arg)) || isModelFile(arg):
 			s.files = append(s.files, inputFile{path: arg, flags: flags})
 		default:
-			err = cli.Usagef("%s: the file extension must be %s, or that of an OpenFGA model (.fga, fga.mod)", arg, strings.Join(suiteExtensions, ", "))
+			err = cli.Usagef("%s: the file extension must be %s, or that of an OpenFGA model (.fga, .json, fga.mod)", arg, strings.Join(suiteExtensions, ", "))
 		}
 		if err != nil {
 			return nil, err
@@ -117,7 +117,7 @@ func (s *fileSearch) addDirectory(ctx context.Context, dir inputFile) error {
 	for _, entry := range entries {
 		child := inputFile{path: filepath.Join(dir.path, entry.Name()), flags: flags, nested: true}
 		info, err := os.Stat(child.path)
-		isModel := isModelFile(child.path)
+		isModel := isModelFile(child.path) && !isUnrelatedJSON(child.path)
 		candidate := isModel || slices.Contains(suiteExtensions, extension(child.path))
 		switch {
 		case entry.Name() == ".git":

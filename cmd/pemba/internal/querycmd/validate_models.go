@@ -2,11 +2,13 @@ package querycmd
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/format/fgafile"
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
 	"github.com/pemba-authz/pemba/internal/format/textfile"
@@ -17,7 +19,22 @@ import (
 var conditionCost = uint64(openfga.Limits{}.WithDefaults().ConditionCost)
 
 // isModelFile reports whether a file is an OpenFGA model, or a part of one.
-func isModelFile(path string) bool { return fgafile.IsModelFile(path) }
+func isModelFile(path string) bool { return fgafile.IsModelOrJSON(path) }
+
+// jsonModelStart excludes files that only mention a model, such as the description of an API.
+var jsonModelStart = regexp.MustCompile(`\A\s*\{\s*"(?:id|schema_?[vV]ersion|type_?[dD]efinitions|conditions)"`)
+
+// isUnrelatedJSON reports whether a file in a directory is JSON, but no model.
+func isUnrelatedJSON(path string) bool {
+	if extension(path) != ".json" {
+		return false
+	}
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // opening a pipe would block
+		return true
+	}
+	start, err := readStart(path, cli.MaxLine)
+	return err != nil || !jsonModelStart.MatchString(start) || !fgafile.HasModel(path, start)
+}
 
 // moduleStart matches a module's first line, which only comments may precede.
 var moduleStart = regexp.MustCompile(`\A(?:\s|#[^\r\n]*[\r\n])*module\s`)

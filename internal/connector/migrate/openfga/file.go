@@ -56,6 +56,7 @@ func (m *Import) File(ctx context.Context, file *fgafile.Store) (Result, error) 
 	if err != nil {
 		return Result{}, fmt.Errorf("store %s: %w", s.ID, err)
 	}
+	s.ModelID = model
 	before := s.Tuples
 	err = s.count(ctx)
 	s.Changes = max(s.Tuples-before, 0)
@@ -68,7 +69,8 @@ func (m *Import) File(ctx context.Context, file *fgafile.Store) (Result, error) 
 func (s *store) openForFile(ctx context.Context, file *fgafile.Store) (created bool, err error) {
 	if len(s.Stores) > 0 {
 		s.ID = s.Stores[0]
-		if _, err := s.to.GetStore(ctx, &fga.GetStoreRequest{StoreId: s.ID}); err == nil {
+		if existing, err := s.to.GetStore(ctx, &fga.GetStoreRequest{StoreId: s.ID}); err == nil {
+			s.Name = existing.GetName()
 			return false, s.loadProgress(ctx) // the store's own key may not call ImportStore
 		}
 	} else {

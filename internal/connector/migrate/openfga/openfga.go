@@ -89,8 +89,9 @@ type Result struct {
 	ID           string           `json:"id"`
 	Name         string           `json:"name"`
 	Models       int              `json:"models"`
-	Changes      int              `json:"changes"` // sent to Pemba by this run
-	Tuples       int              `json:"tuples"`  // in Pemba
+	ModelID      string           `json:"model_id,omitempty"` // of a store file's model, whether or not it is new
+	Changes      int              `json:"changes"`            // sent to Pemba by this run
+	Tuples       int              `json:"tuples"`             // in Pemba
 	Verification *migrate.Verdict `json:"verification,omitempty"`
 	Repaired     int              `json:"repaired,omitempty"` // tuples on which the history and the source's tuples disagreed
 	LeftOut      *Findings        `json:"left_out,omitempty"` // what was not copied
