@@ -29,6 +29,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/internal/lib/retry"
+	"github.com/pemba-authz/pemba/internal/protocol/attribution"
 )
 
 // maxRetryWait exceeds the time that a cluster needs to recover from a fault on one node.
@@ -63,6 +64,7 @@ type Client struct {
 
 	allowGain      bool
 	allowRemaining bool
+	claim          attribution.Claim
 }
 
 // New returns a client that uses conn, and does not close it.

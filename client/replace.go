@@ -125,6 +125,7 @@ func (c *Client) startReplace(ctx context.Context, r Replacement) (replaceStream
 		}
 		options.Filters = append(options.Filters, filter)
 	}
+	ctx = c.withAttribution(ctx)
 	return call(ctx, c, func(conn grpc.ClientConnInterface) (replaceStream, error) {
 		service := pembav1.NewTransactionServiceClient(conn)
 		open := service.ReplaceRelationships

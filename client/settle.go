@@ -124,7 +124,7 @@ func (c *Client) write(ctx context.Context, send func(context.Context, grpc.Clie
 
 // start is write for a request that may have grants.
 func (c *Client) start(ctx context.Context, w *keyedWrite) (written, error) {
-	ctx, own, err := c.withKey(c.withOptOuts(ctx))
+	ctx, own, err := c.withKey(c.withAttribution(c.withOptOuts(ctx)))
 	if err != nil {
 		return written{}, err
 	}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/internal/lib/retry"
+	"github.com/pemba-authz/pemba/internal/protocol/attribution"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/liveness"
 )
@@ -23,6 +24,9 @@ type Change struct {
 	Touched, Deleted []Relationship
 	SchemaChanged    bool
 	Token            Token // resumes a watch after this change
+
+	// OnBehalfOf and Reason are what the writer has claimed. If either is set, Actor names its key.
+	Actor, OnBehalfOf, Reason string
 }
 
 // maxUnreported is how long a watch keeps a newer position to itself. It is long enough that a
@@ -169,6 +173,12 @@ func (w *watcher) next(ctx context.Context, conn grpc.ClientConnInterface) (Chan
 			} else {
 				change.Touched = append(change.Touched, relationshipOf(u.Relationship))
 			}
+		}
+		if metadata := r.OptionalTransactionMetadata; metadata != nil {
+			actor, claim := attribution.FromWatch(metadata.AsMap())
+			change.Actor = actor
+			change.OnBehalfOf = claim.OnBehalfOf
+			change.Reason = claim.Reason
 		}
 		change.SchemaChanged = change.SchemaChanged || r.SchemaUpdated
 		if r.IsCheckpoint {

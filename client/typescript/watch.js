@@ -25,6 +25,10 @@ async function untilCheckpoint(message, lines) {
     for (const { operation, relationship } of message.updates ?? []) {
       change[operation === "OPERATION_DELETE" ? "deleted" : "touched"].push(fromRelationship(relationship));
     }
+    const { "pemba-actor": actor, "pemba-on-behalf-of": person, "pemba-reason": reason } = message.optionalTransactionMetadata ?? {};
+    if (typeof person === "string") change.onBehalfOf = person;
+    if (typeof reason === "string") change.reason = reason;
+    if (actor && (change.onBehalfOf || change.reason)) change.actor = actor;
     if (message.schemaUpdated) change.schemaChanged = true;
     if (message.isCheckpoint) return { ...change, token: message.changesThrough.token };
   }

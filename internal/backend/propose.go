@@ -166,6 +166,11 @@ func (a *admission) commit(ctx context.Context, key string) (replica.Result, err
 	tx.Actor = cmp.Or(CallerName(ctx), tx.Actor)
 	addChangeID(ctx, tx)
 	proposal := replica.Proposal{Tx: *tx, IdempotencyKey: key, Identity: tx.Actor, RequestID: RequestID(ctx)}
+	metadata, err := withAttribution(ctx, tx.Metadata)
+	if err != nil {
+		return replica.Result{}, err
+	}
+	proposal.Tx.Metadata = metadata
 	if a.restores(ctx) {
 		proposal.Tx.Actor = store.RestoredBy(tx.Actor)
 	}

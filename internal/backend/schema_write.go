@@ -9,6 +9,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/format/textfile"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/request/scope"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -98,7 +99,7 @@ func (s *Backend) PlanSchema(ctx context.Context, snap *replica.Snapshot, w Sche
 	if p.Tx.Moves, err = toRenames(w.Renames); err != nil {
 		return p, err
 	}
-	if w.Reason == "" && len(w.Renames) > 0 {
+	if w.Reason == "" && apiconv.Header(ctx, headers.Reason) == "" && len(w.Renames) > 0 {
 		w.Reason = apiconv.Shorten("rename " + strings.Join(w.Renames, ", "))
 	}
 	if w.Reason != "" {
@@ -196,8 +197,8 @@ func (s *Backend) schemaConflict(ctx context.Context, e *store.SchemaVersionErro
 	}
 	defer snap.Close()
 	if head, ok, _ := snap.RecordHead(e.Have); ok && scope.Of(ctx).AllTypes() {
-		reason, _ := head.Metadata[ReasonKey].(string)
-		conflict.Version = &consolev1.SchemaVersion{Recorded: true, Time: apiconv.FromTime(head.Time), Actor: head.Actor, Reason: reason}
+		claim := SchemaClaim(head.Metadata)
+		conflict.Version = &consolev1.SchemaVersion{Recorded: true, Time: apiconv.FromTime(head.Time), Actor: head.Actor, OnBehalfOf: claim.OnBehalfOf, Reason: claim.Reason}
 	}
 	return conflict
 }

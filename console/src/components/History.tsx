@@ -10,6 +10,7 @@ import { atLeast, useMe } from '../api/me'
 import { exactly } from '../lib/filter'
 import { ago, moment } from '../lib/format'
 import { texts } from '../lib/texts'
+import { Claim, claimOf } from './Claim'
 import { Failure } from './Failure'
 import { Loading } from './Loading'
 import { Named } from './Named'
@@ -58,7 +59,7 @@ function Events({ of: r, onUndo }: { of: RelationshipJson; onUndo?: (revision: s
           <Table.Tr key={`${e.revision}-${e.operation}`}>
             <Table.Td>{words[e.operation ?? 'OPERATION_UNSPECIFIED']}</Table.Td>
             <Table.Td>{e.recorded && e.time ? <time dateTime={e.time} title={moment(new Date(e.time))}>{ago(new Date(e.time), now)}</time> : t.unknown}</Table.Td>
-            <Table.Td>{e.recorded ? (e.actor ? <Named of={e.actor} /> : t.nobody) : t.unknown}</Table.Td>
+            <Table.Td>{e.recorded ? (e.actor ? <Named of={e.actor} /> : t.nobody) : t.unknown}<Claim of={claimOf(e.metadata)} /></Table.Td>
             <Table.Td>{e.revision ?? '0'}</Table.Td>
             {onUndo && (
               <Table.Td>

@@ -13,6 +13,7 @@ import (
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/pemba-authz/pemba/internal/protocol/attribution"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 )
 
@@ -27,6 +28,7 @@ var passedHeaders = func() map[string]string {
 	ordinary := []string{
 		"x-request-id", "traceparent", "tracestate", headers.IdempotencyKey, headers.Suspend, headers.Unordered, headers.AtLeast,
 		headers.AllowGain, headers.AllowRemaining, headers.ChangeID, headers.ChangePart, headers.Heartbeats, headers.Passive,
+		headers.OnBehalfOf, headers.Reason,
 	}
 	names := map[string]string{"User-Agent": HTTPUserAgent}
 	for _, name := range slices.Concat(ordinary, selectorHeaders) {
@@ -106,6 +108,8 @@ func EncodeHeaders(next http.Handler) http.Handler {
 				case name == headers.IdempotencyKey:
 					// Unlike percent-encoding, a digest cannot exceed MaxIdempotencyKey.
 					values[i] = fmt.Sprintf("%x", sha256.Sum256([]byte(value)))
+				case name == headers.OnBehalfOf, name == headers.Reason:
+					values[i] = attribution.EncodeRaw(value)
 				case passed:
 					values[i] = escapeUnprintable(value)
 				}

@@ -49,7 +49,7 @@ func filterID(f store.Filter) string {
 // part is a revision of a command that has several.
 type part struct {
 	revision store.Revision
-	actor    string
+	author   author
 	changes  int
 	call     int  // counts the calls of the command
 	implied  bool // its call has a revision that was passed to commands.add, or has changed nothing
@@ -153,7 +153,7 @@ func (run *labeledRun) append(r *store.RecordReader, l store.Label) {
 	if l.First {
 		run.calls++
 	}
-	run.parts = append(run.parts, part{revision: r.Revision, actor: r.Actor, changes: r.Len, call: run.calls})
+	run.parts = append(run.parts, part{revision: r.Revision, author: authorOf(r), changes: r.Len, call: run.calls})
 	run.label = l
 	run.continued = r.Label.First && r.Len == 0 && r.Metadata()[continuedKey] != nil
 	run.changed = run.changed || r.Len > 0

@@ -94,7 +94,7 @@ func (p *Plan) ineffectiveRunsAfter(ctx context.Context, src Source, last part) 
 }
 
 func (p *Plan) coverageOf(ctx context.Context, src Source, run *labeledRun) (c coverage, repeatable bool, _ error) {
-	c.actor = run.parts[0].actor
+	c.actor = run.parts[0].author.actor
 	all := store.Select(store.Filter{Namespace: p.config.Namespace})
 	revisions := related{mergeRanges(run.revisions())}
 	for r, err := range revisions.records(ctx, src, p.config, run.parts[0].revision-1, src.Revision()) {

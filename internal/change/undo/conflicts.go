@@ -90,8 +90,8 @@ func (p *Plan) noteCovered(e *entry, was state, by cause) {
 // mayRepeat reports whether a cause may be a repetition of the mistake: it lies in the selection,
 // and its actor has made a selected change. Anybody else's request is a decision.
 func (p *Plan) mayRepeat(by cause) bool {
-	head := p.head(by)
-	return p.actors[head.Actor] && p.selection.includes(head.Revision, head.Actor)
+	author := p.author(by)
+	return p.actors[author.actor] && p.selection.includes(by.revision, author)
 }
 
 // isUndecided is the replay's undecided.

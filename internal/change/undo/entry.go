@@ -68,7 +68,7 @@ func (s state) action(to state, now time.Time) effect.Action {
 type cause struct {
 	revision store.Revision // 0 for an excluded subject
 	millis   int64
-	actor    uint32 // 1 + its index in tables.actorNames
+	actor    uint32 // 1 + its index in tables.authors
 }
 
 func (c cause) exists() bool { return c.actor != 0 }

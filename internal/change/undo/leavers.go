@@ -100,7 +100,7 @@ func (p *Plan) trackRepeatedOffboarding(r *Record) {
 	}
 	for e := range p.ofSubject(d.Subject) {
 		if e.matches && e.want.stored && !e.have.stored && !p.isStructural(&e.key) {
-			p.noteLoss(e.key, p.newCause(r.Revision, r.Time, r.Actor))
+			p.noteLoss(e.key, p.newCause(r.Revision, r.Time, r.author()))
 			return
 		}
 	}

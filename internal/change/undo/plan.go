@@ -253,7 +253,7 @@ func (p *Plan) findCommands(ctx context.Context, src Source) error {
 		return err
 	}
 	for _, part := range p.commands.parts {
-		if part.changes > 0 && !p.selection.includes(part.revision, part.actor) {
+		if part.changes > 0 && !p.selection.includes(part.revision, part.author) {
 			p.OtherRevisions++
 		}
 	}
@@ -312,7 +312,7 @@ func (p *Plan) collectRecord(r *Record) error {
 
 func (p *Plan) count(r *Record) {
 	if p.Revisions == 0 {
-		p.first = p.newCause(r.Revision, r.Time, r.Actor)
+		p.first = p.newCause(r.Revision, r.Time, r.author())
 		p.ChangedAt = r.Time
 	}
 	p.Revisions++
@@ -349,7 +349,7 @@ func (p *Plan) followRecord(src Source, r *Record) error {
 		return nil
 	}
 	p.trackSubjectDeletion(r)
-	by := p.newCause(r.Revision, r.Time, r.Actor)
+	by := p.newCause(r.Revision, r.Time, r.author())
 	if r.Revision > p.first.revision && !r.Expiry && !p.isUndo(r) && !p.selection.selects(r) {
 		p.Unrecorded = p.Unrecorded || !r.HasRequests
 		if err := p.trackLosses(src, r, by); err != nil {

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/internal/change/cascade"
+	"github.com/pemba-authz/pemba/internal/protocol/attribution"
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
@@ -17,6 +18,7 @@ type Record struct {
 	hidden                     bool // from the caller's key
 
 	deleted *[]store.Deletion // nil until they are read
+	by      *author           // likewise
 }
 
 // NewRecord describes a revision within a namespace. For a store, r.Schema must report a new
@@ -44,4 +46,19 @@ func (r *Record) deletions() []store.Deletion {
 		r.deleted = new(r.Deletions())
 	}
 	return *r.deleted
+}
+
+// author is the caller that wrote a revision, and the person whom it named.
+type author struct{ actor, onBehalfOf string }
+
+func authorOf(r *store.RecordReader) author {
+	return author{actor: r.Actor, onBehalfOf: attribution.FromMetadata(r.Metadata()).OnBehalfOf}
+}
+
+// author is authorOf, which it reads only once.
+func (r *Record) author() author {
+	if r.by == nil {
+		r.by = new(authorOf(r.RecordReader))
+	}
+	return *r.by
 }

@@ -100,7 +100,7 @@ func (p *Plan) removalOf(r *Record) removal {
 			continue
 		}
 		if !m.by.exists() {
-			m.by = p.newCause(r.Revision, r.Time, r.Actor)
+			m.by = p.newCause(r.Revision, r.Time, r.author())
 			m.member = engine.Object{Type: f.Subject.Type, ID: f.Subject.ID}
 			if f.ResourceID != "" {
 				m.tenant = engine.Object{Type: f.ResourceType, ID: f.ResourceID}

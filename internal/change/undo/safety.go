@@ -107,7 +107,7 @@ func (p *Plan) safeSelection(ctx context.Context, src Source) (*Selection, error
 // withoutFilters widens a selection, but not to other actors' changes, which its filters left out.
 func (p *Plan) withoutFilters(ctx context.Context, src Source, s Selection) (*Selection, error) {
 	s.Filters = nil
-	if len(p.actors) == 1 && len(p.selection.single) == 0 {
+	if s.Actor == "" && len(p.actors) == 1 && len(p.selection.single) == 0 { // a person must not widen to the key
 		s.Actor = p.head(p.first).Actor
 	}
 	if s.Actor != "" {

@@ -86,13 +86,13 @@ func (s *Selection) Revisions() string {
 	return strings.Join(parts, ",")
 }
 
-// includes reports whether a revision lies in a range, and has the actor.
-func (s *Selection) includes(rev store.Revision, actor string) bool {
+// includes reports whether a revision lies in a range, and was written by or for the actor.
+func (s *Selection) includes(rev store.Revision, by author) bool {
 	i, _ := slices.BinarySearchFunc(s.Ranges, rev, func(x Range, rev store.Revision) int { return cmp.Compare(x.Last, rev) })
-	return i < len(s.Ranges) && rev >= s.Ranges[i].First && (s.Actor == "" || s.Actor == actor)
+	return i < len(s.Ranges) && rev >= s.Ranges[i].First && (s.Actor == "" || s.Actor == by.actor || s.Actor == by.onBehalfOf)
 }
 
-func (s *Selection) covers(r *Record) bool { return !r.Expiry && s.includes(r.Revision, r.Actor) }
+func (s *Selection) covers(r *Record) bool { return !r.Expiry && s.includes(r.Revision, r.author()) }
 
 // replaces reports whether a change outside the filter may have replaced a matching relationship.
 func (s *Selection) replaces(c store.Change) bool {

@@ -191,7 +191,7 @@ func (p *Plan) readStanding(ctx context.Context, src Source) error {
 		}
 		p.standing = append(p.standing, &standingUndo{
 			Selection: s, revisions: s.Revisions(), actors: stored.Actors, size: stored.Changes, updates: stored.Updates, inherits: stored.Inherits,
-			restoresAll: stored.RestoresAll, excludes: stored.Excludes, record: p.newCause(r.Revision, r.Time, r.Actor),
+			restoresAll: stored.RestoresAll, excludes: stored.Excludes, record: p.newCause(r.Revision, r.Time, authorOf(r)),
 			overlaps: parseRevisions(stored.Overlaps), blockers: parseRevisions(stored.Blockers), bans: stored.Bans, ranAt: r.Revision,
 		})
 		return nil

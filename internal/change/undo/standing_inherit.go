@@ -138,8 +138,7 @@ func (w *wholeUndo) overlap(ctx context.Context, covered []store.Filter) (*filte
 		if !e.other.exists() {
 			continue
 		}
-		by := p.head(e.other)
-		if slices.ContainsFunc(w.standing, func(u *standingUndo) bool { return u.includes(by.Revision, by.Actor) }) {
+		if slices.ContainsFunc(w.standing, func(u *standingUndo) bool { return u.includes(e.other.revision, p.author(e.other)) }) {
 			shared.addResource(e.key.Resource)
 		}
 	}
@@ -270,7 +269,7 @@ func (p *Plan) lacksGrant(joint, planned *view, prefix []byte) bool {
 // selected, the plan has a conflict instead.
 func (p *Plan) noteUnfinished(j *entry) {
 	for _, u := range p.standing {
-		if u.includes(j.since, u.Actor) && u.matches(store.Change{Relationship: j.key}) {
+		if u.includes(j.since, author{actor: u.Actor}) && u.matches(store.Change{Relationship: j.key}) {
 			p.Unfinished = appendUndo(p.Unfinished, u)
 		}
 	}

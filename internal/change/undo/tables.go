@@ -27,9 +27,9 @@ type tables struct {
 	reverse  *spool.Table // the reverseKey of each entry
 	subjects *spool.Table // a subjectState for the subject of each matching entry
 
-	kinds        map[string][]kind // of the entries, by resource type
-	actorNames   []string
-	actorNumbers map[string]uint32
+	kinds         map[string][]kind // of the entries, by resource type
+	authors       []author
+	authorNumbers map[author]uint32
 
 	open []*spool.Table
 	err  error
@@ -44,7 +44,7 @@ type subjectState struct {
 }
 
 func newTables(scratch spool.Config, pause func() error) *tables {
-	t := &tables{scratch: scratch, pause: pause, details: spool.Spool{Config: scratch}, kinds: map[string][]kind{}, actorNumbers: map[string]uint32{}}
+	t := &tables{scratch: scratch, pause: pause, details: spool.Spool{Config: scratch}, kinds: map[string][]kind{}, authorNumbers: map[author]uint32{}}
 	t.entries = t.newTable()
 	return t
 }
@@ -123,22 +123,29 @@ func (t *tables) earlierTrait(e *entry) (_ *engine.Trait, size int) {
 	return &engine.Trait{Expires: e.want.expires}, 0
 }
 
-func (t *tables) newCause(rev store.Revision, at time.Time, actor string) cause {
-	if t.actorNumbers[actor] == 0 {
-		t.actorNames = append(t.actorNames, actor)
-		t.actorNumbers[actor] = uint32(len(t.actorNames))
+func (t *tables) newCause(rev store.Revision, at time.Time, actor author) cause {
+	if t.authorNumbers[actor] == 0 {
+		t.authors = append(t.authors, actor)
+		t.authorNumbers[actor] = uint32(len(t.authors))
 	}
-	return cause{revision: rev, millis: at.UnixMilli(), actor: t.actorNumbers[actor]}
+	return cause{revision: rev, millis: at.UnixMilli(), actor: t.authorNumbers[actor]}
 }
 
 // exclusion is the cause of conflicts with an excluded subject.
-func (t *tables) exclusion() cause { return t.newCause(0, time.Time{}, "") }
+func (t *tables) exclusion() cause { return t.newCause(0, time.Time{}, author{}) }
 
 func (t *tables) head(c cause) *store.RecordHead {
 	if c.revision == 0 {
 		return &store.RecordHead{}
 	}
-	return &store.RecordHead{Revision: c.revision, Time: time.UnixMilli(c.millis).UTC(), Actor: t.actorNames[c.actor-1]}
+	return &store.RecordHead{Revision: c.revision, Time: time.UnixMilli(c.millis).UTC(), Actor: t.author(c).actor}
+}
+
+func (t *tables) author(c cause) author {
+	if c.revision == 0 {
+		return author{}
+	}
+	return t.authors[c.actor-1]
 }
 
 // insert adds the entry for a change, unless an earlier change has done so.

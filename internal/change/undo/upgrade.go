@@ -36,7 +36,8 @@ func (p *Plan) checkUnlinked(ctx context.Context, src Source) error {
 		if r.Len == 0 || r.Expiry || (!isLarge && !before.isLast) || len(r.Deletions()) > 0 { // filters link a delete
 			continue
 		}
-		if r.Time.Sub(before.time) < maxPartInterval && s.includes(before.revision, r.Actor) != s.includes(r.Revision, r.Actor) {
+		by := authorOf(r)
+		if r.Time.Sub(before.time) < maxPartInterval && s.includes(before.revision, by) != s.includes(r.Revision, by) {
 			return refuse("revisions %d and %d may belong to one change, but were written below cluster version 10, which did not record that; "+
 				"list them with \"pemba relationship changes\", and undo all revisions of the change without --whole", before.revision, r.Revision)
 		}

@@ -198,7 +198,7 @@ func (w *wholeUndo) follow(ctx context.Context) error {
 			return err
 		}
 		r := NewRecord(reader, p.config.Namespace)
-		by := w.replay.newCause(r.Revision, r.Time, r.Actor)
+		by := w.replay.newCause(r.Revision, r.Time, r.author())
 		if p.omitsInWhole(r) {
 			w.replay.omit(r, w.replay.tracked)
 			if p.ignoresRequests(r) {

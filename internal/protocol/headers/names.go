@@ -62,6 +62,10 @@ const (
 	// written twice.
 	IdempotencyKey = "idempotency-key"
 
+	// OnBehalfOf and Reason say for whom a write is made, and why. See package attribution.
+	OnBehalfOf = "pemba-on-behalf-of"
+	Reason     = "pemba-reason"
+
 	// Suspend lets a large change suspend permissions ("true"), or a schema write end that ("end").
 	Suspend = "pemba-suspend"
 

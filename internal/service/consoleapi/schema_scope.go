@@ -60,6 +60,7 @@ func (t *schemaTools) visibleVersion(ctx context.Context, snap *replica.Snapshot
 		}
 		if previous == 0 || slices.ContainsFunc(schema.Diff(from, to), func(c schema.Change) bool { return !key.Writes(schemapart.Changed(c), "") }) {
 			v.Actor = ""
+			v.OnBehalfOf = ""
 			v.Reason = ""
 		}
 	}

@@ -62,9 +62,9 @@ func (t *schemaTools) schemaVersion(snap *replica.Snapshot, rev store.Revision) 
 	v.Recorded = true
 	v.Time = apiconv.FromTime(head.Time)
 	v.Actor = head.Actor
-	if reason, ok := head.Metadata[backend.ReasonKey].(string); ok {
-		v.Reason = reason
-	}
+	claim := backend.SchemaClaim(head.Metadata)
+	v.OnBehalfOf = claim.OnBehalfOf
+	v.Reason = claim.Reason
 	return v, text, nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend/largechange"
 	"github.com/pemba-authz/pemba/internal/change/undo"
 	"github.com/pemba-authz/pemba/internal/openfga"
+	"github.com/pemba-authz/pemba/internal/protocol/attribution"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -145,7 +146,7 @@ func headsBack(ctx context.Context, snap *store.Snapshot, from store.Revision, f
 }
 
 func listsHead(req *pembav1.ListChangesRequest, h *store.RecordHead) bool {
-	return (req.Actor == "" || req.Actor == h.Actor) &&
+	return (req.Actor == "" || req.Actor == h.Actor || req.Actor == attribution.FromMetadata(h.Metadata).OnBehalfOf) &&
 		(req.Until == nil || !h.Time.After(req.Until.AsTime())) &&
 		(req.Kind != pembav1.ListChangesRequest_KIND_SCHEMA || h.Schema || req.StoreId != "") &&
 		(req.Kind == pembav1.ListChangesRequest_KIND_EXPIRED) == h.Expiry

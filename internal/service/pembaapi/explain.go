@@ -12,6 +12,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/attribution"
 	"github.com/pemba-authz/pemba/internal/protocol/relproto"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -116,7 +117,11 @@ func AddAuthors(ctx context.Context, snap *store.Snapshot, steps []*pembav1.Expl
 			return err
 		}
 		if ok {
-			s.Written = &pembav1.Authorship{Revision: uint64(h.Revision), Time: apiconv.FromTime(h.Time), Actor: h.Actor, Restored: h.Restored()}
+			claim := attribution.FromMetadata(h.Metadata)
+			s.Written = &pembav1.Authorship{
+				Revision: uint64(h.Revision), Time: apiconv.FromTime(h.Time), Actor: h.Actor, Restored: h.Restored(),
+				OnBehalfOf: claim.OnBehalfOf, Reason: claim.Reason,
+			}
 		}
 	}
 	return nil

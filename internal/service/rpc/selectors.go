@@ -10,6 +10,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/openfga"
+	"github.com/pemba-authz/pemba/internal/protocol/attribution"
 	"github.com/pemba-authz/pemba/internal/protocol/changeid"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
@@ -55,6 +56,9 @@ func CheckSelectors(p Policy, values func(header string) []string) error {
 	if p.Has(Writes) {
 		if err := cmp.Or(refuseDryRun(values), checkChangeID(values), checkBoolean(headers.AllowGain, values), checkBoolean(headers.AllowRemaining, values)); err != nil {
 			return err
+		}
+		if _, err := attribution.FromHeaders(values); err != nil { // a dry run would not notice
+			return apiconv.Invalid("%v", err)
 		}
 	}
 	return checkUnordered(values)

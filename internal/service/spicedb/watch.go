@@ -15,6 +15,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/openfga"
+	"github.com/pemba-authz/pemba/internal/protocol/attribution"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/request/scope"
@@ -332,6 +333,9 @@ func updateSize(u *v1.RelationshipUpdate) int {
 
 func (w *watcher) sendWithMetadata(resp *v1.WatchResponse, record *store.RecordReader) (err error) {
 	if encoded := record.Metadata(); len(encoded) > 0 {
+		if !attribution.FromMetadata(encoded).IsEmpty() {
+			encoded[attribution.ActorKey] = record.Actor
+		}
 		resp.OptionalTransactionMetadata, err = apiconv.FromMetadata(encoded)
 		resp.FullRevisionMetadata = []*structpb.Struct{resp.OptionalTransactionMetadata}
 	}

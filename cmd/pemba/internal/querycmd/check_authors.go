@@ -7,6 +7,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/lib/timeparse"
+	"github.com/pemba-authz/pemba/internal/protocol/attribution"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -16,10 +17,12 @@ type writtenJSON struct {
 	Time     string `json:"time,omitempty"` // of restored relationships, only tuples have one
 	Actor    string `json:"actor,omitempty"`
 	Restored bool   `json:"restored,omitempty"`
+	attribution.Claim
 }
 
 func writtenData(w *pembav1.Authorship) *writtenJSON {
 	d := &writtenJSON{Revision: w.GetRevision(), Actor: w.GetActor(), Restored: w.GetRestored()}
+	d.Claim = attribution.Claim{OnBehalfOf: w.GetOnBehalfOf(), Reason: w.GetReason()}
 	if w.GetTime() != nil {
 		d.Time = timeparse.Format(w.GetTime().AsTime())
 	}
@@ -32,10 +35,10 @@ func (w *writtenJSON) text() string {
 		return w.Actor
 	case w.Restored:
 		return fmt.Sprintf("at %s, %s", w.Time, w.Actor)
-	case w.Actor == "":
+	case w.Actor == "" && w.IsEmpty():
 		return fmt.Sprintf("at %s, revision %d", w.Time, w.Revision)
 	}
-	return fmt.Sprintf("at %s, revision %d, by %s", w.Time, w.Revision, w.Actor)
+	return fmt.Sprintf("at %s, revision %d, %s", w.Time, w.Revision, cli.By(w.Actor, w.Claim))
 }
 
 // authors has the retained writes of an explanation's relationships, by key.

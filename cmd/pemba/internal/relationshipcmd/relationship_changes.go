@@ -21,6 +21,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	"github.com/pemba-authz/pemba/internal/lib/timeparse"
+	"github.com/pemba-authz/pemba/internal/protocol/attribution"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -68,7 +69,7 @@ matching relationships. To revert a revision, use "pemba relationship undo".`,
 	}
 	c.Flags().StringVar(&from, "from", "", "oldest revision to list: "+cli.RevisionForms)
 	c.Flags().StringVar(&to, "to", "", "newest revision to list, in the same forms")
-	c.Flags().StringVar(&req.Actor, "actor", "", "list only the revisions of this key or person")
+	c.Flags().StringVar(&req.Actor, "actor", "", "list only the revisions by this key or person, or on their behalf")
 	c.Flags().StringVar(&match, "filter", "", "list only changes to matching relationships, such as document:plan or @user:ana")
 	c.Flags().StringVar(&kind, "kind", "", "list only revisions with this kind of change: "+changeKinds)
 	c.Flags().Uint32Var(&limit, "limit", 50, "maximum number of revisions; 0 for all")
@@ -90,7 +91,7 @@ func changesBound(ctx context.Context, cl *cli.Client, flag, text string) (uint6
 
 func listChanges(ctx context.Context, a *cli.App, cl *cli.Client, req *pembav1.ListChangesRequest, limit uint32) error {
 	ctx = withEncodedIDs(ctx, req.Filter, req.StoreId != "")
-	out := a.List("revision", "time", "actor", "created", "replaced", "deleted", "other")
+	out := a.List("revision", "time", "actor", "created", "replaced", "deleted", "other", "on_behalf_of", "reason")
 	for {
 		req.Limit = changesPage
 		if limit > 0 {
@@ -164,6 +165,7 @@ type changesJSON struct {
 	Metadata    map[string]any  `json:"metadata,omitempty"`
 	Examples    []operationJSON `json:"examples,omitempty"`
 	UndoRefusal string          `json:"undo_refusal,omitempty"`
+	attribution.Claim
 }
 
 type operationJSON struct {
@@ -176,6 +178,7 @@ func revisionItem(r *pembav1.RevisionChanges) cli.Item {
 		Revision: r.Revision, Time: timeparse.Format(r.Time.AsTime()), Actor: r.Actor, Created: r.Created, Replaced: r.Replaced, Deleted: r.Deleted,
 		Tuples: r.Tuples, Documents: r.Documents, Schema: r.Schema, Expiry: r.Expiry, Metadata: r.Metadata.AsMap(), UndoRefusal: r.UndoRefusal,
 	}
+	d.Claim = attribution.FromMetadata(d.Metadata)
 	for _, u := range r.Examples {
 		d.Examples = append(d.Examples, operationJSON{operationWord(u), backup.RelationshipData(cli.RelationshipFrom(u.Relationship))})
 	}
@@ -191,8 +194,11 @@ func revisionItem(r *pembav1.RevisionChanges) cli.Item {
 	undoes, _ := d.Metadata["undoes"].(string) // any writer can set it
 	other.add(undoes != "" && strings.Trim(undoes, "0123456789.,") == "", "undoes "+undoes)
 	return cli.Item{
-		Text:  cli.Words(fmt.Sprint(d.Revision), d.Time, d.Actor, append(counts, other...).String()) + updateLines(r.Examples, d.Created+d.Replaced+d.Deleted),
-		Cells: []string{fmt.Sprint(d.Revision), d.Time, d.Actor, fmt.Sprint(d.Created), fmt.Sprint(d.Replaced), fmt.Sprint(d.Deleted), other.String()},
+		Text: cli.Words(fmt.Sprint(d.Revision), d.Time, cli.Author(d.Actor, d.Claim), append(counts, other...).String()) + updateLines(r.Examples, d.Created+d.Replaced+d.Deleted),
+		Cells: []string{
+			fmt.Sprint(d.Revision), d.Time, d.Actor, fmt.Sprint(d.Created), fmt.Sprint(d.Replaced), fmt.Sprint(d.Deleted), other.String(),
+			cli.TextCell(d.OnBehalfOf), cli.TextCell(d.Reason),
+		},
 		Value: d,
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backup"
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/protocol/attribution"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 )
 
@@ -28,6 +29,7 @@ type eventJSON struct {
 	Time         string              `json:"time,omitempty"` // missing: it is not known any more
 	Actor        string              `json:"actor,omitempty"`
 	Metadata     any                 `json:"metadata,omitempty"`
+	attribution.Claim
 }
 
 func relationshipHistoryCommand(a *cli.App) *cobra.Command {
@@ -44,7 +46,7 @@ author, as far back as the history is retained.`,
 				return cli.Usagef("%w", err)
 			}
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
-				out := a.List("revision", "operation", "relationship", "time", "actor")
+				out := a.List("revision", "operation", "relationship", "time", "actor", "on_behalf_of", "reason")
 				since, err := printHistory(c.Context(), a, cl, req, out)
 				err = errors.Join(err, out.Close())
 				if err == nil && since != "" {
@@ -110,11 +112,13 @@ func eventItem(e *consolev1.HistoryEvent) cli.Item {
 		d.Time = e.GetTime().AsTime().Format(time.RFC3339)
 	}
 	if m := e.GetMetadata(); m != nil {
-		d.Metadata = m.AsMap()
+		metadata := m.AsMap()
+		d.Metadata = metadata
+		d.Claim = attribution.FromMetadata(metadata)
 	}
 	revision := strconv.FormatUint(d.Revision, 10)
 	return cli.Item{
-		Text:  fmt.Sprintf("%s  %-8s  %s", revision, d.Operation, cli.Words(r.String(), d.Time, d.Actor)),
-		Cells: []string{revision, d.Operation, r.String(), d.Time, d.Actor}, Value: d,
+		Text:  fmt.Sprintf("%s  %-8s  %s", revision, d.Operation, cli.Words(r.String(), d.Time, cli.Author(d.Actor, d.Claim))),
+		Cells: []string{revision, d.Operation, r.String(), d.Time, d.Actor, cli.TextCell(d.OnBehalfOf), cli.TextCell(d.Reason)}, Value: d,
 	}
 }

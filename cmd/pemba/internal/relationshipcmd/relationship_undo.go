@@ -67,7 +67,7 @@ More than 1000 updates take several transactions. If interrupted, repeat the com
 	c.Flags().BoolVar(&u.selection.Whole, "whole", false, "also undo the other transactions of the changes that these revisions belong to")
 	c.Flags().StringSliceVar(&u.changeIDs, "change-id", nil, "select the change with this `ID`, which an interrupted command prints instead of a revision; implies --whole. ID@REVISION leaves out the runs that ended by then")
 	c.Flags().BoolVar(&u.selection.Ineffective, "ineffective", false, "also select the same actors' revisions in a range that changed nothing, such as repetitions of the mistake")
-	c.Flags().StringVar(&u.selection.Actor, "actor", "", "undo only the revisions of this key or person")
+	c.Flags().StringVar(&u.selection.Actor, "actor", "", "undo only the revisions by this key or person, or on their behalf")
 	c.Flags().StringVar(&u.filter, "filter", "", "undo only changes to matching relationships, such as document:plan or @user:ana")
 	c.Flags().StringArrayVar(&u.selection.ExcludedSubjects, "exclude-subject", nil, "restore no grant and lift no ban of this subject, as TYPE:ID (repeatable)")
 	c.Flags().StringArrayVar(&u.selection.IncludedSubjects, "include-subject", nil, "restore the access of this subject although it may have left, as TYPE:ID (repeatable)")

@@ -12,6 +12,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backup"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/lib/retry"
+	"github.com/pemba-authz/pemba/internal/protocol/attribution"
 	"github.com/pemba-authz/pemba/internal/protocol/liveness"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -210,13 +211,17 @@ func (w *watcher) follow(ctx context.Context, cl *cli.Client) error {
 // from: the changes of a revision may come in several responses.
 func (w *watcher) show(r *v1.WatchResponse) error {
 	at := r.GetChangesThrough().GetToken()
+	actor, claim := attribution.FromWatch(r.GetOptionalTransactionMetadata().AsMap())
 	for _, u := range r.GetUpdates() {
-		if err := w.event(updateEvent(at, u)); err != nil {
+		e := updateEvent(at, u)
+		e.Actor = actor
+		e.Claim = claim
+		if err := w.event(e); err != nil {
 			return err
 		}
 	}
 	if r.GetSchemaUpdated() {
-		if err := w.event(watchJSON{Revision: at, Operation: "schema"}); err != nil {
+		if err := w.event(watchJSON{Revision: at, Operation: "schema", Actor: actor, Claim: claim}); err != nil {
 			return err
 		}
 	}
@@ -243,7 +248,9 @@ type watchJSON struct {
 	Revision     string               `json:"revision"`
 	Operation    string               `json:"operation"` // touch, delete or schema
 	Relationship *backup.Relationship `json:"relationship,omitempty"`
-	text         string               // of the relationship
+	Actor        string               `json:"actor,omitempty"` // only with a claim
+	attribution.Claim
+	text string // of the relationship
 }
 
 func updateEvent(at string, u *v1.RelationshipUpdate) watchJSON {
@@ -262,5 +269,5 @@ func (e watchJSON) item(color cli.Palette) cli.Item {
 	if e.text != "" {
 		text += " " + e.text
 	}
-	return cli.Item{Text: text, Value: e}
+	return cli.Item{Text: cli.Words(text, cli.By(e.Actor, e.Claim)), Value: e}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/protocol/attribution"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
 )
 
@@ -17,12 +18,13 @@ const historyPage = 1_000
 
 // schemaVersionJSON is a schema that was written, as data.
 type schemaVersionJSON struct {
-	Revision uint64 `json:"revision"`
-	Token    string `json:"token"`
-	Time     string `json:"time,omitempty"` // missing: it is not known any more
-	Actor    string `json:"actor,omitempty"`
-	Reason   string `json:"reason,omitempty"`
-	Bytes    uint64 `json:"bytes"`
+	Revision   uint64 `json:"revision"`
+	Token      string `json:"token"`
+	Time       string `json:"time,omitempty"` // missing: it is not known any more
+	Actor      string `json:"actor,omitempty"`
+	OnBehalfOf string `json:"on_behalf_of,omitempty"`
+	Reason     string `json:"reason,omitempty"`
+	Bytes      uint64 `json:"bytes"`
 }
 
 func schemaHistoryCommand(a *cli.App) *cobra.Command {
@@ -34,7 +36,7 @@ with pemba schema read --at REVISION.`,
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
-				out := a.List("revision", "time", "actor", "reason", "bytes")
+				out := a.List("revision", "time", "actor", "reason", "bytes", "on_behalf_of")
 				return errors.Join(printSchemas(c.Context(), a, cl, out), out.Close())
 			})
 		},
@@ -49,13 +51,14 @@ func printSchemas(ctx context.Context, a *cli.App, cl *cli.Client, out *cli.Prin
 			return err
 		}
 		for _, s := range page.GetSchemas() {
-			d := schemaVersionJSON{Revision: s.GetRevision(), Token: s.GetWrittenAt().GetToken(), Actor: s.GetActor(), Reason: s.GetReason(), Bytes: s.GetBytes()}
+			d := schemaVersionJSON{Revision: s.GetRevision(), Token: s.GetWrittenAt().GetToken(), Actor: s.GetActor(), OnBehalfOf: s.GetOnBehalfOf(), Reason: s.GetReason(), Bytes: s.GetBytes()}
 			if s.GetRecorded() {
 				d.Time = s.GetTime().AsTime().Format(time.RFC3339)
 			}
 			revision := strconv.FormatUint(d.Revision, 10)
-			text := cli.Words(revision, d.Time, d.Actor, d.Reason)
-			if err := out.Add(cli.Item{Text: text, Cells: []string{revision, d.Time, d.Actor, d.Reason, strconv.FormatUint(d.Bytes, 10)}, Value: d}); err != nil {
+			text := cli.Words(revision, d.Time, cli.Author(d.Actor, attribution.Claim{OnBehalfOf: d.OnBehalfOf}), cli.OneLine(d.Reason))
+			cells := []string{revision, d.Time, d.Actor, cli.TextCell(d.Reason), strconv.FormatUint(d.Bytes, 10), cli.TextCell(d.OnBehalfOf)}
+			if err := out.Add(cli.Item{Text: text, Cells: cells, Value: d}); err != nil {
 				return err
 			}
 		}

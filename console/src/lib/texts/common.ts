@@ -43,7 +43,8 @@ export const common = {
   readAt: 'Read at',
   written: 'written',
   restored: 'restored from a backup', // also how the server names the author of a restore
-  by: (name: string) => `by ${name},`,
+  by: (name: string) => `by ${name}`,
+  onBehalfOf: 'for',
   momentExample: 'Revision, or 20m',
   badDate: { date: 'Enter a complete, valid date, or clear the field.', 'datetime-local': 'Enter a complete, valid date and time, or clear the field.' },
   badHidden: 'A collapsed field is incomplete. Expand it, then correct or clear it.',

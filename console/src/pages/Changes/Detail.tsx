@@ -1,5 +1,6 @@
 import { Stack, Text } from '@mantine/core'
 import type { RevisionChangesJson } from '../../api/gen/pemba/v1/change_service_pb'
+import { claimOf } from '../../components/Claim'
 import { ComparisonBetween } from '../../components/Comparison'
 import { Dialog } from '../../components/Dialog'
 import { Updates } from '../../components/Updates'
@@ -16,7 +17,7 @@ export function Detail({ change: c, onClose }: { change: RevisionChangesJson; on
   return (
     <Dialog opened onClose={onClose} title={t.title(revisionOf(c))} size="xl">
       <Stack gap="sm">
-        <Text size="sm"><Summary of={c} /> · <Written of={{ actor: c.actor, time: c.time }} /></Text>
+        <Text size="sm"><Summary of={c} /> · <Written of={{ actor: c.actor, time: c.time, ...claimOf(c.metadata) }} /></Text>
         {Object.keys(c.metadata ?? {}).length > 0 && <Text size="sm" className="app-mono">{JSON.stringify(c.metadata)}</Text>}
         {total > 0 && <Updates first={c.examples ?? []} total={total} />}
         {previous > 0n && (total > 0 || c.schema || Number(c.tuples ?? 0) > 0) && <ComparisonBetween from={String(previous)} to={revisionOf(c)} />}

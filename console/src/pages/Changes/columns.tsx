@@ -2,6 +2,7 @@ import { use } from 'react'
 import type { RevisionChangesJson } from '../../api/gen/pemba/v1/change_service_pb'
 import { InStore } from '../../api/inStore'
 import { PortalNames } from '../../api/portal/names'
+import { Claim, claimOf } from '../../components/Claim'
 import type { Column } from '../../components/DataTable'
 import { Named } from '../../components/Named'
 import { Said } from '../../components/Said'
@@ -27,10 +28,15 @@ export function Summary({ of: c }: { of: RevisionChangesJson }) {
   ].filter(Boolean).join(', ')
 }
 
+function Author({ of: c }: { of: RevisionChangesJson }) {
+  const actor = c.actor ? <PortalNames value><Named of={c.actor} /></PortalNames> : <span className="app-step-kind">{texts.workbench.history.nobody}</span>
+  return <>{actor}<Claim of={claimOf(c.metadata)} /></>
+}
+
 export const columns: Column<RevisionChangesJson>[] = [
   { id: 'revision', phone: 'folded', header: t.columns.revision, width: '90px', cell: revisionOf },
   { id: 'time', phone: 'summary', header: t.columns.time, width: 'minmax(130px, 1fr)', cell: (c) => c.time && <Instant at={c.time} /> },
-  { id: 'actor', phone: 'summary', header: t.columns.actor, width: 'minmax(160px, 1fr)', cell: (c) => (c.actor ? <PortalNames value><Named of={c.actor} /></PortalNames> : <span className="app-step-kind">{texts.workbench.history.nobody}</span>) },
+  { id: 'actor', phone: 'summary', header: t.columns.actor, width: 'minmax(160px, 1fr)', cell: (c) => <Author of={c} /> },
   { id: 'counts', phone: 'title', header: t.columns.counts, width: 'minmax(120px, 1fr)', cell: (c) => <Summary of={c} /> },
   { id: 'example', phone: 'title', header: t.columns.example, width: 'minmax(240px, 2.5fr)', cell: (c) => c.examples?.[0]?.relationship && <Said brief of={c.examples[0].relationship} deleted={c.examples[0].operation === 'OPERATION_DELETE'} /> },
 ]

@@ -2,6 +2,7 @@ import { useState } from 'react'
 import { Button, Group, Table, Text } from '@mantine/core'
 import type { SchemaVersionJson } from '../../api/gen/pemba/console/v1/schema_tools_pb'
 import { useSchemaDiff, useSchemaHistory, useSchemaText } from '../../api/schemaTools'
+import { Claim } from '../../components/Claim'
 import { Dialog } from '../../components/Dialog'
 import { Failure } from '../../components/Failure'
 import { Loading } from '../../components/Loading'
@@ -29,7 +30,7 @@ export function HistoryTab() {
           {all.map((v, i) => (
             <Table.Tr key={v.revision}>
               <Table.Td>{v.time ? <time dateTime={v.time} title={moment(new Date(v.time))}>{ago(new Date(v.time), now)}</time> : t.historyOld}</Table.Td>
-              <Table.Td>{v.recorded ? v.actor || texts.workbench.history.nobody : t.historyOld}</Table.Td>
+              <Table.Td>{v.recorded ? v.actor || texts.workbench.history.nobody : t.historyOld}<Claim of={{ onBehalfOf: v.onBehalfOf }} /></Table.Td>
               <Table.Td>{v.reason}</Table.Td>
               <Table.Td>{v.revision ?? '0'}</Table.Td>
               <Table.Td>
