@@ -28,14 +28,23 @@ func (v *view) where(ctx context.Context, objectType string) (*engine.ResourceFi
 		return nil, invalid("the header Pemba-Where is %.300q; write RELATION@USER, such as parent@folder:plans. "+
 			"Unless that is ASCII, percent-encode all of it as UTF-8, including the @", values[0])
 	}
-	if _, err := v.model.Type(objectType, relation); err != nil {
-		return nil, invalid("the header Pemba-Where: %v", err)
-	}
-	subject, err := v.model.User(user)
+	filter, err := v.resourceFilter(objectType, relation, user)
 	if err != nil {
 		return nil, invalid("the header Pemba-Where: %v", err)
 	}
 	_ = grpc.SetHeader(ctx, metadata.Pairs(headers.Where, values[0])) // it fails only if the caller has left
+	return filter, nil
+}
+
+// resourceFilter validates a filter against the model.
+func (v *view) resourceFilter(objectType, relation, user string) (*engine.ResourceFilter, error) {
+	if _, err := v.model.Type(objectType, relation); err != nil {
+		return nil, err
+	}
+	subject, err := v.model.User(user)
+	if err != nil {
+		return nil, err
+	}
 	return &engine.ResourceFilter{Relation: relation, Subject: subject}, nil
 }
 

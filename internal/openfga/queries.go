@@ -55,14 +55,22 @@ func (s Queries) Relations(typeName string) (names []string) {
 }
 
 func (s Queries) question(r *pembav1.StoreQuery) (q question, err error) {
-	q = question{relation: r.GetRelation(), values: fgamodel.Values(r.GetContext())}
+	contextual, err := contextualKeys(r.GetContextualTuples())
+	if err != nil {
+		return q, err
+	}
+	q, err = s.v.newQuestion(r.GetRelation(), contextual, r.GetContext())
+	if err != nil {
+		return q, err
+	}
 	if q.relation == "" {
 		return q, invalid("the relation is missing")
 	}
 	if q.object.Type, err = s.v.model.Type(r.GetObjectType(), q.relation); err != nil {
 		return q, err
 	}
-	if q.user.Type, err = s.v.model.Type(r.GetUserType(), ""); err != nil {
+	q.user.Relation = r.GetUserRelation()
+	if q.user.Type, err = s.v.model.Type(r.GetUserType(), q.user.Relation); err != nil {
 		return q, err
 	}
 	q.object.ID = r.GetObjectId()
@@ -77,12 +85,41 @@ func (s Queries) question(r *pembav1.StoreQuery) (q question, err error) {
 			return q, invalid("the user id %.600q is malformed: it must not be '*', contain spaces, ':' or '#', or exceed 512 characters with its type", q.user.ID)
 		}
 	}
+	if r.GetUserWildcard() {
+		if q.user.ID != "" || q.user.Relation != "" {
+			return q, invalid("user_wildcard excludes user_id and user_relation")
+		}
+		q.user.ID = engine.Wildcard
+	}
 	return q, nil
+}
+
+func namesUser(r *pembav1.StoreQuery) bool { return r.GetUserId() != "" || r.GetUserWildcard() }
+
+// filter returns the filter of a search with the names of the shared model, or nil.
+func (s Queries) filter(r *pembav1.SearchRequest) (*engine.ResourceFilter, error) {
+	where := r.GetWhere()
+	if where == nil {
+		return nil, nil
+	}
+	if r.GetQuery().GetObjectId() != "" {
+		return nil, invalid("where applies only to a search for objects")
+	}
+	if where.GetRelation() == "" {
+		return nil, invalid("where: the relation is missing")
+	}
+	object := where.GetSubject().GetObject()
+	user := engine.Subject{Object: engine.Object{Type: object.GetObjectType(), ID: object.GetObjectId()}, Relation: where.GetSubject().GetOptionalRelation()}
+	filter, err := s.v.resourceFilter(r.GetQuery().GetObjectType(), where.GetRelation(), user.String())
+	if err != nil {
+		return nil, invalid("where: %v", err)
+	}
+	return filter, nil
 }
 
 // Check answers a query that has both ids.
 func (s Queries) Check(ctx context.Context, r *pembav1.StoreQuery) (engine.Answer, error) {
-	if r.GetObjectId() == "" || r.GetUserId() == "" {
+	if r.GetObjectId() == "" || !namesUser(r) {
 		return engine.Answer{}, invalid("a check needs both object_id and user_id")
 	}
 	q, err := s.question(r)
@@ -96,11 +133,15 @@ func (s Queries) Check(ctx context.Context, r *pembav1.StoreQuery) (engine.Answe
 
 // Search calls found for each certain or conditional result after a place. size is the number of results
 // that the caller expects to read; 0 for all. listing is as in engine.Engine.
-func (s Queries) Search(ctx context.Context, r *pembav1.StoreQuery, listing, after string, size int, found func(result engine.SubjectResult, place string) error) (err error) {
-	if (r.GetObjectId() == "") == (r.GetUserId() == "") {
+func (s Queries) Search(ctx context.Context, r *pembav1.SearchRequest, listing, after string, size int, found func(result engine.SubjectResult, place string) error) (err error) {
+	if (r.GetQuery().GetObjectId() != "") == namesUser(r.GetQuery()) {
 		return invalid("a search needs either object_id or user_id")
 	}
-	q, err := s.question(r)
+	q, err := s.question(r.GetQuery())
+	if err != nil {
+		return err
+	}
+	q.where, err = s.filter(r)
 	if err != nil {
 		return err
 	}
@@ -118,12 +159,16 @@ func (s Queries) Search(ctx context.Context, r *pembav1.StoreQuery, listing, aft
 		return found(result, place)
 	}
 	if q.object.ID == "" {
-		return unanswered(forEach(e.LookupResources(ctx, q.object.Type, q.relation, q.user, after), func(o engine.Resource) error {
+		candidates, err := q.objectCandidates(ctx, e)
+		if err != nil {
+			return unanswered(err)
+		}
+		return unanswered(forEach(candidates.Results(ctx, e, after), func(o engine.Resource) error {
 			return take(engine.SubjectResult{ID: o.ID, State: o.State, Missing: o.Missing}, o.Place())
 		}))
 	}
 	record.Call = "lookup_subjects"
-	return unanswered(forEach(e.LookupSubjects(ctx, q.object, q.relation, q.user.Type, "", after), func(u engine.SubjectResult) error {
+	return unanswered(forEach(e.LookupSubjects(ctx, q.object, q.relation, q.user.Type, q.user.Relation, after), func(u engine.SubjectResult) error {
 		return take(u, u.Place())
 	}))
 }

@@ -52,11 +52,8 @@ type Explanation struct {
 
 // Explain answers a check with its reasons.
 func (s *Service) Explain(ctx context.Context, r *pembav1.ExplainCheckRequest) (*Explanation, error) {
-	contextual := &fga.ContextualTupleKeys{}
-	for _, t := range r.GetContextualTuples() {
-		contextual.TupleKeys = append(contextual.TupleKeys, tupleKey(t))
-	}
-	if err := Validate(contextual); err != nil {
+	contextual, err := contextualKeys(r.GetContextualTuples())
+	if err != nil {
 		return nil, err
 	}
 	v, err := s.openAt(ctx, scope{r.GetStoreId(), true, r.GetModelId(), true}, r.GetAt(), s.openAnswering)
@@ -64,7 +61,7 @@ func (s *Service) Explain(ctx context.Context, r *pembav1.ExplainCheckRequest) (
 		return nil, err
 	}
 	defer v.close(ctx)
-	q, err := v.checkQuestion(r, contextual.TupleKeys, r.GetContext())
+	q, err := v.checkQuestion(r, contextual, r.GetContext())
 	if err != nil {
 		return nil, err
 	}
@@ -100,6 +97,18 @@ func (v *view) explain(ctx context.Context, q *question, remedies int) (*Explana
 		}
 	}
 	return x, nil
+}
+
+// contextualKeys converts contextual tuples, and validates their form.
+func contextualKeys(tuples []*pembav1.Tuple) ([]*fga.TupleKey, error) {
+	if len(tuples) == 0 {
+		return nil, nil
+	}
+	contextual := &fga.ContextualTupleKeys{}
+	for _, t := range tuples {
+		contextual.TupleKeys = append(contextual.TupleKeys, tupleKey(t))
+	}
+	return contextual.TupleKeys, Validate(contextual)
 }
 
 func tupleKey(t *pembav1.Tuple) *fga.TupleKey {

@@ -41,7 +41,7 @@ func (s *storeQueryService) Evaluate(ctx context.Context, r *pembav1.EvaluateReq
 		return nil, err
 	}
 	defer done()
-	resp := &pembav1.EvaluateResponse{StoreId: r.StoreId}
+	resp := &pembav1.EvaluateResponse{StoreId: r.StoreId, EvaluatedAt: apiconv.FromToken(queries.Token())}
 	for i, check := range r.Checks {
 		if i%shortBatch == shortBatch-1 {
 			if err := backend.Pause(ctx); err != nil {
@@ -92,7 +92,7 @@ func (s *storeQueryService) Search(r *pembav1.SearchRequest, out grpc.ServerStre
 			return err
 		}
 	}
-	return withUnknownReason(queries.Search(ctx, r.Query, listing, after, headers.ExpectedPage(ctx), func(found engine.SubjectResult, place string) error {
+	return withUnknownReason(queries.Search(ctx, r, listing, after, headers.ExpectedPage(ctx), func(found engine.SubjectResult, place string) error {
 		resp := &pembav1.SearchResponse{StoreId: r.StoreId, Id: found.ID, AfterResultCursor: cursors.At(place)}
 		if found.State != engine.Yes {
 			if !r.WithConditional {
@@ -102,9 +102,36 @@ func (s *storeQueryService) Search(r *pembav1.SearchRequest, out grpc.ServerStre
 		}
 		for _, user := range found.Excluded {
 			resp.ExcludedIds = append(resp.ExcludedIds, user.ID)
+			if user.State != engine.Conditional {
+				continue
+			}
+			if resp.ConditionalExclusions == nil {
+				resp.ConditionalExclusions = map[string]*v1.PartialCaveatInfo{}
+			}
+			resp.ConditionalExclusions[user.ID] = apiconv.FromMissing(user.Missing)
 		}
 		return out.Send(resp)
 	}))
+}
+
+// Expand returns the tree of a relation.
+func (s *storeQueryService) Expand(ctx context.Context, r *pembav1.StoreExpandRequest) (*pembav1.ExpandResponse, error) {
+	queries, err := s.Stores.OpenQueries(ctx, r.StoreId, r.ModelId, "")
+	if err != nil {
+		return nil, err
+	}
+	defer queries.Close()
+	done, err := s.Work(ctx, backend.ShortWork)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	tree, err := queries.Expand(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	out, err := fromExpansion(tree)
+	return &pembav1.ExpandResponse{ExpandedAt: apiconv.FromToken(queries.Token()), Tree: out}, err
 }
 
 // newCursors returns signed cursors if it can, because those allow another context on each page.

@@ -212,6 +212,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 	"pemba.v1.StoreQueryService": {
 		"Evaluate": {RoleCheck, ruleFor(storeRule), Decides | Checks | ClockAware | TakesAt},
 		"Search":   {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt},
+		"Expand":   {RoleRead, ruleFor(storeRule), Decides | ClockAware | TakesAt},
 	},
 	"pemba.v1.StoreService": {
 		"DescribeStore":      {RoleRead, ruleFor(storeRule), ClockAware},

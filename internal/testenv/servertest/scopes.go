@@ -196,7 +196,7 @@ const IsolationFields = `"resource": $R
 "tuple_key": {"object": "doc:1", "relation": "viewer"}
 "writes": {"tuple_keys": [$T]}
 "checks": [{"tuple_key": $T, "correlation_id": "1"}]
-"query": {"objectType": "doc", "objectId": "1", "relation": "viewer", "userType": "user"}
+"query": {"objectType": "doc", "relation": "viewer", "userType": "user", "userId": "ana"}
 "type": "doc"
 "relation": "viewer"
 "user": "user:ana"

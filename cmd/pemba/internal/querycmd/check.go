@@ -1,13 +1,10 @@
 package querycmd
 
 import (
-	"cmp"
-	"context"
 	"fmt"
 	"strings"
 	"time"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/structpb"
 
@@ -26,38 +23,36 @@ func PermissionCommands(a *cli.App) *cobra.Command {
 
 // askFlags are what every question may be given.
 type askFlags struct {
-	at      string
-	context string
-
+	targetFlags
+	context    string
 	contextual []string
 }
 
 func (f *askFlags) declare(c *cobra.Command) {
-	cli.AtFlag(c, &f.at)
+	f.targetFlags.declare(c)
 	c.Flags().StringVar(&f.context, "caveat-context", "", "values for caveats, as a JSON object; a server accepts 65,536 bytes by default")
 	c.Flags().StringArrayVar(&f.contextual, "contextual", nil, "a relationship that holds for this request only, such as group:eng#member@user:ana; may be repeated")
 }
 
-// values returns the values for caveats, nil for none.
-func (f *askFlags) values() (*structpb.Struct, error) {
-	return ContextFlag("--caveat-context", f.context)
-}
-
-// relationships returns the contextual relationships.
-func (f *askFlags) relationships() ([]*v1.Relationship, error) {
-	var all []*v1.Relationship
+// given returns the values for caveats and the contextual relationships.
+func (f *askFlags) given() (Given, error) {
+	values, err := ContextFlag("--caveat-context", f.context)
+	if err != nil {
+		return Given{}, err
+	}
+	given := Given{Values: values}
 	for _, text := range f.contextual {
-		r, err := engine.ParseRelationship(strings.TrimSpace(text))
+		r, err := f.syntax().relationship(strings.TrimSpace(text))
 		if err != nil {
-			return nil, cli.Usagef("--contextual %.200q: %w", text, err)
+			return Given{}, cli.Usagef("--contextual %.200q: %w", text, err)
 		}
 		m, err := relproto.Relationship(r, cli.StructOf)
 		if err != nil {
-			return nil, cli.Usagef("--contextual %.200q: %w", text, err)
+			return Given{}, cli.Usagef("--contextual %.200q: %w", text, err)
 		}
-		all = append(all, m)
+		given.Contextual = append(given.Contextual, m)
 	}
-	return all, nil
+	return given, nil
 }
 
 // ContextFlag reads the JSON object in a flag; nil if it is empty.
@@ -98,23 +93,23 @@ func checkCommand(a *cli.App, exitStatusDefault bool) *cobra.Command {
 		Long: `Answers allow, deny or conditional (the answer depends on caveat values that were not
 given). With --explain it shows every step with its relationship, who wrote that and when,
 and for a denial the changes to relationships that would allow it, least access first.`,
-		Example: "  pemba check document:plan view user:ana --explain\n  pemba check document:plan#view@user:ana --at 20m\n  pemba check document:plan view user:ana --contextual group:eng#member@user:ana",
+		Example: "  pemba check document:plan view user:ana --explain\n  pemba check document:plan#view@user:ana --at 20m\n  pemba check document:plan view user:ana --contextual group:eng#member@user:ana\n  pemba check document:plan viewer user:ana --store docs",
 		Args:    cli.RangeArgs(1, 3, checkArgs),
 		RunE: func(c *cobra.Command, args []string) error {
-			q, err := questionOfArgs(c, args)
+			q, err := questionOfArgs(c, f.syntax(), args)
 			if err != nil {
 				return err
 			}
-			values, err := f.values()
+			given, err := f.given()
 			if err != nil {
 				return err
 			}
-			contextual, err := f.relationships()
-			if err != nil {
-				return err
-			}
-			return a.WithClientAt(c.Context(), f.at, func(cl *cli.Client, at string) error {
-				r, err := answer(c.Context(), withContextual(cl, contextual), q, at, values, explain)
+			return f.withTarget(c.Context(), a, given, func(t target) error {
+				ask := t.check
+				if explain {
+					ask = t.explain
+				}
+				r, err := ask(c.Context(), q)
 				if err != nil {
 					return err
 				}
@@ -137,18 +132,18 @@ and for a denial the changes to relationships that would allow it, least access 
 
 const checkArgs = "RESOURCE PERMISSION SUBJECT, or type:id#permission@type:id"
 
-func questionOfArgs(c *cobra.Command, args []string) (Question, error) {
+func questionOfArgs(c *cobra.Command, syntax argSyntax, args []string) (Question, error) {
 	if len(args) == 3 {
-		resource, subject, err := ParseQuestion(args[0], args[1], args[2])
+		q, err := syntax.question(args[0], args[1], args[2])
 		if err != nil {
 			return Question{}, cli.Usagef("%w", err)
 		}
-		return Question{resource, args[1], subject}, nil
+		return q, nil
 	}
 	if len(args) != 1 || !strings.Contains(args[0], "@") {
 		return Question{}, cli.Needs(c, checkArgs)
 	}
-	r, err := engine.ParseRelationship(args[0])
+	r, err := syntax.relationship(args[0])
 	if err != nil {
 		return Question{}, cli.Usagef("%w", err)
 	}
@@ -169,10 +164,8 @@ type Question struct {
 
 // ParseQuestion reads the three parts that check takes.
 func ParseQuestion(resource, permission, subject string) (engine.Object, engine.Subject, error) {
-	o, err1 := engine.ParseObject(resource)
-	err2 := engine.CheckRelationName(permission)
-	s, err3 := engine.ParseSubject(subject)
-	return o, s, cmp.Or(err1, err2, err3)
+	q, err := schemaSyntax.question(resource, permission, subject)
+	return q.Resource, q.Subject, err
 }
 
 // result is the answer to a question, with its explanation when that was asked.
@@ -184,25 +177,6 @@ type result struct {
 	leftOut   int // steps that are not among them
 	authors   authors
 	nearest   []engine.Remedy
-}
-
-// answer asks a question.
-func answer(ctx context.Context, c *cli.Client, q Question, at string, values *structpb.Struct, explain bool) (result, error) {
-	if explain {
-		return Explain(ctx, c, q, at, values)
-	}
-	r, err := c.Permissions.CheckPermission(ctx, &v1.CheckPermissionRequest{
-		Consistency: cli.ConsistencyAt(at), Resource: relproto.Object(q.Resource), Permission: q.Permission,
-		Subject: relproto.Subject(q.Subject), Context: values,
-	})
-	if err != nil {
-		return result{}, err
-	}
-	answer := engine.Answer{State: cli.StateOf(r.GetPermissionship()), Missing: r.GetPartialCaveatInfo().GetMissingRequiredContext()}
-	if until := r.GetOptionalExpiresAt(); until != nil {
-		answer.Until = until.AsTime()
-	}
-	return result{answer: answer, revision: c.Number(ctx, r.GetCheckedAt().GetToken())}, nil
 }
 
 // text is the result for people.

@@ -27,11 +27,6 @@ func Explain(ctx context.Context, c *cli.Client, q Question, at string, values *
 	return resultOf(ctx, c, r), nil
 }
 
-// PrintExplanation prints a response as "check --explain" does.
-func PrintExplanation(ctx context.Context, a *cli.App, c *cli.Client, q Question, r *pembav1.ExplainResponse) error {
-	return printAnswer(a, q, resultOf(ctx, c, r))
-}
-
 func resultOf(ctx context.Context, c *cli.Client, r *pembav1.ExplainResponse) result {
 	out := result{
 		answer:   engine.Answer{State: cli.StateOf(r.GetPermissionship()), Missing: r.GetPartialCaveatInfo().GetMissingRequiredContext()},

@@ -7,12 +7,11 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/protocol/relproto"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 func ExpandCommand(a *cli.App) *cobra.Command {
-	var at string
+	var f targetFlags
 	var recursive bool
 	c := &cobra.Command{
 		Use:   "expand RESOURCE PERMISSION",
@@ -24,14 +23,12 @@ two arguments can be in either order. Caveats are shown, but not evaluated.`,
 			if !strings.Contains(args[0], ":") && strings.Contains(args[1], ":") {
 				args[0], args[1] = args[1], args[0]
 			}
-			resource, err := engine.ParseObject(args[0])
+			resource, err := f.syntax().object(args[0])
 			if err != nil {
 				return cli.Usagef("%w", err)
 			}
-			return a.WithClientAt(c.Context(), at, func(cl *cli.Client, at string) error {
-				r, err := cl.Explains.Expand(c.Context(), &pembav1.ExpandRequest{
-					Consistency: cli.ConsistencyAt(at), Resource: relproto.Object(resource), Permission: args[1], Recursive: recursive,
-				})
+			return f.withTarget(c.Context(), a, Given{}, func(t target) error {
+				r, err := t.expand(c.Context(), resource, args[1], recursive)
 				if err != nil {
 					return err
 				}
@@ -40,7 +37,7 @@ two arguments can be in either order. Caveats are shown, but not evaluated.`,
 		},
 		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg, cli.PermissionArg),
 	}
-	cli.AtFlag(c, &at)
+	f.declare(c)
 	c.Flags().BoolVar(&recursive, "recursive", false, "expand usersets too, down to the individual subjects")
 	return c
 }
@@ -137,10 +134,12 @@ func printTree(a *cli.App, t *engine.Tree) error {
 	var leaves func(t *engine.Tree) error
 	seen := map[string]bool{} // a set may be reached in several ways
 	leaves = func(t *engine.Tree) error {
-		if t.Op == engine.TreeLeaf && seen[setName(t)] {
-			return nil
+		if len(t.Subjects) > 0 { // the operators above a leaf can have its name
+			if seen[setName(t)] {
+				return nil
+			}
+			seen[setName(t)] = true
 		}
-		seen[setName(t)] = t.Op == engine.TreeLeaf
 		for _, s := range t.Subjects {
 			if err := p.Add(cli.Item{Cells: []string{setName(t), storedText(s)}}); err != nil {
 				return err

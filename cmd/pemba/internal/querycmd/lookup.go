@@ -8,7 +8,6 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli"
@@ -28,31 +27,17 @@ func LookupResourcesCommand(a *cli.App) *cobra.Command {
 		Example: "  pemba lookup-resources document view user:ana --limit 10\n  pemba lookup-resources document view user:ana --where parent@folder:plans",
 		Args:    cli.ExactArgs(3, "TYPE PERMISSION SUBJECT"),
 		RunE: func(c *cobra.Command, args []string) error {
-			subject, err := engine.ParseSubject(args[2])
+			subject, err := f.syntax().subject(args[2])
 			if err != nil {
 				return cli.Usagef("%w", err)
 			}
-			values, err := f.values()
+			where, err := whereFlag(f.syntax(), filters)
 			if err != nil {
 				return err
 			}
-			where, err := whereFlag(filters)
-			if err != nil {
-				return err
-			}
-			return lookup(c.Context(), a, &f, func(ctx context.Context, cl *cli.Client, at string, contextual []*v1.Relationship) (func() (lookupResult, error), error) {
-				stream, err := relproto.LookupResources(ctx, cl.Conn, &v1.LookupResourcesRequest{
-					Consistency: cli.ConsistencyAt(at), ResourceObjectType: args[0], Permission: args[1],
-					Subject: relproto.Subject(subject), Context: values, OptionalCursor: f.from(),
-				}, where, contextual)
-				return func() (lookupResult, error) {
-					r, err := stream.Recv()
-					return lookupResult{
-						id: r.GetResourceObjectId(), name: args[0] + ":" + r.GetResourceObjectId(),
-						state: cli.FoundState(r.GetPermissionship()), missing: r.GetPartialCaveatInfo().GetMissingRequiredContext(),
-						cursor: r.GetAfterResultCursor().GetToken(),
-					}, err
-				}, err
+			q := Question{engine.Object{Type: args[0]}, args[1], subject}
+			return lookup(c.Context(), a, &f, func(ctx context.Context, t target) (nextResult, error) {
+				return t.lookupResources(ctx, q, where, f.listing())
 			})
 		},
 		ValidArgsFunction: a.CompleteQuestion(cli.TypeArg, cli.PermissionArg, cli.SubjectArg),
@@ -63,14 +48,14 @@ func LookupResourcesCommand(a *cli.App) *cobra.Command {
 }
 
 // whereFlag returns nil without a filter. The flag is a list so that a second value cannot replace the first.
-func whereFlag(values []string) (*pembav1.ResourceFilter, error) {
+func whereFlag(syntax argSyntax, values []string) (*pembav1.ResourceFilter, error) {
 	if len(values) == 0 {
 		return nil, nil
 	}
 	if len(values) > 1 {
 		return nil, cli.Usagef("--where is specified %d times, but a lookup takes one filter", len(values))
 	}
-	f, err := engine.ParseResourceFilter(strings.TrimSpace(values[0]))
+	f, err := syntax.filter(strings.TrimSpace(values[0]))
 	if err != nil {
 		return nil, cli.Usagef("--where %.200q: %w", values[0], err)
 	}
@@ -85,25 +70,14 @@ func LookupSubjectsCommand(a *cli.App) *cobra.Command {
 		Example: "  pemba lookup-subjects document:plan view user",
 		Args:    cli.ExactArgs(3, "RESOURCE PERMISSION SUBJECT_TYPE[#RELATION]"),
 		RunE: func(c *cobra.Command, args []string) error {
-			resource, err := engine.ParseObject(args[0])
+			resource, err := f.syntax().object(args[0])
 			if err != nil {
 				return cli.Usagef("%w", err)
 			}
 			subjectType, relation, _ := strings.Cut(args[2], "#")
-			values, err := f.values()
-			if err != nil {
-				return err
-			}
-			kind := engine.Subject{Object: engine.Object{Type: subjectType}, Relation: relation}
-			return lookup(c.Context(), a, &f, func(ctx context.Context, cl *cli.Client, at string, contextual []*v1.Relationship) (func() (lookupResult, error), error) {
-				stream, err := withContextual(cl, contextual).Permissions.LookupSubjects(ctx, &v1.LookupSubjectsRequest{
-					Consistency: cli.ConsistencyAt(at), Resource: relproto.Object(resource), Permission: args[1],
-					SubjectObjectType: subjectType, OptionalSubjectRelation: relation, Context: values, OptionalCursor: f.from(),
-				})
-				return func() (lookupResult, error) {
-					r, err := stream.Recv()
-					return foundSubject(kind, r), err
-				}, err
+			q := Question{resource, args[1], engine.Subject{Object: engine.Object{Type: subjectType}, Relation: relation}}
+			return lookup(c.Context(), a, &f, func(ctx context.Context, t target) (nextResult, error) {
+				return t.lookupSubjects(ctx, q, f.listing())
 			})
 		},
 		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg, cli.PermissionArg, cli.SubjectTypeArg),
@@ -112,29 +86,13 @@ func LookupSubjectsCommand(a *cli.App) *cobra.Command {
 	return c
 }
 
-// foundSubject names the results of a lookup; kind is a subject without an id.
-func foundSubject(kind engine.Subject, r *v1.LookupSubjectsResponse) lookupResult {
-	out := resolvedSubject(kind, r.GetSubject())
-	out.cursor = r.GetAfterResultCursor().GetToken()
-	for _, x := range r.GetExcludedSubjects() {
-		excluded := resolvedSubject(kind, x)
-		if excluded.state == engine.Yes { // left out in any case
-			excluded.state = engine.No
-		}
-		out.excluded = append(out.excluded, excluded)
-	}
-	return out
-}
-
-func resolvedSubject(kind engine.Subject, s *v1.ResolvedSubject) lookupResult {
-	kind.ID = s.GetSubjectObjectId()
+// subjectName names a result of a lookup; kind is a subject without an id.
+func subjectName(kind engine.Subject, id string) string {
+	kind.ID = id
 	if kind.IsWildcard() {
 		kind.Relation = ""
 	}
-	return lookupResult{
-		id: kind.ID, name: kind.String(),
-		state: cli.FoundState(s.GetPermissionship()), missing: s.GetPartialCaveatInfo().GetMissingRequiredContext(),
-	}
+	return kind.String()
 }
 
 // lookupResult is one thing a lookup found.
@@ -192,36 +150,41 @@ func (f *lookupFlags) declare(c *cobra.Command) {
 	c.Flags().StringVar(&f.cursor, "cursor", "", "pagination cursor printed by --limit; the other arguments must be the same")
 }
 
-// from is where the lookup goes on, nil for the beginning.
-func (f *lookupFlags) from() *v1.Cursor {
+func (f *lookupFlags) listing() listing {
 	if f.cursor == "" {
-		return nil
+		return listing{prefix: f.prefix}
 	}
-	return &v1.Cursor{Token: f.cursor}
+	return listing{f.prefix, &v1.Cursor{Token: f.cursor}}
+}
+
+// hasPrefix reports whether --prefix selects an id. Only the main schema has encoded ids.
+func (f *lookupFlags) hasPrefix(id string) bool {
+	if f.store == "" {
+		return objectid.Prefix(f.prefix).Matches(id)
+	}
+	return id == engine.Wildcard || strings.HasPrefix(id, f.prefix)
 }
 
 // lookup prints what a lookup finds, up to the limit. The server is asked
 // without one: a cursor goes on with the request that it came from, so the limit
 // may differ from page to page.
-func lookup(ctx context.Context, a *cli.App, f *lookupFlags, open func(ctx context.Context, cl *cli.Client, at string, contextual []*v1.Relationship) (func() (lookupResult, error), error)) error {
+func lookup(ctx context.Context, a *cli.App, f *lookupFlags, open func(context.Context, target) (nextResult, error)) error {
 	if f.limit < 0 {
 		return cli.Usagef("--limit %d: must not be negative", f.limit)
 	}
-	prefix := objectid.Prefix(f.prefix)
-	if err := prefix.Check(); err != nil {
-		return cli.Usagef("--prefix: %w", err)
+	if f.store == "" {
+		if err := objectid.Prefix(f.prefix).Check(); err != nil {
+			return cli.Usagef("--prefix: %w", err)
+		}
 	}
-	if prefix != "" {
-		ctx = metadata.AppendToOutgoingContext(ctx, headers.IDPrefix, f.prefix)
-	}
-	contextual, err := f.relationships()
+	given, err := f.given()
 	if err != nil {
 		return err
 	}
-	return a.WithClientAt(ctx, f.at, func(cl *cli.Client, at string) error {
+	return f.withTarget(ctx, a, given, func(t target) error {
 		ctx, cancel := context.WithCancel(headers.ExpectPage(ctx, f.limit))
 		defer cancel() // ends a stream that the limit cuts off
-		next, err := open(ctx, cl, at, contextual)
+		next, err := open(ctx, t)
 		if err != nil {
 			return err
 		}
@@ -232,7 +195,7 @@ func lookup(ctx context.Context, a *cli.App, f *lookupFlags, open func(ctx conte
 			if errors.Is(err, io.EOF) {
 				return p.Close()
 			}
-			if err == nil && !prefix.Matches(r.id) { // some proxies drop the header
+			if err == nil && !f.hasPrefix(r.id) { // a store takes no prefix, and some proxies drop the header
 				continue
 			}
 			if f.limit > 0 && p.Items == f.limit { // an error is one of the next page

@@ -2,16 +2,18 @@ package relationshipcmd
 
 import (
 	"cmp"
-	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
 	"time"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/querycmd"
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
@@ -111,57 +113,62 @@ func storeExplainCommand(a *cli.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "explain USER RELATION OBJECT",
 		Short: "Check a relation in a store, and show why",
-		Long: `Answers a check, with the arguments of "fga query check". It shows every step with its
-tuple, and for a denial the changes that would allow it, least access first.`,
+		Long: `Is "pemba check --store --explain", with the arguments of "fga query check". The exit code
+is 0 for every answer.`,
 		Example: "  pemba openfga explain user:anne viewer document:plan --store docs",
 		Args:    cli.ExactArgs(3, "USER RELATION OBJECT"),
 	}
 	withStore := inStore(a, c)
-	r := &pembav1.ExplainCheckRequest{Remedies: querycmd.NearestShown}
-	c.Flags().StringVar(&r.ModelId, "model-id", "", "id of the model (default: FGA_MODEL_ID, or the newest)")
+	modelID := c.Flags().String("model-id", "", "id of the model (default: FGA_MODEL_ID, or the newest)")
 	var at string
 	cli.AtFlag(c, &at)
 	values := c.Flags().String("condition-context", "", "values for conditions, as a JSON object")
 	contextual := c.Flags().StringArray("contextual-tuple", nil, `"USER RELATION OBJECT [CONDITION]": contextual tuple for this check; may be repeated`)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		r.User = args[0]
-		r.Relation = args[1]
-		r.Object = args[2]
-		r.ModelId = cmp.Or(r.ModelId, os.Getenv("FGA_MODEL_ID"))
-		user, badUser := fgamodel.ParseUser(r.User)
-		object, err := fgamodel.ParseObject(r.Object)
+		user, badUser := fgamodel.ParseUser(args[0])
+		object, err := fgamodel.ParseObject(args[2])
 		if err = cmp.Or(badUser, err); err != nil {
 			return cli.Usagef("%w", err)
 		}
-		if r.Context, err = querycmd.ContextFlag("--condition-context", *values); err != nil {
+		target := querycmd.StoreTarget{ModelID: cmp.Or(*modelID, os.Getenv("FGA_MODEL_ID"))}
+		if target.Values, err = querycmd.ContextFlag("--condition-context", *values); err != nil {
 			return err
 		}
 		for _, text := range *contextual {
-			parts := strings.Fields(text)
-			if len(parts) != 3 && len(parts) != 4 {
-				return cli.Usagef(`--contextual-tuple %q: must be "USER RELATION OBJECT", optionally followed by a condition name`, text)
+			tuple, err := contextualTuple(text)
+			if err != nil {
+				return cli.Usagef("--contextual-tuple %q: %w", text, err)
 			}
-			r.ContextualTuples = append(r.ContextualTuples, &pembav1.Tuple{User: parts[0], Relation: parts[1], Object: parts[2], Condition: strings.Join(parts[3:], "")})
+			target.Contextual = append(target.Contextual, tuple)
 		}
 		return withStore(func(cl *cli.Client, id string) error {
-			r.StoreId = id
-			explained, err := explainAt(c.Context(), cl, r, at)
+			token, err := cl.Token(c.Context(), "--at", at)
 			if err != nil {
 				return err
 			}
-			q := querycmd.Question{Resource: object, Permission: r.Relation, Subject: user}
-			return querycmd.PrintExplanation(c.Context(), a, cl, q, explained)
+			target.Client = cl
+			target.ID = id
+			target.At = token
+			return target.PrintExplanation(c.Context(), a, querycmd.Question{Resource: object, Permission: args[1], Subject: user})
 		})
 	}
 	return c
 }
 
-// explainAt explains a check at the revision of --at.
-func explainAt(ctx context.Context, cl *cli.Client, r *pembav1.ExplainCheckRequest, at string) (*pembav1.ExplainResponse, error) {
-	then, err := cl.Resolve(ctx, "--at", at)
-	if err != nil {
+// contextualTuple reads a tuple as the command fga takes it.
+func contextualTuple(text string) (*v1.Relationship, error) {
+	parts := strings.Fields(text)
+	if len(parts) != 3 && len(parts) != 4 {
+		return nil, errors.New(`must be "USER RELATION OBJECT", optionally followed by a condition name`)
+	}
+	user, badUser := fgamodel.ParseUser(parts[0])
+	object, badObject := fgamodel.ParseObject(parts[2])
+	if err := cmp.Or(badUser, badObject); err != nil {
 		return nil, err
 	}
-	r.At = then.GetToken().GetToken()
-	return cl.Stores.ExplainCheck(ctx, r)
+	r := engine.Relationship{Resource: object, Relation: parts[1], Subject: user}
+	if len(parts) == 4 {
+		r.Trait = &engine.Trait{Caveat: parts[3]}
+	}
+	return cli.WireRelationship(r)
 }
