@@ -1,19 +1,15 @@
 package openfga
 
 import (
-	"cmp"
 	"context"
-	"errors"
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
-	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // Change is a write to a store that may span transactions.
@@ -29,8 +25,6 @@ type Change struct {
 
 var errNewModel = refuse(codes.Aborted, "the store got a different model during the change; repeat the call")
 
-var errWouldWrite = errors.New("the dry run has reached its first write")
-
 // bulkWriter commits the parts of a Change, as long as the assumptions of their order hold.
 type bulkWriter struct {
 	*view
@@ -40,17 +34,6 @@ type bulkWriter struct {
 	newest    string // the id up to which models is complete
 	distinct  int    // stored models at the start
 	isRound   bool   // of a source, whose document every part writes
-
-	// For a delete.
-	dryRun      bool // stop with errWouldWrite
-	filter      *store.Filter
-	verdict     *gain.Verdict
-	usersets    []string // of the filter's user, whose tuples stay
-	remaining   int
-	deleted     uint64
-	confirmed   bool // by a digest
-	first, last store.Revision
-	progress    func(*pembav1.DeleteTuplesResponse) error // may be nil
 }
 
 func (v *view) newBulkWriter(ctx context.Context, what string) (*bulkWriter, error) {
@@ -88,14 +71,7 @@ func (w *bulkWriter) update(ctx context.Context, change func(*view) error) error
 }
 
 func (w *bulkWriter) write(ctx context.Context, part []store.Update) error {
-	if w.dryRun {
-		return errWouldWrite
-	}
-	err := w.update(ctx, func(v *view) error { return w.commitPart(ctx, v, store.Transaction{Updates: part}) })
-	if err != nil || w.progress == nil {
-		return err
-	}
-	return w.progress(w.totals())
+	return w.update(ctx, func(v *view) error { return w.commitPart(ctx, v, store.Transaction{Updates: part}) })
 }
 
 // proposePart commits a transaction whose updates are tuples, unless its order is no longer safe.
@@ -147,20 +123,9 @@ func (w *bulkWriter) checkRepeatedModel(ctx context.Context, v *view) error {
 }
 
 func (w *bulkWriter) commitPart(ctx context.Context, v *view, tx store.Transaction) error {
-	part := tx.Updates
 	tx.Bulk = true
-	if w.filter != nil {
-		tx.PartOf = []store.Deletion{{Filter: *w.filter, More: w.remaining > len(part)}}
-	}
-	result, err := w.proposePart(ctx, v, tx)
-	if err != nil {
-		return err
-	}
-	w.deleted += uint64(result.Deleted)
-	w.remaining -= len(part)
-	w.first = cmp.Or(w.first, result.Revision)
-	w.last = result.Revision
-	return nil
+	_, err := w.proposePart(ctx, v, tx)
+	return err
 }
 
 func asksToSuspend(ctx context.Context) bool { return header(ctx, headers.Suspend) == "true" }
@@ -170,25 +135,29 @@ func asksUnordered(ctx context.Context) bool { return header(ctx, headers.Unorde
 // suspend is called if no order is safe. It stops the store from answering, if the caller has asked
 // for that.
 func (w *bulkWriter) suspend(ctx context.Context, refusal error) error {
-	// A store without a model answers nothing, and commitPart fails once it has one.
+	return w.ifSuspending(ctx, refusal, func(v *view) error {
+		doc := v.storeDocument
+		doc.Suspended = w.reason
+		err := v.save(ctx, doc)
+		w.suspended = w.suspended || err == nil
+		return err
+	})
+}
+
+// ifSuspending calls suspend if the change needs a suspension, and fails if it may not have one.
+func (w *bulkWriter) ifSuspending(ctx context.Context, refusal error, suspend func(*view) error) error {
+	// A store without a model answers nothing, and proposePart fails once it has one.
 	if w.newest == "" || asksUnordered(ctx) {
 		return nil
 	}
 	return w.update(ctx, func(v *view) error {
-		doc := v.storeDocument
-		if d := v.describeSuspension(); d != nil && doc.Suspended != w.reason {
+		if d := v.describeSuspension(); d != nil && v.Suspended != w.reason {
 			return reason.OrderRefusal("%v; it cannot suspend the store, as %s: %s", refusal, d.Description, d.Remedy)
 		}
 		if !asksToSuspend(ctx) {
 			return reason.OrderRefusal("%v. With --suspend (the header %s: true), checks in the store fail until the change is complete", refusal, headers.Suspend)
 		}
-		if w.dryRun {
-			return errWouldWrite
-		}
-		doc.Suspended = w.reason
-		err := v.save(ctx, doc)
-		w.suspended = w.suspended || err == nil
-		return err
+		return suspend(v)
 	})
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// PartWriter commits the transactions of a cascade, which package largechange plans and orders as it
-// does for the main schema. It holds no snapshot.
+// PartWriter commits the transactions of a cascade or a delete, which package largechange plans and
+// orders as it does for the main schema.
 type PartWriter struct {
 	State    *State
 	Models   []*schema.Schema // that the order must be safe under, newest first
@@ -24,8 +24,8 @@ type PartWriter struct {
 
 func (s space) journals() string { return cascade.JournalPrefix + string(s) + "/" }
 
-// NewPartWriter opens a store at the revision of a plan. what identifies the change in a suspension.
-// Commit returns outdated once the store has a model that the plan did not consider.
+// NewPartWriter opens a store at the revision of a cascade's plan, and holds no snapshot. what identifies
+// the change in a suspension. Commit returns outdated once the store has a model that the plan did not consider.
 //
 // It fails if anything else has suspended the store: an object would be deleted although the tuple
 // that gives it a surviving parent has merely not arrived yet.
@@ -71,13 +71,12 @@ func (p *PartWriter) Suspend(ctx context.Context, refusal error) error {
 
 // CheckSuspend returns the error of Suspend, and writes nothing.
 func (p *PartWriter) CheckSuspend(ctx context.Context, refusal error) error {
-	preview := *p.writer
-	preview.dryRun = true
-	if err := preview.suspend(ctx, refusal); !errors.Is(err, errWouldWrite) {
-		return err
-	}
-	return nil
+	return p.writer.ifSuspending(ctx, refusal, func(*view) error { return nil })
 }
 
 // Resume ends the suspension by this change, which must be complete.
-func (p *PartWriter) Resume(ctx context.Context) error { return p.writer.resume(ctx) }
+func (p *PartWriter) Resume(ctx context.Context) error {
+	err := p.writer.resume(ctx)
+	p.writer.suspended = false // later parts have their own order
+	return err
+}

@@ -3,37 +3,28 @@ package openfga
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"iter"
 	"strconv"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
-	"google.golang.org/grpc"
-
-	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/change/bulk"
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
+	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// DeleteTuples deletes the tuples that match a filter.
-func (s *Service) DeleteTuples(ctx context.Context, r *pembav1.DeleteTuplesRequest) (*pembav1.DeleteTuplesResponse, error) {
-	return s.deleteTuples(ctx, r, nil)
+// FilterDelete is an accepted request of DeleteTuples, which package largechange carries out. Unlike
+// a cascade, it works while another change has suspended the store, and fails on a new model.
+type FilterDelete struct {
+	PartWriter
+	Snapshot *replica.Snapshot // the newest when the call began
+	Filter   store.Filter
+	PartSize int
+	Usersets []string // of the filter's user, whose tuples stay
 }
 
-// StreamDeleteTuples is DeleteTuples with a response after each transaction.
-func (s *Service) StreamDeleteTuples(r *pembav1.DeleteTuplesRequest, stream grpc.ServerStreamingServer[pembav1.DeleteTuplesResponse]) error {
-	resp, err := s.deleteTuples(stream.Context(), r, stream.Send)
-	if err != nil {
-		return err
-	}
-	return stream.Send(resp)
-}
-
-func (s *Service) deleteTuples(ctx context.Context, r *pembav1.DeleteTuplesRequest, progress func(*pembav1.DeleteTuplesResponse) error) (*pembav1.DeleteTuplesResponse, error) {
+// OpenDelete validates a request. The caller must close the result.
+func (s *Service) OpenDelete(ctx context.Context, r *pembav1.DeleteTuplesRequest) (*FilterDelete, error) {
 	if r.GetUser()+r.GetRelation()+r.GetObject() == "" {
 		return nil, invalid("the filter is empty: specify a user, a relation or an object")
 	}
@@ -41,7 +32,14 @@ func (s *Service) deleteTuples(ctx context.Context, r *pembav1.DeleteTuplesReque
 	if err != nil {
 		return nil, err
 	}
-	defer v.close(ctx)
+	d, err := v.newFilterDelete(ctx, r)
+	if err != nil {
+		v.close(ctx)
+	}
+	return d, err
+}
+
+func (v *view) newFilterDelete(ctx context.Context, r *pembav1.DeleteTuplesRequest) (*FilterDelete, error) {
 	filter, err := v.filter(r)
 	if err == nil {
 		err = v.checkForgottenRelation(ctx, filter, nil)
@@ -59,160 +57,34 @@ func (s *Service) deleteTuples(ctx context.Context, r *pembav1.DeleteTuplesReque
 	if err != nil {
 		return nil, err
 	}
-	w.filter = &filter
-	w.progress = progress
-	if w.usersets, err = v.remainingUsersets(ctx, filter, w.models); err != nil {
+	usersets, err := v.remainingUsersets(ctx, filter, w.models)
+	if err != nil {
 		return nil, err
 	}
-	if err := w.review(ctx); err != nil {
-		return nil, err
-	}
-	if r.GetDryRun() || r.GetExpectedDigest() != "" {
-		plan, err := w.planDelete(ctx, r.GetExpectedDigest())
-		if err != nil {
-			return nil, err
-		}
-		if r.GetDryRun() {
-			return w.previewDelete(ctx, plan)
-		}
-		w.confirmed = true
-	}
-	err = w.deleteAll(ctx)
-	if err == nil {
-		err = w.verdict.Incomplete(w.prefix.Type)
-	}
-	if err != nil && w.deleted > 0 {
-		err = &stoppedDeleteError{deleted: w.deleted, token: s.config.Replica.Token(w.last), err: err}
-	}
-	return w.totals(), err
+	parts := PartWriter{State: v.stateWith(nil), Models: w.models, writer: w, outdated: errNewModel}
+	return &FilterDelete{PartWriter: parts, Snapshot: v.snap, Filter: filter, PartSize: deleteBatch, Usersets: usersets}, nil
 }
 
-func (w *bulkWriter) review(ctx context.Context) (err error) {
-	w.verdict, err = w.reviewDelete(ctx, w.models, []store.Filter{*w.filter})
-	return err
+// Token returns that of the last write, or else of the snapshot.
+func (d *FilterDelete) Token() string { return cmp.Or(d.writer.written, d.Snapshot.Token()) }
+
+// Close sets the headers of the response, and releases the snapshot.
+func (d *FilterDelete) Close(ctx context.Context) { d.writer.close(ctx) }
+
+// StoppedDeleteError reports that a delete failed after it had deleted some tuples.
+type StoppedDeleteError struct {
+	Deleted uint64
+	Token   string // of its last transaction
+	Err     error
 }
 
-func (w *bulkWriter) totals() *pembav1.DeleteTuplesResponse {
-	resp := &pembav1.DeleteTuplesResponse{Deleted: w.deleted, RemainingUsersets: w.usersets, KeptBans: w.keptBans(w.verdict)}
-	if w.deleted > 0 {
-		resp.FirstRevision = uint64(w.first)
-		resp.LastRevision = uint64(w.last)
-	}
-	if w.progress != nil {
-		resp.DeletedAt = &v1.ZedToken{Token: cmp.Or(w.written, w.snap.Token())}
-	}
-	return resp
+func (e *StoppedDeleteError) Error() string {
+	return fmt.Sprintf("stopped after %d tuples; repeat the call for the rest: %v", e.Deleted, e.Err)
 }
 
-// stoppedDeleteError reports that a delete failed after it had deleted some tuples.
-type stoppedDeleteError struct {
-	deleted uint64
-	token   string // of its last transaction
-	err     error
-}
-
-func (e *stoppedDeleteError) Error() string {
-	return fmt.Sprintf("stopped after %d tuples; repeat the call for the rest: %v", e.deleted, e.err)
-}
-
-func (e *stoppedDeleteError) Unwrap() error { return e.err }
+func (e *StoppedDeleteError) Unwrap() error { return e.Err }
 
 // Details returns the metadata of the error, with the same keys as in the main schema.
-func (e *stoppedDeleteError) Details() map[string]string {
-	return map[string]string{"relationships_deleted_count": strconv.FormatUint(e.deleted, 10), "last_written_at": e.token}
-}
-
-// planDelete also confirms the digest, unless that is empty.
-func (w *bulkWriter) planDelete(ctx context.Context, digest string) (*bulk.Summary, error) {
-	plan := bulk.NewSummary()
-	err := forEach(w.snap.Relationships(ctx, *w.filter, nil), func(r engine.Relationship) error {
-		if w.verdict.Keeps(&r) {
-			return nil
-		}
-		if err := w.service.host.CheckOwner(&r); err != nil {
-			return ForDelete(err)
-		}
-		return plan.Add(store.Update{Op: store.Delete, Relationship: r})
-	})
-	if err != nil {
-		return nil, err
-	}
-	return plan, plan.Confirm(digest)
-}
-
-func (w *bulkWriter) previewDelete(ctx context.Context, summary *bulk.Summary) (*pembav1.DeleteTuplesResponse, error) {
-	if summary.Deleted > deleteBatch { // it may have no safe order
-		w.dryRun = true
-		if err := w.deleteAll(ctx); !errors.Is(err, errWouldWrite) {
-			return nil, err
-		}
-	}
-	each := func(visit func(engine.Relationship) error) error {
-		return forEach(w.snap.Relationships(ctx, *w.filter, nil), visit)
-	}
-	plan, err := w.changePlan(ctx, summary, w.models, bulk.Deletes{Filters: []store.Filter{*w.filter}, Each: each})
-	if err != nil {
-		return nil, err
-	}
-	plan.KeptBans = w.keptBans(w.verdict)
-	return &pembav1.DeleteTuplesResponse{Deleted: summary.Deleted, Plan: plan, RemainingUsersets: w.usersets, KeptBans: plan.KeptBans}, nil
-}
-
-// deleteAll records the filter even without a match, so that no undo restores what it selects.
-func (w *bulkWriter) deleteAll(ctx context.Context) error {
-	if err := w.deleteListed(ctx, w.snap.Relationships(ctx, *w.filter, nil)); err != nil {
-		return err
-	}
-	// An undo may have restored matches between the listing and the first record of the filter.
-	w.suspended = false
-	return w.update(ctx, func(v *view) error {
-		if w.confirmed { // it counts as earlier than all concurrent writes, so only that undo must yield
-			return w.deleteListed(ctx, w.restoredMeanwhile(ctx, v))
-		}
-		return w.deleteListed(ctx, v.snap.Relationships(ctx, *w.filter, nil))
-	})
-}
-
-// restoredMeanwhile yields the matches that undos have created between the listing and the first transaction.
-func (w *bulkWriter) restoredMeanwhile(ctx context.Context, v *view) iter.Seq2[engine.Relationship, error] {
-	return func(yield func(engine.Relationship, error) bool) {
-		for r, err := range v.snap.Records(ctx, w.snap.Revision(), context.Context.Err) {
-			if err != nil {
-				yield(engine.Relationship{}, err)
-				return
-			}
-			if r.Revision >= w.first {
-				return
-			}
-			isUndo := r.Metadata()["undoes"] != nil
-			for c := range r.Changes(store.Select(*w.filter)) {
-				if isUndo && c.Op == store.Create && !yield(c.Relationship, nil) {
-					return
-				}
-			}
-			if err := r.Err(); err != nil {
-				yield(engine.Relationship{}, err)
-				return
-			}
-		}
-	}
-}
-
-func (w *bulkWriter) deleteListed(ctx context.Context, tuples iter.Seq2[engine.Relationship, error]) error {
-	return w.run(ctx, store.Delete, func(add func(...store.Update) error) error {
-		err := forEach(tuples, func(r engine.Relationship) error {
-			if w.verdict.Keeps(&r) {
-				return nil
-			}
-			if err := w.service.host.CheckOwner(&r); err != nil {
-				return ForDelete(err)
-			}
-			w.remaining++
-			return add(store.Update{Op: store.Delete, Relationship: r.Key()})
-		})
-		if err == nil && w.remaining == 0 && w.first == 0 {
-			err = w.write(ctx, nil)
-		}
-		return err
-	})
+func (e *StoppedDeleteError) Details() map[string]string {
+	return map[string]string{"relationships_deleted_count": strconv.FormatUint(e.Deleted, 10), "last_written_at": e.Token}
 }

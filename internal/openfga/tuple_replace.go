@@ -117,7 +117,7 @@ func (p *replacement) run(ctx context.Context, r *pembav1.ReplaceTuplesRequest) 
 		return nil, err
 	}
 	if err := p.verdict.Incomplete(p.prefix.Type); err != nil {
-		return nil, &stoppedDeleteError{deleted: resp.Deleted, token: p.written, err: err}
+		return nil, &StoppedDeleteError{Deleted: resp.Deleted, Token: p.written, Err: err}
 	}
 	return resp, nil
 }
