@@ -35,6 +35,8 @@ var isolationVariants = map[protoreflect.Name][]string{
 
 	"DeleteTuplesCascade":       {`"store_id": "STORE", "object": "user:cy", "relations": ["doc#viewer"]`},
 	"StreamDeleteTuplesCascade": {`"store_id": "STORE", "object": "user:cy", "relations": ["doc#viewer"]`},
+	"DeleteTuplesWithin":        {`"store_id": "STORE", "membership": {"member": {"objectType": "user", "objectId": "bo"}, "within": {"object": {"objectType": "user", "objectId": "cy"}, "relations": ["doc#viewer"]}}`},
+	"ReadTuplesCascade":         {`"store_id": "STORE", "read": {"cascade": {"object": {"objectType": "user", "objectId": "cy"}, "relations": ["doc#viewer"]}}`},
 	"CompareAccess": {
 		`"cascade": {"object": $R, "relations": ["TYPE#VIEWER"]}`,
 		`"noAccess": {}`, `"noAccess": {}, "resource": "TYPE:1"`, `"noAccess": {}, "subject": "TYPE:1"`,

@@ -27,7 +27,7 @@ var acceptsSelector = map[string]func(path string) bool{
 	"pemba-id-prefix": regexp.MustCompile(`Lookup(Resources|ResourcesWhere|Subjects)$|/ResolveRevision$`).MatchString,
 	"pemba-where":     regexp.MustCompile(`^/openfga.*/(Streamed)?ListObjects$`).MatchString,
 	"pemba-limit": func(path string) bool {
-		return !regexp.MustCompile(`/(Delete(Relationships|Tuples|Object|Cascade|Within|TuplesCascade)|StreamDeleteTuplesCascade|WriteTransaction|WriteBulk|ReplaceRelationships|MoveRelationships|Undo)$`).MatchString(path)
+		return !regexp.MustCompile(`/(Delete(Relationships|Tuples|Object|Cascade|Within|TuplesCascade|TuplesWithin)|StreamDeleteTuplesCascade|WriteTransaction|WriteBulk|ReplaceRelationships|MoveRelationships|Undo)$`).MatchString(path)
 	},
 }
 

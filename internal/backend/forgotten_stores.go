@@ -93,7 +93,7 @@ func (s *Backend) CheckForgottenStoresOf(ctx context.Context, tx *store.Transact
 // forgottenStoresError has the metadata of Written.Stopped, by which clients know that the call has a result.
 func forgottenStoresError(o engine.Object, stores []string, token string) error {
 	message := fmt.Sprintf("nothing was deleted in the main schema, but %[1]s has tuples in these OpenFGA stores: %[2]s; "+
-		"delete them with `pemba relationship delete-object %[1]s --store ID` (DeleteTuples), "+
+		"delete them with `pemba relationship delete-object %[1]s --store ID` (DeleteTuples), with --within for only one tenant, "+
 		"or pass --allow-remaining (the header Pemba-Allow-Remaining: true) if they should stay", o, strings.Join(stores, ", "))
 	info := &errdetails.ErrorInfo{Reason: reason.Incomplete.String(), Domain: reason.Domain}
 	if token != "" {

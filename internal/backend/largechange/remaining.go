@@ -126,11 +126,20 @@ func (s *Runner) newRemainingSearch(snap *replica.Snapshot, p *CascadePlan) *rem
 		if !r.Reaches(p.Member.Type, "") {
 			continue
 		}
+		if p.Store != nil && bans[r] && onlyHoldsTuples(r) {
+			continue // they are listed as bans, like the relationships of a relation
+		}
 		one := &Remaining{Permission: r, Subtracted: bans[r]}
 		search.byType[r.Type.Name] = append(search.byType[r.Type.Name], one)
 		search.all = append(search.all, one)
 	}
 	return search
+}
+
+// onlyHoldsTuples reports whether a permission is a model's relation that has only direct types.
+func onlyHoldsTuples(r *schema.Relation) bool {
+	ref, isRef := r.Expr.(*schema.Ref)
+	return isRef && !ref.Relation.IsPermission()
 }
 
 func (s *remainingSearch) run(ctx context.Context) error {

@@ -9,9 +9,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/format/fgamodel"
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
-	"github.com/pemba-authz/pemba/internal/protocol/relproto"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -28,28 +26,14 @@ func newCascadeDelete(run *changeRun, cascade *pembav1.Cascade) *cascadeDelete {
 	return c
 }
 
-func deleteStoreCascade(ctx context.Context, a *cli.App, flags *changeFlags, in storeFlag, object string, relations []string) error {
-	root, err := fgamodel.ParseObject(object)
+func deleteCascade(ctx context.Context, a *cli.App, flags *changeFlags, in storeFlag, object string, links linkFlags) error {
+	root, err := parseObjectIn(in, object)
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}
-	return a.WithClient(ctx, func(cl *cli.Client) error {
-		id, err := in.id(ctx, cl)
-		if err != nil {
-			return err
-		}
-		flags.storeID = id
-		run := &changeRun{app: a, client: cl, flags: flags, name: "delete", done: "deleted", plansFirst: !flags.yes, undoFlags: "--store " + id}
-		return run.run(ctx, newCascadeDelete(run, &pembav1.Cascade{Object: relproto.Object(root), Relations: relations}))
+	return withCascadeRun(ctx, a, flags, in, func(run *changeRun) error {
+		return run.run(ctx, newCascadeDelete(run, links.from(root)))
 	})
-}
-
-// noun is what the cascade deletes.
-func (c *cascadeDelete) noun() string {
-	if c.inStore() {
-		return "tuple"
-	}
-	return "relationship"
 }
 
 func (c *cascadeDelete) identity() (string, error) {
@@ -96,7 +80,8 @@ func (c *cascadeDelete) open(ctx context.Context, dryRun bool, digest string) (c
 		return c.client.Transactions.DeleteCascade(ctx, &pembav1.DeleteCascadeRequest{Cascade: c.cascade, DryRun: dryRun, ExpectedDigest: digest})
 	}
 	return c.client.Stores.StreamDeleteTuplesCascade(ctx, &pembav1.DeleteTuplesCascadeRequest{
-		StoreId: c.flags.storeID, Object: c.root.String(), Relations: c.cascade.Relations, DryRun: dryRun, ExpectedDigest: digest,
+		StoreId: c.flags.storeID, Object: c.root.String(), Relations: c.cascade.Relations, Parents: c.cascade.Parents, Owns: c.cascade.Owns,
+		DryRun: dryRun, ExpectedDigest: digest,
 	})
 }
 

@@ -36,7 +36,31 @@ type cascadeCalls struct {
 	transactions  int
 }
 
+// withCascadeRun connects, and finds the store if there is one.
+func withCascadeRun(ctx context.Context, a *cli.App, flags *changeFlags, in storeFlag, do func(*changeRun) error) error {
+	return a.WithClient(ctx, func(cl *cli.Client) error {
+		id, err := in.id(ctx, cl)
+		if err != nil {
+			return err
+		}
+		flags.storeID = id
+		run := &changeRun{app: a, client: cl, flags: flags, name: "delete", done: "deleted", plansFirst: !flags.yes}
+		if id != "" {
+			run.undoFlags = "--store " + id
+		}
+		return do(run)
+	})
+}
+
 func (c *cascadeCalls) inStore() bool { return c.flags.storeID != "" }
+
+// noun is what the calls delete.
+func (c *cascadeCalls) noun() string {
+	if c.inStore() {
+		return "tuple"
+	}
+	return "relationship"
+}
 
 func (c *cascadeCalls) dryRun(ctx context.Context) (*pembav1.CascadePlan, error) {
 	var plan *pembav1.CascadePlan

@@ -29,7 +29,7 @@ func newMemberRemoval(run *changeRun, member engine.Object, within *pembav1.Casc
 }
 
 func deleteMember(ctx context.Context, a *cli.App, flags *changeFlags, object string, within withinFlags, failOnRemaining bool) error {
-	member, err := engine.ParseObject(object)
+	member, err := parseObjectIn(within.in, object)
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}
@@ -37,15 +37,20 @@ func deleteMember(ctx context.Context, a *cli.App, flags *changeFlags, object st
 	if err != nil {
 		return err
 	}
-	return a.WithClient(ctx, func(cl *cli.Client) error {
-		run := &changeRun{app: a, client: cl, flags: flags, name: "delete", done: "deleted", plansFirst: !flags.yes || failOnRemaining}
+	return withCascadeRun(ctx, a, flags, within.in, func(run *changeRun) error {
+		run.plansFirst = run.plansFirst || failOnRemaining
 		m := newMemberRemoval(run, member, cascade)
 		m.failOnRemaining = failOnRemaining
 		return run.run(ctx, m)
 	})
 }
 
-func (m *memberRemoval) identity() (string, error) { return requestIdentity("within", m.membership) }
+func (m *memberRemoval) identity() (string, error) {
+	if m.inStore() {
+		return requestIdentity("within "+m.flags.storeID, m.membership)
+	}
+	return requestIdentity("within", m.membership)
+}
 
 func (m *memberRemoval) planRequest() *pembav1.PlanWriteRequest {
 	return &pembav1.PlanWriteRequest{Membership: m.membership}
@@ -56,6 +61,9 @@ func (m *memberRemoval) compareRequest() *pembav1.CompareAccessRequest {
 }
 
 func (m *memberRemoval) open(ctx context.Context, dryRun bool, digest string) (cascadeStream, error) {
+	if m.inStore() {
+		return m.client.Stores.DeleteTuplesWithin(ctx, &pembav1.DeleteTuplesWithinRequest{StoreId: m.flags.storeID, Membership: m.membership, DryRun: dryRun, ExpectedDigest: digest})
+	}
 	return m.client.Transactions.DeleteWithin(ctx, &pembav1.DeleteWithinRequest{Membership: m.membership, DryRun: dryRun, ExpectedDigest: digest})
 }
 
@@ -68,7 +76,7 @@ func (m *memberRemoval) plan(ctx context.Context) (*proposal, error) {
 	if m.failOnRemaining {
 		m.guardRemaining(p, plan)
 	}
-	p.question = fmt.Sprintf("%s would lose %s within %s", m.member, humanize.Count(plan.Relationships, "relationship"), m.tenant)
+	p.question = fmt.Sprintf("%s would lose %s within %s", m.member, humanize.Count(plan.Relationships, m.noun()), m.tenant)
 	p.details.Cascade = cascadePlanData(plan)
 	p.show = func() {
 		m.noteKeeps(plan)
@@ -95,14 +103,18 @@ func (m *memberRemoval) finish(ctx context.Context, w *written) error {
 	}
 	d := m.result(ctx)
 	err := m.app.One([]string{"revision", "deleted"}, cli.Item{
-		Text:  fmt.Sprintf("revision %s: %s of %s deleted within %s", d.Revision, humanize.Count(m.deleted, "relationship"), m.member, m.tenant),
+		Text:  fmt.Sprintf("revision %s: %s of %s deleted within %s", d.Revision, humanize.Count(m.deleted, m.noun()), m.member, m.tenant),
 		Cells: []string{d.Revision, fmt.Sprint(d.Deleted)},
 		Value: cascadeJSON{d, cascadePlanJSON{Member: memberData(keeps), Ownership: ownershipData(m.latest.GetOwnership())}},
 	})
 	if err != nil {
 		return err
 	}
-	return m.app.CheckChange(ctx, m.client, cli.Change{Large: m.transactions > 1, Writes: func(string, string) bool { return true }})
+	change := cli.Change{StoreID: m.flags.storeID, Large: m.transactions > 1}
+	if !m.inStore() { // a store is suspended as a whole
+		change.Writes = func(string, string) bool { return true }
+	}
+	return m.app.CheckChange(ctx, m.client, change)
 }
 
 // noteKeeps shows what the member keeps.
@@ -114,7 +126,7 @@ func (m *memberRemoval) noteKeeps(whole *pembav1.CascadePlan) {
 	noteGroups(m.app, "kept, because no --cascade or --owns connects their objects to any tenant:", plan.GetUnlinked())
 	unreached := plan.GetUnreached()
 	for _, name := range slices.Sorted(maps.Keys(unreached)) {
-		m.app.Note("kept, because no --cascade or --owns reaches that type: %s on %s", humanize.Count(unreached[name], "relationship"), name)
+		m.app.Note("kept, because no --cascade or --owns reaches that type: %s on %s", humanize.Count(unreached[name], m.noun()), name)
 	}
 	noteGroups(m.app, "no --cascade follows these links, so nothing is deleted on their resources or below them:", plan.GetUnfollowed())
 	for _, g := range plan.GetUnfollowed() {

@@ -40,8 +40,8 @@ subject, on the tenant and on the objects that belong only to the tenant through
 Its bans stay. The command then exits with 3 if the object keeps more access than a stranger has,
 unless you pass --allow-remaining. With --fail-on remaining, it deletes nothing in that case.
 
-With --store, it deletes the object's tuples in an OpenFGA store: as object, as user and in its
-usersets. Without --cascade, the server's --max-import-relationships limits that transaction.
+With --store, it does the same with the tuples of an OpenFGA store, including those of the object's
+usersets. Without --cascade or --owns, the server's --max-import-relationships limits the transaction.
 
 `+gainHelp, store.MaxDelete),
 		Example: "  pemba relationship delete-object user:bo --dry-run\n  pemba relationship delete-object group:staff --yes\n" +
@@ -54,17 +54,11 @@ usersets. Without --cascade, the server's --max-import-relationships limits that
 			if guard.remaining && within == "" {
 				return cli.Usagef("--fail-on remaining is for the removal of a member: add --within TYPE:ID; nothing was deleted")
 			}
-			if within != "" && in != "" {
-				return cli.Usagef("--within is for the main schema: in a store, run `pemba openfga tuple delete --store %s --user %s --object TYPE:ID` for each of the tenant's objects; nothing was deleted", in, args[0])
-			}
-			if len(links.owns) > 0 && in != "" {
-				return cli.Usagef("--owns is for the main schema: in a store, run delete-object for each owned object; nothing was deleted")
-			}
 			if within != "" {
-				return deleteMember(c.Context(), a, &flags, args[0], withinFlags{tenant: within, links: links}, guard.remaining)
+				return deleteMember(c.Context(), a, &flags, args[0], withinFlags{in: in, tenant: within, links: links}, guard.remaining)
 			}
-			if in != "" && c.Flags().Changed("cascade") {
-				return deleteStoreCascade(c.Context(), a, &flags, in, args[0], links.parents)
+			if c.Flags().Changed("cascade") || c.Flags().Changed("owns") {
+				return deleteCascade(c.Context(), a, &flags, in, args[0], links)
 			}
 			if in != "" {
 				return deleteStoreObject(c.Context(), a, &flags, in, args[0])
@@ -76,9 +70,6 @@ usersets. Without --cascade, the server's --max-import-relationships limits that
 			ctx := c.Context()
 			return a.WithClient(ctx, func(cl *cli.Client) error {
 				run := &changeRun{app: a, client: cl, flags: &flags, name: "delete", done: "deleted", plansFirst: !flags.yes}
-				if c.Flags().Changed("cascade") || c.Flags().Changed("owns") {
-					return run.run(ctx, newCascadeDelete(run, links.from(o)))
-				}
 				return run.run(ctx, &objectDelete{changeRun: run, object: o})
 			})
 		},

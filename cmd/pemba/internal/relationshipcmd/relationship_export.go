@@ -15,7 +15,6 @@ import (
 func exportCommand(a *cli.App) *cobra.Command {
 	var at string
 	var within withinFlags
-	var in storeFlag
 	c := &cobra.Command{
 		Use:   "export [FILE]",
 		Short: "Print all relationships of a revision",
@@ -34,7 +33,7 @@ It exits with 3, and prints nothing, if those flags miss some of the tenant's ob
 				return err
 			}
 			return a.WithClientAt(c.Context(), at, func(cl *cli.Client, at string) error {
-				storeID, err := in.id(c.Context(), cl)
+				storeID, err := within.in.id(c.Context(), cl)
 				if err != nil {
 					return err
 				}
@@ -51,8 +50,7 @@ It exits with 3, and prints nothing, if those flags miss some of the tenant's ob
 	}
 	cli.AtFlag(c, &at)
 	within.declare(c)
-	in.declare(c)
-	c.MarkFlagsMutuallyExclusive("store", "within")
+	within.in.declare(c)
 	return c
 }
 
@@ -71,11 +69,13 @@ func export(ctx context.Context, a *cli.App, cl *cli.Client, storeID, at string,
 	at = cmp.Or(at, token) // at may also carry a time
 	relationships := cl.Exported(ctx, at)
 	tuples := storeExport(cl, storeID, at)
-	if storeID != "" {
-		relationships = allowedTuples(ctx, tuples)
-	}
-	if tenant != nil {
-		relationships = tenant.relationships(ctx, cl, at)
+	switch {
+	case storeID != "" && tenant != nil:
+		relationships = allowedTuples(ctx, tuples, tenant.tuples(ctx, cl, storeID, at))
+	case storeID != "":
+		relationships = allowedTuples(ctx, tuples, tuples.Read(ctx, nil))
+	case tenant != nil:
+		relationships = tenant.relationships(ctx, cl, "", at)
 	}
 	for r, err := range relationships {
 		if err != nil {

@@ -17,7 +17,6 @@ func readCommand(a *cli.App) *cobra.Command {
 	var at, subject string
 	var limit int
 	var within withinFlags
-	var in storeFlag
 	c := &cobra.Command{
 		Use:   "read " + filterArgs,
 		Short: "Print stored relationships",
@@ -42,13 +41,13 @@ those of one tenant, and then needs no filter.`,
 			}
 			var f filter
 			if len(args) > 0 {
-				f, err = in.filterOf(args, subject)
+				f, err = within.in.filterOf(args, subject)
 			}
 			if err != nil {
 				return err
 			}
 			return a.WithClientAt(c.Context(), at, func(cl *cli.Client, at string) error {
-				storeID, err := in.id(c.Context(), cl)
+				storeID, err := within.in.id(c.Context(), cl)
 				if err != nil {
 					return err
 				}
@@ -61,8 +60,7 @@ those of one tenant, and then needs no filter.`,
 	c.Flags().IntVar(&limit, "limit", 0, "print at most this many (0: all)")
 	c.Flags().StringVar(&subject, "subject-filter", "", "select by subject, as SUBJECT_TYPE[:ID[#RELATION]], without naming a relation")
 	within.declare(c)
-	in.declare(c)
-	c.MarkFlagsMutuallyExclusive("store", "within")
+	within.in.declare(c)
 	return c
 }
 
@@ -107,7 +105,7 @@ func (r *relationshipRead) relationships(ctx context.Context, at string) iter.Se
 		return matching(ctx, r.client, r.filter, at)
 	}
 	r.tenant.request.Filter = r.filter.RelationshipFilter
-	return r.tenant.relationships(withEncodedIDs(ctx, r.filter.RelationshipFilter, false), r.client, at)
+	return r.tenant.relationships(withEncodedIDs(ctx, r.filter.RelationshipFilter, false), r.client, r.storeID, at)
 }
 
 // matching gives the relationships that a filter selects, as long as it is asked

@@ -6,16 +6,20 @@ import (
 	"io"
 	"iter"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	fga "github.com/openfga/api/proto/openfga/v1"
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
+	"google.golang.org/grpc"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/fgamodel"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // withinFlags select a tenant and the objects that belong to it.
 type withinFlags struct {
+	in      storeFlag // whose rules for names apply
 	tenant  tenantFlag
 	links   linkFlags
 	ownOnly bool
@@ -43,12 +47,6 @@ func (f *withinFlags) declare(c *cobra.Command) {
 	c.Flags().StringSliceVar(&f.links.owns, "owns", nil, "with --within, the objects to which its objects point through `TYPE#RELATION`; repeatable")
 	c.Flags().BoolVar(&f.ownOnly, "own-only", false, "with --within, leave out the relationships of other objects that refer to the tenant's")
 	cli.AllowRemainingFlag(c, "with --within, succeed even if the tenant does not exist, or the flags miss some of its objects")
-	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedName() == "store" {
-			return cli.Usagef("%s is for the main schema: export a whole store with `pemba export openfga`, or read its tuples with OpenFGA's Read", cli.Verb(c))
-		}
-		return c.Parent().FlagErrorFunc()(c, err)
-	})
 }
 
 // cascade returns nil without --within.
@@ -61,14 +59,22 @@ func (f *withinFlags) cascade() (*pembav1.Cascade, error) {
 	case f.links.isEmpty():
 		return nil, cli.Usagef("--within needs the relations through which objects belong to the tenant: add each as --cascade TYPE#RELATION, or as --owns TYPE#RELATION if it points away from the tenant")
 	}
-	root, err := engine.ParseObject(f.tenant.String())
+	root, err := parseObjectIn(f.in, f.tenant.String())
 	if err != nil {
 		return nil, cli.Usagef("--within: %w", err)
 	}
 	return f.links.from(root), nil
 }
 
-// tenantRead is one call of ReadCascade.
+// parseObjectIn applies OpenFGA's rules for names if there is a store.
+func parseObjectIn(in storeFlag, text string) (engine.Object, error) {
+	if in == "" {
+		return engine.ParseObject(text)
+	}
+	return fgamodel.ParseObject(text)
+}
+
+// tenantRead is one call of ReadCascade, or of ReadTuplesCascade.
 type tenantRead struct {
 	request *pembav1.ReadCascadeRequest
 	summary *pembav1.CascadeSummary // once all is read
@@ -83,29 +89,59 @@ func (f *withinFlags) read() (*tenantRead, error) {
 	return &tenantRead{request: &pembav1.ReadCascadeRequest{Cascade: cascade, OwnOnly: f.ownOnly}}, nil
 }
 
-func (t *tenantRead) relationships(ctx context.Context, cl *cli.Client, at string) iter.Seq2[engine.Relationship, error] {
+func (t *tenantRead) relationships(ctx context.Context, cl *cli.Client, storeID, at string) iter.Seq2[engine.Relationship, error] {
 	return func(yield func(engine.Relationship, error) bool) {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		t.request.Consistency = cli.ConsistencyAt(at)
-		stream, err := cl.Transactions.ReadCascade(ctx, t.request)
-		for err == nil && t.summary == nil {
-			var page *pembav1.ReadCascadeResponse
-			page, err = stream.Recv()
-			for _, r := range page.GetRelationships() {
-				if !yield(cli.RelationshipFrom(r), nil) {
-					return
-				}
-			}
-			t.summary = page.GetSummary()
-		}
-		switch {
-		case errors.Is(err, io.EOF):
-			yield(engine.Relationship{}, io.ErrUnexpectedEOF)
-		case err != nil:
+		err := t.each(ctx, cl, storeID, at, func(r *v1.Relationship) bool { return yield(cli.RelationshipFrom(r), nil) })
+		if err != nil {
 			yield(engine.Relationship{}, err)
 		}
 	}
+}
+
+// tuples is relationships in the form that a model validates.
+func (t *tenantRead) tuples(ctx context.Context, cl *cli.Client, storeID, at string) iter.Seq2[*fga.TupleKey, error] {
+	return func(yield func(*fga.TupleKey, error) bool) {
+		err := t.each(ctx, cl, storeID, at, func(r *v1.Relationship) bool {
+			names := cli.RelationshipFrom(r)
+			key := &fga.TupleKey{Object: names.Resource.String(), Relation: names.Relation, User: names.Subject.String()}
+			if c := r.OptionalCaveat; c != nil {
+				key.Condition = &fga.RelationshipCondition{Name: c.CaveatName, Context: c.Context}
+			}
+			return yield(key, nil)
+		})
+		if err != nil {
+			yield(nil, err)
+		}
+	}
+}
+
+// each returns nil once all is read, or when visit returns false.
+func (t *tenantRead) each(ctx context.Context, cl *cli.Client, storeID, at string, visit func(*v1.Relationship) bool) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	t.request.Consistency = cli.ConsistencyAt(at)
+	stream, err := t.open(ctx, cl, storeID)
+	for err == nil && t.summary == nil {
+		var page *pembav1.ReadCascadeResponse
+		page, err = stream.Recv()
+		for _, r := range page.GetRelationships() {
+			if !visit(r) {
+				return nil
+			}
+		}
+		t.summary = page.GetSummary()
+	}
+	if errors.Is(err, io.EOF) {
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}
+
+func (t *tenantRead) open(ctx context.Context, cl *cli.Client, storeID string) (grpc.ServerStreamingClient[pembav1.ReadCascadeResponse], error) {
+	if storeID == "" {
+		return cl.Transactions.ReadCascade(ctx, t.request)
+	}
+	return cl.Stores.ReadTuplesCascade(ctx, &pembav1.ReadTuplesCascadeRequest{StoreId: storeID, Read: t.request})
 }
 
 // noteDifferences says where a store with only these relationships would answer differently.

@@ -65,14 +65,14 @@ func storeExport(cl *cli.Client, storeID, token string) *fgaexport.Export {
 }
 
 // allowedTuples yields the tuples that an import accepts, and counts the others in e.Ignored.
-func allowedTuples(ctx context.Context, e *fgaexport.Export) iter.Seq2[engine.Relationship, error] {
+func allowedTuples(ctx context.Context, e *fgaexport.Export, all iter.Seq2[*fga.TupleKey, error]) iter.Seq2[engine.Relationship, error] {
 	return func(yield func(engine.Relationship, error) bool) {
 		model, err := e.Model(ctx)
 		if err != nil {
 			yield(engine.Relationship{}, err)
 			return
 		}
-		for key, err := range e.Read(ctx, nil) {
+		for key, err := range all {
 			if err != nil {
 				yield(engine.Relationship{}, err)
 				return
