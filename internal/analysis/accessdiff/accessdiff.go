@@ -5,7 +5,7 @@
 // or that the change cannot reach, is evaluated once while cache.go has room for it. results.go
 // compares the sets of both sides.
 // For one subject, restricted.go uses the lookups of the engine instead. For one resource,
-// race.go uses whichever ends first.
+// race.go uses whichever ends first. via.go finds through what the rows of a list come.
 //
 // Sets cannot decide two cases. If a check may fail, on a caveat, the depth limit or a cycle
 // through an exclusion, the engine is asked. If a subject is conditional on both sides, its
@@ -52,6 +52,9 @@ type Comparison struct {
 	Permissions       []Name        // empty: every permission
 	Resource, Subject engine.Object // empty fields match everything
 	SubjectRelation   string        // restricts Subject to its usersets of this relation
+
+	// Within, if not nil, restricts the resources to these sorted ids, by type. All of them are examined.
+	Within map[string][]string
 
 	// MaxChecked is the number of resources of a type above the change up to which one Subject is
 	// checked on each, without a lookup.

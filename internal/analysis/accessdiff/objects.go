@@ -140,31 +140,41 @@ func (r *run) trim() bool {
 
 // held returns the value of a relationship's trait.
 func (r *run) held(f *formula, o *object, subject engine.Subject, t *engine.Trait) *value {
-	e := r.sides[f.side]
 	o.stored = true
+	if t != nil && t.Caveat != "" {
+		r.fail(r.step())
+		if r.err != nil {
+			return nil
+		}
+	}
+	v, defined := traitValue(r.sides[f.side], f.relation, subject, t)
+	if !defined {
+		r.fail(&CaveatError{engine.Relationship{Resource: o.Object, Relation: f.relation.Name, Subject: subject, Trait: t}})
+	}
+	return v
+}
+
+// traitValue also reports whether the schema has the caveat that it needs.
+func traitValue(e *engine.Engine, q *schema.Relation, subject engine.Subject, t *engine.Trait) (_ *value, defined bool) {
 	switch {
-	case !t.Alive(e.Now) || (e.OpenFGA && !engine.Conforms(f.relation, &subject, t)):
-		return nil
+	case !t.Alive(e.Now) || (e.OpenFGA && !engine.Conforms(q, &subject, t)):
+		return nil, true
 	case t == nil || t.Caveat == "":
-		return allAllowed
+		return allAllowed, true
 	}
 	c := e.Schema.Caveat(t.Caveat)
 	if c == nil {
-		r.fail(&CaveatError{engine.Relationship{Resource: o.Object, Relation: f.relation.Name, Subject: subject, Trait: t}})
-	}
-	r.fail(r.step())
-	if r.err != nil {
-		return nil
+		return nil, false
 	}
 	switch verdict, _, err := e.Evaluate(c, t.Context); {
 	case err != nil:
-		return allUnknown
+		return allUnknown, true
 	case verdict == schema.Unknown:
-		return allConditional
+		return allConditional, true
 	case verdict == schema.True:
-		return allAllowed
+		return allAllowed, true
 	}
-	return nil
+	return nil, true
 }
 
 func (r *run) eachSubject(f *formula, o *object, kind Name, visit func(engine.Subject, *engine.Trait) error) error {

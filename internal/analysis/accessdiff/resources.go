@@ -97,6 +97,9 @@ func (r *run) resourceSources(typeName string) (ids []string, indexes []engine.E
 		}
 	}
 	switch {
+	case r.Within != nil && r.Resource.ID == "":
+		return r.Within[typeName], nil
+	case r.Within != nil && !slices.Contains(r.Within[typeName], r.Resource.ID):
 	case r.Resource.ID != "":
 		add(r.Resource)
 	case r.reached != nil:

@@ -55,7 +55,8 @@ func (r *run) findAccessible(targets [][]target, resume engine.Object) {
 		if typeName < resume.Type || (r.reached != nil && reached[typeName] == 0) {
 			continue
 		}
-		if r.reached != nil && reached[typeName] <= r.MaxChecked {
+		// A lookup would also find what the subject may do in other tenants.
+		if r.Within != nil || (r.reached != nil && reached[typeName] <= r.MaxChecked) {
 			r.accessible[typeName], _ = r.resourceSources(typeName)
 			continue
 		}

@@ -40,6 +40,24 @@ func (t *Tenant) Close() {
 // FindTenant returns the objects that a cascade reaches in a view. It fails if the caller has
 // forgotten a relation, unless that allows it. The caller must have a turn of long work.
 func (s *Runner) FindTenant(ctx context.Context, v *backend.ReadView, c Cascade) (*Tenant, error) {
+	t, err := s.findUnchecked(ctx, v, c)
+	if err != nil {
+		return nil, err
+	}
+	if err := t.checkWhole(ctx); err != nil {
+		t.Close()
+		return nil, err
+	}
+	return t, nil
+}
+
+func (t *Tenant) checkWhole(ctx context.Context) error {
+	t.ownership = t.target.ownership(ctx, t.Set)
+	return t.target.checkWhole(ctx, t.Set, t.ownership)
+}
+
+// findUnchecked is FindTenant without its checks for forgotten relations and a missing tenant.
+func (s *Runner) findUnchecked(ctx context.Context, v *backend.ReadView, c Cascade) (*Tenant, error) {
 	target, err := s.namesForRead(ctx, v, c)
 	if err != nil {
 		return nil, err
@@ -47,12 +65,7 @@ func (s *Runner) FindTenant(ctx context.Context, v *backend.ReadView, c Cascade)
 	target.rootFilters = []store.Filter{target.filter(target.root, false), target.filter(target.root, true)}
 	t := &Tenant{target: target, scratch: s.NewSpool(store.Delete)}
 	t.Set = s.newSet(ctx, v.Snap, v.Engine.Now, &t.target, t.scratch.Scratch)
-	err = t.Find()
-	if err == nil {
-		t.ownership = target.ownership(ctx, t.Set)
-		err = target.checkWhole(ctx, t.Set, t.ownership)
-	}
-	if err != nil {
+	if err := t.Find(); err != nil {
 		t.Close()
 		return nil, err
 	}

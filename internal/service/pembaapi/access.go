@@ -51,6 +51,7 @@ func (s *accessService) CompareAccess(r *pembav1.CompareAccessRequest, stream pe
 	defer views.close() // last, because a response may refer to the graph of a snapshot
 	defer slot.Leave()
 	return s.compare(ctx, c, r, views, deadline, func(m *pembav1.CompareAccessResponse) error {
+		m.Within = r.Within != nil
 		return s.SendComparison(ctx, slot, func() error { return stream.Send(m) })
 	})
 }
@@ -72,7 +73,23 @@ func (s *accessService) compare(ctx context.Context, c *accessdiff.Comparison, r
 	if err := s.sides(ctx, c, r, write, views); err != nil {
 		return s.reworded(ctx, views.before.Store, err)
 	}
+	if err := s.restrictToTenant(ctx, c, r, views); err != nil {
+		return s.reworded(ctx, views.before.Store, err)
+	}
 	return s.reworded(ctx, views.before.Store, s.sendComparison(ctx, c, r, views, deadline, send))
+}
+
+// restrictToTenant applies the request's within, if it has one.
+func (s *accessService) restrictToTenant(ctx context.Context, c *accessdiff.Comparison, r *pembav1.CompareAccessRequest, views *accessViews) error {
+	if r.Within == nil {
+		return nil
+	}
+	tenant, err := toCascade(r.StoreId, r.Within)
+	if err != nil {
+		return err
+	}
+	c.Within, err = s.runner.TenantObjects(ctx, views.before, views.after, tenant)
+	return err
 }
 
 func (s *accessService) sendComparison(ctx context.Context, c *accessdiff.Comparison, r *pembav1.CompareAccessRequest, views *accessViews, deadline time.Time, deliver func(*pembav1.CompareAccessResponse) error) (err error) {
@@ -105,6 +122,10 @@ func (s *accessService) sendComparison(ctx context.Context, c *accessdiff.Compar
 	listed := min(len(related), maxRelated)
 	head.Coverage.Related = related[:listed]
 	head.Coverage.MoreRelated = uint32(len(related) - listed)
+	head.Coverage.OmittedModelIds, err = omittedModels(ctx, r, views.before)
+	if err != nil {
+		return err
+	}
 	if views.proposed != nil && r.Cursor == "" {
 		if head.ModelPlan, err = before.Plan(ctx, views.before.Snap.Snapshot, after); err != nil {
 			return err
@@ -135,6 +156,12 @@ func toComparison(r *pembav1.CompareAccessRequest) (c *accessdiff.Comparison, er
 	}
 	if r.Examples > maxExamples {
 		return nil, apiconv.Invalid("examples is %d; at most %d are allowed", r.Examples, maxExamples)
+	}
+	if r.Within != nil && r.GetRevision() == nil && r.GetNoAccess() == nil {
+		return nil, apiconv.Invalid("within cannot restrict a proposed change: specify revision or no_access")
+	}
+	if r.Via && r.GetNoAccess() == nil {
+		return nil, apiconv.Invalid("via requires no_access; the examples of a comparison have granted_by")
 	}
 	if err := checkStoreFields(r); err != nil {
 		return nil, err

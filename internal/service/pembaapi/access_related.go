@@ -25,6 +25,8 @@ func (s *accessService) related(ctx context.Context, c *accessdiff.Comparison, r
 	switch {
 	case r.Cursor != "" || r.ModelId != "" || v.proposed != nil || r.GetNoAccess() != nil:
 		return nil, nil
+	case r.StoreId == "" && r.Within != nil: // a tenant of the main schema has nothing in a store
+		return nil, nil
 	case r.StoreId == "":
 		return s.relatedStores(ctx, r, snaps)
 	}
@@ -81,6 +83,18 @@ func relatedModels(ctx context.Context, r *pembav1.CompareAccessRequest, snaps [
 		}
 	}
 	return related, err
+}
+
+// omittedModels returns the earlier models of a store, which a list of its access does not cover.
+func omittedModels(ctx context.Context, r *pembav1.CompareAccessRequest, v *backend.ReadView) (ids []string, _ error) {
+	if v.Store == nil || r.GetNoAccess() == nil || r.ModelId != "" || r.Cursor != "" {
+		return nil, nil
+	}
+	earlier, err := v.Store.Earlier(ctx, v.Snap, v.Store)
+	for _, t := range earlier {
+		ids = append(ids, t.Model.ID)
+	}
+	return ids, err
 }
 
 // definesRestrictions reports whether a store would accept the restrictions of a request.

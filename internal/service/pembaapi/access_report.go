@@ -37,6 +37,7 @@ type accessReport struct {
 	addAuthors    func(*pembav1.AccessDifference) error
 	head          *pembav1.AccessSummary // what is known before the comparison
 
+	tracer    accessdiff.Tracer
 	tally     accessdiff.Tally
 	examples  map[*accessdiff.Count]*sentExamples
 	resources uint64
@@ -55,6 +56,7 @@ type sentExamples struct{ objects, usersets, wildcards int }
 func (p *accessReport) run(ctx context.Context, deadline time.Time) (*pembav1.AccessSummary, error) {
 	c := p.comparison
 	p.examples = map[*accessdiff.Count]*sentExamples{}
+	p.tracer.Engine = &c.Before
 	p.reported = time.Now()
 	c.Started = func(total func() (uint64, error)) { p.total = sync.OnceValues(total) }
 	pause := c.Before.Pause
@@ -181,7 +183,7 @@ func (p *accessReport) add(ctx context.Context, d *accessdiff.Difference, exampl
 		backend.MayReveal(ctx, c.After.Schema, name.Type, c.Successor(name).Relation)) != nil
 	out := fromDifference(d)
 	if p.listsAccess() {
-		if err := p.describeAccess(ctx, d, out); err != nil {
+		if err := cmp.Or(p.describeAccess(ctx, d, out), p.addVia(ctx, d, out)); err != nil {
 			return err
 		}
 	}
@@ -226,6 +228,26 @@ func (p *accessReport) describeAccess(ctx context.Context, d *accessdiff.Differe
 		return nil
 	}
 	out.MissingContext = answer.Missing
+	return err
+}
+
+// addVia says through what a row's access comes, if that was requested and the key may know it.
+func (p *accessReport) addVia(ctx context.Context, d *accessdiff.Difference, out *pembav1.AccessDifference) error {
+	c := p.comparison
+	if !p.request.Via || (c.Visible != nil && backend.MayReveal(ctx, c.Before.Schema, d.Resource.Type, d.Permission) != nil) {
+		return nil
+	}
+	sources, err := p.tracer.Sources(ctx, d)
+	var texts []string
+	for _, s := range sources {
+		text := string(s.Way)
+		if s.Through.Type != "" {
+			s.Through.Type = p.before.PlainType(s.Through.Type)
+			text += " " + s.Through.String()
+		}
+		texts = append(texts, text)
+	}
+	out.Via = strings.Join(texts, " and ")
 	return err
 }
 

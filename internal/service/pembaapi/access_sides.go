@@ -48,6 +48,10 @@ func (s *accessService) sides(ctx context.Context, c *accessdiff.Comparison, r *
 				return nil
 			}
 		}
+		if r.Within != nil { // examining its objects costs less than reading every tenant's changes
+			c.Unlisted = true
+			return nil
+		}
 		return listChanged(ctx, c, changedBetween(ctx, v.before, v.after))
 	case *pembav1.CompareAccessRequest_Schema:
 		if c.After.Schema, err = s.proposedSchema(ctx, v.before, after.Schema); err != nil {

@@ -38,7 +38,7 @@ func (s *changeService) ListChanges(ctx context.Context, req *pembav1.ListChange
 	if err := checkListChanges(req); err != nil {
 		return nil, err
 	}
-	resp := &pembav1.ListChangesResponse{StoreId: req.StoreId}
+	resp := &pembav1.ListChangesResponse{StoreId: req.StoreId, Within: req.Within != nil}
 	return resp, s.WithLatest(ctx, req.StoreId, func(v *backend.ReadView) error {
 		filters, err := optionalFilter(ctx, v.Store, req.Filter)
 		if err != nil {
@@ -91,7 +91,20 @@ func (s *changeService) list(ctx context.Context, v *backend.ReadView, req *pemb
 		filters = []store.Filter{v.Store.Filter()}
 	}
 	selector := store.Select(filters...)
-	for head, err := range headsBack(ctx, v.Snap.Snapshot, cmp.Or(store.Revision(req.ToRevision), v.Snap.Revision()), filters) {
+	from := cmp.Or(store.Revision(req.ToRevision), v.Snap.Revision())
+	var tenant tenantRevisions
+	var heads iter.Seq2[store.RecordHead, error]
+	if req.Within == nil {
+		heads = headsBack(ctx, v.Snap.Snapshot, from, filters)
+	} else {
+		var err error
+		tenant, err = s.tenantRevisions(ctx, v, req, filters)
+		if err != nil {
+			return err
+		}
+		heads = headsOf(v.Snap.Snapshot, from, tenant.ascending())
+	}
+	for head, err := range heads {
 		if err := cmp.Or(err, backend.Pause(ctx)); err != nil {
 			return err
 		}
@@ -110,7 +123,12 @@ func (s *changeService) list(ctx context.Context, v *backend.ReadView, req *pemb
 		if err != nil || r == nil { // nil: it has just left the retention
 			return err
 		}
-		work += r.Len
+		if req.Within == nil {
+			work += r.Len
+		} else {
+			work += len(tenant[head.Revision])
+			selector = tenant.selector(head.Revision, filters)
+		}
 		summary, err := s.summarize(ctx, v.Store, req, r, selector)
 		if err := cmp.Or(r.Err(), err); err != nil {
 			return err
@@ -132,6 +150,11 @@ func headsBack(ctx context.Context, snap *store.Snapshot, from store.Revision, f
 	if !ok {
 		return snap.HeadsBack(from)
 	}
+	return headsOf(snap, from, revisions)
+}
+
+// headsOf is HeadsBack for some revisions, which must be in ascending order.
+func headsOf(snap *store.Snapshot, from store.Revision, revisions []store.Revision) iter.Seq2[store.RecordHead, error] {
 	return func(yield func(store.RecordHead, error) bool) {
 		for _, rev := range slices.Backward(revisions) {
 			if rev > from {
@@ -166,7 +189,7 @@ func listsRecord(req *pembav1.ListChangesRequest, r *undo.Record, counts [store.
 	case pembav1.ListChangesRequest_KIND_DELETED:
 		return has(store.Delete)
 	}
-	return has(store.Create) || has(store.Touch) || has(store.Delete) || (req.Filter == nil && undo.Visible(r))
+	return has(store.Create) || has(store.Touch) || has(store.Delete) || (req.Filter == nil && req.Within == nil && undo.Visible(r))
 }
 
 // summarize returns nil for a revision that the request does not list.
@@ -181,7 +204,7 @@ func (s *changeService) summarize(ctx context.Context, in *openfga.State, req *p
 		Revision: uint64(r.Revision), WrittenAt: apiconv.FromToken(s.Replica.Token(r.Revision)), Time: apiconv.FromTime(r.Time),
 		Actor: r.Actor, Documents: uint64(r.Documents), Schema: r.Schema, Expiry: r.Expiry, UndoRefusal: in.Reword(undo.Refusal(r)),
 	}
-	if in == nil {
+	if in == nil && req.Within == nil {
 		for _, n := range r.Count(store.AllTuples) {
 			out.Tuples += n
 		}

@@ -2,8 +2,6 @@ package rpc
 
 import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
-
-	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // Policy is what the interceptors enforce for one RPC.
@@ -149,7 +147,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"RestoreDocuments": {RoleAdmin, nil, Writes | ClockAware},
 	},
 	"pemba.v1.ChangeService": {
-		"ListChanges": {RoleRead, storeOr(ruleFor(filteredRule[*pembav1.ListChangesRequest])), 0},
+		"ListChanges": {RoleRead, storeOr(ruleFor(listChangesRule)), 0},
 		"FindChange":  {RoleRead, anyScope, LongRunning | ClockAware},                      // it returns only revision numbers
 		"EndChange":   {RoleWrite, ruleFor(schemaRule), Writes | LongRunning | ClockAware}, // it affects only the caller's runs
 		"PlanUndo":    {RoleRead, storeOr(ruleFor(selectionRule)), LongRunning},

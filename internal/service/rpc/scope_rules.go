@@ -259,9 +259,21 @@ func compareRule(s *scope.Scope, at place, r *pembav1.CompareAccessRequest) erro
 	if m := r.GetMembership(); m != nil {
 		cascade = membershipRule(s, at, m)
 	}
+	if r.Within != nil {
+		cascade = cmp.Or(cascade, cascadeRule(s, at, r.Within))
+	}
 	return cmp.Or(cascade, undoRule(s, at, r.GetUndo()),
 		restrictionRule(s, at, r.Resource), restrictionRule(s, at, r.Subject), eachInScope(s, "permission", r.Permissions, restrictionRule),
 		proposedWriteRule(s, at, r.GetWrite()))
+}
+
+// listChangesRule requires a filter also with within, whose objects can name subjects of any type.
+func listChangesRule(s *scope.Scope, at place, r *pembav1.ListChangesRequest) error {
+	err := filteredRule(s, at, r)
+	if err != nil || r.Within == nil {
+		return err
+	}
+	return cascadeRule(s, at, r.Within)
 }
 
 func planWriteRule(s *scope.Scope, at place, r *pembav1.PlanWriteRequest) error {

@@ -16,11 +16,13 @@ func accessDiffCommand(a *cli.App) *cobra.Command {
 	var from, to string
 	var store storeFlag
 	var compare comparison
+	var within withinFlags
 	c := &cobra.Command{
 		Use:   "diff --from REVISION [--to REVISION]",
 		Short: "Show who gained or lost access between two revisions",
 		Long: `Compares the results of all checks at two retained revisions. Each uses its own schema,
 and its own time for expirations. Without --store, the stores that changed are compared too.
+--within compares only the resources that belong to a tenant at either revision.
 
 ` + ComparisonHelp,
 		Example: "  pemba access diff --from 1200 --to 1300\n  pemba access diff --from 20m --subject user:ana",
@@ -28,6 +30,11 @@ and its own time for expirations. Without --store, the stores that changed are c
 		RunE: func(c *cobra.Command, _ []string) error {
 			if from == "" {
 				return cli.Usagef("--from is required: specify %s", cli.RevisionForms)
+			}
+			within.in = store
+			tenant, err := within.cascade()
+			if err != nil {
+				return err
 			}
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
 				before, err := cl.Token(c.Context(), "--from", from)
@@ -43,6 +50,7 @@ and its own time for expirations. Without --store, the stores that changed are c
 				}
 				_, err = compare.run(c.Context(), a, cl, &pembav1.CompareAccessRequest{
 					Consistency: cli.ConsistencyAt(before), After: &pembav1.CompareAccessRequest_Revision{Revision: cli.ConsistencyAt(after)},
+					Within: tenant,
 				})
 				return err
 			})
@@ -52,5 +60,6 @@ and its own time for expirations. Without --store, the stores that changed are c
 	c.Flags().StringVar(&to, "to", "", "the second revision (default: the present)")
 	store.declare(c)
 	compare.flags(c)
+	within.declareForReview(c)
 	return c
 }

@@ -18,12 +18,14 @@ import (
 func accessListCommand(a *cli.App) *cobra.Command {
 	var at, caveatContext string
 	var store storeFlag
-	r := &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_NoAccess{NoAccess: &pembav1.NoAccess{}}}
+	var within withinFlags
+	r := &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_NoAccess{NoAccess: &pembav1.NoAccess{}}, Via: true}
 	c := &cobra.Command{
-		Use:   "list [--subject SUBJECT] [--resource RESOURCE]",
+		Use:   "list [--subject SUBJECT] [--resource RESOURCE] [--within TENANT]",
 		Short: "List what a subject may do, or who may do what on a resource",
-		Long: `Prints one row for each resource, permission and subject with access, whether it is direct
-or comes through groups and parents. Without --subject and --resource, it lists all access.
+		Long: `Prints one row for each resource, permission and subject with access. "via" says whether it is
+direct, or comes through a group, a parent or a wildcard. Without --subject, --resource and
+--within, it lists all access.
 
 Access is "allowed", "conditional" on caveat values that were not given, or "error" if the
 check has no result. TYPE:* stands for every subject of the type except those that the row
@@ -32,13 +34,17 @@ names. -o csv is safe to open in a spreadsheet.
 OpenFGA stores are not included: --store lists every relation of one store instead.
 
 The exit code is 4 if the list is incomplete or has an error row.`,
-		Example: "  pemba access list --subject user:ana\n  pemba access list --resource document:plan --at 2h -o csv",
+		Example: "  pemba access list --subject user:ana\n  pemba access list --resource document:plan --at 2h -o csv\n  pemba access list --within org:acme --cascade document#org",
 		Args:    cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			if r.ModelId != "" && store == "" {
 				return cli.Usagef("--model-id requires --store")
 			}
 			if r.Context, err = querycmd.ContextFlag("--caveat-context", caveatContext); err != nil {
+				return err
+			}
+			within.in = store
+			if r.Within, err = within.cascade(); err != nil {
 				return err
 			}
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
@@ -64,12 +70,13 @@ The exit code is 4 if the list is incomplete or has an error row.`,
 	f.StringVar(&caveatContext, "caveat-context", "", "values for caveats, as a JSON object")
 	store.declare(c)
 	f.StringVar(&r.ModelId, "model-id", "", "list access under this model of the store (default: the newest)")
+	within.declareForReview(c)
 	return c
 }
 
 func listAccess(ctx context.Context, a *cli.App, cl *cli.Client, r *pembav1.CompareAccessRequest) error {
 	o := &accessRun{app: a, client: cl, request: r}
-	o.list = a.List("resource", "permission", "subject", "access", "missing_context", "exceptions", "reason")
+	o.list = a.List("resource", "permission", "subject", "access", "missing_context", "exceptions", "reason", "via")
 	unanswered := 0
 	o.item = func(_ *accessResult, d *pembav1.AccessDifference) cli.Item {
 		if d.Kind == pembav1.AccessDifference_KIND_UNSURE {
@@ -87,6 +94,9 @@ func listAccess(ctx context.Context, a *cli.App, cl *cli.Client, r *pembav1.Comp
 	summary := o.results[0].total
 	if summary.Coverage.GetScoped() {
 		a.Note("not listed: resources and subjects outside the types of this key")
+	}
+	if models := summary.Coverage.GetOmittedModelIds(); len(models) > 0 {
+		a.Note("not listed: access under the store's earlier models, which an application may still use; list each with --model-id: %s", firstOf(models, len(models)))
 	}
 	rows := humanize.Count(o.list.Items, "row")
 	if !o.complete() {
@@ -110,6 +120,7 @@ type accessJSON struct {
 	MissingContext []string `json:"missing_context,omitempty"`
 	Exceptions     []string `json:"exceptions,omitempty"`
 	Reason         string   `json:"reason,omitempty"`
+	Via            string   `json:"via,omitempty"`
 }
 
 // formulaStart matches where a spreadsheet would begin a formula. Only stores allow such names,
@@ -127,17 +138,21 @@ func accessItem(d *pembav1.AccessDifference) cli.Item {
 	if len(j.Exceptions) > 0 {
 		except = "except " + strings.Join(j.Exceptions, ", ")
 	}
+	via := ""
+	if d.Via != "" {
+		via = "via " + d.Via
+	}
 	// A reason can quote stored context, and some spreadsheets also end a cell at these characters.
 	reason := strings.NewReplacer(";", " ", "\t", " ", "\r", " ", "\n", " ").Replace(j.Reason)
-	cells := []string{j.Resource, j.Permission, j.Subject, j.Before, strings.Join(d.MissingContext, " "), strings.Join(j.Exceptions, " "), reason}
+	cells := []string{j.Resource, j.Permission, j.Subject, j.Before, strings.Join(d.MissingContext, " "), strings.Join(j.Exceptions, " "), reason, d.Via}
 	for i, cell := range cells {
 		if cell != "" && (cell[0] < 'A' || cell[0] > 'z' || strings.Contains(cell, ";")) { // spares most cells the search
 			cells[i] = formulaStart.ReplaceAllString(cell, "${1}'${2}")
 		}
 	}
 	return cli.Item{
-		Text:  cli.Words(j.Resource, j.Permission, j.Subject, access, except, reason),
+		Text:  cli.Words(j.Resource, j.Permission, j.Subject, access, except, reason, via),
 		Cells: cells,
-		Value: accessJSON{j.Resource, j.Permission, j.Subject, j.Before, d.MissingContext, j.Exceptions, j.Reason},
+		Value: accessJSON{j.Resource, j.Permission, j.Subject, j.Before, d.MissingContext, j.Exceptions, j.Reason, d.Via},
 	}
 }

@@ -157,6 +157,9 @@ func (o *accessRun) receive(ctx context.Context, r *accessResult, request *pemba
 	var summary *pembav1.AccessSummary
 	var last *pembav1.AccessProgress
 	for ; err == nil; m, err = stream.Recv() {
+		if request.Within != nil && !m.Within {
+			return nil, errWithinIgnored
+		}
 		o.started = true
 		summary = m.Summary
 		for _, d := range m.Differences {

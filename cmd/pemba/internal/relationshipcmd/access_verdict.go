@@ -91,6 +91,9 @@ func (o *accessRun) selection() string {
 	flags.add(len(r.Permissions) > 0, "--permission "+firstOf(r.Permissions, len(r.Permissions)))
 	flags.add(r.Resource != "", "--resource "+r.Resource)
 	flags.add(r.Subject != "", "--subject "+r.Subject)
+	if r.Within != nil {
+		flags = append(flags, "--within "+cli.ObjectOf(r.Within.Object).String())
+	}
 	return cli.Words(flags...)
 }
 

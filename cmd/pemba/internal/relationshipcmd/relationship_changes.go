@@ -36,12 +36,13 @@ func relationshipChangesCommand(a *cli.App) *cobra.Command {
 	var from, to, kind, match string
 	var limit uint32
 	var store storeFlag
+	var within withinFlags
 	req := &pembav1.ListChangesRequest{}
 	c := &cobra.Command{
 		Use:   "changes",
 		Short: "List recent revisions with their time, actor and counts",
-		Long: `Lists the retained revisions, newest first. With --filter, counts and examples cover only
-matching relationships. To revert a revision, use "pemba relationship undo".`,
+		Long: `Lists the retained revisions, newest first. With --filter or --within, counts and examples cover
+only matching relationships. To revert a revision, use "pemba relationship undo".`,
 		Example: "  pemba relationship changes --from 1h --kind deleted\n  pemba relationship changes --actor shop --filter group:eng --examples 10",
 		Args:    cli.ExactArgs(0, "no arguments; select relationships with --filter"),
 		RunE: func(c *cobra.Command, _ []string) (err error) {
@@ -50,6 +51,10 @@ matching relationships. To revert a revision, use "pemba relationship undo".`,
 				return cli.Usagef("--kind %q: specify %s", kind, changeKinds)
 			}
 			if req.Filter, err = store.filter(match); err != nil {
+				return err
+			}
+			within.in = store
+			if req.Within, err = within.cascade(); err != nil {
 				return err
 			}
 			ctx := c.Context()
@@ -75,6 +80,7 @@ matching relationships. To revert a revision, use "pemba relationship undo".`,
 	c.Flags().Uint32Var(&limit, "limit", 50, "maximum number of revisions; 0 for all")
 	c.Flags().Uint32Var(&req.Examples, "examples", 3, "relationships to show per revision, at most 1000")
 	store.declare(c)
+	within.declareForReview(c)
 	return c
 }
 
@@ -101,6 +107,9 @@ func listChanges(ctx context.Context, a *cli.App, cl *cli.Client, req *pembav1.L
 		page, err := cl.Changes.ListChanges(ctx, req, grpc.Header(&header))
 		if err := cmp.Or(err, confirmedEncodedIDs(ctx, header)); err != nil {
 			return errors.Join(err, out.Close())
+		}
+		if req.Within != nil && !page.Within {
+			return errWithinIgnored
 		}
 		for _, r := range page.GetChanges() {
 			if err := out.Add(revisionItem(r)); err != nil {
