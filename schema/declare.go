@@ -56,7 +56,7 @@ func (c *compiler) declareDefinition(u *unit, d *syntax.Definition) {
 	}
 	c.s.types[d.Name.Name] = &Type{
 		Name:   d.Name.Name,
-		Doc:    docText(withoutStatements(u, d.Doc)),
+		Doc:    docText(withoutStatements(d.Doc)),
 		Pos:    d.Name.Pos,
 		byName: map[string]*Relation{},
 		index:  len(c.s.types),
@@ -97,7 +97,7 @@ func (p place) String() string {
 
 // declareCaveat compiles one caveat.
 func (c *compiler) declareCaveat(u *unit, d *syntax.Caveat) {
-	cav := &Caveat{Name: d.Name.Name, Doc: docText(withoutStatements(u, d.Doc)), Body: d.Body, Pos: d.Name.Pos}
+	cav := &Caveat{Name: d.Name.Name, Doc: docText(withoutStatements(d.Doc)), Body: d.Body, Pos: d.Name.Pos}
 	c.s.caveats[cav.Name] = cav
 	if len(d.Params) > maxParams {
 		c.parseFault(place{u, cav.Pos}, "caveat %s has %d parameters, at most %d are allowed", syntax.Quote(cav.Name), len(d.Params), maxParams)

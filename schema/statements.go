@@ -34,43 +34,25 @@ func (s *Statement) Error(offset int, message string) *syntax.Error {
 	return place{s.within.u, pos}.note(syntax.TypeError, message)
 }
 
-// statementOf reports whether a comment is meant as a statement.
-func statementOf(u *unit, c *syntax.Comment) (Statement, bool) {
-	body, isLine := strings.CutPrefix(c.Text, "//")
-	text := strings.TrimLeft(strings.TrimLeft(body, "/"), " \t")
-	if !isLine {
-		text = strings.TrimLeft(strings.TrimPrefix(c.Text, "/"), "* \t\r\n")
-	}
-	if !syntax.IsStatement(text) {
-		return Statement{}, false
-	}
-	pos := c.Pos.After(c.Text[:len(c.Text)-len(text)])
-	if !isLine {
-		text = strings.NewReplacer("\r", " ", "\n", " ").Replace(strings.TrimSuffix(text, "*/"))
-	}
-	return Statement{Text: strings.TrimSpace(text), File: u.path, Pos: pos, within: &place{u: u}}, true
-}
-
 // collectStatements gives each statement to the definition around it.
 func (c *compiler) collectStatements() {
 	inside := map[*syntax.Definition][]Statement{}
 	for _, u := range c.units {
 		decls := u.file.Decls
 		for _, comment := range u.file.Comments {
-			statement, ok := statementOf(u, comment)
-			if !ok {
-				continue
-			}
 			for len(decls) > 1 && decls[1].Position().Offset < comment.Pos.Offset {
 				decls = decls[1:]
 			}
-			d := definitionAround(decls, comment)
-			if d == nil {
-				c.s.statements = append(c.s.statements, statement)
-				continue
+			for _, span := range comment.Statements() {
+				statement := Statement{Text: comment.Text[span.Start:span.End], File: u.path, Pos: comment.Pos.After(comment.Text[:span.Start]), within: &place{u: u}}
+				d := definitionAround(decls, comment)
+				if d == nil {
+					c.s.statements = append(c.s.statements, statement)
+					continue
+				}
+				statement.inDoc = documentsMember(d, comment)
+				inside[d] = append(inside[d], statement)
 			}
-			statement.inDoc = documentsMember(d, comment)
-			inside[d] = append(inside[d], statement)
 		}
 	}
 	if len(inside) == 0 {
@@ -128,11 +110,18 @@ func (c *compiler) addStatements(typeName string, d *syntax.Definition, inside m
 }
 
 // withoutStatements returns the Doc of a declaration. A statement above it concerns all types.
-func withoutStatements(u *unit, doc []*syntax.Comment) []*syntax.Comment {
-	return slices.DeleteFunc(slices.Clone(doc), func(c *syntax.Comment) bool {
-		_, isStatement := statementOf(u, c)
-		return isStatement
-	})
+func withoutStatements(doc []*syntax.Comment) (rest []*syntax.Comment) {
+	for _, c := range doc {
+		spans := c.Statements()
+		prose := *c
+		for _, span := range slices.Backward(spans) {
+			prose.Text = prose.Text[:span.Start] + prose.Text[span.End:]
+		}
+		if spans == nil || strings.Trim(prose.Text, "/* \t\r\n") != "" {
+			rest = append(rest, &prose)
+		}
+	}
+	return rest
 }
 
 // statementLines returns by type the statements that Canonical would otherwise lose.

@@ -43,9 +43,7 @@ func (a *admission) checkProperties(ctx context.Context) error {
 // mayHaveStatements spares most schemas a compilation.
 func mayHaveStatements(text string) bool {
 	file, _ := syntax.Parse(text) // the store reports errors
-	return slices.ContainsFunc(file.Comments, func(c *syntax.Comment) bool {
-		return syntax.IsStatement(strings.TrimLeft(c.Text, "/* \t\r\n"))
-	})
+	return slices.ContainsFunc(file.Comments, func(c *syntax.Comment) bool { return c.Statements() != nil })
 }
 
 // PropertyFaults returns the errors with which a write would refuse the statements of a schema.

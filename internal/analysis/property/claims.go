@@ -24,12 +24,14 @@ type resolved struct {
 	*statement
 	subjectTypes []string // as stored; nil for all
 	claims       []claim  // at least one
+	skipped      []string // the types with permissions that lack one of its names
 }
 
 // resolve parses a statement, and lists its claims.
 func (m *Model) resolve(source *schema.Statement) (*resolved, *fault) {
 	s, f := parse(source.Text, m.isOpenFGA())
 	if f != nil {
+		f.message += "; if this comment is prose, double its marker"
 		return nil, f
 	}
 	r := &resolved{statement: s}
@@ -51,6 +53,9 @@ func (m *Model) resolve(source *schema.Statement) (*resolved, *fault) {
 	for _, t := range types {
 		claims, f := m.claimsOf(s, t)
 		r.claims = append(r.claims, claims...)
+		if f != nil && slices.ContainsFunc(t.Members, (*schema.Relation).IsPermission) {
+			r.skipped = append(r.skipped, m.typeName(t))
+		}
 		if f != nil && (lacking == nil || f.offset > lacking.offset) {
 			lacking = f
 		}

@@ -289,6 +289,7 @@ func (m *Model) decide(ctx context.Context, prover *witness.Prover, g *goal) {
 	}
 	result.Verdict = Proved
 	result.Claims = len(g.claims)
+	result.Skipped = g.skipped
 	if f := g.checkMeaningful(ctx, prover); f != nil {
 		result.invalidate(f)
 	}

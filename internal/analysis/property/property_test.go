@@ -59,7 +59,15 @@ func TestVerdicts(t *testing.T) {
 		{inDocument("property a = implies(folder.all(org->member), folder->org->member)"), "is proved"},
 		{inDocument("property a = implies(can_view, viewer - author + can_view)"), "is refuted"}, // a union binds tighter
 		{fmt.Sprintf(tenants, "// property a = private(*)", "", ""), "refuted for document#preview"},
-		{fmt.Sprintf(tenants, "// property a = implies(active, org->member)", "", ""), "is proved"},
+		{fmt.Sprintf(tenants, "// property a = implies(active, org->member)", "", ""), "is proved; it skips the types that lack one of its names: document, org"},
+		{fmt.Sprintf(tenants, "/** Prose.\n * property a = private(*)\n */", "", ""), "refuted for document#preview"},
+		{fmt.Sprintf(tenants, "", "", "/* property a = private(*) */"), "refuted for document#preview"},
+		{inDocument("property no leavers = exclusive(viewer, author)"), "invalid statement"},
+		{inDocument("property a =", "private(*)"), "the line ends"},
+		{inDocument("property a", "= private(*)"), "invalid statement"},
+		{inDocument("@property a = private (preview)"), "invalid statement"},
+		{inDocument("property a = viewer implies author"), "invalid statement"},
+		{inDocument("property a = privat(preview)"), "if this comment is prose"},
 
 		{fmt.Sprintf(tenants, "// property a = implies(activ, member)", "", ""), "no type has all names"},
 		{inDocument("property a = implies(can_view, folder->org->membr)"), `org has no relation or permission "membr"; did you mean "member"?`},
@@ -99,6 +107,7 @@ func TestProseIsNoStatement(t *testing.T) {
 	s := compile(t, inDocument(
 		"property owners can edit (see the wiki)", "assume that viewer = author", "property type = house (default)", "property visibility = private",
 		"Property of the legal team: private (for now)", "constraint old = exclusive(viewer, author)", "// property off = private(*)",
+		"assume n = len(members)", "property id = uuid()", "visibility = private(default)", "assume access = exclusive to the owner",
 	))
 	if len(s.Statements()) > 0 {
 		t.Errorf("prose was taken for statements: %v", s.Statements())
@@ -177,6 +186,24 @@ func TestWeakenings(t *testing.T) {
 	one := fmt.Sprintf(tenants, global, "", "relation tenant: org\npermission active = tenant->active")
 	if got := Weakenings(Of(compile(t, two)), Of(compile(t, one))); len(got) != 1 {
 		t.Errorf("a type has left a statement about all types, but the weakenings are %v", got)
+	}
+}
+
+func TestNewTypeAddsNoAssumption(t *testing.T) {
+	before := fmt.Sprintf(tenants, "// assume one = at_most_one(org)", "", "")
+	if got := Weakenings(Of(compile(t, before)), Of(compile(t, before+"\ndefinition page { relation org: org }"))); got != nil {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestRemovedStatementIsADifference(t *testing.T) {
+	const statement = "// property a = private(*)"
+	plain := compile(t, fmt.Sprintf(tenants, "", "", ""))
+	for _, text := range []string{fmt.Sprintf(tenants, statement, "", ""), fmt.Sprintf(tenants, "", "", statement)} {
+		s := compile(t, text)
+		if changes := schema.Diff(s, plain); len(changes) != 1 || !changes[0].Comment() || len(schema.Diff(s, compile(t, s.Canonical()))) > 0 {
+			t.Errorf("got %v for\n%s", changes, text)
+		}
 	}
 }
 

@@ -37,6 +37,9 @@ type Result struct {
 	Claims int      // of a proof: its pairs of a type and a permission of the pattern
 	Needs  []string // of a proof, if requested: "constraint TYPE#NAME" and "assumption TYPE#NAME"
 
+	// Skipped, of a proof outside all definitions, are the types to which it does not apply in full.
+	Skipped []string
+
 	Failed  []string // as TYPE or TYPE#PERMISSION: where it is refuted, or else undecided
 	Example *Example // for the first of a refutation
 
@@ -105,11 +108,7 @@ func (r *Result) Message() string {
 
 // Summary is Message without the relationships of an example.
 func (r *Result) Summary() string {
-	const shown = 5
-	where := strings.Join(r.Failed[:min(len(r.Failed), shown)], ", ")
-	if len(r.Failed) > shown {
-		where += fmt.Sprintf(" and %d more", len(r.Failed)-shown)
-	}
+	where := firstOf(r.Failed)
 	switch r.Verdict {
 	case Assumed:
 		return fmt.Sprintf("%s is assumed", r.Name)
@@ -120,8 +119,20 @@ func (r *Result) Summary() string {
 	case Invalid:
 		return strings.Join(slices.DeleteFunc([]string{"invalid statement", r.Name}, func(s string) bool { return s == "" }), " ") + ": " + r.reason
 	}
-	if len(r.Needs) == 0 {
-		return fmt.Sprintf("property %s is proved", r.Name)
+	summary := fmt.Sprintf("property %s is proved", r.Name)
+	if len(r.Needs) > 0 {
+		summary += ", given " + strings.Join(r.Needs, ", ")
 	}
-	return fmt.Sprintf("property %s is proved, given %s", r.Name, strings.Join(r.Needs, ", "))
+	if len(r.Skipped) > 0 {
+		summary += "; it skips the types that lack one of its names: " + firstOf(r.Skipped)
+	}
+	return summary
+}
+
+func firstOf(names []string) string {
+	const shown = 5
+	if len(names) <= shown {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 }

@@ -25,20 +25,23 @@ func Weakenings(before, after *Model) (all []Weakening) {
 			continue
 		}
 		// The properties of a type that is removed have nothing left to protect.
-		survives := func(c claim) bool {
-			t := after.Schema.Type(c.typ.Name)
-			return t != nil && (c.match == "" || t.Relation(c.match) != nil)
-		}
-		if slices.ContainsFunc(s.claims, survives) && !s.isCovered(later, survives) {
+		if slices.ContainsFunc(s.claims, after.has) && !s.isCovered(later, after.has) {
 			all = append(all, Weakening{Statement: s.source, Message: fmt.Sprintf("the property %s is removed, weakened or rewritten", s.title())})
 		}
 	}
 	for _, s := range later {
-		if s.assumed && !s.isCovered(earlier, func(claim) bool { return true }) {
+		// One that only extends to a new type or permission was made before.
+		if s.assumed && !s.isCovered(earlier, before.has) {
 			all = append(all, Weakening{Statement: s.source, IsAdded: true, Message: fmt.Sprintf("the assumption %s is added or widened", s.title())})
 		}
 	}
 	return all
+}
+
+// has reports whether a model has the type and the permission of another's claim.
+func (m *Model) has(c claim) bool {
+	t := m.Schema.Type(c.typ.Name)
+	return t != nil && (c.match == "" || t.Relation(c.match) != nil)
 }
 
 // stated is a valid statement.
