@@ -225,8 +225,8 @@ func (w *appWorld) traits() {
 	w.exec(`UPDATE grants SET context = '{"n": 9007199254740993}'`)
 	w.ok(w.once())
 	w.run(w.command("verify", "app")...)
-	w.gives("", "INSERT INTO grants DEFAULT VALUES; INSERT INTO grants (resource, caveat) VALUES (2, 'unknown')")
-	w.prints("bad rows: 2", "source", "status")
+	w.gives("1#viewer@a", "INSERT INTO grants DEFAULT VALUES; INSERT INTO grants (resource, caveat) VALUES (2, 'unknown')")
+	w.prints("bad rows: 1", "source", "status")
 	w.gives("1#viewer@a", "DELETE FROM grants WHERE caveat = 'low'")
 	w.expect("2", "SELECT resource FROM pemba_app.bad_rows")
 }

@@ -13,7 +13,8 @@ import (
 // and its subcommands.
 var nonEmptyFlags = []string{
 	// They narrow a delete, an undo, or the listing that precedes one.
-	"exclude-subject", "filter", "object", "relation", "subject-filter", "type", "where", "openfga --user", "relationship --actor",
+	"exclude-subject", "include-subject", "source setup --delete", "source setup --release",
+	"filter", "object", "relation", "subject-filter", "type", "where", "openfga --user", "relationship --actor",
 	"relationship --confirm", "openfga tuple --confirm", "relationship import --replace", "cascade", "owns", "within", "change-id", "everywhere",
 	// They keep the access of others out of a review.
 	"access list --resource", "access list --subject",

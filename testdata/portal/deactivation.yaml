@@ -17,6 +17,9 @@ relationships: |
   group:staff#company@company:acme
   group:staff#direct_member@user:ben
   group:staff#direct_member@user:cleo
+  company:other#pool_user@user:eve
+  group:theirs#company@company:other
+  group:theirs#subscription@subscription:modeler
   model:sales#subscription@subscription:modeler
   model:sales#owner@user:ben
   model:sales#owner@user:ada
@@ -33,6 +36,7 @@ assertions:
     - model:sales#read@user:ben
     - model:sales#share@user:ben
     - group:staff#member@user:ben
+    - group:theirs#manage@user:ada
 validation:
   company:acme#active_user:
     - "[user:ada] is <company:acme#pool_user>"

@@ -31,4 +31,5 @@ assertions:
     - diagram:flow#view@user:dan
     - diagram:flow#save@user:dan
     - diagram:flow#save@user:cleo
+    - diagram:flow#check_out@user:cleo
     - subscription:modeler#access_portal@user:ben

@@ -25,6 +25,7 @@ assertions:
     - model:sales#share@user:ben
     - model:sales#delete@user:ada
     - diagram:flow#publish@user:ben
+    - diagram:flow#check_out@user:cleo
   assertFalse:
     - subscription:modeler#create_workspace@user:ben
     - subscription:modeler#create_workspace@user:dan

@@ -278,7 +278,7 @@ test("a late grant does not revert the same client's delete", async () => {
     filter: (client, id) =>
       client.commit({ forbid: [[doc(id), "view", user("next")]], deleteMatching: [{ type: "document", id }], create: [viewer(id, "next")] }),
     object: (client, id) => client.deleteObject(user(id)),
-    member: (client, id) => client.deleteWithin(user(id), doc(id), { owns: "document#viewer" }),
+    member: (client, id) => client.allowRemaining().deleteWithin(user(id), doc(id), { owns: "document#viewer" }),
     cascade: (client, id) => client.deleteCascade(user(id), "document#viewer"),
   };
   for (const [name, remove] of Object.entries(removals)) {
@@ -346,14 +346,14 @@ test("a member leaves a tenant, and keeps her bans", async () => {
 test("a delete gives nobody access, and an incomplete one has its result", async (t) => {
   const own = await start({
     schema: `definition user {}
-      definition org { relation member: user }
-      definition team { relation member: user }
-      definition doc {
-        relation org: org
-        relation viewer: user | user:* | team#member
-        relation banned: user | team#member
-        permission view = viewer - banned
-      }`,
+definition org { relation member: user }
+definition team { relation member: user }
+definition doc {
+  relation org: org
+  relation viewer: user | user:* | team#member
+  relation banned: user | team#member
+  permission view = viewer - banned
+}`,
     relationships: [
       "doc:public#viewer@user:*", "doc:public#banned@user:eve", "doc:public#banned@team:out#member", "team:out#member@user:bo",
       "org:acme#member@user:bo", "doc:theirs#org@org:acme", "doc:theirs#viewer@team:out#member",

@@ -13,12 +13,14 @@ import (
 
 	"filippo.io/age"
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/backupcmd"
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/relationshipcmd"
 	"github.com/pemba-authz/pemba/internal/backup"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/lib/thresholds"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
@@ -63,6 +65,8 @@ type point struct {
 }
 
 func newWorld(ctx context.Context, t *testing.T, seed uint64) *world {
+	// The model deletes whatever a request matches, so it asks for no bans to be kept.
+	ctx = metadata.AppendToOutgoingContext(ctx, headers.AllowGain, "true")
 	w := &world{ctx: ctx, t: t, random: rand.New(rand.NewPCG(seed, 1)), dir: t.TempDir(), began: time.Now(), model: newModel()}
 	w.portal = seed%3 == 0
 	return w
