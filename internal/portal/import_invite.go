@@ -2,6 +2,7 @@ package portal
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -69,6 +70,9 @@ func (im *importing) sendInvitation(ctx context.Context, row *importRow) error {
 		return err
 	}
 	written, err := im.people.ResendInvitation(step(ctx, "invitation of "+result.UserId), &portalv1.ResendInvitationRequest{Id: result.UserId})
+	if errors.Is(err, errInvitationShown) {
+		return nil // the user is invited, and a warning says that the link is missing
+	}
 	result.Link = written.GetLink()
 	return err
 }

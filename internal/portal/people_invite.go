@@ -7,6 +7,9 @@ import (
 	portalv1 "github.com/pemba-authz/pemba/server/api/pemba/portal/v1"
 )
 
+// errInvitationShown answers the retry of an invitation whose link was in the first response.
+var errInvitationShown = errOnce("the invitation link")
+
 // maxNote is the maximum length of the message in an invitation, in characters.
 const maxNote = 1_000
 
@@ -73,7 +76,7 @@ func (s *peopleService) ResendInvitation(ctx context.Context, r *portalv1.Resend
 	}
 	s.mailer.wake()
 	if written.again && s.config.Mailer == nil {
-		return nil, errOnce("the invitation link")
+		return nil, errInvitationShown
 	}
 	if m != nil {
 		written.Link = s.handOver(m, CallerOf(ctx).Company, r.Id, token)

@@ -342,12 +342,14 @@ func TestAgainstReference(t *testing.T) {
 			}
 			all[i].assumed = result.Verdict == Assumed
 		}
+		// An assumption about self can be false for every object, whatever the example holds.
+		satisfiable := newWorld(t, d.schema, tree, nil).satisfies(all)
 		for i, result := range results {
 			if result.Verdict != Refuted {
 				continue
 			}
 			w := newWorld(t, d.schema, tree, result.Example.Relationships)
-			if w.check(result.Example.Resource, all[i].violation, engine.Subject{Object: result.Example.Subject}) != enginetest.Yes || !w.satisfies(all) {
+			if w.check(result.Example.Resource, all[i].violation, engine.Subject{Object: result.Example.Subject}) != enginetest.Yes || (satisfiable && !w.satisfies(all)) {
 				fail(all[i], w, "the reference does not confirm: "+result.Message())
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv"
@@ -125,6 +126,7 @@ func TestPreviewAgreesWithWrite(t *testing.T) {
 		for range 25 {
 			method, request, proposed := randomWrite(random)
 			ctx, first := metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, fmt.Sprint(random.IntN(2) == 0)), h.Replica.Head()
+			ctx = metadata.AppendToOutgoingContext(ctx, headers.AllowGain, "true") // a preview shows a gain instead of refusing it
 			_, _, previewed := h.Call(ctx, "CompareAccess", servertest.ParseRequest(t, servertest.FindMethod(t, "CompareAccess").Input(), "write {"+proposed+"}"))
 			var err error
 			for more := true; more && err == nil; {

@@ -200,8 +200,8 @@ func TestSessionFixation(t *testing.T) {
 			}
 		}
 	}
-	if eve.signedIn() != "eve@acme.example" {
-		t.Error("the session of another has ended")
+	if eve.signedIn() != "" {
+		t.Error("the browser's earlier session outlived another person's sign-in")
 	}
 }
 
