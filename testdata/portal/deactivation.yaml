@@ -18,6 +18,7 @@ relationships: |
   group:staff#direct_member@user:ben
   group:staff#direct_member@user:cleo
   company:other#pool_user@user:eve
+  company:other#administrator@user:eve
   group:theirs#company@company:other
   group:theirs#subscription@subscription:modeler
   model:sales#subscription@subscription:modeler
