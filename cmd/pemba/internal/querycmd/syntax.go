@@ -3,8 +3,6 @@ package querycmd
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -21,7 +19,7 @@ type argSyntax struct {
 
 var (
 	schemaSyntax = argSyntax{engine.ParseObject, engine.CheckRelationName, engine.ParseSubject, engine.ParseRelationship}
-	storeSyntax  = argSyntax{fgamodel.ParseObject, checkStoreRelation, fgamodel.ParseUser, parseTuple}
+	storeSyntax  = argSyntax{fgamodel.ParseObject, checkStoreRelation, fgamodel.ParseUser, fgamodel.ParseTupleText}
 )
 
 func (s argSyntax) question(resource, permission, subject string) (Question, error) {
@@ -42,27 +40,4 @@ func (s argSyntax) filter(text string) (engine.ResourceFilter, error) {
 func checkStoreRelation(name string) error {
 	_, err := fgamodel.ParseRelation(name)
 	return err
-}
-
-// tupleText is OBJECT#RELATION@USER[CONDITION:{VALUES}]. An id can contain '@'.
-var tupleText = regexp.MustCompile(`^([^#]*)#([^@]*)@([^\[]*)(?:\[([^:\[\]]+)(?::(\{.*\}))?\])?$`)
-
-// parseTuple reads a tuple in the form of a relationship.
-func parseTuple(text string) (engine.Relationship, error) {
-	m := tupleText.FindStringSubmatch(text)
-	if m == nil {
-		return engine.Relationship{}, fmt.Errorf("%.200q is not a tuple: write type:id#relation@type:id", text)
-	}
-	object, badObject := fgamodel.ParseObject(m[1])
-	user, badUser := fgamodel.ParseUser(m[3])
-	r := engine.Relationship{Resource: object, Relation: m[2], Subject: user}
-	err := cmp.Or(badObject, checkStoreRelation(r.Relation), badUser)
-	if err != nil || m[4] == "" {
-		return r, err
-	}
-	r.Trait = &engine.Trait{Caveat: m[4]}
-	if m[5] != "" {
-		r.Trait.Context, err = engine.ParseContext(m[5])
-	}
-	return r, err
 }

@@ -1,11 +1,9 @@
 package relationshipcmd
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
-	"strings"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 
@@ -17,46 +15,24 @@ import (
 )
 
 var (
-	// An id can contain '@', but no '#'. In these forms, a '[' after the user begins the condition.
-	textTuple   = regexp.MustCompile(`^([^\s#]+)#([^\s@]+)@([^\s\[]+)(\[.*)?$`)
-	spacedTuple = regexp.MustCompile(`^([^\s#]+:[^\s#]+)\s+(\S+)\s+([^\s\[]+)\s*(\[.*)?$`)
-
-	conditionText = regexp.MustCompile(`^\[([^\s:\]]+)(?::(\{.*\}))?\]$`)
-	storeFileKey  = regexp.MustCompile(`^(?:name|model|model_file|tuples|tuple_files?|tests):(?:\s|$)`)
-
-	errTupleExpires = errors.New("a tuple cannot expire: compare the time in a condition instead")
+	spacedTuple  = regexp.MustCompile(`^([^\s#]+:[^\s#]+)\s+(\S+)\s+([^\s\[]+)\s*(\[.*)?$`)
+	storeFileKey = regexp.MustCompile(`^(?:name|model|model_file|tuples|tuple_files?|tests):(?:\s|$)`)
 )
 
 // parseTuple reads the text form or the spaced form, by OpenFGA's rules.
 func parseTuple(text string) (engine.Relationship, error) {
-	m := textTuple.FindStringSubmatch(text)
-	if m == nil {
-		m = spacedTuple.FindStringSubmatch(text)
+	r, err := fgamodel.ParseTupleText(spacedTuple.ReplaceAllString(text, "$1#$2@$3$4"))
+	switch {
+	case !errors.Is(err, fgamodel.ErrNotTupleText):
+		return r, err
+	case storeFileKey.MatchString(text):
+		return r, errors.New("this begins a store file, not a list of tuples: use pemba import openfga")
 	}
-	if m == nil && storeFileKey.MatchString(text) {
-		return engine.Relationship{}, errors.New("this begins a store file, not a list of tuples: use pemba import openfga")
-	}
-	if m == nil {
-		return engine.Relationship{}, fmt.Errorf("%.200q is neither type:id#relation@type:id nor RESOURCE RELATION SUBJECT; to import a table, begin it with %s", text, expectedHeader)
-	}
-	row := exportedRow{Resource: m[1], Relation: m[2], Subject: m[3]}
-	if m[4] == "" {
-		return row.tuple()
-	}
-	condition := conditionText.FindStringSubmatch(m[4])
-	if condition == nil && strings.Contains(m[4], "[expiration:") {
-		return engine.Relationship{}, errTupleExpires
-	}
-	if condition == nil {
-		return engine.Relationship{}, fmt.Errorf("%.200q: the user may be followed only by [condition] or [condition:{…}]; if its id has a '[', use JSON or CSV", text)
-	}
-	row.Caveat = condition[1]
-	row.Context = []byte(condition[2])
-	return row.tuple()
+	return r, fmt.Errorf("%.200q is neither type:id#relation@type:id nor RESOURCE RELATION SUBJECT; to import a table, begin it with %s", text, expectedHeader)
 }
 
 func (row exportedRow) tuple() (engine.Relationship, error) {
-	r, err := tupleOf(row.Resource, row.Relation, row.Subject)
+	r, err := fgamodel.JoinTuple(row.Resource, row.Relation, row.Subject)
 	if err != nil {
 		return r, err
 	}
@@ -68,21 +44,13 @@ func (row exportedRow) tuple() (engine.Relationship, error) {
 	case err != nil:
 		return r, fmt.Errorf("the context: %w", err)
 	case row.Expires != "":
-		return r, errTupleExpires
+		return r, fgamodel.ErrTupleExpires
 	case row.Caveat != "":
 		r.Trait = &engine.Trait{Caveat: row.Caveat, Context: values}
 	case values != nil:
 		return r, errors.New("a context needs the name of its condition")
 	}
 	return r, nil
-}
-
-// tupleOf joins the three parts of a tuple, by OpenFGA's rules.
-func tupleOf(object, relation, user string) (engine.Relationship, error) {
-	resource, badObject := fgamodel.ParseObject(object)
-	_, badRelation := fgamodel.ParseRelation(relation)
-	subject, badUser := fgamodel.ParseUser(user)
-	return engine.Relationship{Resource: resource, Relation: relation, Subject: subject}, cmp.Or(badObject, badRelation, badUser)
 }
 
 func keyOfRelationship(r engine.Relationship) (*fga.TupleKey, error) {
@@ -103,7 +71,7 @@ func keyOfRelationship(r engine.Relationship) (*fga.TupleKey, error) {
 }
 
 func relationshipOfKey(key *fga.TupleKey) (engine.Relationship, error) {
-	r, err := tupleOf(key.GetObject(), key.GetRelation(), key.GetUser())
+	r, err := fgamodel.JoinTuple(key.GetObject(), key.GetRelation(), key.GetUser())
 	if c := key.GetCondition(); c != nil {
 		r.Trait = &engine.Trait{Caveat: c.GetName()}
 		if len(c.GetContext().GetFields()) > 0 {

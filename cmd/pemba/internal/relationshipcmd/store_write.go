@@ -24,8 +24,8 @@ const maxNamedTuples = 1000
 
 // mainFlags are those of the writing commands that cannot work in a store.
 var mainFlags = []struct{ name, reason string }{
-	{"expires-at", errTupleExpires.Error()},
-	{"expiration-time", errTupleExpires.Error()},
+	{"expires-at", fgamodel.ErrTupleExpires.Error()},
+	{"expiration-time", fgamodel.ErrTupleExpires.Error()},
 	{"must-match", "it has no preconditions; use --dry-run, and then --confirm"},
 	{"must-not-match", "it has no preconditions; use --dry-run, and then --confirm"},
 	{"batch", "the server chooses the size of its transactions, so omit the flag"},
@@ -101,7 +101,7 @@ func tupleArgs(ctx context.Context, a *cli.App, args []string, deletes bool) ([]
 	case fromStdin:
 		return readAllRelationships(a.Stdin, lineParser{tuples: true})
 	case len(args) == 3 && !strings.Contains(args[0], "#"):
-		r, err := tupleOf(args[0], args[1], args[2])
+		r, err := fgamodel.JoinTuple(args[0], args[1], args[2])
 		if err != nil {
 			return nil, cli.Usagef("%w", err)
 		}

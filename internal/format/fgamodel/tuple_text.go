@@ -1,0 +1,59 @@
+package fgamodel
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/pemba-authz/pemba/engine"
+)
+
+var (
+	// An id can contain '@', but no '#'. A '[' after the user begins the condition.
+	tupleText     = regexp.MustCompile(`^([^\s#]+)#([^\s@]+)@([^\s\[]+)(\[.*)?$`)
+	conditionText = regexp.MustCompile(`^\[([^\s:\]]+)(?::(\{.*\}))?\]$`)
+)
+
+var (
+	// ErrNotTupleText matches the error for a text that does not have the form of a tuple.
+	ErrNotTupleText = errors.New("is not a tuple: write type:id#relation@type:id")
+	// ErrTupleExpires refuses an expiration, which only the main schema has.
+	ErrTupleExpires = errors.New("a tuple cannot expire: compare the time in a condition instead")
+)
+
+// ParseTupleText reads OBJECT#RELATION@USER[CONDITION:{VALUES}], in which the condition is optional.
+func ParseTupleText(text string) (engine.Relationship, error) {
+	m := tupleText.FindStringSubmatch(text)
+	if m == nil {
+		return engine.Relationship{}, fmt.Errorf("%.200q %w", text, ErrNotTupleText)
+	}
+	r, err := JoinTuple(m[1], m[2], m[3])
+	if err != nil || m[4] == "" {
+		return r, err
+	}
+	condition := conditionText.FindStringSubmatch(m[4])
+	if condition == nil && strings.Contains(m[4], "[expiration:") {
+		return r, ErrTupleExpires
+	}
+	if condition == nil {
+		return r, fmt.Errorf("%.200q: the user may be followed only by [condition] or [condition:{…}]; if its id has a '[', use JSON or CSV", text)
+	}
+	r.Trait = &engine.Trait{Caveat: condition[1]}
+	if condition[2] == "" {
+		return r, nil
+	}
+	if r.Trait.Context, err = engine.ParseContext(condition[2]); err != nil {
+		return r, fmt.Errorf("the context: %w", err)
+	}
+	return r, nil
+}
+
+// JoinTuple checks and joins the three parts of a tuple.
+func JoinTuple(object, relation, user string) (engine.Relationship, error) {
+	resource, badObject := ParseObject(object)
+	_, badRelation := ParseRelation(relation)
+	subject, badUser := ParseUser(user)
+	return engine.Relationship{Resource: resource, Relation: relation, Subject: subject}, cmp.Or(badObject, badRelation, badUser)
+}
