@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -101,15 +102,21 @@ func reviewWriter(b *testing.B, h *servertest.Harness, inStore bool) (string, fu
 	}
 }
 
-// reviewCosts returns the CPU seconds of each part of one tenant's review. Every tenant has changed.
-func reviewCosts(b *testing.B, tenants int, inStore bool) map[string]float64 {
-	r, err := replica.Open(b.Context(), replica.Config{Dir: b.TempDir(), Logger: slog.New(slog.DiscardHandler)})
+func serveDirectory(b *testing.B, dir string) *servertest.Harness {
+	r, err := replica.Open(b.Context(), replica.Config{Dir: dir, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		b.Fatal(err)
 	}
 	h := &servertest.Harness{TB: b}
 	h.Serve(r, func(c *server.Config) { c.Now = time.Now })
-	defer h.Stop()
+	return h
+}
+
+// reviewCosts returns the CPU seconds of each part of one tenant's review. Every tenant has changed.
+func reviewCosts(b *testing.B, tenants int, inStore, restart bool) map[string]float64 {
+	dir := b.TempDir()
+	h := serveDirectory(b, dir)
+	defer func() { h.Stop() }()
 	storeID, write := reviewWriter(b, h, inStore)
 	for t := range growthTenant(tenants) {
 		initial, _ := t.reviewWrites()
@@ -121,6 +128,10 @@ func reviewCosts(b *testing.B, tenants int, inStore bool) map[string]float64 {
 	for t := range growthTenant(tenants) {
 		_, later := t.reviewWrites()
 		write(later)
+	}
+	if restart {
+		h.Stop()
+		h = serveDirectory(b, dir)
 	}
 	within := &pembav1.Cascade{Object: servertest.Object(b, growthTenant(tenants/2).object("company", 0)), Relations: []string{"model#company", "diagram#model"}}
 	ctx := metadata.AppendToOutgoingContext(b.Context(), headers.AllowRemaining, "true") // groups have no company
@@ -159,14 +170,19 @@ func reviewCosts(b *testing.B, tenants int, inStore bool) map[string]float64 {
 
 // BenchmarkTenantReview reports the CPU time of one tenant's review among 100 tenants, and the factor
 // by which it grows with 1,000, which must be at most 1.5. It takes one round, whatever b.N is.
+//
+// Just after they are written, 100 tenants fit into Badger's memtable, and 1,000 do not. After a
+// restart, both are read from its tables.
 func BenchmarkTenantReview(b *testing.B) {
-	for _, kind := range []string{"schema", "store"} {
+	for _, kind := range []string{"schema", "store", "schema-restarted", "store-restarted"} {
+		inStore := strings.HasPrefix(kind, "store")
+		restart := strings.HasSuffix(kind, "restarted")
 		b.Run(kind, func(b *testing.B) {
 			var small, large map[string]float64
 			for b.Loop() {
 				if small == nil {
-					small = reviewCosts(b, 100**scale, kind == "store")
-					large = reviewCosts(b, 1000**scale, kind == "store")
+					small = reviewCosts(b, 100**scale, inStore, restart)
+					large = reviewCosts(b, 1000**scale, inStore, restart)
 				}
 			}
 			for name, cost := range small {
