@@ -399,8 +399,8 @@ func TestJournalResumesAfterAnyPart(t *testing.T) {
 			return
 		}
 		rest.compareDeletes(t, set, m.deletes)
-		for page := range set.NewPages() {
-			t.Errorf("the journal gets the page %s, although no object is new", page)
+		for page, err := range set.NewPages() {
+			t.Errorf("the journal gets the page %s (%v), although no object is new", page, err)
 		}
 	})
 }
