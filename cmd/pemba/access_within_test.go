@@ -222,6 +222,21 @@ func TestReviewOfOneTenant(t *testing.T) {
 				}
 			}
 
+			// A document with two parents is in both reviews, until it loses one.
+			shared := d.write("doc:both#org@org:a doc:both#org@org:b doc:under#parent@doc:both")
+			d.write("doc:under#viewer@user:mal")
+			d.write("-doc:both#org@org:a")
+			for command, want := range map[string]string{
+				list + inA + " --at " + shared:              "doc:under,view,user:b-boss",
+				"access diff -o csv --from " + shared + inA: "doc:under,view,user:mal",
+				changes + inA:                        "doc:under#viewer@user:mal",
+				changes + inA + " --filter doc:both": "delete doc:both#org@org:a",
+			} {
+				if len(d.lines(command, want)) == 0 {
+					t.Errorf("%s lacks %s", command, want)
+				}
+			}
+
 			for _, command := range []string{list, diff, changes} {
 				for flags, want := range map[string]string{
 					" --within org:typo" + reviewedLinks:                   "org:typo has no relationships",

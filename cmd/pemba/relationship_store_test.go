@@ -205,6 +205,8 @@ func TestRelationshipCommandsInStore(t *testing.T) {
 		{command: "import -", input: "resource,relation,subject,expires\ndoc:a,viewer,user:bo,2099-01-01T00:00:00Z\n", code: 4, stderr: "cannot expire"},
 		{command: "import -", input: "doc:a#viewer@user:bo[on_fl", code: 4},
 		{command: "delete doc:a viewer user:bo --must-match doc:a", code: 2, stderr: "no preconditions"},
+		{command: "import - --dry-run", input: "doc:{k}#viewer@user:{a}\n", stderr: "1 to add"},
+		{command: "import -", input: `doc:k#viewer@user:a[on_floor:{"wanted":1,"wanted":2}]`, code: 4, stderr: "wanted"},
 		{command: "import - --batch 5", code: 2, stderr: "--batch"},
 		{command: "import -", input: tuplesStoreFile, code: 4, stderr: "import openfga"},
 		{command: "delete -", input: manyViewers(1001), code: 4, stderr: "split the input"},

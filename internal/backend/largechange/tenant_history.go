@@ -160,17 +160,18 @@ func (h *tenantHistory) counts(o engine.Object, rev store.Revision) bool {
 	return before || after
 }
 
-// belongs reports whether no link leads from an object out of the tenant at a revision, and whether
-// any leads to the root or out of it.
+// belongs follows an object's links at a revision. It is linked if they lead to the root or out of
+// the tenant, and inside unless they only lead out.
 func (h *tenantHistory) belongs(o engine.Object, rev store.Revision) (inside, linked bool) {
+	leadsOut := false
 	seen := map[engine.Object]bool{o: true}
 	for todo := []engine.Object{o}; len(todo) > 0; todo = todo[1:] {
+		if todo[0] == h.tenant.Root {
+			return true, true
+		}
 		past := h.objects[todo[0]]
 		if past == nil {
-			return false, true
-		}
-		if todo[0] == h.tenant.Root {
-			linked = true
+			leadsOut = true
 			continue
 		}
 		for _, link := range past.parents {
@@ -180,7 +181,7 @@ func (h *tenantHistory) belongs(o engine.Object, rev store.Revision) (inside, li
 			}
 		}
 	}
-	return true, linked
+	return !leadsOut, leadsOut
 }
 
 // isLinkSubject reports whether objects of a type can be parents, or be owned.

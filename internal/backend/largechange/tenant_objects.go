@@ -13,8 +13,9 @@ import (
 )
 
 // TenantObjects returns, by stored type, the sorted ids of the objects that belong to a tenant in
-// either of two views, which may be the same. The tenant, and each relation of the cascade, need
-// only exist in one. The caller must have a turn of long work.
+// either of two views, which may be the same. They include those with a second parent outside it.
+// The tenant, and each relation of the cascade, need only exist in one view. The caller must have a
+// turn of long work.
 func (s *Runner) TenantObjects(ctx context.Context, before, after *backend.ReadView, c Cascade) (map[string][]string, error) {
 	ids := map[string][]string{}
 	var refusal error // of a view without the tenant
@@ -75,9 +76,8 @@ func definesLink(s *schema.Schema, name string) bool {
 }
 
 func (t *Tenant) addObjects(ids map[string][]string) error {
-	ids[t.Root.Type] = append(ids[t.Root.Type], t.Root.ID)
 	bytes := 0
-	for o := range t.Descendants {
+	for o := range t.Reached {
 		ids[o.Type] = append(ids[o.Type], strings.Clone(o.ID))
 		bytes += idBytes + len(o.ID)
 		if bytes > backend.MaxRequestMemory {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/format/jsonkeys"
 )
 
 var (
@@ -47,7 +48,7 @@ func ParseTupleText(text string) (engine.Relationship, error) {
 	if r.Trait.Context, err = engine.ParseContext(condition[2]); err != nil {
 		return r, fmt.Errorf("the context: %w", err)
 	}
-	return r, nil
+	return r, jsonkeys.CheckContext(condition[2])
 }
 
 // JoinTuple checks and joins the three parts of a tuple.

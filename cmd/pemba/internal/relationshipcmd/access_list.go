@@ -3,7 +3,6 @@ package relationshipcmd
 import (
 	"cmp"
 	"context"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -123,10 +122,6 @@ type accessJSON struct {
 	Via            string   `json:"via,omitempty"`
 }
 
-// formulaStart matches where a spreadsheet would begin a formula. Only stores allow such names,
-// and ids with a semicolon.
-var formulaStart = regexp.MustCompile(`(^|;)("*[-=+@＝＋－＠])`)
-
 // accessItem returns a row, in whose cells an apostrophe precedes anything like a formula.
 func accessItem(d *pembav1.AccessDifference) cli.Item {
 	j := differenceData(d)
@@ -147,7 +142,7 @@ func accessItem(d *pembav1.AccessDifference) cli.Item {
 	cells := []string{j.Resource, j.Permission, j.Subject, j.Before, strings.Join(d.MissingContext, " "), strings.Join(j.Exceptions, " "), reason, d.Via}
 	for i, cell := range cells {
 		if cell != "" && (cell[0] < 'A' || cell[0] > 'z' || strings.Contains(cell, ";")) { // spares most cells the search
-			cells[i] = formulaStart.ReplaceAllString(cell, "${1}'${2}")
+			cells[i] = cli.TextCell(cell)
 		}
 	}
 	return cli.Item{

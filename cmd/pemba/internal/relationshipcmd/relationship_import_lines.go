@@ -38,7 +38,8 @@ type lineParser struct {
 
 func (p *lineParser) parse(line string) (engine.Relationship, error) {
 	r, err := p.decode(line)
-	if err != nil {
+	isTupleText := p.tuples && !strings.HasPrefix(line, "{") // its ids may have braces, so its parser checks the keys
+	if err != nil || isTupleText {
 		return r, err
 	}
 	return r, jsonkeys.CheckLine(line)
