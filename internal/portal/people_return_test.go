@@ -3,6 +3,7 @@ package portal
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -46,6 +47,15 @@ func newReuse(t *testing.T, externalID string, skew time.Duration) *reuse {
 	)
 	propose(t, p, a.tx)
 	return r
+}
+
+// changesAddress matches the steps that only an operator may take on an operator's account.
+var changesAddress = regexp.MustCompile(`login=|email=|readdress`)
+
+func (r *reuse) dismissOperator() {
+	a := &action{}
+	a.relation(store.Delete, installation, "operator", subject(user(r.john), ""))
+	propose(r.t, r.Portal, a.tx)
 }
 
 // holds lists which of johnsEverything the account has.
@@ -253,6 +263,11 @@ func TestAccountBelongsToOnePerson(t *testing.T) {
 	} {
 		t.Run(c.story, func(t *testing.T) {
 			r := newReuse(t, c.id, -1)
+			everything := johnsEverything
+			if changesAddress.MatchString(c.story) {
+				r.dismissOperator()
+				everything = strings.TrimSuffix(everything, " operator")
+			}
 			for text := range strings.SplitSeq(c.story, "; ") {
 				text, want := strings.CutPrefix(text, "!")
 				if got := r.step(text); got != want {
@@ -262,7 +277,7 @@ func TestAccountBelongsToOnePerson(t *testing.T) {
 			u, err := r.Directory().User(r.scim, r.john)
 			done(t, err)
 			same(t, "the user", fmt.Sprintf("%s %s %t", u.GivenName, u.ExternalID, u.Active), c.want)
-			want := johnsEverything
+			want := everything
 			if c.reset {
 				want = "external_account"
 			}
