@@ -97,8 +97,11 @@ func (r *requestMaker) wanted(f protoreflect.FieldDescriptor) bool {
 		return r.chance(3)
 	case f.FullName() == "pemba.v1.PlanWriteRequest.membership": // it excludes the other fields
 		return r.chance(3)
+	case name == "within", name == "via", name == "where" && f.Parent().Name() == "SearchRequest",
+		name == "user_relation", name == "user_wildcard", name == "contextual_tuples": // few other fields go with them
+		return r.chance(3)
 	case f.Parent().Name() == "CompareAccessRequest": // all are optional, and few combinations are valid
-		return r.chance(15)
+		return r.chance(10)
 	case f.Parent().Name() == "ProposedWrite", f.FullName() == "pemba.v1.ProposedSchema.renames":
 		return r.chance(40)
 	case f.FullName() == "pemba.v1.RevisionRange.last", f.FullName() == "pemba.v1.UndoSelection.filter", f.Parent().Name() == "ListChangesRequest":
@@ -165,6 +168,7 @@ var fieldWords = map[protoreflect.FullName][]string{
 	"pemba.v1.UndoSelection.excluded_subjects":        {"user:a"},
 	"pemba.v1.UndoSelection.included_subjects":        {"user:a"},
 	"pemba.v1.CompareAccessRequest.subject":           {"user", "user:a"},
+	"pemba.v1.StoreExpandRequest.object":              {"doc:a"},
 	"pemba.v1.ProposedMove.resource_type":             {"doc"},
 	"pemba.v1.Cascade.relations":                      {"doc#parent", "doc#viewer", "doc#banned"},
 	"pemba.v1.ProposedMove.from":                      {"banned", "teams", "edit"},

@@ -21,7 +21,7 @@ var uncheckedFlags = strings.Fields(`
 	job-title join key key-column key-group key-type kind lang level link load-configs log-format log-level logout-url manager
 	map max-log-size memory-limit message metrics-addr min-free-disk mismatch-zed-token-behavior modeler-addr
 	must-match must-not-match name node-name off oidc-audience oidc-issuer oidc-issuer-alias oidc-role
-	oidc-role-claim on opensearch-ca order order-column otlp-endpoint output owner package password-file peer-ca
+	oidc-role-claim on on-behalf-of opensearch-ca order order-column otlp-endpoint output owner package password-file peer-ca
 	peer-cert peer-key permission portal-url public-url raft-addr raft-advertise readonly-grpc-addr
 	readonly-http-addr reason redirect-url rename resource result role scope search secret-file service set
 	smtp-addr smtp-client-id smtp-client-secret-file smtp-from smtp-name smtp-password-file
