@@ -21,7 +21,7 @@ async function newModel(d, fields) {
   return { call, id: workspace.id, url: `${d.modeler}/models/${workspace.id}` }
 }
 
-export const invitee = async ({ d, browser, as }) => {
+export const invitee = async ({ d, as }) => {
   const call = await caller(d, d.admin)
   const { link, user } = await call('POST users', { email: 'cai@harbour.example', givenName: 'Cai', surname: 'New' })
   await call('POST subscriptions/harbour-modeler/users', { members: [{ user: user.id }], role: 'user' })
