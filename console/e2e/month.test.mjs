@@ -97,7 +97,8 @@ async function publishing({ owner, editor, call, model, at }) {
   await editor.getByRole('note').getByText('Only owners can change or delete').waitFor()
   for (const [diagramName, allowed] of [['Approved process', false], ['Draft process', true]]) {
     await button(editor, `Actions for ${diagramName}`).click()
-    assert.equal(await editor.getByRole('menuitem', { name: 'Delete' }).isEnabled(), allowed, diagramName)
+    await editor.getByRole('menuitem').first().waitFor()
+    assert.equal(await editor.getByRole('menuitem', { name: 'Delete' }).count(), allowed ? 1 : 0, diagramName)
     await editor.keyboard.press('Escape')
     await editor.getByRole('menu').waitFor({ state: 'hidden' })
   }

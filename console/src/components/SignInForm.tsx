@@ -1,4 +1,4 @@
-import { useEffect, useRef, useState, type KeyboardEvent } from 'react'
+import { lazy, Suspense, useEffect, useRef, useState, type KeyboardEvent } from 'react'
 import { Alert, Anchor, Button, PasswordInput, Stack, Text, TextInput } from '@mantine/core'
 import { post } from '../api/client'
 import { isApiError } from '../api/errors'
@@ -6,8 +6,10 @@ import type { BeginSignInResponseJson, SecondFactorJson, SignInResponseJson } fr
 import { span } from '../lib/format'
 import { rememberAttempt } from '../lib/signInAttempt'
 import { texts } from '../lib/texts'
-import { SecondStep } from './factor/SecondStep'
 import { ForgotPassword } from './ForgotPassword'
+
+// It brings the dialogs along, which a first visit should not have to load.
+const SecondStep = lazy(() => import('./factor/SecondStep').then((m) => ({ default: m.SecondStep })))
 
 type Props = {
   onDone: () => unknown
@@ -101,7 +103,7 @@ export function SignInForm({ onDone, email: first = '', singleSignOn = false, wi
     setSecret('')
     setError('')
   }
-  if (second) return <SecondStep of={second} onDone={onDone} />
+  if (second) return <Suspense><SecondStep of={second} onDone={onDone} /></Suspense>
   return (
     <form onSubmit={(e) => { e.preventDefault(); void submit() }}>
       <Stack>
