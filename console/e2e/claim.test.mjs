@@ -4,7 +4,11 @@ import { audit, go } from './harness.mjs'
 
 export const changes = flow(async ({ page, server }) => {
   const reason = '<b>Zugriff für das Audit</b>, ticket 4711'
-  const relationship = { resource: { objectType: 'document', objectId: 'plan' }, relation: 'viewer', subject: { object: { objectType: 'user', objectId: 'cy' } } }
+  const relationship = {
+    resource: { objectType: 'document', objectId: 'plan' },
+    relation: 'viewer',
+    subject: { object: { objectType: 'user', objectId: 'cy' } },
+  }
   const headers = { 'Pemba-On-Behalf-Of': 'user:ana', 'Pemba-Reason': encodeURIComponent(reason) }
   await server.api('/v1/relationships/write', { updates: [{ operation: 'OPERATION_TOUCH', relationship }] }, headers)
   await go(page, '/workbench/changes', 'Changes')
