@@ -27,7 +27,7 @@ func TestDocsReference(t *testing.T) {
 	root := newRoot(&cli.App{Stdout: io.Discard, Stderr: io.Discard})
 	sources := referenceSources(t)
 	for name, want := range map[string]string{
-		"commands":      "# Command reference\n\nSubcommands inherit the global flags. See also [Command line](cli.md).\n" + commandReference(root),
+		"commands":      commandReference(t, root),
 		"configuration": configurationReference(t, root),
 		"metrics":       metricReference(t, sources),
 		"errors":        errorReference(t, sources),
@@ -48,46 +48,52 @@ func TestDocsReference(t *testing.T) {
 
 var referenceCell = strings.NewReplacer("|", `\|`, "<", "&lt;", "*", `\*`, "\n", " ").Replace
 
-func commandReference(c *cobra.Command) string {
-	text := fmt.Sprintf("\n## %s\n\n%s.\n\n```text\n%s\n", c.CommandPath(), c.Short, strings.TrimSuffix(c.UseLine(), " [flags]"))
-	for _, part := range []string{c.Long, c.Example} {
-		if part != "" {
-			text += "\n" + part + "\n"
-		}
-	}
-	text += "```\n"
-	if c.CommandPath() == "pemba serve" {
-		text += "\nSee [Configuration](configuration.md) for the flags.\n"
-	} else if c.HasAvailableLocalFlags() {
-		text += flagReference(c.LocalFlags(), false)
-	}
-	for _, sub := range c.Commands() {
-		if sub.IsAvailableCommand() && c.Name() != "completion" {
-			text += commandReference(sub)
-		}
-	}
-	return text
+const flagTableHeader = "\n| Flag | Type | Default | Description |\n|---|---|---|---|\n"
+
+// flagRow is what the reference says about a flag. Flags with equal rows mean the same.
+type flagRow struct {
+	name, shorthand, kind, defaultValue, usage string
 }
 
-func flagReference(flags *pflag.FlagSet, variables bool) string {
-	text := "\n| Flag | Type | Default | Description |\n|---|---|---|---|\n"
+// flagRows returns the flags that are not hidden.
+func flagRows(flags *pflag.FlagSet) []flagRow {
+	var rows []flagRow
 	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden {
-			return
+		if !f.Hidden {
+			rows = append(rows, flagRow{f.Name, f.Shorthand, f.Value.Type(), f.DefValue, f.Usage})
 		}
-		name, value := "`--"+f.Name+"`", ""
-		if f.Shorthand != "" {
-			name += ", `-" + f.Shorthand + "`"
-		}
-		if variables && f.Name != "output" && f.Name != "check" {
-			name += "<br>`PEMBA_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_")) + "`"
-		}
-		if !slices.Contains([]string{"", "[]", "0", "0s", "false"}, f.DefValue) {
-			value = "`" + f.DefValue + "`"
-		}
-		text += fmt.Sprintf("| %s | %s | %s | %s |\n", name, f.Value.Type(), value, referenceCell(f.Usage))
 	})
-	return text
+	return rows
+}
+
+// names returns the flag with its shorthand.
+func (r flagRow) names() string {
+	if r.shorthand == "" {
+		return "`--" + r.name + "`"
+	}
+	return "`--" + r.name + "`, `-" + r.shorthand + "`"
+}
+
+// shownDefault is empty if the default is the zero value.
+func (r flagRow) shownDefault() string {
+	if slices.Contains([]string{"", "[]", "0", "0s", "false"}, r.defaultValue) {
+		return ""
+	}
+	return "`" + r.defaultValue + "`"
+}
+
+// tableRow returns a row for flagTableHeader. The suffix follows the flag's names.
+func (r flagRow) tableRow(suffix string) string {
+	return fmt.Sprintf("| %s | %s | %s | %s |\n", r.names()+suffix, r.kind, r.shownDefault(), referenceCell(r.usage))
+}
+
+// listItem is for the few flags of one command, which do not fill a table.
+func (r flagRow) listItem() string {
+	details := r.kind
+	if value := r.shownDefault(); value != "" {
+		details += ", default " + value
+	}
+	return fmt.Sprintf("- %s (%s): %s\n", r.names(), details, referenceCell(r.usage))
 }
 
 func configurationReference(t *testing.T, root *cobra.Command) string {
@@ -100,7 +106,14 @@ func configurationReference(t *testing.T, root *cobra.Command) string {
 		if g.Title == "Other" {
 			t.Errorf("add these flags to a topic in servecmd/help.go:\n%s", g.Flags.FlagUsages())
 		}
-		text += "\n## " + g.Title + "\n" + flagReference(g.Flags, true)
+		text += "\n## " + g.Title + "\n" + flagTableHeader
+		for _, row := range flagRows(g.Flags) {
+			variable := ""
+			if row.name != "output" && row.name != "check" {
+				variable = "<br>`PEMBA_" + strings.ToUpper(strings.ReplaceAll(row.name, "-", "_")) + "`"
+			}
+			text += row.tableRow(variable)
+		}
 	}
 	return text
 }
