@@ -73,7 +73,7 @@ func TestDocsTenantWithSource(t *testing.T) {
 	for _, program := range []string{"bash", "curl", "psql"} {
 		testenv.Tool(t, program, program)
 	}
-	printed := slices.DeleteFunc(blocksOf(pages(t)["docs/build/deleting.md"]), func(b block) bool { return !strings.Contains(b.text, "psql") })
+	printed := slices.DeleteFunc(blocksOf(pages(t)["docs/reference/sources.md"]), func(b block) bool { return !strings.Contains(b.text, "psql") })
 	if len(printed) != 2 {
 		t.Fatalf("the page has %d blocks with psql, want one for a store and one for the main schema", len(printed))
 	}
