@@ -14,7 +14,7 @@ func TestSourceAdoption(t *testing.T) {
 	appCases(t, map[string]func(*appWorld){
 		"bad_rows": (*appWorld).adoptedBadRows, "bad_tuples": (*appWorld).adoptedBadTuples,
 		"deadlines": (*appWorld).deadlines, "faulty_times": (*appWorld).faultyTimes, "earlier_times": (*appWorld).earlierTimes,
-		"context_types": (*appWorld).contextTypes,
+		"context_types": (*appWorld).contextTypes, "bans": (*appWorld).adoptedBans,
 	})
 }
 
@@ -71,6 +71,29 @@ func (w *appWorld) adoptedBadRows() {
 	w.run(w.command("remove", "app")...)
 	w.run(w.command("setup", emptied)...) // a new source has nothing to stop
 	w.refused("1001 of 1001", w.command("follow", "app", "--once")...)
+}
+
+func (w *appWorld) adoptedBans() {
+	const reason = "may lift a ban"
+	w.exec("CREATE TABLE grants (LIKE bans); INSERT INTO grants VALUES (1, 'a'), (1, 'b')")
+	w.change("document:1#viewer@user:gone", "document:1#banned@user:b")
+	w.exits(3, w.dryRun(grantRules), "blocked:", reason)
+	w.exits(4, w.command("setup", w.file(grantRules)), "nothing was changed", reason, "--allow-gain")
+	w.prints("there are no sources", "source", "status")
+
+	w.exec("INSERT INTO bans VALUES (1, 'b')")
+	w.install(grantRules) // a grant without a row needs no confirmation
+	w.gives("1#banned@b 1#viewer@a 1#viewer@b", "SELECT")
+
+	// The source's own ban follows its changed rule.
+	w.install(strings.Replace(grantRules, "table: bans, resource: doc, subject: login",
+		`query: "SELECT doc AS resource, login AS subject FROM bans WHERE doc > 1"`, 1))
+	w.gives("1#viewer@a 1#viewer@b", "SELECT")
+
+	w.run(w.command("remove", "app")...)
+	w.change("document:1#banned@user:c")
+	w.run(w.command("setup", w.file(grantRules), "--allow-gain")...)
+	w.gives("1#banned@b 1#viewer@a 1#viewer@b", "SELECT")
 }
 
 func (w *appWorld) adoptedBadTuples() {

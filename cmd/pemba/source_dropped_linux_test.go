@@ -48,7 +48,8 @@ func (w *appWorld) droppedBySetup() {
 	w.change("document:1#banned@user:c")
 	w.gives("1#banned@b 1#banned@c 2#viewer@a", "SELECT")
 
-	w.install(grantRules)
+	w.run(w.command("setup", w.file(grantRules), "--allow-gain")...) // the ban of c has no row
+	w.ok(w.once())
 	w.run(w.command("setup", onlyGrants, "--delete", bannedKind, "--allow-gain")...)
 	w.gives("2#viewer@a", "SELECT")
 }

@@ -104,7 +104,8 @@ func (w *appWorld) dryReport() {
 
 	// The rules of a source that exists, unchanged and changed.
 	w.exec("DELETE FROM grants WHERE doc = 801; INSERT INTO grants SELECT generate_series(1000, 1300), 'a'")
-	w.install(levelRules)
+	w.run(w.command("setup", w.file(levelRules), "--allow-gain")...) // one ban has no row
+	w.ok(w.once())
 	reader.exits(0, reader.dryRun(levelRules, "-o", "json"), `"differences":[`)
 	reader.exits(3, reader.dryRun(strings.Replace(levelRules, "--", "WHERE doc = 1 --", 1)), "blocked: the round would delete 1100 of 1102")
 	w.exec("INSERT INTO bans VALUES (1, 'x')")

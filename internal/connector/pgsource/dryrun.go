@@ -74,6 +74,9 @@ func (s *Source) dryRun(ctx context.Context, rules *Rules, keepAll bool, isNew f
 		if err := rd.checkAdoption(r); err != nil && !slices.Contains(s.doc.Queries, r.digest()) {
 			report.Blocked = append(report.Blocked, err.Error())
 		}
+		if err := s.checkAdoptedBans(report.Rules[i]); err != nil {
+			report.Blocked = append(report.Blocked, err.Error())
+		}
 		if n := report.Rules[i].Surplus; deletesMost(n, stored[r.Gives]) && !s.ExpectDeletes {
 			report.Blocked = append(report.Blocked, fmt.Sprintf("the round would delete %d of %d relationships %s; if that is intended, "+
 				"pass --allow-deletes to setup, and then run pemba source follow %s --once --allow-deletes", n, stored[r.Gives], r.Gives, s.Name))

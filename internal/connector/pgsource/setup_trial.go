@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/connector/pgwriter"
 )
@@ -37,8 +38,20 @@ func (rd *round) checkAdoption(r *rule) error {
 		"correct the rule or the rows, or exclude the rows from the rule if their relationships should be deleted", spoiled.count, r.Gives, spoiled.example)
 }
 
-// tryRules refuses rules whose first round would fail, or lose a relationship to a bad row. A script may be meant
-// for another database, so for one it only warns.
+// checkAdoptedBans fails if a rule takes over relationships that may be bans, and its query lacks
+// some. Another writer stored those, so no deleted row shows that they should be lifted.
+func (s *Source) checkAdoptedBans(r *RuleReport) error {
+	owned := slices.Contains(s.doc.Owns, r.Gives)
+	mayBan := s.excluding[effect.Kind(r.Gives)]
+	if owned || !mayBan || r.Surplus == 0 || s.AllowGain {
+		return nil
+	}
+	return fmt.Errorf("the first round may lift a ban, because no row gives %d of the stored relationships %s; "+
+		"list them with --dry-run, and add their rows or pass --allow-gain", r.Surplus, r.Gives)
+}
+
+// tryRules refuses rules whose first round would fail, lose a relationship to a bad row, or lift
+// another writer's ban. A script may be meant for another database, so for one it only warns.
 func (s *Source) tryRules(ctx context.Context, rules *Rules, forScript bool) error {
 	reasons, err := s.fork().firstRoundProblems(ctx, rules)
 	if err != nil && forScript && ctx.Err() == nil {
