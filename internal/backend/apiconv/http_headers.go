@@ -13,7 +13,6 @@ import (
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/pemba-authz/pemba/internal/protocol/attribution"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 )
 
@@ -108,8 +107,6 @@ func EncodeHeaders(next http.Handler) http.Handler {
 				case name == headers.IdempotencyKey:
 					// Unlike percent-encoding, a digest cannot exceed MaxIdempotencyKey.
 					values[i] = fmt.Sprintf("%x", sha256.Sum256([]byte(value)))
-				case name == headers.OnBehalfOf, name == headers.Reason:
-					values[i] = attribution.EncodeRaw(value)
 				case passed:
 					values[i] = escapeUnprintable(value)
 				}

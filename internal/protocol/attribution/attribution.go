@@ -5,7 +5,6 @@ package attribution
 import (
 	"fmt"
 	"net/url"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
@@ -60,19 +59,6 @@ func FromHeaders(values func(header string) []string) (Claim, error) {
 // Encode returns the value of a header for a text. gRPC and browsers allow only ASCII there.
 func Encode(text string) string { return url.PathEscape(text) }
 
-// EncodeRaw is Encode for the bytes of an HTTP header. curl and Go send UTF-8, but browsers, Node.js
-// and Python send Latin-1.
-func EncodeRaw(value string) string {
-	if utf8.ValidString(value) {
-		return Encode(value)
-	}
-	var text strings.Builder
-	for _, b := range []byte(value) {
-		text.WriteRune(rune(b))
-	}
-	return Encode(text.String())
-}
-
 func decode(header string, values []string, limit int) (string, error) {
 	if len(values) == 0 {
 		return "", nil
@@ -81,11 +67,9 @@ func decode(header string, values []string, limit int) (string, error) {
 		return "", fmt.Errorf("the header %s has %d values; send it once", header, len(values))
 	}
 	text, err := url.PathUnescape(values[0])
-	if err != nil || !utf8.ValidString(text) { // it was not encoded, like "50% done"
-		text = values[0]
-	}
-	if !utf8.ValidString(text) {
-		return "", fmt.Errorf("the header %s is not UTF-8; send percent-encoded UTF-8", header)
+	if err != nil || !utf8.ValidString(text) {
+		return "", fmt.Errorf("the header %s is not percent-encoded UTF-8; write %%25 for a percent sign, and encode other text "+
+			"with encodeURIComponent (JavaScript), urllib.parse.quote (Python) or url.PathEscape (Go)", header)
 	}
 	if len(text) > limit {
 		return "", fmt.Errorf("the header %s has %d bytes of text; at most %d are allowed", header, len(text), limit)
