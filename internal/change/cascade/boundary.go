@@ -164,7 +164,7 @@ func (b Boundary) Unowned(matters func(subjectType string) bool) iter.Seq[engine
 		}
 	}
 	return func(yield func(engine.Relationship) bool) {
-		exclusive := map[engine.Object]bool{}
+		verdicts := map[engine.Subject]bool{}
 		open := kinds{byResource: maps.Clone(links.byResource)}
 		found := map[effect.Kind]int{}
 		for _, o := range s.deletedObjects {
@@ -173,7 +173,7 @@ func (b Boundary) Unowned(matters func(subjectType string) bool) iter.Seq[engine
 			}
 			for link := range s.fromObject(open, o) {
 				k := effect.KindOf(&link)
-				if found[k] == maxExamples || !b.isUnowned(&link, exclusive) {
+				if found[k] == maxExamples || !b.isUnowned(&link, verdicts) {
 					continue
 				}
 				if !yield(link) {
@@ -197,21 +197,44 @@ func (all kinds) remove(k effect.Kind) {
 	}
 }
 
-// isUnowned remembers the results of isExclusive, because many links may lead to one object.
-func (b Boundary) isUnowned(link *engine.Relationship, exclusive map[engine.Object]bool) bool {
+// isUnowned remembers its verdicts, because many links may lead to one subject.
+func (b Boundary) isUnowned(link *engine.Relationship, verdicts map[engine.Subject]bool) bool {
 	s := b.set
 	const maxRemembered = 10_000
-	o := link.Subject.Object
-	if !link.Trait.Alive(s.Now) || link.Subject.IsWildcard() || s.Reaches(o) {
+	subject := link.Subject
+	if !link.Trait.Alive(s.Now) || subject.IsWildcard() || s.Reaches(subject.Object) {
 		return false
 	}
-	if _, known := exclusive[o]; !known {
-		if len(exclusive) == maxRemembered {
-			clear(exclusive)
+	if _, known := verdicts[subject]; !known {
+		if len(verdicts) == maxRemembered {
+			clear(verdicts)
 		}
-		exclusive[o] = b.isExclusive(o)
+		// A grant to a group that has its own way to the tenant is no ownership. Forgotten yields that way.
+		isGrant := subject.Relation != "" && b.hasAncestorInSet(subject.Object)
+		verdicts[subject] = !isGrant && b.isExclusive(subject.Object)
 	}
-	return exclusive[o]
+	return verdicts[subject]
+}
+
+// hasAncestorInSet follows all links that can lead to a parent, also those that the cascade does not name.
+func (b Boundary) hasAncestorInSet(o engine.Object) bool {
+	s := b.set
+	seen := map[engine.Object]bool{o: true}
+	for todo := []engine.Object{o}; len(todo) > 0; todo = todo[1:] {
+		for link := range s.fromObject(s.toTenants(), todo[0]) {
+			parent := link.Subject.Object
+			isToParent := link.Subject.Relation == "" && slices.Contains(s.links(), effect.KindOf(&link))
+			if !isToParent || !link.Trait.Alive(s.Now) || seen[parent] {
+				continue
+			}
+			if s.Has(parent) {
+				return true
+			}
+			seen[parent] = true
+			todo = append(todo, parent)
+		}
+	}
+	return false
 }
 
 // isExclusive reports whether an object has relationships, and would not be shared if it were owned.

@@ -90,6 +90,7 @@ func TestLinksThatAreNotNamed(t *testing.T) {
 func TestUnowned(t *testing.T) {
 	const link = "folder:a#role@binding:b"
 	const granting = link + " binding:b#user@user:eve"
+	const grant = "folder:a#viewer@binding:b#user binding:b#user@user:eve"
 	for _, c := range []struct {
 		name, data, want string
 		owning           []string
@@ -102,6 +103,9 @@ func TestUnowned(t *testing.T) {
 		{name: "another has used it", data: granting + " folder:x#role@binding:b!", want: link},
 		{name: "it names another tenant", data: granting + " binding:b#org@org:1"},
 		{name: "through a userset", data: "folder:a#viewer@binding:b#user binding:b#user@user:eve", want: "folder:a#viewer@binding:b#user"},
+		{name: "a group with a parent", data: grant + " binding:b#org@org:0"},
+		{name: "a group below another", data: grant + " binding:b#includes@binding:c binding:c#org@org:0"},
+		{name: "a group that has had a parent", data: grant + " binding:b#org@org:0!", want: "folder:a#viewer@binding:b#user"},
 		{name: "a tenant", data: "folder:a#viewer@org:1#member org:1#member@user:eve"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

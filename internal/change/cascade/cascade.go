@@ -70,6 +70,7 @@ type Set struct {
 	keeps func(*engine.Relationship) bool // see Keep; may be nil
 
 	all, parents, owning kinds
+	links                func() []effect.Kind
 	toTenants            func() kinds
 	err                  error
 
@@ -121,6 +122,7 @@ func New(c Config) *Set {
 		Config: c, Kept: map[string]uint64{}, Shared: map[string]uint64{}, Owned: map[string]uint64{},
 		all: kindsOf(relations), parents: kindsOf(c.Parents), owning: kindsOf(c.Owning),
 	}
+	s.links = sync.OnceValue(s.linkKinds)
 	s.toTenants = sync.OnceValue(s.kindsToTenants)
 	s.journal.Config = c.Scratch
 	s.reached.Config = c.Scratch
