@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -53,7 +54,41 @@ func TestReadKeyOnlyRunsDry(t *testing.T) {
 	id := k.storeOfDocs(t, 1100) // more than one transaction deletes
 	stores := pembav1.NewStoreServiceClient(k.conn)
 	ctx := metadata.AppendToOutgoingContext(k.ctx, headers.Suspend, "true")
+	_, err := v1.NewSchemaServiceClient(k.conn).WriteSchema(k.admin, &v1.WriteSchemaRequest{
+		Schema: "definition user {}\ndefinition org { relation member: user }\ndefinition doc { relation org: org }",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = v1.NewPermissionsServiceClient(k.conn).WriteRelationships(k.admin, &v1.WriteRelationshipsRequest{Updates: []*v1.RelationshipUpdate{
+		{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: servertest.Relationship(t, "org:acme#member@user:bo")},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	transactions := pembav1.NewTransactionServiceClient(k.conn)
+	tenant := &pembav1.Cascade{Object: servertest.Object(t, "org:acme"), Relations: []string{"doc#org"}}
+	membership := &pembav1.Membership{Member: servertest.Object(t, "user:bo"), Within: tenant}
+	planned := func(stream grpc.ServerStreamingClient[pembav1.DeleteCascadeResponse], err error) error {
+		if err != nil {
+			return err
+		}
+		responses, err := servertest.Drain(stream)
+		if err == nil && responses[0].GetPlan().GetRelationships() == 0 {
+			return errors.New("the plan is empty")
+		}
+		return err
+	}
 	calls := map[string]func(dry bool) error{
+		"removal": func(dry bool) error {
+			return planned(stores.DeleteTuplesWithin(ctx, &pembav1.DeleteTuplesWithinRequest{StoreId: id, Membership: membership, DryRun: dry}))
+		},
+		"removal in the main schema": func(dry bool) error {
+			return planned(transactions.DeleteWithin(ctx, &pembav1.DeleteWithinRequest{Membership: membership, DryRun: dry}))
+		},
+		"cascade in the main schema": func(dry bool) error {
+			return planned(transactions.DeleteCascade(ctx, &pembav1.DeleteCascadeRequest{Cascade: tenant, DryRun: dry}))
+		},
 		"delete": func(dry bool) error {
 			_, err := stores.DeleteTuples(ctx, &pembav1.DeleteTuplesRequest{StoreId: id, User: "user:bo", DryRun: dry})
 			return err
@@ -90,7 +125,7 @@ func TestReadKeyOnlyRunsDry(t *testing.T) {
 		t.Errorf("the revision went from %s to %s", head, now)
 	}
 	series := servertest.Series(servertest.Scrape(t, k.Port))
-	if allowed, refused := series[`pemba_key_calls_total{app allowed}`], series[`pemba_key_calls_total{app refused}`]; allowed != 3 || refused != 3 {
+	if allowed, refused := series[`pemba_key_calls_total{app allowed}`], series[`pemba_key_calls_total{app refused}`]; int(allowed) != len(calls) || int(refused) != len(calls) {
 		t.Errorf("%v calls count as allowed, and %v as refused", allowed, refused)
 	}
 }

@@ -122,3 +122,18 @@ func TestScopeConfinesDerivedWrites(t *testing.T) {
 		s.refuses(ctx, tx, "may write doc#viewer")
 	}
 }
+
+func TestDryRunProposesNothing(t *testing.T) {
+	s := newAdmissionTest(t)
+	head := s.Replica.Head()
+	ctx := context.WithValue(t.Context(), backend.CallKey{}, &backend.Call{OnlyDryRun: true})
+	tx := store.Transaction{Updates: backendtest.Touching("viewer")}
+	s.Must(s.CheckWrite(ctx, &tx))
+	_, err := s.Propose(ctx, tx)
+	if err == nil || !strings.Contains(err.Error(), "a dry run has tried to write") {
+		t.Errorf("got %v, want a refusal", err)
+	}
+	if now := s.Replica.Head(); now != head {
+		t.Errorf("the revision went from %v to %v", head, now)
+	}
+}
