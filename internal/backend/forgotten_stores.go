@@ -4,16 +4,20 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/internal/openfga"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
@@ -26,27 +30,48 @@ const maxNamedStores = 5
 // repetition with the same idempotency key gets the same verdict.
 func (s *Backend) CheckForgottenStores(ctx context.Context, o engine.Object, done Written) error {
 	foundObject := done.Count > 0 || len(done.Kept) > 0
-	if foundObject || s.Stores == nil || AllowsRemaining(ctx) {
+	if foundObject || AllowsRemaining(ctx) {
 		return nil
+	}
+	stores, err := s.remainingStores(ctx, o, done.Revision)
+	if err != nil || len(stores) == 0 {
+		return err
+	}
+	return forgottenStoresError(o, stores, done.Token)
+}
+
+// ReportRemainingStores names in a header the stores in which an offboarding would leave tuples.
+func (s *Backend) ReportRemainingStores(ctx context.Context, o engine.Object, at store.Revision) error {
+	stores, err := s.remainingStores(ctx, o, at)
+	if err != nil || len(stores) == 0 {
+		return err
+	}
+	return grpc.SetHeader(ctx, metadata.Pairs(headers.RemainingStores, url.PathEscape(strings.Join(stores, ", "))))
+}
+
+// remainingStores describes the first of the caller's stores that name o, at a revision or at the newest for 0.
+func (s *Backend) remainingStores(ctx context.Context, o engine.Object, at store.Revision) ([]string, error) {
+	if s.Stores == nil {
+		return nil, nil
 	}
 	// The call has just written or read consistently, so this node's state is recent enough.
 	local := s.Replica.AnyClock()
-	snap, err := local.SnapshotAt(cmp.Or(done.Revision, s.Replica.Head()))
+	snap, err := local.SnapshotAt(cmp.Or(at, s.Replica.Head()))
 	if err != nil { // a repetition can outlast the history
 		snap, err = local.SnapshotAt(s.Replica.Head())
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer snap.Close()
 	state, err := s.SuspensionAt(snap)
 	if err != nil || isResource(state.Original, o.Type) {
-		return err
+		return nil, err
 	}
 	var stores []string
 	for name, err := range openfga.StoresNaming(ctx, snap.Snapshot, o) {
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if len(stores) == maxNamedStores {
 			stores = append(stores, "and more")
@@ -54,10 +79,7 @@ func (s *Backend) CheckForgottenStores(ctx context.Context, o engine.Object, don
 		}
 		stores = append(stores, name)
 	}
-	if len(stores) == 0 {
-		return nil
-	}
-	return forgottenStoresError(o, stores, done.Token)
+	return stores, nil
 }
 
 // isResource reports whether a type has relations or permissions, and cannot hold a grant directly.

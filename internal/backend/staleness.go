@@ -73,7 +73,7 @@ func (c *Call) SetStaleness(to http.Header) {
 
 // PassOut returns the name that metadata of a response has in the HTTP header.
 func PassOut(key string) (string, bool) {
-	if key == headers.Staleness || key == headers.EncodedIDs || key == headers.Retention || key == headers.KeptBans {
+	if key == headers.Staleness || key == headers.EncodedIDs || key == headers.Retention || key == headers.KeptBans || key == headers.RemainingStores {
 		return key, true
 	}
 	return runtime.MetadataHeaderPrefix + key, true

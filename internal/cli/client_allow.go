@@ -24,3 +24,11 @@ func AllowRemainingFlag(c *cobra.Command, usage string) {
 func AllowingGain(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, headers.AllowGain, "true")
 }
+
+// AllowingRemaining returns a context whose calls are made as with --allow-remaining.
+func AllowingRemaining(ctx context.Context) context.Context {
+	if sendsHeader(ctx, headers.AllowRemaining, "true") { // the server refuses a second value
+		return ctx
+	}
+	return metadata.AppendToOutgoingContext(ctx, headers.AllowRemaining, "true")
+}

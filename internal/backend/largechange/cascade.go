@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 
+	"google.golang.org/grpc/status"
+
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/change/cascade"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
+	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 )
@@ -77,7 +80,7 @@ func (s *Runner) DeleteCascade(ctx context.Context, c Cascade, call CascadeCall)
 		return q.done, err
 	}
 	incomplete := round.plan.incomplete(ctx)
-	if c.hasMember() && c.StoreID == "" && len(round.plan.Keeps.Remaining) == 0 { // a store also explains a tenant that is missing here
+	if c.mayForgetStores(round.plan) { // a store also explains a tenant that is missing here
 		incomplete = cmp.Or(s.CheckForgottenStores(ctx, c.Member, q.done), incomplete)
 	}
 	incomplete = cmp.Or(lifted, incomplete) // a repetition reports the latter, but not the former
@@ -85,6 +88,24 @@ func (s *Runner) DeleteCascade(ctx context.Context, c Cascade, call CascadeCall)
 		return q.done, q.endIncomplete(ctx, incomplete)
 	}
 	return q.done, q.completeCascade(ctx, c) // only now, because a call that finds the journal continues the change
+}
+
+func (c Cascade) mayForgetStores(p *CascadePlan) bool {
+	return c.hasMember() && c.StoreID == "" && len(p.Keeps.Remaining) == 0
+}
+
+// PreviewForgottenStores lets the dry run of a removal say that it would fail for the member's stores.
+// It follows FindRemaining.
+func (s *Runner) PreviewForgottenStores(ctx context.Context, c Cascade, p *CascadePlan) error {
+	if !c.mayForgetStores(p) {
+		return nil
+	}
+	err := s.CheckForgottenStores(ctx, c.Member, backend.Written{Count: uint64(p.Total)})
+	if !reason.Incomplete.Matches(err) {
+		return err
+	}
+	p.Keeps.Incomplete = status.Convert(err).Message()
+	return nil
 }
 
 // endIncomplete ends the change without the idempotency key, so that a repeated call fails too.

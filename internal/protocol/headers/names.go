@@ -83,6 +83,10 @@ const (
 	// somebody would gain access without them. The response message has no field for it.
 	KeptBans = "pemba-kept-bans"
 
+	// RemainingStores, in the response of PlanWrite for the delete of an object, names the stores in
+	// which it would keep tuples. It is percent-encoded text for a person.
+	RemainingStores = "pemba-remaining-stores"
+
 	// ChangeID has the changeid.ID of a call.
 	ChangeID = "pemba-change-id"
 

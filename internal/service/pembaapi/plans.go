@@ -75,6 +75,23 @@ func (s *accessService) PlanWrite(ctx context.Context, r *pembav1.PlanWriteReque
 	if err != nil {
 		return nil, err
 	}
+	if err := s.previewForgottenStores(ctx, r.Write, &tx, plan); err != nil {
+		return nil, err
+	}
 	described, err := fromPlan(s.Backend, nil, plan, plan.At)
 	return &pembav1.PlanWriteResponse{Plan: described, Refused: refused}, err
+}
+
+// previewForgottenStores fails the plan of an offboarding where its write would fail.
+func (s *accessService) previewForgottenStores(ctx context.Context, w *pembav1.ProposedWrite, tx *store.Transaction, plan *largechange.Plan) error {
+	planned := backend.Written{Count: plan.Summary.Deleted, Kept: plan.Verdict.Bans(), Revision: plan.At}
+	deleted := apiconv.DeletedObject(w)
+	if deleted == nil {
+		return s.CheckForgottenStoresOf(ctx, tx, planned)
+	}
+	o := engine.Object{Type: deleted.ObjectType, ID: deleted.ObjectId}
+	if err := s.CheckForgottenStores(ctx, o, planned); err != nil {
+		return err
+	}
+	return s.ReportRemainingStores(ctx, o, plan.At)
 }

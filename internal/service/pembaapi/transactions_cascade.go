@@ -163,6 +163,9 @@ func describeCascade(ctx context.Context, runner *largechange.Runner, snap *repl
 	if err := runner.FindRemaining(ctx, snap, plan); err != nil {
 		return nil, err
 	}
+	if err := runner.PreviewForgottenStores(ctx, c, plan); err != nil {
+		return nil, err
+	}
 	return fromCascadePlan(runner.Backend, plan)
 }
 

@@ -5,15 +5,16 @@ import (
 	"fmt"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+	"google.golang.org/grpc"
 
 	"github.com/pemba-authz/pemba/internal/cli"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // planWrite proposes a write at a revision, or at the newest for "".
-func planWrite(ctx context.Context, cl *cli.Client, w *pembav1.ProposedWrite, at string) (*proposal, error) {
+func planWrite(ctx context.Context, cl *cli.Client, w *pembav1.ProposedWrite, at string, options ...grpc.CallOption) (*proposal, error) {
 	request := &pembav1.PlanWriteRequest{Consistency: cli.ConsistencyAt(at), Write: w}
-	r, err := pembav1.NewAccessServiceClient(cl.Conn).PlanWrite(ctx, request)
+	r, err := pembav1.NewAccessServiceClient(cl.Conn).PlanWrite(ctx, request, options...)
 	if err != nil {
 		return nil, err
 	}

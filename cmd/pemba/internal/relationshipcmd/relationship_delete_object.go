@@ -3,13 +3,17 @@ package relationshipcmd
 import (
 	"context"
 	"fmt"
+	"net/url"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/relproto"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -92,6 +96,8 @@ type objectDelete struct {
 	*changeRun
 	object engine.Object
 	result deletedJSON
+
+	planHeader metadata.MD // of the latest plan; nil before the first
 }
 
 // objectFilters select an object as resource and as subject.
@@ -107,11 +113,14 @@ func (d *objectDelete) identity() (string, error) {
 }
 
 func (d *objectDelete) plan(ctx context.Context) (*proposal, error) {
-	p, err := planWrite(ctx, d.client, &pembav1.ProposedWrite{Atomic: true, Deletes: objectFilters(d.object.Type, d.object.ID)}, "")
+	p, err := planWrite(ctx, d.client, &pembav1.ProposedWrite{Atomic: true, Deletes: objectFilters(d.object.Type, d.object.ID)}, "", grpc.Header(&d.planHeader))
 	if err != nil {
 		return nil, err
 	}
 	p.deletes = nil
+	if d.flags.enabled {
+		p.show = d.noteRemainingStores
+	}
 	p.question = fmt.Sprintf("%s will lose %s, as resource and as subject", d.object, humanize.Count(p.count, "relationship"))
 	return p, nil
 }
@@ -132,8 +141,21 @@ func (d *objectDelete) write(ctx context.Context, digest string, w *written) err
 	return nil
 }
 
-func (d *objectDelete) finish(_ context.Context, w *written) error {
+func (d *objectDelete) finish(ctx context.Context, w *written) error {
+	if d.planHeader == nil { // only now, so that the search of the stores delays no revocation
+		_, _ = d.plan(cli.AllowingRemaining(ctx)) // the delete has succeeded, and only the note is lost
+	}
+	d.noteRemainingStores()
 	return printDeleted(d.app, d.result, w)
+}
+
+func (d *objectDelete) noteRemainingStores() {
+	for _, value := range d.planHeader.Get(headers.RemainingStores) {
+		stores, err := url.PathUnescape(value)
+		if err == nil {
+			d.app.Note("note: %s keeps its tuples in these OpenFGA stores: %s; to delete those too, run the command with --store ID", d.object, stores)
+		}
+	}
 }
 
 func noteKeptInPortal(a *cli.App, o engine.Object) {
