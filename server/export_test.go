@@ -31,3 +31,6 @@ func (l Limits) EngineLimits() engine.Limits { return backend.Limits(l).WithDefa
 
 // ReconnectReason returns why clients are asked to reconnect.
 var ReconnectReason = (*Server).reconnectReason
+
+// RunningStreams returns the number of streams that were admitted and have not ended.
+func (s *Server) RunningStreams() int64 { return s.backend.Gates.Streams.Inside.Load() }

@@ -90,19 +90,24 @@ type TellingConn struct{ grpc.ClientConnInterface }
 func (c TellingConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	s, err := c.ClientConnInterface.NewStream(ctx, desc, method, opts...)
 	if to, ok := ctx.Value(HeaderKey{}).(http.Header); ok && err == nil {
-		s = &tellingStream{s, to}
+		s = &tellingStream{ClientStream: s, to: to}
 	}
 	return s, err
 }
 
 type tellingStream struct {
 	grpc.ClientStream
-	to http.Header
+	to   http.Header
+	told bool
 }
 
 // RecvMsg implements grpc.ClientStream.
 func (s *tellingStream) RecvMsg(m any) error {
 	err := s.ClientStream.RecvMsg(m)
+	if s.told {
+		return err
+	}
+	s.told = true
 	if md, fault := s.Header(); fault == nil { // the header is available after the first message
 		CopyFreshness(s.to, md)
 	}

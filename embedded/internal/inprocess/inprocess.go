@@ -14,14 +14,15 @@ import (
 	"github.com/pemba-authz/pemba/internal/lib/pipe"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/service/apiset"
+	"github.com/pemba-authz/pemba/internal/service/rpc"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// Conn is a grpc.ClientConnInterface. It runs checks in the caller's goroutine, and sends other
-// calls through an in-memory pipe. Both pass the interceptors of a server.
+// Conn is a grpc.ClientConnInterface. It calls the handlers of checks and lists directly, and
+// sends other calls through an in-memory pipe. Both pass the interceptors of a server.
 type Conn struct {
 	api    *apiset.Set
-	direct *grpc.UnaryClientInterceptor // a pointer, so that Conn remains comparable
+	direct *rpc.DirectCalls
 	pipe   *pipe.Pipe
 
 	running sync.RWMutex // held for reading during a check, which the gRPC server does not wait for
@@ -33,24 +34,25 @@ type Conn struct {
 func Connect(r *replica.Replica, log *slog.Logger) (*Conn, error) {
 	api := newAPIs(r, log)
 	g := grpc.NewServer(append(api.RPC.Options(), grpc.WaitForHandlers(true))...)
-	calls := api.RPC.NewDirectCalls(g, pipe.Addr, false)
-	api.Register(g, calls)
-	direct := grpc.UnaryClientInterceptor(calls.Invoke)
+	direct := api.RPC.NewDirectCalls(g, pipe.Addr, false)
+	api.Register(g, direct)
 	p, err := pipe.Serve(g, "embedded")
 	if err != nil {
 		api.RPC.Close()
 		return nil, err
 	}
-	return &Conn{api: api, direct: &direct, pipe: p}, nil
+	return &Conn{api: api, direct: direct, pipe: p}, nil
 }
 
 // Invoke implements grpc.ClientConnInterface. The request of a check must be valid UTF-8.
 func (c *Conn) Invoke(ctx context.Context, method string, request, reply any, options ...grpc.CallOption) error {
-	if method == v1.PermissionsService_CheckPermission_FullMethodName || method == pembav1.ContextualService_CheckPermission_FullMethodName {
+	switch method {
+	case v1.PermissionsService_CheckPermission_FullMethodName, v1.PermissionsService_CheckBulkPermissions_FullMethodName,
+		pembav1.ContextualService_CheckPermission_FullMethodName, pembav1.ContextualService_CheckBulkPermissions_FullMethodName:
 		c.running.RLock()
 		defer c.running.RUnlock()
 		if !c.closed {
-			return (*c.direct)(ctx, method, request, reply, c.pipe.Conn, nil, options...)
+			return c.direct.Invoke(ctx, method, request, reply, c.pipe.Conn, nil, options...)
 		}
 	}
 	return c.pipe.Conn.Invoke(ctx, method, request, reply, options...)
@@ -58,15 +60,16 @@ func (c *Conn) Invoke(ctx context.Context, method string, request, reply any, op
 
 // NewStream implements grpc.ClientConnInterface.
 func (c *Conn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
-	return c.pipe.Conn.NewStream(ctx, desc, method, options...)
+	return c.direct.Stream(ctx, desc, c.pipe.Conn, method, grpc.NewClientStream, options...)
 }
 
-// Pipe returns a connection that sends checks through the pipe too.
+// Pipe returns a connection that sends checks and lists through the pipe too.
 func (c *Conn) Pipe() grpc.ClientConnInterface { return c.pipe.Conn }
 
 // Close waits for checks, and cancels other calls.
 func (c *Conn) Close() error {
 	err := c.pipe.Close()
+	c.direct.Close()
 	c.running.Lock()
 	c.closed = true
 	c.running.Unlock()

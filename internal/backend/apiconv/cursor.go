@@ -46,6 +46,8 @@ type Cursors struct {
 
 	request   PagedRequest
 	signature []byte // nil if the cursor has none
+
+	raw, text []byte // buffers of At, which a list calls for each result
 }
 
 const (
@@ -159,12 +161,12 @@ func digest(r PagedRequest, format byte) [digestSize]byte {
 // Listing returns the value of engine.Engine.Listing for the pages that these cursors continue.
 func (c *Cursors) Listing() string { return string(c.Head) }
 
-// At returns the cursor for the page that starts after a place.
+// At returns the cursor for the page that starts after a place. It is not safe for concurrent use.
 func (c *Cursors) At(place string) *v1.Cursor {
-	buf := make([]byte, 0, len(c.Head)+len(place)+checksumSize)
-	buf = append(append(buf, c.Head...), place...)
-	buf = binary.BigEndian.AppendUint32(buf, crc32.ChecksumIEEE(buf))
-	return &v1.Cursor{Token: base64.RawURLEncoding.EncodeToString(buf)}
+	c.raw = append(append(c.raw[:0], c.Head...), place...)
+	c.raw = binary.BigEndian.AppendUint32(c.raw, crc32.ChecksumIEEE(c.raw))
+	c.text = base64.RawURLEncoding.AppendEncode(c.text[:0], c.raw)
+	return &v1.Cursor{Token: string(c.text)}
 }
 
 // ParseCursor parses a cursor. It returns an error if the cursor was made for

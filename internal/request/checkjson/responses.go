@@ -36,6 +36,10 @@ func Marshal(response any) ([]byte, bool) {
 		w.storeCheck(m)
 	case *fga.BatchCheckResponse:
 		w.batchCheck(m)
+	case *fga.ListObjectsResponse:
+		w.listObjects(m)
+	case *fga.ListUsersResponse:
+		w.listUsers(m)
 	default:
 		return nil, false
 	}
@@ -182,4 +186,27 @@ func (w *writer) batchCheck(m *fga.BatchCheckResponse) {
 		}
 	}
 	w.literal("}}")
+}
+
+func (w *writer) listObjects(m *fga.ListObjectsResponse) {
+	w.text = make([]byte, 0, resultBytes*(1+len(m.Objects)))
+	w.strings(`{"objects":`, m.Objects)
+	w.literal("}")
+}
+
+func (w *writer) listUsers(m *fga.ListUsersResponse) {
+	w.text = make([]byte, 0, objectLineBytes*(1+len(m.Users)))
+	w.literal(`{"users":[`)
+	for i, user := range m.Users {
+		w.separate(i)
+		object := user.GetObject()
+		if object == nil {
+			w.general(user)
+			continue
+		}
+		w.quote(`{"object":{"type":`, object.Type)
+		w.quote(`,"id":`, object.Id)
+		w.literal("}}")
+	}
+	w.literal("]}")
 }

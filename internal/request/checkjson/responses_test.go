@@ -65,6 +65,10 @@ func TestMarshalAgreesWithProtojson(t *testing.T) {
 		{&fga.CheckResponse{}, `{}`, true},
 		{&fga.CheckResponse{}, `{"allowed":true,"resolution":"\""}`, true},
 		{&fga.BatchCheckResponse{}, `{"result":{"b":{"error":{"message":"m"}},"a":{}}}`, true},
+		{&fga.ListObjectsResponse{}, `{}`, true},
+		{&fga.ListObjectsResponse{}, `{"objects":["doc:1","doc:<é\"\n>"]}`, true},
+		{&fga.ListUsersResponse{}, `{}`, true},
+		{&fga.ListUsersResponse{}, `{"users":[{"object":{"type":"user","id":"<é\">"}},{"object":{}},{},{"wildcard":{"type":"user"}},{"userset":{"id":"a"}}]}`, true},
 	} {
 		if err := protojson.Unmarshal([]byte(c.text), c.message); err != nil {
 			t.Fatal(err)

@@ -24,38 +24,17 @@ func marshalObject(v any) ([]byte, bool) {
 	return protowire.AppendString(append(buf, objectTag), object), true
 }
 
-// unmarshalObject does likewise.
-func unmarshalObject(data mem.BufferSlice, into *fga.StreamedListObjectsResponse) bool {
-	if len(data) != 1 {
-		return false
-	}
-	buf := data[0].ReadOnlyData()
-	if len(buf) == 0 || buf[0] != objectTag {
-		return false
-	}
-	object, size := protowire.ConsumeString(buf[1:])
-	if size != len(buf)-1 {
-		return false
-	}
-	into.Object = object
-	return true
-}
-
-// resultCodec reads the results of a list for the HTTP gateway. It needs none of the checks of
+// resultCodec reads the pages of an export for the HTTP gateway. It needs none of the checks of
 // envelopeCodec.unmarshal: this server wrote them, and the encoder of JSON refuses invalid UTF-8.
 type resultCodec struct{ encoding.CodecV2 }
 
 // Unmarshal implements encoding.CodecV2.
 func (c resultCodec) Unmarshal(data mem.BufferSlice, into any) error {
-	switch m := into.(type) {
-	case *fga.StreamedListObjectsResponse:
-		if unmarshalObject(data, m) {
-			return nil
-		}
-	case generated:
-		buf := data.MaterializeToBuffer(mem.DefaultBufferPool())
-		defer buf.Free()
-		return m.UnmarshalVT(buf.ReadOnlyData())
+	m, ok := into.(generated)
+	if !ok {
+		return c.CodecV2.Unmarshal(data, into)
 	}
-	return c.CodecV2.Unmarshal(data, into)
+	buf := data.MaterializeToBuffer(mem.DefaultBufferPool())
+	defer buf.Free()
+	return m.UnmarshalVT(buf.ReadOnlyData())
 }

@@ -7,7 +7,6 @@ import (
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/encoding"
-	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -22,16 +21,6 @@ func TestStreamedObjectsKeepTheirWireForm(t *testing.T) {
 		got, err := envelopeCodec{library}.Marshal(m)
 		if (err != nil) != (wantErr != nil) || !bytes.Equal(got.Materialize(), want) {
 			t.Errorf("%q: wrote %x with error %v, want %x with error %v", object, got.Materialize(), err, want, wantErr)
-		}
-		if wantErr != nil {
-			continue
-		}
-		half := len(want) / 2
-		for _, frames := range []mem.BufferSlice{got, {mem.SliceBuffer(want[:half]), mem.SliceBuffer(want[half:])}} {
-			read := &fga.StreamedListObjectsResponse{}
-			if err := (resultCodec{library}).Unmarshal(frames, read); err != nil || read.Object != object {
-				t.Errorf("%q: read %q with error %v", object, read.Object, err)
-			}
 		}
 	}
 }

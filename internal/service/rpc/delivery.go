@@ -3,11 +3,13 @@ package rpc
 import (
 	"context"
 	"errors"
+	"io"
 	"math/bits"
 	"sync/atomic"
 	"time"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
 
@@ -27,6 +29,16 @@ const (
 	largestPage = 2 << 20 // of an export, which is assumed until it has sent one
 )
 
+// sendQueue holds the messages of a response that its client has not taken: a *grpcconn.Stream,
+// which describes the methods, or a *resultQueue.
+type sendQueue interface {
+	Add(cost int64)
+	Withdraw()
+	Queued() (bytes, moves int64)
+	Reset()
+	Cancelled()
+}
+
 // delivery is a gRPC response in the ledger of unread responses. Ending it has two steps. The first
 // stops the handler, and lets the client read what is queued, up to errStalled. The second resets
 // the stream, which alone frees the queue.
@@ -34,9 +46,9 @@ type delivery struct {
 	server   *Server
 	key      string
 	policy   Policy
-	stream   *grpcconn.Stream
+	stream   sendQueue
 	gateway  *unread.Writer // through which the client reads; nil for a client of gRPC
-	shared   bool           // the connection is a pipe, which must never be closed
+	conn     io.Closer      // nil for a direct call, and for a pipe, which must never be closed
 	stop     chan struct{}  // asks supervise to return errStalled; nil for a unary call
 	entry    unread.Entry
 	handler  atomic.Int64 // bytes that the handler holds
@@ -53,10 +65,17 @@ func (s *Server) newDelivery(ctx context.Context, key string) *delivery {
 	if stream == nil {
 		return nil
 	}
+	d := s.deliveryThrough(ctx, key, stream)
+	p, _ := peer.FromContext(ctx) // Track has found it
+	if p.Addr != pipe.Addr {
+		d.conn = stream.Conn()
+	}
+	return d
+}
+
+func (s *Server) deliveryThrough(ctx context.Context, key string, stream sendQueue) *delivery {
 	d := &delivery{server: s, key: key, policy: PolicyOf(backend.CallOf(ctx).Method), stream: stream}
 	d.entry.Response = d
-	p, _ := peer.FromContext(ctx) // Track has found it
-	d.shared = p.Addr == pipe.Addr
 	d.noteCancellation(ctx)
 	return d
 }
@@ -85,16 +104,31 @@ func (s *Server) deliverUnary(ctx context.Context, key string, resp any) {
 
 // deliverStream returns the delivery of a stream, or nil. Call finish before the status is sent.
 func (s *Server) deliverStream(ctx context.Context) *delivery {
-	d := s.newDelivery(ctx, s.backend.CallerOf(ctx).Key)
-	if d == nil {
-		return nil
+	key := s.backend.CallerOf(ctx).Key
+	if direct, ok := grpc.ServerTransportStreamFromContext(ctx).(*directTransport); ok {
+		d := s.deliveryThrough(ctx, key, &direct.queue)
+		d.start(direct.writer, 0) // the queue is all that piles up
+		return d
 	}
-	d.stop = make(chan struct{}, 1)
-	d.running.Store(true)
-	if d.shared {
-		d.gateway = s.gateways.claim(ctx, unread.Owner{Key: d.key, Buffered: GatewayWindow, Ended: d.countStalled})
+	d := s.newDelivery(ctx, key)
+	switch {
+	case d == nil:
+	case d.conn == nil:
+		d.start(s.gateways.writerOf(ctx), GatewayWindow)
+	default:
+		d.start(nil, 0)
 	}
 	return d
+}
+
+// start charges the HTTP response that a stream feeds, if there is one, to the stream's caller.
+func (d *delivery) start(gateway *unread.Writer, buffered int64) {
+	d.stop = make(chan struct{}, 1)
+	d.running.Store(true)
+	d.gateway = gateway
+	if gateway != nil {
+		gateway.Charge(unread.Owner{Key: d.key, Buffered: buffered, Ended: d.countStalled})
+	}
 }
 
 func (d *delivery) finish(ctx context.Context) {
@@ -172,9 +206,7 @@ func (d *delivery) State() unread.State {
 	}
 	if queued > 0 {
 		s.Bytes += streamOverhead
-	}
-	if queued > 0 && !d.shared {
-		s.Conn = d.stream.Conn()
+		s.Conn = d.conn
 	}
 	return s
 }

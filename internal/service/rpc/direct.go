@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net"
 	"reflect"
+	"slices"
 	"time"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -23,31 +24,47 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend"
 )
 
-// DirectCalls runs the unary calls in the goroutine of the caller, through the
-// interceptors and handlers of gRPC, without an HTTP/2 connection in between.
+// DirectCalls runs unary calls and lists through the interceptors and handlers of gRPC, without an
+// HTTP/2 connection in between. A unary call runs in the goroutine of its caller.
 type DirectCalls struct {
 	server  *Server
 	streams grpc.ServiceRegistrar
 	methods map[string]directMethod
+	lists   map[string]directList
 	steps   grpc.UnaryServerInterceptor
 	codec   envelopeCodec
 	peer    *peer.Peer
 	tracing stats.Handler // nil without traces
+
+	open  context.Context // ends with Close
+	close context.CancelFunc
 }
 
 type directMethod struct {
 	handler grpc.MethodHandler
 	service any
 	checks  bool // it has the policy Checks
+	lists   bool // it has the policy Lists
+}
+
+type directList struct {
+	handler grpc.StreamHandler // with the interceptors
+	service any
 }
 
 // NewDirectCalls returns a registrar that also registers with streams.
 func (s *Server) NewDirectCalls(streams grpc.ServiceRegistrar, from net.Addr, readOnly bool) *DirectCalls {
-	return &DirectCalls{
-		server: s, streams: streams, methods: map[string]directMethod{}, steps: s.unaryInterceptor(readOnly), tracing: s.config.Tracing,
+	d := &DirectCalls{
+		server: s, streams: streams, methods: map[string]directMethod{}, lists: map[string]directList{},
+		steps: s.unaryInterceptor(readOnly), tracing: s.config.Tracing,
 		codec: envelopeCodec{encoding.GetCodecV2(grpcproto.Name)}, peer: &peer.Peer{Addr: from, LocalAddr: from},
 	}
+	d.open, d.close = context.WithCancel(context.Background())
+	return d
 }
+
+// Close cancels the running lists, and leaves later ones to the connection. Server.Close waits for them.
+func (d *DirectCalls) Close() { d.close() }
 
 // RegisterService implements grpc.ServiceRegistrar.
 func (d *DirectCalls) RegisterService(desc *grpc.ServiceDesc, service any) {
@@ -55,9 +72,25 @@ func (d *DirectCalls) RegisterService(desc *grpc.ServiceDesc, service any) {
 	for _, m := range desc.Methods {
 		// Health checks keep to the connection: they are the probe of it.
 		if name := "/" + desc.ServiceName + "/" + m.MethodName; needs(name) != RoleNone {
-			d.methods[name] = directMethod{m.Handler, service, PolicyOf(name).Has(Checks)}
+			d.methods[name] = directMethod{m.Handler, service, PolicyOf(name).Has(Checks), PolicyOf(name).Has(Lists)}
 		}
 	}
+	for _, m := range desc.Streams {
+		name := "/" + desc.ServiceName + "/" + m.StreamName
+		if PolicyOf(name).Has(Lists) {
+			d.lists[name] = directList{d.server.interceptList(name, m.Handler), service}
+		}
+	}
+}
+
+// interceptList returns a handler that passes the steps of a stream first.
+func (s *Server) interceptList(method string, handler grpc.StreamHandler) grpc.StreamHandler {
+	info := &grpc.StreamServerInfo{FullMethod: method, IsServerStream: true}
+	for _, step := range slices.Backward(s.streamInterceptors()) {
+		next := handler
+		handler = func(service any, stream grpc.ServerStream) error { return step(service, stream, info, next) }
+	}
+	return handler
 }
 
 // Methods returns the full names of the methods that Call serves.
@@ -75,18 +108,23 @@ func (d *DirectCalls) Invoke(ctx context.Context, method string, req, reply any,
 	}
 	call := &directCall{method: method}
 	resp, err := d.run(ctx, m, call, md, func(into any) error { return d.passRequest(req, into.(*envelope)) })
-	for _, option := range options {
-		switch o := option.(type) {
-		case grpc.HeaderCallOption:
-			*o.HeaderAddr = call.header
-		case grpc.TrailerCallOption:
-			*o.TrailerAddr = call.fullTrailer()
-		}
-	}
+	passMetadata(options, call.header, call.fullTrailer)
 	if err != nil {
 		return err
 	}
 	return d.passResponse(resp, reply)
+}
+
+// passMetadata fills the options grpc.Header and grpc.Trailer.
+func passMetadata(options []grpc.CallOption, header metadata.MD, trailer func() metadata.MD) {
+	for _, option := range options {
+		switch o := option.(type) {
+		case grpc.HeaderCallOption:
+			*o.HeaderAddr = header
+		case grpc.TrailerCallOption:
+			*o.TrailerAddr = trailer()
+		}
+	}
 }
 
 // Result is what Call returns. A call that fails may have a header too.
@@ -113,7 +151,7 @@ func (d *DirectCalls) Call(ctx context.Context, method string, md metadata.MD, r
 		return result, err
 	}
 	result.Response = resp.(proto.Message)
-	if m.checks {
+	if m.checks || m.lists {
 		return result, nil
 	}
 	result.Response = result.Response.ProtoReflect().New().Interface()
@@ -124,35 +162,56 @@ func (d *DirectCalls) Call(ctx context.Context, method string, md metadata.MD, r
 func moveMessage(to, from any) { reflect.ValueOf(to).Elem().Set(reflect.ValueOf(from).Elem()) }
 
 // run passes a call through everything that a gRPC server would. read fills an envelope.
-func (d *DirectCalls) run(ctx context.Context, m directMethod, call *directCall, md metadata.MD, read func(any) error) (resp any, err error) {
+func (d *DirectCalls) run(ctx context.Context, m directMethod, call *directCall, md metadata.MD, read func(any) error) (any, error) {
+	ctx, err := d.admit(ctx, call, md)
+	if err != nil {
+		return nil, err
+	}
+	ctx, endSpan := d.startSpan(ctx, call.method)
+	resp, err := m.handler(m.service, ctx, read, d.steps)
+	if err != nil {
+		err = status.Convert(err).Err()
+		resp = nil
+	}
+	endSpan(err)
+	return resp, err
+}
+
+// admit does what a gRPC server does before the interceptors, and returns their context.
+func (d *DirectCalls) admit(ctx context.Context, call grpc.ServerTransportStream, md metadata.MD) (context.Context, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, status.FromContextError(err).Err()
 	}
-	if _, err := d.server.tap(ctx, &tap.Info{FullMethodName: call.method}); err != nil {
+	if _, err := d.server.tap(ctx, &tap.Info{FullMethodName: call.Method()}); err != nil {
 		return nil, err
 	}
 	ctx = grpc.NewContextWithServerTransportStream(peer.NewContext(ctx, d.peer), call)
-	ctx = metadata.NewIncomingContext(ctx, md)
-	if d.tracing != nil {
-		ctx = d.tracing.TagRPC(ctx, &stats.RPCTagInfo{FullMethodName: call.method})
-		defer func(began time.Time) {
-			d.tracing.HandleRPC(ctx, &stats.End{BeginTime: began, EndTime: time.Now(), Error: err})
-		}(time.Now())
+	return metadata.NewIncomingContext(ctx, md), nil
+}
+
+// startSpan starts the span that a gRPC server would. The function ends it with the call's status.
+func (d *DirectCalls) startSpan(ctx context.Context, method string) (context.Context, func(error)) {
+	if d.tracing == nil {
+		return ctx, func(error) {}
 	}
-	resp, err = m.handler(m.service, ctx, read, d.steps)
-	if err != nil {
-		return nil, status.Convert(err).Err()
+	traced := d.tracing.TagRPC(ctx, &stats.RPCTagInfo{FullMethodName: method})
+	began := time.Now()
+	return traced, func(err error) {
+		d.tracing.HandleRPC(traced, &stats.End{BeginTime: began, EndTime: time.Now(), Error: err})
 	}
-	return resp, nil
 }
 
 // passResponse copies a response, because a handler may share it and the gateway may change it.
-// The parts of an unconditional answer to a check are never shared.
+// The parts of an unconditional answer to a check are never shared, nor are those of a batch.
 func (d *DirectCalls) passResponse(resp, reply any) error {
 	answer, isAnswer := resp.(*v1.CheckPermissionResponse)
 	to, wantsAnswer := reply.(*v1.CheckPermissionResponse)
 	if isAnswer && wantsAnswer && answer.DebugTrace == nil && answer.PartialCaveatInfo == nil {
 		*to = v1.CheckPermissionResponse{CheckedAt: answer.CheckedAt, Permissionship: answer.Permissionship, OptionalExpiresAt: answer.OptionalExpiresAt}
+		return nil
+	}
+	if batch, ok := resp.(*v1.CheckBulkPermissionsResponse); ok && reflect.TypeOf(reply) == reflect.TypeOf(batch) {
+		moveMessage(reply, batch)
 		return nil
 	}
 	data, err := d.codec.Marshal(resp)
@@ -173,6 +232,13 @@ func (d *DirectCalls) passRequest(req any, into *envelope) error {
 		to.Subject = r.Subject
 		to.Consistency = r.Consistency
 		to.Context = r.Context
+		to.WithTracing = r.WithTracing
+		return nil
+	}
+	if r, ok := req.(*v1.CheckBulkPermissionsRequest); ok { // the handler changes no item
+		to := into.message.(*v1.CheckBulkPermissionsRequest)
+		to.Consistency = r.Consistency
+		to.Items = r.Items
 		to.WithTracing = r.WithTracing
 		return nil
 	}

@@ -8,20 +8,24 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 )
 
-// TestPassCheckRequest fails when the message gets a field that the shallow copy lacks.
-func TestPassCheckRequest(t *testing.T) {
-	sent := &v1.CheckPermissionRequest{
-		Resource: &v1.ObjectReference{}, Permission: "view", Subject: &v1.SubjectReference{},
-		Consistency: &v1.Consistency{}, Context: &structpb.Struct{}, WithTracing: true,
-	}
-	got := new(v1.CheckPermissionRequest)
-	if err := new(DirectCalls).passRequest(sent, &envelope{message: got}); err != nil || !proto.Equal(got, sent) {
-		t.Fatalf("got %v, want %v: %v", got, sent, err)
-	}
-	fields := got.ProtoReflect().Descriptor().Fields()
-	for i := range fields.Len() {
-		if f := fields.Get(i); !got.ProtoReflect().Has(f) {
-			t.Errorf("%s is not copied", f.Name())
+// TestPassCheckRequests fails when a message gets a field that its shallow copy lacks.
+func TestPassCheckRequests(t *testing.T) {
+	for _, sent := range []proto.Message{
+		&v1.CheckPermissionRequest{
+			Resource: &v1.ObjectReference{}, Permission: "view", Subject: &v1.SubjectReference{},
+			Consistency: &v1.Consistency{}, Context: &structpb.Struct{}, WithTracing: true,
+		},
+		&v1.CheckBulkPermissionsRequest{Consistency: &v1.Consistency{}, Items: []*v1.CheckBulkPermissionsRequestItem{{}}, WithTracing: true},
+	} {
+		got := sent.ProtoReflect().New()
+		if err := new(DirectCalls).passRequest(sent, &envelope{message: got.Interface()}); err != nil || !proto.Equal(got.Interface(), sent) {
+			t.Fatalf("got %v, want %v: %v", got.Interface(), sent, err)
+		}
+		fields := got.Descriptor().Fields()
+		for i := range fields.Len() {
+			if f := fields.Get(i); !got.Has(f) {
+				t.Errorf("%s is not copied", f.FullName())
+			}
 		}
 	}
 }

@@ -60,8 +60,8 @@ func (s gatewayStream) RecvMsg(m any) error {
 	return err
 }
 
-// claim charges the HTTP response of a stream to its owner, and returns it, or nil.
-func (g *gateways) claim(ctx context.Context, owner unread.Owner) *unread.Writer {
+// writerOf returns the HTTP response of a stream, or nil.
+func (g *gateways) writerOf(ctx context.Context) *unread.Writer {
 	numbers := metadata.ValueFromIncomingContext(ctx, headers.GatewayResponse)
 	if len(numbers) == 0 {
 		return nil
@@ -70,7 +70,5 @@ func (g *gateways) claim(ctx context.Context, owner unread.Owner) *unread.Writer
 	if !ok {
 		return nil
 	}
-	w := found.(*unread.Writer)
-	w.Charge(owner)
-	return w
+	return found.(*unread.Writer)
 }

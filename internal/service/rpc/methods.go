@@ -34,6 +34,7 @@ const (
 	ReportsProgress                        // streams its progress, although it writes nothing
 	ReadsData                              // returns relationships, tuples or documents, so it fails during a restore
 	HasDryRun                              // is a write whose request has dry_run, for which the role read suffices
+	Lists                                  // builds its results for this call and never changes them, so they need no copy within the process
 
 	// The headers that select data. CheckSelectors enforces these traits.
 
@@ -81,14 +82,14 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"ExperimentalUnregisterRelationshipCounter": {RoleWrite, nil, Writes},
 	},
 	"authzed.api.v1.PermissionsService": {
-		"ReadRelationships":       {RoleRead, ruleFor(readRule), ClockAware | ReadsData},
+		"ReadRelationships":       {RoleRead, ruleFor(readRule), ClockAware | ReadsData | Lists},
 		"WriteRelationships":      {RoleWrite, ruleFor(writeRule), Writes | ClockAware},
 		"DeleteRelationships":     {RoleWrite, ruleFor(deleteRule), Writes | LongRunning | ClockAware | ChangesMatches},
 		"CheckPermission":         {RoleCheck, ruleFor(checkRule[*v1.CheckPermissionRequest]), Decides | Checks | ClockAware},
 		"CheckBulkPermissions":    {RoleCheck, ruleFor(bulkCheckRule[*v1.CheckBulkPermissionsRequestItem]), Decides | Checks | ClockAware},
 		"ExpandPermissionTree":    {RoleRead, ruleFor(resourceRule), Decides | ClockAware},
-		"LookupResources":         {RoleCheck, ruleFor(lookupResourcesRule), Decides | ClockAware | TakesIDPrefix},
-		"LookupSubjects":          {RoleCheck, ruleFor(lookupSubjectsRule), Decides | ClockAware | TakesIDPrefix},
+		"LookupResources":         {RoleCheck, ruleFor(lookupResourcesRule), Decides | ClockAware | TakesIDPrefix | Lists},
+		"LookupSubjects":          {RoleCheck, ruleFor(lookupSubjectsRule), Decides | ClockAware | TakesIDPrefix | Lists},
 		"ImportBulkRelationships": {RoleWrite, ruleFor(importRule), Writes | Paced},
 		"ExportBulkRelationships": {RoleRead, ruleFor(exportRule), ClockAware | LargePages | ReadsData},
 	},
@@ -134,9 +135,9 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"DeleteStore":             {RoleAdmin, ruleFor(storeRule), Writes | ClockAware},
 		"GetStore":                {RoleRead, ruleFor(storeRule), ClockAware},
 		"ListStores":              {RoleRead, anyScope, ClockAware},
-		"StreamedListObjects":     {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt | TakesWhere},
-		"ListObjects":             {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt | TakesWhere},
-		"ListUsers":               {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt},
+		"StreamedListObjects":     {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt | TakesWhere | Lists},
+		"ListObjects":             {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt | TakesWhere | Lists},
+		"ListUsers":               {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt | Lists},
 	},
 	"pemba.v1.AccessService": {
 		"CompareAccess": {RoleRead, storeOr(ruleFor(compareRule)), Decides | ReportsProgress},
@@ -168,8 +169,8 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 	"pemba.v1.ContextualService": {
 		"CheckPermission":      {RoleCheck, withContextual(checkRule[checkRequest]), Decides | Checks | ClockAware},
 		"CheckBulkPermissions": {RoleCheck, withContextual(bulkCheckRule[*v1.CheckBulkPermissionsRequestItem]), Decides | Checks | ClockAware},
-		"LookupResources":      {RoleCheck, withContextual(lookupResourcesRule), Decides | ClockAware | TakesIDPrefix},
-		"LookupSubjects":       {RoleCheck, withContextual(lookupSubjectsRule), Decides | ClockAware | TakesIDPrefix},
+		"LookupResources":      {RoleCheck, withContextual(lookupResourcesRule), Decides | ClockAware | TakesIDPrefix | Lists},
+		"LookupSubjects":       {RoleCheck, withContextual(lookupSubjectsRule), Decides | ClockAware | TakesIDPrefix | Lists},
 		"Explain":              {RoleRead, withContextual(checkRule[checkRequest]), Decides | ClockAware},
 	},
 	"pemba.v1.DocumentService": {
@@ -186,9 +187,9 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"ListKeys": {RoleAdmin, nil, Diagnoses},
 	},
 	"pemba.v1.LookupService": {
-		"LookupResourcesWhere": {RoleCheck, withContextual(lookupWhereRule), Decides | ClockAware | TakesIDPrefix},
-		"LookupResources":      {RoleCheck, ruleFor(lookupResourcesRule), Decides | ClockAware | TakesIDPrefix},
-		"LookupSubjects":       {RoleCheck, ruleFor(lookupSubjectsRule), Decides | ClockAware | TakesIDPrefix},
+		"LookupResourcesWhere": {RoleCheck, withContextual(lookupWhereRule), Decides | ClockAware | TakesIDPrefix | Lists},
+		"LookupResources":      {RoleCheck, ruleFor(lookupResourcesRule), Decides | ClockAware | TakesIDPrefix | Lists},
+		"LookupSubjects":       {RoleCheck, ruleFor(lookupSubjectsRule), Decides | ClockAware | TakesIDPrefix | Lists},
 	},
 	"pemba.v1.MoveService": {
 		"RenameRelations":   {RoleAdmin, ruleFor(schemaRule), Writes},
@@ -209,7 +210,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 	},
 	"pemba.v1.StoreQueryService": {
 		"Evaluate": {RoleCheck, ruleFor(storeRule), Decides | Checks | ClockAware | TakesAt},
-		"Search":   {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt},
+		"Search":   {RoleCheck, ruleFor(storeRule), Decides | ClockAware | TakesAt | Lists},
 		"Expand":   {RoleRead, ruleFor(storeRule), Decides | ClockAware | TakesAt},
 	},
 	"pemba.v1.StoreService": {

@@ -106,12 +106,12 @@ func (s *supervised) RecvMsg(m any) error {
 // wait records that the stream waits for its client, until the returned function is
 // called.
 func (s *supervised) wait() func() {
-	start := time.Now()
-	s.waiting.Store(max(int64(start.Sub(s.began)), 1))
+	start := time.Since(s.began) // unlike time.Now, this reads only one clock
+	s.waiting.Store(max(int64(start), 1))
 	return func() {
 		s.waiting.Store(0)
 		if s.call != nil {
-			s.call.Waited.Add(int64(time.Since(start)))
+			s.call.Waited.Add(int64(time.Since(s.began) - start))
 		}
 	}
 }
