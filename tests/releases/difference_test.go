@@ -37,7 +37,21 @@ func difference(old, new any) string {
 			return ""
 		}
 	}
-	return fmt.Sprintf("was %s, is %s", abbreviate(encode(old)), abbreviate(encode(new)))
+	was, is := fromFirstDifference(encode(old), encode(new))
+	return fmt.Sprintf("was %s, is %s", abbreviate(was), abbreviate(is))
+}
+
+// fromFirstDifference drops most of a long common prefix, which would fill an abbreviation.
+func fromFirstDifference(a, b string) (string, string) {
+	const context = 100
+	common := 0
+	for common < min(len(a), len(b)) && a[common] == b[common] {
+		common++
+	}
+	if common <= context {
+		return a, b
+	}
+	return "…" + strings.ToValidUTF8(a[common-context:], ""), "…" + strings.ToValidUTF8(b[common-context:], "")
 }
 
 // objectDifference names every field that differs, so that an allowed one hides no other.
