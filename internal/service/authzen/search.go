@@ -18,7 +18,7 @@ import (
 type found struct {
 	Page    foundPage      `json:"page"`
 	Context map[string]any `json:"context,omitempty"`
-	Results []any          `json:"results"`
+	Results []result       `json:"results"`
 }
 
 type foundPage struct {
@@ -26,22 +26,20 @@ type foundPage struct {
 	Count     int    `json:"count"`
 }
 
-type foundEntity struct {
-	Type string `json:"type"`
-	ID   string `json:"id"`
-}
-
-type foundAction struct {
-	Name string `json:"name"`
+// result is an entity, which has a type and an id, or an action, which has a name.
+type result struct {
+	Type string `json:"type,omitempty"`
+	ID   string `json:"id,omitempty"`
+	Name string `json:"name,omitempty"`
 }
 
 // collect reads results until the page is full. next returns a result and the cursor after it,
-// or nil for one that it skips or notes in the page's context.
-func collect(p searchPage, next func(*found) (any, *v1.Cursor, error)) (*found, error) {
-	page := &found{Results: []any{}}
+// or the zero value for one that it skips or notes in the page's context.
+func collect(p searchPage, next func(*found) (result, *v1.Cursor, error)) (*found, error) {
+	page := &found{Results: []result{}}
 	after := p.cursor()
 	for {
-		result, cursor, err := next(page)
+		one, cursor, err := next(page)
 		switch {
 		case errors.Is(err, io.EOF):
 			return page.counted(), nil
@@ -54,13 +52,13 @@ func collect(p searchPage, next func(*found) (any, *v1.Cursor, error)) (*found, 
 				return page.counted(), nil
 			}
 			return nil, err
-		case result == nil:
+		case one == result{}:
 			continue
 		case len(page.Results) == p.limit:
 			page.Page.NextToken = p.next(after.GetToken())
 			return page.counted(), nil
 		}
-		page.Results = append(page.Results, result)
+		page.Results = append(page.Results, one)
 		after = cursor
 	}
 }
@@ -98,7 +96,7 @@ func (f *found) counted() *found {
 // define has no results; other faults are errors.
 func (z *API) searchError(ctx context.Context, err error) (any, error) {
 	if _, ok := errors.AsType[*unknownNameError](err); ok {
-		return (&found{Results: []any{}}).counted(), z.refuse(ctx, nil)
+		return (&found{Results: []result{}}).counted(), z.refuse(ctx, nil)
 	}
 	return nil, status.Error(codes.InvalidArgument, err.Error())
 }
@@ -119,13 +117,13 @@ func (z *API) searchResource(ctx context.Context, r *authZENRequest) (any, error
 	if err != nil {
 		return nil, err
 	}
-	return collect(p, func(page *found) (any, *v1.Cursor, error) {
+	return collect(p, func(page *found) (result, *v1.Cursor, error) {
 		resp, err := stream.Recv()
 		if err != nil || resp.Permissionship != v1.LookupPermissionship_LOOKUP_PERMISSIONSHIP_HAS_PERMISSION {
 			page.noteMissing(resp.GetPartialCaveatInfo().GetMissingRequiredContext())
-			return nil, nil, err
+			return result{}, nil, err
 		}
-		return foundEntity{r.Resource.Type, z.ids.Decode(resp.ResourceObjectId)}, resp.AfterResultCursor, nil
+		return result{Type: r.Resource.Type, ID: z.ids.Decode(resp.ResourceObjectId)}, resp.AfterResultCursor, nil
 	})
 }
 
@@ -171,17 +169,17 @@ func (z *API) searchSubject(ctx context.Context, r *authZENRequest) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	return collect(p, func(page *found) (any, *v1.Cursor, error) {
+	return collect(p, func(page *found) (result, *v1.Cursor, error) {
 		resp, err := stream.Recv()
 		if err != nil || resp.Subject.Permissionship != v1.LookupPermissionship_LOOKUP_PERMISSIONSHIP_HAS_PERMISSION {
 			page.noteMissing(resp.GetSubject().GetPartialCaveatInfo().GetMissingRequiredContext())
-			return nil, nil, err
+			return result{}, nil, err
 		}
 		if resp.Subject.SubjectObjectId == engine.Wildcard {
 			page.note("everyone", z.toEveryone(resp.ExcludedSubjects))
-			return nil, nil, nil
+			return result{}, nil, nil
 		}
-		return foundEntity{r.Subject.Type, z.ids.Decode(resp.Subject.SubjectObjectId)}, resp.AfterResultCursor, nil
+		return result{Type: r.Subject.Type, ID: z.ids.Decode(resp.Subject.SubjectObjectId)}, resp.AfterResultCursor, nil
 	})
 }
 
@@ -253,7 +251,7 @@ func (z *API) searchAction(ctx context.Context, r *authZENRequest) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	page := &found{Results: []any{}}
+	page := &found{Results: []result{}}
 	place := p.place
 	for i, d := range decisions[:len(actions)] {
 		if !d.Decision {
@@ -265,7 +263,7 @@ func (z *API) searchAction(ctx context.Context, r *authZENRequest) (any, error) 
 			page.Page.NextToken = p.next(place)
 			break
 		}
-		page.Results = append(page.Results, foundAction{actions[i]})
+		page.Results = append(page.Results, result{Name: actions[i]})
 		place = r.actionPlace(actions[i])
 	}
 	return page.counted(), nil

@@ -139,8 +139,8 @@ func (c *storeClient) LookupResources(ctx context.Context, r *v1.LookupResources
 	query := &pembav1.StoreQuery{
 		ObjectType: r.ResourceObjectType, Relation: r.Permission, UserType: r.Subject.Object.ObjectType, UserId: r.Subject.Object.ObjectId, Context: r.Context,
 	}
-	return searchStore(ctx, c, query, r.OptionalCursor, func(m *pembav1.SearchResponse) *v1.LookupResourcesResponse {
-		return &v1.LookupResourcesResponse{ResourceObjectId: m.Id, Permissionship: permissionshipOf(m), PartialCaveatInfo: m.Conditional, AfterResultCursor: m.AfterResultCursor}
+	return searchStore(ctx, c, query, r.OptionalCursor, func(m *pembav1.SearchResponse, to *v1.LookupResourcesResponse) {
+		*to = v1.LookupResourcesResponse{ResourceObjectId: m.Id, Permissionship: permissionshipOf(m), PartialCaveatInfo: m.Conditional, AfterResultCursor: m.AfterResultCursor}
 	})
 }
 
@@ -148,31 +148,32 @@ func (c *storeClient) LookupSubjects(ctx context.Context, r *v1.LookupSubjectsRe
 	query := &pembav1.StoreQuery{
 		ObjectType: r.Resource.ObjectType, ObjectId: r.Resource.ObjectId, Relation: r.Permission, UserType: r.SubjectObjectType, Context: r.Context,
 	}
-	return searchStore(ctx, c, query, r.OptionalCursor, func(m *pembav1.SearchResponse) *v1.LookupSubjectsResponse {
+	return searchStore(ctx, c, query, r.OptionalCursor, func(m *pembav1.SearchResponse, to *v1.LookupSubjectsResponse) {
 		subject := &v1.ResolvedSubject{SubjectObjectId: m.Id, Permissionship: permissionshipOf(m), PartialCaveatInfo: m.Conditional}
-		resp := &v1.LookupSubjectsResponse{Subject: subject, AfterResultCursor: m.AfterResultCursor}
+		*to = v1.LookupSubjectsResponse{Subject: subject, AfterResultCursor: m.AfterResultCursor}
 		for _, id := range m.ExcludedIds {
-			resp.ExcludedSubjects = append(resp.ExcludedSubjects, &v1.ResolvedSubject{SubjectObjectId: id})
+			to.ExcludedSubjects = append(to.ExcludedSubjects, &v1.ResolvedSubject{SubjectObjectId: id})
 		}
-		return resp
 	})
 }
 
-func searchStore[T any](ctx context.Context, c *storeClient, query *pembav1.StoreQuery, cursor *v1.Cursor, convert func(*pembav1.SearchResponse) *T) (grpc.ServerStreamingClient[T], error) {
+func searchStore[T any](ctx context.Context, c *storeClient, query *pembav1.StoreQuery, cursor *v1.Cursor, convert func(*pembav1.SearchResponse, *T)) (grpc.ServerStreamingClient[T], error) {
 	stream, err := c.queries.Search(ctx, &pembav1.SearchRequest{StoreId: c.id, ModelId: c.model, Query: query, OptionalCursor: cursor, WithConditional: true})
-	return convertedSearch[T]{stream, convert}, err
+	return &convertedSearch[T]{ClientStream: stream, convert: convert}, err
 }
 
-// convertedSearch presents a search as a lookup.
+// convertedSearch presents a search as a lookup. A result is valid until the next call of Recv.
 type convertedSearch[T any] struct {
-	grpc.ServerStreamingClient[pembav1.SearchResponse]
-	convert func(*pembav1.SearchResponse) *T
+	grpc.ClientStream
+	convert   func(*pembav1.SearchResponse, *T)
+	received  pembav1.SearchResponse
+	converted T
 }
 
-func (s convertedSearch[T]) Recv() (*T, error) {
-	m, err := s.ServerStreamingClient.Recv()
-	if err != nil {
+func (s *convertedSearch[T]) Recv() (*T, error) {
+	if err := s.RecvMsg(&s.received); err != nil {
 		return nil, err
 	}
-	return s.convert(m), nil
+	s.convert(&s.received, &s.converted)
+	return &s.converted, nil
 }
