@@ -77,6 +77,7 @@ func runDemo(ctx context.Context, a *cli.App, f *demoFlags) (err error) {
 		return cli.Usagef("a company must have at least 20 users and 2 models")
 	}
 	log := cli.NewLogger(a.Stderr, "error", "auto")
+	a.LogLibraries(log)
 	var serve serveFlags
 	flags := pflag.NewFlagSet("demo", pflag.ContinueOnError)
 	serve.declare(flags)

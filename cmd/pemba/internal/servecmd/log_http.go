@@ -18,7 +18,7 @@ func (w httpErrorWriter) Write(message []byte) (int, error) {
 	switch {
 	case strings.Contains(text, ": panic serving "):
 		w.log.Error("an HTTP handler panicked", "error", text)
-	case strings.HasSuffix(text, ": EOF"), strings.HasSuffix(text, ": connection reset by peer"):
+	case strings.HasSuffix(text, ": EOF"), strings.HasSuffix(text, ": connection reset by peer"), strings.HasSuffix(text, ": broken pipe"):
 		// Every TCP probe of a load balancer ends in one of these ways.
 		w.log.Debug("an HTTP client disconnected", "error", text)
 	default:
