@@ -25,6 +25,21 @@ func (c authZENConn) Check(ctx context.Context, method string, request proto.Mes
 	}
 	md, _ := metadata.FromOutgoingContext(ctx)
 	result, err := c.direct.Call(metadata.NewOutgoingContext(ctx, nil), method, md, request)
+	return responseOf(ctx, result, err)
+}
+
+func (c authZENConn) CheckBatch(ctx context.Context, method string, build func(context.Context) (proto.Message, error)) (proto.Message, error) {
+	md, _ := metadata.FromOutgoingContext(ctx)
+	result, err := c.direct.CallBatch(metadata.NewOutgoingContext(ctx, nil), method, md, build)
+	return responseOf(ctx, result, err)
+}
+
+func (c authZENConn) Screen(ctx context.Context, method string, md metadata.MD) error {
+	return c.direct.Screen(ctx, method, md)
+}
+
+// responseOf returns the response of a check, and copies its freshness to the HTTP header.
+func responseOf(ctx context.Context, result rpc.Result, err error) (proto.Message, error) {
 	if to, ok := ctx.Value(backend.HeaderKey{}).(http.Header); ok && err == nil {
 		backend.CopyFreshness(to, result.Header)
 		result.Call.SetStaleness(to)

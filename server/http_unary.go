@@ -134,7 +134,9 @@ type unaryHandler struct {
 // wrap returns a handler that answers as the gateway does. passHeader is the gateway's.
 func (u *unaryRoutes) wrap(gateway *runtime.ServeMux, passHeader runtime.HeaderMatcherFunc) http.Handler {
 	json, _ := runtime.MarshalerForRequest(gateway, &http.Request{}) // it has one for all content types
-	return &unaryHandler{unaryRoutes: u, gateway: gateway, passHeader: passHeader, json: json}
+	handler := &unaryHandler{unaryRoutes: u, gateway: gateway, passHeader: passHeader, json: json}
+	runtime.WithMetadata(handler.screenRouted)(gateway)
+	return handler
 }
 
 // serveGateway drops a malformed Content-Type. The gateway would ignore it too, but log an error.
@@ -158,6 +160,7 @@ func (u *unaryHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		u.serveGateway(w, r)
 		return
 	}
+	u.screen(r, route.method)
 	result, err := u.call(r, route, storeID, md)
 	if err != nil {
 		runtime.HTTPError(withHeader(r, result.Header), u.gateway, u.json, w, r, err)

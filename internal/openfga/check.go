@@ -31,7 +31,12 @@ type question struct {
 
 // newQuestion begins a question with what the request adds to the store.
 func (v *view) newQuestion(relation string, contextual []*fga.TupleKey, values *structpb.Struct) (question, error) {
-	q := question{relation: relation, values: fgamodel.Values(values)}
+	return v.questionWith(relation, contextual, fgamodel.Values(values))
+}
+
+// questionWith is newQuestion for a context that is already converted.
+func (v *view) questionWith(relation string, contextual []*fga.TupleKey, values map[string]any) (question, error) {
+	q := question{relation: relation, values: values}
 	if err := v.service.checkContextualCount(contextual); err != nil {
 		return q, err
 	}

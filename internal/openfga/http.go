@@ -97,7 +97,10 @@ func setStatus(_ context.Context, w http.ResponseWriter, resp proto.Message) err
 	return nil
 }
 
-func (g Gateway) answerError(ctx context.Context, _ *runtime.ServeMux, _ runtime.Marshaler, w http.ResponseWriter, _ *http.Request, err error) {
+func (g Gateway) answerError(ctx context.Context, _ *runtime.ServeMux, _ runtime.Marshaler, w http.ResponseWriter, r *http.Request, err error) {
+	if body, ok := r.Body.(interface{ Refusal() error }); ok && body.Refusal() != nil { // the gateway took it for bad JSON
+		err = body.Refusal()
+	}
 	if e, ok := errors.AsType[*runtime.HTTPStatusError](err); ok { // a malformed path
 		err = invalid("%v", e.Err)
 	}

@@ -17,7 +17,10 @@ import (
 
 // Queries answers pemba.v1.StoreQueryService at one revision. It must be closed. A name that
 // the model lacks is a *model.NotFoundError.
-type Queries struct{ v *view }
+type Queries struct {
+	v        *view
+	contexts *contextCache
+}
 
 // OpenQueries opens a store at the revision that headers.At names, else at the current revision.
 // That is no older than the token of a cursor, which may be empty.
@@ -33,7 +36,7 @@ func (s *Service) OpenQueries(ctx context.Context, storeID, modelID, token strin
 	if err == nil && v.exact {
 		_ = grpc.SetHeader(ctx, metadata.Pairs(headers.At, v.revisionNumber())) // it fails only outside of a call, or when the caller has left
 	}
-	return Queries{v}, err
+	return Queries{v, &contextCache{}}, err
 }
 
 // Close releases the snapshot.
@@ -59,7 +62,7 @@ func (s Queries) question(r *pembav1.StoreQuery) (q question, err error) {
 	if err != nil {
 		return q, err
 	}
-	q, err = s.v.newQuestion(r.GetRelation(), contextual, r.GetContext())
+	q, err = s.v.questionWith(r.GetRelation(), contextual, s.contexts.convert(r.GetContext()))
 	if err != nil {
 		return q, err
 	}

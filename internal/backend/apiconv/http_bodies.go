@@ -40,10 +40,29 @@ func BodyStatus(err error) int {
 // BoundedBody is the body of a request. Reading fails when it is too large.
 type BoundedBody struct {
 	io.ReadCloser
-	Fault    error // a *TooLargeError as soon as the body is known to be too large, or an *unread.StalledError
+	Fault    error // a *TooLargeError as soon as the body is known to be too large, an *unread.StalledError, or the Refusal
 	most     int64
 	declared int64 // Content-Length, or -1
+
+	read    int64        // bytes so far
+	screen  func() error // nil once it has run
+	refusal error        // what screen returned
 }
+
+const (
+	largeBody   = 64 << 10 // bytes beyond which only a known caller's body is decoded
+	drainedBody = 8 << 20  // bytes that are discarded, so that a client that is still sending sees its refusal
+)
+
+// MayBeLarge reports whether Screen can have an effect.
+func (b *BoundedBody) MayBeLarge() bool { return b.declared < 0 || b.declared > largeBody }
+
+// Screen has a function called once the body proves large. Reading then fails with its error, if
+// any. Decoded JSON takes up to 50 times its size, which a stranger must not be able to claim.
+func (b *BoundedBody) Screen(screen func() error) { b.screen = screen }
+
+// Refusal returns the error of the function that was given to Screen.
+func (b *BoundedBody) Refusal() error { return b.refusal }
 
 // BoundBody returns the body of a request with a limit. It leaves r.Body alone, because net/http
 // tells from its type whether the client still waits for "100 Continue".
@@ -64,6 +83,16 @@ func (b *BoundedBody) Read(p []byte) (int, error) {
 		return 0, b.Fault
 	}
 	n, err := b.ReadCloser.Read(p)
+	b.read += int64(n)
+	if b.screen != nil && b.read > largeBody {
+		b.refusal = b.screen()
+		b.screen = nil
+		if b.refusal != nil {
+			_, _ = io.CopyN(io.Discard, b.ReadCloser, drainedBody) // the refusal stands in any case
+			b.Fault = b.refusal
+			return 0, b.Fault
+		}
+	}
 	if _, over := errors.AsType[*http.MaxBytesError](err); over {
 		b.Fault = b.tooLarge()
 		err = b.Fault

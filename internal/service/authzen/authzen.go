@@ -37,7 +37,7 @@ const (
 )
 
 // API serves the AuthZEN API. It makes gRPC calls to the same server.
-// search.go has the searches; names.go maps names and contexts; store.go adapts stores.
+// batch.go has the batches; search.go has the searches; names.go maps names and contexts; store.go adapts stores.
 type API struct {
 	config      Config
 	actions     actionTable
@@ -65,6 +65,13 @@ type Conn interface {
 
 	// Check runs a unary check. It takes ownership of the request, which must be valid UTF-8.
 	Check(ctx context.Context, method string, request proto.Message) (proto.Message, error)
+
+	// CheckBatch is Check for a request that build makes once the caller is authenticated and
+	// admitted. It leaves the limit of its size to build.
+	CheckBatch(ctx context.Context, method string, build func(context.Context) (proto.Message, error)) (proto.Message, error)
+
+	// Screen returns the error that a call would get for its credential, or for lack of memory.
+	Screen(ctx context.Context, method string, md metadata.MD) error
 }
 
 // New returns the API.
@@ -141,12 +148,15 @@ func (z *API) handle(answer func(*API, context.Context, *authZENRequest) (any, e
 		ctx := metadata.NewOutgoingContext(context.WithValue(r.Context(), backend.HeaderKey{}, w.Header()), passHeaders(r))
 		request, err := z.read(w, r)
 		var resp any
-		if err != nil && apiconv.BodyStatus(err) == 0 {
-			err = status.Error(codes.InvalidArgument, err.Error())
-		} else if err == nil {
+		_, refused := err.(callError)
+		if err == nil {
 			resp, err = answer(z, ctx, request)
+		} else if !refused && apiconv.BodyStatus(err) == 0 {
+			err = status.Error(codes.InvalidArgument, err.Error())
 		}
-		if status.Code(err) == codes.InvalidArgument {
+		if failed, ok := err.(callError); ok {
+			err = failed.error
+		} else if status.Code(err) == codes.InvalidArgument {
 			err = z.refuse(throttle.Exempt(ctx), err)
 		}
 		if err != nil {
@@ -167,6 +177,9 @@ func (z *API) handle(answer func(*API, context.Context, *authZENRequest) (any, e
 	}
 }
 
+// callError is the error of a call, which has already checked the caller's token.
+type callError struct{ error }
+
 // refuse returns the error of a request that was found invalid before any call to
 // the server. It authenticates the caller first: without a valid token, the caller
 // gets the error about the token instead of err.
@@ -184,7 +197,14 @@ func (z *API) read(w http.ResponseWriter, r *http.Request) (*authZENRequest, err
 	if !isJSON(r.Header.Get("Content-Type")) {
 		return nil, fmt.Errorf("the content type is %q; it must be application/json", r.Header.Get("Content-Type"))
 	}
-	body, err := apiconv.ReadAll(apiconv.BoundBody(w, r, z.config.MaxBody))
+	bounded := apiconv.BoundBody(w, r, z.config.MaxBody)
+	if bounded.MayBeLarge() {
+		bounded.Screen(func() error { return z.conn.Screen(r.Context(), z.checkMethod(), passHeaders(r)) })
+	}
+	body, err := apiconv.ReadAll(bounded)
+	if bounded.Refusal() != nil {
+		return nil, callError{bounded.Refusal()}
+	}
 	if err != nil {
 		return nil, fmt.Errorf("reading the request: %w", err)
 	}
@@ -270,104 +290,57 @@ func (z *API) evaluation(ctx context.Context, r *authZENRequest) (any, error) {
 	return decisions[0], nil
 }
 
-// semantics maps each value of options.evaluations_semantic to the decision after
-// which the list of answers ends, or to nil if all evaluations are answered.
-var semantics = map[string]*bool{
-	"":                       nil,
-	"execute_all":            nil,
-	"deny_on_first_deny":     new(false),
-	"permit_on_first_permit": new(true),
-}
-
-// evaluations answers several evaluations at one revision.
-func (z *API) evaluations(ctx context.Context, r *authZENRequest) (any, error) {
-	if len(r.Evaluations) == 0 {
-		return z.evaluation(ctx, r)
-	}
-	last, ok := semantics[r.Options.Semantic]
-	if !ok {
-		return nil, status.Errorf(codes.InvalidArgument,
-			"evaluations_semantic is %.80q; it must be execute_all, deny_on_first_deny or permit_on_first_permit", r.Options.Semantic)
-	}
-	answers := make([]decision, len(r.Evaluations))
-	var items []*v1.CheckBulkPermissionsRequestItem
-	var places []int // index in answers of each item
-	for i, raw := range r.Evaluations {
-		item, err := z.itemOf(r, raw)
-		switch unknown, ok := errors.AsType[*unknownNameError](err); {
-		case ok:
-			answers[i] = errorDecision(http.StatusNotFound, unknown.Error())
-		case err != nil:
-			answers[i] = errorDecision(http.StatusBadRequest, err.Error())
-		default:
-			items = append(items, item)
-			places = append(places, i)
-		}
-	}
-	decisions, err := z.decide(ctx, items)
-	if err != nil {
-		return nil, err
-	}
-	for n, i := range places {
-		answers[i] = decisions[n]
-	}
-	if last != nil {
-		for i, a := range answers {
-			if a.Decision == *last {
-				answers = answers[:i+1]
-				break
-			}
-		}
-	}
-	return map[string]any{"evaluations": answers}, nil
-}
-
-// itemOf parses one of several evaluations. Fields that it does not have are taken
-// from the request around it.
-func (z *API) itemOf(r *authZENRequest, raw json.RawMessage) (*v1.CheckBulkPermissionsRequestItem, error) {
-	item, err := decode("the evaluation", raw)
-	if err != nil {
-		return nil, err
-	}
-	if item.Subject == nil {
-		item.Subject = r.Subject
-	}
-	if item.Action == nil {
-		item.Action = r.Action
-	}
-	if item.Resource == nil {
-		item.Resource = r.Resource
-	}
-	if item.Context == nil {
-		item.Context = r.Context
-	}
-	return z.toCheck(item.Subject, item.Action, item.Resource, item.Context)
-}
-
 // decide asks the server for decisions. The server also authenticates the caller,
 // so decide is useful even without items.
 func (z *API) decide(ctx context.Context, items []*v1.CheckBulkPermissionsRequestItem) ([]decision, error) {
-	pairs, err := z.check(ctx, items)
+	resp, err := z.conn.Check(ctx, z.checkMethod(), z.checkRequest(items))
 	if err != nil {
 		return nil, err
+	}
+	return toDecisions(resp), nil
+}
+
+// decideBatch is decide for items that are made only once the caller is authenticated and admitted.
+// They may share their contexts, and convert must limit their size.
+func (z *API) decideBatch(ctx context.Context, convert func(context.Context) ([]*v1.CheckBulkPermissionsRequestItem, error)) ([]decision, error) {
+	resp, err := z.conn.CheckBatch(ctx, z.checkMethod(), func(ctx context.Context) (proto.Message, error) {
+		items, err := convert(ctx)
+		return z.checkRequest(items), err
+	})
+	if err != nil {
+		return nil, callError{err}
+	}
+	return toDecisions(resp), nil
+}
+
+func (z *API) checkMethod() string {
+	if z.store != nil {
+		return pembav1.StoreQueryService_Evaluate_FullMethodName
+	}
+	return v1.PermissionsService_CheckBulkPermissions_FullMethodName
+}
+
+func (z *API) checkRequest(items []*v1.CheckBulkPermissionsRequestItem) proto.Message {
+	if z.store != nil {
+		return z.toEvaluateRequest(items)
+	}
+	return &v1.CheckBulkPermissionsRequest{Consistency: z.backend.DefaultConsistency(), Items: items}
+}
+
+// toDecisions converts the response of checkMethod.
+func toDecisions(resp proto.Message) []decision {
+	var pairs []*v1.CheckBulkPermissionsPair
+	switch resp := resp.(type) {
+	case *pembav1.EvaluateResponse:
+		pairs = resp.Results
+	case *v1.CheckBulkPermissionsResponse:
+		pairs = resp.Pairs
 	}
 	out := make([]decision, len(pairs))
 	for i, pair := range pairs {
 		out[i] = toDecision(pair)
 	}
-	return out, nil
-}
-
-func (z *API) check(ctx context.Context, items []*v1.CheckBulkPermissionsRequestItem) ([]*v1.CheckBulkPermissionsPair, error) {
-	if z.store != nil {
-		return z.checkInStore(ctx, items)
-	}
-	request := &v1.CheckBulkPermissionsRequest{Consistency: z.backend.DefaultConsistency(), Items: items}
-	resp, err := z.conn.Check(ctx, v1.PermissionsService_CheckBulkPermissions_FullMethodName, request)
-	if err != nil {
-		return nil, err
-	}
-	return resp.(*v1.CheckBulkPermissionsResponse).Pairs, nil
+	return out
 }
 
 const missingContext = "missing_context"

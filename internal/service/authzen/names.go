@@ -54,8 +54,18 @@ func (e *unknownNameError) Error() string {
 	return fmt.Sprintf("there is no %s %.200q", e.what, e.name)
 }
 
-// ToCheck converts an evaluation to a check.
+// toCheck converts an evaluation to a check.
 func (z *API) toCheck(subject *entity, act *action, resource *entity, context map[string]any) (*v1.CheckBulkPermissionsRequestItem, error) {
+	item, err := z.toBareCheck(subject, act, resource)
+	if err != nil {
+		return nil, err
+	}
+	item.Context, err = toCaveatContext(subject, act, resource, context)
+	return item, err
+}
+
+// toBareCheck returns a check without a context.
+func (z *API) toBareCheck(subject *entity, act *action, resource *entity) (*v1.CheckBulkPermissionsRequestItem, error) {
 	missing := missingFields(
 		field{"subject.type", subject != nil && subject.Type != ""}, field{"subject.id", subject != nil && subject.ID != ""},
 		field{"action.name", act != nil && act.Name != ""},
@@ -76,8 +86,7 @@ func (z *API) toCheck(subject *entity, act *action, resource *entity, context ma
 	if item.Permission, err = z.toPermission(act); err != nil {
 		return nil, err
 	}
-	item.Context, err = toCaveatContext(subject, act, resource, context)
-	return item, err
+	return item, nil
 }
 
 type field struct {
@@ -121,26 +130,46 @@ func (z *API) toPermission(a *action) (string, error) {
 	return name, nil
 }
 
+// The parts of a request that make up a caveat context. A later one overrides an earlier one.
+const (
+	subjectPart = iota
+	actionPart
+	resourcePart
+	contextPart
+	partCount
+)
+
+var partPrefixes = [partCount]string{"subject_", "action_", "resource_", ""}
+
+// partsOf returns the properties and the context. Each argument may be nil.
+func partsOf(subject *entity, act *action, resource *entity, context map[string]any) (parts [partCount]map[string]any) {
+	if subject != nil {
+		parts[subjectPart] = subject.Properties
+	}
+	if act != nil {
+		parts[actionPart] = act.Properties
+	}
+	if resource != nil {
+		parts[resourcePart] = resource.Properties
+	}
+	parts[contextPart] = context
+	return parts
+}
+
 // toCaveatContext builds the caveat context. The property x of the subject becomes
 // subject_x, and so on for the action and the resource. The context of the request
 // takes precedence.
 func toCaveatContext(subject *entity, act *action, resource *entity, context map[string]any) (*structpb.Struct, error) {
+	return mergeParts(partsOf(subject, act, resource, context))
+}
+
+func mergeParts(parts [partCount]map[string]any) (*structpb.Struct, error) {
 	all := map[string]any{}
-	add := func(prefix string, properties map[string]any) {
-		for name, value := range properties {
-			all[prefix+name] = value
+	for p, values := range parts {
+		for name, value := range values {
+			all[partPrefixes[p]+name] = value
 		}
 	}
-	if subject != nil {
-		add("subject_", subject.Properties)
-	}
-	if act != nil {
-		add("action_", act.Properties)
-	}
-	if resource != nil {
-		add("resource_", resource.Properties)
-	}
-	maps.Copy(all, context)
 	if len(all) == 0 {
 		return nil, nil
 	}

@@ -112,7 +112,7 @@ type storeClient struct {
 	id, model string
 }
 
-func (z *API) checkInStore(ctx context.Context, items []*v1.CheckBulkPermissionsRequestItem) ([]*v1.CheckBulkPermissionsPair, error) {
+func (z *API) toEvaluateRequest(items []*v1.CheckBulkPermissionsRequestItem) *pembav1.EvaluateRequest {
 	// These come from the path and a header. With a replaced byte, they remain invalid ids.
 	request := &pembav1.EvaluateRequest{StoreId: strings.ToValidUTF8(z.store.id, "?"), ModelId: strings.ToValidUTF8(z.store.model, "?")}
 	for _, item := range items {
@@ -121,11 +121,7 @@ func (z *API) checkInStore(ctx context.Context, items []*v1.CheckBulkPermissions
 			UserType: item.Subject.Object.ObjectType, UserId: item.Subject.Object.ObjectId, Context: item.Context,
 		})
 	}
-	resp, err := z.conn.Check(ctx, pembav1.StoreQueryService_Evaluate_FullMethodName, request)
-	if err != nil {
-		return nil, err
-	}
-	return resp.(*pembav1.EvaluateResponse).Results, nil
+	return request
 }
 
 func permissionshipOf(m *pembav1.SearchResponse) v1.LookupPermissionship {

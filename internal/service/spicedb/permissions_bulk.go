@@ -7,8 +7,6 @@ import (
 	"slices"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend"
@@ -51,7 +49,14 @@ func (p *permissionsService) CheckBulkPermissions(ctx context.Context, r *v1.Che
 	if err != nil {
 		return nil, err
 	}
-	return &v1.CheckBulkPermissionsResponse{CheckedAt: a.Token(), Pairs: b.responses(r.Items)}, nil
+	return &v1.CheckBulkPermissionsResponse{CheckedAt: a.Token(), Pairs: b.responses(r.Items, ctx.Value(noEchoKey{}) == nil)}, nil
+}
+
+type noEchoKey struct{}
+
+// WithoutEcho returns a context in which the response to a bulk check does not repeat the items.
+func WithoutEcho(ctx context.Context) context.Context {
+	return context.WithValue(ctx, noEchoKey{}, true)
 }
 
 const (
@@ -77,13 +82,12 @@ type bulk struct {
 // share the work for the subject.
 type bulkGroup struct {
 	key         bulkKey
-	values      map[string]any // the context
-	first, last int            // indexes of its items
+	first, last int // indexes of its items
 }
 
 type bulkKey struct {
 	subject engine.Subject
-	context string // encoded caveat context
+	context *bulkContext // nil if there is none
 }
 
 // bulkItem is one check and its answer. It contains the messages of the response,
@@ -103,6 +107,7 @@ func (b *bulk) convert(items []*v1.CheckBulkPermissionsRequestItem) error {
 	b.items = make([]bulkItem, len(items))
 	var known map[bulkKey]int // index of each group; nil while there is only one group
 	latest := -1
+	contexts := bulkContexts{limit: b.Limits.Context}
 	for i, item := range items {
 		q, err := apiconv.ToCheck(item)
 		if err != nil {
@@ -110,15 +115,19 @@ func (b *bulk) convert(items []*v1.CheckBulkPermissionsRequestItem) error {
 		}
 		b.items[i].question = q
 		key := bulkKey{subject: q.Subject}
-		if key.context, err = encodeContext(item.Context); err != nil {
+		if len(items) == 1 {
+			key.context, err = contexts.convertAlone(item.Context)
+		} else {
+			key.context, err = contexts.convert(item.Context)
+		}
+		if err != nil {
 			return fmt.Errorf("item %d: %w", i, err)
 		}
 		if latest < 0 || b.groups[latest].key != key {
 			at, ok := known[key]
 			if !ok {
-				if latest, err = b.group(i, key, item.Context); err != nil {
-					return fmt.Errorf("item %d: %w", i, err)
-				}
+				latest = len(b.groups)
+				b.groups = append(b.groups, bulkGroup{key: key, first: i, last: i})
 				if latest == 1 {
 					known = make(map[bulkKey]int, len(items))
 					b.groups = slices.Grow(b.groups, len(items)-i)
@@ -138,34 +147,16 @@ func (b *bulk) convert(items []*v1.CheckBulkPermissionsRequestItem) error {
 	return nil
 }
 
-// group adds a group for an item, and returns its index.
-func (b *bulk) group(item int, key bulkKey, context *structpb.Struct) (int, error) {
-	values, err := apiconv.ToContext(context, b.Limits.Context)
-	if err != nil {
-		return 0, err
-	}
-	b.groups = append(b.groups, bulkGroup{key: key, values: values, first: item, last: item})
-	return len(b.groups) - 1, nil
-}
-
-// encodeContext returns a text that is equal for equal contexts.
-func encodeContext(s *structpb.Struct) (string, error) {
-	if s == nil {
-		return "", nil
-	}
-	text, err := proto.MarshalOptions{Deterministic: true}.Marshal(s)
-	if err != nil {
-		return "", apiconv.Invalid("context: %w", err)
-	}
-	return string(text), nil
-}
-
 // answer runs all checks.
 func (b *bulk) answer(ctx context.Context, a *backend.ReadView) error {
 	group := *a
 	for i := range b.groups {
 		g := &b.groups[i]
-		if err := group.SetContext(g.values); err != nil {
+		var values map[string]any
+		if g.key.context != nil {
+			values = g.key.context.values
+		}
+		if err := group.SetContext(values); err != nil {
 			return err
 		}
 		if err := b.answerGroup(ctx, &group, g); err != nil {
@@ -226,10 +217,12 @@ func (b *bulk) answerItem(ctx context.Context, a *backend.ReadView, checker *eng
 }
 
 // responses returns the pairs of the response.
-func (b *bulk) responses(items []*v1.CheckBulkPermissionsRequestItem) []*v1.CheckBulkPermissionsPair {
+func (b *bulk) responses(items []*v1.CheckBulkPermissionsRequestItem, echo bool) []*v1.CheckBulkPermissionsPair {
 	pairs := make([]*v1.CheckBulkPermissionsPair, len(items))
 	for i := range b.items {
-		b.items[i].pair.Request = items[i]
+		if echo {
+			b.items[i].pair.Request = items[i]
+		}
 		pairs[i] = &b.items[i].pair
 	}
 	return pairs
