@@ -20,6 +20,7 @@ type caches struct {
 	quiet   bounded.Cache[changesQuery, position] // how far the changes after a position are all of other types
 
 	loading      chan struct{} // has an element for each running call of load
+	compiled     chan struct{} // wakes keepEvicting
 	compilations *atomic.Uint64
 }
 
@@ -48,6 +49,7 @@ func newCaches(memoryLimit int64) caches {
 		copies:       modelCache[copyKey](max(modelBytes/copiesPerModel, 1)),
 		quiet:        bounded.New[changesQuery, position](cachedPolls),
 		loading:      make(chan struct{}, runtime.GOMAXPROCS(0)),
+		compiled:     make(chan struct{}, 1),
 		compilations: new(atomic.Uint64),
 	}
 }

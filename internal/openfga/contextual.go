@@ -45,7 +45,7 @@ func (v *view) hiddenExclusions(q *question) ([]engine.Relationship, error) {
 	if len(hidden) == 0 {
 		return nil, nil
 	}
-	excluding := excludingSets(v.model.Schema)
+	excluding := v.excluding()
 	return slices.DeleteFunc(hidden, func(r engine.Relationship) bool { return !excluding[effect.KindOf(&r)] }), nil
 }
 

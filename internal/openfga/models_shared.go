@@ -3,11 +3,13 @@ package openfga
 import (
 	"context"
 	"crypto/sha256"
+	"sync"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
 	"github.com/pemba-authz/pemba/internal/lib/errtype"
 )
@@ -50,7 +52,9 @@ type copyKey struct {
 type compiledModel struct {
 	*fgamodel.Model // without an id
 	digest          digest
-	bytes           uint32 // an estimate
+	bytes           uint32 // an estimate; see models_eviction.go
+
+	excluding func() map[effect.Kind]bool // excludingSets, computed once; nil in a copy
 }
 
 // The estimate of a compiled model's memory. A copy shares the definitions and the conditions.
@@ -76,6 +80,17 @@ func (v *view) findModel(ctx context.Context, id string) (*fgamodel.Model, error
 		return nil, err
 	}
 	return m.withID(id), nil
+}
+
+// useModel sets the view's model.
+func (v *view) useModel(ctx context.Context, id string) error {
+	m, err := v.findCompiled(ctx, id)
+	if err != nil {
+		return err
+	}
+	v.model = m.withID(id)
+	v.excluding = m.excluding
+	return nil
 }
 
 // findStoredModel returns a model of the store, with the names under which its tuples are stored.
@@ -135,7 +150,15 @@ func (s *Service) load(ctx context.Context, read func() ([]byte, error)) (compil
 		if err != nil {
 			return compiledModel{}, invalidModel{err}
 		}
-		return compiledModel{m, sum, uint32(bytesPerByte*len(encoded) + bytesPerCondition*len(source.GetConditions()))}, nil
+		select {
+		case s.compiled <- struct{}{}:
+		default: // keepEvicting is about to wake anyway
+		}
+		return compiledModel{
+			Model: m, digest: sum,
+			bytes:     uint32(bytesPerByte*len(encoded) + bytesPerCondition*len(source.GetConditions())),
+			excluding: sync.OnceValue(func() map[effect.Kind]bool { return excludingSets(m.Schema) }),
+		}, nil
 	})
 }
 
@@ -151,6 +174,6 @@ func withoutID(encoded []byte) []byte {
 // inStore returns a copy of a model with the prefix of a store.
 func (s *Service) inStore(m compiledModel, prefix fgamodel.Prefix) compiledModel {
 	return s.copies.GetOrMake(copyKey{m.digest, prefix}, func() compiledModel {
-		return compiledModel{m.WithPrefix(prefix), m.digest, m.bytes / copiesPerModel}
+		return compiledModel{Model: m.WithPrefix(prefix), digest: m.digest, bytes: m.bytes / copiesPerModel}
 	})
 }

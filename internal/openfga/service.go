@@ -16,6 +16,7 @@ import (
 	"context"
 	"log/slog"
 	"strings"
+	"sync"
 	"time"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
@@ -78,9 +79,9 @@ type Service struct {
 	suspended suspendedStores
 	byName    storeNames
 
-	deleted chan struct{} // wakes the purge
-	stop    context.CancelFunc
-	stopped chan struct{}
+	deleted    chan space // stores for keepPurging
+	stop       context.CancelFunc
+	background sync.WaitGroup
 }
 
 // New returns a service, which the caller must Close.
@@ -91,19 +92,22 @@ func New(c Config) *Service {
 	s := &Service{
 		config: c, host: c.Host, limits: limits, conditions: caveat.NewOpenFGA(uint64(limits.ConditionCost)),
 		caches:  newCaches(c.MemoryLimit),
-		deleted: make(chan struct{}, 1), stop: stop, stopped: make(chan struct{}),
+		deleted: make(chan space, maxQueuedPurges), stop: stop,
 	}
 	if c.Metrics != nil {
 		s.registerMetrics(c.Metrics)
 	}
-	go s.keepPurging(ctx)
+	s.background.Go(func() { s.keepPurging(ctx) })
+	if c.MemoryLimit > 0 {
+		s.background.Go(func() { s.keepEvicting(ctx, c.MemoryLimit) })
+	}
 	return s
 }
 
 // Close ends the work in the background.
 func (s *Service) Close() {
 	s.stop()
-	<-s.stopped
+	s.background.Wait()
 }
 
 // Serves reports whether a full method name belongs to OpenFGA's API.

@@ -85,7 +85,7 @@ func (s *Service) viewOf(ctx context.Context, snap *replica.Snapshot, known *kno
 	}
 	modelID = cmp.Or(modelID, v.Newest)
 	if modelID != "" {
-		v.model, err = v.findModel(ctx, modelID)
+		err = v.useModel(ctx, modelID)
 	}
 	return v, err
 }

@@ -80,14 +80,13 @@ func (s *Service) DeleteStore(ctx context.Context, r *fga.DeleteStoreRequest) (*
 		}
 		// It writes nothing, so that it works when the disk is nearly full.
 		_, err := v.propose(ctx, &store.Transaction{Documents: []store.DocumentUpdate{{Key: v.key, IfVersion: &v.version}, {Key: v.Space.alive()}}})
+		if err == nil {
+			s.queuePurge(v.Space)
+		}
 		return err
 	})
 	if err != nil && !isNotFound(err) {
 		return nil, err
-	}
-	select {
-	case s.deleted <- struct{}{}:
-	default: // the purge is about to wake anyway
 	}
 	return &fga.DeleteStoreResponse{}, nil
 }

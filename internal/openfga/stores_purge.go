@@ -14,25 +14,36 @@ import (
 // and every node for deleted stores in its caches.
 const purgeEvery = time.Minute
 
+const maxQueuedPurges = 4096
+
+// queuePurge has the data of a deleted store removed without a search through all stores.
+func (s *Service) queuePurge(dead space) {
+	select {
+	case s.deleted <- dead:
+	default: // the leader's next search finds it
+	}
+}
+
 // keepPurging removes the data of deleted stores. Nodes that do so at the same time only
 // repeat each other's deletes.
 func (s *Service) keepPurging(ctx context.Context) {
-	defer close(s.stopped)
 	tick := time.NewTicker(purgeEvery)
 	defer tick.Stop()
 	var evicted store.Revision
 	for {
+		var spaces string // a prefix of the spaces to examine
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.deleted:
+		case dead := <-s.deleted:
+			spaces = string(dead)
 		case <-tick.C:
 			evicted = s.evictSince(evicted)
 			if !s.config.Replica.Status().Leader {
 				continue
 			}
 		}
-		if err := s.purgeAll(ctx); err != nil && ctx.Err() == nil {
+		if err := s.purgeDeleted(ctx, spaces); err != nil && ctx.Err() == nil {
 			s.config.Logger.Warn("the data of a deleted store could not be removed; retrying in a minute", "error", err)
 		}
 	}
@@ -54,13 +65,14 @@ func (s *Service) evictSince(last store.Revision) store.Revision {
 	return head
 }
 
-func (s *Service) purgeAll(ctx context.Context) error {
+// purgeDeleted purges the deleted stores among those whose space begins with prefix.
+func (s *Service) purgeDeleted(ctx context.Context, prefix string) error {
 	snap, err := s.config.Replica.AnyClock().SnapshotAt(s.config.Replica.Head())
 	if err != nil {
 		return nil // the node has no state to read, which its health reports
 	}
 	defer snap.Close()
-	return forEach(snap.Documents(ctx, spacesPrefix, ""), func(doc store.Document) error {
+	return forEach(snap.Documents(ctx, spacesPrefix+prefix, ""), func(doc store.Document) error {
 		found := space(strings.TrimPrefix(doc.Key, spacesPrefix))
 		if _, alive, err := snap.Document(found.alive()); alive || err != nil || !Reserves(doc.Key) {
 			return err

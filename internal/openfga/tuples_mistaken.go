@@ -30,7 +30,7 @@ func (v *view) checkForgottenRelation(ctx context.Context, f store.Filter, delet
 		}
 		stays := found.Relationship.Key()
 		if v.model == nil {
-			if v.model, err = v.findModel(ctx, v.Newest); err != nil {
+			if err = v.useModel(ctx, v.Newest); err != nil {
 				return err
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
@@ -55,6 +56,7 @@ type view struct {
 
 	idempotencyKey string // of what the view commits; set only while once calls its write
 
+	excluding   func() map[effect.Kind]bool  // of model; useModel sets both
 	refuseStale func(*schema.Relation) error // see guardStale; usually nil
 }
 
@@ -103,7 +105,7 @@ func (s *Service) openCurrent(ctx context.Context, want scope) (*view, error) {
 	}
 	v := &view{service: s, snap: snap}
 	if v.knownStore, err = s.findStore(snap.Snapshot, want.store); err == nil && want.withModel {
-		v.model, err = v.findModel(ctx, cmp.Or(want.model, v.Newest))
+		err = v.useModel(ctx, cmp.Or(want.model, v.Newest))
 	}
 	if err == nil {
 		return v, nil

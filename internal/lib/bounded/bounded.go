@@ -20,6 +20,7 @@ type untyped interface {
 	Set(key, value any) (any, bool)
 	SetIfAbsent(key, value any) (any, bool)
 	Invalidate(key any) (any, bool)
+	InvalidateAll()
 	All() iter.Seq2[any, any]
 	EstimatedSize() int
 	WeightedSize() uint64
@@ -51,6 +52,9 @@ func (c Cache[K, V]) Len() int { return c.held.EstimatedSize() }
 
 // Weight returns the total weight of the values.
 func (c Cache[K, V]) Weight() uint64 { return c.held.WeightedSize() }
+
+// Clear removes all entries.
+func (c Cache[K, V]) Clear() { c.held.InvalidateAll() }
 
 // DeleteFunc removes the entries for which del returns true. It may also remove a value that has
 // replaced one of them meanwhile.
