@@ -18,7 +18,8 @@ func (sn *Snapshot) GraphSource(reader any) graph.Source {
 
 // fromGraph calls read with a row, and reports whether the graph could serve it.
 func (sn *Snapshot) fromGraph(d graph.Direction, from engine.Object, kind graph.Kind, read func(*graph.View, graph.Row) error) bool {
-	v := sn.graph.View()
+	source := sn.graph.ForRow(d, from.ID, kind)
+	v := source.View()
 	if v == nil {
 		return false
 	}
@@ -31,10 +32,10 @@ func (sn *Snapshot) fromGraph(d graph.Direction, from engine.Object, kind graph.
 		}
 	})
 	if fault != nil {
-		sn.graph.Discard(fault)
+		source.Discard(fault)
 	}
-	sn.graph.Count(1)
-	return err == nil && sn.graph.View() == v
+	source.Count(1)
+	return err == nil && source.View() == v
 }
 
 // Find implements engine.Reader.

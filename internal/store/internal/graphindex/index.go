@@ -1,6 +1,6 @@
 // Package graphindex keeps the graph of a store up to date: it applies each revision, merges or
 // rebuilds the base in the background (refresh.go), keeps it in files (file.go, checkpoint.go), and
-// hands out views (source.go), also of old revisions (rewind.go).
+// hands out views (source.go), also of old revisions (rewind.go, changed_rows.go).
 //
 // # Invariants
 //
@@ -18,6 +18,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"hash/maphash"
 	"iter"
 	"log/slog"
 	"sync"
@@ -84,6 +85,7 @@ type Index struct {
 	minDeferred int64 // bytes of a base; a smaller one is merged quickly
 	cache       resultCache
 	views       viewCache
+	changed     changedRows // written under writing
 
 	ctx        context.Context
 	cancel     context.CancelFunc
@@ -135,6 +137,10 @@ func New(c Config) *Index {
 	x.cache.maxBytes = min(max(c.Budget/4, minCacheBytes), maxCacheBytes)
 	x.cache.maxAge = c.Thresholds.ResultAge
 	x.views.maxBytes = x.cache.maxBytes / 2
+	if x.Enabled() {
+		x.changed.seed = maphash.MakeSeed()
+		x.changed.slots = make([]atomic.Uint64, min(c.Budget/budgetPerRowSlot, maxRowSlots))
+	}
 	x.ctx, x.cancel = context.WithCancel(context.Background())
 	return x
 }
@@ -149,6 +155,7 @@ func (x *Index) Start(head graph.Stamp, relationships int64) {
 	}
 	x.writing.Lock()
 	x.head = head
+	x.changed.advance(head.Revision, false)
 	x.schedule.refreshed = time.Now()
 	x.schedule.written = time.Now()
 	var v *version
@@ -211,9 +218,9 @@ func (x *Index) apply(steps []Step, changes func() []graph.Change) {
 	for _, step := range steps {
 		n += step.Changes
 	}
-	if x.backlog != nil {
-		changes = sync.OnceValue(changes)
-	}
+	changes = sync.OnceValue(changes)
+	added := n == 0 // changes that the graph does not take may be too many to list
+	defer func() { x.changed.advance(at.Revision, added) }()
 	before := x.head
 	newest := x.newest()
 	x.head = at
@@ -245,6 +252,8 @@ func (x *Index) apply(steps []Step, changes func() []graph.Change) {
 		}
 		next.file.retain()
 		x.publish(next)
+		x.changed.add(at.Revision, changes())
+		added = true
 		if x.defers(next) {
 			x.deferGraph()
 		}

@@ -35,6 +35,9 @@ func (s *Source) Rewound() bool {
 func (s *Source) Rewind(pause func() error, maxBytes int64) error {
 	x := s.index
 	misses := s.misses.Load()
+	if later := s.later.Load(); later != nil { // single rows are of no use to the graph evaluator
+		misses += later.hits.Load()
+	}
 	if misses < max(s.rewindAt.Load(), x.config.Thresholds.FirstRewind) || s.held.Load() != nil || s.failed.Load() {
 		return nil
 	}

@@ -16,6 +16,7 @@ type Source struct {
 	held     atomic.Pointer[version] // nil until there is a view
 	closed   version                 // held after Close
 	failed   atomic.Bool             // a read of the view failed, so this source no longer offers one
+	later    atomic.Pointer[Source]  // serves unchanged rows; nil until ForRow needs it
 
 	hits, misses atomic.Int64
 	rewindAt     atomic.Int64 // misses
@@ -32,6 +33,9 @@ func (s *Source) Open(x *Index, revision uint64) {
 func (s *Source) Close() {
 	if v := s.held.Swap(&s.closed); v != nil && v != &s.closed {
 		v.file.release()
+	}
+	if later := s.later.Load(); later != nil {
+		later.Close()
 	}
 	s.index.hits.Add(uint64(s.hits.Swap(0)))
 	s.index.misses.Add(uint64(s.misses.Swap(0)))
