@@ -241,13 +241,22 @@ func (z *API) searchAction(ctx context.Context, r *authZENRequest) (any, error) 
 	}
 	var items []*v1.CheckBulkPermissionsRequestItem
 	for _, name := range asked {
-		item, err := z.toCheck(r.Subject, &action{Name: name}, r.Resource, r.Context)
+		item, err := z.toBareCheck(r.Subject, &action{Name: name}, r.Resource)
 		if err != nil {
 			return z.searchError(ctx, err)
 		}
 		items = append(items, item)
 	}
-	decisions, err := z.decide(ctx, items)
+	decisions, err := z.decideBatch(ctx, func(context.Context) ([]*v1.CheckBulkPermissionsRequestItem, error) {
+		shared, err := toCaveatContext(r.Subject, nil, r.Resource, r.Context)
+		if err != nil {
+			return nil, status.Error(codes.InvalidArgument, err.Error())
+		}
+		for _, item := range items {
+			item.Context = shared
+		}
+		return items, nil
+	})
 	if err != nil {
 		return nil, err
 	}
