@@ -139,7 +139,7 @@ func New(c Config) *Index {
 	x.views.maxBytes = x.cache.maxBytes / 2
 	if x.Enabled() {
 		x.changed.seed = maphash.MakeSeed()
-		x.changed.slots = make([]atomic.Uint64, min(c.Budget/budgetPerRowSlot, maxRowSlots))
+		x.changed.slots = make([]atomic.Uint64, min(1+c.Budget/budgetPerRowSlot, maxRowSlots))
 	}
 	x.ctx, x.cancel = context.WithCancel(context.Background())
 	return x
