@@ -11,11 +11,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/format/jsonkeys"
 )
 
-var (
-	// An id can contain '@', but no '#'. A '[' after the user begins the condition.
-	tupleText     = regexp.MustCompile(`^([^\s#]+)#([^\s@]+)@([^\s\[]+)(\[.*)?$`)
-	conditionText = regexp.MustCompile(`^\[([^\s:\]]+)(?::(\{.*\}))?\]$`)
-)
+var conditionText = regexp.MustCompile(`^\[([^\s:\]]+)(?::(\{.*\}))?\]$`)
 
 var (
 	// ErrNotTupleText matches the error for a text that does not have the form of a tuple.
@@ -26,16 +22,16 @@ var (
 
 // ParseTupleText reads OBJECT#RELATION@USER[CONDITION:{VALUES}], in which the condition is optional.
 func ParseTupleText(text string) (engine.Relationship, error) {
-	m := tupleText.FindStringSubmatch(text)
-	if m == nil {
+	parts, ok := splitTuple(text)
+	if !ok {
 		return engine.Relationship{}, fmt.Errorf("%.200q %w", text, ErrNotTupleText)
 	}
-	r, err := JoinTuple(m[1], m[2], m[3])
-	if err != nil || m[4] == "" {
+	r, err := JoinTuple(parts.object, parts.relation, parts.user)
+	if err != nil || parts.condition == "" {
 		return r, err
 	}
-	condition := conditionText.FindStringSubmatch(m[4])
-	if condition == nil && strings.Contains(m[4], "[expiration:") {
+	condition := conditionText.FindStringSubmatch(parts.condition)
+	if condition == nil && strings.Contains(parts.condition, "[expiration:") {
 		return r, ErrTupleExpires
 	}
 	if condition == nil {
@@ -49,6 +45,26 @@ func ParseTupleText(text string) (engine.Relationship, error) {
 		return r, fmt.Errorf("the context: %w", err)
 	}
 	return r, jsonkeys.CheckContext(condition[2])
+}
+
+type tupleParts struct {
+	object, relation, user string
+	condition              string // with its brackets; empty if there is none
+}
+
+// splitTuple runs for every line of an import, where a regular expression is too slow.
+// An id can contain '@', but no '#'. A '[' after the user begins the condition.
+func splitTuple(text string) (p tupleParts, ok bool) {
+	var rest string
+	p.object, rest, _ = strings.Cut(text, "#")
+	p.relation, rest, _ = strings.Cut(rest, "@")
+	p.user, _, _ = strings.Cut(rest, "[")
+	p.condition = rest[len(p.user):]
+	if p.object == "" || p.relation == "" || p.user == "" {
+		return p, false
+	}
+	key := strings.TrimSuffix(text, p.condition)
+	return p, !strings.ContainsAny(key, " \t\n\f\r") && !strings.Contains(p.condition, "\n")
 }
 
 // JoinTuple checks and joins the three parts of a tuple.

@@ -125,6 +125,7 @@ func inspectAndImport(ctx context.Context, a *cli.App, name string, f ImportFlag
 	}
 	defer in.close()
 	f.inspected = in
+	f.warnings = in.warnings // both passes find the same
 	return a.WithClient(ctx, func(cl *cli.Client) error {
 		s, err := storedSchema(ctx, cl)
 		if err != nil {

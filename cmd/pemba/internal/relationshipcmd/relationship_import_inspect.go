@@ -44,7 +44,11 @@ func (in *savedInput) inspect(ctx context.Context, s *schema.Schema, check func(
 	if err != nil {
 		return err
 	}
-	return cli.RefuseDoubts(append(lines.found.faults(), contradictions...))
+	if err := cli.RefuseDoubts(append(lines.found.faults(), contradictions...)); err != nil {
+		return err
+	}
+	in.warnings.print(&lines.found, bar) // there may be no second pass
+	return nil
 }
 
 func describeContradictions(ctx context.Context, duplicates *duplicateFinder) ([]string, error) {

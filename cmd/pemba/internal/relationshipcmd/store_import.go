@@ -98,19 +98,35 @@ func (in *savedInput) readTuples(ctx context.Context, store *fgaexport.Export, f
 		}
 		return err
 	}
-	if !f.asIs {
-		if err := in.inspect(ctx, model.Schema, check); err != nil {
+	tuples, err := in.collect(ctx, model.Schema, check, f.asIs)
+	if err != nil {
+		return nil, err
+	}
+	return keysOf(lastOfEach(tuples))
+}
+
+// collect keeps what the inspection has parsed, so that the input is read only once.
+func (in *savedInput) collect(ctx context.Context, s *schema.Schema, check func(engine.Relationship) error, asIs bool) ([]engine.Relationship, error) {
+	var tuples []engine.Relationship
+	if !asIs {
+		err := in.inspect(ctx, s, func(r engine.Relationship) error {
+			tuples = append(tuples, r)
+			return check(r)
+		})
+		if err != nil {
 			return nil, err
 		}
 	}
-	var tuples []engine.Relationship
+	if len(tuples) > 0 { // otherwise it may be a validation file, which the inspection skips
+		return tuples, nil
+	}
 	for r, err := range in.relationships(refuseValidationFile, check) {
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
 		tuples = append(tuples, r)
 	}
-	return keysOf(lastOfEach(tuples))
+	return tuples, nil
 }
 
 // atomicTupleImport is an import that fits one transaction.

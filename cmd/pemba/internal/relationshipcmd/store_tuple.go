@@ -21,7 +21,10 @@ var (
 
 // parseTuple reads the text form or the spaced form, by OpenFGA's rules.
 func parseTuple(text string) (engine.Relationship, error) {
-	r, err := fgamodel.ParseTupleText(spacedTuple.ReplaceAllString(text, "$1#$2@$3$4"))
+	r, err := fgamodel.ParseTupleText(text) // first, so that the form of export stays fast
+	if errors.Is(err, fgamodel.ErrNotTupleText) {
+		r, err = fgamodel.ParseTupleText(spacedTuple.ReplaceAllString(text, "$1#$2@$3$4"))
+	}
 	switch {
 	case !errors.Is(err, fgamodel.ErrNotTupleText):
 		return r, err
