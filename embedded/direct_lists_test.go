@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
 	"testing"
+	"weak"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
@@ -17,6 +19,7 @@ import (
 
 	"github.com/pemba-authz/pemba/client"
 	"github.com/pemba-authz/pemba/embedded"
+	"github.com/pemba-authz/pemba/internal/testenv"
 )
 
 // listedDocuments is more than the queue of a list holds.
@@ -104,6 +107,29 @@ func TestUnfinishedListIsCancelled(t *testing.T) {
 			t.Errorf("cancelled by %s, the list ended with %v", by, err)
 		}
 		cancel()
+	}
+}
+
+func TestEndedListIsFreed(t *testing.T) {
+	db := open(t, t.TempDir())
+	writeDocuments(t, db)
+	type key struct{}
+	for _, results := range []int{0, 1, listedDocuments + 1} {
+		value := new([64]byte)
+		held := weak.Make(value)
+		ctx, cancel := context.WithCancel(context.WithValue(t.Context(), key{}, value))
+		stream, err := v1.NewPermissionsServiceClient(db.Client().Conn()).ReadRelationships(ctx, readDocuments)
+		must(t, err)
+		for range results {
+			if _, err := stream.Recv(); !errors.Is(err, io.EOF) {
+				must(t, err)
+			}
+		}
+		cancel()
+		testenv.Eventually(t, fmt.Sprint("the context is freed after ", results, " reads"), func() bool {
+			runtime.GC()
+			return held.Value() == nil
+		})
 	}
 }
 

@@ -91,10 +91,12 @@ func (c *directClient) SendMsg(request any) error {
 		return status.Errorf(codes.Internal, "%s takes only one request", c.call.method)
 	}
 	c.requested = true
-	c.unwatch = []func() bool{
-		context.AfterFunc(c.calls.open, c.cancel),
-		context.AfterFunc(c.ctx, func() { c.queue.discard(status.FromContextError(c.ctx.Err()).Err()) }),
-	}
+	unwatchClose := context.AfterFunc(c.calls.open, c.cancel)
+	unwatchCaller := context.AfterFunc(c.ctx, func() {
+		unwatchClose() // a caller that cancels need not read to the end, and open would keep the stream
+		c.queue.discard(status.FromContextError(c.ctx.Err()).Err())
+	})
+	c.unwatch = []func() bool{unwatchClose, unwatchCaller}
 	err := c.calls.server.Go(func() { c.queue.end((*directStream)(c).serve(request)) })
 	if err != nil {
 		c.queue.end(status.Convert(err).Err())
