@@ -18,6 +18,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
+	"github.com/pemba-authz/pemba/internal/protocol/objectid"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
@@ -114,9 +115,13 @@ func (s *Backend) CheckForgottenStoresOf(ctx context.Context, tx *store.Transact
 
 // forgottenStoresError has the metadata of Written.Stopped, by which clients know that the call has a result.
 func forgottenStoresError(o engine.Object, stores []string, token string) error {
+	inStore := o
+	if objectid.ID.Decode(o.ID) != o.ID { // the description of each store has the id, which a shell may need quoted
+		inStore.ID = "THAT_ID"
+	}
 	message := fmt.Sprintf("nothing was deleted in the main schema, but %[1]s has tuples in these OpenFGA stores: %[2]s; "+
-		"delete them with `pemba relationship delete-object %[1]s --store ID` (DeleteTuples), with --within for only one tenant, "+
-		"or pass --allow-remaining (the header Pemba-Allow-Remaining: true) if they should stay", o, strings.Join(stores, ", "))
+		"delete them with `pemba relationship delete-object %[3]s --store ID` (DeleteTuples), with --within for only one tenant, "+
+		"or pass --allow-remaining (the header Pemba-Allow-Remaining: true) if they should stay", o, strings.Join(stores, ", "), inStore)
 	info := &errdetails.ErrorInfo{Reason: reason.Incomplete.String(), Domain: reason.Domain}
 	if token != "" {
 		info.Metadata = map[string]string{"relationships_deleted_count": "0", "last_written_at": token}
