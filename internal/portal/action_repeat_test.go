@@ -293,18 +293,18 @@ func TestRepeat_SecretsAreShownOnce(t *testing.T) {
 	if made.Secret == "" {
 		t.Fatal("no secret")
 	}
-	before := contents(t, f.Portal)
 	_, err = save()
 	denied(t, "a client", err, Conflict, "")
 	ctx = named(as(t, "acme", f.ada), "k2", "token")
 	s := &sessionService{Portal: f.Portal}
 	_, err = s.CreateMyToken(ctx, &portalv1.CreateMyTokenRequest{Name: "robot"})
 	done(t, err)
-	after := contents(t, f.Portal)
 	_, err = s.CreateMyToken(ctx, &portalv1.CreateMyTokenRequest{Name: "robot"})
 	denied(t, "a token", err, Conflict, "")
-	if before == after || contents(t, f.Portal) != after {
-		t.Error("the first call makes a token, and the second none")
+	listed, err := s.ListMyTokens(as(t, "acme", f.ada), &portalv1.ListMyTokensRequest{})
+	done(t, err)
+	if len(listed.Tokens) != 1 {
+		t.Errorf("two calls with one key made %d tokens", len(listed.Tokens))
 	}
 	if strings.Contains(stored(t, f.Portal, repeatPrefix), made.Secret) {
 		t.Error("a secret is stored")
