@@ -9,14 +9,12 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/internal/testenv"
-	peerv1 "github.com/pemba-authz/pemba/server/api/pemba/peer/v1"
 )
 
 // stallCase has a letter for each member: w if its disk works, s if it stalls, and d if the member
 // is dead. The first voter leads.
 type stallCase struct {
 	voters, replicas string
-	previous         bool // members ignore requests for a test write, as release 0.5.0 does
 }
 
 // stallSubsets returns every choice of stalled disks among n members.
@@ -40,9 +38,6 @@ func allStallCases() []stallCase {
 		}
 		for _, voters := range arrangements {
 			all = append(all, stallCase{voters: voters}, stallCase{voters: voters, replicas: "w"}, stallCase{voters: voters, replicas: "s"})
-			if n == 3 {
-				all = append(all, stallCase{voters: voters, previous: true})
-			}
 		}
 	}
 	return slices.DeleteFunc(all, func(c stallCase) bool { return !strings.Contains(c.voters+c.replicas, "s") })
@@ -53,27 +48,21 @@ func allStallCases() []stallCase {
 func TestStalledSubsets(t *testing.T) {
 	short := []stallCase{
 		{voters: "wss", replicas: "w"}, {voters: "swd"}, {voters: "wsw", replicas: "s"},
-		{voters: "sswww"}, {voters: "ssw", previous: true}, {voters: "wss", previous: true},
+		{voters: "sswww"}, {voters: "ssw"}, {voters: "wss"},
 	}
 	long := allStallCases()
 	if os.Getenv("PEMBA_SOAK") == "" { // with the race detector, each case takes seconds
-		combined := func(c stallCase) bool { return c.replicas != "" || c.previous || strings.Contains(c.voters, "d") }
+		combined := func(c stallCase) bool { return c.replicas != "" || strings.Contains(c.voters, "d") }
 		long = append(slices.DeleteFunc(long, combined), short...)
 	}
 	for _, c := range testenv.Size(short, long) {
-		t.Run(fmt.Sprintf("%s_%s_previous=%t", c.voters, c.replicas, c.previous), func(t *testing.T) { grouped(t, c.run) })
+		t.Run(fmt.Sprintf("%s_%s", c.voters, c.replicas), func(t *testing.T) { grouped(t, c.run) })
 	}
 }
 
 // start returns the members in the order of their letters, and a function that ends the stalls.
 func (c stallCase) start(t *testing.T, g *group) (members []*Replica, release func()) {
 	g.pipes = &pipes{}
-	g.dropping(func(_, _ string, message any) bool {
-		if request, ok := message.(*peerv1.StateRequest); ok && c.previous {
-			request.TestDisk = false
-		}
-		return false
-	})
 	brakes := brakedMembers(g, len(c.voters), len(c.replicas))
 	members = []*Replica{g.leader()}
 	for _, name := range g.names() {
