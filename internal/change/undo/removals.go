@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -18,6 +19,7 @@ import (
 // removal is the removal of a member from a tenant.
 type removal struct {
 	by      cause
+	began   store.Revision // the first revision of its call that follows the mistake
 	member  engine.Object
 	tenant  engine.Object  // zero if it has no relation for the member, so that no filter names it
 	filters []store.Filter // by type. None matches a relation that can restrict access
@@ -40,7 +42,7 @@ func (p *Plan) completeRemovals(ctx context.Context, src Source) error {
 			if !p.reattaches(src, planned, key.Resource, m.tenant) || p.isInBannedGroup(planned, &key) {
 				continue
 			}
-			regranted, err := p.namedSince(ctx, src, key, m.by.revision)
+			regranted, err := p.isRegranted(ctx, src, key, m)
 			if err != nil {
 				return err
 			}
@@ -55,6 +57,19 @@ func (p *Plan) completeRemovals(ctx context.Context, src Source) error {
 	return p.settle(ctx, src)
 }
 
+// isRegranted reports whether a grant was written after a removal, or by that command itself. A
+// replacement of one subject's relationships has the filters of a removal, but keeps those that it lists.
+func (p *Plan) isRegranted(ctx context.Context, src Source, key engine.Relationship, m removal) (bool, error) {
+	_, stored, err := src.Find(key.Resource, key.Relation, key.Subject)
+	if err != nil {
+		return false, err
+	}
+	if stored { // so the command has not named it to delete it
+		return p.namedSince(ctx, src, key, m.began-1)
+	}
+	return p.namedSince(ctx, src, key, m.by.revision)
+}
+
 func (p *Plan) restoresLinks(now time.Time) bool {
 	for e := range p.selected {
 		if e.next(now) == Restored && slices.Contains(p.references, effect.KindOf(&e.key)) {
@@ -66,6 +81,7 @@ func (p *Plan) restoresLinks(now time.Time) bool {
 
 // findRemovals reads the head of every later record, because a removal need not concern any entry.
 func (p *Plan) findRemovals(ctx context.Context, src Source) (all []removal, _ error) {
+	began := map[uint64]store.Revision{} // by the label of each unfinished call
 	for reader, err := range src.Records(ctx, p.first.revision, p.config.Pause) {
 		if err != nil {
 			return nil, err
@@ -75,6 +91,14 @@ func (p *Plan) findRemovals(ctx context.Context, src Source) (all []removal, _ e
 		}
 		r := &Record{RecordReader: reader}
 		m := p.removalOf(r)
+		if reader.Label.First { // a grant between an interrupted run and its repetition is not the command's
+			delete(began, reader.Label.ID)
+		}
+		m.began = cmp.Or(began[reader.Label.ID], reader.Revision)
+		began[reader.Label.ID] = m.began
+		if !reader.Label.More {
+			delete(began, reader.Label.ID)
+		}
 		if m.by.exists() && !p.isMistaken(NewRecord(reader, p.config.Namespace)) {
 			all = append(all, m)
 		}

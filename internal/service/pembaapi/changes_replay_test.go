@@ -49,6 +49,21 @@ func TestUndoEqualsReplay(t *testing.T) {
 	}
 }
 
+// In one of these histories, a later replacement of one user's relationships writes a grant on a
+// document whose link the undo restores.
+func TestUndoKeepsWhatAReplacementGrants(t *testing.T) {
+	file, err := syntax.Parse(historySchema)
+	if err != nil {
+		t.Fatal(err)
+	}
+	random := rand.New(rand.NewPCG(4490832912297489921, 3))
+	o := &undoOracle{history: startHistory(t, random), file: file, tally: map[string]int{}}
+	for range 50 {
+		o.writeNext()
+		o.checkSelection()
+	}
+}
+
 type undoOracle struct {
 	*history
 	file   *syntax.File
