@@ -224,23 +224,29 @@ func (p *Plan) isRegranted(ctx context.Context, src Source, key engine.Relations
 	if !ok {
 		candidates.addAll()
 	}
+	// A record does not tell a touch without effect from a delete without effect. It was a touch if the
+	// relationship was stored then, which its next change shows, or else the present state.
+	namedWithoutEffect := false
 	for r, err := range candidates.records(ctx, src, p.config, after, src.Revision()) {
 		if err != nil {
 			return false, err
 		}
-		named := stored && p.endsReplacementOf(r, &key)
+		isUndo := r.Metadata()[metadataKey] != nil // it only returns what the removal had missed
+		regranted := !isUndo && stored && p.endsReplacementOf(r, &key)
 		for c := range r.Changes(store.Select(filter)) {
-			named = named || c.Op != store.Delete
+			written := !isUndo && c.Op != store.Delete
+			touched := namedWithoutEffect && c.Op != store.Create
+			regranted = regranted || written || touched
+			namedWithoutEffect = false
 		}
 		for range r.Unchanged(store.Select(filter)) {
-			named = true
+			namedWithoutEffect = namedWithoutEffect || !isUndo
 		}
-		named = named && r.Metadata()[metadataKey] == nil // an undo only returns what the removal had missed
-		if err := r.Err(); err != nil || named {
-			return named, err
+		if err := r.Err(); err != nil || regranted {
+			return regranted, err
 		}
 	}
-	return false, nil
+	return namedWithoutEffect && stored, nil
 }
 
 // endsReplacementOf reports whether a revision has left all matches of a filter that covers a key as

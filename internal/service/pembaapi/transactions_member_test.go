@@ -420,16 +420,40 @@ func TestUndoDoesNotReadmitAMemberThroughADetachedObject(t *testing.T) {
 	}
 }
 
+// The removal misses Bo's grant on a detached folder. Only a later write of that grant lets it stay.
 func TestUndoneDeleteIsNoNewGrantToARemovedMember(t *testing.T) {
 	const grant = "folder:lost#viewer@user:bo"
-	s := startTenants(t, 4, append(bosFolders(), grant)...)
-	detached := deleteByMistake(s, "folder:lost#org@org:acme")
-	_, err := removeBo(metadata.AppendToOutgoingContext(t.Context(), headers.AllowRemaining, "true"), s, &pembav1.DeleteWithinRequest{})
-	s.Require(err)
-	deleted := listedChanges(s, func() error { return writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, "-"+grant) })
-	s.Require(runUndo(t.Context(), s, deleted))
-	s.Require(runUndo(t.Context(), s, detached))
-	requireOnlyKept(s)
+	for name, c := range map[string]struct {
+		touched bool // after the removal
+		deletes int
+		kept    []string
+	}{
+		"one delete":                  {deletes: 1},
+		"a repeated delete":           {deletes: 2},
+		"a touch":                     {touched: true, kept: []string{grant}},
+		"a touch and repeated delete": {touched: true, deletes: 2, kept: []string{grant}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := startTenants(t, 4, append(bosFolders(), grant)...)
+			detached := deleteByMistake(s, "folder:lost#org@org:acme")
+			confirmed := metadata.AppendToOutgoingContext(t.Context(), headers.AllowRemaining, "true")
+			_, err := removeBo(confirmed, s, &pembav1.DeleteWithinRequest{})
+			s.Require(err)
+			if c.touched {
+				s.Require(writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, grant))
+			}
+			if c.deletes > 0 {
+				deletes := &pembav1.RevisionRange{First: uint64(s.Replica.Head() + 1)}
+				for range c.deletes {
+					s.Require(writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, "-"+grant))
+				}
+				deletes.Last = uint64(s.Replica.Head())
+				s.Require(runUndo(t.Context(), s, &pembav1.UndoSelection{Revisions: []*pembav1.RevisionRange{deletes}, Ineffective: true}))
+			}
+			s.Require(runUndo(t.Context(), s, detached))
+			requireOnlyKept(s, c.kept...)
+		})
+	}
 }
 
 // The mistake is a replacement that omits a folder's link, so the removal misses Bo's grant on it.
