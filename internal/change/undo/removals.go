@@ -33,6 +33,10 @@ func (p *Plan) completeRemovals(ctx context.Context, src Source) error {
 	if err != nil || len(removals) == 0 {
 		return err
 	}
+	removals, err = p.withoutUndone(ctx, src, removals)
+	if err != nil {
+		return err
+	}
 	planned := p.newView(src, now)
 	missed := map[engine.Relationship]cause{}
 	for _, m := range removals {
@@ -85,7 +89,24 @@ func (p *Plan) findRemovals(ctx context.Context, src Source) (all []removal, _ e
 	return all, nil
 }
 
-// isMistaken reports whether a revision is undone by this plan, or was undone before.
+// withoutUndone drops the removals whose changes have all been undone since. p.reversals need not have
+// them, because it is empty unless it resolves a conflict.
+func (p *Plan) withoutUndone(ctx context.Context, src Source, removals []removal) ([]removal, error) {
+	if err := p.readRetractions(ctx, src); err != nil {
+		return nil, err
+	}
+	var undone related
+	for named, u := range p.retractions.undos {
+		r, err := p.reversedBy(ctx, src, named, u)
+		if err != nil {
+			return nil, err
+		}
+		undone.add(r.revisions)
+	}
+	return slices.DeleteFunc(removals, func(m removal) bool { return undone.has(m.by.revision) }), nil
+}
+
+// isMistaken reports whether a revision is undone by this plan, or is among p.reversals.
 func (p *Plan) isMistaken(r *Record) bool {
 	_, isPart := p.commands.find(r.Revision)
 	return isPart || p.ignoresRequests(r) || p.hasReversed(r.Revision)
@@ -224,29 +245,38 @@ func (p *Plan) isRegranted(ctx context.Context, src Source, key engine.Relations
 	if !ok {
 		candidates.addAll()
 	}
-	// A record does not tell a touch without effect from a delete without effect. It was a touch if the
-	// relationship was stored then, which its next change shows, or else the present state.
-	namedWithoutEffect := false
+	// A record does not tell a touch without effect from such a delete, nor a replacement that lists the
+	// relationship from one that omits it. Either kept it only if it was stored afterward, which its next
+	// change shows, or else the present state.
+	covered := false // since its last change
 	for r, err := range candidates.records(ctx, src, p.config, after, src.Revision()) {
 		if err != nil {
 			return false, err
 		}
 		isUndo := r.Metadata()[metadataKey] != nil // it only returns what the removal had missed
-		regranted := !isUndo && stored && p.endsReplacementOf(r, &key)
+		regranted := false
 		for c := range r.Changes(store.Select(filter)) {
 			written := !isUndo && c.Op != store.Delete
-			touched := namedWithoutEffect && c.Op != store.Create
-			regranted = regranted || written || touched
-			namedWithoutEffect = false
+			kept := covered && c.Op != store.Create
+			regranted = regranted || written || kept
+			covered = false
 		}
-		for range r.Unchanged(store.Select(filter)) {
-			namedWithoutEffect = namedWithoutEffect || !isUndo
+		if !isUndo {
+			covered = covered || p.endsReplacementOf(r, &key) || leavesUnchanged(r, filter)
 		}
 		if err := r.Err(); err != nil || regranted {
 			return regranted, err
 		}
 	}
-	return namedWithoutEffect && stored, nil
+	return covered && stored, nil
+}
+
+// leavesUnchanged reports whether a revision has an update without effect that matches a filter.
+func leavesUnchanged(r *store.RecordReader, filter store.Filter) bool {
+	for range r.Unchanged(store.Select(filter)) {
+		return true
+	}
+	return false
 }
 
 // endsReplacementOf reports whether a revision has left all matches of a filter that covers a key as

@@ -420,38 +420,97 @@ func TestUndoDoesNotReadmitAMemberThroughADetachedObject(t *testing.T) {
 	}
 }
 
-// The removal misses Bo's grant on a detached folder. Only a later write of that grant lets it stay.
+// missedGrant is on a folder that is detached when Bo is removed from the tenant.
+const missedGrant = "folder:lost#viewer@user:bo"
+
+// removeBesideDetachedFolder returns the revisions of the mistake, and those of the removal.
+func removeBesideDetachedFolder(s *servertest.Stepper) (detachment, removal *pembav1.UndoSelection) {
+	s.Write(missedGrant)
+	detachment = deleteByMistake(s, "folder:lost#org@org:acme")
+	confirmed := metadata.AppendToOutgoingContext(s.Context(), headers.AllowRemaining, "true")
+	removal = listedChanges(s, func() error {
+		_, err := removeBo(confirmed, s, &pembav1.DeleteWithinRequest{})
+		return err
+	})
+	return detachment, removal
+}
+
 func TestUndoneDeleteIsNoNewGrantToARemovedMember(t *testing.T) {
-	const grant = "folder:lost#viewer@user:bo"
+	viewers := &v1.RelationshipFilter{ResourceType: "folder", OptionalResourceId: "lost", OptionalRelation: "viewer"}
+	deletes := map[string]func(*servertest.Stepper) error{
+		"by name": func(s *servertest.Stepper) error {
+			return writeBulk(s.Context(), s, &pembav1.WriteBulkOptions{}, "-"+missedGrant)
+		},
+		"by filter": func(s *servertest.Stepper) error {
+			_, err := v1.NewPermissionsServiceClient(s.Conn).DeleteRelationships(s.Context(), &v1.DeleteRelationshipsRequest{RelationshipFilter: viewers})
+			return err
+		},
+		"by a replacement": func(s *servertest.Stepper) error {
+			options := &pembav1.ReplaceOptions{Filters: []*v1.RelationshipFilter{viewers}, AllowDeletes: true}
+			_, err := replaceWith(s.Context(), s.Harness, options, "folder:lost#viewer@user:cy")
+			return err
+		},
+	}
+	for how, deleteGrant := range deletes {
+		for runs := range 3 {
+			for _, touched := range []bool{false, true} {
+				t.Run(fmt.Sprintf("%s, runs=%d, touched=%t", how, runs, touched), func(t *testing.T) {
+					s := startTenants(t, 4, bosFolders()...)
+					detachment, _ := removeBesideDetachedFolder(s)
+					var kept []string
+					if touched {
+						s.Write(missedGrant)
+						kept = append(kept, missedGrant)
+					}
+					first := s.Replica.Head() + 1
+					for range runs {
+						s.Require(deleteGrant(s))
+					}
+					if runs > 0 {
+						all := []*pembav1.RevisionRange{{First: uint64(first), Last: uint64(s.Replica.Head())}}
+						s.Require(runUndo(t.Context(), s, &pembav1.UndoSelection{Revisions: all, Ineffective: true}))
+					}
+					s.Require(runUndo(t.Context(), s, detachment))
+					requireOnlyKept(s, kept...)
+				})
+			}
+		}
+	}
+}
+
+func TestUndoCompletesOnlyARemovalThatStands(t *testing.T) {
 	for name, c := range map[string]struct {
-		touched bool // after the removal
-		deletes int
-		kept    []string
+		filter   *v1.RelationshipFilter // of the removal's undo
+		excluded []string               // from it
+		left     bool                   // Bo loses his other tenant before it, so it skips him
+		redone   bool                   // it is undone itself
+		kept     bool
 	}{
-		"one delete":                  {deletes: 1},
-		"a repeated delete":           {deletes: 2},
-		"a touch":                     {touched: true, kept: []string{grant}},
-		"a touch and repeated delete": {touched: true, deletes: 2, kept: []string{grant}},
+		"undone":              {kept: true},
+		"undone in part":      {filter: &v1.RelationshipFilter{ResourceType: "folder", OptionalResourceId: "1"}},
+		"undone without Bo":   {excluded: []string{"user:bo"}},
+		"undone for a leaver": {left: true},
+		"redone":              {redone: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := startTenants(t, 4, append(bosFolders(), grant)...)
-			detached := deleteByMistake(s, "folder:lost#org@org:acme")
-			confirmed := metadata.AppendToOutgoingContext(t.Context(), headers.AllowRemaining, "true")
-			_, err := removeBo(confirmed, s, &pembav1.DeleteWithinRequest{})
-			s.Require(err)
-			if c.touched {
-				s.Require(writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, grant))
+			s := startTenants(t, 4, bosFolders()...)
+			detachment, removal := removeBesideDetachedFolder(s)
+			other := deleteByMistake(s, "folder:2#viewer@user:cy") // so that the undo always writes something
+			removal.Revisions = append(removal.Revisions, other.Revisions...)
+			if c.left {
+				s.Require(writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, "-org:globex#member@user:bo"))
 			}
-			if c.deletes > 0 {
-				deletes := &pembav1.RevisionRange{First: uint64(s.Replica.Head() + 1)}
-				for range c.deletes {
-					s.Require(writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, "-"+grant))
-				}
-				deletes.Last = uint64(s.Replica.Head())
-				s.Require(runUndo(t.Context(), s, &pembav1.UndoSelection{Revisions: []*pembav1.RevisionRange{deletes}, Ineffective: true}))
+			removal.Filter = c.filter
+			removal.ExcludedSubjects = c.excluded
+			readmission := listedChanges(s, func() error { return runUndo(t.Context(), s, removal) })
+			if c.redone {
+				s.Require(runUndo(t.Context(), s, readmission))
 			}
-			s.Require(runUndo(t.Context(), s, detached))
-			requireOnlyKept(s, c.kept...)
+			s.Require(runUndo(t.Context(), s, detachment))
+			stored := slices.ContainsFunc(storedAtHead(s), func(r engine.Relationship) bool { return r.String() == missedGrant })
+			if stored != c.kept {
+				t.Errorf("%s is stored: %t, want %t", missedGrant, stored, c.kept)
+			}
 		})
 	}
 }
