@@ -103,7 +103,7 @@ func (f nodeFault) measure(b *testing.B, offset int) {
 	for side, node := range map[string]int{"faulty": victim, "healthy": healthy} {
 		client := lb.connect(b, node, f.keepalive)
 		for kind, call := range map[string]func(context.Context) error{
-			"check":      func(ctx context.Context) error { return acked.check(ctx, client, modeDefault, defaultStaleness) },
+			"check":      func(ctx context.Context) error { return acked.check(ctx, client, modeLatency, defaultStaleness) },
 			"consistent": func(ctx context.Context) error { return acked.check(ctx, client, modeFull, 0) },
 			"write":      func(ctx context.Context) error { return acked.write(ctx, client, 1) },
 			"large":      func(ctx context.Context) error { return acked.write(ctx, client, largeWrite) },

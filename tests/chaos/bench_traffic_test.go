@@ -59,7 +59,7 @@ func startTraffic(b *testing.B, c *cluster) *traffic {
 			return err
 		})
 		repeat(&t.checks, callInterval, readTimeout, func(ctx context.Context) error {
-			return t.acked.check(ctx, client, modeDefault, defaultStaleness)
+			return t.acked.check(ctx, client, modeLatency, defaultStaleness)
 		})
 		repeat(&t.consistent, callInterval, patientDeadline, func(ctx context.Context) error {
 			return t.acked.check(ctx, client, modeFull, 0)
