@@ -21,6 +21,9 @@ type node struct {
 
 var nodeToken = regexp.MustCompile(`(?s)[(){}]|(?:\\.|[^(){} \t\n\\])+`)
 
+// renamedKinds maps the names of PostgreSQL 14 to the later ones, for the kinds that this package examines.
+var renamedKinds = map[string]string{"ROW": "ROWEXPR", "WHEN": "CASEWHEN"}
+
 func parseNodeTree(text string) *node {
 	stack := []*node{{}}
 	var field string // that awaits its value
@@ -30,7 +33,7 @@ func parseNodeTree(text string) *node {
 		case token == ")" || token == "}":
 			stack = stack[:max(len(stack)-1, 1)]
 		case parent.fields != nil && parent.text == "":
-			parent.text = token
+			parent.text = cmp.Or(renamedKinds[token], token)
 		case parent.fields != nil && field == "" && strings.HasPrefix(token, ":"):
 			field = token[1:]
 		default:
