@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/analysis/effect"
@@ -13,6 +14,9 @@ import (
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
+
+// comparisonLimit is maxComparison. On a busy machine, dense cycles through exclusions can reach it.
+const comparisonLimit = 10 * time.Second
 
 // Random schemas have what tenantSchema lacks, such as nested exclusions, intersections and expirations.
 func TestDeletesGiveNoAccessInRandomSchemas(t *testing.T) {
@@ -40,10 +44,14 @@ func TestDeletesGiveNoAccessInRandomSchemas(t *testing.T) {
 func deleteFromWorld(t *testing.T, w *servertest.World, o engine.Object) {
 	original := w.World
 	request := &pembav1.DeleteObjectRequest{Object: servertest.Object(t, o.String())}
+	began := time.Now()
 	_, err := pembav1.NewTransactionServiceClient(w.Conn).DeleteObject(t.Context(), request)
 	switch servertest.PembaReason(err) {
 	case "WOULD_GRANT", "INCOMPLETE":
-	case "NOT_COMPARED": // dense cycles through exclusions can reach the time limit on a busy machine
+	case "NOT_COMPARED":
+		if time.Since(began) < comparisonLimit {
+			t.Fatalf("the comparison for %s ended before its time limit: %v", o, err)
+		}
 		t.Logf("the delete of %s was not compared", o)
 	default:
 		must(t, err)
