@@ -7,7 +7,7 @@ import { heading, press } from './sso/actions.mjs'
 export { world }
 
 const desktop = { width: 1360, height: 860 }
-const refusedToNextUser = /status of 40[03]/ // the page may read again before it learns of the change
+const refusedToNextUser = /status of 40[013]/ // the page may read again, with either cookie, before it learns of the change
 const ended = (page) => page.getByRole('dialog', { name: 'Your session has ended' })
 const visibleText = (page) => page.locator('body').innerText()
 const transition = (page, type) => page.evaluate((t) => window.dispatchEvent(new PageTransitionEvent(t, { persisted: true })), type)
@@ -129,6 +129,22 @@ export const restored = async ({ d, browser, as }) => {
     await changeCookie(page, 'session', d.editor)
     await transition(page, 'pageshow').catch(() => undefined) // it may have left already
   })
+}
+
+/** A page that is restored, or misses a file, reloads. That must not take a leaving page back to the earlier user's address. */
+export const reloadWhileLeaving = async ({ d, browser, as }) => {
+  browser.expect(refusedToNextUser)
+  for (const type of ['pageshow', 'vite:preloadError']) {
+    const page = await as(d.admin, '/people')
+    await page.evaluate((t) => {
+      const interrupt = () => window.dispatchEvent(new PageTransitionEvent(t, { persisted: true }))
+      new MutationObserver(interrupt).observe(document.documentElement, { attributeFilter: ['data-concealed'] })
+    }, type)
+    await replaces(page, 'Home', async () => {
+      await changeCookie(page, 'session', d.editor)
+      await page.evaluate(() => window.dispatchEvent(new Event('focus'))).catch(() => undefined) // it may have left already
+    })
+  }
 }
 
 export const bulk = async ({ d, as }) => {

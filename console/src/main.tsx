@@ -8,7 +8,7 @@ import { App } from './App'
 import { get } from './api/client'
 import { isApiError } from './api/errors'
 import { meQuery } from './api/me'
-import { onLeave } from './api/owner'
+import { onLeave, reload } from './api/owner'
 import { watchInput } from './api/presence'
 import { hasEnded } from './api/session'
 import { conceal } from './lib/conceal'
@@ -41,7 +41,7 @@ watchInput(() => {
 })
 
 // A newer server has newer files: those of this page are gone.
-window.addEventListener('vite:preloadError', () => window.location.reload())
+window.addEventListener('vite:preloadError', reload)
 
 const pages = createRoot(root)
 onLeave(() => {

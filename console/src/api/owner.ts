@@ -6,14 +6,14 @@
 import type { GetMeResponseJson } from './gen/pemba/portal/v1/session_pb'
 
 let owner: string | undefined
-let left = false
+let destination: string | undefined // set once the document is being replaced
 let tearDown: () => void = () => undefined
 
 /** sessionChannel names the channel on which tabs say that the browser's session may have changed. */
 export const sessionChannel = 'pemba.session'
 
 export const hasOwner = (): boolean => owner !== undefined
-export const hasLeft = (): boolean => left
+export const hasLeft = (): boolean => destination !== undefined
 
 /** forever is what work in a replaced document waits for. */
 export const forever = (): Promise<never> => new Promise(() => undefined)
@@ -31,7 +31,7 @@ export async function claim(me: GetMeResponseJson): Promise<void> {
     tellOtherTabs() // single sign-on passes no other code of the console
   }
   if (owner !== identity(me)) leave('/console/')
-  if (left) await forever()
+  if (hasLeft()) await forever()
 }
 
 export function tellOtherTabs(): void {
@@ -47,8 +47,8 @@ export function onLeave(f: () => void): void {
 
 /** leave replaces the document. The pages go first: the next one may load slowly, and unsaved work would ask to stay. */
 export function leave(to: string): void {
-  if (left) return
-  left = true
+  if (hasLeft()) return
+  destination = to
   tearDown()
   try {
     sessionStorage.clear()
@@ -58,8 +58,14 @@ export function leave(to: string): void {
   window.location.replace(to)
 }
 
+/** reload loads the document again. One that is being replaced goes on leaving, because a plain reload would cancel that. */
+export function reload(): void {
+  if (destination === undefined) window.location.reload()
+  else window.location.replace(destination)
+}
+
 /** resetOwner is for unit tests, each of which stands for a new document. */
 export function resetOwner(): void {
   owner = undefined
-  left = false
+  destination = undefined
 }

@@ -2,7 +2,7 @@
 import { get } from '../api/client'
 import { isApiError } from '../api/errors'
 import type { GetMeResponseJson } from '../api/gen/pemba/portal/v1/session_pb'
-import { claim, hasLeft, hasOwner, sessionChannel } from '../api/owner'
+import { claim, hasLeft, hasOwner, reload, sessionChannel } from '../api/owner'
 import { conceal } from '../lib/conceal'
 
 /** confirmOwner resolves if the browser's session is that of the document's user, and fails if there is none. */
@@ -32,7 +32,7 @@ function watchHistory(): void {
       await confirmOwner()
     } catch (e) {
       if (!isApiError(e, 'UNAUTHENTICATED')) {
-        window.location.reload()
+        reload()
         return
       }
     }
@@ -44,7 +44,7 @@ function watchHistory(): void {
   })
   window.addEventListener('pageshow', (e) => {
     if (!e.persisted) return
-    if (hasLeft()) window.location.reload()
+    if (hasLeft()) reload()
     else if (hasOwner()) void restore()
   })
 }
