@@ -137,8 +137,11 @@ export const reloadWhileLeaving = async ({ d, browser, as }) => {
   for (const type of ['pageshow', 'vite:preloadError']) {
     const page = await as(d.admin, '/people')
     await page.evaluate((t) => {
-      const interrupt = () => window.dispatchEvent(new PageTransitionEvent(t, { persisted: true }))
-      new MutationObserver(interrupt).observe(document.documentElement, { attributeFilter: ['data-concealed'] })
+      const root = document.getElementById('root') // a leaving page empties it
+      const interrupt = () => {
+        if (!root.hasChildNodes()) window.dispatchEvent(new PageTransitionEvent(t, { persisted: true }))
+      }
+      new MutationObserver(interrupt).observe(root, { childList: true })
     }, type)
     await replaces(page, 'Home', async () => {
       await changeCookie(page, 'session', d.editor)
