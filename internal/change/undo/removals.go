@@ -79,7 +79,7 @@ func (p *Plan) findRemovals(ctx context.Context, src Source) (all []removal, _ e
 		}
 		r := &Record{RecordReader: reader}
 		m := p.removalOf(r)
-		if m.by.exists() && !p.isMistaken(NewRecord(reader, p.config.Namespace)) {
+		if m.by.exists() && !p.isSelected(NewRecord(reader, p.config.Namespace)) {
 			all = append(all, m)
 		}
 		if err := reader.Err(); err != nil {
@@ -89,27 +89,10 @@ func (p *Plan) findRemovals(ctx context.Context, src Source) (all []removal, _ e
 	return all, nil
 }
 
-// withoutUndone drops the removals whose changes have all been undone since. p.reversals need not have
-// them, because it is empty unless it resolves a conflict.
-func (p *Plan) withoutUndone(ctx context.Context, src Source, removals []removal) ([]removal, error) {
-	if err := p.readRetractions(ctx, src); err != nil {
-		return nil, err
-	}
-	var undone related
-	for named, u := range p.retractions.undos {
-		r, err := p.reversedBy(ctx, src, named, u)
-		if err != nil {
-			return nil, err
-		}
-		undone.add(r.revisions)
-	}
-	return slices.DeleteFunc(removals, func(m removal) bool { return undone.has(m.by.revision) }), nil
-}
-
-// isMistaken reports whether a revision is undone by this plan, or is among p.reversals.
-func (p *Plan) isMistaken(r *Record) bool {
+// isSelected reports whether a revision is undone by this plan.
+func (p *Plan) isSelected(r *Record) bool {
 	_, isPart := p.commands.find(r.Revision)
-	return isPart || p.ignoresRequests(r) || p.hasReversed(r.Revision)
+	return isPart || p.ignoresRequests(r)
 }
 
 // removalOf has no cause for any other revision. The tenant's filters precede those by type.
@@ -285,7 +268,7 @@ func (p *Plan) endsReplacementOf(reader *store.RecordReader, key *engine.Relatio
 	completes := slices.ContainsFunc(reader.Deletions(), func(d store.Deletion) bool {
 		return !d.More && d.Filter.Matches(key)
 	})
-	return completes && !p.isMistaken(NewRecord(reader, p.config.Namespace))
+	return completes && !p.isSelected(NewRecord(reader, p.config.Namespace)) && !p.hasReversed(reader.Revision)
 }
 
 // revoke makes the plan leave some relationships absent. The caller must then call settle.

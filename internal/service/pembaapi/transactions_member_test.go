@@ -423,16 +423,22 @@ func TestUndoDoesNotReadmitAMemberThroughADetachedObject(t *testing.T) {
 // missedGrant is on a folder that is detached when Bo is removed from the tenant.
 const missedGrant = "folder:lost#viewer@user:bo"
 
+func hasMissedGrant(s *servertest.Stepper) bool {
+	return slices.ContainsFunc(storedAtHead(s), func(r engine.Relationship) bool { return r.String() == missedGrant })
+}
+
 // removeBesideDetachedFolder returns the revisions of the mistake, and those of the removal.
 func removeBesideDetachedFolder(s *servertest.Stepper) (detachment, removal *pembav1.UndoSelection) {
 	s.Write(missedGrant)
 	detachment = deleteByMistake(s, "folder:lost#org@org:acme")
-	confirmed := metadata.AppendToOutgoingContext(s.Context(), headers.AllowRemaining, "true")
-	removal = listedChanges(s, func() error {
-		_, err := removeBo(confirmed, s, &pembav1.DeleteWithinRequest{})
-		return err
-	})
-	return detachment, removal
+	return detachment, listedChanges(s, func() error { return removeBoAsCommand(s) })
+}
+
+// removeBoAsCommand confirms that access remains, and sends the same change ID in every run.
+func removeBoAsCommand(s *servertest.Stepper) error {
+	ctx := metadata.AppendToOutgoingContext(s.Context(), headers.AllowRemaining, "true", headers.ChangeID, "00000000000000b0")
+	_, err := removeBo(ctx, s, &pembav1.DeleteWithinRequest{})
+	return err
 }
 
 func TestUndoneDeleteIsNoNewGrantToARemovedMember(t *testing.T) {
@@ -479,39 +485,96 @@ func TestUndoneDeleteIsNoNewGrantToARemovedMember(t *testing.T) {
 }
 
 func TestUndoCompletesOnlyARemovalThatStands(t *testing.T) {
+	bos := &v1.RelationshipFilter{OptionalSubjectFilter: &v1.SubjectFilter{SubjectType: "user", OptionalSubjectId: "bo"}}
+	const membership = "org:acme#member@user:bo"
 	for name, c := range map[string]struct {
-		filter   *v1.RelationshipFilter // of the removal's undo
+		before   string                 // is written before the removal's undo
+		filter   *v1.RelationshipFilter // of that undo
 		excluded []string               // from it
-		left     bool                   // Bo loses his other tenant before it, so it skips him
-		redone   bool                   // it is undone itself
+		byOne    bool                   // it names one of the removal's revisions, as a whole command
+		undos    int                    // how often the latest undo is then undone itself
+		after    string                 // is written last
 		kept     bool
 	}{
-		"undone":              {kept: true},
-		"undone in part":      {filter: &v1.RelationshipFilter{ResourceType: "folder", OptionalResourceId: "1"}},
-		"undone without Bo":   {excluded: []string{"user:bo"}},
-		"undone for a leaver": {left: true},
-		"redone":              {redone: true},
+		"undone":                       {kept: true},
+		"undone as a whole":            {byOne: true, kept: true},
+		"undone for Bo alone":          {filter: bos, kept: true},
+		"undone without another":       {excluded: []string{"user:cy"}, kept: true},
+		"undone after a new invite":    {before: membership, kept: true},
+		"undone, then a grant revoked": {after: "-folder:1#viewer@user:bo", kept: true},
+		"undone again":                 {undos: 2, kept: true},
+		"undone in part":               {filter: &v1.RelationshipFilter{ResourceType: "folder", OptionalResourceId: "1"}},
+		"undone without Bo":            {excluded: []string{"user:bo"}},
+		"undone for a leaver":          {before: "-org:globex#member@user:bo"},
+		"undone with a conflict":       {before: "-" + membership},
+		"redone":                       {undos: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := startTenants(t, 4, bosFolders()...)
 			detachment, removal := removeBesideDetachedFolder(s)
 			other := deleteByMistake(s, "folder:2#viewer@user:cy") // so that the undo always writes something
+			if c.byOne {
+				removal = &pembav1.UndoSelection{Revisions: removal.Revisions[:1], Whole: true}
+			}
 			removal.Revisions = append(removal.Revisions, other.Revisions...)
-			if c.left {
-				s.Require(writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, "-org:globex#member@user:bo"))
+			if c.before != "" {
+				s.Require(writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, c.before))
 			}
 			removal.Filter = c.filter
 			removal.ExcludedSubjects = c.excluded
-			readmission := listedChanges(s, func() error { return runUndo(t.Context(), s, removal) })
-			if c.redone {
-				s.Require(runUndo(t.Context(), s, readmission))
+			latest := removal
+			for range 1 + c.undos {
+				latest = listedChanges(s, func() error { return runUndo(t.Context(), s, latest) })
+			}
+			if c.after != "" {
+				s.Require(writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, c.after))
 			}
 			s.Require(runUndo(t.Context(), s, detachment))
-			stored := slices.ContainsFunc(storedAtHead(s), func(r engine.Relationship) bool { return r.String() == missedGrant })
-			if stored != c.kept {
+			if stored := hasMissedGrant(s); stored != c.kept {
 				t.Errorf("%s is stored: %t, want %t", missedGrant, stored, c.kept)
 			}
 		})
+	}
+}
+
+// A range can name a removal that had nothing to delete, and so nothing to restore.
+func TestUndoOfARangeLeavesARemovalWithoutEffect(t *testing.T) {
+	s := startTenants(t, 4)
+	detachment, _ := removeBesideDetachedFolder(s)
+	first := detachment.Revisions[0].First + 1
+	s.Write("folder:2#viewer@user:cy")
+	later := []*pembav1.RevisionRange{{First: first, Last: uint64(s.Replica.Head())}}
+	s.Require(runUndo(t.Context(), s, &pembav1.UndoSelection{Revisions: later}))
+	s.Require(runUndo(t.Context(), s, detachment))
+	if hasMissedGrant(s) {
+		t.Errorf("%s is still stored", missedGrant)
+	}
+}
+
+// The second removal finds nothing, so it looks like a repetition of the first, which was undone.
+func TestUndoCompletesARemovalThatFollowsAnUndoneOne(t *testing.T) {
+	s := startTenants(t, 4, "org:acme#member@user:bo")
+	detachment, removal := removeBesideDetachedFolder(s)
+	s.Require(runUndo(t.Context(), s, removal))
+	s.Require(writeBulk(t.Context(), s, &pembav1.WriteBulkOptions{}, "-org:acme#member@user:bo"))
+	s.Require(removeBoAsCommand(s))
+	s.Require(runUndo(t.Context(), s, detachment))
+	if hasMissedGrant(s) {
+		t.Errorf("%s is still stored", missedGrant)
+	}
+}
+
+// A member who rejoins does not get back the grant that the removal would have deleted.
+func TestUndoCompletesTheRemovalOfAMemberWhoRejoined(t *testing.T) {
+	s := startTenants(t, 4, bosFolders()...)
+	detachment, _ := removeBesideDetachedFolder(s)
+	for _, line := range bosFolders() {
+		s.Write(line)
+	}
+	s.Require(runUndo(t.Context(), s, deleteByMistake(s, "folder:2#viewer@user:cy")))
+	s.Require(runUndo(t.Context(), s, detachment))
+	if hasMissedGrant(s) {
+		t.Errorf("%s is still stored", missedGrant)
 	}
 }
 
