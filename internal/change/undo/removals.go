@@ -33,11 +33,11 @@ func (p *Plan) completeRemovals(ctx context.Context, src Source) error {
 	if err != nil || len(removals) == 0 {
 		return err
 	}
-	removals, err = p.withoutUndone(ctx, src, removals)
+	planned := p.newView(src, now)
+	removals, err = p.withoutUndone(ctx, src, planned, removals)
 	if err != nil {
 		return err
 	}
-	planned := p.newView(src, now)
 	missed := map[engine.Relationship]cause{}
 	for _, m := range removals {
 		for key := range p.leftBy(planned, m) {

@@ -103,7 +103,7 @@ func (p *Plan) readRetractions(ctx context.Context, src Source) error {
 	}
 	uncertain := append(slices.Concat(t.unfinished()...), t.redundant...)
 	for _, u := range t.undos {
-		uncertain = append(uncertain, slices.Concat(u.named.ranges, u.own, t.partsOf(u).ranges)...)
+		uncertain = append(uncertain, slices.Concat(u.named.ranges, u.own, t.partsOf(u.named).ranges)...)
 	}
 	t.uncertain = related{mergeRanges(uncertain)}
 	return nil
@@ -155,10 +155,10 @@ func (t *retractions) unfinished() (all [][]Range) {
 	return all
 }
 
-// partsOf returns the revisions of those commands of several transactions that an undo names.
-func (t *retractions) partsOf(u *laterUndo) (parts related) {
+// partsOf returns the revisions of those commands of several transactions that are named in part.
+func (t *retractions) partsOf(named related) (parts related) {
 	groups := slices.Concat(t.finished, t.unfinished(), slices.Collect(maps.Values(t.repeated)))
-	for found := u.named; len(found.ranges) > 0; { // labels and change IDs lead to each other
+	for found := named; len(found.ranges) > 0; { // labels and change IDs lead to each other
 		var next []Range
 		for i, revisions := range groups {
 			if found.hasAny(revisions) {
@@ -264,7 +264,7 @@ func (p *Plan) reversedBy(ctx context.Context, src Source, named string, u *late
 	if err != nil {
 		return reversal{}, err
 	}
-	parts := t.partsOf(u)
+	parts := t.partsOf(u.named)
 	all := related{mergeRanges(slices.Concat(u.named.ranges, parts.ranges))}
 	remaining := u.changes
 	for r, err := range all.records(ctx, src, p.config, p.first.revision, u.own[0].First-1) {

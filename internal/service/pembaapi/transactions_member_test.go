@@ -496,18 +496,19 @@ func TestUndoCompletesOnlyARemovalThatStands(t *testing.T) {
 		after    string                 // is written last
 		kept     bool
 	}{
-		"undone":                       {kept: true},
-		"undone as a whole":            {byOne: true, kept: true},
-		"undone for Bo alone":          {filter: bos, kept: true},
-		"undone without another":       {excluded: []string{"user:cy"}, kept: true},
-		"undone after a new invite":    {before: membership, kept: true},
-		"undone, then a grant revoked": {after: "-folder:1#viewer@user:bo", kept: true},
-		"undone again":                 {undos: 2, kept: true},
-		"undone in part":               {filter: &v1.RelationshipFilter{ResourceType: "folder", OptionalResourceId: "1"}},
-		"undone without Bo":            {excluded: []string{"user:bo"}},
-		"undone for a leaver":          {before: "-org:globex#member@user:bo"},
-		"undone with a conflict":       {before: "-" + membership},
-		"redone":                       {undos: 1},
+		"undone":                    {kept: true},
+		"undone as a whole":         {byOne: true, kept: true},
+		"undone for Bo alone":       {filter: bos, kept: true},
+		"undone without another":    {excluded: []string{"user:cy"}, kept: true},
+		"undone after a new invite": {before: membership, kept: true},
+		"undone but for a grant":    {before: "-folder:1#viewer@user:bo", kept: true},
+		"undone, then left again":   {after: "-" + membership, kept: true},
+		"undone again":              {undos: 2, kept: true},
+		"undone in part":            {filter: &v1.RelationshipFilter{ResourceType: "folder", OptionalResourceId: "1"}},
+		"undone without Bo":         {excluded: []string{"user:bo"}},
+		"undone for a leaver":       {before: "-org:globex#member@user:bo"},
+		"undone with a conflict":    {before: "-" + membership},
+		"redone":                    {undos: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := startTenants(t, 4, bosFolders()...)
@@ -534,6 +535,31 @@ func TestUndoCompletesOnlyARemovalThatStands(t *testing.T) {
 				t.Errorf("%s is stored: %t, want %t", missedGrant, stored, c.kept)
 			}
 		})
+	}
+}
+
+func TestUndoCompletesARemovalThatItRedoes(t *testing.T) {
+	s := startTenants(t, 4, bosFolders()...)
+	detachment, removal := removeBesideDetachedFolder(s)
+	readmission := listedChanges(s, func() error { return runUndo(t.Context(), s, removal) })
+	detachment.Revisions = append(detachment.Revisions, readmission.Revisions...)
+	s.Require(runUndo(t.Context(), s, detachment))
+	requireOnlyKept(s)
+}
+
+func TestUndoneRemovalOfAGuestMustRestoreEveryGrant(t *testing.T) {
+	lines := slices.DeleteFunc(bosFolders(), func(line string) bool { return line == "org:acme#member@user:bo" })
+	for _, partly := range []bool{false, true} {
+		s := startTenants(t, 4, lines...)
+		detachment, removal := removeBesideDetachedFolder(s)
+		if partly {
+			removal.Revisions = []*pembav1.RevisionRange{{First: detachment.Revisions[0].First + 1}}
+		}
+		s.Require(runUndo(t.Context(), s, removal))
+		s.Require(runUndo(t.Context(), s, detachment))
+		if stored := hasMissedGrant(s); stored == partly {
+			t.Errorf("only the first transaction undone: %t; %s is stored: %t", partly, missedGrant, stored)
+		}
 	}
 }
 
