@@ -17,24 +17,7 @@ type pageEdit struct{ page, old, new string }
 // brokenExamples has the edits without which the last release's examples fail, by the
 // beginning of the row in docs/operate/upgrading.md that announces the break. An edit
 // takes the row's step, or expects what the row says that users see.
-var brokenExamples = map[string][]pageEdit{
-	"scripts that run `pemba check`": {
-		{"docs/build/multi-tenant.md", "pemba check ", "pemba check --exit-status=false "},
-		{"docs/build/relationships-in-git.md", "pemba check ", "pemba check --exit-status=false "},
-		{"docs/model/debugging.md", "pemba check ", "pemba check --exit-status=false "},
-		{"docs/model/language.md", "pemba check ", "pemba check --exit-status=false "},
-	},
-	"scripts that parse `access list`": {
-		{"docs/operate/access-reviews.md", "edit  user:ana  allowed\n", "edit  user:ana  allowed  via group group:eng#member\n"},
-		{"docs/operate/access-reviews.md", "conditional on network\n", "conditional on network  via direct\n"},
-		{"docs/operate/access-reviews.md", "exceptions,reason\n", "exceptions,reason,via\n"},
-		{"docs/operate/access-reviews.md", "user:ana,allowed,,,\n", "user:ana,allowed,,,,group group:eng#member\n"},
-		{"docs/operate/access-reviews.md", "conditional,network,,\n", "conditional,network,,,direct\n"},
-	},
-	"deleting a banned user": {
-		{"docs/operate/before-production.md", "output\nexit code 3\n", "output\n1 deleted\n"},
-	},
-}
+var brokenExamples = map[string][]pageEdit{}
 
 // TestLastReleaseManual runs the examples of the last release's manual against this tree.
 // Each failure is a regression, or needs a row in Upgrading and an entry in brokenExamples.

@@ -2,8 +2,8 @@
 # request. In .gitlab-ci.yml:
 #
 #     include:
-#       - remote: https://raw.githubusercontent.com/pemba-authz/pemba/v0.12.0/deploy/gitlab/validate.yml
-#         inputs: { version: 0.12.0, files: authorization }
+#       - remote: https://raw.githubusercontent.com/pemba-authz/pemba/v0.13.0/deploy/gitlab/validate.yml
+#         inputs: { version: 0.13.0, files: authorization }
 #
 # It runs in merge request pipelines only if the project has workflow:rules, as in docs/model/testing.md.
 # Rules of its own would give a project with only branch pipelines a second one, with this job alone.
@@ -12,7 +12,7 @@ spec:
     files:
       description: Files to validate, or directories of them, with spaces between
     version:
-      description: Version of Pemba, such as 0.12.0
+      description: Version of Pemba, such as 0.13.0
     min-coverage:
       description: Annotates the rules that no test protects, and fails below this percentage; 0 only annotates
       default: ""

@@ -12,4 +12,4 @@ resources:
   - statefulset.yaml
 images:
   - name: pemba
-    newTag: 0.12.0
+    newTag: 0.13.0

@@ -8,7 +8,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: pemba
     app.kubernetes.io/name: pemba
-    app.kubernetes.io/version: 0.12.0
+    app.kubernetes.io/version: 0.13.0
 spec:
   maxUnavailable: 1
   selector:

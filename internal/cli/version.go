@@ -11,7 +11,7 @@ import (
 
 // Version is the version of this source. The Makefile reads it, and `make gen` copies it
 // to the files that name it.
-const Version = "0.12.0"
+const Version = "0.13.0"
 
 // Release identifies a release build. Package main sets it before any command runs.
 var Release struct{ Version, Revision string }

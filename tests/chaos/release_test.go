@@ -7,8 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/pemba-authz/pemba/internal/testenv/planted"
@@ -21,8 +19,8 @@ type release struct {
 	variable string // may name its binary
 }
 
-// lastRelease is 0.11.0.
-var lastRelease = release{commit: "c2f3f6be", version: 11, variable: "PEMBA_CHAOS_LAST_RELEASE"}
+// lastRelease is 0.12.0.
+var lastRelease = release{commit: "63f0fae2", version: 11, variable: "PEMBA_CHAOS_LAST_RELEASE"}
 
 // program returns the binary that the release's variable names, or a build of its commit.
 func (r release) program(t testing.TB) string {
@@ -48,10 +46,6 @@ func buildCommit(commit string, patched ...planted.Patch) (string, error) {
 	const script = `git -C ../.. archive --prefix=source/ "$0" | tar -x -C "$1"`
 	if out, err := exec.Command("sh", "-ec", script, commit, dir).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("extracting %s: %w\n%s", commit, err, out)
-	}
-	patched = slices.Clone(patched)
-	for i := range patched { // 0.11.0 has the replica there
-		patched[i].Dir = strings.Replace(patched[i].Dir, "internal/replica", "server/replica", 1)
 	}
 	return compile(filepath.Join(dir, "source"), dir, "pemba-"+commit, planted.OverlayWithoutBugs, patched)
 }

@@ -1,8 +1,8 @@
 # A GitHub Action that runs `pemba validate`:
 #
 #     - uses: actions/checkout@v5
-#     - uses: pemba-authz/pemba/deploy/actions/validate@v0.12.0
-#       with: { version: 0.12.0, files: authorization }
+#     - uses: pemba-authz/pemba/deploy/actions/validate@v0.13.0
+#       with: { version: 0.13.0, files: authorization }
 #
 # What does not hold is shown at its line of the pull request.
 name: Validate with Pemba
@@ -13,7 +13,7 @@ inputs:
     description: Files to validate, or directories of them, one on each line
     required: true
   version:
-    description: Version of Pemba, such as 0.12.0
+    description: Version of Pemba, such as 0.13.0
     required: true
   min-coverage:
     description: Annotates the rules that no test protects, and fails below this percentage; 0 only annotates
