@@ -404,7 +404,7 @@ func TestReleasedContextTimes(t *testing.T) {
 	})
 }
 
-// TestReleasedBadRows continues a source that kept a relationship for a bad row, which the first round deletes.
+// TestReleasedBadRows continues a source with a bad row. 0.11.0 kept its relationship, which the first round deletes.
 func TestReleasedBadRows(t *testing.T) {
 	eachRelease(t, "bad-rows.zip", func(w released) {
 		w.url = startPostgres(w)
@@ -412,7 +412,9 @@ func TestReleasedBadRows(t *testing.T) {
 		w.connect()
 		w.serve("--data-dir", "data", "--raft-addr", "127.0.0.1:0", "--retention", century)
 		w.dial()
-		w.exits(3, []string{"source", "status"}, "whose rows are bad")
+		if before(w.version, "0.12.0") {
+			w.exits(3, []string{"source", "status"}, "whose rows are bad")
+		}
 		// No connector has run yet, so only setup's record knows the column's type.
 		w.resumed("can change its contexts", "ALTER TABLE viewers ALTER ends TYPE timestamp")
 

@@ -481,7 +481,7 @@ python3 -m zipfile -c "$out/source-times.zip" data relationships.txt
 dump >"$out/source-times.sql"
 rm -r data
 
-# A source that keeps Ana's relationship, because her row has turned bad. Setup has also recorded
+# A source that omits Ana's relationship, because her row has turned bad. Setup has also recorded
 # the type of the column that fills the context.
 cat >app.yaml <<'END'
 name: app
@@ -502,7 +502,7 @@ pemba source follow app --url "$database" --once
 sql "UPDATE viewers SET caveat = 'unknown'"
 pemba source follow app --url "$database" --once
 pemba relationship export >relationships.txt
-grep user:ana relationships.txt
+sql 'SELECT decision FROM pemba_app.bad_rows' | grep omitted
 stop
 python3 -m zipfile -c "$out/bad-rows.zip" data relationships.txt
 dump >"$out/bad-rows.sql"
