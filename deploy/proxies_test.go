@@ -178,6 +178,21 @@ func TestImportSplitsBatchesForProxy(t *testing.T) {
 	s.importOverGRPC(t, importCount)
 }
 
+func TestProxyPassesLongErrors(t *testing.T) { forEachProxy(t, repeatLongRelationship) }
+
+// repeatLongRelationship causes an error that has each id several times in its details.
+func repeatLongRelationship(t *testing.T, startProxy func(*testing.T, site)) {
+	s := siteWithNode(t)
+	startProxy(t, s)
+	id := strings.Repeat("XZ", 512) // letters that HPACK cannot compress
+	create := []string{"relationship", "create", "document:" + id, "viewer", "user:" + id}
+	s.cli(t, create...)
+	out, err := run(t, pemba, append(create, "--endpoint", s.address, "--ca", s.certs+"/ca.crt", "--token", testKey)...)
+	if err == nil || !strings.Contains(out, id[:100]) {
+		t.Errorf("got %v, want a refusal that names the relationship: %.300s", err, out)
+	}
+}
+
 func TestProxyStreams(t *testing.T) { forEachProxy(t, watchAndImport) }
 
 func watchAndImport(t *testing.T, startProxy func(*testing.T, site)) {

@@ -21,6 +21,7 @@ import (
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/lib/errtext"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema/syntax"
@@ -175,12 +176,12 @@ func TestForeignStatuses(t *testing.T) {
 // the end of a line if possible, and never inside a character.
 func TestShorten(t *testing.T) {
 	for _, c := range []struct{ name, msg, want string }{
-		{"fits", strings.Repeat("x", apiconv.MaxMessage), strings.Repeat("x", apiconv.MaxMessage)},
-		{"one line", strings.Repeat("x", apiconv.MaxMessage+1), strings.Repeat("x", apiconv.MaxMessage) + "…"},
-		{"wide characters", strings.Repeat("ü", apiconv.MaxMessage), strings.Repeat("ü", apiconv.MaxMessage/6) + "…"},
-		{"no text", strings.Repeat("\xff", apiconv.MaxMessage), strings.Repeat("\xff", apiconv.MaxMessage/3) + "…"},
-		{"lines", strings.Repeat("a line of text\n", apiconv.MaxMessage), strings.Repeat("a line of text\n", apiconv.MaxMessage/17) +
-			fmt.Sprintf("… and %d more lines", apiconv.MaxMessage-apiconv.MaxMessage/17+1)},
+		{"fits", strings.Repeat("x", errtext.MaxMessage), strings.Repeat("x", errtext.MaxMessage)},
+		{"one line", strings.Repeat("x", errtext.MaxMessage+1), strings.Repeat("x", errtext.MaxMessage) + "…"},
+		{"wide characters", strings.Repeat("ü", errtext.MaxMessage), strings.Repeat("ü", errtext.MaxMessage/6) + "…"},
+		{"no text", strings.Repeat("\xff", errtext.MaxMessage), strings.Repeat("\xff", errtext.MaxMessage/3) + "…"},
+		{"lines", strings.Repeat("a line of text\n", errtext.MaxMessage), strings.Repeat("a line of text\n", errtext.MaxMessage/17) +
+			fmt.Sprintf("… and %d more lines", errtext.MaxMessage-errtext.MaxMessage/17+1)},
 	} {
 		if got := apiconv.Shorten(c.msg); got != c.want {
 			t.Errorf("%s: %d bytes: …%q, want %d: …%q", c.name, len(got), got[max(0, len(got)-60):], len(c.want), c.want[max(0, len(c.want)-60):])

@@ -12,6 +12,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
+	"github.com/pemba-authz/pemba/internal/lib/errtext"
 	"github.com/pemba-authz/pemba/internal/lib/errtype"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -41,9 +42,6 @@ func (e *refusal) GRPCStatus() *status.Status {
 	return status.New(e.code.plain(), e.message)
 }
 
-// maxMessage is the length in bytes at which a message is cut, so that it fits into a header.
-const maxMessage = 2000
-
 func refuse[C ~int32 | ~uint32](c C, format string, args ...any) error {
 	return &refusal{code: code(c), message: messagef(format, args...)}
 }
@@ -54,11 +52,7 @@ func unavailable(r reason.Reason, format string, args ...any) error {
 }
 
 func messagef(format string, args ...any) string {
-	message := fmt.Sprintf(format, args...)
-	if len(message) > maxMessage {
-		message = message[:maxMessage] + "…"
-	}
-	return strings.ToValidUTF8(message, "")
+	return errtext.Shorten(strings.ToValidUTF8(fmt.Sprintf(format, args...), ""))
 }
 
 func invalid(format string, args ...any) error {
