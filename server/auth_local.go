@@ -55,7 +55,7 @@ func foreignCall(ctx context.Context) string {
 func forwardedSign(header string) string { return "was forwarded (it has the header " + header + ")" }
 
 func foreignHost(authority string) string {
-	if netaddr.LocalAuthority(authority) {
+	if netaddr.LocalAuthority(authority) || netaddr.ContainerHost(authority) {
 		return ""
 	}
 	return fmt.Sprintf("is addressed to %.100q", authority)

@@ -27,6 +27,15 @@ func LocalAuthority(authority string) bool {
 	return name == "localhost" || strings.HasSuffix(name, ".localhost")
 }
 
+// ContainerHost reports whether HOST or HOST:PORT is the name by which a container of Docker or
+// Podman calls its host. Public DNS cannot assign these names, because .internal is reserved.
+// They are no LocalAuthority: a request for them leaves the container.
+func ContainerHost(authority string) bool {
+	host := (&url.URL{Host: authority}).Hostname()
+	name := strings.ToLower(strings.TrimSuffix(host, "."))
+	return name == "host.docker.internal" || name == "host.containers.internal"
+}
+
 // PlaintextOnNetwork reports whether a request for u would leave this machine without TLS.
 func PlaintextOnNetwork(u *url.URL) bool { return u.Scheme == "http" && !LocalAuthority(u.Host) }
 
