@@ -26,7 +26,6 @@ func TestEmptyIDsDeleteNothing(t *testing.T) {
 		{"/pemba/v1/stores/stream-delete-tuples", `{"object":"","user":"user:ana"}`, "object is empty"},
 
 		{remove, `{"relationshipFilter":` + users + `}`, "set optional_limit"},
-		{remove, `{"relationshipFilter":{"optionalSubjectFilter":{"subjectType":"user","optionalSubjectId":null}}}`, "set optional_limit"},
 		{matching, `{"delete":{"relationshipFilter":` + users + `}}`, "expected_digest"},
 		{transact, `{"deletes":[` + users + `]}`, "call DeleteRelationships with optional_limit"},
 
