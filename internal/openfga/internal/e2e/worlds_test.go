@@ -66,14 +66,13 @@ type reference struct {
 func (f *reference) allows(k *fga.TupleKey) bool {
 	typeName, rest, _ := strings.Cut(k.GetUser(), ":")
 	id, relation, _ := strings.Cut(rest, "#")
-	kind, condition := false, false
 	for _, a := range f.node.GetMetadata().GetRelations()[k.GetRelation()].GetDirectlyRelatedUserTypes() {
 		same := a.GetType() == typeName && a.GetRelation() == relation && (a.GetWildcard() != nil) == (id == "*")
-		kind = kind || same
-		coversUserset := a.GetRelation() == "" && a.GetWildcard() == nil && strings.Contains(k.GetUser(), "#")
-		condition = condition || a.GetCondition() == k.GetCondition().GetName() && (same || (a.GetCondition() != "" || coversUserset) && a.GetType() == typeName)
+		if same && a.GetCondition() == k.GetCondition().GetName() {
+			return true
+		}
 	}
-	return kind && condition
+	return false
 }
 
 // usersOf returns the users of the tuples that count. hope is the value of an unknown condition.
