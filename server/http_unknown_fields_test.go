@@ -89,7 +89,7 @@ func TestMistakenTupleDeletes(t *testing.T) {
 	const right, wrong = `{"user":"team:hr#member","relation":"member","object":"team:all"}`, `{"user":"team:hr","relation":"member","object":"team:all"}`
 	write, filter := "/stores/"+id+"/write", `{"storeId":"`+id+`","user":"team:hr"}`
 	post(write, `{"writes":{"tuple_keys":[`+right+`]}}`, http.StatusOK)
-	post(write, `{"deletes":{"on_missing":"ignore","tuple_keys":[`+wrong+`]}}`, http.StatusBadRequest)
+	post(write, `{"deletes":{"on_missing":"ignore","tuple_keys":[`+wrong+`]}}`, http.StatusOK) // as in OpenFGA
 	post("/pemba/v1/stores/delete-tuples", filter, http.StatusBadRequest)
 	post(write, `{"deletes":{"on_missing":"ignore","tuple_keys":[`+wrong+","+right+`]}}`, http.StatusOK)
 	post("/pemba/v1/stores/delete-tuples", filter, http.StatusOK)

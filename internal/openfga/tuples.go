@@ -44,7 +44,7 @@ func (s *Service) Write(ctx context.Context, r *fga.WriteRequest) (*fga.WriteRes
 }
 
 func (v *view) writeTuples(ctx context.Context, r *fga.WriteRequest) error {
-	updates, err := v.requestedUpdates(ctx, r)
+	updates, err := v.requestedUpdates(r)
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (v *view) recordRefusedDeletes(ctx context.Context, updates []store.TupleUp
 }
 
 // requestedUpdates validates a request, and returns its deletes followed by its writes.
-func (v *view) requestedUpdates(ctx context.Context, r *fga.WriteRequest) ([]store.TupleUpdate, error) {
+func (v *view) requestedUpdates(r *fga.WriteRequest) ([]store.TupleUpdate, error) {
 	writes, badWrite := v.writes(r.GetWrites())
 	deletes, badDelete := v.deletes(r.GetDeletes())
 	if err := cmp.Or(badWrite, badDelete); err != nil {
@@ -109,7 +109,7 @@ func (v *view) requestedUpdates(ctx context.Context, r *fga.WriteRequest) ([]sto
 	case n > v.service.limits.TuplesPerWrite:
 		return nil, reason.MarkOversize(refuse(fga.ErrorCode_exceeded_entity_limit, "The number of write operations exceeds the allowed limit of %d: the request has %d tuples (--openfga-max-tuples-per-write)", v.service.limits.TuplesPerWrite, n))
 	}
-	return updates, v.checkLenientDeletes(ctx, deletes)
+	return updates, nil
 }
 
 // ignores reads on_duplicate or on_missing.

@@ -110,19 +110,3 @@ func (v *view) allowsObjects(resourceType, relation, subjectType string) bool {
 	subjectType = v.sharedType(subjectType)
 	return r != nil && slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return a.Type.Name == subjectType && a.Relation == nil })
 }
-
-// checkLenientDeletes applies that to the deletes that on_missing would let pass.
-func (v *view) checkLenientDeletes(ctx context.Context, deletes []store.TupleUpdate) error {
-	for i := range deletes {
-		if r := &deletes[i].Relationship; deletes[i].Lenient {
-			f := store.Filter{
-				Namespace: v.Space.namespace(), ResourceType: r.Resource.Type, ResourceID: r.Resource.ID, Relation: r.Relation,
-				Subject: &store.SubjectFilter{Type: r.Subject.Type, ID: r.Subject.ID, Relation: &r.Subject.Relation},
-			}
-			if err := v.checkForgottenRelation(ctx, f, deletes); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
