@@ -1,7 +1,7 @@
 // Package client is the Go client of Pemba. The same Client serves a cluster, package embedded
 // and package pembatest. `pemba schema generate` prints typed constructors for its arguments.
 //
-// Reads are fully consistent unless AtLeast is used. Calls take turns among the members. If one
+// Reads see every acknowledged write unless AtLeast is used. Calls take turns among the members. If one
 // is unavailable, overloaded or hung, the call moves to the next. When all have failed, it is
 // retried with pauses of up to 20 s in total. A write carries an idempotency key, so it is applied
 // at most once. If it fails without a result, the same client's delete of its relationships settles
@@ -30,6 +30,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/lib/retry"
 	"github.com/pemba-authz/pemba/internal/protocol/attribution"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 )
 
 // maxRetryWait exceeds the time that a cluster needs to recover from a fault on one node.
@@ -160,13 +161,14 @@ func (c *Client) derive() *Client {
 type Token string
 
 // AtLeast returns a client on the same connections whose reads include the revision of token.
-// They need not contact the leader, and may miss later writes. An empty token means fully consistent.
+// They need not contact the leader, and may miss later writes. An empty token means the default.
 func (c *Client) AtLeast(token Token) *Client {
 	derived := c.derive()
 	derived.token = token
 	return derived
 }
 
+// consistency is relaxed by headers.PreferAcknowledged if it is fully consistent.
 func (t Token) consistency() *v1.Consistency {
 	if t == "" {
 		return &v1.Consistency{Requirement: &v1.Consistency_FullyConsistent{FullyConsistent: true}}
@@ -198,7 +200,7 @@ func call[T any](ctx context.Context, c *Client, attempt func(grpc.ClientConnInt
 			if m == nil {
 				return f.endRound(c.members.all, last)
 			}
-			result, last = attempt(c.members.supervised(m, &f))
+			result, last = attempt(headers.PreferAcknowledged(c.members.supervised(m, &f)))
 			if m.observe(last) {
 				c.affinity.release()
 			}

@@ -7,12 +7,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 )
 
 // probeInterval is the time between the probes of a failed member, and their timeout.
 const probeInterval = time.Second
 
-// probe is a fully consistent read, which a member that is cut off from the leader cannot serve
+// probe is a default read, which a member that is cut off from the leader cannot serve
 // although it is still ready.
 type probe struct {
 	began time.Time
@@ -41,13 +43,13 @@ func (m *member) probe(ctx context.Context, maxAge time.Duration) *probe {
 	p := &probe{began: time.Now(), done: make(chan struct{})}
 	m.lastProbe = p
 	// The caller's context may hold its credentials, but its other headers are for its own call.
-	headers, _ := metadata.FromOutgoingContext(ctx)
-	ctx = metadata.NewOutgoingContext(context.WithoutCancel(ctx), metadata.MD{"authorization": headers["authorization"]})
+	outgoing, _ := metadata.FromOutgoingContext(ctx)
+	ctx = metadata.NewOutgoingContext(context.WithoutCancel(ctx), metadata.MD{"authorization": outgoing["authorization"]})
 	go func() {
 		defer close(p.done)
 		ctx, cancel := context.WithTimeout(ctx, probeInterval)
 		defer cancel()
-		_, err := Token("").revision(ctx, m.conn)
+		_, err := Token("").revision(ctx, headers.PreferAcknowledged(m.conn))
 		p.code = status.Code(err)
 		if !m.observe(err) {
 			m.observe(nil) // a refused credential is an answer too

@@ -1,7 +1,7 @@
 // Package embedded runs Pemba inside a Go program, on a data directory that `pemba serve`
 // can open later. It opens no network port.
 //
-// Writes are durable when they return, and reads are fully consistent. Requests pass through
+// Writes are durable when they return, and later reads see them. Requests pass through
 // the same validation and limits as on a server, and their errors carry a gRPC status. A write
 // whose context ends can fail with client.ErrUnknownOutcome, which client.Settle resolves.
 //

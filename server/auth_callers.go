@@ -148,7 +148,7 @@ func (s *Server) findSession(ctx context.Context, token string) (*portal.Caller,
 		}
 		return c, c.Proof, nil
 	}
-	snap, err := s.backend.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+	snap, err := s.backend.Replica.Snapshot(ctx, replica.Consistency{Mode: replica.Acknowledged})
 	if err != nil {
 		return nil, "", err
 	}

@@ -56,6 +56,10 @@ type Call struct {
 	Lookup atomic.Pointer[slog.Attr]          // the cost of the lookup, if it was slow
 	Found  atomic.Pointer[decisionlog.Record] // of a lookup, for the decision log
 
+	// WritesData means that a success must be visible to later reads on every member.
+	WritesData bool
+	receipt    replica.Receipt
+
 	Committed atomic.Pointer[Written] // what an import has written so far
 	Deletions atomic.Pointer[Deletions]
 	Prepaid   atomic.Int64 // units of rate that its messages cost, less the relationships that it changed
@@ -121,6 +125,9 @@ func (c *CallContext) Value(key any) any {
 	}
 	if key == (replica.ArrivalKey{}) {
 		return &c.Call.Start
+	}
+	if key == (replica.ReceiptKey{}) {
+		return &c.Call.receipt
 	}
 	if key == (turnKey{}) {
 		return &c.Call.Turn

@@ -17,7 +17,7 @@ func (s *Backend) DefaultConsistency() *v1.Consistency {
 	if s.LocalReads {
 		return apiconv.MinimizeLatency
 	}
-	return apiconv.FullyConsistent
+	return apiconv.Acknowledged
 }
 
 // ConsistencyIn returns the consistency of a read of a store, or of the main schema if storeID is "".
@@ -87,7 +87,11 @@ func (s *Backend) storeView(ctx context.Context, snap *replica.Snapshot, state *
 
 // WithLatest runs f as long work, on a state that includes all acknowledged writes.
 func (s *Backend) WithLatest(ctx context.Context, storeID string, f func(*ReadView) error) error {
-	v, err := s.ReadViewIn(ctx, storeID, "", apiconv.FullyConsistent, nil)
+	consistency := apiconv.Acknowledged
+	if c := CallOf(ctx); c == nil || c.WritesData { // a write is planned on all that is committed
+		consistency = apiconv.FullyConsistent
+	}
+	v, err := s.ReadViewIn(ctx, storeID, "", consistency, nil)
 	if err != nil {
 		return err
 	}

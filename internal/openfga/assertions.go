@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
+	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
@@ -49,7 +50,7 @@ func (s *Service) WriteAssertions(ctx context.Context, r *fga.WriteAssertionsReq
 
 // ReadAssertions returns the assertions of a model.
 func (s *Service) ReadAssertions(ctx context.Context, r *fga.ReadAssertionsRequest) (*fga.ReadAssertionsResponse, error) {
-	v, err := s.openAt(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), true}, "", s.openCurrent)
+	v, err := s.openAt(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), replica.Acknowledged}, "", s.openCurrent)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"io"
 
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
+	"github.com/pemba-authz/pemba/internal/replica"
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/grpc/codes"
@@ -53,7 +54,7 @@ func (s *Service) WriteTuples(stream pembav1.StoreService_WriteTuplesServer) err
 	} else if err != nil {
 		return err
 	}
-	v, err := s.openCurrent(ctx, scope{store: first.StoreId, withModel: first.Model == "", consistent: true})
+	v, err := s.openCurrent(ctx, scope{store: first.StoreId, withModel: first.Model == "", mode: replica.FullyConsistent})
 	if err != nil {
 		return err
 	}

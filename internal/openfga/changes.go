@@ -35,7 +35,7 @@ func (s *Service) ReadChanges(ctx context.Context, r *fga.ReadChangesRequest) (*
 	if n := int(r.GetPageSize().GetValue()); n < 0 || n > s.limits.ChangesPage {
 		return nil, refuse(codes.InvalidArgument, "invalid ReadChangesRequest.PageSize: value must be inside range [1, %d] (--openfga-max-changes-page-size)", s.limits.ChangesPage)
 	}
-	v, err := s.openStore(ctx, r.GetStoreId())
+	v, err := s.readStore(ctx, r.GetStoreId())
 	if err != nil {
 		return nil, err
 	}

@@ -15,9 +15,9 @@ import (
 
 // Host is what the service needs from the node that it is a part of. Kinds and tuples have stored names.
 type Host interface {
-	// Snapshot returns a state that is fully consistent, or else at least as fresh as a
-	// token, or else the local one.
-	Snapshot(ctx context.Context, consistent bool, atLeast string) (*replica.Snapshot, error)
+	// Snapshot returns a state in the mode FullyConsistent, Acknowledged or MinimizeLatency.
+	// In each, it is at least as fresh as the token atLeast, which may be "".
+	Snapshot(ctx context.Context, mode replica.Mode, atLeast string) (*replica.Snapshot, error)
 
 	// Propose writes a transaction under an idempotency key, which may be "". The call's header
 	// cannot serve as the key, because one call may propose several transactions.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/lib/errtype"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
+	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
@@ -107,7 +108,7 @@ func (v *view) addModel(ctx context.Context, m *fga.AuthorizationModel, check *o
 
 // ReadAuthorizationModel returns a model as it was written.
 func (s *Service) ReadAuthorizationModel(ctx context.Context, r *fga.ReadAuthorizationModelRequest) (*fga.ReadAuthorizationModelResponse, error) {
-	v, err := s.openAt(ctx, scope{store: r.GetStoreId(), consistent: true}, "", s.openCurrent)
+	v, err := s.openAt(ctx, scope{store: r.GetStoreId(), mode: replica.Acknowledged}, "", s.openCurrent)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +123,7 @@ func (s *Service) ReadAuthorizationModels(ctx context.Context, r *fga.ReadAuthor
 	if err != nil {
 		return nil, err
 	}
-	v, err := s.openAt(ctx, scope{store: r.GetStoreId(), consistent: true}, "", s.openCurrent)
+	v, err := s.openAt(ctx, scope{store: r.GetStoreId(), mode: replica.Acknowledged}, "", s.openCurrent)
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ func (t *State) Models(ctx context.Context) ([]*schema.Schema, error) {
 	if t == nil {
 		return nil, nil
 	}
-	v, err := t.service.openCurrent(ctx, scope{store: t.ID, consistent: true})
+	v, err := t.service.openCurrent(ctx, scope{store: t.ID, mode: replica.FullyConsistent})
 	if err != nil {
 		return nil, err
 	}

@@ -32,7 +32,7 @@ func (s *Service) OpenQueries(ctx context.Context, storeID, modelID, token strin
 		}
 		snap.Close()
 	}
-	v, err := s.openAt(ctx, scope{storeID, true, modelID, s.consistent(ctx, fga.ConsistencyPreference_UNSPECIFIED)}, "", s.openAnswering)
+	v, err := s.openAt(ctx, scope{storeID, true, modelID, s.readMode(ctx, fga.ConsistencyPreference_UNSPECIFIED)}, "", s.openAnswering)
 	if err == nil && v.exact {
 		_ = grpc.SetHeader(ctx, metadata.Pairs(headers.At, v.revisionNumber())) // it fails only outside of a call, or when the caller has left
 	}

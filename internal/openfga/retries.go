@@ -74,7 +74,7 @@ func creationKey(ctx context.Context, r *fga.CreateStoreRequest) string {
 
 // createdBefore returns the store that an earlier attempt has created under a key, or else failure.
 func (s *Service) createdBefore(ctx context.Context, key string, failure error) (*fga.CreateStoreResponse, error) {
-	newest, err := s.host.Snapshot(ctx, true, "") // this member may not have applied that attempt yet
+	newest, err := s.host.Snapshot(ctx, replica.FullyConsistent, "") // this member may not have applied that attempt yet
 	if err != nil {
 		return nil, err
 	}

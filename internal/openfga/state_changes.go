@@ -63,7 +63,7 @@ func (t *State) Write(ctx context.Context, updates []store.TupleUpdate, metadata
 
 // Propose is Write for a transaction of tuples.
 func (t *State) Propose(ctx context.Context, tx store.Transaction) (replica.Result, error) {
-	v, err := t.service.openAnswering(ctx, scope{store: t.ID, consistent: true})
+	v, err := t.service.openAnswering(ctx, scope{store: t.ID, mode: replica.FullyConsistent})
 	if err != nil {
 		return replica.Result{}, err
 	}

@@ -49,7 +49,7 @@ func (s *Service) create(ctx context.Context, id string, doc storeDocument, idem
 
 // GetStore returns the name and the times of a store.
 func (s *Service) GetStore(ctx context.Context, r *fga.GetStoreRequest) (*fga.GetStoreResponse, error) {
-	v, err := s.openStore(ctx, r.GetStoreId())
+	v, err := s.readStore(ctx, r.GetStoreId())
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func (s *Service) ListStores(ctx context.Context, r *fga.ListStoresRequest) (*fg
 	if err != nil {
 		return nil, err
 	}
-	snap, err := s.host.Snapshot(ctx, true, "")
+	snap, err := s.host.Snapshot(ctx, replica.Acknowledged, "")
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
 	"github.com/pemba-authz/pemba/internal/lib/errtype"
+	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/request/decisionlog"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -16,7 +17,7 @@ import (
 
 // DescribeStore returns the number of a store's tuples, and a model as text.
 func (s *Service) DescribeStore(ctx context.Context, r *pembav1.DescribeStoreRequest) (*pembav1.DescribeStoreResponse, error) {
-	v, err := s.openStore(ctx, r.GetStoreId())
+	v, err := s.readStore(ctx, r.GetStoreId())
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +57,7 @@ func (s *Service) Explain(ctx context.Context, r *pembav1.ExplainCheckRequest) (
 	if err != nil {
 		return nil, err
 	}
-	v, err := s.openAt(ctx, scope{r.GetStoreId(), true, r.GetModelId(), true}, r.GetAt(), s.openAnswering)
+	v, err := s.openAt(ctx, scope{r.GetStoreId(), true, r.GetModelId(), replica.Acknowledged}, r.GetAt(), s.openAnswering)
 	if err != nil {
 		return nil, err
 	}

@@ -26,8 +26,11 @@ func (s *Service) Write(ctx context.Context, r *fga.WriteRequest) (*fga.WriteRes
 	// A model never changes, so only the search for the newest has to be consistent. So has the search
 	// for an attempt with another model, which the log would not recognize.
 	keyed := keyedWrite(ctx, r)
-	consistent := r.GetAuthorizationModelId() == "" || keyed != nil
-	v, err := s.openCurrent(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), consistent})
+	mode := replica.MinimizeLatency
+	if r.GetAuthorizationModelId() == "" || keyed != nil {
+		mode = replica.FullyConsistent
+	}
+	v, err := s.openCurrent(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), mode})
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +178,7 @@ func couldBeUser(text string) bool {
 
 // Read lists the stored tuples that match a filter.
 func (s *Service) Read(ctx context.Context, r *fga.ReadRequest) (*fga.ReadResponse, error) {
-	v, err := s.openAt(ctx, scope{store: r.GetStoreId(), consistent: s.consistent(ctx, r.GetConsistency())}, "", s.openCurrent)
+	v, err := s.openAt(ctx, scope{store: r.GetStoreId(), mode: s.readMode(ctx, r.GetConsistency())}, "", s.openCurrent)
 	if err != nil {
 		return nil, err
 	}

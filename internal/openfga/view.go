@@ -62,10 +62,10 @@ type view struct {
 
 // scope says what to open.
 type scope struct {
-	store      string
-	withModel  bool
-	model      string // "" for the newest
-	consistent bool
+	store     string
+	withModel bool
+	model     string       // "" for the newest
+	mode      replica.Mode // see Host.Snapshot
 }
 
 // query is a request that is answered by a model.
@@ -76,30 +76,44 @@ type query interface {
 }
 
 func (s *Service) openQuery(ctx context.Context, r query) (*view, error) {
-	return s.openAt(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), s.consistent(ctx, r.GetConsistency())}, "", s.openAnswering)
+	return s.openAt(ctx, scope{r.GetStoreId(), true, r.GetAuthorizationModelId(), s.readMode(ctx, r.GetConsistency())}, "", s.openAnswering)
 }
 
-// consistent reports whether a read must see every acknowledged write. That is the default,
-// because OpenFGA's servers share one database. Pemba-At-Least counts as a preference.
-func (s *Service) consistent(ctx context.Context, p fga.ConsistencyPreference) bool {
-	if p == fga.ConsistencyPreference_UNSPECIFIED {
-		return !s.config.LocalReads && header(ctx, headers.AtLeast) == ""
+// readMode returns the mode of a query. By default it sees every acknowledged write, because
+// OpenFGA's servers share one database. Pemba-At-Least counts as a preference.
+func (s *Service) readMode(ctx context.Context, p fga.ConsistencyPreference) replica.Mode {
+	switch p {
+	case fga.ConsistencyPreference_MINIMIZE_LATENCY:
+		return replica.MinimizeLatency
+	case fga.ConsistencyPreference_UNSPECIFIED:
+		if s.config.LocalReads || header(ctx, headers.AtLeast) != "" {
+			return replica.MinimizeLatency
+		}
+		return replica.Acknowledged
 	}
-	return p != fga.ConsistencyPreference_MINIMIZE_LATENCY
+	if headers.PrefersAcknowledged(ctx) {
+		return replica.Acknowledged
+	}
+	return replica.FullyConsistent
 }
 
-// openStore and openModel are for calls whose clients cannot ask for consistency.
+// readStore is for reads whose clients cannot ask for consistency.
+func (s *Service) readStore(ctx context.Context, id string) (*view, error) {
+	return s.openCurrent(ctx, scope{store: id, mode: replica.Acknowledged})
+}
+
+// openStore and openModel are for writes, which are planned on all that is committed.
 func (s *Service) openStore(ctx context.Context, id string) (*view, error) {
-	return s.openCurrent(ctx, scope{store: id, consistent: true})
+	return s.openCurrent(ctx, scope{store: id, mode: replica.FullyConsistent})
 }
 
 func (s *Service) openModel(ctx context.Context, storeID, modelID string) (*view, error) {
-	return s.openCurrent(ctx, scope{storeID, true, modelID, true})
+	return s.openCurrent(ctx, scope{storeID, true, modelID, replica.FullyConsistent})
 }
 
 // openCurrent opens the present state. See openAt for the calls that can use an earlier one.
 func (s *Service) openCurrent(ctx context.Context, want scope) (*view, error) {
-	snap, err := s.host.Snapshot(ctx, want.consistent, header(ctx, headers.AtLeast))
+	snap, err := s.host.Snapshot(ctx, want.mode, header(ctx, headers.AtLeast))
 	if err != nil {
 		return nil, err
 	}
@@ -111,8 +125,8 @@ func (s *Service) openCurrent(ctx context.Context, want scope) (*view, error) {
 		return v, nil
 	}
 	snap.Close()
-	if !want.consistent && isNotFound(err) { // it may have been created a moment ago, on another node
-		want.consistent = true
+	if want.mode == replica.MinimizeLatency && isNotFound(err) { // it may have been created a moment ago, on another node
+		want.mode = replica.Acknowledged
 		return s.openCurrent(ctx, want)
 	}
 	return nil, err

@@ -59,7 +59,7 @@ func (s *Service) tokenAt(ctx context.Context, text string) (string, error) {
 	if m.Token != "" {
 		return m.Token, nil
 	}
-	head, err := s.host.Snapshot(ctx, true, "")
+	head, err := s.host.Snapshot(ctx, replica.FullyConsistent, "")
 	if err != nil {
 		return "", err
 	}

@@ -188,6 +188,9 @@ func (p *Portal) attempt(ctx context.Context, answer any, plan func(v *view, a *
 		return outcome{}, false, err
 	}
 	if before.same(v.caller) {
+		if err := p.replica.ConfirmWrite(ctx); err != nil {
+			return outcome{}, false, err
+		}
 		written, err := v.answered(ctx, before, answer)
 		return outcome{Written: written, again: true, revision: before.version}, false, err
 	}
@@ -203,6 +206,9 @@ func (p *Portal) attempt(ctx context.Context, answer any, plan func(v *view, a *
 		}
 	}
 	if a.unchanged {
+		if err := p.replica.ConfirmWrite(ctx); err != nil {
+			return outcome{}, false, err
+		}
 		done.Written = &portalv1.Written{WrittenAt: v.token(), Effects: v.resultEffects(ctx, a.report, 0, a.effects)}
 		return done, false, nil
 	}

@@ -72,7 +72,7 @@ type auditExport struct {
 
 // page returns the next lines. It fails if the caller may no longer read the log.
 func (x *auditExport) page(ctx context.Context, first bool) (lines []string, err error) {
-	v, err := x.newest(ctx)
+	v, err := x.acknowledged(ctx)
 	if err != nil {
 		return nil, err
 	}

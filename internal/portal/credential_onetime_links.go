@@ -274,7 +274,7 @@ func (s *sessionService) RequestLink(_ context.Context, r *portalv1.RequestLinkR
 
 // InspectLink returns whom a link belongs to.
 func (s *sessionService) InspectLink(ctx context.Context, r *portalv1.InspectLinkRequest) (*portalv1.InspectLinkResponse, error) {
-	v, err := s.newest(ctx)
+	v, err := s.acknowledged(ctx)
 	if err != nil {
 		return nil, err
 	}

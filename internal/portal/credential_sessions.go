@@ -29,7 +29,7 @@ var ErrEnded = &Error{Code: NotSignedIn, Msg: "the session has ended: sign in ag
 // once. address is where the call comes from. The caller must fill in the other fields
 // that describe the request.
 func (p *Portal) SignedIn(ctx context.Context, token, address string) (*Caller, error) {
-	v, err := p.newest(ctx)
+	v, err := p.acknowledged(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ const adminRole = "admin"
 // services: it has ended, or lacks a required second factor. Otherwise the call counts as
 // use of the session, unless ctx is passive.
 func (p *Portal) Lasts(ctx context.Context, c *Caller) error {
-	v, err := p.newest(ctx)
+	v, err := p.acknowledged(ctx)
 	if err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func (p *Portal) Lasts(ctx context.Context, c *Caller) error {
 
 // IdleTimeout returns how long the sessions of a company may be unused.
 func (p *Portal) IdleTimeout(ctx context.Context, company string) (time.Duration, error) {
-	v, err := p.newest(ctx)
+	v, err := p.acknowledged(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -175,7 +175,7 @@ const (
 
 // Reach returns how far a person who is signed in may use the installation.
 func (p *Portal) Reach(ctx context.Context, c *Caller) (Reach, error) {
-	v, err := p.newest(ctx)
+	v, err := p.acknowledged(ctx)
 	if err != nil {
 		return ReachNone, err
 	}

@@ -96,7 +96,7 @@ func (v *view) empty(ctx context.Context) (bool, error) {
 // GetFirstRun reports whether the installation still has no company, and otherwise what the
 // sign-in page is for.
 func (s *sessionService) GetFirstRun(ctx context.Context, r *portalv1.GetFirstRunRequest) (*portalv1.GetFirstRunResponse, error) {
-	v, err := s.newest(ctx)
+	v, err := s.acknowledged(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -236,7 +236,7 @@ func (s *sessionService) ChangePassword(ctx context.Context, r *portalv1.ChangeP
 
 // myAccount returns the account of the caller.
 func (p *Portal) myAccount(ctx context.Context) (*account, error) {
-	v, err := p.newest(ctx)
+	v, err := p.acknowledged(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -94,7 +94,7 @@ type DirectoryGroupQuery struct {
 // Groups returns the groups that a query selects, in the order of their ids, without
 // the first skip, and how many there are.
 func (r *Directory) Groups(ctx context.Context, q DirectoryGroupQuery, skip, most int) (page []*DirectoryGroup, total int, err error) {
-	v, err := r.portal.newest(ctx)
+	v, err := r.portal.acknowledged(ctx)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -167,7 +167,7 @@ func (v *view) directoryGroup(id string) (*DirectoryGroup, groupDoc, store.Revis
 
 // Group returns one group with its members.
 func (r *Directory) Group(ctx context.Context, id string) (*DirectoryGroup, error) {
-	v, err := r.portal.newest(ctx)
+	v, err := r.portal.acknowledged(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -140,7 +140,7 @@ func (v *view) findDirectoryUser(id string) (*DirectoryUser, error) {
 
 // User returns one user.
 func (r *Directory) User(ctx context.Context, id string) (*DirectoryUser, error) {
-	v, err := r.portal.newest(ctx)
+	v, err := r.portal.acknowledged(ctx)
 	if err != nil {
 		return nil, err
 	}

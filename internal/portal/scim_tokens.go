@@ -226,7 +226,7 @@ func (p *Portal) ScimCaller(ctx context.Context, token string) (*Caller, error) 
 	if !ok || !strings.HasPrefix(token, scimPrefix) || engine.CheckObjectID(id) != nil {
 		return nil, errScimToken
 	}
-	v, err := p.newest(ctx)
+	v, err := p.acknowledged(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -74,7 +74,7 @@ type authTimeDoc struct {
 // AuthTime returns when the caller last presented credentials. If their provider did not say, it is
 // the start of the session: a service that sends max_age refuses a token without a time.
 func (p *Portal) AuthTime(ctx context.Context, c *Caller) (time.Time, error) {
-	v, err := p.newest(ctx)
+	v, err := p.acknowledged(ctx)
 	if err != nil {
 		return time.Time{}, err
 	}

@@ -54,11 +54,16 @@ func (p *Portal) read(ctx context.Context) (*view, error) {
 			return v, err
 		}
 	}
-	return p.newest(ctx)
+	return p.acknowledged(ctx)
 }
 
-// newest returns the newest acknowledged state. Without a leader it fails, because this node may
-// have missed a deactivation.
+// acknowledged returns a state with every acknowledged write. Without a leader it fails, because
+// this node may have missed a deactivation.
+func (p *Portal) acknowledged(ctx context.Context) (*view, error) {
+	return p.readAt(ctx, replica.Consistency{Mode: replica.Acknowledged})
+}
+
+// newest also waits for the writes that are only committed. It is for the steps of a write.
 func (p *Portal) newest(ctx context.Context) (*view, error) {
 	return p.readAt(ctx, replica.Consistency{Mode: replica.FullyConsistent})
 }

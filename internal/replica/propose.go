@@ -172,7 +172,11 @@ func (r *Replica) propose(ctx context.Context, c *command) (*applied, error) {
 	if format, version := c.format(), r.version(); int(format) > max(version, minFormat) && c.kind != kindVersion {
 		return nil, needsVersion(int(format), version)
 	}
-	return r.retryUntilKnown(ctx, data, c.asWrite(len(data)), c.proposalID.session != 0)
+	a, err := r.retryUntilKnown(ctx, data, c.asWrite(len(data)), c.proposalID.session != 0)
+	if err == nil && a.refusal == nil {
+		receiptOf(ctx).noteApplied()
+	}
+	return a, err
 }
 
 // inDoubt is the error of a proposal that may still have been applied.

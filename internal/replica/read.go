@@ -14,7 +14,8 @@ type Mode uint8
 
 const (
 	MinimizeLatency Mode = iota // the local state
-	FullyConsistent             // everything that any node had acknowledged when the read began
+	Acknowledged                // every write that any member had acknowledged when the read began
+	FullyConsistent             // also everything that any member had shown by then, so it is linearizable
 	AtLeastAsFresh              // the revision of the token, or a newer one
 	AtExactSnapshot             // exactly the revision of the token
 )
@@ -84,6 +85,8 @@ func (r *Replica) consistentSnapshot(ctx context.Context, c Consistency) (*Snaps
 	var err error
 	switch c.Mode {
 	case MinimizeLatency:
+	case Acknowledged:
+		err = r.reads.catchUp(ctx, allAcknowledged)
 	case FullyConsistent:
 		err = r.reads.newest(ctx)
 	case AtLeastAsFresh, AtExactSnapshot:

@@ -21,6 +21,9 @@ import (
 //  3. A majority confirms that it still leads, so no later leader has committed more (reads.Quorum).
 //  4. This node waits until it has applied that index (catchUp, in read_barrier_staleness.go).
 //
+// An Acknowledged read takes the leader's head in step 2, and so waits for no entry that the leader
+// has yet to apply. acknowledge.go says why that suffices.
+//
 // Its only locks are those of package reads.
 type readBarrier struct {
 	config    *Config
@@ -33,8 +36,8 @@ type readBarrier struct {
 	reportLag func(store.Revision) // called if a revision takes long to apply
 
 	confirmations     reads.Batches // on the leader: confirms its term
-	readRequests      reads.Batches // on a follower: asks the leader, for consistent reads
-	freshnessRequests reads.Batches // the same for read_barrier_staleness.go
+	readRequests      reads.Batches // on a follower: asks the leader for allVisible
+	freshnessRequests reads.Batches // the same for allAcknowledged
 	applied           atomic.Uint64 // the last entry that is completely applied
 	headWaiters       *reads.Waiters
 	pressure          readPressure
@@ -61,8 +64,8 @@ const (
 	// A follower may apply an entry before the leader does, so the leader's commit index counts.
 	allVisible readLevel = false
 
-	// allAcknowledged is every write that has succeeded, which bounds staleness. The leader applies
-	// a write before it acknowledges it, so its head suffices, however many entries are queued.
+	// allAcknowledged is every write that has succeeded. The leader applies a write before any
+	// member acknowledges it, so its head suffices, however many entries are queued.
 	allAcknowledged readLevel = true
 )
 
@@ -93,7 +96,7 @@ func (b *readBarrier) readIndex(ctx context.Context, level readLevel) (store.Rev
 			if ctx.Err() != nil {
 				return 0, ctx.Err()
 			}
-			return 0, b.whyNoIndex(last)
+			return 0, b.whyNoIndex(last, level)
 		case <-b.life.stop:
 			return 0, ErrClosed
 		}
@@ -101,16 +104,16 @@ func (b *readBarrier) readIndex(ctx context.Context, level readLevel) (store.Rev
 }
 
 // whyNoIndex explains a read that has waited in vain. last is nil if no attempt has failed.
-func (b *readBarrier) whyNoIndex(last *UnavailableError) error {
+func (b *readBarrier) whyNoIndex(last *UnavailableError, level readLevel) error {
 	switch {
 	case last != nil:
 		return last
 	case b.fresh.Age() >= b.config.progressTimeout():
 		return errNoLeader(nil)
-	case b.node.established.Load() || b.leaderHasBacklog():
+	case level == allVisible && (b.node.established.Load() || b.leaderHasBacklog()):
 		return &UnavailableError{Msg: "the leader is still applying earlier writes, which a fully consistent read must see", RetryAfter: time.Second, Queued: true}
 	}
-	return &UnavailableError{Msg: "the leader did not respond in time for a fully consistent read, although it has just answered other requests; a connection to it may be losing packets", RetryAfter: time.Second, Queued: true}
+	return &UnavailableError{Msg: "the leader did not respond in time for a consistent read, although it has just answered other requests; a connection to it may be losing packets", RetryAfter: time.Second, Queued: true}
 }
 
 // leaderHasBacklog reports whether the leader, when it last responded, had yet to apply committed entries.

@@ -28,6 +28,16 @@ var patches = []planted.Patch{
 	{Dir: "internal/replica", Old: "c.SnapshotEvery = 16_384", New: fmt.Sprintf(lowThresholds, logKept)},
 }
 
+// unevenApply delays some batches of the state machine, so that followers often apply an entry
+// before the leader, and the reverse. Only then do the consistency modes differ.
+var unevenApply = planted.Patch{Dir: "internal/replica", Old: "m.gate.Applying(true)", New: `if os.Getenv("` + unevenEnv + `") != "" && time.Now().UnixMicro()%16 == 0 {
+		time.Sleep(30 * time.Millisecond)
+	}
+	m.gate.Applying(true)`}
+
+// unevenEnv turns unevenApply on.
+const unevenEnv = "PEMBA_CHAOS_UNEVEN"
+
 // logKept is how many entries are kept at least, and when there are as many more
 // they are cut.
 const logKept = 200
@@ -86,7 +96,7 @@ func TestMain(m *testing.M) {
 func build(t testing.TB, s setting) string {
 	t.Helper()
 	name := "pemba"
-	patched := patches
+	patched := append([]planted.Patch{unevenApply}, patches...)
 	switch {
 	case s.plain:
 		name += "-plain"

@@ -59,6 +59,7 @@ func (h *history) check() objections {
 	log := h.checkWatches(&o)
 	h.checkAcknowledged(&o, log)
 	h.checkFresh(&o, log)
+	h.checkDefault(&o)
 	h.checkStale(&o)
 	h.checkTokens(&o)
 	h.checkHashes(&o)

@@ -49,6 +49,7 @@ type setting struct {
 	stale   time.Duration // --max-staleness; 0: what the program has
 
 	slowDisks bool // the syncs of each node can be delayed
+	uneven    bool // see unevenApply
 	replicas  int  // how many of the last nodes are read replicas, which start after the founders
 	older     int  // how many of the first nodes run the last release
 }
@@ -107,6 +108,9 @@ func newCluster(t testing.TB, s setting) *cluster {
 	}
 	for i, n := range c.nodes {
 		n.args = append(n.args, c.joining(i, s.founded)...)
+		if s.uneven {
+			n.env = append(n.env, unevenEnv+"=true")
+		}
 	}
 	c.gauges = watchGauges(t, c)
 	for _, n := range c.nodes[:s.founded] {

@@ -6,11 +6,14 @@
 //
 //   - linear: writes and fully consistent reads of each key fit into one order
 //     that agrees with the clock (porcupine).
+//   - default: a read that names no consistency has every write that was
+//     acknowledged before it began, by any node.
 //   - acknowledged: what was acknowledged is in the log of changes exactly once,
 //     at the revision of its token; what was refused is not in it.
 //   - fresh: an answer is the answer of the revision that it names, which is not
-//     older than was asked for; and nobody was shown a secret that was added
-//     after they were removed.
+//     older than was asked for, nor, if it is fully consistent, than an earlier
+//     such answer; and nobody was shown a secret that was added after they were
+//     removed.
 //   - stale: no answer lacks what was acknowledged longer before the question than
 //     --max-staleness, unless an exact revision was asked for.
 //   - stalls: while the disk of one node hangs, the others take writes.

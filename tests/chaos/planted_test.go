@@ -25,6 +25,8 @@ func TestPlanted(t *testing.T) {
 		{"deaf_disk", 3, []string{"stalls"}, hangLeader},           // nobody notices that the disk of the leader hangs
 		{"any_age", 3, []string{"stale"}, cutOffFollower},          // nobody looks at how old an answer is
 		{"read_stale", 3, []string{"linear"}, nil},                 // a follower answers fully consistent reads from what it has
+		{"read_unapplied", 3, []string{"fresh"}, nil},              // a fully consistent read has only what was acknowledged
+		{"default_stale", 3, []string{"default"}, nil},             // a default read does not ask the leader
 		{"lost_retry", 1, []string{"acknowledged"}, nil},           // a repeat with an idempotency key is applied again
 		{"lost_entry", 3, []string{"acknowledged", "hashes"}, nil}, // an entry is acknowledged, and one member does not apply it
 		{"stale_cache", 1, []string{"fresh"}, nil},                 // a set is answered from the cache after a deletion
@@ -33,7 +35,7 @@ func TestPlanted(t *testing.T) {
 	} {
 		t.Run(c.bug, func(t *testing.T) {
 			r := round{
-				setting: setting{nodes: c.nodes, bug: c.bug, args: stallArgs, stale: staleLimit}, seed: seedOf(t), course: c.course,
+				setting: setting{nodes: c.nodes, bug: c.bug, args: stallArgs, stale: staleLimit, uneven: c.bug == "read_unapplied"}, seed: seedOf(t), course: c.course,
 				writers: 6, readers: 6, streams: 15, limit: 2 * time.Minute,
 			}
 			if c.bug == "deaf_disk" {

@@ -116,7 +116,7 @@ func TestLong(t *testing.T) {
 // bad is the setting in which everything can happen.
 func bad(nodes int) setting {
 	return setting{
-		nodes: nodes, args: append([]string{"--retention-revisions", "5000", "--min-free-disk", strconv.Itoa(diskMin)}, stallArgs...), skewed: true, disks: true, stale: staleLimit,
+		nodes: nodes, args: append([]string{"--retention-revisions", "5000", "--min-free-disk", strconv.Itoa(diskMin)}, stallArgs...), skewed: true, disks: true, uneven: true, stale: staleLimit,
 	}
 }
 

@@ -270,7 +270,7 @@ func (k *worker) ask(ctx context.Context, o *operation, node int) {
 	}
 }
 
-var modes = []mode{modeDefault, modeLatency, modeFull, modeFull, modeLeast, modeExact}
+var modes = []mode{modeDefault, modeDefault, modeLatency, modeFull, modeFull, modeLeast, modeExact}
 
 // read asks a node for something.
 func (k *worker) read(ctx context.Context) {

@@ -23,6 +23,9 @@ func ToConsistency(c *v1.Consistency) (replica.Consistency, error) {
 	if c == nil {
 		return replica.Consistency{Mode: replica.MinimizeLatency}, nil
 	}
+	if c == Acknowledged {
+		return replica.Consistency{Mode: replica.Acknowledged}, nil
+	}
 	switch r := c.Requirement.(type) {
 	case *v1.Consistency_MinimizeLatency:
 		if !r.MinimizeLatency {

@@ -35,8 +35,12 @@ func ToCheck(r checkParts) (CheckQuestion, error) {
 	return CheckQuestion{resource, r.GetPermission(), subject}, err
 }
 
-// FullyConsistent is the consistency that includes all earlier writes.
+// FullyConsistent is the consistency of a linearizable read.
 var FullyConsistent = &v1.Consistency{Requirement: &v1.Consistency_FullyConsistent{FullyConsistent: true}}
+
+// Acknowledged is the default consistency: see replica.Acknowledged. SpiceDB's message has no field
+// for it, so ToConsistency recognizes this pointer. A copy is fully consistent, which is only slower.
+var Acknowledged = &v1.Consistency{Requirement: &v1.Consistency_FullyConsistent{FullyConsistent: true}}
 
 // MinimizeLatency asks for the node's local state, whatever the default. It must not be changed.
 var MinimizeLatency = &v1.Consistency{Requirement: &v1.Consistency_MinimizeLatency{MinimizeLatency: true}}

@@ -27,7 +27,7 @@ var passedHeaders = func() map[string]string {
 	ordinary := []string{
 		"x-request-id", "traceparent", "tracestate", headers.IdempotencyKey, headers.Suspend, headers.Unordered, headers.AtLeast,
 		headers.AllowGain, headers.AllowRemaining, headers.ChangeID, headers.ChangePart, headers.Heartbeats, headers.Passive,
-		headers.OnBehalfOf, headers.Reason,
+		headers.OnBehalfOf, headers.Reason, headers.Prefer,
 	}
 	names := map[string]string{"User-Agent": HTTPUserAgent}
 	for _, name := range slices.Concat(ordinary, selectorHeaders) {

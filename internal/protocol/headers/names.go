@@ -11,6 +11,9 @@ const (
 	// At selects an earlier state of a store. The response confirms it with the revision number.
 	At = "pemba-at"
 
+	// Prefer has preferences, which a server may ignore (RFC 7240). See PreferAcknowledged.
+	Prefer = "prefer"
+
 	// ZedToken, in a store's response, is the token of the revision that was read or written.
 	ZedToken = "pemba-zed-token"
 

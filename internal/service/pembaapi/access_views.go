@@ -70,7 +70,7 @@ func (s *accessService) openViews(ctx context.Context, r *pembav1.CompareAccessR
 	if r.Cursor != "" {
 		return s.resumeViews(ctx, r)
 	}
-	from := cmp.Or(r.Consistency, apiconv.FullyConsistent)
+	from := cmp.Or(r.Consistency, apiconv.Acknowledged)
 	if r.GetRevision() == nil {
 		view, err := s.ReadViewIn(ctx, r.StoreId, r.ModelId, from, r.Context)
 		return &accessViews{before: view, after: view}, err

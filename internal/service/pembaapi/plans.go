@@ -44,7 +44,7 @@ func (s *accessService) PlanWrite(ctx context.Context, r *pembav1.PlanWriteReque
 	if r.SkipRefused && !proto.Equal(r.Write, &pembav1.ProposedWrite{Updates: r.Write.GetUpdates()}) {
 		return nil, apiconv.Invalid("skip_refused applies only to a write that has nothing but updates")
 	}
-	v, err := s.NewReadView(ctx, cmp.Or(r.Consistency, apiconv.FullyConsistent), nil)
+	v, err := s.NewReadView(ctx, cmp.Or(r.Consistency, apiconv.Acknowledged), nil)
 	if err != nil {
 		return nil, err
 	}

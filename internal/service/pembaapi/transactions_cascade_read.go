@@ -37,7 +37,7 @@ func readCascade(ctx context.Context, runner *largechange.Runner, storeID string
 	if err != nil {
 		return err
 	}
-	v, err := runner.ReadViewIn(ctx, storeID, "", cmp.Or(r.Consistency, apiconv.FullyConsistent), nil)
+	v, err := runner.ReadViewIn(ctx, storeID, "", cmp.Or(r.Consistency, apiconv.Acknowledged), nil)
 	if err != nil {
 		return err
 	}

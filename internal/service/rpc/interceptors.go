@@ -110,6 +110,7 @@ func (s *Server) identify(ctx context.Context, method string) (context.Context, 
 	c.Call.From = throttle.PeerAddr(ctx, s.backend.TrustedProxies)
 	p := PolicyOf(method)
 	c.Call.ClockAware = p.Has(ClockAware)
+	c.Call.WritesData = p.Has(Writes) && writesData(method)
 	if p.Role != RoleNone && !isOperational(method) { // probes and progress reports never cease
 		cpushare.NoteRequest(c.Call.Start)
 	}
@@ -218,6 +219,9 @@ func (s *Server) takeMessage(ctx context.Context, req any, info *grpc.UnaryServe
 		resp, err = next(ctx, req)
 	}
 	if err == nil {
+		err = s.confirmWrite(ctx, c)
+	}
+	if err == nil {
 		countItems(s.backend.Metrics, resp)
 	}
 	s.callers.Settle(c, err)
@@ -236,8 +240,8 @@ func (s *Server) checkMessage(ctx context.Context, c *backend.Call, req any) err
 	if err == nil {
 		err = s.callers.Admit(ctx, c, req)
 	}
-	if err == nil && !s.backend.StaleReads {
-		makeConsistent(req)
+	if err == nil {
+		s.setConsistency(ctx, req)
 	}
 	if err == nil && c != nil {
 		err = s.awaitAtLeast(ctx, c.Method)
@@ -275,6 +279,9 @@ func (s *Server) refuseStaleCopy(ctx context.Context, c *backend.Call, req any) 
 func (s *Server) validateStream(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 	stream := &validatingStream{ServerStream: ss, server: s}
 	err := next(srv, stream)
+	if err == nil {
+		err = s.confirmWrite(ss.Context(), backend.CallOf(ss.Context()))
+	}
 	s.callers.Settle(backend.CallOf(ss.Context()), err)
 	if stream.admitted && OutOfScope(err) {
 		s.callers.Count(backend.CallOf(ss.Context()), err)

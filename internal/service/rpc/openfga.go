@@ -46,8 +46,8 @@ func (h openFGAHost) Checked(batch bool, answer engine.Answer, err error) {
 	h.backend.Checked(method, answer, err)
 }
 
-func (h openFGAHost) Snapshot(ctx context.Context, consistent bool, atLeast string) (*replica.Snapshot, error) {
-	if consistent && strings.HasPrefix(atLeast, sourcestate.TokenPrefix) { // that commit may not be in the log yet
+func (h openFGAHost) Snapshot(ctx context.Context, mode replica.Mode, atLeast string) (*replica.Snapshot, error) {
+	if mode != replica.MinimizeLatency && strings.HasPrefix(atLeast, sourcestate.TokenPrefix) { // that commit may not be in the log yet
 		snap, err := h.backend.Snapshot(ctx, atLeastAsFresh(atLeast))
 		if err != nil {
 			return nil, err
@@ -55,7 +55,9 @@ func (h openFGAHost) Snapshot(ctx context.Context, consistent bool, atLeast stri
 		snap.Close()
 	}
 	switch {
-	case consistent:
+	case mode == replica.Acknowledged:
+		return h.backend.Snapshot(ctx, apiconv.Acknowledged)
+	case mode == replica.FullyConsistent:
 		return h.backend.Snapshot(ctx, apiconv.FullyConsistent)
 	case atLeast != "":
 		return h.backend.Snapshot(ctx, atLeastAsFresh(atLeast))

@@ -34,7 +34,7 @@ func (e *experimentalService) ExperimentalCountRelationships(ctx context.Context
 	if err := checkCounterName(r.Name); err != nil {
 		return nil, err
 	}
-	a, err := e.NewReadView(ctx, apiconv.FullyConsistent, nil)
+	a, err := e.NewReadView(ctx, apiconv.Acknowledged, nil)
 	if err != nil {
 		return nil, err
 	}

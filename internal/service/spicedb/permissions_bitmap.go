@@ -73,7 +73,7 @@ type countService struct {
 // ExperimentalCountRelationshipsByFilter counts the relationships that a filter selects
 // and that have not expired.
 func (s *countService) ExperimentalCountRelationshipsByFilter(ctx context.Context, r *materialize.ExperimentalCountRelationshipsByFilterRequest) (*materialize.ExperimentalCountRelationshipsByFilterResponse, error) {
-	a, err := s.NewReadView(ctx, &v1.Consistency{Requirement: &v1.Consistency_FullyConsistent{FullyConsistent: true}}, nil)
+	a, err := s.NewReadView(ctx, apiconv.Acknowledged, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	materialize "github.com/authzed/authzed-go/proto/authzed/api/materialize/v0"
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -75,7 +74,7 @@ func (s *answersService) WatchPermissions(r *materialize.WatchPermissionsRequest
 // watched returns the permissions of a request, which the cluster has to follow. One that
 // can hold everybody has to be followed with wildcards.
 func (s *answersService) watched(ctx context.Context, all []*materialize.WatchedPermission) (permsets.List, error) {
-	a, err := s.NewReadView(ctx, &v1.Consistency{Requirement: &v1.Consistency_FullyConsistent{FullyConsistent: true}}, nil)
+	a, err := s.NewReadView(ctx, apiconv.Acknowledged, nil)
 	if err != nil {
 		return nil, err
 	}

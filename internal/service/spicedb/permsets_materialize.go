@@ -131,7 +131,7 @@ func (s *materializeService) listedAt(ctx context.Context, r *materialize.Lookup
 	if r.OptionalStartingAfterCursor != nil {
 		token = r.OptionalStartingAfterCursor.Token
 	}
-	c := replica.Consistency{Mode: replica.FullyConsistent}
+	c := replica.Consistency{Mode: replica.Acknowledged}
 	if token != nil {
 		c = replica.Consistency{Mode: replica.AtExactSnapshot, Token: token.Token}
 	}

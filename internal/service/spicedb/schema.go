@@ -31,7 +31,7 @@ func newSchemaService(s *API) *schemaService {
 
 // ReadSchema returns the newest schema in its canonical form.
 func (s *schemaService) ReadSchema(ctx context.Context, _ *v1.ReadSchemaRequest) (*v1.ReadSchemaResponse, error) {
-	snap, err := s.Replica.AnyClock().Snapshot(ctx, replica.Consistency{Mode: replica.FullyConsistent})
+	snap, err := s.Replica.AnyClock().Snapshot(ctx, replica.Consistency{Mode: replica.Acknowledged})
 	if err != nil {
 		return nil, err
 	}

@@ -56,7 +56,7 @@ func (s *API) WatchIn(storeID string, r *v1.WatchRequest, stream grpc.ServerStre
 	}
 	var consistency *v1.Consistency
 	if storeID != "" { // it may just have been created on another member
-		consistency = apiconv.FullyConsistent
+		consistency = apiconv.Acknowledged
 	}
 	a, err := s.ReadViewIn(stream.Context(), storeID, "", consistency, nil)
 	if err != nil {

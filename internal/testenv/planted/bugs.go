@@ -197,6 +197,16 @@ var bugs = []Patch{
 		"internal/replica", `if err == nil && level == allVisible {`,
 		`if err == nil && level == allVisible && plantedBug != "read_unapplied" {`,
 	},
+	{ // a default read returns the local state
+		"internal/replica", `err = r.reads.catchUp(ctx, allAcknowledged)`,
+		`if plantedBug != "default_stale" {
+			err = r.reads.catchUp(ctx, allAcknowledged)
+		}`,
+	},
+	{ // a write that proposes nothing succeeds before the leader has applied what it found
+		"internal/replica", `if receipt.isApplied() {`,
+		`if receipt.isApplied() || plantedBug == "write_unconfirmed" {`,
+	},
 	{ // an import streams touches that change a caveat or an expiration
 		"internal/backend/largechange", `len(bulk.KindsWithTraits(s)) == 0`,
 		`(len(bulk.KindsWithTraits(s)) == 0 || plantedBug == "streamed_traits")`,

@@ -32,6 +32,8 @@ func TestShortTestsFindBugs(t *testing.T) {
 		"internal/replica": {
 			"read_non_voters":   "TestReadIgnoresEarlierResponses",
 			"read_unapplied":    "TestReadWaitsForCommitIndex",
+			"default_stale":     "TestAcknowledgedReadWaitsForAcknowledgedWrite",
+			"write_unconfirmed": "TestConfirmWrite",
 			"install_old_keys":  "TestSnapshotsCarryClientState",
 			"install_unsigned":  "TestSnapshotsCarryClientState",
 			"restart_unsigned":  "TestSnapshotsCarryClientState",

@@ -41,7 +41,7 @@ func assertionListCommand(a *cli.App) *cobra.Command {
 		Short: "List the sets of assertions by name",
 		Args:  cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+			return a.WithReader(c.Context(), func(cl *cli.Client) error {
 				out := a.List("name", "assertions", "description", "version", "fault")
 				return errors.Join(printSets(c.Context(), a, cl, out), out.Close())
 			})

@@ -36,7 +36,7 @@ and its own time for expirations. Without --store, the stores that changed are c
 			if err != nil {
 				return err
 			}
-			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+			return a.WithReader(c.Context(), func(cl *cli.Client) error {
 				before, err := cl.Token(c.Context(), "--from", from)
 				if err != nil {
 					return err

@@ -46,7 +46,7 @@ The exit code is 4 if the list is incomplete or has an error row.`,
 			if r.Within, err = within.cascade(); err != nil {
 				return err
 			}
-			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+			return a.WithReader(c.Context(), func(cl *cli.Client) error {
 				token, err := cl.Token(c.Context(), "--at", at)
 				if err != nil {
 					return err

@@ -45,7 +45,7 @@ author, as far back as the history is retained.`,
 			if err != nil {
 				return cli.Usagef("%w", err)
 			}
-			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+			return a.WithReader(c.Context(), func(cl *cli.Client) error {
 				out := a.List("revision", "operation", "relationship", "time", "actor", "on_behalf_of", "reason")
 				since, err := printHistory(c.Context(), a, cl, req, out)
 				err = errors.Join(err, out.Close())

@@ -35,7 +35,7 @@ func schemaHistoryCommand(a *cli.App) *cobra.Command {
 with pemba schema read --at REVISION.`,
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+			return a.WithReader(c.Context(), func(cl *cli.Client) error {
 				out := a.List("revision", "time", "actor", "reason", "bytes", "on_behalf_of")
 				return errors.Join(printSchemas(c.Context(), a, cl, out), out.Close())
 			})

@@ -72,7 +72,7 @@ func (f *clusterFlags) declare(flags *pflag.FlagSet) {
 	f.diskStallExit = replica.DefaultDiskStallExit
 	f.maxClockSkew = replica.DefaultMaxClockSkew
 	flags.Var((*durationOrOff)(&f.maxClockSkew), "max-clock-skew", "maximum clock skew from the majority, above which the node refuses requests that depend on time; off: trust the clock, also for deleting expired data")
-	flags.BoolVar(&f.consistentReads, "consistent-reads", true, "make reads in SpiceDB's and Pemba's APIs fully consistent unless they specify a consistency; with false, they can miss a revocation for up to --max-staleness")
+	flags.BoolVar(&f.consistentReads, "consistent-reads", true, "let reads in SpiceDB's and Pemba's APIs see every acknowledged write unless they specify a consistency; with false, they can miss a revocation for up to --max-staleness")
 	flags.Var((*durationOrOff)(&f.maxStaleness), "max-staleness", "maximum staleness of reads that name no exact revision; a node that lags further waits briefly, then refuses them and is not ready; off: no limit")
 	flags.DurationVar(&f.diskStall, "disk-stall-timeout", replica.DefaultDiskStall, "transfer leadership and become not ready when a write to disk takes longer than this")
 	flags.Var((*durationOrOff)(&f.diskStallExit), "disk-stall-exit", "exit when a write to disk takes longer than this, if the cluster works without this node; off: never")
