@@ -36,6 +36,7 @@ const (
 	ListChangesRequest_KIND_DELETED     ListChangesRequest_Kind = 3
 	ListChangesRequest_KIND_SCHEMA      ListChangesRequest_Kind = 4
 	ListChangesRequest_KIND_EXPIRED     ListChangesRequest_Kind = 5 // the removal of expired relationships
+	ListChangesRequest_KIND_ALL         ListChangesRequest_Kind = 6 // everything, including KIND_EXPIRED
 )
 
 // Enum value maps for ListChangesRequest_Kind.
@@ -47,6 +48,7 @@ var (
 		3: "KIND_DELETED",
 		4: "KIND_SCHEMA",
 		5: "KIND_EXPIRED",
+		6: "KIND_ALL",
 	}
 	ListChangesRequest_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -55,6 +57,7 @@ var (
 		"KIND_DELETED":     3,
 		"KIND_SCHEMA":      4,
 		"KIND_EXPIRED":     5,
+		"KIND_ALL":         6,
 	}
 )
 
@@ -108,7 +111,10 @@ type ListChangesRequest struct {
 	StoreId string `protobuf:"bytes,10,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	// within selects, like filter, the relationships whose resource belonged to a tenant at the time
 	// of the change. Like ReadCascade, the call fails if a relation seems to be missing from it.
-	Within        *Cascade `protobuf:"bytes,12,opt,name=within,proto3" json:"within,omitempty"`
+	Within *Cascade `protobuf:"bytes,12,opt,name=within,proto3" json:"within,omitempty"`
+	// skip_examples omits so many updates before the examples of each revision. With both bounds at
+	// one revision, it pages through that revision's updates.
+	SkipExamples  uint64 `protobuf:"varint,13,opt,name=skip_examples,json=skipExamples,proto3" json:"skip_examples,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -218,6 +224,13 @@ func (x *ListChangesRequest) GetWithin() *Cascade {
 		return x.Within
 	}
 	return nil
+}
+
+func (x *ListChangesRequest) GetSkipExamples() uint64 {
+	if x != nil {
+		return x.SkipExamples
+	}
+	return 0
 }
 
 type ListChangesResponse struct {
@@ -1756,7 +1769,7 @@ var File_pemba_v1_change_service_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpemba/v1/change_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1apemba/v1/change_plan.proto\"\xb7\x04\n" +
+	"\x1dpemba/v1/change_service.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\x1a'authzed/api/v1/permission_service.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pemba/v1/cascade.proto\x1a\x1apemba/v1/change_plan.proto\"\xeb\x04\n" +
 	"\x12ListChangesRequest\x12#\n" +
 	"\rfrom_revision\x18\x01 \x01(\x04R\ffromRevision\x12\x1f\n" +
 	"\vto_revision\x18\x02 \x01(\x04R\n" +
@@ -1770,14 +1783,16 @@ const file_pemba_v1_change_service_proto_rawDesc = "" +
 	"\bexamples\x18\t \x01(\rR\bexamples\x12\x19\n" +
 	"\bstore_id\x18\n" +
 	" \x01(\tR\astoreId\x12)\n" +
-	"\x06within\x18\f \x01(\v2\x11.pemba.v1.CascadeR\x06within\"v\n" +
+	"\x06within\x18\f \x01(\v2\x11.pemba.v1.CascadeR\x06within\x12#\n" +
+	"\rskip_examples\x18\r \x01(\x04R\fskipExamples\"\x84\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_CREATED\x10\x01\x12\x11\n" +
 	"\rKIND_REPLACED\x10\x02\x12\x10\n" +
 	"\fKIND_DELETED\x10\x03\x12\x0f\n" +
 	"\vKIND_SCHEMA\x10\x04\x12\x10\n" +
-	"\fKIND_EXPIRED\x10\x05\"\x8a\x02\n" +
+	"\fKIND_EXPIRED\x10\x05\x12\f\n" +
+	"\bKIND_ALL\x10\x06\"\x8a\x02\n" +
 	"\x13ListChangesResponse\x123\n" +
 	"\achanges\x18\x01 \x03(\v2\x19.pemba.v1.RevisionChangesR\achanges\x12#\n" +
 	"\rnext_revision\x18\x02 \x01(\x04R\fnextRevision\x12#\n" +

@@ -1221,8 +1221,10 @@ type ListSchemasRequest struct {
 	OptionalLimit uint32 `protobuf:"varint,2,opt,name=optional_limit,json=optionalLimit,proto3" json:"optional_limit,omitempty"`
 	// optional_cursor continues after an earlier answer.
 	OptionalCursor *v1.Cursor `protobuf:"bytes,3,opt,name=optional_cursor,json=optionalCursor,proto3" json:"optional_cursor,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// store_id lists the models of an OpenFGA store instead.
+	StoreId       string `protobuf:"bytes,4,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListSchemasRequest) Reset() {
@@ -1276,6 +1278,13 @@ func (x *ListSchemasRequest) GetOptionalCursor() *v1.Cursor {
 	return nil
 }
 
+func (x *ListSchemasRequest) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
 type ListSchemasResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	ReadAt  *v1.ZedToken           `protobuf:"bytes,1,opt,name=read_at,json=readAt,proto3" json:"read_at,omitempty"`
@@ -1283,7 +1292,9 @@ type ListSchemasResponse struct {
 	// after_result_cursor is not set on the last page.
 	AfterResultCursor *v1.Cursor `protobuf:"bytes,3,opt,name=after_result_cursor,json=afterResultCursor,proto3" json:"after_result_cursor,omitempty"`
 	// recorded_from is the oldest revision whose author is known.
-	RecordedFrom  uint64 `protobuf:"varint,4,opt,name=recorded_from,json=recordedFrom,proto3" json:"recorded_from,omitempty"`
+	RecordedFrom uint64 `protobuf:"varint,4,opt,name=recorded_from,json=recordedFrom,proto3" json:"recorded_from,omitempty"`
+	// store_id confirms the request's. A server of 0.12.0 ignores that, and lists the main schemas.
+	StoreId       string `protobuf:"bytes,5,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1346,6 +1357,13 @@ func (x *ListSchemasResponse) GetRecordedFrom() uint64 {
 	return 0
 }
 
+func (x *ListSchemasResponse) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
 // SchemaVersion is a schema that was written.
 type SchemaVersion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1358,10 +1376,12 @@ type SchemaVersion struct {
 	Time     *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=time,proto3" json:"time,omitempty"`
 	Actor    string                 `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
 	Reason   string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"` // may be empty: only this API requires one
-	// bytes is the size of the text.
+	// bytes is the size of the text, or of a store's model as protobuf.
 	Bytes uint64 `protobuf:"varint,7,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// on_behalf_of is the actor's claim, from the header Pemba-On-Behalf-Of.
-	OnBehalfOf    string `protobuf:"bytes,8,opt,name=on_behalf_of,json=onBehalfOf,proto3" json:"on_behalf_of,omitempty"`
+	OnBehalfOf string `protobuf:"bytes,8,opt,name=on_behalf_of,json=onBehalfOf,proto3" json:"on_behalf_of,omitempty"`
+	// model_id is set for the model of a store.
+	ModelId       string `protobuf:"bytes,9,opt,name=model_id,json=modelId,proto3" json:"model_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1448,6 +1468,13 @@ func (x *SchemaVersion) GetBytes() uint64 {
 func (x *SchemaVersion) GetOnBehalfOf() string {
 	if x != nil {
 		return x.OnBehalfOf
+	}
+	return ""
+}
+
+func (x *SchemaVersion) GetModelId() string {
+	if x != nil {
+		return x.ModelId
 	}
 	return ""
 }
@@ -2034,16 +2061,18 @@ const file_pemba_console_v1_schema_tools_proto_rawDesc = "" +
 	"\x05parts\x18\x06 \x03(\tR\x05parts\"N\n" +
 	"\x13WriteSchemaResponse\x127\n" +
 	"\n" +
-	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\"\xbb\x01\n" +
+	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\"\xd6\x01\n" +
 	"\x12ListSchemasRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x12%\n" +
 	"\x0eoptional_limit\x18\x02 \x01(\rR\roptionalLimit\x12?\n" +
-	"\x0foptional_cursor\x18\x03 \x01(\v2\x16.authzed.api.v1.CursorR\x0eoptionalCursor\"\xf0\x01\n" +
+	"\x0foptional_cursor\x18\x03 \x01(\v2\x16.authzed.api.v1.CursorR\x0eoptionalCursor\x12\x19\n" +
+	"\bstore_id\x18\x04 \x01(\tR\astoreId\"\x8b\x02\n" +
 	"\x13ListSchemasResponse\x121\n" +
 	"\aread_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x129\n" +
 	"\aschemas\x18\x02 \x03(\v2\x1f.pemba.console.v1.SchemaVersionR\aschemas\x12F\n" +
 	"\x13after_result_cursor\x18\x03 \x01(\v2\x16.authzed.api.v1.CursorR\x11afterResultCursor\x12#\n" +
-	"\rrecorded_from\x18\x04 \x01(\x04R\frecordedFrom\"\x96\x02\n" +
+	"\rrecorded_from\x18\x04 \x01(\x04R\frecordedFrom\x12\x19\n" +
+	"\bstore_id\x18\x05 \x01(\tR\astoreId\"\xb1\x02\n" +
 	"\rSchemaVersion\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x127\n" +
 	"\n" +
@@ -2054,7 +2083,8 @@ const file_pemba_console_v1_schema_tools_proto_rawDesc = "" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05bytes\x18\a \x01(\x04R\x05bytes\x12 \n" +
 	"\fon_behalf_of\x18\b \x01(\tR\n" +
-	"onBehalfOf\"n\n" +
+	"onBehalfOf\x12\x19\n" +
+	"\bmodel_id\x18\t \x01(\tR\amodelId\"n\n" +
 	"\x11ReadSchemaRequest\x12=\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x1b.authzed.api.v1.ConsistencyR\vconsistency\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\"\xa3\x01\n" +

@@ -93,6 +93,14 @@ export declare type ListChangesRequest = Message<"pemba.v1.ListChangesRequest"> 
    * @generated from field: pemba.v1.Cascade within = 12;
    */
   within?: Cascade | undefined;
+
+  /**
+   * skip_examples omits so many updates before the examples of each revision. With both bounds at
+   * one revision, it pages through that revision's updates.
+   *
+   * @generated from field: uint64 skip_examples = 13;
+   */
+  skipExamples: bigint;
 };
 
 /**
@@ -171,6 +179,14 @@ export declare type ListChangesRequestJson = {
    * @generated from field: pemba.v1.Cascade within = 12;
    */
   within?: CascadeJson;
+
+  /**
+   * skip_examples omits so many updates before the examples of each revision. With both bounds at
+   * one revision, it pages through that revision's updates.
+   *
+   * @generated from field: uint64 skip_examples = 13;
+   */
+  skipExamples?: string;
 };
 
 /**
@@ -216,12 +232,19 @@ export enum ListChangesRequest_Kind {
    * @generated from enum value: KIND_EXPIRED = 5;
    */
   EXPIRED = 5,
+
+  /**
+   * everything, including KIND_EXPIRED
+   *
+   * @generated from enum value: KIND_ALL = 6;
+   */
+  ALL = 6,
 }
 
 /**
  * @generated from enum pemba.v1.ListChangesRequest.Kind
  */
-export declare type ListChangesRequest_KindJson = "KIND_UNSPECIFIED" | "KIND_CREATED" | "KIND_REPLACED" | "KIND_DELETED" | "KIND_SCHEMA" | "KIND_EXPIRED";
+export declare type ListChangesRequest_KindJson = "KIND_UNSPECIFIED" | "KIND_CREATED" | "KIND_REPLACED" | "KIND_DELETED" | "KIND_SCHEMA" | "KIND_EXPIRED" | "KIND_ALL";
 
 /**
  * Describes the enum pemba.v1.ListChangesRequest.Kind.

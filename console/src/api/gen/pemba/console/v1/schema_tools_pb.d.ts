@@ -1302,6 +1302,13 @@ export declare type ListSchemasRequest = Message<"pemba.console.v1.ListSchemasRe
    * @generated from field: authzed.api.v1.Cursor optional_cursor = 3;
    */
   optionalCursor?: Cursor | undefined;
+
+  /**
+   * store_id lists the models of an OpenFGA store instead.
+   *
+   * @generated from field: string store_id = 4;
+   */
+  storeId: string;
 };
 
 /**
@@ -1326,6 +1333,13 @@ export declare type ListSchemasRequestJson = {
    * @generated from field: authzed.api.v1.Cursor optional_cursor = 3;
    */
   optionalCursor?: CursorJson;
+
+  /**
+   * store_id lists the models of an OpenFGA store instead.
+   *
+   * @generated from field: string store_id = 4;
+   */
+  storeId?: string;
 };
 
 /**
@@ -1361,6 +1375,13 @@ export declare type ListSchemasResponse = Message<"pemba.console.v1.ListSchemasR
    * @generated from field: uint64 recorded_from = 4;
    */
   recordedFrom: bigint;
+
+  /**
+   * store_id confirms the request's. A server of 0.12.0 ignores that, and lists the main schemas.
+   *
+   * @generated from field: string store_id = 5;
+   */
+  storeId: string;
 };
 
 /**
@@ -1390,6 +1411,13 @@ export declare type ListSchemasResponseJson = {
    * @generated from field: uint64 recorded_from = 4;
    */
   recordedFrom?: string;
+
+  /**
+   * store_id confirms the request's. A server of 0.12.0 ignores that, and lists the main schemas.
+   *
+   * @generated from field: string store_id = 5;
+   */
+  storeId?: string;
 };
 
 /**
@@ -1442,7 +1470,7 @@ export declare type SchemaVersion = Message<"pemba.console.v1.SchemaVersion"> & 
   reason: string;
 
   /**
-   * bytes is the size of the text.
+   * bytes is the size of the text, or of a store's model as protobuf.
    *
    * @generated from field: uint64 bytes = 7;
    */
@@ -1454,6 +1482,13 @@ export declare type SchemaVersion = Message<"pemba.console.v1.SchemaVersion"> & 
    * @generated from field: string on_behalf_of = 8;
    */
   onBehalfOf: string;
+
+  /**
+   * model_id is set for the model of a store.
+   *
+   * @generated from field: string model_id = 9;
+   */
+  modelId: string;
 };
 
 /**
@@ -1500,7 +1535,7 @@ export declare type SchemaVersionJson = {
   reason?: string;
 
   /**
-   * bytes is the size of the text.
+   * bytes is the size of the text, or of a store's model as protobuf.
    *
    * @generated from field: uint64 bytes = 7;
    */
@@ -1512,6 +1547,13 @@ export declare type SchemaVersionJson = {
    * @generated from field: string on_behalf_of = 8;
    */
   onBehalfOf?: string;
+
+  /**
+   * model_id is set for the model of a store.
+   *
+   * @generated from field: string model_id = 9;
+   */
+  modelId?: string;
 };
 
 /**
