@@ -56,6 +56,7 @@ async function request(method: Method, path: string, body: unknown, o: Options):
   if (!reportsUse()) headers['Pemba-Passive'] = 'true'
   const token = portalToken()
   if (token && path.startsWith('/portal/')) headers['Pemba-At-Least'] = token
+  if (path.startsWith('/stores/')) headers.Prefer = 'pemba-acknowledged' // no read waits for a write in progress
   const prefixed = hasIdPrefix(body)
   if (prefixed) headers[encodedIds] = 'true'
   const init: RequestInit = { method, headers, credentials: 'same-origin' }

@@ -1,5 +1,5 @@
 // The stores of OpenFGA's API. Its messages are not in our protos, so the fields that pages use
-// are declared here. Every read is fully consistent, as those of pemba.v1.StoreService are.
+// are declared here. Every read sees all acknowledged writes, as those of pemba.v1.StoreService do.
 import { useInfiniteQuery, useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
 import { parseMoment } from '../lib/moment'
 import { texts } from '../lib/texts'

@@ -81,7 +81,7 @@ func (AccessDifference_Kind) EnumDescriptor() ([]byte, []int) {
 
 type PlanWriteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// consistency selects the state before the write. The default is fully consistent.
+	// consistency selects the state before the write. The default has every acknowledged write.
 	Consistency *v1.Consistency `protobuf:"bytes,1,opt,name=consistency,proto3" json:"consistency,omitempty"`
 	// write must have only updates, only deletes, or one move.
 	Write *ProposedWrite `protobuf:"bytes,2,opt,name=write,proto3" json:"write,omitempty"`
@@ -222,7 +222,7 @@ func (x *PlanWriteResponse) GetRefused() []*RefusedItem {
 
 type CompareAccessRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// consistency selects the state before the change. The default is fully consistent.
+	// consistency selects the state before the change. The default has every acknowledged write.
 	Consistency *v1.Consistency `protobuf:"bytes,1,opt,name=consistency,proto3" json:"consistency,omitempty"`
 	// after is the state after the change. It is required.
 	//

@@ -814,7 +814,7 @@ func (x *RemainingAccess) GetSubtracted() bool {
 
 type ReadCascadeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// consistency selects the revision. The default is fully consistent.
+	// consistency selects the revision. The default has every acknowledged write.
 	Consistency *v1.Consistency `protobuf:"bytes,1,opt,name=consistency,proto3" json:"consistency,omitempty"`
 	Cascade     *Cascade        `protobuf:"bytes,2,opt,name=cascade,proto3" json:"cascade,omitempty"`
 	// filter, if it is set, selects among the relationships.

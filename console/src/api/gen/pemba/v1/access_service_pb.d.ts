@@ -25,7 +25,7 @@ export declare const file_pemba_v1_access_service: GenFile;
  */
 export declare type PlanWriteRequest = Message<"pemba.v1.PlanWriteRequest"> & {
   /**
-   * consistency selects the state before the write. The default is fully consistent.
+   * consistency selects the state before the write. The default has every acknowledged write.
    *
    * @generated from field: authzed.api.v1.Consistency consistency = 1;
    */
@@ -65,7 +65,7 @@ export declare type PlanWriteRequest = Message<"pemba.v1.PlanWriteRequest"> & {
  */
 export declare type PlanWriteRequestJson = {
   /**
-   * consistency selects the state before the write. The default is fully consistent.
+   * consistency selects the state before the write. The default has every acknowledged write.
    *
    * @generated from field: authzed.api.v1.Consistency consistency = 1;
    */
@@ -165,7 +165,7 @@ export declare const PlanWriteResponseSchema: GenMessage<PlanWriteResponse, {jso
  */
 export declare type CompareAccessRequest = Message<"pemba.v1.CompareAccessRequest"> & {
   /**
-   * consistency selects the state before the change. The default is fully consistent.
+   * consistency selects the state before the change. The default has every acknowledged write.
    *
    * @generated from field: authzed.api.v1.Consistency consistency = 1;
    */
@@ -344,7 +344,7 @@ export declare type CompareAccessRequest = Message<"pemba.v1.CompareAccessReques
  */
 export declare type CompareAccessRequestJson = {
   /**
-   * consistency selects the state before the change. The default is fully consistent.
+   * consistency selects the state before the change. The default has every acknowledged write.
    *
    * @generated from field: authzed.api.v1.Consistency consistency = 1;
    */

@@ -850,7 +850,7 @@ export declare const RemainingAccessSchema: GenMessage<RemainingAccess, {jsonTyp
  */
 export declare type ReadCascadeRequest = Message<"pemba.v1.ReadCascadeRequest"> & {
   /**
-   * consistency selects the revision. The default is fully consistent.
+   * consistency selects the revision. The default has every acknowledged write.
    *
    * @generated from field: authzed.api.v1.Consistency consistency = 1;
    */
@@ -881,7 +881,7 @@ export declare type ReadCascadeRequest = Message<"pemba.v1.ReadCascadeRequest"> 
  */
 export declare type ReadCascadeRequestJson = {
   /**
-   * consistency selects the revision. The default is fully consistent.
+   * consistency selects the revision. The default has every acknowledged write.
    *
    * @generated from field: authzed.api.v1.Consistency consistency = 1;
    */
