@@ -25,6 +25,9 @@ func TestMistakenRequests(t *testing.T) {
 		const ends = `"resource":{"objectType":"document","objectId":"b"},"subject":{"object":{"objectType":"user","objectId":"ana"}}`
 		return `{` + ends + `,"permission":"viewer","contextualRelationships":[{` + ends + `,"relation":"viewer",` + more + `}]}`
 	}
+	teamItself := func(id string) string {
+		return `{"resourceType":"document","optionalSubjectFilter":{"subjectType":"team","optionalSubjectId":"` + id + `","optionalRelation":{}}}`
+	}
 	for _, c := range []struct{ route, body, refusal string }{
 		{remove, filter(`"resourceId":"b"`), `"relationshipFilter.resourceId": did you mean "optionalResourceId"`},
 		{remove, filter(`"resource_ids":["b"]`), `mean "optionalResourceId"`},
@@ -53,8 +56,9 @@ func TestMistakenRequests(t *testing.T) {
 		{write, deletion("team", "hr", ""), "INVALID_SUBJECT_TYPE"},
 		{transact, deletion("user", "*", ""), "INVALID_SUBJECT_TYPE"},
 		{write, deletion("team", "hr", `,"optionalRelation":"member"`), ""},
-		{remove, filter(`"optionalSubjectFilter":{"subjectType":"team","optionalSubjectId":"hr","optionalRelation":{}}`), "would leave document:a#viewer@team:hr#member"},
-		{remove, filter(`"optionalSubjectFilter":{"subjectType":"team","optionalSubjectId":"it","optionalRelation":{}}`), ""},
+		{remove, `{"relationshipFilter":` + teamItself("hr") + `}`, ""},
+		{transact, `{"deletes":[` + teamItself("hr") + `]}`, "would leave document:a#viewer@team:hr#member"},
+		{transact, `{"deletes":[` + teamItself("it") + `]}`, ""},
 	} {
 		method, path, _ := strings.Cut(c.route, " ")
 		want := http.StatusBadRequest

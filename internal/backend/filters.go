@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -42,7 +44,7 @@ func (a *admission) checkNames(ctx context.Context) error {
 	}
 	for i, d := range tx.Deletes {
 		err := CheckFilter(a.stored, d.Filter)
-		if err == nil {
+		if err == nil && !isLiteralDelete(ctx) {
 			err = a.checkDeleteFilter(ctx, d.Filter)
 		}
 		if err != nil && len(tx.Deletes) > 1 {
@@ -69,7 +71,11 @@ func checkFilterNames(s *schema.Schema, typeName, relation string, stored bool) 
 		return err
 	}
 	if stored && r.IsPermission() {
-		return &apiconv.NotRelationError{TypeName: typeName, Permission: relation}
+		return &apiconv.RequestError{
+			Reason:   v1.ErrorReason_ERROR_REASON_INVALID_FILTER,
+			Metadata: map[string]string{"definition_name": typeName, "permission_name": relation},
+			Err:      fmt.Errorf("%q of %q is a permission, which is computed; a filter can only select the stored relationships of a relation", relation, typeName),
+		}
 	}
 	return nil
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
+
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
@@ -34,6 +36,13 @@ func storable(s *schema.Schema, r *engine.Relationship) bool {
 
 func isKind(a *schema.Allowed, typeName, relation string) bool {
 	return a.Type.Name == typeName && ((a.Relation == nil && relation == "") || (a.Relation != nil && a.Relation.Name == relation))
+}
+
+// isLiteralDelete reports whether the call is SpiceDB's DeleteRelationships, which accepts a
+// filter that can match nothing. Pemba's commands and clients delete by filter through its own calls.
+func isLiteralDelete(ctx context.Context) bool {
+	c := CallOf(ctx)
+	return c != nil && c.Method == v1.PermissionsService_DeleteRelationships_FullMethodName
 }
 
 // checkDeleteFilter refuses a filter that can match nothing because of its subject's

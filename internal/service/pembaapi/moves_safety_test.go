@@ -192,7 +192,7 @@ func TestMoveRecordFollowsSchema(t *testing.T) {
 	h.Replies(codes.FailedPrecondition, "doc:1#next", "DeleteRelationships", `relationship_filter { optional_subject_filter { subject_type: "doc" optional_relation { relation: "old" } } } optional_limit: 9`)
 	h.WriteSchema(strings.ReplaceAll(text, "old", "unused"))
 	h.Replies(codes.FailedPrecondition, "recorded moves: []", "MoveRelationships", moveOld+"finish: true")
-	h.Replies(codes.FailedPrecondition, "no type has", "DeleteRelationships", `relationship_filter { optional_relation: "old" }`)
+	h.Replies(codes.FailedPrecondition, "no type has", "WriteTransaction", `deletes { optional_relation: "old" }`)
 }
 
 func TestMoveKeepsExpirations(t *testing.T) {
