@@ -78,7 +78,7 @@ func (s *API) WatchIn(storeID string, r *v1.WatchRequest, stream grpc.ServerStre
 	if w.sent < validated { // the watch will pass each schema since then
 		w.schema = &schema.Schema{}
 	}
-	if err := w.advanceSchema(w.sent); err != nil {
+	if err := w.advanceSchema(w.sent, false); err != nil {
 		return err
 	}
 	// The header tells the client that it will receive all changes from here on.
@@ -267,7 +267,7 @@ func (w *watcher) awaitTurn(ctx context.Context) error {
 // then the checkpoint.
 func (w *watcher) revision(ctx context.Context, record *store.RecordReader) error {
 	if record.Schema {
-		if err := w.advanceSchema(record.Revision); err != nil {
+		if err := w.advanceSchema(record.Revision, record.Len > 0); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
 )
@@ -29,7 +30,10 @@ func (w *watcher) schemaAt(rev store.Revision) (*schema.Schema, error) {
 // advanceSchema ends the watch if the schema of a revision removes a name that it selects by.
 // Otherwise a rename would look like the deletion of every relationship. Stores are exempt: a
 // new model rewrites no tuples, and earlier models remain usable.
-func (w *watcher) advanceSchema(rev store.Revision) error {
+//
+// SpiceDB's watch outlasts the removal of an unused name. So does that of a foreign client, unless
+// the revision also changes relationships, which no call of SpiceDB does.
+func (w *watcher) advanceSchema(rev store.Revision, changesRelationships bool) error {
 	if w.in != nil || len(w.types)+len(w.filters) == 0 {
 		return nil
 	}
@@ -37,14 +41,20 @@ func (w *watcher) advanceSchema(rev store.Revision) error {
 	if err != nil {
 		return err
 	}
+	mayEnd := changesRelationships || w.hasOwnClient()
 	for _, t := range w.schema.Types() {
-		if name := w.removedFrom(t, next); name != "" {
+		if name := w.removedFrom(t, next); name != "" && mayEnd {
 			return status.Errorf(codes.FailedPrecondition, "the watch selects %s, which was removed or renamed at revision %d; "+
 				"update the filter, read the relationships again, and watch from that read", name, rev)
 		}
 	}
 	w.schema = next
 	return nil
+}
+
+// hasOwnClient reports whether the caller is a client or command of Pemba, which all ask for heartbeats.
+func (w *watcher) hasOwnClient() bool {
+	return slices.Contains(headers.Values(w.stream.Context(), headers.Heartbeats), "true")
 }
 
 // removedFrom returns t or a member of it, if the watch names it and next retires it.

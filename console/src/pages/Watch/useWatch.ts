@@ -53,7 +53,9 @@ export function useWatch(filter: Filter | undefined, paused: boolean, round: num
     const timer = setInterval(draw, drawEvery)
     const run = async () => {
       const body = { optionalUpdateKinds: ['WATCH_KIND_INCLUDE_RELATIONSHIP_UPDATES', 'WATCH_KIND_INCLUDE_SCHEMA_UPDATES'], ...(isEmpty(asked) ? {} : { optionalRelationshipFilters: [toRequest(asked)] }) }
-      for await (const m of stream<WatchResponseJson>('POST', '/v1/watch', body, { signal: ctl.signal })) {
+      // With this header, the watch also ends if a schema removes a name in its filter.
+      const headers = { 'Pemba-Heartbeats': 'true' }
+      for await (const m of stream<WatchResponseJson>('POST', '/v1/watch', body, { signal: ctl.signal, headers })) {
         const now = Date.now()
         for (const update of m.updates ?? []) add(now, { update, schema: false })
         if (m.schemaUpdated) add(now, { update: undefined, schema: true })
