@@ -3,7 +3,9 @@ package bench_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/metadata"
 
@@ -135,6 +137,63 @@ func BenchmarkDeleteReview(b *testing.B) {
 					b.ReportMetric(median(with)/median(without), "cpu-ratio")
 				})
 			}
+		})
+	}
+}
+
+// BenchmarkDeletePerson reports the time of DeleteObject for a member of a tenant with 100,000 documents,
+// of which one is public, and its ratio to the same call without the comparison of access.
+func BenchmarkDeletePerson(b *testing.B) {
+	const documents = 100_000
+	for _, permissions := range []int{1, 8} {
+		var text strings.Builder
+		text.WriteString(`definition user {}
+			definition group { relation member: user }
+			definition org {
+				relation member: user | group#member
+				relation banned: user | group#member
+			}
+			definition document {
+				relation org: org
+				relation viewer: user | user:*
+				relation banned: user | group#member
+		`)
+		for i := range permissions {
+			fmt.Fprintf(&text, "permission act%d = (viewer + org->member) - (banned + org->banned)\n", i)
+		}
+		b.Run(fmt.Sprint(permissions, "-permissions"), func(b *testing.B) {
+			node := servertest.StartNode(b)
+			node.WriteSchema(b, text.String()+"}")
+			load := func(texts ...string) {
+				var all []engine.Relationship
+				for _, text := range texts {
+					all = append(all, servertest.ParseRelationship(b, text))
+				}
+				node.Load(b, all)
+			}
+			node.Load(b, largeTenant(b, "acme", documents))
+			load("org:acme#member@group:staff#member", "document:0_acme#viewer@user:*")
+			client := pembav1.NewTransactionServiceClient(node.Conn)
+			next := 0
+			milliseconds := func(ctx context.Context) float64 {
+				next++
+				user := fmt.Sprint("user:", next)
+				load("group:staff#member@"+user, "document:1_acme#banned@"+user)
+				start := time.Now()
+				deleted, err := client.DeleteObject(ctx, &pembav1.DeleteObjectRequest{Object: servertest.Object(b, user)})
+				if err != nil || deleted.Deleted != 2 {
+					b.Fatalf("the delete of %s returns %v (%v)", user, deleted, err)
+				}
+				return time.Since(start).Seconds() * 1000
+			}
+			unreviewed := metadata.AppendToOutgoingContext(b.Context(), headers.AllowGain, "true")
+			var with, without []float64
+			for b.Loop() {
+				with = append(with, milliseconds(b.Context()))
+				without = append(without, milliseconds(unreviewed))
+			}
+			b.ReportMetric(median(with), "ms")
+			b.ReportMetric(median(with)/median(without), "ratio")
 		})
 	}
 }

@@ -14,7 +14,8 @@ import (
 
 // A person can gain only on a resource that lies above both a deleted restriction and a grant that
 // still applies to her, which is usually a wildcard. Listing both sides reads pages of ids, and so
-// costs far less than a check of each resource in her tenant, or a lookup of all public ones.
+// costs far less than a check of each resource in her tenant, or a lookup of all public ones. If the
+// grants are few and the other side is large, they alone are the candidates.
 
 const (
 	idsPerCheck = 128  // listing these costs as much as comparing one resource
@@ -32,12 +33,18 @@ func (c *comparison) candidates(ctx context.Context, m *model, kept map[engine.R
 		return nil, err
 	}
 	restricted := c.newAscent(m.links, maxListed)
+	if !hasMany {
+		restricted.limit = min(idsPerCheck*granted.size, maxListed)
+	}
 	for _, r := range c.listed {
 		if _, isKept := kept[r]; !isKept && c.Rules.Restricts(&r) {
 			restricted.add(r.Resource.Type, []engine.Entry{{ID: r.Resource.ID}})
 		}
 	}
-	if err := restricted.finish(ctx); err != nil {
+	switch err := restricted.finish(ctx); {
+	case errors.Is(err, errTooMany) && !hasMany:
+		return granted.objects(), nil
+	case err != nil:
 		return nil, err
 	}
 	if limit := min(idsPerCheck*restricted.size, maxListed); hasMany && limit > 2*fewGrants {
@@ -149,6 +156,16 @@ func (a *ascent) finish(ctx context.Context) error {
 		return errTooMany
 	}
 	return nil
+}
+
+// objects returns those that have been found, in order.
+func (a *ascent) objects() (all []engine.Object) {
+	for _, typeName := range slices.Sorted(maps.Keys(a.pages)) {
+		for _, id := range slices.Compact(sortedIDs(a.pages[typeName])) {
+			all = append(all, engine.Object{Type: typeName, ID: id})
+		}
+	}
+	return all
 }
 
 // commonIDs returns the sorted ids that both sets of pages have.

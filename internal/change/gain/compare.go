@@ -37,6 +37,14 @@ type comparison struct {
 	personal bool // no restriction of the delete affects anybody but its Subject
 }
 
+// restart returns a copy that keeps nothing.
+func (c *comparison) restart() *comparison {
+	fresh := *c
+	fresh.kept = map[engine.Relationship]keptBan{}
+	fresh.revoked = slices.Clone(c.revoked)
+	return &fresh
+}
+
 // modelGain is a gain under one schema.
 type modelGain struct {
 	Gain

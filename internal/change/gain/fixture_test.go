@@ -5,11 +5,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/format/fgafile"
+	"github.com/pemba-authz/pemba/internal/lib/thresholds"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
@@ -83,14 +86,19 @@ type mainSchema struct {
 }
 
 func startMain(t *testing.T, change func(*server.Config), relationships ...string) *mainSchema {
-	h := servertest.Start(t, change)
+	return newMain(servertest.Start(t, change), relationships...)
+}
+
+func newMain(h *servertest.Harness, relationships ...string) *mainSchema {
 	h.WriteSchema(tenantSchema)
 	h.Write(relationships...)
 	return &mainSchema{h, pembav1.NewTransactionServiceClient(h.Conn)}
 }
 
-func (s *mainSchema) stored() (all []string) {
-	snap, err := s.Replica.SnapshotAt(s.Replica.Head())
+func (s *mainSchema) stored() []string { return s.storedAt(s.Replica.Head()) }
+
+func (s *mainSchema) storedAt(rev store.Revision) (all []string) {
+	snap, err := s.Replica.SnapshotAt(rev)
 	must(s, err)
 	defer snap.Close()
 	for r, err := range snap.Relationships(s.Context(), store.Filter{}, nil) {
@@ -126,6 +134,19 @@ func fails(t testing.TB, err error, reason string, texts ...string) {
 
 func (s *mainSchema) deleteObject(ctx context.Context, object string) (*pembav1.DeleteObjectResponse, error) {
 	return s.client.DeleteObject(ctx, &pembav1.DeleteObjectRequest{Object: servertest.Object(s, object)})
+}
+
+func (s *mainSchema) deleteMatching(ctx context.Context, f *v1.RelationshipFilter) error {
+	_, err := s.client.DeleteMatching(ctx, &pembav1.DeleteMatchingRequest{Delete: &v1.DeleteRelationshipsRequest{RelationshipFilter: f}})
+	return err
+}
+
+// startPostponing returns a server for which every comparison of a person is slow enough to be postponed.
+func startPostponing(t *testing.T) *servertest.Harness {
+	config := servertest.SmallStore
+	config.Thresholds = thresholds.Default()
+	config.Thresholds.Evaluator.RevocationDelay = time.Nanosecond
+	return servertest.StartWithStore(t, config, nil)
 }
 
 func (s *mainSchema) cascade(root string, relations ...string) *pembav1.Cascade {

@@ -9,7 +9,7 @@
 //   - Any other delete is refused.
 //
 // Deleting anything but restrictions gives nobody access. So if the comparison is too large, that
-// part proceeds.
+// part proceeds, and so does all that gives a deleted person access (revoke.go).
 package gain
 
 import (
@@ -29,7 +29,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
-// maxComparison bounds the time for which a comparison delays a revocation.
+// maxComparison bounds the time of a comparison.
 const maxComparison = 10 * time.Second
 
 // State is the data in which a delete is reviewed.
@@ -55,6 +55,9 @@ type Delete struct {
 
 	// Erases reports whether an object is left without any relationship, as resource and as subject.
 	Erases func(engine.Object) bool
+
+	// Urgent permits a verdict that is Postponed.
+	Urgent bool
 
 	filters []store.Filter // that select it, if any
 }
@@ -93,7 +96,7 @@ func (d *Delete) Review(ctx context.Context) (*Verdict, error) {
 	if len(d.Rules.restrictions) == 0 {
 		return nil, nil
 	}
-	c := &comparison{Delete: d, kept: map[engine.Relationship]keptBan{}}
+	c := &comparison{Delete: d}
 	suspect, err := c.scan(ctx)
 	if !suspect || err != nil {
 		return nil, err
@@ -103,12 +106,20 @@ func (d *Delete) Review(ctx context.Context) (*Verdict, error) {
 		return nil, err
 	}
 	defer done()
-	limited, cancel := context.WithTimeout(ctx, patience(ctx))
+	if d.Urgent && d.Rules.isPerson(d.Subject) && !c.streamed {
+		return c.reviewUrgently(ctx)
+	}
+	return c.review(ctx, patience(ctx))
+}
+
+// review compares within a time limit. It leaves c unchanged.
+func (c *comparison) review(ctx context.Context, limit time.Duration) (*Verdict, error) {
+	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	verdict, err := c.decide(limited)
+	verdict, err := c.restart().decide(limited)
 	isTooLarge := limited.Err() != nil || errtype.Is[*engine.LimitError](err) || errors.Is(err, errUnexplained)
 	if err != nil && isTooLarge && ctx.Err() == nil {
-		return &Verdict{uncompared: d.Rules}, nil
+		return c.withoutComparison(ctx)
 	}
 	return verdict, err
 }
@@ -140,7 +151,7 @@ func (c *comparison) scan(ctx context.Context) (suspect bool, _ error) {
 		}
 		c.restrictions++
 		k := effect.KindOf(&r)
-		c.personal = c.personal && r.Subject.Object == c.Subject && !c.Rules.isLink(k)
+		c.personal = c.personal && c.isOwn(&r)
 		// An erased object has no permission left, and affects others only through the links to it.
 		if !kinds[k] && (!c.Erases(r.Resource) || c.Rules.usesSelf(k.Type)) {
 			kinds[k] = true

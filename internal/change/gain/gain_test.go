@@ -38,7 +38,7 @@ func TestPersonKeepsOnlyTheBanThatMatters(t *testing.T) {
 	s.expect(bannedFromPublic...)
 
 	var header metadata.MD
-	_, err = s.Permissions.DeleteRelationships(t.Context(), &v1.DeleteRelationshipsRequest{RelationshipFilter: ofEve()}, grpc.Header(&header))
+	_, err = s.client.WriteTransaction(t.Context(), &pembav1.WriteTransactionRequest{Deletes: []*v1.RelationshipFilter{ofEve()}}, grpc.Header(&header))
 	must(t, err)
 	if got := header.Get(headers.KeptBans); !slices.Equal(got, []string{"1"}) {
 		t.Errorf("the header is %q", got)
@@ -50,11 +50,21 @@ func TestPersonKeepsOnlyTheBanThatMatters(t *testing.T) {
 
 func TestFilterThatNamesABanDeletesIt(t *testing.T) {
 	s := startMain(t, nil, bannedFromPublic...)
-	_, err := s.Permissions.DeleteRelationships(t.Context(), &v1.DeleteRelationshipsRequest{
-		RelationshipFilter: &v1.RelationshipFilter{ResourceType: "folder", OptionalRelation: "banned"},
-	})
-	must(t, err)
+	must(t, s.deleteMatching(t.Context(), &v1.RelationshipFilter{ResourceType: "folder", OptionalRelation: "banned"}))
 	s.expect("folder:public#viewer@user:*")
+}
+
+func TestSpiceDBsDeleteIsNotReviewed(t *testing.T) {
+	stays := []string{"folder:public#viewer@user:*", "folder:public#banned@team:temps#member"}
+	for _, f := range []*v1.RelationshipFilter{ofEve(), {ResourceType: "team"}} {
+		for _, request := range []*v1.DeleteRelationshipsRequest{{}, {OptionalLimit: 5}, {OptionalLimit: 5, OptionalAllowPartialDeletions: true}} {
+			s := startMain(t, nil, append(stays, "team:temps#member@user:eve")...)
+			request.RelationshipFilter = f
+			_, err := s.Permissions.DeleteRelationships(t.Context(), request)
+			must(t, err)
+			s.expect(stays...)
+		}
+	}
 }
 
 func TestTeamThatGrantsAndBans(t *testing.T) {
@@ -116,13 +126,11 @@ func TestLiftedBanFailsARemovalAndARetry(t *testing.T) {
 
 func TestFilterOfOnlyABanIsRefused(t *testing.T) {
 	s := startMain(t, nil, append(bannedFromPublic, "folder:public#viewer@user:eve")...)
-	request := &v1.DeleteRelationshipsRequest{RelationshipFilter: ofEve()}
-	request.RelationshipFilter.ResourceType = "folder"
-	request.RelationshipFilter.OptionalResourceId = "public"
-	_, err := s.Permissions.DeleteRelationships(t.Context(), request)
-	must(t, err) // it revokes her grant
-	_, err = s.Permissions.DeleteRelationships(t.Context(), request)
-	fails(t, err, "WOULD_GRANT", "view on folder:public", "--allow-gain")
+	pair := ofEve()
+	pair.ResourceType = "folder"
+	pair.OptionalResourceId = "public"
+	must(t, s.deleteMatching(t.Context(), pair)) // it revokes her grant
+	fails(t, s.deleteMatching(t.Context(), pair), "WOULD_GRANT", "view on folder:public", "--allow-gain")
 	s.expect(bannedFromPublic...)
 }
 
@@ -210,7 +218,7 @@ func TestScopedKeyLearnsNoNames(t *testing.T) {
 		{`optional_subject_filter { subject_type: "user" optional_subject_id: "eve" }`, "INCOMPLETE"},
 	} {
 		filter, reason := c[0], c[1]
-		_, err := s.Ask("one", "PermissionsService/DeleteRelationships", `relationship_filter { resource_type: "one/team" `+filter+` }`)
+		_, err := s.Ask("one", "TransactionService/DeleteMatching", `delete { relationship_filter { resource_type: "one/team" `+filter+` } }`)
 		fails(t, err, reason, "outside the scope of this key")
 		if text := servertest.PrintError(t, err); strings.Contains(text, "marker") {
 			t.Errorf("the key learns %s", text)
@@ -247,8 +255,7 @@ func TestRetryAfterAKeptBan(t *testing.T) {
 		},
 		"filter": func(s *mainSchema) error {
 			ctx := metadata.AppendToOutgoingContext(s.Context(), headers.IdempotencyKey, "first")
-			_, err := s.Permissions.DeleteRelationships(ctx, &v1.DeleteRelationshipsRequest{RelationshipFilter: ofEve()})
-			return err
+			return s.deleteMatching(ctx, ofEve())
 		},
 		"transaction": func(s *mainSchema) error {
 			_, err := s.client.WriteTransaction(s.Context(), &pembav1.WriteTransactionRequest{Deletes: []*v1.RelationshipFilter{ofEve()}, IdempotencyKey: "first"})

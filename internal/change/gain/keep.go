@@ -29,16 +29,23 @@ func (c *comparison) keepBans(ctx context.Context) (*Verdict, error) {
 		if err := c.keepFewest(ctx); err != nil {
 			return nil, err
 		}
-		retained, err := c.findRetained(ctx)
+		retained, err := c.findRetained(ctx, c.keptList())
 		if err != nil {
 			return nil, err
 		}
-		if retained == nil || !c.personal { // her revocation must not give others access
+		if retained == nil {
+			return c.verdict(ctx, nil)
+		}
+		revoked, err := c.findGranting(ctx)
+		switch {
+		case err != nil:
+			return nil, err
+		case len(revoked) == 0 && c.personal:
+			return nil, errUnexplained
+		case len(revoked) == 0: // her revocation must not give others access
 			return c.verdict(ctx, retained)
 		}
-		if err := c.revokeGrants(ctx); err != nil {
-			return nil, err
-		}
+		c.revoked = append(c.revoked, revoked...)
 		clear(c.kept) // a revoked ban may have covered others, which are needed now
 	}
 }
@@ -73,30 +80,29 @@ func (c *comparison) keepFewest(ctx context.Context) error {
 	}
 }
 
-// revokeGrants gives up the kept restrictions through which the person would retain access.
-func (c *comparison) revokeGrants(ctx context.Context) error {
-	granting := slices.DeleteFunc(c.keptList(), func(r engine.Relationship) bool { return !c.Rules.grants(&r) })
-	bans := c.keptNow()
-	for _, r := range granting {
-		delete(c.kept, r.Key())
+// findGranting returns the keys of her own kept restrictions through which the person would retain access.
+func (c *comparison) findGranting(ctx context.Context) (granting []engine.Relationship, _ error) {
+	trial := c.restart()
+	var memberships []engine.Relationship
+	for _, r := range c.keptList() {
+		if !c.Rules.grants(&r) {
+			trial.kept[r.Key()] = c.kept[r.Key()]
+		} else if c.isOwn(&r) {
+			memberships = append(memberships, r)
+		}
 	}
-	var revoked []engine.Relationship
-	for _, r := range granting {
-		c.kept[r.Key()] = bans[r.Key()]
-		retained, err := c.findRetained(ctx)
+	for _, r := range memberships {
+		trial.kept[r.Key()] = c.kept[r.Key()]
+		retained, err := trial.findRetained(ctx, []engine.Relationship{r})
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if retained != nil {
-			delete(c.kept, r.Key())
-			revoked = append(revoked, r.Key())
+			delete(trial.kept, r.Key())
+			granting = append(granting, r.Key())
 		}
 	}
-	if len(revoked) == 0 {
-		return errUnexplained
-	}
-	c.revoked = append(c.revoked, revoked...)
-	return nil
+	return granting, nil
 }
 
 // preventGains keeps restrictions until nobody gains. It ends, because each round keeps more.
@@ -201,7 +207,7 @@ func (c *comparison) keepsGrants() bool {
 // leadsToAccess reports whether an object has permissions of its own, or a link that can grant refers to it.
 func (c *comparison) leadsToAccess(o engine.Object) bool {
 	for _, m := range c.Rules.models() {
-		if slices.ContainsFunc(m.access, func(n accessdiff.Name) bool { return n.Type == o.Type }) {
+		if m.hasAccess(o.Type) {
 			return true
 		}
 		for _, k := range c.Rules.links().Kinds {
@@ -218,16 +224,34 @@ func (c *comparison) leadsToAccess(o engine.Object) bool {
 }
 
 // findRetained returns access that the person has only through kept restrictions, such as the
-// membership of a team that is banned from one document and views another.
-func (c *comparison) findRetained(ctx context.Context) (retained *Gain, _ error) {
+// membership of a team that is banned from one document and views another. Those that are not among
+// the suspects must be known to give none by themselves.
+func (c *comparison) findRetained(ctx context.Context, suspects []engine.Relationship) (*Gain, error) {
 	if !c.keepsGrants() {
 		return nil, nil
 	}
+	suspects = slices.DeleteFunc(suspects, func(r engine.Relationship) bool { return !c.Rules.grants(&r) })
+	retained, err := c.findRetainedNear(ctx, suspects)
+	if !errors.Is(err, errTooMany) {
+		return retained, err
+	}
 	for _, m := range c.Rules.models() {
-		diff := accessdiff.Comparison{
-			Before: c.after(m.schema, nil), After: c.after(m.schema, c.kept), Changed: slices.Collect(maps.Keys(c.kept)),
-			Permissions: m.access, Subject: c.Subject,
+		retained, err := c.findRetainedOn(ctx, &m, []engine.Object{{}})
+		if retained != nil || err != nil {
+			return retained, err
 		}
+	}
+	return nil, nil
+}
+
+// findRetainedOn is findRetained for one model and some resources. The zero object selects all.
+func (c *comparison) findRetainedOn(ctx context.Context, m *model, resources []engine.Object) (retained *Gain, _ error) {
+	diff := accessdiff.Comparison{
+		Before: c.after(m.schema, nil), After: c.after(m.schema, c.kept), Changed: slices.Collect(maps.Keys(c.kept)),
+		Permissions: m.access, Subject: c.Subject,
+	}
+	for _, o := range resources {
+		diff.Resource = o
 		err := c.run(ctx, diff, func(g modelGain, certain bool) error {
 			if !certain {
 				return nil

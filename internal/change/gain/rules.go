@@ -61,6 +61,10 @@ func newModel(s *schema.Schema) model {
 	return m
 }
 
+func (m *model) hasAccess(typeName string) bool {
+	return slices.ContainsFunc(m.access, func(n accessdiff.Name) bool { return n.Type == typeName })
+}
+
 // NewRules analyzes schemas.
 func NewRules(schemas ...*schema.Schema) *Rules {
 	m := effect.Model{Schemas: schemas}

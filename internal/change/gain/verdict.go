@@ -25,8 +25,11 @@ type Verdict struct {
 	gain       *Gain
 	kept       map[engine.Relationship]keptBan
 	retained   *Gain  // only with kept: see findRetained
-	lifted     *Gain  // only with kept, which may then be empty: see revokeGrants
-	uncompared *Rules // all restrictions stay
+	lifted     *Gain  // only with kept, which may then be empty: see findGranting
+	uncompared *Rules // all restrictions stay, except for revoked
+
+	revoked   map[engine.Relationship]bool // only with uncompared: the keys of those that give a deleted person access
+	postponed *comparison                  // only with uncompared: see Complete
 }
 
 // Names returns the name by which the caller knows a stored type, or "" if it may not read that type.
@@ -44,6 +47,9 @@ func (v *Verdict) IsPersonal() bool { return v != nil && v.kept != nil }
 // Lifts reports whether a person gains access, because a relationship that grants her something also holds a ban.
 func (v *Verdict) Lifts() bool { return v != nil && v.lifted != nil }
 
+// MayLift is Lifts, or else reports whether such a relationship is deleted without a comparison.
+func (v *Verdict) MayLift() bool { return v.Lifts() || (v != nil && len(v.revoked) > 0) }
+
 // DescribeLifted requires Lifts.
 func (v *Verdict) DescribeLifted(names Names) string {
 	return fmt.Sprintf("a revoked relationship also holds a ban, whose loss gives %s. "+
@@ -52,6 +58,9 @@ func (v *Verdict) DescribeLifted(names Names) string {
 
 // Uncompared reports whether the comparison was too large.
 func (v *Verdict) Uncompared() bool { return v != nil && v.uncompared != nil }
+
+// Postponed reports whether the comparison is still to be made, once the rest has been deleted.
+func (v *Verdict) Postponed() bool { return v != nil && v.postponed != nil }
 
 // Bans returns Kept.
 func (v *Verdict) Bans() []engine.Relationship {
@@ -67,7 +76,7 @@ func (v *Verdict) Keeps(r *engine.Relationship) bool {
 	case v == nil:
 		return false
 	case v.uncompared != nil:
-		return v.uncompared.Restricts(r)
+		return v.uncompared.Restricts(r) && !v.revoked[r.Key()]
 	}
 	_, kept := v.kept[r.Key()]
 	return kept
@@ -85,6 +94,9 @@ func (v *Verdict) Refusal(names Names) error {
 // Incomplete returns the error with which a delete fails after it has written its part, or nil.
 func (v *Verdict) Incomplete(names Names) error {
 	switch {
+	case v.Uncompared() && len(v.revoked) > 0:
+		return reason.NotCompared.Errorf(codes.FailedPrecondition, "the subject's grants and memberships are deleted, but the delete is too large to find out which bans it needs, "+
+			"so it keeps them all. A ban that came through a deleted membership has ended. Repeat the delete, or delete the bans too with %s", optOut)
 	case v.Uncompared():
 		return reason.NotCompared.Errorf(codes.FailedPrecondition, "the delete is too large to find out whether it gives access, so it keeps what can restrict access, "+
 			"such as bans and memberships of groups that can be banned. Repeat it, or delete those too with %s", optOut)
@@ -124,4 +136,4 @@ func KeptBans(kept []engine.Relationship, plain func(engine.Relationship) engine
 
 // ErrIndivisible refuses a transaction whose verdict is Incomplete, because a transaction that fails has no effect.
 var ErrIndivisible = reason.WouldGrant.Errorf(codes.FailedPrecondition, "nothing was written, because the deletes of the transaction may lift a ban: "+
-	"call DeleteObject or DeleteRelationships, which delete what they safely can, or pass %s", optOut)
+	"call DeleteObject or DeleteMatching, which delete what they safely can, or pass %s", optOut)

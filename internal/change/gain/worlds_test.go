@@ -1,7 +1,6 @@
 package gain_test
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -288,29 +287,20 @@ func (w *world) byFilter(method string, f *v1.RelationshipFilter, run func() err
 
 // filterCommands returns the ways to delete by a filter in the main schema.
 func (w *world) filterCommands(s *mainSchema, f *v1.RelationshipFilter) []command {
-	withLimit := func(limit uint32, partial bool) func() error {
-		request := &v1.DeleteRelationshipsRequest{RelationshipFilter: f, OptionalLimit: limit, OptionalAllowPartialDeletions: partial}
-		return func() error {
-			for range w.all {
-				page, err := s.Permissions.DeleteRelationships(w.Context(), request)
-				if err != nil || page.DeletionProgress == v1.DeleteRelationshipsResponse_DELETION_PROGRESS_COMPLETE {
-					return err
-				}
-			}
-			return errors.New("the pages do not end")
-		}
-	}
 	transaction := w.byFilter("a transaction", f, func() error {
 		_, err := s.client.WriteTransaction(w.Context(), &pembav1.WriteTransactionRequest{Deletes: []*v1.RelationshipFilter{f}})
 		return err
 	})
 	transaction.indivisible = true
-	return []command{
-		w.byFilter("a delete", f, withLimit(0, false)),
-		w.byFilter("a limited delete", f, withLimit(100, false)),
-		w.byFilter("a paged delete", f, withLimit(3, true)),
-		transaction,
+	return []command{w.byFilter("a delete", f, func() error { return s.deleteMatching(w.Context(), f) }), transaction}
+}
+
+// start postpones the comparisons in every other world, which must not change any result.
+func (w *world) start() *servertest.Harness {
+	if w.IntN(2) == 0 {
+		return startPostponing(w.T)
 	}
+	return servertest.Start(w.T, nil)
 }
 
 // eachWorld requires that the worlds together have had some outcomes.
@@ -332,7 +322,7 @@ func eachWorld(t *testing.T, test func(w *world), outcomes ...string) {
 
 func TestDeletesEqualModel(t *testing.T) {
 	eachWorld(t, func(w *world) {
-		s := startMain(w.T, nil)
+		s := newMain(w.start())
 		w.place = s
 		w.fill()
 		for _, o := range append([]string{w.org(), w.team(), w.folder(), w.folder()}, people...) {
@@ -342,9 +332,8 @@ func TestDeletesEqualModel(t *testing.T) {
 			}})
 		}
 		for _, f := range w.filters() {
-			commands := w.filterCommands(s, f)
-			for _, i := range w.Perm(len(commands))[:2] {
-				w.check(commands[i])
+			for _, c := range w.filterCommands(s, f) {
+				w.check(c)
 			}
 		}
 		for _, relations := range [][]string{tenantRelations, w.someRelations()} {
@@ -360,9 +349,9 @@ func TestDeletesEqualModel(t *testing.T) {
 }
 
 func TestDeletesInAStoreEqualModel(t *testing.T) {
-	h := servertest.Start(t, nil)
+	servers := []*servertest.Harness{servertest.Start(t, nil), startPostponing(t)}
 	eachWorld(t, func(w *world) {
-		s := newStore(w, h)
+		s := newStore(w, servers[w.IntN(len(servers))])
 		w.place = s
 		w.fill()
 		for _, o := range append([]string{w.org(), w.team(), w.folder()}, people...) {

@@ -68,6 +68,9 @@ type Evaluator struct {
 
 	// Access comparison.
 	MaxToggled int // more members are moved into a bitmap, unless that would be much larger
+
+	// RevocationDelay is how long the delete of a person waits for its comparison, to be one transaction.
+	RevocationDelay time.Duration
 }
 
 // Walk divides the work of the general walk between the resource's side and the subject's. A unit
@@ -93,6 +96,8 @@ func Default() *Set {
 			MaxResolved: 100_000,
 			MinBlamed:   100,
 			MaxToggled:  1024,
+
+			RevocationDelay: 200 * time.Millisecond,
 		},
 		GapKeys:           16,
 		MaxListed:         50_000,
@@ -163,6 +168,8 @@ func DrawEvaluator(random *rand.Rand) Evaluator {
 		MaxResolved: oneOf(random, 4, d.MaxResolved),
 		MinBlamed:   oneOf(random, 1, d.MinBlamed),
 		MaxToggled:  oneOf(random, 1, d.MaxToggled),
+
+		RevocationDelay: time.Minute, // a shorter one would let a busy machine change the number of revisions
 	}
 }
 
