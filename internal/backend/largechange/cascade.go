@@ -12,6 +12,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/change/cascade"
+	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/replica"
@@ -53,8 +54,14 @@ func (s *Runner) DeleteCascade(ctx context.Context, c Cascade, call CascadeCall)
 	var lifted error // of an earlier round, whose gain later plans no longer see
 	err := s.Run(ctx, Job{
 		Produce: func(ctx context.Context) (*Plan, error) {
-			if round != nil && round.hasLifted() {
-				lifted = round.plan.Plan.Verdict.Incomplete(round.plan.names(ctx))
+			if round != nil {
+				verdict, err := round.liftingVerdict(ctx)
+				if err != nil {
+					return nil, err
+				}
+				if verdict != nil {
+					lifted = verdict.Incomplete(round.plan.names(ctx))
+				}
 			}
 			// A removal always ends with another round, which must not record all objects again.
 			covered := c.hasMember() && round != nil && round.covered
@@ -152,12 +159,28 @@ type cascadeRound struct {
 
 	seen       store.Revision
 	late       *lateMatches
-	incomplete bool // there are late matches
+	incomplete bool // there are late matches, or the comparison is postponed
 }
 
-// hasLifted reports whether the round has begun a delete that gives its person access.
-func (r *cascadeRound) hasLifted() bool {
-	return r.plan != nil && r.plan.Plan.Verdict.Lifts() && r.done.Count > r.deletedBefore
+// liftingVerdict returns the round's verdict if it has begun a delete that may give its person access, or else nil.
+func (r *cascadeRound) liftingVerdict(ctx context.Context) (*gain.Verdict, error) {
+	if r.plan == nil || r.done.Count == r.deletedBefore || !r.plan.Plan.Verdict.MayLift() {
+		return nil, nil
+	}
+	verdict := r.plan.Plan.Verdict
+	if !verdict.Postponed() {
+		return verdict, nil
+	}
+	snap, err := r.SnapshotForWrite(ctx, r.plan.Plan.At)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	verdict, err = verdict.Complete(ctx, snap)
+	if !verdict.MayLift() {
+		return nil, err
+	}
+	return verdict, nil
 }
 
 func (r *cascadeRound) produce(ctx context.Context) (*Plan, error) {
@@ -167,7 +190,7 @@ func (r *cascadeRound) produce(ctx context.Context) (*Plan, error) {
 	}
 	defer snap.Close()
 	r.seen = snap.Revision()
-	r.plan, err = r.planCascade(ctx, snap, r.cascade)
+	r.plan, err = r.planCascade(ctx, snap, r.cascade, !r.confirmed)
 	if err != nil {
 		return nil, err
 	}
@@ -178,6 +201,7 @@ func (r *cascadeRound) produce(ctx context.Context) (*Plan, error) {
 			return nil, err
 		}
 	}
+	r.incomplete = r.plan.Plan.Verdict.Postponed()
 	r.late = newLateMatches(r.plan.Schemas...)
 	r.plan.Plan.Write = r.deletePart
 	r.plan.Plan.Finish = r.finish

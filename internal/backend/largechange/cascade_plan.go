@@ -78,6 +78,7 @@ type CascadePlan struct {
 	Earlier []uint64 // the revisions that have deleted a part, as far as they can be undone
 
 	hadMember bool // an earlier round has deleted something, so the root existed
+	urgent    bool // see gain.Delete
 }
 
 // Links are some relationships, by their TYPE#RELATION.
@@ -112,7 +113,7 @@ func (p *CascadePlan) Close() { p.Plan.Close() }
 // PreviewCascade returns the plan of DeleteCascade, or the error with which that would fail, except
 // for CascadePlan.Refusal.
 func (s *Runner) PreviewCascade(ctx context.Context, snap *replica.Snapshot, c Cascade) (*CascadePlan, error) {
-	p, err := s.planCascade(ctx, snap, c)
+	p, err := s.planCascade(ctx, snap, c, false)
 	if err != nil {
 		return nil, err
 	}
@@ -123,13 +124,13 @@ func (s *Runner) PreviewCascade(ctx context.Context, snap *replica.Snapshot, c C
 	return p, nil
 }
 
-func (s *Runner) planCascade(ctx context.Context, snap *replica.Snapshot, c Cascade) (*CascadePlan, error) {
+func (s *Runner) planCascade(ctx context.Context, snap *replica.Snapshot, c Cascade, urgent bool) (*CascadePlan, error) {
 	target, err := s.resolveCascade(ctx, snap, c)
 	if err != nil {
 		return nil, err
 	}
 	updates := s.NewSpool(store.Delete)
-	p := &CascadePlan{Set: s.newSet(ctx, snap, s.Now(), &target, updates.Scratch), cascadeTarget: target, Severed: Links{}}
+	p := &CascadePlan{Set: s.newSet(ctx, snap, s.Now(), &target, updates.Scratch), cascadeTarget: target, Severed: Links{}, urgent: urgent}
 	p.Plan = &Plan{Summary: bulk.NewSummary(), Release: p.Set.Close, Change: Change{
 		Operation: c.operation(), Updates: updates, At: snap.Revision(),
 		PartSize: min(s.Limits.Delete, DefaultPartSize, s.Replica.MaxAtomic()),
@@ -220,7 +221,7 @@ func (s *Runner) listCascade(ctx context.Context, snap *replica.Snapshot, p *Cas
 	deletes := spooledDeletes(mayGrant, p.Plan.Updates)
 	deletes.models = p.Plan.Models
 	deletes.namespace = p.Store.Filter().Namespace
-	if backend.AllowsGain(ctx) || p.Plan.Verdict.Refuses() || p.Plan.Verdict.Lifts() { // otherwise the review has ruled it out
+	if backend.AllowsGain(ctx) || p.Plan.Verdict.Refuses() || p.Plan.Verdict.MayLift() { // otherwise the review has ruled it out
 		p.Plan.DeletesMayGrant, err = s.deletesMayGrant(ctx, snap, deletes)
 	}
 	if err != nil {

@@ -13,7 +13,9 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/analysis/effect"
 	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/change/bulk"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -45,6 +47,8 @@ type Change struct {
 	Write func(ctx context.Context, part []store.Update, last bool) error
 
 	paged    bool      // see bulk.Config
+	exact    bool      // likewise
+	literal  bool      // it is never refused for its order, as in SpiceDB
 	sequence *sequence // that Write proposes with; may be nil
 }
 
@@ -181,7 +185,7 @@ func (s *Runner) planChange(ctx context.Context, c *Change) (*changePlan, error)
 
 func (s *Runner) planConfig(ctx context.Context, snap *replica.Snapshot, c *Change) (bulk.Config, error) {
 	config := bulk.Config{
-		Reader: snap, Now: s.Now(), PartSize: c.PartSize, MaxAtomic: s.Replica.MaxAtomic(), Paged: c.paged,
+		Reader: snap, Now: s.Now(), PartSize: c.PartSize, MaxAtomic: s.Replica.MaxAtomic(), Paged: c.paged, Exact: c.exact,
 		LacksMemory: func() bool { return s.Gates.Memory.Check(true) != nil },
 	}
 	model, _, err := s.modelAt(ctx, snap)
@@ -220,6 +224,7 @@ func (p *changePlan) order(ctx context.Context, c *Change) error {
 		case len(e.Permissions) == 0: // no option waives a constraint
 			return reason.NoSafeOrder.Errorf(codes.FailedPrecondition, "%v; split the change", err)
 		case backend.Unordered(ctx):
+		case c.literal && (c.paged || !asksToSuspend(ctx)):
 		case p.ofStore && c.SuspendStore == nil:
 			return reason.OrderRefusal("%v; split the change", err)
 		default:
@@ -228,6 +233,8 @@ func (p *changePlan) order(ctx context.Context, c *Change) error {
 		p.Suspended = append(p.Suspended, e.Permissions...)
 	}
 }
+
+func asksToSuspend(ctx context.Context) bool { return apiconv.Header(ctx, headers.Suspend) == "true" }
 
 // modelAt returns the schema without its suspension, and the stored kinds.
 func (s *Runner) modelAt(ctx context.Context, snap *replica.Snapshot) (effect.Model, *backend.SuspensionState, error) {

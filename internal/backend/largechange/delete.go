@@ -62,6 +62,10 @@ type deleter struct {
 	listedAt store.Revision // at which a repeated call lists the matches; otherwise 0, for the newest
 	once     bool           // bans are kept or lifted, and the listed rest is one transaction, which has callKey
 
+	literal bool // see DeleteLiterally
+	atomic  bool // it fails unless all matches fit one transaction
+	urgent  bool // a person's grants may go in a transaction of their own, before a slow comparison
+
 	exceedsAtomic bool // the store has refused to delete all matches in one transaction
 }
 
@@ -77,30 +81,39 @@ func (s *Runner) newDeleter(tx store.Transaction, progress func(backend.Written)
 // preconditions, and the last always has the filters.
 func (s *Runner) DeleteAll(ctx context.Context, tx store.Transaction, progress func(backend.Written) error) (backend.Written, error) {
 	d := s.newDeleter(tx, progress)
+	d.urgent = len(tx.Preconditions) == 0 // they could not hold for the rest
 	if err := d.review(ctx, tx, apiconv.Header(ctx, headers.IdempotencyKey)); err != nil {
 		return d.done, err
 	}
 	if d.verdict.Limits() {
-		return d.deleteListed(ctx, tx, "", false)
+		return d.deleteListed(ctx, tx, "")
 	}
 	err := s.Run(ctx, Job{Produce: d.planAll, Contended: deleteContended})
 	return d.done, err
 }
 
-// DeleteAtomic deletes the matches of tx in one transaction. key is as in ConfirmedDelete.
+// DeleteAtomic deletes the matches of tx in one transaction, which only a person's bans may follow. key
+// is as in ConfirmedDelete.
 func (s *Runner) DeleteAtomic(ctx context.Context, tx store.Transaction, key string) (backend.Written, error) {
 	d := s.newDeleter(tx, nil)
+	d.atomic = true
+	d.urgent = true
 	if err := d.review(ctx, tx, cmp.Or(key, apiconv.Header(ctx, headers.IdempotencyKey))); err != nil {
 		return d.done, err
 	}
 	if d.verdict.Limits() {
-		return d.deleteListed(ctx, tx, "", true)
+		return d.deleteListed(ctx, tx, "")
 	}
-	result, err := s.ProposeOnce(ctx, tx, key)
+	err := d.deleteAtOnce(ctx, tx, key)
+	return d.done, err
+}
+
+func (d *deleter) deleteAtOnce(ctx context.Context, tx store.Transaction, key string) error {
+	result, err := d.ProposeOnce(ctx, tx, key)
 	if err == nil {
 		d.done.Add(result, result.Deleted)
 	}
-	return d.done, err
+	return err
 }
 
 // planAll lists the matches only if their order matters. Otherwise the store finds them.
@@ -164,23 +177,28 @@ func (s *Runner) DeleteConfirmed(ctx context.Context, tx store.Transaction, c Co
 		return backend.Written{}, err
 	}
 	d := s.newDeleter(tx, c.Progress)
+	d.atomic = c.Atomic
 	if err := d.review(ctx, tx, ""); err != nil {
 		return d.done, err
 	}
-	return d.deleteListed(ctx, tx, c.Digest, c.Atomic)
+	return d.deleteListed(ctx, tx, c.Digest)
 }
 
 // deleteListed deletes the present matches that the verdict does not keep. It ignores an idempotency
 // key, because a repeated call would list others, except as the field once describes.
-func (d *deleter) deleteListed(ctx context.Context, tx store.Transaction, digest string, atomic bool) (backend.Written, error) {
-	d.keyless = true
-	produce := func(ctx context.Context) (*Plan, error) { return d.planConfirmed(ctx, tx, atomic) }
-	if err := d.Run(ctx, Job{Produce: produce, Digest: digest, Contended: deleteContended}); err != nil {
+func (d *deleter) deleteListed(ctx context.Context, tx store.Transaction, digest string) (backend.Written, error) {
+	if err := d.writeListed(ctx, tx, digest); err != nil {
 		return d.done, err
 	}
 	d.done.Kept = d.verdict.Bans()
 	d.done.Next = ""
 	return d.done, d.verdict.Incomplete(visibleTypes(ctx))
+}
+
+func (d *deleter) writeListed(ctx context.Context, tx store.Transaction, digest string) error {
+	d.keyless = true
+	produce := func(ctx context.Context) (*Plan, error) { return d.planConfirmed(ctx, tx) }
+	return d.Run(ctx, Job{Produce: produce, Digest: digest, Contended: deleteContended})
 }
 
 // refuseOwnKey accepts only the idempotency keys that a client adds to every call.
@@ -191,7 +209,7 @@ func refuseOwnKey(key string) error {
 	return apiconv.Invalid("a delete or move with expected_digest takes no idempotency key, because the digest already limits what a retry writes; omit the key")
 }
 
-func (d *deleter) planConfirmed(ctx context.Context, tx store.Transaction, atomic bool) (*Plan, error) {
+func (d *deleter) planConfirmed(ctx context.Context, tx store.Transaction) (*Plan, error) {
 	snap, err := d.SnapshotForWrite(ctx, d.listedAt)
 	if err != nil {
 		return nil, err
@@ -201,7 +219,7 @@ func (d *deleter) planConfirmed(ctx context.Context, tx store.Transaction, atomi
 	if err := d.CheckWrite(ctx, &tx); err != nil {
 		return nil, err
 	}
-	if atomic {
+	if d.atomic {
 		_, err = d.Replica.Validate(ctx, snap, tx)
 	} else {
 		_, err = d.validateDelete(ctx, snap, tx)
@@ -214,7 +232,7 @@ func (d *deleter) planConfirmed(ctx context.Context, tx store.Transaction, atomi
 	if err := d.listAt(ctx, snap, &p.Change, p.Summary); err != nil {
 		return nil, err
 	}
-	p.Atomic = atomic || p.Updates.Len() <= min(d.Limits.Delete, d.Replica.MaxAtomic())
+	p.Atomic = d.atomic || p.Updates.Len() <= min(d.Limits.Delete, d.Replica.MaxAtomic())
 	d.once = p.Atomic && d.callKey != "" && d.verdict.IsPersonal()
 	if p.Updates.Len() == 0 { // the filters are recorded even without a match
 		p.Finish = func(ctx context.Context) error { return d.deletePart(ctx, nil, true) }
@@ -233,7 +251,7 @@ func (d *deleter) operation() backend.Operation {
 // change is for parts that a delete by the filters follows.
 func (d *deleter) change() Change {
 	write := func(ctx context.Context, part []store.Update, _ bool) error { return d.deletePart(ctx, part, false) }
-	return Change{Operation: d.operation(), PartSize: min(d.Limits.Delete, DefaultPartSize), Write: write, sequence: &d.sequence}
+	return Change{Operation: d.operation(), PartSize: min(d.Limits.Delete, DefaultPartSize), Write: write, sequence: &d.sequence, literal: d.literal}
 }
 
 // deleteMatching reports whether a filter has more than limit matches. Unless partial is set, it then deletes nothing.
@@ -263,7 +281,7 @@ func (d *deleter) deletePart(ctx context.Context, part []store.Update, last bool
 	tx.Updates = part
 	tx.Bulk = true
 	for _, f := range d.filters {
-		tx.PartOf = append(tx.PartOf, store.Deletion{Filter: f, More: !last})
+		tx.PartOf = append(tx.PartOf, store.Deletion{Filter: f, More: !last || d.verdict.Postponed()})
 	}
 	result, err := d.proposePart(ctx, tx)
 	if err != nil {

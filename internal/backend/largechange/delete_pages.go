@@ -3,37 +3,26 @@ package largechange
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/pemba-authz/pemba/internal/backend"
-	"github.com/pemba-authz/pemba/internal/backend/apiconv"
-	"github.com/pemba-authz/pemba/internal/protocol/headers"
-	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
+	"github.com/pemba-authz/pemba/schema"
 )
 
-// DeletePage deletes the next matches of a partial delete, in a safe order. The caller has asked
-// for all of them, so a page exceeds the limit if its matches must be deleted together.
-func (s *Runner) DeletePage(ctx context.Context, tx store.Transaction) (_ backend.Written, more bool, err error) {
-	d := s.newDeleter(tx, nil)
-	if free, err := d.allowsAnyOrder(ctx); err != nil {
-		return d.done, false, err
-	} else if free {
-		more, err = d.deleteMatching(ctx, tx.Deletes[0].Limit, true)
-		return d.done, more, err
+// deletePage deletes the next matches of a partial delete. As in SpiceDB, a page has as many as the limit
+// says, because clients may take a short one for the last. Pages follow the safe order, but may
+// separate what that would delete together, unless a constraint connects it.
+func (d *deleter) deletePage(ctx context.Context, limit int) (more bool, _ error) {
+	free, err := d.allowsAnyOrder(ctx)
+	if err != nil {
+		return false, err
 	}
-	// A review reads all matches, so it is made only as often as a plan is.
-	if !d.pages.has(pageRequest(d.filters, tx.Deletes[0].Limit)) {
-		if err := d.review(ctx, tx, apiconv.Header(ctx, headers.IdempotencyKey)); err != nil {
-			return d.done, false, err
-		}
+	if free {
+		return d.deleteMatching(ctx, limit, true)
 	}
-	if d.verdict.Limits() { // pages would never get past the kept matches
-		done, err := d.deleteListed(ctx, tx, "", false)
-		return done, false, err
-	}
-	more, err = d.deleteOrderedPage(ctx, tx.Deletes[0].Limit)
-	return d.done, more, err
+	return d.deleteOrderedPage(ctx, limit)
 }
 
 // deleteOrderedPage proposes two transactions. The first deletes the last page, and otherwise only
@@ -84,16 +73,12 @@ func (d *deleter) deleteNextPage(ctx context.Context, limit int) (more bool, _ e
 		if err != nil {
 			return false, err
 		}
-		if p.refusal != nil {
-			p.Close()
-			return false, d.deleteAtOnce(ctx, p.refusal)
-		}
 		part, err = p.Next()
 	}
 	if err == nil {
 		err = d.deletePart(ctx, part, false)
 	}
-	if err != nil || p.Remaining <= limit || !d.pages.put(p, pagedBudget(d.Limits)) {
+	if err != nil || p.Remaining+len(p.surplus) <= limit || !d.pages.put(p, pagedBudget(d.Limits)) {
 		d.pages.discard(p)
 	}
 	return true, err
@@ -105,7 +90,11 @@ func (d *deleter) planPages(ctx context.Context, limit int) (*pagedDelete, error
 		return nil, err
 	}
 	defer snap.Close()
-	c := Change{Operation: d.operation(), PartSize: limit, paged: true}
+	state, err := d.SuspensionAt(snap)
+	if err != nil {
+		return nil, err
+	}
+	c := Change{Operation: d.operation(), PartSize: limit, paged: true, exact: !d.mayBeConstrained(state.Original), literal: true}
 	if err := d.listAt(ctx, snap, &c, nil); err != nil {
 		return nil, err
 	}
@@ -114,9 +103,6 @@ func (d *deleter) planPages(ctx context.Context, limit int) (*pagedDelete, error
 		return nil, err
 	}
 	p := &pagedDelete{changePlan: plan, request: pageRequest(d.filters, limit), listed: c.At}
-	if plan.refusal != nil {
-		return p, nil
-	}
 	memory, spooled, err := plan.Park()
 	if err != nil {
 		plan.Close()
@@ -126,21 +112,16 @@ func (d *deleter) planPages(ctx context.Context, limit int) (*pagedDelete, error
 	return p, nil
 }
 
-// deleteAtOnce deletes by the filters, whose limit can exceed that of listed updates, as it does
-// while the cluster version is held.
-func (d *deleter) deleteAtOnce(ctx context.Context, refusal error) error {
-	tooMany, err := d.deleteMatching(ctx, d.Limits.Delete, false)
-	if tooMany {
-		return reason.OrderRefusal("%v. A delete without optional_limit can suspend the affected permissions, with --suspend (the header %s: true)", refusal, headers.Suspend)
-	}
-	return err
+// mayBeConstrained reports whether a constraint can require a match.
+func (d *deleter) mayBeConstrained(s *schema.Schema) bool {
+	return slices.ContainsFunc(s.Types(), func(t *schema.Type) bool {
+		selects := func(f store.Filter) bool { return f.ResourceType == "" || f.ResourceType == t.Name }
+		return requiresRelationship(t) && slices.ContainsFunc(d.filters, selects)
+	})
 }
 
 // resume returns the next page of a plan, or none if the plan is outdated.
 func (d *deleter) resume(ctx context.Context, p *pagedDelete) (part []store.Update, _ error) {
-	if len(p.Suspended) > 0 && !backend.Unordered(ctx) { // another caller has waived the order
-		return nil, nil
-	}
 	snap, err := d.SnapshotForWrite(ctx, 0)
 	if err != nil {
 		return nil, err
@@ -150,19 +131,33 @@ func (d *deleter) resume(ctx context.Context, p *pagedDelete) (part []store.Upda
 	if !valid || !d.collectLate(ctx, snap, p) {
 		return nil, err
 	}
-	for len(part) == 0 && p.Remaining > 0 {
-		part, err = p.Next()
-		if err == nil {
-			part, err = stillStored(snap, part)
-		}
-		if err != nil {
-			return nil, err
-		}
+	part, err = p.nextStored(snap)
+	if err != nil {
+		return nil, err
 	}
 	if p.late != nil && !p.late.permit(p.Schemas[0], part) {
 		return nil, nil
 	}
 	return part, nil
+}
+
+// nextStored returns the next page without the matches that others have deleted. An exact one is filled up.
+func (p *pagedDelete) nextStored(snap *replica.Snapshot) ([]store.Update, error) {
+	page, err := stillStored(snap, p.surplus)
+	for err == nil && p.Remaining > 0 && (len(page) == 0 || (p.Exact && len(page) < p.PartSize)) {
+		var part []store.Update
+		part, err = p.Next()
+		if err == nil {
+			part, err = stillStored(snap, part)
+		}
+		page = append(page, part...)
+	}
+	p.surplus = nil
+	if p.Exact && len(page) > p.PartSize {
+		p.surplus = slices.Clone(page[p.PartSize:])
+		page = page[:p.PartSize]
+	}
+	return page, err
 }
 
 // stillStored returns the relationships of a page as they are now. Another member may have served

@@ -8,11 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/grpc/metadata"
-
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/change/bulk"
-	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv"
@@ -33,10 +30,7 @@ definition file {
 	constraint owned = at_least_one(owner)
 }`
 
-type pagedTest struct {
-	*runnerTest
-	header metadata.MD // of each delete
-}
+type pagedTest struct{ *runnerTest }
 
 func newPagedTest(t *testing.T) pagedTest {
 	return pagedTest{runnerTest: newRunnerTest(t, replica.Config{}, pagedSchema)}
@@ -53,8 +47,7 @@ func (s pagedTest) touch(texts ...string) {
 }
 
 func (s pagedTest) deletePage(f store.Filter, limit int) (more bool) {
-	ctx := metadata.NewIncomingContext(s.T.Context(), s.header)
-	_, more, err := s.runner.DeletePage(ctx, store.Transaction{Deletes: filterDeletes([]store.Filter{f}, limit, true)})
+	_, more, err := s.runner.DeleteLiterally(s.T.Context(), store.Transaction{Deletes: filterDeletes([]store.Filter{f}, limit, true)})
 	s.Must(err)
 	return more
 }
@@ -116,14 +109,14 @@ func (s pagedTest) viewers(f store.Filter) (now, end map[string]bool) {
 // No page may grant what neither the state after the last write nor the end of the delete grants.
 func TestPagesAreSafeBesideLateMatches(t *testing.T) {
 	s := newPagedTest(t)
-	s.header = metadata.Pairs(headers.AllowGain, "true")
 	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	formats := []string{
 		"team:%d#member@user:%d", "team:%d#member@user:%d", "doc:%d#viewer@user:%d", "doc:%d#viewer@team:%d#member",
 		"doc:%d#banned@user:%d", "doc:%d#banned@team:%d#member", "doc:%[1]d#viewer@user:*",
 	}
 	write := func() { s.touch(fmt.Sprintf(formats[random.IntN(len(formats))], random.IntN(3), random.IntN(3))) }
-	filters := []store.Filter{{ResourceType: "doc"}, {ResourceType: "team"}, {Subject: &store.SubjectFilter{Type: "user"}}}
+	// Memberships both grant and ban, so pages of one have no safe order for them.
+	filters := []store.Filter{{ResourceType: "doc"}, {ResourceType: "doc", Subject: &store.SubjectFilter{Type: "user"}}}
 	for round := range testenv.Size(20, 600) {
 		for range 16 {
 			write()
@@ -142,6 +135,34 @@ func TestPagesAreSafeBesideLateMatches(t *testing.T) {
 				start, end = s.viewers(f)
 			}
 		}
+	}
+}
+
+// Memberships that are safe only together are separated, and a page is filled up after others' deletes.
+func TestPagesHaveTheirLimit(t *testing.T) {
+	const limit = 3
+	s := newPagedTest(t)
+	for team := range 5 {
+		s.touch(fmt.Sprintf("doc:a#viewer@team:%d#member", team), fmt.Sprintf("doc:b#banned@team:%d#member", team))
+		for user := range 8 {
+			s.touch(fmt.Sprintf("team:%d#member@user:%d", team, user))
+		}
+	}
+	request := store.Transaction{Deletes: filterDeletes([]store.Filter{{ResourceType: "team"}}, limit, true)}
+	for page := 0; ; page++ {
+		done, more, err := s.runner.DeleteLiterally(t.Context(), request)
+		s.Must(err)
+		if done.Count > limit || (more && done.Count < limit) {
+			t.Fatalf("page %d has %d relationships", page, done.Count)
+		}
+		if !more {
+			break
+		}
+		one := store.Filter{ResourceType: "team", ResourceID: "4", Subject: &store.SubjectFilter{Type: "user", ID: fmt.Sprint(page + 1)}}
+		s.Write(s.Deleting(one))
+	}
+	if left := s.Replica.StoreStats().Relationships; left != 10 {
+		t.Errorf("%d relationships are left, want the 10 of the documents", left)
 	}
 }
 

@@ -25,6 +25,7 @@ type pagedDelete struct {
 	*changePlan
 	request string         // see pageRequest
 	listed  store.Revision // each match up to here is in the plan or in late
+	surplus []store.Update // taken from the plan for the next page; fewer than its size
 	late    *lateMatches
 	bytes   int64 // its share of the budget, without late
 
@@ -65,12 +66,6 @@ func pagedBudget(l backend.Limits) int64 {
 		return maxPagedMemory
 	}
 	return min(l.Memory/pagedMemoryShare, maxPagedMemory)
-}
-
-func (all *pagedDeletes) has(request string) bool {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	return len(all.idle[request]) > 0
 }
 
 // take returns a plan of a request, or nil. The caller must pass it to put or discard.

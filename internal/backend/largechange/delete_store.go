@@ -27,9 +27,9 @@ type TupleDeleter struct {
 // eachRelationship visits the relationships of a listing.
 type eachRelationship func(visit func(engine.Relationship) error) error
 
-// NewTupleDeleter reviews a delete, and fails if it is refused.
-func (s *Runner) NewTupleDeleter(ctx context.Context, target *openfga.FilterDelete) (*TupleDeleter, error) {
-	verdict, err := s.ReviewTuples(ctx, target.Snapshot, target.Models, []store.Filter{target.Filter})
+// NewTupleDeleter reviews a delete, and fails if it is refused. An urgent one takes no digest: see gain.Delete.
+func (s *Runner) NewTupleDeleter(ctx context.Context, target *openfga.FilterDelete, urgent bool) (*TupleDeleter, error) {
+	verdict, err := s.reviewUnder(ctx, target.Snapshot, gain.NewRules(target.Models...), []store.Filter{target.Filter}, urgent)
 	if err != nil {
 		return nil, err
 	}
@@ -63,6 +63,9 @@ func (d *TupleDeleter) Delete(ctx context.Context, digest string, progress func(
 	listed := func(ctx context.Context) (*Plan, error) { return d.plan(d.matches(ctx), summary) }
 	late := func(ctx context.Context) (*Plan, error) { return d.planLate(ctx, digest != "") }
 	err := d.runner.Run(ctx, Job{Produce: listed, Digest: digest})
+	if err == nil && d.Verdict.Postponed() {
+		d.Verdict, err = d.Verdict.Complete(ctx, d.target.Snapshot)
+	}
 	if err == nil {
 		err = d.runner.Run(ctx, Job{Produce: late})
 	}

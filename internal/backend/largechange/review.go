@@ -16,8 +16,8 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// Every delete that does not name its relationships is reviewed by package gain, at the newest
-// revision before it writes. The review reads all types, whatever the scope of the caller's key.
+// Each of Pemba's own deletes that does not name its relationships is reviewed by package gain, at the
+// newest revision before it writes. The review reads all types, whatever the scope of the caller's key.
 
 // rulesOf remembers the analysis of the main schema, which every delete needs.
 func (s *Runner) rulesOf(main *schema.Schema) *gain.Rules {
@@ -60,19 +60,21 @@ func (s *Runner) ReviewFilters(ctx context.Context, snap *replica.Snapshot, in *
 	if err != nil {
 		return nil, err
 	}
-	return s.reviewUnder(ctx, snap, rules, filters)
+	return s.reviewUnder(ctx, snap, rules, filters, false)
 }
 
 // ReviewTuples is ReviewFilters under all models of a store.
 func (s *Runner) ReviewTuples(ctx context.Context, snap *replica.Snapshot, models []*schema.Schema, filters []store.Filter) (*gain.Verdict, error) {
-	return s.reviewUnder(ctx, snap, gain.NewRules(models...), filters)
+	return s.reviewUnder(ctx, snap, gain.NewRules(models...), filters, false)
 }
 
-func (s *Runner) reviewUnder(ctx context.Context, snap *replica.Snapshot, rules *gain.Rules, filters []store.Filter) (*gain.Verdict, error) {
+func (s *Runner) reviewUnder(ctx context.Context, snap *replica.Snapshot, rules *gain.Rules, filters []store.Filter, urgent bool) (*gain.Verdict, error) {
 	if backend.AllowsGain(ctx) || !rules.MayLift(filters) {
 		return nil, nil
 	}
-	return s.stateOf(snap, rules, filters[0].Namespace).ByFilters(ctx, filters).Review(ctx)
+	d := s.stateOf(snap, rules, filters[0].Namespace).ByFilters(ctx, filters)
+	d.Urgent = urgent
+	return d.Review(ctx)
 }
 
 // review sets the verdict, or refuses the delete.
@@ -109,21 +111,41 @@ func (s *Runner) isRepeated(ctx context.Context, key string) bool {
 	return key != "" && s.Replica.HasResult(backend.CallerName(ctx), key)
 }
 
-func (s *Runner) reviewNewest(ctx context.Context, tx store.Transaction) (*gain.Verdict, error) {
-	filters := filtersOf(&tx)
-	if backend.AllowsGain(ctx) || !s.mayLift(filters) {
+func (d *deleter) reviewNewest(ctx context.Context, tx store.Transaction) (*gain.Verdict, error) {
+	if backend.AllowsGain(ctx) || !d.mayLift(d.filters) {
 		return nil, nil
 	}
-	snap, err := s.SnapshotForWrite(ctx, 0)
+	snap, err := d.SnapshotForWrite(ctx, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer snap.Close()
-	verdict, err := s.ReviewFilters(ctx, snap, nil, filters)
+	rules, err := d.rulesAt(snap)
 	if err != nil {
 		return nil, err
 	}
-	return verdict, s.refusal(ctx, snap, tx, verdict)
+	verdict, err := d.reviewUnder(ctx, snap, rules, d.filters, d.urgent)
+	if err == nil && verdict.Postponed() {
+		if err := d.revokeFirst(ctx, tx, verdict); err != nil {
+			return nil, err
+		}
+		verdict, err = verdict.Complete(ctx, snap)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return verdict, d.refusal(ctx, snap, tx, verdict)
+}
+
+// revokeFirst deletes what does not wait for a postponed comparison. The call's idempotency key is left
+// for the rest, so that a repeated call continues.
+func (d *deleter) revokeFirst(ctx context.Context, tx store.Transaction, verdict *gain.Verdict) error {
+	first := d.newDeleter(tx, d.progress)
+	first.verdict = verdict
+	first.atomic = d.atomic
+	err := first.writeListed(ctx, tx, "")
+	d.done = first.done
+	return err
 }
 
 // mayLift asks this node's schema, so that a delete without restrictions waits for no other member.
@@ -177,7 +199,7 @@ func (s *Runner) compareForPlan(ctx context.Context, snap *replica.Snapshot, tx 
 	}
 	filters := filtersOf(&tx)
 	if !backend.AllowsGain(ctx) && rules.MayLift(filters) { // the review has decided it
-		p.DeletesMayGrant = p.Verdict.Lifts()
+		p.DeletesMayGrant = p.Verdict.MayLift()
 		return true, nil
 	}
 	if scope.Of(ctx).AllTypes() {
@@ -209,7 +231,7 @@ func (s *Runner) reviewCascade(ctx context.Context, snap *replica.Snapshot, p *C
 	} else {
 		rules = gain.NewRules(p.Schemas...)
 	}
-	d := gain.Delete{State: s.stateOf(snap, rules, p.Store.Filter().Namespace), All: p.Relationships, Has: p.Deletes, Subject: p.Root}
+	d := gain.Delete{State: s.stateOf(snap, rules, p.Store.Filter().Namespace), All: p.Relationships, Has: p.Deletes, Subject: p.Root, Urgent: p.urgent}
 	d.Erases = func(o engine.Object) bool { return p.Member == nil && p.Has(o) && !(o == p.Root && p.KeptInPortal) }
 	if p.Member != nil {
 		d.Subject = p.Member.Object

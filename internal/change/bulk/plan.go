@@ -7,7 +7,7 @@
 //   - After any number of parts, no check allows what neither the start nor the end allows. Each
 //     such state is a valid start, so an interrupted change is simply planned again.
 //   - A concurrent write makes a new start (validity.go).
-//   - A change that cannot be split this way fails before its first part.
+//   - A change that cannot be split this way fails before its first part, unless it is Exact.
 //   - A plan depends only on its input, so a repeated call can reuse its idempotency keys.
 //   - The order of kinds holds one part in memory, and spools the rest. That of objects also
 //     needs memory for each object that the change affects.
@@ -44,6 +44,7 @@ type Config struct {
 	MaxAtomic int                                                 // the same, for updates that must be written together
 
 	Paged       bool        // the caller has asked for PartSize, so exceeding it is a last resort
+	Exact       bool        // with Paged: every part but the last has PartSize updates, even if that is not safe
 	LacksMemory func() bool // may be nil
 }
 
@@ -352,7 +353,7 @@ func (p *Plan) parts(yield func([]store.Update, error) bool) {
 			complete = size{}
 		}
 		part = append(part, store.Update{})
-		if mayEnd {
+		if mayEnd || p.Exact {
 			complete = complete.plus(group)
 			group = size{}
 		}

@@ -82,7 +82,7 @@ const (
 	// the export of a tenant although objects do ("true").
 	AllowRemaining = "pemba-allow-remaining"
 
-	// KeptBans, in the response of DeleteRelationships, is the number of matches that stay because
+	// KeptBans, in the response of WriteTransaction, is the number of matches that stay because
 	// somebody would gain access without them. The response message has no field for it.
 	KeptBans = "pemba-kept-bans"
 

@@ -53,10 +53,6 @@ func deleteInPages(ctx context.Context, s *servertest.Stepper, f *v1.Relationshi
 	}
 }
 
-func withoutOrder(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, headers.Unordered, "true")
-}
-
 func TestTenantIsImportedInService(t *testing.T) {
 	s := startInheritedBans(t, 4)
 	var observe func(context.Context)
@@ -74,18 +70,16 @@ func TestTenantIsImportedInService(t *testing.T) {
 	}
 }
 
-func TestPagesExceedTheirLimitOnlyIfIndivisible(t *testing.T) {
+// SpiceDB's clients take a short page for the last, and expect no refusal.
+func TestPagesHaveTheirLimit(t *testing.T) {
 	staff := &v1.RelationshipFilter{ResourceType: "group", OptionalResourceId: "staff"}
 	for name, c := range map[string]struct {
 		banned    bool // the group is both granted and banned
 		maxAtomic int
-		unordered bool
-		largest   uint64 // 0 if it is refused
 	}{
-		"viewers":                  {maxAtomic: 4, largest: 2},
-		"indivisible":              {banned: true, maxAtomic: 100, largest: 11},
-		"too large":                {banned: true, maxAtomic: 4},
-		"too large, but unordered": {banned: true, maxAtomic: 4, unordered: true, largest: 2},
+		"viewers":              {maxAtomic: 4},
+		"indivisible":          {banned: true, maxAtomic: 100},
+		"without a safe order": {banned: true, maxAtomic: 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := startInheritedBans(t, c.maxAtomic)
@@ -96,18 +90,10 @@ func TestPagesExceedTheirLimitOnlyIfIndivisible(t *testing.T) {
 			if c.banned {
 				s.Write("document:secret#banned@group:staff#member")
 			}
-			ctx := t.Context()
-			if c.unordered {
-				ctx = withoutOrder(ctx)
-			}
-			pages, err := deleteInPages(ctx, s, staff, 2)
-			if c.largest == 0 {
-				s.Fails(err, codes.FailedPrecondition, "--unordered")
-				return
-			}
+			pages, err := deleteInPages(t.Context(), s, staff, 2)
 			s.Require(err)
-			if slices.Max(pages) != c.largest || s.MayView("document:old0", "user:7") {
-				t.Errorf("pages of %v; want at most %d, and no access afterwards", pages, c.largest)
+			if !slices.Equal(pages, []uint64{2, 2, 2, 2, 2, 1}) || s.MayView("document:old0", "user:7") {
+				t.Errorf("pages of %v; want full ones before the last, and no access afterwards", pages)
 			}
 		})
 	}

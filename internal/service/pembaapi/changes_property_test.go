@@ -212,16 +212,10 @@ func (s *sequence) deleteMatching() {
 	if s.IntN(3) == 0 {
 		f = &v1.RelationshipFilter{OptionalSubjectFilter: &v1.SubjectFilter{SubjectType: "user", OptionalSubjectId: s.pick("a", "b")}}
 	}
-	limit := uint32(s.IntN(3))
-	s.perform(operation{name: fmt.Sprint("delete ", f, " limit ", limit), run: func(ctx context.Context) error {
-		for {
-			r, err := s.Permissions.DeleteRelationships(liftingBans(ctx), &v1.DeleteRelationshipsRequest{RelationshipFilter: f, OptionalLimit: limit, OptionalAllowPartialDeletions: limit > 0})
-			if strings.Contains(fmt.Sprint(err), "without optional_limit") { // only that can suspend
-				limit = 0
-			} else if r.GetAfterResultCursor() == nil {
-				return err
-			}
-		}
+	request := &pembav1.DeleteMatchingRequest{Delete: &v1.DeleteRelationshipsRequest{RelationshipFilter: f}}
+	s.perform(operation{name: fmt.Sprint("delete ", f), run: func(ctx context.Context) error {
+		_, err := pembav1.NewTransactionServiceClient(s.Conn).DeleteMatching(liftingBans(ctx), request)
+		return err
 	}})
 	for range 200 {
 		line := s.randomLine()

@@ -233,7 +233,7 @@ func randomTree(rng *rand.Rand) []string {
 	}
 	var all []string
 	for _, text := range slices.Sorted(maps.Keys(tuples)) {
-		if strings.Contains(text, " viewer user:") {
+		if strings.Contains(text, " viewer user:") && !strings.HasSuffix(text, "*") {
 			text += tuples[text]
 		}
 		all = append(all, text)

@@ -17,11 +17,11 @@ func DeleteTuples(ctx context.Context, runner *largechange.Runner, r *pembav1.De
 		return nil, err
 	}
 	defer target.Close(ctx)
-	d, err := runner.NewTupleDeleter(ctx, target)
+	d, err := runner.NewTupleDeleter(ctx, target, !r.DryRun && r.ExpectedDigest == "")
 	if err != nil {
 		return nil, err
 	}
-	kept := gain.KeptBans(d.Verdict.Bans(), target.State.Plain)
+	kept := func() *pembav1.KeptBans { return gain.KeptBans(d.Verdict.Bans(), target.State.Plain) }
 	if r.DryRun {
 		p, err := d.Preview(ctx, r.ExpectedDigest)
 		if err != nil {
@@ -31,10 +31,10 @@ func DeleteTuples(ctx context.Context, runner *largechange.Runner, r *pembav1.De
 		for _, example := range plan.GetExamples() { // as in ReplaceTuples, a delete has no condition
 			example.Relationship.OptionalCaveat = nil
 		}
-		return &pembav1.DeleteTuplesResponse{Deleted: p.Summary.Deleted, Plan: plan, RemainingUsersets: target.Usersets, KeptBans: kept}, err
+		return &pembav1.DeleteTuplesResponse{Deleted: p.Summary.Deleted, Plan: plan, RemainingUsersets: target.Usersets, KeptBans: kept()}, err
 	}
 	totals := func() *pembav1.DeleteTuplesResponse {
-		resp := &pembav1.DeleteTuplesResponse{Deleted: d.Done.Count, RemainingUsersets: target.Usersets, KeptBans: kept}
+		resp := &pembav1.DeleteTuplesResponse{Deleted: d.Done.Count, RemainingUsersets: target.Usersets, KeptBans: kept()}
 		if d.Done.Count > 0 {
 			resp.FirstRevision = uint64(d.First)
 			resp.LastRevision = uint64(d.Done.Revision)

@@ -33,9 +33,6 @@ func TestOffboardingNamesForgottenStores(t *testing.T) {
 		"object": func(ctx context.Context, id string) error {
 			return errorOf(transactions.DeleteObject(ctx, &pembav1.DeleteObjectRequest{Object: user(id)}))
 		},
-		"filter": func(ctx context.Context, id string) error {
-			return errorOf(s.Permissions.DeleteRelationships(ctx, &v1.DeleteRelationshipsRequest{RelationshipFilter: subject(id)}))
-		},
 		"matching": func(ctx context.Context, id string) error {
 			return errorOf(transactions.DeleteMatching(ctx, &pembav1.DeleteMatchingRequest{Delete: &v1.DeleteRelationshipsRequest{RelationshipFilter: subject(id)}}))
 		},
@@ -74,7 +71,12 @@ func TestOffboardingNamesForgottenStores(t *testing.T) {
 
 	narrow := subject("bo")
 	narrow.ResourceType = "org"
-	s.Require(errorOf(s.Permissions.DeleteRelationships(t.Context(), &v1.DeleteRelationshipsRequest{RelationshipFilter: narrow})))
+	s.Require(errorOf(transactions.DeleteMatching(t.Context(), &pembav1.DeleteMatchingRequest{Delete: &v1.DeleteRelationshipsRequest{RelationshipFilter: narrow}})))
+
+	// SpiceDB's call looks into no store.
+	for range 2 {
+		s.Require(errorOf(s.Permissions.DeleteRelationships(t.Context(), &v1.DeleteRelationshipsRequest{RelationshipFilter: subject("bo")})))
+	}
 }
 
 func TestOffboardingNamesOnlyTheKeysStores(t *testing.T) {

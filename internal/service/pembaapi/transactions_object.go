@@ -66,5 +66,5 @@ func (e *objectTooLargeError) Unwrap() error { return e.cause }
 
 func (e *objectTooLargeError) Error() string {
 	return fmt.Sprintf("%[1]s has more than %[2]d relationships, the limit of a transaction, so nothing was deleted; "+
-		"use DeleteRelationships or `pemba relationship bulk-delete`, first for it as the subject (@%[1]s), then as the resource (%[1]s)", e.object, e.cause.Limit)
+		"use DeleteMatching or `pemba relationship bulk-delete`, first for it as the subject (@%[1]s), then as the resource (%[1]s)", e.object, e.cause.Limit)
 }

@@ -6,41 +6,26 @@ import (
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 
-	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 )
 
-// DeleteRelationships deletes the relationships that a filter selects. With
-// optional_limit it deletes at most that many, in one transaction; without it, all
-// of them.
+// DeleteRelationships deletes the relationships that a filter selects, bans included. With
+// optional_limit it deletes at most that many, in one transaction; without it, all of them.
 func (p *permissionsService) DeleteRelationships(ctx context.Context, r *v1.DeleteRelationshipsRequest) (*v1.DeleteRelationshipsResponse, error) {
 	if err := cmp.Or(apiconv.CheckLimit(r.OptionalLimit, p.Limits.PageLimit), checkDeleteCursor(r)); err != nil {
 		return nil, err
 	}
 	tx, err := p.runner.ToDelete(ctx, r)
-	if err == nil {
-		err = apiconv.RefuseMissingIDs(tx.Deletes, "set optional_limit, with optional_allow_partial_deletions to delete in pages")
+	if err != nil {
+		return nil, err
 	}
-	var done backend.Written
-	var more bool
-	switch {
-	case err != nil:
-	case r.OptionalLimit == 0:
-		done, err = p.runner.DeleteAll(ctx, tx, nil)
-	case r.OptionalAllowPartialDeletions:
-		done, more, err = p.runner.DeletePage(ctx, tx)
-	default:
-		done, err = p.runner.DeleteAtomic(ctx, tx, "")
+	if err := apiconv.RefuseMissingIDs(tx.Deletes, "set optional_limit, with optional_allow_partial_deletions to delete in pages"); err != nil {
+		return nil, err
 	}
+	done, more, err := p.runner.DeleteLiterally(ctx, tx)
 	if err != nil {
 		return nil, done.Stopped(err)
 	}
-	if r.OptionalCursor == nil { // otherwise an earlier page has deleted something
-		if err := p.CheckForgottenStoresOf(ctx, &tx, done); err != nil {
-			return nil, err
-		}
-	}
-	backend.ReportKept(ctx, done.Kept)
 	resp := &v1.DeleteRelationshipsResponse{
 		DeletedAt: apiconv.FromToken(done.Token), RelationshipsDeletedCount: done.Count,
 		DeletionProgress: v1.DeleteRelationshipsResponse_DELETION_PROGRESS_COMPLETE,
