@@ -208,6 +208,7 @@ func TestVariablesExist(t *testing.T) {
 		// Of the tests.
 		"PEMBA_CHAOS_SEED": true, "PEMBA_CHROMIUM": true, "PEMBA_NO_SKIPS": true, "PEMBA_POSTGRES_BIN": true,
 		"PEMBA_SEED": true, "PEMBA_SHOTS": true, "PEMBA_TEST_OPENSEARCH": true,
+		"PEMBA_TEST_OPENFGA": true, "PEMBA_TEST_SPICEDB": true,
 	}
 	for flag := range allWords().commands["serve"].flags {
 		known["PEMBA_"+strings.ToUpper(strings.ReplaceAll(strings.TrimPrefix(flag, "--"), "-", "_"))] = true
