@@ -9,90 +9,62 @@ import (
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
-// A removal is undone if a later undo names it, and the member is back in the tenant. Naming it is not
-// enough: that undo may have left the member out, by a filter, as a leaver or because of a conflict.
-// What else it skipped does not matter.
+// A removal is undone if the member is back in the tenant, and only undos have put him there. Which
+// revisions an undo names says nothing: it may have left the member out, or have spanned the removal
+// only by its range. A member who rejoins in any other way gets nothing back.
 
-// membership is what a removal and its repetitions have in common.
-type membership struct {
-	member, tenant engine.Object
-}
-
-// withoutUndone drops the removals that have been undone since.
-func (p *Plan) withoutUndone(ctx context.Context, src Source, planned *view, removals []removal) ([]removal, error) {
-	if err := p.readRetractions(ctx, src); err != nil {
-		return nil, err
-	}
-	var undone related
-	for _, u := range p.retractions.undos {
-		for m, revisions := range p.removalsNamedBy(u, removals) {
-			reinstated, err := p.isReinstated(ctx, src, planned, m, revisions, u)
-			if err != nil {
-				return nil, err
-			}
-			if reinstated {
-				undone.add(revisions)
-			}
-		}
-	}
-	return slices.DeleteFunc(removals, func(m removal) bool { return undone.has(m.by.revision) }), nil
-}
-
-// removalsNamedBy returns the first revision of each run of the removals of which an undo names any transaction.
-func (p *Plan) removalsNamedBy(u *laterUndo, removals []removal) map[membership][]store.Revision {
-	parts := p.retractions.partsOf(u.named)
-	named := map[membership][]store.Revision{}
-	for _, m := range removals {
-		revision := m.by.revision
-		if revision < u.own[len(u.own)-1].Last && (u.named.has(revision) || parts.has(revision)) {
-			key := membership{member: m.member, tenant: m.tenant}
-			named[key] = append(named[key], revision)
-		}
-	}
-	return named
-}
-
-// isReinstated reports whether the memberships that a removal deleted are stored again, and this plan
-// keeps them. Those that the undo created may have been deleted since, unless that undo was undone.
-func (p *Plan) isReinstated(ctx context.Context, src Source, planned *view, m membership, revisions []store.Revision, u *laterUndo) (bool, error) {
-	deleted, err := p.deletedMemberships(ctx, src, m, revisions)
+// isUndone reports whether the memberships that a removal deleted remain after this plan, and have
+// since been created only by undos.
+func (p *Plan) isUndone(ctx context.Context, src Source, planned *view, m removal) (bool, error) {
+	deleted, err := p.deletedMemberships(ctx, src, m)
 	if err != nil || len(deleted) == 0 {
 		return false, err
 	}
-	var missing []engine.Relationship
+	var memberships []store.Filter
 	for _, key := range deleted {
-		_, stored, err := src.Find(key.Resource, key.Relation, key.Subject)
-		if err != nil {
+		if _, remains, err := planned.Find(key.Resource, key.Relation, key.Subject); !remains {
 			return false, err
 		}
-		if !stored {
-			missing = append(missing, key)
-			continue
-		}
-		if _, stays, err := planned.Find(key.Resource, key.Relation, key.Subject); !stays {
-			return false, err
-		}
+		memberships = append(memberships, store.FilterFor(p.config.Namespace, key))
 	}
-	if len(missing) == 0 {
-		return true, nil
-	}
-	if p.retractions.isUndone(u) {
-		return false, nil
-	}
-	created, err := p.changesOf(ctx, src, m.member, related{u.own}, store.Create)
+	rejoined, err := p.hasRejoined(ctx, src, memberships, m.by.revision)
+	return err == nil && !rejoined, err
+}
+
+// hasRejoined reports whether anything but an undo has created one of some memberships after a revision.
+func (p *Plan) hasRejoined(ctx context.Context, src Source, memberships []store.Filter, after store.Revision) (bool, error) {
+	changed, ok, err := src.RevisionsOf(ctx, memberships)
 	if err != nil {
 		return false, err
 	}
-	return !slices.ContainsFunc(missing, func(key engine.Relationship) bool { return !created[key] }), nil
+	var history related
+	history.add(changed)
+	if !ok {
+		history.addAll()
+	}
+	changes := store.Select(memberships...)
+	for r, err := range history.records(ctx, src, p.config, after, src.Revision()) {
+		if err != nil {
+			return false, err
+		}
+		isUndo := r.Label.ID != 0 && r.Metadata()[metadataKey] != nil // any client can write metadata
+		rejoined := !isUndo && r.Count(changes)[store.Create] > 0
+		if err := r.Err(); err != nil || rejoined {
+			return rejoined, err
+		}
+	}
+	return false, nil
 }
 
 // deletedMemberships returns what a removal deleted on the tenant itself, because its other objects may
 // be gone for other reasons. For a guest, who had nothing there, it returns everything.
-func (p *Plan) deletedMemberships(ctx context.Context, src Source, m membership, revisions []store.Revision) ([]engine.Relationship, error) {
-	var removal related
-	removal.add(revisions) // only the first transaction of a run has the filters
-	removal.add(nil, p.retractions.partsOf(removal).ranges...)
-	deleted, err := p.changesOf(ctx, src, m.member, removal, store.Delete)
+func (p *Plan) deletedMemberships(ctx context.Context, src Source, m removal) ([]engine.Relationship, error) {
+	first := Selection{Ranges: []Range{{m.by.revision, m.by.revision}}} // only that transaction has the filters
+	command, err := first.commands(ctx, src, p.config)
+	if err != nil {
+		return nil, err
+	}
+	deleted, err := p.deletesOf(ctx, src, m.member, related{command.extend(first.Ranges)})
 	if err != nil {
 		return nil, err
 	}
@@ -108,19 +80,19 @@ func (p *Plan) deletedMemberships(ctx context.Context, src Source, m membership,
 	return direct, nil
 }
 
-// changesOf returns the member's relationships that some revisions created or deleted. It omits those
-// that have expired by now, because no undo restores them.
-func (p *Plan) changesOf(ctx context.Context, src Source, member engine.Object, revisions related, op store.Op) (map[engine.Relationship]bool, error) {
+// deletesOf returns the member's relationships that some revisions deleted. It omits those that have
+// expired by now, because no undo restores them.
+func (p *Plan) deletesOf(ctx context.Context, src Source, member engine.Object, revisions related) (map[engine.Relationship]bool, error) {
 	subject := &store.SubjectFilter{Type: member.Type, ID: member.ID}
 	changes := store.Select(store.Filter{Namespace: p.config.Namespace, Subject: subject})
 	now := p.config.Now()
 	keys := map[engine.Relationship]bool{}
-	for r, err := range revisions.records(ctx, src, p.config, p.first.revision, src.Revision()) {
+	for r, err := range revisions.records(ctx, src, p.config, revisions.ranges[0].First-1, src.Revision()) {
 		if err != nil {
 			return nil, err
 		}
 		for c := range r.Changes(changes) {
-			if c.Op == op && c.Relationship.Trait.Alive(now) {
+			if c.Op == store.Delete && c.Relationship.Trait.Alive(now) {
 				keys[c.Relationship.Key()] = true
 			}
 		}

@@ -500,14 +500,15 @@ func TestUndoCompletesOnlyARemovalThatStands(t *testing.T) {
 		"undone as a whole":         {byOne: true, kept: true},
 		"undone for Bo alone":       {filter: bos, kept: true},
 		"undone without another":    {excluded: []string{"user:cy"}, kept: true},
-		"undone after a new invite": {before: membership, kept: true},
+		"undone after a new invite": {before: membership},
 		"undone but for a grant":    {before: "-folder:1#viewer@user:bo", kept: true},
-		"undone, then left again":   {after: "-" + membership, kept: true},
+		"undone, then left again":   {after: "-" + membership},
 		"undone again":              {undos: 2, kept: true},
 		"undone in part":            {filter: &v1.RelationshipFilter{ResourceType: "folder", OptionalResourceId: "1"}},
 		"undone without Bo":         {excluded: []string{"user:bo"}},
 		"undone for a leaver":       {before: "-org:globex#member@user:bo"},
 		"undone with a conflict":    {before: "-" + membership},
+		"redone, then invited":      {undos: 1, after: membership},
 		"redone":                    {undos: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -602,6 +603,99 @@ func TestUndoCompletesTheRemovalOfAMemberWhoRejoined(t *testing.T) {
 	if hasMissedGrant(s) {
 		t.Errorf("%s is still stored", missedGrant)
 	}
+}
+
+// The undo of a job's mistakes names the removal by its range, and may even restore the membership.
+func TestUndoThatSpansARemovalDoesNotUndoIt(t *testing.T) {
+	for _, deleted := range []string{"folder:2#viewer@user:cy", "org:acme#member@user:bo"} {
+		t.Run(deleted, func(t *testing.T) {
+			s := startTenants(t, 4, append(bosFolders(), "folder:2#viewer@user:cy")...)
+			detachment, _ := removeBesideDetachedFolder(s)
+			s.Write("org:acme#member@user:bo")
+			job := metadata.AppendToOutgoingContext(t.Context(), headers.OnBehalfOf, "job")
+			s.Require(writeBulk(job, s, &pembav1.WriteBulkOptions{}, "-"+deleted))
+			span := []*pembav1.RevisionRange{{First: detachment.Revisions[0].First + 1, Last: uint64(s.Replica.Head())}}
+			s.Require(runUndo(t.Context(), s, &pembav1.UndoSelection{Revisions: span, Actor: "job"}))
+			s.Require(runUndo(t.Context(), s, detachment))
+			requireOnlyKept(s, "org:acme#member@user:bo")
+		})
+	}
+}
+
+// The undo of a detachment cannot delete a grant that is missing, so the undo of that delete must skip it.
+func TestUndoSkipsAGrantThatARemovalMissed(t *testing.T) {
+	const link = "team:lost#org@org:acme"
+	const grant = "team:lost#member@user:bo" // a removal records it only for the teams that it finds
+	const others = "team:lost#member@user:cy"
+	for history, restored := range map[string]bool{
+		"detach remove delete reattach":           false,
+		"detach delete remove reattach":           false,
+		"delete detach remove reattach":           false,
+		"detach remove delete link":               false,
+		"detach remove invite delete reattach":    false,
+		"detach remove delete":                    true,
+		"detach delete reattach":                  true,
+		"detach remove link delete":               true,
+		"detach remove grant delete reattach":     true,
+		"detach remove reinstate delete reattach": true,
+		"detach remove delete reattach reinstate": true,
+	} {
+		t.Run(history, func(t *testing.T) {
+			s := startTenants(t, 4, append(bosFolders(), link, grant, others)...)
+			var detachment, removal, mistake *pembav1.UndoSelection
+			deleteNamed := func(lines ...string) *pembav1.UndoSelection {
+				return listedChanges(s, func() error { return deleteByName(s, lines...) })
+			}
+			steps := map[string]func(){
+				"detach":   func() { detachment = deleteNamed(link) },
+				"remove":   func() { removal = listedChanges(s, func() error { return removeBoAsCommand(s) }) },
+				"delete":   func() { mistake = deleteNamed(grant, others) },
+				"reattach": func() { s.Require(runUndo(t.Context(), s, detachment)) },
+				"reinstate": func() {
+					removal.IncludeLeavers = true // the mistake may have cost him a grant since
+					s.Require(runUndo(t.Context(), s, removal))
+				},
+				"link":   func() { s.Write(link) },
+				"grant":  func() { s.Write(grant) },
+				"invite": func() { s.Write("org:acme#member@user:bo") },
+			}
+			for step := range strings.FieldsSeq(history) {
+				steps[step]()
+			}
+			plan, err := pembav1.NewChangeServiceClient(s.Conn).PlanUndo(t.Context(), &pembav1.PlanUndoRequest{Selection: mistake})
+			s.Require(err)
+			if summary := plan.Summary; !restored && (summary.Conflicted != 1 || len(summary.SubjectDeletions) != 1) {
+				t.Errorf("the removal is not named as the one conflict: %v", summary)
+			}
+			s.Require(runUndo(t.Context(), s, mistake))
+			stored := map[string]bool{}
+			for _, r := range storedAtHead(s) {
+				stored[r.String()] = true
+			}
+			if stored[grant] != restored || !stored[others] {
+				t.Errorf("Bo is in the team: %t, want %t; Cy is: %t", stored[grant], restored, stored[others])
+			}
+		})
+	}
+}
+
+func TestUndoSkipsAGrantOnAFolderThatHasReturned(t *testing.T) {
+	s := startTenants(t, 4, bosFolders()...)
+	detachment, _ := removeBesideDetachedFolder(s)
+	mistake := listedChanges(s, func() error { return deleteByName(s, missedGrant) })
+	s.Require(runUndo(t.Context(), s, detachment))
+	s.Require(runUndo(t.Context(), s, mistake))
+	requireOnlyKept(s)
+}
+
+// A removal keeps the grants on what another tenant shares, so it has not missed them.
+func TestUndoRestoresAGrantThatARemovalKept(t *testing.T) {
+	const grant = "folder:shared#viewer@user:bo"
+	s := startTenants(t, 4, append(bosFolders(), "folder:shared#org@org:acme", "folder:shared#org@org:globex", grant)...)
+	s.Require(removeBoAsCommand(s))
+	mistake := listedChanges(s, func() error { return deleteByName(s, grant, "folder:shared#org@org:acme") })
+	s.Require(runUndo(t.Context(), s, mistake))
+	requireOnlyKept(s, grant)
 }
 
 // The mistake is a replacement that omits a folder's link, so the removal misses Bo's grant on it.
