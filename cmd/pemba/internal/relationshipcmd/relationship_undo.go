@@ -73,7 +73,7 @@ More than 1000 updates take several transactions. If interrupted, repeat the com
 	c.Flags().StringArrayVar(&u.selection.IncludedSubjects, "include-subject", nil, "restore the access of this subject although it may have left, as TYPE:ID (repeatable)")
 	c.Flags().BoolVar(&u.selection.IncludeLeavers, "include-leavers", false, "restore the access of all subjects who may have left")
 	c.Flags().BoolVar(&u.flags.yes, "yes", false, "undo without comparison or confirmation")
-	c.Flags().BoolVar(&u.selection.Force, "force", false, "undo even if the history may lack a revocation or ban, as below cluster version 7")
+	c.Flags().BoolVar(&u.selection.Force, "force", false, "undo even if the history may lack a revocation or ban, or the selection may be a part of an old import")
 	u.store.declare(c)
 	u.flags.declare(c)
 	checkFlags := c.PreRunE
