@@ -172,7 +172,7 @@ func listsHead(req *pembav1.ListChangesRequest, h *store.RecordHead) bool {
 	return (req.Actor == "" || req.Actor == h.Actor || req.Actor == attribution.FromMetadata(h.Metadata).OnBehalfOf) &&
 		(req.Until == nil || !h.Time.After(req.Until.AsTime())) &&
 		(req.Kind != pembav1.ListChangesRequest_KIND_SCHEMA || h.Schema || req.StoreId != "") &&
-		(req.Kind == pembav1.ListChangesRequest_KIND_EXPIRED) == h.Expiry
+		(req.Kind == pembav1.ListChangesRequest_KIND_ALL || (req.Kind == pembav1.ListChangesRequest_KIND_EXPIRED) == h.Expiry)
 }
 
 func listsRecord(req *pembav1.ListChangesRequest, r *undo.Record, counts [store.Delete + 1]uint64) bool {
@@ -216,7 +216,12 @@ func (s *changeService) summarize(ctx context.Context, in *openfga.State, req *p
 		out.UndoRefusal = "it changed relationships that " + owner
 	}
 	size := 0
+	skip := req.SkipExamples
 	for c := range r.Changes(selector) {
+		if skip > 0 {
+			skip--
+			continue
+		}
 		if len(out.Examples) == int(req.Examples) || size >= changesBytes {
 			break
 		}

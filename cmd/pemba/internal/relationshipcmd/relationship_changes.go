@@ -26,62 +26,106 @@ import (
 )
 
 const (
-	changeKinds = "created, replaced, deleted, schema or expired"
-	changesPage = 1_000
+	changesPage = 1_000 // revisions, and examples of one
 
 	examinedStores = 20 // each costs a call
 )
 
 func relationshipChangesCommand(a *cli.App) *cobra.Command {
-	var from, to, kind, match string
-	var limit uint32
-	var store storeFlag
-	var within withinFlags
-	req := &pembav1.ListChangesRequest{}
-	c := &cobra.Command{
+	l := &changeList{
+		kinds:   []string{"created", "replaced", "deleted", "schema", "expired", "all"},
+		columns: []string{"revision", "time", "actor", "created", "replaced", "deleted", "other", "on_behalf_of", "reason"},
+		limit:   50,
+	}
+	l.print = func(_ context.Context, r *pembav1.RevisionChanges) error { return l.out.Add(revisionItem(r)) }
+	c := l.command(a, &cobra.Command{
 		Use:   "changes",
 		Short: "List recent revisions with their time, actor and counts",
-		Long: `Lists the retained revisions, newest first. With --filter or --within, counts and examples cover
-only matching relationships. To revert a revision, use "pemba relationship undo".`,
+		Long: `Lists the retained revisions, newest first. With a filter, as in "pemba relationship read", or
+--within, counts and examples cover only matching relationships. "pemba relationship history"
+lists each of them. To revert a revision, use "pemba relationship undo".`,
 		Example: "  pemba relationship changes --from 1h --kind deleted\n  pemba relationship changes --actor shop --filter group:eng --examples 10",
-		Args:    cli.ExactArgs(0, "no arguments; select relationships with --filter"),
-		RunE: func(c *cobra.Command, _ []string) (err error) {
-			req.Kind = pembav1.ListChangesRequest_Kind(pembav1.ListChangesRequest_Kind_value["KIND_"+strings.ToUpper(kind)])
-			if kind != "" && req.Kind == 0 {
-				return cli.Usagef("--kind %q: specify %s", kind, changeKinds)
-			}
-			if req.Filter, err = store.filter(match); err != nil {
-				return err
-			}
-			within.in = store
-			if req.Within, err = within.cascade(); err != nil {
-				return err
-			}
-			ctx := c.Context()
-			return a.WithClient(ctx, func(cl *cli.Client) error {
-				if req.StoreId, err = store.id(ctx, cl); err != nil {
-					return err
-				}
-				if req.FromRevision, req.Since, err = changesBound(ctx, cl, "--from", from); err != nil {
-					return err
-				}
-				if req.ToRevision, req.Until, err = changesBound(ctx, cl, "--to", to); err != nil {
-					return err
-				}
-				return listChanges(ctx, a, cl, req, limit)
-			})
-		},
-	}
-	c.Flags().StringVar(&from, "from", "", "oldest revision to list: "+cli.RevisionForms)
-	c.Flags().StringVar(&to, "to", "", "newest revision to list, in the same forms")
-	c.Flags().StringVar(&req.Actor, "actor", "", "list only the revisions by this key or person, or on their behalf")
-	c.Flags().StringVar(&match, "filter", "", "list only changes to matching relationships, such as document:plan or @user:ana")
-	c.Flags().StringVar(&kind, "kind", "", "list only revisions with this kind of change: "+changeKinds)
-	c.Flags().Uint32Var(&limit, "limit", 50, "maximum number of revisions; 0 for all")
-	c.Flags().Uint32Var(&req.Examples, "examples", 3, "relationships to show per revision, at most 1000")
-	store.declare(c)
-	within.declareForReview(c)
+	})
+	c.Flags().Uint32Var(&l.request.Examples, "examples", 3, "relationships to show per revision, at most 1000")
 	return c
+}
+
+// changeList is a run of changes or history, which differ only in how they print a revision.
+type changeList struct {
+	kinds   []string // that --kind accepts
+	columns []string
+	print   func(context.Context, *pembav1.RevisionChanges) error
+
+	from, to, kind, filter string
+	limit                  uint32
+	within                 withinFlags
+	request                pembav1.ListChangesRequest
+
+	client *cli.Client
+	out    *cli.Printer
+}
+
+// command completes a command with its arguments and flags. The fields have the defaults.
+func (l *changeList) command(a *cli.App, c *cobra.Command) *cobra.Command {
+	c.Use += " [" + filterArgs + "]"
+	c.Args = cli.RangeArgs(0, 3, filterArgs)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := l.parse(args); err != nil {
+			return err
+		}
+		return a.WithClient(c.Context(), func(cl *cli.Client) error {
+			l.client = cl
+			if err := l.resolve(c.Context()); err != nil {
+				return err
+			}
+			return l.list(c.Context(), a)
+		})
+	}
+	c.Flags().StringVar(&l.from, "from", "", "oldest revision to list: "+cli.RevisionForms)
+	c.Flags().StringVar(&l.to, "to", "", "newest revision to list, in the same forms")
+	c.Flags().StringVar(&l.request.Actor, "actor", "", "list only the revisions by this key or person, or on their behalf")
+	c.Flags().StringVar(&l.filter, "filter", "", "list only changes to matching relationships, such as document:plan or @user:ana")
+	c.Flags().StringVar(&l.kind, "kind", l.kind, "list only this kind of change: "+strings.Join(l.kinds, ", "))
+	c.Flags().Uint32Var(&l.limit, "limit", l.limit, "maximum number of revisions; 0 for all")
+	l.within.in.declare(c)
+	l.within.declareForReview(c)
+	return c
+}
+
+// parse fills in the parts of the request that need no server.
+func (l *changeList) parse(args []string) (err error) {
+	if l.kind != "" && !slices.Contains(l.kinds, strings.ToLower(l.kind)) {
+		return cli.Usagef("--kind %q: specify one of %s", l.kind, strings.Join(l.kinds, ", "))
+	}
+	l.request.Kind = pembav1.ListChangesRequest_Kind(pembav1.ListChangesRequest_Kind_value["KIND_"+strings.ToUpper(l.kind)])
+	if l.filter != "" {
+		if len(args) > 0 {
+			return cli.Usagef("the filter is given twice: as an argument and as --filter")
+		}
+		args = []string{l.filter}
+	}
+	if len(args) > 0 {
+		f, err := l.within.in.filterOf(args, "")
+		if err != nil {
+			return err
+		}
+		l.request.Filter = f.RelationshipFilter
+	}
+	l.request.Within, err = l.within.cascade()
+	return err
+}
+
+// resolve fills in the store and the bounds.
+func (l *changeList) resolve(ctx context.Context) (err error) {
+	req := &l.request
+	if req.StoreId, err = l.within.in.id(ctx, l.client); err != nil {
+		return err
+	}
+	if req.FromRevision, req.Since, err = changesBound(ctx, l.client, "--from", l.from); err != nil {
+		return err
+	}
+	req.ToRevision, req.Until, err = changesBound(ctx, l.client, "--to", l.to)
+	return err
 }
 
 // changesBound does not resolve a time to a revision, which would be older than that time.
@@ -95,50 +139,69 @@ func changesBound(ctx context.Context, cl *cli.Client, flag, text string) (uint6
 	return r.GetRevision(), nil, err
 }
 
-func listChanges(ctx context.Context, a *cli.App, cl *cli.Client, req *pembav1.ListChangesRequest, limit uint32) error {
+// page makes one call, and fails if the server has ignored a part of the selection.
+func (l *changeList) page(ctx context.Context, req *pembav1.ListChangesRequest) (*pembav1.ListChangesResponse, error) {
 	ctx = withEncodedIDs(ctx, req.Filter, req.StoreId != "")
-	out := a.List("revision", "time", "actor", "created", "replaced", "deleted", "other", "on_behalf_of", "reason")
+	var header metadata.MD
+	page, err := l.client.Changes.ListChanges(ctx, req, grpc.Header(&header))
+	if err := cmp.Or(err, confirmedEncodedIDs(ctx, header)); err != nil {
+		return nil, err
+	}
+	if req.Within != nil && !page.Within {
+		return nil, errWithinIgnored
+	}
+	return page, nil
+}
+
+func (l *changeList) list(ctx context.Context, a *cli.App) error {
+	req := &l.request
+	l.out = a.List(l.columns...)
+	var listed uint32
 	for {
 		req.Limit = changesPage
-		if limit > 0 {
-			req.Limit = min(changesPage, limit-uint32(out.Items))
+		if l.limit > 0 {
+			req.Limit = min(changesPage, l.limit-listed)
 		}
-		var header metadata.MD
-		page, err := cl.Changes.ListChanges(ctx, req, grpc.Header(&header))
-		if err := cmp.Or(err, confirmedEncodedIDs(ctx, header)); err != nil {
-			return errors.Join(err, out.Close())
-		}
-		if req.Within != nil && !page.Within {
-			return errWithinIgnored
+		page, err := l.page(ctx, req)
+		if errors.Is(err, errWithinIgnored) { // an empty list would look like a result
+			return err
+		} else if err != nil {
+			return errors.Join(err, l.out.Close())
 		}
 		for _, r := range page.GetChanges() {
-			if err := out.Add(revisionItem(r)); err != nil {
+			if err := l.print(ctx, r); err != nil {
 				return err
 			}
+			listed++
 		}
 		req.ToRevision = page.GetNextRevision()
-		if req.ToRevision != 0 && (limit == 0 || out.Items < int(limit)) {
-			continue
+		if req.ToRevision == 0 || (l.limit > 0 && listed >= l.limit) {
+			return l.finish(ctx, a, page)
 		}
-		if out.Items == 0 {
-			if err := checkMatchable(ctx, cl, req.StoreId, "", req.Filter, "@"); err != nil {
-				return err
-			}
-		}
-		err = out.Close()
-		if out.Items == 0 {
-			a.Note("no retained revision matches")
-		}
-		if req.StoreId == "" {
-			noteOmittedStore(ctx, a, cl, req.Filter.GetOptionalSubjectFilter().GetSubjectType())
-		}
-		if req.ToRevision != 0 {
-			a.Note("stopped at --limit %d; continue with --to %d", limit, req.ToRevision)
-		} else if page.GetRetainedFrom() > 0 {
-			a.Note("changes up to revision %d (%s) are no longer retained", page.GetRetainedFrom(), timeparse.Format(page.GetRetainedSince().AsTime()))
-		}
-		return err
 	}
+}
+
+// finish ends the list, and says what it omits.
+func (l *changeList) finish(ctx context.Context, a *cli.App, last *pembav1.ListChangesResponse) error {
+	req := &l.request
+	if l.out.Items == 0 {
+		if err := checkMatchable(ctx, l.client, req.StoreId, "", req.Filter, "@"); err != nil {
+			return err
+		}
+	}
+	err := l.out.Close()
+	if l.out.Items == 0 {
+		a.Note("no retained revision matches")
+	}
+	if req.StoreId == "" {
+		noteOmittedStore(ctx, a, l.client, req.Filter.GetOptionalSubjectFilter().GetSubjectType())
+	}
+	if last.GetNextRevision() != 0 {
+		a.Note("stopped at --limit %d; continue with --to %d", l.limit, last.GetNextRevision())
+	} else if last.GetRetainedFrom() > 0 {
+		a.Note("changes up to revision %d (%s) are no longer retained", last.GetRetainedFrom(), timeparse.Format(last.GetRetainedSince().AsTime()))
+	}
+	return err
 }
 
 // noteOmittedStore names a store that a filter with this subject type could match. Stores that cannot
