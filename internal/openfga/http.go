@@ -25,7 +25,7 @@ const sdkRequest = "fga-request-id"
 
 // RequestHeaders returns the headers that clients of this API send, besides the usual ones.
 func RequestHeaders() []string {
-	return []string{headers.At, headers.Where, headers.Limit, headers.Next, "x-openfga-client-method", "x-openfga-client-bulk-request-id"}
+	return []string{headers.At, headers.Where, headers.Limit, headers.Next, headers.IfVersion, "x-openfga-client-method", "x-openfga-client-bulk-request-id"}
 }
 
 // ResponseHeaders returns the headers that this API adds to its responses.

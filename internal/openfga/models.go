@@ -3,14 +3,17 @@ package openfga
 import (
 	"cmp"
 	"context"
+	"iter"
 	"strings"
 
 	"github.com/oklog/ulid/v2"
 	fga "github.com/openfga/api/proto/openfga/v1"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/internal/lib/errtype"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -27,6 +30,10 @@ func (s *Service) WriteAuthorizationModel(ctx context.Context, r *fga.WriteAutho
 	}
 	var check ownedCheck
 	err := s.update(ctx, r.GetStoreId(), func(v *view) (err error) {
+		// A concurrent model fails the commit, because both rewrite the store's document. This then runs again.
+		if err := v.checkVersion(ctx); err != nil {
+			return err
+		}
 		if m.Id, err = idAfter(v.Newest); err != nil {
 			return err
 		}
@@ -36,6 +43,23 @@ func (s *Service) WriteAuthorizationModel(ctx context.Context, r *fga.WriteAutho
 		return nil, err
 	}
 	return &fga.WriteAuthorizationModelResponse{AuthorizationModelId: m.Id}, nil
+}
+
+// checkVersion refuses a call whose header IfVersion does not name the newest model. An empty value,
+// as from an unset variable, must not disable the condition.
+func (v *view) checkVersion(ctx context.Context) error {
+	given := headers.Values(ctx, headers.IfVersion)
+	if len(given) == 0 {
+		return nil
+	}
+	expected := strings.Join(given, ",")
+	if !IsID(expected) && expected != headers.NoModel {
+		return invalid("the version %.80q (Pemba-If-Version) is not the id of a model; for a store without one, it is %q", expected, headers.NoModel)
+	}
+	if newest := cmp.Or(v.Newest, headers.NoModel); newest != expected {
+		return refuse(codes.Aborted, "the model was not written, because the store's newest model is %s, and not %s: plan the change again", newest, expected)
+	}
+	return nil
 }
 
 // parseModel validates a model in JSON as WriteAuthorizationModel would.
@@ -128,30 +152,59 @@ func (s *Service) ReadAuthorizationModels(ctx context.Context, r *fga.ReadAuthor
 		return nil, err
 	}
 	defer v.close(ctx)
-	last := token[0]
-	before := ""
-	if last != "" {
-		before = v.Space.model(last)
-	}
 	resp := &fga.ReadAuthorizationModelsResponse{}
-	for part, err := range v.snap.DocumentsBackward(ctx, v.Space.models(), before) {
+	for written, err := range v.modelsBefore(ctx, v.snap.Snapshot, token[0]) {
 		if err != nil {
 			return nil, err
 		}
-		id, _, _ := strings.Cut(strings.TrimPrefix(part.Key, v.Space.models()), "/")
-		if id == last {
-			continue
-		}
-		if len(resp.AuthorizationModels) == pageSize(r.GetPageSize()) {
-			resp.ContinuationToken = newToken("models", last)
+		if n := len(resp.AuthorizationModels); n == pageSize(r.GetPageSize()) {
+			resp.ContinuationToken = newToken("models", resp.AuthorizationModels[n-1].Id)
 			break
 		}
-		m, err := v.readModel(ctx, id)
+		m, err := v.readModel(ctx, written.ID)
 		if err != nil {
 			return nil, err
 		}
 		resp.AuthorizationModels = append(resp.AuthorizationModels, m)
-		last = id
 	}
 	return resp, nil
+}
+
+// WrittenModel is a model of a store, with the revision that wrote it.
+type WrittenModel struct {
+	ID       string
+	Revision store.Revision
+}
+
+// modelsBefore returns the models that precede an id, or all for "", the newest first.
+func (k *knownStore) modelsBefore(ctx context.Context, snap *store.Snapshot, id string) iter.Seq2[WrittenModel, error] {
+	return func(yield func(WrittenModel, error) bool) {
+		last := id
+		before := ""
+		if id != "" {
+			before = k.Space.model(id)
+		}
+		for part, err := range snap.DocumentsBackward(ctx, k.Space.models(), before) {
+			if err != nil {
+				yield(WrittenModel{}, err)
+				return
+			}
+			next, _, _ := strings.Cut(strings.TrimPrefix(part.Key, k.Space.models()), "/")
+			if next != last && !yield(WrittenModel{next, part.Version}, nil) {
+				return
+			}
+			last = next
+		}
+	}
+}
+
+// ModelsBefore returns the models that precede an id, or all for "", the newest first.
+func (t *State) ModelsBefore(ctx context.Context, snap *store.Snapshot, id string) iter.Seq2[WrittenModel, error] {
+	return t.known.modelsBefore(ctx, snap, id)
+}
+
+// ModelBytes returns the size of a model as protobuf.
+func (t *State) ModelBytes(ctx context.Context, snap *store.Snapshot, id string) (int, error) {
+	encoded, err := readParts(ctx, snap, t.known.Space.model(id))
+	return len(encoded), err
 }

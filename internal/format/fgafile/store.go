@@ -112,10 +112,11 @@ func isStoreText(path, text string) bool {
 // ReadStore reads a store file and the files that it names. A store without a name is
 // named after the file.
 func ReadStore(path string) (*Store, error) {
-	if ext := filepath.Ext(path); ext == ".fga" || ext == ".mod" {
-		return nil, fmt.Errorf("%s is a model; a store file is YAML that names it: model_file: %s", path, filepath.Base(path))
-	}
 	data, err := textfile.ReadFile(path)
+	if isModel(path, string(data)) && !isStoreText(path, string(data)) {
+		return nil, fmt.Errorf("%s is a model; a store file is YAML that names it: model_file: %s\n"+
+			"to write only the model to an existing store: pemba schema write %[1]s --store STORE", path, filepath.Base(path))
+	}
 	if err != nil {
 		return nil, err
 	}

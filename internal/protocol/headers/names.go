@@ -69,6 +69,9 @@ const (
 	OnBehalfOf = "pemba-on-behalf-of"
 	Reason     = "pemba-reason"
 
+	// IfVersion lets a store accept a model only if its newest one has this id, or for NoModel if it has none.
+	IfVersion = "pemba-if-version"
+
 	// Suspend lets a large change suspend permissions ("true"), or a schema write end that ("end").
 	Suspend = "pemba-suspend"
 
@@ -101,6 +104,9 @@ const (
 	// stored relationships that the write deleted. The response message has no field for it.
 	CountDeleted = "pemba-count-deleted"
 )
+
+// NoModel is the value of IfVersion for a store without a model.
+const NoModel = "none"
 
 // Headers of any call.
 const (

@@ -54,10 +54,16 @@ func (t *schemaTools) schemaVersion(snap *replica.Snapshot, rev store.Revision) 
 	if !ok {
 		return nil, "", status.Errorf(codes.NotFound, "revision %d did not write a schema; ListSchemas lists the revisions that did", rev)
 	}
-	v := &consolev1.SchemaVersion{Revision: uint64(rev), WrittenAt: apiconv.FromToken(t.Replica.Token(rev)), Bytes: uint64(len(text))}
+	v, err := t.attributedVersion(snap, rev, len(text))
+	return v, text, err
+}
+
+// attributedVersion describes a schema or model with its time and author, if those are retained.
+func (t *schemaTools) attributedVersion(snap *replica.Snapshot, rev store.Revision, size int) (*consolev1.SchemaVersion, error) {
+	v := &consolev1.SchemaVersion{Revision: uint64(rev), WrittenAt: apiconv.FromToken(t.Replica.Token(rev)), Bytes: uint64(size)}
 	head, ok, err := snap.RecordHead(rev)
 	if err != nil || !ok {
-		return v, text, err
+		return v, err
 	}
 	v.Recorded = true
 	v.Time = apiconv.FromTime(head.Time)
@@ -65,7 +71,7 @@ func (t *schemaTools) schemaVersion(snap *replica.Snapshot, rev store.Revision) 
 	claim := backend.SchemaClaim(head.Metadata)
 	v.OnBehalfOf = claim.OnBehalfOf
 	v.Reason = claim.Reason
-	return v, text, nil
+	return v, nil
 }
 
 // compiledAt returns the schema that a revision wrote, or an empty one for 0.
@@ -90,42 +96,80 @@ func (t *schemaTools) ListSchemas(ctx context.Context, r *consolev1.ListSchemasR
 		return nil, err
 	}
 	defer a.Close()
-	revisions, err := a.Snap.SchemaRevisions()
-	if err != nil {
-		return nil, err
-	}
-	if place != "" {
-		before, err := strconv.ParseUint(place, 10, 64)
-		if err != nil {
-			return nil, apiconv.ErrMalformedCursor
-		}
-		n, _ := slices.BinarySearch(revisions, store.Revision(before))
-		revisions = revisions[:n]
-	}
 	floor, _, err := a.Snap.Retained()
 	if err != nil {
 		return nil, err
 	}
-	resp := &consolev1.ListSchemasResponse{ReadAt: a.Token(), RecordedFrom: uint64(floor)}
-	limit := cmp.Or(int(r.OptionalLimit), defaultSchemas)
 	done, err := t.Work(ctx, backend.ShortWork)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	for i := range slices.Backward(revisions) {
-		if n := len(resp.Schemas); n == limit {
-			resp.AfterResultCursor = cursors.At(strconv.FormatUint(resp.Schemas[n-1].Revision, 10))
-			break
-		}
-		v, err := t.visibleVersion(ctx, a.Snap, revisions[:i+1])
+	list := t.schemasBefore
+	if r.StoreId != "" {
+		list = t.modelsBefore
+	}
+	resp := &consolev1.ListSchemasResponse{ReadAt: a.Token(), RecordedFrom: uint64(floor), StoreId: r.StoreId}
+	resp.Schemas, place, err = list(ctx, a.Snap, r, place)
+	if place != "" {
+		resp.AfterResultCursor = cursors.At(place)
+	}
+	return resp, err
+}
+
+// schemasBefore returns the page after a place, and the place of the next page if there is one.
+func (t *schemaTools) schemasBefore(ctx context.Context, snap *replica.Snapshot, r *consolev1.ListSchemasRequest, place string) (page []*consolev1.SchemaVersion, next string, _ error) {
+	revisions, err := snap.SchemaRevisions()
+	if err != nil {
+		return nil, "", err
+	}
+	if place != "" {
+		before, err := strconv.ParseUint(place, 10, 64)
 		if err != nil {
-			return nil, err
+			return nil, "", apiconv.ErrMalformedCursor
+		}
+		n, _ := slices.BinarySearch(revisions, store.Revision(before))
+		revisions = revisions[:n]
+	}
+	for i := range slices.Backward(revisions) {
+		if n := len(page); n == cmp.Or(int(r.OptionalLimit), defaultSchemas) {
+			return page, strconv.FormatUint(page[n-1].Revision, 10), nil
+		}
+		v, err := t.visibleVersion(ctx, snap, revisions[:i+1])
+		if err != nil {
+			return nil, "", err
 		} else if v != nil {
-			resp.Schemas = append(resp.Schemas, v)
+			page = append(page, v)
 		}
 	}
-	return resp, nil
+	return page, "", nil
+}
+
+// modelsBefore is schemasBefore for a store.
+func (t *schemaTools) modelsBefore(ctx context.Context, snap *replica.Snapshot, r *consolev1.ListSchemasRequest, place string) (page []*consolev1.SchemaVersion, next string, _ error) {
+	in, err := t.Stores.StateAt(ctx, snap, r.StoreId, "")
+	if err != nil {
+		return nil, "", err
+	}
+	for m, err := range in.ModelsBefore(ctx, snap.Snapshot, place) {
+		if err != nil {
+			return nil, "", err
+		}
+		if n := len(page); n == cmp.Or(int(r.OptionalLimit), defaultSchemas) {
+			return page, page[n-1].ModelId, nil
+		}
+		size, err := in.ModelBytes(ctx, snap.Snapshot, m.ID)
+		if err != nil {
+			return nil, "", err
+		}
+		v, err := t.attributedVersion(snap, m.Revision, size)
+		if err != nil {
+			return nil, "", err
+		}
+		v.ModelId = m.ID
+		page = append(page, v)
+	}
+	return page, "", nil
 }
 
 // ReadSchema returns the schema that one revision wrote.

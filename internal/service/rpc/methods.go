@@ -41,6 +41,7 @@ const (
 	TakesAt        // honors Pemba-At
 	TakesIDPrefix  // honors Pemba-Id-Prefix
 	TakesWhere     // honors Pemba-Where
+	TakesIfVersion // honors Pemba-If-Version
 	ChangesMatches // can change all that match a filter, so it must not ignore Pemba-Limit
 )
 
@@ -53,7 +54,7 @@ func PolicyOf(method string) Policy {
 	if p, ok := Policies[method]; ok {
 		return p
 	}
-	return Policy{RoleAdmin, nil, Writes | TakesAt | TakesIDPrefix | TakesWhere}
+	return Policy{RoleAdmin, nil, Writes | TakesAt | TakesIDPrefix | TakesWhere | TakesIfVersion}
 }
 
 func byFullMethod(services map[string]map[string]Policy) map[string]Policy {
@@ -126,7 +127,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"Expand":                  {RoleRead, ruleFor(storeRule), Decides | ClockAware | TakesAt},
 		"ReadAuthorizationModels": {RoleRead, ruleFor(storeRule), ClockAware | TakesAt},
 		"ReadAuthorizationModel":  {RoleRead, ruleFor(storeRule), ClockAware | TakesAt},
-		"WriteAuthorizationModel": {RoleAdmin, ruleFor(storeRule), Writes | ClockAware},
+		"WriteAuthorizationModel": {RoleAdmin, ruleFor(storeRule), Writes | ClockAware | TakesIfVersion},
 		"WriteAssertions":         {RoleWrite, ruleFor(storeRule), Writes | ClockAware},
 		"ReadAssertions":          {RoleRead, ruleFor(storeRule), ClockAware | TakesAt},
 		"ReadChanges":             {RoleRead, ruleFor(storeRule), ClockAware | ReadsData},
@@ -288,7 +289,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"DiagnoseSchema":   {RoleRead, nil, 0},
 		"ReviewSchema":     {RoleRead, ruleFor(schemaRule), 0},
 		"WriteSchema":      {RoleAdmin, nil, Writes},
-		"ListSchemas":      {RoleRead, ruleFor(schemaRule), 0},
+		"ListSchemas":      {RoleRead, storeOr(ruleFor(schemaRule)), 0},
 		"ReadSchema":       {RoleRead, nil, 0},
 		"DiffSchemas":      {RoleRead, nil, 0},
 		"DescribeRelation": {RoleRead, nil, 0},

@@ -39,6 +39,10 @@ var selectors = []struct {
 		"a store's ListObjects and StreamedListObjects; on the main schema, call LookupResourcesWhere",
 	},
 	{
+		headers.IfVersion, func(p Policy) bool { return p.Has(TakesIfVersion) },
+		"a store's WriteAuthorizationModel; on the main schema, set if_version of WriteSchemaText",
+	},
+	{
 		// Elsewhere it is a page size without effect, which an SDK may send with every call.
 		headers.Limit, func(p Policy) bool { return !p.Has(ChangesMatches) },
 		"ListObjects and ListUsers, and would not limit this change",

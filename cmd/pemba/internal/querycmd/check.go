@@ -1,6 +1,7 @@
 package querycmd
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -85,8 +86,7 @@ func zedCheckCommand(a *cli.App) *cobra.Command {
 }
 
 func checkCommand(a *cli.App, exitStatusDefault bool) *cobra.Command {
-	var f askFlags
-	var explain, status bool
+	var f checkFlags
 	c := &cobra.Command{
 		Use:   "check RESOURCE PERMISSION SUBJECT",
 		Short: "Check whether a subject has a permission on a resource",
@@ -104,30 +104,40 @@ and for a denial the changes to relationships that would allow it, least access 
 			if err != nil {
 				return err
 			}
-			return f.withTarget(c.Context(), a, given, func(t target) error {
-				ask := t.check
-				if explain {
-					ask = t.explain
-				}
-				r, err := ask(c.Context(), q)
-				if err != nil {
-					return err
-				}
-				if err := printAnswer(a, q, r); err != nil {
-					return err
-				}
-				if status && r.answer.State != engine.Yes {
-					return cli.ErrNegative
-				}
-				return nil
-			})
+			return f.run(c.Context(), a, q, given)
 		},
 		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg, cli.PermissionArg, cli.SubjectArg),
 	}
 	f.declare(c)
-	c.Flags().BoolVar(&explain, "explain", false, "show the evaluation trace")
-	c.Flags().BoolVar(&status, "exit-status", exitStatusDefault, "exit with 3 unless the answer is allow")
+	c.Flags().BoolVar(&f.explain, "explain", false, "show the evaluation trace")
+	c.Flags().BoolVar(&f.exitStatus, "exit-status", exitStatusDefault, "exit with 3 unless the answer is allow")
 	return c
+}
+
+type checkFlags struct {
+	askFlags
+	explain, exitStatus bool
+}
+
+// run answers a question, and prints the answer.
+func (f *checkFlags) run(ctx context.Context, a *cli.App, q Question, given Given) error {
+	return f.withTarget(ctx, a, given, func(t target) error {
+		ask := t.check
+		if f.explain {
+			ask = t.explain
+		}
+		r, err := ask(ctx, q)
+		if err != nil {
+			return err
+		}
+		if err := printAnswer(a, q, r); err != nil {
+			return err
+		}
+		if f.exitStatus && r.answer.State != engine.Yes {
+			return cli.ErrNegative
+		}
+		return nil
+	})
 }
 
 const checkArgs = "RESOURCE PERMISSION SUBJECT, or type:id#permission@type:id"

@@ -42,7 +42,10 @@ type Given struct {
 // redirect a question about the main schema.
 type targetFlags struct {
 	at, store, modelID string
+	alwaysStore        bool // without a name, it is the only store
 }
+
+func (f *targetFlags) inStore() bool { return f.store != "" || f.alwaysStore }
 
 func (f *targetFlags) declare(c *cobra.Command) {
 	cli.AtFlag(c, &f.at)
@@ -51,24 +54,24 @@ func (f *targetFlags) declare(c *cobra.Command) {
 }
 
 func (f *targetFlags) syntax() argSyntax {
-	if f.store == "" {
+	if !f.inStore() {
 		return schemaSyntax
 	}
 	return storeSyntax
 }
 
 func (f *targetFlags) withTarget(ctx context.Context, a *cli.App, given Given, ask func(target) error) error {
-	if f.store == "" && f.modelID != "" {
+	if !f.inStore() && f.modelID != "" {
 		return cli.Usagef("--model-id needs --store: the main schema has no models")
 	}
 	return a.WithClientAt(ctx, f.at, func(cl *cli.Client, at string) error {
-		if f.store == "" {
+		if !f.inStore() {
 			return ask(schemaTarget{given, cl, at})
 		}
 		id, err := cl.FindStore(ctx, f.store)
 		if err != nil {
 			return err
 		}
-		return ask(StoreTarget{Given: given, Client: cl, ID: id, ModelID: f.modelID, At: at})
+		return ask(storeTarget{Given: given, Client: cl, ID: id, ModelID: f.modelID, At: at})
 	})
 }

@@ -14,9 +14,9 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// StoreTarget answers from an OpenFGA store. It does not use OpenFGA's API, which has neither
+// storeTarget answers from an OpenFGA store. It does not use OpenFGA's API, which has neither
 // conditional answers nor the exceptions of a wildcard.
-type StoreTarget struct {
+type storeTarget struct {
 	Given
 	Client  *cli.Client
 	ID      string
@@ -24,16 +24,7 @@ type StoreTarget struct {
 	At      string // a ZedToken, or "" for the newest revision
 }
 
-// PrintExplanation prints what "check --explain" does.
-func (t StoreTarget) PrintExplanation(ctx context.Context, a *cli.App, q Question) error {
-	r, err := t.explain(ctx, q)
-	if err != nil {
-		return err
-	}
-	return printAnswer(a, q, r)
-}
-
-func (t StoreTarget) check(ctx context.Context, q Question) (result, error) {
+func (t storeTarget) check(ctx context.Context, q Question) (result, error) {
 	r, err := t.evaluate(ctx, t.query(q))
 	if err != nil {
 		return result{}, err
@@ -52,7 +43,7 @@ func (t StoreTarget) check(ctx context.Context, q Question) (result, error) {
 
 // evaluate refuses a server that reports no revision. That release also ignores usersets,
 // contextual tuples and filters, and so answers another question.
-func (t StoreTarget) evaluate(ctx context.Context, checks ...*pembav1.StoreQuery) (*pembav1.EvaluateResponse, error) {
+func (t storeTarget) evaluate(ctx context.Context, checks ...*pembav1.StoreQuery) (*pembav1.EvaluateResponse, error) {
 	r, err := t.queries().Evaluate(t.atRevision(ctx), &pembav1.EvaluateRequest{StoreId: t.ID, ModelId: t.ModelID, Checks: checks})
 	if err == nil && r.GetEvaluatedAt() == nil {
 		return nil, cli.Refusedf("the server is too old for --store on this command: upgrade it, or use `pemba check --explain`")
@@ -60,7 +51,7 @@ func (t StoreTarget) evaluate(ctx context.Context, checks ...*pembav1.StoreQuery
 	return r, err
 }
 
-func (t StoreTarget) explain(ctx context.Context, q Question) (result, error) {
+func (t storeTarget) explain(ctx context.Context, q Question) (result, error) {
 	r, err := t.Client.Stores.ExplainCheck(ctx, &pembav1.ExplainCheckRequest{
 		StoreId: t.ID, ModelId: t.ModelID, At: t.At, Object: q.Resource.String(), Relation: q.Permission, User: q.Subject.String(),
 		Context: t.Values, ContextualTuples: t.contextualTuples(), Remedies: NearestShown,
@@ -71,16 +62,16 @@ func (t StoreTarget) explain(ctx context.Context, q Question) (result, error) {
 	return resultOf(ctx, t.Client, r), nil
 }
 
-func (t StoreTarget) lookupResources(ctx context.Context, q Question, where *pembav1.ResourceFilter, from listing) (nextResult, error) {
+func (t storeTarget) lookupResources(ctx context.Context, q Question, where *pembav1.ResourceFilter, from listing) (nextResult, error) {
 	return t.search(ctx, q, where, from, engine.Subject{Object: q.Resource})
 }
 
-func (t StoreTarget) lookupSubjects(ctx context.Context, q Question, from listing) (nextResult, error) {
+func (t storeTarget) lookupSubjects(ctx context.Context, q Question, from listing) (nextResult, error) {
 	return t.search(ctx, q, nil, from, q.Subject)
 }
 
 // search is both lookups. kind is a result without its id.
-func (t StoreTarget) search(ctx context.Context, q Question, where *pembav1.ResourceFilter, from listing, kind engine.Subject) (nextResult, error) {
+func (t storeTarget) search(ctx context.Context, q Question, where *pembav1.ResourceFilter, from listing, kind engine.Subject) (nextResult, error) {
 	if _, err := t.evaluate(ctx); err != nil { // an empty list would not show that the server is too old
 		return nil, err
 	}
@@ -106,24 +97,24 @@ func searchResult(kind engine.Subject, id string, state engine.State, conditiona
 	return lookupResult{id: id, name: subjectName(kind, id), state: state, missing: conditional.GetMissingRequiredContext()}
 }
 
-func (t StoreTarget) expand(ctx context.Context, resource engine.Object, permission string, recursive bool) (*pembav1.ExpandResponse, error) {
+func (t storeTarget) expand(ctx context.Context, resource engine.Object, permission string, recursive bool) (*pembav1.ExpandResponse, error) {
 	return t.queries().Expand(t.atRevision(ctx), &pembav1.StoreExpandRequest{
 		StoreId: t.ID, ModelId: t.ModelID, Object: resource.String(), Relation: permission, Recursive: recursive,
 	})
 }
 
-func (t StoreTarget) queries() pembav1.StoreQueryServiceClient {
+func (t storeTarget) queries() pembav1.StoreQueryServiceClient {
 	return pembav1.NewStoreQueryServiceClient(t.Client.Conn)
 }
 
-func (t StoreTarget) atRevision(ctx context.Context) context.Context {
+func (t storeTarget) atRevision(ctx context.Context) context.Context {
 	if t.At == "" {
 		return ctx
 	}
 	return metadata.AppendToOutgoingContext(ctx, headers.At, t.At)
 }
 
-func (t StoreTarget) query(q Question) *pembav1.StoreQuery {
+func (t storeTarget) query(q Question) *pembav1.StoreQuery {
 	query := &pembav1.StoreQuery{
 		ObjectType: q.Resource.Type, ObjectId: q.Resource.ID, Relation: q.Permission,
 		UserType: q.Subject.Type, UserRelation: q.Subject.Relation, UserWildcard: q.Subject.IsWildcard(),
@@ -135,7 +126,7 @@ func (t StoreTarget) query(q Question) *pembav1.StoreQuery {
 	return query
 }
 
-func (t StoreTarget) contextualTuples() []*pembav1.Tuple {
+func (t storeTarget) contextualTuples() []*pembav1.Tuple {
 	var tuples []*pembav1.Tuple
 	for _, r := range t.Contextual {
 		tuples = append(tuples, &pembav1.Tuple{

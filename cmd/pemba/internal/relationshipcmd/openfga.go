@@ -2,32 +2,28 @@ package relationshipcmd
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/cmd/pemba/internal/querycmd"
-	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/format/fgamodel"
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-func OpenFGACommands(a *cli.App) *cobra.Command {
+// OpenFGACommands takes "model plan" from the schema commands, which import this package.
+func OpenFGACommands(a *cli.App, planModel *cobra.Command) *cobra.Command {
 	return cli.Group("openfga", "Manage OpenFGA stores", `OpenFGA's SDKs and its CLI, fga, work with Pemba unchanged. These commands add
 what they lack: explanations, plans, replacements, deletes by filter, and counting and renaming stores.
 See also "pemba export openfga", and --store of "pemba watch", "pemba access diff",
 "pemba relationship changes" and "pemba relationship undo".`,
-		storeExplainCommand(a),
+		querycmd.StoreExplainCommand(a),
 		cli.Group("store", "List, rename and resume stores", "", storeListCommand(a), storeRenameCommand(a), storeResumeCommand(a)),
-		cli.Group("model", "Plan a new model", "", modelPlanCommand(a)),
+		cli.Group("model", "Plan a new model", "", planModel),
 		cli.Group("tuple", "Replace or delete tuples by a filter", "", tupleReplaceCommand(a), tupleDeleteCommand(a)),
 	)
 }
@@ -107,68 +103,4 @@ func storeRenameCommand(a *cli.App) *cobra.Command {
 		})
 	}
 	return c
-}
-
-func storeExplainCommand(a *cli.App) *cobra.Command {
-	c := &cobra.Command{
-		Use:   "explain USER RELATION OBJECT",
-		Short: "Check a relation in a store, and show why",
-		Long: `Is "pemba check --store --explain", with the arguments of "fga query check". The exit code
-is 0 for every answer.`,
-		Example: "  pemba openfga explain user:anne viewer document:plan --store docs",
-		Args:    cli.ExactArgs(3, "USER RELATION OBJECT"),
-	}
-	withStore := inStore(a, c)
-	modelID := c.Flags().String("model-id", "", "id of the model (default: FGA_MODEL_ID, or the newest)")
-	var at string
-	cli.AtFlag(c, &at)
-	values := c.Flags().String("condition-context", "", "values for conditions, as a JSON object")
-	contextual := c.Flags().StringArray("contextual-tuple", nil, `"USER RELATION OBJECT [CONDITION]": contextual tuple for this check; may be repeated`)
-	c.RunE = func(c *cobra.Command, args []string) error {
-		user, badUser := fgamodel.ParseUser(args[0])
-		object, err := fgamodel.ParseObject(args[2])
-		if err = cmp.Or(badUser, err); err != nil {
-			return cli.Usagef("%w", err)
-		}
-		target := querycmd.StoreTarget{ModelID: cmp.Or(*modelID, os.Getenv("FGA_MODEL_ID"))}
-		if target.Values, err = querycmd.ContextFlag("--condition-context", *values); err != nil {
-			return err
-		}
-		for _, text := range *contextual {
-			tuple, err := contextualTuple(text)
-			if err != nil {
-				return cli.Usagef("--contextual-tuple %q: %w", text, err)
-			}
-			target.Contextual = append(target.Contextual, tuple)
-		}
-		return withStore(func(cl *cli.Client, id string) error {
-			token, err := cl.Token(c.Context(), "--at", at)
-			if err != nil {
-				return err
-			}
-			target.Client = cl
-			target.ID = id
-			target.At = token
-			return target.PrintExplanation(c.Context(), a, querycmd.Question{Resource: object, Permission: args[1], Subject: user})
-		})
-	}
-	return c
-}
-
-// contextualTuple reads a tuple as the command fga takes it.
-func contextualTuple(text string) (*v1.Relationship, error) {
-	parts := strings.Fields(text)
-	if len(parts) != 3 && len(parts) != 4 {
-		return nil, errors.New(`must be "USER RELATION OBJECT", optionally followed by a condition name`)
-	}
-	user, badUser := fgamodel.ParseUser(parts[0])
-	object, badObject := fgamodel.ParseObject(parts[2])
-	if err := cmp.Or(badUser, badObject); err != nil {
-		return nil, err
-	}
-	r := engine.Relationship{Resource: object, Relation: parts[1], Subject: user}
-	if len(parts) == 4 {
-		r.Trait = &engine.Trait{Caveat: parts[3]}
-	}
-	return cli.WireRelationship(r)
 }

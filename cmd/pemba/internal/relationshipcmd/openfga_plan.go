@@ -1,60 +1,29 @@
 package relationshipcmd
 
 import (
+	"context"
 	"fmt"
-	"io/fs"
 	"maps"
 	"slices"
 	"strings"
 
-	fga "github.com/openfga/api/proto/openfga/v1"
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/pemba-authz/pemba/internal/cli"
-	"github.com/pemba-authz/pemba/internal/format/fgafile"
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-func modelPlanCommand(a *cli.App) *cobra.Command {
-	c := &cobra.Command{
-		Use:   "plan FILE",
-		Short: "Show who would gain or lose access through a new model",
-		Long: `Compares a store's model with FILE, on the stored tuples, and writes nothing. FILE is in the
-modelling language, JSON, or an fga.mod. The plan also counts the tuples that the new model
-would ignore, and those that it would put back in force. It fails if the store would refuse
-the model because of a PostgreSQL source.
-
-` + ComparisonHelp,
-		Example: "  pemba openfga model plan model.fga --store docs --fail-on gain",
-		Args:    cli.ExactArgs(1, "FILE"),
+// DeclarePlanComparison gives a command that has --store the flags of a comparison. It returns the
+// function that obeys them, in the store that the request names.
+func DeclarePlanComparison(cmd *cobra.Command) CompareFunc {
+	c := &comparison{}
+	c.flags(cmd)
+	cmd.Flags().Lookup("model-id").Usage = "id of the store's model to compare with (default: the newest)"
+	return func(ctx context.Context, a *cli.App, cl *cli.Client, r *pembav1.CompareAccessRequest) (*pembav1.AccessSummary, error) {
+		c.storeID = r.StoreId
+		return c.run(ctx, a, cl, r)
 	}
-	withStore := inStore(a, c)
-	compare := &comparison{}
-	compare.flags(c)
-	c.Flags().Lookup("model-id").Usage = "id of the model to compare with (default: the newest)"
-	c.RunE = func(c *cobra.Command, args []string) error {
-		m, err := cli.UntilDone(c.Context(), func() (*fga.AuthorizationModel, error) { return fgafile.ReadModel(args[0]) })
-		if cli.Is[*fs.PathError](err) {
-			return err
-		} else if err != nil {
-			return cli.Refusedf("%w", err)
-		}
-		text, err := protojson.Marshal(m)
-		if err != nil {
-			return err
-		}
-		return withStore(func(cl *cli.Client, id string) error {
-			compare.storeID = id
-			summary, err := compare.run(c.Context(), a, cl, &pembav1.CompareAccessRequest{After: &pembav1.CompareAccessRequest_Model{Model: string(text)}})
-			if refusal := summary.GetModelPlan().GetRefusal(); refusal != "" {
-				return cli.Refusedf("the store would refuse this model: %s", refusal)
-			}
-			return err
-		})
-	}
-	return c
 }
 
 // modelPlanJSON is what a new model changes, as data.

@@ -25,39 +25,61 @@ type schemaVersionJSON struct {
 	OnBehalfOf string `json:"on_behalf_of,omitempty"`
 	Reason     string `json:"reason,omitempty"`
 	Bytes      uint64 `json:"bytes"`
+	ModelID    string `json:"model_id,omitempty"`
 }
 
 func schemaHistoryCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
+	var store storeFlag
+	c := &cobra.Command{
 		Use:   "history",
 		Short: "List the schemas that were written, newest first",
 		Long: `Lists the schemas of the retained history, with who wrote them, when and why. Print one
-with pemba schema read --at REVISION.`,
+with pemba schema read --at REVISION. With --store, it lists all models with their ids, which
+"pemba schema read --model-id" takes.`,
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.WithReader(c.Context(), func(cl *cli.Client) error {
-				out := a.List("revision", "time", "actor", "reason", "bytes", "on_behalf_of")
-				return errors.Join(printSchemas(c.Context(), a, cl, out), out.Close())
+			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+				storeID, err := store.id(c.Context(), cl)
+				if err != nil {
+					return err
+				}
+				columns := []string{"revision", "time", "actor", "reason", "bytes", "on_behalf_of"}
+				if storeID != "" {
+					columns = append(columns, "model_id")
+				}
+				out := a.List(columns...)
+				return errors.Join(printSchemas(c.Context(), cl, storeID, out), out.Close())
 			})
 		},
 	}
+	store.declare(c)
+	return c
 }
 
-func printSchemas(ctx context.Context, a *cli.App, cl *cli.Client, out *cli.Printer) error {
-	req := &consolev1.ListSchemasRequest{Consistency: cli.ConsistencyAt(""), OptionalLimit: historyPage}
+func printSchemas(ctx context.Context, cl *cli.Client, storeID string, out *cli.Printer) error {
+	req := &consolev1.ListSchemasRequest{Consistency: cli.ConsistencyAt(""), OptionalLimit: historyPage, StoreId: storeID}
 	for {
 		page, err := cl.Tools.ListSchemas(ctx, req)
 		if err != nil {
 			return err
 		}
+		if page.GetStoreId() != storeID {
+			return cli.Refusedf("the server is too old for --store on this command: upgrade it")
+		}
 		for _, s := range page.GetSchemas() {
-			d := schemaVersionJSON{Revision: s.GetRevision(), Token: s.GetWrittenAt().GetToken(), Actor: s.GetActor(), OnBehalfOf: s.GetOnBehalfOf(), Reason: s.GetReason(), Bytes: s.GetBytes()}
+			d := schemaVersionJSON{
+				Revision: s.GetRevision(), Token: s.GetWrittenAt().GetToken(), Actor: s.GetActor(), OnBehalfOf: s.GetOnBehalfOf(), Reason: s.GetReason(),
+				Bytes: s.GetBytes(), ModelID: s.GetModelId(),
+			}
 			if s.GetRecorded() {
 				d.Time = s.GetTime().AsTime().Format(time.RFC3339)
 			}
 			revision := strconv.FormatUint(d.Revision, 10)
-			text := cli.Words(revision, d.Time, cli.Author(d.Actor, attribution.Claim{OnBehalfOf: d.OnBehalfOf}), cli.OneLine(d.Reason))
+			text := cli.Words(revision, d.ModelID, d.Time, cli.Author(d.Actor, attribution.Claim{OnBehalfOf: d.OnBehalfOf}), cli.OneLine(d.Reason))
 			cells := []string{revision, d.Time, d.Actor, cli.TextCell(d.Reason), strconv.FormatUint(d.Bytes, 10), cli.TextCell(d.OnBehalfOf)}
+			if storeID != "" {
+				cells = append(cells, d.ModelID)
+			}
 			if err := out.Add(cli.Item{Text: text, Cells: cells, Value: d}); err != nil {
 				return err
 			}
