@@ -72,7 +72,7 @@ const whyKeyRate = "key_rate"
 
 // admitMessage applies a key's scope and rate to a request.
 func (s *Server) admitMessage(ctx context.Context, c *backend.Call, k *Key, req any) error {
-	if err := rpc.CheckScope(k.scope, c.Method, req); err != nil {
+	if err := rpc.CheckCallScope(ctx, k.scope, c.Method, req); err != nil {
 		return err
 	}
 	if throttle.IsExempt(ctx) {

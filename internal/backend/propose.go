@@ -223,17 +223,24 @@ func (s *Backend) ToTransaction(r *v1.WriteRelationshipsRequest, most int) (stor
 	return tx, nil
 }
 
-// ProposeOnce is propose for a request that also has a field for the idempotency
-// key.
-func (s *Backend) ProposeOnce(ctx context.Context, tx store.Transaction, key string) (replica.Result, error) {
-	switch named := apiconv.Header(ctx, headers.IdempotencyKey); {
-	case key == "":
-		key = named
-	case named != "" && named != key:
-		return replica.Result{}, apiconv.Invalid("the request has the idempotency key %.80q in a field and %.80q in its header; specify one of them", key, named)
-	}
-	if len(key) > apiconv.MaxIdempotencyKey {
-		return replica.Result{}, apiconv.Oversized("the idempotency key has %d bytes; at most %d are allowed", len(key), apiconv.MaxIdempotencyKey)
+// ProposeOnce is Propose for a request that also has a field for the idempotency key.
+func (s *Backend) ProposeOnce(ctx context.Context, tx store.Transaction, field string) (replica.Result, error) {
+	key, err := IdempotencyKey(ctx, field)
+	if err != nil {
+		return replica.Result{}, err
 	}
 	return s.ProposeKeyed(ctx, tx, key)
+}
+
+// IdempotencyKey returns that of a request's field or of its header, or "".
+func IdempotencyKey(ctx context.Context, field string) (string, error) {
+	header := apiconv.Header(ctx, headers.IdempotencyKey)
+	if field != "" && header != "" && header != field {
+		return "", apiconv.Invalid("the request has the idempotency key %.80q in a field and %.80q in its header; specify one of them", field, header)
+	}
+	key := cmp.Or(field, header)
+	if len(key) > apiconv.MaxIdempotencyKey {
+		return "", apiconv.Oversized("the idempotency key has %d bytes; at most %d are allowed", len(key), apiconv.MaxIdempotencyKey)
+	}
+	return key, nil
 }

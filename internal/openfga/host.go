@@ -6,7 +6,6 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -23,12 +22,6 @@ type Host interface {
 	// cannot serve as the key, because one call may propose several transactions.
 	Propose(ctx context.Context, tx store.Transaction, idempotencyKey string) (replica.Result, error)
 
-	// WriteChange splits a change so that no revision grants what neither its start nor its end grants.
-	WriteChange(ctx context.Context, c Change) error
-
-	// ReviewDelete returns what becomes of a delete by filters, under all models of a store.
-	ReviewDelete(ctx context.Context, snap *replica.Snapshot, models []*schema.Schema, filters []store.Filter) (*gain.Verdict, error)
-
 	// Work waits until the call may use a processor.
 	Work(ctx context.Context, long bool) (done func(), err error)
 
@@ -43,9 +36,6 @@ type Host interface {
 
 	// Checked counts a check in the metrics.
 	Checked(batch bool, answer engine.Answer, err error)
-
-	// CheckOwner refuses a tuple that a source owns. Propose does too, so this only makes a plan fail early.
-	CheckOwner(*engine.Relationship) error
 
 	// Owners returns the source of each owned kind.
 	Owners(storeID string) (map[sourcestate.Kind]string, error)

@@ -10,7 +10,7 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// Models returns the distinct models that applications may pin now, for backend.Change.Models.
+// Models returns the distinct models that applications may pin now.
 // The result is nil only for a nil State, which stands for the main schema.
 func (t *State) Models(ctx context.Context) ([]*schema.Schema, error) {
 	if t == nil {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -54,13 +53,16 @@ func keyedWrite(ctx context.Context, r *fga.WriteRequest) *keyedRequest {
 	}}
 }
 
-// keyedReplacement returns nil for a dry run.
-func keyedReplacement(ctx context.Context, r *pembav1.ReplaceTuplesRequest) *keyedRequest {
+// ReplacementKey returns the key in the table for a request, or "" if it has none. snap must be consistent.
+func (w *Writer) ReplacementKey(ctx context.Context, snap *replica.Snapshot, r *pembav1.ReplaceTuplesRequest) (string, error) {
+	const suffix = "\x001" // members of all releases must agree on it
 	key := header(ctx, headers.IdempotencyKey)
 	if key == "" || r.DryRun {
-		return nil
+		return "", nil
 	}
-	return &keyedRequest{key, "ReplaceTuples", r.StoreId, r.ModelId, []string{r.ExpectedDigest, digestSet(r.Filters), digestSet(r.Tuples)}}
+	request := &keyedRequest{key, "ReplaceTuples", r.StoreId, r.ModelId, []string{r.ExpectedDigest, digestSet(r.Filters), digestSet(r.Tuples)}}
+	key, err := w.at(snap).keyInUse(ctx, request, suffix)
+	return key + suffix, err
 }
 
 // creationKey returns "" for a request without a key.
@@ -189,56 +191,4 @@ func (v *view) once(ctx context.Context, key string, write func() error) (*repli
 	}
 	v.written = first.Token
 	return &first, nil
-}
-
-// attemptKey returns the key for the next attempt of a replacement, or that of the committed one.
-//
-// The table also remembers that an attempt was overtaken, so each needs its own key. They are
-// numbered, and a number is used only after all lower ones were refused. Hence at most one attempt
-// commits, even if copies of the request run on several members.
-func (v *view) attemptKey(ctx context.Context, r *keyedRequest) (string, error) {
-	request, err := v.keyInUse(ctx, r, "\x001")
-	if request == "" {
-		return "", err
-	}
-	s := v.service
-	_, caller := s.host.Call(ctx)
-	for n := 1; ; n++ {
-		key := fmt.Sprintf("%s\x00%d", request, n)
-		if !s.config.Replica.HasResult(caller, key) { // first, because a result never changes once it exists
-			return key, nil
-		}
-		if _, committed := s.config.Replica.ResultOf(caller, key); committed {
-			return key, nil
-		}
-	}
-}
-
-// committedResponse derives the response of a replacement from its recorded result, so that all
-// copies of the request return the same.
-func (v *view) committedResponse(ctx context.Context, r *pembav1.ReplaceTuplesRequest, first *replica.Result) (*pembav1.ReplaceTuplesResponse, error) {
-	distinct := map[[3]string]bool{}
-	for _, t := range r.Tuples {
-		distinct[[3]string{t.GetObject(), t.GetRelation(), t.GetUser()}] = true
-	}
-	resp := &pembav1.ReplaceTuplesResponse{
-		Added: uint64(first.Created), Changed: uint64(first.Touched), Deleted: uint64(first.Deleted),
-		Unchanged:  uint64(len(distinct) - first.Created - first.Touched),
-		ReplacedAt: &v1.ZedToken{Token: first.Token},
-	}
-	if resp.Added+resp.Changed+resp.Deleted > 0 {
-		resp.Revision = uint64(first.Revision)
-	}
-	then := *v
-	// A key can outlast the retention of its revision. The present usersets are then the best answer.
-	if snap, err := v.service.config.Replica.AnyClock().SnapshotAt(first.Revision); err == nil {
-		defer snap.Close()
-		then.snap = snap
-	}
-	filters, err := then.replaceFilters(ctx, r.Filters)
-	if err != nil {
-		return nil, err
-	}
-	resp.RemainingUsersets, err = then.unselectedUsersets(ctx, filters)
-	return resp, err
 }

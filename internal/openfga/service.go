@@ -7,8 +7,9 @@
 // Start with view.go, which finds the revision, the store and the model of a call, and with
 // models_shared.go, which says how stores share a model but never an answer. Each group
 // of calls has a file. errors.go has OpenFGA's codes, and http.go their form over HTTP.
-// tools.go, import.go, bulk*.go and tuple_*.go answer pemba.v1.StoreService. state*.go open a store to
-// the features that it shares with the main schema, and source_*.go to PostgreSQL sources.
+// tools.go and import.go answer the reads and copies of pemba.v1.StoreService. state*.go open a store to
+// the reads that it shares with the main schema, writer*.go to the changes, and source_*.go to
+// PostgreSQL sources.
 package openfga
 
 import (

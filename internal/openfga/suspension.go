@@ -14,8 +14,10 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// unfinished begins storeDocument.Suspended if a bulkWriter has set it. Any other text is an import's.
+// unfinished begins storeDocument.Suspended if a Writer has set it. Any other text is an import's.
 const unfinished = "a large change is incomplete: "
+
+func suspensionBy(change string) string { return fmt.Sprintf("%s%.900s", unfinished, change) }
 
 // describeSuspension returns nil if the store is not suspended.
 func (k *knownStore) describeSuspension() *pembav1.Suspension {

@@ -11,9 +11,8 @@ import (
 )
 
 // checkForgottenRelation refuses to delete team:hr where that matches nothing, the model
-// does not allow it, and team:hr#member would stay. deleted are the other deletes of the
-// request.
-func (v *view) checkForgottenRelation(ctx context.Context, f store.Filter, deleted []store.TupleUpdate) error {
+// does not allow it, and team:hr#member would stay.
+func (v *view) checkForgottenRelation(ctx context.Context, f store.Filter) error {
 	if f.Subject == nil || f.Subject.Relation == nil || *f.Subject.Relation != "" {
 		return nil
 	}
@@ -34,8 +33,7 @@ func (v *view) checkForgottenRelation(ctx context.Context, f store.Filter, delet
 				return err
 			}
 		}
-		if !v.allowsObjects(stays.Resource.Type, stays.Relation, stays.Subject.Type) &&
-			!slices.ContainsFunc(deleted, func(u store.TupleUpdate) bool { return u.Relationship.Key() == stays }) {
+		if !v.allowsObjects(stays.Resource.Type, stays.Relation, stays.Subject.Type) {
 			plain := v.prefix.Plain(stays)
 			return invalid("the delete matches nothing, and would leave the tuple '%s': specify the user as '%s'", plain, plain.Subject)
 		}
@@ -69,22 +67,6 @@ func (v *view) remainingUsersets(ctx context.Context, f store.Filter, models []*
 // omitsUsersets reports whether a filter selects a user, but not its usersets.
 func omitsUsersets(f store.Filter) bool {
 	return f.Subject != nil && f.Subject.Relation != nil && *f.Subject.Relation == ""
-}
-
-// unselectedUsersets is remainingUsersets for all filters of a replacement. It considers only the
-// call's model, because a job may call it for every user, and a store may have hundreds of models.
-func (v *view) unselectedUsersets(ctx context.Context, filters []store.Filter) ([]string, error) {
-	models := []*schema.Schema{v.model.Schema}
-	var all []string
-	for _, f := range filters {
-		usersets, err := v.remainingUsersets(ctx, f, models, filters...)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, usersets...)
-	}
-	slices.Sort(all)
-	return slices.Compact(all), nil
 }
 
 // usersetRelations returns the relations of a type that any model allows in a userset. The type

@@ -223,25 +223,41 @@ func (v *view) encodedModel(ctx context.Context, id string) ([]byte, error) {
 
 // propose is commit for every writer but an import.
 func (v *view) propose(ctx context.Context, tx *store.Transaction) (replica.Result, error) {
+	result, err := v.proposeTuples(ctx, tx)
+	return result, v.refusedTuples(err)
+}
+
+// proposeTuples is propose, but returns a *store.TupleError as it is.
+func (v *view) proposeTuples(ctx context.Context, tx *store.Transaction) (replica.Result, error) {
 	if v.Mirror && len(tx.Tuples) > 0 {
 		if err := v.service.endMirror(ctx, v.id); err != nil {
 			return replica.Result{}, err
 		}
 	}
-	return v.commit(ctx, tx)
+	return v.submit(ctx, tx)
 }
 
-// commit writes a transaction, unless the store has been deleted meanwhile. It amends tx in place,
-// because copies of a transaction would make each write grow its stack.
+// commit is submit with OpenFGA's errors for tuples.
 func (v *view) commit(ctx context.Context, tx *store.Transaction) (replica.Result, error) {
+	result, err := v.submit(ctx, tx)
+	return result, v.refusedTuples(err)
+}
+
+func (v *view) refusedTuples(err error) error {
+	if e, ok := errors.AsType[*store.TupleError](err); ok {
+		return refusedTuple(v.keyOf(e.Relationship), e.Fault)
+	}
+	return err
+}
+
+// submit writes a transaction, unless the store has been deleted meanwhile. It amends tx in place,
+// because copies of a transaction would make each write grow its stack.
+func (v *view) submit(ctx context.Context, tx *store.Transaction) (replica.Result, error) {
 	tx.DocumentPreconditions = append([]store.DocumentPrecondition{{Key: v.Space.alive(), Version: v.alive}}, tx.DocumentPreconditions...)
 	tx.TupleLog = v.Space.changes()
 	result, err := v.service.host.Propose(ctx, *tx, v.idempotencyKey)
 	if e, ok := errors.AsType[*store.DocumentVersionError](err); ok && e.Key == v.Space.alive() {
 		return result, storeNotFound(v.id)
-	}
-	if e, ok := errors.AsType[*store.TupleError](err); ok {
-		return result, refusedTuple(v.keyOf(e.Relationship), e.Fault)
 	}
 	v.written = result.Token
 	return result, err

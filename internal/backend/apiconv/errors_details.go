@@ -204,13 +204,6 @@ func filterMetadata(prefix string, f store.Filter) map[string]string {
 	return m
 }
 
-// NotRelationError refuses a filter that has a permission as its relation.
-type NotRelationError struct{ TypeName, Permission string }
-
-func (e *NotRelationError) Error() string {
-	return fmt.Sprintf("%q of %q is a permission, which is computed; a filter can only select the stored relationships of a relation", e.Permission, e.TypeName)
-}
-
 func invalidFilter(f store.Filter, msg string) error {
 	return &store.FilterError{Filter: f, Msg: msg}
 }

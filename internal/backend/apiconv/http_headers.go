@@ -20,7 +20,7 @@ import (
 const HTTPUserAgent = runtime.MetadataPrefix + "user-agent"
 
 // selectorHeaders pass on every route, because a call can refuse only a selector that reaches it.
-var selectorHeaders = append(DryRunHeaders(), headers.At, headers.Where, headers.IDPrefix, headers.EncodedIDs, headers.Limit, headers.IfVersion)
+var selectorHeaders = append(DryRunHeaders(), headers.Store, headers.At, headers.Where, headers.IDPrefix, headers.EncodedIDs, headers.Limit, headers.IfVersion)
 
 // passedHeaders maps the canonical name of a request header to its name in the metadata.
 var passedHeaders = func() map[string]string {

@@ -77,9 +77,6 @@ func (s *Runner) DeleteCascade(ctx context.Context, c Cascade, call CascadeCall)
 		},
 		Contended: c.contended(),
 	})
-	if err == nil && round.plan.writer != nil {
-		err = round.plan.writer.Resume(ctx)
-	}
 	if err == nil && !round.plan.Plan.Verdict.Uncompared() { // otherwise a repetition needs it
 		err = s.removeJournal(ctx, round.plan.Journal)
 	}
@@ -227,7 +224,7 @@ func (r *cascadeRound) deletePart(ctx context.Context, part []store.Update, _ bo
 	}
 	last := r.plan.Plan.Atomic && !r.incomplete && !r.plan.Resumed && !hasIdempotencyKey(ctx)
 	tx := store.Transaction{Updates: part, PartOf: covers, Label: r.labels.Next(last), Bulk: true, Metadata: map[string]any{cascadeKey: r.plan.Journal}}
-	result, err := r.commit(ctx, tx)
+	result, err := r.commit(ctx, r.plan.hold, tx)
 	if _, violated := errors.AsType[*store.ConstraintError](err); violated {
 		return ErrOutdated // the next plan reports the violation, if it remains
 	} else if err != nil {
@@ -236,19 +233,11 @@ func (r *cascadeRound) deletePart(ctx context.Context, part []store.Update, _ bo
 	return r.committed(ctx, result, result.Deleted)
 }
 
-// commit proposes a transaction to the main schema or to the store.
-func (r *cascadeRound) commit(ctx context.Context, tx store.Transaction) (replica.Result, error) {
-	if r.plan.Store == nil {
-		return r.proposeWithKey(ctx, tx, "")
-	}
-	if err := r.Access.Recheck(ctx); err != nil {
-		return replica.Result{}, err
-	}
-	result, err := r.plan.writer.Commit(ctx, tx)
-	if err == nil {
-		r.labels.Committed(&tx)
-	}
-	return result, err
+// commit proposes a transaction to the round's target. h may be nil.
+func (r *cascadeRound) commit(ctx context.Context, h *hold, tx store.Transaction) (replica.Result, error) {
+	r.target = r.plan.Target
+	defer func() { r.target = nil }() // the end of a change does not depend on the store
+	return r.commitHeld(ctx, h, tx, "")
 }
 
 func (r *cascadeRound) finish(ctx context.Context) error {

@@ -91,6 +91,6 @@ func (r *cascadeRound) recordFilters(ctx context.Context, filters []store.Deleti
 	if err := r.plan.Err(); err != nil {
 		return err
 	}
-	_, err := r.commit(ctx, store.Transaction{PartOf: filters, Label: r.labels.Next(last), Bulk: true})
+	_, err := r.commit(ctx, nil, store.Transaction{PartOf: filters, Label: r.labels.Next(last), Bulk: true})
 	return err
 }

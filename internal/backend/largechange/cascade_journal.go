@@ -109,10 +109,11 @@ func (r *cascadeRound) writeJournal(ctx context.Context) error {
 
 func (r *cascadeRound) writePage(ctx context.Context, page store.DocumentUpdate) error {
 	if r.plan.Store == nil {
-		return r.changeJournal(ctx, page)
+		_, err := r.changeJournal(ctx, page)
+		return err
 	}
 	// Only while the store exists, because the page must be removed with its data.
-	_, err := r.commit(ctx, store.Transaction{Documents: []store.DocumentUpdate{page}})
+	_, err := r.commit(ctx, nil, store.Transaction{Documents: []store.DocumentUpdate{page}})
 	return err
 }
 
@@ -131,14 +132,13 @@ func (s *Runner) removeJournal(ctx context.Context, journal string) error {
 		pages = append(pages, store.DocumentUpdate{Key: page.Key})
 	}
 	for part := range slices.Chunk(pages, pagesPerTransaction) {
-		if err := s.changeJournal(ctx, part...); err != nil {
+		if _, err := s.changeJournal(ctx, part...); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *Runner) changeJournal(ctx context.Context, pages ...store.DocumentUpdate) error {
-	_, err := s.ProposeKeyed(backend.WithWriter(ctx, backend.ByCascade), store.Transaction{Documents: pages}, "")
-	return err
+func (s *Runner) changeJournal(ctx context.Context, pages ...store.DocumentUpdate) (replica.Result, error) {
+	return s.ProposeKeyed(backend.WithWriter(ctx, backend.ByCascade), store.Transaction{Documents: pages}, "")
 }

@@ -77,8 +77,9 @@ type CascadePlan struct {
 	Stale   bool     // it is older than the history, which would show what has left the root since
 	Earlier []uint64 // the revisions that have deleted a part, as far as they can be undone
 
-	hadMember bool // an earlier round has deleted something, so the root existed
-	urgent    bool // see gain.Delete
+	hadMember bool  // an earlier round has deleted something, so the root existed
+	urgent    bool  // see gain.Delete
+	hold      *hold // nil without a review
 }
 
 // Links are some relationships, by their TYPE#RELATION.
@@ -132,14 +133,9 @@ func (s *Runner) planCascade(ctx context.Context, snap *replica.Snapshot, c Casc
 	updates := s.NewSpool(store.Delete)
 	p := &CascadePlan{Set: s.newSet(ctx, snap, s.Now(), &target, updates.Scratch), cascadeTarget: target, Severed: Links{}, urgent: urgent}
 	p.Plan = &Plan{Summary: bulk.NewSummary(), Release: p.Set.Close, Change: Change{
-		Operation: c.operation(), Updates: updates, At: snap.Revision(),
+		Operation: c.operation(), Target: target.Target, Updates: updates, At: snap.Revision(),
 		PartSize: min(s.Limits.Delete, DefaultPartSize, s.Replica.MaxAtomic()),
 	}}
-	if w := target.writer; w != nil {
-		p.Plan.Models = w.Models
-		p.Plan.SuspendStore = w.Suspend
-		p.Plan.CheckSuspendStore = w.CheckSuspend
-	}
 	if err := s.listCascade(ctx, snap, p); err != nil {
 		p.Close()
 		return nil, err
@@ -194,12 +190,12 @@ func (s *Runner) listCascade(ctx context.Context, snap *replica.Snapshot, p *Cas
 	mayGrant := map[effect.Kind]bool{}
 	usesSelf := p.selfTypes()
 	p.Objects, err = p.Each(func(r engine.Relationship, own bool) error {
-		if p.Store != nil { // the main schema refuses by type, in admitCascade
-			if err := s.CheckOwner(&r); err != nil {
-				return openfga.ForDelete(err)
+		u := store.Update{Op: store.Delete, Relationship: r.Key()}
+		if p.Store != nil {
+			if err := s.checkOwner(&u); err != nil {
+				return err
 			}
 		}
-		u := store.Update{Op: store.Delete, Relationship: r.Key()}
 		if !own && p.Store == nil && requiresRelationship(p.Schemas[0].Type(r.Resource.Type)) {
 			if err := constrained.Add(u); err != nil {
 				return err
@@ -219,10 +215,8 @@ func (s *Runner) listCascade(ctx context.Context, snap *replica.Snapshot, p *Cas
 	p.Total = p.Plan.Updates.Len()
 	p.Plan.Atomic = p.Total <= p.Plan.PartSize && p.Plan.Updates.Bytes() <= bulk.PartBytes
 	deletes := spooledDeletes(mayGrant, p.Plan.Updates)
-	deletes.models = p.Plan.Models
-	deletes.namespace = p.Store.Filter().Namespace
 	if backend.AllowsGain(ctx) || p.Plan.Verdict.Refuses() || p.Plan.Verdict.MayLift() { // otherwise the review has ruled it out
-		p.Plan.DeletesMayGrant, err = s.deletesMayGrant(ctx, snap, deletes)
+		p.Plan.DeletesMayGrant, err = s.deletesMayGrant(ctx, p.Target, snap, deletes)
 	}
 	if err != nil {
 		return err

@@ -19,11 +19,11 @@ import (
 
 // cascadeTarget is an admitted cascade, with the stored names of the main schema or of a store.
 type cascadeTarget struct {
+	Target       Target
 	Store        *openfga.State // nil for the main schema
 	Journal      string         // the prefix of its documents
 	KeptInPortal bool
 
-	writer      *openfga.PartWriter // nil for the main schema
 	schemas     []*schema.Schema
 	root        engine.Object
 	rootFilters []store.Filter
@@ -48,7 +48,7 @@ func (s *Runner) namesInSchema(ctx context.Context, snap *replica.Snapshot, c Ca
 	if err := engine.CheckType(state.Original, c.Root.Type); err != nil {
 		return t, err
 	}
-	t = cascadeTarget{Journal: c.journal(cascade.JournalPrefix), schemas: []*schema.Schema{state.Original}, root: c.Root}
+	t = cascadeTarget{Target: s.MainSchema(), Journal: c.journal(cascade.JournalPrefix), schemas: []*schema.Schema{state.Original}, root: c.Root}
 	err = t.resolveLinks(c, func(typeName, relation string) (*schema.Relation, error) {
 		r, err := engine.Resolve(state.Original, typeName, relation)
 		switch {
@@ -113,13 +113,25 @@ func (s *Runner) admitCascade(ctx context.Context, tx store.Transaction, root en
 }
 
 func (s *Runner) resolveInStore(ctx context.Context, snap *replica.Snapshot, c Cascade) (cascadeTarget, error) {
-	w, err := s.Stores.NewPartWriter(ctx, snap, c.StoreID, "delete of "+c.String(), ErrOutdated)
+	target, err := s.OpenStore(ctx, snap, c.StoreID, "")
 	if err != nil {
 		return cascadeTarget{}, err
 	}
-	t, err := s.namesInStore(ctx, w.State, w.Models, c)
-	t.Journal = c.journal(w.Journals)
-	t.writer = w
+	// The tuple that gives an object a surviving parent may merely not have arrived yet.
+	if err := target.RefuseOtherSuspension(target.describe(c.operation())); err != nil {
+		return cascadeTarget{}, err
+	}
+	in, err := target.StateWithModel(ctx, snap)
+	if err != nil {
+		return cascadeTarget{}, err
+	}
+	models, err := target.Models(ctx, snap)
+	if err != nil {
+		return cascadeTarget{}, err
+	}
+	t, err := s.namesInStore(ctx, in, models, c)
+	t.Journal = c.journal(target.Journals())
+	t.Target = target
 	if err != nil || !c.hasMember() {
 		return t, err
 	}

@@ -28,17 +28,10 @@ const DefaultPartSize = 10_000
 // Change is a write that may span transactions.
 type Change struct {
 	backend.Operation
+	Target   Target      // nil for the main schema
 	Updates  *bulk.Spool // writeChange closes it
 	PartSize int
 	Check    func(u *store.Update, exists, identical bool) error // see bulk.Config
-
-	// Models are those of an OpenFGA store, if the updates are its tuples. Every kind that they
-	// allow counts as stored, because a check may supply it as a contextual tuple.
-	Models []*schema.Schema
-	// SuspendStore replaces Suspend for a store. If it is nil, an indivisible change fails.
-	SuspendStore func(ctx context.Context, refusal error) error
-	// CheckSuspendStore returns the error of SuspendStore without writing, for CheckChange.
-	CheckSuspendStore func(ctx context.Context, refusal error) error
 
 	// At is the revision to plan at, or 0 for the newest.
 	At store.Revision
@@ -50,6 +43,8 @@ type Change struct {
 	exact    bool      // likewise
 	literal  bool      // it is never refused for its order, as in SpiceDB
 	sequence *sequence // that Write proposes with; may be nil
+
+	needsAnswers bool // its parts read the target, so it cannot suspend that
 }
 
 // maxIdlePlans is how often in a row concurrent writes may invalidate a plan before its first part.
@@ -60,6 +55,7 @@ const maxIdlePlans = 5
 // otherwise fails before writing.
 func (s *Runner) writeChange(ctx context.Context, c Change) error {
 	defer c.Updates.Close()
+	c.Target = cmp.Or(c.Target, s.MainSchema())
 	for idle := 0; c.Updates.Len() > 0; {
 		before := c.Updates.Len()
 		repeated, err := s.writePlan(ctx, &c)
@@ -81,7 +77,7 @@ func (s *Runner) writeChange(ctx context.Context, c Change) error {
 			return err
 		}
 	}
-	return s.EndSuspension(ctx, c.Operation)
+	return c.Target.resume(ctx, c.Operation)
 }
 
 // changePlan is an ordered change.
@@ -100,13 +96,10 @@ func (s *Runner) writePlan(ctx context.Context, c *Change) (repeated bool, _ err
 		return false, err
 	}
 	defer plan.Close()
-	if plan.refusal != nil && plan.ofStore {
-		err = c.SuspendStore(ctx, plan.refusal)
-	} else if plan.refusal != nil && c.sequence.earlierStep(ctx) == noStep {
-		err = s.Suspend(ctx, c.Operation, plan.Suspended, plan.refusal)
-	}
-	if err != nil {
-		return false, err
+	if plan.refusal != nil && c.sequence.earlierStep(ctx) == noStep {
+		if err := c.Target.suspend(ctx, c.Operation, plan.Suspended, plan.refusal, false); err != nil {
+			return false, err
+		}
 	}
 	total := plan.Remaining
 	if total > c.PartSize { // otherwise the change may be one transaction
@@ -150,18 +143,16 @@ func (s *Runner) CheckChange(ctx context.Context, c Change) error {
 		return err
 	}
 	defer plan.Close()
-	if plan.refusal != nil && plan.ofStore {
-		return c.CheckSuspendStore(ctx, plan.refusal)
+	if plan.refusal == nil {
+		return nil
 	}
-	if plan.refusal != nil {
-		_, err = s.Suspending(ctx, c.Operation, plan.Suspended, plan.refusal)
-	}
-	return err
+	return c.Target.suspend(ctx, c.Operation, plan.Suspended, plan.refusal, true)
 }
 
 // planChange consumes c.Updates.
 func (s *Runner) planChange(ctx context.Context, c *Change) (*changePlan, error) {
 	defer c.Updates.Close()
+	c.Target = cmp.Or(c.Target, s.MainSchema())
 	snap, err := s.SnapshotForWrite(ctx, c.At)
 	if err != nil {
 		return nil, err
@@ -171,7 +162,7 @@ func (s *Runner) planChange(ctx context.Context, c *Change) (*changePlan, error)
 	if err != nil {
 		return nil, err
 	}
-	plan := &changePlan{ofStore: c.Models != nil, seen: snap.Revision()}
+	plan := &changePlan{ofStore: c.Target.Store() != nil, seen: snap.Revision()}
 	plan.Plan, err = bulk.NewPlan(ctx, c.Updates, config)
 	if err != nil {
 		return nil, err
@@ -188,16 +179,14 @@ func (s *Runner) planConfig(ctx context.Context, snap *replica.Snapshot, c *Chan
 		Reader: snap, Now: s.Now(), PartSize: c.PartSize, MaxAtomic: s.Replica.MaxAtomic(), Paged: c.paged, Exact: c.exact,
 		LacksMemory: func() bool { return s.Gates.Memory.Check(true) != nil },
 	}
-	model, _, err := s.modelAt(ctx, snap)
+	model, err := c.Target.model(ctx, snap)
 	if err != nil {
 		return config, err
 	}
-	if c.Models != nil {
-		model = effect.Model{Schemas: c.Models}
-	}
+	inMainSchema := c.Target.Store() == nil // a store has validated its input, and never drops a model
 	config.Model = model
 	config.Check = func(u *store.Update, exists, identical bool) error {
-		if u.Op != store.Delete && c.Models == nil {
+		if u.Op != store.Delete && inMainSchema {
 			if err := engine.Validate(model.Schemas[0], u.Relationship); err != nil {
 				return &store.UpdateError{Update: *u, Err: err}
 			}
@@ -225,7 +214,7 @@ func (p *changePlan) order(ctx context.Context, c *Change) error {
 			return reason.NoSafeOrder.Errorf(codes.FailedPrecondition, "%v; split the change", err)
 		case backend.Unordered(ctx):
 		case c.literal && (c.paged || !asksToSuspend(ctx)):
-		case p.ofStore && c.SuspendStore == nil:
+		case c.needsAnswers:
 			return reason.OrderRefusal("%v; split the change", err)
 		default:
 			p.refusal = cmp.Or(p.refusal, err)

@@ -57,7 +57,8 @@ func TestImportOrdersChangedTraits(t *testing.T) {
 			stream := slices.Concat(backendtest.Touching("viewer"), touchingWith("member", restriction))
 			var states []string
 			_, err := s.runner.Import(t.Context(), Import{
-				Op: store.Touch, PartSize: 1,
+				Target: s.runner.MainSchema(),
+				Op:     store.Touch, PartSize: 1,
 				Receive: func() ([]store.Update, error) {
 					if stream == nil {
 						return nil, io.EOF

@@ -11,7 +11,7 @@ import (
 // review, and needs no safe order, although it follows one as far as that exists. more reports whether a
 // partial delete has left matches.
 func (s *Runner) DeleteLiterally(ctx context.Context, tx store.Transaction) (_ backend.Written, more bool, err error) {
-	d := s.newDeleter(tx, nil)
+	d := s.newDeleter(s.MainSchema(), tx, nil)
 	d.literal = true
 	switch asked := tx.Deletes[0]; {
 	case asked.Limit == 0:
@@ -19,7 +19,7 @@ func (s *Runner) DeleteLiterally(ctx context.Context, tx store.Transaction) (_ b
 	case asked.Partial:
 		more, err = d.deletePage(ctx, asked.Limit)
 	default:
-		err = d.deleteAtOnce(ctx, tx, "")
+		err = d.deleteAtOnce(ctx, tx, d.key(ctx))
 	}
 	return d.done, more, err
 }

@@ -76,7 +76,7 @@ func (d *deleter) deleteNextPage(ctx context.Context, limit int) (more bool, _ e
 		part, err = p.Next()
 	}
 	if err == nil {
-		err = d.deletePart(ctx, part, false)
+		err = d.deletePart(ctx, part, false, "")
 	}
 	if err != nil || p.Remaining+len(p.surplus) <= limit || !d.pages.put(p, pagedBudget(d.Limits)) {
 		d.pages.discard(p)
@@ -95,7 +95,7 @@ func (d *deleter) planPages(ctx context.Context, limit int) (*pagedDelete, error
 		return nil, err
 	}
 	c := Change{Operation: d.operation(), PartSize: limit, paged: true, exact: !d.mayBeConstrained(state.Original), literal: true}
-	if err := d.listAt(ctx, snap, &c, nil); err != nil {
+	if err := d.listAt(ctx, snap, &c, nil, nil); err != nil {
 		return nil, err
 	}
 	plan, err := d.planChange(ctx, &c)

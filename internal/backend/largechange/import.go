@@ -22,6 +22,7 @@ import (
 
 // Import is a stream of updates.
 type Import struct {
+	Target   Target
 	Receive  func() ([]store.Update, error) // ends with io.EOF
 	Progress func(backend.Written) error    // after each transaction; may be nil
 
@@ -35,6 +36,7 @@ type Import struct {
 	AtomicBytes   int64                 // if not 0, a transaction of such a stream has at most this size
 	Contiguous    bool                  // the updates of a resource follow each other
 	SkipIdentical bool                  // a create is skipped if it is stored with the same trait
+	AfterInput    bool                  // nothing is written before the input has ended
 	Document      *store.DocumentUpdate // written by every transaction, on the version of the one before
 }
 
@@ -45,20 +47,33 @@ type importer struct {
 	limit    int  // of pending
 	small    bool // pending is flushed at smallPartSize
 	last     engine.Object
-	spooling bool        // the rest must be reordered
-	begun    bool        // see beginChange
-	changeID changeid.ID // 0 for that of the call
+	spooling bool         // the rest must be reordered
+	begun    bool         // see beginChange
+	changeID changeid.ID  // 0 for that of the call
+	model    *modelImport // nil without a new model
 	writing  errgroup.Group
 }
 
 // Import writes a stream while it arrives if any order is safe, and otherwise after its end.
-func (s *Runner) Import(ctx context.Context, in Import) (backend.Written, error) {
+func (s *Runner) Import(ctx context.Context, in Import) (_ backend.Written, err error) {
 	w := &importer{
-		sequence: sequence{Runner: s, done: backend.Written{What: "imported"}, progress: in.Progress},
+		sequence: sequence{Runner: s, target: in.Target, done: backend.Written{What: "imported"}, progress: in.Progress},
 		Import:   in, pending: s.NewSpool(store.Touch), limit: cmp.Or(in.Atomic, in.PartSize),
 	}
 	defer w.pending.Close()
-	err := s.Run(ctx, Job{Produce: w.produce})
+	if in.Target.Store() != nil {
+		if err := refuseOwnKey(w.key(ctx), "an import into a store", "it can simply be repeated"); err != nil && !in.AfterInput {
+			return w.done, err
+		}
+		w.keyless = true
+	}
+	w.model, err = w.newModelImport(ctx)
+	if w.model != nil {
+		defer w.model.held.Close()
+	}
+	if err == nil {
+		err = s.Run(ctx, Job{Produce: w.produce})
+	}
 	return w.done, err
 }
 
@@ -70,7 +85,7 @@ func (w *importer) receive(ctx context.Context) error {
 		} else if err == nil && len(updates) == 0 { // the input is idle
 			err = w.writing.Wait()
 		} else if err == nil {
-			err = w.CheckWrite(ctx, new(w.transaction(updates)))
+			err = w.Target.admit(ctx, new(w.transaction(updates)))
 		}
 		for i := 0; i < len(updates) && err == nil; i++ {
 			err = w.add(ctx, updates[i:i+1])
@@ -82,6 +97,9 @@ func (w *importer) receive(ctx context.Context) error {
 }
 
 func (w *importer) add(ctx context.Context, one []store.Update) error {
+	if w.model.holds(&one[0], w.Replica.MaxAtomic()) {
+		return w.model.held.Add(one...)
+	}
 	w.spooling = w.spooling || w.isOversized()
 	if resource := one[0].Relationship.Resource; !w.spooling && w.isFull(resource) {
 		if err := w.flush(ctx); err != nil {
@@ -113,11 +131,11 @@ func (w *importer) flush(ctx context.Context) error {
 	if err := w.writing.Wait(); err != nil {
 		return err
 	}
-	state, err := w.NewestSuspension(ctx)
+	schemas, err := w.newestSchemas(ctx, w.Target)
 	if err != nil {
 		return err
 	}
-	w.spooling = !w.allowsAnyOrder(state.Original)
+	w.spooling = w.AfterInput || !w.allowsAnyOrder(schemas)
 	if w.spooling {
 		return nil
 	}
@@ -149,10 +167,10 @@ func (w *importer) beginChange() {
 	w.begun = true
 }
 
-func (w *importer) allowsAnyOrder(s *schema.Schema) bool {
-	onlyAdds := w.Op == store.Create || (w.Op == store.Touch && len(bulk.KindsWithTraits(s)) == 0)
-	return onlyAdds && len(effect.Model{Schemas: []*schema.Schema{s}}.Excluding()) == 0 &&
-		(w.Contiguous || !slices.ContainsFunc(s.Types(), requiresRelationship))
+func (w *importer) allowsAnyOrder(schemas []*schema.Schema) bool {
+	onlyAdds := w.Op == store.Create || (w.Op == store.Touch && len(bulk.KindsWithTraits(schemas...)) == 0)
+	constrains := func(s *schema.Schema) bool { return slices.ContainsFunc(s.Types(), requiresRelationship) }
+	return onlyAdds && len(effect.Model{Schemas: schemas}.Excluding()) == 0 && (w.Contiguous || !slices.ContainsFunc(schemas, constrains))
 }
 
 func requiresRelationship(t *schema.Type) bool {
@@ -162,7 +180,7 @@ func requiresRelationship(t *schema.Type) bool {
 func (w *importer) change() Change {
 	return Change{
 		Operation: backend.Operation{Name: "import", Input: fmt.Sprintf("%d-%08x", w.pending.Len(), w.pending.Checksum())},
-		Updates:   w.pending, PartSize: w.PartSize, Check: w.check, sequence: &w.sequence,
+		Target:    w.Target, Updates: w.pending, PartSize: w.PartSize, Check: w.check, sequence: &w.sequence,
 		Write: func(ctx context.Context, part []store.Update, last bool) error {
 			return w.write(ctx, part, false, last)
 		},
@@ -183,22 +201,24 @@ func (w *importer) produce(ctx context.Context) (*Plan, error) {
 		c.Operation = backend.Operation{Name: "import for " + w.Document.Key}
 	}
 	w.done.Total = w.done.Count + w.done.Unchanged + uint64(w.pending.Len())
-	if w.isOversized() || (w.spooling && w.pending.Len() > w.Atomic) {
-		w.beginChange()
-		if err := w.anchor(ctx, &c); err != nil {
-			return nil, err
+	p := &Plan{Change: c, Atomic: !w.isOversized() && (!w.spooling || w.pending.Len() <= w.Atomic)}
+	if p.Atomic {
+		p.Write = func(ctx context.Context, part []store.Update, last bool) error {
+			return w.write(ctx, part, true, last)
 		}
-		return &Plan{Change: c}, nil
+	} else {
+		w.beginChange()
+		err = w.anchor(ctx, &p.Change)
 	}
-	c.Write = func(ctx context.Context, part []store.Update, last bool) error {
-		return w.write(ctx, part, true, last)
+	if err == nil && w.model != nil {
+		err = w.planModel(ctx, p)
 	}
-	return &Plan{Change: c, Atomic: true}, nil
+	return p, err
 }
 
 func (w *importer) check(u *store.Update, exists, identical bool) error {
 	if u.Op == store.Create && exists && (!identical || !w.SkipIdentical) {
-		return &store.AlreadyExistsError{Relationship: u.Relationship}
+		return &store.AlreadyExistsError{Relationship: w.Target.Store().Plain(u.Relationship)}
 	}
 	return nil
 }
@@ -276,11 +296,11 @@ func (w *importer) withoutIdentical(ctx context.Context, part []store.Update) (r
 		return nil, 0, err
 	}
 	defer snap.Close()
-	state, err := w.SuspensionAt(snap)
+	schemas, err := w.Target.schemas(ctx, snap)
 	if err != nil {
 		return nil, 0, err
 	}
-	excluding := effect.Model{Schemas: []*schema.Schema{state.Original}}.Excluding()
+	excluding := effect.Model{Schemas: schemas}.Excluding()
 	for _, u := range part {
 		r := &u.Relationship
 		switch trait, stored, err := snap.Find(r.Resource, r.Relation, r.Subject); {

@@ -24,7 +24,7 @@ func TestImportIsAtomicWithinItsBytes(t *testing.T) {
 			return []store.Update{{Op: store.Create, Relationship: r}}, err
 		}
 		before := s.Replica.Head()
-		done, err := s.runner.Import(t.Context(), Import{Receive: receive, Op: store.Create, PartSize: 10, Atomic: 1000, AtomicBytes: limit})
+		done, err := s.runner.Import(t.Context(), Import{Target: s.runner.MainSchema(), Receive: receive, Op: store.Create, PartSize: 10, Atomic: 1000, AtomicBytes: limit})
 		if err != nil || done.Count != 100 || done.Transactions != want {
 			t.Errorf("with %d bytes, after revision %d: %+v, %v; want %d transactions", limit, before, done, err, want)
 		}

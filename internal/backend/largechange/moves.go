@@ -87,7 +87,7 @@ type MoveBatch struct {
 
 // Move writes a batch.
 func (s *Mover) Move(ctx context.Context, b MoveBatch) (result replica.Result, _ error) {
-	if err := refuseOwnKey(apiconv.Header(ctx, headers.IdempotencyKey)); err != nil && b.Digest != "" {
+	if err := refuseKeyWithDigest(apiconv.Header(ctx, headers.IdempotencyKey)); err != nil && b.Digest != "" {
 		return result, err
 	}
 	tx := store.Transaction{Moves: []store.Move{b.Move}, Metadata: map[string]any{"pemba-move": b.Move.String()}}
@@ -124,7 +124,7 @@ func (s *Mover) countIfConfirmed(ctx context.Context, tx store.Transaction, b Mo
 		return nil, err
 	}
 	defer snap.Close()
-	return s.PlanWrite(ctx, snap, tx)
+	return s.PlanWrite(ctx, s.MainSchema(), snap, tx)
 }
 
 func moveSources(m store.Move) []store.Filter {

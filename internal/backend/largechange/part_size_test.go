@@ -33,7 +33,7 @@ func (s *runnerTest) importViewers(ctx context.Context, n, perResource, stopAfte
 	sent := 0
 	var written uint64
 	interrupted := errors.New("interrupted")
-	in := Import{Op: store.Create, PartSize: usualPartSize, Contiguous: perResource > 1}
+	in := Import{Target: s.runner.MainSchema(), Op: store.Create, PartSize: usualPartSize, Contiguous: perResource > 1}
 	in.Receive = func() ([]store.Update, error) {
 		var batch []store.Update
 		for ; sent < n && len(batch) < 500; sent++ {

@@ -9,9 +9,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/change/bulk"
 	"github.com/pemba-authz/pemba/internal/replica"
-	"github.com/pemba-authz/pemba/internal/request/scope"
 	"github.com/pemba-authz/pemba/internal/store"
-	"github.com/pemba-authz/pemba/schema"
 )
 
 // plannedDeletes are the relationships that a plan deletes.
@@ -19,10 +17,6 @@ type plannedDeletes struct {
 	kinds   map[effect.Kind]bool
 	filters []store.Filter                                    // that select them, if any
 	each    func(visit func(engine.Relationship) error) error // may visit others too
-
-	// For the tuples of a store.
-	models    []*schema.Schema
-	namespace store.Namespace
 }
 
 func spooledDeletes(kinds map[effect.Kind]bool, updates *bulk.Spool) plannedDeletes {
@@ -43,16 +37,14 @@ func spooledDeletes(kinds map[effect.Kind]bool, updates *bulk.Spool) plannedDele
 }
 
 // deletesMayGrant is bulk.Deletes.MayGrant.
-func (s *Runner) deletesMayGrant(ctx context.Context, snap *replica.Snapshot, d plannedDeletes) (bool, error) {
-	model, _, err := s.modelAt(ctx, snap)
+func (s *Runner) deletesMayGrant(ctx context.Context, t Target, snap *replica.Snapshot, d plannedDeletes) (bool, error) {
+	model, err := t.model(ctx, snap)
 	if err != nil {
 		return false, err
 	}
-	deletes := bulk.Deletes{Kinds: d.kinds, Filters: d.filters, Each: d.each, Model: model, Visible: scope.Of(ctx).Type}
-	if d.models != nil {
-		deletes.Model = effect.Model{Schemas: d.models}
-		deletes.Namespace = d.namespace
-		deletes.Visible = func(string) bool { return true } // a key has all of a store or nothing
+	deletes := bulk.Deletes{
+		Kinds: d.kinds, Filters: d.filters, Each: d.each, Model: model,
+		Namespace: t.Store().Filter().Namespace, Visible: visibleIn(ctx, t.Store()),
 	}
 	deletes.EachMatch = func(f store.Filter, visit func(engine.Relationship) error) error {
 		return cmp.Or(eachMatch(ctx, snap, []store.Filter{f}, visit), backend.Pause(ctx))

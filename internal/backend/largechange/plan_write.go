@@ -16,11 +16,11 @@ import (
 
 // PlanWrite summarizes a transaction that has only updates, only deletes, or one move. It admits the
 // transaction, but leaves its validation to Preview. The plan lists no updates, and needs no Close.
-func (s *Runner) PlanWrite(ctx context.Context, snap *replica.Snapshot, tx store.Transaction) (*Plan, error) {
+func (s *Runner) PlanWrite(ctx context.Context, t Target, snap *replica.Snapshot, tx store.Transaction) (*Plan, error) {
 	if min(len(tx.Updates), 1)+min(len(tx.Deletes), 1)+len(tx.Moves) > 1 {
 		return nil, apiconv.Invalid("a plan is for only updates, only deletes, or one move")
 	}
-	if err := s.CheckWrite(ctx, &tx); err != nil {
+	if err := t.admit(ctx, &tx); err != nil {
 		return nil, err
 	}
 	if len(tx.Updates) == 0 { // a small write, such as a revocation, must not wait for long work
@@ -30,7 +30,7 @@ func (s *Runner) PlanWrite(ctx context.Context, snap *replica.Snapshot, tx store
 		}
 		defer done()
 	}
-	p := &Plan{Change: Change{At: snap.Revision()}, Summary: bulk.NewSummary()}
+	p := &Plan{Change: Change{Target: t, At: snap.Revision()}, Summary: bulk.NewSummary()}
 	filters := filtersOf(&tx)
 	var err error
 	switch {
@@ -55,18 +55,24 @@ func (s *Runner) PlanWrite(ctx context.Context, snap *replica.Snapshot, tx store
 		}
 		return eachMatch(ctx, snap, filters, visit)
 	}
-	p.DeletesMayGrant, err = s.deletesMayGrant(ctx, snap, plannedDeletes{kinds: p.Summary.DeletedKinds, filters: filters, each: each})
+	p.DeletesMayGrant, err = s.deletesMayGrant(ctx, t, snap, plannedDeletes{kinds: p.Summary.DeletedKinds, filters: filters, each: each})
 	return p, err
 }
 
-func (s *Runner) summarizeFilters(ctx context.Context, snap *replica.Snapshot, tx store.Transaction, p *Plan) (err error) {
+func (s *Runner) summarizeFilters(ctx context.Context, snap *replica.Snapshot, tx store.Transaction, p *Plan) error {
 	filters := filtersOf(&tx)
-	p.Verdict, err = s.ReviewFilters(ctx, snap, nil, filters)
+	review, err := s.newReview(ctx, p.Target, snap, filters)
+	if review != nil {
+		p.Verdict, err = review.Review(ctx)
+	}
 	if err != nil {
 		return err
 	}
-	if err := s.refusal(ctx, snap, tx, p.Verdict); err != nil {
+	if err := s.refusal(ctx, p.Target, snap, tx, p.Verdict); err != nil {
 		return err
+	}
+	if t, inStore := p.Target.(*StoreTarget); inStore {
+		return s.summarizeTuples(ctx, t, snap, tx, p)
 	}
 	count := s.summarizeDelete(p.Summary)
 	return eachMatch(ctx, snap, filters, func(r engine.Relationship) error {
@@ -75,6 +81,24 @@ func (s *Runner) summarizeFilters(ctx context.Context, snap *replica.Snapshot, t
 		}
 		return count(r)
 	})
+}
+
+// summarizeTuples lists the matches, because only they show whether a source owns one, and their order.
+func (s *Runner) summarizeTuples(ctx context.Context, t *StoreTarget, snap *replica.Snapshot, tx store.Transaction, p *Plan) (err error) {
+	d := s.newDeleter(t, tx, nil)
+	c := d.change()
+	if err := d.listAt(ctx, snap, &c, p.Summary, p.Verdict.Keeps); err != nil {
+		return err
+	}
+	defer c.Updates.Close()
+	if _, err := t.Models(ctx, snap); err != nil { // the usersets of all count
+		return err
+	}
+	p.Usersets, err = t.RemainingUsersets(ctx, snap, d.filters)
+	if err != nil || c.Updates.Len() <= min(s.Limits.Delete, s.Replica.MaxAtomic()) {
+		return err
+	}
+	return s.CheckChange(ctx, c)
 }
 
 func filtersOf(tx *store.Transaction) (filters []store.Filter) {

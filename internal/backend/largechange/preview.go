@@ -52,12 +52,12 @@ func (s *Runner) previewDelete(ctx context.Context, snap *replica.Snapshot, tx s
 	if split, err := s.validateDelete(ctx, snap, tx); !split || err != nil {
 		return err
 	}
-	d := s.newDeleter(tx, nil)
+	d := s.newDeleter(s.MainSchema(), tx, nil)
 	c := d.change()
 	if free, err := d.allowsAnyOrder(ctx); free || err != nil {
 		return err
 	}
-	if err := d.listAt(ctx, snap, &c, nil); err != nil {
+	if err := d.listAt(ctx, snap, &c, nil, nil); err != nil {
 		return err
 	}
 	return s.CheckChange(ctx, c)
@@ -75,6 +75,7 @@ func (s *Runner) validateInParts(ctx context.Context, snap *replica.Snapshot, tx
 // PreviewImport is Preview for updates that Import would write.
 func (s *Runner) PreviewImport(ctx context.Context, snap *replica.Snapshot, tx *store.Transaction, in Import) (err error) {
 	all := tx.Updates
+	in.Target = s.MainSchema()
 	w := &importer{sequence: sequence{Runner: s}, Import: in, pending: s.NewSpool(store.Touch)}
 	defer w.pending.Close()
 	tx.Bulk = true

@@ -14,6 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/change/bulk"
+	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 )
@@ -24,8 +25,10 @@ import (
 // another client adds the banned user's grant, the result allows what neither of them wanted. The
 // store therefore refuses each transaction if anyone else has changed a match.
 type Replacement struct {
+	Target   Target
 	Filters  []store.Filter
 	PartSize int
+	Key      string // an idempotency key that identifies the whole request; only in a store
 
 	DryRun       bool
 	AllowEmpty   bool
@@ -34,8 +37,8 @@ type Replacement struct {
 	Digest       string // unless empty, the only difference that may be written
 
 	Receive  func() ([]store.Update, error) // touches; returns io.EOF only after a complete input
-	Progress func(Replaced) error
-	List     func([]store.Update) error // receives the parts of a difference that is not written
+	Progress func(Replaced) error           // may be nil; a written plan then lacks DeletesMayGrant
+	List     func([]store.Update) error     // receives the parts of a difference that is not written
 }
 
 // Replaced is the state of a replacement.
@@ -45,10 +48,12 @@ type Replaced struct {
 	Plan              *Plan // nil before the first; it may have been closed
 	PlannedAt         store.Revision
 	NeedsConfirmation bool
+	Verdict           *gain.Verdict // in a store, of a replacement without tuples
 
 	Written      bulk.Counts
 	Transactions int
 	Revision     store.Revision // of the latest transaction
+	Repeated     bool           // another call with its Key has committed instead
 }
 
 // comparedPerReport is the number of stored matches between two reports of progress.
@@ -61,37 +66,72 @@ type replacer struct {
 	state  Replaced
 	now    time.Time      // of the comparison
 	seen   store.Revision // up to here, only this call has changed matches since the comparison
+
+	received int
+
+	// These are only for a store.
+	attempts    int
+	hold        *hold
+	committedAt store.Revision // by this call itself
 }
 
 // Replace writes nothing until it has received the whole input and admitted the whole difference.
 func (s *Runner) Replace(ctx context.Context, in Replacement) (Replaced, error) {
 	w := &replacer{
-		sequence:    sequence{Runner: s, done: backend.Written{What: "changed", Next: "repeat the replacement to finish it"}},
+		sequence:    sequence{Runner: s, target: in.Target, done: backend.Written{What: "changed", Next: "repeat the replacement to finish it"}},
 		Replacement: in,
 		wanted:      bulk.NewSet(s.NewSpool(store.Delete).Scratch), // it may only revoke, so it may use the disk's reserve
 	}
 	defer w.wanted.Close()
-	if w.hasKeys(ctx) && !w.DryRun {
+	if w.hasKeys(ctx) && !w.DryRun && w.Key == "" {
 		return w.state, apiconv.Invalid("a replacement takes no idempotency key, because each call compares again; omit it, and use expected_digest to limit what a retry writes")
 	}
 	if err := w.admitFilters(ctx); err != nil {
 		return w.state, err
 	}
-	if err := w.Progress(w.state); err != nil {
+	if err := w.report(); err != nil {
 		return w.state, err
 	}
 	if err := w.receive(ctx); err != nil {
 		return w.state, err
 	}
-	err := w.Run(ctx, Job{
+	job := Job{
 		Produce: w.produce, Digest: w.Digest, Review: w.review,
 		Contended: "other clients keep changing relationships that match the filters; stop them or narrow the filters, and repeat the replacement",
-	})
-	return w.state, err
+	}
+	if w.inStore() { // each failure means that another write has succeeded
+		job.Attempts = backend.MaxAttempts
+	}
+	err := w.Run(ctx, job)
+	if first := s.EarlierResult(ctx, w.Key); first != nil && first.Revision != w.committedAt {
+		w.state.Repeated = true // its writes may also be why this call has failed
+	}
+	if err != nil || w.DryRun || w.state.NeedsConfirmation {
+		return w.state, err
+	}
+	w.done.What = "deleted"
+	w.done.Next = ""
+	if err := w.state.Verdict.Incomplete(namesIn(ctx, w.Target.Store())); err != nil {
+		return w.state, w.done.Stopped(err)
+	}
+	return w.state, nil
 }
 
-// admitFilters requires that the caller may delete all that the filters can match.
+func (w *replacer) inStore() bool { return w.Target.Store() != nil }
+
+func (w *replacer) report() error {
+	if w.Progress == nil {
+		return nil
+	}
+	return w.Progress(w.state)
+}
+
+// admitFilters requires that the caller may delete all that the filters can match. A key has all of a
+// store or nothing.
 func (w *replacer) admitFilters(ctx context.Context) error {
+	if w.inStore() {
+		return nil
+	}
 	for _, f := range w.Filters {
 		if err := w.CheckWrite(ctx, &store.Transaction{Deletes: []store.FilterDelete{{Filter: f}}, Bulk: true}); err != nil {
 			return err
@@ -100,16 +140,15 @@ func (w *replacer) admitFilters(ctx context.Context) error {
 	return nil
 }
 
-func (w *replacer) matches(r *engine.Relationship) bool {
-	return slices.ContainsFunc(w.Filters, func(f store.Filter) bool { return f.Matches(r) })
-}
-
 func (w *replacer) receive(ctx context.Context) error {
-	state, err := w.NewestSuspension(ctx)
-	if err != nil {
-		return err
+	validate := func(engine.Relationship) error { return nil } // a store has validated its input
+	if !w.inStore() {
+		state, err := w.NewestSuspension(ctx)
+		if err != nil {
+			return err
+		}
+		validate = func(r engine.Relationship) error { return engine.Validate(state.Original, r) }
 	}
-	received := 0
 	for {
 		updates, err := w.Receive()
 		if errors.Is(err, io.EOF) {
@@ -119,23 +158,23 @@ func (w *replacer) receive(ctx context.Context) error {
 		}
 		for i := range updates {
 			r := &updates[i].Relationship
-			if !w.matches(r) {
-				return apiconv.Invalid("relationship %d, %s, matches no filter: remove it, or add a filter for it", received+i, r.Key())
+			if !matchesAny(w.Filters, r) {
+				return apiconv.Invalid("relationship %d, %s, matches no filter: remove it, or add a filter for it", w.received+i, w.Target.Store().Plain(r.Key()))
 			}
-			if err := engine.Validate(state.Original, *r); err != nil {
-				return fmt.Errorf("relationship %d: %w", received+i, err)
+			if err := validate(*r); err != nil {
+				return fmt.Errorf("relationship %d: %w", w.received+i, err)
 			}
 			if err := w.wanted.Add(r); err != nil {
 				return err
 			}
 		}
 		// A spooled context no longer shows that one of its numbers was rounded.
-		if err := w.CheckWrite(ctx, &store.Transaction{Updates: updates, Bulk: true}); err != nil {
+		if err := w.Target.admit(ctx, &store.Transaction{Updates: updates, Bulk: true}); err != nil {
 			return err
 		}
-		received += len(updates)
+		w.received += len(updates)
 	}
-	if received == 0 && !w.AllowEmpty {
+	if w.received == 0 && !w.AllowEmpty {
 		return apiconv.Invalid("the input is empty, which would delete every match; set allow_empty if that is intended")
 	}
 	return nil
@@ -153,17 +192,25 @@ func (w *replacer) produce(ctx context.Context) (*Plan, error) {
 	}
 	// The operation is named after the input, because a repeated call has a smaller difference.
 	op := backend.Operation{Name: "replacement", Input: fmt.Sprintf("%08x-%08x", d.Checksum, filtersChecksum(w.Filters))}
-	if w.state.Plan == nil {
+	if w.inStore() {
+		w.labels = w.storeLabels(ctx, op)
+	} else if w.state.Plan == nil {
 		w.labels = backend.NewLabeler(op)
 	}
-	p := &Plan{Change: Change{Operation: op, Updates: &d.Updates, PartSize: w.PartSize, Write: w.write}, Summary: d.Summary}
+	p := &Plan{Summary: d.Summary, Verdict: w.state.Verdict, Atomic: w.inStore()}
+	p.Change = Change{Operation: op, Target: w.Target, Updates: &d.Updates, PartSize: w.PartSize, Write: w.write}
 	if d.Updates.Len() == 0 { // an undo must know that the matches are as they should be
 		p.Finish = func(ctx context.Context) error {
 			_, err := w.proposeIfUnchanged(ctx, nil, true)
 			return w.TolerateFullDisk(op.Name, err)
 		}
 	}
-	p.DeletesMayGrant, err = w.deletesMayGrant(ctx, snap, spooledDeletes(d.DeletedKinds, &d.Updates))
+	if w.DryRun || w.Progress != nil {
+		p.DeletesMayGrant, err = w.deletesMayGrant(ctx, w.Target, snap, spooledDeletes(d.DeletedKinds, &d.Updates))
+	}
+	if t, inStore := w.Target.(*StoreTarget); inStore && err == nil {
+		p.Usersets, err = t.RemainingUsersets(ctx, snap, w.Filters)
+	}
 	if err != nil {
 		p.Close()
 		return nil, err
@@ -186,7 +233,7 @@ func (w *replacer) review(p *Plan) (write bool, _ error) {
 			return false, err
 		}
 	}
-	return true, w.Progress(w.state)
+	return true, w.report()
 }
 
 // filtersChecksum does not depend on the order of the filters.
@@ -201,8 +248,13 @@ func filtersChecksum(filters []store.Filter) (sum uint32) {
 func (w *replacer) admittedDifference(ctx context.Context, snap *replica.Snapshot) (*bulk.Difference, error) {
 	w.seen = snap.Revision()
 	w.now = w.Now()
-	// After a rename or a move, a filter would miss relationships.
-	if err := cmp.Or(w.admitFilters(ctx), w.checkAliases(ctx, snap)); err != nil {
+	var err error
+	if w.inStore() {
+		err = w.reviewEmpty(ctx, snap)
+	} else { // after a rename or a move, a filter would miss relationships
+		err = cmp.Or(w.admitFilters(ctx), w.checkAliases(ctx, snap))
+	}
+	if err != nil {
 		return nil, err
 	}
 	d, err := w.compare(ctx, snap)
@@ -211,11 +263,14 @@ func (w *replacer) admittedDifference(ctx context.Context, snap *replica.Snapsho
 	}
 	err = d.Updates.EachPart(func(part []store.Update, whole bool) error {
 		tx := w.transaction(part, true)
-		if whole {
+		if whole && !w.inStore() {
 			return w.PreviewAtomic(ctx, snap, &tx)
 		}
-		return w.CheckWrite(ctx, &tx)
+		return w.Target.admit(ctx, &tx)
 	})
+	if err == nil && w.inStore() {
+		err = w.checkAtomic(d)
+	}
 	if err != nil {
 		d.Updates.Close()
 		return nil, err
@@ -236,7 +291,7 @@ func (w *replacer) checkAliases(ctx context.Context, snap *replica.Snapshot) err
 					if err != nil {
 						return err
 					}
-					if r.Trait.Alive(w.now) && !w.matches(&r) {
+					if r.Trait.Alive(w.now) && !matchesAny(w.Filters, &r) {
 						return &store.AliasError{Move: m, Named: "the filter " + f.String(), Alias: r.Key().String()}
 					}
 				}
@@ -249,7 +304,8 @@ func (w *replacer) checkAliases(ctx context.Context, snap *replica.Snapshot) err
 // compare sorts the stored matches too, because filters may overlap and use different indexes.
 func (w *replacer) compare(ctx context.Context, snap *replica.Snapshot) (*bulk.Difference, error) {
 	defer backend.Rest(ctx)
-	if err := w.Resume(ctx, backend.LongWork); err != nil {
+	isLong := w.Progress != nil // a unary call is usually small
+	if err := w.Resume(ctx, isLong); err != nil {
 		return nil, err
 	}
 	stored := bulk.NewSet(w.NewSpool(store.Delete).Scratch)
@@ -260,10 +316,13 @@ func (w *replacer) compare(ctx context.Context, snap *replica.Snapshot) (*bulk.D
 			if err := cmp.Or(err, backend.Pause(ctx)); err != nil {
 				return nil, err
 			}
+			if w.state.Verdict.Keeps(&r) {
+				continue
+			}
 			w.state.Compared++
 			err = stored.Add(&r)
 			if err == nil && w.state.Compared%comparedPerReport == 0 {
-				err = w.Progress(w.state)
+				err = w.report()
 			}
 			if err != nil {
 				return nil, err
@@ -309,12 +368,15 @@ func (w *replacer) write(ctx context.Context, part []store.Update, last bool) er
 			w.state.Written.Count(part[i].Op)
 		}
 	}
-	return cmp.Or(w.committed(ctx, result, len(part)), w.Progress(w.state))
+	return cmp.Or(w.committed(ctx, result, len(part)), w.report())
 }
 
 // proposeIfUnchanged repeats a refusal that had another cause than a changed match, such as a
 // write without effect.
 func (w *replacer) proposeIfUnchanged(ctx context.Context, part []store.Update, last bool) (replica.Result, error) {
+	if w.inStore() {
+		return w.commitAtomic(ctx, part)
+	}
 	for range backend.MaxAttempts {
 		if err := w.catchUp(ctx); err != nil {
 			return replica.Result{}, err

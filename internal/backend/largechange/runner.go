@@ -1,18 +1,22 @@
 package largechange
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
 	"sync/atomic"
 
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/change/bulk"
 	"github.com/pemba-authz/pemba/internal/change/gain"
+	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
+	"github.com/pemba-authz/pemba/schema"
 )
 
 // Runner plans and writes large changes. It is safe for concurrent use. A server has one for all
@@ -20,13 +24,29 @@ import (
 type Runner struct {
 	*backend.Backend
 	pages     pagedDeletes
+	fence     fence
 	rules     atomic.Pointer[gain.Rules] // see rulesOf
 	readsWait func() bool                // see part_size.go
 }
 
 // NewRunner returns a Runner that writes through b.
 func NewRunner(b *backend.Backend) *Runner {
-	return &Runner{Backend: b, readsWait: b.Replica.WritesDelayReads}
+	return &Runner{Backend: b, fence: fence{lock: semaphore.NewWeighted(1)}, readsWait: b.Replica.WritesDelayReads}
+}
+
+// localSnapshot returns this node's newest revision, which includes all that the call has read or written.
+func (s *Runner) localSnapshot() (*replica.Snapshot, error) {
+	return s.Replica.AnyClock().SnapshotAt(s.Replica.Head())
+}
+
+// newestSchemas returns those of a target after all acknowledged writes.
+func (s *Runner) newestSchemas(ctx context.Context, t Target) ([]*schema.Schema, error) {
+	snap, err := s.SnapshotForWrite(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	return t.schemas(ctx, snap)
 }
 
 // Plan is what an operation would write at one revision. Updates is nil if the store finds them
@@ -36,6 +56,7 @@ type Plan struct {
 	Summary         *bulk.Summary // may be nil if the job has no digest
 	DeletesMayGrant bool
 	Verdict         *gain.Verdict // of a delete; its kept relationships are not in the plan
+	Usersets        []string      // in a store, those of the filters' users that keep tuples
 	Atomic          bool          // the updates are one transaction, whatever their size
 
 	// Batch, unless it is nil, commits the next part of a change for which any order is safe.
@@ -72,6 +93,9 @@ type Job struct {
 	// Review, unless it is nil, sees each confirmed plan. If it returns false, the plan is only validated.
 	Review func(*Plan) (write bool, _ error)
 
+	// Attempts is the number of plans in a row that may be outdated without progress. 0 means maxIdlePlans.
+	Attempts int
+
 	// Contended is the message for when other clients keep making the plans outdated.
 	Contended string
 }
@@ -79,7 +103,7 @@ type Job struct {
 // Run carries out a job.
 func (s *Runner) Run(ctx context.Context, j Job) error {
 	smallest := math.MaxInt
-	for idle := 0; idle < maxIdlePlans; idle++ {
+	for idle := 0; idle < cmp.Or(j.Attempts, maxIdlePlans); idle++ {
 		plan, err := j.Produce(ctx)
 		if err != nil {
 			return err
@@ -98,6 +122,7 @@ func (s *Runner) Run(ctx context.Context, j Job) error {
 }
 
 func (s *Runner) runPlan(ctx context.Context, j *Job, plan *Plan) error {
+	plan.Target = cmp.Or(plan.Target, s.MainSchema())
 	if err := plan.Summary.Confirm(j.Digest); err != nil {
 		return err
 	}
@@ -142,7 +167,7 @@ func (s *Runner) writeUpdates(ctx context.Context, plan *Plan) error {
 	if err := plan.Write(ctx, all, true); err != nil {
 		return err
 	}
-	return s.EndSuspension(ctx, plan.Operation)
+	return plan.Target.resume(ctx, plan.Operation)
 }
 
 func (s *Runner) writeBatches(ctx context.Context, plan *Plan) error {
@@ -152,7 +177,7 @@ func (s *Runner) writeBatches(ctx context.Context, plan *Plan) error {
 			return err
 		}
 		if !more {
-			return s.EndSuspension(ctx, plan.Operation)
+			return plan.Target.resume(ctx, plan.Operation)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package largechange
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 
@@ -20,11 +21,12 @@ import (
 // steps without validating them, as they have no effect, and then makes a new plan for the rest.
 type sequence struct {
 	*Runner
+	target   Target // nil for the main schema
 	done     backend.Written
 	progress func(backend.Written) error // may be nil
 	proposed int
 	labels   backend.Labeler
-	keyless  bool // the call is idempotent by its digest, and ignores an automatic key
+	keyless  bool // a repeated call would not propose the same transactions, so they have no keys
 
 	smallSince *int // the value of proposed when the parts became small; see useSmallParts
 }
@@ -60,7 +62,7 @@ func (q *sequence) proposeWithKey(ctx context.Context, tx store.Transaction, key
 			return replica.Result{}, err
 		}
 	}
-	result, err := q.ProposeKeyed(ctx, tx, key)
+	result, err := cmp.Or(q.target, q.MainSchema()).commit(ctx, tx, key)
 	if err == nil {
 		q.labels.Committed(&tx)
 	}

@@ -14,13 +14,18 @@ import (
 
 // UndoUpdates lists the updates of an undo. The caller must close the result, which leaves plan open.
 func (s *Runner) UndoUpdates(ctx context.Context, in *openfga.State, plan *undo.Plan) (*Plan, error) {
-	models, err := in.Models(ctx)
-	if err != nil {
-		return nil, err
+	target := s.MainSchema()
+	if in != nil {
+		var err error
+		target, err = s.OpenTarget(ctx, in.ID)
+		if err != nil {
+			return nil, err
+		}
 	}
+	var err error
 	p := &Plan{Summary: bulk.NewSummary(), Change: Change{
 		Operation: undoOperation(in, plan.String()),
-		Updates:   s.NewSpool(store.Touch), Models: models, PartSize: min(undoPartSize, s.Replica.MaxAtomic()),
+		Updates:   s.NewSpool(store.Touch), Target: target, PartSize: min(undoPartSize, s.Replica.MaxAtomic()), needsAnswers: in != nil,
 	}}
 	for u, visible := range plan.Effects {
 		if visible { // otherwise its removal by the expiration sweep would change the digest

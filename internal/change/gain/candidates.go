@@ -27,7 +27,7 @@ var errTooMany = errors.New("too many objects to list")
 // candidates returns the sorted resources on which the Subject of a personal delete can gain, or
 // errTooMany if a comparison of all is cheaper.
 func (c *comparison) candidates(ctx context.Context, m *model, kept map[engine.Relationship]keptBan) ([]engine.Object, error) {
-	granted, err := c.aboveGrants(ctx, m, kept, fewGrants)
+	granted, err := c.aboveGrants(ctx, m, c.Subject, kept, fewGrants)
 	hasMany := errors.Is(err, errTooMany)
 	if !hasMany && (err != nil || granted.size == 0) {
 		return nil, err
@@ -48,7 +48,7 @@ func (c *comparison) candidates(ctx context.Context, m *model, kept map[engine.R
 		return nil, err
 	}
 	if limit := min(idsPerCheck*restricted.size, maxListed); hasMany && limit > 2*fewGrants {
-		granted, err = c.aboveGrants(ctx, m, kept, limit)
+		granted, err = c.aboveGrants(ctx, m, c.Subject, kept, limit)
 	}
 	if err != nil {
 		return nil, err
@@ -65,11 +65,11 @@ func (c *comparison) candidates(ctx context.Context, m *model, kept map[engine.R
 	return both, nil
 }
 
-// aboveGrants lists all objects on which the Subject may have a permission after the delete.
-func (c *comparison) aboveGrants(ctx context.Context, m *model, kept map[engine.Relationship]keptBan, limit int) (*ascent, error) {
+// aboveGrants lists all objects on which a subject may have a permission after the delete.
+func (c *comparison) aboveGrants(ctx context.Context, m *model, subject engine.Object, kept map[engine.Relationship]keptBan, limit int) (*ascent, error) {
 	a := c.newAscent(m.grantingLinks, limit)
-	if c.Rules.usesSelf(c.Subject.Type) {
-		a.add(c.Subject.Type, []engine.Entry{{ID: c.Subject.ID}})
+	if c.Rules.usesSelf(subject.Type) {
+		a.add(subject.Type, []engine.Entry{{ID: subject.ID}})
 	}
 	remaining := engine.Without(c.Snap, func(key engine.Relationship) bool {
 		_, isKept := kept[key]
@@ -78,11 +78,11 @@ func (c *comparison) aboveGrants(ctx context.Context, m *model, kept map[engine.
 	for k, grants := range m.granting {
 		var err error
 		switch {
-		case !grants || k.SubjectType != c.Subject.Type || k.SubjectRelation != "":
+		case !grants || k.SubjectType != subject.Type || k.SubjectRelation != "":
 		case k.Wildcard:
 			err = a.read(ctx, c.Snap, k, engine.Wildcard)
 		default:
-			err = a.read(ctx, remaining, k, c.Subject.ID)
+			err = a.read(ctx, remaining, k, subject.ID)
 		}
 		if err != nil {
 			return nil, err

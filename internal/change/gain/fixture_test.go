@@ -13,6 +13,7 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/format/fgafile"
 	"github.com/pemba-authz/pemba/internal/lib/thresholds"
+	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
@@ -95,7 +96,12 @@ func newMain(h *servertest.Harness, relationships ...string) *mainSchema {
 	return &mainSchema{h, pembav1.NewTransactionServiceClient(h.Conn)}
 }
 
-func (s *mainSchema) stored() []string { return s.storedAt(s.Replica.Head()) }
+func (s *mainSchema) stored() []string {
+	snap, err := s.Replica.Snapshot(s.Context(), replica.Consistency{Mode: replica.FullyConsistent})
+	must(s, err)
+	defer snap.Close()
+	return s.storedAt(snap.Revision())
+}
 
 func (s *mainSchema) storedAt(rev store.Revision) (all []string) {
 	snap, err := s.Replica.SnapshotAt(rev)
@@ -110,6 +116,18 @@ func (s *mainSchema) storedAt(rev store.Revision) (all []string) {
 }
 
 func (s *mainSchema) add(relationships []string) { s.Write(relationships...) }
+
+func (s *mainSchema) drop(relationships []string) {
+	if len(relationships) == 0 {
+		return
+	}
+	request := &v1.WriteRelationshipsRequest{}
+	for _, text := range relationships {
+		request.Updates = append(request.Updates, &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_DELETE, Relationship: servertest.Relationship(s, text)})
+	}
+	_, err := s.Permissions.WriteRelationships(s.Context(), request)
+	must(s, err)
+}
 
 // expect requires exactly these relationships.
 func (s *mainSchema) expect(want ...string) {
@@ -198,6 +216,18 @@ func (s *tenantStore) add(relationships []string) {
 		writes.TupleKeys = append(writes.TupleKeys, key)
 	}
 	_, err := s.tuples.Write(s.Context(), &fga.WriteRequest{StoreId: s.id, Writes: writes})
+	must(s, err)
+}
+
+func (s *tenantStore) drop(relationships []string) {
+	if len(relationships) == 0 {
+		return
+	}
+	deletes := &fga.WriteRequestDeletes{}
+	for _, r := range parseAll(s, relationships) {
+		deletes.TupleKeys = append(deletes.TupleKeys, &fga.TupleKeyWithoutCondition{Object: r.Resource.String(), Relation: r.Relation, User: r.Subject.String()})
+	}
+	_, err := s.tuples.Write(s.Context(), &fga.WriteRequest{StoreId: s.id, Deletes: deletes})
 	must(s, err)
 }
 

@@ -59,6 +59,12 @@ type Delete struct {
 	// Urgent permits a verdict that is Postponed.
 	Urgent bool
 
+	// Contended says that concurrent writes have outdated an earlier review. An urgent delete then
+	// revokes before it compares, so that they cannot delay it again.
+	Contended bool
+
+	basis *basis // nil before Review
+
 	filters []store.Filter // that select it, if any
 }
 
@@ -96,9 +102,11 @@ func (d *Delete) Review(ctx context.Context) (*Verdict, error) {
 	if len(d.Rules.restrictions) == 0 {
 		return nil, nil
 	}
+	d.basis = &basis{}
 	c := &comparison{Delete: d}
 	suspect, err := c.scan(ctx)
-	if !suspect || err != nil {
+	urgent := d.Urgent && d.Rules.isPerson(d.Subject) && !c.streamed
+	if err != nil || !(suspect || (urgent && d.Contended)) {
 		return nil, err
 	}
 	done, err := d.Work(ctx, false)
@@ -106,7 +114,7 @@ func (d *Delete) Review(ctx context.Context) (*Verdict, error) {
 		return nil, err
 	}
 	defer done()
-	if d.Urgent && d.Rules.isPerson(d.Subject) && !c.streamed {
+	if urgent {
 		return c.reviewUrgently(ctx)
 	}
 	return c.review(ctx, patience(ctx))
@@ -116,7 +124,11 @@ func (d *Delete) Review(ctx context.Context) (*Verdict, error) {
 func (c *comparison) review(ctx context.Context, limit time.Duration) (*Verdict, error) {
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	verdict, err := c.restart().decide(limited)
+	attempt := c.restart()
+	verdict, err := attempt.decide(limited)
+	if err == nil {
+		c.basis.comparison = attempt
+	}
 	isTooLarge := limited.Err() != nil || errtype.Is[*engine.LimitError](err) || errors.Is(err, errUnexplained)
 	if err != nil && isTooLarge && ctx.Err() == nil {
 		return c.withoutComparison(ctx)

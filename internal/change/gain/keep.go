@@ -53,8 +53,9 @@ func (c *comparison) keepBans(ctx context.Context) (*Verdict, error) {
 func (c *comparison) verdict(ctx context.Context, retained *Gain) (_ *Verdict, err error) {
 	v := &Verdict{Kept: c.keptList(), kept: c.kept, retained: retained}
 	if len(c.revoked) > 0 {
-		c.revoked = nil // to compare with the stored state again
-		v.lifted, err = c.firstGain(ctx)
+		stored := *c
+		stored.revoked = nil
+		v.lifted, err = stored.firstGain(ctx)
 	}
 	switch {
 	case err != nil || (len(v.Kept) == 0 && v.lifted == nil):

@@ -21,7 +21,13 @@ const maxSearch = 200 * time.Millisecond
 // reviewUrgently postpones a slow comparison, unless nothing can be deleted before it.
 func (c *comparison) reviewUrgently(ctx context.Context) (*Verdict, error) {
 	delay := graph.ThresholdsOf(graph.SourceOf(c.Snap)).RevocationDelay
-	verdict, err := c.review(ctx, min(delay, patience(ctx)))
+	var verdict *Verdict
+	var err error
+	if c.Contended {
+		verdict, err = c.withoutComparison(ctx)
+	} else {
+		verdict, err = c.review(ctx, min(delay, patience(ctx)))
+	}
 	if !verdict.Uncompared() {
 		return verdict, err
 	}

@@ -100,6 +100,27 @@ func (r *Rules) MayLift(filters []store.Filter) bool {
 	return false
 }
 
+// maxRestricting bounds the result of Restricting, which a transaction carries.
+const maxRestricting = 256
+
+// Restricting returns filters that match all restrictions that these match, and little else.
+func (r *Rules) Restricting(filters []store.Filter) (narrow []store.Filter) {
+	for _, f := range filters {
+		for k := range r.restrictions {
+			if selects(&f, k) {
+				one := f
+				one.ResourceType = k.Type
+				one.Relation = k.Relation
+				narrow = append(narrow, one)
+			}
+		}
+		if len(narrow) > maxRestricting {
+			return filters
+		}
+	}
+	return narrow
+}
+
 func selects(f *store.Filter, k effect.Kind) bool {
 	allows := func(wanted, actual string) bool { return wanted == "" || wanted == actual }
 	if !allows(f.ResourceType, k.Type) || !allows(f.Relation, k.Relation) {

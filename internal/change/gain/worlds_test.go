@@ -28,6 +28,7 @@ type world struct {
 	*rand.Rand
 	place interface {
 		add(relationships []string)
+		drop(relationships []string)
 		stored() []string
 	}
 	all    []string

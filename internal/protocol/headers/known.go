@@ -17,7 +17,7 @@ func IsUnknown(name string) bool {
 	}
 	switch name {
 	case AtLeast, At, ZedToken, Staleness, Retention, Backup, ImportVerify,
-		Where, IDPrefix, EncodedIDs, Limit, Next, pageSize,
+		Store, Where, IDPrefix, EncodedIDs, Limit, Next, pageSize,
 		OnBehalfOf, Reason, IfVersion, Suspend, Unordered, AllowGain, AllowRemaining, KeptBans, RemainingStores, ChangeID, ChangePart, CountDeleted,
 		Heartbeats, Passive, SessionCookie, GatewayResponse:
 		return false

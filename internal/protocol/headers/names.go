@@ -36,6 +36,10 @@ const (
 	ImportVerify = "pemba-import-verify"
 )
 
+// Store has the id of the OpenFGA store that a write or its plan is for, instead of the main schema. It is
+// no field, because a server that does not know a field ignores it, but refuses an unknown header.
+const Store = "pemba-store"
+
 // Headers that restrict or page a list.
 const (
 	// Where restricts a store's list of objects to those on which a user, such as a folder, has a

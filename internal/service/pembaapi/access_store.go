@@ -66,8 +66,8 @@ func restrictToStore(c *accessdiff.Comparison, before, after *openfga.State) err
 
 // previewStoreWrite is previewWrite for a store.
 func (s *accessService) previewStoreWrite(ctx context.Context, v *backend.ReadView, w *pembav1.ProposedWrite) (tx *store.Transaction, err error) {
-	if len(w.GetPreconditions()) > 0 || w.GetImport() != nil {
-		return nil, apiconv.Invalid("preconditions and import cannot be combined with store_id")
+	if len(w.GetPreconditions()) > 0 {
+		return nil, apiconv.Invalid("preconditions cannot be combined with store_id")
 	}
 	tx = &store.Transaction{}
 	if tx.Deletes, err = toDeletes(ctx, v.Store, w); err != nil {
@@ -88,13 +88,14 @@ func (s *accessService) previewStoreWrite(ctx context.Context, v *backend.ReadVi
 		}
 		named[r.Key()] = true
 		tx.Updates = append(tx.Updates, u)
-		tuples = append(tuples, store.TupleUpdate{Op: u.Op, Relationship: r, Lenient: u.Op == store.Delete && !w.GetAtomic()})
+		lenient := (u.Op == store.Delete && !w.GetAtomic()) || (u.Op == store.Create && w.GetImport().GetSkipIdentical())
+		tuples = append(tuples, store.TupleUpdate{Op: u.Op, Relationship: r, Lenient: lenient})
 	}
 	if err := s.validateTuples(ctx, v, tx); err != nil {
 		return nil, err
 	}
 	_, err = s.Replica.Validate(ctx, v.Snap, store.Transaction{Tuples: tuples})
-	if e, ok := errors.AsType[*store.TupleError](err); ok && e.Fault == store.TupleExists {
+	if e, ok := errors.AsType[*store.TupleError](err); ok && (e.Fault == store.TupleExists || e.Fault == store.TupleDiffers) {
 		err = &store.AlreadyExistsError{Relationship: e.Relationship}
 	} else if ok {
 		err = apiconv.Invalid("%v", e)

@@ -1,7 +1,6 @@
 package pembaapi
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -27,7 +26,7 @@ func (s *accessService) previewWrite(ctx context.Context, v *backend.ReadView, w
 		}
 		return s.previewStoreWrite(ctx, v, w)
 	}
-	tx, err := s.toProposed(ctx, w)
+	tx, err := s.toProposed(ctx, s.runner.MainSchema(), w)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +34,7 @@ func (s *accessService) previewWrite(ctx context.Context, v *backend.ReadView, w
 		return &tx, explainObjectRefusal(s.Backend, engine.Object{Type: o.ObjectType, ID: o.ObjectId}, s.runner.PreviewAtomic(ctx, v.Snap, &tx))
 	}
 	if o := w.Import; o != nil || len(tx.Updates) > s.Limits.Updates {
-		size := min(cmp.Or(int(o.GetBatchSize()), largechange.DefaultPartSize), s.Replica.MaxAtomic())
+		size := partSize(s.Backend, o.GetBatchSize())
 		return &tx, s.runner.PreviewImport(ctx, v.Snap, &tx, largechange.Import{PartSize: size, SkipIdentical: o.GetSkipIdentical()})
 	}
 	if w.Atomic && len(tx.Updates)+len(tx.Moves) == 0 {
@@ -44,18 +43,21 @@ func (s *accessService) previewWrite(ctx context.Context, v *backend.ReadView, w
 	return &tx, s.runner.Preview(ctx, v.Snap, &tx)
 }
 
-// toProposed converts a write to the main schema as its own method would.
-func (s *accessService) toProposed(ctx context.Context, w *pembav1.ProposedWrite) (tx store.Transaction, err error) {
+// toProposed converts a write as its own method would.
+func (s *accessService) toProposed(ctx context.Context, target largechange.Target, w *pembav1.ProposedWrite) (tx store.Transaction, err error) {
 	if err := checkMoveCount(w.Moves); err != nil {
 		return tx, err
 	}
 	if object := apiconv.DeletedObject(w); object != nil {
-		o, err := apiconv.ToObject(object, "object")
+		o, err := toObjectIn(selectedStore(ctx), object, "object")
 		if err != nil {
 			return tx, err
 		}
-		tx, _, err = s.ObjectDelete(ctx, o)
+		tx, _, err = target.ObjectDelete(ctx, o)
 		return tx, err
+	}
+	if target.Store() != nil {
+		return toProposedTuples(ctx, target, w)
 	}
 	limit := len(w.Updates)
 	if w.Atomic {
@@ -71,6 +73,21 @@ func (s *accessService) toProposed(ctx context.Context, w *pembav1.ProposedWrite
 	tx.Deletes, err = toDeletes(ctx, nil, w)
 	onlyDeletes := len(tx.Deletes) > 0 && len(tx.Updates) == 0 && !w.Atomic
 	tx.Bulk = onlyDeletes || w.Import != nil || len(tx.Updates) > s.Limits.Updates // as in WriteBulk
+	return tx, err
+}
+
+func toProposedTuples(ctx context.Context, target largechange.Target, w *pembav1.ProposedWrite) (tx store.Transaction, err error) {
+	if len(w.Preconditions)+len(w.Moves) > 0 {
+		return tx, apiconv.Invalid("a store has no preconditions or moves")
+	}
+	for i, m := range w.Updates {
+		u, err := target.ToUpdate(m)
+		if err != nil {
+			return tx, fmt.Errorf("update %d: %w", i, err)
+		}
+		tx.Updates = append(tx.Updates, u)
+	}
+	tx.Deletes, err = toDeletes(ctx, target.Store(), w)
 	return tx, err
 }
 

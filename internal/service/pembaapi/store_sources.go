@@ -1,19 +1,11 @@
 package pembaapi
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 
-	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
-	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
-	"github.com/pemba-authz/pemba/internal/backend/largechange"
-	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
@@ -34,8 +26,9 @@ func toSourceDocument(storeID string, message *pembav1.DocumentUpdate) (store.Do
 	return u, nil
 }
 
-// WriteSourceRound implements that method of pemba.v1.StoreService.
-func WriteSourceRound(ctx context.Context, b *backend.Backend, r *pembav1.WriteSourceRoundRequest) (*pembav1.WriteTransactionResponse, error) {
+// WriteSourceRound implements pemba.v1.
+func (s StoreWrites) WriteSourceRound(ctx context.Context, r *pembav1.WriteSourceRoundRequest) (*pembav1.WriteTransactionResponse, error) {
+	b := s.runner.Backend
 	document, err := toSourceDocument(r.StoreId, r.Document)
 	if err != nil {
 		return nil, err
@@ -55,49 +48,31 @@ func WriteSourceRound(ctx context.Context, b *backend.Backend, r *pembav1.WriteS
 	return &pembav1.WriteTransactionResponse{WrittenAt: apiconv.FromToken(result.Token), DocumentVersion: uint64(result.Revision), DeletesApplied: true}, nil
 }
 
-// WriteSourceBulk implements that method of pemba.v1.StoreService.
-func WriteSourceBulk(b *backend.Backend, stream pembav1.StoreService_WriteSourceBulkServer) error {
-	first, err := stream.Recv()
-	if err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
-	options := first.GetRequest().GetOptions()
-	if options == nil || options.Delete != nil || options.SkipIdentical || options.ExpectedDigest != "" || len(first.Request.Updates) > 0 {
-		return apiconv.Invalid("the first message must have only options, and of those only progress, operation and batch_size")
-	}
-	round := openfga.LargeRound{StoreID: first.StoreId, PartSize: largechange.DefaultPartSize}
-	if options.BatchSize > 0 {
-		round.PartSize = int(options.BatchSize)
-	}
-	round.Document, err = toSourceDocument(first.StoreId, options.Progress)
+// WriteSourceBulk implements pemba.v1.
+func (s StoreWrites) WriteSourceBulk(stream pembav1.StoreService_WriteSourceBulkServer) error {
+	in := &sourceBulkStream{StoreService_WriteSourceBulkServer: stream}
+	o, err := receiveOptions(in)
 	if err != nil {
 		return err
 	}
-	round.Receive = func() ([]*v1.RelationshipUpdate, error) { return receiveTuples(stream, first.StoreId) }
-	responses := &transactionService{Backend: b}
-	var done backend.Written
-	round.Committed = func(result replica.Result, count int) error {
-		done.Add(result, count)
-		return stream.Send(responses.bulkResponse(done))
-	}
-	if err := stream.Send(responses.bulkResponse(done)); err != nil {
-		return err
-	}
-	if err := b.Stores.WriteLargeRound(stream.Context(), round); err != nil {
-		return err
-	}
-	return stream.Send(responses.lastBulkResponse(done))
+	return (&transactionService{Backend: s.runner.Backend, runner: s.runner}).writeBulk(in, in.storeID, o)
 }
 
-func receiveTuples(stream pembav1.StoreService_WriteSourceBulkServer, storeID string) ([]*v1.RelationshipUpdate, error) {
-	r, err := stream.Recv()
-	switch {
-	case err != nil:
+// sourceBulkStream presents a source's messages as those of WriteBulk.
+type sourceBulkStream struct {
+	pembav1.StoreService_WriteSourceBulkServer
+	storeID string // of the first message
+}
+
+func (s *sourceBulkStream) Recv() (*pembav1.WriteBulkRequest, error) {
+	r, err := s.StoreService_WriteSourceBulkServer.Recv()
+	if err != nil {
 		return nil, err
-	case r.GetRequest().GetAbort():
-		return nil, status.Error(codes.Canceled, "the client aborted the write")
-	case r.StoreId != storeID || r.GetRequest().GetOptions() != nil:
-		return nil, apiconv.Invalid("all messages must have the same store_id, and only the first may have options")
 	}
-	return r.GetRequest().GetUpdates(), nil
+	request := cmp.Or(r.Request, &pembav1.WriteBulkRequest{})
+	s.storeID = cmp.Or(s.storeID, r.StoreId)
+	if o := request.Options; r.StoreId == "" || r.StoreId != s.storeID || (o != nil && o.Progress == nil) {
+		return nil, apiconv.Invalid("each message must have the same store_id, and the options must have the source's document as progress")
+	}
+	return request, nil
 }

@@ -33,20 +33,20 @@ func (t *transactionService) WriteTransaction(ctx context.Context, r *pembav1.Wr
 	if err != nil {
 		return nil, err
 	}
-	verdict, err := t.runner.ReviewTransaction(ctx, &tx, r.IdempotencyKey)
+	key, err := backend.IdempotencyKey(ctx, r.IdempotencyKey)
 	if err != nil {
 		return nil, err
 	}
-	result, err := t.ProposeOnce(ctx, tx, r.IdempotencyKey)
+	result, kept, err := t.runner.Transact(ctx, tx, key)
 	if err != nil {
 		return nil, err
 	}
-	var done backend.Written
+	done := backend.Written{Kept: kept}
 	done.Add(result, result.Deleted)
 	if err := t.CheckForgottenStoresOf(ctx, &tx, done); err != nil {
 		return nil, err
 	}
-	backend.ReportKept(ctx, verdict.Bans())
+	backend.ReportKept(ctx, kept)
 	resp := &pembav1.WriteTransactionResponse{WrittenAt: apiconv.FromToken(result.Token), Repeated: result.Repeated, DeletesApplied: true}
 	for _, u := range tx.Documents {
 		if u.Value != nil {

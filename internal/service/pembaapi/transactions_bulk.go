@@ -10,6 +10,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
@@ -21,25 +22,58 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
+// bulkStream is that of WriteBulk.
+type bulkStream interface {
+	Context() context.Context
+	Recv() (*pembav1.WriteBulkRequest, error)
+	Send(*pembav1.WriteBulkResponse) error
+}
+
 // WriteBulk implements pemba.v1.
 func (t *transactionService) WriteBulk(stream pembav1.TransactionService_WriteBulkServer) error {
+	o, err := receiveOptions(stream)
+	if err != nil {
+		return err
+	}
+	storeID := selectedStore(stream.Context())
+	if storeID != "" && o.Progress != nil {
+		return apiconv.Invalid("a write to a store takes no progress document")
+	}
+	return t.writeBulk(stream, storeID, o)
+}
+
+// selectedStore returns "" for the main schema.
+func selectedStore(ctx context.Context) string { return apiconv.Header(ctx, headers.Store) }
+
+func receiveOptions(stream bulkStream) (*pembav1.WriteBulkOptions, error) {
 	first, err := stream.Recv()
 	if errors.Is(err, io.EOF) || (err == nil && (first.Options == nil || len(first.Updates) > 0 || first.Abort || first.ChangeId != "")) {
-		return apiconv.Invalid("the first message must have options, and nothing else")
-	} else if err != nil {
+		return nil, apiconv.Invalid("the first message must have options, and nothing else")
+	}
+	return first.GetOptions(), err
+}
+
+func (t *transactionService) writeBulk(stream bulkStream, storeID string, o *pembav1.WriteBulkOptions) error {
+	target, err := t.runner.OpenTarget(stream.Context(), storeID)
+	if err != nil {
 		return err
 	}
 	progress := func(w backend.Written) error { return stream.Send(t.bulkResponse(w)) }
 	var done backend.Written
-	if o := first.Options; o.Delete == nil {
-		done, err = t.importBulk(stream, o, progress)
+	if o.Delete == nil {
+		done, err = t.importBulk(stream, target, o, progress)
 	} else {
-		done, err = t.deleteBulk(stream, o, progress)
+		done, err = t.deleteBulk(stream, target, o, progress)
 	}
 	if err != nil {
 		return err
 	}
-	return stream.Send(t.lastBulkResponse(done))
+	return stream.Send(t.lastBulkResponse(target, done))
+}
+
+// partSize applies the default and the limit to a request's batch_size.
+func partSize(b *backend.Backend, requested uint32) int {
+	return min(cmp.Or(int(requested), largechange.DefaultPartSize), b.Replica.MaxAtomic())
 }
 
 func (t *transactionService) bulkResponse(w backend.Written) *pembav1.WriteBulkResponse {
@@ -49,10 +83,10 @@ func (t *transactionService) bulkResponse(w backend.Written) *pembav1.WriteBulkR
 	}
 }
 
-func (t *transactionService) lastBulkResponse(w backend.Written) *pembav1.WriteBulkResponse {
+func (t *transactionService) lastBulkResponse(target largechange.Target, w backend.Written) *pembav1.WriteBulkResponse {
 	last := t.bulkResponse(w)
 	last.Complete = true
-	last.KeptBans = gain.KeptBans(w.Kept, nil)
+	last.KeptBans = gain.KeptBans(w.Kept, target.Store().Plain)
 	last.WrittenAt = apiconv.FromToken(t.Replica.Token(t.Replica.Head()))
 	return last
 }
@@ -65,8 +99,12 @@ func (t *transactionService) DeleteMatching(ctx context.Context, r *pembav1.Dele
 	if r.Delete == nil || r.Delete.OptionalLimit != 0 || r.Delete.OptionalCursor != nil {
 		return nil, apiconv.Invalid("delete is required, and must have no limit and no cursor")
 	}
-	tx, invalid := t.runner.ToDelete(ctx, r.Delete)
-	if err := cmp.Or(apiconv.Validate(r.Delete), invalid); err != nil {
+	target, err := t.runner.OpenTarget(ctx, selectedStore(ctx))
+	if err != nil {
+		return nil, err
+	}
+	tx, invalid := t.runner.ToDelete(ctx, target, r.Delete)
+	if err := cmp.Or(validateIn(target, r.Delete), invalid); err != nil {
 		return nil, err
 	}
 	if r.ExpectedDigest == "" {
@@ -74,31 +112,37 @@ func (t *transactionService) DeleteMatching(ctx context.Context, r *pembav1.Dele
 			return nil, err
 		}
 	}
-	done, err := t.deleteMatches(ctx, tx, r.ExpectedDigest, nil)
+	done, err := t.deleteMatches(ctx, target, tx, r.ExpectedDigest, nil)
 	if err != nil {
 		return nil, done.Stopped(err)
 	}
 	if err := t.CheckForgottenStoresOf(ctx, &tx, done); err != nil {
 		return nil, err
 	}
-	return t.lastBulkResponse(done), nil
+	return t.lastBulkResponse(target, done), nil
 }
 
-func (t *transactionService) deleteMatches(ctx context.Context, tx store.Transaction, digest string, progress func(backend.Written) error) (backend.Written, error) {
-	tx.Bulk = true // its matches were counted and confirmed under one name
-	if digest == "" {
-		return t.runner.DeleteAll(ctx, tx, progress)
+// validateIn applies SpiceDB's rules for names and ids, unless the target is a store.
+func validateIn(target largechange.Target, m proto.Message) error {
+	if target.Store() != nil {
+		return nil
 	}
-	return t.runner.DeleteConfirmed(ctx, tx, largechange.ConfirmedDelete{Digest: digest, Progress: progress})
+	return apiconv.Validate(m)
 }
 
-func (t *transactionService) deleteBulk(stream pembav1.TransactionService_WriteBulkServer, o *pembav1.WriteBulkOptions, progress func(backend.Written) error) (backend.Written, error) {
+func (t *transactionService) deleteMatches(ctx context.Context, target largechange.Target, tx store.Transaction, digest string, progress func(backend.Written) error) (backend.Written, error) {
+	tx.Bulk = true // its matches were counted and confirmed under one name
+	key := apiconv.Header(ctx, headers.IdempotencyKey)
+	return t.runner.Delete(ctx, largechange.Deletion{Target: target, Tx: tx, Key: key, Digest: digest, Progress: progress})
+}
+
+func (t *transactionService) deleteBulk(stream bulkStream, target largechange.Target, o *pembav1.WriteBulkOptions, progress func(backend.Written) error) (backend.Written, error) {
 	if o.Delete.OptionalLimit != 0 || o.Delete.OptionalCursor != nil || o.Operation != 0 || o.BatchSize != 0 || o.SkipIdentical || o.Progress != nil {
 		return backend.Written{}, apiconv.Invalid("delete cannot be combined with a limit, a cursor or other options")
 	}
 	// The first response lets the client see which headers are honored, before it commits to the delete.
-	tx, invalid := t.runner.ToDelete(stream.Context(), o.Delete)
-	if err := cmp.Or(apiconv.Validate(o.Delete), progress(backend.Written{})); err != nil {
+	tx, invalid := t.runner.ToDelete(stream.Context(), target, o.Delete)
+	if err := cmp.Or(validateIn(target, o.Delete), progress(backend.Written{})); err != nil {
 		return backend.Written{}, err
 	}
 	if _, err := stream.Recv(); !errors.Is(err, io.EOF) {
@@ -113,18 +157,18 @@ func (t *transactionService) deleteBulk(stream pembav1.TransactionService_WriteB
 			return backend.Written{}, err
 		}
 	}
-	done, err := t.deleteMatches(stream.Context(), tx, o.ExpectedDigest, progress)
+	done, err := t.deleteMatches(stream.Context(), target, tx, o.ExpectedDigest, progress)
 	if err != nil {
 		return done, err
 	}
 	return done, t.CheckForgottenStoresOf(stream.Context(), &tx, done)
 }
 
-func (t *transactionService) importBulk(stream pembav1.TransactionService_WriteBulkServer, o *pembav1.WriteBulkOptions, progress func(backend.Written) error) (backend.Written, error) {
+func (t *transactionService) importBulk(stream bulkStream, target largechange.Target, o *pembav1.WriteBulkOptions, progress func(backend.Written) error) (backend.Written, error) {
 	if o.ExpectedDigest != "" {
 		return backend.Written{}, apiconv.Invalid("expected_digest applies only to delete; updates are written as they are sent")
 	}
-	in := largechange.Import{PartSize: min(cmp.Or(int(o.BatchSize), largechange.DefaultPartSize), t.Replica.MaxAtomic()), SkipIdentical: o.SkipIdentical, Progress: progress}
+	in := largechange.Import{Target: target, PartSize: partSize(t.Backend, o.BatchSize), SkipIdentical: o.SkipIdentical, Progress: progress}
 	switch o.Operation {
 	case v1.RelationshipUpdate_OPERATION_CREATE:
 		in.Op = store.Create
@@ -133,12 +177,16 @@ func (t *transactionService) importBulk(stream pembav1.TransactionService_WriteB
 	}
 	if o.Progress != nil {
 		document, err := toDocumentUpdate(o.Progress)
+		if target.Store() != nil {
+			document, err = toSourceDocument(target.Store().ID, o.Progress)
+			in.AfterInput = true
+		}
 		if err != nil {
 			return backend.Written{}, fmt.Errorf("progress: %w", err)
 		}
 		in.Document = &document
 	}
-	input := &bulkInput{stream: stream, operation: o.Operation}
+	input := &bulkInput{stream: stream, target: target, operation: o.Operation}
 	in.Receive = input.receive
 	in.ChangeID = &input.changeID
 	if err := progress(backend.Written{}); err != nil {
@@ -149,7 +197,8 @@ func (t *transactionService) importBulk(stream pembav1.TransactionService_WriteB
 
 // bulkInput reads the messages that follow the options.
 type bulkInput struct {
-	stream    pembav1.TransactionService_WriteBulkServer
+	stream    bulkStream
+	target    largechange.Target
 	operation v1.RelationshipUpdate_Operation // 0 for any
 	received  int
 	changeID  changeid.ID
@@ -172,7 +221,7 @@ func (in *bulkInput) receive() ([]store.Update, error) {
 	}
 	updates := make([]store.Update, len(r.Updates))
 	for i, u := range r.Updates {
-		updates[i], err = apiconv.ToUpdate(u)
+		updates[i], err = in.target.ToUpdate(u)
 		if err != nil {
 			return nil, fmt.Errorf("update %d: %w", in.received+i, err)
 		}

@@ -79,9 +79,8 @@ func (t *transactionService) DeleteCascade(r *pembav1.DeleteCascadeRequest, stre
 	return runCascade(stream.Context(), t.runner, c, r, stream.Send)
 }
 
-// DeleteTuplesCascade is DeleteCascade for a store. It is not a field of that call, because an older
-// server would ignore the field, and delete in the main schema.
-func DeleteTuplesCascade(ctx context.Context, runner *largechange.Runner, r *pembav1.DeleteTuplesCascadeRequest, send func(*pembav1.DeleteCascadeResponse) error) error {
+// deleteTuplesCascade is DeleteCascade for a store.
+func deleteTuplesCascade(ctx context.Context, runner *largechange.Runner, r *pembav1.DeleteTuplesCascadeRequest, send func(*pembav1.DeleteCascadeResponse) error) error {
 	if r.StoreId == "" {
 		return errNoStoreID
 	}

@@ -24,8 +24,8 @@ func (t *transactionService) ReadCascade(r *pembav1.ReadCascadeRequest, stream p
 	return readCascade(stream.Context(), t.runner, "", r, stream.Send)
 }
 
-// ReadTuplesCascade is ReadCascade for a store.
-func ReadTuplesCascade(ctx context.Context, runner *largechange.Runner, r *pembav1.ReadTuplesCascadeRequest, send func(*pembav1.ReadCascadeResponse) error) error {
+// readTuplesCascade is ReadCascade for a store.
+func readTuplesCascade(ctx context.Context, runner *largechange.Runner, r *pembav1.ReadTuplesCascadeRequest, send func(*pembav1.ReadCascadeResponse) error) error {
 	if r.StoreId == "" {
 		return errNoStoreID
 	}

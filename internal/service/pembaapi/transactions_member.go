@@ -18,8 +18,8 @@ func (t *transactionService) DeleteWithin(r *pembav1.DeleteWithinRequest, stream
 	return runCascade(stream.Context(), t.runner, c, r, stream.Send)
 }
 
-// DeleteTuplesWithin is DeleteWithin for a store.
-func DeleteTuplesWithin(ctx context.Context, runner *largechange.Runner, r *pembav1.DeleteTuplesWithinRequest, send func(*pembav1.DeleteCascadeResponse) error) error {
+// deleteTuplesWithin is DeleteWithin for a store.
+func deleteTuplesWithin(ctx context.Context, runner *largechange.Runner, r *pembav1.DeleteTuplesWithinRequest, send func(*pembav1.DeleteCascadeResponse) error) error {
 	if r.StoreId == "" {
 		return errNoStoreID
 	}

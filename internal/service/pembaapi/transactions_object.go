@@ -17,27 +17,33 @@ import (
 
 // DeleteObject deletes an object as resource and as subject, in one transaction.
 func (t *transactionService) DeleteObject(ctx context.Context, r *pembav1.DeleteObjectRequest) (*pembav1.DeleteObjectResponse, error) {
-	o, err := apiconv.ToObject(r.Object, "object")
+	o, err := toObjectIn(selectedStore(ctx), r.Object, "object")
 	if err != nil {
 		return nil, err
 	}
-	tx, kept, err := t.ObjectDelete(ctx, o)
+	key, err := backend.IdempotencyKey(ctx, r.IdempotencyKey)
 	if err != nil {
 		return nil, err
 	}
-	var done backend.Written
-	if r.ExpectedDigest == "" {
-		done, err = t.runner.DeleteAtomic(ctx, tx, r.IdempotencyKey)
-	} else {
-		done, err = t.runner.DeleteConfirmed(ctx, tx, largechange.ConfirmedDelete{Digest: r.ExpectedDigest, Key: r.IdempotencyKey, Atomic: true})
+	target, err := t.runner.OpenTarget(ctx, selectedStore(ctx))
+	if err != nil {
+		return nil, err
 	}
+	tx, kept, err := target.ObjectDelete(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	done, err := t.runner.Delete(ctx, largechange.Deletion{Target: target, Tx: tx, Key: key, Digest: r.ExpectedDigest, Atomic: true})
 	if err != nil {
 		return nil, done.Stopped(explainObjectRefusal(t.Backend, o, err))
 	}
-	if err := t.CheckForgottenStores(ctx, o, done); err != nil {
-		return nil, err
+	if target.Store() == nil {
+		if err := t.CheckForgottenStores(ctx, o, done); err != nil {
+			return nil, err
+		}
 	}
-	return &pembav1.DeleteObjectResponse{DeletedAt: apiconv.FromToken(done.Token), Deleted: done.Count, KeptInPortal: kept, KeptBans: gain.KeptBans(done.Kept, nil)}, nil
+	bans := gain.KeptBans(done.Kept, target.Store().Plain)
+	return &pembav1.DeleteObjectResponse{DeletedAt: apiconv.FromToken(done.Token), Deleted: done.Count, KeptInPortal: kept, KeptBans: bans}, nil
 }
 
 // explainObjectRefusal describes an error in terms of the object, because the caller sent no filters.
@@ -52,6 +58,9 @@ func explainObjectRefusal(b *backend.Backend, o engine.Object, err error) error 
 		return fmt.Errorf("cannot delete %s: %w; first delete %s, or give it another %s", o, e, e.Resource, e.Relations[0])
 	}
 	if e, ok := errors.AsType[*store.DeleteLimitError](err); ok {
+		if e.Filter.Namespace != "" {
+			return &objectTooLargeError{o, &store.DeleteLimitError{Limit: e.Limit}}
+		}
 		return &objectTooLargeError{o, &store.DeleteLimitError{Filter: e.Filter, Limit: min(b.Limits.Delete, store.MaxDelete)}}
 	}
 	return err

@@ -12,6 +12,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/backend/largechange"
 	"github.com/pemba-authz/pemba/internal/change/bulk"
+	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -35,6 +36,7 @@ func (t *transactionService) PlanReplacement(stream pembav1.TransactionService_P
 type replaceCall struct {
 	backend  *backend.Backend
 	stream   pembav1.TransactionService_ReplaceRelationshipsServer
+	target   largechange.Target
 	dryRun   bool
 	received int
 	ended    bool
@@ -51,14 +53,19 @@ func (t *transactionService) replace(c *replaceCall) error {
 	if o == nil || len(first.Relationships) > 0 || first.End {
 		return apiconv.Invalid("the first message must have options, and nothing else")
 	}
+	c.target, err = t.runner.OpenTarget(c.stream.Context(), selectedStore(c.stream.Context()))
+	if err != nil {
+		return err
+	}
 	filters, err := c.toFilters(o.Filters)
 	if err != nil {
 		return err
 	}
 	c.toList = o.ListLimit
 	done, err := t.runner.Replace(c.stream.Context(), largechange.Replacement{
+		Target:       c.target,
 		Filters:      filters,
-		PartSize:     min(cmp.Or(int(o.BatchSize), largechange.DefaultPartSize), t.Replica.MaxAtomic()),
+		PartSize:     partSize(t.Backend, o.BatchSize),
 		DryRun:       c.dryRun,
 		AllowEmpty:   o.AllowEmpty,
 		AllowDeletes: o.AllowDeletes,
@@ -85,18 +92,18 @@ func (t *transactionService) replace(c *replaceCall) error {
 }
 
 func (c *replaceCall) toFilters(messages []*v1.RelationshipFilter) ([]store.Filter, error) {
-	if len(messages) == 0 || len(messages) > maxReplaceFilters {
-		return nil, apiconv.Invalid("the request has %d filters; specify 1 to %d", len(messages), maxReplaceFilters)
+	limit := maxReplaceFilters
+	if c.target.Store() != nil { // it has only one transaction
+		limit = openfga.MaxReplaceFilters
+	}
+	if len(messages) == 0 || len(messages) > limit {
+		return nil, apiconv.Invalid("the request has %d filters; specify 1 to %d", len(messages), limit)
 	}
 	var filters []store.Filter
 	for i, m := range messages {
-		f, err := apiconv.ToFilter(m)
-		if err := cmp.Or(err, apiconv.Validate(m)); err != nil {
+		spellings, err := c.target.ToFilters(c.stream.Context(), m)
+		if err := cmp.Or(err, validateIn(c.target, m)); err != nil {
 			return nil, fmt.Errorf("filter %d: %w", i, err)
-		}
-		spellings, err := apiconv.Spellings(c.stream.Context(), f)
-		if err != nil {
-			return nil, err
 		}
 		filters = append(filters, spellings...)
 	}
@@ -119,11 +126,11 @@ func (c *replaceCall) receive() ([]store.Update, error) {
 	}
 	updates := make([]store.Update, len(r.Relationships))
 	for i, m := range r.Relationships {
-		relationship, err := apiconv.ToRelationship(m)
+		u, err := c.target.ToUpdate(&v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: m})
 		if err != nil {
 			return nil, fmt.Errorf("relationship %d: %w", c.received+i, err)
 		}
-		updates[i] = store.Update{Op: store.Touch, Relationship: relationship}
+		updates[i] = u
 	}
 	c.received += len(updates)
 	c.ended = r.End
@@ -146,7 +153,7 @@ func (c *replaceCall) progress(state largechange.Replaced) error {
 func (c *replaceCall) response(state largechange.Replaced) (r *pembav1.ReplaceResponse, err error) {
 	r = replaceResponse(state)
 	if state.Plan != nil {
-		r.Plan, err = fromPlan(c.backend, nil, state.Plan, state.PlannedAt)
+		r.Plan, err = fromPlan(c.backend, c.target.Store(), state.Plan, state.PlannedAt)
 	}
 	return r, err
 }
@@ -155,7 +162,7 @@ func (c *replaceCall) list(part []store.Update) error {
 	for len(part) > 0 && c.toList > 0 {
 		response := replaceResponse(c.state)
 		for size := 0; size < replaceListBytes && len(part) > 0 && c.toList > 0; c.toList-- {
-			r, err := apiconv.FromRelationship(part[0].Relationship)
+			r, err := apiconv.FromRelationship(c.target.Store().Plain(part[0].Relationship))
 			if err != nil {
 				return err
 			}

@@ -28,21 +28,25 @@ func (t *transactionService) ImportUpdates(ctx context.Context, r *pembav1.Impor
 		return nil, err
 	}
 	resp := &pembav1.ImportUpdatesResponse{Written: uint64(len(valid)), Refused: refused}
-	receive := func() (all []store.Update, _ error) {
-		if valid == nil {
-			return nil, io.EOF
-		}
-		all = valid
-		valid = nil
-		return all, nil
-	}
-	done, err := t.runner.Import(ctx, largechange.Import{PartSize: min(largechange.DefaultPartSize, t.Replica.MaxAtomic()), Receive: receive})
+	done, err := t.runner.Import(ctx, largechange.Import{Target: t.runner.MainSchema(), PartSize: partSize(t.Backend, 0), Receive: receiveOnce(valid)})
 	if err != nil {
 		return nil, done.Stopped(err)
 	}
 	resp.Revision = uint64(done.Revision)
 	resp.WrittenAt = apiconv.FromToken(t.Replica.Token(t.Replica.Head()))
 	return resp, nil
+}
+
+// receiveOnce returns the input of a job that has all its updates.
+func receiveOnce(updates []store.Update) func() ([]store.Update, error) {
+	return func() ([]store.Update, error) {
+		if len(updates) == 0 {
+			return nil, io.EOF
+		}
+		all := updates
+		updates = nil
+		return all, nil
+	}
 }
 
 // screen separates the updates that would be refused regardless of the others.

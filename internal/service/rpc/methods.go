@@ -38,6 +38,7 @@ const (
 
 	// The headers that select data. CheckSelectors enforces these traits.
 
+	TakesStore     // honors Pemba-Store
 	TakesAt        // honors Pemba-At
 	TakesIDPrefix  // honors Pemba-Id-Prefix
 	TakesWhere     // honors Pemba-Where
@@ -54,7 +55,7 @@ func PolicyOf(method string) Policy {
 	if p, ok := Policies[method]; ok {
 		return p
 	}
-	return Policy{RoleAdmin, nil, Writes | TakesAt | TakesIDPrefix | TakesWhere | TakesIfVersion}
+	return Policy{RoleAdmin, nil, Writes | TakesStore | TakesAt | TakesIDPrefix | TakesWhere | TakesIfVersion}
 }
 
 func byFullMethod(services map[string]map[string]Policy) map[string]Policy {
@@ -142,7 +143,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 	},
 	"pemba.v1.AccessService": {
 		"CompareAccess": {RoleRead, storeOr(ruleFor(compareRule)), Decides | ReportsProgress},
-		"PlanWrite":     {RoleRead, ruleFor(planWriteRule), LongRunning | ReadsData},
+		"PlanWrite":     {RoleRead, ruleFor(planWriteRule), LongRunning | ReadsData | TakesStore},
 	},
 	"pemba.v1.BackupService": {
 		"ExportDocuments":  {RoleAdmin, nil, Strict | ClockAware},
@@ -242,14 +243,14 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 		"DeleteCascade":     {RoleWrite, ruleFor(deleteCascadeRule), Writes | NoTimeout | ChangesMatches | HasDryRun},
 		"DeleteWithin":      {RoleWrite, ruleFor(deleteWithinRule), Writes | NoTimeout | ChangesMatches | HasDryRun},
 		"ReadCascade":       {RoleRead, ruleFor(readCascadeRule), ReadsData},
-		"DeleteMatching":    {RoleWrite, ruleFor(deleteMatchingRule), Writes | LongRunning | ClockAware | ChangesMatches},
-		"DeleteObject":      {RoleWrite, ruleFor(deleteObjectRule), Writes | LongRunning | ClockAware | ChangesMatches},
+		"DeleteMatching":    {RoleWrite, ruleFor(deleteMatchingRule), Writes | LongRunning | ClockAware | ChangesMatches | TakesStore},
+		"DeleteObject":      {RoleWrite, ruleFor(deleteObjectRule), Writes | LongRunning | ClockAware | ChangesMatches | TakesStore},
 		"ImportTransaction": {RoleAdmin, nil, Writes},
 		"ImportUpdates":     {RoleWrite, ruleFor(importUpdatesRule), Writes | LongRunning},
-		"WriteBulk":         {RoleWrite, ruleFor(bulkRule), Writes | NoTimeout | Paced | ChangesMatches},
+		"WriteBulk":         {RoleWrite, ruleFor(bulkRule), Writes | NoTimeout | Paced | ChangesMatches | TakesStore},
 
-		"ReplaceRelationships": {RoleWrite, ruleFor(replaceRule), Writes | NoTimeout | Paced | ChangesMatches},
-		"PlanReplacement":      {RoleRead, ruleFor(replaceRule), NoTimeout | Paced},
+		"ReplaceRelationships": {RoleWrite, ruleFor(replaceRule), Writes | NoTimeout | Paced | ChangesMatches | TakesStore},
+		"PlanReplacement":      {RoleRead, ruleFor(replaceRule), NoTimeout | Paced | TakesStore},
 	},
 	"pemba.console.v1.AssertionService": {
 		"ListAssertions":   {RoleRead, nil, 0},

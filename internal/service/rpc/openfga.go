@@ -14,23 +14,20 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
-	"github.com/pemba-authz/pemba/internal/backend/largechange"
 	"github.com/pemba-authz/pemba/internal/backend/metrics"
-	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/service/pembaapi"
 	"github.com/pemba-authz/pemba/internal/store"
-	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 func (s *Server) registerOpenFGA(r grpc.ServiceRegistrar) {
 	if s.openFGA != nil {
 		fga.RegisterOpenFGAServiceServer(r, s.openFGA)
-		pembav1.RegisterStoreServiceServer(r, storeService{Service: s.openFGA, server: s})
+		pembav1.RegisterStoreServiceServer(r, storeService{Service: s.openFGA, StoreWrites: pembaapi.NewStoreWrites(s.runner), server: s})
 	}
 }
 
@@ -69,26 +66,6 @@ func (h openFGAHost) Propose(ctx context.Context, tx store.Transaction, idempote
 	return h.backend.ProposeKeyed(backend.WithWriter(ctx, backend.ByStore), tx, idempotencyKey)
 }
 
-func (h openFGAHost) WriteChange(ctx context.Context, c openfga.Change) error {
-	updates := h.backend.NewSpool(c.Op)
-	defer updates.Close()
-	if err := c.List(updates.Add); err != nil {
-		return err
-	}
-	write := func(ctx context.Context, part []store.Update, _ bool) error {
-		if err := h.backend.Access.Recheck(ctx); err != nil {
-			return err
-		}
-		return c.Write(ctx, part)
-	}
-	plan := &largechange.Plan{Change: largechange.Change{Updates: updates, Models: c.Models, PartSize: c.PartSize, SuspendStore: c.Suspend, Write: write}}
-	return h.runner.Run(ctx, largechange.Job{Produce: func(context.Context) (*largechange.Plan, error) { return plan, nil }})
-}
-
-func (h openFGAHost) ReviewDelete(ctx context.Context, snap *replica.Snapshot, models []*schema.Schema, filters []store.Filter) (*gain.Verdict, error) {
-	return h.runner.ReviewTuples(ctx, snap, models, filters)
-}
-
 func (h openFGAHost) IsAdmin(ctx context.Context) bool { return h.backend.Access.IsAdmin(ctx) }
 
 func (h openFGAHost) Work(ctx context.Context, long bool) (func(), error) {
@@ -121,6 +98,7 @@ func (s *Server) withOpenFGACode(ctx context.Context, method string, err error) 
 type storeService struct {
 	pembav1.UnsafeStoreServiceServer // the methods of the usual default would clash with those of Service
 	*openfga.Service
+	pembaapi.StoreWrites
 	server *Server
 }
 

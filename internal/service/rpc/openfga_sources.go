@@ -6,27 +6,12 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
 
-	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
-	"github.com/pemba-authz/pemba/internal/service/pembaapi"
 	"github.com/pemba-authz/pemba/schema"
-	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
-
-// WriteSourceRound implements pemba.v1.
-func (s storeService) WriteSourceRound(ctx context.Context, r *pembav1.WriteSourceRoundRequest) (*pembav1.WriteTransactionResponse, error) {
-	return pembaapi.WriteSourceRound(ctx, s.server.backend, r)
-}
-
-// WriteSourceBulk implements pemba.v1.
-func (s storeService) WriteSourceBulk(stream pembav1.StoreService_WriteSourceBulkServer) error {
-	return pembaapi.WriteSourceBulk(s.server.backend, stream)
-}
-
-func (h openFGAHost) CheckOwner(r *engine.Relationship) error { return h.backend.CheckOwner(r) }
 
 func (h openFGAHost) Owners(storeID string) (map[sourcestate.Kind]string, error) {
 	all, err := h.backend.Sources()

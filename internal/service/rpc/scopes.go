@@ -2,9 +2,13 @@ package rpc
 
 import (
 	"cmp"
+	"context"
 	"errors"
 
+	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/request/scope"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // scopeRule returns a *scope.Error if a request is outside a scope.
@@ -54,6 +58,18 @@ func CheckScope(s *scope.Scope, method string, req any) error {
 		return rule(s, req)
 	}
 	return RefuseMethod(s, method)
+}
+
+// CheckCallScope is CheckScope for a call that may select a store with a header. A key has all of a
+// store or nothing.
+func CheckCallScope(ctx context.Context, s *scope.Scope, method string, req any) error {
+	if s == nil {
+		return nil
+	}
+	if id := apiconv.Header(ctx, headers.Store); id != "" && PolicyOf(method).Has(TakesStore) {
+		return storeRule(s, place{}, &pembav1.DescribeStoreRequest{StoreId: id})
+	}
+	return CheckScope(s, method, req)
 }
 
 // OutOfScope reports whether err refuses a request because of a scope.

@@ -27,6 +27,10 @@ var selectors = []struct {
 	use     string // completes "it applies only to"
 }{
 	{
+		headers.Store, func(p Policy) bool { return p.Has(TakesStore) },
+		"PlanWrite, WriteBulk, DeleteMatching, DeleteObject, ReplaceRelationships and PlanReplacement; other calls of a store have the field store_id",
+	},
+	{
 		headers.At, func(p Policy) bool { return p.Has(TakesAt) },
 		"a store's checks, lists, Expand, AuthZEN endpoints, and reads of tuples, models and assertions; on the main schema, set consistency.at_exact_snapshot",
 	},
@@ -56,6 +60,10 @@ func CheckSelectors(p Policy, values func(header string) []string) error {
 		if !s.allowed(p) && slices.ContainsFunc(values(s.header), func(value string) bool { return value != "" }) {
 			return apiconv.Invalid("this call does not support the header %s: omit it. It applies only to %s", s.header, s.use)
 		}
+	}
+	// An unset variable must not turn a store's delete into the main schema's.
+	if given := values(headers.Store); p.Has(TakesStore) && (len(given) > 1 || slices.Contains(given, "")) {
+		return apiconv.Invalid("the header %s has the values %.80q; send the id of one store, or omit it for the main schema", headers.Store, given)
 	}
 	if p.Has(Writes) {
 		if err := cmp.Or(refuseDryRun(values), checkChangeID(values), checkBoolean(headers.AllowGain, values), checkBoolean(headers.AllowRemaining, values)); err != nil {

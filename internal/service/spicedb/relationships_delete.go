@@ -15,7 +15,7 @@ func (p *permissionsService) DeleteRelationships(ctx context.Context, r *v1.Dele
 	if err := cmp.Or(apiconv.CheckLimit(r.OptionalLimit, p.Limits.PageLimit), checkDeleteCursor(r)); err != nil {
 		return nil, err
 	}
-	tx, err := p.runner.ToDelete(ctx, r)
+	tx, err := p.runner.ToDelete(ctx, p.runner.MainSchema(), r)
 	if err != nil {
 		return nil, err
 	}

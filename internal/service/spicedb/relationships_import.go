@@ -60,6 +60,7 @@ func (s *API) importAll(ctx context.Context, receive func() ([]*v1.Relationship,
 		received += len(message)
 		return updates, nil
 	}
+	in.Target = s.runner.MainSchema()
 	done, err := s.runner.Import(ctx, in)
 	if err != nil {
 		s.repeats.note(backend.CallerName(ctx), again)

@@ -135,7 +135,7 @@ func TestLargeChangesGrantNothingExtra(t *testing.T) {
 func TestOnlyTheSameDeleteResumes(t *testing.T) {
 	n := start(t, server.Config{})
 	id := n.newStore(t, viewModel+"viewer")
-	_, err := n.ImportChanges(t.Context(), &pembav1.ImportChangesRequest{StoreId: id, State: &pembav1.ImportState{Suspended: "a large change is incomplete: delete of group:#@"}})
+	_, err := n.ImportChanges(t.Context(), &pembav1.ImportChangesRequest{StoreId: id, State: &pembav1.ImportState{Suspended: "a large change is incomplete: delete of group:(any)#(any)"}})
 	must(t, err)
 	ctx := metadata.AppendToOutgoingContext(t.Context(), server.SuspendHeader, "true")
 	for _, object := range []string{"doc:", "group:"} {
@@ -197,7 +197,11 @@ func TestPlanKnowsWhichDeletesMayGrant(t *testing.T) {
 	id := n.newStore(t, public+"viewer but not blocked", "doc:a#viewer@group:staff#member", "group:staff#member@user:ana",
 		"doc:a#blocked@group:outer#member", "group:outer#member@group:inner#member", "group:inner#member@user:bo", "doc:a#blocked@user:cy")
 	for user, want := range map[string]bool{"user:ana": false, "user:bo": true, "user:cy": true} {
-		r, err := n.DeleteTuples(t.Context(), &pembav1.DeleteTuplesRequest{StoreId: id, User: user, DryRun: true})
+		relation := "member" // without one, the bans would stay
+		if user == "user:cy" {
+			relation = "blocked"
+		}
+		r, err := n.DeleteTuples(t.Context(), &pembav1.DeleteTuplesRequest{StoreId: id, User: user, Relation: relation, DryRun: true})
 		must(t, err)
 		if r.Plan.DeletesMayGrant != want {
 			t.Errorf("the delete of %s may grant: %t, want %t", user, r.Plan.DeletesMayGrant, want)

@@ -46,9 +46,12 @@ type ChangePlan struct {
 	// UndoSelection.whole finds all from any of them.
 	Linked bool `protobuf:"varint,9,opt,name=linked,proto3" json:"linked,omitempty"`
 	// kept_bans match a delete, but are no part of the plan.
-	KeptBans      *KeptBans `protobuf:"bytes,10,opt,name=kept_bans,json=keptBans,proto3" json:"kept_bans,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	KeptBans *KeptBans `protobuf:"bytes,10,opt,name=kept_bans,json=keptBans,proto3" json:"kept_bans,omitempty"`
+	// remaining_usersets are the usersets of a store's filtered users that keep tuples, such as
+	// team:ops#member for team:ops.
+	RemainingUsersets []string `protobuf:"bytes,11,rep,name=remaining_usersets,json=remainingUsersets,proto3" json:"remaining_usersets,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ChangePlan) Reset() {
@@ -151,6 +154,13 @@ func (x *ChangePlan) GetKeptBans() *KeptBans {
 	return nil
 }
 
+func (x *ChangePlan) GetRemainingUsersets() []string {
+	if x != nil {
+		return x.RemainingUsersets
+	}
+	return nil
+}
+
 // KeptBans are the relationships of a deleted subject that stay, because somebody would gain access
 // without them. The header Pemba-Allow-Gain: true deletes them too.
 type KeptBans struct {
@@ -209,7 +219,7 @@ var File_pemba_v1_change_plan_proto protoreflect.FileDescriptor
 
 const file_pemba_v1_change_plan_proto_rawDesc = "" +
 	"\n" +
-	"\x1apemba/v1/change_plan.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\"\xf4\x02\n" +
+	"\x1apemba/v1/change_plan.proto\x12\bpemba.v1\x1a\x19authzed/api/v1/core.proto\"\xa3\x03\n" +
 	"\n" +
 	"ChangePlan\x12\x14\n" +
 	"\x05added\x18\x01 \x01(\x04R\x05added\x12\x18\n" +
@@ -222,7 +232,8 @@ const file_pemba_v1_change_plan_proto_rawDesc = "" +
 	"\aread_at\x18\b \x01(\v2\x18.authzed.api.v1.ZedTokenR\x06readAt\x12\x16\n" +
 	"\x06linked\x18\t \x01(\bR\x06linked\x12/\n" +
 	"\tkept_bans\x18\n" +
-	" \x01(\v2\x12.pemba.v1.KeptBansR\bkeptBans\"Z\n" +
+	" \x01(\v2\x12.pemba.v1.KeptBansR\bkeptBans\x12-\n" +
+	"\x12remaining_usersets\x18\v \x03(\tR\x11remainingUsersets\"Z\n" +
 	"\bKeptBans\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x128\n" +
 	"\bexamples\x18\x02 \x03(\v2\x1c.authzed.api.v1.RelationshipR\bexamplesB:Z8github.com/pemba-authz/pemba/server/api/pemba/v1;pembav1b\x06proto3"

@@ -740,7 +740,8 @@ type UndoSelection struct {
 	Filter *v1.RelationshipFilter `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	// force allows an undo that grants access although later revocations may be unknown. History
 	// from below cluster version 7 has no record of writes without effect, such as the delete of an
-	// absent relationship. It is also required if one of UndoSummary.expired_undos has skipped a ban.
+	// absent relationship. It is also required if one of UndoSummary.expired_undos has skipped a ban,
+	// and for a part of a store's import by 0.12.0; with whole, it selects all of that import.
 	Force bool `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
 	// excluded_subjects are at most 1,000 objects, as TYPE:ID, to which the undo grants nothing:
 	// it restores no grant and lifts no ban that has one of them, or its userset, as the subject.

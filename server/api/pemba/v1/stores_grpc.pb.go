@@ -60,7 +60,7 @@ type StoreServiceClient interface {
 	// replacements with the same filters, one list remains. A concurrent Write counts as either
 	// earlier or later, so a tuple that it adds may remain.
 	ReplaceTuples(ctx context.Context, in *ReplaceTuplesRequest, opts ...grpc.CallOption) (*ReplaceTuplesResponse, error)
-	// DeleteTuples deletes the tuples that match a filter when the call begins. Up to 1,000 are
+	// DeleteTuples deletes the tuples that match a filter when the call begins. Up to 100,000 are
 	// one transaction. Under every model of the store, no intermediate revision grants what
 	// neither the start nor the end grants. ReadChanges shows the deletes. If it fails partway, the
 	// error's metadata has relationships_deleted_count and last_written_at.
@@ -84,7 +84,7 @@ type StoreServiceClient interface {
 	// that exist with the same condition, and writes nothing before the stream ends.
 	WriteTuples(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[WriteTuplesRequest, WriteTuplesResponse], error)
 	// WriteSourceRound is TransactionService.WriteTransaction for `pemba source`, if its rules name a
-	// store. It writes only real differences.
+	// store.
 	WriteSourceRound(ctx context.Context, in *WriteSourceRoundRequest, opts ...grpc.CallOption) (*WriteTransactionResponse, error)
 	// WriteSourceBulk is TransactionService.WriteBulk for such a source, with the guarantee of DeleteTuples.
 	WriteSourceBulk(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteSourceBulkRequest, WriteBulkResponse], error)
@@ -340,7 +340,7 @@ type StoreServiceServer interface {
 	// replacements with the same filters, one list remains. A concurrent Write counts as either
 	// earlier or later, so a tuple that it adds may remain.
 	ReplaceTuples(context.Context, *ReplaceTuplesRequest) (*ReplaceTuplesResponse, error)
-	// DeleteTuples deletes the tuples that match a filter when the call begins. Up to 1,000 are
+	// DeleteTuples deletes the tuples that match a filter when the call begins. Up to 100,000 are
 	// one transaction. Under every model of the store, no intermediate revision grants what
 	// neither the start nor the end grants. ReadChanges shows the deletes. If it fails partway, the
 	// error's metadata has relationships_deleted_count and last_written_at.
@@ -364,7 +364,7 @@ type StoreServiceServer interface {
 	// that exist with the same condition, and writes nothing before the stream ends.
 	WriteTuples(grpc.ClientStreamingServer[WriteTuplesRequest, WriteTuplesResponse]) error
 	// WriteSourceRound is TransactionService.WriteTransaction for `pemba source`, if its rules name a
-	// store. It writes only real differences.
+	// store.
 	WriteSourceRound(context.Context, *WriteSourceRoundRequest) (*WriteTransactionResponse, error)
 	// WriteSourceBulk is TransactionService.WriteBulk for such a source, with the guarantee of DeleteTuples.
 	WriteSourceBulk(grpc.BidiStreamingServer[WriteSourceBulkRequest, WriteBulkResponse]) error

@@ -88,6 +88,14 @@ export declare type ChangePlan = Message<"pemba.v1.ChangePlan"> & {
    * @generated from field: pemba.v1.KeptBans kept_bans = 10;
    */
   keptBans?: KeptBans | undefined;
+
+  /**
+   * remaining_usersets are the usersets of a store's filtered users that keep tuples, such as
+   * team:ops#member for team:ops.
+   *
+   * @generated from field: repeated string remaining_usersets = 11;
+   */
+  remainingUsersets: string[];
 };
 
 /**
@@ -165,6 +173,14 @@ export declare type ChangePlanJson = {
    * @generated from field: pemba.v1.KeptBans kept_bans = 10;
    */
   keptBans?: KeptBansJson;
+
+  /**
+   * remaining_usersets are the usersets of a store's filtered users that keep tuples, such as
+   * team:ops#member for team:ops.
+   *
+   * @generated from field: repeated string remaining_usersets = 11;
+   */
+  remainingUsersets?: string[];
 };
 
 /**

@@ -766,7 +766,8 @@ export declare type UndoSelection = Message<"pemba.v1.UndoSelection"> & {
   /**
    * force allows an undo that grants access although later revocations may be unknown. History
    * from below cluster version 7 has no record of writes without effect, such as the delete of an
-   * absent relationship. It is also required if one of UndoSummary.expired_undos has skipped a ban.
+   * absent relationship. It is also required if one of UndoSummary.expired_undos has skipped a ban,
+   * and for a part of a store's import by 0.12.0; with whole, it selects all of that import.
    *
    * @generated from field: bool force = 4;
    */
@@ -844,7 +845,8 @@ export declare type UndoSelectionJson = {
   /**
    * force allows an undo that grants access although later revocations may be unknown. History
    * from below cluster version 7 has no record of writes without effect, such as the delete of an
-   * absent relationship. It is also required if one of UndoSummary.expired_undos has skipped a ban.
+   * absent relationship. It is also required if one of UndoSummary.expired_undos has skipped a ban,
+   * and for a part of a store's import by 0.12.0; with whole, it selects all of that import.
    *
    * @generated from field: bool force = 4;
    */

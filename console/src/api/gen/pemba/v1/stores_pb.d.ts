@@ -2083,7 +2083,7 @@ export declare const StoreService: GenService<{
     output: typeof ReplaceTuplesResponseSchema;
   },
   /**
-   * DeleteTuples deletes the tuples that match a filter when the call begins. Up to 1,000 are
+   * DeleteTuples deletes the tuples that match a filter when the call begins. Up to 100,000 are
    * one transaction. Under every model of the store, no intermediate revision grants what
    * neither the start nor the end grants. ReadChanges shows the deletes. If it fails partway, the
    * error's metadata has relationships_deleted_count and last_written_at.
@@ -2163,7 +2163,7 @@ export declare const StoreService: GenService<{
   },
   /**
    * WriteSourceRound is TransactionService.WriteTransaction for `pemba source`, if its rules name a
-   * store. It writes only real differences.
+   * store.
    *
    * @generated from rpc pemba.v1.StoreService.WriteSourceRound
    */

@@ -12,16 +12,20 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
+	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-const maxReplaceFilters = 1000
+// MaxReplaceFilters is the number of filters that a replacement may have.
+const MaxReplaceFilters = 1000
 
-func (v *view) replaceFilters(ctx context.Context, given []*pembav1.TupleFilter) (all []store.Filter, _ error) {
-	if len(given) == 0 || len(given) > maxReplaceFilters {
-		return nil, invalid("the request has %d filters; specify 1 to %d", len(given), maxReplaceFilters)
+// ToReplaceFilters converts the filters of ReplaceTuples. The store must have a model.
+func (w *Writer) ToReplaceFilters(ctx context.Context, snap *replica.Snapshot, given []*pembav1.TupleFilter) (all []store.Filter, _ error) {
+	v := w.at(snap)
+	if len(given) == 0 || len(given) > MaxReplaceFilters {
+		return nil, invalid("the request has %d filters; specify 1 to %d", len(given), MaxReplaceFilters)
 	}
 	for i, f := range given {
 		filters, err := v.replaceFilter(f)
@@ -34,6 +38,19 @@ func (v *view) replaceFilters(ctx context.Context, given []*pembav1.TupleFilter)
 		all = append(all, filters...)
 	}
 	return all, nil
+}
+
+// ToDeleteFilter converts the filter of DeleteTuples.
+func (w *Writer) ToDeleteFilter(r *pembav1.DeleteTuplesRequest) (store.Filter, error) {
+	return w.opened.filter(r)
+}
+
+// Everywhere returns the filters that select an object as object, as user and in its usersets.
+func (w *Writer) Everywhere(ctx context.Context, snap *replica.Snapshot, o engine.Object) ([]store.Filter, error) {
+	if w.modelErr != nil {
+		return nil, w.modelErr
+	}
+	return w.ToReplaceFilters(ctx, snap, []*pembav1.TupleFilter{{Everywhere: new(o.String())}})
 }
 
 // replaceFilter is stricter than the filter of Read, in which an empty part matches everything.

@@ -1,0 +1,75 @@
+package largechange
+
+import (
+	"context"
+	"errors"
+	"strconv"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/pemba-authz/pemba/internal/backend"
+	"github.com/pemba-authz/pemba/internal/change/cascade"
+	"github.com/pemba-authz/pemba/internal/lib/errtype"
+	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/store"
+)
+
+// fenceKey is the document whose version is the fencing token. Like a journal, only the server writes it.
+const fenceKey = cascade.JournalPrefix + "fence"
+
+// fence lets one delete in the cluster commit at a time, after it has seen all that the others have
+// committed. Within a node, that takes a lock. Between nodes, the one that has last written a document
+// holds the token, and each of its commits is conditional on that version. So nobody waits for a
+// member that has failed, and a node that deletes alone writes the document once.
+type fence struct {
+	lock  *semaphore.Weighted
+	token store.Revision // 0 if this node may not hold it; guarded by lock
+}
+
+// withFence calls commit with the precondition that its transaction must have, if any. This node has
+// applied every earlier fenced transaction by then.
+func (s *Runner) withFence(ctx context.Context, commit func(...store.DocumentPrecondition) error) error {
+	if err := s.Access.AwaitRate(ctx); err != nil { // a key's debt must not delay the others
+		return err
+	}
+	f := &s.fence
+	if err := f.lock.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer f.lock.Release(1)
+	if s.Replica.Alone() {
+		f.token = 0
+		return commit()
+	}
+	if !s.holdsToken() {
+		value := strconv.AppendQuote(nil, backend.RequestID(ctx)+" "+s.Replica.Token(s.Replica.Head()))
+		result, err := s.changeJournal(ctx, store.DocumentUpdate{Key: fenceKey, Class: store.ClassOpen, Value: value})
+		if errtype.Is[*store.DiskFullError](err) { // deletes are what frees it
+			return commit()
+		}
+		if err != nil {
+			return err
+		}
+		f.token = result.Revision
+	}
+	err := commit(store.DocumentPrecondition{Key: fenceKey, Version: f.token})
+	if e, ok := errors.AsType[*replica.UnavailableError](err); lostFence(err) || (ok && e.MayApply) {
+		f.token = 0 // a new token also keeps a transaction with an unknown outcome from being applied later
+	}
+	return err
+}
+
+func (s *Runner) holdsToken() bool {
+	snap, err := s.localSnapshot()
+	if err != nil {
+		return false
+	}
+	defer snap.Close()
+	doc, found, err := snap.Document(fenceKey)
+	return found && err == nil && doc.Version == s.fence.token
+}
+
+func lostFence(err error) bool {
+	conflict, ok := errors.AsType[*store.DocumentVersionError](err)
+	return ok && conflict.Key == fenceKey
+}
