@@ -146,7 +146,7 @@ func TestRelationshipCommandsInBothKinds(t *testing.T) {
 		{command: "read doc --limit 1", stdout: `^.*\n$`, stderr: "more than 1"},
 		{command: "read dok", code: 4, stderr: "did you mean"},
 		{command: "delete doc:b banned user:bo --dry-run", stderr: "1 to delete"},
-		{command: "delete doc:b banned user:bo", stdout: revision, stderr: `(?s)1 relationship deleted.*relationship undo \d+ --.*gives access`},
+		{command: "delete doc:b banned user:bo", stdout: revision, stderr: `(?s)relationship undo \d+ --.*gives access`},
 		{command: "delete doc:b banned user:bo", stdout: revision, stderr: "nothing was deleted"},
 		{command: "delete -", stdout: revision, stderr: "0 relationships deleted"},
 		{command: "import FILE", code: 4, stderr: "is empty"},
@@ -207,10 +207,11 @@ func TestRelationshipCommandsInStore(t *testing.T) {
 		{command: "delete doc:a viewer user:bo --must-match doc:a", code: 2, stderr: "no preconditions"},
 		{command: "import - --dry-run", input: "doc:{k}#viewer@user:{a}\n", stderr: "1 to add"},
 		{command: "import -", input: `doc:k#viewer@user:a[on_floor:{"wanted":1,"wanted":2}]`, code: 4, stderr: "wanted"},
-		{command: "import - --batch 5", code: 2, stderr: "--batch"},
 		{command: "import -", input: tuplesStoreFile, code: 4, stderr: "import openfga"},
-		{command: "delete -", input: manyViewers(1001), code: 4, stderr: "split the input"},
-		{command: "import -", input: manyViewers(1001) + `doc:a@b.pdf#viewer@user:zoë@example.com[on_floor]`, code: 4, stderr: "use --replace"},
+		{command: "import - --batch 500", input: manyViewers(1001) + `doc:a@b.pdf#viewer@user:zoë@example.com[on_floor]`, stdout: "3 transactions"},
+		{command: "read doc:a@b.pdf", stdout: "on_floor"},
+		{command: "touch doc:a@b.pdf viewer user:zoë@example.com --yes"},
+		{command: "delete -", input: manyViewers(1001), stderr: "1,?001 relationships deleted"},
 		{command: "export", stderr: "exported 2 "},
 	})
 	d.roundTrip()

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/internal/protocol/changeid"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -35,6 +36,15 @@ type BulkWrite struct {
 }
 
 type bulkStream = pembav1.TransactionService_WriteBulkClient
+
+// InStore returns a context whose writes and their plans are for a store, unless storeID is "". Other
+// calls refuse it.
+func InStore(ctx context.Context, storeID string) context.Context {
+	if storeID == "" {
+		return ctx
+	}
+	return metadata.AppendToOutgoingContext(ctx, headers.Store, storeID)
+}
 
 // StartBulk has no effect if it fails.
 func (c *Client) StartBulk(ctx context.Context, options *pembav1.WriteBulkOptions) (*BulkWrite, error) {

@@ -40,13 +40,6 @@ type comparison struct {
 // if the comparison is incomplete or --fail-on applies.
 type CompareFunc func(context.Context, *cli.App, *cli.Client, *pembav1.CompareAccessRequest) (*pembav1.AccessSummary, error)
 
-// DeclareComparison gives a command the flags of a comparison, and returns the function that obeys them.
-func DeclareComparison(cmd *cobra.Command) CompareFunc {
-	c := &comparison{}
-	c.flags(cmd)
-	return c.run
-}
-
 // failOn is the value of --fail-on.
 type failOn []string
 

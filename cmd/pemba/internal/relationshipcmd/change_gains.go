@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/cli"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -86,14 +85,14 @@ func gainers(t *pembav1.AccessTotal) string {
 
 // planBefore proposes a named delete again at the revision before its first transaction. It asks no
 // question, and does that afterward, so that nothing delays a revocation.
-func planBefore(ctx context.Context, cl *cli.Client, w *pembav1.ProposedWrite, first uint64) *proposal {
+func (r *changeRun) planBefore(ctx context.Context, w *pembav1.ProposedWrite, first uint64) *proposal {
 	if first < 2 { // it deleted nothing
 		return nil
 	}
-	token, err := cl.Token(ctx, "revision", fmt.Sprint(first-1))
+	token, err := r.client.Token(ctx, "revision", fmt.Sprint(first-1))
 	var p *proposal
 	if err == nil {
-		p, err = planWrite(ctx, cl, w, token)
+		p, err = planWrite(ctx, r.client, r.flags.storeID, w, token)
 	}
 	if err != nil {
 		return nil // the delete has succeeded, and nothing suggests a gain

@@ -11,10 +11,10 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// planWrite proposes a write at a revision, or at the newest for "".
-func planWrite(ctx context.Context, cl *cli.Client, w *pembav1.ProposedWrite, at string, options ...grpc.CallOption) (*proposal, error) {
+// planWrite proposes a write at a revision, or at the newest for "". storeID is "" for the main schema.
+func planWrite(ctx context.Context, cl *cli.Client, storeID string, w *pembav1.ProposedWrite, at string, options ...grpc.CallOption) (*proposal, error) {
 	request := &pembav1.PlanWriteRequest{Consistency: cli.ConsistencyAt(at), Write: w}
-	r, err := pembav1.NewAccessServiceClient(cl.Conn).PlanWrite(ctx, request, options...)
+	r, err := pembav1.NewAccessServiceClient(cl.Conn).PlanWrite(cli.InStore(ctx, storeID), request, options...)
 	if err != nil {
 		return nil, err
 	}

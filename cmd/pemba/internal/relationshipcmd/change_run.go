@@ -112,7 +112,7 @@ type changeRun struct {
 
 	plansFirst bool   // the operation needs its plan even if no flag does
 	count      *int64 // of --count; nil without
-	undoFlags  string // that the command to revert it needs; noUndo if there is none
+	noUndo     bool   // no command to revert it is printed
 
 	answers *bufio.Reader          // nil before the first question
 	guarded *pembav1.AccessSummary // the latest comparison for --fail-on, if it has the default extent

@@ -11,9 +11,6 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// noUndo is the changeRun.undoFlags of a change for which no command is printed.
-const noUndo = "-"
-
 // shownRanges is the number of ranges above which --whole stands for those in the middle.
 const shownRanges = 3
 
@@ -88,7 +85,7 @@ func (r *changeRun) onlyRepeats() bool {
 // may have committed. If that has deleted bans, an undo without it would restore only the grants, so
 // the command needs a cluster that can find it.
 func (r *changeRun) noteUndo(ctx context.Context, w *written, failure error) {
-	if (len(w.revisions) == 0 && !w.unanswered && !r.unseen.mayExist()) || r.undoFlags == noUndo {
+	if (len(w.revisions) == 0 && !w.unanswered && !r.unseen.mayExist()) || r.noUndo {
 		return
 	}
 	if failure == nil && r.unseen.unchanged {
@@ -109,7 +106,10 @@ func (r *changeRun) noteUndo(ctx context.Context, w *written, failure error) {
 	if r.unseen.separate != 0 {
 		r.app.Note("note: the same command had run at revision %d, but the relationships have changed since, so the undo leaves that run out", r.unseen.separate)
 	}
-	target := strings.TrimSpace(r.undoFlags + " " + r.app.TargetFlags())
+	target := r.app.TargetFlags()
+	if r.inStore() {
+		target = strings.TrimSpace("--store " + r.flags.storeID + " " + target)
+	}
 	options := target
 	// The reverse of a change without a safe order has none either. An undo cannot suspend a store.
 	if cli.Suspends(ctx) && r.flags.storeID == "" {

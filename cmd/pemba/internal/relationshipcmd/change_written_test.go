@@ -38,7 +38,7 @@ func TestPrintedUndo(t *testing.T) {
 		var notes strings.Builder
 		a := &cli.App{Stderr: &notes}
 		a.SetRoot(&cobra.Command{})
-		run := &changeRun{app: a, name: "delete"}
+		run := &changeRun{app: a, flags: &changeFlags{}, name: "delete"}
 		run.noteUndo(t.Context(), w, c.failure)
 		if !strings.HasSuffix(notes.String(), "pemba relationship "+c.want) {
 			t.Errorf("%+v: %s", c, notes.String())

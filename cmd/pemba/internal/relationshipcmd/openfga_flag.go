@@ -39,6 +39,10 @@ func (f *storeFlag) filter(text string) (*v1.RelationshipFilter, error) {
 		parsed, err := parseFilter(text)
 		return parsed.RelationshipFilter, err
 	}
+	return parseTupleFilter(text)
+}
+
+func parseTupleFilter(text string) (*v1.RelationshipFilter, error) {
 	m := tupleFilter.FindStringSubmatch(text)
 	if m == nil || m[1]+m[4] == "" || (m[1] == "" && m[2] != "") {
 		return nil, cli.Usagef("%q is not a filter: specify parts of a tuple, such as document:plan#viewer@user:ana, document or @user:ana", text)

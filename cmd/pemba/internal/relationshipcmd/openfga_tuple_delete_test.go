@@ -8,13 +8,13 @@ import (
 	"strings"
 	"testing"
 
+	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/testenv/clitest"
-	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // failingConn ends a stream with an error after a number of responses.
@@ -81,13 +81,13 @@ func TestTupleDeleteWhoseStreamFails(t *testing.T) {
 		want             string
 	}{
 		{0, context.Canceled, context.Canceled, "pemba relationship undo --change-id"},
-		{1, context.Canceled, context.Canceled, "to revert the unfinished delete: pemba relationship undo HEAD --whole"},
+		{2, context.Canceled, context.Canceled, "to revert the unfinished delete: pemba relationship undo HEAD --whole"},
 	} {
 		output.Reset()
-		request := &pembav1.DeleteTuplesRequest{StoreId: storeWithViewer(t, n), Object: "doc:"}
+		flags := &changeFlags{yes: true, storeID: storeWithViewer(t, n)}
 		cl := cli.NewClient(&failingConn{ClientConnInterface: n.Conn, responses: c.responses, failure: c.failure})
-		run := &changeRun{app: a, client: cl, flags: &changeFlags{yes: true}, name: "delete", plansFirst: true}
-		err := run.run(t.Context(), &tupleDelete{changeRun: run, request: request})
+		run := &changeRun{app: a, client: cl, flags: flags, name: "delete", plansFirst: true}
+		err := run.run(t.Context(), &filterDelete{changeRun: run, filter: filter{&v1.RelationshipFilter{ResourceType: "doc"}, "doc"}})
 		want := strings.Replace(c.want, "HEAD", fmt.Sprint(n.Replica.Head()), 1)
 		if !errors.Is(err, c.wantErr) || !strings.Contains(output.String(), want) {
 			t.Errorf("got %v, want %v and %q in:\n%s", err, c.wantErr, want, output.String())

@@ -6,13 +6,11 @@ import (
 
 	fga "github.com/openfga/api/proto/openfga/v1"
 	"github.com/openfga/language/pkg/go/transformer"
-
-	"github.com/pemba-authz/pemba/internal/cli"
-	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 func TestTupleReplacementNotesUsersets(t *testing.T) {
-	n := startLossyServer(t).node
+	s := startLossyServer(t)
+	n := s.node
 	id := storeWithViewer(t, n)
 	client := fga.NewOpenFGAServiceClient(n.Conn)
 	m := transformer.MustTransformDSLToProto("model\n schema 1.1\ntype user\ntype doc\n relations\n  define viewer: [user, doc, doc#viewer]")
@@ -24,12 +22,8 @@ func TestTupleReplacementNotesUsersets(t *testing.T) {
 	if _, err := client.Write(t.Context(), &fga.WriteRequest{StoreId: id, Writes: writes}); err != nil {
 		t.Fatal(err)
 	}
-	var notes strings.Builder
-	run := quietRun(cli.NewClient(n.Conn), changeFlags{yes: true})
-	run.app.Stderr = &notes
-	r := &pembav1.ReplaceTuplesRequest{Filters: []*pembav1.TupleFilter{{Object: new("doc:a")}, {User: new("doc:a")}}, AllowEmpty: true}
-	err = run.run(t.Context(), newTupleReplacement(run, id, r))
-	if err != nil || strings.Count(notes.String(), "the tuples of doc:a#viewer remain") != 1 {
-		t.Errorf("got %v, and the notes:\n%s", err, notes.String())
+	notes := s.must("import FILE --replace doc:a --replace @doc:a --allow-empty --yes --store "+id, "")
+	if strings.Count(notes, "the tuples of doc:a#viewer remain") != 1 {
+		t.Errorf("got the notes:\n%s", notes)
 	}
 }

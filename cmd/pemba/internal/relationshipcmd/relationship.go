@@ -71,21 +71,18 @@ them from stdin (one per line, in either form or as JSON). They are applied in o
 			if err := in.refuseMainFlags(c); err != nil {
 				return err
 			}
-			if in != "" {
-				return writeInStore(c.Context(), a, in, op, args, &f, &flags)
-			}
 			if op == v1.RelationshipUpdate_OPERATION_DELETE && slices.Equal(args, []string{cli.StdinName}) {
-				return deleteFromStdin(c.Context(), a, &f, &flags)
+				return deleteFromStdin(c.Context(), a, in, &f, &flags)
 			}
-			relationships, err := relationshipArgs(a, args)
+			relationships, err := relationshipArgs(a, args, in != "")
 			if err != nil {
 				return err
 			}
-			request, err := f.request(op, relationships)
+			request, err := f.request(op, relationships, in != "")
 			if err != nil {
 				return err
 			}
-			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+			return flags.withClient(c.Context(), a, in, func(cl *cli.Client) error {
 				return sendWrite(c.Context(), a, cl, op, request, &flags)
 			})
 		},
@@ -100,7 +97,8 @@ them from stdin (one per line, in either form or as JSON). They are applied in o
 		c.Flags().StringVar(&f.expires, "expiration-time", "", "alias of --expires-at")
 		c.MarkFlagsMutuallyExclusive("expires-at", "expiration-time")
 	}
-	c.Long += "\n\nWith --store, ids follow OpenFGA's rules, and a command takes up to 1,000 tuples."
+	c.Long += "\n\nWith --store, ids follow OpenFGA's rules."
+	c.Flags().BoolVar(&flags.yes, "yes", false, "has no effect, because this command never asks; for scripts that pass it to every change")
 	preconditionFlags(c, &f.mustMatch, &f.mustNotMatch)
 	flags.declare(c)
 	in.declare(c)
@@ -116,14 +114,17 @@ func sendWrite(ctx context.Context, a *cli.App, cl *cli.Client, op v1.Relationsh
 	if err != nil {
 		return err
 	}
-	run := &changeRun{app: a, client: cl, flags: flags, name: "write", done: "written", undoFlags: noUndo}
+	run := &changeRun{app: a, client: cl, flags: flags, name: "write", done: "written", noUndo: true}
 	write := &namedWrite{changeRun: run, request: request}
-	if op == v1.RelationshipUpdate_OPERATION_DELETE {
-		run.name = "delete"
-		run.undoFlags = ""
-		return run.run(ctx, &namedDelete{namedWrite: write})
+	if op != v1.RelationshipUpdate_OPERATION_DELETE {
+		return run.run(ctx, write)
 	}
-	return run.run(ctx, write)
+	run.name = "delete"
+	run.noUndo = false
+	if run.inStore() {
+		return run.run(ctx, newDeleteInParts(run, request.Updates))
+	}
+	return run.run(ctx, &namedDelete{namedWrite: write})
 }
 
 // namedWrite is one transaction of named relationships. It cannot write any others, so comparing
@@ -140,13 +141,30 @@ func (n *namedWrite) identity() (string, error) {
 }
 
 func (n *namedWrite) plan(ctx context.Context) (*proposal, error) {
-	return planWrite(ctx, n.client, &pembav1.ProposedWrite{Updates: n.request.Updates, Preconditions: n.request.OptionalPreconditions, Atomic: true}, "")
+	return planWrite(ctx, n.client, n.flags.storeID, &pembav1.ProposedWrite{Updates: n.request.Updates, Preconditions: n.request.OptionalPreconditions, Atomic: true}, "")
 }
 
 func (n *namedWrite) write(ctx context.Context, _ string, w *written) error {
+	w.before = nil
+	if n.inStore() {
+		return n.writeTuples(ctx)
+	}
 	r, err := n.client.Permissions.WriteRelationships(ctx, n.request)
 	n.token = r.GetWrittenAt()
-	w.before = nil
+	return err
+}
+
+// writeTuples cannot use OpenFGA's Write, which changes no condition.
+func (n *namedWrite) writeTuples(ctx context.Context) error {
+	if len(n.request.Updates) > maxUpdates {
+		return cli.Refusedf("a write takes at most %d tuples: use pemba relationship import", maxUpdates)
+	}
+	stream, err := n.client.StartBulk(cli.InStore(ctx, n.flags.storeID), &pembav1.WriteBulkOptions{})
+	if err != nil {
+		return err
+	}
+	r, err := stream.Run(listedUpdates(n.request.Updates), func(*pembav1.WriteBulkResponse) {})
+	n.token = r.GetWrittenAt()
 	return err
 }
 
@@ -160,9 +178,12 @@ func preconditionFlags(c *cobra.Command, mustMatch, mustNotMatch *[]string) {
 }
 
 // relationshipArgs reads the arguments of a write.
-func relationshipArgs(a *cli.App, args []string) ([]engine.Relationship, error) {
+func relationshipArgs(a *cli.App, args []string, inStore bool) ([]engine.Relationship, error) {
 	if len(args) == 1 && args[0] == cli.StdinName {
-		return readAllRelationships(a.Stdin, lineParser{})
+		return readAllRelationships(a.Stdin, lineParser{tuples: inStore})
+	}
+	if inStore {
+		return tupleArgs(args)
 	}
 	if len(args) == 3 && !strings.Contains(args[0], "@") {
 		r, err := relationshipOf(args[0], args[1], args[2])
@@ -220,8 +241,11 @@ func readAllRelationships(r io.Reader, parser lineParser) ([]engine.Relationship
 
 // request makes the request that writes relationships with what the flags add to
 // them.
-func (f *writeFlags) request(op v1.RelationshipUpdate_Operation, relationships []engine.Relationship) (*v1.WriteRelationshipsRequest, error) {
+func (f *writeFlags) request(op v1.RelationshipUpdate_Operation, relationships []engine.Relationship, inStore bool) (*v1.WriteRelationshipsRequest, error) {
 	err := f.addTrait(relationships)
+	if err == nil && inStore {
+		err = prepareTuples(relationships)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -231,6 +255,22 @@ func (f *writeFlags) request(op v1.RelationshipUpdate_Operation, relationships [
 	}
 	request.OptionalPreconditions, err = preconditions(f.mustMatch, f.mustNotMatch)
 	return request, err
+}
+
+// prepareTuples refuses a repeated tuple, as the server does for the main schema.
+func prepareTuples(tuples []engine.Relationship) (err error) {
+	seen := make(map[engine.Relationship]bool, len(tuples))
+	for i, r := range tuples {
+		if seen[r.Key()] {
+			return cli.Refusedf("the input repeats the tuple %s: specify each once", r.Key())
+		}
+		seen[r.Key()] = true
+		tuples[i], err = asStored(r)
+		if err != nil {
+			return cli.Usagef("%s: %w", r, err)
+		}
+	}
+	return nil
 }
 
 func (f *writeFlags) addTrait(relationships []engine.Relationship) error {

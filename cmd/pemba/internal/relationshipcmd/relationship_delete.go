@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/pemba-authz/pemba/internal/store"
 
@@ -21,7 +23,7 @@ and any other such delete is refused with exit code 3. --allow-gain deletes rega
 
 func bulkDeleteCommand(a *cli.App) *cobra.Command {
 	var flags changeFlags
-	var count int64
+	var in storeFlag
 	var subject string
 	var mustMatch, mustNotMatch []string
 	c := &cobra.Command{
@@ -39,7 +41,10 @@ object both as resource and as subject, use delete-object.
 		Example: "  pemba relationship bulk-delete document:plan --count 3\n  pemba relationship bulk-delete @user:bo --dry-run",
 		Args:    cli.RangeArgs(1, 3, filterArgs),
 		RunE: func(c *cobra.Command, args []string) error {
-			f, err := filterOf(args, subject)
+			if err := in.refuseMainFlags(c); err != nil {
+				return err
+			}
+			f, err := in.filterOf(args, subject)
 			if err != nil {
 				return err
 			}
@@ -50,7 +55,7 @@ object both as resource and as subject, use delete-object.
 			if err != nil {
 				return err
 			}
-			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+			return flags.withClient(c.Context(), a, in, func(cl *cli.Client) error {
 				if err := checkPreconditions(c.Context(), cl, conditions); err != nil {
 					return err
 				}
@@ -58,17 +63,14 @@ object both as resource and as subject, use delete-object.
 				if err != nil {
 					return err
 				}
-				run := &changeRun{app: a, client: cl, flags: &flags, name: "delete", done: "deleted", plansFirst: true}
-				if c.Flags().Changed("count") {
-					run.count = &count
-				}
-				return run.run(c.Context(), &filterDelete{changeRun: run, filter: f, conditions: conditions})
+				return deleteByFilter(c, a, cl, &flags, &filterDelete{filter: f, conditions: conditions})
 			})
 		},
 		ValidArgsFunction: a.CompleteQuestion(cli.ObjectArg, cli.RelationArg, cli.SubjectArg),
 	}
 	cli.YesOrForceFlag(c, &flags.yes)
-	c.Flags().Int64Var(&count, "count", 0, "delete only if exactly this many match")
+	countFlag(c)
+	in.declare(c)
 	c.Flags().StringVar(&subject, "subject-filter", "", "select by subject, as SUBJECT_TYPE[:ID[#RELATION]], without naming a relation")
 	preconditionFlags(c, &mustMatch, &mustNotMatch)
 	flags.declare(c)
@@ -77,11 +79,28 @@ object both as resource and as subject, use delete-object.
 	return c
 }
 
+func countFlag(c *cobra.Command) {
+	c.Flags().Int64("count", 0, "delete only if exactly this many match")
+}
+
+func deleteByFilter(c *cobra.Command, a *cli.App, cl *cli.Client, flags *changeFlags, d *filterDelete) error {
+	d.changeRun = &changeRun{app: a, client: cl, flags: flags, name: "delete", done: "deleted", plansFirst: true}
+	if c.Flags().Changed("count") {
+		count, err := c.Flags().GetInt64("count")
+		if err != nil {
+			return err
+		}
+		d.count = &count
+	}
+	return d.run(c.Context(), d)
+}
+
 // filterDelete is bulk-delete.
 type filterDelete struct {
 	*changeRun
 	filter     filter
 	conditions []*v1.Precondition
+	asOpenFGA  bool // it is "openfga tuple delete", which has its own flags and output
 
 	matches      int64 // of the latest plan
 	result       deletedJSON
@@ -94,9 +113,13 @@ func (d *filterDelete) identity() (string, error) {
 
 func (d *filterDelete) plan(ctx context.Context) (*proposal, error) {
 	f := d.filter
-	p, err := planWrite(ctx, d.client, &pembav1.ProposedWrite{Deletes: spellings(f.RelationshipFilter, false), Preconditions: d.conditions}, "")
+	p, err := planWrite(ctx, d.client, d.flags.storeID, &pembav1.ProposedWrite{Deletes: spellings(f.RelationshipFilter, d.inStore()), Preconditions: d.conditions}, "")
 	if err == nil && p.count == 0 {
-		err = checkMatchable(ctx, d.client, "", "", f.RelationshipFilter, "@")
+		subjectPrefix := "@"
+		if d.asOpenFGA {
+			subjectPrefix = "--user "
+		}
+		err = checkMatchable(ctx, d.client, d.flags.storeID, "", f.RelationshipFilter, subjectPrefix)
 	}
 	if err != nil {
 		return nil, err
@@ -104,6 +127,10 @@ func (d *filterDelete) plan(ctx context.Context) (*proposal, error) {
 	if f.OptionalRelation == "" {
 		p.deletes = nil
 	}
+	if usersets := p.plan.RemainingUsersets; len(usersets) > 0 && !slices.Equal(usersets, d.result.RemainingUsersets) {
+		d.app.Note("note: the tuples of %s remain; `pemba relationship delete-object --store` deletes an object everywhere", strings.Join(usersets, " and "))
+	}
+	d.result.RemainingUsersets = p.plan.RemainingUsersets
 	d.matches = int64(p.count)
 	if p.count > 0 {
 		p.question = fmt.Sprintf("%s match %s", humanize.Count(p.count, "relationship"), f.text)
@@ -120,9 +147,9 @@ func (d *filterDelete) write(ctx context.Context, digest string, w *written) err
 	bar := d.app.Progress(d.matches, "deleting")
 	defer bar.Finish()
 	request := &v1.DeleteRelationshipsRequest{RelationshipFilter: f.RelationshipFilter, OptionalPreconditions: d.conditions}
-	call, cancel := context.WithCancel(withEncodedIDs(ctx, f.RelationshipFilter, false))
+	call, cancel := context.WithCancel(withEncodedIDs(ctx, f.RelationshipFilter, d.inStore()))
 	defer cancel()
-	stream, err := d.client.StartBulk(call, &pembav1.WriteBulkOptions{Delete: request, ExpectedDigest: digest})
+	stream, err := d.client.StartBulk(cli.InStore(call, d.flags.storeID), &pembav1.WriteBulkOptions{Delete: request, ExpectedDigest: digest})
 	if err != nil {
 		return err
 	}
@@ -136,12 +163,14 @@ func (d *filterDelete) write(ctx context.Context, digest string, w *written) err
 		w.addBulk(r)
 	})
 	bar.Finish()
-	d.result = deletedJSON{Revision: fmt.Sprint(done.Revision), Deleted: int64(done.Written), KeptBans: keptBansData(done.KeptBans)}
+	d.result.Revision = fmt.Sprint(done.Revision)
+	d.result.Deleted = int64(done.Written)
+	d.result.KeptBans = keptBansData(done.KeptBans)
 	d.transactions = done.Transactions
 	if err == nil {
 		return nil
 	}
-	d.app.NoteSuspension(ctx, d.client)
+	d.noteSuspension(ctx)
 	switch {
 	case cli.OutcomeUnknown(err):
 		return fmt.Errorf("stopped after at least %s; run the command again to continue: %w", humanize.Count(int(done.Written), "deletion"), err)
@@ -152,13 +181,17 @@ func (d *filterDelete) write(ctx context.Context, digest string, w *written) err
 }
 
 func (d *filterDelete) finish(ctx context.Context, w *written) error {
-	if err := printDeleted(d.app, d.result, w); err != nil || d.transactions == 0 {
+	print := printDeleted
+	if d.asOpenFGA {
+		print = printDeletedTuples
+	}
+	if err := print(d.app, d.result, w); err != nil || d.transactions == 0 {
 		return err
 	}
 	f := d.filter
-	return d.app.CheckChange(ctx, d.client, cli.Change{Large: d.transactions > 1, Writes: func(resourceType, relation string) bool {
+	return d.checkChange(ctx, d.transactions > 1, func(resourceType, relation string) bool {
 		return cmp.Or(f.ResourceType, resourceType) == resourceType && cmp.Or(f.OptionalRelation, relation) == relation
-	}})
+	})
 }
 
 // deletedJSON is what a bulk deletion answers with.
@@ -167,7 +200,8 @@ type deletedJSON struct {
 	Deleted  int64  `json:"deleted"`
 	Warning  string `json:"warning,omitempty"` // that it gives access
 
-	KeptBans *keptBansJSON `json:"kept_bans,omitempty"`
+	RemainingUsersets []string      `json:"remaining_usersets,omitempty"` // in a store
+	KeptBans          *keptBansJSON `json:"kept_bans,omitempty"`
 }
 
 func printDeleted(a *cli.App, d deletedJSON, w *written) error {
@@ -178,4 +212,10 @@ func printDeleted(a *cli.App, d deletedJSON, w *written) error {
 		Cells: []string{d.Revision, fmt.Sprint(d.Deleted)},
 		Value: d,
 	})
+}
+
+func printDeletedTuples(a *cli.App, d deletedJSON, w *written) error {
+	d.Warning = *w.gains
+	d.KeptBans.note(a)
+	return a.One([]string{"deleted"}, cli.Item{Text: "deleted " + humanize.Count(d.Deleted, "tuple"), Cells: []string{fmt.Sprint(d.Deleted)}, Value: d})
 }

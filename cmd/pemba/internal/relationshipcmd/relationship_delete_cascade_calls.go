@@ -44,11 +44,7 @@ func withCascadeRun(ctx context.Context, a *cli.App, flags *changeFlags, in stor
 			return err
 		}
 		flags.storeID = id
-		run := &changeRun{app: a, client: cl, flags: flags, name: "delete", done: "deleted", plansFirst: !flags.yes}
-		if id != "" {
-			run.undoFlags = "--store " + id
-		}
-		return do(run)
+		return do(&changeRun{app: a, client: cl, flags: flags, name: "delete", done: "deleted", plansFirst: !flags.yes})
 	})
 }
 

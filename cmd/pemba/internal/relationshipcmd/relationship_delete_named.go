@@ -48,7 +48,7 @@ func (n *namedDelete) write(ctx context.Context, _ string, w *written) error {
 		w.revisions = nil
 	} else if w.before == nil {
 		w.before = func(ctx context.Context) *proposal {
-			return planBefore(ctx, n.client, &pembav1.ProposedWrite{Updates: n.request.Updates, Atomic: true}, w.first())
+			return n.planBefore(ctx, &pembav1.ProposedWrite{Updates: n.request.Updates, Atomic: true}, w.first())
 		}
 	}
 	return nil
@@ -71,15 +71,22 @@ func noteDeleted(a *cli.App, deleted, named int) {
 }
 
 // deleteFromStdin tries one transaction first, because only the server knows its limit.
-func deleteFromStdin(ctx context.Context, a *cli.App, f *writeFlags, flags *changeFlags) error {
+func deleteFromStdin(ctx context.Context, a *cli.App, store storeFlag, f *writeFlags, flags *changeFlags) error {
 	in, err := saveInput(ctx, a, cli.StdinName)
 	if err != nil {
 		return err
 	}
 	defer in.close()
-	return a.WithClient(ctx, func(cl *cli.Client) error {
+	in.tuples = store != ""
+	return flags.withClient(ctx, a, store, func(cl *cli.Client) error {
+		stored := func() (*schema.Schema, error) {
+			if in.tuples {
+				return nil, errValidationFileInStore
+			}
+			return cl.Schema(ctx)
+		}
 		// A delete need not have the caveat that the schema requires, so the server validates it.
-		lines := in.relationships(func() (*schema.Schema, error) { return cl.Schema(ctx) }, func(engine.Relationship) error { return nil })
+		lines := in.relationships(stored, func(engine.Relationship) error { return nil })
 		run := &changeRun{app: a, client: cl, flags: flags, name: "delete", done: "deleted"}
 		conditional := len(f.mustMatch)+len(f.mustNotMatch) > 0
 		keys, err := firstKeys(lines, maxDryImport+1)
@@ -91,20 +98,24 @@ func deleteFromStdin(ctx context.Context, a *cli.App, f *writeFlags, flags *chan
 		case len(keys) > maxDryImport && (conditional || flags.reviewed()):
 			return cli.Refusedf("--dry-run, --confirm, --fail-on and preconditions accept at most %d relationships: split the input", maxDryImport)
 		case len(keys) > maxDryImport:
-			return run.run(ctx, &deleteInParts{changeRun: run, input: in, lines: lines})
+			d := &deleteInParts{changeRun: run, input: in, relations: map[relationName]bool{}}
+			d.updates = bulkUpdates(v1.RelationshipUpdate_OPERATION_DELETE, notingRelations(lines, d.relations))
+			return run.run(ctx, d)
 		}
-		request, err := f.request(v1.RelationshipUpdate_OPERATION_DELETE, keys)
+		request, err := f.request(v1.RelationshipUpdate_OPERATION_DELETE, keys, in.tuples)
 		if err != nil {
 			return err
 		}
 		err = sendWrite(ctx, a, cl, v1.RelationshipUpdate_OPERATION_DELETE, request, flags)
 		switch {
-		case !cli.TooManyUpdates(err) && !cli.TooLarge(err):
+		case in.tuples || (!cli.TooManyUpdates(err) && !cli.TooLarge(err)):
 			return err
 		case conditional:
 			return fmt.Errorf("a delete with preconditions must fit one transaction: %w", err)
 		}
-		return run.run(ctx, &deleteInParts{changeRun: run, input: in, lines: sound(keys), proposed: &pembav1.ProposedWrite{Updates: request.Updates, Import: &pembav1.ProposedImport{}}})
+		d := newDeleteInParts(run, request.Updates)
+		d.input = in
+		return run.run(ctx, d)
 	})
 }
 
@@ -126,38 +137,49 @@ func firstKeys(lines iter.Seq2[engine.Relationship, error], limit int) (keys []e
 	return keys, nil
 }
 
-// deleteInParts is a delete of named relationships that exceeds one transaction.
+// deleteInParts is a delete of named relationships that may exceed one transaction.
 type deleteInParts struct {
 	*changeRun
-	input    *savedInput
-	lines    iter.Seq2[engine.Relationship, error]
+	input    *savedInput // may be nil if there is a proposed write
+	updates  cli.Updates
 	proposed *pembav1.ProposedWrite // nil if the lines exceed one request
 
 	relations map[relationName]bool
 	result    *pembav1.WriteBulkResponse
 }
 
+func newDeleteInParts(run *changeRun, updates []*v1.RelationshipUpdate) *deleteInParts {
+	d := &deleteInParts{changeRun: run, updates: listedUpdates(updates), relations: map[relationName]bool{}}
+	d.proposed = &pembav1.ProposedWrite{Updates: updates, Import: &pembav1.ProposedImport{}}
+	for _, u := range updates {
+		d.relations[relationName{u.Relationship.Resource.ObjectType, u.Relationship.Relation}] = true
+	}
+	return d
+}
+
 func (d *deleteInParts) identity() (string, error) {
+	if d.input == nil {
+		return requestIdentity("delete", &v1.WriteRelationshipsRequest{Updates: d.proposed.Updates})
+	}
 	return inputIdentity("delete", d.input)
 }
 
 func (d *deleteInParts) plan(ctx context.Context) (*proposal, error) {
-	return planWrite(ctx, d.client, d.proposed, "")
+	return planWrite(ctx, d.client, d.flags.storeID, d.proposed, "")
 }
 
 func (d *deleteInParts) write(ctx context.Context, _ string, w *written) error {
 	const op = v1.RelationshipUpdate_OPERATION_DELETE
 	var stream *cli.BulkWrite
 	err := whileOverloaded(ctx, func() (err error) {
-		stream, err = d.client.StartBulk(ctx, &pembav1.WriteBulkOptions{Operation: op})
+		stream, err = d.client.StartBulk(cli.InStore(ctx, d.flags.storeID), &pembav1.WriteBulkOptions{Operation: op})
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("the delete exceeds one transaction: %w", err)
+		return fmt.Errorf("nothing was deleted: %w", err)
 	}
-	d.relations = map[relationName]bool{}
 	var bar *cli.Progress
-	d.result, err = stream.Run(bulkUpdates(op, notingRelations(d.lines, d.relations)), func(r *pembav1.WriteBulkResponse) {
+	d.result, err = stream.Run(d.updates, func(r *pembav1.WriteBulkResponse) {
 		if bar == nil {
 			bar = d.app.Progress(int64(r.Total), "deleting")
 		}
@@ -166,10 +188,13 @@ func (d *deleteInParts) write(ctx context.Context, _ string, w *written) error {
 	})
 	bar.Finish()
 	w.before = func(ctx context.Context) *proposal { return d.before(ctx, w) }
+	if err == nil && d.result.GetDeleted() == 0 { // there is nothing to undo
+		w.revisions = nil
+	}
 	if err == nil {
 		return nil
 	}
-	d.app.NoteSuspension(ctx, d.client)
+	d.noteSuspension(ctx)
 	if d.result.Transactions > 0 || cli.OutcomeUnknown(err) {
 		return fmt.Errorf("stopped after at least %s: %w (to continue, repeat the command)", humanize.Count(int(d.result.Transactions), "transaction"), err)
 	}
@@ -179,15 +204,15 @@ func (d *deleteInParts) write(ctx context.Context, _ string, w *written) error {
 // before describes a delete that is too large to propose by its relations.
 func (d *deleteInParts) before(ctx context.Context, w *written) *proposal {
 	if d.proposed != nil {
-		return planBefore(ctx, d.client, d.proposed, w.first())
+		return d.planBefore(ctx, d.proposed, w.first())
 	}
-	s, err := d.client.Schema(ctx)
+	rules, err := readRules(ctx, d.client, d.flags.storeID)
 	if err != nil || d.result.GetDeleted() == 0 {
 		return nil
 	}
 	p := &proposal{plan: &pembav1.ChangePlan{}, deletes: func() (*pembav1.CompareAccessRequest, error) { return nil, errTooLargeToCompare }}
-	for k := range (effect.Model{Schemas: []*schema.Schema{s}}).Excluding() {
-		p.plan.DeletesMayGrant = p.plan.DeletesMayGrant || d.relations[relationName{k.Type, k.Relation}]
+	for k := range (effect.Model{Schemas: []*schema.Schema{rules.schema}}).Excluding() {
+		p.plan.DeletesMayGrant = p.plan.DeletesMayGrant || rules.inStore || d.relations[relationName{k.Type, k.Relation}]
 	}
 	return p
 }
@@ -201,8 +226,5 @@ func (d *deleteInParts) finish(ctx context.Context, w *written) error {
 	if err := result.print(d.app); err != nil {
 		return err
 	}
-	return d.app.CheckChange(ctx, d.client, cli.Change{
-		Large:  d.result.Transactions > 1,
-		Writes: func(resourceType, relation string) bool { return d.relations[relationName{resourceType, relation}] },
-	})
+	return d.checkChange(ctx, d.result.Transactions > 1, func(resourceType, relation string) bool { return d.relations[relationName{resourceType, relation}] })
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/format/fgamodel"
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/relproto"
@@ -64,15 +65,16 @@ usersets. Without --cascade or --owns, the server's --max-import-relationships l
 			if c.Flags().Changed("cascade") || c.Flags().Changed("owns") {
 				return deleteCascade(c.Context(), a, &flags, in, args[0], links)
 			}
+			parse := engine.ParseObject
 			if in != "" {
-				return deleteStoreObject(c.Context(), a, &flags, in, args[0])
+				parse = fgamodel.ParseObject
 			}
-			o, err := engine.ParseObject(args[0])
+			o, err := parse(args[0])
 			if err != nil {
 				return cli.Usagef("%w", err)
 			}
 			ctx := c.Context()
-			return a.WithClient(ctx, func(cl *cli.Client) error {
+			return flags.withClient(ctx, a, in, func(cl *cli.Client) error {
 				run := &changeRun{app: a, client: cl, flags: &flags, name: "delete", done: "deleted", plansFirst: !flags.yes}
 				return run.run(ctx, &objectDelete{changeRun: run, object: o})
 			})
@@ -113,7 +115,7 @@ func (d *objectDelete) identity() (string, error) {
 }
 
 func (d *objectDelete) plan(ctx context.Context) (*proposal, error) {
-	p, err := planWrite(ctx, d.client, &pembav1.ProposedWrite{Atomic: true, Deletes: objectFilters(d.object.Type, d.object.ID)}, "", grpc.Header(&d.planHeader))
+	p, err := planWrite(ctx, d.client, d.flags.storeID, &pembav1.ProposedWrite{Atomic: true, Deletes: objectFilters(d.object.Type, d.object.ID)}, "", grpc.Header(&d.planHeader))
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +128,7 @@ func (d *objectDelete) plan(ctx context.Context) (*proposal, error) {
 }
 
 func (d *objectDelete) write(ctx context.Context, digest string, w *written) error {
-	r, err := d.client.Transactions.DeleteObject(ctx, &pembav1.DeleteObjectRequest{Object: relproto.Object(d.object), ExpectedDigest: digest})
+	r, err := d.client.Transactions.DeleteObject(cli.InStore(ctx, d.flags.storeID), &pembav1.DeleteObjectRequest{Object: relproto.Object(d.object), ExpectedDigest: digest})
 	if err != nil {
 		return err
 	}
@@ -142,7 +144,7 @@ func (d *objectDelete) write(ctx context.Context, digest string, w *written) err
 }
 
 func (d *objectDelete) finish(ctx context.Context, w *written) error {
-	if d.planHeader == nil { // only now, so that the search of the stores delays no revocation
+	if d.planHeader == nil && !d.inStore() { // only now, so that the search of the stores delays no revocation
 		_, _ = d.plan(cli.AllowingRemaining(ctx)) // the delete has succeeded, and only the note is lost
 	}
 	d.noteRemainingStores()

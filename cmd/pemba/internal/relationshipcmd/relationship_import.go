@@ -71,8 +71,7 @@ With --replace, the relationships that match a filter become equal to the file, 
 must match one. Only the difference is written, atomically if it fits one transaction. Deleting
 requires a "y" on a terminal, --confirm or --yes. From a pipe, --yes also needs --input-complete.
 
-With --store, ids follow OpenFGA's rules. Up to 1,000 tuples are one transaction; a larger import
-cannot change the condition of a stored tuple. A replacement is always one transaction.`, CreateBatch),
+With --store, ids follow OpenFGA's rules, and a replacement is always one transaction.`, CreateBatch),
 		Example: "  pemba relationship import relationships.txt\n  pemba relationship import big.ndjson --create --resume\n" +
 			"  pemba relationship import groups.txt --replace group#member",
 		Args: cli.ExactArgs(1, "FILE or -"),
@@ -89,17 +88,14 @@ cannot change the condition of a stored tuple. A replacement is always one trans
 			if f.resume && !f.Create {
 				a.Note("--resume has no effect without --create: every relationship is written again")
 			}
-			if in != "" {
-				return importIntoStore(c.Context(), a, in, args[0], f, replace)
-			}
 			if len(replace.filters) > 0 {
-				return replaceFrom(c.Context(), a, args[0], f, replace)
+				return replaceFrom(c.Context(), a, in, args[0], &f, replace)
 			}
 			f.warnings = &doubtWarnings{app: a}
 			if !f.asIs {
-				return inspectAndImport(c.Context(), a, args[0], f)
+				return inspectAndImport(c.Context(), a, in, args[0], &f)
 			}
-			return a.WithClient(c.Context(), func(cl *cli.Client) error {
+			return f.change.withClient(c.Context(), a, in, func(cl *cli.Client) error {
 				return importFrom(c.Context(), a, cl, args[0], f)
 			})
 		},
@@ -118,7 +114,7 @@ cannot change the condition of a stored tuple. A replacement is always one trans
 	return c
 }
 
-func inspectAndImport(ctx context.Context, a *cli.App, name string, f ImportFlags) error {
+func inspectAndImport(ctx context.Context, a *cli.App, store storeFlag, name string, f *ImportFlags) error {
 	in, err := saveInput(ctx, a, name)
 	if err != nil {
 		return fmt.Errorf("nothing was written: %w", err)
@@ -126,16 +122,17 @@ func inspectAndImport(ctx context.Context, a *cli.App, name string, f ImportFlag
 	defer in.close()
 	f.inspected = in
 	f.warnings = in.warnings // both passes find the same
-	return a.WithClient(ctx, func(cl *cli.Client) error {
-		s, err := storedSchema(ctx, cl)
+	in.tuples = store != ""
+	return f.change.withClient(ctx, a, store, func(cl *cli.Client) error {
+		rules, err := readRules(ctx, cl, f.change.storeID)
 		if err != nil {
 			return err
 		}
-		err = in.inspect(ctx, s, func(r engine.Relationship) error { return engine.Validate(s, r) })
+		err = in.inspect(ctx, rules.schema, rules.check)
 		if err != nil {
 			return fmt.Errorf("nothing was written: %w", err)
 		}
-		return importFrom(ctx, a, cl, name, f)
+		return importFrom(ctx, a, cl, name, *f)
 	})
 }
 
@@ -162,17 +159,23 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 		return err
 	}
 	defer func() { _ = in.Close() }() // it was only read
-	s, err := storedSchema(ctx, cl)
+	rules, err := readRules(ctx, cl, f.change.storeID)
 	if err != nil {
 		return err
 	}
 	bar := a.ByteProgress(size, "importing")
 	sum := sha256.New()
 	text := bufio.NewReaderSize(textfile.NewReader(&countedReader{Reader: io.TeeReader(in, sum), bar: bar}), cli.MaxLine)
-	source := &source{in: text, check: func(r engine.Relationship) error { return engine.Validate(s, r) }, warnings: f.warnings, bar: bar}
+	source := &source{in: text, check: rules.check, tuples: rules.inStore, warnings: f.warnings, bar: bar}
 	relationships := source.relationships()
 	if cli.StartsValidation(text) {
-		found, err := cli.UntilDone(ctx, func() ([]engine.Relationship, error) { return a.RelationshipsOf(name, text, s) })
+		found, err := cli.UntilDone(ctx, func() ([]engine.Relationship, error) {
+			s, err := rules.forValidationFile()
+			if err != nil {
+				return nil, err
+			}
+			return a.RelationshipsOf(name, text, s)
+		})
 		if err == nil && !f.asIs {
 			err = refuseRoundedIDs(found...)
 		}
@@ -250,7 +253,7 @@ func (m *fileImport) plan(ctx context.Context) (*proposal, error) {
 		return nil, err
 	}
 	options := &pembav1.ProposedImport{BatchSize: uint32(min(f.batch, 1<<30)), SkipIdentical: f.Create && f.resume}
-	p, err := planWrite(ctx, m.client, &pembav1.ProposedWrite{Updates: updates, Import: options}, "")
+	p, err := planWrite(ctx, m.client, m.flags.storeID, &pembav1.ProposedWrite{Updates: updates, Import: options}, "")
 	if err != nil {
 		return nil, explainTooLarge(err)
 	}
@@ -276,7 +279,7 @@ func (m *fileImport) write(ctx context.Context, _ string, w *written) error {
 	if err == nil && m.source.lines == 0 {
 		return cli.Refusedf("%s is empty: no relationships to import", cli.DisplayName(m.name))
 	}
-	rereads := m.isFile && !f.change.reviewed() && f.streamErr == nil
+	rereads := m.isFile && !f.change.reviewed() && f.streamErr == nil && !m.inStore()
 	if (cli.TooLarge(err) || cli.StreamReset(err)) && rereads && (!f.Create || done.Transactions == 0) {
 		m.streamErr = err
 		w.revisions = nil // their undo would revert only the beginning of the import
@@ -289,7 +292,7 @@ func (m *fileImport) write(ctx context.Context, _ string, w *written) error {
 	if m.isFile && (cli.OutcomeUnknown(err) || done.Transactions > 0) {
 		m.identifyFile(ctx)
 	}
-	m.app.NoteSuspension(ctx, m.client)
+	m.noteSuspension(ctx)
 	switch {
 	case cli.OutcomeUnknown(err), cli.StreamReset(f.streamErr):
 		return fmt.Errorf("stopped after at least %s: %w (%s)", humanize.Count(int(done.Written), "relationship"), err, f.continuation())
@@ -326,10 +329,8 @@ func (m *fileImport) finish(ctx context.Context, _ *written) error {
 	if m.unseen.unchanged {
 		m.app.Note(noEffectNote)
 	}
-	return m.app.CheckChange(ctx, m.client, cli.Change{
-		Large:  m.options.resume || done.Transactions > 1 || m.source.lines > int64(cmp.Or(m.options.batch, CreateBatch)),
-		Writes: func(resourceType, relation string) bool { return m.relations[relationName{resourceType, relation}] },
-	})
+	large := m.options.resume || done.Transactions > 1 || m.source.lines > int64(cmp.Or(m.options.batch, CreateBatch))
+	return m.checkChange(ctx, large, func(resourceType, relation string) bool { return m.relations[relationName{resourceType, relation}] })
 }
 
 type relationName struct{ resourceType, relation string }
@@ -363,9 +364,6 @@ func (f *ImportFlags) continuation() string {
 
 const noEffectNote = "note: this import changed nothing; its relationships were already stored"
 
-// uncountedTransactions is importedJSON.Transactions if the server does not report them.
-const uncountedTransactions = -1
-
 // importedJSON is what an import answers with.
 type importedJSON struct {
 	Revision      string `json:"revision"` // has all that was imported
@@ -379,9 +377,7 @@ type importedJSON struct {
 
 func printImported(a *cli.App, done importedJSON) error {
 	text := fmt.Sprintf("revision %s: %s imported", done.Revision, humanize.Count(int(done.Relationships), "relationship"))
-	if done.Transactions != uncountedTransactions {
-		text += " in " + humanize.Count(done.Transactions, "transaction")
-	}
+	text += " in " + humanize.Count(done.Transactions, "transaction")
 	if done.Unchanged > 0 {
 		text += fmt.Sprintf(", %d already stored", done.Unchanged)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
@@ -17,7 +18,6 @@ import (
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/store"
-	"github.com/pemba-authz/pemba/schema"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
@@ -54,13 +54,18 @@ const replacementName = "replacement"
 // replacement is import --replace.
 type replacement struct {
 	*changeRun
-	schema      *schema.Schema
+	flag        string // that has the filters
+	rules       *inputRules
 	input       *savedInput
 	options     *pembav1.ReplaceOptions
 	filters     []store.Filter // with both spellings of an id prefix
 	failOnDrift bool
 	asIs        bool
 	mayBeCut    bool // the input is a pipe that nobody vouches for, so --yes confirms no delete
+
+	// These are only for "openfga tuple replace".
+	tuples     []engine.Relationship // the input, which it has read itself
+	everywhere []engine.Object       // each has two of the last filters
 
 	listed       []*v1.RelationshipUpdate // by the latest call
 	unconfirmed  *pembav1.ReplaceResponse // the plan that the latest write did not carry out
@@ -69,40 +74,66 @@ type replacement struct {
 	barIsWriting bool
 }
 
-func replaceFrom(ctx context.Context, a *cli.App, name string, f ImportFlags, flags replaceFlags) (err error) {
+// newReplacement parses the filters of a flag.
+func newReplacement(a *cli.App, flag string, inStore bool, f *ImportFlags, flags replaceFlags) (*replacement, error) {
 	run := &changeRun{app: a, flags: &f.change, name: replacementName, done: "written"}
-	mayBeCut := !flags.inputComplete && isPipe(a, name)
-	r := &replacement{changeRun: run, asIs: f.asIs, mayBeCut: mayBeCut, failOnDrift: flags.failOnDrift, options: &pembav1.ReplaceOptions{
-		AllowEmpty: flags.allowEmpty, AllowDeletes: f.change.yes && !mayBeCut, BatchSize: uint32(min(f.batch, 1<<30)), ListLimit: maxDryImport + 1,
-		ListDeletes: true,
+	r := &replacement{changeRun: run, flag: flag, asIs: f.asIs, failOnDrift: flags.failOnDrift, options: &pembav1.ReplaceOptions{
+		AllowEmpty: flags.allowEmpty, BatchSize: uint32(min(f.batch, 1<<30)), ListLimit: maxDryImport + 1, ListDeletes: true,
 	}}
 	for _, text := range flags.filters {
-		parsed, err := parseFilter(text)
+		parsed, err := parseReplaceFilter(text, inStore)
 		if err := cmp.Or(err, checkPrefix(text)); err != nil {
-			return fmt.Errorf("--replace %w", err)
+			return nil, fmt.Errorf("%s %w", flag, err)
 		}
-		r.options.Filters = append(r.options.Filters, parsed.RelationshipFilter)
-		for _, spelling := range spellings(parsed.RelationshipFilter, false) {
+		r.options.Filters = append(r.options.Filters, parsed)
+		for _, spelling := range spellings(parsed, inStore) {
 			r.filters = append(r.filters, matcherOf(spelling))
 		}
 	}
+	return r, nil
+}
+
+// parseReplaceFilter follows OpenFGA's Read in a store, where team:ops does not select team:ops#member.
+func parseReplaceFilter(text string, inStore bool) (*v1.RelationshipFilter, error) {
+	if !inStore || text == "" {
+		parsed, err := parseFilter(text)
+		return parsed.RelationshipFilter, err
+	}
+	f, err := parseTupleFilter(text)
+	if user := f.GetOptionalSubjectFilter(); user.GetOptionalSubjectId() != "" && user.OptionalRelation == nil {
+		user.OptionalRelation = &v1.SubjectFilter_RelationFilter{}
+	}
+	return f, err
+}
+
+func replaceFrom(ctx context.Context, a *cli.App, in storeFlag, name string, f *ImportFlags, flags replaceFlags) error {
+	r, err := newReplacement(a, "--replace", in != "", f, flags)
+	if err != nil {
+		return err
+	}
+	r.mayBeCut = !flags.inputComplete && isPipe(a, name)
 	r.input, err = saveInput(ctx, a, name)
 	if err != nil {
 		return err
 	}
 	defer r.input.close()
-	return a.WithClient(ctx, func(cl *cli.Client) error {
-		r.client = cl
-		if err := r.readSchema(ctx); err != nil {
-			return err
+	r.input.tuples = in != ""
+	ctx = cli.AllowingGain(ctx) // even an empty file says what is to be, including its bans
+	return f.change.withClient(ctx, a, in, func(cl *cli.Client) error { return r.replace(ctx, cl) })
+}
+
+func (r *replacement) replace(ctx context.Context, cl *cli.Client) error {
+	r.client = cl
+	r.options.AllowDeletes = r.flags.yes && !r.mayBeCut
+	if err := r.readRules(ctx); err != nil {
+		return err
+	}
+	if !r.asIs && r.tuples == nil {
+		if err := r.input.inspect(ctx, r.rules.schema, r.checkValid); err != nil {
+			return fmt.Errorf("nothing was written: %w", err)
 		}
-		if !f.asIs {
-			if err := r.input.inspect(ctx, r.schema, r.checkValid); err != nil {
-				return fmt.Errorf("nothing was written: %w", err)
-			}
-		}
-		return run.run(ctx, r)
-	})
+	}
+	return r.run(ctx, r)
 }
 
 // matcherOf lets the command name the line that no filter matches, which the server cannot.
@@ -117,13 +148,21 @@ func matcherOf(f *v1.RelationshipFilter) store.Filter {
 	return m
 }
 
-func (r *replacement) readSchema(ctx context.Context) (err error) {
-	for _, f := range r.options.Filters {
-		if err := checkMatchable(ctx, r.client, "", "", f, "@"); err != nil {
-			return fmt.Errorf("--replace: %w", err)
+func (r *replacement) readRules(ctx context.Context) (err error) {
+	named := r.options.Filters[:len(r.options.Filters)-2*len(r.everywhere)]
+	for _, f := range named {
+		if err := checkMatchable(ctx, r.client, r.flags.storeID, "", f, "@"); err != nil {
+			return fmt.Errorf("%s: %w", r.flag, err)
 		}
 	}
-	r.schema, err = storedSchema(ctx, r.client)
+	for _, o := range r.everywhere { // a type may be only an object, or only a user
+		filters := objectFilters(o.Type, o.ID)
+		asObject := checkMatchable(ctx, r.client, r.flags.storeID, "", filters[0], "@")
+		if asObject != nil && checkMatchable(ctx, r.client, r.flags.storeID, "", filters[1], "@") != nil {
+			return fmt.Errorf("--everywhere: %w", asObject)
+		}
+	}
+	r.rules, err = readRules(ctx, r.client, r.flags.storeID)
 	return err
 }
 
@@ -136,14 +175,18 @@ func (r *replacement) check(line engine.Relationship) error {
 
 func (r *replacement) checkValid(line engine.Relationship) error {
 	if !slices.ContainsFunc(r.filters, func(f store.Filter) bool { return f.Matches(&line) }) {
-		return fmt.Errorf("%s matches no filter of --replace: remove it, or add a filter for it", line.Key())
+		return fmt.Errorf("%s matches no filter of %s: remove it, or add a filter for it", line.Key(), r.flag)
 	}
-	return engine.Validate(r.schema, line)
+	return r.rules.check(line)
 }
 
 func (r *replacement) relationships(yield func(engine.Relationship, error) bool) {
 	empty := true
-	for line, err := range r.input.relationships(func() (*schema.Schema, error) { return r.schema, nil }, r.check) {
+	lines := r.input.relationships(r.rules.forValidationFile, r.check)
+	if r.tuples != nil {
+		lines = sound(r.tuples)
+	}
+	for line, err := range lines {
 		empty = false
 		if !yield(line, err) {
 			return
@@ -169,7 +212,7 @@ func (r *replacement) call(ctx context.Context, w *written) (last *pembav1.Repla
 	ctx = metadata.AppendToOutgoingContext(ctx, headers.EncodedIDs, "true")
 	err = whileOverloaded(ctx, func() (err error) {
 		r.listed = nil
-		last, err = r.client.Replace(ctx, cli.ReplaceCall{Options: r.options, DryRun: w == nil, Input: r.relationships, Response: observe})
+		last, err = r.client.Replace(cli.InStore(ctx, r.flags.storeID), cli.ReplaceCall{Options: r.options, DryRun: w == nil, Input: r.relationships, Response: observe})
 		r.bar.Finish()
 		r.bar = nil
 		r.barIsWriting = false
@@ -234,6 +277,10 @@ func (r *replacement) plan(ctx context.Context) (*proposal, error) {
 }
 
 func (r *replacement) propose(m *pembav1.ReplaceResponse) *proposal {
+	if usersets := m.Plan.GetRemainingUsersets(); len(usersets) > 0 && !slices.Equal(usersets, r.result.RemainingUsersets) {
+		r.app.Note("note: the tuples of %s remain; a filter selects a userset only by naming it", strings.Join(usersets, ", "))
+	}
+	r.result.RemainingUsersets = m.Plan.GetRemainingUsersets()
 	listed := r.listed
 	p := &proposal{plan: m.Plan}
 	if n := p.plan.Deleted; n > 0 {
@@ -291,8 +338,11 @@ func (r *replacement) compared(p *pembav1.ChangePlan, updates []*v1.Relationship
 func (r *replacement) write(ctx context.Context, digest string, w *written) error {
 	r.options.ExpectedDigest = digest
 	last, err := r.call(ctx, w)
+	if cli.Incomplete(err) {
+		return err
+	}
 	if err != nil {
-		r.app.NoteSuspension(ctx, r.client)
+		r.noteSuspension(ctx)
 		if r.result.Transactions > 0 || (last != nil && (cli.OutcomeUnknown(err) || errors.Is(err, io.ErrUnexpectedEOF))) {
 			return fmt.Errorf("stopped after at least %s: %w (to continue, repeat the command)", humanize.Count(r.result.Transactions, "transaction"), err)
 		}
@@ -300,27 +350,29 @@ func (r *replacement) write(ctx context.Context, digest string, w *written) erro
 	}
 	if last.NeedsConfirmation {
 		if r.result.Transactions > 0 { // a concurrent write has added the deletes halfway
-			r.app.NoteSuspension(ctx, r.client)
+			r.noteSuspension(ctx)
 		}
 		r.unconfirmed = last
 		return errUnconfirmed
 	}
 	r.result.Token = last.Token.GetToken()
 	r.result.Unchanged = last.Unchanged
+	r.result.KeptBans = keptBansData(last.Plan.GetKeptBans())
 	return nil
 }
 
 func (r *replacement) finish(ctx context.Context, w *written) error {
 	r.result.Revision = r.client.Number(ctx, r.result.Token)
 	r.result.Warning = *w.gains
+	r.result.KeptBans.note(r.app)
 	if err := r.result.print(r.app); err != nil {
 		return err
 	}
-	return r.app.CheckChange(ctx, r.client, cli.Change{Large: r.result.Transactions > 1, Writes: func(resourceType, relation string) bool {
+	return r.checkChange(ctx, r.result.Transactions > 1, func(resourceType, relation string) bool {
 		return slices.ContainsFunc(r.filters, func(f store.Filter) bool {
 			return cmp.Or(f.ResourceType, resourceType) == resourceType && cmp.Or(f.Relation, relation) == relation
 		})
-	}})
+	})
 }
 
 // replacedJSON is the result of a replacement.

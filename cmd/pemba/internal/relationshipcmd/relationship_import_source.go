@@ -40,6 +40,9 @@ func (s *source) relationships() iter.Seq2[engine.Relationship, error] {
 				l.Text = strings.TrimSuffix(l.Text, ",")
 			}
 			r, err := parser.parse(l.Text)
+			if err == nil && s.tuples {
+				r, err = asStored(r)
+			}
 			if err == nil {
 				err = s.check(r)
 			}

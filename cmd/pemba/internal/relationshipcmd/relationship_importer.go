@@ -25,7 +25,7 @@ func Import(ctx context.Context, a *cli.App, cl *cli.Client, f ImportFlags, in i
 	done := &pembav1.WriteBulkResponse{}
 	if err == nil {
 		err = whileOverloaded(ctx, func() (err error) {
-			w, err = cl.StartBulk(ctx, o)
+			w, err = cl.StartBulk(cli.InStore(ctx, f.change.storeID), o)
 			return err
 		})
 	}
@@ -53,6 +53,16 @@ func Import(ctx context.Context, a *cli.App, cl *cli.Client, f ImportFlags, in i
 			bar.Set(int64(r.Written+r.Unchanged), int64(r.Total))
 		}
 	})
+}
+
+func listedUpdates(all []*v1.RelationshipUpdate) cli.Updates {
+	return func(yield func(*v1.RelationshipUpdate, error) bool) {
+		for _, u := range all {
+			if !yield(u, nil) {
+				return
+			}
+		}
+	}
 }
 
 func bulkUpdates(op v1.RelationshipUpdate_Operation, in iter.Seq2[engine.Relationship, error]) cli.Updates {

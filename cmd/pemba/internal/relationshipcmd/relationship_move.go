@@ -72,7 +72,7 @@ func (f *moveFlags) run(ctx context.Context, a *cli.App, cl *cli.Client, m store
 		return err
 	}
 	request.OptionalSchemaSeen = &v1.ZedToken{Token: stored.Written}
-	run := &changeRun{app: a, client: cl, flags: &f.change, name: "move", done: "moved", plansFirst: true, undoFlags: noUndo}
+	run := &changeRun{app: a, client: cl, flags: &f.change, name: "move", done: "moved", plansFirst: true, noUndo: true}
 	bound := f.change.digest != "" || (f.change.guarded() && mayChangeAccess(stored.Text, m))
 	op := &relationMove{changeRun: run, move: m, force: f.force, bound: bound, resumes: suspendedBy(m, stored), request: request}
 	err = run.run(ctx, op)
@@ -116,7 +116,7 @@ func (m *relationMove) plan(ctx context.Context) (p *proposal, err error) {
 	write := &pembav1.ProposedWrite{Moves: []*pembav1.ProposedMove{ProposedMove(m.move)}}
 	p = &proposal{access: func() (*pembav1.CompareAccessRequest, error) { return comparedWrite(nil, write), nil }}
 	if m.flags.reviewed() { // otherwise it moves whatever there is, so counting would be wasted
-		if p, err = planWrite(ctx, m.client, write, ""); err != nil {
+		if p, err = planWrite(ctx, m.client, "", write, ""); err != nil {
 			return nil, err
 		}
 	}

@@ -39,7 +39,7 @@ func (c *singleMoveConn) Invoke(ctx context.Context, method string, in, out any,
 
 func planOfMove(t *testing.T, cl *cli.Client, m store.Move) *pembav1.ChangePlan {
 	t.Helper()
-	p, err := planWrite(t.Context(), cl, &pembav1.ProposedWrite{Moves: []*pembav1.ProposedMove{ProposedMove(m)}}, "")
+	p, err := planWrite(t.Context(), cl, "", &pembav1.ProposedWrite{Moves: []*pembav1.ProposedMove{ProposedMove(m)}}, "")
 	if err != nil {
 		t.Fatal(err)
 	}

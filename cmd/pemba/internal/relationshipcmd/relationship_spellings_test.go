@@ -63,9 +63,10 @@ func TestPrefixWithoutHeader(t *testing.T) {
 	acme := tenant("acme")
 	undo := &undoRun{changeRun: quietRun(cl, changeFlags{yes: true})}
 	undo.selection.Filter = acme.RelationshipFilter
+	_, changesErr := (&changeList{client: cl}).page(t.Context(), &pembav1.ListChangesRequest{Filter: acme.RelationshipFilter})
 	for name, err := range map[string]error{
 		"bulk-delete": bulkDelete(t, quietRun(cl, changeFlags{yes: true}), acme),
-		"changes":     listChanges(t.Context(), a, cl, &pembav1.ListChangesRequest{Filter: acme.RelationshipFilter}, 0),
+		"changes":     changesErr,
 		"undo":        undo.start(t.Context(), cl, []string{written}),
 	} {
 		if err == nil || !strings.Contains(err.Error(), "proxies") {

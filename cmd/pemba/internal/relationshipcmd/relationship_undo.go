@@ -99,9 +99,6 @@ func (u *undoRun) start(ctx context.Context, cl *cli.Client, args []string) (err
 		return err
 	}
 	u.flags.storeID = u.storeID
-	if u.storeID != "" {
-		u.undoFlags = "--store " + u.storeID
-	}
 	return u.run(withEncodedIDs(ctx, u.selection.Filter, u.storeID != ""), u)
 }
 

@@ -85,7 +85,7 @@ func (u *undoRun) command(s *pembav1.UndoSelection) string {
 	}
 	words.add(s.IncludeLeavers, "--include-leavers")
 	words.add(s.Force, "--force")
-	words.add(u.undoFlags != "", u.undoFlags)
+	words.add(u.storeID != "", "--store "+u.storeID)
 	return strings.Join(append(words, u.app.TargetFlags()), " ")
 }
 

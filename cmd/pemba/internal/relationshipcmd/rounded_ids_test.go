@@ -27,7 +27,11 @@ func TestRoundedIDsInTupleFiles(t *testing.T) {
 			if err := os.WriteFile(path, []byte(strings.Replace(text, "ID", id, 1)), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			_, err := readDesiredTuples(path, false)
+			r := &replacement{changeRun: &changeRun{app: &cli.App{}}}
+			err := r.readTupleFile(t.Context(), path)
+			if err == nil {
+				r.input.close()
+			}
 			if (err != nil) != rounded || (rounded && !strings.Contains(err.Error(), roundedRefusal)) {
 				t.Errorf("%s in %s: %v", id, name, err)
 			}

@@ -73,6 +73,18 @@ func keyOfRelationship(r engine.Relationship) (*fga.TupleKey, error) {
 	return key, err
 }
 
+// asStored gives the numbers in a tuple's context the form that OpenFGA's own tools send.
+func asStored(r engine.Relationship) (engine.Relationship, error) {
+	if r.Trait == nil || len(r.Trait.Context) == 0 {
+		return r, nil
+	}
+	key, err := keyOfRelationship(r)
+	if err != nil {
+		return r, err
+	}
+	return relationshipOfKey(key)
+}
+
 func relationshipOfKey(key *fga.TupleKey) (engine.Relationship, error) {
 	r, err := fgamodel.JoinTuple(key.GetObject(), key.GetRelation(), key.GetUser())
 	if c := key.GetCondition(); c != nil {
