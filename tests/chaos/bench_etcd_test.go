@@ -69,17 +69,17 @@ func compareWithEtcd(b *testing.B, nodes int, sides [2]contender) {
 		return c.read(ctx, (node+1)%nodes)
 	})
 
-	must(b, wait(b.Context(), 3*time.Second))
+	must(b, wait(b.Context(), 20*time.Second)) // for the background work that the writes have caused
 	pembaBefore := processorTimeOf(b, sides[0].pids)
 	etcdBefore := processorTimeOf(b, sides[1].pids)
-	must(b, wait(b.Context(), 10*time.Second))
+	must(b, wait(b.Context(), 30*time.Second))
 	pembaIdle := processorTimeOf(b, sides[0].pids) - pembaBefore
 	etcdIdle := processorTimeOf(b, sides[1].pids) - etcdBefore
 	b.ReportMetric(pembaIdle.Seconds()/etcdIdle.Seconds(), "idle-cpu")
 }
 
 func pembaContender(b *testing.B, nodes int) contender {
-	c := benchCluster(b, nodes, nodes, true)
+	c := benchCluster(b, setting{nodes: nodes, plain: true, direct: true})
 	return contender{
 		write: func(ctx context.Context, node int) error { return c.touch(ctx, node, rand.Int()) },
 		read: func(ctx context.Context, node int) error {

@@ -82,7 +82,7 @@ func must(b *testing.B, err error) {
 }
 
 func (f nodeFault) measure(b *testing.B, offset int) {
-	c := benchCluster(b, 3, 3, false)
+	c := benchCluster(b, setting{nodes: 3})
 	must(b, c.versionedWithin(b.Context(), lastRelease.version, lastRelease.version+1))
 	leader, err := c.leader(b.Context())
 	must(b, err)

@@ -30,9 +30,9 @@ const (
 )
 
 // benchCluster starts a cluster with a schema.
-func benchCluster(b *testing.B, nodes, founded int, plain bool) *cluster {
+func benchCluster(b *testing.B, s setting) *cluster {
 	b.Helper()
-	c := newCluster(b, setting{nodes: nodes, founded: founded, plain: plain})
+	c := newCluster(b, s)
 	if _, err := c.clients[0].WriteSchema(b.Context(), &v1.WriteSchemaRequest{Schema: schemaOf("first", 0)}); err != nil {
 		b.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func benchCluster(b *testing.B, nodes, founded int, plain bool) *cluster {
 // filledCluster starts a cluster with the default timers and some relationships.
 func filledCluster(b *testing.B, nodes int) *cluster {
 	b.Helper()
-	c := benchCluster(b, nodes, nodes, true)
+	c := benchCluster(b, setting{nodes: nodes, plain: true, direct: true})
 	c.fill(b, benchStored**scale)
 	return c
 }
@@ -255,7 +255,7 @@ func (c *cluster) reportMemory(b *testing.B) {
 // serve again after a clean end, and how long a new node takes to have them all.
 func BenchmarkInstall(b *testing.B) {
 	for b.Loop() {
-		c := benchCluster(b, 2, 1, false) // with a log that is cut: a new node gets the state
+		c := benchCluster(b, setting{nodes: 2, founded: 1, direct: true}) // with a log that is cut: a new node gets the state
 		last := c.fill(b, *benchSize**scale)
 		ctx, cancel := context.WithTimeout(b.Context(), 30*time.Minute)
 		if err := c.nodes[0].stop(ctx); err != nil {

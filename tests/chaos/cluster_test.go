@@ -48,6 +48,7 @@ type setting struct {
 	founded int           // how many of the nodes found the cluster; 0: all
 	stale   time.Duration // --max-staleness; 0: what the program has
 
+	direct    bool // no proxy is between the nodes, and their metrics are read only on request
 	slowDisks bool // the syncs of each node can be delayed
 	uneven    bool // see unevenApply
 	replicas  int  // how many of the last nodes are read replicas, which start after the founders
@@ -162,9 +163,13 @@ func (c *cluster) add(t testing.TB, program, host string) {
 		n.disk = &slowDisk{}
 	}
 	n.logPath = n.dir + ".log"
-	var err error
-	if n.door, err = c.links.add(i, n.raft()); err != nil {
-		t.Fatal(err)
+	n.door = n.raft()
+	if !c.setting.direct {
+		var err error
+		n.door, err = c.links.add(i, n.raft())
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 	if err := os.Mkdir(n.dir, 0o700); err != nil {
 		t.Fatal(err)

@@ -36,6 +36,9 @@ type leadership struct {
 func watchGauges(t testing.TB, c *cluster) *gauges {
 	client := &http.Client{Timeout: time.Second, Transport: &http.Transport{DisableCompression: true}}
 	g := &gauges{client: client, leaders: map[leadership]bool{}, received: map[int]float64{}, deepBytes: map[int]float64{}, deepened: map[int]int{}}
+	if c.setting.direct {
+		return g
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	for i := range c.nodes {
 		g.running.Go(func() {
