@@ -70,8 +70,10 @@ func written(t *testing.T, write func(Output, Stamp) error) *View {
 	return b.View()
 }
 
-func built(t *testing.T, m model) *View {
-	return written(t, func(out Output, at Stamp) error { return Build(out, at, m.scan) })
+func built(t *testing.T, m model) *View { return builtWithin(t, m.scan, 1<<30) }
+
+func builtWithin(t *testing.T, scan Scan, memory int64) *View {
+	return written(t, func(out Output, at Stamp) error { return Build(out, at, scan, memory) })
 }
 
 func merged(t *testing.T, v *View) *View {
@@ -221,6 +223,7 @@ func (t trial) run() (last *View) {
 			}
 			keep(both[0], m)
 			keep(both[1], m)
+			t.compareRows(both[1].base, builtWithin(t.T, m.scan, 0).base)
 			v = both[t.IntN(2)]
 		}
 	}

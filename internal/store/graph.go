@@ -1,11 +1,13 @@
 package store
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"iter"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
@@ -152,31 +154,46 @@ func (v view) checkedGraphScan(pause func(bytes int) error) graph.Scan {
 
 // yieldIndex yields the relationships of an index, and adds them to sum unless that is nil.
 func (v view) yieldIndex(d graph.Direction, sum *contents, pause func(bytes int) error, yield func(*graph.Change, error) bool) error {
+	var c graph.Change
 	table := tableForward
-	split := splitForward
+	parts := [...]*string{&c.Type, &c.Resource, &c.Relation, &c.SubjectType, &c.SubjectRelation, &c.Subject}
 	if d == graph.Up {
 		table = tableReverse
-		split = splitReverse
+		parts = [...]*string{&c.SubjectType, &c.Subject, &c.SubjectRelation, &c.Type, &c.Relation, &c.Resource}
 	}
-	var batch []graph.Change
+	// The keys of a stretch become one string, which saves an allocation for each. All their parts
+	// end with a separator.
+	var keys []byte
+	var traits []graph.Trait
 	collect := func(key, value []byte, mark byte) error {
-		relationship, err := split(key)
-		if err == nil && sum != nil {
-			err = sum.add(key, value, mark)
+		if bytes.Count(key, []byte{separator}) != len(parts)-1 {
+			return errKey
 		}
-		batch = append(batch, graphChange(&relationship, value, false))
-		return err
+		keys = append(append(keys, key[1:]...), separator)
+		traits = append(traits, graph.Trait(traitOf(value)))
+		if sum == nil {
+			return nil
+		}
+		return sum.add(key, value, mark)
 	}
 	return v.scanTable(table, collect, func(bytes int) error {
 		if err := pause(bytes); err != nil {
 			return err
 		}
-		for i := range batch {
-			if !yield(&batch[i], nil) {
+		rest := string(keys)
+		for _, trait := range traits {
+			for _, part := range parts {
+				end := strings.IndexByte(rest, separator)
+				*part = rest[:end]
+				rest = rest[end+1:]
+			}
+			c.Trait = trait
+			if !yield(&c, nil) {
 				return errStopped
 			}
 		}
-		batch = batch[:0]
+		keys = keys[:0]
+		traits = traits[:0]
 		return nil
 	})
 }

@@ -272,7 +272,8 @@ func (x *Index) nextBase(ctx context.Context, cancel context.CancelCauseFunc, st
 		stored.remove()
 	}
 	x.builds.Add(1)
-	return create(func(out graph.Output) error { return graph.Build(out, at, scan) })
+	memory := x.config.Budget / 4 // there is no delta, and the backlog may take half
+	return create(func(out graph.Output) error { return graph.Build(out, at, scan, memory) })
 }
 
 // read runs a function that reads a base, and discards the base if it proves damaged.
