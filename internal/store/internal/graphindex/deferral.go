@@ -14,6 +14,34 @@ var errDeferred = errors.New("the graph was not read during a large import, and 
 // importPause is the time without large writes after which an import has probably ended.
 const importPause = 2 * time.Second
 
+// A base below these sizes is never deferred. A node that has served reads within servicePeriod will
+// probably get more, however few they are, so it keeps its graph as long as merges are quick.
+const (
+	minDeferredIdle    = 4 << 20
+	minDeferredServing = bulkDelta
+	servicePeriod      = time.Hour
+)
+
+// service tells whether the node serves reads. Unlike usage, it outlasts a deferral.
+type service struct {
+	misses uint64
+	until  time.Time // servicePeriod after the write that noticed the last view or miss
+}
+
+// minDeferred returns the size of the smallest base that may be deferred. The caller holds writing.
+func (x *Index) minDeferred() int64 {
+	s := &x.service
+	now := time.Now()
+	if misses := x.misses.Load(); x.viewed.Swap(false) || misses != s.misses {
+		s.misses = misses
+		s.until = now.Add(servicePeriod)
+	}
+	if now.Before(s.until) {
+		return minDeferredServing
+	}
+	return minDeferredIdle
+}
+
 // usage follows the reads of the graph.
 type usage struct {
 	reads    uint64 // hits, or misses while it is deferred
@@ -30,7 +58,7 @@ func (x *Index) defers(v *version) bool {
 		u.reads = reads
 		u.base = max(base, 1)
 	}
-	return base >= max(2*u.base, x.minDeferred) && v.view.DeltaBytes() > x.maxDelta(base)
+	return base >= max(2*u.base, x.minDeferred()) && v.view.DeltaBytes() > x.maxDelta(base)
 }
 
 // deferGraph drops the graph. The caller holds writing.

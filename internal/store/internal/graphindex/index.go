@@ -81,11 +81,10 @@ var (
 
 // Index is the graph of one database. It is safe for concurrent use.
 type Index struct {
-	config      Config
-	minDeferred int64 // bytes of a base; a smaller one is merged quickly
-	cache       resultCache
-	views       viewCache
-	changed     changedRows // written under writing
+	config  Config
+	cache   resultCache
+	views   viewCache
+	changed changedRows // written under writing
 
 	ctx        context.Context
 	cancel     context.CancelFunc
@@ -102,6 +101,7 @@ type Index struct {
 	schedule schedule
 	replay   replay
 	usage    usage
+	service  service
 
 	mu       sync.Mutex // changes to versions also need writing
 	versions []*version
@@ -109,6 +109,7 @@ type Index struct {
 	failure  error                   // why there is no graph, or why the last refresh failed
 
 	deferrable atomic.Bool // the running refresh; see prioritize
+	viewed     atomic.Bool // a reader got a view since the last write; a check of unknown objects counts no hit
 
 	diagnosing    sync.Mutex
 	nextDiagnosis time.Time // guarded by diagnosing
@@ -133,7 +134,7 @@ func New(c Config) *Index {
 	}
 	c.Thresholds = cmp.Or(c.Thresholds, thresholds.Default())
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	x := &Index{config: c, minDeferred: bulkDelta, wake: make(chan struct{}, 1)}
+	x := &Index{config: c, wake: make(chan struct{}, 1)}
 	x.cache.maxBytes = min(max(c.Budget/4, minCacheBytes), maxCacheBytes)
 	x.cache.maxAge = c.Thresholds.ResultAge
 	x.views.maxBytes = x.cache.maxBytes / 2

@@ -47,6 +47,9 @@ func (s *Source) View() *graph.View {
 	if v == nil || v == &s.closed || v.file.damaged.Load() || s.failed.Load() {
 		return nil
 	}
+	if viewed := &s.index.viewed; !viewed.Load() { // all cores share it, so it is rarely written
+		viewed.Store(true)
+	}
 	return v.view
 }
 
