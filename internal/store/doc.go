@@ -37,7 +37,7 @@
 //   - history*.go and request_*.go find the revisions that refer to an object.
 //   - tuples*.go keep the relationships of namespaces, which the schema does not apply to.
 //   - snapshot.go reads. Checks and lookups use the graph index instead of Badger (graph*.go).
-//   - badger*.go and bulk.go read and write through Badger. internal/badgerguard makes sure
+//   - badger*.go and bulk*.go read and write through Badger. internal/badgerguard makes sure
 //     that its compactions lose nothing and that its tables are complete. overflow*.go and
 //     empty_ranges.go keep the size of tables and the cost of scans independent of the history.
 //   - directory.go, current.go and checkpoint.go manage the other files of the directory.

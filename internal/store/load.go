@@ -82,9 +82,6 @@ func (l *loader) database(r io.Reader) (*database, error) {
 			return nil, err
 		}
 		path = dir.database(o)
-		if err := os.Mkdir(path, 0o700); err != nil {
-			return nil, describe(dir.path, err)
-		}
 	}
 	d, err := l.fill(o, path)
 	if err != nil && path != "" {
@@ -96,14 +93,14 @@ func (l *loader) database(r io.Reader) (*database, error) {
 func (l *loader) fill(o identity, path string) (*database, error) {
 	var err error
 	if l.bulk, err = newBulk(path, &l.store.config); err != nil {
-		return nil, &StorageError{Op: "writing", Err: err}
+		return nil, l.writeError(err)
 	}
 	if err := l.versions(); err != nil {
 		return nil, l.bulk.cancel(err)
 	}
 	b, err := l.bulk.finish()
 	if err != nil {
-		return nil, &StorageError{Op: "writing", Err: err}
+		return nil, l.writeError(err)
 	}
 	l.store.reached("loaded")
 	d := l.store.newDatabase(o, b)
@@ -159,7 +156,18 @@ func (l *loader) version(v *version) error {
 	if err := l.sum.addVersion(v); err != nil {
 		return &DumpError{fmt.Sprintf("is damaged: %.40q: %v", v.key, err)}
 	}
-	return l.bulk.add(v)
+	if err := l.bulk.add(v); err != nil {
+		return l.writeError(err)
+	}
+	return nil
+}
+
+// writeError describes a failure to write the new database.
+func (l *loader) writeError(err error) error {
+	if dir := l.store.dir; dir != nil {
+		err = describe(dir.path, err)
+	}
+	return &StorageError{Op: "writing", Err: err}
 }
 
 // compare checks that the dump belongs to the state.
