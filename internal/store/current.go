@@ -39,8 +39,10 @@ func readCurrent(path string) (identity, error) {
 	return o, nil
 }
 
-// BaseOf is Base for a directory that is not open: the revision of the dump that
-// its database started with, 0 for none.
+// Base returns the revision of the dump that the database started with, 0 for none.
+func (s *Store) Base() Revision { return s.db().identity.base }
+
+// BaseOf is Base for a directory that is not open.
 func BaseOf(dir string) (Revision, error) {
 	o, err := readCurrent(dir)
 	return o.base, err

@@ -75,6 +75,25 @@ func (s *Store) Garbage(ctx context.Context) (g Garbage, err error) {
 	return g, cmp.Or(sn.view.fault(), ctx.Err())
 }
 
+// Unreclaimed is a cheap substitute for Garbage, for a database of which nothing else is known. It
+// reads only the records below the floor. Bytes is their size, and at least 1 if the floor has moved
+// since the database was loaded or compacted. It is 0 if the store cannot be read.
+func (s *Store) Unreclaimed() (g Garbage) {
+	sn, err := s.Snapshot(0)
+	if err != nil {
+		return g
+	}
+	defer sn.Close()
+	g.TotalBytes = sn.db.backend.size()
+	switch floor := sn.db.readers.oldest(); {
+	case floor > sn.db.identity.floor:
+		g.Bytes = max(s.HistoryBytes(0, floor), 1)
+	case floor > 0: // a dump has the records that its source had not removed yet
+		g.Bytes = s.HistoryBytes(0, floor-1)
+	}
+	return g
+}
+
 // firstRecordKey returns the key at which the records begin that readers at a floor need.
 // prune removes the earlier ones too, but only as further transactions arrive.
 func (d *database) firstRecordKey(floor Revision) ([]byte, error) {

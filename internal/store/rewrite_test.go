@@ -151,3 +151,25 @@ func TestCompactFails(t *testing.T) {
 	apply(t, s, large(t, 1))
 	must(t, s.Verify(t.Context(), nil))
 }
+
+func TestUnreclaimed(t *testing.T) {
+	c := Config{Dir: t.TempDir(), MinFree: 1, memTable: smallMemTable}
+	s := churned(t, c)
+	must(t, s.Settle(s.Head()))
+	s = reopen(t, s, c)
+	if g := s.Unreclaimed(); g.Bytes == 0 || g.TotalBytes == 0 {
+		t.Errorf("after a restart with garbage: %+v", g)
+	}
+	must(t, s.Settle(s.Head()))
+	must(t, s.Compact(t.Context()))
+	s = reopen(t, s, c)
+	if g := s.Unreclaimed(); g.Bytes != 0 {
+		t.Errorf("after a compaction and a restart: %+v", g)
+	}
+	state, dump := dumpOf(t, s)
+	member := open(t, Config{InMemory: true, memTable: smallMemTable})
+	must(t, member.Load(t.Context(), state, bytes.NewReader(dump)))
+	if g := member.Unreclaimed(); g.Bytes != 0 || member.Base() != s.Head() {
+		t.Errorf("after a load: %+v, base %d", g, member.Base())
+	}
+}

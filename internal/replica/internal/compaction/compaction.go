@@ -1,7 +1,7 @@
 // Package compaction decides when a member rewrites its database, to free the space of pruned history.
 //
 // A compaction runs on request, or when the floor has passed enough history. Looking for garbage takes
-// a scan of all keys, so the pause between two scans grows with their duration. At most one runs.
+// a scan of all keys, so the pause between two scans grows with their duration (pace.go). At most one runs.
 //
 // The only lock is that of Scheduler, which calls nothing while it holds it.
 package compaction
@@ -63,7 +63,7 @@ func (s *Scheduler) Request() {
 func (s *Scheduler) Run(ctx context.Context, c Config) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	var pace reclaimPace
+	var pace *reclaimPace
 	for {
 		select {
 		case <-tick.C:
@@ -74,6 +74,10 @@ func (s *Scheduler) Run(ctx context.Context, c Config) {
 		if !requested && c.Usable() != nil {
 			continue
 		}
+		if base := c.Store.Base(); pace == nil || base != pace.base {
+			pace = &reclaimPace{base: base, floor: c.Store.Floor()}
+			pace.begin(time.Now(), c.Store.Unreclaimed())
+		}
 		if floor := c.Store.Floor(); floor > pace.floor {
 			pace.freed += max(c.Store.HistoryBytes(pace.floor, floor), 1)
 			pace.floor = floor
@@ -83,13 +87,8 @@ func (s *Scheduler) Run(ctx context.Context, c Config) {
 			continue
 		}
 		garbage, err := s.compact(ctx, &c, requested)
-		pace.ended = time.Now()
-		pace.took = time.Since(began)
-		pace.total = garbage.TotalBytes - garbage.Bytes
-		pace.failed = err != nil
-		if err == nil {
-			pace.freed = 0
-		} else if ctx.Err() == nil {
+		pace.scanned(began, time.Now(), garbage, err != nil)
+		if err != nil && ctx.Err() == nil {
 			c.Logger.Warn("the database could not be compacted", "error", err)
 		}
 	}
@@ -121,34 +120,4 @@ func (s *Scheduler) compact(ctx context.Context, c *Config, requested bool) (g s
 	defer s.mu.Unlock()
 	s.status = result
 	return g, err
-}
-
-// reclaimPace decides when to look for garbage, which takes a scan of all keys.
-type reclaimPace struct {
-	floor store.Revision
-	freed int64 // bytes of history that the floor has passed since the last scan
-
-	ended  time.Time     // of the last scan; zero for none
-	took   time.Duration // including the compaction that followed
-	total  int64         // bytes that it found
-	failed bool
-}
-
-const (
-	// The pause after a scan is between these multiples of its duration.
-	minReclaimPause, maxReclaimPause = 5, 2000
-
-	reclaimRetry = time.Minute
-)
-
-// due reports whether the pause is over. It is shorter the more of the database was freed.
-func (p *reclaimPace) due(now time.Time) bool {
-	if p.freed == 0 {
-		return false
-	}
-	pause := p.took * time.Duration(min(max(p.total/p.freed, minReclaimPause), maxReclaimPause))
-	if p.failed {
-		pause = max(pause, reclaimRetry, 100*p.took)
-	}
-	return now.Sub(p.ended) >= pause
 }
