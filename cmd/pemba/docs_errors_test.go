@@ -189,7 +189,7 @@ var reasonDescriptions = map[string]string{
 
 	"WOULD_GRANT":  "The delete would give somebody access, so nothing was deleted. Delete the grants too, or send `pemba-allow-gain: true`; see [Writes and deletes](writes.md#gains-and-remaining-access).",
 	"NOT_COMPARED": "The delete was too large to compare, so it kept what can restrict access. Repeat it, or send `pemba-allow-gain: true`.",
-	"INCOMPLETE":   "A removal has deleted, but access remains; or an export would miss objects. Add the relations that the message names, or send `pemba-allow-remaining: true`. If a revocation has lifted a ban, ban the subject directly.",
+	"INCOMPLETE":   "A removal has deleted, but access remains; or an export would miss objects, or a cascade would strand their grants and has deleted nothing. Add the relations that the message names, or send `pemba-allow-remaining: true`. If a revocation has lifted a ban, ban the subject directly.",
 
 	"SUSPENDED":  "A large change, an import or a restore is incomplete, so a permission, a schema write or a store (Unavailable) is refused. See [the runbook](../operate/runbook.md#checks-are-suspended).",
 	"STALE_COPY": "A source or an import is further behind than its `--max-staleness`. Stores and permission sets return Unavailable.",

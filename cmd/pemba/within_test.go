@@ -87,6 +87,7 @@ doc:q3#guest@user:bo
 const (
 	withinParents = " --cascade team#org,folder#org,doc#folder"
 	withinLinks   = withinParents + " --owns folder#binding"
+	completeLinks = `--cascade 'doc#folder' --cascade 'folder#org' --cascade 'team#org' --owns 'folder#binding'\n`
 	withinAcme    = " --within org:acme" + withinLinks
 )
 
@@ -102,6 +103,17 @@ var withinSteps = []withinStep{
 	{"export --within org:acme --cascade team#org,folder#org --owns folder#binding", 3, []string{`of doc:q\d, .*add --cascade doc#folder,`}, []string{`@user`}},
 	{"export --within org:acme" + withinParents, 3, []string{`of binding:b1, .*add --owns folder#binding,`}, nil},
 	{"export --within org:acne" + withinLinks, 3, []string{`org:acne has no `}, nil},
+	{"export --within org:acme", 3, []string{`command is: pemba relationship export .*--within org:acme ` + completeLinks}, []string{`@user`}},
+	{"changes --within org:acme", 3, []string{`command is: pemba relationship changes .*` + completeLinks}, nil},
+	{"delete-object user:bo --within org:acme --yes --fail-on remaining", 3, []string{`delete-object user:bo --fail-on remaining .*--within org:acme --yes ` + completeLinks}, []string{`undo`}},
+	{"delete-object user:bo --within org:acme --yes", 3, []string{completeLinks}, []string{`undo`, `deleted`}},
+	{"export --within org:acme --allow-remaining", 0, []string{`exported 3 `}, nil},
+	{"export --within binding:b1 --own-only --allow-remaining", 0, []string{`exported 2 `}, nil},
+	{"export --within doc:q3", 0, []string{`exported 2 `}, nil},
+	{"delete-object org:acme --yes --cascade team#org", 3, []string{`nothing was deleted, because the grants of (folder|doc):`, `add --cascade doc#folder --cascade folder#org;`}, []string{`undo`}},
+	{"delete-object org:acme --dry-run --cascade folder#org,doc#folder --owns folder#binding", 3, []string{`grants of team:ops `, `add --cascade team#org;`}, nil},
+	{"delete-object org:acme --yes" + withinParents, 3, []string{`grants of binding:b1 `, `add --owns folder#binding;`}, nil},
+	{"delete-object org:acme --dry-run --cascade team#org --allow-remaining", 0, []string{`folder#org: 1 link`}, nil},
 	{"read @user:cy" + withinAcme, 0, []string{`^binding:b1#holder@user:cy\ndoc:q2#guest@user:cy\n$|^doc:q2#guest@user:cy\nbinding:b1#holder@user:cy\n$`}, nil},
 	{"read doc viewer" + withinAcme, 0, []string{`doc:q1#viewer@team:ops#member`}, []string{`banned`, `#folder`}},
 	{"read doc veiwer" + withinAcme, 4, []string{`did you mean .viewer.`}, nil},

@@ -48,6 +48,7 @@ definition folder {
 	relation parent: folder
 	relation viewer: user | group#member` + f.with(wildcards, " | user:*") + conditional + `
 	relation banned: user` + f.with(bannedGroups, " | group#member") + `
+	// pemba:ban
 	permission barred = banned` + f.with(inheritedBans, " + parent->barred") + `
 	permission view = (viewer + parent->view)` + f.with(inheritedBans|bannedGroups, " - barred") + `
 }

@@ -222,8 +222,8 @@ func deleteObjectEdits(e edits) {
 
 	e.begin("partial cascade")
 	e.exiting(exitUsage).do(deleteAcme)
-	e.exiting(exitNegative).do("delete-object tenant:acme --cascade folder#tenant --dry-run --fail-on loss")
-	e.do("delete-object tenant:acme --cascade folder#tenant --yes -o json")
+	e.exiting(exitNegative).do("delete-object tenant:acme --cascade folder#tenant --allow-remaining --dry-run --fail-on loss")
+	e.do("delete-object tenant:acme --cascade folder#tenant --allow-remaining --yes -o json")
 }
 
 func moveEdits(e edits) {

@@ -76,6 +76,16 @@ func (m Model) Granting() map[Kind]bool {
 	return kinds
 }
 
+// CanRevoke reports whether adding some relationship can revoke a permission, so that deleting it can grant it.
+func CanRevoke(r *schema.Relation) bool {
+	for _, u := range (Model{}).analyze(r).kinds {
+		if u&narrows != 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // UsesSelf reports whether a permission of a type can hold without any relationship.
 func UsesSelf(t *schema.Type) (found bool) {
 	for _, r := range t.Members {

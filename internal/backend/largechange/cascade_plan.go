@@ -80,6 +80,7 @@ type CascadePlan struct {
 	hadMember bool  // an earlier round has deleted something, so the root existed
 	urgent    bool  // see gain.Delete
 	hold      *hold // nil without a review
+	stranded  error // see findStranded
 }
 
 // Links are some relationships, by their TYPE#RELATION.
@@ -126,6 +127,9 @@ func (s *Runner) PreviewCascade(ctx context.Context, snap *replica.Snapshot, c C
 }
 
 func (s *Runner) planCascade(ctx context.Context, snap *replica.Snapshot, c Cascade, urgent bool) (*CascadePlan, error) {
+	if err := s.checkRemovalHasLinks(ctx, snap, c); err != nil {
+		return nil, err
+	}
 	target, err := s.resolveCascade(ctx, snap, c)
 	if err != nil {
 		return nil, err
@@ -156,10 +160,7 @@ func (s *Runner) newSet(ctx context.Context, snap *replica.Snapshot, now time.Ti
 			return snap.Relationships(ctx, target.filter(o, asSubject), nil)
 		}
 	}
-	config.Scratch.Memory = backend.MaxRequestMemory / 2
-	if memory := s.Limits.Engine.CandidateBytes; memory > 0 {
-		config.Scratch.Memory = int(memory / 2)
-	}
+	config.Scratch.Memory = s.requestMemory() / 2
 	return cascade.New(config)
 }
 
@@ -184,6 +185,7 @@ func (s *Runner) listCascade(ctx context.Context, snap *replica.Snapshot, p *Cas
 		}
 	}
 	p.Ownership = p.ownership(ctx, p.Set)
+	p.stranded = p.findStranded(ctx)
 	constrained := s.NewSpool(store.Delete) // a deleted object keeps no relationship, so it violates nothing
 	defer constrained.Close()
 	count := s.summarizeDelete(p.Plan.Summary)

@@ -25,13 +25,13 @@ import (
 //   - the cascade reaches, unless the object and the access both belong to another tenant too;
 //   - it would reach with a relation that the caller has forgotten; or
 //   - has a type that names its parent, but no link to any tenant.
-
-const allowRemaining = "--allow-remaining (the header Pemba-Allow-Remaining: true)"
+//
+// A ban is no such permission, but one of gain.UndeclaredBans is.
 
 // Remaining is a permission that a member keeps on some objects.
 type Remaining struct {
 	Permission *schema.Relation
-	Subtracted bool // it is a ban
+	Subtracted bool // it is a ban, or may be one
 	Count      uint64
 	Examples   []string // ids
 }
@@ -51,7 +51,7 @@ func (p *CascadePlan) incomplete(ctx context.Context) error {
 	if p.Member == nil || p.Keeps.Incomplete == "" || backend.AllowsRemaining(ctx) {
 		return nil
 	}
-	return reason.Incomplete.Errorf(codes.FailedPrecondition, "%s; if that is intended, pass %s", p.Keeps.Incomplete, allowRemaining)
+	return reason.Incomplete.Errorf(codes.FailedPrecondition, "%s; if that is intended, pass %s", p.Keeps.Incomplete, gain.AllowRemaining)
 }
 
 // FindRemaining sets the access that the member of a plan has after it. It checks each object,
@@ -126,7 +126,7 @@ func (s *Runner) newRemainingSearch(snap *replica.Snapshot, p *CascadePlan) *rem
 		if !r.Reaches(p.Member.Type, "") {
 			continue
 		}
-		if p.Store != nil && bans[r] && onlyHoldsTuples(r) {
+		if p.Store != nil && bans[r] && gain.OnlyHoldsTuples(r) {
 			continue // they are listed as bans, like the relationships of a relation
 		}
 		one := &Remaining{Permission: r, Subtracted: bans[r]}
@@ -134,12 +134,6 @@ func (s *Runner) newRemainingSearch(snap *replica.Snapshot, p *CascadePlan) *rem
 		search.all = append(search.all, one)
 	}
 	return search
-}
-
-// onlyHoldsTuples reports whether a permission is a model's relation that has only direct types.
-func onlyHoldsTuples(r *schema.Relation) bool {
-	ref, isRef := r.Expr.(*schema.Ref)
-	return isRef && !ref.Relation.IsPermission()
 }
 
 func (s *remainingSearch) run(ctx context.Context) error {
@@ -251,6 +245,7 @@ func (s *remainingSearch) report(isVisible func(typeName string) bool) {
 		example = cmp.Or(example, "access to types outside the scope of this key")
 	}
 	if example == "" {
+		s.Keeps.Incomplete = cmp.Or(s.Keeps.Incomplete, s.describeUndeclared(isVisible))
 		return
 	}
 	advice := "revoke what grants it, which `pemba check --explain` shows"
@@ -263,6 +258,22 @@ func (s *remainingSearch) report(isVisible func(typeName string) bool) {
 	s.Keeps.Incomplete = cmp.Or(s.Keeps.Incomplete, fmt.Sprintf("%s keeps %s, which a stranger does not have: %s", s.plain(s.Member.Object), example, advice))
 }
 
+// describeUndeclared returns "" unless the member keeps one of gain.UndeclaredBans.
+func (s *remainingSearch) describeUndeclared(isVisible func(typeName string) bool) string {
+	undeclared := gain.UndeclaredBans(s.Schemas[0])
+	i := slices.IndexFunc(s.all, func(one *Remaining) bool { return one.Count > 0 && undeclared[one.Permission] })
+	if i < 0 {
+		return ""
+	}
+	one := s.all[i]
+	held := "access in types outside the scope of this key"
+	if isVisible(one.Permission.Type.Name) {
+		resource := engine.Object{Type: one.Permission.Type.Name, ID: one.Examples[0]}
+		held = fmt.Sprintf("%s the permission %s on %s", s.plain(s.Member.Object), one.Permission.Name, s.plain(resource))
+	}
+	return gain.DescribeUndeclared(held, s.Store != nil)
+}
+
 // flagsFor returns a space and a flag for each TYPE#RELATION that the caller may read.
 func flagsFor[V any](isVisible func(typeName string) bool, flag string, relations map[string]V) (flags string) {
 	for _, name := range slices.Sorted(maps.Keys(relations)) {
@@ -271,45 +282,4 @@ func flagsFor[V any](isVisible func(typeName string) bool, flag string, relation
 		}
 	}
 	return flags
-}
-
-// checkWhole refuses the export of a tenant that would lack some of its objects.
-func (t *cascadeTarget) checkWhole(ctx context.Context, set *cascade.Set, ownership *Ownership) error {
-	if backend.AllowsRemaining(ctx) {
-		return nil
-	}
-	boundary := cascade.BoundaryOf(set)
-	if !boundary.RootExists() {
-		return cmp.Or(set.Err(), reason.Incomplete.Errorf(codes.FailedPrecondition, "%s has no relationships: check the spelling of the tenant, or pass %s", t.plain(set.Root), allowRemaining))
-	}
-	isVisible := t.visible(ctx)
-	var missing *engine.Object
-	forgotten := map[string]bool{}
-	for link := range boundary.Forgotten {
-		if !set.NamesParent(&link) {
-			forgotten[t.nameOf(link)] = true
-		}
-		if missing == nil && boundary.HasMore(link.Resource, false) {
-			missing = &link.Resource
-		}
-	}
-	unowned := map[string]bool{}
-	for name, group := range ownership.Unowned {
-		for _, link := range group.Examples {
-			// What the tenant itself points to may be its platform, and a role with only wildcards may be meant for all.
-			if link.Resource != set.Root && boundary.HasMore(link.Subject.Object, true) {
-				unowned[name] = true
-				missing = cmp.Or(missing, &link.Subject.Object)
-			}
-		}
-	}
-	if err := set.Err(); err != nil || missing == nil {
-		return err
-	}
-	example := "objects outside the scope of this key"
-	if isVisible(missing.Type) {
-		example = t.plain(*missing).String()
-	}
-	return reason.Incomplete.Errorf(codes.FailedPrecondition, "the result would lack the relationships of %s, which no other tenant has: add%s, or pass %s",
-		example, flagsFor(isVisible, "--cascade", forgotten)+flagsFor(isVisible, "--owns", unowned), allowRemaining)
 }

@@ -36,10 +36,13 @@ func (s *Runner) rulesAt(snap *replica.Snapshot) (*gain.Rules, error) {
 }
 
 // stateOf takes the zero namespace for the main schema.
-func (s *Runner) stateOf(snap *replica.Snapshot, rules *gain.Rules, in store.Namespace) gain.State {
+func (s *Runner) stateOf(ctx context.Context, snap *replica.Snapshot, rules *gain.Rules, in store.Namespace) gain.State {
 	var main store.Namespace
 	e := engine.Engine{Now: s.Now(), Limits: s.Limits.Engine, Pause: backend.Pause, OpenFGA: in != main}
-	return gain.State{Rules: rules, Snap: snap, Namespace: in, Engine: e, Scratch: s.NewSpool(store.Delete).Scratch, Work: s.Work}
+	return gain.State{
+		Rules: rules, Snap: snap, Namespace: in, Engine: e, Scratch: s.NewSpool(store.Delete).Scratch, Work: s.Work,
+		ModelID: s.Stores.ModelID, AllowsRemaining: backend.AllowsRemaining(ctx),
+	}
 }
 
 // newReview prepares that of a delete by filters. It returns nil if the delete needs none.
@@ -51,7 +54,7 @@ func (s *Runner) newReview(ctx context.Context, t Target, snap *replica.Snapshot
 	if err != nil || !rules.MayLift(filters) {
 		return nil, err
 	}
-	return s.stateOf(snap, rules, filters[0].Namespace).ByFilters(ctx, filters), nil
+	return s.stateOf(ctx, snap, rules, filters[0].Namespace).ByFilters(ctx, filters), nil
 }
 
 // ReviewFilters returns the verdict on a delete by filters that is not written. in is nil for the main schema.
@@ -121,7 +124,7 @@ func (s *Runner) compareForPlan(ctx context.Context, snap *replica.Snapshot, tx 
 		return false, nil
 	}
 	var main store.Namespace
-	verdict, err := s.stateOf(snap, rules, main).ByFilters(ctx, filters).Review(ctx)
+	verdict, err := s.stateOf(ctx, snap, rules, main).ByFilters(ctx, filters).Review(ctx)
 	p.DeletesMayGrant = verdict != nil
 	return true, err
 }
@@ -135,7 +138,7 @@ func (s *Runner) reviewCascade(ctx context.Context, snap *replica.Snapshot, p *C
 	if err != nil {
 		return err
 	}
-	d := gain.Delete{State: s.stateOf(snap, rules, p.Store.Filter().Namespace), All: p.Relationships, Has: p.Deletes, Subject: p.Root, Urgent: p.urgent}
+	d := gain.Delete{State: s.stateOf(ctx, snap, rules, p.Store.Filter().Namespace), All: p.Relationships, Has: p.Deletes, Subject: p.Root, Urgent: p.urgent}
 	d.Erases = func(o engine.Object) bool { return p.Member == nil && p.Has(o) && !(o == p.Root && p.KeptInPortal) }
 	if p.Member != nil {
 		d.Subject = p.Member.Object
@@ -156,8 +159,13 @@ func (s *Runner) reviewCascade(ctx context.Context, snap *replica.Snapshot, p *C
 	return cmp.Or(err, p.Err())
 }
 
-// Refusal returns the error of a cascade that would give access.
-func (p *CascadePlan) Refusal(ctx context.Context) error { return p.Plan.Verdict.Refusal(p.names(ctx)) }
+// Refusal returns the error of a cascade that would give access, or strand grants.
+func (p *CascadePlan) Refusal(ctx context.Context) error {
+	if err := p.Plan.Verdict.Refusal(p.names(ctx)); err != nil || p.hadMember {
+		return err
+	}
+	return p.stranded
+}
 
 func (t *cascadeTarget) visible(ctx context.Context) func(typeName string) bool {
 	return visibleIn(ctx, t.Store)

@@ -8,12 +8,14 @@ import (
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/change/cascade"
+	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/store"
 )
 
-// The memory for an entry of tenantHistory.objects, and for a version in it, besides their ids.
+// The memory for an entry of tenantHistory.objects, and for a link and a version in it, besides their ids.
 const (
 	pastObjectBytes  = 256
+	pastLinkBytes    = 128
 	pastVersionBytes = 64
 )
 
@@ -24,14 +26,15 @@ type tenantHistory struct {
 	snap    *store.Snapshot
 	filters []store.Filter
 
-	objects map[engine.Object]*pastObject
-	todo    []engine.Object
-	bytes   int
+	objects  map[engine.Object]*pastObject
+	todo     []engine.Object
+	lastLink engine.Relationship // of addLink
+	spare    int                 // bytes of memory; once it is negative, nothing more is recorded
 }
 
 type pastObject struct {
-	parents map[engine.Relationship]*pastLink // also to owners, and to other tenants
-	changed []store.Revision                  // in which a match of the filters had it as its resource
+	parents []pastLink       // also to owners, and to other tenants
+	changed []store.Revision // in which a match of the filters had it as its resource
 }
 
 type pastLink struct {
@@ -59,18 +62,23 @@ func (s *Runner) TenantChanges(ctx context.Context, v *backend.ReadView, c Casca
 		return nil, err
 	}
 	defer t.Close()
-	h := &tenantHistory{tenant: t, snap: v.Snap.Snapshot, filters: filters, objects: map[engine.Object]*pastObject{}}
+	h := &tenantHistory{tenant: t, snap: v.Snap.Snapshot, filters: filters, objects: map[engine.Object]*pastObject{}, spare: s.requestMemory()}
 	h.reach(t.Root)
 	for ; len(h.todo) > 0; h.todo = h.todo[1:] {
 		if err := cmp.Or(h.read(ctx, h.todo[0]), backend.Pause(ctx), t.Err()); err != nil {
 			return nil, err
 		}
-		if h.bytes > backend.MaxRequestMemory {
-			return nil, errTenantTooLarge
+		if h.spare < 0 {
+			return nil, s.tenantTooLarge()
 		}
 	}
 	hasHistory := len(h.objects) > 1 || len(h.objects[t.Root].changed) > 0
-	if cascade.BoundaryOf(t.Set).RootExists() || !hasHistory { // a deleted tenant still has changes
+	isDeleted := hasHistory && !cascade.BoundaryOf(t.Set).RootExists() // it still has changes
+	if isDeleted && !c.hasLinks() && !backend.AllowsRemaining(ctx) {
+		return nil, incompletef("%s has been deleted, so its relations cannot be found: add each as --cascade TYPE#RELATION or --owns TYPE#RELATION, or pass %s for only the tenant itself",
+			c.Root, gain.AllowRemaining)
+	}
+	if !isDeleted {
 		if err := t.checkWhole(ctx); err != nil {
 			return nil, err
 		}
@@ -94,7 +102,7 @@ func (h *tenantHistory) reach(o engine.Object) {
 	if h.objects[o] == nil {
 		h.objects[o] = &pastObject{}
 		h.todo = append(h.todo, o)
-		h.bytes += pastObjectBytes + len(o.ID)
+		h.spare -= pastObjectBytes + len(o.ID)
 	}
 }
 
@@ -103,12 +111,12 @@ func (h *tenantHistory) read(ctx context.Context, o engine.Object) error {
 	t := h.tenant
 	past := h.objects[o]
 	var newest engine.Relationship // the last link to an owned object, whose older versions follow
-	err := h.snap.EachVersion(ctx, o, false, func(v store.Version) {
+	err := h.eachVersion(ctx, o, false, func(v store.Version) {
 		r := &v.Relationship
 		isNew := len(past.changed) == 0 || past.changed[len(past.changed)-1] != v.Revision
 		if isNew && slices.ContainsFunc(h.filters, func(f store.Filter) bool { return f.Matches(r) }) {
 			past.changed = append(past.changed, v.Revision)
-			h.bytes += pastVersionBytes
+			h.spare -= pastVersionBytes
 		}
 		if t.NamesParent(r) {
 			h.addLink(past, r.Subject.Object, v)
@@ -125,7 +133,7 @@ func (h *tenantHistory) read(ctx context.Context, o engine.Object) error {
 	if err != nil || !t.target.isLinkSubject(o.Type) {
 		return err
 	}
-	return h.snap.EachVersion(ctx, o, true, func(v store.Version) {
+	return h.eachVersion(ctx, o, true, func(v store.Version) {
 		r := &v.Relationship
 		if t.NamesParent(r) {
 			h.reach(r.Resource)
@@ -136,18 +144,25 @@ func (h *tenantHistory) read(ctx context.Context, o engine.Object) error {
 	})
 }
 
+// eachVersion skips what exceeds the memory, because a single object can have millions of children.
+func (h *tenantHistory) eachVersion(ctx context.Context, o engine.Object, asSubject bool, visit func(store.Version)) error {
+	return h.snap.EachVersion(ctx, o, asSubject, func(v store.Version) {
+		if h.spare >= 0 {
+			visit(v)
+		}
+	})
+}
+
+// addLink takes the versions of a link one after the other.
 func (h *tenantHistory) addLink(child *pastObject, parent engine.Object, v store.Version) {
-	if child.parents == nil {
-		child.parents = map[engine.Relationship]*pastLink{}
+	if len(child.parents) == 0 || v.Relationship != h.lastLink {
+		h.lastLink = v.Relationship
+		child.parents = append(child.parents, pastLink{parent: parent})
+		h.spare -= pastLinkBytes
 	}
-	link := child.parents[v.Relationship]
-	if link == nil {
-		link = &pastLink{parent: parent}
-		child.parents[v.Relationship] = link
-		h.bytes += pastObjectBytes
-	}
+	link := &child.parents[len(child.parents)-1]
 	link.versions = append(link.versions, linkVersion{v.Revision, v.Removed})
-	h.bytes += pastVersionBytes
+	h.spare -= pastVersionBytes
 }
 
 // counts reports whether the change of an object in a revision is the tenant's.

@@ -32,7 +32,7 @@ func (s *Runner) TenantObjects(ctx context.Context, before, after *backend.ReadV
 		exists := cascade.BoundaryOf(t.Set).RootExists()
 		err = t.checkWhole(ctx)
 		if exists && err == nil {
-			err = t.addObjects(ids)
+			err = s.addObjects(t, ids)
 		}
 		failure := t.Err()
 		t.Close()
@@ -75,13 +75,13 @@ func definesLink(s *schema.Schema, name string) bool {
 	return s.Relation(typeName, relation) != nil
 }
 
-func (t *Tenant) addObjects(ids map[string][]string) error {
+func (s *Runner) addObjects(t *Tenant, ids map[string][]string) error {
 	bytes := 0
 	for o := range t.Reached {
 		ids[o.Type] = append(ids[o.Type], strings.Clone(o.ID))
 		bytes += idBytes + len(o.ID)
-		if bytes > backend.MaxRequestMemory {
-			return errTenantTooLarge
+		if bytes > s.requestMemory() {
+			return s.tenantTooLarge()
 		}
 	}
 	return nil
@@ -90,4 +90,11 @@ func (t *Tenant) addObjects(ids map[string][]string) error {
 // idBytes is the memory for an id in a list, besides its text.
 const idBytes = 32
 
-var errTenantTooLarge = &engine.LimitError{What: "bytes of memory for the objects of the tenant", Limit: backend.MaxRequestMemory}
+// requestMemory is one request's share of the memory limit, in bytes.
+func (s *Runner) requestMemory() int {
+	return int(cmp.Or(max(s.Limits.Engine.CandidateBytes, 0), backend.MaxRequestMemory))
+}
+
+func (s *Runner) tenantTooLarge() error {
+	return &engine.LimitError{What: "bytes of memory for the objects of the tenant", Limit: int64(s.requestMemory()), Setting: s.Limits.Engine.CandidateBytesSetting}
+}

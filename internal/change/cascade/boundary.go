@@ -28,6 +28,18 @@ func (b Boundary) RootExists() bool {
 	return false
 }
 
+// RootNames reports whether the root has a relationship with an object as its subject.
+func (b Boundary) RootNames(o engine.Object) bool {
+	s := b.set
+	toType := slices.DeleteFunc(slices.Clone(s.all.byResource[s.Root.Type]), func(k effect.Kind) bool { return k.SubjectType != o.Type })
+	for r := range s.read(toType, s.Root.ID, "") {
+		if r.Subject.Object == o && r.Trait.Alive(s.Now) {
+			return true
+		}
+	}
+	return false
+}
+
 // IsOrphan reports whether an object other than a tenant has neither a parent nor an owner.
 func (b Boundary) IsOrphan(o engine.Object) bool {
 	s := b.set
@@ -84,6 +96,12 @@ func toParents(all []effect.Kind) kinds {
 // Forgotten yields the objects that the cascade would reach if it named every relation that can lead
 // to a parent, except for those of other tenants. Each is the resource of the link that leads to it.
 func (b Boundary) Forgotten(yield func(engine.Relationship) bool) {
+	stays := func(engine.Object) bool { return false }
+	b.eachForgotten(stays, func(link engine.Relationship, _ func(engine.Object) bool) bool { return yield(link) })
+}
+
+// eachForgotten omits the objects that stay, and what only they lead to. visit can ask for those found so far.
+func (b Boundary) eachForgotten(stays func(engine.Object) bool, visit func(link engine.Relationship, isFound func(engine.Object) bool) (more bool)) {
 	s := b.set
 	found := spool.Dictionary{Config: s.Scratch}
 	defer func() { s.err = cmp.Or(s.err, found.Err(), found.Close()) }()
@@ -93,11 +111,11 @@ func (b Boundary) Forgotten(yield func(engine.Relationship) bool) {
 	}
 	follow := func(links kinds, parent engine.Object) (more bool) {
 		for link := range s.toObject(links, parent) {
-			if !b.leadsFromForgotten(&link, isFound) {
+			if !b.leadsFromForgotten(&link, isFound) || stays(link.Resource) {
 				continue
 			}
 			found.Add(link.Resource.String())
-			if !yield(link) {
+			if !visit(link, isFound) {
 				return false
 			}
 		}

@@ -67,7 +67,7 @@ func (c *comparison) candidates(ctx context.Context, m *model, kept map[engine.R
 
 // aboveGrants lists all objects on which a subject may have a permission after the delete.
 func (c *comparison) aboveGrants(ctx context.Context, m *model, subject engine.Object, kept map[engine.Relationship]keptBan, limit int) (*ascent, error) {
-	a := c.newAscent(m.grantingLinks, limit)
+	a := c.newAscent(m.gaining.links, limit)
 	if c.Rules.usesSelf(subject.Type) {
 		a.add(subject.Type, []engine.Entry{{ID: subject.ID}})
 	}
@@ -75,7 +75,7 @@ func (c *comparison) aboveGrants(ctx context.Context, m *model, subject engine.O
 		_, isKept := kept[key]
 		return !isKept && c.Has(key)
 	})
-	for k, grants := range m.granting {
+	for k, grants := range m.gaining.kinds {
 		var err error
 		switch {
 		case !grants || k.SubjectType != subject.Type || k.SubjectRelation != "":

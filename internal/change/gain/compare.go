@@ -45,12 +45,6 @@ func (c *comparison) restart() *comparison {
 	return &fresh
 }
 
-// modelGain is a gain under one schema.
-type modelGain struct {
-	Gain
-	schema *schema.Schema
-}
-
 func (c *comparison) list(r engine.Relationship) {
 	if len(c.listed) == maxListed {
 		c.streamed = true
@@ -101,10 +95,10 @@ func (c *comparison) after(s *schema.Schema, kept map[engine.Relationship]keptBa
 }
 
 // eachGain visits the gains of the delete without the relationships that were kept before the call.
-func (c *comparison) eachGain(ctx context.Context, visit func(modelGain) error) error {
+func (c *comparison) eachGain(ctx context.Context, visit func(Gain) error) error {
 	kept := c.keptNow()
 	for _, m := range c.Rules.models() {
-		err := c.compareUnder(ctx, &m, kept, func(g modelGain, certain bool) error {
+		err := c.compareUnder(ctx, &m, kept, func(g Gain, certain bool) error {
 			if certain {
 				return visit(g)
 			}
@@ -123,8 +117,8 @@ func (c *comparison) eachGain(ctx context.Context, visit func(modelGain) error) 
 
 // firstGain returns nil if nobody gains.
 func (c *comparison) firstGain(ctx context.Context) (first *Gain, _ error) {
-	err := c.eachGain(ctx, func(g modelGain) error {
-		first = &g.Gain
+	err := c.eachGain(ctx, func(g Gain) error {
+		first = &g
 		return errStop
 	})
 	if first != nil {
@@ -134,7 +128,7 @@ func (c *comparison) firstGain(ctx context.Context) (first *Gain, _ error) {
 }
 
 // compareUnder is run for the delete under one model.
-func (c *comparison) compareUnder(ctx context.Context, m *model, kept map[engine.Relationship]keptBan, visit func(g modelGain, certain bool) error) error {
+func (c *comparison) compareUnder(ctx context.Context, m *model, kept map[engine.Relationship]keptBan, visit func(g Gain, certain bool) error) error {
 	resources := []engine.Object{{}} // the zero object selects all
 	if c.personal && !c.streamed {
 		few, err := c.candidates(ctx, m, kept)
@@ -164,7 +158,7 @@ func (c *comparison) compareUnder(ctx context.Context, m *model, kept map[engine
 
 // run visits the gains of a comparison in its Permissions.
 // A gain is uncertain if the check is conditional on both sides, or had no result before.
-func (c *comparison) run(ctx context.Context, diff accessdiff.Comparison, visit func(g modelGain, certain bool) error) error {
+func (c *comparison) run(ctx context.Context, diff accessdiff.Comparison, visit func(g Gain, certain bool) error) error {
 	s := diff.Before.Schema
 	lacksSubject := diff.Subject.Type != "" && s.Type(diff.Subject.Type) == nil // an earlier model
 	if len(diff.Permissions) == 0 || lacksSubject {
@@ -180,7 +174,7 @@ func (c *comparison) run(ctx context.Context, diff accessdiff.Comparison, visit 
 				if d.Kind == accessdiff.Lost || d.After.Err != nil || d.After.State == engine.No {
 					continue
 				}
-				g := modelGain{Gain{d.Resource, d.Permission, d.Subject.Object}, s}
+				g := Gain{Resource: d.Resource, Permission: d.Permission, Subject: d.Subject.Object, schema: s}
 				if err := visit(g, d.Kind == accessdiff.Gained); err != nil {
 					return err
 				}
@@ -192,7 +186,7 @@ func (c *comparison) run(ctx context.Context, diff accessdiff.Comparison, visit 
 
 // lifted repeats the check of a gain after the delete. Unless that denies, it returns the deleted
 // restrictions that the check has looked for. Without any, it allows no more than before the delete.
-func (c *comparison) lifted(ctx context.Context, g modelGain) ([]engine.Relationship, error) {
+func (c *comparison) lifted(ctx context.Context, g Gain) ([]engine.Relationship, error) {
 	var sought []engine.Relationship
 	seen := map[engine.Relationship]bool{}
 	e := c.engine(g.schema)

@@ -38,6 +38,7 @@ definition folder {
 	relation parent: folder
 	relation viewer: user | user:* | team#member | user with by_day
 	relation banned: user | user:* | team#member | user with abroad
+	// pemba:ban
 	permission blocked = banned + parent->blocked + org->banned
 	permission view = (viewer + org->access + parent->view) - blocked
 }`

@@ -27,6 +27,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/lib/spool"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
+	"github.com/pemba-authz/pemba/schema"
 )
 
 // maxComparison bounds the time of a comparison.
@@ -39,6 +40,12 @@ type State struct {
 	Namespace store.Namespace
 	Engine    engine.Engine // without Schema and Reader; it must have Pause
 	Scratch   spool.Config
+
+	// ModelID finds the id of one of Rules.Schemas in a store. It may return "".
+	ModelID func(context.Context, *replica.Snapshot, store.Namespace, *schema.Schema) (string, error)
+
+	// AllowsRemaining accepts that a person keeps one of UndeclaredBans.
+	AllowsRemaining bool
 
 	// Work waits until the call may use a processor.
 	Work func(ctx context.Context, long bool) (done func(), err error)
@@ -95,6 +102,9 @@ type Gain struct {
 	Resource   engine.Object
 	Permission string
 	Subject    engine.Object // may be a wildcard
+
+	schema *schema.Schema // under which it is gained
+	model  string         // the words for that schema in a store; see nameModels
 }
 
 // Review decides what becomes of a delete. It returns nil if all of it may be written.
@@ -133,6 +143,7 @@ func (c *comparison) review(ctx context.Context, limit time.Duration) (*Verdict,
 	if err != nil && isTooLarge && ctx.Err() == nil {
 		return c.withoutComparison(ctx)
 	}
+	c.nameModels(ctx, verdict)
 	return verdict, err
 }
 

@@ -89,7 +89,7 @@ func (c *comparison) gainsAbove(ctx context.Context, m *model, subject engine.Ob
 			continue
 		}
 		diff.Resource = o
-		err := c.run(ctx, diff, func(modelGain, bool) error { return errStop })
+		err := c.run(ctx, diff, func(Gain, bool) error { return errStop })
 		if err != nil {
 			return errors.Is(err, errStop), err
 		}

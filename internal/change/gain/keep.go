@@ -9,12 +9,13 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/analysis/accessdiff"
+	"github.com/pemba-authz/pemba/schema"
 )
 
 // keptBan is a restriction that stays, with its trait.
 type keptBan struct {
 	relationship engine.Relationship
-	prevents     modelGain
+	prevents     Gain
 }
 
 // errUnexplained means that a comparison has found a gain that a check does not confirm.
@@ -57,12 +58,15 @@ func (c *comparison) verdict(ctx context.Context, retained *Gain) (_ *Verdict, e
 		stored.revoked = nil
 		v.lifted, err = stored.firstGain(ctx)
 	}
+	if err == nil && v.lifted == nil && retained == nil {
+		v.undeclared, err = c.findUndeclared(ctx)
+	}
 	switch {
 	case err != nil || (len(v.Kept) == 0 && v.lifted == nil):
 		return nil, err
 	case len(v.Kept) == c.matches && namesPair(c.filters): // it revokes nothing, so it is meant to lift the ban
 		ban := c.kept[v.Kept[0].Key()]
-		return &Verdict{gain: &ban.prevents.Gain}, nil
+		return &Verdict{gain: &ban.prevents}, nil
 	}
 	return v, nil
 }
@@ -111,7 +115,7 @@ func (c *comparison) preventGains(ctx context.Context) error {
 	for {
 		before := len(c.kept)
 		found := false
-		err := c.eachGain(ctx, func(g modelGain) error {
+		err := c.eachGain(ctx, func(g Gain) error {
 			found = true
 			err := c.prevent(ctx, g)
 			if err == nil && len(c.kept)+len(c.revoked) == c.restrictions { // no other gain is possible
@@ -133,7 +137,7 @@ func (c *comparison) preventGains(ctx context.Context) error {
 }
 
 // prevent keeps all restrictions on which a gain depends, and then releases those that it can.
-func (c *comparison) prevent(ctx context.Context, g modelGain) error {
+func (c *comparison) prevent(ctx context.Context, g Gain) error {
 	var added []engine.Relationship
 	for {
 		lifted, err := c.lifted(ctx, g)
@@ -212,7 +216,7 @@ func (c *comparison) leadsToAccess(o engine.Object) bool {
 			return true
 		}
 		for _, k := range c.Rules.links().Kinds {
-			if k.SubjectType != o.Type || !m.granting[k] {
+			if k.SubjectType != o.Type || !m.granting.kinds[k] {
 				continue
 			}
 			links, _, err := c.Snap.Resources(engine.Subject{Object: o, Relation: k.SubjectRelation}, k.Type, k.Relation, "")
@@ -237,7 +241,7 @@ func (c *comparison) findRetained(ctx context.Context, suspects []engine.Relatio
 		return retained, err
 	}
 	for _, m := range c.Rules.models() {
-		retained, err := c.findRetainedOn(ctx, &m, []engine.Object{{}})
+		retained, err := c.findRetainedOn(ctx, m.schema, m.access, []engine.Object{{}})
 		if retained != nil || err != nil {
 			return retained, err
 		}
@@ -245,19 +249,19 @@ func (c *comparison) findRetained(ctx context.Context, suspects []engine.Relatio
 	return nil, nil
 }
 
-// findRetainedOn is findRetained for one model and some resources. The zero object selects all.
-func (c *comparison) findRetainedOn(ctx context.Context, m *model, resources []engine.Object) (retained *Gain, _ error) {
+// findRetainedOn is findRetained for some permissions of one schema, and some resources. The zero object selects all.
+func (c *comparison) findRetainedOn(ctx context.Context, s *schema.Schema, permissions []accessdiff.Name, resources []engine.Object) (retained *Gain, _ error) {
 	diff := accessdiff.Comparison{
-		Before: c.after(m.schema, nil), After: c.after(m.schema, c.kept), Changed: slices.Collect(maps.Keys(c.kept)),
-		Permissions: m.access, Subject: c.Subject,
+		Before: c.after(s, nil), After: c.after(s, c.kept), Changed: slices.Collect(maps.Keys(c.kept)),
+		Permissions: permissions, Subject: c.Subject,
 	}
 	for _, o := range resources {
 		diff.Resource = o
-		err := c.run(ctx, diff, func(g modelGain, certain bool) error {
+		err := c.run(ctx, diff, func(g Gain, certain bool) error {
 			if !certain {
 				return nil
 			}
-			retained = &g.Gain
+			retained = &g
 			return errStop
 		})
 		if retained != nil {

@@ -117,7 +117,7 @@ func (c *comparison) isOwn(r *engine.Relationship) bool {
 // those show no access and there are more, it returns errTooMany.
 func (c *comparison) findRetainedNear(ctx context.Context, from []engine.Relationship) (_ *Gain, unsure error) {
 	for _, m := range c.Rules.models() {
-		above := c.newAscent(m.grantingLinks, maxChecked)
+		above := c.newAscent(m.granting.links, maxChecked)
 		for _, r := range from {
 			above.add(r.Resource.Type, []engine.Entry{{ID: r.Resource.ID}})
 		}
@@ -131,7 +131,7 @@ func (c *comparison) findRetainedNear(ctx context.Context, from []engine.Relatio
 		if len(near) > maxChecked {
 			near = near[:maxChecked]
 		}
-		retained, err := c.findRetainedOn(ctx, &m, near)
+		retained, err := c.findRetainedOn(ctx, m.schema, m.access, near)
 		if retained != nil || err != nil {
 			return retained, err
 		}

@@ -24,45 +24,75 @@ type Rules struct {
 // model is the analysis of one schema.
 type model struct {
 	schema *schema.Schema
+	links  map[string][]effect.Kind // by the type of their subjects
 
-	// To gain a permission that is only subtracted is to lose access, so it is not compared.
+	// To gain a ban is to lose access, so it is not compared. One that is undeclared is, if a delete can give it.
 	compared []accessdiff.Name
-	granting map[effect.Kind]bool // can give one of compared
-
-	links, grantingLinks map[string][]effect.Kind // by the type of their subjects
+	gaining  grants // can give one of compared
+	granting grants // can give a permission that is not only subtracted
 
 	// access also lacks what both grants and bans, because the membership of a banned team is the ban itself.
-	access []accessdiff.Name
+	access     []accessdiff.Name
+	undeclared []accessdiff.Name // see bans.go
+}
+
+// grants are the kinds that can give some permissions.
+type grants struct {
+	kinds map[effect.Kind]bool
+	links map[string][]effect.Kind // by the type of their subjects
+}
+
+// grantsExcept returns the grants of all that applications may check, except for some permissions.
+func grantsExcept(s *schema.Schema, except []string) grants {
+	analysis := effect.Model{Schemas: []*schema.Schema{s}, Suspended: except}
+	g := grants{kinds: analysis.Granting(), links: map[string][]effect.Kind{}}
+	for _, k := range analysis.Links().Kinds {
+		if g.kinds[k] {
+			g.links[k.SubjectType] = append(g.links[k.SubjectType], k)
+		}
+	}
+	return g
 }
 
 func newModel(s *schema.Schema) model {
-	m := model{schema: s, links: map[string][]effect.Kind{}, grantingLinks: map[string][]effect.Kind{}}
+	m := model{schema: s, links: map[string][]effect.Kind{}}
 	bans := effect.Bans(s)
+	undeclared := UndeclaredBans(s)
 	subtracted := effect.Subtracted(s)
 	analysis := effect.Model{Schemas: []*schema.Schema{s}}
+	var allBans, uncompared []string
 	for _, r := range analysis.Roots() {
 		name := accessdiff.Name{Type: r.Type.Name, Relation: r.Name}
 		if bans[r] {
-			analysis.Suspended = append(analysis.Suspended, r.String())
-		} else {
+			allBans = append(allBans, r.String())
+		}
+		if !bans[r] || (undeclared[r] && effect.CanRevoke(r)) {
 			m.compared = append(m.compared, name)
+		} else {
+			uncompared = append(uncompared, r.String())
+		}
+		if undeclared[r] {
+			m.undeclared = append(m.undeclared, name)
 		}
 		if !subtracted[r] {
 			m.access = append(m.access, name)
 		}
 	}
-	m.granting = analysis.Granting()
+	m.granting = grantsExcept(s, allBans)
+	m.gaining = m.granting
+	if len(uncompared) < len(allBans) {
+		m.gaining = grantsExcept(s, uncompared)
+	}
 	for _, k := range analysis.Links().Kinds {
 		m.links[k.SubjectType] = append(m.links[k.SubjectType], k)
-		if m.granting[k] {
-			m.grantingLinks[k.SubjectType] = append(m.grantingLinks[k.SubjectType], k)
-		}
 	}
 	return m
 }
 
-func (m *model) hasAccess(typeName string) bool {
-	return slices.ContainsFunc(m.access, func(n accessdiff.Name) bool { return n.Type == typeName })
+func (m *model) hasAccess(typeName string) bool { return hasType(m.access, typeName) }
+
+func hasType(names []accessdiff.Name, typeName string) bool {
+	return slices.ContainsFunc(names, func(n accessdiff.Name) bool { return n.Type == typeName })
 }
 
 // NewRules analyzes schemas.
@@ -79,7 +109,7 @@ func NewRules(schemas ...*schema.Schema) *Rules {
 
 // grants reports whether a relationship of this kind can give access.
 func (r *Rules) grants(relationship *engine.Relationship) bool {
-	return slices.ContainsFunc(r.models(), func(m model) bool { return m.granting[effect.KindOf(relationship)] })
+	return slices.ContainsFunc(r.models(), func(m model) bool { return m.granting.kinds[effect.KindOf(relationship)] })
 }
 
 // Restricts reports whether deleting a relationship of this kind can give access.

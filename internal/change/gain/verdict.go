@@ -1,6 +1,7 @@
 package gain
 
 import (
+	"context"
 	"fmt"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -14,6 +15,9 @@ import (
 
 const optOut = "--allow-gain (the header Pemba-Allow-Gain: true)"
 
+// AllowRemaining is how a caller accepts that a subject keeps access.
+const AllowRemaining = "--allow-remaining (the header Pemba-Allow-Remaining: true)"
+
 // maxExamples is the number of kept bans that a response lists.
 const maxExamples = 100
 
@@ -26,6 +30,7 @@ type Verdict struct {
 	kept       map[engine.Relationship]keptBan
 	retained   *Gain  // only with kept: see findRetained
 	lifted     *Gain  // only with kept, which may then be empty: see findGranting
+	undeclared *Gain  // only with kept: see findUndeclared
 	uncompared *Rules // all restrictions stay, except for revoked
 
 	revoked   map[engine.Relationship]bool // only with uncompared: the keys of those that give a deleted person access
@@ -53,7 +58,7 @@ func (v *Verdict) MayLift() bool { return v.Lifts() || (v != nil && len(v.revoke
 // DescribeLifted requires Lifts.
 func (v *Verdict) DescribeLifted(names Names) string {
 	return fmt.Sprintf("a revoked relationship also holds a ban, whose loss gives %s. "+
-		"Ban the subject directly; if that access is intended, pass %s", v.lifted.describe(names), optOut)
+		"Ban the subject directly; if that access is intended, pass %s", v.lifted.describeGain(names), optOut)
 }
 
 // Uncompared reports whether the comparison was too large.
@@ -88,7 +93,7 @@ func (v *Verdict) Refusal(names Names) error {
 		return nil
 	}
 	return reason.WouldGrant.Errorf(codes.FailedPrecondition, "nothing was deleted, because the delete lifts a ban, and would give %s. "+
-		"Delete that grant first, or add its object's relation to the cascade; if the access is intended, pass %s", v.gain.describe(names), optOut)
+		"Delete that grant first, or add its object's relation to the cascade; if the access is intended, pass %s", v.gain.describeGain(names), optOut)
 }
 
 // Incomplete returns the error with which a delete fails after it has written its part, or nil.
@@ -105,6 +110,9 @@ func (v *Verdict) Incomplete(names Names) error {
 	case v != nil && v.retained != nil:
 		return reason.Incomplete.Errorf(codes.FailedPrecondition, "a relationship is kept, because it holds a ban, but it also gives %s. "+
 			"Ban the subject directly and repeat the delete, or lift the ban with %s", v.retained.describe(names), optOut)
+	case v != nil && v.undeclared != nil:
+		return reason.Incomplete.Errorf(codes.FailedPrecondition, "%s; if it is meant to stay, pass %s",
+			DescribeUndeclared(v.undeclared.describe(names), v.undeclared.model != ""), AllowRemaining)
 	}
 	return nil
 }
@@ -115,7 +123,36 @@ func (g *Gain) describe(names Names) string {
 	if resource.Type == "" || subject.Type == "" {
 		return "access in types outside the scope of this key"
 	}
-	return fmt.Sprintf("%s the permission %s on %s", subject, g.Permission, resource)
+	return fmt.Sprintf("%s the permission %s on %s%s", subject, g.Permission, resource, g.model)
+}
+
+// describeGain adds how the main schema can exempt a permission that is only subtracted.
+func (g *Gain) describeGain(names Names) string {
+	isVisible := names(g.Resource.Type) != "" && names(g.Subject.Type) != ""
+	if g.model != "" || !isVisible || !UndeclaredBans(g.schema)[g.schema.Relation(g.Resource.Type, g.Permission)] {
+		return g.describe(names)
+	}
+	return g.describe(names) + ". That permission is only subtracted. " + declareAdvice
+}
+
+// nameModels says which model of a store causes a verdict, because the newest may not show its gain.
+func (s *State) nameModels(ctx context.Context, v *Verdict) {
+	if v == nil || s.Namespace == "" {
+		return
+	}
+	for _, g := range []*Gain{v.gain, v.retained, v.lifted, v.undeclared} {
+		if g == nil {
+			continue
+		}
+		id, _ := s.ModelID(ctx, s.Snap, s.Namespace, g.schema) // the verdict holds without it
+		if id != "" {
+			id = " " + id
+		}
+		g.model = " under the model" + id
+		if g.schema != s.Rules.Schemas[0] {
+			g.model = " under the earlier model" + id + ", which an application may still use"
+		}
+	}
 }
 
 // KeptBans describes the keys of kept relationships, or returns nil. plain, unless it is nil, replaces

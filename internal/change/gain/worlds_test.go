@@ -11,6 +11,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/internal/testenv/cascademodel"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
@@ -340,7 +341,7 @@ func TestDeletesEqualModel(t *testing.T) {
 		for _, relations := range [][]string{tenantRelations, w.someRelations()} {
 			root := w.org()
 			w.check(command{name: fmt.Sprint("the cascade from ", root, relations), selects: w.cascadeFrom(root, relations), run: func() error {
-				return s.deleteCascade(w.Context(), s.cascade(root, relations...))
+				return s.deleteCascade(with(w.T, headers.AllowRemaining), s.cascade(root, relations...))
 			}})
 			for _, person := range people {
 				w.checkRemoval(s, person, relations)
@@ -349,6 +350,7 @@ func TestDeletesEqualModel(t *testing.T) {
 	}, "deleted", "kept", "lifted", "refused", "incomplete")
 }
 
+// A model cannot declare that blocked is a ban, so each call does.
 func TestDeletesInAStoreEqualModel(t *testing.T) {
 	servers := []*servertest.Harness{servertest.Start(t, nil), startPostponing(t)}
 	eachWorld(t, func(w *world) {
@@ -358,7 +360,7 @@ func TestDeletesInAStoreEqualModel(t *testing.T) {
 		for _, o := range append([]string{w.org(), w.team(), w.folder()}, people...) {
 			w.check(command{name: "the delete of " + o, selects: w.names(o), person: slices.Contains(people, o), run: func() error {
 				request := &pembav1.ReplaceTuplesRequest{StoreId: s.id, Filters: []*pembav1.TupleFilter{{Everywhere: &o}}, AllowEmpty: true}
-				_, err := s.client.ReplaceTuples(w.Context(), request)
+				_, err := s.client.ReplaceTuples(with(w.T, headers.AllowRemaining), request)
 				return err
 			}})
 		}
@@ -371,14 +373,14 @@ func TestDeletesInAStoreEqualModel(t *testing.T) {
 				request.User = subject.SubjectType + ":" + subject.OptionalSubjectId
 			}
 			w.check(w.byFilter("DeleteTuples", f, func() error {
-				_, err := s.client.DeleteTuples(w.Context(), request)
+				_, err := s.client.DeleteTuples(with(w.T, headers.AllowRemaining), request)
 				return err
 			}))
 		}
 		for _, relations := range [][]string{tenantRelations, w.someRelations()} {
 			root := w.org()
 			w.check(command{name: fmt.Sprint("the cascade from ", root, relations), selects: w.cascadeFrom(root, relations), run: func() error {
-				_, err := s.client.DeleteTuplesCascade(w.Context(), &pembav1.DeleteTuplesCascadeRequest{StoreId: s.id, Object: root, Relations: relations})
+				_, err := s.client.DeleteTuplesCascade(with(w.T, headers.AllowRemaining), &pembav1.DeleteTuplesCascadeRequest{StoreId: s.id, Object: root, Relations: relations})
 				return err
 			}})
 		}

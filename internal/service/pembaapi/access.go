@@ -84,7 +84,7 @@ func (s *accessService) restrictToTenant(ctx context.Context, c *accessdiff.Comp
 	if r.Within == nil {
 		return nil
 	}
-	tenant, err := toCascade(r.StoreId, r.Within)
+	tenant, err := toTenant(r.StoreId, r.Within)
 	if err != nil {
 		return err
 	}
@@ -108,8 +108,13 @@ func (s *accessService) sendComparison(ctx context.Context, c *accessdiff.Compar
 			return deliver(m)
 		}
 	}
-	if key := scope.Of(ctx); before == nil && !key.AllTypes() {
-		c.Visible = key.Type
+	if before == nil {
+		if key := scope.Of(ctx); !key.AllTypes() {
+			c.Visible = key.Type
+		}
+		if err := expandPatterns(c, nil, c.Before.Schema, c.After.Schema); err != nil {
+			return err
+		}
 	}
 	if err := c.Validate(); err != nil {
 		return err
@@ -188,12 +193,12 @@ func toComparison(r *pembav1.CompareAccessRequest) (c *accessdiff.Comparison, er
 	c.Usersets = c.Usersets || isUserset
 	selects := len(r.Permissions) == 0 || r.Resource == ""
 	for _, text := range r.Permissions {
-		typeName, name, _ := strings.Cut(text, "#")
-		if typeName == "" || name == "" {
-			return nil, apiconv.Invalid("permission %.200q: expected TYPE#NAME, such as document#view", text)
+		name, err := toPermission(text)
+		if err != nil {
+			return nil, err
 		}
-		selects = selects || typeName == c.Resource.Type
-		c.Permissions = append(c.Permissions, accessdiff.Name{Type: typeName, Relation: name})
+		selects = selects || matchesStars(name.Type, c.Resource.Type)
+		c.Permissions = append(c.Permissions, name)
 	}
 	if !selects {
 		return nil, apiconv.Invalid("none of the permissions belongs to the resource type %s, so nothing would be compared", c.Resource.Type)

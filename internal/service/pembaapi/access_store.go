@@ -49,6 +49,9 @@ func toStoreTypeOrObject(field, text string) (engine.Object, error) {
 
 // restrictToStore gives the restrictions their stored names. One of the models must define each.
 func restrictToStore(c *accessdiff.Comparison, before, after *openfga.State) error {
+	if err := expandPatterns(c, before, before.Schema(), after.Schema()); err != nil {
+		return err
+	}
 	convert := func(typeName *string, relation string) error {
 		if err := after.Defines(*typeName, relation); err != nil && before.Defines(*typeName, relation) != nil {
 			return err

@@ -16,7 +16,7 @@ import (
 type tenantRevisions map[store.Revision][]engine.Object
 
 func (s *changeService) tenantRevisions(ctx context.Context, v *backend.ReadView, req *pembav1.ListChangesRequest, filters []store.Filter) (tenantRevisions, error) {
-	c, err := toCascade(req.StoreId, req.Within)
+	c, err := toTenant(req.StoreId, req.Within)
 	if err != nil {
 		return nil, err
 	}

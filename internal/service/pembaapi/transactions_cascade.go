@@ -26,6 +26,11 @@ const maxCascadeRelations = 1000
 
 // toCascade converts a cascade in a store, or in the main schema if storeID is "".
 func toCascade(storeID string, c *pembav1.Cascade) (largechange.Cascade, error) {
+	return requireRelations(toTenant(storeID, c))
+}
+
+// toTenant is toCascade without the need for a relation, because the call names those that it lacks.
+func toTenant(storeID string, c *pembav1.Cascade) (largechange.Cascade, error) {
 	root, err := toObjectIn(storeID, c.GetObject(), "cascade.object")
 	if err != nil {
 		return largechange.Cascade{}, err
@@ -52,7 +57,10 @@ func withRelations(out largechange.Cascade, c *pembav1.Cascade) (largechange.Cas
 	case !hasOwns && len(c.GetParents()) > 0:
 		return out, apiconv.Invalid("the cascade has parents, but no owns: move parents to relations")
 	}
-	return out, checkCascadeRelations(slices.Concat(out.Relations, out.Owns))
+	if n := len(out.Relations) + len(out.Owns); n > maxCascadeRelations {
+		return out, relationCountError(n)
+	}
+	return out, nil
 }
 
 func toStoreObject(text string) (engine.Object, error) {
@@ -63,11 +71,16 @@ func toStoreObject(text string) (engine.Object, error) {
 	return o, nil
 }
 
-func checkCascadeRelations(relations []string) error {
-	if n := len(relations); n == 0 || n > maxCascadeRelations {
-		return apiconv.Invalid("the cascade has %d relations; specify 1 to %d, such as document#tenant", n, maxCascadeRelations)
+// requireRelations takes the result of a conversion.
+func requireRelations(c largechange.Cascade, err error) (largechange.Cascade, error) {
+	if err == nil && len(c.Relations)+len(c.Owns) == 0 {
+		return c, relationCountError(0)
 	}
-	return nil
+	return c, err
+}
+
+func relationCountError(n int) error {
+	return apiconv.Invalid("the cascade has %d relations; specify 1 to %d, such as document#tenant", n, maxCascadeRelations)
 }
 
 // DeleteCascade implements pemba.v1.
@@ -88,7 +101,8 @@ func deleteTuplesCascade(ctx context.Context, runner *largechange.Runner, r *pem
 	if err != nil {
 		return err
 	}
-	c, err := withRelations(largechange.Cascade{StoreID: r.StoreId, Root: root}, &pembav1.Cascade{Relations: r.Relations, Owns: r.Owns, Parents: r.Parents})
+	relations := &pembav1.Cascade{Relations: r.Relations, Owns: r.Owns, Parents: r.Parents}
+	c, err := requireRelations(withRelations(largechange.Cascade{StoreID: r.StoreId, Root: root}, relations))
 	if err != nil {
 		return err
 	}

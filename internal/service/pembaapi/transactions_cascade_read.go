@@ -33,7 +33,7 @@ func readTuplesCascade(ctx context.Context, runner *largechange.Runner, r *pemba
 }
 
 func readCascade(ctx context.Context, runner *largechange.Runner, storeID string, r *pembav1.ReadCascadeRequest, send func(*pembav1.ReadCascadeResponse) error) error {
-	c, err := toCascade(storeID, r.Cascade)
+	c, err := toTenant(storeID, r.Cascade)
 	if err != nil {
 		return err
 	}

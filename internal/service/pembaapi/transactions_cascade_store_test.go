@@ -17,6 +17,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/format/fgafile"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv"
 	"github.com/pemba-authz/pemba/internal/testenv/cascademodel"
@@ -281,7 +282,7 @@ func TestStoreCascadeEqualsReference(t *testing.T) {
 			request.Relations = []string{"doc#parent", "doc#org", "team#org"}[:1+rng.IntN(3)]
 			left, severed := survivors(tuples, request.Relations)
 
-			ctx := t.Context()
+			ctx := metadata.AppendToOutgoingContext(t.Context(), headers.AllowRemaining, "true") // the cascade omits random relations
 			request.DryRun = true
 			preview, err := s.stores.DeleteTuplesCascade(ctx, request)
 			refused := false

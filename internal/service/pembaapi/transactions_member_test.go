@@ -43,6 +43,7 @@ definition folder {
 	relation parent: folder
 	relation viewer: user | user:* | team#member
 	relation banned: user | team#member
+	// pemba:ban
 	permission blocked = banned + parent->blocked
 	permission view = (viewer + org->owner + parent->view) - blocked
 }`

@@ -313,7 +313,7 @@ func checkOwnedRemoval(t *testing.T, s *servertest.Stepper, m *ownedModel) {
 func checkOwnedDeletion(t *testing.T, s *servertest.Stepper, m *ownedModel, random *rand.Rand) {
 	for attempt := 0; ; attempt++ {
 		start := s.Replica.Head()
-		ctx := liftingBans(t.Context())
+		ctx := metadata.AppendToOutgoingContext(liftingBans(t.Context()), headers.AllowRemaining, "true") // the cascade omits random relations
 		if attempt < 2 {
 			ctx = interrupted(ctx, s, 2+random.IntN(6))
 		}

@@ -65,7 +65,7 @@ func (f failOn) applies(c *pembav1.AccessCount) bool {
 // flags includes --model-id if the command already has --store.
 func (c *comparison) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringArrayVar(&c.permissions, "permission", nil, "compare only this permission or relation, as TYPE#NAME (repeatable)")
+	f.StringArrayVar(&c.permissions, "permission", nil, "compare only this permission or relation, as TYPE#NAME, or the permissions of a pattern such as can_* (repeatable)")
 	f.StringVar(&c.resource, "resource", "", "compare only these resources, as TYPE or TYPE:ID")
 	f.StringVar(&c.subject, "subject", "", "compare only these subjects, as TYPE or TYPE:ID, with #RELATION for usersets")
 	f.BoolVar(&c.allRelations, "all-relations", false, "also compare direct checks of the relations that permissions use")

@@ -62,7 +62,7 @@ The exit code is 4 if the list is incomplete or has an error row.`,
 	f := c.Flags()
 	f.StringVar(&r.Subject, "subject", "", "list only these subjects, as TYPE or TYPE:ID, with #RELATION for usersets")
 	f.StringVar(&r.Resource, "resource", "", "list only these resources, as TYPE or TYPE:ID")
-	f.StringArrayVar(&r.Permissions, "permission", nil, "list only this permission or relation, as TYPE#NAME (repeatable)")
+	f.StringArrayVar(&r.Permissions, "permission", nil, "list only this permission or relation, as TYPE#NAME, or the permissions of a pattern such as can_* (repeatable)")
 	f.BoolVar(&r.AllRelations, "all-relations", false, "also list the relations that permissions use, such as roles, memberships and bans")
 	c.MarkFlagsMutuallyExclusive("permission", "all-relations")
 	f.StringVar(&at, "at", "", "list past access: "+cli.RevisionForms)

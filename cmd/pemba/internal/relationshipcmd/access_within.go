@@ -15,4 +15,5 @@ func (f *withinFlags) declareForReview(c *cobra.Command) {
 	c.Flags().StringSliceVar(&f.links.parents, "cascade", nil, "with --within, the resources that belong to it through `TYPE#RELATION`; repeatable")
 	c.Flags().StringSliceVar(&f.links.owns, "owns", nil, "with --within, the resources to which its resources point through `TYPE#RELATION`; repeatable")
 	cli.AllowRemainingFlag(c, "with --within, succeed even if the tenant does not exist, or the flags miss some of its resources")
+	offerCompleteCommand(c)
 }

@@ -131,7 +131,10 @@ func (c *cascadeCalls) write(ctx context.Context, digest string, w *written) err
 	if err == nil {
 		return nil
 	}
-	if cli.Incomplete(err) && last != nil {
+	if cli.Incomplete(err) && last == nil { // a refusal of its flags, which leaves nothing to undo
+		return &cli.CodedError{Code: cli.ExitCode(err), Err: errors.New(err.Error())}
+	}
+	if cli.Incomplete(err) {
 		w.incomplete = err
 		return nil
 	}

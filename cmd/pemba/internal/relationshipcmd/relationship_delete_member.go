@@ -136,7 +136,7 @@ func (m *memberRemoval) noteKeeps(whole *pembav1.CascadePlan) {
 	for _, access := range plan.GetRemaining() {
 		objects := fmt.Sprintf("%s on %s (%s)", access.Permission, humanize.Count(access.Objects, "object"), firstOf(access.ExampleIds, int(access.Objects)))
 		if access.Subtracted {
-			m.app.Note("%s keeps %s, which counts as a ban because the schema only subtracts it", m.member, objects)
+			m.app.Note("%s keeps %s, which the schema only subtracts", m.member, objects)
 		} else {
 			m.app.Note("%s keeps %s", m.member, objects)
 		}

@@ -26,6 +26,13 @@ func (g *removalGuard) declare(c *cobra.Command) {
 	flag.Usage += "; with --within, remaining does so if the member would keep more access than a stranger has"
 }
 
+func (g *removalGuard) String() string {
+	if g.remaining {
+		return strings.TrimPrefix(g.failOn.String()+",remaining", ",")
+	}
+	return g.failOn.String()
+}
+
 func (g *removalGuard) Set(text string) error {
 	for word := range strings.SplitSeq(text, ",") {
 		if strings.TrimSpace(word) == "remaining" {

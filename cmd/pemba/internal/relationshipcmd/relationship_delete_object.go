@@ -35,7 +35,8 @@ For a user of the Customer Portal, it deletes the relationships outside the port
 
 --cascade also deletes the objects that belong to it through a relation, recursively and at any
 size. An object that has a surviving parent is kept. A large cascade takes several transactions
-in a safe order; repeat the command to finish an interrupted one.
+in a safe order; repeat the command to finish an interrupted one. If a forgotten relation would
+leave objects with their grants, nothing is deleted, and the error names the flags to add.
 
 --owns follows a relation in the other direction: its subjects belong to its resource, as a project's
 role bindings do. Such an object is kept if anything outside the tenant refers to it.
@@ -90,6 +91,8 @@ usersets. Without --cascade or --owns, the server's --max-import-relationships l
 	guard.declare(c)
 	cli.SuspendFlag(c)
 	cli.AllowDeleteFlags(c)
+	c.Flags().Lookup("allow-remaining").Usage += ", or a cascade leaves the grants of objects that it does not reach"
+	offerCompleteCommand(c)
 	return c
 }
 

@@ -47,6 +47,7 @@ func (f *withinFlags) declare(c *cobra.Command) {
 	c.Flags().StringSliceVar(&f.links.owns, "owns", nil, "with --within, the objects to which its objects point through `TYPE#RELATION`; repeatable")
 	c.Flags().BoolVar(&f.ownOnly, "own-only", false, "with --within, leave out the relationships of other objects that refer to the tenant's")
 	cli.AllowRemainingFlag(c, "with --within, succeed even if the tenant does not exist, or the flags miss some of its objects")
+	offerCompleteCommand(c)
 }
 
 // cascade returns nil without --within.
@@ -56,8 +57,6 @@ func (f *withinFlags) cascade() (*pembav1.Cascade, error) {
 		return nil, cli.Usagef("--cascade, --owns and --own-only need the tenant: add --within TYPE:ID")
 	case f.tenant == "":
 		return nil, nil
-	case f.links.isEmpty():
-		return nil, cli.Usagef("--within needs the relations through which objects belong to the tenant: add each as --cascade TYPE#RELATION, or as --owns TYPE#RELATION if it points away from the tenant")
 	}
 	root, err := parseObjectIn(f.in, f.tenant.String())
 	if err != nil {

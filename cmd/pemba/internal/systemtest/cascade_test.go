@@ -4,7 +4,10 @@ import (
 	"errors"
 	"io"
 
+	"google.golang.org/grpc/metadata"
+
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/relproto"
 	"github.com/pemba-authz/pemba/internal/testenv/cascademodel"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -19,7 +22,8 @@ func (w *world) deleteCascade() {
 		all = append(all, r)
 	}
 	request := &pembav1.DeleteCascadeRequest{Cascade: &pembav1.Cascade{Object: relproto.Object(root), Relations: relations}}
-	stream, err := w.primary.Transactions.DeleteCascade(w.ctx, request)
+	ctx := metadata.AppendToOutgoingContext(w.ctx, headers.AllowRemaining, "true") // the cascade omits random relations
+	stream, err := w.primary.Transactions.DeleteCascade(ctx, request)
 	for err == nil {
 		_, err = stream.Recv()
 	}
