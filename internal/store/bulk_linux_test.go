@@ -14,13 +14,16 @@ import (
 )
 
 // fullDisks let one step of writing a database fail with ENOSPC.
-var fullDisks = map[string]struct{ call, argument, bits uint32 }{
-	"directory": {syscall.SYS_MKDIRAT, 2, 0o700},
-	"create":    {syscall.SYS_OPENAT, 2, syscall.O_EXCL},
-	"write":     {syscall.SYS_WRITE, 2, 0xffff0000}, // of 64 KiB or more
-	"sync":      {syscall.SYS_FSYNC, 0, 0xffffffff},
-	"manifest":  {syscall.SYS_OPENAT, 2, syscall.O_TRUNC},
-	"open":      {syscall.SYS_FTRUNCATE, 0, 0xffffffff},
+var fullDisks = map[string]struct {
+	call, argument, bits uint32
+	file                 string // that the error must name, so that no later step hides an ignored error
+}{
+	"directory": {syscall.SYS_MKDIRAT, 2, 0o700, databasePrefix},
+	"create":    {syscall.SYS_OPENAT, 2, syscall.O_EXCL, ".sst"},
+	"write":     {syscall.SYS_WRITE, 2, 0xffff0000, ".sst"}, // of 64 KiB or more
+	"sync":      {syscall.SYS_FSYNC, 0, 0xffffffff, ".sst"},
+	"manifest":  {syscall.SYS_OPENAT, 2, syscall.O_TRUNC, "MANIFEST"},
+	"open":      {syscall.SYS_FTRUNCATE, 0, 0xffffffff, databasePrefix},
 }
 
 // TestBulkOnFullDisk lets a load and a compaction fail in a child process. Both must return the
@@ -66,7 +69,7 @@ func fillDisk(t *testing.T, step, dir, encodedState string) {
 	full := fullDisks[step]
 	refuse(t, full.call, full.argument, full.bits, syscall.ENOSPC)
 	err = s.Load(t.Context(), state, bytes.NewReader(dump))
-	if !errors.As(err, new(*StorageError)) || !strings.Contains(err.Error(), "free disk space") {
+	if !errors.As(err, new(*StorageError)) || !strings.Contains(err.Error(), "free disk space") || !strings.Contains(err.Error(), full.file) {
 		t.Errorf("the load: %v", err)
 	}
 	if err := s.Compact(t.Context()); err == nil || !strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
