@@ -167,7 +167,7 @@ func (d *deleter) deletePart(ctx context.Context, part []store.Update, last bool
 	for _, f := range d.filters {
 		tx.PartOf = append(tx.PartOf, store.Deletion{Filter: f, More: !last})
 	}
-	result, err := d.proposePart(ctx, tx, last, key)
+	result, err := d.proposePart(ctx, tx, key)
 	if err != nil {
 		return err
 	}
@@ -179,13 +179,10 @@ func (d *deleter) deletePart(ctx context.Context, part []store.Update, last bool
 	return d.committed(ctx, result, max(result.Deleted-expired, 0))
 }
 
-// proposePart gives the last part of a sequence without keys that of the call.
-func (d *deleter) proposePart(ctx context.Context, tx store.Transaction, last bool, key string) (replica.Result, error) {
+// proposePart uses key, which may be "", only in a sequence without keys of its own.
+func (d *deleter) proposePart(ctx context.Context, tx store.Transaction, key string) (replica.Result, error) {
 	if !d.keyless {
 		return d.propose(ctx, tx)
-	}
-	if !last {
-		key = ""
 	}
 	return d.commitHeld(ctx, d.hold, tx, key)
 }

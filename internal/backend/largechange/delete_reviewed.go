@@ -13,6 +13,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/change/gain"
 	"github.com/pemba-authz/pemba/internal/lib/errtype"
 	"github.com/pemba-authz/pemba/internal/lib/retry"
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/store"
 )
@@ -77,7 +78,7 @@ func refuseOwnKey(key, call, because string) error {
 }
 
 // reviewedDeleter deletes in rounds. Each reviews one revision, and writes while that review holds. A
-// repeated call would find other matches, so only the last transaction has the idempotency key.
+// repeated call would find other matches, so only the last transaction has its idempotency key.
 type reviewedDeleter struct {
 	*deleter
 	Deletion
@@ -88,6 +89,8 @@ type reviewedDeleter struct {
 	only     map[engine.Relationship]bool // unless it is nil, the keys that may be deleted
 	lifting  *gain.Verdict                // of an earlier round, whose gain later ones no longer see
 	repeated bool                         // an earlier call has done the work
+
+	revocationKey string // for the first transaction, if that precedes the comparison; may be ""
 }
 
 // maxDeleteRounds is generous, because only a write that concerns its restrictions repeats a review.
@@ -95,6 +98,7 @@ const maxDeleteRounds = 20
 
 func (d *reviewedDeleter) run(ctx context.Context) error {
 	d.keyless = true
+	revoked := d.findEarlierRevocation(ctx)
 	job := Job{Produce: d.produce, Digest: d.Digest, Attempts: maxDeleteRounds, Contended: deleteContended}
 	if err := d.Run(ctx, job); err != nil {
 		return err
@@ -104,6 +108,9 @@ func (d *reviewedDeleter) run(ctx context.Context) error {
 		job.Digest = ""
 		d.Key = ""
 		err = d.Run(ctx, job)
+	}
+	if revoked != nil && err == nil {
+		err = d.recall(ctx, *revoked)
 	}
 	if err != nil {
 		return err
@@ -143,16 +150,60 @@ func (d *reviewedDeleter) repeat(ctx context.Context, first replica.Result) erro
 	d.repeated = true
 	d.last = first
 	d.done.Add(first, first.Deleted-d.expiredIn(ctx, first.Revision, first.Time, 0))
-	snap, err := d.Replica.AnyClock().SnapshotAt(first.Revision - 1)
-	if err != nil { // the revision is too old
-		return nil
-	}
-	defer snap.Close()
-	verdict, err := d.ReviewFilters(ctx, snap, d.Target.Store(), d.filters)
+	verdict, err := d.reviewBefore(ctx, first.Revision)
 	if verdict.IsPersonal() {
 		d.verdict = verdict
 	}
 	return err
+}
+
+// reviewBefore returns nil if the revision is too old.
+func (d *reviewedDeleter) reviewBefore(ctx context.Context, rev store.Revision) (*gain.Verdict, error) {
+	snap, err := d.Replica.AnyClock().SnapshotAt(rev - 1)
+	if err != nil {
+		return nil, nil
+	}
+	defer snap.Close()
+	return d.ReviewFilters(ctx, snap, d.Target.Store(), d.filters)
+}
+
+// findEarlierRevocation returns the result of revokeFirst in an earlier run of the same call or command.
+// If there is none, it sets the key by which later runs find that of this one.
+func (d *reviewedDeleter) findEarlierRevocation(ctx context.Context) *replica.Result {
+	id := cmp.Or(apiconv.Header(ctx, headers.ChangeID), d.Key)
+	if id == "" {
+		return nil
+	}
+	key := id + "\x00revocation"
+	earlier, _, mismatch := d.earlierResult(ctx, key, d.filters)
+	if earlier == nil && mismatch == nil {
+		d.revocationKey = key
+	}
+	return earlier
+}
+
+// recall reports a gain by an earlier revocation, which the present state no longer shows.
+func (d *reviewedDeleter) recall(ctx context.Context, revoked replica.Result) error {
+	if apiconv.Header(ctx, headers.ChangeID) == "" { // each run of a command counts its own
+		d.done.Count += uint64(revoked.Deleted)
+		d.done.Deleted += uint64(revoked.Deleted)
+	}
+	verdict, err := d.reviewBefore(ctx, revoked.Revision)
+	if verdict.Lifts() {
+		d.lifting = verdict
+	}
+	return err
+}
+
+// keyOfPart leaves an uncompared delete without a key, so that its repetition can complete it.
+func (d *reviewedDeleter) keyOfPart(last bool) string {
+	switch {
+	case d.verdict.Postponed() && d.first == 0:
+		return d.revocationKey
+	case last && !d.verdict.Uncompared():
+		return d.Key
+	}
+	return ""
 }
 
 // review sets the verdict and its hold, or refuses the delete.
@@ -247,7 +298,8 @@ func (d *reviewedDeleter) planListed(ctx context.Context, snap *replica.Snapshot
 	endsByFilters := d.exceedsAtomic && !d.verdict.Limits()
 	continues := endsByFilters || d.verdict.Postponed()
 	p.Write = func(ctx context.Context, part []store.Update, last bool) error {
-		return d.deletePart(ctx, part, last && !continues, d.Key)
+		last = last && !continues
+		return d.deletePart(ctx, part, last, d.keyOfPart(last))
 	}
 	empty := p.Updates.Len() == 0
 	p.Finish = func(ctx context.Context) error {

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"testing"
 
+	"google.golang.org/grpc/metadata"
+
+	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	"github.com/pemba-authz/pemba/server"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -34,9 +37,25 @@ func TestGrantsGoBeforeASlowComparison(t *testing.T) {
 	}
 
 	s.Write("folder:new#viewer@user:eve")
-	_, err = s.client.DeleteObject(t.Context(), request)
+	repeated, err := s.client.DeleteObject(t.Context(), request)
 	must(t, err)
+	if repeated.Deleted != deleted.Deleted {
+		t.Errorf("the repetition returns %v", repeated)
+	}
 	s.expect(slices.Concat(e.others, e.needed, []string{"folder:new#viewer@user:eve"})...)
+}
+
+// The second run no longer finds the membership, whose loss has lifted a ban.
+func TestRepetitionReportsAnEarlyGain(t *testing.T) {
+	for header, value := range map[string]string{headers.IdempotencyKey: "leaver-7", headers.ChangeID: "0123456789abcdef"} {
+		e := eveInTeams
+		s := newMain(startPostponing(t), slices.Concat(e.others, e.grants, e.needless, []string{"folder:public#banned@team:staff#member"})...)
+		ctx := metadata.AppendToOutgoingContext(t.Context(), header, value)
+		for range 2 {
+			_, err := s.deleteObject(ctx, "user:eve")
+			fails(t, err, "INCOMPLETE", "user:eve the permission view on folder:public")
+		}
+	}
 }
 
 func TestMembershipGoesWithoutAComparison(t *testing.T) {
