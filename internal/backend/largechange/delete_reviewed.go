@@ -150,21 +150,11 @@ func (d *reviewedDeleter) repeat(ctx context.Context, first replica.Result) erro
 	d.repeated = true
 	d.last = first
 	d.done.Add(first, first.Deleted-d.expiredIn(ctx, first.Revision, first.Time, 0))
-	verdict, err := d.reviewBefore(ctx, first.Revision)
+	verdict, err := d.ReviewBefore(ctx, first.Revision, d.Target.Store(), d.filters)
 	if verdict.IsPersonal() {
 		d.verdict = verdict
 	}
 	return err
-}
-
-// reviewBefore returns nil if the revision is too old.
-func (d *reviewedDeleter) reviewBefore(ctx context.Context, rev store.Revision) (*gain.Verdict, error) {
-	snap, err := d.Replica.AnyClock().SnapshotAt(rev - 1)
-	if err != nil {
-		return nil, nil
-	}
-	defer snap.Close()
-	return d.ReviewFilters(ctx, snap, d.Target.Store(), d.filters)
 }
 
 // findEarlierRevocation returns the result of revokeFirst in an earlier run of the same call or command.
@@ -188,7 +178,7 @@ func (d *reviewedDeleter) recall(ctx context.Context, revoked replica.Result) er
 		d.done.Count += uint64(revoked.Deleted)
 		d.done.Deleted += uint64(revoked.Deleted)
 	}
-	verdict, err := d.reviewBefore(ctx, revoked.Revision)
+	verdict, err := d.ReviewBefore(ctx, revoked.Revision, d.Target.Store(), d.filters)
 	if verdict.Lifts() {
 		d.lifting = verdict
 	}

@@ -74,6 +74,16 @@ func (s *Runner) ReviewFilters(ctx context.Context, snap *replica.Snapshot, in *
 	return review.Review(ctx)
 }
 
+// ReviewBefore is ReviewFilters for the delete that a revision has committed. It returns nil if that is too old.
+func (s *Runner) ReviewBefore(ctx context.Context, rev store.Revision, in *openfga.State, filters []store.Filter) (*gain.Verdict, error) {
+	snap, err := s.Replica.AnyClock().SnapshotAt(rev - 1)
+	if err != nil {
+		return nil, nil
+	}
+	defer snap.Close()
+	return s.ReviewFilters(ctx, snap, in, filters)
+}
+
 // needsReview asks this node's main schema, so that a delete without restrictions waits for no other member.
 func (s *Runner) needsReview(ctx context.Context, filters []store.Filter) bool {
 	if backend.AllowsGain(ctx) {

@@ -228,6 +228,13 @@ func (s StoreWrites) replacedBefore(ctx context.Context, t *largechange.StoreTar
 	if resp.Added+resp.Changed+resp.Deleted > 0 {
 		resp.Revision = uint64(first.Revision)
 	}
+	if len(r.Tuples) == 0 {
+		verdict, err := s.runner.ReviewBefore(ctx, first.Revision, t.State, filters)
+		if err != nil {
+			return nil, err
+		}
+		resp.KeptBans = gain.KeptBans(verdict.Bans(), t.State.Plain)
+	}
 	// A key can outlast the retention of its revision. The present usersets are then the best answer.
 	if then, err := s.runner.Replica.AnyClock().SnapshotAt(first.Revision); err == nil {
 		defer then.Close()
