@@ -35,6 +35,42 @@ type tupleJSON struct {
 	Context map[string]any `json:"context,omitempty"`
 }
 
+// encode writes a line. The usual tuple needs no escapes, and bypasses the encoder, which would take a
+// sixteenth of an import's time.
+func (t *tupleJSON) encode(out *bytes.Buffer) error {
+	if t.Caveat != "" || len(t.Context) > 0 || slices.ContainsFunc(t.Key[:], mayNeedEscape) {
+		return encodeLine(out, *t)
+	}
+	line := append(out.AvailableBuffer(), `{"key":[`...)
+	for _, part := range t.Key {
+		line = append(line, '"')
+		line = append(line, part...)
+		line = append(line, `",`...)
+	}
+	line = append(line[:len(line)-1], `],"time":`...)
+	line = strconv.AppendInt(line, t.Time, 10)
+	if t.Delete {
+		line = append(line, `,"delete":true`...)
+	}
+	_, err := out.Write(append(line, "}\n"...))
+	return err
+}
+
+func mayNeedEscape(text string) bool {
+	for _, b := range []byte(text) {
+		if b < ' ' || b > '~' || b == '"' || b == '\\' {
+			return true
+		}
+	}
+	return false
+}
+
+func encodeLine(out *bytes.Buffer, t tupleJSON) error {
+	enc := json.NewEncoder(out)
+	enc.SetEscapeHTML(false)
+	return enc.Encode(&t)
+}
+
 // The size of a page. The command log depends on these, so they must not change.
 const (
 	pageTuples = 100
@@ -64,9 +100,7 @@ func (p *TuplePager) Add(u TupleUpdate) error {
 		form.Context = r.Trait.Context
 	}
 	p.line.Reset()
-	enc := json.NewEncoder(&p.line)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(&form); err != nil || p.line.Len() > pageBytes {
+	if err := form.encode(&p.line); err != nil || p.line.Len() > pageBytes {
 		return u.refuse(TupleTooLarge)
 	}
 	if p.count == pageTuples || len(p.tuples)+p.line.Len() > pageBytes {
@@ -85,7 +119,8 @@ func (p *TuplePager) Flush() error {
 	if p.count == 0 {
 		return nil
 	}
-	value := fmt.Appendf(nil, pageStart+`%d,"tuples":[%s]}`, p.latest, p.tuples[:len(p.tuples)-1])
+	start := fmt.Appendf(nil, pageStart+`%d,"tuples":[`, p.latest)
+	value := slices.Concat(start, p.tuples[:len(p.tuples)-1], []byte("]}"))
 	p.tuples = p.tuples[:0]
 	p.count = 0
 	return p.Page(value)
