@@ -237,7 +237,8 @@ type CompareAccessRequest struct {
 	//	*CompareAccessRequest_Model
 	//	*CompareAccessRequest_NoAccess
 	After isCompareAccessRequest_After `protobuf_oneof:"after"`
-	// permissions restricts the comparison to these permissions or relations, as TYPE#NAME.
+	// permissions restricts the comparison to these permissions or relations, as TYPE#NAME, or to
+	// the permissions of a pattern such as can_*.
 	// The default is every permission, every relation that no permission uses, and every relation
 	// that a stored assertion checks.
 	Permissions []string `protobuf:"bytes,5,rep,name=permissions,proto3" json:"permissions,omitempty"`

@@ -28,7 +28,8 @@ const (
 type Cascade struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Object *v1.ObjectReference    `protobuf:"bytes,1,opt,name=object,proto3" json:"object,omitempty"`
-	// relations lead from an object to its parent, as TYPE#RELATION; at least one, unless owns is set.
+	// relations lead from an object to its parent, as TYPE#RELATION. Without these and owns, a
+	// call about a tenant that has objects fails, and names the relations that lead to them.
 	Relations []string `protobuf:"bytes,2,rep,name=relations,proto3" json:"relations,omitempty"`
 	// owns are relations whose subjects belong to their resource, as TYPE#RELATION, such as
 	// project#binding. Such a subject is shared if an object outside the cascade refers to it. It is

@@ -229,7 +229,8 @@ export declare type CompareAccessRequest = Message<"pemba.v1.CompareAccessReques
   } | { case: undefined; value?: undefined };
 
   /**
-   * permissions restricts the comparison to these permissions or relations, as TYPE#NAME.
+   * permissions restricts the comparison to these permissions or relations, as TYPE#NAME, or to
+   * the permissions of a pattern such as can_*.
    * The default is every permission, every relation that no permission uses, and every relation
    * that a stored assertion checks.
    *
@@ -393,7 +394,8 @@ export declare type CompareAccessRequestJson = {
   noAccess?: NoAccessJson;
 
   /**
-   * permissions restricts the comparison to these permissions or relations, as TYPE#NAME.
+   * permissions restricts the comparison to these permissions or relations, as TYPE#NAME, or to
+   * the permissions of a pattern such as can_*.
    * The default is every permission, every relation that no permission uses, and every relation
    * that a stored assertion checks.
    *

@@ -27,7 +27,8 @@ export declare type Cascade = Message<"pemba.v1.Cascade"> & {
   object?: ObjectReference | undefined;
 
   /**
-   * relations lead from an object to its parent, as TYPE#RELATION; at least one, unless owns is set.
+   * relations lead from an object to its parent, as TYPE#RELATION. Without these and owns, a
+   * call about a tenant that has objects fails, and names the relations that lead to them.
    *
    * @generated from field: repeated string relations = 2;
    */
@@ -64,7 +65,8 @@ export declare type CascadeJson = {
   object?: ObjectReferenceJson;
 
   /**
-   * relations lead from an object to its parent, as TYPE#RELATION; at least one, unless owns is set.
+   * relations lead from an object to its parent, as TYPE#RELATION. Without these and owns, a
+   * call about a tenant that has objects fails, and names the relations that lead to them.
    *
    * @generated from field: repeated string relations = 2;
    */
