@@ -3,6 +3,7 @@ package gain_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -147,6 +148,10 @@ func TestSomeOrderExplainsConcurrentDeletes(t *testing.T) {
 	for name, members := range map[string][]*servertest.Harness{"alone": {servertest.Start(t, nil)}, "cluster": servertest.StartCluster(t, 3, nil)} {
 		t.Run(name, func(t *testing.T) {
 			main := newMain(members[0])
+			for _, h := range members { // each asks its own schema whether a delete needs a review
+				_, err := h.Replica.WaitFor(t.Context(), main.Replica.Head())
+				must(t, err)
+			}
 			eachWorld(t, func(w *world) {
 				r := &race{world: w, members: members}
 				w.place = main
@@ -164,5 +169,26 @@ func TestSomeOrderExplainsConcurrentDeletes(t *testing.T) {
 				}
 			}, "refused")
 		})
+	}
+}
+
+// A race seldom has a write between a review and its commit.
+func TestBanDuringAReviewStays(t *testing.T) {
+	const ban = "folder:open#banned@user:eve"
+	for _, inStore := range []bool{false, true} {
+		h := servertest.StartStepper(t, 100)
+		r := &race{world: &world{T: t, place: newMain(h.Harness)}}
+		if inStore {
+			s := newStore(t, h.Harness)
+			r.place = s
+			r.storeID = s.id
+		}
+		r.place.add([]string{"folder:open#viewer@user:*", "folder:own#viewer@user:eve"})
+		h.Action.Store(new(func(context.Context) { r.place.add([]string{ban}) }))
+		h.Countdown.Store(1)
+		must(t, r.deleteObject("user:eve").run(h.Harness))
+		if left := r.place.stored(); !slices.Equal(left, []string{ban, "folder:open#viewer@user:*"}) {
+			t.Errorf("in a store: %t; the delete leaves %q", inStore, left)
+		}
 	}
 }
