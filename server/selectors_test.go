@@ -26,6 +26,7 @@ var acceptsSelector = map[string]func(path string) bool{
 	"pemba-at":         regexp.MustCompile(`^/openfga.*/(Check|BatchCheck|Expand|(Streamed)?ListObjects|ListUsers|Read|ReadAuthorizationModels?|ReadAssertions)$|/ExplainCheck$|StoreQueryService`).MatchString,
 	"pemba-id-prefix":  regexp.MustCompile(`Lookup(Resources|ResourcesWhere|Subjects)$|/ResolveRevision$`).MatchString,
 	"pemba-where":      regexp.MustCompile(`^/openfga.*/(Streamed)?ListObjects$`).MatchString,
+	"pemba-store":      regexp.MustCompile(`/(PlanWrite|WriteBulk|DeleteMatching|DeleteObject|ReplaceRelationships|PlanReplacement)$`).MatchString,
 	"pemba-if-version": regexp.MustCompile(`/WriteAuthorizationModel$`).MatchString,
 	"pemba-limit": func(path string) bool {
 		return !regexp.MustCompile(`/(Delete(Relationships|Tuples|Object|Cascade|Within|TuplesCascade|TuplesWithin)|StreamDeleteTuplesCascade|WriteTransaction|WriteBulk|ReplaceRelationships|MoveRelationships|Undo)$`).MatchString(path)

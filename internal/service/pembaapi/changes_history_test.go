@@ -44,6 +44,29 @@ definition doc {
 	permission view = (viewer + edit) - banned
 }`
 
+// historyModel is historySchema for a store, which has no expirations.
+const historyModel = `model
+  schema 1.1
+type user
+type tenant
+  relations
+    define admin: [user]
+type group
+  relations
+    define member: [user, user with flag]
+type doc
+  relations
+    define tenant: [tenant]
+    define viewer: [user, user with flag, user:*, group#member]
+    define editor: [user]
+    define banned: [user, user with flag, group#member]
+    define edit: (editor or admin from tenant) but not banned
+    define view: (viewer or edit) but not banned
+condition flag(n: int, want: int) {
+  n == want
+}
+`
+
 const (
 	jobActor, otherActor = "team0", "team1" // the names of servertest.TeamKeys
 
@@ -69,15 +92,7 @@ func startWithDeleteLimit(t *testing.T, limit int, change func(*server.Config)) 
 type storedState map[engine.Relationship]*engine.Trait
 
 func readState(s *servertest.Stepper, rev store.Revision) storedState {
-	snap, err := s.Replica.SnapshotAt(rev)
-	s.Require(err)
-	defer snap.Close()
-	state := storedState{}
-	for r, err := range snap.Relationships(s.Context(), store.Filter{}, nil) {
-		s.Require(err)
-		state[r.Key()] = r.Trait
-	}
-	return state
+	return place{}.readState(s, rev)
 }
 
 // line returns "" for an absent relationship.
@@ -148,6 +163,7 @@ type pastStep struct {
 type history struct {
 	*servertest.Stepper
 	*rand.Rand
+	place   place
 	callers map[string]context.Context // by actor
 	keys    []engine.Relationship      // all that can exist
 	focus   []engine.Relationship      // those among the objects with the id 0
@@ -161,15 +177,19 @@ type history struct {
 	present  storedState
 }
 
-func startHistory(t *testing.T, random *rand.Rand) *history {
+func startHistory(t *testing.T, random *rand.Rand, inStore bool) *history {
 	callers, withKeys := servertest.TeamKeys(t, "", "")
 	h := &history{Stepper: startWithDeleteLimit(t, historyDeleteLimit, withKeys), Rand: random}
 	for i, caller := range callers { // the plain model of a delete keeps no ban
 		callers[i] = metadata.AppendToOutgoingContext(caller, headers.AllowGain, "true")
 	}
 	h.callers = map[string]context.Context{jobActor: callers[0], otherActor: callers[1]}
-	_, err := h.Schemas.WriteSchema(callers[0], &v1.WriteSchemaRequest{Schema: historySchema})
-	h.Require(err)
+	if inStore {
+		h.place = newStorePlace(callers[0], h.Stepper, historyModel)
+	} else {
+		_, err := h.Schemas.WriteSchema(callers[0], &v1.WriteSchemaRequest{Schema: historySchema})
+		h.Require(err)
+	}
 	const users, groups = " user:0 user:1 user:2", " group:0#member group:1#member"
 	for _, kind := range []string{
 		"tenant:%d#admin" + users, "group:%d#member" + users, "doc:%d#tenant tenant:0 tenant:1", "doc:%d#editor" + users,
@@ -219,9 +239,9 @@ func (h *history) drawTrait(key engine.Relationship) *engine.Trait {
 		return nil
 	}
 	switch n := h.IntN(6); {
-	case n == 0:
+	case n == 0 && !h.place.isStore():
 		return &engine.Trait{Expires: h.Clock.Now().Add(time.Duration(1+h.IntN(longestLifetime)) * time.Second)}
-	case n <= 2 && h.caveats:
+	case (n == 1 || n == 2) && h.caveats:
 		return servertest.ParseRelationship(h, fmt.Sprintf(`%s[flag:{"want":%d}]`, key, n)).Trait
 	}
 	return nil
@@ -312,8 +332,7 @@ func updateLines(keys []engine.Relationship, puts storedState) (lines []string) 
 }
 
 func (h *history) writeNamed(ctx context.Context, keys []engine.Relationship, puts storedState) error {
-	_, err := h.Permissions.WriteRelationships(ctx, &v1.WriteRelationshipsRequest{Updates: parseUpdates(h.Stepper, updateLines(keys, puts)...)})
-	return err
+	return h.place.write(ctx, h.Stepper, updateLines(keys, puts)...)
 }
 
 func (h *history) drawImport(c *pastCommand) {
@@ -322,7 +341,7 @@ func (h *history) drawImport(c *pastCommand) {
 	options := &pembav1.WriteBulkOptions{BatchSize: uint32(1 + h.IntN(2))}
 	c.name = fmt.Sprint("import ", c.covers)
 	c.run = func(ctx context.Context) error {
-		return writeBulk(ctx, h.Stepper, options, updateLines(c.covers, c.puts)...)
+		return writeBulk(h.place.selected(ctx), h.Stepper, options, updateLines(c.covers, c.puts)...)
 	}
 }
 
@@ -343,7 +362,7 @@ func (h *history) drawReplacement(c *pastCommand) {
 	c.coversObjects = f.OptionalRelation == "" && f.OptionalSubjectFilter == nil
 	c.input = fmt.Sprint(c.name, c.puts.lines())
 	c.run = func(ctx context.Context) error {
-		_, err := replaceWith(ctx, h.Harness, options, c.puts.lines()...)
+		_, err := replaceWith(h.place.selected(ctx), h.Harness, options, c.puts.lines()...)
 		return err
 	}
 }
@@ -354,6 +373,9 @@ func (h *history) drawDelete(c *pastCommand) {
 	c.filter = f.String()
 	c.coversObjects = f.OptionalRelation == "" && f.OptionalSubjectFilter == nil
 	pageSize := uint32(h.IntN(3))
+	if h.place.isStore() { // only SpiceDB's call has pages
+		pageSize = 0
+	}
 	confirmed := pageSize == 0 && h.IntN(2) == 0
 	c.name = fmt.Sprint("delete ", f, " page size ", pageSize, " confirmed ", confirmed)
 	c.run = func(ctx context.Context) (err error) {
@@ -363,12 +385,12 @@ func (h *history) drawDelete(c *pastCommand) {
 		}
 		var plan *pembav1.ChangePlan
 		if confirmed {
-			plan, err = planOfWrite(ctx, h.Stepper, &pembav1.ProposedWrite{Deletes: []*v1.RelationshipFilter{f}})
+			plan, err = planOfWrite(h.place.selected(ctx), h.Stepper, &pembav1.ProposedWrite{Deletes: []*v1.RelationshipFilter{f}})
 		}
 		if err != nil {
 			return err
 		}
-		return deleteWithDigest(ctx, h.Stepper, f, plan.GetDigest())
+		return deleteWithDigest(h.place.selected(ctx), h.Stepper, f, plan.GetDigest())
 	}
 }
 
@@ -389,7 +411,7 @@ func (h *history) drawObjectDelete(c *pastCommand) {
 	c.filter = c.name
 	c.coversObjects = true
 	c.run = func(ctx context.Context) error {
-		_, err := pembav1.NewTransactionServiceClient(h.Conn).DeleteObject(ctx, &pembav1.DeleteObjectRequest{Object: servertest.Object(h, object.String())})
+		_, err := pembav1.NewTransactionServiceClient(h.Conn).DeleteObject(h.place.selected(ctx), &pembav1.DeleteObjectRequest{Object: servertest.Object(h, object.String())})
 		return err
 	}
 }
@@ -401,8 +423,7 @@ func (h *history) drawCascade(c *pastCommand) {
 	c.input = c.name
 	c.coversObjects = true
 	c.run = func(ctx context.Context) error {
-		_, err := deleteCascade(ctx, h.Stepper, root.String(), "doc#tenant")
-		return err
+		return h.place.deleteCascade(ctx, h.Stepper, root, "doc#tenant")
 	}
 }
 
@@ -460,10 +481,11 @@ func (h *history) readSteps(c *pastCommand, call int) {
 	for r, err := range snap.Records(h.Context(), h.seen, nil) {
 		h.Require(err)
 		step := pastStep{command: c, call: call, revision: r.Revision, before: h.present, after: maps.Clone(h.present)}
-		for change := range r.Changes(store.AllRelationships) {
-			key := change.Relationship.Key()
+		for change := range r.Changes(store.Select(h.place.filter())) {
+			changed := h.place.plain(h, change.Relationship)
+			key := changed.Key()
 			step.covers = append(step.covers, key)
-			step.after[key] = change.Relationship.Trait
+			step.after[key] = changed.Trait
 			if change.Op == store.Delete {
 				delete(step.after, key)
 			}

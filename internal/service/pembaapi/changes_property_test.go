@@ -46,13 +46,17 @@ func interrupted(ctx context.Context, s *servertest.Stepper, n int) context.Cont
 	return ctx
 }
 
-// parseUpdates touches relationships, or deletes them after a minus sign.
+// parseUpdates touches relationships, or deletes them after a minus sign, or creates them after a plus sign.
 func parseUpdates(s *servertest.Stepper, lines ...string) (all []*v1.RelationshipUpdate) {
 	for _, line := range lines {
-		u := &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: servertest.Relationship(s, strings.TrimPrefix(line, "-"))}
-		if all = append(all, u); line[0] == '-' {
+		u := &v1.RelationshipUpdate{Operation: v1.RelationshipUpdate_OPERATION_TOUCH, Relationship: servertest.Relationship(s, strings.TrimLeft(line, "-+"))}
+		switch line[0] {
+		case '-':
 			u.Operation = v1.RelationshipUpdate_OPERATION_DELETE
+		case '+':
+			u.Operation = v1.RelationshipUpdate_OPERATION_CREATE
 		}
+		all = append(all, u)
 	}
 	return all
 }
@@ -82,6 +86,7 @@ func suspending(ctx context.Context) context.Context {
 type sequence struct {
 	*servertest.Stepper
 	*rand.Rand
+	place   place
 	names   [3]string
 	rules   []string                  // with $ and the slot for a relation
 	revoked map[string]store.Revision // by slotKey
@@ -99,28 +104,56 @@ type operation struct {
 
 // TestChangeSequences checks, at every revision of random operations, that nothing is granted that
 // neither end of the operation grants, and that no revocation is reversed unasked.
-func TestChangeSequences(t *testing.T) {
+func TestChangeSequences(t *testing.T) { inBothPlaces(t, testChangeSequences) }
+
+func testChangeSequences(t *testing.T, inStore bool) {
 	first, count := uint64(0), testenv.Size[uint64](30, 60)
+	if inStore {
+		count = testenv.Size[uint64](8, 60)
+	}
 	soak, _ := time.ParseDuration(os.Getenv("PEMBA_SOAK"))
 	if soak > 0 {
 		first = rand.Uint64N(1 << 40)
 	}
-	for seed, end := first, time.Now().Add(soak); !t.Failed() && (seed < first+count || time.Now().Before(end)); seed++ {
+	for seed, end := first, time.Now().Add(soak/2); !t.Failed() && (seed < first+count || time.Now().Before(end)); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := &sequence{Stepper: servertest.StartStepper(t, 4), Rand: rand.New(rand.NewPCG(seed, 0)), names: [3]string{"rel0", "rel1", "rel2"}, revoked: map[string]store.Revision{}}
 			for range 3 {
 				s.rules = append(s.rules, s.expression(2))
 			}
-			s.WriteSchema(s.schema())
+			kinds := []func(){s.create, s.touch, s.replace, s.deleteMatching, s.deleteMatching, s.undo, s.undo, s.undo, s.rename, s.move, s.replaceMatching, s.replaceMatching, s.cascade}
+			if inStore {
+				kinds = slices.Delete(kinds, 8, 10) // a store has no renames and moves
+				s.moveToStore()
+			} else {
+				s.WriteSchema(s.schema())
+			}
 			s.create() // as a restore does
 			for range 14 {
-				[]func(){s.create, s.touch, s.replace, s.deleteMatching, s.deleteMatching, s.undo, s.undo, s.undo, s.rename, s.move, s.replaceMatching, s.replaceMatching, s.cascade}[s.IntN(13)]()
+				kinds[s.IntN(len(kinds))]()
 				s.revoke(nil)
 				s.Clock.Set(s.Clock.Now().Add(time.Duration(s.IntN(2)) * time.Second))
 			}
 		})
 	}
 }
+
+// moveToStore creates a store whose model has the rules, which then lack .all.
+func (s *sequence) moveToStore() {
+	toDSL := strings.NewReplacer(" + ", " or ", " - ", " but not ", " & ", " and ", "$", "rel")
+	model := "model\n  schema 1.1\ntype user\ntype group\n  relations\n    define member: [user, group#member]\n" +
+		"type doc\n  relations\n    define parent: [doc]\n"
+	for _, name := range s.names {
+		model += "    define " + name + ": [user, user with flag, group#member]\n"
+	}
+	for i, rule := range s.rules {
+		s.rules[i] = arrow.ReplaceAllString(rule, "parent->$1$2")
+		model += fmt.Sprintf("    define can%d: %s\n", i, toDSL.Replace(arrow.ReplaceAllString(rule, "$1$2 from parent")))
+	}
+	s.place = newStorePlace(s.Context(), s.Stepper, model+flagCondition)
+}
+
+var arrow = regexp.MustCompile(`parent->(can\d)|parent\.all\((can\d)\)`)
 
 func (s *sequence) pick(of ...string) string { return of[s.IntN(len(of))] }
 
@@ -134,16 +167,20 @@ func (s *sequence) expression(depth int) string {
 	return s.pick("$0", "$1", "$2")
 }
 
-// schema gives a slot that is being moved the union of its names.
+// schema gives a slot that is being moved the union of its names. For a store, only the reference reads it.
 func (s *sequence) schema() string {
-	text := "use expiration\ndefinition user {}\ndefinition group { relation member: user | group#member }\ndefinition doc {\nrelation parent: doc\n"
+	text, trait := "use expiration\n", "expiration"
+	if s.place.isStore() {
+		text, trait = "caveat flag(on bool) { on }\n", "flag"
+	}
+	text += "definition user {}\ndefinition group { relation member: user | group#member }\ndefinition doc {\nrelation parent: doc\n"
 	for i, rule := range s.rules {
 		text += fmt.Sprintf("permission can%d = %s\n", i, rule)
 	}
 	for slot, names := range s.names {
 		text = strings.ReplaceAll(text, fmt.Sprint("$", slot), "("+names+")")
 		for name := range strings.SplitSeq(names, "+") {
-			text += "relation " + name + ": user | user with expiration | group#member\n"
+			text += "relation " + name + ": user | user with " + trait + " | group#member\n"
 		}
 	}
 	return text + "}"
@@ -153,10 +190,17 @@ func (s *sequence) relation() string { return s.pick(strings.Split(s.pick(s.name
 
 func (s *sequence) randomLine() string {
 	from, to := s.pick("a", "b"), s.pick("a", "b", "c")
-	expiration := "[expiration:" + s.Clock.Now().Add(time.Duration(1+s.IntN(4))*time.Second).Format(time.RFC3339) + "]"
+	trait := "[expiration:" + s.Clock.Now().Add(time.Duration(1+s.IntN(4))*time.Second).Format(time.RFC3339) + "]"
+	if s.place.isStore() {
+		trait = `[flag:{"on":` + s.pick("true", "false") + "}]"
+	}
 	member, direct := "group:"+s.pick("a", "b", "c")+"#member@", "doc:"+from+"#"+s.relation()+"@"
-	return s.pick(member+"user:"+to, member+"user:"+to, member+"group:"+to+"#member", "doc:"+from+"#parent@doc:"+to,
-		direct+"user:"+to, direct+"user:"+to, direct+"user:"+to+expiration, direct+"group:"+to+"#member", direct+"group:"+to+"#member")
+	line := s.pick(member+"user:"+to, member+"user:"+to, member+"group:"+to+"#member", "doc:"+from+"#parent@doc:"+to,
+		direct+"user:"+to, direct+"user:"+to, direct+"user:"+to+trait, direct+"group:"+to+"#member", direct+"group:"+to+"#member")
+	if userset, subject, _ := strings.Cut(line, "@"); userset == subject && s.place.isStore() { // OpenFGA refuses it
+		return s.randomLine()
+	}
+	return line
 }
 
 var notInSlotKey = regexp.MustCompile(`_v\d+|\[.*`)
@@ -179,6 +223,14 @@ func (s *sequence) randomLines(except []string) (lines []string) {
 func (s *sequence) create() {
 	lines, key := s.randomLines(s.stateAt(s.Replica.Head()).lines), fmt.Sprint(s.Uint64())
 	s.perform(operation{name: "create", writes: lines, run: func(ctx context.Context) error {
+		if s.place.isStore() { // its imports take no key
+			o := &pembav1.WriteBulkOptions{Operation: v1.RelationshipUpdate_OPERATION_CREATE, SkipIdentical: true}
+			var creates []string
+			for _, line := range lines {
+				creates = append(creates, "+"+line)
+			}
+			return writeBulk(s.place.selected(ctx), s.Stepper, o, creates...)
+		}
 		_, err := s.Load(metadata.AppendToOutgoingContext(ctx, "idempotency-key", key), lines...)
 		return err
 	}})
@@ -186,7 +238,9 @@ func (s *sequence) create() {
 
 func (s *sequence) touch() {
 	lines, o := s.randomLines(nil), &pembav1.WriteBulkOptions{BatchSize: 1, Operation: v1.RelationshipUpdate_OPERATION_TOUCH}
-	s.perform(operation{name: "touch", writes: lines, run: func(ctx context.Context) error { return writeBulk(ctx, s.Stepper, o, lines...) }})
+	s.perform(operation{name: "touch", writes: lines, run: func(ctx context.Context) error {
+		return writeBulk(s.place.selected(ctx), s.Stepper, o, lines...)
+	}})
 }
 
 // replace is the round of a source.
@@ -198,7 +252,7 @@ func (s *sequence) replace() {
 		}
 	}
 	s.perform(operation{name: "replace", writes: lines, run: func(ctx context.Context) error {
-		return writeBulk(ctx, s.Stepper, &pembav1.WriteBulkOptions{BatchSize: 1}, lines...)
+		return writeBulk(s.place.selected(ctx), s.Stepper, &pembav1.WriteBulkOptions{BatchSize: 1}, lines...)
 	}})
 }
 
@@ -214,7 +268,7 @@ func (s *sequence) deleteMatching() {
 	}
 	request := &pembav1.DeleteMatchingRequest{Delete: &v1.DeleteRelationshipsRequest{RelationshipFilter: f}}
 	s.perform(operation{name: fmt.Sprint("delete ", f), run: func(ctx context.Context) error {
-		_, err := pembav1.NewTransactionServiceClient(s.Conn).DeleteMatching(liftingBans(ctx), request)
+		_, err := pembav1.NewTransactionServiceClient(s.Conn).DeleteMatching(s.place.selected(liftingBans(ctx)), request)
 		return err
 	}})
 	for range 200 {
@@ -229,7 +283,8 @@ func (s *sequence) deleteMatching() {
 func (s *sequence) undo() {
 	selected := s.done[max(len(s.done)-1-s.IntN(3), 0)]
 	s.perform(operation{name: fmt.Sprint("undo ", selected), undoes: selected, run: func(ctx context.Context) error {
-		stream, err := pembav1.NewChangeServiceClient(s.Conn).Undo(ctx, &pembav1.UndoRequest{Selection: &pembav1.UndoSelection{Revisions: []*pembav1.RevisionRange{selected}}})
+		selection := &pembav1.UndoSelection{Revisions: []*pembav1.RevisionRange{selected}}
+		stream, err := pembav1.NewChangeServiceClient(s.Conn).Undo(ctx, &pembav1.UndoRequest{StoreId: s.place.storeID, Selection: selection})
 		for err == nil {
 			_, err = stream.Recv()
 		}
@@ -286,7 +341,7 @@ func (s *sequence) revoke(except []string) {
 		if hasKey(except, line) || hasKey(except, "-"+line) {
 			continue
 		}
-		_, err := s.Permissions.WriteRelationships(s.Context(), &v1.WriteRelationshipsRequest{Updates: parseUpdates(s.Stepper, "-"+line)})
+		err := s.place.write(s.Context(), s.Stepper, "-"+line)
 		s.Log(s.Replica.Head(), "revoke", line, err)
 		if err == nil {
 			s.revoked[slotKey(line)] = s.Replica.Head()
@@ -345,11 +400,14 @@ func (s *sequence) stateAt(rev store.Revision) revisionState {
 	snap, err := s.Replica.SnapshotAt(rev)
 	s.Require(err)
 	defer snap.Close()
-	compiled, err := snap.Schema()
-	s.Require(err)
-	state, w := revisionState{schema: compiled.Source(), granted: map[enginetest.Question]bool{}}, enginetest.World{Schema: compiled.Source(), Now: s.Clock.Now()}
-	for r, err := range snap.Relationships(s.Context(), store.Filter{}, nil) {
+	state := revisionState{schema: s.schema(), granted: map[enginetest.Question]bool{}}
+	if !s.place.isStore() {
+		compiled, err := snap.Schema()
 		s.Require(err)
+		state.schema = compiled.Source()
+	}
+	w := enginetest.World{Schema: state.schema, Now: s.Clock.Now()}
+	for r := range s.place.stored(s.Stepper, snap) {
 		if r.Trait.Alive(w.Now) {
 			w.Relationships, state.lines = append(w.Relationships, r), append(state.lines, r.String())
 		}
@@ -369,8 +427,17 @@ func (s *sequence) verify(op operation, start, raced store.Revision, maySuspend 
 	if last.schema != s.schema() {
 		s.Fatalf("the schema has become\n%s", last.schema)
 	}
+	if s.place.isSuspendedAt(s.Stepper, s.Replica.Head()) {
+		s.Fatal("the store remains suspended")
+	}
 	for rev := start; rev <= s.Replica.Head(); rev++ {
 		at := s.stateAt(rev)
+		if s.place.isSuspendedAt(s.Stepper, rev) {
+			if !maySuspend {
+				s.Fatalf("revision %d suspends the store unasked", rev)
+			}
+			at.granted = nil
+		}
 		for q, granted := range at.granted {
 			if granted && rev > raced && !first.granted[q] && !last.granted[q] {
 				s.Fatalf("only revision %d grants %s\n%s\n%s\n%s\n%s", rev, q, at.schema, first.lines, at.lines, last.lines)

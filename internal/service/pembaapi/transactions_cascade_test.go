@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/pemba-authz/pemba/engine"
-	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/internal/testenv/cascademodel"
 	"github.com/pemba-authz/pemba/internal/testenv/servertest"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -26,7 +25,10 @@ func deleteCascade(ctx context.Context, s *servertest.Stepper, root string, rela
 }
 
 // storedAtHead returns the relationships, and fails if a journal is left.
-func storedAtHead(s *servertest.Stepper) (all []engine.Relationship) {
+func storedAtHead(s *servertest.Stepper) []engine.Relationship { return place{}.storedAtHead(s) }
+
+// storedAtHead also requires that no cascade is unfinished.
+func (p place) storedAtHead(s *servertest.Stepper) []engine.Relationship {
 	s.Helper()
 	snap, err := s.Replica.SnapshotAt(s.Replica.Head())
 	s.Require(err)
@@ -34,18 +36,14 @@ func storedAtHead(s *servertest.Stepper) (all []engine.Relationship) {
 	for page, err := range snap.Documents(s.Context(), "pemba/cascades/", "") {
 		s.Fatalf("the journal has %s (%v)", page.Key, err)
 	}
-	for r, err := range snap.Relationships(s.Context(), store.Filter{}, nil) {
-		s.Require(err)
-		all = append(all, r)
-	}
-	return all
+	return slices.Collect(p.stored(s, snap))
 }
 
 // cascade is an operation of TestChangeSequences.
 func (s *sequence) cascade() {
 	root := engine.Object{Type: "doc", ID: s.pick("a", "b", "c")}
 	start := s.Replica.Head()
-	before := storedAtHead(s.Stepper)
+	before := s.place.storedAtHead(s.Stepper)
 	deleted := cascademodel.Deleted(before, root, "doc#parent")
 	var links []string // a concurrent revocation of these would change what belongs to the root
 	for _, r := range before {
@@ -56,8 +54,7 @@ func (s *sequence) cascade() {
 		}
 	}
 	s.perform(operation{name: fmt.Sprint("delete cascade ", root), writes: links, run: func(ctx context.Context) error {
-		_, err := deleteCascade(liftingBans(ctx), s.Stepper, root.String(), "doc#parent")
-		return err
+		return s.place.deleteCascade(liftingBans(ctx), s.Stepper, root, "doc#parent")
 	}})
 	after := s.stateAt(s.Replica.Head()).lines
 	for _, r := range before {

@@ -73,10 +73,17 @@ func (s *sequence) drawReplacement() operation {
 	}
 	kept := slices.DeleteFunc(s.stateAt(s.Replica.Head()).lines, func(string) bool { return s.IntN(2) == 0 })
 	lines := matching(slices.Concat(kept, s.randomLines(kept)))
+	if s.place.isStore() { // its replacement is one transaction, so at most two go and two come
+		lines = matching(s.stateAt(s.Replica.Head()).lines)
+		s.Shuffle(len(lines), func(i, j int) { lines[i], lines[j] = lines[j], lines[i] })
+		lines = lines[min(2, len(lines)):]
+		added := matching(s.randomLines(lines))
+		lines = append(lines, added[:min(2, len(added))]...)
+	}
 	o := replacing(filters...)
 	o.BatchSize = uint32(1 + s.IntN(3))
 	return operation{name: fmt.Sprint("replace ", filters), writes: lines, run: func(ctx context.Context) error {
-		if _, err := replaceWith(ctx, s.Harness, o, lines...); err != nil {
+		if _, err := replaceWith(s.place.selected(liftingBans(ctx)), s.Harness, o, lines...); err != nil {
 			return err
 		}
 		if stored := matching(s.stateAt(s.Replica.Head()).lines); !slices.Equal(slices.Sorted(slices.Values(stored)), slices.Sorted(slices.Values(lines))) {
