@@ -10,10 +10,10 @@ import (
 )
 
 // Fill adds relationships to the directory of a stopped node without writing them to its
-// log; see store.Store.Fill. The node must be new: it has been the only member of its
-// cluster, and has not served anybody. After an error or a crash, the directory must be
-// thrown away.
-func Fill(ctx context.Context, c Config, relationships *store.Sorted) error {
+// log. fill calls store.Store.Fill or store.FirstLoad.Fill. The node must be new: it has been
+// the only member of its cluster, and has not served anybody. After an error or a crash, the
+// directory must be thrown away.
+func Fill(ctx context.Context, c Config, fill func(*store.Store) error) error {
 	found, err := Inspect(c.Dir)
 	if err == nil && len(found.Members) != 1 {
 		err = replicaerr.Refuse(ClusterState, "the directory %s does not belong to a standalone node", c.Dir)
@@ -33,7 +33,7 @@ func Fill(ctx context.Context, c Config, relationships *store.Sorted) error {
 	}
 	last, err := r.applyRest(ctx, f)
 	if err == nil {
-		err = r.store.Fill(ctx, relationships)
+		err = fill(r.store)
 	}
 	if err == nil { // a member that joins must be sent the data, which the log does not have
 		err = r.replaceLog(f, last+1, found.LastTerm)

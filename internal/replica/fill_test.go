@@ -23,12 +23,13 @@ func TestFill(t *testing.T) {
 		if err := errors.Join(err, sorted.Add(relationship(t, "document:filled#viewer@user:anne"))); err != nil {
 			t.Fatal(err)
 		}
+		fill := func(s *store.Store) error { return s.Fill(t.Context(), sorted) }
 		c := Config{Dir: first.config.Dir, Store: first.config.Store}
-		if err := Fill(t.Context(), c, sorted); !errors.As(err, new(*store.DirectoryInUseError)) {
+		if err := Fill(t.Context(), c, fill); !errors.As(err, new(*store.DirectoryInUseError)) {
 			t.Errorf("a directory in use: %v", err)
 		}
 		g.shut(first)
-		if err := Fill(t.Context(), c, sorted); err != nil {
+		if err := Fill(t.Context(), c, fill); err != nil {
 			t.Fatal(err)
 		}
 		first = g.again(first)
@@ -42,7 +43,7 @@ func TestFill(t *testing.T) {
 			}
 		}
 		g.shut(second)
-		if err := errors.Join(sorted.Close(), Fill(t.Context(), Config{Dir: second.config.Dir}, sorted)); !errors.As(err, new(*ClusterError)) {
+		if err := errors.Join(sorted.Close(), Fill(t.Context(), Config{Dir: second.config.Dir}, fill)); !errors.As(err, new(*ClusterError)) {
 			t.Errorf("a member of a cluster: %v", err)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pemba-authz/pemba/internal/backup"
+	"github.com/pemba-authz/pemba/internal/backup/dirswap"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/lib/timeparse"
 	"github.com/pemba-authz/pemba/internal/replica"
@@ -80,12 +81,12 @@ func maxVersionFromEnv() (int, error) {
 }
 
 // restoreConfig says of which cluster and history the new store is.
-func restoreConfig(a *cli.App, dir string, s *swap, head backup.Head, flags restoreFlags) (replica.Config, error) {
+func restoreConfig(a *cli.App, dir string, s *dirswap.Swap, head backup.Head, flags restoreFlags) (replica.Config, error) {
 	config, err := a.StoreConfig()
 	if err != nil {
 		return replica.Config{}, err
 	}
-	c := replica.Config{Dir: s.next, Store: config, Logger: a.QuietLog(), MaxVersion: flags.maxVersion}
+	c := replica.Config{Dir: s.Next, Store: config, Logger: a.QuietLog(), MaxVersion: flags.maxVersion}
 	c.InheritVersionLimit(dir)
 	c.InheritRetention(dir, head.Retention.Age, head.Retention.Revisions)
 	c.BackupTime, _ = timeparse.ParseTime(head.Time) // zero if the backup has no time

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pemba-authz/pemba/internal/backup"
+	"github.com/pemba-authz/pemba/internal/backup/dirswap"
 	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/testenv/clitest"
 )
@@ -20,7 +21,7 @@ func TestRestoreOverAnotherCluster(t *testing.T) {
 	a.Stderr = &notes
 	head := backup.Head{Cluster: "7", Epoch: 4}
 
-	c, err := restoreConfig(a, dir, &swap{}, head, restoreFlags{replace: true, supersede: true})
+	c, err := restoreConfig(a, dir, &dirswap.Swap{}, head, restoreFlags{replace: true, supersede: true})
 	must(t, err)
 	if c.Cluster != 7 || c.Epoch != 5 || c.Ancestry != (replica.Ancestry{ID: c.Ancestry.ID, Supersedes: 4}) {
 		t.Errorf("with --supersede: cluster %x, epoch %d, %+v", c.Cluster, c.Epoch, c.Ancestry)
@@ -29,13 +30,13 @@ func TestRestoreOverAnotherCluster(t *testing.T) {
 		t.Errorf("no note says that the directory changes its cluster: %s", &notes)
 	}
 
-	c, err = restoreConfig(a, dir, &swap{}, head, restoreFlags{replace: true})
+	c, err = restoreConfig(a, dir, &dirswap.Swap{}, head, restoreFlags{replace: true})
 	must(t, err)
 	if c.Cluster != found.Cluster || !strings.Contains(notes.String(), "does not supersede") {
 		t.Errorf("without --supersede: cluster %x, want %x and a note: %s", c.Cluster, found.Cluster, &notes)
 	}
 
-	if _, err := restoreConfig(a, dir, &swap{}, backup.Head{}, restoreFlags{replace: true, supersede: true}); err == nil {
+	if _, err := restoreConfig(a, dir, &dirswap.Swap{}, backup.Head{}, restoreFlags{replace: true, supersede: true}); err == nil {
 		t.Error("a backup that names no cluster superseded one")
 	}
 }

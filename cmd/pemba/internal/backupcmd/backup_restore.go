@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/internal/backup"
+	"github.com/pemba-authz/pemba/internal/backup/dirswap"
 	"github.com/pemba-authz/pemba/internal/backup/objstore"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
@@ -167,20 +168,20 @@ func restoreDir(ctx context.Context, a *cli.App, dir string, open backupOpener, 
 	if flags.maxVersion, err = maxVersionFromEnv(); err != nil {
 		return err
 	}
-	s, err := openSwap(dir)
+	s, err := dirswap.Open(dir)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, s.close()) }()
-	if s.resumed {
+	defer func() { err = errors.Join(err, s.Close()) }()
+	if s.Resumed {
 		a.Note("completed an interrupted restore of %s, whose data was already fully written", dir)
 	}
-	if s.held && !flags.replace {
+	if s.Held && !flags.replace {
 		return &cli.CodedError{Code: cli.ExitConflict, Err: fmt.Errorf("the store in %s is not empty: pass --replace to overwrite it, or restore into a new directory", dir)}
 	}
-	b, err := open(s.work)
+	b, err := open(s.Work)
 	if err != nil {
-		return errors.Join(err, s.discard())
+		return errors.Join(err, s.Discard())
 	}
 	b.newCluster = flags.newCluster
 	config, err := restoreConfig(a, dir, s, b.head, flags)
@@ -192,10 +193,10 @@ func restoreDir(ctx context.Context, a *cli.App, dir string, open backupOpener, 
 		err = cli.Refusedf("the backup has %s twice; `pemba backup verify` names the line", twice.Relationship.Key())
 	}
 	if err != nil {
-		return errors.Join(err, s.discard())
+		return errors.Join(err, s.Discard())
 	}
-	if err := s.swap(); err != nil {
-		return fmt.Errorf("the backup was restored into %s but could not be moved into place: %w", s.next, err)
+	if err := s.Swap(); err != nil {
+		return fmt.Errorf("the backup was restored into %s but could not be moved into place: %w", s.Next, err)
 	}
 	done := b.summary()
 	d := restoredJSON{done, fmt.Sprintf("%016x", config.Cluster), config.Epoch, fmt.Sprintf("%016x", config.Ancestry.ID)}
@@ -231,23 +232,9 @@ func restoreNode(ctx context.Context, a *cli.App, config replica.Config, b *back
 	}
 	existing := replica.Config{Dir: config.Dir, Store: config.Store, Logger: config.Logger}
 	if b.sorted != nil {
-		if err := replica.Fill(ctx, existing, b.sorted); err != nil {
+		if err := replica.Fill(ctx, existing, func(s *store.Store) error { return s.Fill(ctx, b.sorted) }); err != nil {
 			return err
 		}
 	}
 	return compareDirectory(ctx, a, config, want)
-}
-
-// isStore reports whether a directory holds anything but what every disk has.
-func isStore(dir string) (bool, error) {
-	entries, err := os.ReadDir(dir)
-	if errors.Is(err, os.ErrNotExist) {
-		return false, nil
-	}
-	for _, e := range entries {
-		if !spared(e.Name()) {
-			return true, nil
-		}
-	}
-	return false, err
 }

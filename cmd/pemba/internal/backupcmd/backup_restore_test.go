@@ -159,7 +159,7 @@ func TestRestoreFailsIfTheExportLosesData(t *testing.T) {
 	if err := restoreDir(t.Context(), clitest.QuietApp(), dir, open, restoreFlags{}); !cli.Is[*mismatchError](err) {
 		t.Errorf("the restore came to %v", err)
 	}
-	if _, err := os.Stat(filepath.Join(dir, storeFormat)); err == nil {
+	if _, err := os.Stat(filepath.Join(dir, "FORMAT")); err == nil {
 		t.Error("the directory can be served")
 	}
 }

@@ -1,4 +1,6 @@
-package backupcmd
+// Package dirswap builds the data of a node inside its directory, and puts it into service only when
+// it is complete. Restores and first loads use it.
+package dirswap
 
 import (
 	"errors"
@@ -24,28 +26,29 @@ const (
 	storeLog    = "raft"
 )
 
-// swap puts new data in the place of that of a directory. At any moment the
+// Swap puts new data in the place of that of a directory. At any moment the
 // directory either holds one of the two, whole, or has no FORMAT, so that nobody
 // opens it: the old FORMAT leaves first and the new one comes last.
-type swap struct {
-	dir, next, old string
-	lock           *os.File
-	held           bool // there is data
-	resumed        bool // what an interrupted swap had begun was completed
+type Swap struct {
+	Next    string // where the caller builds the new data
+	Held    bool   // there is data
+	Resumed bool   // what an interrupted swap had begun was completed
 
-	before func() error // a test's, before each step
+	dir, old string
+	lock     *os.File
+	before   func() error // a test's, before each step
 }
 
-// openSwap locks a directory, which is made if need be, against stores, and
+// Open locks a directory, which is made if need be, against stores, and
 // clears what an interrupted restore has left.
-func openSwap(dir string) (*swap, error) {
-	s := &swap{dir: dir, next: filepath.Join(dir, restoringDir), old: filepath.Join(dir, replacedDir)}
+func Open(dir string) (*Swap, error) {
+	s := &Swap{dir: dir, Next: filepath.Join(dir, restoringDir), old: filepath.Join(dir, replacedDir)}
 	var err error
 	if s.lock, err = store.Lock(dir); err != nil {
 		return nil, err
 	}
 	if err = s.resume(); err == nil {
-		s.held, err = isStore(dir)
+		s.Held, err = isStore(dir)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.lock.Close())
@@ -53,8 +56,8 @@ func openSwap(dir string) (*swap, error) {
 	return s, nil
 }
 
-// close lets go of the lock. A directory in which nothing was made goes.
-func (s *swap) close() error {
+// Close lets go of the lock. A directory in which nothing was made goes.
+func (s *Swap) Close() error {
 	err := s.lock.Close()
 	if entries, listed := os.ReadDir(s.dir); listed == nil && len(entries) == 1 && entries[0].Name() == storeLock {
 		err = errors.Join(err, os.Remove(filepath.Join(s.dir, storeLock)))
@@ -64,8 +67,8 @@ func (s *swap) close() error {
 }
 
 // resume completes a swap that was begun, and discards what was not whole.
-func (s *swap) resume() error {
-	whole, err := exists(filepath.Join(s.next, restoredFile))
+func (s *Swap) resume() error {
+	whole, err := exists(filepath.Join(s.Next, restoredFile))
 	if err != nil {
 		return err
 	}
@@ -74,29 +77,29 @@ func (s *swap) resume() error {
 		return err
 	}
 	if !whole || !begun {
-		return s.discard()
+		return s.Discard()
 	}
-	s.resumed = true
+	s.Resumed = true
 	return s.exchange()
 }
 
-// discard removes what a restore has made.
-func (s *swap) discard() error {
-	return errors.Join(os.RemoveAll(filepath.Join(s.dir, replayingDir)), os.RemoveAll(s.next), os.RemoveAll(s.old))
+// Discard removes what a restore has made.
+func (s *Swap) Discard() error {
+	return errors.Join(os.RemoveAll(filepath.Join(s.dir, replayingDir)), os.RemoveAll(s.Next), os.RemoveAll(s.old))
 }
 
-// work creates the directory for temporary files.
-func (s *swap) work() (string, error) {
+// Work creates the directory for temporary files.
+func (s *Swap) Work() (string, error) {
 	dir := filepath.Join(s.dir, replayingDir)
 	return dir, os.Mkdir(dir, 0o700)
 }
 
-// swap puts the new data, which is closed, in the place of the old.
-func (s *swap) swap() error {
-	if err := os.WriteFile(filepath.Join(s.next, restoredFile), nil, 0o600); err != nil {
+// Swap puts the new data, which is closed, in the place of the old.
+func (s *Swap) Swap() error {
+	if err := os.WriteFile(filepath.Join(s.Next, restoredFile), nil, 0o600); err != nil {
 		return err
 	}
-	if err := errors.Join(durable.SyncDir(s.next), os.Mkdir(s.old, 0o700)); err != nil {
+	if err := errors.Join(durable.SyncDir(s.Next), os.Mkdir(s.old, 0o700)); err != nil {
 		return err
 	}
 	return s.exchange()
@@ -105,8 +108,8 @@ func (s *swap) swap() error {
 // exchange moves the old data out and the new data in. It goes on where it was
 // interrupted: the log of the new data is the first to come in, so that as long
 // as it has not, what else is there is old.
-func (s *swap) exchange() error {
-	outside, err := exists(filepath.Join(s.next, storeLog))
+func (s *Swap) exchange() error {
+	outside, err := exists(filepath.Join(s.Next, storeLog))
 	if err != nil {
 		return err
 	}
@@ -116,19 +119,19 @@ func (s *swap) exchange() error {
 			err = s.moveAll(s.dir, s.old)
 		}
 		if err == nil {
-			err = s.move(s.next, s.dir, storeLog)
+			err = s.move(s.Next, s.dir, storeLog)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if err := s.moveAll(s.next, s.dir, storeFormat); err != nil {
+	if err := s.moveAll(s.Next, s.dir, storeFormat); err != nil {
 		return err
 	}
-	if err := s.move(s.next, s.dir, storeFormat); err != nil {
+	if err := s.move(s.Next, s.dir, storeFormat); err != nil {
 		return err
 	}
-	return s.discard()
+	return s.Discard()
 }
 
 // spared reports whether an entry of a data directory is not data.
@@ -137,7 +140,7 @@ func spared(name string) bool {
 }
 
 // moveAll moves the data of a directory into another, but for some entries.
-func (s *swap) moveAll(from, to string, but ...string) error {
+func (s *Swap) moveAll(from, to string, but ...string) error {
 	entries, err := os.ReadDir(from)
 	if err != nil {
 		return err
@@ -154,7 +157,7 @@ func (s *swap) moveAll(from, to string, but ...string) error {
 }
 
 // move moves one entry, if it is there, durably.
-func (s *swap) move(from, to, name string) error {
+func (s *Swap) move(from, to, name string) error {
 	if s.before != nil {
 		if err := s.before(); err != nil {
 			return err
@@ -176,4 +179,18 @@ func exists(name string) (bool, error) {
 		return false, nil
 	}
 	return err == nil, err
+}
+
+// isStore reports whether a directory holds anything but what every disk has.
+func isStore(dir string) (bool, error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil
+	}
+	for _, e := range entries {
+		if !spared(e.Name()) {
+			return true, nil
+		}
+	}
+	return false, err
 }

@@ -1,4 +1,4 @@
-package backupcmd
+package dirswap
 
 import (
 	"errors"
@@ -57,11 +57,11 @@ func TestSwapInterrupted(t *testing.T) {
 	for steps, done := 0, false; !done; steps++ {
 		dir := t.TempDir()
 		fill(t, dir, "old", oldNames...)
-		s, err := openSwap(dir)
-		if err != nil || !s.held || s.resumed {
+		s, err := Open(dir)
+		if err != nil || !s.Held || s.Resumed {
 			t.Fatalf("%v, %+v", err, s)
 		}
-		fill(t, s.next, "new", newNames...)
+		fill(t, s.Next, "new", newNames...)
 		left := steps
 		s.before = func() error {
 			if left--; left < 0 {
@@ -69,11 +69,11 @@ func TestSwapInterrupted(t *testing.T) {
 			}
 			return nil
 		}
-		err = s.swap()
+		err = s.Swap()
 		if done = err == nil; !done && !errors.Is(err, errInterrupted) {
 			t.Fatal(err)
 		}
-		if err := s.close(); err != nil {
+		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
 		names, whose := data(t, dir)
@@ -83,14 +83,14 @@ func TestSwapInterrupted(t *testing.T) {
 		case steps == 0 && whose != "old", done && whose != "new":
 			t.Fatalf("after %d steps it is %q", steps, whose)
 		}
-		again, err := openSwap(dir)
+		again, err := Open(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if again.resumed == done || !again.held {
-			t.Errorf("interrupted before step %d: resumed %v, held %v", steps, again.resumed, again.held)
+		if again.Resumed == done || !again.Held {
+			t.Errorf("interrupted before step %d: resumed %v, held %v", steps, again.Resumed, again.Held)
 		}
-		if err := again.close(); err != nil {
+		if err := again.Close(); err != nil {
 			t.Fatal(err)
 		}
 		if names, whose := data(t, dir); whose != "new" || !slices.Equal(names, all(newNames)) {
@@ -107,18 +107,18 @@ func TestSwapInterrupted(t *testing.T) {
 // TestSwapDiscards lets go of data that is not whole.
 func TestSwapDiscards(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	s, err := openSwap(dir)
-	if err != nil || s.held {
+	s, err := Open(dir)
+	if err != nil || s.Held {
 		t.Fatalf("%v, %+v", err, s)
 	}
-	fill(t, s.next, "new", "db")
+	fill(t, s.Next, "new", "db")
 	if err := s.lock.Close(); err != nil { // as a crash does
 		t.Fatal(err)
 	}
-	if s, err = openSwap(dir); err != nil || s.held || s.resumed {
+	if s, err = Open(dir); err != nil || s.Held || s.Resumed {
 		t.Fatalf("%v, %+v", err, s)
 	}
-	if err := s.close(); err != nil {
+	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if there, err := exists(dir); there || err != nil {
