@@ -31,6 +31,12 @@ func WriteBackup(ctx context.Context, w *backup.Writer, snap *store.Snapshot, he
 	return pembaapi.WriteBackup(ctx, w, snap, head, now, portal.Revoked)
 }
 
+// FirstLoad returns the rules of an import, for a new directory that is loaded without transactions.
+// storeID is "" for the main schema. They remain valid after Close.
+func (s *Server) FirstLoad(ctx context.Context, storeID string) (store.FirstLoadConfig, error) {
+	return s.backend.FirstLoad(ctx, storeID)
+}
+
 // CheckJoin returns an error if address is not one at which to join: HOST:PORT, or
 // dns:///NAME:PORT.
 func CheckJoin(address string) error {

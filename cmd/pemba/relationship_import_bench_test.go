@@ -18,7 +18,7 @@ import (
 var benchScale = flag.Int("scale", 1, "multiplies the data of the benchmarks")
 
 // BenchmarkImportFile imports a file of 200,000 relationships into a new directory, and
-// again, saves a backup and restores it.
+// again, saves a backup and restores it. It also makes a first load of the file.
 func BenchmarkImportFile(b *testing.B) {
 	size := 200_000 * *benchScale
 	dir := b.TempDir()
@@ -45,7 +45,9 @@ func BenchmarkImportFile(b *testing.B) {
 	for b.Loop() {
 		round++
 		data, restored := filepath.Join(dir, fmt.Sprint("data", round)), filepath.Join(dir, fmt.Sprint("restored", round))
+		loaded := filepath.Join(dir, "loaded")
 		for _, step := range [][]string{
+			{"first", "relationship", "import", file, "--schema", schema, "--data-dir", loaded},
 			{"schema", "schema", "write", schema, "--data-dir", data},
 			{"import", "relationship", "import", file, "--data-dir", data},
 			{"again", "relationship", "import", file, "--data-dir", data},
@@ -59,7 +61,7 @@ func BenchmarkImportFile(b *testing.B) {
 			}
 			took[step[0]] += time.Since(began)
 		}
-		for _, name := range []string{data, restored, saved} {
+		for _, name := range []string{data, restored, saved, loaded} {
 			if err := os.RemoveAll(name); err != nil {
 				b.Fatal(err)
 			}
@@ -68,5 +70,6 @@ func BenchmarkImportFile(b *testing.B) {
 	for _, name := range []string{"import", "again", "backup", "restore"} {
 		b.ReportMetric(float64(round*size)/took[name].Seconds(), name+"/s")
 	}
+	b.ReportMetric(took["first"].Seconds()/took["import"].Seconds(), "first/import")
 	b.ReportMetric(0, "ns/op")
 }

@@ -93,6 +93,9 @@ func (s space) prefix() fgamodel.Prefix     { return fgamodel.Prefix(s.namespace
 // SetsKey returns the key of the document that lists the store's materialized permissions.
 func (t *State) SetsKey() string { return t.known.Space.key("sets") }
 
+// ChangesKey returns the name of the log of the store's tuples.
+func (t *State) ChangesKey() string { return t.known.Space.changes() }
+
 // WriteSets replaces that document if it has the given version, and the store still exists.
 func (t *State) WriteSets(ctx context.Context, value []byte, version store.Revision) (replica.Result, error) {
 	v := &view{knownStore: t.known, service: t.service}

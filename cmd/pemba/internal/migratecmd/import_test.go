@@ -32,7 +32,7 @@ func startImport(ctx context.Context, t *testing.T, address string, args ...stri
 	r := &importRun{T: t, interrupt: cancel, ended: make(chan int, 1), printed: make(chan struct{}, 1)}
 	a := &cli.App{Stdin: io.MultiReader(), Stdout: r, Stderr: r}
 	root := cli.Group("pemba", "", "", ImportCommands(a), ExportCommands(a),
-		querycmd.CheckCommand(a), relationshipcmd.OpenFGACommands(a, schemacmd.ModelPlanCommand(a)), relationshipcmd.RelationshipCommands(a), schemacmd.SchemaCommands(a))
+		querycmd.CheckCommand(a), relationshipcmd.OpenFGACommands(a, schemacmd.ModelPlanCommand(a)), relationshipcmd.RelationshipCommands(a, nil), schemacmd.SchemaCommands(a))
 	a.SetRoot(root)
 	root.SetArgs(append([]string{"--endpoint", address, "--insecure"}, args...))
 	go func() {

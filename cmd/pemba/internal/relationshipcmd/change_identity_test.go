@@ -119,7 +119,7 @@ func (s *lossyServer) run(command, input string) (string, error) {
 	}
 	var output strings.Builder
 	a := &cli.App{Stdin: strings.NewReader(input), Stdout: &output, Stderr: &output}
-	root := cli.Group("pemba", "", "", RelationshipCommands(a))
+	root := cli.Group("pemba", "", "", RelationshipCommands(a, nil))
 	a.SetRoot(root)
 	args := strings.Fields("relationship " + command + " --insecure --endpoint " + s.endpoint)
 	if i := slices.Index(args, "FILE"); i >= 0 {

@@ -22,7 +22,7 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-func RelationshipCommands(a *cli.App) *cobra.Command {
+func RelationshipCommands(a *cli.App, readSchema SchemaReader) *cobra.Command {
 	c := cli.Group("relationship", "Write, read, delete, import and export relationships", "",
 		writeCommand(a, v1.RelationshipUpdate_OPERATION_CREATE, "create", "Create relationships; fail if one of them exists"),
 		writeCommand(a, v1.RelationshipUpdate_OPERATION_TOUCH, "touch", "Create relationships, or replace those that exist"),
@@ -31,7 +31,7 @@ func RelationshipCommands(a *cli.App) *cobra.Command {
 		bulkDeleteCommand(a),
 		deleteObjectCommand(a),
 		moveCommand(a),
-		importCommand(a),
+		importCommand(a, readSchema),
 		exportCommand(a),
 		relationshipHistoryCommand(a),
 		relationshipChangesCommand(a),

@@ -40,10 +40,11 @@ type ImportFlags struct {
 // CreateBatch is the default number of relationships per transaction.
 const CreateBatch = 10_000
 
-func importCommand(a *cli.App) *cobra.Command {
+func importCommand(a *cli.App, readSchema SchemaReader) *cobra.Command {
 	var f ImportFlags
 	var replace replaceFlags
 	var in storeFlag
+	var schemaFile string
 	c := &cobra.Command{
 		Use:   "import FILE|-",
 		Short: "Bulk import relationships from an export or a validation file",
@@ -71,9 +72,15 @@ With --replace, the relationships that match a filter become equal to the file, 
 must match one. Only the difference is written, atomically if it fits one transaction. Deleting
 requires a "y" on a terminal, --confirm or --yes. From a pipe, --yes also needs --input-complete.
 
-With --store, ids follow OpenFGA's rules, and a replacement is always one transaction.`, CreateBatch),
+With --store, ids follow OpenFGA's rules, and a replacement is always one transaction.
+
+With --schema, the import creates the directory of --data-dir, which is several times as fast for
+millions of relationships. It needs disk space of about %d times the input, or %d times for a store.
+The directory can be served only when it is complete. With --store, --schema takes a model, and the
+store is created with that name or id.`, CreateBatch, spacePerByte, spacePerByteInStore),
 		Example: "  pemba relationship import relationships.txt\n  pemba relationship import big.ndjson --create --resume\n" +
-			"  pemba relationship import groups.txt --replace group#member",
+			"  pemba relationship import groups.txt --replace group#member\n" +
+			"  pemba relationship import big.txt --data-dir new --schema schema.zed",
 		Args: cli.ExactArgs(1, "FILE or -"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.batch < 0 {
@@ -85,13 +92,16 @@ With --store, ids follow OpenFGA's rules, and a replacement is always one transa
 			if err := replace.validate(c, f.change.enabled); err != nil {
 				return err
 			}
+			f.warnings = &doubtWarnings{app: a}
+			if c.Flags().Changed("schema") {
+				return (&firstLoad{app: a, options: &f, name: args[0], store: in}).run(c, schemaFile, readSchema)
+			}
 			if f.resume && !f.Create {
 				a.Note("--resume has no effect without --create: every relationship is written again")
 			}
 			if len(replace.filters) > 0 {
 				return replaceFrom(c.Context(), a, in, args[0], &f, replace)
 			}
-			f.warnings = &doubtWarnings{app: a}
 			if !f.asIs {
 				return inspectAndImport(c.Context(), a, in, args[0], &f)
 			}
@@ -106,6 +116,7 @@ With --store, ids follow OpenFGA's rules, and a replacement is always one transa
 	c.Flags().BoolVar(&f.resume, "resume", false, "continue an interrupted import with --create: skip relationships that are stored identically")
 	c.Flags().IntVar(&f.batch, "batch", 0, "relationships per transaction")
 	c.Flags().BoolVar(&f.asIs, "as-is", false, "write doubtful lines too, without checking the whole input first; of contradictory lines, the last counts")
+	c.Flags().StringVar(&schemaFile, "schema", "", "create the directory of --data-dir with the schema or model in this `FILE`; fastest for a first load")
 	replace.declare(c)
 	c.Flags().BoolVar(&f.change.yes, "yes", false, "with --replace, delete without confirmation")
 	f.change.declare(c)
@@ -163,28 +174,17 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 	if err != nil {
 		return err
 	}
+	if f.streamErr == nil { // not in the second attempt
+		hintFirstLoad(ctx, a, cl, f.change.storeID, size)
+	}
 	bar := a.ByteProgress(size, "importing")
 	sum := sha256.New()
 	text := bufio.NewReaderSize(textfile.NewReader(&countedReader{Reader: io.TeeReader(in, sum), bar: bar}), cli.MaxLine)
 	source := &source{in: text, check: rules.check, tuples: rules.inStore, warnings: f.warnings, bar: bar}
-	relationships := source.relationships()
-	if cli.StartsValidation(text) {
-		found, err := cli.UntilDone(ctx, func() ([]engine.Relationship, error) {
-			s, err := rules.forValidationFile()
-			if err != nil {
-				return nil, err
-			}
-			return a.RelationshipsOf(name, text, s)
-		})
-		if err == nil && !f.asIs {
-			err = refuseRoundedIDs(found...)
-		}
-		if err != nil {
-			bar.Finish()
-			return fmt.Errorf("nothing was written: %w", err)
-		}
-		source.lines = int64(len(found))
-		relationships = sound(found)
+	relationships, err := f.relationshipsOf(ctx, a, name, source, rules)
+	if err != nil {
+		bar.Finish()
+		return fmt.Errorf("nothing was written: %w", err)
 	}
 	run := &changeRun{app: a, client: cl, flags: &f.change, name: "import", done: "written"}
 	run.change.ids = f.earlierIDs
@@ -197,6 +197,25 @@ func importFrom(ctx context.Context, a *cli.App, cl *cli.Client, name string, f 
 		return importFrom(ctx, a, cl, name, f)
 	}
 	return err
+}
+
+// relationshipsOf returns those of the lines of a source, or of the validation file that it is.
+func (f *ImportFlags) relationshipsOf(ctx context.Context, a *cli.App, name string, source *source, rules *inputRules) (iter.Seq2[engine.Relationship, error], error) {
+	if !cli.StartsValidation(source.in) {
+		return source.relationships(), nil
+	}
+	found, err := cli.UntilDone(ctx, func() ([]engine.Relationship, error) {
+		s, err := rules.forValidationFile()
+		if err != nil {
+			return nil, err
+		}
+		return a.RelationshipsOf(name, source.in, s)
+	})
+	if err == nil && !f.asIs {
+		err = refuseRoundedIDs(found...)
+	}
+	source.lines = int64(len(found))
+	return sound(found), err
 }
 
 // maxDryImport is the number of relationships that the plan of an import sends, in one request.
@@ -277,7 +296,7 @@ func (m *fileImport) write(ctx context.Context, _ string, w *written) error {
 	done, err := Import(withChangeID(ctx, m.change.provisionalID()), m.app, m.client, f, notingRelations(m.relationships, m.relations), m.bar)
 	m.result = done
 	if err == nil && m.source.lines == 0 {
-		return cli.Refusedf("%s is empty: no relationships to import", cli.DisplayName(m.name))
+		return errEmptyInput(m.name)
 	}
 	rereads := m.isFile && !f.change.reviewed() && f.streamErr == nil && !m.inStore()
 	if (cli.TooLarge(err) || cli.StreamReset(err)) && rereads && (!f.Create || done.Transactions == 0) {
@@ -301,6 +320,10 @@ func (m *fileImport) write(ctx context.Context, _ string, w *written) error {
 			humanize.Count(int(done.Written), "relationship"), humanize.Count(int(done.Transactions), "transaction"), err, f.continuation())
 	}
 	return fmt.Errorf("nothing was written: %w", err)
+}
+
+func errEmptyInput(name string) error {
+	return cli.Refusedf("%s is empty: no relationships to import", cli.DisplayName(name))
 }
 
 // identifyFile is for a run that has stopped, perhaps before the end of its input. If the file takes
@@ -373,6 +396,8 @@ type importedJSON struct {
 
 	// NoEffect is set if the import is known to have changed nothing. The server does not count touches without effect.
 	NoEffect bool `json:"no_effect,omitempty"`
+
+	StoreID string `json:"store_id,omitempty"` // of the store that --schema has created
 }
 
 func printImported(a *cli.App, done importedJSON) error {
@@ -380,6 +405,9 @@ func printImported(a *cli.App, done importedJSON) error {
 	text += " in " + humanize.Count(done.Transactions, "transaction")
 	if done.Unchanged > 0 {
 		text += fmt.Sprintf(", %d already stored", done.Unchanged)
+	}
+	if done.StoreID != "" {
+		text += "\nstore " + done.StoreID
 	}
 	return a.One([]string{"revision", "transactions", "relationships", "unchanged"}, cli.Item{
 		Text:  text,

@@ -29,26 +29,37 @@ func (in *savedInput) inspect(ctx context.Context, s *schema.Schema, check func(
 	if cli.StartsValidation(text) { // its reader takes the whole file, and refuses duplicates
 		return nil
 	}
-	duplicates := newDuplicateFinder(s, spool.Config{Dir: os.TempDir()})
+	lines := &source{in: text, check: check, tuples: in.tuples}
+	if err := lines.inspect(ctx, s, os.TempDir(), func(engine.Relationship) error { return nil }); err != nil {
+		return err
+	}
+	in.warnings.print(&lines.found, bar) // there may be no second pass
+	return nil
+}
+
+// inspect visits the relationships, and then refuses the doubts. It keeps temporary files in dir.
+func (s *source) inspect(ctx context.Context, rules *schema.Schema, dir string, visit func(engine.Relationship) error) error {
+	duplicates := newDuplicateFinder(rules, spool.Config{Dir: dir})
 	defer duplicates.close()
-	lines := &source{in: text, check: check, duplicates: duplicates, tuples: in.tuples}
-	for _, err := range lines.relationships() {
+	if !s.tuples || len(rules.Caveats()) > 0 { // without conditions, tuples cannot contradict each other
+		s.duplicates = duplicates
+	}
+	for r, err := range s.relationships() {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if err != nil {
-			return errors.Join(err, lines.found.explanation())
+			return errors.Join(err, s.found.explanation())
+		}
+		if err := visit(r); err != nil {
+			return err
 		}
 	}
 	contradictions, err := describeContradictions(ctx, duplicates)
 	if err != nil {
 		return err
 	}
-	if err := cli.RefuseDoubts(append(lines.found.faults(), contradictions...)); err != nil {
-		return err
-	}
-	in.warnings.print(&lines.found, bar) // there may be no second pass
-	return nil
+	return cli.RefuseDoubts(append(s.found.faults(), contradictions...))
 }
 
 func describeContradictions(ctx context.Context, duplicates *duplicateFinder) ([]string, error) {
@@ -57,7 +68,11 @@ func describeContradictions(ctx context.Context, duplicates *duplicateFinder) ([
 		return nil, ctx.Err()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("looking for contradictory lines: %w (set TMPDIR to a writable directory with free space, or pass --as-is)", err)
+		remedy := "free disk space"
+		if duplicates.log.Dir == os.TempDir() {
+			remedy = "set TMPDIR to a writable directory with free space"
+		}
+		return nil, fmt.Errorf("looking for contradictory lines: %w (%s, or pass --as-is)", err, remedy)
 	}
 	var texts []string
 	for _, c := range first {

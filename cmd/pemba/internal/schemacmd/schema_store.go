@@ -59,14 +59,19 @@ func modelToWrite(c *cobra.Command, a *cli.App, name string) (*fga.Authorization
 			return nil, cli.Usagef("--%s does not work in a store: %s", flag.name, flag.reason)
 		}
 	}
-	text, err := cli.UntilDone(c.Context(), func() (string, error) { return a.ReadInput(name) })
+	return readModelFile(c.Context(), a, name, "use `pemba schema "+c.Name()+"` without --store")
+}
+
+// readModelFile refuses a main schema with the remedy.
+func readModelFile(ctx context.Context, a *cli.App, name, remedy string) (*fga.AuthorizationModel, error) {
+	text, err := cli.UntilDone(ctx, func() (string, error) { return a.ReadInput(name) })
 	if err != nil {
 		return nil, err
 	}
 	file := cli.DisplayName(name)
 	if !fgafile.HasModel(name, text) {
 		return nil, cli.Refusedf("%s is not an OpenFGA model, which begins with \"model\", is JSON with type_definitions, or is a file fga.mod; "+
-			"for a main schema, use `pemba schema %s` without --store", file, c.Name())
+			"for a main schema, %s", file, remedy)
 	}
 	m, err := readModel(file, text)
 	if err != nil {

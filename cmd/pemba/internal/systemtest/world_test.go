@@ -135,7 +135,7 @@ func (w *world) eventually(what string, holds func() bool) {
 func (w *world) command(args ...string) {
 	var output bytes.Buffer
 	a := &cli.App{Stdin: new(bytes.Buffer), Stdout: &output, Stderr: &output, Thresholds: thresholds.Draw(w.random)}
-	root := cli.Group("pemba", "", "", backupcmd.BackupCommands(a), relationshipcmd.RelationshipCommands(a))
+	root := cli.Group("pemba", "", "", backupcmd.BackupCommands(a), relationshipcmd.RelationshipCommands(a, nil))
 	a.SetRoot(root)
 	root.SetArgs(args)
 	if err := root.ExecuteContext(w.ctx); err != nil {
