@@ -14,7 +14,7 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-// A first load has three steps, and keeps about 100 MB in memory:
+// A first load has three steps, and none keeps the input in memory:
 //
 //  1. Add validates the input, and sorts its forward keys into runs.
 //  2. Index merges them. Repeated keys meet there, so only now are the counts and the state hash
