@@ -39,7 +39,7 @@ func (r *race) callContext() context.Context {
 	if r.storeID == "" {
 		return r.Context()
 	}
-	return metadata.AppendToOutgoingContext(r.Context(), headers.Store, r.storeID)
+	return metadata.AppendToOutgoingContext(r.Context(), headers.Store, r.storeID, headers.AllowRemaining, "true") // for the helper "blocked"
 }
 
 func (r *race) deleteObject(text string) writer {
