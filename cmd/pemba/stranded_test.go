@@ -94,3 +94,41 @@ func TestCascadeStrandsNoGrants(t *testing.T) {
 		w.check(steps)
 	})
 }
+
+// The document is only shared with the team, and stays in its organization.
+func TestSharedDocumentIsNotStranded(t *testing.T) {
+	w := &withinTest{T: t, dir: t.TempDir()}
+	w.load("schema write", "schema.zed", `definition user {}
+		definition org { relation admin: user }
+		definition team {
+			relation parent: team
+			relation member: user
+			permission belongs = member + parent->belongs
+		}
+		definition doc {
+			relation org: org
+			relation owner: user
+			relation shared_with: team
+			permission view = owner + org->admin + shared_with->belongs
+		}`)
+	w.load("relationship import", "data.txt", "team:ops#member@user:ana\norg:acme#admin@user:cy\ndoc:memo#org@org:acme\ndoc:plan#org@org:acme\ndoc:plan#owner@user:bo\ndoc:plan#shared_with@team:ops\n")
+	w.check([]withinStep{{"delete-object team:ops --cascade team#parent --yes", 0, nil, nil}})
+}
+
+// The project may be the warehouse's parent or its child, so the printed command must ask.
+func TestMutualLinksAreNotConfirmed(t *testing.T) {
+	w := &withinTest{T: t, dir: t.TempDir()}
+	w.load("schema write", "schema.zed", `definition user {}
+		definition project {
+			relation warehouse: warehouse
+			relation admin: user
+			permission list = admin + warehouse->owner
+		}
+		definition warehouse {
+			relation project: project
+			relation owner: user
+			permission manage = owner + project->admin
+		}`)
+	w.load("relationship import", "data.txt", "project:p#warehouse@warehouse:w\nwarehouse:w#project@project:p\nproject:p#admin@user:ana\n")
+	w.check([]withinStep{{"delete-object user:ana --within warehouse:w --yes", 3, []string{`points back to the objects of --cascade project#warehouse`, `command is`}, []string{`--yes`}}})
+}

@@ -3,6 +3,7 @@ package largechange
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"google.golang.org/grpc/codes"
@@ -114,8 +115,18 @@ func (t *cascadeTarget) checkNeedsNoLinks(ctx context.Context, set *cascade.Set)
 	if len(all.parents)+len(all.owned) == 0 {
 		return nil
 	}
-	return incompletef("%s has objects, but the call names no relation that leads to them: add%s, or pass %s for only the tenant itself",
-		t.plain(set.Root), all.flags(t.visible(ctx)), gain.AllowRemaining)
+	// With links in both directions, nothing tells the tenant's parent from its children.
+	mutual := maps.Clone(all.parents)
+	maps.DeleteFunc(mutual, func(_ string, link engine.Relationship) bool {
+		return link.Subject.Object != set.Root || !cascade.BoundaryOf(set).RootNames(link.Resource)
+	})
+	doubt := ""
+	if len(mutual) > 0 {
+		doubt = ". The tenant points back to the objects of" + flagsFor(t.visible(ctx), "--cascade", mutual) +
+			": leave out a relation that leads to its own parent, and those that lead on from there"
+	}
+	return incompletef("%s has objects, but the call names no relation that leads to them: add%s, or pass %s for only the tenant itself%s",
+		t.plain(set.Root), all.flags(t.visible(ctx)), gain.AllowRemaining, doubt)
 }
 
 func (t *cascadeTarget) findMissingWith(ctx context.Context, config cascade.Config) (*missingLinks, error) {

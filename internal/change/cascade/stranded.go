@@ -76,10 +76,38 @@ func (st *Stranding) isDirectGrant(k effect.Kind) bool {
 // Links is Forgotten for the stranded objects. It also yields whether each keeps a grant.
 func (st *Stranding) Links() iter.Seq2[engine.Relationship, bool] {
 	return func(yield func(engine.Relationship, bool) bool) {
-		st.eachForgotten(st.StaysInside, func(link engine.Relationship, isForgotten func(engine.Object) bool) bool {
+		stays := func(o engine.Object) bool { return st.hasOtherTop(o) || st.StaysInside(o) }
+		st.eachForgotten(stays, func(link engine.Relationship, isForgotten func(engine.Object) bool) bool {
 			return yield(link, st.keepsGrant(link.Resource, isForgotten))
 		})
 	}
+}
+
+// hasOtherTop reports whether an object has a parent of another type than the root's that can itself have
+// none, such as the organization of a document that is shared with a deleted team.
+func (st *Stranding) hasOtherTop(o engine.Object) bool {
+	s := st.set
+	for link := range s.fromObject(st.arrows, o) {
+		parent := link.Subject.Object
+		canHaveParent := slices.ContainsFunc(s.all.byResource[parent.Type], func(k effect.Kind) bool {
+			return k.SubjectRelation == "" && !st.isDirectGrant(k)
+		})
+		if link.Trait.Alive(s.Now) && parent.Type != s.Root.Type && !canHaveParent && !s.Has(parent) && st.holdsOthers(parent, o) {
+			return true
+		}
+	}
+	return false
+}
+
+// holdsOthers tells a parent from the role binding of one object, and from a role, which has only wildcards.
+func (st *Stranding) holdsOthers(parent, child engine.Object) bool {
+	s := st.set
+	for link := range s.toObject(st.arrows, parent) {
+		if link.Resource != child && link.Trait.Alive(s.Now) && !s.Has(link.Resource) {
+			return st.HasMore(parent, true)
+		}
+	}
+	return false
 }
 
 // keepsGrant does not count the links between forgotten objects, which give nothing by themselves.

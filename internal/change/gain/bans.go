@@ -43,7 +43,7 @@ func DescribeUndeclared(held string, inStore bool) string {
 	text := fmt.Sprintf("what was kept as a ban gives %s. That permission is only subtracted, so it may be a ban or access. "+
 		"If it is access, delete by name the relationship that `pemba check --explain` shows", held)
 	if inStore { // a stored model has no comments
-		return text
+		return text + " with --store"
 	}
 	return text + ". " + declareAdvice
 }

@@ -3,6 +3,7 @@ package relationshipcmd
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -27,6 +28,9 @@ func offerCompleteCommand(c *cobra.Command) {
 			return err
 		}
 		words := append(givenWords(c, args), strings.Fields(advice[1])...)
+		if strings.Contains(err.Error(), "The tenant points back") { // the flags may reach beyond it, so show the plan first
+			words = slices.DeleteFunc(words, func(word string) bool { return word == "--yes" || word == "--force" })
+		}
 		for i, word := range words {
 			words[i] = cli.ShellWord(word)
 		}
