@@ -135,7 +135,7 @@ func (d *directory) begin() error {
 	}
 	for _, n := range names {
 		if n.Name() == "restoring" { // where `pemba backup restore` builds the store
-			return &FormatError{Dir: d.path, Msg: "holds an incomplete restore; wait for `pemba backup restore`, or run it again"}
+			return &FormatError{Dir: d.path, Msg: "holds an incomplete restore; wait for `pemba backup restore` or `pemba relationship import --schema`, or run it again"}
 		}
 		if n.Name() != lockFile && n.Name() != "lost+found" && !strings.HasPrefix(n.Name(), formatFile) {
 			return &FormatError{Dir: d.path, Msg: fmt.Sprintf("is not empty and holds no store (it has %s); specify an empty or new directory", n.Name())}

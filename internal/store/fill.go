@@ -7,10 +7,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
-	"sync"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/lib/spool"
@@ -135,25 +133,10 @@ func (s *Store) Fill(ctx context.Context, from *Sorted) error {
 	if err != nil {
 		return err
 	}
-	sn, err := s.Snapshot(after.head)
-	if err != nil {
-		return err
+	writeReverse := func(write func(entry) error) error {
+		return from.reverse.Each(func(record []byte) error { return write(sortedEntry(record)) })
 	}
-	defer sn.Close()
-	in, out := io.Pipe()
-	var dumping sync.WaitGroup
-	var dumpErr error
-	dumping.Go(func() {
-		dumpErr = dumpWith(out, sn.view, from, after)
-		_ = out.CloseWithError(dumpErr) // it never fails
-	})
-	err = s.Load(ctx, after.encode(), in)
-	_ = in.Close() // it never fails
-	dumping.Wait()
-	if dumpErr != nil && !errors.Is(dumpErr, io.ErrClosedPipe) {
-		return dumpErr
-	}
-	return err
+	return s.rewriteHead(ctx, after, []insertion{{[]byte{tableForward}, from.writeForward}, {[]byte{tableReverse}, writeReverse}})
 }
 
 // stateWith returns the state after Fill.
@@ -183,56 +166,9 @@ func (s *Store) stateWith(from *Sorted) (*state, error) {
 	return &after, nil
 }
 
-// dumpWith writes the dump of a view with sorted relationships, and with a record that has
-// the state after them.
-func dumpWith(w io.Writer, v view, from *Sorted, after *state) error {
-	d := newDumpWriter(w)
-	d.header(after.head, after.head)
-	reader, err := v.requireRecord(after.head)
-	if err != nil {
-		return err
-	}
-	record, err := reader.decode(Select())
-	if err != nil {
-		return err
-	}
-	record.Floor = after.floor
-	record.Hash = after.hash
-	encoded, err := encodeRecord(record, nil) // nobody can ask for the changes of the floor
-	if err != nil {
-		return err
-	}
-	for _, e := range appendChunks(nil, tableChanges, after.head, encoded) {
-		if err := d.version(&version{e, after.head}); err != nil {
-			return err
-		}
-	}
-	forward := sync.OnceValue(func() error { return from.dumpForward(d, after.head) })
-	reverse := sync.OnceValue(func() error {
-		return from.reverse.Each(func(record []byte) error { return d.version(&version{sortedEntry(record), after.head}) })
-	})
-	// Each index goes before the first stored key of its table or a later one. Stored keys of
-	// an index are those of tuples, which sort last, and a later one exists: the schema's.
-	return d.finish(v.versions(func() Revision { return after.head }, func(stored *version) error {
-		if stored.key[0] >= tableForward {
-			if err := forward(); err != nil {
-				return err
-			}
-		}
-		if stored.key[0] >= tableReverse {
-			if err := reverse(); err != nil {
-				return err
-			}
-		}
-		if stored.key[0] == tableChanges {
-			return nil
-		}
-		return d.version(stored)
-	}))
-}
-
-// dumpForward writes the forward index, and finds duplicates and violated constraints on the way.
-func (s *Sorted) dumpForward(d *dumpWriter, rev Revision) error {
+// writeForward writes the forward index, and finds duplicates and violated constraints on the way.
+func (s *Sorted) writeForward(write func(entry) error) error {
+	var last []byte
 	var violated error
 	validator := engine.ConstraintValidator{
 		Constraints: func(t *schema.Type) []*schema.Constraint { return t.Constraints },
@@ -242,7 +178,8 @@ func (s *Sorted) dumpForward(d *dumpWriter, rev Revision) error {
 	}
 	err := s.forward.Each(func(record []byte) error {
 		e := sortedEntry(record)
-		twice := bytes.Equal(e.key, d.key)
+		twice := bytes.Equal(e.key, last)
+		last = append(last[:0], e.key...)
 		t := s.schema.Type(string(forwardType(e.key)))
 		if twice || (t != nil && len(t.Constraints) > 0) {
 			r, err := splitForward(e.key)
@@ -257,7 +194,7 @@ func (s *Sorted) dumpForward(d *dumpWriter, rev Revision) error {
 				return violated
 			}
 		}
-		return d.version(&version{e, rev})
+		return write(e)
 	})
 	if err != nil {
 		return err
