@@ -80,7 +80,9 @@ assert.throws(() => remove(bo), { status: 3 });
 assert.equal(await pemba.check(acme, "member", bo), false);
 
 // Whoever takes the ids of a deleted organization inherits no member, grant or invitation.
-await pemba.deleteCascade(acme, "invitation#org", "role#org", "project#org");
+const relations = ["invitation#org", "role#org", "project#org"];
+await assert.rejects(pemba.deleteCascade(acme, ...relations), { reason: "INCOMPLETE" });
+await pemba.deleteCascade(acme, ...relations, "vault#org");
 await refused(createIn(acme, ana, apollo));
 await createOrg(acme, eve);
 await createIn(acme, eve, apollo);

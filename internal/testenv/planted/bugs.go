@@ -208,8 +208,8 @@ var bugs = []Patch{
 		`if receipt.isApplied() || plantedBug == "write_unconfirmed" {`,
 	},
 	{ // an import streams touches that change a caveat or an expiration
-		"internal/backend/largechange", `len(bulk.KindsWithTraits(s)) == 0`,
-		`(len(bulk.KindsWithTraits(s)) == 0 || plantedBug == "streamed_traits")`,
+		"internal/backend/largechange", `len(bulk.KindsWithTraits(schemas...)) == 0`,
+		`(len(bulk.KindsWithTraits(schemas...)) == 0 || plantedBug == "streamed_traits")`,
 	},
 	{ // a change continues after its suspension was ended
 		"internal/backend/largechange", `!state.Covers(plan.Suspended)`,

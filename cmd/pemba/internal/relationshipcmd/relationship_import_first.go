@@ -46,7 +46,7 @@ type firstLoad struct {
 }
 
 // transactionFlags make no sense where nothing is stored, and no transaction is written.
-var transactionFlags = []string{"replace", "resume", "batch", "dry-run", "confirm", "fail-on"}
+var transactionFlags = []string{"replace", "resume", "batch", "dry-run", "confirm", "fail-on", "reason", "on-behalf-of"}
 
 func (l *firstLoad) run(c *cobra.Command, schemaFile string, readSchema SchemaReader) (err error) {
 	for _, flag := range transactionFlags {
