@@ -107,7 +107,7 @@ func undoConflictEdits(e edits) {
 	e.begin("leaver")
 	job.doAndKeep("<mistake>", "bulk-delete document:plan --yes")
 	hr.do("delete document:offer#viewer@user:dan")
-	e.do("undo <mistake> --dry-run -o json")
+	e.exiting(6).do("undo <mistake> --dry-run -o json")
 	e.do("undo <mistake> --exclude-subject user:dan --dry-run")
 	e.do("undo <mistake> --exclude-subject user:dan --exclude-subject user:eve --yes -o json")
 
