@@ -98,9 +98,13 @@ type StatusResponse struct {
 	Suspensions        []*Suspension `protobuf:"bytes,61,rep,name=suspensions,proto3" json:"suspensions,omitempty"`
 	OmittedSuspensions uint32        `protobuf:"varint,62,opt,name=omitted_suspensions,json=omittedSuspensions,proto3" json:"omitted_suspensions,omitempty"`
 	// notes are sentences for people about what a production cluster should have and this one
-	// lacks, such as a backup. They are not faults, and their wording may change. Members that do
-	// not answer are not considered.
+	// lacks, such as a backup, and about sources and imports that lag. They are not faults, and
+	// their wording may change. Members that do not answer are not considered.
 	Notes []string `protobuf:"bytes,63,rep,name=notes,proto3" json:"notes,omitempty"`
+	// stale_copies are sentences for people about the sources and followed imports that have
+	// exceeded their staleness limit, so that checks fail with STALE_COPY. After ten, a last
+	// sentence counts the rest. They are empty if not_serving is set.
+	StaleCopies []string `protobuf:"bytes,64,rep,name=stale_copies,json=staleCopies,proto3" json:"stale_copies,omitempty"`
 	// retention and retention_revisions are this node's limits on the history. Each is unset if
 	// the node has no such limit, or has not determined it yet.
 	Retention          *durationpb.Duration `protobuf:"bytes,70,opt,name=retention,proto3" json:"retention,omitempty"`
@@ -240,6 +244,13 @@ func (x *StatusResponse) GetOmittedSuspensions() uint32 {
 func (x *StatusResponse) GetNotes() []string {
 	if x != nil {
 		return x.Notes
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetStaleCopies() []string {
+	if x != nil {
+		return x.StaleCopies
 	}
 	return nil
 }
@@ -1748,7 +1759,7 @@ var File_pemba_v1_cluster_proto protoreflect.FileDescriptor
 const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x16pemba/v1/cluster.proto\x12\bpemba.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a!pemba/v1/suspension_service.proto\"\x0f\n" +
-	"\rStatusRequest\"\x80\x05\n" +
+	"\rStatusRequest\"\xa3\x05\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1f\n" +
 	"\vnot_serving\x18\x02 \x01(\tR\n" +
@@ -1766,7 +1777,8 @@ const file_pemba_v1_cluster_proto_rawDesc = "" +
 	"\ahistory\x18< \x01(\tR\ahistory\x126\n" +
 	"\vsuspensions\x18= \x03(\v2\x14.pemba.v1.SuspensionR\vsuspensions\x12/\n" +
 	"\x13omitted_suspensions\x18> \x01(\rR\x12omittedSuspensions\x12\x14\n" +
-	"\x05notes\x18? \x03(\tR\x05notes\x127\n" +
+	"\x05notes\x18? \x03(\tR\x05notes\x12!\n" +
+	"\fstale_copies\x18@ \x03(\tR\vstaleCopies\x127\n" +
 	"\tretention\x18F \x01(\v2\x19.google.protobuf.DurationR\tretention\x12/\n" +
 	"\x13retention_revisions\x18G \x01(\x04R\x12retentionRevisions\"\xe4\x01\n" +
 	"\bStranger\x12\x0e\n" +

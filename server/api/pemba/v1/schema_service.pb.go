@@ -148,6 +148,9 @@ type WriteSchemaTextRequest struct {
 	IfVersion *v1.ZedToken `protobuf:"bytes,5,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
 	// idempotency_key works as in WriteTransactionRequest.
 	IdempotencyKey string `protobuf:"bytes,6,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
+	// skip_assertions writes the schema even if it breaks a stored assertion that passes now.
+	// Otherwise that fails with FAILED_PRECONDITION and the reason BREAKS_ASSERTIONS.
+	SkipAssertions bool `protobuf:"varint,7,opt,name=skip_assertions,json=skipAssertions,proto3" json:"skip_assertions,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -224,6 +227,13 @@ func (x *WriteSchemaTextRequest) GetIdempotencyKey() string {
 	return ""
 }
 
+func (x *WriteSchemaTextRequest) GetSkipAssertions() bool {
+	if x != nil {
+		return x.SkipAssertions
+	}
+	return false
+}
+
 type WriteSchemaTextResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	WrittenAt *v1.ZedToken           `protobuf:"bytes,1,opt,name=written_at,json=writtenAt,proto3" json:"written_at,omitempty"`
@@ -289,7 +299,7 @@ const file_pemba_v1_schema_service_proto_rawDesc = "" +
 	"\vschema_text\x18\x02 \x01(\tR\n" +
 	"schemaText\x127\n" +
 	"\n" +
-	"written_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\"\xe3\x01\n" +
+	"written_at\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\"\x8c\x02\n" +
 	"\x16WriteSchemaTextRequest\x12\x1f\n" +
 	"\vschema_text\x18\x01 \x01(\tR\n" +
 	"schemaText\x12\x14\n" +
@@ -298,7 +308,8 @@ const file_pemba_v1_schema_service_proto_rawDesc = "" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x127\n" +
 	"\n" +
 	"if_version\x18\x05 \x01(\v2\x18.authzed.api.v1.ZedTokenR\tifVersion\x12'\n" +
-	"\x0fidempotency_key\x18\x06 \x01(\tR\x0eidempotencyKey\"h\n" +
+	"\x0fidempotency_key\x18\x06 \x01(\tR\x0eidempotencyKey\x12'\n" +
+	"\x0fskip_assertions\x18\a \x01(\bR\x0eskipAssertions\"h\n" +
 	"\x17WriteSchemaTextResponse\x127\n" +
 	"\n" +
 	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12\x14\n" +

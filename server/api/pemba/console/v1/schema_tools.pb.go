@@ -1093,9 +1093,11 @@ type WriteSchemaRequest struct {
 	// renames are applied at the same revision; see pemba.v1.RenameRelationsRequest.
 	Renames []string `protobuf:"bytes,5,rep,name=renames,proto3" json:"renames,omitempty"`
 	// parts are as in pemba.v1.WriteSchemaTextRequest.
-	Parts         []string `protobuf:"bytes,6,rep,name=parts,proto3" json:"parts,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Parts []string `protobuf:"bytes,6,rep,name=parts,proto3" json:"parts,omitempty"`
+	// skip_assertions is as in pemba.v1.WriteSchemaTextRequest.
+	SkipAssertions bool `protobuf:"varint,7,opt,name=skip_assertions,json=skipAssertions,proto3" json:"skip_assertions,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WriteSchemaRequest) Reset() {
@@ -1168,6 +1170,13 @@ func (x *WriteSchemaRequest) GetParts() []string {
 		return x.Parts
 	}
 	return nil
+}
+
+func (x *WriteSchemaRequest) GetSkipAssertions() bool {
+	if x != nil {
+		return x.SkipAssertions
+	}
+	return false
 }
 
 type WriteSchemaResponse struct {
@@ -2050,7 +2059,7 @@ const file_pemba_console_v1_schema_tools_proto_rawDesc = "" +
 	"\x03set\x18\x01 \x01(\tR\x03set\x129\n" +
 	"\tassertion\x18\x02 \x01(\v2\x1b.pemba.console.v1.AssertionR\tassertion\x124\n" +
 	"\x03now\x18\x03 \x01(\v2\".pemba.console.v1.AssertionOutcomeR\x03now\x126\n" +
-	"\x04then\x18\x04 \x01(\v2\".pemba.console.v1.AssertionOutcomeR\x04then\"\xd4\x01\n" +
+	"\x04then\x18\x04 \x01(\v2\".pemba.console.v1.AssertionOutcomeR\x04then\"\xfd\x01\n" +
 	"\x12WriteSchemaRequest\x12\x1f\n" +
 	"\vschema_text\x18\x01 \x01(\tR\n" +
 	"schemaText\x12\x16\n" +
@@ -2058,7 +2067,8 @@ const file_pemba_console_v1_schema_tools_proto_rawDesc = "" +
 	"\x04seen\x18\x03 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x04seen\x12'\n" +
 	"\x0fidempotency_key\x18\x04 \x01(\tR\x0eidempotencyKey\x12\x18\n" +
 	"\arenames\x18\x05 \x03(\tR\arenames\x12\x14\n" +
-	"\x05parts\x18\x06 \x03(\tR\x05parts\"N\n" +
+	"\x05parts\x18\x06 \x03(\tR\x05parts\x12'\n" +
+	"\x0fskip_assertions\x18\a \x01(\bR\x0eskipAssertions\"N\n" +
 	"\x13WriteSchemaResponse\x127\n" +
 	"\n" +
 	"written_at\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\"\xd6\x01\n" +

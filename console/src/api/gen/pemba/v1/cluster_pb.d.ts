@@ -139,12 +139,21 @@ export declare type StatusResponse = Message<"pemba.v1.StatusResponse"> & {
 
   /**
    * notes are sentences for people about what a production cluster should have and this one
-   * lacks, such as a backup. They are not faults, and their wording may change. Members that do
-   * not answer are not considered.
+   * lacks, such as a backup, and about sources and imports that lag. They are not faults, and
+   * their wording may change. Members that do not answer are not considered.
    *
    * @generated from field: repeated string notes = 63;
    */
   notes: string[];
+
+  /**
+   * stale_copies are sentences for people about the sources and followed imports that have
+   * exceeded their staleness limit, so that checks fail with STALE_COPY. After ten, a last
+   * sentence counts the rest. They are empty if not_serving is set.
+   *
+   * @generated from field: repeated string stale_copies = 64;
+   */
+  staleCopies: string[];
 
   /**
    * retention and retention_revisions are this node's limits on the history. Each is unset if
@@ -267,12 +276,21 @@ export declare type StatusResponseJson = {
 
   /**
    * notes are sentences for people about what a production cluster should have and this one
-   * lacks, such as a backup. They are not faults, and their wording may change. Members that do
-   * not answer are not considered.
+   * lacks, such as a backup, and about sources and imports that lag. They are not faults, and
+   * their wording may change. Members that do not answer are not considered.
    *
    * @generated from field: repeated string notes = 63;
    */
   notes?: string[];
+
+  /**
+   * stale_copies are sentences for people about the sources and followed imports that have
+   * exceeded their staleness limit, so that checks fail with STALE_COPY. After ten, a last
+   * sentence counts the rest. They are empty if not_serving is set.
+   *
+   * @generated from field: repeated string stale_copies = 64;
+   */
+  staleCopies?: string[];
 
   /**
    * retention and retention_revisions are this node's limits on the history. Each is unset if

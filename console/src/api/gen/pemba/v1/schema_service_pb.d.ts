@@ -144,6 +144,14 @@ export declare type WriteSchemaTextRequest = Message<"pemba.v1.WriteSchemaTextRe
    * @generated from field: string idempotency_key = 6;
    */
   idempotencyKey: string;
+
+  /**
+   * skip_assertions writes the schema even if it breaks a stored assertion that passes now.
+   * Otherwise that fails with FAILED_PRECONDITION and the reason BREAKS_ASSERTIONS.
+   *
+   * @generated from field: bool skip_assertions = 7;
+   */
+  skipAssertions: boolean;
 };
 
 /**
@@ -192,6 +200,14 @@ export declare type WriteSchemaTextRequestJson = {
    * @generated from field: string idempotency_key = 6;
    */
   idempotencyKey?: string;
+
+  /**
+   * skip_assertions writes the schema even if it breaks a stored assertion that passes now.
+   * Otherwise that fails with FAILED_PRECONDITION and the reason BREAKS_ASSERTIONS.
+   *
+   * @generated from field: bool skip_assertions = 7;
+   */
+  skipAssertions?: boolean;
 };
 
 /**

@@ -1199,6 +1199,13 @@ export declare type WriteSchemaRequest = Message<"pemba.console.v1.WriteSchemaRe
    * @generated from field: repeated string parts = 6;
    */
   parts: string[];
+
+  /**
+   * skip_assertions is as in pemba.v1.WriteSchemaTextRequest.
+   *
+   * @generated from field: bool skip_assertions = 7;
+   */
+  skipAssertions: boolean;
 };
 
 /**
@@ -1246,6 +1253,13 @@ export declare type WriteSchemaRequestJson = {
    * @generated from field: repeated string parts = 6;
    */
   parts?: string[];
+
+  /**
+   * skip_assertions is as in pemba.v1.WriteSchemaTextRequest.
+   *
+   * @generated from field: bool skip_assertions = 7;
+   */
+  skipAssertions?: boolean;
 };
 
 /**
