@@ -23,6 +23,11 @@ const (
 	StaleCopy   Reason = "STALE_COPY"
 	StaleNode   Reason = "STALE_NODE"
 
+	// Paused refuses a write that may have waited for a paused server. Nothing of it was applied.
+	Paused Reason = "SERVER_PAUSED"
+
+	BreaksAssertions Reason = "BREAKS_ASSERTIONS"
+
 	// WouldGrant refuses a delete before it writes. The other two fail one after it has deleted what it could.
 	WouldGrant  Reason = "WOULD_GRANT"
 	Incomplete  Reason = "INCOMPLETE"
