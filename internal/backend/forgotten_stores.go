@@ -8,11 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/analysis/effect"
@@ -122,13 +120,10 @@ func forgottenStoresError(o engine.Object, stores []string, token string) error 
 	message := fmt.Sprintf("nothing was deleted in the main schema, but %[1]s has tuples in these OpenFGA stores: %[2]s; "+
 		"delete them with `pemba relationship delete-object %[3]s --store ID` (DeleteTuples), with --within for only one tenant, "+
 		"or pass --allow-remaining (the header Pemba-Allow-Remaining: true) if they should stay", o, strings.Join(stores, ", "), inStore)
-	info := &errdetails.ErrorInfo{Reason: reason.Incomplete.String(), Domain: reason.Domain}
+	details := map[string]string{"cause": "other_stores", "stores": strings.Join(stores, ", ")}
 	if token != "" {
-		info.Metadata = map[string]string{"relationships_deleted_count": "0", "last_written_at": token}
+		details["relationships_deleted_count"] = "0"
+		details["last_written_at"] = token
 	}
-	detailed, err := status.New(codes.FailedPrecondition, message).WithDetails(info)
-	if err != nil {
-		return err
-	}
-	return detailed.Err()
+	return reason.Incomplete.StatusWith(codes.FailedPrecondition, message, details).Err()
 }

@@ -59,7 +59,7 @@ func TestSubtractedPermissionMayBeAccess(t *testing.T) {
 	stays := []string{"document:plan#listed@user:*", "document:plan#viewer@user:ana"}
 	s := startWith(t, requestSchema, append(stays, "org:acme#member@user:ana")...)
 	_, err := s.deleteObject(t.Context(), "user:ana")
-	fails(t, err, "INCOMPLETE", "user:ana the permission view on document:plan", "// pemba:ban", "--allow-remaining")
+	fails(t, err, "INCOMPLETE", "user:ana the permission view on document:plan", "// pemba:ban", "--allow-remaining", "cause=undeclared_ban")
 	s.expect(stays...)
 	_, err = s.deleteObject(with(t, headers.AllowRemaining), "user:ana")
 	must(t, err)

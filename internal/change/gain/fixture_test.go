@@ -144,9 +144,10 @@ func fails(t testing.TB, err error, reason string, texts ...string) {
 	if servertest.PembaReason(err) != reason {
 		t.Fatalf("got %v, want %s", err, reason)
 	}
+	printed := servertest.PrintError(t, err) // with its metadata
 	for _, text := range texts {
-		if !strings.Contains(err.Error(), text) {
-			t.Errorf("%v lacks %q", err, text)
+		if !strings.Contains(printed, text) {
+			t.Errorf("%s lacks %q", printed, text)
 		}
 	}
 }

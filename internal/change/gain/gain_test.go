@@ -78,7 +78,8 @@ func TestTeamThatGrantsAndBans(t *testing.T) {
 	s.expect(all...)
 
 	_, err = s.deleteObject(t.Context(), "user:eve")
-	fails(t, err, "INCOMPLETE", "user:eve the permission view on folder:public", "Ban the subject directly")
+	fails(t, err, "INCOMPLETE", "user:eve the permission view on folder:public", "Ban the subject directly",
+		"cause=lifted_ban", "subject=user:eve", "permission=view", "resource=folder:public", "relationships_deleted_count=2")
 	s.expect(stays[1:]...)
 
 	s.Write(stays[0], "folder:public#banned@user:eve")

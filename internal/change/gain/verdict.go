@@ -92,8 +92,9 @@ func (v *Verdict) Refusal(names Names) error {
 	if !v.Refuses() {
 		return nil
 	}
-	return reason.WouldGrant.Errorf(codes.FailedPrecondition, "nothing was deleted, because the delete lifts a ban, and would give %s. "+
+	message := fmt.Sprintf("nothing was deleted, because the delete lifts a ban, and would give %s. "+
 		"Delete that grant first, or add its object's relation to the cascade; if the access is intended, pass %s", v.gain.describeGain(names), optOut)
+	return v.gain.asError(reason.WouldGrant, "lifted_ban", message, names)
 }
 
 // Incomplete returns the error with which a delete fails after it has written its part, or nil.
@@ -106,21 +107,40 @@ func (v *Verdict) Incomplete(names Names) error {
 		return reason.NotCompared.Errorf(codes.FailedPrecondition, "the delete is too large to find out whether it gives access, so it keeps what can restrict access, "+
 			"such as bans and memberships of groups that can be banned. Repeat it, or delete those too with %s", optOut)
 	case v.Lifts():
-		return reason.Incomplete.Errorf(codes.FailedPrecondition, "%s", v.DescribeLifted(names))
+		return v.lifted.asError(reason.Incomplete, "lifted_ban", v.DescribeLifted(names), names)
 	case v != nil && v.retained != nil:
-		return reason.Incomplete.Errorf(codes.FailedPrecondition, "a relationship is kept, because it holds a ban, but it also gives %s. "+
+		message := fmt.Sprintf("a relationship is kept, because it holds a ban, but it also gives %s. "+
 			"Ban the subject directly and repeat the delete, or lift the ban with %s", v.retained.describe(names), optOut)
+		return v.retained.asError(reason.Incomplete, "kept_grant", message, names)
 	case v != nil && v.undeclared != nil:
-		return reason.Incomplete.Errorf(codes.FailedPrecondition, "%s; if it is meant to stay, pass %s",
+		message := fmt.Sprintf("%s; if it is meant to stay, pass %s",
 			DescribeUndeclared(v.undeclared.describe(names), v.undeclared.model != ""), AllowRemaining)
+		return v.undeclared.asError(reason.Incomplete, "undeclared_ban", message, names)
 	}
 	return nil
 }
 
+// named returns the objects as the caller knows them, and reports whether it may read both.
+func (g *Gain) named(names Names) (subject, resource engine.Object, isVisible bool) {
+	subject = engine.Object{Type: names(g.Subject.Type), ID: g.Subject.ID}
+	resource = engine.Object{Type: names(g.Resource.Type), ID: g.Resource.ID}
+	return subject, resource, subject.Type != "" && resource.Type != ""
+}
+
+// asError returns an error whose metadata has what its message says. docs/reference/writes.md lists the causes.
+func (g *Gain) asError(why reason.Reason, cause, message string, names Names) error {
+	details := map[string]string{"cause": cause}
+	if subject, resource, isVisible := g.named(names); isVisible {
+		details["subject"] = subject.String()
+		details["permission"] = g.Permission
+		details["resource"] = resource.String()
+	}
+	return why.StatusWith(codes.FailedPrecondition, message, details).Err()
+}
+
 func (g *Gain) describe(names Names) string {
-	resource := engine.Object{Type: names(g.Resource.Type), ID: g.Resource.ID}
-	subject := engine.Object{Type: names(g.Subject.Type), ID: g.Subject.ID}
-	if resource.Type == "" || subject.Type == "" {
+	subject, resource, isVisible := g.named(names)
+	if !isVisible {
 		return "access in types outside the scope of this key"
 	}
 	return fmt.Sprintf("%s the permission %s on %s%s", subject, g.Permission, resource, g.model)
@@ -128,7 +148,7 @@ func (g *Gain) describe(names Names) string {
 
 // describeGain adds how the main schema can exempt a permission that is only subtracted.
 func (g *Gain) describeGain(names Names) string {
-	isVisible := names(g.Resource.Type) != "" && names(g.Subject.Type) != ""
+	_, _, isVisible := g.named(names)
 	if g.model != "" || !isVisible || !UndeclaredBans(g.schema)[g.schema.Relation(g.Resource.Type, g.Permission)] {
 		return g.describe(names)
 	}

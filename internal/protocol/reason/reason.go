@@ -52,8 +52,13 @@ func (r Reason) String() string { return string(r) }
 
 // Status returns a status that has the reason as its detail.
 func (r Reason) Status(code codes.Code, message string) *status.Status {
+	return r.StatusWith(code, message, nil)
+}
+
+// StatusWith is Status with metadata, from which a program can word its own message.
+func (r Reason) StatusWith(code codes.Code, message string, metadata map[string]string) *status.Status {
 	plain := status.New(code, message)
-	detailed, err := plain.WithDetails(&errdetails.ErrorInfo{Reason: string(r), Domain: Domain})
+	detailed, err := plain.WithDetails(&errdetails.ErrorInfo{Reason: string(r), Domain: Domain, Metadata: metadata})
 	if err != nil {
 		return plain
 	}
