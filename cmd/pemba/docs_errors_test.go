@@ -199,7 +199,7 @@ var reasonDescriptions = map[string]string{
 
 	"KEY_RATE_EXCEEDED": "The key exceeded its rate. The call had no effect; retry it after the delay in `RetryInfo`.",
 	"INVALID_TOKEN":     "The server does not accept the token.",
-	"OUT_OF_SCOPE":      "The key is valid, but the request lies outside its [scope](../operate/keys.md#scopes).",
+	"OUT_OF_SCOPE":      "The key is valid, but the request lies outside its [scope](keys.md#scopes).",
 	"STORES_DISABLED":   "The request names a store, but the server runs with `--openfga=false`.",
 	"IMPORT_DIVERGED":   "An import from SpiceDB could undo another client's revocations.",
 

@@ -22,6 +22,7 @@ func TestVersion(t *testing.T) {
 		"docs/build/clients.md":              examples,
 		"docs/migrate/*.md":                  `image: pemba:`,
 		"docs/model/testing.md":              examples,
+		"docs/reference/testing.md":          examples,
 		"editors/vscode/package*.json":       `"name": "pemba",[^{]*?"version": "`,
 	} {
 		pattern := regexp.MustCompile(`(` + prefix + `)\d+\.\d+\.\d+`)

@@ -170,11 +170,15 @@ func TestArchive(t *testing.T) {
 	}
 }
 
-// TestClusterGuideFiles requires the archive to have every file of deploy/ that the guide names.
+// TestClusterGuideFiles requires the archive to have every file of deploy/ that the pages on clusters name.
 func TestClusterGuideFiles(t *testing.T) {
-	guide, err := os.ReadFile("../../docs/operate/clusters.md")
-	if err != nil {
-		t.Fatal(err)
+	var guide []byte
+	for _, page := range []string{"clusters.md", "members.md", "proxies.md"} {
+		text, err := os.ReadFile("../../docs/operate/" + page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		guide = append(guide, text...)
 	}
 	dir := t.TempDir()
 	name := fmt.Sprintf("pemba_%s_linux_%s", version, runtime.GOARCH)

@@ -5,7 +5,7 @@
 #       - remote: https://raw.githubusercontent.com/pemba-authz/pemba/v0.13.0/deploy/gitlab/validate.yml
 #         inputs: { version: 0.13.0, files: authorization }
 #
-# It runs in merge request pipelines only if the project has workflow:rules, as in docs/model/testing.md.
+# It runs in merge request pipelines only if the project has workflow:rules, as in docs/reference/testing.md.
 # Rules of its own would give a project with only branch pipelines a second one, with this job alone.
 spec:
   inputs:
