@@ -52,6 +52,10 @@ type Config struct {
 	// StaleReads does the same for the reads of SpiceDB's and Pemba's APIs that omit their consistency.
 	StaleReads bool
 
+	// Offline says that the node serves one command on its directory, and no application. The default
+	// staleness limit of sources and imports then does not apply.
+	Offline bool
+
 	Backups Backups // where this node keeps backups
 
 	Decisions *decisionlog.Log // nil: decisions are not logged

@@ -156,6 +156,8 @@ func (w *pgWorld) restoresWithSource() {
 		}
 		viewer("user:ana")
 		w.refused(`owned by source "app"`, "relationship", "import", w.file("document:plan#viewer@user:di\n"))
+		w.refused("--take-over", follow...)
+		w.run(append(follow, "--take-over")...)
 		w.run(follow...)
 		viewer("user:bo")
 		restored.kill()

@@ -25,7 +25,7 @@ func (all searchScenarios) run(t *testing.T, url string) {
 func plainSearchScenarios() searchScenarios {
 	return searchScenarios{
 		"encoded-ids": searchEncodedIDs, "long-ids": searchLongIDs, "rewritten": searchRewritten, "deleted": searchDeleted, "upgrade": searchUpgrade, "epoch": searchEpoch,
-		"field-loss": searchFieldLoss, "field-loss-recreated": searchFieldLossRecreated,
+		"field-loss": searchFieldLoss, "field-loss-recreated": searchFieldLossRecreated, "other-cluster": searchOtherCluster,
 	}
 }
 

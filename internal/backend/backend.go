@@ -42,6 +42,7 @@ type Config struct {
 
 	LocalReads     bool // see DefaultConsistency
 	StaleReads     bool // on the main schema, an omitted consistency means the local state
+	Offline        bool // see copyGate
 	TrustedProxies []netip.Prefix
 	ScopedKeys     func() []ScopedKey
 

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/lib/timeparse"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/internal/protocol/reason"
@@ -27,6 +28,7 @@ type Copies struct {
 	All map[string][]*upstream.Copy
 
 	limited  map[string][]*upstream.Copy
+	chosen   map[string][]*upstream.Copy // those of limited whose limit is not the default
 	imported importstate.State
 	keys     []string // of the documents that describe them
 	revision store.Revision
@@ -67,7 +69,7 @@ func (s *Backend) CopiesAt(snap *replica.Snapshot) (*Copies, error) {
 
 func readCopies(snap *replica.Snapshot) (*Copies, error) {
 	c := &Copies{
-		All: map[string][]*upstream.Copy{}, limited: map[string][]*upstream.Copy{},
+		All: map[string][]*upstream.Copy{}, limited: map[string][]*upstream.Copy{}, chosen: map[string][]*upstream.Copy{},
 		revision: snap.Revision(), keys: []string{importstate.Key, importstate.SwitchedKey, store.ClaimsKey},
 	}
 	doc, _, err := snap.Document(importstate.Key)
@@ -86,7 +88,7 @@ func readCopies(snap *replica.Snapshot) (*Copies, error) {
 		c.add("", &upstream.Copy{
 			Name: "the copy of SpiceDB", AsOf: at.CurrentAsOf, Heartbeat: at.CurrentAsOf,
 			Remedy: "run `pemba import spicedb --follow`, or after the switch `pemba import spicedb --finish`",
-		}, time.Duration(at.MaxStaleness*float64(time.Second)))
+		}, staleness.Limit{Max: time.Duration(at.MaxStaleness * float64(time.Second)), Origin: at.LimitOrigin})
 	}
 	if doc, _, err = snap.Document(store.ClaimsKey); err != nil {
 		return nil, err
@@ -107,18 +109,22 @@ func readCopies(snap *replica.Snapshot) (*Copies, error) {
 		}
 		copied := &upstream.Copy{
 			Name: fmt.Sprintf("source %q", name), AsOf: state.RevokedAsOf(), Relations: owned,
-			Remedy: fmt.Sprintf("see `pemba source status`, and run `pemba source follow %s`, with --max-staleness 0 to lift the limit", name),
+			Remedy: fmt.Sprintf("see `pemba source status`, and run `pemba source follow %s`, or lift the limit with `pemba source limit %[1]s 0`", name),
 		}
-		c.add(state.Store, copied, state.MaxStaleness)
+		c.add(state.Store, copied, state.Limit())
 	}
 	return c, nil
 }
 
-func (c *Copies) add(storeID string, one *upstream.Copy, limit time.Duration) {
+func (c *Copies) add(storeID string, one *upstream.Copy, limit staleness.Limit) {
 	c.All[storeID] = append(c.All[storeID], one)
-	if limit > 0 {
-		one.StaleAt = one.AsOf.Add(limit)
-		c.limited[storeID] = append(c.limited[storeID], one)
+	if limit.Max <= 0 {
+		return
+	}
+	one.StaleAt = one.AsOf.Add(limit.Max)
+	c.limited[storeID] = append(c.limited[storeID], one)
+	if limit.Chosen() {
+		c.chosen[storeID] = append(c.chosen[storeID], one)
 	}
 }
 
@@ -130,18 +136,24 @@ type copyGate struct {
 	code    codes.Code
 }
 
-// copyGate returns the gate of a store, or of the main schema if storeID is "".
-func (s *Backend) copyGate(storeID string) (copyGate, error) {
+// copyGate returns the gate of a store, or of the main schema if storeID is "". The default limit
+// protects applications from a connector that has stopped. It is pointless for a question about the
+// past, and in a directory that nobody serves.
+func (s *Backend) copyGate(storeID string, past bool) (copyGate, error) {
 	copies, err := s.headCopies()
 	if err != nil || len(copies.limited[storeID]) == 0 {
 		return copyGate{}, err
 	}
-	return copyGate{s.Replica, copies.limited[storeID], s.Clock(), codes.FailedPrecondition}, nil
+	limited := copies.limited[storeID]
+	if past || s.Offline {
+		limited = copies.chosen[storeID]
+	}
+	return copyGate{s.Replica, limited, s.Clock(), codes.FailedPrecondition}, nil
 }
 
 // callGate returns the gate for a call that decides access or serves permission sets.
-func (s *Backend) callGate(ctx context.Context, storeID string, sets bool) (copyGate, error) {
-	gate, err := s.copyGate(storeID)
+func (s *Backend) callGate(ctx context.Context, storeID string, sets, past bool) (copyGate, error) {
+	gate, err := s.copyGate(storeID, past)
 	if sets || storeID != "" { // OpenFGA's clients take FAILED_PRECONDITION for their own mistake
 		gate.code = codes.Unavailable
 	}
@@ -175,17 +187,34 @@ func (g copyGate) refuse(current *schema.Schema, r *schema.Relation) error {
 	return nil
 }
 
+// isPast reports whether a token, or the value of headers.At, names a time or a superseded revision.
+// The newest revision is the present, also for a client that pins it.
+func (s *Backend) isPast(at string) bool {
+	m, err := timeparse.Parse(at)
+	if err != nil {
+		return false
+	}
+	_, isTime := m.At(s.Clock())
+	_, hasTime := replica.TokenTime(m.Token)
+	_, ofToken := replica.SplitToken(m.Token)
+	revision := store.Revision(max(m.Revision, ofToken))
+	return isTime || hasTime || (revision > 0 && revision < s.Replica.Head())
+}
+
 // CheckCurrent fails if storeID is "" and the whole main schema is a stale copy. Otherwise the views
-// that the call opens afterwards refuse the permissions that depend on a stale source.
-func (s *Backend) CheckCurrent(ctx context.Context, storeID string, consistency *v1.Consistency, sets bool) error {
-	gate, err := s.callGate(ctx, storeID, sets)
+// that the call opens afterwards refuse the permissions that depend on a stale source. moments returns
+// the revisions that the call asks about, with "" for the present.
+func (s *Backend) CheckCurrent(ctx context.Context, storeID string, consistency *v1.Consistency, sets bool, moments func() []string) error {
+	gate, err := s.callGate(ctx, storeID, sets, false)
 	if err != nil || !gate.open() {
 		snap, err := s.Snapshot(ctx, consistency) // this node may only be behind
 		if err != nil {
 			return err
 		}
 		snap.Close()
-		if gate, err = s.callGate(ctx, storeID, sets); err != nil {
+		// Rows of permission sets decide access long after their revision.
+		past := !sets && !slices.ContainsFunc(moments(), func(at string) bool { return !s.isPast(at) })
+		if gate, err = s.callGate(ctx, storeID, sets, past); err != nil {
 			return err
 		}
 	}
@@ -197,7 +226,7 @@ func (s *Backend) CheckCurrent(ctx context.Context, storeID string, consistency 
 
 // CheckSetsCurrent fails if one of the permissions depends on a stale copy.
 func (s *Backend) CheckSetsCurrent(ctx context.Context, storeID string, current *schema.Schema, permissions []*schema.Relation) error {
-	gate, err := s.callGate(ctx, storeID, true)
+	gate, err := s.callGate(ctx, storeID, true, false)
 	if err != nil || gate.open() {
 		return err
 	}
@@ -234,7 +263,7 @@ func (a *admission) checkGuardsOnCopy(context.Context) error {
 	} else if err := a.SuspensionOf(a.stored).refuseAll(); err != nil {
 		return err
 	}
-	gate, err := a.copyGate("")
+	gate, err := a.copyGate("", false)
 	if err != nil || gate.open() {
 		return err
 	}

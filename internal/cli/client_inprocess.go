@@ -110,7 +110,7 @@ func startNode(ctx context.Context, config replica.Config, reserved *server.Rese
 	if err != nil {
 		return nil, err
 	}
-	n, err := ServeInProcess(config.Dir, server.Config{Replica: r, Logger: config.Logger, Reserved: reserved})
+	n, err := ServeInProcess(config.Dir, server.Config{Replica: r, Logger: config.Logger, Reserved: reserved, Offline: true})
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
 	}

@@ -6,10 +6,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/pemba-authz/pemba/internal/replica"
 )
 
 // This file has what `backup restore` and `cluster recover` share: both begin a new history.
+// Sources and syncs then have to move to it.
 
 // SupersedeOrNewError refuses the combination of --supersede and --new-cluster.
 func SupersedeOrNewError() error {
@@ -49,4 +52,10 @@ func WhoAnswers(ctx context.Context, addresses []string) []string {
 		}
 	}
 	return all
+}
+
+// TakeOverFlag adds the flag by which a restored cluster gets the database of a source or sync. The
+// command then exits, so that the flag cannot stay in a service's settings, which a drill may copy.
+func TakeOverFlag(c *cobra.Command) *bool {
+	return c.Flags().Bool("take-over", false, "make the database serve this cluster instead of another, as after a restore, and exit")
 }

@@ -41,6 +41,9 @@ func (v *view) suspension() error {
 	if d := v.describeSuspension(); d != nil {
 		return unavailable(reason.Suspended, "%s: %s", d.Description, d.Remedy)
 	}
+	if v.DefaultLimit && v.service.config.Offline {
+		return nil
+	}
 	copied := v.upstream()
 	return copied.Check(v.service.config.Replica, v.service.config.Now(), func() error {
 		return unavailable(reason.StaleCopy, "store '%s' has been stale since %s (--max-staleness): %s", v.id, v.StaleAt.Format(time.RFC3339), copied.Remedy)

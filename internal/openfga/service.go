@@ -61,6 +61,7 @@ type Config struct {
 	Metrics   prometheus.Registerer
 
 	LocalReads bool // the default consistency is MINIMIZE_LATENCY
+	Offline    bool // the default staleness limit of an import does not apply
 
 	MaxContextualTuples int // of one query; 0 means OpenFGA's 100
 

@@ -24,3 +24,17 @@ func SplitToken(token string) (timeline string, revision uint64) {
 	}
 	return string(body[:tokenHeader+n]) + string(body[tokenHeader+n+m:]), revision
 }
+
+// TokenTimeline returns the ids of the timeline that issued a token. All are zero if it is malformed.
+func TokenTimeline(token string) (cluster, epoch, history uint64) {
+	timeline, _ := SplitToken(token)
+	if timeline == "" {
+		return 0, 0, 0
+	}
+	buf := []byte(timeline)
+	epoch, n := binary.Uvarint(buf[tokenHeader:])
+	if id := buf[tokenHeader+n:]; len(id) == 8 {
+		history = binary.BigEndian.Uint64(id)
+	}
+	return binary.BigEndian.Uint64(buf[1:]), epoch, history
+}

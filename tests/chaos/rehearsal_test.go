@@ -26,6 +26,7 @@ const (
 //
 // rehearsal_site_test.go starts the programs, rehearsal_apis_test.go has the clients,
 // rehearsal_load_test.go their work, and rehearsal_copies_test.go what a revocation must reach.
+// rehearsal_drill_test.go has a source, and a restored copy beside production.
 func TestRehearsal(t *testing.T) {
 	testenv.Long(t, "runs a whole deployment for minutes")
 	r := newRehearsal(t)
@@ -41,6 +42,7 @@ func TestRehearsal(t *testing.T) {
 	r.leaderLosesPeers()
 	r.backupFailsDuringRestart()
 	r.volumesAreReplaced()
+	r.drillBesideProduction()
 	r.restoreAfterTotalLoss()
 }
 
@@ -141,6 +143,7 @@ func (r *rehearsal) restoreAfterTotalLoss() {
 	r.startNodes(r.nodes...)
 	r.expectRecovery()
 
+	r.sourceMovesToRestore()
 	r.watchCopies = nil // their tokens belong to the old history
 	r.startLoad("the backup is restored").measure(0, 5*time.Second, r.haproxy)
 	r.expectCopies()

@@ -20,7 +20,7 @@ const freeDeletes = 1_000
 // apply makes Pemba equal to the round's rows, without reading it if the round is small and has no bad row.
 func (f *Follower) apply(ctx context.Context, rd *round) error {
 	deletes, ok := f.filters(rd)
-	if !ok || len(rd.bad) > 0 || !f.fitsTransaction(&rd.rows) || len(f.stopRevoker().written) > 0 {
+	if !ok || len(rd.bad) > 0 || !f.fitsTransaction(&rd.rows) || f.stopRevoker().wrote == wroteRevocations {
 		return f.applyDifferences(ctx, rd)
 	}
 	err := f.writeRound(ctx, rd, deletes, &rd.rows)
@@ -90,15 +90,15 @@ func (f *Follower) applyDifferences(ctx context.Context, rd *round) error {
 		}
 		if n := deleted[r.Gives]; deletesMost(n, stored[r.Gives]) && !f.AllowDeletes {
 			if c := f.cursors[r.Gives]; c != nil {
-				c.whole = false // the revoker would find the same
+				c.backlog = c.backlog.compared() // the revoker would find the same
 			}
 			return f.errMassDeletion(r, n, stored[r.Gives])
 		}
 	}
-	if len(ahead.written) == 0 {
+	if ahead.wrote != wroteRevocations {
 		return f.writeParts(ctx, rd, updates, onlyTouches)
-	} else if ahead.usedGraph && addsExclusion {
-		f.byKind = true
+	} else if ahead.basis == reliedOnGraph && addsExclusion {
+		f.basis = schemaOnly
 		return errOvertaken
 	}
 	if err := updates.each(func(line string) error {

@@ -145,7 +145,7 @@ func TestOnlyTheFirstLimitOfAnUnloadedSourceRestartsItsLag(t *testing.T) {
 		f.doc.Created = setup
 		f.doc.Begun = c.begun
 		f.doc.MaxStaleness = c.before
-		if err := f.setLimit(t.Context()); err != nil {
+		if err := f.setLimit(t.Context(), f.MaxStaleness); err != nil {
 			t.Fatal(err)
 		}
 		f.warnOfLimit()

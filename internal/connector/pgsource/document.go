@@ -26,6 +26,12 @@ var errForeignDocument = errors.New("is an application's document: give the sour
 
 var errUnclaimed = errors.New("the source does not own what its rules give: run pemba source setup, or follow --once, with an admin key")
 
+var errUnknownSource = errors.New("the server has no source")
+
+func (s *Source) errUnknown() error {
+	return fmt.Errorf("%w %s; pemba source status lists them", errUnknownSource, s.Name)
+}
+
 // Document is the state of a source in Pemba.
 type Document struct {
 	sourcestate.State
@@ -225,7 +231,7 @@ func (s *Source) own(ctx context.Context, owns []sourcestate.Kind) error {
 func (s *Source) Release(ctx context.Context) error {
 	return s.amend(ctx, func() error {
 		if s.version == 0 {
-			return fmt.Errorf("the server has no source %s; pemba source status lists them", s.Name)
+			return s.errUnknown()
 		}
 		_, err := s.transact(ctx, "", &pembav1.WriteTransactionRequest{DocumentUpdates: []*pembav1.DocumentUpdate{{
 			Operation: pembav1.DocumentUpdate_OPERATION_DELETE, Key: sourcestate.Key(s.Name), IfVersion: new(s.version),

@@ -35,6 +35,7 @@ type Follower struct {
 
 	loop     retry.Loop
 	started  bool                 // it has found its source, so its settings are right
+	preset   bool                 // see presetLimit
 	accepted bool                 // the last session found the database to be the source's
 	wasted   time.Duration        // by the round that just failed
 	swept    sourcestate.Snapshot // the marks that it sees are deleted
@@ -44,7 +45,7 @@ type Follower struct {
 	revoker   *revoker // of the current round
 	cursors   map[sourcestate.Kind]*cursor
 	cursorsAt int64 // the complete round that they continue
-	byKind    bool  // see revoker
+	basis     basis // of the next revoker beside a round
 }
 
 // transient reports whether an attempt may succeed although nobody intervenes.
@@ -83,7 +84,11 @@ func (f *Follower) Run(ctx context.Context) error {
 		f.accepted = false
 		f.wasted = 0
 		f.swept = sourcestate.Snapshot{}
-		if last = f.connected(ctx, func() error { return f.session(ctx) }); last != nil && ctx.Err() == nil {
+		last = f.presetLimit(ctx)
+		if last == nil {
+			last = f.connected(ctx, func() error { return f.session(ctx) })
+		}
+		if last != nil && ctx.Err() == nil {
 			f.Metrics.failures.Inc()
 		}
 		return last
@@ -108,11 +113,7 @@ func (f *Follower) acquire(ctx context.Context) error {
 		if err := f.load(ctx); err != nil {
 			return err
 		}
-		var acquired bool
-		err := f.watched(ctx, "PostgreSQL", func(ctx context.Context) (err error) {
-			acquired, err = f.db.TryAcquire(ctx)
-			return err
-		})
+		acquired, err := f.tryAcquire(ctx)
 		if acquired || err != nil {
 			return err
 		}
@@ -123,6 +124,21 @@ func (f *Follower) acquire(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+func (f *Follower) tryAcquire(ctx context.Context) (acquired bool, err error) {
+	if err := f.identify(ctx); err != nil {
+		return false, err
+	}
+	who, err := f.claimant(ctx)
+	if err != nil {
+		return false, err
+	}
+	err = f.watched(ctx, "PostgreSQL", func(ctx context.Context) (err error) {
+		acquired, err = f.db.TryAcquire(ctx, who)
+		return err
+	})
+	return acquired, err
 }
 
 func (f *Follower) session(ctx context.Context) (err error) {
@@ -142,7 +158,7 @@ func (f *Follower) session(ctx context.Context) (err error) {
 	f.started = true
 	f.accepted = true
 	f.Replace = false
-	err = f.setLimit(ctx)
+	err = f.setLimit(ctx, f.MaxStaleness)
 	if err == nil && starting {
 		f.warnOfLimit()
 	}
@@ -238,7 +254,7 @@ func (f *Follower) round(ctx context.Context, rd *round, first bool) error {
 		return err
 	}
 	f.stalls = 0
-	f.byKind = false
+	f.basis = schemaOrGraph
 	f.loop.Reset()
 	f.Metrics.rounds.Inc()
 	f.Metrics.badRows.Set(float64(f.doc.BadRows))

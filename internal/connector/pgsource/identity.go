@@ -3,7 +3,6 @@ package pgsource
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"slices"
 	"time"
@@ -45,16 +44,8 @@ func (s *Source) identify(ctx context.Context) error {
 	}
 	all, connected := s.db.Addresses()
 	s.database = d
-	s.server = server{start: start, addresses: digests(all), connected: digests(connected)}
+	s.server = server{start: start, addresses: all, connected: connected}
 	return nil
-}
-
-// digests hides host names from the readers of documents.
-func digests(addresses []string) (all []string) {
-	for _, a := range addresses {
-		all = append(all, fmt.Sprintf("%.8x", sha256.Sum256([]byte(a))))
-	}
-	return all
 }
 
 // isFollowed reports whether the document belongs to the connected database.
@@ -103,11 +94,16 @@ const databaseID = "(SELECT oid FROM pg_database WHERE datname = current_databas
 
 func (d Identity) id() string { return fmt.Sprintf("%d-%d", d.Database, d.Table) }
 
+// isAdoptedSQL tests that a follower has adopted this database, or one of which it is a physical copy.
+func (s *Source) isAdoptedSQL() string {
+	return s.sql("obj_description('@.state'::regclass, 'pg_class') IS NOT DISTINCT FROM '%s'", s.database.id())
+}
+
 // adopt records that this database is followed, so that the tokens of its copies differ. A comment
 // stays cheap to read, unlike a row that every round updates.
 func (f *Follower) adopt(ctx context.Context) error {
 	var recorded bool
-	err := f.query(ctx, f.sql("SELECT obj_description('@.state'::regclass, 'pg_class') IS NOT DISTINCT FROM '%s'", f.database.id()), &recorded)
+	err := f.query(ctx, "SELECT "+f.isAdoptedSQL(), &recorded)
 	if err != nil || recorded {
 		return err
 	}

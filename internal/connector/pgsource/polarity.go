@@ -270,9 +270,9 @@ func (p *polarity) revokesByRoles(ctx context.Context, d difference) bool {
 		return action == effect.Remove
 	case role&grants == 0:
 		return action == effect.Add
-	case p.byKind:
+	case p.basis == schemaOnly:
 	case action == effect.Remove && !p.reaches(ctx, r, true):
-		p.usedGraph = true
+		p.basis = reliedOnGraph
 		return true
 	case action == effect.Add && p.slow == nil:
 		return p.reaches(ctx, r, true) && !p.reaches(ctx, r, false)

@@ -26,28 +26,87 @@ const (
 type revoker struct {
 	*Source
 	task
-	cursors      map[sourcestate.Kind]*cursor
-	allowDeletes bool
-	confirmed    bool // it has written Revoked
+	cursors map[sourcestate.Kind]*cursor
+	deletes deletePolicy
+	wrote   outcome
 
 	// Beside a slow round:
-	slow      *round
-	written   map[string]bool // relationships that are newer than its snapshot
-	byKind    bool            // decide only by the schema what is a revocation
-	usedGraph bool            // a decision relied on stored relationships
+	slow    *round
+	written map[string]bool // relationships that are newer than its snapshot
+	basis   basis
 }
+
+// deletePolicy says whether most relationships of a rule may be deleted without marks that ask for it.
+type deletePolicy int
+
+const (
+	refuseMassDeletes deletePolicy = iota
+	allowMassDeletes
+)
+
+// outcome is what a revoker has written. Each value outranks those before it.
+type outcome int
+
+const (
+	wroteNothing     outcome = iota
+	wroteProgress            // only the time until which revocations are applied
+	wroteRevocations         // relationships
+)
+
+// basis is what a revoker may use to decide that a change is a revocation.
+type basis int
+
+const (
+	schemaOrGraph basis = iota // stored relationships too, although no decision has needed them yet
+	reliedOnGraph              // a decision has needed them, so a ban that the round adds may invalidate it
+	schemaOnly                 // as in the repetition of a round that added such a ban
+)
+
+// backlog is what a rule needs besides the comparison at its marked keys.
+type backlog int
+
+const (
+	onlyMarkedKeys backlog = iota
+	markedWhole            // a full comparison, because the application's own write has marked the whole rule
+	suspect                // none, but the marks have been incomplete, so that any full comparison is an unmarkedWhole
+	unmarkedWhole          // a full comparison, whose differences may be a mistake: deletePolicy applies
+)
+
+// due reports whether the rule must be compared in full.
+func (b backlog) due() bool { return b == markedWhole || b == unmarkedWhole }
+
+// withComparison adds a full comparison.
+func (b backlog) withComparison() backlog {
+	if b >= suspect {
+		return unmarkedWhole
+	}
+	return markedWhole
+}
+
+// compared removes the full comparison.
+func (b backlog) compared() backlog {
+	if b >= suspect {
+		return suspect
+	}
+	return onlyMarkedKeys
+}
+
+// progress says whether a cursor's time advances.
+type progress int
+
+const (
+	applying    progress = iota
+	withholding          // a revocation waits for the round. This is final, because later passes no longer see that change
+)
 
 // cursor is the progress of a revoker for one rule since the last complete round.
 type cursor struct {
 	since   *sourcestate.Snapshot
-	whole   bool // the rule must be compared in full
-	guarded bool // against deleting most of it
+	backlog backlog
 	retryAt time.Time
 
-	// appliedAt is the time of a snapshot up to which all revocations are applied. Once one is withheld,
-	// it stays: later passes no longer see that change.
-	appliedAt time.Time
-	withholds bool
+	appliedAt time.Time // of a snapshot up to which all revocations are applied
+	progress  progress
 }
 
 func (f *Follower) newRevoker() *revoker {
@@ -55,7 +114,11 @@ func (f *Follower) newRevoker() *revoker {
 		f.cursors = map[sourcestate.Kind]*cursor{}
 		f.cursorsAt = f.doc.Done
 	}
-	return &revoker{Source: f.fork(), cursors: f.cursors, allowDeletes: f.AllowDeletes}
+	v := &revoker{Source: f.fork(), cursors: f.cursors}
+	if f.AllowDeletes {
+		v.deletes = allowMassDeletes
+	}
+	return v
 }
 
 // revokeBeside starts a revoker for a round that has taken its snapshot.
@@ -63,7 +126,7 @@ func (f *Follower) revokeBeside(ctx context.Context, rd *round) {
 	v := f.newRevoker()
 	v.slow = rd
 	v.written = map[string]bool{}
-	v.byKind = f.byKind
+	v.basis = f.basis
 	f.revoker = v
 	v.start(ctx, slowRound, func(ctx context.Context) { v.run(ctx, time.Time{}) })
 }
@@ -72,10 +135,10 @@ func (f *Follower) revokeBeside(ctx context.Context, rd *round) {
 func (f *Follower) stopRevoker() *revoker {
 	v := cmp.Or(f.revoker, &revoker{})
 	v.stop()
-	if (len(v.written) > 0 || v.confirmed) && v.version > f.version {
+	if v.wrote != wroteNothing && v.version > f.version {
 		f.doc = v.doc
 		f.version = v.version
-		v.slow.next.Ahead = len(v.written) > 0
+		v.slow.next.Ahead = v.wrote == wroteRevocations
 		v.slow.next.Revoked = v.doc.Revoked
 	}
 	return v
@@ -89,7 +152,7 @@ func (v *revoker) run(ctx context.Context, deadline time.Time) {
 			for _, r := range v.Rules {
 				c := cmp.Or(v.cursors[r.Gives], &cursor{})
 				v.cursors[r.Gives] = c
-				if r.Fingerprint == "" || time.Now().Before(c.retryAt) || (whole && (!c.whole || (v.slow != nil && v.slow.scope(r).whole()))) {
+				if r.Fingerprint == "" || time.Now().Before(c.retryAt) || (whole && (!c.backlog.due() || (v.slow != nil && v.slow.scope(r).whole()))) {
 					continue
 				}
 				if err := v.pass(ctx, r, c, whole); ctx.Err() != nil || errors.Is(err, errNewRules) || errors.Is(err, pgwriter.ErrDisplaced) {
@@ -126,14 +189,17 @@ func (v *revoker) pass(ctx context.Context, r *rule, c *cursor, whole bool) erro
 		if c.since == nil {
 			c.since = new(v.doc.Position.Snapshot)
 			if v.unmarked(rd) != "" {
-				*c = cursor{since: &sourcestate.Snapshot{}, whole: true, guarded: true}
+				*c = cursor{since: &sourcestate.Snapshot{}, backlog: unmarkedWhole}
 			}
 		}
 		if err := v.readMarks(ctx, tx, rd, *c.since); err != nil {
 			return err
 		}
-		c.whole = c.whole || rd.scope(r).whole()
-		c.guarded = c.guarded || rd.altered[r.Gives]
+		if rd.altered[r.Gives] {
+			c.backlog = unmarkedWhole
+		} else if rd.scope(r).whole() {
+			c.backlog = c.backlog.withComparison()
+		}
 		delete(rd.marked[r.Gives], key{})
 		rd.altered = nil
 		rd.all = whole
@@ -141,15 +207,19 @@ func (v *revoker) pass(ctx context.Context, r *rule, c *cursor, whole bool) erro
 	})
 	complete := true
 	if err == nil && len(rd.scope(r)) > 0 {
-		complete, err = v.revoke(ctx, rd, whole && c.guarded && !v.allowDeletes)
+		complete, err = v.revoke(ctx, rd, whole && c.backlog == unmarkedWhole && v.deletes == refuseMassDeletes)
 	}
 	if err != nil {
 		return err
 	}
 	c.since = new(rd.next.Position.Snapshot)
-	c.whole = c.whole && !whole
-	c.withholds = c.withholds || !complete
-	if !c.withholds {
+	if whole {
+		c.backlog = c.backlog.compared()
+	}
+	if !complete {
+		c.progress = withholding
+	}
+	if c.progress == applying {
 		c.appliedAt = rd.next.Position.Time
 	}
 	return nil
@@ -187,7 +257,7 @@ func (v *revoker) revoke(ctx context.Context, rd *round, guarded bool) (complete
 	if err := v.writeAllAhead(ctx, &updates); err != nil {
 		return false, err
 	}
-	if !v.allowDeletes {
+	if v.deletes == refuseMassDeletes {
 		most, err := v.spoilsMost(ctx, rd, rd.rules[0])
 		if most || err != nil {
 			return false, err
@@ -225,8 +295,12 @@ func (v *revoker) writeAhead(ctx context.Context, lines []string) (err error) {
 	if err == nil {
 		err = v.write(context.WithoutCancel(ctx), doc, nil, updates)
 	}
-	for i := 0; i < len(lines) && err == nil && v.slow != nil; i++ {
-		v.written[updatedKey(lines[i])] = true
+	if err != nil || v.slow == nil {
+		return err
 	}
-	return err
+	v.wrote = wroteRevocations
+	for _, line := range lines {
+		v.written[updatedKey(line)] = true
+	}
+	return nil
 }

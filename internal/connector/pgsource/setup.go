@@ -88,8 +88,14 @@ func (s *Source) checkTarget(ctx context.Context, rollBack bool) (newID bool, _ 
 	if err := s.checkVersion(); err != nil {
 		return false, err
 	}
-	if ours := !rollBack && s.loadBoth(ctx) == nil && s.doc.ID == s.id; !ours { // setup itself reports a failure to load
+	if rollBack || s.load(ctx) != nil { // setup itself reports a failure to load
 		return false, nil
+	}
+	if err := s.checkCluster(ctx); err != nil {
+		return false, err
+	}
+	if err := s.loadBoth(ctx); err != nil || s.doc.ID != s.id {
+		return false, err
 	}
 	switch {
 	case s.Replace:
@@ -102,10 +108,11 @@ func (s *Source) checkTarget(ctx context.Context, rollBack bool) (newID bool, _ 
 	return false, nil
 }
 
-// checkVersion passes if the role was not permitted to identify the database.
+// checkVersion passes if the role was not permitted to identify the database. It also passes 14, which
+// the driver no longer supports, so that an existing source can still change its rules.
 func (s *Source) checkVersion() error {
 	if v := s.database.Version; v != 0 && v < 14 {
-		return fmt.Errorf("the server is PostgreSQL %d; sources need 14 or newer", v)
+		return fmt.Errorf("the server is PostgreSQL %d; sources need 15 or newer", v)
 	}
 	return nil
 }
@@ -252,7 +259,14 @@ func (in *installer) addTriggers(ctx context.Context) error {
 // Remove drops everything that setup created, and then releases the relationships, unless
 // Pemba follows another database.
 func (s *Source) Remove(ctx context.Context) error {
-	err := s.connected(ctx, func() error { return cmp.Or(s.identify(ctx), s.loadBoth(ctx)) })
+	err := s.connected(ctx, func() error {
+		if cmp.Or(s.identify(ctx), s.load(ctx)) == nil {
+			if err := s.checkCluster(ctx); err != nil {
+				return err
+			}
+		}
+		return cmp.Or(s.identify(ctx), s.loadBoth(ctx))
+	})
 	if pgwriter.Code(err) == notPermitted {
 		return err // releasing would leave the triggers behind
 	} else if err != nil && (!errors.Is(err, errNoSource) || s.database.Table == 0) { // a dump of the schema has no row

@@ -24,6 +24,7 @@
 //   - After a round, no bad row grants access or lifts a ban (bad_rows_decision.go).
 //   - Every write to Pemba is conditional on the version of the source's document, which names the
 //     database (identity.go) and its last round (clone.go).
+//   - A database serves one cluster. The commands of another change nothing in it (cluster.go).
 package pgsource
 
 import (
@@ -38,6 +39,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/connector/migrate"
 	"github.com/pemba-authz/pemba/internal/connector/pgwriter"
+	"github.com/pemba-authz/pemba/internal/connector/served"
 )
 
 // Source connects one database to Pemba. It is not safe for concurrent use.
@@ -57,6 +59,7 @@ type Source struct {
 	watchdog *time.Timer
 	stalls   int // since the last complete round
 
+	served   served.Claim
 	db       *pgwriter.Conn
 	id       string
 	database Identity

@@ -2,29 +2,60 @@ package pgsource
 
 import (
 	"context"
+	"errors"
 	"time"
+
+	"github.com/pemba-authz/pemba/internal/protocol/staleness"
 )
 
 // setLimit stores the staleness limit. For a source that has begun no round and had no limit, the lag
 // starts again, so that the time since setup does not count. The limit is stored in the same write, so
 // a connector that restarts gains nothing.
-func (f *Follower) setLimit(ctx context.Context) error {
-	limit := f.doc.Limit().With(f.MaxStaleness)
-	if limit == f.doc.Limit() {
+func (s *Source) setLimit(ctx context.Context, chosen *time.Duration) error {
+	limit := s.doc.Limit().With(chosen)
+	if limit == s.doc.Limit() {
 		return nil
 	}
-	doc := f.doc
+	doc := s.doc
 	if doc.MaxStaleness == 0 && doc.Begun == 0 {
 		doc.Created = time.Now().UTC()
 	}
 	doc.SetLimit(limit)
-	return f.write(ctx, doc, nil, nil)
+	return s.write(ctx, doc, nil, nil)
 }
 
-// setDefaultLimit follows a complete round.
+// ChooseLimit stores a staleness limit, or none with 0. It needs no database.
+func (s *Source) ChooseLimit(ctx context.Context, limit time.Duration) error {
+	return s.amend(ctx, func() error {
+		if s.version == 0 {
+			return s.errUnknown()
+		}
+		return s.setLimit(ctx, &limit)
+	})
+}
+
+// presetLimit stores a chosen limit before the first connection, because an operator needs to
+// change it most while the database is down. It does so once, so that standbys do not compete.
+func (f *Follower) presetLimit(ctx context.Context) error {
+	if f.MaxStaleness == nil || f.preset {
+		return nil
+	}
+	err := f.ChooseLimit(ctx, *f.MaxStaleness)
+	if errors.Is(err, errUnknownSource) { // the session claims it, and sets the limit then
+		err = nil
+	}
+	f.preset = err == nil
+	return err
+}
+
+// setDefaultLimit follows a complete round. A single run drops the default, which would expire
+// before the next of a nightly job.
 func (f *Follower) setDefaultLimit(ctx context.Context) error {
 	limit := f.doc.Limit().OrDefault(f.doc.Lag(time.Now()))
-	if f.Once || limit == f.doc.Limit() {
+	if f.Once && !limit.Chosen() {
+		limit = staleness.Limit{}
+	}
+	if limit == f.doc.Limit() {
 		return nil
 	}
 	doc := f.doc
@@ -58,7 +89,7 @@ func (v *revoker) confirm(ctx context.Context) {
 	doc.Revoked = oldest
 	// It is not canceled, because an unknown outcome would fail the slow round. The next pass repeats a failure.
 	if v.write(context.WithoutCancel(ctx), doc, nil, nil) == nil {
-		v.confirmed = true
+		v.wrote = max(v.wrote, wroteProgress)
 	}
 }
 

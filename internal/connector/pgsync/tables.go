@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/pemba-authz/pemba/internal/connector/pgwriter"
+	"github.com/pemba-authz/pemba/internal/connector/served"
 	"github.com/pemba-authz/pemba/internal/connector/setrows"
 )
 
@@ -70,8 +71,20 @@ func Connect(ctx context.Context, url, schema string, options Options) (*Tables,
 	return &Tables{schema: schema, options: options, conn: conn}, nil
 }
 
-// TryAcquire makes this process the writer, unless there is another.
-func (t *Tables) TryAcquire(ctx context.Context) (bool, error) { return t.conn.TryAcquire(ctx) }
+// TryAcquire makes this process the writer, unless there is another. It fails if the tables serve
+// another cluster.
+func (t *Tables) TryAcquire(ctx context.Context, claim *served.Claim) (bool, error) {
+	s, err := t.readState(ctx)
+	if err != nil {
+		return false, err
+	}
+	return t.conn.TryAcquire(ctx, pgwriter.Claimant{Claim: claim, Presumed: served.Of(s.Token)})
+}
+
+// TakeOver implements setrows.Target.
+func (t *Tables) TakeOver(ctx context.Context, cluster served.Cluster) error {
+	return t.conn.TakeOver(ctx, cluster)
+}
 
 // Keep implements setrows.Target.
 func (t *Tables) Keep(f setrows.Followed) {

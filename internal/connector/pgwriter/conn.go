@@ -1,11 +1,13 @@
 // Package pgwriter connects a long-running process to an application's PostgreSQL
 // database as the only writer of something. Every transaction checks a lease (lease.go)
 // and sets its own timeouts, so it also works through a pooler in transaction mode.
+// Only the processes of one Pemba cluster get the lease (cluster.go).
 package pgwriter
 
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -101,7 +103,7 @@ func connect(ctx context.Context, url, schema, name string, configure func(*pgx.
 }
 
 // Addresses returns the host and port of each server that the URL names, sorted, and those among
-// them that lead to the connected server.
+// them that lead to the connected server. They are digests, which hide host names from their readers.
 func (c *Conn) Addresses() (all, connected []string) {
 	config := c.conn.Config()
 	for _, server := range append(config.Fallbacks, &pgconn.FallbackConfig{Host: config.Host, Port: config.Port}) {
@@ -112,7 +114,14 @@ func (c *Conn) Addresses() (all, connected []string) {
 		}
 	}
 	slices.Sort(all)
-	return slices.Compact(all), connected
+	return digests(slices.Compact(all)), digests(connected)
+}
+
+func digests(addresses []string) (all []string) {
+	for _, a := range addresses {
+		all = append(all, fmt.Sprintf("%.8x", sha256.Sum256([]byte(a))))
+	}
+	return all
 }
 
 func (c *Conn) leadsHere(host string, port uint16) bool {

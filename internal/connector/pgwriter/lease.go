@@ -28,14 +28,15 @@ func (c *Conn) leases() string  { return pgx.Identifier{c.schema, "pemba:writers
 func (c *Conn) lockKey() string { return c.name + " " + c.schema }
 
 // TryAcquire takes the lease if it is free, and renews it until Close. It creates the
-// schema if that is missing.
-func (c *Conn) TryAcquire(ctx context.Context) (acquired bool, err error) {
+// schema if that is missing. It fails if the database serves another cluster (cluster.go).
+func (c *Conn) TryAcquire(ctx context.Context, who Claimant) (acquired bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.owner != "" {
 		return true, nil
 	}
 	owner := rand.Text()
+	var r records
 	err = c.transact(ctx, func(tx pgx.Tx) error {
 		if err := c.createLease(ctx, tx); err != nil {
 			return err
@@ -47,14 +48,30 @@ func (c *Conn) TryAcquire(ctx context.Context) (acquired bool, err error) {
 				OR pid IS NOT NULL AND NOT EXISTS (SELECT FROM pg_locks l WHERE l.locktype = 'advisory' AND l.pid = w.pid))
 				FOR UPDATE SKIP LOCKED) THEN pg_try_advisory_xact_lock_shared(hashtext($3)) END`,
 			c.name, owner, c.lockKey(), int64(c.conn.PgConn().PID()))
+		if err != nil {
+			return err
+		}
 		acquired = taken.RowsAffected() == 1
-		return err
+		r, err = c.readRecords(ctx, tx)
+		if err != nil {
+			return err
+		}
+		if err := r.admit(who, !acquired); err != nil { // the rollback frees the lease
+			return err
+		}
+		if !acquired || !r.writable { // a role with mere grants must still apply revocations
+			return nil
+		}
+		return c.writeRecord(ctx, tx, r, who.Cluster)
 	})
 	if Code(err) == "42501" {
 		err = fmt.Errorf("%w; the role must own the schema %s and its tables, or have CREATE on the database to create them", err, c.schema)
 	}
 	if err != nil || !acquired {
 		return false, err
+	}
+	if r.writable {
+		who.Recorded()
 	}
 	renewing, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	done := make(chan struct{})

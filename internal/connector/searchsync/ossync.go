@@ -26,6 +26,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/connector/served"
 	"github.com/pemba-authz/pemba/internal/connector/setrows"
 	"github.com/pemba-authz/pemba/internal/protocol/objectid"
 )
@@ -35,6 +36,8 @@ type Config struct {
 	URL    string
 	Prefix string            // of the index of subjects
 	Index  map[string]string // index or alias by object type; the default is the type with an s
+
+	Claim *served.Claim // of the process; the indexes refuse those of another cluster
 
 	CAFile       string        // PEM certificates to trust instead of the system's
 	PasswordFile string        // for the user in URL

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/connector/served"
 	"github.com/pemba-authz/pemba/internal/connector/setrows"
 )
 
@@ -29,7 +30,7 @@ func TestLongLoadStandsInForHeartbeat(t *testing.T) {
 			}
 			ctx := t.Context()
 			x := &Indexes{
-				Config: &Config{Prefix: "pemba"}, writer: writer{id: "a"}, maxChecks: checksPerStep,
+				Config: &Config{Prefix: "pemba", Claim: &served.Claim{}}, writer: writer{id: "a"}, maxChecks: checksPerStep,
 				client: &client{http: &http.Client{Transport: newStandIn(t, rand.New(rand.NewPCG(1, 1)))}, base: "http://search"},
 			}
 			excused := func() bool {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pemba-authz/pemba/internal/connector/served"
 	"github.com/pemba-authz/pemba/internal/connector/setrows"
 	"github.com/pemba-authz/pemba/internal/lib/retry"
 )
@@ -30,6 +31,7 @@ type status struct {
 }
 
 type position struct {
+	Cluster  served.Cluster    `json:"cluster,omitzero"` // that the indexes serve; Token follows after a load
 	Follow   string            `json:"follow"`
 	Revision uint64            `json:"revision"`
 	Token    string            `json:"token"`
@@ -121,12 +123,18 @@ func (x *Indexes) moved(stored position) []string {
 // does so at once, unless it would abandon a permission or an index of a running one.
 func (x *Indexes) awaitTurn(ctx context.Context) (position, error) {
 	s, err := x.readStatus(ctx)
+	if err != nil {
+		return position{}, err
+	}
+	if err := x.Claim.Admit(s.serves()); err != nil {
+		return position{}, err
+	}
 	if owner, differs := setrows.OtherOwner(s.Source.Kept.Follow, x.Follow); differs {
 		return position{}, fmt.Errorf("%s holds the permissions of %s; check --store, or use another --prefix and --index", x.subjects(), owner)
 	}
 	drops := slices.ContainsFunc(strings.Fields(s.Source.Kept.Follow), func(name string) bool { return !slices.Contains(strings.Fields(x.Follow), name) })
-	if err != nil || s.Source.Kept.Writer == x.writer.id {
-		return s.Source.Kept, err
+	if s.Source.Kept.Writer == x.writer.id {
+		return s.Source.Kept, nil
 	}
 	moved := x.moved(s.Source.Kept)
 	if !drops && len(moved) == 0 && x.writer.displaced == 0 {
@@ -167,11 +175,19 @@ func (x *Indexes) claim(ctx context.Context, fields map[string]string) error {
 	if err != nil {
 		return err
 	}
+	if err := x.Claim.Admit(s.serves()); err != nil { // another cluster may have taken over since awaitTurn
+		return err
+	}
 	x.writer.excused = s.Source.excusesLoad()
+	s.Source.Kept.Cluster = x.Claim.Cluster
 	s.Source.Kept.Fields = fields
 	s.Source.Kept.Epoch = rand.Text()
 	x.writer.mayGrant = false // revocations of the previous writer may not be searchable yet
-	return x.writeStatus(ctx, &s, false)
+	if err := x.writeStatus(ctx, &s, false); err != nil {
+		return err
+	}
+	x.Claim.Recorded()
+	return nil
 }
 
 // keepAlive renews the claim during long work. It reports only displacement: other
@@ -208,7 +224,10 @@ func (x *Indexes) commit(ctx context.Context, heartbeat time.Time) error {
 		return fmt.Errorf("%w: %s has lost its position, and is compared again", errIncomplete, x.subjects())
 	}
 	x.collections = slices.DeleteFunc(x.collections, func(c *collection) bool { return len(c.fields) == 0 })
-	s.Source.Kept = position{Follow: x.Follow, Revision: x.at.Revision, Token: x.at.Token, Time: x.at.Time, Epoch: s.Source.Kept.Epoch, Fields: x.fieldsOf(x.Follow)}
+	s.Source.Kept = position{
+		Cluster: s.Source.Kept.Cluster, Follow: x.Follow, Revision: x.at.Revision, Token: x.at.Token, Time: x.at.Time,
+		Epoch: s.Source.Kept.Epoch, Fields: x.fieldsOf(x.Follow),
+	}
 	s.Source.Indexes = x.covered(s.Source.Indexes)
 	for _, c := range x.collections {
 		c.retired = nil

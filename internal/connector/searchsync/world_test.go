@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/connector/served"
 	"github.com/pemba-authz/pemba/internal/connector/setrows"
 )
 
@@ -158,7 +159,7 @@ func (w *world) advance(rows rowSet) {
 // restart loads rows with a new process.
 func (w *world) restart(rows rowSet) error {
 	w.indexes = &Indexes{
-		Followed: followed(), Config: &Config{Prefix: "pemba", CheckEvery: time.Hour}, skip: func(string) {}, maxChecks: w.checks,
+		Followed: followed(), Config: &Config{Prefix: "pemba", CheckEvery: time.Hour, Claim: &served.Claim{}}, skip: func(string) {}, maxChecks: w.checks,
 		client: &client{http: &http.Client{Transport: w.standIn}, base: "http://stand-in"}, writer: writer{id: fmt.Sprint(w.at.Revision)},
 	}
 	return w.reload(rows)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pemba-authz/pemba/engine"
+	"github.com/pemba-authz/pemba/internal/connector/served"
 )
 
 // Followed says which permissions are followed, and what rows there can be.
@@ -113,6 +114,9 @@ type Target interface {
 
 	// Age returns the age of the stored heartbeat. ok is false if there is none.
 	Age(ctx context.Context) (age time.Duration, ok bool, err error)
+
+	// TakeOver makes the database serve a cluster, whose next writer then loads all rows.
+	TakeOver(ctx context.Context, cluster served.Cluster) error
 
 	Close() error
 }

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
@@ -10,6 +11,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
+	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
 // consistentRequest is a read whose caller can choose its consistency.
@@ -51,4 +53,21 @@ func (s *Server) confirmWrite(ctx context.Context, c *backend.Call) error {
 func writesData(method string) bool {
 	_, own := Policies[method]
 	return own && !isOperational(method)
+}
+
+// momentsOf returns the revisions or times that a request asks about, with "" for the present.
+func momentsOf(ctx context.Context, p Policy, req any, consistency *v1.Consistency) []string {
+	at := consistency.GetAtExactSnapshot().GetToken()
+	switch r := req.(type) {
+	case *pembav1.CompareAccessRequest:
+		if r.GetRevision() != nil {
+			return []string{at, r.GetRevision().GetAtExactSnapshot().GetToken()}
+		}
+	case interface{ GetAt() string }:
+		at = cmp.Or(at, r.GetAt())
+	}
+	if p.Has(TakesAt) {
+		at = cmp.Or(at, apiconv.Header(ctx, headers.At))
+	}
+	return []string{at}
 }

@@ -273,7 +273,7 @@ func (s *Server) refuseStaleCopy(ctx context.Context, c *backend.Call, req any) 
 	if storeID != "" && consistency == nil {
 		consistency = s.storeConsistency(ctx, req)
 	}
-	return s.backend.CheckCurrent(ctx, storeID, consistency, !p.Has(Decides))
+	return s.backend.CheckCurrent(ctx, storeID, consistency, !p.Has(Decides), func() []string { return momentsOf(ctx, p, req, consistency) })
 }
 
 func (s *Server) validateStream(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {

@@ -57,7 +57,7 @@ func New(b *backend.Backend, callers Callers, c Config) *Server {
 		s.openFGA = openfga.New(openfga.Config{
 			Host: openFGAHost{s}, Replica: b.Replica, Logger: b.Log, Now: b.Clock, Limits: c.OpenFGALimits,
 			Engine: b.Engine, Decisions: b.Decisions, LocalReads: b.LocalReads, MaxContextualTuples: b.Limits.Contextual,
-			MemoryLimit: b.Limits.Memory, Metrics: b.Metrics.Registry,
+			MemoryLimit: b.Limits.Memory, Metrics: b.Metrics.Registry, Offline: b.Offline,
 		})
 	}
 	b.Stores = s.openFGA

@@ -28,6 +28,9 @@ has a permission. It compares all documents when it starts, then applies every c
 Ctrl-C. It may be killed at any moment. If several processes run with one --prefix, the
 newest writes and the others wait to take over.
 
+The indexes serve one cluster, and refuse the processes of any other, such as a restored copy.
+If this cluster replaces that one, run the command once with --take-over.
+
 Write your documents as updates with doc_as_upsert. A document that is replaced loses the
 field, and is not found until the next check (--check-every) restores it.`
 	c.Example = "  pemba sync opensearch --url https://app:secret@search:9200 --follow document#view@user\n  pemba sync opensearch --follow document#view@user --print-query"
@@ -69,6 +72,7 @@ type searchKeeper struct {
 func (k *searchKeeper) attach(s *syncer) {
 	k.syncer = s
 	k.config.Log = s.app.Note
+	k.config.Claim = &s.claim
 	k.config.Protected = func(lacks map[string]string) { s.metrics.setProtected(lacks) }
 	s.rebuild = cmp.Or(s.rebuild, "the process started")
 	k.config.ListRows = func(ctx context.Context, token string, f func([]setrows.Row) error) error {

@@ -17,6 +17,9 @@ It fills the tables and applies every change, until Ctrl-C. After a crash it con
 it was. Grants, views and policies survive a rebuild. If several processes run for the same
 tables, one writes and the others wait to take over.
 
+A database serves one cluster, and refuses the processes of any other, such as a restored copy.
+If this cluster replaces that one, run the command once with --take-over.
+
 Without --url it uses the environment variables of PostgreSQL's own tools: PGHOST, PGUSER,
 PGSERVICE and the others.`
 

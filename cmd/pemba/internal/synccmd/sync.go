@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/pemba-authz/pemba/internal/cli"
+	"github.com/pemba-authz/pemba/internal/connector/served"
 	"github.com/pemba-authz/pemba/internal/connector/setrows"
 	"github.com/pemba-authz/pemba/internal/lib/retry"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
@@ -34,6 +35,7 @@ type syncFlags struct {
 	metricsAddr string
 
 	once, rebuild, verify, print bool
+	takeOver                     *bool
 }
 
 // command makes the command of a keeper, with the flags that all of them have.
@@ -60,7 +62,9 @@ func (f *syncFlags) command(a *cli.App, k *keeper, print string) *cobra.Command 
 	flags.BoolVar(&f.rebuild, "rebuild", false, "start with a full reload")
 	flags.BoolVar(&f.verify, "verify", false, "compare the rows with the server at their revision, and exit, with 3 if they differ")
 	flags.BoolVar(&f.print, print, false, "print a query for each permission, and exit")
+	f.takeOver = cli.TakeOverFlag(c)
 	c.MarkFlagsMutuallyExclusive("once", "verify", print)
+	c.MarkFlagsMutuallyExclusive("take-over", "verify", print)
 	return c
 }
 
@@ -81,6 +85,7 @@ type syncer struct {
 	syncPlan
 
 	keeper  *keeper
+	claim   served.Claim
 	target  setrows.Target
 	rebuild string // why the tables have to be filled anew; "": they need not be
 	reached bool   // the tables were brought to a revision since the last failure
@@ -100,6 +105,10 @@ func (s *syncer) run(ctx context.Context) (err error) {
 	}
 	if s.flags.print || s.flags.verify {
 		return s.session(ctx)
+	}
+	if *s.flags.takeOver {
+		s.flags.once = true // it gives up likewise
+		return s.repeat(ctx, s.session)
 	}
 	if s.flags.rebuild {
 		s.rebuild = "--rebuild"
@@ -165,7 +174,7 @@ func (s *syncer) warnOfStaleRows(err error) {
 }
 
 func (s *syncer) retries(err error) bool {
-	return retry.Transient(err) || s.keeper.lost(err) || (s.started && !s.flags.once && !retry.RefusedKey(err))
+	return retry.Transient(err) || errors.Is(err, errClusterChanged) || s.keeper.lost(err) || (s.started && !s.flags.once && !retry.RefusedKey(err))
 }
 
 // session is one connection to each side.
@@ -179,6 +188,7 @@ func (s *syncer) session(ctx context.Context) (err error) {
 	if s.flags.print {
 		return s.printQueries()
 	}
+	s.claim.Cluster = served.Of(s.head.Token)
 	waited := false
 	waiting := func() {
 		if !waited && !s.flags.verify {
@@ -193,13 +203,15 @@ func (s *syncer) session(ctx context.Context) (err error) {
 	if err := s.checkSelection(ctx); err != nil {
 		return err
 	}
-	if err := s.acquire(ctx, waiting); err != nil {
-		return err
+	if *s.flags.takeOver {
+		return s.takeOver(ctx)
 	}
-	if waited { // the schema may be another one by now
-		if err := s.plan(ctx); err != nil {
-			return err
-		}
+	err = s.acquire(ctx, waiting)
+	if waited && (err == nil || errors.Is(err, served.ErrOther)) {
+		err = s.replan(ctx, err)
+	}
+	if err != nil {
+		return err
 	}
 	return s.write(ctx)
 }
@@ -242,7 +254,7 @@ func (s *syncer) write(ctx context.Context) error {
 // sharedTarget is a target for which several processes compete.
 type sharedTarget interface {
 	listKeeper
-	TryAcquire(ctx context.Context) (bool, error)
+	TryAcquire(ctx context.Context, claim *served.Claim) (bool, error)
 	Abandoned(ctx context.Context, follow string) ([]string, error)
 }
 
@@ -261,8 +273,10 @@ func (s *syncer) acquire(ctx context.Context, waiting func()) error {
 		return nil
 	}
 	for began := time.Now(); ; {
-		acquired, err := t.TryAcquire(ctx)
-		if err != nil {
+		acquired, err := t.TryAcquire(ctx, &s.claim)
+		if errors.Is(err, served.ErrOther) {
+			return err
+		} else if err != nil {
 			return fmt.Errorf("the database: %w", err)
 		}
 		stored, err := t.StoredFollow(ctx)

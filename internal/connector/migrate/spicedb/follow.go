@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/pemba-authz/pemba/internal/connector/migrate"
+	"github.com/pemba-authz/pemba/internal/connector/served"
 	"github.com/pemba-authz/pemba/internal/lib/retry"
 )
 
@@ -113,7 +114,14 @@ func (f *follower) head(ctx context.Context) (now *Source, err error) {
 		}
 		return err
 	})
-	return now, err
+	if err != nil || !f.Back {
+		return now, err
+	}
+	was := served.Of(f.Source.revision.GetToken())
+	if is := served.Of(now.revision.GetToken()); !is.Continues(was) {
+		return nil, migrate.Conflictf("the export began with %v, but is now connected to %v; if that is to replace SpiceDB's data, start the export again", was, is)
+	}
+	return now, nil
 }
 
 // adopt switches to the schema of a later revision. If that is impossible, no further
