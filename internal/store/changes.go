@@ -54,6 +54,12 @@ type change struct {
 
 const recordFormat = 1
 
+// The first flags of a record.
+const (
+	replacesSchema = 1
+	removesExpired = 2
+)
+
 // encodeRecord returns the stored form of a record. changes must be those of r.
 func encodeRecord(r *ChangeRecord, changes []*change) ([]byte, error) {
 	var metadata []byte

@@ -182,8 +182,8 @@ func (r *RecordReader) readHead() error {
 	}
 	c.read(func() {
 		f := c.Byte()
-		r.Schema = f&1 != 0
-		r.Expiry = f&2 != 0
+		r.Schema = f&replacesSchema != 0
+		r.Expiry = f&removesExpired != 0
 		r.HasRequests = f&recordedRequests != 0
 		r.onlyWrites = f&onlyWrites != 0
 		r.Previous = Revision(c.Uvarint())

@@ -292,12 +292,12 @@ func (s Shipping) writeValues(w *deltaWriter, r *RecordReader) error {
 }
 
 // recordStart reads a shipped record up to its hash.
-func (d *decoder) recordStart(rev Revision) (p Point, previous Revision, schema bool) {
+func (d *decoder) recordStart(rev Revision) (p Point, previous Revision, flags byte) {
 	format := d.Byte()
-	flags := d.Byte()
+	flags = d.Byte()
 	before := d.Uvarint()
 	millis := d.Varint()
 	_ = d.Uvarint() // floor
 	d.require(format == recordFormat)
-	return Point{rev, millis, d.hash()}, Revision(before), flags&1 != 0
+	return Point{rev, millis, d.hash()}, Revision(before), flags
 }

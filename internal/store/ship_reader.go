@@ -15,6 +15,9 @@ var errDelta = errors.New("its changes are malformed")
 type delta struct {
 	Point
 	previous  Revision
+	flags     byte // of its record
+	actor     string
+	metadata  []byte
 	changes   uint64         // the number of relationships
 	changesAt uint64         // their offset in the stream
 	change    Hash           // that they make to the state hash
@@ -100,17 +103,17 @@ func (in *deltaReader) delta() (*delta, error) {
 	size := in.number()
 	start := in.offset()
 	out := &delta{}
-	var schema bool
 	in.read(func() {
-		out.Point, out.previous, schema = in.recordStart(rev)
-		_, _ = in.Bytes(), in.Bytes() // actor and metadata
+		out.Point, out.previous, out.flags = in.recordStart(rev)
+		out.actor = in.String()
+		out.metadata = slices.Clone(in.Bytes())
 	})
 	in.summarize(out)
 	out.documents = in.documentKeys()
 	if in.offset()-start != size {
 		in.malformed()
 	}
-	if schema {
+	if out.flags&replacesSchema != 0 {
 		out.schema = in.field()
 	}
 	for i := range out.documents {

@@ -100,6 +100,7 @@ func (r *backupRun) awaitWrites(n int) {
 
 // backupRange is a series of restorable revisions without a gap.
 type backupRange struct {
+	History                     string
 	FirstRevision, LastRevision int `json:",string"`
 	Until                       time.Time
 }

@@ -44,6 +44,7 @@ func TestRehearsal(t *testing.T) {
 	r.volumesAreReplaced()
 	r.drillBesideProduction()
 	r.restoreAfterTotalLoss()
+	r.restoreBeforeMistake()
 }
 
 // ordinaryDay has a console sign-in and a planned failover, after which follower does not lead.

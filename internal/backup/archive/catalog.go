@@ -137,14 +137,19 @@ func (c *Catalog) Incomplete() error {
 	return nil
 }
 
-func (c *Catalog) gapAfter(rev store.Revision) error {
+// gapEnd returns the last revision of a gap that follows rev.
+func (c *Catalog) gapEnd(rev store.Revision) store.Revision {
 	next := c.end.Revision
 	for _, o := range c.segments {
 		if o.from > rev {
 			next = min(next, o.from)
 		}
 	}
-	return fmt.Errorf("the backup has a gap: revisions %d to %d are missing", rev+1, next)
+	return next
+}
+
+func (c *Catalog) gapAfter(rev store.Revision) error {
+	return fmt.Errorf("the backup has a gap: revisions %d to %d are missing", rev+1, c.gapEnd(rev))
 }
 
 // Error reports that a target cannot be restored.

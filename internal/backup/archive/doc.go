@@ -10,6 +10,6 @@
 // so several members can ship at once, and a deposed leader needs no fencing. A marker is written
 // after its segment, which is how a reader notices that the last segment is missing.
 //
-// object.go and marker.go define the format, shipper*.go write it, and catalog.go and restore.go
-// read it.
+// object.go and marker.go define the format, shipper*.go write it, and catalog.go, restore.go and
+// later.go read it.
 package archive

@@ -42,7 +42,7 @@ func (p *Plan) benefits(e *entry, now time.Time) bool {
 // A grant that was deleted with its resource or by an undo says nothing about its subject.
 func (p *Plan) trackLosses(src Source, r *Record, by cause) error {
 	_, isPart := p.commands.find(r.Revision)
-	renames := (r.Schema && p.config.Namespace == "") || r.Metadata[moveKey] != nil
+	renames := (r.Schema && p.config.Namespace == "") || Moved(r.Metadata)
 	all := store.Select(store.Filter{Namespace: p.config.Namespace})
 	undoes := r.Label.ID != 0 && r.Metadata[metadataKey] != nil
 	withinTenant := p.subjectDeletions.byRevision[r.Revision].covers                    // it says nothing about other tenants

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/pemba-authz/pemba/cmd/pemba/internal/relationshipcmd"
 	"github.com/pemba-authz/pemba/internal/backup"
 	"github.com/pemba-authz/pemba/internal/backup/objstore"
 	"github.com/pemba-authz/pemba/internal/cli"
@@ -34,7 +35,7 @@ unencrypted.
 
 A server with --backup-to LOCATION backs up continuously. list, verify and restore take that location.`,
 		backupCreateCommand(a), backupVerifyCommand(a), backupRestoreCommand(a), backupScheduleCommand(a), backupKeyCommand(a),
-		backupListCommand(a), backupTakeCommand(a))
+		backupListCommand(a), backupTakeCommand(a), relationshipcmd.RepeatRevocationsCommand(a))
 }
 
 // backupJSON is what the commands answer with.

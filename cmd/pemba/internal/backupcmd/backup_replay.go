@@ -23,11 +23,15 @@ import (
 )
 
 // pointFlags select a point in a continuous backup.
-type pointFlags struct{ at, history string }
+type pointFlags struct {
+	at, history string
+	lists       bool
+}
 
 func (f *pointFlags) register(c *cobra.Command) {
 	c.Flags().StringVar(&f.at, "at", "", "restore a location to this revision number, time (RFC 3339) or duration before now (default: its end)")
 	c.Flags().StringVar(&f.history, "history", "", "history to restore, if the location has several")
+	c.Flags().BoolVar(&f.lists, "list-discarded", true, "with --at, read and save the later changes; false is faster for a copy that only answers questions about the past")
 }
 
 // backupOpener returns a checked backup. work creates a directory for temporary files.
@@ -48,7 +52,9 @@ func newBackupOpener(a *cli.App, c *cobra.Command, name string, key backup.Key, 
 		if err != nil {
 			return nil, err
 		}
-		open = func(dir string) (*backupSource, error) { return replayBackup(ctx, a, catalog, target, key, dir) }
+		open = func(dir string) (*backupSource, error) {
+			return replayBackup(ctx, a, catalog, target, key, dir, targeted && f.lists)
+		}
 	case targeted || f.history != "":
 		return nil, cli.Usagef("--at and --history need the location of a continuous backup, and %s is neither a directory nor an s3:// URL", name)
 	case !cli.IsStream(name):
@@ -86,7 +92,7 @@ func chooseTimeline(ctx context.Context, location, history string) (*archive.Cat
 
 // replayBackup turns a point of a continuous backup into a single backup in work, so that both
 // kinds are restored by the same code, with the same checks.
-func replayBackup(ctx context.Context, a *cli.App, c *archive.Catalog, target archive.Target, key backup.Key, work string) (b *backupSource, err error) {
+func replayBackup(ctx context.Context, a *cli.App, c *archive.Catalog, target archive.Target, key backup.Key, work string, lists bool) (b *backupSource, err error) {
 	epoch, err := c.NewestEpoch(ctx) // the restored history must outrank later ones, too
 	if err != nil {
 		return nil, err
@@ -106,6 +112,9 @@ func replayBackup(ctx context.Context, a *cli.App, c *archive.Catalog, target ar
 		head := backup.Head{Revision: r.Header.Token, Time: timeparse.Format(r.Until), Cluster: r.Header.Cluster, Epoch: max(epoch, r.Header.Epoch)}
 		head.Retention = r.Retention
 		b, err = exportScratch(ctx, scratch, head, work)
+		if err == nil && lists {
+			b.discarded, err = listDiscarded(ctx, c, key, scratch, work)
+		}
 		return err
 	})
 	if err != nil && b != nil {

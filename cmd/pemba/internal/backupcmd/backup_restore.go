@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
@@ -14,6 +15,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/backup"
 	"github.com/pemba-authz/pemba/internal/backup/dirswap"
 	"github.com/pemba-authz/pemba/internal/backup/objstore"
+	"github.com/pemba-authz/pemba/internal/change/discarded"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/internal/replica"
@@ -32,6 +34,10 @@ func backupRestoreCommand(a *cli.App) *cobra.Command {
 with the backup. The store answers no check before that has succeeded. FILE may be
 compressed or encrypted; - is standard input. LOCATION is the --backup-to of a cluster: it is
 restored to its latest revision, or to the revision or time of --at (point-in-time recovery).
+
+With --at, it counts the revocations that follow the target, and saves all later changes for
+"pemba backup repeat-revocations": as ` + discardedFile + ` in the data directory, or in the
+working directory if it restores into a server.
 
 ` + restoreHistoryHelp,
 		Example: "  pemba backup restore monday.backup --data-dir new\n  pemba backup restore s3://backups/pemba --at 2026-03-01T14:30:00Z --data-dir new --new-cluster\n  pemba backup restore monday.backup --data-dir /var/lib/pemba/data --replace",
@@ -84,6 +90,7 @@ func restoreServer(ctx context.Context, a *cli.App, open backupOpener) (err erro
 			return err
 		}
 		b.noteEndedSessions(a)
+		b.discarded.saveInWorkingDirectory(a)
 		return printBackup(a, "restored", b.summary())
 	})
 }
@@ -134,8 +141,9 @@ type backupSource struct {
 	end  backup.End
 
 	// Only a continuous backup has these.
-	counters []store.Counter
-	replayed *contents // of the state from which file was exported
+	counters  []store.Counter
+	replayed  *contents      // of the state from which file was exported
+	discarded *discardedList // nil if no change follows the target
 
 	// sorted, if not nil, takes the relationships instead of the client, for replica.Fill.
 	sorted *store.Sorted
@@ -161,6 +169,8 @@ type restoredJSON struct {
 	Cluster  string `json:"cluster"`
 	Epoch    uint64 `json:"epoch"`
 	Timeline string `json:"history"`
+
+	Discarded map[discarded.Kind]int `json:"discarded,omitempty"`
 }
 
 // restoreDir makes the directory of a stopped node of a backup.
@@ -192,6 +202,9 @@ func restoreDir(ctx context.Context, a *cli.App, dir string, open backupOpener, 
 	if twice, ok := errors.AsType[*store.DuplicateUpdateError](err); ok {
 		err = cli.Refusedf("the backup has %s twice; `pemba backup verify` names the line", twice.Relationship.Key())
 	}
+	if err == nil {
+		err = b.discarded.moveInto(s.Next)
+	}
 	if err != nil {
 		return errors.Join(err, s.Discard())
 	}
@@ -199,9 +212,10 @@ func restoreDir(ctx context.Context, a *cli.App, dir string, open backupOpener, 
 		return fmt.Errorf("the backup was restored into %s but could not be moved into place: %w", s.Next, err)
 	}
 	done := b.summary()
-	d := restoredJSON{done, fmt.Sprintf("%016x", config.Cluster), config.Epoch, fmt.Sprintf("%016x", config.Ancestry.ID)}
+	d := restoredJSON{done, fmt.Sprintf("%016x", config.Cluster), config.Epoch, fmt.Sprintf("%016x", config.Ancestry.ID), b.discarded.counts()}
 	noteRestored(a, config)
 	b.noteEndedSessions(a)
+	b.discarded.note(a, filepath.Join(dir, discardedFile))
 	return a.One([]string{"revision", "relationships", "documents", "sealed", "cluster", "epoch"}, cli.Item{
 		Text:  done.text("restored", 0),
 		Cells: []string{d.Revision, fmt.Sprint(d.Relationships), fmt.Sprint(d.Documents), fmt.Sprint(d.Sealed), d.Cluster, fmt.Sprint(d.Epoch)},
