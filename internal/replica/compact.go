@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/pemba-authz/pemba/internal/replica/internal/compaction"
@@ -36,6 +37,7 @@ func (r *Replica) StartCompaction() error {
 func (r *Replica) runCompactions() {
 	r.compactions.Run(r.ctx, compaction.Config{
 		Store: r.store, Logger: r.config.Logger, Usable: r.usable, Rewrite: r.rewriteDatabase,
+		Scrub: func(requested bool) error { return r.scrub(r.config.Now(), requested) },
 		Prune: func(ctx context.Context) error {
 			if !r.node.established.Load() {
 				return nil
@@ -64,6 +66,49 @@ func (r *Replica) rewriteDatabase(g store.Garbage) (before, after uint64, err er
 	}
 	after, err = r.store.DiskBytes()
 	return before, after, err
+}
+
+// ordinaryAbsence is how long a member can be away without an automatic compaction deleting the
+// entries that it needs. It matters only with a retention that is even shorter.
+const ordinaryAbsence = time.Hour
+
+// scrub removes what has left the retention from the files beside the database, so that erased
+// data is in none. It follows rewriteDatabase, whose snapshot replaces the entries.
+func (r *Replica) scrub(now time.Time, requested bool) error {
+	if !r.node.files.durable {
+		return nil
+	}
+	snap, err := r.store.Snapshot(0)
+	if err != nil {
+		return err
+	}
+	floor, written, err := snap.Retained()
+	snap.Close()
+	if err != nil {
+		return err
+	}
+	if requested || now.Sub(written) >= ordinaryAbsence {
+		if err := r.scrubLog(uint64(floor)); err != nil {
+			return fmt.Errorf("removing old entries from the raft log: %w", err)
+		}
+	}
+	if requested { // a merge takes long, and comes by itself once it is worthwhile
+		if err := r.store.MergeGraph(r.ctx); err != nil {
+			return fmt.Errorf("merging the graph index: %w", err)
+		}
+	}
+	return nil
+}
+
+// scrubLog deletes and overwrites the entries below the floor. That at the floor stays, because
+// raft sends the term of the last entry that a member has.
+func (r *Replica) scrubLog(floor uint64) error {
+	n := r.node
+	first := min(floor, n.files.snapshots.newest.Load(), r.machine.index.Load(), n.transfers.oldestNeeded())
+	if err := n.deleteBefore(first); err != nil {
+		return err
+	}
+	return n.files.scrub(r.ctx)
 }
 
 // reserveBesideCopy returns what a compaction must leave free: the space for the writes that are

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -31,6 +32,7 @@ type files struct {
 	found     raftlog.Sizes  // the entries of the log file, until then
 	stable    raft.StableStore
 	saveVote  func(v raftfix.Vote, downgradable bool) error
+	scrub     func(context.Context) error // see raftlog.Log.Scrub; nil unless durable
 	snapshots *snapshots
 	durable   bool // they survive the process
 	fresh     bool // they were empty when they were opened
@@ -99,7 +101,7 @@ func openFiles(c *Config) (*files, error) {
 	}
 	found := l.Sizes
 	l.Sizes = nil
-	return &files{logs: l, found: found, stable: l.Stable, saveVote: l.SaveVote, snapshots: snapshots, durable: true, fresh: l.Empty && len(all) == 0, close: l.Close}, nil
+	return &files{logs: l, found: found, stable: l.Stable, saveVote: l.SaveVote, scrub: l.Scrub, snapshots: snapshots, durable: true, fresh: l.Empty && len(all) == 0, close: l.Close}, nil
 }
 
 // removeUnusedLog removes a log that failed to open because a crash interrupted its creation,

@@ -69,11 +69,16 @@ func (r *Replica) truncateLog() error {
 	if first == 0 || log.Bytes(0, first-1) < log.Step { // not worth a write to the disk
 		return nil
 	}
-	oldest, err := log.FirstIndex()
-	if err != nil {
+	return n.deleteBefore(first)
+}
+
+// deleteBefore deletes the entries before an index, which must not be above the newest snapshot.
+func (n *node) deleteBefore(first uint64) error {
+	oldest, err := n.files.sized.FirstIndex()
+	if err != nil || oldest == 0 || oldest >= first {
 		return err
 	}
-	return log.DeleteRange(oldest, first-1)
+	return n.files.sized.DeleteRange(oldest, first-1)
 }
 
 // snapshot takes a snapshot of the log, unless the newest one is current.

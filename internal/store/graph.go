@@ -37,6 +37,9 @@ func (s *Store) startGraph() {
 	s.db().graph.Start(graph.Stamp{Revision: uint64(s.state.head), Hash: s.state.hash}, s.state.relationships())
 }
 
+// MergeGraph rewrites the graph's file without the relationships that were deleted since it was written.
+func (s *Store) MergeGraph(ctx context.Context) error { return s.db().graph.Merge(ctx) }
+
 func graphChange(r *engine.Relationship, value []byte, deleted bool) graph.Change {
 	return graph.Change{
 		Kind:     graph.Kind{Type: r.Resource.Type, Relation: r.Relation, SubjectType: r.Subject.Type, SubjectRelation: r.Subject.Relation},

@@ -24,6 +24,9 @@ its --retention. It keeps serving, and needs free space for a copy of what remai
 also does this automatically when enough has been deleted. Each member compacts only its own
 data, so run this for each of them.
 
+It also removes that history from the Raft log and the graph index, so that no file of the data
+directory has what was deleted or erased before it.
+
 Exit codes: 0 done, 5 the compaction did not finish.`,
 		Example: "  pemba node compact --endpoint node-2.example.com:50051",
 		Args:    cli.ExactArgs(0, ""),

@@ -27,6 +27,9 @@ type Config struct {
 
 	// Rewrite compacts the store if there is space for that, and returns its size before and after.
 	Rewrite func(store.Garbage) (before, after uint64, err error)
+
+	// Scrub removes the pruned history from the member's other files, after a rewrite.
+	Scrub func(requested bool) error
 }
 
 // Status is the state of the compactions. replica.Compaction describes the fields.
@@ -109,6 +112,9 @@ func (s *Scheduler) compact(ctx context.Context, c *Config, requested bool) (g s
 	result := Status{Runs: s.Status().Runs + 1, Floor: c.Store.Floor()}
 	if err == nil {
 		result.BytesBefore, result.BytesAfter, err = c.Rewrite(g)
+	}
+	if err == nil {
+		err = c.Scrub(requested)
 	}
 	result.Took = time.Since(began)
 	if err != nil {

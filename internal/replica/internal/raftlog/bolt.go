@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"sync"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
@@ -26,6 +27,11 @@ var errNotFound = errors.New("not found")
 type Bolt struct {
 	db       *bbolt.DB
 	encoding codec.MsgpackHandle
+
+	// For overwriteFreePages. They are taken in this order.
+	writing sync.Mutex   // held during a write transaction; guards failed
+	failed  error        // of the last one
+	reading sync.RWMutex // shared by read transactions
 }
 
 // OpenBolt opens or creates a file, which it does not check for damage.
@@ -61,6 +67,8 @@ func encodeNumber(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n
 
 // view calls read with a bucket, unless a crash during the creation of the file has left none.
 func (b *Bolt) view(bucket string, read func(*bbolt.Bucket)) error {
+	b.reading.RLock()
+	defer b.reading.RUnlock()
 	return b.db.View(func(tx *bbolt.Tx) error {
 		if found := tx.Bucket([]byte(bucket)); found != nil {
 			read(found)
@@ -70,7 +78,10 @@ func (b *Bolt) view(bucket string, read func(*bbolt.Bucket)) error {
 }
 
 func (b *Bolt) update(bucket string, write func(*bbolt.Bucket) error) error {
-	return b.db.Update(func(tx *bbolt.Tx) error { return write(tx.Bucket([]byte(bucket))) })
+	b.writing.Lock()
+	defer b.writing.Unlock()
+	b.failed = b.db.Update(func(tx *bbolt.Tx) error { return write(tx.Bucket([]byte(bucket))) })
+	return b.failed
 }
 
 func (b *Bolt) indexAt(position func(*bbolt.Cursor) (key, value []byte)) (index uint64, err error) {

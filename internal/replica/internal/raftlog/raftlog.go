@@ -40,9 +40,10 @@ type Log struct {
 	Sizes  Sizes // of the entries that Open found in the file, for NewSized
 	Empty  bool  // Open found no entry
 
-	bolt  *Bolt
-	votes *voteJournal // may be nil
-	close func() error
+	bolt      *Bolt
+	journaled *journaledLog // nil for a stopped node
+	votes     *voteJournal  // may be nil
+	close     func() error
 }
 
 // Close closes the log. After Open, it first moves the journal's entries into the file.
@@ -82,7 +83,7 @@ func Open(c Config) (*Log, error) {
 	if c.NoSync {
 		l.direct = -1
 	}
-	return &Log{LogStore: &checkedLog{l, file}, Stable: b, Sizes: found, Empty: last == 0, bolt: b, votes: votes, close: l.close}, nil
+	return &Log{LogStore: &checkedLog{l, file}, Stable: b, Sizes: found, Empty: last == 0, bolt: b, journaled: l, votes: votes, close: l.close}, nil
 }
 
 // stopTimeout is how long to wait for a node that is just ending.

@@ -90,6 +90,7 @@ type Index struct {
 	cancel     context.CancelFunc
 	background sync.WaitGroup
 	wake       chan struct{}
+	requests   chan chan<- error // see Merge
 
 	// Locks are taken in this order.
 	refreshing sync.Mutex
@@ -134,7 +135,7 @@ func New(c Config) *Index {
 	}
 	c.Thresholds = cmp.Or(c.Thresholds, thresholds.Default())
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	x := &Index{config: c, wake: make(chan struct{}, 1)}
+	x := &Index{config: c, wake: make(chan struct{}, 1), requests: make(chan chan<- error)}
 	x.cache.maxBytes = min(max(c.Budget/4, minCacheBytes), maxCacheBytes)
 	x.cache.maxAge = c.Thresholds.ResultAge
 	x.views.maxBytes = x.cache.maxBytes / 2

@@ -128,8 +128,36 @@ func (x *Index) run() {
 		select {
 		case <-time.After(time.Until(alarm)):
 		case <-x.wake:
+		case result := <-x.requests:
+			result <- x.Refresh()
 		case <-x.ctx.Done():
 		}
+	}
+}
+
+// Merge waits for a refresh if the base is a file that lacks changes, and so may have the ids of
+// deleted relationships. Unlike Refresh, it may run during Close.
+func (x *Index) Merge(ctx context.Context) error {
+	x.writing.Lock()
+	v := x.newest()
+	outdated := v != nil && v.file.path != "" && v.view.DeltaBytes() > 0
+	x.writing.Unlock()
+	if !outdated {
+		return nil
+	}
+	result := make(chan error, 1)
+	select {
+	case x.requests <- result:
+	case <-x.ctx.Done():
+		return x.ctx.Err()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 
