@@ -47,7 +47,7 @@ const refusedWithScope = `/pemba.portal.v1. .BackupService/ .ClusterService/ .No
 	.AssertionService/ .SandboxService/ .ModelToolsService/
 	/DiagnoseSchema SchemaToolsService/WriteSchema SchemaToolsService/ReadSchema /DiffSchemas /DescribeRelation
 	RelationshipCounter ExperimentalService/ExperimentalCountRelationships /DownloadPermissionSets
-	/ImportTransaction /CreateStore /ImportStore /ImportModel /ImportChanges /EndSuspension`
+	/ImportTransaction /CreateStore /ImportStore /ImportModel /ImportChanges /EndSuspension /WatchAll`
 
 func TestEveryRPCHasAPolicy(t *testing.T) {
 	s := servertest.StartScopeServer(t, func(c *server.Config) {

@@ -27,7 +27,7 @@ var wantedRoles = map[string]string{
 		ExperimentalCountRelationships GetDocument ListDocuments Explain Expand Status GetAutopilot StateHash
 		DiagnoseModel ParseStoreFile DiagnoseSchema ReviewSchema ListSchemas DiffSchemas DescribeRelation ListAssertions RunAssertions ReadHistory ListChanges FindChange PlanUndo
 		StartSandbox RunSandbox CheckSandbox ImportSandbox ExportSandbox ReadSeries ReadFollowed ListRows WatchRows
-		DescribeStore ExplainCheck WatchStore ListSuspensions PlanReplacement PlanWrite ReadCascade ReadTuplesCascade`,
+		DescribeStore ExplainCheck WatchAll WatchStore ListSuspensions PlanReplacement PlanWrite ReadCascade ReadTuplesCascade`,
 	"write": `WriteRelationships DeleteRelationships ImportBulkRelationships BulkImportRelationships
 		Undo EndChange ExperimentalRegisterRelationshipCounter ExperimentalUnregisterRelationshipCounter
 		WriteDocument DeleteDocument WriteTransaction DeleteObject DeleteMatching DeleteCascade DeleteWithin WriteBulk ReplaceRelationships ImportUpdates SaveAssertions DeleteAssertions ReplaceTuples DeleteTuples StreamDeleteTuples WriteTuples MoveRelationships

@@ -88,7 +88,4 @@ func (s Spaces) OmitsDocument(key string) bool {
 }
 
 // OmitsTuple reports whether the type of a tuple belongs to a store that does not exist.
-func (s Spaces) OmitsTuple(resourceType string) bool {
-	namespace, _, _ := strings.Cut(resourceType, ":")
-	return !s.existing[space(namespace[1:])] // after the mark of a namespace
-}
+func (s Spaces) OmitsTuple(resourceType string) bool { return !s.existing[spaceOfType(resourceType)] }

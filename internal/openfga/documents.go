@@ -90,6 +90,12 @@ func (s space) assertions(id string) string { return s.key("assertions/" + id + 
 func (s space) namespace() store.Namespace  { return store.NewNamespace(string(s)) }
 func (s space) prefix() fgamodel.Prefix     { return fgamodel.Prefix(s.namespace()) }
 
+// spaceOfType returns the space of a stored type.
+func spaceOfType(name string) space {
+	namespace, _, _ := strings.Cut(name, ":")
+	return space(namespace[1:]) // after the mark of a namespace
+}
+
 // SetsKey returns the key of the document that lists the store's materialized permissions.
 func (t *State) SetsKey() string { return t.known.Space.key("sets") }
 

@@ -103,11 +103,17 @@ func (v *view) addAuthors(steps []*portalv1.Step) error {
 		if err != nil {
 			return err
 		}
-		if h.Restored() {
+		_, _, stored, err := v.snap.Written(r)
+		switch {
+		case err != nil:
+			return err
+		case h.Restored():
 			s.WrittenBy = store.RestoreActor
-		} else if ok {
+		case ok:
 			s.WrittenBy = v.author(h.Actor)
 			s.WriteTime = timestamppb.New(h.Time)
+		case stored:
+			s.WrittenBy = "older than the history"
 		}
 	}
 	return nil

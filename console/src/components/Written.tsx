@@ -14,6 +14,10 @@ export function Written({ of: { actor = '', time, revision, restored, onBehalfOf
   // The time of a restored tuple is that of its original write. That of a restore's revision is not.
   if (restored) return <>{time && <>{verb} <Instant at={time} />, </>}{t.restored}</>
   if (actor.startsWith(t.restored)) return <>{actor} {time && <Instant at={time} />}</>
+  if (actor === t.olderThanHistory && !time) return <>{actor}</>
   const by = actor && <PortalNames value><By actor={actor} /></PortalNames>
   return <>{verb}{by}<Claim of={{ onBehalfOf, reason }} />{actor && ','} {time && <Instant at={time} />}{revision && `, ${t.revision(revision)}`}</>
 }
+
+/** WrittenBefore stands for a write that has left the history. */
+export const WrittenBefore = ({ start }: { start: string }) => <>{t.olderThanHistory}, {t.historyBegins} <Instant at={start} /></>

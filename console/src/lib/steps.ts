@@ -19,6 +19,8 @@ export type Step = {
   stored: boolean
   contextual: boolean
   written?: AuthorshipJson
+  /** writtenBefore is the start of the history, if the last write is older. */
+  writtenBefore?: string
   all: boolean
   missing: string[]
   /** reason says why where the steps below do not show it; '' where they do. */
@@ -45,7 +47,7 @@ export function tree(list: ExplainStepJson[]): Step | undefined {
   const steps = list.map((s, id): Step => ({
     id, kind: s.kind ?? 'KIND_SET', answer: answerOf(s.permissionship),
     resource: s.resource ? `${s.resource.objectType ?? ''}:${s.resource.objectId ?? ''}` : '',
-    relation: s.relation ?? '', relationship: s.relationship ?? undefined, stored: s.stored ?? false, contextual: s.contextual ?? false, written: s.written ?? undefined, all: s.all ?? false,
+    relation: s.relation ?? '', relationship: s.relationship ?? undefined, stored: s.stored ?? false, contextual: s.contextual ?? false, written: s.written ?? undefined, writtenBefore: s.writtenBefore ?? undefined, all: s.all ?? false,
     missing: s.missing ?? [], reason: s.reason ?? '', repeated: s.repeated ?? false, children: [],
   }))
   list.forEach((s, i) => {

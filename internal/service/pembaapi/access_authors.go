@@ -22,7 +22,7 @@ func addComparedAuthors(ctx context.Context, v *backend.ReadView, side engine.Re
 		return err
 	}
 	for _, s := range steps {
-		if s.Written == nil {
+		if s.Written == nil && s.WrittenBefore == nil {
 			continue
 		}
 		r := key(keyOf(s.Relationship))
@@ -33,6 +33,7 @@ func addComparedAuthors(ctx context.Context, v *backend.ReadView, side engine.Re
 		}
 		if !reflect.DeepEqual(stored, compared) {
 			s.Written = nil
+			s.WrittenBefore = nil
 		}
 	}
 	return nil

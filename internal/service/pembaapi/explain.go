@@ -112,19 +112,32 @@ func AddAuthors(ctx context.Context, snap *store.Snapshot, steps []*pembav1.Expl
 		if s.Relationship == nil || !s.Stored || s.Contextual {
 			continue
 		}
-		h, ok, err := snap.LastWrite(key(keyOf(s.Relationship)))
-		if err := cmp.Or(err, ctx.Err()); err != nil {
+		if err := cmp.Or(addAuthor(snap, s, key(keyOf(s.Relationship))), ctx.Err()); err != nil {
 			return err
-		}
-		if ok {
-			claim := attribution.FromMetadata(h.Metadata)
-			s.Written = &pembav1.Authorship{
-				Revision: uint64(h.Revision), Time: apiconv.FromTime(h.Time), Actor: h.Actor, Restored: h.Restored(),
-				OnBehalfOf: claim.OnBehalfOf, Reason: claim.Reason,
-			}
 		}
 	}
 	return nil
+}
+
+func addAuthor(snap *store.Snapshot, s *pembav1.ExplainStep, r engine.Relationship) error {
+	h, retained, err := snap.LastWrite(r)
+	if err != nil {
+		return err
+	}
+	if retained {
+		claim := attribution.FromMetadata(h.Metadata)
+		s.Written = &pembav1.Authorship{
+			Revision: uint64(h.Revision), Time: apiconv.FromTime(h.Time), Actor: h.Actor, Restored: h.Restored(),
+			OnBehalfOf: claim.OnBehalfOf, Reason: claim.Reason,
+		}
+		return nil
+	}
+	if _, _, stored, err := snap.Written(r); err != nil || !stored {
+		return err
+	}
+	_, since, err := snap.Retained()
+	s.WrittenBefore = apiconv.FromTime(since)
+	return err
 }
 
 func keyOf(r *v1.Relationship) engine.Relationship {

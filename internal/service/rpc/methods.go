@@ -218,6 +218,7 @@ var Policies = byFullMethod(map[string]map[string]Policy{
 	"pemba.v1.StoreService": {
 		"DescribeStore":      {RoleRead, ruleFor(storeRule), ClockAware},
 		"ExplainCheck":       {RoleRead, ruleFor(storeRule), Decides | ClockAware | TakesAt},
+		"WatchAll":           {RoleRead, nil, Watches | ClockAware},
 		"WatchStore":         {RoleRead, ruleFor(storeRule), Watches | ClockAware},
 		"WriteTuples":        {RoleWrite, ruleFor(storeRule), Writes | NoTimeout | Paced | ClockAware},
 		"ReplaceTuples":      {RoleWrite, ruleFor(storeRule), Writes | LongRunning | ClockAware | ChangesMatches | HasDryRun},

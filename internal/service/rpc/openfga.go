@@ -110,6 +110,11 @@ func (s storeService) WatchStore(r *pembav1.WatchStoreRequest, stream grpc.Serve
 	return s.server.spiceDB.WatchIn(r.StoreId, cmp.Or(r.Watch, &v1.WatchRequest{}), stream)
 }
 
+// WatchAll streams the changes of the main schema and of all stores.
+func (s storeService) WatchAll(r *pembav1.WatchAllRequest, stream grpc.ServerStreamingServer[pembav1.WatchAllResponse]) error {
+	return s.server.spiceDB.WatchAll(r, stream)
+}
+
 // ExplainCheck answers a check in a store with its steps and, for a denial, its remedies.
 func (s storeService) ExplainCheck(ctx context.Context, r *pembav1.ExplainCheckRequest) (*pembav1.ExplainResponse, error) {
 	if r.Remedies > pembaapi.MaxRemedies {

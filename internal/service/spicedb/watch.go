@@ -17,7 +17,6 @@ import (
 	"github.com/pemba-authz/pemba/internal/openfga"
 	"github.com/pemba-authz/pemba/internal/protocol/attribution"
 	"github.com/pemba-authz/pemba/internal/protocol/headers"
-	"github.com/pemba-authz/pemba/internal/replica"
 	"github.com/pemba-authz/pemba/internal/request/scope"
 	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
@@ -37,8 +36,6 @@ const (
 	// maxWatchBytes is the largest total size of these updates. Clients accept
 	// messages of up to 4 MiB by default.
 	maxWatchBytes = 2 << 20
-	// maxShortCatchUp is the number of records and changes above which catching up is long work.
-	maxShortCatchUp = 100
 )
 
 // Watch sends all changes after a revision, until the client leaves or is too slow.
@@ -48,9 +45,9 @@ func (s *watchService) Watch(r *v1.WatchRequest, stream grpc.ServerStreamingServ
 
 // WatchIn is Watch for an OpenFGA store, or for the main schema if storeID is "".
 func (s *API) WatchIn(storeID string, r *v1.WatchRequest, stream grpc.ServerStreamingServer[v1.WatchResponse]) error {
-	w := &watcher{API: s, stream: stream}
+	w := &watcher{recordFollower: recordFollower{API: s}, stream: stream}
 	if r.OptionalStartCursor != nil { // first, because a member that lags may lack the types in the filters
-		if err := w.start(r.OptionalStartCursor); err != nil {
+		if err := w.start(stream.Context(), r.OptionalStartCursor); err != nil {
 			return err
 		}
 	}
@@ -71,7 +68,7 @@ func (s *API) WatchIn(storeID string, r *v1.WatchRequest, stream grpc.ServerStre
 		return err
 	}
 	if r.OptionalStartCursor == nil {
-		if err := w.start(nil); err != nil {
+		if err := w.start(stream.Context(), nil); err != nil {
 			return err
 		}
 	}
@@ -94,7 +91,7 @@ func (s *API) WatchIn(storeID string, r *v1.WatchRequest, stream grpc.ServerStre
 
 // watcher is a running watch.
 type watcher struct {
-	*API
+	recordFollower
 	stream grpc.ServerStreamingServer[v1.WatchResponse]
 	in     *openfga.State // nil for the main schema
 
@@ -103,9 +100,7 @@ type watcher struct {
 	filters              []store.Filter  // none: all relationships
 	selector             store.Selector  // of types and filters
 
-	sent   store.Revision // the last revision that was sent
-	schema *schema.Schema // at that revision; see advanceSchema
-	work   int            // records and changes in the current catchUp
+	schema *schema.Schema // at the last revision that was sent; see advanceSchema
 }
 
 // choose applies the options of the request. Relationship updates are always sent,
@@ -168,22 +163,6 @@ func (w *watcher) filter(current *schema.Schema, f *v1.RelationshipFilter) (stor
 	return w.in.StoredFilter(filter)
 }
 
-// start finds the revision after which the watch begins; without a cursor, this is
-// the newest one. It refuses a cursor from another history, or one that is too old.
-func (w *watcher) start(cursor *v1.ZedToken) error {
-	c := replica.Consistency{Mode: replica.MinimizeLatency}
-	if cursor != nil {
-		c = replica.Consistency{Mode: replica.AtExactSnapshot, Token: cursor.Token}
-	}
-	snap, err := w.Replica.AnyClock().Snapshot(w.stream.Context(), c)
-	if err != nil {
-		return err
-	}
-	w.sent = snap.Revision()
-	snap.Close()
-	return nil
-}
-
 // follow sends all changes after w.sent as they happen, and a checkpoint after each
 // heartbeat without changes.
 func (w *watcher) follow() error {
@@ -209,58 +188,16 @@ func (w *watcher) follow() error {
 	}
 }
 
-// next waits for a revision after w.sent, but no longer than a heartbeat. Then it
-// returns w.sent.
-func (w *watcher) next(ctx context.Context) (store.Revision, error) {
-	waiting, cancel := context.WithTimeout(ctx, w.Limits.Heartbeat)
-	defer cancel()
-	head, err := w.Replica.WaitFor(waiting, w.sent+1)
-	switch {
-	case err == nil:
-		return head, nil
-	case ctx.Err() != nil:
-		return 0, ctx.Err()
-	case waiting.Err() != nil: // no changes, or the node is cut off from them
-		return w.sent, w.Replica.Stale()
-	}
-	return 0, err
-}
-
 // catchUp sends the revisions after w.sent up to head.
 func (w *watcher) catchUp(ctx context.Context, head store.Revision) error {
-	snap, err := w.Replica.AnyClock().SnapshotAt(head)
-	if err != nil {
+	if err := w.visitRecords(ctx, head, w.revision); err != nil || w.sent == head {
 		return err
-	}
-	defer snap.Close()
-	defer backend.Rest(ctx)
-	w.work = 0
-	if err := w.awaitTurn(ctx); err != nil {
-		return err
-	}
-	for record, err := range snap.Records(ctx, w.sent, w.awaitTurn) {
-		if err != nil {
-			return err
-		}
-		w.work += 1 + record.Len
-		if err := w.revision(ctx, record); err != nil {
-			return err
-		}
-		w.sent = record.Revision
-	}
-	if w.sent == head {
-		return nil
 	}
 	w.sent = head // the remaining entries of the log changed nothing
 	if !w.checkpoints {
 		return nil
 	}
 	return w.send(&v1.WatchResponse{IsCheckpoint: true}, head)
-}
-
-// awaitTurn waits until the watch may use a processor. The turn lasts until the next send.
-func (w *watcher) awaitTurn(ctx context.Context) error {
-	return w.Resume(ctx, w.work > maxShortCatchUp)
 }
 
 // revision sends the changes of one revision: first the updates, then the schema,

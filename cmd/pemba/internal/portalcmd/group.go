@@ -236,7 +236,7 @@ func sentences(steps []*portalv1.Step) string {
 		all[i] = s.GetSentence()
 		if s.GetWriteTime() != nil {
 			all[i] += " (by " + s.GetWrittenBy() + ", " + when(s.GetWriteTime()) + ")"
-		} else if s.GetWrittenBy() != "" { // restored from a backup
+		} else if s.GetWrittenBy() != "" { // restored from a backup, or older than the history
 			all[i] += " (" + s.GetWrittenBy() + ")"
 		}
 	}

@@ -13,11 +13,13 @@ import (
 
 // writtenJSON is the last write of a relationship, as data.
 type writtenJSON struct {
-	Revision uint64 `json:"revision"`
+	Revision uint64 `json:"revision,omitempty"`
 	Time     string `json:"time,omitempty"` // of restored relationships, only tuples have one
 	Actor    string `json:"actor,omitempty"`
 	Restored bool   `json:"restored,omitempty"`
 	attribution.Claim
+
+	Before string `json:"before,omitempty"` // the start of the history, instead of all the rest
 }
 
 func writtenData(w *pembav1.Authorship) *writtenJSON {
@@ -31,6 +33,8 @@ func writtenData(w *pembav1.Authorship) *writtenJSON {
 
 func (w *writtenJSON) text() string {
 	switch {
+	case w.Before != "":
+		return "older than the history, which begins at " + w.Before
 	case w.Restored && w.Time == "":
 		return w.Actor
 	case w.Restored:
@@ -41,7 +45,7 @@ func (w *writtenJSON) text() string {
 	return fmt.Sprintf("at %s, revision %d, %s", w.Time, w.Revision, cli.By(w.Actor, w.Claim))
 }
 
-// authors has the retained writes of an explanation's relationships, by key.
+// authors has the last writes of an explanation's relationships, by key.
 type authors map[engine.Relationship]*writtenJSON
 
 func authorsOf(steps []*pembav1.ExplainStep) authors {
@@ -49,12 +53,14 @@ func authorsOf(steps []*pembav1.ExplainStep) authors {
 	for _, s := range steps {
 		if w := s.GetWritten(); w != nil {
 			out[cli.RelationshipFrom(s.GetRelationship()).Key()] = writtenData(w)
+		} else if before := s.GetWrittenBefore(); before != nil {
+			out[cli.RelationshipFrom(s.GetRelationship()).Key()] = &writtenJSON{Before: timeparse.Format(before.AsTime())}
 		}
 	}
 	return out
 }
 
-// text lists the writes of the steps that an explanation shows; "" if none is retained.
+// text lists the writes of the steps that an explanation shows; "" if there are none.
 func (a authors) text(root *engine.Step) string {
 	var lines strings.Builder
 	listed := map[*writtenJSON]bool{}

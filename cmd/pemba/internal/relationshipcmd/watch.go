@@ -22,6 +22,8 @@ type watchFlags struct {
 	types, filters []string
 	from           string
 	store          storeFlag
+	file           string
+	once           bool
 }
 
 func WatchCommand(a *cli.App) *cobra.Command {
@@ -31,12 +33,24 @@ func WatchCommand(a *cli.App) *cobra.Command {
 		Short: "Print changes as they happen",
 		Long: `Prints every change to relationships, and every schema write, from now on or after
 the revision of --from. If the connection is lost, it reconnects and continues without a gap or
-a duplicate, until Ctrl-C. With -o jsonl it prints one JSON object per line.`,
-		Example: "  pemba watch --type document\n  pemba watch --filter 'document#viewer' --from REVISION -o jsonl",
+a duplicate, until Ctrl-C. With -o jsonl it prints one JSON object per line.
+
+With --append, it keeps a record in a file instead: every change of the main schema and of all
+stores, with its time, author and reason, as one JSON object per line. A new file begins with the
+oldest retained change, or after --from. An existing one is continued from its last line, so that
+each change is there exactly once, also after a crash. If the server no longer has the changes
+after that line, the command writes nothing and exits with 4.`,
+		Example: "  pemba watch --type document\n  pemba watch --filter 'document#viewer' --from REVISION -o jsonl\n  pemba watch --append changes.jsonl",
 		Args:    cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if a.Format != "auto" && a.Format != "jsonl" {
 				return cli.Usagef("watch -o %s: a stream can only be printed as text or jsonl", a.Format)
+			}
+			if c.Flags().Changed("append") {
+				return appendChanges(c.Context(), a, &f)
+			}
+			if f.once {
+				return cli.Usagef("--once needs --append FILE; to list past changes, use pemba relationship changes")
 			}
 			request, err := f.request()
 			if err != nil {
@@ -66,7 +80,10 @@ a duplicate, until Ctrl-C. With -o jsonl it prints one JSON object per line.`,
 	c.Flags().StringArrayVar(&f.filters, "filter", nil, "only relationships that match, such as document:plan#owner@user; parts can be omitted (repeatable)")
 	c.Flags().StringVar(&f.from, "from", "", "start after this revision instead of now: "+cli.RevisionForms)
 	f.store.declare(c)
-	c.MarkFlagsMutuallyExclusive("type", "filter")
+	c.Flags().StringVar(&f.file, "append", "", "append the changes of the main schema and all stores to this file, and resume from its last line")
+	c.Flags().BoolVar(&f.once, "once", false, "with --append, exit when the file has caught up")
+	c.MarkFlagsMutuallyExclusive("type", "filter", "append")
+	c.MarkFlagsMutuallyExclusive("store", "append")
 	return c
 }
 
@@ -123,7 +140,20 @@ func watch(ctx context.Context, a *cli.App, cl *cli.Client, storeID string, requ
 		request.OptionalStartCursor = &v1.ZedToken{Token: token}
 	}
 	w := &watcher{app: a, out: a.List(), request: request, storeID: storeID}
-	loop := retry.Loop{Retryable: w.resumes}
+	err := w.run(ctx, a, func() error { return w.follow(ctx, cl) })
+	return errors.Join(w.out.Close(), err)
+}
+
+// reconnector keeps a stream open.
+type reconnector struct {
+	monitor  liveness.Monitor
+	opened   bool // a request has reached a server
+	received int  // responses
+}
+
+// run calls follow for each connection, until it returns nil or a lasting error, or ctx ends.
+func (r *reconnector) run(ctx context.Context, a *cli.App, follow func() error) error {
+	loop := retry.Loop{Retryable: r.resumes}
 	reported := ""
 	loop.Notify = func(err error, pause time.Duration) {
 		if loop.Failures() == 1 || (pause >= retry.MaxPause && cli.Message(err) != reported) { // such as a certificate that is now refused
@@ -132,17 +162,23 @@ func watch(ctx context.Context, a *cli.App, cl *cli.Client, storeID string, requ
 		}
 	}
 	err := loop.Run(ctx, func() error {
-		before := w.received
-		err := w.follow(ctx, cl)
-		if w.received > before {
+		before := r.received
+		err := follow()
+		if r.received > before {
 			loop.Reset()
 		}
 		return err
 	})
 	if ctx.Err() != nil {
-		err = nil
+		return nil
 	}
-	return errors.Join(w.out.Close(), err)
+	return err
+}
+
+// resumes reports whether to reconnect after an error. An idle watch can lose its server
+// before the first response.
+func (r *reconnector) resumes(err error) bool {
+	return liveness.Lost(err) || (r.received > 0 && retry.Unanswered(err)) || (r.opened && retry.Transient(err))
 }
 
 func newestToken(ctx context.Context, cl *cli.Client, storeID string) (string, error) {
@@ -159,22 +195,14 @@ func newestToken(ctx context.Context, cl *cli.Client, storeID string) (string, e
 
 // watcher is one watch over all of its connections.
 type watcher struct {
+	reconnector
 	app     *cli.App
 	out     *cli.Printer
 	request *v1.WatchRequest // its cursor is the last checkpoint
 	storeID string           // "" for the main schema
-	monitor liveness.Monitor
 
-	opened   bool // a request has reached a server
-	received int  // responses
-	printed  int  // events since the checkpoint
-	skip     int  // events after the checkpoint that an earlier connection printed
-}
-
-// resumes reports whether to reconnect after an error. An idle watch can lose its server
-// before the first response.
-func (w *watcher) resumes(err error) bool {
-	return liveness.Lost(err) || (w.received > 0 && retry.Unanswered(err)) || (w.opened && retry.Transient(err))
+	printed int // events since the checkpoint
+	skip    int // events after the checkpoint that an earlier connection printed
 }
 
 func (w *watcher) open(ctx context.Context, cl *cli.Client) (v1.WatchService_WatchClient, error) {

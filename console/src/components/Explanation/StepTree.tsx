@@ -7,7 +7,7 @@ import { objectsOf, spoken } from '../../lib/spoken'
 import { folded, label, walk, type Step } from '../../lib/steps'
 import { texts } from '../../lib/texts'
 import { IdsTabbable, ShortId } from '../ShortId'
-import { Written } from '../Written'
+import { Written, WrittenBefore } from '../Written'
 import { colors, marks } from './AnswerLine'
 import { TreeRows } from './TreeRows'
 import { find, first, size } from './rows'
@@ -66,6 +66,7 @@ export function StepLine({ step: s, detailed = false }: { step: Step; detailed?:
         {via.length > 0 && <span className="app-step-kind" title={t.via(via)}> {detailed || via.length === 1 ? t.via(via) : `${t.via(via.slice(-1))} (${t.folded(via.length - 1)})`}</span>}
         {remarks && <span className="app-step-kind"> · {remarks}</span>}
         {s.written && <span className="app-step-kind"> · <Written of={s.written} /></span>}
+        {s.writtenBefore && <span className="app-step-kind"> · <WrittenBefore start={s.writtenBefore} /></span>}
       </Text>
     </>
   )

@@ -42,6 +42,8 @@ export const common = {
   revision: (n: string) => `revision ${n}`,
   readAt: 'Read at',
   written: 'written',
+  olderThanHistory: 'older than the history', // also what the portal gives as the author
+  historyBegins: 'which begins',
   restored: 'restored from a backup', // also how the server names the author of a restore
   by: (name: string) => `by ${name}`,
   onBehalfOf: 'for',

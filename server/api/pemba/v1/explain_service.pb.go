@@ -385,7 +385,10 @@ type ExplainStep struct {
 	// revision is no longer retained.
 	Written *Authorship `protobuf:"bytes,13,opt,name=written,proto3" json:"written,omitempty"`
 	// contextual is true if the relationship came with the request. stored is then true too.
-	Contextual    bool `protobuf:"varint,14,opt,name=contextual,proto3" json:"contextual,omitempty"`
+	Contextual bool `protobuf:"varint,14,opt,name=contextual,proto3" json:"contextual,omitempty"`
+	// written_before is set instead of written if the last write is older than the retained
+	// history. It is the time at which that history begins.
+	WrittenBefore *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=written_before,json=writtenBefore,proto3" json:"written_before,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -516,6 +519,13 @@ func (x *ExplainStep) GetContextual() bool {
 		return x.Contextual
 	}
 	return false
+}
+
+func (x *ExplainStep) GetWrittenBefore() *timestamppb.Timestamp {
+	if x != nil {
+		return x.WrittenBefore
+	}
+	return nil
 }
 
 // Authorship says who wrote a relationship, and when.
@@ -898,7 +908,7 @@ const file_pemba_v1_explain_service_proto_rawDesc = "" +
 	"\tundecided\x18\x05 \x01(\tR\tundecided\x12+\n" +
 	"\x05steps\x18\x06 \x03(\v2\x15.pemba.v1.ExplainStepR\x05steps\x12,\n" +
 	"\bremedies\x18\a \x03(\v2\x10.pemba.v1.RemedyR\bremedies\x12$\n" +
-	"\x0esteps_left_out\x18\b \x01(\rR\fstepsLeftOut\"\x8f\x06\n" +
+	"\x0esteps_left_out\x18\b \x01(\rR\fstepsLeftOut\"\xd2\x06\n" +
 	"\vExplainStep\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.pemba.v1.ExplainStep.KindR\x04kind\x12^\n" +
 	"\x0epermissionship\x18\x02 \x01(\x0e26.authzed.api.v1.CheckPermissionResponse.PermissionshipR\x0epermissionship\x12;\n" +
@@ -917,7 +927,8 @@ const file_pemba_v1_explain_service_proto_rawDesc = "" +
 	"\awritten\x18\r \x01(\v2\x14.pemba.v1.AuthorshipR\awritten\x12\x1e\n" +
 	"\n" +
 	"contextual\x18\x0e \x01(\bR\n" +
-	"contextual\"\xba\x01\n" +
+	"contextual\x12A\n" +
+	"\x0ewritten_before\x18\x0f \x01(\v2\x1a.google.protobuf.TimestampR\rwrittenBefore\"\xba\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bKIND_SET\x10\x01\x12\x0e\n" +
@@ -1025,26 +1036,27 @@ var file_pemba_v1_explain_service_proto_depIdxs = []int32{
 	11, // 12: pemba.v1.ExplainStep.resource:type_name -> authzed.api.v1.ObjectReference
 	18, // 13: pemba.v1.ExplainStep.relationship:type_name -> authzed.api.v1.Relationship
 	5,  // 14: pemba.v1.ExplainStep.written:type_name -> pemba.v1.Authorship
-	17, // 15: pemba.v1.Authorship.time:type_name -> google.protobuf.Timestamp
-	19, // 16: pemba.v1.Remedy.changes:type_name -> authzed.api.v1.RelationshipUpdate
-	10, // 17: pemba.v1.ExpandRequest.consistency:type_name -> authzed.api.v1.Consistency
-	11, // 18: pemba.v1.ExpandRequest.resource:type_name -> authzed.api.v1.ObjectReference
-	14, // 19: pemba.v1.ExpandResponse.expanded_at:type_name -> authzed.api.v1.ZedToken
-	9,  // 20: pemba.v1.ExpandResponse.tree:type_name -> pemba.v1.ExpandTree
-	11, // 21: pemba.v1.ExpandTree.resource:type_name -> authzed.api.v1.ObjectReference
-	1,  // 22: pemba.v1.ExpandTree.operation:type_name -> pemba.v1.ExpandTree.Operation
-	18, // 23: pemba.v1.ExpandTree.relationships:type_name -> authzed.api.v1.Relationship
-	9,  // 24: pemba.v1.ExpandTree.children:type_name -> pemba.v1.ExpandTree
-	18, // 25: pemba.v1.ExpandTree.via:type_name -> authzed.api.v1.Relationship
-	2,  // 26: pemba.v1.ExplainService.Explain:input_type -> pemba.v1.ExplainRequest
-	7,  // 27: pemba.v1.ExplainService.Expand:input_type -> pemba.v1.ExpandRequest
-	3,  // 28: pemba.v1.ExplainService.Explain:output_type -> pemba.v1.ExplainResponse
-	8,  // 29: pemba.v1.ExplainService.Expand:output_type -> pemba.v1.ExpandResponse
-	28, // [28:30] is the sub-list for method output_type
-	26, // [26:28] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	17, // 15: pemba.v1.ExplainStep.written_before:type_name -> google.protobuf.Timestamp
+	17, // 16: pemba.v1.Authorship.time:type_name -> google.protobuf.Timestamp
+	19, // 17: pemba.v1.Remedy.changes:type_name -> authzed.api.v1.RelationshipUpdate
+	10, // 18: pemba.v1.ExpandRequest.consistency:type_name -> authzed.api.v1.Consistency
+	11, // 19: pemba.v1.ExpandRequest.resource:type_name -> authzed.api.v1.ObjectReference
+	14, // 20: pemba.v1.ExpandResponse.expanded_at:type_name -> authzed.api.v1.ZedToken
+	9,  // 21: pemba.v1.ExpandResponse.tree:type_name -> pemba.v1.ExpandTree
+	11, // 22: pemba.v1.ExpandTree.resource:type_name -> authzed.api.v1.ObjectReference
+	1,  // 23: pemba.v1.ExpandTree.operation:type_name -> pemba.v1.ExpandTree.Operation
+	18, // 24: pemba.v1.ExpandTree.relationships:type_name -> authzed.api.v1.Relationship
+	9,  // 25: pemba.v1.ExpandTree.children:type_name -> pemba.v1.ExpandTree
+	18, // 26: pemba.v1.ExpandTree.via:type_name -> authzed.api.v1.Relationship
+	2,  // 27: pemba.v1.ExplainService.Explain:input_type -> pemba.v1.ExplainRequest
+	7,  // 28: pemba.v1.ExplainService.Expand:input_type -> pemba.v1.ExpandRequest
+	3,  // 29: pemba.v1.ExplainService.Explain:output_type -> pemba.v1.ExplainResponse
+	8,  // 30: pemba.v1.ExplainService.Expand:output_type -> pemba.v1.ExpandResponse
+	29, // [29:31] is the sub-list for method output_type
+	27, // [27:29] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_explain_service_proto_init() }

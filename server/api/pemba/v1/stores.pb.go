@@ -27,6 +27,64 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type WatchEvent_Operation int32
+
+const (
+	WatchEvent_OPERATION_UNSPECIFIED  WatchEvent_Operation = 0
+	WatchEvent_OPERATION_TOUCH        WatchEvent_Operation = 1
+	WatchEvent_OPERATION_DELETE       WatchEvent_Operation = 2
+	WatchEvent_OPERATION_EXPIRE       WatchEvent_Operation = 3 // the removal of a relationship that had expired
+	WatchEvent_OPERATION_SCHEMA       WatchEvent_Operation = 4 // in a store, a new model
+	WatchEvent_OPERATION_DELETE_STORE WatchEvent_Operation = 5 // with all its tuples, which get no events of their own
+)
+
+// Enum value maps for WatchEvent_Operation.
+var (
+	WatchEvent_Operation_name = map[int32]string{
+		0: "OPERATION_UNSPECIFIED",
+		1: "OPERATION_TOUCH",
+		2: "OPERATION_DELETE",
+		3: "OPERATION_EXPIRE",
+		4: "OPERATION_SCHEMA",
+		5: "OPERATION_DELETE_STORE",
+	}
+	WatchEvent_Operation_value = map[string]int32{
+		"OPERATION_UNSPECIFIED":  0,
+		"OPERATION_TOUCH":        1,
+		"OPERATION_DELETE":       2,
+		"OPERATION_EXPIRE":       3,
+		"OPERATION_SCHEMA":       4,
+		"OPERATION_DELETE_STORE": 5,
+	}
+)
+
+func (x WatchEvent_Operation) Enum() *WatchEvent_Operation {
+	p := new(WatchEvent_Operation)
+	*p = x
+	return p
+}
+
+func (x WatchEvent_Operation) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (WatchEvent_Operation) Descriptor() protoreflect.EnumDescriptor {
+	return file_pemba_v1_stores_proto_enumTypes[0].Descriptor()
+}
+
+func (WatchEvent_Operation) Type() protoreflect.EnumType {
+	return &file_pemba_v1_stores_proto_enumTypes[0]
+}
+
+func (x WatchEvent_Operation) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use WatchEvent_Operation.Descriptor instead.
+func (WatchEvent_Operation) EnumDescriptor() ([]byte, []int) {
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{9, 0}
+}
+
 // Tuple is a relationship in a store.
 type Tuple struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -558,6 +616,218 @@ func (x *WatchStoreRequest) GetWatch() *v1.WatchRequest {
 	return nil
 }
 
+type WatchAllRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// after is the last checkpoint, or the token of the last event. Omit it to start with the
+	// oldest retained change.
+	After *v1.ZedToken `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	// after_index is the index of that event, unless it was the last of its revision.
+	AfterIndex    uint64 `protobuf:"varint,2,opt,name=after_index,json=afterIndex,proto3" json:"after_index,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchAllRequest) Reset() {
+	*x = WatchAllRequest{}
+	mi := &file_pemba_v1_stores_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchAllRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchAllRequest) ProtoMessage() {}
+
+func (x *WatchAllRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_stores_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchAllRequest.ProtoReflect.Descriptor instead.
+func (*WatchAllRequest) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *WatchAllRequest) GetAfter() *v1.ZedToken {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *WatchAllRequest) GetAfterIndex() uint64 {
+	if x != nil {
+		return x.AfterIndex
+	}
+	return 0
+}
+
+type WatchAllResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Events []*WatchEvent          `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
+	// checkpoint is set whenever the stream has caught up, and each second while it is idle. All
+	// events up to that revision have been sent, and no later one. The first checkpoint follows
+	// every write that was acknowledged before the call.
+	Checkpoint    *v1.ZedToken `protobuf:"bytes,2,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchAllResponse) Reset() {
+	*x = WatchAllResponse{}
+	mi := &file_pemba_v1_stores_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchAllResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchAllResponse) ProtoMessage() {}
+
+func (x *WatchAllResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_stores_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchAllResponse.ProtoReflect.Descriptor instead.
+func (*WatchAllResponse) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *WatchAllResponse) GetEvents() []*WatchEvent {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
+func (x *WatchAllResponse) GetCheckpoint() *v1.ZedToken {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return nil
+}
+
+// WatchEvent is one change.
+type WatchEvent struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Token        *v1.ZedToken           `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	Index        uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"` // within its revision, from 1
+	Last         bool                   `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`   // of its revision
+	Written      *Authorship            `protobuf:"bytes,4,opt,name=written,proto3" json:"written,omitempty"`
+	Operation    WatchEvent_Operation   `protobuf:"varint,5,opt,name=operation,proto3,enum=pemba.v1.WatchEvent_Operation" json:"operation,omitempty"`
+	Relationship *v1.Relationship       `protobuf:"bytes,6,opt,name=relationship,proto3" json:"relationship,omitempty"`
+	// Both are empty for the main schema.
+	StoreId       string `protobuf:"bytes,7,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
+	StoreName     string `protobuf:"bytes,8,opt,name=store_name,json=storeName,proto3" json:"store_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchEvent) Reset() {
+	*x = WatchEvent{}
+	mi := &file_pemba_v1_stores_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchEvent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchEvent) ProtoMessage() {}
+
+func (x *WatchEvent) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_v1_stores_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchEvent.ProtoReflect.Descriptor instead.
+func (*WatchEvent) Descriptor() ([]byte, []int) {
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *WatchEvent) GetToken() *v1.ZedToken {
+	if x != nil {
+		return x.Token
+	}
+	return nil
+}
+
+func (x *WatchEvent) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *WatchEvent) GetLast() bool {
+	if x != nil {
+		return x.Last
+	}
+	return false
+}
+
+func (x *WatchEvent) GetWritten() *Authorship {
+	if x != nil {
+		return x.Written
+	}
+	return nil
+}
+
+func (x *WatchEvent) GetOperation() WatchEvent_Operation {
+	if x != nil {
+		return x.Operation
+	}
+	return WatchEvent_OPERATION_UNSPECIFIED
+}
+
+func (x *WatchEvent) GetRelationship() *v1.Relationship {
+	if x != nil {
+		return x.Relationship
+	}
+	return nil
+}
+
+func (x *WatchEvent) GetStoreId() string {
+	if x != nil {
+		return x.StoreId
+	}
+	return ""
+}
+
+func (x *WatchEvent) GetStoreName() string {
+	if x != nil {
+		return x.StoreName
+	}
+	return ""
+}
+
 // TupleFilter selects the tuples that have all its fields. It needs a field besides relation. An
 // empty field or id is an error, because it would select more than was meant.
 type TupleFilter struct {
@@ -575,7 +845,7 @@ type TupleFilter struct {
 
 func (x *TupleFilter) Reset() {
 	*x = TupleFilter{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[7]
+	mi := &file_pemba_v1_stores_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -587,7 +857,7 @@ func (x *TupleFilter) String() string {
 func (*TupleFilter) ProtoMessage() {}
 
 func (x *TupleFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[7]
+	mi := &file_pemba_v1_stores_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -600,7 +870,7 @@ func (x *TupleFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TupleFilter.ProtoReflect.Descriptor instead.
 func (*TupleFilter) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{7}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TupleFilter) GetObject() string {
@@ -658,7 +928,7 @@ type DesiredTuple struct {
 
 func (x *DesiredTuple) Reset() {
 	*x = DesiredTuple{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[8]
+	mi := &file_pemba_v1_stores_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -670,7 +940,7 @@ func (x *DesiredTuple) String() string {
 func (*DesiredTuple) ProtoMessage() {}
 
 func (x *DesiredTuple) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[8]
+	mi := &file_pemba_v1_stores_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -683,7 +953,7 @@ func (x *DesiredTuple) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DesiredTuple.ProtoReflect.Descriptor instead.
 func (*DesiredTuple) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{8}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DesiredTuple) GetUser() string {
@@ -724,7 +994,7 @@ type TupleCondition struct {
 
 func (x *TupleCondition) Reset() {
 	*x = TupleCondition{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[9]
+	mi := &file_pemba_v1_stores_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -736,7 +1006,7 @@ func (x *TupleCondition) String() string {
 func (*TupleCondition) ProtoMessage() {}
 
 func (x *TupleCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[9]
+	mi := &file_pemba_v1_stores_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -749,7 +1019,7 @@ func (x *TupleCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TupleCondition.ProtoReflect.Descriptor instead.
 func (*TupleCondition) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{9}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TupleCondition) GetName() string {
@@ -781,7 +1051,7 @@ type ReplaceTuplesRequest struct {
 
 func (x *ReplaceTuplesRequest) Reset() {
 	*x = ReplaceTuplesRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[10]
+	mi := &file_pemba_v1_stores_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -793,7 +1063,7 @@ func (x *ReplaceTuplesRequest) String() string {
 func (*ReplaceTuplesRequest) ProtoMessage() {}
 
 func (x *ReplaceTuplesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[10]
+	mi := &file_pemba_v1_stores_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -806,7 +1076,7 @@ func (x *ReplaceTuplesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceTuplesRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceTuplesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{10}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReplaceTuplesRequest) GetStoreId() string {
@@ -878,7 +1148,7 @@ type ReplaceTuplesResponse struct {
 
 func (x *ReplaceTuplesResponse) Reset() {
 	*x = ReplaceTuplesResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[11]
+	mi := &file_pemba_v1_stores_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -890,7 +1160,7 @@ func (x *ReplaceTuplesResponse) String() string {
 func (*ReplaceTuplesResponse) ProtoMessage() {}
 
 func (x *ReplaceTuplesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[11]
+	mi := &file_pemba_v1_stores_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -903,7 +1173,7 @@ func (x *ReplaceTuplesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceTuplesResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceTuplesResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{11}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReplaceTuplesResponse) GetAdded() uint64 {
@@ -993,7 +1263,7 @@ type DeleteTuplesRequest struct {
 
 func (x *DeleteTuplesRequest) Reset() {
 	*x = DeleteTuplesRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[12]
+	mi := &file_pemba_v1_stores_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1005,7 +1275,7 @@ func (x *DeleteTuplesRequest) String() string {
 func (*DeleteTuplesRequest) ProtoMessage() {}
 
 func (x *DeleteTuplesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[12]
+	mi := &file_pemba_v1_stores_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1018,7 +1288,7 @@ func (x *DeleteTuplesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTuplesRequest.ProtoReflect.Descriptor instead.
 func (*DeleteTuplesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{12}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DeleteTuplesRequest) GetStoreId() string {
@@ -1082,7 +1352,7 @@ type DeleteTuplesResponse struct {
 
 func (x *DeleteTuplesResponse) Reset() {
 	*x = DeleteTuplesResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[13]
+	mi := &file_pemba_v1_stores_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1094,7 +1364,7 @@ func (x *DeleteTuplesResponse) String() string {
 func (*DeleteTuplesResponse) ProtoMessage() {}
 
 func (x *DeleteTuplesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[13]
+	mi := &file_pemba_v1_stores_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1107,7 +1377,7 @@ func (x *DeleteTuplesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTuplesResponse.ProtoReflect.Descriptor instead.
 func (*DeleteTuplesResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{13}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DeleteTuplesResponse) GetDeleted() uint64 {
@@ -1178,7 +1448,7 @@ type DeleteTuplesCascadeRequest struct {
 
 func (x *DeleteTuplesCascadeRequest) Reset() {
 	*x = DeleteTuplesCascadeRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[14]
+	mi := &file_pemba_v1_stores_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1190,7 +1460,7 @@ func (x *DeleteTuplesCascadeRequest) String() string {
 func (*DeleteTuplesCascadeRequest) ProtoMessage() {}
 
 func (x *DeleteTuplesCascadeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[14]
+	mi := &file_pemba_v1_stores_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1203,7 +1473,7 @@ func (x *DeleteTuplesCascadeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTuplesCascadeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteTuplesCascadeRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{14}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DeleteTuplesCascadeRequest) GetStoreId() string {
@@ -1268,7 +1538,7 @@ type DeleteTuplesWithinRequest struct {
 
 func (x *DeleteTuplesWithinRequest) Reset() {
 	*x = DeleteTuplesWithinRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[15]
+	mi := &file_pemba_v1_stores_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1550,7 @@ func (x *DeleteTuplesWithinRequest) String() string {
 func (*DeleteTuplesWithinRequest) ProtoMessage() {}
 
 func (x *DeleteTuplesWithinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[15]
+	mi := &file_pemba_v1_stores_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1563,7 @@ func (x *DeleteTuplesWithinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTuplesWithinRequest.ProtoReflect.Descriptor instead.
 func (*DeleteTuplesWithinRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{15}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DeleteTuplesWithinRequest) GetStoreId() string {
@@ -1334,7 +1604,7 @@ type ReadTuplesCascadeRequest struct {
 
 func (x *ReadTuplesCascadeRequest) Reset() {
 	*x = ReadTuplesCascadeRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[16]
+	mi := &file_pemba_v1_stores_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1616,7 @@ func (x *ReadTuplesCascadeRequest) String() string {
 func (*ReadTuplesCascadeRequest) ProtoMessage() {}
 
 func (x *ReadTuplesCascadeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[16]
+	mi := &file_pemba_v1_stores_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1629,7 @@ func (x *ReadTuplesCascadeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadTuplesCascadeRequest.ProtoReflect.Descriptor instead.
 func (*ReadTuplesCascadeRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{16}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReadTuplesCascadeRequest) GetStoreId() string {
@@ -1389,7 +1659,7 @@ type WriteTuplesRequest struct {
 
 func (x *WriteTuplesRequest) Reset() {
 	*x = WriteTuplesRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[17]
+	mi := &file_pemba_v1_stores_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1401,7 +1671,7 @@ func (x *WriteTuplesRequest) String() string {
 func (*WriteTuplesRequest) ProtoMessage() {}
 
 func (x *WriteTuplesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[17]
+	mi := &file_pemba_v1_stores_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1414,7 +1684,7 @@ func (x *WriteTuplesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteTuplesRequest.ProtoReflect.Descriptor instead.
 func (*WriteTuplesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{17}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WriteTuplesRequest) GetStoreId() string {
@@ -1456,7 +1726,7 @@ type WriteTuplesResponse struct {
 
 func (x *WriteTuplesResponse) Reset() {
 	*x = WriteTuplesResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[18]
+	mi := &file_pemba_v1_stores_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1468,7 +1738,7 @@ func (x *WriteTuplesResponse) String() string {
 func (*WriteTuplesResponse) ProtoMessage() {}
 
 func (x *WriteTuplesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[18]
+	mi := &file_pemba_v1_stores_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1481,7 +1751,7 @@ func (x *WriteTuplesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteTuplesResponse.ProtoReflect.Descriptor instead.
 func (*WriteTuplesResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{18}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *WriteTuplesResponse) GetWritten() uint64 {
@@ -1520,7 +1790,7 @@ type WriteSourceRoundRequest struct {
 
 func (x *WriteSourceRoundRequest) Reset() {
 	*x = WriteSourceRoundRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[19]
+	mi := &file_pemba_v1_stores_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1802,7 @@ func (x *WriteSourceRoundRequest) String() string {
 func (*WriteSourceRoundRequest) ProtoMessage() {}
 
 func (x *WriteSourceRoundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[19]
+	mi := &file_pemba_v1_stores_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1815,7 @@ func (x *WriteSourceRoundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteSourceRoundRequest.ProtoReflect.Descriptor instead.
 func (*WriteSourceRoundRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{19}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *WriteSourceRoundRequest) GetStoreId() string {
@@ -1586,7 +1856,7 @@ type WriteSourceBulkRequest struct {
 
 func (x *WriteSourceBulkRequest) Reset() {
 	*x = WriteSourceBulkRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[20]
+	mi := &file_pemba_v1_stores_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1598,7 +1868,7 @@ func (x *WriteSourceBulkRequest) String() string {
 func (*WriteSourceBulkRequest) ProtoMessage() {}
 
 func (x *WriteSourceBulkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[20]
+	mi := &file_pemba_v1_stores_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1611,7 +1881,7 @@ func (x *WriteSourceBulkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteSourceBulkRequest.ProtoReflect.Descriptor instead.
 func (*WriteSourceBulkRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{20}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *WriteSourceBulkRequest) GetStoreId() string {
@@ -1640,7 +1910,7 @@ type ImportStoreRequest struct {
 
 func (x *ImportStoreRequest) Reset() {
 	*x = ImportStoreRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[21]
+	mi := &file_pemba_v1_stores_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1652,7 +1922,7 @@ func (x *ImportStoreRequest) String() string {
 func (*ImportStoreRequest) ProtoMessage() {}
 
 func (x *ImportStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[21]
+	mi := &file_pemba_v1_stores_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1665,7 +1935,7 @@ func (x *ImportStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportStoreRequest.ProtoReflect.Descriptor instead.
 func (*ImportStoreRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{21}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ImportStoreRequest) GetStoreId() string {
@@ -1705,7 +1975,7 @@ type ImportStoreResponse struct {
 
 func (x *ImportStoreResponse) Reset() {
 	*x = ImportStoreResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[22]
+	mi := &file_pemba_v1_stores_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1717,7 +1987,7 @@ func (x *ImportStoreResponse) String() string {
 func (*ImportStoreResponse) ProtoMessage() {}
 
 func (x *ImportStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[22]
+	mi := &file_pemba_v1_stores_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1730,7 +2000,7 @@ func (x *ImportStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportStoreResponse.ProtoReflect.Descriptor instead.
 func (*ImportStoreResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{22}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ImportStoreResponse) GetCreated() bool {
@@ -1750,7 +2020,7 @@ type ImportModelRequest struct {
 
 func (x *ImportModelRequest) Reset() {
 	*x = ImportModelRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[23]
+	mi := &file_pemba_v1_stores_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1762,7 +2032,7 @@ func (x *ImportModelRequest) String() string {
 func (*ImportModelRequest) ProtoMessage() {}
 
 func (x *ImportModelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[23]
+	mi := &file_pemba_v1_stores_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1775,7 +2045,7 @@ func (x *ImportModelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportModelRequest.ProtoReflect.Descriptor instead.
 func (*ImportModelRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{23}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ImportModelRequest) GetStoreId() string {
@@ -1801,7 +2071,7 @@ type ImportModelResponse struct {
 
 func (x *ImportModelResponse) Reset() {
 	*x = ImportModelResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[24]
+	mi := &file_pemba_v1_stores_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1813,7 +2083,7 @@ func (x *ImportModelResponse) String() string {
 func (*ImportModelResponse) ProtoMessage() {}
 
 func (x *ImportModelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[24]
+	mi := &file_pemba_v1_stores_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1826,7 +2096,7 @@ func (x *ImportModelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportModelResponse.ProtoReflect.Descriptor instead.
 func (*ImportModelResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{24}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ImportModelResponse) GetInvalid() string {
@@ -1847,7 +2117,7 @@ type TupleChange struct {
 
 func (x *TupleChange) Reset() {
 	*x = TupleChange{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[25]
+	mi := &file_pemba_v1_stores_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1859,7 +2129,7 @@ func (x *TupleChange) String() string {
 func (*TupleChange) ProtoMessage() {}
 
 func (x *TupleChange) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[25]
+	mi := &file_pemba_v1_stores_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1872,7 +2142,7 @@ func (x *TupleChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TupleChange.ProtoReflect.Descriptor instead.
 func (*TupleChange) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{25}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *TupleChange) GetTuple() *Tuple {
@@ -1915,7 +2185,7 @@ type ImportChangesRequest struct {
 
 func (x *ImportChangesRequest) Reset() {
 	*x = ImportChangesRequest{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[26]
+	mi := &file_pemba_v1_stores_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1927,7 +2197,7 @@ func (x *ImportChangesRequest) String() string {
 func (*ImportChangesRequest) ProtoMessage() {}
 
 func (x *ImportChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[26]
+	mi := &file_pemba_v1_stores_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1940,7 +2210,7 @@ func (x *ImportChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportChangesRequest.ProtoReflect.Descriptor instead.
 func (*ImportChangesRequest) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{26}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ImportChangesRequest) GetStoreId() string {
@@ -2000,7 +2270,7 @@ type ImportChangesResponse struct {
 
 func (x *ImportChangesResponse) Reset() {
 	*x = ImportChangesResponse{}
-	mi := &file_pemba_v1_stores_proto_msgTypes[27]
+	mi := &file_pemba_v1_stores_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2012,7 +2282,7 @@ func (x *ImportChangesResponse) String() string {
 func (*ImportChangesResponse) ProtoMessage() {}
 
 func (x *ImportChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pemba_v1_stores_proto_msgTypes[27]
+	mi := &file_pemba_v1_stores_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2025,7 +2295,7 @@ func (x *ImportChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportChangesResponse.ProtoReflect.Descriptor instead.
 func (*ImportChangesResponse) Descriptor() ([]byte, []int) {
-	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{27}
+	return file_pemba_v1_stores_proto_rawDescGZIP(), []int{30}
 }
 
 var File_pemba_v1_stores_proto protoreflect.FileDescriptor
@@ -2077,7 +2347,34 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\x02at\x18\t \x01(\tR\x02at\"b\n" +
 	"\x11WatchStoreRequest\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\tR\astoreId\x122\n" +
-	"\x05watch\x18\x02 \x01(\v2\x1c.authzed.api.v1.WatchRequestR\x05watch\"\x9f\x02\n" +
+	"\x05watch\x18\x02 \x01(\v2\x1c.authzed.api.v1.WatchRequestR\x05watch\"b\n" +
+	"\x0fWatchAllRequest\x12.\n" +
+	"\x05after\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x05after\x12\x1f\n" +
+	"\vafter_index\x18\x02 \x01(\x04R\n" +
+	"afterIndex\"z\n" +
+	"\x10WatchAllResponse\x12,\n" +
+	"\x06events\x18\x01 \x03(\v2\x14.pemba.v1.WatchEventR\x06events\x128\n" +
+	"\n" +
+	"checkpoint\x18\x02 \x01(\v2\x18.authzed.api.v1.ZedTokenR\n" +
+	"checkpoint\"\xec\x03\n" +
+	"\n" +
+	"WatchEvent\x12.\n" +
+	"\x05token\x18\x01 \x01(\v2\x18.authzed.api.v1.ZedTokenR\x05token\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
+	"\x04last\x18\x03 \x01(\bR\x04last\x12.\n" +
+	"\awritten\x18\x04 \x01(\v2\x14.pemba.v1.AuthorshipR\awritten\x12<\n" +
+	"\toperation\x18\x05 \x01(\x0e2\x1e.pemba.v1.WatchEvent.OperationR\toperation\x12@\n" +
+	"\frelationship\x18\x06 \x01(\v2\x1c.authzed.api.v1.RelationshipR\frelationship\x12\x19\n" +
+	"\bstore_id\x18\a \x01(\tR\astoreId\x12\x1d\n" +
+	"\n" +
+	"store_name\x18\b \x01(\tR\tstoreName\"\x99\x01\n" +
+	"\tOperation\x12\x19\n" +
+	"\x15OPERATION_UNSPECIFIED\x10\x00\x12\x13\n" +
+	"\x0fOPERATION_TOUCH\x10\x01\x12\x14\n" +
+	"\x10OPERATION_DELETE\x10\x02\x12\x14\n" +
+	"\x10OPERATION_EXPIRE\x10\x03\x12\x14\n" +
+	"\x10OPERATION_SCHEMA\x10\x04\x12\x1a\n" +
+	"\x16OPERATION_DELETE_STORE\x10\x05\"\x9f\x02\n" +
 	"\vTupleFilter\x12\x1b\n" +
 	"\x06object\x18\x01 \x01(\tH\x00R\x06object\x88\x01\x01\x12\x1f\n" +
 	"\brelation\x18\x02 \x01(\tH\x01R\brelation\x88\x01\x01\x12\x17\n" +
@@ -2203,12 +2500,13 @@ const file_pemba_v1_stores_proto_rawDesc = "" +
 	"\x05state\x18\x06 \x01(\v2\x15.pemba.v1.ImportStateR\x05state\x12\x1f\n" +
 	"\vmark_mirror\x18\a \x01(\bR\n" +
 	"markMirror\"\x17\n" +
-	"\x15ImportChangesResponse2\xd2\x0f\n" +
+	"\x15ImportChangesResponse2\xbe\x10\n" +
 	"\fStoreService\x12v\n" +
 	"\rDescribeStore\x12\x1e.pemba.v1.DescribeStoreRequest\x1a\x1f.pemba.v1.DescribeStoreResponse\"$\x82\xd3\xe4\x93\x02\x1e:\x01*\"\x19/pemba/v1/stores/describe\x12m\n" +
 	"\fExplainCheck\x12\x1d.pemba.v1.ExplainCheckRequest\x1a\x19.pemba.v1.ExplainResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/pemba/v1/stores/explain\x12m\n" +
 	"\n" +
-	"WatchStore\x12\x1b.pemba.v1.WatchStoreRequest\x1a\x1d.authzed.api.v1.WatchResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/pemba/v1/stores/watch0\x01\x12|\n" +
+	"WatchStore\x12\x1b.pemba.v1.WatchStoreRequest\x1a\x1d.authzed.api.v1.WatchResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/pemba/v1/stores/watch0\x01\x12j\n" +
+	"\bWatchAll\x12\x19.pemba.v1.WatchAllRequest\x1a\x1a.pemba.v1.WatchAllResponse\"%\x82\xd3\xe4\x93\x02\x1f:\x01*\"\x1a/pemba/v1/stores/watch-all0\x01\x12|\n" +
 	"\rReplaceTuples\x12\x1e.pemba.v1.ReplaceTuplesRequest\x1a\x1f.pemba.v1.ReplaceTuplesResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/pemba/v1/stores/replace-tuples\x12x\n" +
 	"\fDeleteTuples\x12\x1d.pemba.v1.DeleteTuplesRequest\x1a\x1e.pemba.v1.DeleteTuplesResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/pemba/v1/stores/delete-tuples\x12\x87\x01\n" +
 	"\x12StreamDeleteTuples\x12\x1d.pemba.v1.DeleteTuplesRequest\x1a\x1e.pemba.v1.DeleteTuplesResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/pemba/v1/stores/stream-delete-tuples0\x01\x12\x88\x01\n" +
@@ -2235,128 +2533,144 @@ func file_pemba_v1_stores_proto_rawDescGZIP() []byte {
 	return file_pemba_v1_stores_proto_rawDescData
 }
 
-var file_pemba_v1_stores_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_pemba_v1_stores_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_pemba_v1_stores_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_pemba_v1_stores_proto_goTypes = []any{
-	(*Tuple)(nil),                      // 0: pemba.v1.Tuple
-	(*DescribeStoreRequest)(nil),       // 1: pemba.v1.DescribeStoreRequest
-	(*TupleReport)(nil),                // 2: pemba.v1.TupleReport
-	(*ImportState)(nil),                // 3: pemba.v1.ImportState
-	(*DescribeStoreResponse)(nil),      // 4: pemba.v1.DescribeStoreResponse
-	(*ExplainCheckRequest)(nil),        // 5: pemba.v1.ExplainCheckRequest
-	(*WatchStoreRequest)(nil),          // 6: pemba.v1.WatchStoreRequest
-	(*TupleFilter)(nil),                // 7: pemba.v1.TupleFilter
-	(*DesiredTuple)(nil),               // 8: pemba.v1.DesiredTuple
-	(*TupleCondition)(nil),             // 9: pemba.v1.TupleCondition
-	(*ReplaceTuplesRequest)(nil),       // 10: pemba.v1.ReplaceTuplesRequest
-	(*ReplaceTuplesResponse)(nil),      // 11: pemba.v1.ReplaceTuplesResponse
-	(*DeleteTuplesRequest)(nil),        // 12: pemba.v1.DeleteTuplesRequest
-	(*DeleteTuplesResponse)(nil),       // 13: pemba.v1.DeleteTuplesResponse
-	(*DeleteTuplesCascadeRequest)(nil), // 14: pemba.v1.DeleteTuplesCascadeRequest
-	(*DeleteTuplesWithinRequest)(nil),  // 15: pemba.v1.DeleteTuplesWithinRequest
-	(*ReadTuplesCascadeRequest)(nil),   // 16: pemba.v1.ReadTuplesCascadeRequest
-	(*WriteTuplesRequest)(nil),         // 17: pemba.v1.WriteTuplesRequest
-	(*WriteTuplesResponse)(nil),        // 18: pemba.v1.WriteTuplesResponse
-	(*WriteSourceRoundRequest)(nil),    // 19: pemba.v1.WriteSourceRoundRequest
-	(*WriteSourceBulkRequest)(nil),     // 20: pemba.v1.WriteSourceBulkRequest
-	(*ImportStoreRequest)(nil),         // 21: pemba.v1.ImportStoreRequest
-	(*ImportStoreResponse)(nil),        // 22: pemba.v1.ImportStoreResponse
-	(*ImportModelRequest)(nil),         // 23: pemba.v1.ImportModelRequest
-	(*ImportModelResponse)(nil),        // 24: pemba.v1.ImportModelResponse
-	(*TupleChange)(nil),                // 25: pemba.v1.TupleChange
-	(*ImportChangesRequest)(nil),       // 26: pemba.v1.ImportChangesRequest
-	(*ImportChangesResponse)(nil),      // 27: pemba.v1.ImportChangesResponse
-	(*structpb.Struct)(nil),            // 28: google.protobuf.Struct
-	(*timestamppb.Timestamp)(nil),      // 29: google.protobuf.Timestamp
-	(*v1.WatchRequest)(nil),            // 30: authzed.api.v1.WatchRequest
-	(*v1.ZedToken)(nil),                // 31: authzed.api.v1.ZedToken
-	(*ChangePlan)(nil),                 // 32: pemba.v1.ChangePlan
-	(*v1.RelationshipUpdate)(nil),      // 33: authzed.api.v1.RelationshipUpdate
-	(*KeptBans)(nil),                   // 34: pemba.v1.KeptBans
-	(*Membership)(nil),                 // 35: pemba.v1.Membership
-	(*ReadCascadeRequest)(nil),         // 36: pemba.v1.ReadCascadeRequest
-	(*RefusedItem)(nil),                // 37: pemba.v1.RefusedItem
-	(*DocumentUpdate)(nil),             // 38: pemba.v1.DocumentUpdate
-	(*v1.RelationshipFilter)(nil),      // 39: authzed.api.v1.RelationshipFilter
-	(*WriteBulkRequest)(nil),           // 40: pemba.v1.WriteBulkRequest
-	(*ExplainResponse)(nil),            // 41: pemba.v1.ExplainResponse
-	(*v1.WatchResponse)(nil),           // 42: authzed.api.v1.WatchResponse
-	(*DeleteCascadeResponse)(nil),      // 43: pemba.v1.DeleteCascadeResponse
-	(*ReadCascadeResponse)(nil),        // 44: pemba.v1.ReadCascadeResponse
-	(*WriteTransactionResponse)(nil),   // 45: pemba.v1.WriteTransactionResponse
-	(*WriteBulkResponse)(nil),          // 46: pemba.v1.WriteBulkResponse
+	(WatchEvent_Operation)(0),          // 0: pemba.v1.WatchEvent.Operation
+	(*Tuple)(nil),                      // 1: pemba.v1.Tuple
+	(*DescribeStoreRequest)(nil),       // 2: pemba.v1.DescribeStoreRequest
+	(*TupleReport)(nil),                // 3: pemba.v1.TupleReport
+	(*ImportState)(nil),                // 4: pemba.v1.ImportState
+	(*DescribeStoreResponse)(nil),      // 5: pemba.v1.DescribeStoreResponse
+	(*ExplainCheckRequest)(nil),        // 6: pemba.v1.ExplainCheckRequest
+	(*WatchStoreRequest)(nil),          // 7: pemba.v1.WatchStoreRequest
+	(*WatchAllRequest)(nil),            // 8: pemba.v1.WatchAllRequest
+	(*WatchAllResponse)(nil),           // 9: pemba.v1.WatchAllResponse
+	(*WatchEvent)(nil),                 // 10: pemba.v1.WatchEvent
+	(*TupleFilter)(nil),                // 11: pemba.v1.TupleFilter
+	(*DesiredTuple)(nil),               // 12: pemba.v1.DesiredTuple
+	(*TupleCondition)(nil),             // 13: pemba.v1.TupleCondition
+	(*ReplaceTuplesRequest)(nil),       // 14: pemba.v1.ReplaceTuplesRequest
+	(*ReplaceTuplesResponse)(nil),      // 15: pemba.v1.ReplaceTuplesResponse
+	(*DeleteTuplesRequest)(nil),        // 16: pemba.v1.DeleteTuplesRequest
+	(*DeleteTuplesResponse)(nil),       // 17: pemba.v1.DeleteTuplesResponse
+	(*DeleteTuplesCascadeRequest)(nil), // 18: pemba.v1.DeleteTuplesCascadeRequest
+	(*DeleteTuplesWithinRequest)(nil),  // 19: pemba.v1.DeleteTuplesWithinRequest
+	(*ReadTuplesCascadeRequest)(nil),   // 20: pemba.v1.ReadTuplesCascadeRequest
+	(*WriteTuplesRequest)(nil),         // 21: pemba.v1.WriteTuplesRequest
+	(*WriteTuplesResponse)(nil),        // 22: pemba.v1.WriteTuplesResponse
+	(*WriteSourceRoundRequest)(nil),    // 23: pemba.v1.WriteSourceRoundRequest
+	(*WriteSourceBulkRequest)(nil),     // 24: pemba.v1.WriteSourceBulkRequest
+	(*ImportStoreRequest)(nil),         // 25: pemba.v1.ImportStoreRequest
+	(*ImportStoreResponse)(nil),        // 26: pemba.v1.ImportStoreResponse
+	(*ImportModelRequest)(nil),         // 27: pemba.v1.ImportModelRequest
+	(*ImportModelResponse)(nil),        // 28: pemba.v1.ImportModelResponse
+	(*TupleChange)(nil),                // 29: pemba.v1.TupleChange
+	(*ImportChangesRequest)(nil),       // 30: pemba.v1.ImportChangesRequest
+	(*ImportChangesResponse)(nil),      // 31: pemba.v1.ImportChangesResponse
+	(*structpb.Struct)(nil),            // 32: google.protobuf.Struct
+	(*timestamppb.Timestamp)(nil),      // 33: google.protobuf.Timestamp
+	(*v1.WatchRequest)(nil),            // 34: authzed.api.v1.WatchRequest
+	(*v1.ZedToken)(nil),                // 35: authzed.api.v1.ZedToken
+	(*Authorship)(nil),                 // 36: pemba.v1.Authorship
+	(*v1.Relationship)(nil),            // 37: authzed.api.v1.Relationship
+	(*ChangePlan)(nil),                 // 38: pemba.v1.ChangePlan
+	(*v1.RelationshipUpdate)(nil),      // 39: authzed.api.v1.RelationshipUpdate
+	(*KeptBans)(nil),                   // 40: pemba.v1.KeptBans
+	(*Membership)(nil),                 // 41: pemba.v1.Membership
+	(*ReadCascadeRequest)(nil),         // 42: pemba.v1.ReadCascadeRequest
+	(*RefusedItem)(nil),                // 43: pemba.v1.RefusedItem
+	(*DocumentUpdate)(nil),             // 44: pemba.v1.DocumentUpdate
+	(*v1.RelationshipFilter)(nil),      // 45: authzed.api.v1.RelationshipFilter
+	(*WriteBulkRequest)(nil),           // 46: pemba.v1.WriteBulkRequest
+	(*ExplainResponse)(nil),            // 47: pemba.v1.ExplainResponse
+	(*v1.WatchResponse)(nil),           // 48: authzed.api.v1.WatchResponse
+	(*DeleteCascadeResponse)(nil),      // 49: pemba.v1.DeleteCascadeResponse
+	(*ReadCascadeResponse)(nil),        // 50: pemba.v1.ReadCascadeResponse
+	(*WriteTransactionResponse)(nil),   // 51: pemba.v1.WriteTransactionResponse
+	(*WriteBulkResponse)(nil),          // 52: pemba.v1.WriteBulkResponse
 }
 var file_pemba_v1_stores_proto_depIdxs = []int32{
-	28, // 0: pemba.v1.Tuple.context:type_name -> google.protobuf.Struct
-	0,  // 1: pemba.v1.DescribeStoreRequest.inspect:type_name -> pemba.v1.Tuple
-	29, // 2: pemba.v1.ImportState.stale_at:type_name -> google.protobuf.Timestamp
-	29, // 3: pemba.v1.ImportState.current_as_of:type_name -> google.protobuf.Timestamp
-	2,  // 4: pemba.v1.DescribeStoreResponse.reports:type_name -> pemba.v1.TupleReport
-	3,  // 5: pemba.v1.DescribeStoreResponse.import_state:type_name -> pemba.v1.ImportState
-	28, // 6: pemba.v1.ExplainCheckRequest.context:type_name -> google.protobuf.Struct
-	0,  // 7: pemba.v1.ExplainCheckRequest.contextual_tuples:type_name -> pemba.v1.Tuple
-	30, // 8: pemba.v1.WatchStoreRequest.watch:type_name -> authzed.api.v1.WatchRequest
-	9,  // 9: pemba.v1.DesiredTuple.condition:type_name -> pemba.v1.TupleCondition
-	28, // 10: pemba.v1.TupleCondition.context:type_name -> google.protobuf.Struct
-	7,  // 11: pemba.v1.ReplaceTuplesRequest.filters:type_name -> pemba.v1.TupleFilter
-	8,  // 12: pemba.v1.ReplaceTuplesRequest.tuples:type_name -> pemba.v1.DesiredTuple
-	31, // 13: pemba.v1.ReplaceTuplesResponse.replaced_at:type_name -> authzed.api.v1.ZedToken
-	32, // 14: pemba.v1.ReplaceTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
-	33, // 15: pemba.v1.ReplaceTuplesResponse.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	34, // 16: pemba.v1.ReplaceTuplesResponse.kept_bans:type_name -> pemba.v1.KeptBans
-	32, // 17: pemba.v1.DeleteTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
-	31, // 18: pemba.v1.DeleteTuplesResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
-	34, // 19: pemba.v1.DeleteTuplesResponse.kept_bans:type_name -> pemba.v1.KeptBans
-	35, // 20: pemba.v1.DeleteTuplesWithinRequest.membership:type_name -> pemba.v1.Membership
-	36, // 21: pemba.v1.ReadTuplesCascadeRequest.read:type_name -> pemba.v1.ReadCascadeRequest
-	0,  // 22: pemba.v1.WriteTuplesRequest.tuples:type_name -> pemba.v1.Tuple
-	37, // 23: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
-	38, // 24: pemba.v1.WriteSourceRoundRequest.document:type_name -> pemba.v1.DocumentUpdate
-	39, // 25: pemba.v1.WriteSourceRoundRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
-	33, // 26: pemba.v1.WriteSourceRoundRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
-	40, // 27: pemba.v1.WriteSourceBulkRequest.request:type_name -> pemba.v1.WriteBulkRequest
-	29, // 28: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
-	29, // 29: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
-	0,  // 30: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
-	29, // 31: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
-	25, // 32: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
-	3,  // 33: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
-	1,  // 34: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
-	5,  // 35: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
-	6,  // 36: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
-	10, // 37: pemba.v1.StoreService.ReplaceTuples:input_type -> pemba.v1.ReplaceTuplesRequest
-	12, // 38: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
-	12, // 39: pemba.v1.StoreService.StreamDeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
-	14, // 40: pemba.v1.StoreService.DeleteTuplesCascade:input_type -> pemba.v1.DeleteTuplesCascadeRequest
-	14, // 41: pemba.v1.StoreService.StreamDeleteTuplesCascade:input_type -> pemba.v1.DeleteTuplesCascadeRequest
-	15, // 42: pemba.v1.StoreService.DeleteTuplesWithin:input_type -> pemba.v1.DeleteTuplesWithinRequest
-	16, // 43: pemba.v1.StoreService.ReadTuplesCascade:input_type -> pemba.v1.ReadTuplesCascadeRequest
-	17, // 44: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
-	19, // 45: pemba.v1.StoreService.WriteSourceRound:input_type -> pemba.v1.WriteSourceRoundRequest
-	20, // 46: pemba.v1.StoreService.WriteSourceBulk:input_type -> pemba.v1.WriteSourceBulkRequest
-	21, // 47: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
-	23, // 48: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
-	26, // 49: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
-	4,  // 50: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
-	41, // 51: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
-	42, // 52: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
-	11, // 53: pemba.v1.StoreService.ReplaceTuples:output_type -> pemba.v1.ReplaceTuplesResponse
-	13, // 54: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	13, // 55: pemba.v1.StoreService.StreamDeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
-	43, // 56: pemba.v1.StoreService.DeleteTuplesCascade:output_type -> pemba.v1.DeleteCascadeResponse
-	43, // 57: pemba.v1.StoreService.StreamDeleteTuplesCascade:output_type -> pemba.v1.DeleteCascadeResponse
-	43, // 58: pemba.v1.StoreService.DeleteTuplesWithin:output_type -> pemba.v1.DeleteCascadeResponse
-	44, // 59: pemba.v1.StoreService.ReadTuplesCascade:output_type -> pemba.v1.ReadCascadeResponse
-	18, // 60: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
-	45, // 61: pemba.v1.StoreService.WriteSourceRound:output_type -> pemba.v1.WriteTransactionResponse
-	46, // 62: pemba.v1.StoreService.WriteSourceBulk:output_type -> pemba.v1.WriteBulkResponse
-	22, // 63: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
-	24, // 64: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
-	27, // 65: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
-	50, // [50:66] is the sub-list for method output_type
-	34, // [34:50] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	32, // 0: pemba.v1.Tuple.context:type_name -> google.protobuf.Struct
+	1,  // 1: pemba.v1.DescribeStoreRequest.inspect:type_name -> pemba.v1.Tuple
+	33, // 2: pemba.v1.ImportState.stale_at:type_name -> google.protobuf.Timestamp
+	33, // 3: pemba.v1.ImportState.current_as_of:type_name -> google.protobuf.Timestamp
+	3,  // 4: pemba.v1.DescribeStoreResponse.reports:type_name -> pemba.v1.TupleReport
+	4,  // 5: pemba.v1.DescribeStoreResponse.import_state:type_name -> pemba.v1.ImportState
+	32, // 6: pemba.v1.ExplainCheckRequest.context:type_name -> google.protobuf.Struct
+	1,  // 7: pemba.v1.ExplainCheckRequest.contextual_tuples:type_name -> pemba.v1.Tuple
+	34, // 8: pemba.v1.WatchStoreRequest.watch:type_name -> authzed.api.v1.WatchRequest
+	35, // 9: pemba.v1.WatchAllRequest.after:type_name -> authzed.api.v1.ZedToken
+	10, // 10: pemba.v1.WatchAllResponse.events:type_name -> pemba.v1.WatchEvent
+	35, // 11: pemba.v1.WatchAllResponse.checkpoint:type_name -> authzed.api.v1.ZedToken
+	35, // 12: pemba.v1.WatchEvent.token:type_name -> authzed.api.v1.ZedToken
+	36, // 13: pemba.v1.WatchEvent.written:type_name -> pemba.v1.Authorship
+	0,  // 14: pemba.v1.WatchEvent.operation:type_name -> pemba.v1.WatchEvent.Operation
+	37, // 15: pemba.v1.WatchEvent.relationship:type_name -> authzed.api.v1.Relationship
+	13, // 16: pemba.v1.DesiredTuple.condition:type_name -> pemba.v1.TupleCondition
+	32, // 17: pemba.v1.TupleCondition.context:type_name -> google.protobuf.Struct
+	11, // 18: pemba.v1.ReplaceTuplesRequest.filters:type_name -> pemba.v1.TupleFilter
+	12, // 19: pemba.v1.ReplaceTuplesRequest.tuples:type_name -> pemba.v1.DesiredTuple
+	35, // 20: pemba.v1.ReplaceTuplesResponse.replaced_at:type_name -> authzed.api.v1.ZedToken
+	38, // 21: pemba.v1.ReplaceTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
+	39, // 22: pemba.v1.ReplaceTuplesResponse.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	40, // 23: pemba.v1.ReplaceTuplesResponse.kept_bans:type_name -> pemba.v1.KeptBans
+	38, // 24: pemba.v1.DeleteTuplesResponse.plan:type_name -> pemba.v1.ChangePlan
+	35, // 25: pemba.v1.DeleteTuplesResponse.deleted_at:type_name -> authzed.api.v1.ZedToken
+	40, // 26: pemba.v1.DeleteTuplesResponse.kept_bans:type_name -> pemba.v1.KeptBans
+	41, // 27: pemba.v1.DeleteTuplesWithinRequest.membership:type_name -> pemba.v1.Membership
+	42, // 28: pemba.v1.ReadTuplesCascadeRequest.read:type_name -> pemba.v1.ReadCascadeRequest
+	1,  // 29: pemba.v1.WriteTuplesRequest.tuples:type_name -> pemba.v1.Tuple
+	43, // 30: pemba.v1.WriteTuplesResponse.refused:type_name -> pemba.v1.RefusedItem
+	44, // 31: pemba.v1.WriteSourceRoundRequest.document:type_name -> pemba.v1.DocumentUpdate
+	45, // 32: pemba.v1.WriteSourceRoundRequest.deletes:type_name -> authzed.api.v1.RelationshipFilter
+	39, // 33: pemba.v1.WriteSourceRoundRequest.updates:type_name -> authzed.api.v1.RelationshipUpdate
+	46, // 34: pemba.v1.WriteSourceBulkRequest.request:type_name -> pemba.v1.WriteBulkRequest
+	33, // 35: pemba.v1.ImportStoreRequest.created_at:type_name -> google.protobuf.Timestamp
+	33, // 36: pemba.v1.ImportStoreRequest.updated_at:type_name -> google.protobuf.Timestamp
+	1,  // 37: pemba.v1.TupleChange.tuple:type_name -> pemba.v1.Tuple
+	33, // 38: pemba.v1.TupleChange.time:type_name -> google.protobuf.Timestamp
+	29, // 39: pemba.v1.ImportChangesRequest.changes:type_name -> pemba.v1.TupleChange
+	4,  // 40: pemba.v1.ImportChangesRequest.state:type_name -> pemba.v1.ImportState
+	2,  // 41: pemba.v1.StoreService.DescribeStore:input_type -> pemba.v1.DescribeStoreRequest
+	6,  // 42: pemba.v1.StoreService.ExplainCheck:input_type -> pemba.v1.ExplainCheckRequest
+	7,  // 43: pemba.v1.StoreService.WatchStore:input_type -> pemba.v1.WatchStoreRequest
+	8,  // 44: pemba.v1.StoreService.WatchAll:input_type -> pemba.v1.WatchAllRequest
+	14, // 45: pemba.v1.StoreService.ReplaceTuples:input_type -> pemba.v1.ReplaceTuplesRequest
+	16, // 46: pemba.v1.StoreService.DeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
+	16, // 47: pemba.v1.StoreService.StreamDeleteTuples:input_type -> pemba.v1.DeleteTuplesRequest
+	18, // 48: pemba.v1.StoreService.DeleteTuplesCascade:input_type -> pemba.v1.DeleteTuplesCascadeRequest
+	18, // 49: pemba.v1.StoreService.StreamDeleteTuplesCascade:input_type -> pemba.v1.DeleteTuplesCascadeRequest
+	19, // 50: pemba.v1.StoreService.DeleteTuplesWithin:input_type -> pemba.v1.DeleteTuplesWithinRequest
+	20, // 51: pemba.v1.StoreService.ReadTuplesCascade:input_type -> pemba.v1.ReadTuplesCascadeRequest
+	21, // 52: pemba.v1.StoreService.WriteTuples:input_type -> pemba.v1.WriteTuplesRequest
+	23, // 53: pemba.v1.StoreService.WriteSourceRound:input_type -> pemba.v1.WriteSourceRoundRequest
+	24, // 54: pemba.v1.StoreService.WriteSourceBulk:input_type -> pemba.v1.WriteSourceBulkRequest
+	25, // 55: pemba.v1.StoreService.ImportStore:input_type -> pemba.v1.ImportStoreRequest
+	27, // 56: pemba.v1.StoreService.ImportModel:input_type -> pemba.v1.ImportModelRequest
+	30, // 57: pemba.v1.StoreService.ImportChanges:input_type -> pemba.v1.ImportChangesRequest
+	5,  // 58: pemba.v1.StoreService.DescribeStore:output_type -> pemba.v1.DescribeStoreResponse
+	47, // 59: pemba.v1.StoreService.ExplainCheck:output_type -> pemba.v1.ExplainResponse
+	48, // 60: pemba.v1.StoreService.WatchStore:output_type -> authzed.api.v1.WatchResponse
+	9,  // 61: pemba.v1.StoreService.WatchAll:output_type -> pemba.v1.WatchAllResponse
+	15, // 62: pemba.v1.StoreService.ReplaceTuples:output_type -> pemba.v1.ReplaceTuplesResponse
+	17, // 63: pemba.v1.StoreService.DeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	17, // 64: pemba.v1.StoreService.StreamDeleteTuples:output_type -> pemba.v1.DeleteTuplesResponse
+	49, // 65: pemba.v1.StoreService.DeleteTuplesCascade:output_type -> pemba.v1.DeleteCascadeResponse
+	49, // 66: pemba.v1.StoreService.StreamDeleteTuplesCascade:output_type -> pemba.v1.DeleteCascadeResponse
+	49, // 67: pemba.v1.StoreService.DeleteTuplesWithin:output_type -> pemba.v1.DeleteCascadeResponse
+	50, // 68: pemba.v1.StoreService.ReadTuplesCascade:output_type -> pemba.v1.ReadCascadeResponse
+	22, // 69: pemba.v1.StoreService.WriteTuples:output_type -> pemba.v1.WriteTuplesResponse
+	51, // 70: pemba.v1.StoreService.WriteSourceRound:output_type -> pemba.v1.WriteTransactionResponse
+	52, // 71: pemba.v1.StoreService.WriteSourceBulk:output_type -> pemba.v1.WriteBulkResponse
+	26, // 72: pemba.v1.StoreService.ImportStore:output_type -> pemba.v1.ImportStoreResponse
+	28, // 73: pemba.v1.StoreService.ImportModel:output_type -> pemba.v1.ImportModelResponse
+	31, // 74: pemba.v1.StoreService.ImportChanges:output_type -> pemba.v1.ImportChangesResponse
+	58, // [58:75] is the sub-list for method output_type
+	41, // [41:58] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_pemba_v1_stores_proto_init() }
@@ -2368,19 +2682,20 @@ func file_pemba_v1_stores_proto_init() {
 	file_pemba_v1_change_plan_proto_init()
 	file_pemba_v1_explain_service_proto_init()
 	file_pemba_v1_transaction_service_proto_init()
-	file_pemba_v1_stores_proto_msgTypes[7].OneofWrappers = []any{}
+	file_pemba_v1_stores_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_v1_stores_proto_rawDesc), len(file_pemba_v1_stores_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   28,
+			NumEnums:      1,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_pemba_v1_stores_proto_goTypes,
 		DependencyIndexes: file_pemba_v1_stores_proto_depIdxs,
+		EnumInfos:         file_pemba_v1_stores_proto_enumTypes,
 		MessageInfos:      file_pemba_v1_stores_proto_msgTypes,
 	}.Build()
 	File_pemba_v1_stores_proto = out.File

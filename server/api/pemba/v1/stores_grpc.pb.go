@@ -25,6 +25,7 @@ const (
 	StoreService_DescribeStore_FullMethodName             = "/pemba.v1.StoreService/DescribeStore"
 	StoreService_ExplainCheck_FullMethodName              = "/pemba.v1.StoreService/ExplainCheck"
 	StoreService_WatchStore_FullMethodName                = "/pemba.v1.StoreService/WatchStore"
+	StoreService_WatchAll_FullMethodName                  = "/pemba.v1.StoreService/WatchAll"
 	StoreService_ReplaceTuples_FullMethodName             = "/pemba.v1.StoreService/ReplaceTuples"
 	StoreService_DeleteTuples_FullMethodName              = "/pemba.v1.StoreService/DeleteTuples"
 	StoreService_StreamDeleteTuples_FullMethodName        = "/pemba.v1.StoreService/StreamDeleteTuples"
@@ -55,6 +56,10 @@ type StoreServiceClient interface {
 	// relationships, and a new model as a schema update. The stream ends with NOT_FOUND when the
 	// store is deleted, and with UNAVAILABLE when it is suspended.
 	WatchStore(ctx context.Context, in *WatchStoreRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[v1.WatchResponse], error)
+	// WatchAll streams the changes of the main schema and of all stores, each with its time and
+	// author. It needs a key without a scope. A position that has left the retained history is
+	// OUT_OF_RANGE.
+	WatchAll(ctx context.Context, in *WatchAllRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchAllResponse], error)
 	// ReplaceTuples makes the tuples that match filters equal to a list, in one transaction. It writes
 	// only the difference, or nothing if that exceeds --max-import-relationships. Of concurrent
 	// replacements with the same filters, one list remains. A concurrent Write counts as either
@@ -148,6 +153,25 @@ func (c *storeServiceClient) WatchStore(ctx context.Context, in *WatchStoreReque
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type StoreService_WatchStoreClient = grpc.ServerStreamingClient[v1.WatchResponse]
 
+func (c *storeServiceClient) WatchAll(ctx context.Context, in *WatchAllRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchAllResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[1], StoreService_WatchAll_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[WatchAllRequest, WatchAllResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StoreService_WatchAllClient = grpc.ServerStreamingClient[WatchAllResponse]
+
 func (c *storeServiceClient) ReplaceTuples(ctx context.Context, in *ReplaceTuplesRequest, opts ...grpc.CallOption) (*ReplaceTuplesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReplaceTuplesResponse)
@@ -170,7 +194,7 @@ func (c *storeServiceClient) DeleteTuples(ctx context.Context, in *DeleteTuplesR
 
 func (c *storeServiceClient) StreamDeleteTuples(ctx context.Context, in *DeleteTuplesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteTuplesResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[1], StoreService_StreamDeleteTuples_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[2], StoreService_StreamDeleteTuples_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -199,7 +223,7 @@ func (c *storeServiceClient) DeleteTuplesCascade(ctx context.Context, in *Delete
 
 func (c *storeServiceClient) StreamDeleteTuplesCascade(ctx context.Context, in *DeleteTuplesCascadeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteCascadeResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[2], StoreService_StreamDeleteTuplesCascade_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[3], StoreService_StreamDeleteTuplesCascade_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -218,7 +242,7 @@ type StoreService_StreamDeleteTuplesCascadeClient = grpc.ServerStreamingClient[D
 
 func (c *storeServiceClient) DeleteTuplesWithin(ctx context.Context, in *DeleteTuplesWithinRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DeleteCascadeResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[3], StoreService_DeleteTuplesWithin_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[4], StoreService_DeleteTuplesWithin_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +261,7 @@ type StoreService_DeleteTuplesWithinClient = grpc.ServerStreamingClient[DeleteCa
 
 func (c *storeServiceClient) ReadTuplesCascade(ctx context.Context, in *ReadTuplesCascadeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadCascadeResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[4], StoreService_ReadTuplesCascade_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[5], StoreService_ReadTuplesCascade_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -256,7 +280,7 @@ type StoreService_ReadTuplesCascadeClient = grpc.ServerStreamingClient[ReadCasca
 
 func (c *storeServiceClient) WriteTuples(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[WriteTuplesRequest, WriteTuplesResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[5], StoreService_WriteTuples_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[6], StoreService_WriteTuples_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -279,7 +303,7 @@ func (c *storeServiceClient) WriteSourceRound(ctx context.Context, in *WriteSour
 
 func (c *storeServiceClient) WriteSourceBulk(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteSourceBulkRequest, WriteBulkResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[6], StoreService_WriteSourceBulk_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &StoreService_ServiceDesc.Streams[7], StoreService_WriteSourceBulk_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -335,6 +359,10 @@ type StoreServiceServer interface {
 	// relationships, and a new model as a schema update. The stream ends with NOT_FOUND when the
 	// store is deleted, and with UNAVAILABLE when it is suspended.
 	WatchStore(*WatchStoreRequest, grpc.ServerStreamingServer[v1.WatchResponse]) error
+	// WatchAll streams the changes of the main schema and of all stores, each with its time and
+	// author. It needs a key without a scope. A position that has left the retained history is
+	// OUT_OF_RANGE.
+	WatchAll(*WatchAllRequest, grpc.ServerStreamingServer[WatchAllResponse]) error
 	// ReplaceTuples makes the tuples that match filters equal to a list, in one transaction. It writes
 	// only the difference, or nothing if that exceeds --max-import-relationships. Of concurrent
 	// replacements with the same filters, one list remains. A concurrent Write counts as either
@@ -397,6 +425,9 @@ func (UnimplementedStoreServiceServer) ExplainCheck(context.Context, *ExplainChe
 }
 func (UnimplementedStoreServiceServer) WatchStore(*WatchStoreRequest, grpc.ServerStreamingServer[v1.WatchResponse]) error {
 	return status.Error(codes.Unimplemented, "method WatchStore not implemented")
+}
+func (UnimplementedStoreServiceServer) WatchAll(*WatchAllRequest, grpc.ServerStreamingServer[WatchAllResponse]) error {
+	return status.Error(codes.Unimplemented, "method WatchAll not implemented")
 }
 func (UnimplementedStoreServiceServer) ReplaceTuples(context.Context, *ReplaceTuplesRequest) (*ReplaceTuplesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReplaceTuples not implemented")
@@ -504,6 +535,17 @@ func _StoreService_WatchStore_Handler(srv interface{}, stream grpc.ServerStream)
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type StoreService_WatchStoreServer = grpc.ServerStreamingServer[v1.WatchResponse]
+
+func _StoreService_WatchAll_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(WatchAllRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(StoreServiceServer).WatchAll(m, &grpc.GenericServerStream[WatchAllRequest, WatchAllResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type StoreService_WatchAllServer = grpc.ServerStreamingServer[WatchAllResponse]
 
 func _StoreService_ReplaceTuples_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReplaceTuplesRequest)
@@ -737,6 +779,11 @@ var StoreService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "WatchStore",
 			Handler:       _StoreService_WatchStore_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "WatchAll",
+			Handler:       _StoreService_WatchAll_Handler,
 			ServerStreams: true,
 		},
 		{

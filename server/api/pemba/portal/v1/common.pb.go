@@ -440,7 +440,8 @@ type Step struct {
 	// sentence says the same in words: "Anna Berg is editor of Claims".
 	Sentence string `protobuf:"bytes,4,opt,name=sentence,proto3" json:"sentence,omitempty"`
 	// written_by and write_time say who wrote the relationship, by name, and when.
-	// AuditService's ListAccessTo and Explain set them while that revision is retained.
+	// AuditService's ListAccessTo and Explain set them. Once that revision is no longer retained,
+	// written_by is "older than the history", without a time.
 	WrittenBy     string                 `protobuf:"bytes,5,opt,name=written_by,json=writtenBy,proto3" json:"written_by,omitempty"`
 	WriteTime     *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=write_time,json=writeTime,proto3" json:"write_time,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -337,6 +337,14 @@ export declare type ExplainStep = Message<"pemba.v1.ExplainStep"> & {
    * @generated from field: bool contextual = 14;
    */
   contextual: boolean;
+
+  /**
+   * written_before is set instead of written if the last write is older than the retained
+   * history. It is the time at which that history begins.
+   *
+   * @generated from field: google.protobuf.Timestamp written_before = 15;
+   */
+  writtenBefore?: Timestamp | undefined;
 };
 
 /**
@@ -443,6 +451,14 @@ export declare type ExplainStepJson = {
    * @generated from field: bool contextual = 14;
    */
   contextual?: boolean;
+
+  /**
+   * written_before is set instead of written if the last write is older than the retained
+   * history. It is the time at which that history begins.
+   *
+   * @generated from field: google.protobuf.Timestamp written_before = 15;
+   */
+  writtenBefore?: TimestampJson;
 };
 
 /**

@@ -4,16 +4,16 @@
 // @generated from file pemba/v1/stores.proto (package pemba.v1, syntax proto3)
 /* eslint-disable */
 
-import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
+import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import type { JsonObject, Message } from "@bufbuild/protobuf";
 import type { StructJson, Timestamp, TimestampJson } from "@bufbuild/protobuf/wkt";
 import type { WatchRequest, WatchRequestJson, WatchResponseSchema } from "../../authzed/api/v1/watch_service_pb";
-import type { RelationshipUpdate, RelationshipUpdateJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
+import type { Relationship, RelationshipJson, RelationshipUpdate, RelationshipUpdateJson, ZedToken, ZedTokenJson } from "../../authzed/api/v1/core_pb";
+import type { Authorship, AuthorshipJson, ExplainResponseSchema } from "./explain_service_pb";
 import type { ChangePlan, ChangePlanJson, KeptBans, KeptBansJson } from "./change_plan_pb";
 import type { DeleteCascadeResponseSchema, Membership, MembershipJson, ReadCascadeRequest, ReadCascadeRequestJson, ReadCascadeResponseSchema } from "./cascade_pb";
 import type { DocumentUpdate, DocumentUpdateJson, RefusedItem, RefusedItemJson, WriteBulkRequest, WriteBulkRequestJson, WriteBulkResponseSchema, WriteTransactionResponseSchema } from "./transaction_service_pb";
 import type { RelationshipFilter, RelationshipFilterJson } from "../../authzed/api/v1/permission_service_pb";
-import type { ExplainResponseSchema } from "./explain_service_pb";
 
 /**
  * Describes the file pemba/v1/stores.proto.
@@ -579,6 +579,259 @@ export declare type WatchStoreRequestJson = {
  * Use `create(WatchStoreRequestSchema)` to create a new message.
  */
 export declare const WatchStoreRequestSchema: GenMessage<WatchStoreRequest, {jsonType: WatchStoreRequestJson}>;
+
+/**
+ * @generated from message pemba.v1.WatchAllRequest
+ */
+export declare type WatchAllRequest = Message<"pemba.v1.WatchAllRequest"> & {
+  /**
+   * after is the last checkpoint, or the token of the last event. Omit it to start with the
+   * oldest retained change.
+   *
+   * @generated from field: authzed.api.v1.ZedToken after = 1;
+   */
+  after?: ZedToken | undefined;
+
+  /**
+   * after_index is the index of that event, unless it was the last of its revision.
+   *
+   * @generated from field: uint64 after_index = 2;
+   */
+  afterIndex: bigint;
+};
+
+/**
+ * @generated from message pemba.v1.WatchAllRequest
+ */
+export declare type WatchAllRequestJson = {
+  /**
+   * after is the last checkpoint, or the token of the last event. Omit it to start with the
+   * oldest retained change.
+   *
+   * @generated from field: authzed.api.v1.ZedToken after = 1;
+   */
+  after?: ZedTokenJson;
+
+  /**
+   * after_index is the index of that event, unless it was the last of its revision.
+   *
+   * @generated from field: uint64 after_index = 2;
+   */
+  afterIndex?: string;
+};
+
+/**
+ * Describes the message pemba.v1.WatchAllRequest.
+ * Use `create(WatchAllRequestSchema)` to create a new message.
+ */
+export declare const WatchAllRequestSchema: GenMessage<WatchAllRequest, {jsonType: WatchAllRequestJson}>;
+
+/**
+ * @generated from message pemba.v1.WatchAllResponse
+ */
+export declare type WatchAllResponse = Message<"pemba.v1.WatchAllResponse"> & {
+  /**
+   * @generated from field: repeated pemba.v1.WatchEvent events = 1;
+   */
+  events: WatchEvent[];
+
+  /**
+   * checkpoint is set whenever the stream has caught up, and each second while it is idle. All
+   * events up to that revision have been sent, and no later one. The first checkpoint follows
+   * every write that was acknowledged before the call.
+   *
+   * @generated from field: authzed.api.v1.ZedToken checkpoint = 2;
+   */
+  checkpoint?: ZedToken | undefined;
+};
+
+/**
+ * @generated from message pemba.v1.WatchAllResponse
+ */
+export declare type WatchAllResponseJson = {
+  /**
+   * @generated from field: repeated pemba.v1.WatchEvent events = 1;
+   */
+  events?: WatchEventJson[];
+
+  /**
+   * checkpoint is set whenever the stream has caught up, and each second while it is idle. All
+   * events up to that revision have been sent, and no later one. The first checkpoint follows
+   * every write that was acknowledged before the call.
+   *
+   * @generated from field: authzed.api.v1.ZedToken checkpoint = 2;
+   */
+  checkpoint?: ZedTokenJson;
+};
+
+/**
+ * Describes the message pemba.v1.WatchAllResponse.
+ * Use `create(WatchAllResponseSchema)` to create a new message.
+ */
+export declare const WatchAllResponseSchema: GenMessage<WatchAllResponse, {jsonType: WatchAllResponseJson}>;
+
+/**
+ * WatchEvent is one change.
+ *
+ * @generated from message pemba.v1.WatchEvent
+ */
+export declare type WatchEvent = Message<"pemba.v1.WatchEvent"> & {
+  /**
+   * @generated from field: authzed.api.v1.ZedToken token = 1;
+   */
+  token?: ZedToken | undefined;
+
+  /**
+   * within its revision, from 1
+   *
+   * @generated from field: uint64 index = 2;
+   */
+  index: bigint;
+
+  /**
+   * of its revision
+   *
+   * @generated from field: bool last = 3;
+   */
+  last: boolean;
+
+  /**
+   * @generated from field: pemba.v1.Authorship written = 4;
+   */
+  written?: Authorship | undefined;
+
+  /**
+   * @generated from field: pemba.v1.WatchEvent.Operation operation = 5;
+   */
+  operation: WatchEvent_Operation;
+
+  /**
+   * @generated from field: authzed.api.v1.Relationship relationship = 6;
+   */
+  relationship?: Relationship | undefined;
+
+  /**
+   * Both are empty for the main schema.
+   *
+   * @generated from field: string store_id = 7;
+   */
+  storeId: string;
+
+  /**
+   * @generated from field: string store_name = 8;
+   */
+  storeName: string;
+};
+
+/**
+ * WatchEvent is one change.
+ *
+ * @generated from message pemba.v1.WatchEvent
+ */
+export declare type WatchEventJson = {
+  /**
+   * @generated from field: authzed.api.v1.ZedToken token = 1;
+   */
+  token?: ZedTokenJson;
+
+  /**
+   * within its revision, from 1
+   *
+   * @generated from field: uint64 index = 2;
+   */
+  index?: string;
+
+  /**
+   * of its revision
+   *
+   * @generated from field: bool last = 3;
+   */
+  last?: boolean;
+
+  /**
+   * @generated from field: pemba.v1.Authorship written = 4;
+   */
+  written?: AuthorshipJson;
+
+  /**
+   * @generated from field: pemba.v1.WatchEvent.Operation operation = 5;
+   */
+  operation?: WatchEvent_OperationJson;
+
+  /**
+   * @generated from field: authzed.api.v1.Relationship relationship = 6;
+   */
+  relationship?: RelationshipJson;
+
+  /**
+   * Both are empty for the main schema.
+   *
+   * @generated from field: string store_id = 7;
+   */
+  storeId?: string;
+
+  /**
+   * @generated from field: string store_name = 8;
+   */
+  storeName?: string;
+};
+
+/**
+ * Describes the message pemba.v1.WatchEvent.
+ * Use `create(WatchEventSchema)` to create a new message.
+ */
+export declare const WatchEventSchema: GenMessage<WatchEvent, {jsonType: WatchEventJson}>;
+
+/**
+ * @generated from enum pemba.v1.WatchEvent.Operation
+ */
+export enum WatchEvent_Operation {
+  /**
+   * @generated from enum value: OPERATION_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * @generated from enum value: OPERATION_TOUCH = 1;
+   */
+  TOUCH = 1,
+
+  /**
+   * @generated from enum value: OPERATION_DELETE = 2;
+   */
+  DELETE = 2,
+
+  /**
+   * the removal of a relationship that had expired
+   *
+   * @generated from enum value: OPERATION_EXPIRE = 3;
+   */
+  EXPIRE = 3,
+
+  /**
+   * in a store, a new model
+   *
+   * @generated from enum value: OPERATION_SCHEMA = 4;
+   */
+  SCHEMA = 4,
+
+  /**
+   * with all its tuples, which get no events of their own
+   *
+   * @generated from enum value: OPERATION_DELETE_STORE = 5;
+   */
+  DELETE_STORE = 5,
+}
+
+/**
+ * @generated from enum pemba.v1.WatchEvent.Operation
+ */
+export declare type WatchEvent_OperationJson = "OPERATION_UNSPECIFIED" | "OPERATION_TOUCH" | "OPERATION_DELETE" | "OPERATION_EXPIRE" | "OPERATION_SCHEMA" | "OPERATION_DELETE_STORE";
+
+/**
+ * Describes the enum pemba.v1.WatchEvent.Operation.
+ */
+export declare const WatchEvent_OperationSchema: GenEnum<WatchEvent_Operation, WatchEvent_OperationJson>;
 
 /**
  * TupleFilter selects the tuples that have all its fields. It needs a field besides relation. An
@@ -2068,6 +2321,18 @@ export declare const StoreService: GenService<{
     methodKind: "server_streaming";
     input: typeof WatchStoreRequestSchema;
     output: typeof WatchResponseSchema;
+  },
+  /**
+   * WatchAll streams the changes of the main schema and of all stores, each with its time and
+   * author. It needs a key without a scope. A position that has left the retained history is
+   * OUT_OF_RANGE.
+   *
+   * @generated from rpc pemba.v1.StoreService.WatchAll
+   */
+  watchAll: {
+    methodKind: "server_streaming";
+    input: typeof WatchAllRequestSchema;
+    output: typeof WatchAllResponseSchema;
   },
   /**
    * ReplaceTuples makes the tuples that match filters equal to a list, in one transaction. It writes

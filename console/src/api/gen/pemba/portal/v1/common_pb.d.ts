@@ -364,7 +364,8 @@ export declare type Step = Message<"pemba.portal.v1.Step"> & {
 
   /**
    * written_by and write_time say who wrote the relationship, by name, and when.
-   * AuditService's ListAccessTo and Explain set them while that revision is retained.
+   * AuditService's ListAccessTo and Explain set them. Once that revision is no longer retained,
+   * written_by is "older than the history", without a time.
    *
    * @generated from field: string written_by = 5;
    */
@@ -410,7 +411,8 @@ export declare type StepJson = {
 
   /**
    * written_by and write_time say who wrote the relationship, by name, and when.
-   * AuditService's ListAccessTo and Explain set them while that revision is retained.
+   * AuditService's ListAccessTo and Explain set them. Once that revision is no longer retained,
+   * written_by is "older than the history", without a time.
    *
    * @generated from field: string written_by = 5;
    */
