@@ -90,7 +90,11 @@ export const lookupsAgreeWithChecks = flow(async ({ page, server, write }) => {
   await go(page, address('who', who), 'Lookup subjects')
   await page.getByText('everyone except user:di and user:eve').waitFor()
   await audit(page, 'answers-wildcard')
-  assert.deepEqual(await downloaded(page), ['Subject,Answer,Exceptions', 'user:*,granted,user:di user:eve', 'user:di,depends on amount,'])
+  assert.deepEqual(await downloaded(page), [
+    'Subject,Answer,Exceptions,Name',
+    'user:*,granted,user:di user:eve,',
+    'user:di,depends on amount,,',
+  ])
 
   await button(page, 'Point in time and comparison').click()
   await page.getByRole('combobox', { name: 'Other resource' }).fill('forum:staff')
@@ -98,11 +102,11 @@ export const lookupsAgreeWithChecks = flow(async ({ page, server, write }) => {
   await page.getByText('5 found').waitFor()
   await audit(page, 'answers-compared')
   assert.deepEqual((await downloaded(page)).slice(1), [
-    'user:*,granted,user:di user:eve,not granted,,first only',
-    'user:ana,granted,,granted,,both',
-    'user:bo,granted,,depends on amount,,depends on values',
-    'user:di,depends on amount,,not granted,,first only',
-    'user:eve,not granted,,granted,,second only',
+    'user:*,granted,user:di user:eve,not granted,,first only,',
+    'user:ana,granted,,granted,,both,',
+    'user:bo,granted,,depends on amount,,depends on values,',
+    'user:di,depends on amount,,not granted,,first only,',
+    'user:eve,not granted,,granted,,second only,',
   ])
   await page.getByRole('radiogroup', { name: 'Show only' }).getByText('second only').click()
   await page.getByText('1 found').waitFor()
@@ -118,6 +122,52 @@ export const lookupsAgreeWithChecks = flow(async ({ page, server, write }) => {
   assert.equal(await page.getByRole('textbox', { name: 'Values as JSON' }).inputValue(), '{"amount":0}')
 })
 
+export const idsAreReadAndShownAlike = flow(async ({ page, server, write }) => {
+  await write('=_q3=2eplan', 'reader', '*')
+  await write('=_q3=2eplan', 'banned', '=_jo=40example=2ecom')
+  await write('=_q3=2eplan', 'banned', 'di', limit(1))
+  await go(page, address('who', { permission: 'view' }), 'Lookup subjects')
+  await page.getByRole('combobox', { name: 'Resource' }).fill('forum:q3.plan ')
+  await page.keyboard.press('Control+Enter')
+  await page.getByText('2 found').waitFor()
+  await button(page, 'Enter values').click()
+  await page.getByRole('combobox', { name: 'Caveat' }).click()
+  await page.getByRole('option', { name: 'limit' }).click()
+  await page.getByLabel('amount').fill('5')
+  await audit(page, 'answers-values')
+  await page.keyboard.press('Enter')
+  await page.getByText('everyone except user:jo@example.com', { exact: true }).click() // a wildcard has no check to open
+  assert.deepEqual((await downloaded(page)).slice(1), ['user:*,granted,user:jo@example.com,'])
+
+  await write('plain', 'reader', 'ana')
+  await page.getByRole('combobox', { name: 'Resource' }).fill('forum:plain ')
+  await page.keyboard.press('Control+Enter')
+  await page.getByRole('table').getByText('user:ana').waitFor()
+  await go(page, address('access', { resource: 'forum:=_q3=2eplan' }), 'Access review')
+  await page.getByText(/everyone except .*user:jo@example.com/).waitFor()
+  await go(page, address('changes', { view: 'access', from: '1', subject: 'user:jo@example.com', resource: 'forum:q3.plan' }), 'Changes')
+  await page.getByText(/^Compared 1 permission/).waitFor()
+
+  const check = { resource: 'forum:plain', permission: 'view', subject: 'user:=_jo=40example=2ecom' }
+  await go(page, address('check', { ...check, contextual: 'forum:plain#reader@user:jo@example.com' }), 'Check')
+  await page.locator('[data-answer=yes]').waitFor()
+  const { revision } = await server.api('/pemba/v1/revisions/resolve', {})
+  await go(page, address('check', { ...check, at: revision }), 'Check')
+  await page.locator('[data-answer=no]').waitFor()
+  assert.equal(await button(page, 'Save as assertion').count(), 0, 'a past answer is no expectation')
+})
+
+export const theSandboxKeepsItsUndoHistory = flow(async ({ page }) => {
+  const editor = page.locator('.cm-content')
+  await go(page, '/workbench/sandbox', 'Sandbox')
+  await editor.click()
+  await page.keyboard.insertText('mistake')
+  for (const name of ['Assertions', 'Schema']) await page.getByRole('tab', { name, exact: true }).click()
+  await editor.getByText('mistake').click()
+  await page.keyboard.press('Control+z')
+  await editor.getByText('mistake').waitFor({ state: 'detached' })
+})
+
 async function edit(page) {
   await go(page, address('relationships', { filter: 'forum:shop' }), 'Relationships')
   await page.getByRole('button', { name: /^Actions for/ }).click()
@@ -128,6 +178,7 @@ export const anEditDetectsANewerChange = flow(async ({ page, write, caveatOf, di
   await write('shop', 'reader', 'ana', limit(50))
   await edit(page)
   await dialog.getByRole('textbox', { name: 'Values as JSON' }).fill('{"max": 60}')
+  await dialog.getByRole('alert', { name: 'This change may give access' }).waitFor()
   await write('shop', 'reader', 'ana', limit(5))
   await button(dialog, 'Save').click()
   await dialog.getByRole('alert').getByText('[limit:{"max":5}]').waitFor()

@@ -153,7 +153,6 @@ export const previewAndHistory = flow(async ({ page, write, views }) => {
   await go(page, '/workbench/relationships?filter=document%3Aplan%23viewer', 'Relationships')
   await press(page, 'Add')
   await page.getByRole('dialog').getByRole('combobox', { name: 'Subject' }).fill('user:*')
-  await press(page, 'Preview access')
   await example(page, /^Every user except .*eve gains view/).click()
   await page.getByRole('region', { name: 'After' }).locator('[data-answer=yes]').waitFor()
   await page.keyboard.press('Control+Enter') // must not submit the form underneath
@@ -162,9 +161,8 @@ export const previewAndHistory = flow(async ({ page, write, views }) => {
   await press(page, 'Cancel')
   await press(page, 'Import')
   await page.getByRole('textbox', { name: 'Or paste them' }).fill('document:plan#banned@user:ann')
-  await press(page, 'Preview access')
   await example(page, 'user:ann loses view').waitFor()
-  await press(page, 'Close')
+  await press(page, 'Cancel')
 
   await press(page, 'Actions for document:plan#viewer@user:cy')
   await page.getByRole('menuitem', { name: 'History' }).click()

@@ -189,11 +189,18 @@ export async function shot(page, name) {
   await page.screenshot({ path: join(shots, name + '.png') })
 }
 
+/** optionsShown are the flags and headers that a page names. Commands to copy, and what Details folds away, may have them. */
+const optionsShown = (page) => page.evaluate(() => {
+  const commands = [...document.querySelectorAll('pre')].map((e) => e.innerText)
+  return commands.reduce((text, command) => text.replace(command, ''), document.body.innerText).match(/(?<![^\s(])--[a-z][\w-]*|Pemba-[\w-]+/g) ?? []
+})
+
 /**
- * audit demands that axe finds nothing, in light and dark and at 390 px. The page has
- * to be in the state that is meant.
+ * audit demands that axe finds nothing, in light and dark and at 390 px, and that the workbench
+ * speaks of no flag or header. The page has to be in the state that is meant.
  */
 export async function audit(page, name) {
+  if (page.url().includes('/workbench/')) assert.deepEqual(await optionsShown(page), [], name)
   const size = page.viewportSize()
   for (const [view, scheme, viewport] of [['light', 'light', size], ['dark', 'dark', size], ['narrow', 'light', { width: 390, height: 844 }]]) {
     await page.emulateMedia({ colorScheme: scheme, reducedMotion: 'reduce' })

@@ -40,6 +40,9 @@ async function offers(world, role) {
   await go(page, '/workbench/relationships?filter=forum', 'Relationships')
   await page.getByText('user:eve').first().waitFor()
   await note('add', button(page, 'Add'))
+  await note('delete', page.getByRole('button', { name: /^(Delete|Import)/ }))
+  await go(page, '/workbench/changes', 'Changes')
+  await note('undo', page.getByRole('button', { name: /^Undo/ }))
   await go(page, '/workbench/sandbox', 'Sandbox')
   await button(page, 'Run').click()
   await page.getByText('4 passed, 0 failed').waitFor()
@@ -54,8 +57,25 @@ async function offers(world, role) {
 }
 
 export const read = async (world) => assert.deepEqual(await offers(world, 'read'), [])
-export const write = async (world) => assert.deepEqual(await offers(world, 'write'), ['remedy', 'assertion', 'add'])
-export const admin = async (world) => assert.deepEqual(await offers(world, 'admin'), ['remedy', 'assertion', 'add', 'schema', 'drain'])
+export const write = async (world) => assert.deepEqual(await offers(world, 'write'), ['remedy', 'assertion', 'add', 'delete', 'undo'])
+export const admin = async (world) =>
+  assert.deepEqual(await offers(world, 'admin'), ['remedy', 'assertion', 'add', 'delete', 'undo', 'schema', 'drain'])
+
+/** writerDeletes: the review, the reason and Undo need no more than the role write. */
+export async function writerDeletes(world) {
+  const { page } = world
+  await signInAs(world, 'write')
+  await page.getByRole('heading', { level: 1, name: 'Check' }).waitFor()
+  await go(page, '/workbench/relationships?filter=forum%23banned', 'Relationships')
+  await button(page, 'Delete all matching').click()
+  const dialog = page.getByRole('dialog')
+  await dialog.getByRole('alert', { name: 'This change gives access' }).waitFor()
+  await dialog.getByRole('textbox', { name: 'Reason' }).fill('amnesty')
+  await button(dialog, 'Delete').click()
+  await button(page.locator('#notices'), 'Undo').click()
+  await button(page.getByRole('dialog', { name: 'Undo changes' }), 'Undo').click()
+  await dialog.getByText('Changes undone').waitFor()
+}
 
 export async function check(world) {
   world.browser.expect(/403 .*\/v1\/watch/) // the shell asks for changes

@@ -106,7 +106,7 @@ async function exported(page) {
 }
 
 export const importAndExport = () => scenario([], async ({ page, server, browser }) => {
-  browser.expect(/400 .*\/(parse-file|write)\)/)
+  browser.expect(/400 .*\/(parse-file|plan-write|write)\)/)
   const dialog = page.getByRole('dialog')
   await emptyStore(page, server, 'wiki')
   await audit(page, 'store-empty')

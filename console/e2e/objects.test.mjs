@@ -33,7 +33,7 @@ export const deleteObject = () =>
     await go(page, '/workbench/relationships?filter=team', 'Relationships')
     await page.getByRole('button', { name: 'Delete an object' }).click()
     const dialog = page.getByRole('dialog', { name: 'Delete an object' })
-    const field = dialog.getByRole('textbox', { name: 'Object' })
+    const field = dialog.getByRole('combobox', { name: 'Object' })
     const submit = dialog.getByRole('button', { name: 'Delete', exact: true })
 
     await field.fill('user:*')
@@ -63,7 +63,7 @@ export const deleteGivesNoAccess = () =>
     await server.api('/v1/relationships/write', { updates: ['doc:a#viewer@user:*', 'doc:b#viewer@user:eve', ...bans].map(touch) })
     await go(page, '/workbench/relationships?filter=doc', 'Relationships')
     const dialog = page.getByRole('dialog', { name: 'Delete an object' })
-    const field = dialog.getByRole('textbox', { name: 'Object' })
+    const field = dialog.getByRole('combobox', { name: 'Object' })
     const submit = dialog.getByRole('button', { name: 'Delete', exact: true })
     const allow = dialog.getByRole('checkbox', { name: 'Allow this delete to give access' })
 

@@ -53,7 +53,7 @@ export const deletesAreBound = flow(async ({ page, browser, write, stored, dialo
   assert.equal(await stored(), 3)
 
   await press(page, 'Delete an object')
-  await dialog.getByRole('textbox', { name: 'Object' }).fill('user:cy')
+  await dialog.getByRole('combobox', { name: 'Object' }).fill('user:cy')
   await shown(dialog, '1 relationship would be deleted.')
   await write('TOUCH', 'doc:plan#viewer@user:cy')
   await press(dialog, 'Delete')
@@ -87,12 +87,13 @@ export const deleteLiftsBan = flow(async ({ page, stored, dialog }) => {
   await audit(page, 'plan-gain')
   await press(dialog, 'Cancel')
 
-  // The write does not wait for the comparison, and the result gets it afterward.
+  // Stop ends the wait for the comparison, and the result gets it afterward.
   let release
   const held = new Promise((resolve) => (release = resolve))
   await page.route('**/access/compare', (route) => held.then(() => route.continue()))
   await press(page, 'Delete 1 selected')
   await shown(dialog, 'Checking whether that gives access')
+  await press(dialog, 'Stop')
   await press(dialog, 'Delete')
   await dialog.waitFor({ state: 'detached' })
   assert.equal(await stored(), 2)
@@ -160,7 +161,7 @@ export const importIsBoundAndUndoneWhole = flow(async ({ page, write, stored, di
   await press(dialog, 'Import 10,050')
   await shown(dialog, '10,050 of 10,051 done')
   await press(dialog, 'Close')
-  await shown(page, '10,050 relationships imported.')
+  await shown(page, 'The import changed 10,050 relationships.')
   await press(page, 'Undo')
   await shown(dialog, '10,050 relationships will be deleted.')
   await press(dialog, 'Undo')

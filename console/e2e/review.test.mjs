@@ -60,10 +60,10 @@ export const listAndExport = () =>
         .trim()
         .split('\r\n'),
       [
-        'resource,permission,subject,access,missing_context,exceptions,reason',
-        'document:plan,edit,user:ana,allowed,,,',
-        'document:plan,edit,user:bo,conditional,network,,',
-        'document:plan,view,user:*,allowed,,user:=eve,',
+        'resource,permission,subject,access,missing_context,exceptions,reason,resource_name,subject_name',
+        'document:plan,edit,user:ana,allowed,,,,,',
+        'document:plan,edit,user:bo,conditional,network,,,,',
+        'document:plan,view,user:*,allowed,,user:=eve,,,',
       ],
     )
 
@@ -129,4 +129,7 @@ export const inPortal = () =>
     assert.equal(await page.getByRole('row', { name: /Motor claims/ }).count(), 1)
     assert.match(await page.getByRole('row').nth(1).textContent(), /Harbour Insurance/)
     await audit(page, 'review-portal')
+    const loading = page.waitForEvent('download')
+    await page.getByRole('button', { name: 'Export CSV' }).click()
+    assert.match(readFileSync(await (await loading).path(), 'utf8'), /,Motor claims.*,Lena Vogt \(lena.vogt@harbour.example\)\r\n/)
   })

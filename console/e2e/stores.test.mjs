@@ -74,6 +74,12 @@ async function lists(page) {
   await shown(page, marked)
   await shown(page, '100+ rows')
   await toEnd(page, 102)
+  await submit(page, { Context: '' })
+  await shown(page, 'The list depends on used')
+  await audit(page, 'store-who-values')
+  await button(page, 'Enter values').click()
+  await until(() => page.evaluate(() => document.activeElement.tagName === 'TEXTAREA'), () => 'Context does not get the focus')
+  await page.keyboard.type('{"used": 1}')
   await submit(page, { 'User type': 'team#member' })
   await shown(page, 'team:docs#member')
   await audit(page, 'store-who')
@@ -86,7 +92,7 @@ async function tuples(page) {
   await toEnd(page, 102)
   await submit(page, { Object: 'team' })
   await button(page, 'Delete matching').click()
-  await shown(page, 'This deletes 100 tuples.')
+  await shown(page, '100 tuples would be deleted.')
   await button(dialog, 'Delete').click()
   await button(page, 'Clear filter').click()
   await button(page, 'Add tuple').click()
@@ -139,7 +145,7 @@ async function renameAndDelete(page) {
 }
 
 export const oneStore = () => scenario(Object.entries(keys).flatMap(([role, key]) => ['--grpc-preshared-key', `${role}=${key}`]), async ({ page, server, browser }) => {
-  browser.expect(/400 .*\/(explain|write)\)/)
+  browser.expect(/400 .*\/(explain|write|plan-write|list-users)\)/)
   browser.expect(/(40[14]|501) .*\/portal\//)
   for (const step of [create, check, lists, tuples, roles, renameAndDelete]) await step(page, server)
 })
@@ -154,7 +160,7 @@ export const turnedOff = () => scenario(['--openfga=false'], async ({ page, brow
 })
 
 export const confirmedDelete = () => scenario([], async ({ page, server, browser }) => {
-  browser.expect(/409 .*delete-tuples/)
+  browser.expect(/409 .*delete-matching/)
   const { id } = await server.api('/stores', { name: 'docs' })
   const users = { directly_related_user_types: [{ type: 'user' }] }
   const viewer = { difference: { base: { this: {} }, subtract: { computedUserset: { relation: 'banned' } } } }
@@ -168,10 +174,10 @@ export const confirmedDelete = () => scenario([], async ({ page, server, browser
   await tab(page, 'Tuples')
   await submit(page, { User: 'user:eve', Relation: 'banned', Object: 'doc' })
   await button(page, 'Delete matching').click()
-  await shown(page, 'This deletes 1 tuple.')
+  await shown(page, '1 tuple would be deleted.')
   await write('banned', 'doc:late')
   await button(dialog, 'Delete').click()
-  await shown(page, 'This deletes 2 tuples.')
+  await shown(page, '2 tuples would be deleted.')
   await shown(page, '1 user gains doc#viewer')
   await button(dialog, 'Delete').click({ trial: true })
   await audit(page, 'store-delete')
@@ -188,21 +194,20 @@ export const confirmedDelete = () => scenario([], async ({ page, server, browser
   await shown(page, '2 rows')
 
   // The server cannot be made to fail halfway on cue, so a real delete gets the error of one.
-  await page.route('**/delete-tuples', async (route) => {
-    if (route.request().postDataJSON().dryRun) return route.continue()
-    await server.api('/pemba/v1/stores/delete-tuples', { storeId: id, object: 'doc:late' })
+  await page.route('**/delete-matching', async (route) => {
+    await server.api('/pemba/v1/stores/delete-tuples', { storeId: id, object: 'doc:late' }, { 'Pemba-Change-Id': route.request().headers()['pemba-change-id'] })
     const { plan } = await server.api('/pemba/v1/stores/delete-tuples', { storeId: id, object: 'doc:late', dryRun: true })
     const metadata = { last_written_at: plan.readAt.token, relationships_deleted_count: '1' }
     const details = [{ '@type': 'type.googleapis.com/google.rpc.ErrorInfo', metadata }]
     return route.fulfill({ status: 409, json: { code: 10, message: 'the store got a different model', details } })
   })
   await button(page, 'Delete matching').click()
-  await shown(page, 'This deletes 2 tuples.')
+  await shown(page, '2 tuples would be deleted.')
   await button(dialog, 'Delete').click()
-  await shown(page, 'This deletes 1 tuple.')
+  await shown(page, '1 tuple would be deleted.')
   await button(dialog, 'Cancel').click()
   await dialog.waitFor({ state: 'detached' })
-  await shown(page, 'Stopped after deleting 1.')
+  await shown(page, 'It has changed 1 relationship.')
   await audit(page, 'store-delete-stopped')
   await button(page, 'Undo').click()
   await shown(page, '1 relationship will be restored.')

@@ -16,7 +16,7 @@ export const workbench = () =>
   scenario([], async ({ page, server }) => {
     await server.api('/v1/schema/write', { schema })
     const writes = []
-    page.on('request', (r) => r.postData()?.includes('OPERATION_') && writes.push(r.postData()))
+    page.on('request', (r) => r.url().endsWith('/relationships/write') && writes.push(r.postData()))
     await go(page, '/workbench/relationships?filter=' + encodeURIComponent('doc:a#viewer@user:bo'), 'Relationships')
     await button(page, 'Add').click()
     const dialog = page.getByRole('dialog')
@@ -25,7 +25,6 @@ export const workbench = () =>
     await page.keyboard.type('12122098')
     await page.keyboard.press('Control+Enter')
     await refused(button(dialog, 'Add'), expiry)
-    await refused(button(dialog, 'Preview access'), expiry)
     await audit(page, 'unreadable-expiry')
     assert.deepEqual(writes, [])
     await page.keyboard.type('121220981130A')

@@ -12,14 +12,13 @@ import type {
   CompareAccessResponseJson,
   RelatedComparisonJson,
 } from './gen/pemba/v1/access_service_pb'
-import { gainHeaders } from './gain'
 import { InStore } from './inStore'
 
 const examplesPerPermission = 10
 const reuseMillis = 60_000
 
-/** Asked is a request with its header. Unless allowGain is set, a proposed delete keeps the bans of a person. */
-export type Asked = CompareAccessRequestJson & { allowGain?: boolean }
+/** Asked is a request with the headers of the write that it proposes. digest, if it is known, identifies that write. */
+export type Asked = CompareAccessRequestJson & { headers?: Record<string, string>; digest?: string }
 
 /** Compared is a comparison so far. It is complete only if its summary says so. Examples are keyed by TYPE#PERMISSION. */
 export type Compared = Tally & {
@@ -64,8 +63,7 @@ function withExamples(c: Compared, differences: AccessDifferenceJson[] = []): Co
 
 /** compare runs a comparison, and continues it after a limit for as long as it advances. */
 async function compare(request: Asked, signal: AbortSignal, onProgress?: (c: Compared) => void): Promise<Compared> {
-  const { allowGain, ...body } = request
-  const headers = gainHeaders(allowGain)
+  const { headers, ...body } = { ...request, digest: undefined }
   let now = unstarted(request)
   for (let cursor = ''; ;) {
     const earlier = now
@@ -137,10 +135,10 @@ export const once = { staleTime: 'static', gcTime: 0, retry: false } as const
  * useComparison runs a comparison while it is shown. Components with the same arguments share one run.
  * With the version of the live schema, a complete result also outlasts them briefly.
  */
-export function useComparison(asked: Asked, schemaVersion?: string) {
+export function useComparison(asked: Asked | undefined, schemaVersion?: string) {
   const request = { ...asked, storeId: use(InStore), usersets: true, foldExamples: true }
   const client = useQueryClient()
-  const queryKey = ['comparison', request, schemaVersion]
+  const queryKey = ['comparison', request.digest ? { ...request, write: undefined } : request, schemaVersion] // each render hashes it
   const q = useQuery({
     queryKey,
     queryFn: ({ signal }) =>
@@ -148,6 +146,7 @@ export function useComparison(asked: Asked, schemaVersion?: string) {
         if (!signal.aborted) client.setQueryData(queryKey, run)
       }),
     ...once,
+    enabled: !!asked,
     gcTime: schemaVersion ? reuseMillis : 0,
     structuralSharing: false,
   })

@@ -10,7 +10,7 @@ export type Status = { code?: number | string; message?: string; details?: Detai
 type Detail = { '@type'?: string; reason?: string; metadata?: Record<string, string>; retryDelay?: string; fieldViolations?: Violation[] }
 export type Violation = { field?: string; description?: string }
 
-const byHttpStatus: Record<number, Code> = { 401: 'UNAUTHENTICATED', 403: 'PERMISSION_DENIED', 404: 'NOT_FOUND' }
+const byHttpStatus: Record<number, Code> = { 400: 'INVALID_ARGUMENT', 401: 'UNAUTHENTICATED', 403: 'PERMISSION_DENIED', 404: 'NOT_FOUND' }
 
 /** ApiError is a call that was refused or got no answer. */
 export class ApiError extends Error {
@@ -40,6 +40,10 @@ export class ApiError extends Error {
 /** offline is the error of a call that did not reach the server. */
 export const offline = (): ApiError => new ApiError({ code: 14, message: 'The server cannot be reached.' }, '', 0)
 
+/** ownError is a refusal that the page has found before the server could. */
+export const ownError = (reason: string, message: string): ApiError =>
+  new ApiError({ code: 'aborted', message, details: [{ '@type': 'google.rpc.ErrorInfo', reason }] }, '', 409)
+
 export const isApiError = (e: unknown, code?: Code): e is ApiError => e instanceof ApiError && (code === undefined || e.code === code)
 
 /** isConflict tells whether somebody else changed meanwhile what the call relied on. */
@@ -56,3 +60,13 @@ const declining: readonly Code[] = ['INVALID_ARGUMENT', 'NOT_FOUND', 'ALREADY_EX
 
 /** isDeclined tells whether the server worked as intended and declined the request, for a reason that its message gives. */
 export const isDeclined = (e: unknown): boolean => isApiError(e) && (declining.includes(e.code) || e.reason === 'CONFLICT' || e.reason === 'LOCKED')
+
+/** isUncertain tells whether a write that has failed with an error may have been applied. A TypeError is a response that broke off. */
+export const isUncertain = (e: unknown): boolean => e instanceof TypeError || isApiError(e, 'UNAVAILABLE') || (isApiError(e) && e.httpStatus >= 500)
+
+/** writtenBefore is the number of relationships that a call has written before it failed. */
+export const writtenBefore = (e: unknown): number =>
+  isApiError(e) ? Number(e.metadata['relationships_deleted_count'] ?? e.metadata['relationships_imported_count'] ?? 0) : 0
+
+/** isIncomplete tells whether a change has done a part of its job. That is no refusal. */
+export const isIncomplete = (e: unknown): e is ApiError => isApiError(e) && (writtenBefore(e) > 0 || ['INCOMPLETE', 'NOT_COMPARED'].includes(e.reason))

@@ -1,15 +1,15 @@
-import { useMutation, useQueryClient } from '@tanstack/react-query'
-import { post } from './client'
+import { useQueryClient } from '@tanstack/react-query'
+import { post, type Options } from './client'
 import type { RelationshipJson } from './gen/authzed/api/v1/core_pb'
 import type { RelationshipUpdateJson, RelationshipUpdate_OperationJson } from './gen/authzed/api/v1/core_pb'
-import type { PreconditionJson, WriteRelationshipsResponseJson } from './gen/authzed/api/v1/permission_service_pb'
+import type { PreconditionJson } from './gen/authzed/api/v1/permission_service_pb'
 
 export type Operation = 'create' | 'touch' | 'delete'
 const operations: Record<Operation, RelationshipUpdate_OperationJson> = { create: 'OPERATION_CREATE', touch: 'OPERATION_TOUCH', delete: 'OPERATION_DELETE' }
 
 export const update = (operation: Operation, relationship: RelationshipJson): RelationshipUpdateJson => ({ operation: operations[operation], relationship })
 
-type Write = { updates: RelationshipUpdateJson[]; preconditions?: PreconditionJson[] }
+type Write = { updates: RelationshipUpdateJson[]; optionalPreconditions?: PreconditionJson[] }
 
 /** what a write makes old: everything that was asked of relationships. */
 export const answers = [['stores'], ['relationships'], ['explain'], ['ids'], ['history'], ['assertions']] as const
@@ -24,10 +24,7 @@ export function useForget(): () => Promise<void> {
 }
 
 /** write writes relationships, all or none. */
-export const write = (w: Write) => post<WriteRelationshipsResponseJson>('/v1/relationships/write', { updates: w.updates, optionalPreconditions: w.preconditions ?? [] })
-
-/** useWrite writes, and then brings the page up to date. */
-export function useWrite() {
-  const forget = useForget()
-  return useMutation({ mutationFn: write, onSuccess: forget })
+export async function write(w: Write, o: Options): Promise<{ count: number }> {
+  await post('/v1/relationships/write', w, o)
+  return { count: w.updates.length }
 }

@@ -1,13 +1,10 @@
 import { parseMoment } from '../lib/moment'
 import { post } from './client'
 import { consistency } from './freshness'
-import type { ZedTokenJson } from './gen/authzed/api/v1/core_pb'
 import type { ConsistencyJson } from './gen/authzed/api/v1/permission_service_pb'
 import type { ResolveRevisionRequestJson, ResolveRevisionResponseJson } from './gen/pemba/v1/revision_service_pb'
 
 export const resolve = (of: ResolveRevisionRequestJson, signal?: AbortSignal) => post<ResolveRevisionResponseJson>('/pemba/v1/revisions/resolve', of, { signal })
-
-export const revisionAt = async (token: ZedTokenJson | undefined): Promise<string> => (await resolve({ token })).revision ?? '0'
 
 /** at is the consistency of a read at a revision or time; without one, of a read now. */
 export async function at(moment: string | undefined, full: boolean, signal?: AbortSignal): Promise<ConsistencyJson> {

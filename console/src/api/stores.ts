@@ -1,14 +1,14 @@
 // The stores of OpenFGA's API. Its messages are not in our protos, so the fields that pages use
 // are declared here. Every read sees all acknowledged writes, as those of pemba.v1.StoreService do.
 import { useInfiniteQuery, useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
+import { exactly } from '../lib/filter'
 import { parseMoment } from '../lib/moment'
 import { texts } from '../lib/texts'
 import { get, patch, post, query, send, type Options } from './client'
-import type { ProposedWriteJson } from './gen/pemba/v1/access_service_pb'
+import type { RelationshipJson } from './gen/authzed/api/v1/core_pb'
+import type { RelationshipFilterJson } from './gen/authzed/api/v1/permission_service_pb'
 import type { ExplainResponseJson } from './gen/pemba/v1/explain_service_pb'
-import type { DeleteTuplesRequestJson, DeleteTuplesResponseJson, DescribeStoreResponseJson, TupleJson, WriteTuplesResponseJson } from './gen/pemba/v1/stores_pb'
-import { gainHeaders, useGainChoice } from './gain'
-import { partialDelete, usePlannedChange, type Outcome, type Planned, type PlannedDelete, type WithPlan } from './plans'
+import type { DescribeStoreResponseJson, TupleJson, WriteTuplesResponseJson } from './gen/pemba/v1/stores_pb'
 import { kept } from './portal/lists'
 import { resolve } from './revisions'
 
@@ -173,8 +173,8 @@ export const useSaveStore = (id: string | undefined) => useChange((name: string)
 
 export const useDeleteStore = (id: string) => useChange<void, Response>(() => send('DELETE', path(id), undefined, {}), id)
 
-export const useAddTuple = ({ storeId, modelId }: Scope) =>
-  useChange((tuple: Tuple) => post(path(storeId, 'write'), { writes: { tuple_keys: [tuple] }, authorization_model_id: modelId }))
+export const addTuple = ({ storeId, modelId }: Scope, tuple: Tuple, o: Options) =>
+  post(path(storeId, 'write'), { writes: { tuple_keys: [tuple] }, authorization_model_id: modelId }, o)
 
 /** checkNewest stands in for the conditional write that OpenFGA's API lacks. */
 async function checkNewest(storeId: string, seen: string) {
@@ -182,53 +182,31 @@ async function checkNewest(storeId: string, seen: string) {
 }
 
 /** writeTuples sends the model and all tuples at once, because only the server can split them safely. */
-export async function writeTuples(storeId: string, tuples: Tuple[], model: string | undefined, seen: string, signal: AbortSignal) {
+export async function writeTuples(storeId: string, tuples: Tuple[], model: string | undefined, seen: string, o: Options) {
   if (model) await checkNewest(storeId, seen)
-  return post<WriteTuplesResponseJson>('/pemba/v1/stores/write-tuples', { storeId, model, tuples: tuples.map(flat), skipInvalid: true }, { signal })
+  return post<WriteTuplesResponseJson>('/pemba/v1/stores/write-tuples', { storeId, model, tuples: tuples.map(flat), skipInvalid: true }, o)
 }
 
 /** writeModel returns the new model's id. */
-export async function writeModel(storeId: string, json: string, seen: string): Promise<string> {
+export async function writeModel(storeId: string, json: string, seen: string, o: Options): Promise<string> {
   await checkNewest(storeId, seen)
-  return (await post<{ authorization_model_id: string }>(path(storeId, 'authorization-models'), json)).authorization_model_id
+  return (await post<{ authorization_model_id: string }>(path(storeId, 'authorization-models'), json, o)).authorization_model_id
 }
 
-const deleteTuples = <T = DeleteTuplesResponseJson>(request: DeleteTuplesRequestJson, allowGain?: boolean, signal?: AbortSignal) =>
-  post<T>('/pemba/v1/stores/delete-tuples', request, { signal, headers: gainHeaders(allowGain) })
-
-/** proposedDelete converts a filter that DeleteTuples has accepted. */
-function proposedDelete({ user, relation, object }: Key): ProposedWriteJson {
-  const [resourceType, ...resourceId] = object.split(':')
-  const [subject = '', subjectRelation = ''] = user.split('#')
-  const [subjectType, ...subjectId] = subject.split(':')
-  const optionalSubjectId = subjectId.join(':')
-  const optionalRelation = optionalSubjectId ? { relation: subjectRelation } : undefined
-  const optionalSubjectFilter = user ? { subjectType, optionalSubjectId, optionalRelation } : undefined
-  return { deletes: [{ resourceType, optionalResourceId: resourceId.join(':'), optionalRelation: relation, optionalSubjectFilter }] }
+/** relationshipOf is a tuple in the form in which plans take it. */
+export function relationshipOf({ user, relation, object, condition }: Tuple): RelationshipJson {
+  const reference = (text: string) => ({ objectType: text.split(':')[0], objectId: text.split(/:(.*)/)[1] })
+  const [subject = '', optionalRelation] = user.split('#')
+  const optionalCaveat = condition ? { caveatName: condition.name, context: condition.context } : undefined
+  return { resource: reference(object), relation, subject: { object: reference(subject), optionalRelation }, optionalCaveat }
 }
 
-/** useDeleteTuples plans a delete, and writes only that plan. onOutcome also learns of one that has ended halfway. */
-export function useDeleteTuples(storeId: string, filter: Key, onOutcome: (o: Outcome) => void): PlannedDelete {
-  const gain = useGainChoice([storeId, filter])
-  const remove = useChange((shown: Planned) => deleteTuples({ storeId, ...filter, expectedDigest: shown.plan.digest }, shown.allowGain))
-  const change = usePlannedChange({
-    key: ['delete tuples', storeId, filter, gain.allowed],
-    plan: async (signal): Promise<Planned> => ({
-      write: proposedDelete(filter),
-      allowGain: gain.allowed,
-      plan: (await deleteTuples<WithPlan<DeleteTuplesResponseJson>>({ storeId, ...filter, dryRun: true }, gain.allowed, signal)).plan,
-    }),
-    write: async (planned) => {
-      try {
-        const { deleted = '0', firstRevision = '0' } = await remove.mutateAsync(planned)
-        const revision = firstRevision === '0' ? undefined : () => Promise.resolve(firstRevision)
-        onOutcome({ text: texts.stores.deleted(texts.stores.size(deleted)), planned, revision })
-      } catch (e) {
-        const partial = partialDelete(e, planned)
-        if (partial) onOutcome(partial)
-        throw e
-      }
-    },
-  })
-  return { ...change, gain }
+/** relationshipFilterOf selects what a key selects as a filter. */
+export function relationshipFilterOf(key: Key): RelationshipFilterJson {
+  const { resource, relation, subject } = relationshipOf(key)
+  return {
+    // The server refuses an empty part, which may be a mistake, but not a missing one.
+    resourceType: resource?.objectType || undefined, optionalResourceId: resource?.objectId || undefined, optionalRelation: relation || undefined,
+    optionalSubjectFilter: key.user ? exactly({ subject }).optionalSubjectFilter : undefined,
+  }
 }

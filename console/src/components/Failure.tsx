@@ -1,27 +1,32 @@
 import { Alert, Button, Code, Group, Text } from '@mantine/core'
-import { isApiError, isDeclined } from '../api/errors'
+import { isApiError, isDeclined, isIncomplete, writtenBefore } from '../api/errors'
+import { messageOf } from '../api/messages'
 import { list } from '../lib/format'
 import { sentence } from '../lib/sentence'
 import { texts } from '../lib/texts'
 import { Coded } from './Coded'
 import { Empty, NotAllowed } from './Empty'
+import { useDecoder } from './useDecoder'
 
-/** Failure shows an error inline, with a way to try again. Only a malfunction needs the request ID. what is any label, so it stays out of the title. */
+/** Failure shows an error inline, with a way to try again. Details have the server's own words, and what, which names the action. */
 export function Failure({ error, what, retry }: { error: unknown; what: string; retry?: () => unknown }) {
   const t = texts.common
-  const e = isApiError(error) ? error : undefined
+  const decode = useDecoder()
   const raw = error instanceof Error ? error.message : String(error)
-  const text = sentence(raw)
+  const text = messageOf(error)
   const declined = isDeclined(error)
+  const requestId = !declined && isApiError(error) && error.requestId // only a malfunction needs it
+  const [color, title] = isIncomplete(error) ? ['yellow', t.errors.incomplete] : ['red', declined ? t.declined : t.failed]
   return (
-    <Alert color="red" role="alert" title={declined ? t.declined : t.failed} variant="light">
-      <Text size="sm" style={{ whiteSpace: 'pre-wrap', overflowWrap: 'anywhere' }}><Coded>{text}</Coded></Text>
-      {raw.startsWith('rpc error') && <details><summary>{t.details}</summary><Code block>{raw}</Code></details>}
-      <Group mt="xs" gap="md">
-        {retry && <Button size="xs" variant="default" onClick={() => void retry()}>{t.tryAgain}</Button>}
-        <Text size="xs">{t.failedIn(what)}</Text>
-        {!declined && e?.requestId && <Text size="xs">{t.requestId('')}<Code>{e.requestId}</Code></Text>}
-      </Group>
+    <Alert color={color} role="alert" title={title} variant="light" className="app-no-shrink">
+      <Text size="sm" style={{ whiteSpace: 'pre-wrap', overflowWrap: 'anywhere' }}>{t.errors.written(writtenBefore(error))}<Coded>{decode(text)}</Coded></Text>
+      {text !== sentence(raw) && <details><summary>{t.details}</summary><Code block style={{ whiteSpace: 'pre-wrap' }}>{what}: {raw}</Code></details>}
+      {(retry || requestId) && (
+        <Group mt="xs" gap="md">
+          {retry && <Button size="xs" variant="default" onClick={() => void retry()}>{t.tryAgain}</Button>}
+          {requestId && <Text size="xs">{t.requestId('')}<Code>{requestId}</Code></Text>}
+        </Group>
+      )}
     </Alert>
   )
 }

@@ -1,5 +1,5 @@
 // Encoded ids (=_…), as in internal/protocol/objectid. The console shows and accepts their text,
-// but its state, URLs, exports and commands hold the ids.
+// but its state, URLs, commands and files of relationships hold the ids.
 
 const validId = /^[\w/|=+-]+$/
 
@@ -28,11 +28,11 @@ export function decodeId(id: string): string {
   }
 }
 
-/** encodeObject encodes the id in TYPE:ID or TYPE:ID#RELATION. */
+/** encodeObject is how every field reads TYPE:ID or TYPE:ID#RELATION: without the spaces around it, and with the id encoded. */
 export function encodeObject(text: string): string {
   const [, type, id = '', relation = ''] = /^([\w/]+):([^#]+)(#.*)?$/.exec(text.trim()) ?? []
   const encoded = encodeId(id)
-  return encoded === id ? text : `${type}:${encoded}${relation}`
+  return encoded === id ? text.trim() : `${type}:${encoded}${relation}`
 }
 
 /** decodeObjects decodes the ids of all objects in a text. */

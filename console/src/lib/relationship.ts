@@ -1,6 +1,7 @@
 // Relationships as text, in the grammar of the command line:
 //   type:id#relation@type:id[#relation][caveat:{json}][expiration:TIME]
 import type { ObjectReferenceJson, RelationshipJson, SubjectReferenceJson } from '../api/gen/authzed/api/v1/core_pb'
+import { encodeId, encodeObject } from './ids'
 
 type Context = NonNullable<NonNullable<RelationshipJson['optionalCaveat']>['context']>
 
@@ -23,7 +24,8 @@ export function parseObject(text: string): ObjectReferenceJson {
   const objectType = text.slice(0, colon)
   const id = text.slice(colon + 1)
   if (!typeName.test(objectType)) fault(`“${objectType}” is not a valid type name: use lower-case letters, digits and _`)
-  if (!objectId.test(id)) fault(id === '' ? 'the id is missing after the “:”' : `“${id}” is not a valid id: use letters, digits and / _ | - = +, or encode it with “pemba id encode”`)
+  if (id === '') fault('the id is missing after the “:”')
+  if (!objectId.test(id)) fault(`“${id}” is not a valid id: ${encodeId(id) === id ? 'use letters, digits and / _ | - = +' : `write it as ${encodeId(id)}`}`)
   return { objectType, objectId: id }
 }
 
@@ -53,11 +55,11 @@ export function parseWhere(text: string): { relation: string; subject: SubjectRe
   if (at < 0) fault('expected a relation and an object, such as parent@folder:plans')
   const relation = text.slice(0, at).trim()
   if (!relationName.test(relation)) fault(`“${relation}” is not a valid relation name`)
-  return { relation, subject: parseSubject(text.slice(at + 1).trim()) }
+  return { relation, subject: parseSubject(encodeObject(text.slice(at + 1))) }
 }
 
-/** parseRelationship reads the whole of one; it throws a TextFault. */
-export function parseRelationship(text: string): RelationshipJson {
+/** parseRelationship reads the whole of one, and its objects through read; it throws a TextFault. */
+export function parseRelationship(text: string, read = (object: string) => object): RelationshipJson {
   const hash = text.indexOf('#')
   if (hash < 0) fault('the “#” before the relation is missing; the form is type:id#relation@type:id')
   const at = text.indexOf('@', hash)
@@ -67,16 +69,16 @@ export function parseRelationship(text: string): RelationshipJson {
   const bracket = text.indexOf('[', at)
   const subject = bracket < 0 ? text.slice(at + 1) : text.slice(at + 1, bracket)
   return {
-    resource: parseObject(text.slice(0, hash)), relation, subject: parseSubject(subject),
+    resource: parseObject(read(text.slice(0, hash))), relation, subject: parseSubject(read(subject)),
     ...(bracket < 0 ? {} : parseTrait(text.slice(bracket))),
   }
 }
 
-/** parseRelationshipLines reads a relationship from each line that is not empty; it throws a TextFault. */
+/** parseRelationshipLines reads a relationship from each typed line that is not empty; it throws a TextFault. */
 export const parseRelationshipLines = (text: string): RelationshipJson[] =>
   text.split('\n').flatMap((line, i) => {
     try {
-      return line.trim() === '' ? [] : parseRelationship(line.trim())
+      return line.trim() === '' ? [] : parseRelationship(line.trim(), encodeObject)
     } catch (e) {
       return fault(`line ${i + 1}: ${e instanceof Error ? e.message : String(e)}`)
     }

@@ -25,6 +25,13 @@ function read(source: string): string[] {
   return find(source.replace(naming, (all, _, value: string) => (find(value).some((p) => !every.includes(p)) ? '' : all)))
 }
 
+test('only the texts for those who start the server name a flag or a header', () => {
+  const files = import.meta.glob<string>('./texts/*.ts', { query: '?raw', import: 'default', eager: true })
+  const lines = Object.entries(files).flatMap(([file, source]) => (file.endsWith('operations.ts') ? [] : source.split('\n')))
+  const named = lines.flatMap((line) => line.match(/--[a-z][\w-]*|Pemba-[\w-]+/g) ?? [])
+  expect(named.filter((option) => !['--smtp-addr', '--openfga'].includes(option))).toEqual([])
+})
+
 test('every text is read somewhere', () => {
   const paths = [...new Set(Object.values(sources).flatMap(read))]
   const unread = every.filter((leaf) => !paths.some((p) => p === leaf || leaf.startsWith(p + '.') || p.startsWith(leaf + '.')))

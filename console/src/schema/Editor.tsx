@@ -1,7 +1,7 @@
 import { useEffect, useEffectEvent, useImperativeHandle, useRef, type Ref } from 'react'
 import { useComputedColorScheme } from '@mantine/core'
 import { autocompletion, closeBrackets, completionKeymap } from '@codemirror/autocomplete'
-import { defaultKeymap, history, historyKeymap, indentWithTab } from '@codemirror/commands'
+import { defaultKeymap, history, historyField, historyKeymap, indentWithTab } from '@codemirror/commands'
 import { bracketMatching, foldGutter, foldKeymap, indentOnInput } from '@codemirror/language'
 import { lintGutter, nextDiagnostic, previousDiagnostic, setDiagnostics, type Diagnostic } from '@codemirror/lint'
 import { highlightSelectionMatches, search, searchKeymap } from '@codemirror/search'
@@ -24,6 +24,8 @@ type Props = {
   /** extensions are the language and whatever else; they count when the editor is made. */
   extensions?: Extension[]
   diagnostics?: Diagnostic[]
+  /** memory keeps the undo history, by label, for the next editor of the same text. */
+  memory?: Map<string, EditorState>
   onChange?: (text: string) => void
   /** onCursor is told where the cursor is. */
   onCursor?: (at: number) => void
@@ -41,7 +43,7 @@ function toggleIndent(view: EditorView, indent: Compartment): boolean {
 }
 
 /** Editor is a text editor that Tab leaves; Ctrl+M lets Tab indent. */
-export function Editor({ ref, label, value, readOnly = false, extensions = [], diagnostics, onChange, onCursor, onDefinition, onBack }: Props) {
+export function Editor({ ref, label, value, readOnly = false, extensions = [], diagnostics, memory, onChange, onCursor, onDefinition, onBack }: Props) {
   const dark = useComputedColorScheme('light') === 'dark'
   const host = useRef<HTMLDivElement>(null)
   const view = useRef<EditorView>(null)
@@ -51,17 +53,19 @@ export function Editor({ ref, label, value, readOnly = false, extensions = [], d
   const moved = useEffectEvent((at: number) => onCursor?.(at))
   const definition = useEffectEvent((at: number) => { onDefinition?.(at); return onDefinition !== undefined })
   const back = useEffectEvent(() => { onBack?.(); return onBack !== undefined })
-  const first = useEffectEvent(() => ({ value, dark, label, readOnly, extensions }))
+  const first = useEffectEvent(() => ({ value, dark, label, readOnly, extensions, memory }))
 
   useEffect(() => {
     if (!host.current) return
     const f = first()
+    const earlier = f.memory?.get(f.label)
     const v = new EditorView({
       parent: host.current,
       state: EditorState.create({
         doc: f.value,
         extensions: [
           EditorView.cspNonce.of(nonce()),
+          earlier?.doc.toString() === f.value ? historyField.init(() => earlier.field(historyField)) : [],
           lineNumbers(), foldGutter(), history(), drawSelection(), bracketMatching(), closeBrackets(), indentOnInput(), highlightActiveLine(), highlightSelectionMatches(), search({ top: true }), lintGutter(), steadyScroll,
           // Enter begins a line, unless one has chosen from the list.
           autocompletion({ selectOnOpen: false }), f.extensions, indent.current.of([]), theme.current.of(editorTheme(f.dark)),
@@ -81,7 +85,10 @@ export function Editor({ ref, label, value, readOnly = false, extensions = [], d
       }),
     })
     view.current = v
-    return () => v.destroy()
+    return () => {
+      f.memory?.set(f.label, v.state)
+      v.destroy()
+    }
   }, [])
   useEffect(() => {
     view.current?.dispatch({ effects: theme.current.reconfigure(editorTheme(dark)) })

@@ -34,6 +34,7 @@ export const always: RequestHandler[] = [
   answer('/pemba/v1/cluster/status', { node: 'n1', members: [{ id: 'n1', name: 'n1' }] }),
   answer('/v1/schema/reflectschema', schema),
   answer('/pemba/v1/revisions/resolve', { token: { token: 't' }, revision: '42' }),
+  answer('/pemba/v1/changes/find', { runs: [{ firstRevision: '7' }] }),
   answer('/pemba/v1/access/plan-write', { plan: { digest: 'd' } }),
   lines('/pemba/v1/access/compare', [{ summary: { complete: true, beforeRevision: '42' } }]),
   lines('/v1/relationships/read', []), // suggestions of ids

@@ -47,7 +47,7 @@ async function deleteAll(n: number) {
 
 test('a changed plan needs another confirmation, and Undo then selects the whole change', async () => {
   inTurn(planWrite, deleting(2), deleting(501))
-  const deletes = inTurn(deleteMatching, aborted('PLAN_CHANGED'), { deleted: '501', revision: '7', writtenAt: { token: 'later' } })
+  const deletes = inTurn(deleteMatching, aborted('PLAN_CHANGED'), { deleted: '501' })
   const undos = inTurn(planUndo, { summary: { restored: '501', revisions: '2' }, plan: { digest: 'u' } })
   await deleteAll(2)
   await userEvent.dblClick(screen.getByRole('button', { name: 'Delete' }))
@@ -79,11 +79,28 @@ test('a delete that fails halfway is reported, and its rest is planned', async (
   inTurn(deleteMatching, aborted('PLAN_CHANGED', { last_written_at: 't', relationships_deleted_count: '10' }))
   await deleteAll(30)
   await press('Delete')
-  expect(await within(screen.getByRole('dialog')).findByText(/^aborted/i)).toBeVisible()
+  expect(await within(screen.getByRole('dialog')).findByText(/^It has changed 10 relationships. aborted/i)).toBeVisible()
   expect(screen.getByText('20 relationships would be deleted.')).toBeVisible()
-  expect(screen.queryByText(/Nothing was written/)).toBeNull()
-  expect(screen.getByText('Stopped after deleting 10.')).toBeVisible()
+  expect(screen.queryByText(/wrote nothing/)).toBeNull()
+  expect(screen.getByText('10 relationships deleted.')).toBeVisible()
   expect(screen.getByRole('button', { name: 'Undo' })).toBeVisible()
+})
+
+test('a delete without a safe order can suspend checks', async () => {
+  inTurn(planWrite, deleting(30))
+  server.use(
+    http.post('*' + deleteMatching, ({ request }) =>
+      request.headers.has('Pemba-Suspend')
+        ? HttpResponse.json({ deleted: '30' })
+        : HttpResponse.json({ ...aborted('NO_SAFE_ORDER'), code: 9 }, { status: 400 }),
+    ),
+  )
+  await deleteAll(30)
+  await press('Delete')
+  await userEvent.click(await screen.findByRole('checkbox', { name: 'Suspend checks meanwhile' }))
+  await screen.findByText('30 relationships would be deleted.')
+  await press('Delete')
+  expect(await screen.findByText('30 relationships deleted.')).toBeVisible()
 })
 
 test('a delete by filter can be stopped', async () => {
@@ -110,7 +127,7 @@ test.each([
 
 test('the Undo of an import selects its own revision', async () => {
   inTurn(planWrite, { plan: { added: '1', digest: 'd', linked: true, examples: [{ operation: 'OPERATION_CREATE', relationship }] } })
-  inTurn('/pemba/v1/transactions/import-updates', { written: '1', writtenAt: { token: 'later' }, revision: '9' })
+  inTurn('/pemba/v1/transactions/import-updates', { written: '1' })
   const undos = inTurn(planUndo, { summary: { deleted: '1' }, plan: { digest: 'u' } })
   visitRows()
   await press('Import')
@@ -120,7 +137,7 @@ test('the Undo of an import selects its own revision', async () => {
   await press('Import 1')
   await press('Undo')
   await screen.findByText('1 relationship will be deleted.')
-  expect(undos).toEqual([{ selection: { revisions: [{ first: '9' }], whole: true } }])
+  expect(undos).toEqual([{ selection: { revisions: [{ first: '7' }], whole: true } }])
 })
 
 test('the button and the result of an import count a repeated line alike', async () => {

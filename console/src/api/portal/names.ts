@@ -51,10 +51,21 @@ export function useNames(objects: readonly string[]): ReadonlyMap<string, Named>
   })
 }
 
+const atOnce = 100 * together // a browser refuses to queue thousands of requests
+
+/** allNames asks for the names of any number of objects. */
+export async function allNames(me: Me, objects: readonly string[]): Promise<ReadonlyMap<string, Named | null>> {
+  const wanted = nameable(me, objects)
+  const names = new Map<string, Named | null>()
+  for (let i = 0; i < wanted.length; i += atOnce) await Promise.all(wanted.slice(i, i + atOnce).map(async (o) => names.set(o, await nameOf(o))))
+  return names
+}
+
 /** useAllNames is useNames for thousands of objects: it answers once, when all names are there. */
 export function useAllNames(objects: readonly string[], enabled: boolean): ReadonlyMap<string, Named | null> | undefined {
-  const wanted = nameable(useMe(), enabled ? objects : [])
-  return useQuery({ queryKey: ['names', wanted], queryFn: async () => new Map(await Promise.all(wanted.map(async (o) => [o, await nameOf(o)] as const))), enabled: wanted.length > 0, staleTime: 60_000 }).data
+  const me = useMe()
+  const wanted = nameable(me, enabled ? objects : [])
+  return useQuery({ queryKey: ['names', wanted], queryFn: () => allNames(me, wanted), enabled: wanted.length > 0, staleTime: 60_000 }).data
 }
 
 /** findObjects finds objects by their names; without a portal there are none. */

@@ -33,12 +33,12 @@ export function Examples({ all, onOpen }: { all: AccessDifferenceJson[]; onOpen:
   const [limit, setLimit] = useState(few)
   const shown = ordered(all).slice(0, limit)
   const hidden = all.length - shown.length
-  const names = useNames(shown.flatMap((d) => (isWildcard(d) ? [d.resource] : [d.resource, d.subject]).map(objectText)))
+  const names = useNames(shown.flatMap((d) => (isWildcard(d) ? [d.resource, ...(d.exceptions ?? []).slice(0, 5).map((objectId) => ({ ...d.subject, objectId }))] : [d.resource, d.subject]).map(objectText)))
   const decode = useDecoder()
   const short = (object: string) => abbreviate(object, decode).map((piece) => piece.short ?? piece.text).join('')
   const name = (object: string) => names.get(object)?.name ?? short(object)
   const line = (d: AccessDifferenceJson) =>
-    t.line(isWildcard(d) ? t.every(d.subject?.objectType ?? '', (d.exceptions ?? []).map((id) => short(`${d.subject?.objectType}:${id}`))) : name(objectText(d.subject)) + (d.subjectRelation ? `#${d.subjectRelation}` : ''), t.verbs[d.kind ?? 'KIND_UNSPECIFIED'], d.permission ?? '', name(objectText(d.resource)))
+    t.line(isWildcard(d) ? t.every(d.subject?.objectType ?? '', (d.exceptions ?? []).map((id) => name(`${d.subject?.objectType}:${id}`))) : name(objectText(d.subject)) + (d.subjectRelation ? `#${d.subjectRelation}` : ''), t.verbs[d.kind ?? 'KIND_UNSPECIFIED'], d.permission ?? '', name(objectText(d.resource)))
   return (
     <div>
       <ul className="app-rail-list" aria-label={t.examples}>

@@ -1,6 +1,7 @@
 import { Alert, Text } from '@mantine/core'
-import { useComparison } from '../../api/comparison'
-import { comparisonOf, type Planned } from '../../api/plans'
+import { isWildcard, useComparison } from '../../api/comparison'
+import { mayLift, type Planned } from '../../api/plans'
+import { objectText } from '../../lib/relationship'
 import { sentence } from '../../lib/sentence'
 import { totalsOf } from '../../lib/tally'
 import { texts } from '../../lib/texts'
@@ -9,19 +10,27 @@ import { Subjects } from './Differences'
 const t = texts.plan.gains
 const few = 3 // subject types
 
-type Props = { of: Planned; stage: 'planned' | 'written' | 'interrupted' }
+/** Gainer is a subject who gains access to a resource. */
+export type Gainer = { subject: string; resource: string }
 
-/** Gains warns if the deletes of a plan give somebody access. It shares its run with a Comparison of the same plan. */
-export function Gains(props: Props) {
-  return props.of.plan.deletesMayGrant ? <Compared {...props} /> : null
-}
-
-function Compared({ of, stage }: Props) {
-  const { run, running, complete } = useComparison(comparisonOf(of))
+/** useGains shares its run with a Comparison of the same plan. gains is undefined while it is unknown whether there are any. */
+export function useGains(planned: Planned | undefined) {
+  const { run, running, complete } = useComparison(planned?.compared)
   const compared = run ? [run.main, ...run.related] : [] // a store has one comparison for each model
   const gainsOfEach = compared.map((c) => totalsOf(c).primary.filter((total) => total.kind !== 'KIND_LOST'))
-  const gains = gainsOfEach.find((found) => found.length > 0) ?? []
-  if (gains.length === 0 && complete) return null
+  const examples = compared.flatMap((c) => Object.values(c.examples).flat())
+  const d = examples.find((e) => e.kind === 'KIND_GAINED' && !e.subjectRelation && !isWildcard(e))
+  const gainer = d && { subject: objectText(d.subject), resource: objectText(d.resource) }
+  return { gains: gainsOfEach.find((found) => found.length > 0) ?? (complete ? [] : undefined), gainer, running, complete }
+}
+
+type Props = { of: Planned; stage: 'planned' | 'written' | 'interrupted' }
+
+/** Gains warns if a plan gives somebody access by lifting a ban. */
+export function Gains({ of, stage }: Props) {
+  const lifts = !!of.compared && mayLift(of.plan)
+  const { gains = [], running, complete } = useGains(lifts ? of : undefined)
+  if (!lifts || (gains.length === 0 && complete)) return null
   if (gains.length === 0 && running) {
     return (
       <Text size="sm" role="status" className="app-no-shrink">

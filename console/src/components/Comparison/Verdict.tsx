@@ -1,5 +1,6 @@
 import { Button, Text } from '@mantine/core'
 import type { Compared, Run } from '../../api/comparison'
+import { withoutOptions } from '../../api/messages'
 import { instant } from '../../lib/format'
 import { texts } from '../../lib/texts'
 import { Folded } from './Folded'
@@ -44,7 +45,7 @@ export function Verdict({ run: { main, related }, same, onAllRelations }: { run:
   const finished = related.filter((r) => r.summary?.complete).map((r) => nameOf(r.of) + (r.repeats ? ` (${t.repeats})` : ''))
   const unfinished = related
     .filter((r) => !r.summary?.complete)
-    .map((r) => `${nameOf(r.of)} (${r.failure || r.summary?.limit || t.stopped})`)
+    .map((r) => `${nameOf(r.of)} (${withoutOptions(r.failure || r.summary?.limit || t.stopped)})`)
   const unlisted = all.reduce((n, c) => n + (c.summary?.coverage?.moreRelated ?? 0), 0)
   return (
     <div role="group" aria-label={t.label} className="app-wrap">

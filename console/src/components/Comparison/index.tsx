@@ -2,10 +2,11 @@ import { useState } from 'react'
 import { Alert, Button, Group, Loader, Progress, Stack, Text } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { differs, once, useComparison, type Run } from '../../api/comparison'
+import { isDeclined } from '../../api/errors'
 import type { CompareAccessRequestJson } from '../../api/gen/pemba/v1/access_service_pb'
+import { withoutOptions } from '../../api/messages'
 import { PortalNames } from '../../api/portal/names'
 import { at } from '../../api/revisions'
-import { sentence } from '../../lib/sentence'
 import { texts } from '../../lib/texts'
 import { Failure } from '../Failure'
 import { Loading } from '../Loading'
@@ -28,7 +29,7 @@ export function Comparison({ request, schemaVersion }: { request: CompareAccessR
         <Button size="compact-sm" variant="default" className="app-no-shrink" onClick={running ? stop : () => again()}>{running ? texts.common.stop : t.again}</Button>
       </Group>
       {running && <Running run={run} />}
-      {!running && !complete && <Alert color="yellow" variant="light" title={t.incomplete}>{summary?.limit && sentence(summary.limit)} {t.incompleteHint}</Alert>}
+      {!running && !complete && !isDeclined(error) && <Alert color="yellow" variant="light" title={t.incomplete}>{summary?.limit && withoutOptions(summary.limit)} {t.incompleteHint}</Alert>}
       {!running && error && <Failure error={error} what={t.what} />}
       {found && <Differences result={run.main} />}
       <PortalNames value={false}><RelatedList all={related} /></PortalNames>

@@ -4,6 +4,7 @@ import { faultOf, faultsOfLookup } from '../../lib/faults'
 import { parseObject, parseSubject } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
+import { ContextFields } from '../ContextFields'
 import { Form } from '../Form'
 import { MomentInput } from '../MomentInput'
 import { ObjectInput } from '../ObjectInput'
@@ -27,13 +28,18 @@ function filtersOf(o: Outline | undefined, type: string): string[] {
   return [...new Set(starts)]
 }
 
-export function LookupForm({ kind, initial, busy, onAsk }: { kind: 'who' | 'what'; initial: Asked; busy: boolean; onAsk: (a: Asked) => void }) {
+/** focus takes over from the button that has revealed a field. */
+const focus = (field: HTMLElement | null) => field?.focus()
+
+/** LookupForm offers fields for the values of caveats once a result is conditional. */
+export function LookupForm({ kind, initial, busy, conditional, onAsk }: { kind: 'who' | 'what'; initial: Asked; busy: boolean; conditional: boolean; onAsk: (a: Asked) => void }) {
   const outline = useOutline().data
   const words = t[kind]
   const [a, setA] = useFollowing(JSON.stringify(initial), { resource: initial.resource ?? '', permission: initial.permission ?? '', at: initial.at ?? '', vs: initial.vs ?? '', vsAt: initial.vsAt ?? '', where: initial.where ?? '', context: initial.context ?? '', subject: initial.subject ?? (kind === 'who' ? 'user' : '') })
   const [faults, setFaults] = useFollowing<Faults>(JSON.stringify(initial), faultsOfLookup(kind, initial))
   const given = !!(initial.vs || initial.vsAt || initial.at)
   const [more, setMore] = useFollowing(String(given), given)
+  const [values, setValues] = useFollowing(String(!!initial.context), !!initial.context)
   const set = (change: Partial<typeof a>) => setA((old) => ({ ...old, ...change }))
   const type = a.resource.split(':')[0] ?? ''
   const submit = () => {
@@ -61,9 +67,10 @@ export function LookupForm({ kind, initial, busy, onAsk }: { kind: 'who' | 'what
         <Grid.Col span={{ base: 12, sm: 3 }}>{choice('permission', c.permission, membersOf(outline, type))}</Grid.Col>
         <Grid.Col span={{ base: 12, sm: 3 }}>{kind === 'who' ? choice('subject', words.type, kindsOf(outline), words.typeHint) : choice('resource', words.type, outline?.definitions.map((d) => d.name) ?? [], words.typeHint)}</Grid.Col>
         <Grid.Col span={{ base: 12, sm: 2 }} className="app-beside-label"><Button type="submit" fullWidth loading={busy}>{t.run}</Button></Grid.Col>
-        {initial.context && (
+        {values && (
           <Grid.Col span={{ base: 12, sm: 7 }}>
-            <TextInput label={c.context} value={a.context} onChange={(e) => set({ context: e.currentTarget.value })} spellCheck={false} classNames={{ input: 'app-mono' }} {...error('context')} />
+            <ContextFields caveats={outline?.caveats ?? []} value={a.context} onChange={(context) => set({ context })} />
+            <TextInput ref={initial.context ? undefined : focus} label={c.context} value={a.context} onChange={(e) => set({ context: e.currentTarget.value })} spellCheck={false} classNames={{ input: 'app-mono' }} {...error('context')} />
           </Grid.Col>
         )}
         {kind === 'what' && (
@@ -74,6 +81,7 @@ export function LookupForm({ kind, initial, busy, onAsk }: { kind: 'who' | 'what
         )}
       </Grid>
       <Button variant="subtle" size="compact-sm" mt="xs" aria-expanded={more} onClick={() => { if (more) set({ vs: '', vsAt: '', at: '' }); setMore(!more) }}>{more ? t.compareLess : t.compare}</Button>
+      {conditional && !values && <Button variant="subtle" size="compact-sm" mt="xs" onClick={() => setValues(true)}>{t.enterValues}</Button>}
       {more && (
         <Grid mt={4} align="flex-start">
           <Grid.Col span={{ base: 12, sm: 4 }}>{revision('at', c.at, c.atHint)}</Grid.Col>

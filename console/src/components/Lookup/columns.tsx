@@ -1,15 +1,13 @@
-import { Badge, Text } from '@mantine/core'
+import { Badge } from '@mantine/core'
 import { isWildcard, type Compared, type Found } from '../../lib/compare'
-import { csv } from '../../lib/download'
 import type { How } from '../../lib/how'
 import { list } from '../../lib/format'
 import { texts } from '../../lib/texts'
 import type { Column } from '../DataTable'
+import { Everyone } from '../Everyone'
 import { Named } from '../Named'
-import { useDecoder } from '../useDecoder'
 
 const t = texts.lookup
-const shownExceptions = 10
 
 /** Row has second and compared only in a comparison. */
 export type Row = { id: string; first: Found | undefined; second?: Found | undefined; compared?: Compared; how?: How | undefined }
@@ -35,16 +33,13 @@ export function columns(header: string, show: { how: boolean; compared: boolean 
 }
 
 function Answer({ of: found }: { of: Found | undefined }) {
-  const decode = useDecoder()
   if (!found) return <>{t.denied}</>
   const condition = found.conditional && <Badge variant="light" color="violet">{t.conditional(list(found.conditional))}</Badge>
   if (!isWildcard(found.id)) return condition ?? <>{t.granted}</>
-  const shown = found.excluded.slice(0, shownExceptions).map((e) => decode(e.id))
-  const { everyone, except } = texts.accessReview
   return (
     <div style={{ overflowWrap: 'anywhere' }}>
       {condition}
-      <Text size="sm" fw={600}>{shown.length > 0 ? except(shown, found.excluded.length - shown.length) : everyone}</Text>
+      <Everyone except={found.excluded.map((e) => e.id)} />
     </div>
   )
 }
@@ -55,11 +50,11 @@ function cells(found: Found | undefined): string[] {
   return [found.conditional ? t.conditional(found.conditional.join(' ')) : t.granted, found.excluded.map((e) => e.id).join(' ')]
 }
 
-export function toCSV(header: string, rows: Row[], compared: boolean): string {
+export function toCells(header: string, rows: Row[], compared: boolean, nameOf: (object: string) => string): string[][] {
   const c = t.columns
-  if (!compared) return csv([[header, c.answer, c.exceptions], ...rows.map((r) => [r.id, ...cells(r.first)])])
-  return csv([
-    [header, c.first, c.firstExceptions, c.second, c.secondExceptions, c.in],
-    ...rows.map((r) => [r.id, ...cells(r.first), ...cells(r.second), r.compared ? t.in[r.compared] : '']),
-  ])
+  if (!compared) return [[header, c.answer, c.exceptions, c.name], ...rows.map((r) => [r.id, ...cells(r.first), nameOf(r.id)])]
+  return [
+    [header, c.first, c.firstExceptions, c.second, c.secondExceptions, c.in, c.name],
+    ...rows.map((r) => [r.id, ...cells(r.first), ...cells(r.second), r.compared ? t.in[r.compared] : '', nameOf(r.id)]),
+  ]
 }

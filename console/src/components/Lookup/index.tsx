@@ -3,17 +3,17 @@ import { Button, Group, SegmentedControl, Stack, Text } from '@mantine/core'
 import { useNavigate } from '@tanstack/react-router'
 import { useLookup, type Lookup } from '../../api/lookup'
 import { compare, holders, isWildcard } from '../../lib/compare'
-import { download } from '../../lib/download'
 import { count } from '../../lib/format'
 import { faultsOfLookup } from '../../lib/faults'
 import { texts } from '../../lib/texts'
 import { useFollowing } from '../../lib/useFollowing'
 import { AsOf } from '../AsOf'
+import { CsvButton } from '../CsvButton'
 import { DataTable } from '../DataTable'
 import { Empty } from '../Empty'
 import { Refused } from '../Failure'
 import { Page } from '../Page'
-import { columns, toCSV, type Row } from './columns'
+import { columns, toCells, type Row } from './columns'
 import { LookupForm, type Asked } from './LookupForm'
 import { useHows } from './useHows'
 
@@ -45,15 +45,14 @@ export function LookupPage({ kind, asked, onAsk }: { kind: 'who' | 'what'; asked
   const choices: { value: string; label: string }[] = comparing ? places.map((value) => ({ value, label: t.in[value] })) : howChoices
   const only = choices.some((c) => c.value === chosen) ? chosen : 'all' // a filter applies only while it is shown
   const rows = all.map((r) => ({ ...r, how: hows.hows.get(r.id) })).filter((r) => only === 'all' || r.how === only || r.compared === only)
-  const save = () => download(`${kind}-can.csv`, toCSV(words.column, rows, comparing), 'text/csv')
   const explain = (of: Lookup | undefined, id: string) => {
-    if (of) void navigate({ to: '/workbench/check', search: questionOf(of, id) })
+    if (of && !isWildcard(id)) void navigate({ to: '/workbench/check', search: questionOf(of, id) })
   }
   const why = (label: string, of: Lookup | undefined, id: string) => ({ label, onClick: () => explain(of, id), ...(isWildcard(id) ? { reason: texts.workbench.wildcard } : {}) })
   return (
     <Page title={words.title} about={words.about} fill>
       <Stack gap="sm" className="app-fill">
-        <LookupForm kind={kind} initial={asked} busy={running} onAsk={(a) => { setOnly('all'); setRound((n) => n + 1); onAsk(a) }} />
+        <LookupForm kind={kind} initial={asked} busy={running} conditional={[...one.rows, ...two.rows].some((r) => r.conditional || r.excluded.some((e) => e.conditional))} onAsk={(a) => { setOnly('all'); setRound((n) => n + 1); onAsk(a) }} />
         {!complete && <Empty kind="nothing" title={words.nothing}>{words.nothingHint}</Empty>}
         {error !== undefined && <Refused error={error} what={t.failed} permission={texts.workbench.permission} retry={() => setRound(round + 1)} />}
         {complete && error === undefined && (
@@ -66,7 +65,7 @@ export function LookupPage({ kind, asked, onAsk }: { kind: 'who' | 'what'; asked
             <Group gap="xs">
               {choices.length > 0 && <SegmentedControl size="xs" className="app-scroll-box" aria-label={t.filterHow} value={only} onChange={setOnly} data={[{ value: 'all', label: t.all }, ...choices]} />}
               {!running && !comparing && rows.length > 0 && !hows.done && <Button variant="default" size="compact-sm" loading={hows.busy} onClick={hows.start} title={t.showHowHint(hows.most)}>{t.showHow}</Button>}
-              {ended && rows.length > 0 && <Button variant="default" size="compact-sm" onClick={save}>{t.csv}</Button>}
+              {ended && rows.length > 0 && <CsvButton file={`${kind}-can.csv`} objects={() => rows.map((r) => r.id)} rows={(nameOf) => toCells(words.column, rows, comparing, nameOf)}>{t.csv}</CsvButton>}
             </Group>
           </Group>
         )}

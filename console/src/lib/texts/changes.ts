@@ -65,7 +65,7 @@ export const changes = {
     selectLater: 'Include the later changes',
     keepLater: 'Keep them',
     overrides: (n: number) => `This also undoes ${plural(n, 'later revision')}, including any revocation`,
-    tooManyLater: 'Too many revisions conflict. If they are mistakes too, preview their range with pemba relationship undo FIRST..LAST --ineffective --filter FILTER --dry-run.',
+    tooManyLater: 'Too many revisions conflict. If they are mistakes too, filter the list in Changes, select them all, and undo them together.',
     mayOffboard: 'A later change may be an offboarding. In Changes, select only the mistakes, and undo them together.',
     noWider: 'Including the conflicting changes is not enough. In Changes, select all the mistakes, and undo them together.',
     noSuggestion: 'No wider undo is suggested',

@@ -1,3 +1,5 @@
+import { plural } from '../format'
+
 /** What all pages say. */
 export const common = {
   product: 'Pemba',
@@ -62,7 +64,22 @@ export const common = {
   noService: 'You do not have access to this service',
   notAllowedHint: (permission: string) => `This requires the permission ${permission}.`,
   whoGrants: (who: string) => `${who} can grant you access.`,
-  declined: 'This is not possible', failed: 'Something went wrong', failedIn: (what: string) => `Context: ${what}`,
+  declined: 'This is not possible', failed: 'Something went wrong',
+  errors: {
+    incomplete: 'The change is incomplete',
+    written: (n: number) => (n > 0 ? `It has changed ${plural(n, 'relationship')}. ` : ''),
+    seeDetails: 'This needs a setting of the server, or the command line. Details has the server’s message.',
+    access: (subject: string, permission: string, resource: string) => `${subject} the permission ${permission} on ${resource}`,
+    hiddenAccess: 'access in types outside the scope of your key',
+    wouldGrant: (access: string) => `Nothing was deleted, because that would lift a ban. For example, it would give ${access}.`,
+    liftedBan: (access: string) => `A deleted membership also held a ban. For example, its loss gives ${access}.`,
+    keptGrant: (access: string) => `A relationship was kept because it bans others, but it also gives ${access}.`,
+    undeclaredBan: (access: string) =>
+      `What was kept as a ban gives ${access}. If that is a ban, accept it; in a schema, the comment \`// pemba:ban\` above the permission says so for good. If it is access, delete the kept relationship by its row.`,
+    otherStores: (stores: string) => `There is nothing to delete here, but these stores have tuples that name the subject: ${stores}.`,
+    notCompared: 'The delete is too large to find out who would gain access, so it has kept the bans. Repeat it, or allow it to give access.',
+    noSafeOrder: 'The change is too large for one transaction, and has no order in which all checks stay correct. Split it, or suspend checks meanwhile.',
+  },
   isUtf8: 'The file is UTF-8. Choose UTF-8 under Encoding.',
   lostLetter: (line: number) => `Line ${line} has a question mark for a letter that the encoding lacks. Save the file as UTF-8.`,
   notText: (line: number, encoding: string) => `Line ${line} is not ${encoding} text. Save the file as UTF-8.`,

@@ -22,7 +22,6 @@ function counts(g: Alike, partial: boolean): string {
 
 export const comparison = {
   title: 'Who gains or loses access',
-  preview: 'Preview access',
   what: 'Access comparison',
   proposed: (revision?: string) => `Preview${revision ? ` at revision ${revision}` : ''}. If you make this change:`,
   progress: (what: string | undefined, examined: number, all: number) =>

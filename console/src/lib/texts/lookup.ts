@@ -14,6 +14,7 @@ export const lookup = {
   where: 'Where',
   whereHint: 'Optional: only within one tenant, project or folder, such as parent@folder:plans',
   noneWhere: (where: string) => `The subject does not have this permission on any resource that matches ${where}.`,
+  enterValues: 'Enter values',
   run: 'Look up',
   running: (n: string) => `${n} so far`,
   found: (n: string) => `${n} found`,
@@ -25,7 +26,7 @@ export const lookup = {
   vsAt: 'Other revision or time',
   vsAtHint: 'Defaults to that of the first lookup',
   columns: {
-    answer: 'Answer', exceptions: 'Exceptions', how: 'Source', in: 'In',
+    name: 'Name', answer: 'Answer', exceptions: 'Exceptions', how: 'Source', in: 'In',
     first: 'First', firstExceptions: 'First: exceptions', second: 'Second', secondExceptions: 'Second: exceptions',
   },
   granted: 'granted',

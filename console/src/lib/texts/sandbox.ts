@@ -38,7 +38,7 @@ export const sandbox = {
     exempt: (n: string) => `, ${n} exempt`,
     redundant: (n: string) => `, ${n} redundant`,
     neverDenied: (names: string) => `No expectation denies ${names}`,
-    limit: 'Even at 100 %, a permission may grant too much. To see who gains access by a change, run `pemba schema diff OLD NEW --access`',
+    limit: 'Even at 100 %, a permission may grant too much. To see who gains access by a change, review it under Schema',
     needsPassing: 'Coverage is measured when all expectations pass.',
     hint: 'Untested rules have a dotted underline. Select one for its missing test.',
     restriction: 'restriction',

@@ -1,4 +1,4 @@
-import { count, plural } from '../format'
+import { count, list, plural } from '../format'
 
 export const stores = {
   about: 'Stores serve OpenFGA’s API. Each has its own models and tuples, separate from the schema and its relationships.',
@@ -112,13 +112,10 @@ export const stores = {
     contextHint: 'Values to store with the tuple, as JSON. Each check must give the other parameters.',
     written: 'Written',
     add: 'Add tuple',
-    adding: 'Adding the tuple',
     added: 'Added the tuple.',
     exists: 'This tuple already exists. To change its condition, delete it first.',
     deleteMatching: 'Delete matching',
     deleteTitle: 'Delete tuples?',
-    counting: 'Counting the tuples',
-    deleteEffect: (n: number) => `This deletes ${plural(n, 'tuple')}. You can undo it in Changes while its history is retained.`,
   },
   ask: {
     check: { run: 'Check', empty: 'Run a check', hint: 'Does a user have a relation to an object? The answer comes with the tuples that decide it.' },
@@ -132,6 +129,7 @@ export const stores = {
     tupleForm: 'USER RELATION OBJECT [CONDITION [JSON]]',
     line: (n: number, fault: string) => `Line ${n}: ${fault}`,
     write: (form: string) => `Enter ${form}`,
+    needsValues: (names: string[]) => `The list depends on ${list(names)}`,
     listing: 'List',
     nobody: 'No user of this type has the relation',
     nothing: 'The user does not have this relation to any object of this type',

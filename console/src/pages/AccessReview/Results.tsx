@@ -2,17 +2,17 @@ import { useMemo } from 'react'
 import { Alert, Button, Group, Text } from '@mantine/core'
 import { useNavigate } from '@tanstack/react-router'
 import { useAccessList, type AccessQuery } from '../../api/accessList'
+import { withoutOptions } from '../../api/messages'
 import { useAllNames } from '../../api/portal/names'
 import { AsOf } from '../../components/AsOf'
 import { Coded } from '../../components/Coded'
+import { CsvButton } from '../../components/CsvButton'
 import { DataTable } from '../../components/DataTable'
 import { Empty } from '../../components/Empty'
 import { Failure } from '../../components/Failure'
 import { sortPairs, type AccessPair, type AccessRow } from '../../lib/accessPairs'
-import { download } from '../../lib/download'
-import { sentence } from '../../lib/sentence'
 import { texts } from '../../lib/texts'
-import { columns, isEveryone, toCSV } from './columns'
+import { columns, isEveryone, toCells } from './columns'
 
 const t = texts.accessReview
 const keyOf = (p: AccessPair) => p.key
@@ -53,14 +53,14 @@ export function Results({ query, round, onRepeat }: { query: AccessQuery; round:
           {summary && <AsOf token={summary.beforeAt?.token} time={time} busy={false} onRefresh={onRepeat} />}
         </Group>
         {complete && (
-          <Button variant="default" size="compact-sm" onClick={() => download('access.csv', toCSV(rows), 'text/csv')}>
+          <CsvButton file="access.csv" objects={() => pairs.flatMap((p) => [p.resource, p.subject])} rows={(of) => toCells(rows, of)}>
             {t.export}
-          </Button>
+          </CsvButton>
         )}
       </Group>
       {!running && (!complete || unanswered > 0) && (
         <Alert color="yellow" variant="light" role="alert" title={t.incomplete} flex="none">
-          {complete ? t.unanswered(unanswered) : <Coded>{summary?.limit ? sentence(summary.limit) : t.stopped}</Coded>}
+          {complete ? t.unanswered(unanswered) : <Coded>{summary?.limit ? withoutOptions(summary.limit) : t.stopped}</Coded>}
         </Alert>
       )}
       {summary?.coverage?.scoped && <Text size="sm">{t.scoped}</Text>}

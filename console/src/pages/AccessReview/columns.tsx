@@ -1,13 +1,12 @@
 import { Badge, Stack, Text } from '@mantine/core'
 import type { Column } from '../../components/DataTable'
+import { Everyone } from '../../components/Everyone'
 import { Named } from '../../components/Named'
 import { byOutcome, type AccessPair, type AccessRow } from '../../lib/accessPairs'
-import { csv } from '../../lib/download'
 import { texts } from '../../lib/texts'
 
 const t = texts.accessReview
 const c = texts.workbench.check
-const shownExceptions = 10
 const colors = { allowed: 'sea', conditional: 'violet', error: 'red' }
 const wrapped = { overflowWrap: 'anywhere' } as const // ids can be wider than a column
 
@@ -30,7 +29,6 @@ function Access({ pair }: { pair: AccessPair }) {
 }
 
 function Outcome({ row, permissions }: { row: AccessRow; permissions: string[] }) {
-  const shown = row.exceptions.slice(0, shownExceptions)
   const detail = row.missingContext.length > 0 ? t.depends(row.missingContext) : row.reason
   return (
     <div style={wrapped}>
@@ -38,27 +36,17 @@ function Outcome({ row, permissions }: { row: AccessRow; permissions: string[] }
         {t.states[row.access]}
       </Badge>
       <span className="app-mono">{permissions.join(', ')}</span>
-      {isEveryone(row) && (
-        <Text size="sm" fw={600}>
-          {shown.length > 0 ? t.except(shown, row.exceptions.length - shown.length) : t.everyone}
-        </Text>
-      )}
+      {isEveryone(row) && <Everyone except={row.exceptions} />}
       {detail && <Text size="sm">{detail}</Text>}
     </div>
   )
 }
 
-/** toCSV has the cells of `pemba access list -o csv`. A reason can quote stored context, so it loses the separators of other CSV dialects. */
-export const toCSV = (rows: AccessRow[]): string =>
-  csv([
-    ['resource', 'permission', 'subject', 'access', 'missing_context', 'exceptions', 'reason'],
-    ...rows.map((r) => [
-      r.resource,
-      r.permission,
-      r.subject,
-      r.access,
-      r.missingContext.join(' '),
-      r.exceptions.join(' '),
-      r.reason.replace(/[;\t\r\n]/g, ' '),
-    ]),
-  ])
+/** toCells has the columns of `pemba access list -o csv`, and then the names. */
+export const toCells = (rows: AccessRow[], nameOf: (object: string) => string): string[][] => [
+  ['resource', 'permission', 'subject', 'access', 'missing_context', 'exceptions', 'reason', 'resource_name', 'subject_name'],
+  ...rows.map((r) => {
+    const details = [r.missingContext.join(' '), r.exceptions.join(' '), r.reason]
+    return [r.resource, r.permission, r.subject, r.access, ...details, nameOf(r.resource), nameOf(r.subject)]
+  }),
+]

@@ -1,10 +1,12 @@
-import { useState } from 'react'
+import { use, useState } from 'react'
 import { Button, Grid, Paper, Stack, TextInput } from '@mantine/core'
 import { useQueryClient } from '@tanstack/react-query'
+import { InStore } from '../../api/inStore'
 import { ComparisonBetween } from '../../components/Comparison'
 import { Empty } from '../../components/Empty'
 import { Form } from '../../components/Form'
 import { MomentInput } from '../../components/MomentInput'
+import { encodeObject } from '../../lib/ids'
 import { parseContext } from '../../lib/relationship'
 import { texts } from '../../lib/texts'
 import { useFields, type Props } from './query'
@@ -17,6 +19,8 @@ const quarter = { base: 12, sm: 6, md: 2.5 }
 export function Between(props: Props) {
   const { field, valid, submit } = useFields(props)
   const { from, to, permission, resource, subject, context } = props.asked
+  const inStore = use(InStore)
+  const read = (object?: string) => (object && !inStore ? encodeObject(object) : object)
   const client = useQueryClient()
   const [round, setRound] = useState(0)
   const repeat = () => {
@@ -37,7 +41,7 @@ export function Between(props: Props) {
         </Grid>
       </Form>
       {from && valid
-        ? <Paper withBorder p="md"><ComparisonBetween key={round} from={from} to={to} scope={{ permissions: permission ? [permission] : [], resource, subject, context: context ? parseContext(context) : undefined }} /></Paper>
+        ? <Paper withBorder p="md"><ComparisonBetween key={round} from={from} to={to} scope={{ permissions: permission ? [permission] : [], resource: read(resource), subject: read(subject), context: context ? parseContext(context) : undefined }} /></Paper>
         : <Empty kind="nothing" title={t.compareTitle}>{t.compareHint}</Empty>}
     </Stack>
   )

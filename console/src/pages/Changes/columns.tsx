@@ -3,18 +3,18 @@ import type { RevisionChangesJson } from '../../api/gen/pemba/v1/change_service_
 import { InStore } from '../../api/inStore'
 import { PortalNames } from '../../api/portal/names'
 import { Claim, claimOf } from '../../components/Claim'
+import { withoutOptions } from '../../api/messages'
 import type { Column } from '../../components/DataTable'
 import { Named } from '../../components/Named'
 import { Said } from '../../components/Said'
 import { Instant } from '../../components/When'
 import { WriteButton } from '../../components/WriteButton'
-import { sentence } from '../../lib/sentence'
 import { texts } from '../../lib/texts'
 
 const t = texts.changes
 
 export const revisionOf = (c: RevisionChangesJson): string => c.revision ?? '0'
-export const refusalOf = (c: RevisionChangesJson): string => (c.undoRefusal ? sentence(c.undoRefusal) : '')
+export const refusalOf = (c: RevisionChangesJson): string => (c.undoRefusal ? withoutOptions(c.undoRefusal) : '')
 
 /** Summary counts what a revision changed: "2 created, 1 deleted". */
 export function Summary({ of: c }: { of: RevisionChangesJson }) {

@@ -1,6 +1,7 @@
 import { Autocomplete, Button, Collapse, Grid, Textarea } from '@mantine/core'
 import type { Question } from '../../api/explain'
 import { definitionOf, membersOf, useOutline } from '../../api/schema'
+import { ContextFields } from '../../components/ContextFields'
 import { Form } from '../../components/Form'
 import { MomentInput } from '../../components/MomentInput'
 import { ObjectInput } from '../../components/ObjectInput'
@@ -8,7 +9,6 @@ import { faultOf, faultsOfCheck } from '../../lib/faults'
 import { parseObject, parseSubject } from '../../lib/relationship'
 import { useFollowing } from '../../lib/useFollowing'
 import { texts } from '../../lib/texts'
-import { ContextFields } from './ContextFields'
 
 const t = texts.workbench.check
 type Faults = { resource?: string; permission?: string; subject?: string; context?: string; contextual?: string; at?: string }

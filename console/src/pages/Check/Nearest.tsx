@@ -1,13 +1,14 @@
 import { useState } from 'react'
 import { Group, List, Paper, Text, Title } from '@mantine/core'
-import { useWrite } from '../../api/relationships'
+import { write } from '../../api/relationships'
+import { useWrite } from '../../api/writes'
 import { useMe, atLeast, type Me } from '../../api/me'
 import { useNames } from '../../api/portal/names'
 import type { RelationshipUpdateJson } from '../../api/gen/authzed/api/v1/core_pb'
 import type { RemedyJson } from '../../api/gen/pemba/v1/explain_service_pb'
 import { saved } from '../../components/Announcer'
-import { Comparison } from '../../components/Comparison'
-import { Confirm } from '../../components/Confirm'
+import { ChangeForm } from '../../components/ChangeForm'
+import { Dialog } from '../../components/Dialog'
 import { ShortId } from '../../components/ShortId'
 import { WriteButton } from '../../components/WriteButton'
 import { relationshipText } from '../../lib/relationship'
@@ -35,7 +36,6 @@ function placeOf(r: RemedyJson): string {
 /** Nearest offers the changes that would have turned a refusal. */
 export function Nearest({ remedies: all, past, subject }: { remedies: RemedyJson[]; past: boolean; subject: string }) {
   const [chosen, setChosen] = useState<RemedyJson>()
-  const write = useWrite()
   const me = useMe()
   const mayWrite = atLeast(me.workbench, 'write') && !past
   // Only what belongs to one's own company has a name here, and only there can one give roles.
@@ -43,11 +43,6 @@ export function Nearest({ remedies: all, past, subject }: { remedies: RemedyJson
   const grants = all.flatMap((r) => (ours.has(placeOf(r)) ? grantOf(r) ?? [] : []))
   const remedies = grants.length > 0 ? all.filter((r) => !ours.has(placeOf(r)) && !reservedBy(me, r)) : all
   if (remedies.length === 0) return grants.length > 0 ? <Mend grants={grants} subject={subject} /> : null
-  const updates = chosen?.changes ?? [] // a create fails, where a touch would remove the caveat that somebody has written since
-  const apply = async () => {
-    await write.mutateAsync({ updates })
-    saved(t.applied)
-  }
   return (
     <>
     {grants.length > 0 && <Mend grants={grants} subject={subject} />}
@@ -69,12 +64,25 @@ export function Nearest({ remedies: all, past, subject }: { remedies: RemedyJson
           )
         })}
       </List>
-      <Confirm opened={chosen !== undefined} onClose={() => setChosen(undefined)} title={t.applyTitle} action={t.apply} danger={false} size="lg" onConfirm={apply}>
-        {(chosen?.changes ?? []).map((c) => <Text key={say(c)} className="app-mono" size="sm">{say(c)}</Text>)}
-        <Text size="sm" mt="xs">{t.applyEffect}</Text>
-        <Comparison request={{ write: { updates } }} />
-      </Confirm>
+      {chosen && <Apply updates={chosen.changes ?? []} onClose={() => setChosen(undefined)} />}
     </Paper>
     </>
+  )
+}
+
+/** Apply writes a remedy as it is: its create fails, where a touch would remove the caveat that somebody has written since. */
+function Apply({ updates, onClose }: { updates: RelationshipUpdateJson[]; onClose: () => void }) {
+  const change = useWrite({
+    proposal: { write: { updates } },
+    run: (_, { headers }) => write({ updates }, { headers }),
+    report: () => t.applied,
+  }, (outcome) => saved(outcome.text))
+  return (
+    <Dialog opened onClose={onClose} title={t.applyTitle} size="lg">
+      <ChangeForm change={change} action={t.apply} onClose={onClose}>
+        <div>{updates.map((c) => <Text key={say(c)} className="app-mono" size="sm"><ShortId of={say(c)} /></Text>)}</div>
+        <Text size="sm">{t.applyEffect}</Text>
+      </ChangeForm>
+    </Dialog>
   )
 }

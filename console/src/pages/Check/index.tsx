@@ -49,8 +49,8 @@ export function Check() {
             <Group justify="space-between">
               <AsOf token={answer.data.checkedAt?.token} time={answer.dataUpdatedAt} busy={answer.isFetching} onRefresh={answer.refetch} {...(at ? {} : { full, onFull: setFull })} />
               <Group gap="xs">
-                {/* An assertion has no contextual relationships, so it would have another answer. */}
-                {!contextual && <SaveAssertion question={question} answer={answer.data} />}
+                {/* An assertion is about the present, without contextual relationships, so it would have another answer. */}
+                {!contextual && !at && <SaveAssertion question={question} answer={answer.data} />}
                 <CopyButton value={command(question)}>{t.copyCommand}</CopyButton>
                 <CopyButton value={window.location.href}>{t.copyLink}</CopyButton>
               </Group>

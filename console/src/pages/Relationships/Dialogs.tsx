@@ -1,18 +1,21 @@
+import { Text } from '@mantine/core'
 import type { RelationshipJson } from '../../api/gen/authzed/api/v1/core_pb'
-import type { Outcome } from '../../api/plans'
+import { deleteMatching, deleteRows, type Outcome } from '../../api/writes'
+import { Affected } from '../../components/Affected'
 import { Dialog } from '../../components/Dialog'
 import { History } from '../../components/History'
 import { Said } from '../../components/Said'
-import type { Filter } from '../../lib/filter'
+import { filterText, toRequest, type Filter } from '../../lib/filter'
+import { decodeObjects } from '../../lib/ids'
 import type { Item } from '../../lib/items'
 import { texts } from '../../lib/texts'
-import { BulkDelete, DeleteRows } from './BulkDelete'
-import { DeleteObject } from './DeleteObject'
+import { Delete, DeleteObject, type DeleteProps } from './Delete'
 import { EditForm } from './EditForm'
 import { Export } from './Export'
 import { Import } from './Import'
 
 const t = texts.relationships
+const listedRows = 10
 
 /** Open is the dialog that lies over the page. */
 export type Open =
@@ -21,24 +24,38 @@ export type Open =
   | { kind: 'selected'; rows: RelationshipJson[]; items: Item[] }
   | { kind: 'bulk' | 'object' | 'import' | 'export' }
 
+const initialOf = (f: Filter) => ({
+  resource: f.type && `${f.type}:${f.id.endsWith('%') ? '' : f.id}`, relation: f.relation, subject: f.subjectType && `${f.subjectType}:${f.subjectId}`,
+})
+
 export function Dialogs({ open, filter, onClose, onOutcome }: { open: Open | undefined; filter: Filter; onClose: () => void; onOutcome: (o: Outcome) => void }) {
   if (!open) return null
+  const deleting: DeleteProps = { onOutcome, onClose, adding: (gainer, close) => <EditForm initial={gainer} banning onOutcome={onOutcome} onClose={close} /> }
   switch (open.kind) {
     case 'edit':
-      return <Dialog opened onClose={onClose} title={open.relationship ? t.editTitle : t.addTitle} size="lg"><EditForm filter={filter} {...(open.relationship ? { relationship: open.relationship } : {})} onDone={onClose} /></Dialog>
+      return <EditForm initial={initialOf(filter)} relationship={open.relationship} onOutcome={onOutcome} onClose={onClose} />
     case 'history':
       return <Dialog opened onClose={onClose} title={texts.workbench.history.title} size="lg"><Said of={open.relationship} /><History relationship={open.relationship} /></Dialog>
     case 'delete':
     case 'selected': {
       const rows = 'rows' in open ? open.rows : [open.relationship]
-      return <Dialog opened onClose={onClose} title={t.deleteTitle(rows.length)} size="lg"><DeleteRows rows={rows} items={'items' in open ? open.items : []} onOutcome={onOutcome} onDone={onClose} /></Dialog>
+      const items = 'items' in open ? open.items : []
+      // The plan lists only its first updates, and does not say which of them the table hides.
+      const planSuffices = items.length <= listedRows && !items.some((i) => i.hidden)
+      return (
+        <Dialog opened onClose={onClose} title={t.deleteTitle(rows.length)} size="lg">
+          <Delete write={deleteRows(rows)} examples={planSuffices ? listedRows : undefined} onOutcome={(o) => onOutcome(o.revision ? { ...o, items } : o)} onClose={onClose}>
+            {!planSuffices && <Affected title={texts.selection.label} items={items} />}
+          </Delete>
+        </Dialog>
+      )
     }
     case 'bulk':
-      return <Dialog opened onClose={onClose} title={t.bulkTitle} size="lg"><BulkDelete filter={filter} onOutcome={onOutcome} onDone={onClose} /></Dialog>
+      return <Dialog opened onClose={onClose} title={t.bulkTitle} size="lg"><Delete {...deleting} write={deleteMatching(toRequest(filter))} stoppable><Text className="app-mono" size="sm">{decodeObjects(filterText(filter))}</Text></Delete></Dialog>
     case 'object':
-      return <Dialog opened onClose={onClose} title={t.deleteObject.title} size="lg"><DeleteObject onOutcome={onOutcome} onDone={onClose} /></Dialog>
+      return <Dialog opened onClose={onClose} title={t.deleteObject.title} size="lg"><DeleteObject {...deleting} /></Dialog>
     case 'import':
-      return <Dialog opened onClose={onClose} title={t.importTitle} size="lg"><Import onOutcome={onOutcome} onDone={onClose} /></Dialog>
+      return <Dialog opened onClose={onClose} title={t.importTitle} size="lg"><Import onOutcome={onOutcome} onClose={onClose} /></Dialog>
     case 'export':
       return <Dialog opened onClose={onClose} title={t.exportTitle}><Export filter={filter} onDone={onClose} /></Dialog>
   }

@@ -41,6 +41,7 @@ export function Sandbox() {
   const [asking, setAsking] = useState<'live' | 'clear'>()
   const [opening, setOpening] = useState<File>()
   const [selected, setSelected] = useState<UntestedRuleJson>()
+  const [memory] = useState(() => new Map())
   const editor = useRef<Handle>(null)
   const sameAgain = useRef<() => void>(null) // lets one choose a file twice
   const run = useRunSandbox()
@@ -148,7 +149,7 @@ export function Sandbox() {
           {order.map((o) => (
             <Tabs.Panel key={o.key} value={o.key} className="app-sandbox-panel">
               <Paper withBorder className="app-schema-editor app-fill">
-                <Editor key={`${o.key} ${round}`} ref={editor} label={o.label} value={files[o.key]} onChange={(v) => setFiles((f) => ({ ...f, [o.key]: v }))} diagnostics={diagnostics} onCursor={selectRuleAt}
+                <Editor key={`${o.key} ${round}`} ref={editor} memory={memory} label={o.label} value={files[o.key]} onChange={(v) => setFiles((f) => ({ ...f, [o.key]: v }))} diagnostics={diagnostics} onCursor={selectRuleAt}
                   extensions={o.key === 'schemaText' ? [schemaSupport()] : o.key === 'relationships' ? [] : [yaml]} />
               </Paper>
             </Tabs.Panel>

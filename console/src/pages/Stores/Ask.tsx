@@ -41,6 +41,10 @@ export function Ask({ kind, scope }: { kind: Kind; scope: Scope }) {
     if (JSON.stringify(given) === key) void refresh()
     else void navigate({ search: optional({ tab: kind, model: search.model, view: search.view, ...given }) })
   }
+  const enterContext = () => {
+    setMore(true)
+    setTimeout(() => document.getElementById('store-context')?.focus()) // it stands there only after this
+  }
   const question = isEmpty(faultsOf(asked, parts)) ? questionOf(asked) : undefined
   return (
     <Stack>
@@ -55,7 +59,7 @@ export function Ask({ kind, scope }: { kind: Kind; scope: Scope }) {
         <Button variant="subtle" size="compact-sm" mt="xs" leftSection={<Icon name={more ? 'down' : 'right'} size={14} />} onClick={() => setMore(!more)} aria-expanded={more}>{t.more}</Button>
         {more && (
           <SimpleGrid cols={{ base: 1, md: 2 }} mt="xs">
-            <LinesInput field="context" draft={draft} label={t.context} description={t.contextHint} />
+            <LinesInput id="store-context" field="context" draft={draft} label={t.context} description={t.contextHint} />
             <LinesInput field="tuples" draft={draft} label={t.tuples} description={t.tuplesHint} placeholder={t.tupleForm} />
             <MomentInput label={texts.workbench.check.at} description={texts.workbench.check.atHint} value={fields.at ?? ''} error={faults.at} onChange={(at) => set({ ...fields, at })} />
           </SimpleGrid>
@@ -64,7 +68,7 @@ export function Ask({ kind, scope }: { kind: Kind; scope: Scope }) {
       {!question && <Empty kind="nothing" title={t[kind].empty}><Coded>{t[kind].hint}</Coded></Empty>}
       {question && (kind === 'check'
         ? <Checked key={key + scope.modelId} scope={scope} question={question} />
-        : <Listed key={key + scope.modelId} kind={kind} scope={scope} question={question} />)}
+        : <Listed key={key + scope.modelId} kind={kind} scope={scope} question={question} onContext={enterContext} />)}
     </Stack>
   )
 }

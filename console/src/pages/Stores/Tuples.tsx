@@ -2,8 +2,8 @@ import { useState } from 'react'
 import { Button, Group, Stack } from '@mantine/core'
 import { getRouteApi } from '@tanstack/react-router'
 import { atLeast, useMe } from '../../api/me'
-import type { Outcome } from '../../api/plans'
 import { useRefresh, useShapes, useTuples, type Key, type Scope, type StoredTuple } from '../../api/stores'
+import type { Outcome } from '../../api/writes'
 import { AsOf } from '../../components/AsOf'
 import { Coded } from '../../components/Coded'
 import type { Column } from '../../components/DataTable'
@@ -88,8 +88,8 @@ export function Tuples({ scope, hasModel }: { scope: Scope; hasModel: boolean })
       {outcome && <InNoticeBar><LastChange outcome={outcome} onClose={() => setOutcome(undefined)} /></InNoticeBar>}
       <Rows key={keyText(filter)} list={tuples} what={t.reading} empty={empty} label={texts.stores.tabs.tuples} columns={columns} rows={tuples.rows}
         rowKey={(row) => keyText(row.key)} rowName={(row) => keyText(row.key)} actions={actions} />
-      {adding && <AddTuple scope={scope} initial={filter} onClose={() => setAdding(false)} />}
-      {deleting && <DeleteTuples storeId={scope.storeId} filter={deleting} onDeleted={setOutcome} onClose={() => setDeleting(undefined)} />}
+      {adding && <AddTuple scope={scope} initial={filter} onOutcome={setOutcome} onClose={() => setAdding(false)} />}
+      {deleting && <DeleteTuples scope={scope} filter={deleting} onOutcome={setOutcome} onClose={() => setDeleting(undefined)} />}
     </Stack>
   )
 }

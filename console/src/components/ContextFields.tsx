@@ -1,8 +1,8 @@
 import { Fieldset, Group, Select, TextInput } from '@mantine/core'
 import { useState } from 'react'
-import type { Caveat } from '../../api/schema'
-import { parseContext } from '../../lib/relationship'
-import { texts } from '../../lib/texts'
+import type { Caveat } from '../api/schema'
+import { parseContext } from '../lib/relationship'
+import { texts } from '../lib/texts'
 
 const t = texts.workbench.check
 
@@ -44,7 +44,15 @@ function Field({ name, type, value, disabled, onChange }: FieldProps) {
     setTyped(text)
     onChange(valueOf(type, text))
   }
-  return <TextInput label={name} description={type} disabled={disabled} value={current ? typed : textOf(value)} onChange={(e) => change(e.currentTarget.value)} />
+  return (
+    <TextInput
+      label={name}
+      description={type}
+      disabled={disabled}
+      value={current ? typed : textOf(value)}
+      onChange={(e) => change(e.currentTarget.value)}
+    />
+  )
 }
 
 /** ContextFields is a form of the parameters of a caveat, over the JSON of the context. It is disabled while it would overwrite unfinished JSON. */
@@ -63,7 +71,14 @@ export function ContextFields({ caveats, value, onChange }: { caveats: Caveat[];
       {chosen && (
         <Group mt="xs" align="flex-end">
           {chosen.parameters.map((p) => (
-            <Field key={p.name} name={p.name} type={p.type} value={context?.[p.name]} disabled={!context} onChange={(given) => set(p.name, given)} />
+            <Field
+              key={p.name}
+              name={p.name}
+              type={p.type}
+              value={context?.[p.name]}
+              disabled={!context}
+              onChange={(given) => set(p.name, given)}
+            />
           ))}
         </Group>
       )}
