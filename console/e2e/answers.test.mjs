@@ -130,6 +130,7 @@ export const idsAreReadAndShownAlike = flow(async ({ page, server, write }) => {
   await page.getByRole('combobox', { name: 'Resource' }).fill('forum:q3.plan ')
   await page.keyboard.press('Control+Enter')
   await page.getByText('2 found').waitFor()
+  await page.keyboard.press('Escape') // the suggestions
   await button(page, 'Enter values').click()
   await page.getByRole('combobox', { name: 'Caveat' }).click()
   await page.getByRole('option', { name: 'limit' }).click()

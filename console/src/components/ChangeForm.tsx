@@ -101,6 +101,7 @@ export function ChangeForm(p: Props) {
   return (
     <DialogForm
       action={action}
+      cautious
       danger={p.danger}
       dirty={!!p.dirty}
       busy={writing}

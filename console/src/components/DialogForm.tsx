@@ -15,6 +15,8 @@ type Props = {
   action: string
   /** danger is whether it takes away: the focus starts on Cancel then. */
   danger?: boolean
+  /** cautious starts the focus on Cancel too, unless a field takes it. */
+  cautious?: boolean
   /** stored is false where nothing is changed on the server, which can always be done. */
   stored?: boolean
   /** dirty is whether something was entered that would be lost. */
@@ -30,7 +32,7 @@ type Props = {
 }
 
 /** DialogForm is what a dialog asks for, with its buttons: what changes something waits while nothing can be changed. */
-export function DialogForm({ onSubmit, onCancel, cancel = texts.common.cancel, action, danger = false, stored = true, dirty, busy, ready = true, aside, summary, children }: Props) {
+export function DialogForm({ onSubmit, onCancel, cancel = texts.common.cancel, action, danger = false, cautious = danger, stored = true, dirty, busy, ready = true, aside, summary, children }: Props) {
   const { readOnly } = useMe()
   useUnsaved(dirty)
   const Act = stored ? WriteButton : Button
@@ -42,7 +44,7 @@ export function DialogForm({ onSubmit, onCancel, cancel = texts.common.cancel, a
           {summary && <Box w="100%">{summary}</Box>}
           {aside && <Box mr="auto">{aside}</Box>}
           <Group>
-            <Button variant="default" onClick={onCancel} {...(danger ? { 'data-autofocus': true } : {})}>{cancel}</Button>
+            <Button variant="default" onClick={onCancel} {...(cautious ? { 'data-autofocus': true } : {})}>{cancel}</Button>
             <Act type="submit" loading={busy} disabled={!ready} {...(danger ? { color: 'red' } : {})}>{action}</Act>
           </Group>
         </DialogButtons>
