@@ -31,6 +31,9 @@ type Declaration struct {
 
 // ModelPositions reads the files of the store's model again.
 func (s *Store) ModelPositions() ([]Positions, error) {
+	if s.inlineModel != nil && s.text != "" { // a pipe cannot be read again
+		return []Positions{s.positionsIn(s.modelPath, s.text)}, nil
+	}
 	files, err := modelFiles(s.modelPath)
 	if err != nil {
 		return nil, err

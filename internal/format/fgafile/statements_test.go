@@ -18,6 +18,7 @@ func TestStatements(t *testing.T) {
 		"more.fga":        "module more\n" + stated + "\nextend type doc\n  relations\n    " + stated + "\n    define viewer: [user]\n",
 		"inline.fga.yaml": "name: x\nmodel: |\n  model\n    schema 1.1\n  type user\n    " + stated + "\n  " + stated + "\n" + stated + "\n",
 		"quoted.fga.yaml": `model: "model\n  schema 1.1\ntype user\n  ` + stated + `\n"`,
+		"slashes.fga":     "model\n  schema 1.1\n# " + stated + "\ntype doc\n  relations\n    define owner: [doc]\n  //" + stated[1:] + "\n",
 		"named.fga.yaml":  "model_file: fga.mod\n",
 	}
 	dir := t.TempDir()
@@ -30,7 +31,8 @@ func TestStatements(t *testing.T) {
 		"model.fga":       {"model.fga:3:5 ", "model.fga:7:5 doc", "model.fga:9:28 doc", "model.fga:10:3 ", "model.fga:14:5 "},
 		"fga.mod":         {"more.fga:2:3 ", "more.fga:5:7 doc"},
 		"named.fga.yaml":  {"more.fga:2:3 ", "more.fga:5:7 doc"},
-		"inline.fga.yaml": {"inline.fga.yaml:6:7 user", "inline.fga.yaml:7:5 "},
+		"inline.fga.yaml": {"inline.fga.yaml:6:7 user", "inline.fga.yaml:7:5 ", "inline.fga.yaml:8:3 "},
+		"slashes.fga":     {"slashes.fga:7:6 doc"},
 		"quoted.fga.yaml": {"quoted.fga.yaml:1:8 user"},
 	} {
 		_, positions, err := ParseSource(filepath.Join(dir, name), files[name])

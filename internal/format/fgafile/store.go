@@ -31,6 +31,7 @@ type Store struct {
 	modelLine, modelLines int // the line of an inline model's key, and its number of lines; otherwise 0
 
 	inlineModel *yaml.Node // nil if the model has its own file
+	text        string     // of a store file that ReadStore has read
 }
 
 // Test is one entry under "tests".
@@ -127,7 +128,7 @@ func ReadStore(path string) (*Store, error) {
 	if err := file.checkUnread(path, data); err != nil {
 		return nil, err
 	}
-	s := &Store{Name: cmp.Or(file.Name, filepath.Base(path)), Unnamed: file.Name == ""}
+	s := &Store{Name: cmp.Or(file.Name, filepath.Base(path)), Unnamed: file.Name == "", text: string(data)}
 	if err := s.readModel(path, file.Model, file.ModelFile); err != nil {
 		return nil, err
 	}

@@ -33,6 +33,7 @@ func (s *ValidationFile) ReadValidation(data []byte) {
 		return
 	}
 	v.ReadSchema()
+	v.refuseStrayStatements()
 	v.readRelationships()
 	v.readAssertions(v.keys["assertions"])
 	v.readSets(v.keys["validation"])

@@ -45,6 +45,14 @@ func (v *Validation) schemaText(n *yaml.Node) (string, bool) {
 	return v.code(n, "schema", yamlfold.Language{Comments: schemaComment, IsCode: isSchemaCode})
 }
 
+// refuseStrayStatements reports the properties in YAML's own comments, which nothing would prove.
+func (v *Validation) refuseStrayStatements() {
+	source := strings.Join(v.lines, "\n")
+	for _, c := range yamlfold.Comments(source, syntax.IsStatement) {
+		v.Fail(Place{v.File, c.Line, c.Column}, "a statement in a YAML comment is not part of the schema: move it there, after //; if this comment is prose, double its marker")
+	}
+}
+
 // code refuses swallowed lines instead of restoring them: an encoder that wraps a line
 // that was commented out produces the same source, and restoring that could grant access.
 func (v *Validation) code(n *yaml.Node, key string, language yamlfold.Language) (string, bool) {
