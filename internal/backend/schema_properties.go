@@ -12,6 +12,7 @@ import (
 	"github.com/pemba-authz/pemba/internal/analysis/schemapart"
 	"github.com/pemba-authz/pemba/internal/protocol/importstate"
 	"github.com/pemba-authz/pemba/internal/request/scope"
+	"github.com/pemba-authz/pemba/internal/store"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/schema/syntax"
 )
@@ -22,7 +23,8 @@ func (a *admission) checkProperties(ctx context.Context) error {
 	if a.tx.Schema == nil || !mayHaveStatements(*a.tx.Schema) {
 		return nil
 	}
-	original := a.Unsuspended(a.stored).Source()
+	stored := a.Unsuspended(a.stored)
+	original := stored.Source()
 	if *a.tx.Schema == original || *a.tx.Schema+importstate.RestoreMarker == original {
 		return nil
 	}
@@ -33,7 +35,16 @@ func (a *admission) checkProperties(ctx context.Context) error {
 	if err != nil {
 		return nil // the store reports errors
 	}
-	failed, err := a.unproved(ctx, next)
+	write := property.Write{Stored: stored}
+	if len(a.tx.Moves) > 0 {
+		write.Renames = func(typeName, relation string) bool {
+			return slices.ContainsFunc(a.tx.Moves, func(m store.Move) bool { return m.Type == typeName && m.From == relation })
+		}
+	}
+	if key := scope.Of(ctx); !key.Writes("", "") {
+		write.Owns = func(typeName string) bool { return key.Writes(typeName, "") }
+	}
+	failed, err := a.unproved(ctx, next, write)
 	if err != nil {
 		return err
 	}
@@ -46,14 +57,15 @@ func mayHaveStatements(text string) bool {
 	return slices.ContainsFunc(file.Comments, func(c *syntax.Comment) bool { return c.Statements() != nil })
 }
 
-// PropertyFaults returns the errors with which a write would refuse the statements of a schema.
-func (s *Backend) PropertyFaults(ctx context.Context, next *schema.Schema) (syntax.ErrorList, error) {
-	failed, err := s.unproved(ctx, next)
+// PropertyFaults returns the errors with which a write would refuse the statements of a schema. stored,
+// which it would replace, may be nil.
+func (s *Backend) PropertyFaults(ctx context.Context, stored, next *schema.Schema) (syntax.ErrorList, error) {
+	failed, err := s.unproved(ctx, next, property.Write{Stored: stored})
 	return faultsOf(ctx, next, failed), err
 }
 
 // unproved passes a suspended schema, which lacks rules or answers no check.
-func (s *Backend) unproved(ctx context.Context, next *schema.Schema) ([]*property.Result, error) {
+func (s *Backend) unproved(ctx context.Context, next *schema.Schema, write property.Write) ([]*property.Result, error) {
 	if len(next.Statements()) == 0 || hasMarker(next) {
 		return nil, nil
 	}
@@ -64,12 +76,8 @@ func (s *Backend) unproved(ctx context.Context, next *schema.Schema) ([]*propert
 	defer done()
 	model := property.Of(next)
 	model.Pause = Pause
-	results, err := model.Prove(ctx, false)
-	if err != nil {
-		return nil, err
-	}
-	failed := slices.DeleteFunc(results, func(r *property.Result) bool { return !r.Fails() })
-	return failed[:min(len(failed), syntax.MaxErrors)], nil
+	model.Write = write
+	return model.Failures(ctx)
 }
 
 // sentTextKey is the key of the text that a caller has sent. The proved schema may be joined from it.
@@ -92,6 +100,9 @@ func faultsOf(ctx context.Context, next *schema.Schema, failed []*property.Resul
 		message := r.Message()
 		if !scope.Of(ctx).AllTypes() {
 			message = scopedMessage(next, r, visible)
+		}
+		if r.NeedsOwnAssumption {
+			message = "an assumption in the key's part cannot support the properties of others, so use a constraint, or let an unscoped key write it; without it, " + message
 		}
 		i := slices.Index(sent, r.Statement) // of two equal statements, the second is the fault
 		if i < 0 {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -146,11 +145,8 @@ func (s *server) problems(ctx context.Context, d *document) []diagnostic {
 
 // unproved returns the results that fail, or none if ctx has ended.
 func unproved(ctx context.Context, m *property.Model) []*property.Result {
-	results, err := m.Prove(ctx, false)
-	if err != nil {
-		return nil
-	}
-	return slices.DeleteFunc(results, func(r *property.Result) bool { return !r.Fails() })
+	failed, _ := m.Failures(ctx)
+	return failed
 }
 
 // runTime limits the time for the assertions of a file.

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/analysis/property"
 	"github.com/pemba-authz/pemba/internal/format/fgafile"
-	"github.com/pemba-authz/pemba/internal/format/fgamodel"
 	"github.com/pemba-authz/pemba/internal/format/validationfile"
 )
 
@@ -38,10 +36,5 @@ func (d *document) compileModel() (*property.Model, error) {
 	if err != nil {
 		return nil, err
 	}
-	const prefix = "store/"
-	compiled, err := fgamodel.Compile(source, prefix, caveat.NewOpenFGA(0))
-	if err != nil {
-		return nil, err
-	}
-	return &property.Model{Schema: compiled.Schema, Statements: fgafile.Statements(positions), Prefix: prefix}, nil
+	return property.OfOpenFGA(source, fgafile.Statements(positions))
 }

@@ -1,7 +1,6 @@
 package property
 
 import (
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -19,12 +18,24 @@ type claim struct {
 	match string // "" without a pattern
 }
 
-// resolved is a statement whose names all exist.
+// key identifies a claim in any version of a schema.
+func (c claim) key() [2]string { return [2]string{c.typ.Name, c.match} }
+
+// gap is a claim that cannot be made, because its type lacks names.
+type gap struct {
+	claim
+	faults []*fault
+}
+
+// resolved is a statement with at least one claim.
 type resolved struct {
 	*statement
 	subjectTypes []string // as stored; nil for all
-	claims       []claim  // at least one
-	skipped      []string // the types with permissions that lack one of its names
+	exceptions   []exception
+	claims       []claim
+
+	// gaps are where a type with permissions escapes a property outside all definitions.
+	gaps []gap
 }
 
 // resolve parses a statement, and lists its claims.
@@ -34,13 +45,6 @@ func (m *Model) resolve(source *schema.Statement) (*resolved, *fault) {
 		f.message += "; if this comment is prose, double its marker"
 		return nil, f
 	}
-	r := &resolved{statement: s}
-	for _, subject := range s.subjects {
-		if m.Schema.Type(m.Prefix+subject.text) == nil {
-			return nil, faultAt(subject, "the type %s is not defined", syntax.Quote(subject.text))
-		}
-		r.subjectTypes = append(r.subjectTypes, m.Prefix+subject.text)
-	}
 	types := m.Schema.Types()
 	if source.Type != "" {
 		t := m.Schema.Type(m.Prefix + source.Type)
@@ -49,54 +53,79 @@ func (m *Model) resolve(source *schema.Statement) (*resolved, *fault) {
 		}
 		types = []*schema.Type{t}
 	}
-	var lacking *fault // of the type that has the most of its names
-	for _, t := range types {
-		claims, f := m.claimsOf(s, t)
-		r.claims = append(r.claims, claims...)
-		if f != nil && slices.ContainsFunc(t.Members, (*schema.Relation).IsPermission) {
-			r.skipped = append(r.skipped, m.typeName(t))
-		}
-		if f != nil && (lacking == nil || f.offset > lacking.offset) {
-			lacking = f
-		}
+	if f := checkAtMostOne(s); f != nil {
+		return nil, f
 	}
+	r := &resolved{statement: s}
+	var faults []*fault
+	for _, subject := range s.subjects {
+		if m.Schema.Type(m.Prefix+subject.text) == nil {
+			faults = append(faults, faultAt(subject, "the type %s is not defined", syntax.Quote(subject.text)))
+		}
+		r.subjectTypes = append(r.subjectTypes, m.Prefix+subject.text)
+	}
+	for _, w := range s.except {
+		e, f := m.exceptionOf(s, w, types, source.Type == "")
+		if f != nil {
+			faults = append(faults, f)
+			continue
+		}
+		r.exceptions = append(r.exceptions, e)
+	}
+	gaps := m.addClaims(r, types)
 	switch {
-	case lacking != nil && source.Type != "":
-		return nil, lacking
-	case lacking != nil && len(r.claims) == 0:
-		return nil, &fault{lacking.offset, "no type has all names of the statement: " + lacking.message}
+	case gaps != nil && source.Type != "":
+		faults = append(faults, faultsOf(gaps)...)
+	case gaps != nil && len(r.claims) == 0:
+		nearest := m.join(nearestOf(gaps).faults)
+		nearest.message = "no type has all names of the statement: " + nearest.message
+		faults = append(faults, nearest)
+	case len(r.claims) == 0 && s.pattern.text != "":
+		faults = append(faults, faultAt(s.pattern, "%s leaves no permission, so the statement says nothing", s.pattern.text))
 	case len(r.claims) == 0:
-		return nil, faultAt(s.pattern, "%s leaves no permission, so the statement says nothing", s.pattern.text)
+		faults = append(faults, faultAt(s.name, "the statement concerns no type, so it says nothing"))
 	}
-	return r, checkExceptions(s, types)
+	if faults != nil {
+		return nil, m.join(faults)
+	}
+	if !s.assumed { // an assumption that skips a type only takes less for granted
+		r.gaps = slices.DeleteFunc(gaps, func(g gap) bool { return !slices.ContainsFunc(g.typ.Members, (*schema.Relation).IsPermission) })
+	}
+	return r, nil
 }
 
-// claimsOf returns the claims for which a type has all names, and a fault if it lacks one.
-func (m *Model) claimsOf(s *statement, t *schema.Type) (claims []claim, lacking *fault) {
-	if s.function.text == atMostOne {
-		only := s.operands[0].path
-		if len(only) != 1 || s.pattern.text != "" || s.subjects != nil {
-			return nil, faultAt(s.function, "at_most_one takes the name of one relation, and no type of subjects")
-		}
-		if _, f := m.stored(t, only[0].word, only[0].text); f != nil {
-			return nil, f
-		}
-		return []claim{{typ: t}}, nil
+func checkAtMostOne(s *statement) *fault {
+	if s.function.text != atMostOne {
+		return nil
 	}
-	for _, match := range matchesOf(s, t) {
-		var f *fault
-		for _, operand := range s.operands {
-			if f == nil {
-				f = m.checkNames(t, operand, match)
+	for i, operand := range s.operands {
+		if len(operand.path) != 1 || s.pattern.text != "" || s.subjects != nil {
+			return faultAt(s.function, "at_most_one takes names of relations, and no type of subjects")
+		}
+		name := operand.path[0].word
+		if slices.ContainsFunc(s.operands[:i], func(earlier *expr) bool { return earlier.path[0].text == name.text }) {
+			return faultAt(name, "at_most_one names %s twice", syntax.Quote(name.text))
+		}
+	}
+	return nil
+}
+
+// addClaims adds those for which a type has all names, and returns the others.
+func (m *Model) addClaims(r *resolved, types []*schema.Type) (gaps []gap) {
+	for _, t := range types {
+		for _, match := range matchesOf(r.statement, t) {
+			if slices.ContainsFunc(r.exceptions, func(e exception) bool { return e.covers(m.typeName(t), match) }) {
+				continue
+			}
+			c := claim{t, match}
+			if faults := m.checkClaim(r.statement, c); faults != nil {
+				gaps = append(gaps, gap{c, faults})
+			} else {
+				r.claims = append(r.claims, c)
 			}
 		}
-		if f == nil {
-			claims = append(claims, claim{t, match})
-		} else if lacking == nil {
-			lacking = f
-		}
 	}
-	return claims, lacking
+	return gaps
 }
 
 func matchesOf(s *statement, t *schema.Type) (names []string) {
@@ -104,8 +133,7 @@ func matchesOf(s *statement, t *schema.Type) (names []string) {
 		return []string{""}
 	}
 	for _, r := range t.Members {
-		isExcepted := slices.ContainsFunc(s.except, func(w word) bool { return matches(w.text, r.Name) })
-		if r.IsPermission() && matches(s.pattern.text, r.Name) && !isExcepted {
+		if r.IsPermission() && matches(s.pattern.text, r.Name) {
 			names = append(names, r.Name)
 		}
 	}
@@ -118,71 +146,104 @@ func matches(pattern, name string) bool {
 	return found
 }
 
-// checkExceptions refuses one that is misspelled, or that would exempt a later permission of its name.
-func checkExceptions(s *statement, types []*schema.Type) *fault {
-	for _, exception := range s.except {
-		isMatch := func(r *schema.Relation) bool { return matches(exception.text, r.Name) }
-		if !slices.ContainsFunc(types, func(t *schema.Type) bool { return slices.ContainsFunc(t.Members, isMatch) }) {
-			return faultAt(exception, "the exception %s matches no permission: correct or remove it", syntax.Quote(exception.text))
-		}
+// checkClaim returns a fault for each path of a statement that does not exist.
+func (m *Model) checkClaim(s *statement, c claim) (faults []*fault) {
+	for _, operand := range s.operands {
+		operand.eachPath(func(steps []step) {
+			f := m.checkPath(c.typ, steps, c.match)
+			if f == nil && s.function.text == atMostOne {
+				_, f = m.stored(c.typ, steps[0].word, steps[0].text)
+			}
+			if f != nil {
+				faults = append(faults, f)
+			}
+		})
 	}
-	return nil
+	return faults
 }
 
-func (m *Model) checkNames(t *schema.Type, x *expr, match string) *fault {
+func (x *expr) eachPath(visit func([]step)) {
 	if x.path != nil {
-		return m.checkPath(t, x.path, match)
+		visit(x.path)
+		return
 	}
-	if f := m.checkNames(t, x.x, match); f != nil {
-		return f
-	}
-	return m.checkNames(t, x.y, match)
+	x.x.eachPath(visit)
+	x.y.eachPath(visit)
 }
 
 // checkPath accepts an arrow if one of the types that it leads to has the rest, as the compiler does.
 func (m *Model) checkPath(t *schema.Type, steps []step, match string) *fault {
 	types := []*schema.Type{t}
 	for i, s := range steps {
-		name := s.resolve(match)
-		var next []*schema.Type
-		var lacking *fault
-		found := false
-		for _, t := range types {
-			targets, f := m.follow(t, s.word, name, i == len(steps)-1)
-			found = found || f == nil
-			if lacking == nil {
-				lacking = f
-			}
-			for _, target := range targets {
-				if !slices.Contains(next, target) {
-					next = append(next, target)
-				}
-			}
+		var f *fault
+		if s.links != nil {
+			types, f = m.repeat(types, s.links)
+		} else {
+			types, f = m.follow(types, s.word, s.resolve(match), i == len(steps)-1)
 		}
-		if !found {
-			return lacking
+		if f != nil {
+			return f
 		}
-		types = next
 	}
 	return nil
 }
 
 // follow returns the types to which a step leads.
-func (m *Model) follow(t *schema.Type, at word, name string, isLast bool) (targets []*schema.Type, _ *fault) {
-	if isLast {
-		if t.Relation(name) == nil && !m.isKeyword(name) {
-			return nil, m.undefined(t, at, name)
+func (m *Model) follow(from []*schema.Type, at word, name string, isLast bool) (targets []*schema.Type, lacking *fault) {
+	found := false
+	for _, t := range from {
+		if m.renamed != nil && m.renamed(t, name) {
+			return nil, faultAt(at, "%s#%s is renamed, so the statement needs the new name too", m.typeName(t), name)
 		}
-		return nil, nil
+		var f *fault
+		if !isLast {
+			var left *schema.Relation
+			left, f = m.stored(t, at, name)
+			targets = appendTargets(targets, left)
+		} else if t.Relation(name) == nil && !m.isKeyword(name) {
+			f = undefined(t, at, name)
+		}
+		found = found || f == nil
+		if lacking == nil {
+			lacking = f
+		}
 	}
-	left, f := m.stored(t, at, name)
-	if f != nil {
-		return nil, f
+	if found {
+		return targets, nil
 	}
-	for _, a := range left.Allowed {
-		targets = append(targets, a.Type)
+	return nil, lacking
+}
+
+// appendTargets adds the types that a relation allows. It accepts nil.
+func appendTargets(types []*schema.Type, r *schema.Relation) []*schema.Type {
+	if r == nil {
+		return types
 	}
-	return targets, nil
+	for _, a := range r.Allowed {
+		if !slices.Contains(types, a.Type) {
+			types = append(types, a.Type)
+		}
+	}
+	return types
+}
+
+// repeat adds the types to which any number of links lead. A type at the top needs no link.
+func (m *Model) repeat(types []*schema.Type, links []word) ([]*schema.Type, *fault) {
+	for _, link := range links {
+		if !slices.ContainsFunc(m.Schema.Types(), func(t *schema.Type) bool { return t.Relation(link.text) != nil }) {
+			return nil, undefined(types[0], link, link.text)
+		}
+	}
+	for i := 0; i < len(types); i++ {
+		for _, link := range links {
+			targets, f := m.follow(types[i:i+1], link, link.text, false)
+			if f != nil && f.typ == nil { // it is computed or renamed
+				return nil, f
+			}
+			types = append(types, slices.DeleteFunc(targets, func(t *schema.Type) bool { return slices.Contains(types, t) })...)
+		}
+	}
+	return types, nil
 }
 
 func (m *Model) isKeyword(name string) bool {
@@ -193,7 +254,7 @@ func (m *Model) isKeyword(name string) bool {
 func (m *Model) stored(t *schema.Type, at word, name string) (*schema.Relation, *fault) {
 	r := t.Relation(name)
 	if r == nil {
-		return nil, m.undefined(t, at, name)
+		return nil, undefined(t, at, name)
 	}
 	if ref, isAlias := r.Expr.(*schema.Ref); isAlias && m.isOpenFGA() && ref.Relation.Name == name+directMark {
 		r = ref.Relation
@@ -204,14 +265,6 @@ func (m *Model) stored(t *schema.Type, at word, name string) (*schema.Relation, 
 	return r, nil
 }
 
-func (m *Model) undefined(t *schema.Type, at word, name string) *fault {
-	var known []string
-	for _, r := range t.Members {
-		known = append(known, strings.TrimSuffix(r.Name, directMark))
-	}
-	message := fmt.Sprintf("%s has no relation or permission %s", m.typeName(t), syntax.Quote(name))
-	if near := syntax.Nearest(name, known); near != "" {
-		message += fmt.Sprintf("; did you mean %s?", syntax.Quote(near))
-	}
-	return &fault{at.offset, message}
+func undefined(t *schema.Type, at word, name string) *fault {
+	return &fault{offset: at.offset, typ: t, name: name}
 }

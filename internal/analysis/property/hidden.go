@@ -1,6 +1,7 @@
 package property
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/pemba-authz/pemba/internal/analysis/witness"
@@ -156,6 +157,8 @@ func (e *extension) tree(c claim, x *expr) syntax.Expr {
 func (e *extension) pathTree(t *schema.Type, steps []step, match string) syntax.Expr {
 	name := steps[0].resolve(match)
 	switch {
+	case steps[0].links != nil:
+		return &syntax.Name{Ident: e.tail([]*schema.Type{t}, steps, match)}
 	case len(steps) > 1:
 	case t.Relation(name) != nil:
 		return &syntax.Name{Ident: e.ident(name)}
@@ -166,20 +169,47 @@ func (e *extension) pathTree(t *schema.Type, steps []step, match string) syntax.
 	}
 	left, _ := e.stored(t, steps[0].word, name)
 	rest := steps[1:]
-	text := formatPath(rest, match)
-	if len(rest) == 1 && !e.isKeyword(text) {
-		return arrow(e.ident(left.Name), steps[0].all, e.ident(text))
+	if last := rest[0].resolve(match); len(rest) == 1 && !e.isKeyword(last) {
+		return arrow(e.ident(left.Name), steps[0].all, e.ident(last))
 	}
+	return arrow(e.ident(left.Name), steps[0].all, e.tail(appendTargets(nil, left), rest, match))
+}
+
+// tail returns the name of a path, and declares it on those of some types that have the path.
+func (e *extension) tail(types []*schema.Type, steps []step, match string) syntax.Ident {
+	text := formatPath(steps, match)
 	if e.tails[text] == "" {
 		e.tails[text] = e.newName()
 	}
-	tail := e.tails[text]
-	for _, a := range left.Allowed {
-		set := witness.Set{Type: a.Type.Name, Name: tail}
-		if !e.added[set] && e.checkPath(a.Type, rest, match) == nil {
-			e.added[set] = true
-			e.declare(a.Type, tail, e.pathTree(a.Type, rest, match))
+	name := e.tails[text]
+	for _, t := range types {
+		set := witness.Set{Type: t.Name, Name: name}
+		if e.added[set] || e.checkPath(t, steps, match) != nil {
+			continue
+		}
+		e.added[set] = true
+		if steps[0].links != nil {
+			e.declare(t, name, e.repetitionTree(t, steps, match))
+		} else {
+			e.declare(t, name, e.pathTree(t, steps, match))
 		}
 	}
-	return arrow(e.ident(left.Name), steps[0].all, e.ident(tail))
+	return e.ident(name)
+}
+
+// repetitionTree makes (parent)*->rest a recursive permission: above = rest + parent->above.
+func (e *extension) repetitionTree(t *schema.Type, steps []step, match string) syntax.Expr {
+	var union syntax.Expr = &syntax.Nil{}
+	if e.checkPath(t, steps[1:], match) == nil {
+		union = e.pathTree(t, steps[1:], match)
+	}
+	for _, link := range steps[0].links {
+		left, _ := e.stored(t, link, link.text)
+		targets := appendTargets(nil, left)
+		above := e.tail(targets, steps, match)
+		if slices.ContainsFunc(targets, func(t *schema.Type) bool { return e.added[witness.Set{Type: t.Name, Name: above.Name}] }) {
+			union = &syntax.Binary{X: union, Op: '+', Y: arrow(e.ident(left.Name), false, above)}
+		}
+	}
+	return union
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/schema/syntax"
 )
 
@@ -26,7 +27,8 @@ type statement struct {
 	subjects []word // types; nil for all
 	function word
 	operands []*expr
-	pattern  word // in the operands; its text is "" if they have none
+	pattern  word // that selects the permissions; its text is "" if the operands have none
+	isPaired bool // the operands also have another pattern
 	except   []word
 }
 
@@ -46,25 +48,29 @@ type expr struct {
 // step is a name in a path. All but the last are the left side of an arrow.
 type step struct {
 	word
-	all bool // the arrow that follows is .all()
+	all   bool   // the arrow that follows is .all()
+	lead  *word  // of a pattern: the one that selects the permissions
+	links []word // of (a + b)*, which follows these relations any number of times
 }
 
 // fault is an error at an offset of a statement's text.
 type fault struct {
 	offset  int
 	message string
+
+	// Instead of a message: a type lacks a name.
+	typ  *schema.Type
+	name string
 }
 
-func (f *fault) Error() string { return f.message }
-
 func faultAt(at word, format string, args ...any) *fault {
-	return &fault{at.offset, fmt.Sprintf(format, args...)}
+	return &fault{offset: at.offset, message: fmt.Sprintf(format, args...)}
 }
 
 // In OpenFGA, a name can have dots and hyphens, so there a minus needs a space.
 var (
-	schemaTokens = regexp.MustCompile(`(?://|#).*|->|[\w*]+(?:/[\w*]+)*|\S`)
-	modelTokens  = regexp.MustCompile(`(?://|#).*|->|[\w*]+(?:[-./][\w*]+)*|\S`)
+	schemaTokens = regexp.MustCompile(`(?://|#).*|->|[\w*]+(?:[/#][\w*]+)*|\S`)
+	modelTokens  = regexp.MustCompile(`(?://|#).*|->|[\w*]+(?:[-./#][\w*]+)*|\S`)
 	isName       = regexp.MustCompile(`^[\w*]`).MatchString
 )
 
@@ -73,9 +79,12 @@ const maxTokens = 2000
 
 // parser stops at its first fault: every later token is then the end.
 type parser struct {
-	tokens  []word // the last is the end
-	pattern word
-	fault   *fault
+	tokens []word // the last is the end
+	fault  *fault
+
+	patterns []word
+	lead     word // the first pattern that no arrow precedes, or else the first
+	isLocal  bool // no arrow precedes lead
 }
 
 func parse(text string, openFGA bool) (*statement, *fault) {
@@ -180,13 +189,14 @@ func (p *parser) statement() *statement {
 		}
 		s.operands = append(s.operands, p.expr())
 	}
+	for s.function.text == atMostOne && p.accept(",") {
+		s.operands = append(s.operands, p.expr())
+	}
 	p.take(")")
-	s.pattern = p.pattern
-	if except := p.peek(); p.accept("except") {
-		s.except = p.names("a permission or a pattern")
-		if s.pattern.text == "" {
-			p.fail(except, "except leaves out permissions of a pattern such as *, but the statement has none")
-		}
+	s.pattern = p.lead
+	s.isPaired = p.pairPatterns()
+	if p.accept("except") {
+		s.except = p.names("a permission, a pattern or a type")
 	}
 	if p.peek().text != "" {
 		p.expected(`"except" or the end of the line`)
@@ -198,6 +208,9 @@ func (p *parser) function(assumed bool) word {
 	allowed := []string{implies, exclusive, private}
 	if assumed {
 		allowed = []string{implies, exclusive, atMostOne}
+	}
+	if p.peek().text == atMostOne && !assumed {
+		p.fail(p.peek(), "at_most_one depends on the data, so it cannot be proved: write assume instead of property")
 	}
 	if !slices.Contains(allowed, p.peek().text) {
 		p.expected(fmt.Sprintf("%s, %s or %s", allowed[0], allowed[1], allowed[2]))
@@ -220,43 +233,86 @@ func (p *parser) chain(operators string) *expr {
 }
 
 func (p *parser) operand() *expr {
-	if !p.accept("(") {
-		return &expr{path: p.path()}
+	if p.atRepetition() || !p.accept("(") {
+		return &expr{path: p.path(true)}
 	}
 	x := p.expr()
 	p.take(")")
 	return x
 }
 
-// path reads a->b->c, in which an arrow may also be a.any(…) or a.all(…).
-func (p *parser) path() []step {
+// path reads a->b->c, in which an arrow may also be a.any(…), a.all(…) or (a)*->.
+func (p *parser) path(isStart bool) []step {
+	if p.atRepetition() {
+		return append([]step{p.repetition()}, p.path(false)...)
+	}
 	first := step{word: p.name("a relation or permission")}
 	if strings.Contains(first.text, "*") {
-		p.usePattern(first.word)
+		first.lead = p.usePattern(first.word, isStart)
 	}
 	switch {
 	case p.accept("->"):
-		return append([]step{first}, p.path()...)
+		return append([]step{first}, p.path(false)...)
 	case p.accept("."):
 		first.all = p.accept("all")
 		if !first.all {
 			p.take("any")
 		}
 		p.take("(")
-		rest := p.path()
+		rest := p.path(false)
 		p.take(")")
 		return append([]step{first}, rest...)
 	}
 	return []step{first}
 }
 
-func (p *parser) usePattern(pattern word) {
-	if p.pattern.text == "" {
-		p.pattern = pattern
+// atRepetition reports whether a star follows the parentheses that begin here.
+func (p *parser) atRepetition() bool {
+	if p.peek().text != "(" {
+		return false
 	}
-	if pattern.text != p.pattern.text {
-		p.fail(pattern, "a statement can have one pattern, which stands for the same permission everywhere, but this one has %s and %s", p.pattern.text, pattern.text)
+	end := 1 + slices.IndexFunc(p.tokens[1:], func(w word) bool { return w.text == "(" || w.text == ")" })
+	return p.tokens[end].text == ")" && p.tokens[end+1].text == "*"
+}
+
+// repetition reads "(a + b)*->".
+func (p *parser) repetition() step {
+	s := step{word: p.next()}
+	var names []string
+	for len(names) == 0 || p.accept("+") {
+		link := p.name("a relation")
+		s.links = append(s.links, link)
+		names = append(names, link.text)
 	}
+	s.text = "(" + strings.Join(names, " + ") + ")*"
+	p.take(")")
+	p.take("*")
+	p.take("->")
+	return s
+}
+
+// usePattern returns where the leading pattern will be, once all are read.
+func (p *parser) usePattern(pattern word, isLocal bool) *word {
+	if p.patterns == nil || (isLocal && !p.isLocal) {
+		p.lead = pattern
+		p.isLocal = isLocal
+	}
+	p.patterns = append(p.patterns, pattern)
+	return &p.lead
+}
+
+// pairPatterns reports whether the patterns differ. Their stars then stand for the same text.
+func (p *parser) pairPatterns() (isPaired bool) {
+	for _, other := range p.patterns {
+		if other.text == p.lead.text {
+			continue
+		}
+		isPaired = true
+		if strings.Count(other.text, "*") > 1 || strings.Count(p.lead.text, "*") > 1 {
+			p.fail(other, "%s and %s cannot be paired: each needs exactly one star, as in write_* and read_*", p.lead.text, other.text)
+		}
+	}
+	return isPaired
 }
 
 // format prints an expression with a name in place of its pattern, unless that is "".
@@ -285,10 +341,14 @@ func formatPath(path []step, name string) string {
 	return first + "->" + formatPath(path[1:], name)
 }
 
-// resolve returns the name of a step. match is the permission for which the pattern stands, or "".
+// resolve returns the name of a step. match is the permission for which the leading pattern stands, or "".
 func (s step) resolve(match string) string {
-	if match != "" && strings.Contains(s.text, "*") {
+	switch {
+	case match == "" || s.lead == nil:
+		return s.text
+	case s.text == s.lead.text:
 		return match
 	}
-	return s.text
+	prefix, suffix, _ := strings.Cut(s.lead.text, "*")
+	return strings.Replace(s.text, "*", strings.TrimSuffix(strings.TrimPrefix(match, prefix), suffix), 1)
 }

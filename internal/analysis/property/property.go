@@ -1,11 +1,12 @@
 // Package property proves what the comments of a schema or an OpenFGA model state about all data:
 //
-//	property NAME[: TYPES] = implies(A, B) | exclusive(A, B) | private(A)            [except NAMES]
-//	assume   NAME[: TYPES] = implies(A, B) | exclusive(A, B) | at_most_one(RELATION) [except NAMES]
+//	property NAME[: TYPES] = implies(A, B) | exclusive(A, B) | private(A)             [except NAMES]
+//	assume   NAME[: TYPES] = implies(A, B) | exclusive(A, B) | at_most_one(RELATIONS) [except NAMES]
 //
 // parse.go reads a statement, and claims.go expands its pattern into claims. hidden.go turns each claim
 // into a permission that must be empty: A - B, A & B, or A for a subject that no relationship names.
-// Package witness decides that. weaken.go compares the statements of two schemas.
+// Package witness decides that. write.go has the rules that depend on the stored schema, and weaken.go
+// compares the statements of two schemas.
 package property
 
 import (
@@ -37,6 +38,10 @@ type Model struct {
 
 	// Pause lets a server run other calls during a proof; see witness.Prover.
 	Pause func(context.Context) error
+
+	Write
+
+	renamed func(t *schema.Type, name string) bool // names that a path must not use; may be nil
 }
 
 // Of returns the model of a schema.
@@ -47,19 +52,41 @@ func (m *Model) isOpenFGA() bool { return m.Prefix != "" }
 func (m *Model) typeName(t *schema.Type) string { return strings.TrimPrefix(t.Name, m.Prefix) }
 
 // Check returns a syntax.ErrorList unless all properties of a schema are proved, or the error of ctx.
-func Check(ctx context.Context, s *schema.Schema) error {
-	results, err := Of(s).Prove(ctx, false)
+func Check(ctx context.Context, s *schema.Schema) error { return Of(s).Check(ctx) }
+
+// Check returns an error with the places of the statements that fail, or the error of ctx. For a
+// schema, that is a syntax.ErrorList.
+func (m *Model) Check(ctx context.Context) error {
+	failed, err := m.Failures(ctx)
 	if err != nil {
 		return err
 	}
-	var faults syntax.ErrorList
-	for _, r := range results {
-		if r.Fails() && len(faults) < syntax.MaxErrors {
-			faults = append(faults, r.Error())
+	if m.isOpenFGA() {
+		var all []error
+		for _, r := range failed {
+			all = append(all, fmt.Errorf("%s:%d:%d: %s", r.Statement.File, r.Pos().Line, r.Pos().Column, r.Message()))
 		}
+		return errors.Join(all...)
+	}
+	var faults syntax.ErrorList
+	for _, r := range failed {
+		faults = append(faults, r.Error())
 	}
 	faults.Sort()
 	return faults.Err()
+}
+
+// Failures returns the first results that must stop a write. The only error is that of ctx.
+func (m *Model) Failures(ctx context.Context) ([]*Result, error) {
+	results, err := m.Prove(ctx, false)
+	if err == nil && m.Owns != nil {
+		err = m.doubtOwnAssumptions(ctx, results)
+	}
+	if err != nil {
+		return nil, err
+	}
+	failed := slices.DeleteFunc(results, func(r *Result) bool { return !r.Fails() })
+	return failed[:min(len(failed), syntax.MaxErrors)], nil
 }
 
 // goal is a valid statement, with the sets of its claims.
@@ -70,8 +97,8 @@ type goal struct {
 	operands [][]witness.Set // by claim
 }
 
-// Prove returns a result for each statement. With needs, a proof also names its premises, which can
-// take several times as long. The only error is that of ctx.
+// Prove returns a result for each statement. With needs, a proof also names its premises. The only
+// error is that of ctx.
 func (m *Model) Prove(ctx context.Context, needs bool) ([]*Result, error) {
 	if len(m.Statements) == 0 {
 		return nil, nil
@@ -94,7 +121,7 @@ func (m *Model) Prove(ctx context.Context, needs bool) ([]*Result, error) {
 	}
 	for _, g := range t.goals { // last, so that its steps change no verdict
 		if needs && g.result.Verdict == Proved {
-			g.result.Needs = t.names(prover.Needs(ctx, g.claims))
+			t.credit(g.result, prover.Needs(ctx, g.claims))
 		}
 	}
 	return results, ctx.Err()
@@ -105,20 +132,28 @@ type theory struct {
 	schema   *schema.Schema
 	goals    []*goal
 	premises []witness.Premise
-	sources  []string // one for each premise
+	sources  []origin // one for each premise
 }
 
-func (t *theory) assume(source string, premise witness.Premise) {
+// origin is a constraint or an assumption on one type.
+type origin struct {
+	name       string
+	assumption wording // zero for a constraint
+}
+
+func (t *theory) assume(source origin, premise witness.Premise) {
 	t.premises = append(t.premises, premise)
 	t.sources = append(t.sources, source)
 }
 
-func (t *theory) names(premises []int) (names []string) {
+// credit names the premises of a proof.
+func (t *theory) credit(r *Result, premises []int) {
 	for _, i := range premises {
-		names = append(names, t.sources[i])
+		r.Needs = append(r.Needs, t.sources[i].name)
+		r.assumptions = append(r.assumptions, t.sources[i].assumption)
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	slices.Sort(r.Needs)
+	r.Needs = slices.Compact(r.Needs)
 }
 
 // newTheory takes the statements that are not invalid yet. It returns nil if the compiler has refused one.
@@ -132,14 +167,14 @@ func (m *Model) newTheory(results []*Result) *theory {
 		if result.Verdict == Invalid {
 			continue
 		}
-		r, f := m.resolve(&result.Statement)
-		if f == nil {
-			result.Name = r.name.text
-			key := [2]string{result.Statement.Type, r.name.text}
-			claims += len(r.claims)
-			f = checkPlace(r, named[key], claims)
-			named[key] = true
+		r := m.admit(result)
+		if r == nil {
+			continue
 		}
+		key := [2]string{result.Statement.Type, r.name.text}
+		claims += len(r.claims)
+		f := checkPlace(r, named[key], claims)
+		named[key] = true
 		if f != nil {
 			result.invalidate(f)
 			continue
@@ -189,9 +224,9 @@ func (m *Model) blame(results []*Result, err error) {
 func (e *extension) addConstraints(t *theory) {
 	for _, typ := range e.Schema.Types() {
 		for _, c := range typ.Constraints {
-			source := fmt.Sprintf("constraint %s#%s", typ.Name, c.Name)
+			source := origin{name: fmt.Sprintf("constraint %s#%s", typ.Name, c.Name)}
 			if c.Kind == schema.AtMostOne {
-				t.assume(source, witness.Premise{Claim: witness.Claim{Set: witness.Set{Type: typ.Name, Name: c.Relations[0].Name}}, AtMostOne: true})
+				t.assume(source, witness.AtMostOne(typ.Name, c.Relations[0].Name))
 			}
 			if c.Kind == schema.Exclusive {
 				e.addExclusive(t, source, typ, c.Relations)
@@ -202,7 +237,7 @@ func (e *extension) addConstraints(t *theory) {
 
 // addExclusive omits relations with wildcards or usersets: the constraint compares the subjects of
 // relationships, not the objects that those stand for.
-func (e *extension) addExclusive(t *theory, source string, typ *schema.Type, relations []*schema.Relation) {
+func (e *extension) addExclusive(t *theory, source origin, typ *schema.Type, relations []*schema.Relation) {
 	var earlier *expr // the union of the plain relations so far
 	for _, r := range relations {
 		if slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return a.Wildcard || a.Relation != nil }) {
@@ -221,11 +256,14 @@ func (e *extension) addExclusive(t *theory, source string, typ *schema.Type, rel
 func (e *extension) addStatement(t *theory, r *resolved, result *Result) {
 	g := &goal{resolved: r, result: result}
 	for _, c := range r.claims {
-		source := fmt.Sprintf("assumption %s#%s", e.typeName(c.typ), r.name.text)
+		source := origin{"assumption " + e.typeName(c.typ) + "#" + r.name.text, wordingOf(result.Statement)}
 		if r.function.text == atMostOne {
-			only := r.operands[0].path[0]
-			relation, _ := e.stored(c.typ, only.word, only.text)
-			t.assume(source, witness.Premise{Claim: witness.Claim{Set: witness.Set{Type: c.typ.Name, Name: relation.Name}}, AtMostOne: true})
+			var names []string
+			for _, operand := range r.operands {
+				relation, _ := e.stored(c.typ, operand.path[0].word, operand.path[0].text)
+				names = append(names, relation.Name)
+			}
+			t.assume(source, witness.AtMostOne(c.typ.Name, names...))
 			continue
 		}
 		claim := witness.Claim{Set: e.add(c, r.violation()), Subjects: r.subjectTypes, Anonymous: r.function.text == private}
@@ -289,7 +327,6 @@ func (m *Model) decide(ctx context.Context, prover *witness.Prover, g *goal) {
 	}
 	result.Verdict = Proved
 	result.Claims = len(g.claims)
-	result.Skipped = g.skipped
 	if f := g.checkMeaningful(ctx, prover); f != nil {
 		result.invalidate(f)
 	}
@@ -325,7 +362,8 @@ func (g *goal) checkMeaningful(ctx context.Context, prover *witness.Prover) *fau
 	case isTautology:
 		return faultAt(g.function, "it is vacuous, because both operands are the same")
 	case g.function.text == exclusive:
-		return faultAt(g.function, "it is vacuous, because no type of subjects that it concerns can have both %s and %s", first, g.resolved.operands[1].format(""))
+		return faultAt(g.function, "it is vacuous, because no type of subjects that it concerns can have both %s and %s; "+
+			"if an object has only one of two links, write: assume NAME = at_most_one(A, B)", first, g.resolved.operands[1].format(""))
 	}
 	return faultAt(g.function, "it is vacuous, because no subject that it concerns can have %s", first)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pemba-authz/pemba/schema"
 )
@@ -41,6 +42,8 @@ func inDocument(statements ...string) string {
 	return fmt.Sprintf(tenants, "", "", "// "+strings.Join(statements, "\n// "))
 }
 
+func outside(statement string) string { return fmt.Sprintf(tenants, "// "+statement, "", "") }
+
 func TestVerdicts(t *testing.T) {
 	const oneFolder = "assume one_folder = at_most_one(folder)"
 	for _, c := range []struct {
@@ -59,18 +62,43 @@ func TestVerdicts(t *testing.T) {
 		{inDocument("property a = implies(folder.all(org->member), folder->org->member)"), "is proved"},
 		{inDocument("property a = implies(can_view, viewer - author + can_view)"), "is refuted"}, // a union binds tighter
 		{fmt.Sprintf(tenants, "// property a = private(*)", "", ""), "refuted for document#preview"},
-		{fmt.Sprintf(tenants, "// property a = implies(active, org->member)", "", ""), "is proved; it skips the types that lack one of its names: document, org"},
+		{outside("property a = implies(active, org->member) except document, org"), "is proved"},
+		{outside("property a = implies(active, org->member)"), `document has no relation or permission "active", "org"; org has no relation or permission "org". Use the same names everywhere, or end it with: except document, org`},
+		{outside("property a = implies(*, org->member) except org"), "add to its exceptions: document"},
+		{outside("property a = implies(folder->*, *) except org, folder"), "no type has all names"},
+		{outside("property a = private(*) except document#preview # a remark"), "is proved"},
+		{outside("property a = private(*) except folder#*, later#*"), "refuted for document#preview"},
+		{outside("property a = private(*) except folder#preview"), "matches no permission"},
+		{outside("property a = private(*) except documnt"), "matches no permission or type"},
+		{outside("property a = private(active) except preview"), "the statement has none"},
+		{outside("property a = implies(*, (folder)*->org->member) except org, preview"), "is proved"},
+		{inDocument("property a = implies(can_*, (foldr)*->org->member)"), `"foldr" (did you mean "folder"?)`},
+		{inDocument("property a = implies(can_*, (folder)*)"), `expected "->"`},
+		{inDocument("property a = implies(can_*, pre*) except can_edit"), "is proved"},
+		{inDocument("property a = implies(can_*, may_* + nobody)"), `"may_view", "nobody", "may_edit"`},
+		{inDocument("property a = implies(folder->act*, *view) except can_view"), `"actpre"`},
+		{inDocument("assume b = at_most_one(author, viewer)", "property a: user = exclusive(author, viewer)"), "is proved, given assumption document#b"},
+		{inDocument("assume b = at_most_one(author, viewer)", "property a: user = exclusive(approver, viewer)"), "is refuted"},
+		{outside("property a = implies(*, nil) except folder#active, document"), "refuted for org#active"},
+		{inDocument("assume b = at_most_one(author, author)"), "twice"},
+		{inDocument("- property a = private(*)"), "invalid statement"},
+		{inDocument("property a:", "  implies(viewer, author)"), "invalid statement"},
+		{inDocument("See `implies(viewer, author)`."), "double its marker"},
+		{inDocument("Property tenant isolation = implies(*, viewer)"), "invalid statement"},
+		{inDocument("property a = subset(viewer, author)"), "invalid statement"},
+		{inDocument("prose") + "\ncaveat one(x int) {\n// property a = private(*)\nx > 1 }", "refuted for document#preview"},
+		{inDocument("prose") + "\ncaveat one(x int) { x > 1 /* property a = private(*) */ }", "refuted for document#preview"},
 		{fmt.Sprintf(tenants, "/** Prose.\n * property a = private(*)\n */", "", ""), "refuted for document#preview"},
 		{fmt.Sprintf(tenants, "", "", "/* property a = private(*) */"), "refuted for document#preview"},
 		{inDocument("property no leavers = exclusive(viewer, author)"), "invalid statement"},
-		{inDocument("property a =", "private(*)"), "the line ends"},
+		{inDocument("property a =", "private(*)"), "invalid statement"},
 		{inDocument("property a", "= private(*)"), "invalid statement"},
 		{inDocument("@property a = private (preview)"), "invalid statement"},
 		{inDocument("property a = viewer implies author"), "invalid statement"},
 		{inDocument("property a = privat(preview)"), "if this comment is prose"},
 
 		{fmt.Sprintf(tenants, "// property a = implies(activ, member)", "", ""), "no type has all names"},
-		{inDocument("property a = implies(can_view, folder->org->membr)"), `org has no relation or permission "membr"; did you mean "member"?`},
+		{inDocument("property a = implies(can_view, folder->org->membr)"), `org has no relation or permission "membr" (did you mean "member"?)`},
 		{inDocument("property a = implies(may_*, viewer)"), "leaves no permission"},
 		{inDocument("property a = private(*) except previw"), `the exception "previw" matches no permission`},
 		{inDocument("property a: usr = private(*)"), `the type "usr" is not defined`},
@@ -79,11 +107,11 @@ func TestVerdicts(t *testing.T) {
 		{inDocument("property a = implies(viewer, viewer)"), "vacuous"},
 		{inDocument("assume b = exclusive(viewer, viewer)", "property a = implies(viewer, author)"), "vacuous"},
 		{inDocument("property a = implies(can_view->active, viewer)"), "is computed"},
-		{inDocument("property a = implies(can_*, *)"), "one pattern"},
+		{inDocument("property a = implies(can_*, *_*)"), "cannot be paired"},
 		{inDocument("property a = private(can_view)", "property a = private(can_edit)"), "an earlier statement has the name"},
 		{inDocument("property a = implies(viewer or author, can_view)"), "write it as A + B"},
 		{inDocument("property a = implies(viewer,"), "the line ends"},
-		{inDocument("property a = at_most_one(folder)"), "expected implies, exclusive or private"},
+		{inDocument("property a = at_most_one(folder)"), "write assume instead"},
 		{inDocument("propery a = exclusive(viewer, author)"), `expected "property" or "assume"`},
 		{inDocument("Property a = private(*)"), `expected "property" or "assume"`},
 		{inDocument("a = implies(viewer, author)"), `expected "property" or "assume"`},
@@ -107,7 +135,7 @@ func TestProseIsNoStatement(t *testing.T) {
 	s := compile(t, inDocument(
 		"property owners can edit (see the wiki)", "assume that viewer = author", "property type = house (default)", "property visibility = private",
 		"Property of the legal team: private (for now)", "constraint old = exclusive(viewer, author)", "// property off = private(*)",
-		"assume n = len(members)", "property id = uuid()", "visibility = private(default)", "assume access = exclusive to the owner",
+		"assume n = len(members)", "property id = uuid()", "editor implies viewer (always)", "// See implies(a, b).", "is_private(x)", "assume access = exclusive to the owner",
 	))
 	if len(s.Statements()) > 0 {
 		t.Errorf("prose was taken for statements: %v", s.Statements())
@@ -187,6 +215,12 @@ func TestWeakenings(t *testing.T) {
 	if got := Weakenings(Of(compile(t, two)), Of(compile(t, one))); len(got) != 1 {
 		t.Errorf("a type has left a statement about all types, but the weakenings are %v", got)
 	}
+	for after, want := range map[string]int{"": 1, global + " except org, document": 0, global + " except org, document, later#*": 1} {
+		skipping := fmt.Sprintf(tenants, global, "", "")
+		if got := Weakenings(Of(compile(t, skipping)), Of(compile(t, fmt.Sprintf(tenants, after, "", "")))); len(got) != want {
+			t.Errorf("%q: got %v, want %d", after, got, want)
+		}
+	}
 }
 
 func TestNewTypeAddsNoAssumption(t *testing.T) {
@@ -229,5 +263,40 @@ func BenchmarkLargeModel(b *testing.B) {
 		if err := Check(b.Context(), s); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+// BenchmarkNeeds compares a proof that names its premises, as validate makes it, with that of a write.
+// Each type assumes one tenant. The ratio must stay below 2, and the time per type about the same.
+func BenchmarkNeeds(b *testing.B) {
+	for _, types := range []int{100, 400, 1000} {
+		b.Run(fmt.Sprint(types), func(b *testing.B) {
+			var text strings.Builder
+			text.WriteString("// property isolated = implies(*, tenant->member) except tenant\n// property no_leavers = exclusive(*, tenant->banned) except tenant\n")
+			text.WriteString("definition user {}\ndefinition team { relation member: user | team#member }\n")
+			text.WriteString("definition tenant {\nrelation member: user\nrelation banned: user\npermission active = member - banned\n}\n")
+			for t := range types {
+				fmt.Fprintf(&text, "definition type%d {\nrelation tenant: tenant\nrelation parent: type%d\n", t, t/2)
+				text.WriteString("// assume one = at_most_one(tenant)\n// property own = exclusive(*, tenant->banned)\n")
+				for p := range 10 {
+					fmt.Fprintf(&text, "relation role%[1]d: user | team#member\npermission may%[1]d = (role%[1]d + parent->may%[1]d) & tenant->active\n", p)
+				}
+				text.WriteString("}\n")
+			}
+			m := Of(compile(b, text.String()))
+			took := map[bool]time.Duration{} // by needs
+			for b.Loop() {
+				for _, needs := range []bool{false, true} {
+					start := time.Now()
+					results, err := m.Prove(b.Context(), needs)
+					took[needs] += time.Since(start)
+					if err != nil || results[1].Verdict != Proved || (needs && len(results[1].Needs) != types) {
+						b.Fatalf("%v, %s", err, results[1].Message())
+					}
+				}
+			}
+			b.ReportMetric(float64(took[true])/float64(took[false]), "validate/write")
+			b.ReportMetric(float64(took[true].Microseconds())/float64(b.N*types), "µs/type")
+		})
 	}
 }

@@ -60,9 +60,10 @@ type drawn struct {
 	typ       string
 	assumed   bool
 	anonymous bool
-	subject   string // "" for all types
-	only      string // the relation of at_most_one
-	violation string // the permission that must be empty
+	subject   string   // "" for all types
+	only      []string // the relations of at_most_one
+	violation string   // the permission that must be empty
+	general   bool     // it stands outside all definitions, and excepts the other types
 }
 
 type drawer struct {
@@ -103,6 +104,8 @@ func (d *drawer) operand(t *schema.Type, depth int) (stated, plain string) {
 		x, plainX := d.operand(t, depth-1)
 		y, plainY := d.operand(t, depth-1)
 		return fmt.Sprintf("(%s %s %s)", x, op, y), fmt.Sprintf("(%s %s %s)", plainX, op, plainY)
+	case kind == 2 && links(t) != nil:
+		return d.repetition(t)
 	case kind < 5 && links(t) != nil:
 		return d.arrow(t)
 	}
@@ -130,6 +133,49 @@ func (d *drawer) arrow(t *schema.Type) (stated, plain string) {
 	return fmt.Sprintf(format, left.Name, middle.Name+"->"+last), fmt.Sprintf(format, left.Name, name)
 }
 
+// repetition is a recursive permission on every type for the reference.
+func (d *drawer) repetition(t *schema.Type) (stated, plain string) {
+	link := one(d.Rand, links(t)...)
+	last := one(d.Rand, link.Allowed[0].Type.Members...).Name
+	name := d.newName()
+	for _, typ := range d.schema.Types() {
+		operands := []string{"nil"}
+		if typ.Relation(last) != nil {
+			operands = append(operands, last)
+		}
+		r := typ.Relation(link.Name)
+		if r != nil && !r.IsPermission() && !slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return a.Wildcard }) {
+			operands = append(operands, link.Name+"->"+name)
+		}
+		d.declare(typ, name, strings.Join(operands, " + "))
+	}
+	return fmt.Sprintf("(%s)*->%s", link.Name, last), name
+}
+
+// paired returns a statement about write_* and read_* on one type, which it adds to the schema.
+func (d *drawer) paired(t *testing.T, typ *schema.Type) drawn {
+	s := drawn{typ: typ.Name, violation: d.newName(), general: true}
+	var members, except []string
+	violations := []string{"nil"}
+	for _, stem := range []string{"one", "two", "three"} {
+		write := one(d.Rand, typ.Members...).Name
+		read := one(d.Rand, write, write, one(d.Rand, typ.Members...).Name)
+		members = append(members, fmt.Sprintf("permission write_%[1]s = %[2]s\npermission read_%[1]s = %[3]s\n", stem, write, read))
+		if d.IntN(3) == 0 {
+			except = append(except, typ.Name+"#write_"+stem)
+		} else {
+			violations = append(violations, fmt.Sprintf("(write_%[1]s - read_%[1]s)", stem))
+		}
+	}
+	// The same names on a type that is excepted, and for which the statement is false.
+	text := d.schema.Canonical() + "\ndefinition excepted {\nrelation any: excepted\npermission write_one = any\npermission read_one = nil\n}"
+	head := "definition " + typ.Name + " {"
+	d.schema = compile(t, strings.Replace(text, head, head+"\n"+strings.Join(members, ""), 1))
+	s.text = fmt.Sprintf("property %s = implies(write_*, read_*) except %s", s.violation, strings.Join(append(except, one(d.Rand, "excepted", "excepted#write_one")), ", "))
+	d.declare(typ, s.violation, strings.Join(violations, " + "))
+	return s
+}
+
 func (d *drawer) statement(t *schema.Type, assumed bool) drawn {
 	s := drawn{typ: t.Name, assumed: assumed, violation: d.newName()}
 	head := "property " + s.violation
@@ -137,8 +183,8 @@ func (d *drawer) statement(t *schema.Type, assumed bool) drawn {
 		head = "assume " + s.violation
 	}
 	if assumed && links(t) != nil && d.IntN(2) == 0 {
-		s.only = one(d.Rand, links(t)...).Name
-		s.text = fmt.Sprintf("%s = at_most_one(%s)", head, s.only)
+		s.only = slices.Compact([]string{one(d.Rand, links(t)...).Name, one(d.Rand, links(t)...).Name})
+		s.text = fmt.Sprintf("%s = at_most_one(%s)", head, strings.Join(s.only, ", "))
 		return s
 	}
 	if d.IntN(4) == 0 {
@@ -189,7 +235,7 @@ func (d *drawer) statements() (all []drawn) {
 func (d *drawer) consequence(assumption drawn) drawn {
 	t := d.schema.Type(assumption.typ)
 	s := drawn{typ: t.Name, violation: d.newName()}
-	if assumption.only == "" {
+	if assumption.only == nil {
 		_, call, _ := strings.Cut(assumption.text, " = ")
 		s.text = fmt.Sprintf("property %s = %s", s.violation, call)
 		d.declare(t, s.violation, assumption.violation)
@@ -197,6 +243,16 @@ func (d *drawer) consequence(assumption drawn) drawn {
 	}
 	left := one(d.Rand, links(t)...)
 	name := one(d.Rand, left.Allowed[0].Type.Members...).Name
+	if len(assumption.only) > 1 {
+		other := one(d.Rand, links(t)...)
+		x := left.Name + "->" + name
+		y := other.Name + "->" + one(d.Rand, other.Allowed[0].Type.Members...).Name
+		member := one(d.Rand, t.Members...).Name
+		y = one(d.Rand, y, member, "("+member+" - "+y+")") // neither a third relation nor an absent link is a rival
+		s.text = fmt.Sprintf("property %s = exclusive(%s, %s)", s.violation, x, y)
+		d.declare(t, s.violation, x+" & "+y)
+		return s
+	}
 	s.text = fmt.Sprintf("property %s = implies(%[2]s->%[3]s, %[2]s.all(%[3]s))", s.violation, left.Name, name)
 	d.declare(t, s.violation, fmt.Sprintf("%[1]s->%[2]s - %[1]s.all(%[2]s)", left.Name, name))
 	return s
@@ -292,7 +348,7 @@ func newWorld(t *testing.T, s *schema.Schema, tree *syntax.File, relationships [
 func (w *world) violation(s drawn) string {
 	counts := map[engine.Object]int{}
 	for _, r := range w.relationships {
-		if r.Resource.Type == s.typ && r.Relation == s.only && r.Trait.Alive(now) {
+		if r.Resource.Type == s.typ && slices.Contains(s.only, r.Relation) && r.Trait.Alive(now) {
 			counts[r.Resource]++
 			if counts[r.Resource] > 1 {
 				return r.Resource.String()
@@ -302,7 +358,7 @@ func (w *world) violation(s drawn) string {
 	for _, o := range w.objects {
 		for _, subject := range w.objects {
 			concerned := (s.subject == "" || subject.Type == s.subject) && (!s.anonymous || (subject.ID == strangerID && subject != o))
-			if s.only == "" && o.Type == s.typ && concerned && w.check(o, s.violation, engine.Subject{Object: subject}) != enginetest.No {
+			if s.only == nil && o.Type == s.typ && concerned && w.check(o, s.violation, engine.Subject{Object: subject}) != enginetest.No {
 				return fmt.Sprint(subject, " on ", o)
 			}
 		}
@@ -314,6 +370,24 @@ func (w *world) satisfies(all []drawn) bool {
 	return !slices.ContainsFunc(all, func(s drawn) bool { return s.assumed && w.violation(s) != "" })
 }
 
+// checkNeeds proves each property again, with only the assumptions that its proof names.
+func checkNeeds(t *testing.T, m *Model, results []*Result) {
+	for _, r := range results {
+		if r.Verdict != Proved {
+			continue
+		}
+		again := &Model{Schema: m.Schema, Statements: []schema.Statement{r.Statement}}
+		for _, s := range m.Statements {
+			if slices.Contains(r.assumptions, wordingOf(s)) {
+				again.Statements = append(again.Statements, s)
+			}
+		}
+		if err := again.Check(t.Context()); err != nil {
+			t.Fatalf("%s, but then: %v\nstatements: %v\n%s", r.Message(), err, m.Statements, m.Schema.Canonical())
+		}
+	}
+}
+
 // TestAgainstReference requires that no small world contradicts a proof, and that the reference
 // confirms every refutation.
 func TestAgainstReference(t *testing.T) {
@@ -322,14 +396,19 @@ func TestAgainstReference(t *testing.T) {
 	for range testenv.Size(120, 3000) {
 		d := &drawer{Rand: r, schema: drawSchema(t, r), extra: map[string][]string{}}
 		all := d.statements()
+		all = append(all, d.paired(t, d.schema.Type(one(r, all...).typ)))
 		m := &Model{Schema: d.schema}
 		for _, s := range all {
+			if s.general {
+				s.typ = ""
+			}
 			m.Statements = append(m.Statements, schema.Statement{Type: s.typ, Text: s.text})
 		}
-		results, err := m.Prove(t.Context(), false)
+		results, err := m.Prove(t.Context(), true)
 		if err != nil {
 			t.Fatal(err)
 		}
+		checkNeeds(t, m, results)
 		tree := d.tree(t)
 		fail := func(s drawn, w *world, problem string) {
 			t.Fatalf("%s: %s: %s\nworld: %v\nstatements: %v\n%s", s.typ, s.text, problem, w.relationships, m.Statements, d.schema.Canonical())

@@ -22,10 +22,11 @@ const (
 	Refuted           // by an example that the engine has confirmed
 	Undecided         // there is neither a proof nor an example
 	Invalid           // it is mistyped, names what does not exist, or is vacuous
+	Ignored           // it is mistyped, but the stored schema has it too
 )
 
 func (v Verdict) String() string {
-	return [...]string{"unknown", "proved", "assumed", "refuted", "undecided", "invalid"}[v]
+	return [...]string{"unknown", "proved", "assumed", "refuted", "undecided", "invalid", "ignored"}[v]
 }
 
 // Result is the verdict on a statement. It has the names of the text, not the stored ones.
@@ -37,14 +38,15 @@ type Result struct {
 	Claims int      // of a proof: its pairs of a type and a permission of the pattern
 	Needs  []string // of a proof, if requested: "constraint TYPE#NAME" and "assumption TYPE#NAME"
 
-	// Skipped, of a proof outside all definitions, are the types to which it does not apply in full.
-	Skipped []string
-
-	Failed  []string // as TYPE or TYPE#PERMISSION: where it is refuted, or else undecided
+	Failed  []string // as TYPE or TYPE#PERMISSION: where it cannot apply, is refuted, or else is undecided
 	Example *Example // for the first of a refutation
 
-	offset int // in the text of the statement
-	reason string
+	// NeedsOwnAssumption means that it fails only because an assumption of the writer does not count.
+	NeedsOwnAssumption bool
+
+	offset      int // in the text of the statement
+	reason      string
+	assumptions []wording // of Needs
 }
 
 // Example is a subject and an object for which a property is false.
@@ -54,7 +56,9 @@ type Example struct {
 }
 
 // Fails reports whether the result must stop a validation or a write.
-func (r *Result) Fails() bool { return r.Verdict != Proved && r.Verdict != Assumed }
+func (r *Result) Fails() bool {
+	return r.Verdict != Proved && r.Verdict != Assumed && r.Verdict != Ignored
+}
 
 func (r *Result) invalidate(f *fault) {
 	r.Verdict = Invalid
@@ -115,16 +119,13 @@ func (r *Result) Summary() string {
 	case Refuted:
 		return fmt.Sprintf("property %s is refuted for %s: %s", r.Name, where, r.reason)
 	case Undecided:
-		return fmt.Sprintf("property %s is undecided for %s, because %s; narrow it with except, or add an assumption", r.Name, where, r.reason)
-	case Invalid:
+		return fmt.Sprintf("property %s is undecided for %s, because %s; most such properties are false, so make the permission itself demand it, or else leave that out with except", r.Name, where, r.reason)
+	case Invalid, Ignored:
 		return strings.Join(slices.DeleteFunc([]string{"invalid statement", r.Name}, func(s string) bool { return s == "" }), " ") + ": " + r.reason
 	}
 	summary := fmt.Sprintf("property %s is proved", r.Name)
 	if len(r.Needs) > 0 {
 		summary += ", given " + strings.Join(r.Needs, ", ")
-	}
-	if len(r.Skipped) > 0 {
-		summary += "; it skips the types that lack one of its names: " + firstOf(r.Skipped)
 	}
 	return summary
 }

@@ -48,12 +48,13 @@ func (m *Model) has(c claim) bool {
 type stated struct {
 	*resolved
 	source schema.Statement
+	prefix string // of its model
 }
 
 func (m *Model) valid() (all []stated) {
 	for _, source := range m.Statements {
 		if r, f := m.resolve(&source); f == nil {
-			all = append(all, stated{r, source})
+			all = append(all, stated{r, source, m.Prefix})
 		}
 	}
 	return all
@@ -71,19 +72,22 @@ func (s stated) title() string {
 func (s stated) isCovered(others []stated, counts func(claim) bool) bool {
 	return slices.ContainsFunc(others, func(other stated) bool {
 		sameScope := other.source.Type == "" || other.source.Type == s.source.Type
-		if !sameScope || other.assumed != s.assumed || !other.hasOperandsOf(s.statement) || !other.concernsSubjectsOf(s) || !other.exceptsNoMoreThan(s.statement) {
+		if !sameScope || other.assumed != s.assumed || !other.hasOperandsOf(s.statement) || !other.concernsSubjectsOf(s) || !other.exceptsNoMoreThan(s) {
 			return false
 		}
 		claimed := map[[2]string]bool{}
 		for _, c := range other.claims {
-			claimed[[2]string{c.typ.Name, c.match}] = true
+			claimed[c.key()] = true
 		}
-		return !slices.ContainsFunc(s.claims, func(c claim) bool { return counts(c) && !claimed[[2]string{c.typ.Name, c.match}] })
+		return !slices.ContainsFunc(s.claims, func(c claim) bool { return counts(c) && !claimed[c.key()] })
 	})
 }
 
 func (s *statement) hasOperandsOf(other *statement) bool {
-	const placeholder = "*"
+	placeholder := "*"
+	if s.isPaired || other.isPaired { // then the patterns must be the same
+		placeholder = ""
+	}
 	same := func(a, b *expr) bool { return a.format(placeholder) == b.format(placeholder) }
 	return s.function.text == other.function.text && slices.EqualFunc(s.operands, other.operands, same) && matches(s.pattern.text, other.pattern.text)
 }
@@ -95,8 +99,11 @@ func (s stated) concernsSubjectsOf(other stated) bool {
 	return other.subjectTypes != nil && !slices.ContainsFunc(other.subjectTypes, func(t string) bool { return !slices.Contains(s.subjectTypes, t) })
 }
 
-func (s *statement) exceptsNoMoreThan(other *statement) bool {
-	return !slices.ContainsFunc(s.except, func(exception word) bool {
-		return !slices.ContainsFunc(other.except, func(earlier word) bool { return matches(earlier.text, exception.text) })
+// exceptsNoMoreThan accepts an exception for what the other statement could not apply to.
+func (s stated) exceptsNoMoreThan(other stated) bool {
+	return !slices.ContainsFunc(s.exceptions, func(e exception) bool {
+		wasExcepted := slices.ContainsFunc(other.exceptions, func(earlier exception) bool { return earlier.covers(e.typ, e.permission) })
+		wasSkipped := slices.ContainsFunc(other.gaps, func(g gap) bool { return g.typ.Name == other.prefix+e.typ && matches(e.permission, g.match) })
+		return !wasExcepted && !wasSkipped
 	})
 }

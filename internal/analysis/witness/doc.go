@@ -4,7 +4,8 @@
 //
 // terms.go translates both schemas into one set of terms, search.go and expand.go search them,
 // example.go builds an example and has the engine confirm it, and report.go attributes the
-// differences to edits. prove.go uses the same search for claims about one schema.
+// differences to edits. prove.go uses the same search for claims about one schema, and needs.go
+// finds the premises of a proof.
 //
 // # What is compared
 //

@@ -87,7 +87,7 @@ func (s *search) assume(g goal, cause *term) bool {
 		return s.assumeSet(g)
 	case g.kind == termSome:
 		s.demands = append(s.demands, g)
-		return true
+		return !g.holds || !s.hasRival(g.set)
 	case g.holds:
 		s.choices = append(s.choices, g)
 		return true
@@ -168,7 +168,8 @@ func (s *search) canSatisfy(first int) bool {
 // edgeFor returns the relationship with the smallest example that satisfies a demand, or the zero edge.
 func (s *search) edgeFor(demand goal) (best edge) {
 	// One relationship must satisfy all demands.
-	only := s.isConstrained(demand.set, schema.AtMostOne) || (s.premises != nil && s.premises.atMostOne[demand.set])
+	isShared := slices.ContainsFunc(s.demands, func(other goal) bool { return other.holds && other.set == demand.set && other.term != demand.term })
+	only := isShared && (s.isConstrained(demand.set, schema.AtMostOne) || s.isSingle(demand.set))
 	for i, f := range s.formsOf(demand.set) {
 		if demand.operands[i] == s.never || !s.mayUse(f) {
 			continue

@@ -26,53 +26,71 @@ func (c *Claim) concerns(subjectType string) bool {
 	return c.Subjects == nil || slices.Contains(c.Subjects, subjectType)
 }
 
-// Premise is what a proof may take for granted in every world: a claim, which is not Anonymous, or
-// that the relation of the claim has at most one relationship on each object.
+// Premise is what a proof may take for granted in every world: a claim, which is not Anonymous, or the
+// result of AtMostOne.
 type Premise struct {
 	Claim
-	AtMostOne bool
+	atMostOne []string // relations of the claim's type
 }
 
-// premises is a selection of premises, in the form in which a search reads them.
+// AtMostOne is the premise that no object has more than one relationship in some relations together.
+func AtMostOne(typ string, relations ...string) Premise {
+	return Premise{Claim: Claim{Set: Set{Type: typ}}, atMostOne: relations}
+}
+
+// premises is a selection of premises, by their indexes, in the form in which a search reads them.
 type premises struct {
-	atMostOne map[Set]bool
-	empty     map[string][]Claim // by type
+	all       []Premise // including those that are not selected
+	atMostOne map[Set][]int
+	empty     map[string][]int // by type
 }
 
 // Prover decides claims about one schema, by the search of a Comparison. It is not safe for concurrent use.
 //
 // The argument of the package comment also holds under premises, because each only removes expansions
 // that no object of a real world has: a set that is empty on every object is a goal of every node, and
-// the one relationship of a relation must satisfy all demands on it.
+// the one relationship of some relations must satisfy all demands on them.
 type Prover struct {
 	// Pause, unless it is nil, is called before each search. It fails only if ctx has ended.
 	Pause func(context.Context) error
 
 	c     *Comparison
 	all   []Premise
-	given *premises // all
+	given *premises      // all
+	types []*schema.Type // the likeliest users first
 
 	budget, steps int // for all claims, and what remains
+	trialSteps    int // that Needs has taken
 }
 
 // NewProver returns a prover that takes about as many steps as its budget for all claims together.
 func NewProver(s *schema.Schema, given []Premise, openFGA bool, budget int) *Prover {
 	p := &Prover{c: New(s, s, openFGA), all: given, budget: budget, steps: budget}
-	p.given = p.selectPremises(func(int) bool { return true })
+	indexes := make([]int, len(given))
+	for i := range given {
+		indexes[i] = i
+	}
+	p.given = p.selectPremises(indexes)
+	for _, subject := range p.c.subjects {
+		if subject.Name == "" {
+			p.types = append(p.types, s.Type(subject.Type))
+		}
+	}
 	return p
 }
 
 func (p *Prover) relation(s Set) *schema.Relation { return p.c.after.Relation(s.Type, s.Name) }
 
-func (p *Prover) selectPremises(selected func(index int) bool) *premises {
-	some := &premises{atMostOne: map[Set]bool{}, empty: map[string][]Claim{}}
-	for i, premise := range p.all {
-		switch {
-		case !selected(i):
-		case premise.AtMostOne:
-			some.atMostOne[premise.Set] = true
-		case !p.relation(premise.Set).Unstratified: // the search needs ranks
-			some.empty[premise.Set.Type] = append(some.empty[premise.Set.Type], premise.Claim)
+func (p *Prover) selectPremises(indexes []int) *premises {
+	some := &premises{all: p.all, atMostOne: map[Set][]int{}, empty: map[string][]int{}}
+	for _, i := range indexes {
+		premise := p.all[i]
+		typ := premise.Set.Type
+		for _, relation := range premise.atMostOne {
+			some.atMostOne[Set{typ, relation}] = append(some.atMostOne[Set{typ, relation}], i)
+		}
+		if premise.atMostOne == nil && !p.relation(premise.Set).Unstratified { // the search needs ranks
+			some.empty[typ] = append(some.empty[typ], i)
 		}
 	}
 	return some
@@ -83,12 +101,44 @@ func (s *search) assumePremises(typ string) bool {
 	if s.premises == nil {
 		return true
 	}
-	for _, claim := range s.premises.empty[typ] {
-		if claim.concerns(s.subject.Type) && !s.assume(goal{literal: s.set(s.later, claim.Set).not()}, nil) {
+	for _, i := range s.premises.empty[typ] {
+		claim := &s.premises.all[i].Claim
+		if !claim.concerns(s.subject.Type) {
+			continue
+		}
+		s.use(i)
+		if !s.assume(goal{literal: s.set(s.later, claim.Set).not()}, nil) {
 			return false
 		}
 	}
 	return true
+}
+
+// isSingle reports whether a premise allows only one relationship in a relation of the current node.
+func (s *search) isSingle(relation Set) bool {
+	if s.premises == nil || s.premises.atMostOne[relation] == nil {
+		return false
+	}
+	s.use(s.premises.atMostOne[relation]...)
+	return true
+}
+
+// hasRival reports whether the current node needs a relationship that leaves no room for one in a relation.
+func (s *search) hasRival(relation Set) bool {
+	if s.premises == nil {
+		return false
+	}
+	for _, i := range s.premises.atMostOne[relation] {
+		relations := s.premises.all[i].atMostOne
+		isRival := func(demand goal) bool {
+			return demand.holds && demand.set != relation && slices.Contains(relations, demand.set.Name)
+		}
+		if len(relations) > 1 && slices.ContainsFunc(s.demands, isRival) {
+			s.use(i)
+			return true
+		}
+	}
+	return false
 }
 
 // Proof is the result for a claim. If it is the zero Proof, the claim holds in every world that
@@ -102,9 +152,9 @@ type Proof struct {
 // likeliest users first.
 func (p *Prover) Subjects(claim Claim) (types []string) {
 	r := p.relation(claim.Set)
-	for _, subject := range p.c.subjects {
-		if subject.Name == "" && claim.concerns(subject.Type) && r.Reaches(subject.Type, "") {
-			types = append(types, subject.Type)
+	for _, t := range p.types {
+		if r.ReachesType(t) && claim.concerns(t.Name) {
+			types = append(types, t.Name)
 		}
 	}
 	return types
@@ -117,10 +167,11 @@ func (p *Prover) Prove(ctx context.Context, claim Claim) (proof Proof) {
 		if doubt == "" {
 			continue
 		}
-		if x := p.refute(ctx, claim, subjectType); x != nil {
+		x, flaw := p.refute(ctx, claim, subjectType)
+		if x != nil {
 			return Proof{Example: x}
 		}
-		proof.Undecided = cmp.Or(proof.Undecided, doubt)
+		proof.Undecided = cmp.Or(proof.Undecided, flaw, doubt)
 	}
 	return proof
 }
@@ -144,7 +195,7 @@ func (p *Prover) doubt(ctx context.Context, claim Claim, subjectType string, giv
 	case result == impossible:
 		return ""
 	case result == possible:
-		return "it may fail if relationships form a cycle, or depend on at_least_one or on an assumption about other subjects"
+		return "it may fail if relationships form a cycle, or break a constraint that proofs do not use"
 	case p.steps <= 0:
 		return fmt.Sprintf("the properties of the schema need more than %d steps together", p.budget)
 	}
@@ -165,20 +216,25 @@ func (p *Prover) solve(ctx context.Context, claim Claim, m mode) (*node, outcome
 	return root, result
 }
 
-// refute prefers an example without caveats.
-func (p *Prover) refute(ctx context.Context, claim Claim, subjectType string) *Example {
+// refute prefers an example without caveats. If it has to reject all that it finds, flaw says why.
+func (p *Prover) refute(ctx context.Context, claim Claim, subjectType string) (_ *Example, flaw string) {
 	q := question{set: claim.Set, direction: holds, subject: Set{Type: subjectType}}
 	for _, noCaveats := range []bool{true, false} {
 		root, result := p.solve(ctx, claim, mode{subject: q.subject, premises: p.given, preferences: preferences{constraints: p.c.after, noCaveats: noCaveats}})
 		if result != possible {
 			continue
 		}
-		x := p.c.exampleOf(ctx, root, q)
-		if x != nil && x.After == engine.Yes && len(x.Violations) == 0 && p.satisfiesPremises(ctx, x) {
-			return x
+		switch x := p.c.exampleOf(ctx, root, q); {
+		case x == nil || x.After != engine.Yes:
+		case len(x.Violations) > 0:
+			flaw = "the example that was found breaks a constraint that proofs do not use"
+		case !p.satisfiesPremises(ctx, x):
+			flaw = "the example that was found breaks an assumption for another subject"
+		default:
+			return x, ""
 		}
 	}
-	return nil
+	return nil, flaw
 }
 
 // satisfiesPremises asks the engine, because the search respects them only for the example's subject.
@@ -199,10 +255,11 @@ func (p *Prover) satisfiesPremises(ctx context.Context, x *Example) bool {
 			if o.Type != premise.Set.Type {
 				continue
 			}
-			if premise.AtMostOne && counts[engine.SetRef{Object: o, Relation: premise.Set.Name}] > 1 {
-				return false
+			count := 0
+			for _, relation := range premise.atMostOne {
+				count += counts[engine.SetRef{Object: o, Relation: relation}]
 			}
-			if !premise.AtMostOne && !p.isEmpty(ctx, &e, o, premise.Claim, objects) {
+			if count > 1 || (premise.atMostOne == nil && !p.isEmpty(ctx, &e, o, premise.Claim, objects)) {
 				return false
 			}
 		}
@@ -220,43 +277,4 @@ func (p *Prover) isEmpty(ctx context.Context, e *engine.Engine, o engine.Object,
 		answer, err := e.Check(ctx, o, claim.Set.Name, engine.Subject{Object: subject})
 		return err != nil || answer.State != engine.No
 	})
-}
-
-// Needs takes claims that are proved, and returns the indexes of premises that suffice to prove them
-// all. Unless the budget ends, none of those can be left out.
-func (p *Prover) Needs(ctx context.Context, claims []Claim) (needed []int) {
-	dropped := make([]bool, len(p.all))
-	var drop func(from, to int)
-	drop = func(from, to int) {
-		rest := p.selectPremises(func(i int) bool { return !dropped[i] && (i < from || i >= to) })
-		suffices := !slices.ContainsFunc(claims, func(claim Claim) bool { return !p.provesUnder(ctx, claim, rest) })
-		p.forget(rest)
-		switch {
-		case suffices:
-			for i := from; i < to; i++ {
-				dropped[i] = true
-			}
-		case to-from > 1:
-			drop(from, (from+to)/2)
-			drop((from+to)/2, to)
-		}
-	}
-	if len(p.all) > 0 {
-		drop(0, len(p.all))
-	}
-	for i := range p.all {
-		if !dropped[i] {
-			needed = append(needed, i)
-		}
-	}
-	return needed
-}
-
-// forget frees the searches under a selection of premises.
-func (p *Prover) forget(some *premises) {
-	for m := range p.c.searches {
-		if m.premises == some {
-			delete(p.c.searches, m)
-		}
-	}
 }

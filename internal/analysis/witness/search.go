@@ -27,6 +27,8 @@ type node struct {
 	round   int     // the last in which it was reached
 	queued  bool    // in that round
 	waiters []*node // to expand again once it is solved
+
+	grounds
 }
 
 // edge is a relationship.
@@ -174,12 +176,14 @@ func (s *search) visit(n *node) {
 // admits reports whether a relationship of the node that is being expanded may lead to another.
 func (s *search) admits(to *node, passesReason bool) bool {
 	if to.refuted {
+		s.blockedBy(to)
 		return false
 	}
 	s.reach(to)
 	if to.solved || (s.proves && !passesReason) {
 		return true
 	}
+	s.blockedBy(to)
 	if len(to.waiters) == 0 || to.waiters[len(to.waiters)-1] != s.current {
 		to.waiters = append(to.waiters, s.current)
 	}

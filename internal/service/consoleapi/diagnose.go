@@ -7,6 +7,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
+	"github.com/pemba-authz/pemba/internal/request/scope"
 	"github.com/pemba-authz/pemba/schema"
 	"github.com/pemba-authz/pemba/schema/syntax"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
@@ -41,7 +42,7 @@ func (t *schemaTools) DiagnoseSchema(ctx context.Context, r *consolev1.DiagnoseS
 	in := newRanges(r.SchemaText)
 	compiled, err := schema.Compile(r.SchemaText, schema.Options{Caveats: t.caveats})
 	if err == nil {
-		unproved, err := t.PropertyFaults(ctx, compiled)
+		unproved, err := t.PropertyFaults(ctx, t.replaced(ctx), compiled)
 		if err != nil {
 			return nil, err
 		}
@@ -62,6 +63,24 @@ func (t *schemaTools) DiagnoseSchema(ctx context.Context, r *consolev1.DiagnoseS
 		resp.Formatted = formatted
 	}
 	return resp, nil
+}
+
+// replaced returns this node's schema, so that the editor accepts what a write accepts. It is nil if
+// there is none, or if the caller may not read all of it.
+func (t *schemaTools) replaced(ctx context.Context) *schema.Schema {
+	if !scope.Of(ctx).AllTypes() {
+		return nil
+	}
+	snap, err := t.Replica.AnyClock().SnapshotAt(t.Replica.Head())
+	if err != nil {
+		return nil // the diagnosis is then only stricter
+	}
+	defer snap.Close()
+	state, err := t.SuspensionAt(snap)
+	if err != nil {
+		return nil
+	}
+	return state.Original
 }
 
 // problems converts errors or warnings.

@@ -68,7 +68,7 @@ func (s *sandboxService) RunSandbox(ctx context.Context, r *consolev1.RunSandbox
 			return err
 		}
 		if b.Schema != nil {
-			b.faults, err = s.PropertyFaults(ctx, b.Schema)
+			b.faults, err = s.PropertyFaults(ctx, nil, b.Schema)
 			if err != nil {
 				return err
 			}

@@ -90,7 +90,9 @@ func (m *Import) proveSchema(ctx context.Context) error {
 	if m.Back || len(m.schema.Statements()) == 0 || m.schema.Canonical() == m.stored.Canonical() {
 		return nil
 	}
-	if err := property.Check(ctx, m.schema); err != nil {
+	model := property.Of(m.schema)
+	model.Stored = m.stored
+	if err := model.Check(ctx); err != nil {
 		return fmt.Errorf("the schema of %s: %w\n--schema FILE replaces it", m.Source.Name, err)
 	}
 	return nil
