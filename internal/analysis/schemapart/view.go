@@ -1,6 +1,6 @@
 // Package schemapart reads and replaces one team's part of a shared schema. view.go selects
-// what the team sees, join.go merges its text with the stored schema, and complete.go compiles
-// a part without the rest.
+// what the team sees, join.go merges its text with the stored schema, complete.go compiles
+// a part without the rest, and merge.go compiles several together.
 package schemapart
 
 import (

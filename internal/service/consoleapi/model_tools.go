@@ -7,8 +7,11 @@ import (
 	"regexp"
 	"strings"
 
+	fga "github.com/openfga/api/proto/openfga/v1"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/pemba-authz/pemba/internal/analysis/property"
+	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/format/fgafile"
 	"github.com/pemba-authz/pemba/schema"
@@ -54,12 +57,35 @@ func (t *modelTools) DiagnoseModel(ctx context.Context, r *consolev1.DiagnoseMod
 		resp.Problems = append(resp.Problems, in.modelProblem(err.Error(), symbols))
 		return resp, nil
 	}
+	resp.Problems, err = in.unprovedInModel(ctx, m)
+	if err != nil || len(resp.Problems) > 0 {
+		return resp, err
+	}
 	body, err := protojson.Marshal(m)
 	if err != nil {
 		return nil, err
 	}
 	resp.ModelJson = string(body)
 	return resp, nil
+}
+
+// unprovedInModel is the last chance to prove a model's properties: its JSON has no comments.
+func (r *ranges) unprovedInModel(ctx context.Context, m *fga.AuthorizationModel) ([]*consolev1.Problem, error) {
+	statements := fgafile.StatementsIn(r.text)
+	if len(statements) == 0 {
+		return nil, nil
+	}
+	model, err := property.OfOpenFGA(m, statements)
+	if err != nil {
+		return nil, err
+	}
+	model.Pause = backend.Pause
+	failed, err := model.Failures(ctx)
+	var faults syntax.ErrorList
+	for _, result := range failed {
+		faults = append(faults, result.Error())
+	}
+	return r.problems(consolev1.Problem_SEVERITY_ERROR, faults), err
 }
 
 func (r *ranges) syntaxProblem(err error) *consolev1.Problem {

@@ -191,7 +191,7 @@ func (v *review) changes(ctx context.Context, refusal error) ([]*consolev1.Schem
 			out[i].Class = consolev1.SchemaChange_CLASS_BLOCKED
 		}
 	}
-	return out, nil
+	return v.withWeakenings(ctx, out), nil
 }
 
 // class reports whether a change is safe, and if not, why. It does not look at the

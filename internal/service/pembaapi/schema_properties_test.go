@@ -64,7 +64,7 @@ func TestWritesNeedProofs(t *testing.T) {
 	s.expect("root", "/DiagnoseSchema", text, "property no_banned is refuted")
 	s.expect("root", "/RunSandbox", "files {"+text+"}", "property no_banned is refuted")
 	renamed := strings.NewReplacer("relation banned", "relation blocked", "- banned", "- blocked").Replace(provedSchema)
-	s.expect("root", "/RenameRelations", fmt.Sprintf(`schema_text: %q renames: "one/doc#banned=blocked"`, renamed), `has no relation or permission "banned"`)
+	s.expect("root", "/RenameRelations", fmt.Sprintf(`schema_text: %q renames: "one/doc#banned=blocked"`, renamed), "one/doc#banned is renamed")
 	if _, err := server.BootstrapSchema(t.Context(), server.Config{Replica: s.Replica}, unbanned(provedSchema)); !strings.Contains(fmt.Sprint(err), refuted) {
 		t.Errorf("bootstrap: %v", err)
 	}
@@ -99,6 +99,51 @@ func TestPropertiesOfParts(t *testing.T) {
 	}
 	s.expect("root", "/ReadSchema", "", "property no_banned")
 	s.expect("root", "/ReadSchema", "", "property shut")
+}
+
+func TestPartAssumesNothingForOthers(t *testing.T) {
+	s := startPropertyServer(t)
+	assumed := strings.Replace(provedPart, "viewer - banned", "(viewer + own) - banned\nrelation own: user\n// assume fine = implies(own, viewer)", 1)
+	s.Tells("/WriteSchema", fmt.Sprintf("schema: %q", assumed), "cannot support the properties of others")
+	s.Must("root", "/WriteSchema", fmt.Sprintf("schema: %q", generalProperty+assumed+provedRest))
+	s.Must("one", "/WriteSchema", fmt.Sprintf("schema: %q", assumed+"definition one/folder {}"))
+}
+
+func TestReviewNamesWeakenedProperties(t *testing.T) {
+	s := startPropertyServer(t)
+	for want, text := range map[string]string{
+		"the property closed is removed":            strings.Replace(provedSchema, "private(*)", "private(*) except view", 1),
+		"the property one/doc#no_banned is removed": strings.Replace(provedSchema, "// property no_banned", "// // property no_banned", 1),
+	} {
+		responses, err := s.Ask("root", "/ReviewSchema", fmt.Sprintf("schema_text: %q", text))
+		if got := fmt.Sprint(responses, err); !strings.Contains(got, want) || !strings.Contains(got, "CLASS_CHANGES_MEANING") || strings.Contains(got, "CLASS_SAFE") {
+			t.Errorf("got %s\nwant %q", got, want)
+		}
+	}
+}
+
+func TestStoredSkippedTypeBlocksNoChange(t *testing.T) {
+	s := startPropertyServer(t)
+	stored := "// property bans = exclusive(*, banned)\n" + provedSchema
+	s.expect("root", "/WriteSchema", fmt.Sprintf("schema: %q", stored), "except marker/doc")
+	if _, err := s.Replica.Propose(s.Ctx, replica.Proposal{Tx: store.Transaction{Schema: &stored}}); err != nil {
+		t.Fatal(err)
+	}
+	if responses, err := s.Ask("root", "/DiagnoseSchema", fmt.Sprintf("schema_text: %q", stored)); err != nil || strings.Contains(fmt.Sprint(responses), "SEVERITY_ERROR") {
+		t.Errorf("the editor would refuse it: %v, %v", responses, err)
+	}
+	s.Must("root", "/WriteSchema", fmt.Sprintf("schema: %q", stored+"definition more {}"))
+	s.Must("one", "/WriteSchema", fmt.Sprintf("schema: %q", provedPart+"definition one/folder {}"))
+	escaping := provedPart + "definition one/page {\nrelation reader: user\npermission read = reader\n}"
+	s.Tells("/WriteSchema", fmt.Sprintf("schema: %q", escaping), "except one/page")
+}
+
+func TestModelEditorNeedsProofs(t *testing.T) {
+	const model = "model\n  schema 1.1\ntype user\ntype doc\n  # property closed = private(*)\n  relations\n    define viewer: [user:*]\n"
+	responses, err := startPropertyServer(t).Ask("root", "/DiagnoseModel", fmt.Sprintf("model_text: %q", model))
+	if got := fmt.Sprint(responses, err); !strings.Contains(got, "closed is refuted") || strings.Contains(got, "model_json") {
+		t.Errorf("got %s", got)
+	}
 }
 
 func TestRestoreIntoDirectoryNeedsNoProof(t *testing.T) {

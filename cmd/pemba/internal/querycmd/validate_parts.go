@@ -12,10 +12,7 @@ import (
 )
 
 // schemaPart is a schema file that is valid apart from the definitions and caveats that it lacks.
-type schemaPart struct {
-	completed *schema.Schema // with placeholders for what it lacks
-	defines   schemapart.Names
-}
+type schemaPart = schemapart.Part
 
 // schemaParts holds the schema files of one run, by path.
 type schemaParts map[string]schemaPart
@@ -33,7 +30,7 @@ func readSchemaParts(files []inputFile) schemaParts {
 		}
 		completed, defines, err := cli.CompilePart(f.path, string(text))
 		if err == nil {
-			parts[f.path] = schemaPart{completed, defines}
+			parts[f.path] = schemaPart{Schema: completed, Defines: defines}
 		}
 	}
 	return parts
@@ -42,7 +39,7 @@ func readSchemaParts(files []inputFile) schemaParts {
 // unresolved returns an error for each type, relation or caveat that a part uses and no file defines.
 func (parts schemaParts) unresolved(path string) []outcome {
 	var outcomes []outcome
-	for _, r := range parts[path].completed.Relations() {
+	for _, r := range parts[path].Schema.Relations() {
 		for _, allowed := range r.Allowed {
 			missing := parts.missing(allowed)
 			if missing == "" {
@@ -50,7 +47,7 @@ func (parts schemaParts) unresolved(path string) []outcome {
 			}
 			failure := fmt.Sprintf("%s uses %s, which no validated schema defines; if only the server has it, add a .zed file that defines it", r, missing)
 			o := outcome{at: validationfile.Place{File: path}, failure: failure}
-			if !cli.HasImports(parts[path].completed.Source()) { // else the position may be in another file
+			if !cli.HasImports(parts[path].Schema.Source()) { // else the position may be in another file
 				o.at.Line = allowed.Pos.Line
 				o.at.Column = allowed.Pos.Column
 			}
@@ -80,8 +77,8 @@ func (parts schemaParts) missing(allowed *schema.Allowed) string {
 func (parts schemaParts) defining(name string) []*schema.Schema {
 	var found []*schema.Schema
 	for _, part := range parts {
-		if part.defines(name) {
-			found = append(found, part.completed)
+		if part.Defines(name) {
+			found = append(found, part.Schema)
 		}
 	}
 	return found

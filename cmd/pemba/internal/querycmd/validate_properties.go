@@ -2,17 +2,14 @@ package querycmd
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/pemba-authz/pemba/engine/caveat"
 	"github.com/pemba-authz/pemba/internal/analysis/property"
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/format/fgafile"
-	"github.com/pemba-authz/pemba/internal/format/fgamodel"
 	"github.com/pemba-authz/pemba/internal/format/validationfile"
 	"github.com/pemba-authz/pemba/schema/syntax"
 )
@@ -22,6 +19,8 @@ type properties struct {
 	model  *property.Model
 	source string // the same for all reports that use this schema or model
 	place  func(file string, pos syntax.Pos) validationfile.Place
+
+	concerns func(*property.Result) bool // selects the results to report; nil for all
 }
 
 // propertiesOfSchema returns nil unless a suite has a schema with statements.
@@ -47,8 +46,7 @@ func propertiesOfModel(file *fgafile.Store) (*properties, error) {
 	if err != nil || len(statements) == 0 {
 		return nil, err
 	}
-	const prefix = "store/"
-	compiled, err := fgamodel.Compile(file.Model, prefix, caveat.NewOpenFGA(conditionCost))
+	model, err := property.OfOpenFGA(file.Model, statements)
 	if err != nil {
 		return nil, err
 	}
@@ -56,8 +54,17 @@ func propertiesOfModel(file *fgafile.Store) (*properties, error) {
 	for _, p := range positions {
 		paths = append(paths, fileID(p.File))
 	}
-	model := &property.Model{Schema: compiled.Schema, Statements: statements, Prefix: prefix}
 	return &properties{model: model, source: strings.Join(paths, string(filepath.ListSeparator)), place: placeIn}, nil
+}
+
+// ProveModel fails unless the properties in the model of a store file are proved. A server cannot do
+// that, because it gets the model without comments.
+func ProveModel(ctx context.Context, file *fgafile.Store) error {
+	p, err := propertiesOfModel(file)
+	if p == nil {
+		return err
+	}
+	return p.model.Check(ctx)
 }
 
 func placeIn(file string, pos syntax.Pos) validationfile.Place {
@@ -77,10 +84,8 @@ func proveProperties(ctx context.Context, reports []report) error {
 		}
 	}
 	// An imported file is proved with the schema that imports it, whose assumptions it may need.
-	for _, r := range reports {
-		for _, path := range r.schemaImports {
-			delete(owners, fileID(path))
-		}
+	for id := range importedFiles(reports) {
+		delete(owners, id)
 	}
 	for _, i := range owners {
 		r := &reports[i]
@@ -95,11 +100,25 @@ func proveProperties(ctx context.Context, reports []report) error {
 	return nil
 }
 
+// importedFiles returns the fileID of each file that a schema imports.
+func importedFiles(reports []report) map[string]bool {
+	imported := map[string]bool{}
+	for _, r := range reports {
+		for _, path := range r.schemaImports {
+			imported[fileID(path)] = true
+		}
+	}
+	return imported
+}
+
 // prove returns an outcome for each property and each invalid statement.
 func (p *properties) prove(ctx context.Context) ([]outcome, error) {
 	results, err := p.model.Prove(ctx, true)
 	if err != nil {
 		return nil, err
+	}
+	if p.concerns != nil {
+		results = slices.DeleteFunc(results, func(r *property.Result) bool { return !p.concerns(r) })
 	}
 	// A statement in a partial has a result for each definition, and is proved only if all are.
 	lineOf := func(r *property.Result) validationfile.Place { return placeIn(r.Statement.File, r.Statement.Pos) }
@@ -110,10 +129,12 @@ func (p *properties) prove(ctx context.Context) ([]outcome, error) {
 		}
 	}
 	var outcomes []outcome
+	seen := map[outcome]bool{}
 	for _, r := range results {
 		o := p.outcome(r)
 		isProof := r.Verdict == property.Proved && !failed[lineOf(r)]
-		if (isProof || r.Fails()) && !slices.Contains(outcomes, o) {
+		if (isProof || r.Fails()) && !seen[o] {
+			seen[o] = true
 			outcomes = append(outcomes, o)
 		}
 	}
@@ -137,21 +158,4 @@ func (p *properties) outcome(r *property.Result) outcome {
 		o.detail = strings.Join(lines, "\n")
 	}
 	return o
-}
-
-// unproved returns a warning for each statement of a part. A placeholder has none of the rules of
-// the real definition, so neither a proof nor a refutation would mean anything.
-func (parts schemaParts) unproved(path string) []string {
-	var warnings []string
-	for _, statement := range parts[path].completed.Statements() {
-		file := path
-		if statement.File != "" {
-			file = cli.ImportPath(path, statement.File)
-		}
-		warning := fmt.Sprintf("%s: not proved, because %s is only a part; to prove it, import the definitions that it uses: %s", placeIn(file, statement.Pos), path, statement.Text)
-		if !strings.HasPrefix(statement.Text, "assume ") && !slices.Contains(warnings, warning) {
-			warnings = append(warnings, warning)
-		}
-	}
-	return warnings
 }

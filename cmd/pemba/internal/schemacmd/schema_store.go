@@ -77,6 +77,9 @@ func readModelFile(ctx context.Context, a *cli.App, name, remedy string) (*fga.A
 	if err != nil {
 		return nil, cli.Refusedf("%w", err)
 	}
+	if err := m.properties().Check(ctx); err != nil { // the server gets no comments
+		return nil, cmp.Or(ctx.Err(), cli.Refusedf("%w", err))
+	}
 	if fgafile.IsStore(name) {
 		a.Note("only the model of %s is used; `pemba import openfga` also imports its tuples", file)
 	}
