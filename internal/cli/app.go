@@ -101,6 +101,7 @@ func (a *App) SetRoot(root *cobra.Command) {
 	a.versionFlag(root)
 	extendDurations(root)
 	redactHelp(root)
+	shortenSwitches(root)
 	Complete(root, "output", formats...)
 	completeFrom(root, "context", CompleteContexts)
 	root.PersistentPreRunE = func(c *cobra.Command, args []string) error {

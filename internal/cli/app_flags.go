@@ -59,3 +59,19 @@ func extendDurations(root *cobra.Command) {
 		help(c, args)
 	})
 }
+
+// plainSwitch hides the method IsBoolFlag, for which pflag prints "[=true|false]".
+type plainSwitch struct{ pflag.Value }
+
+// shortenSwitches makes the help show a value only for switches that are on by default.
+func shortenSwitches(root *cobra.Command) {
+	help := root.HelpFunc()
+	root.SetHelpFunc(func(c *cobra.Command, args []string) {
+		c.Flags().VisitAll(func(f *pflag.Flag) {
+			if f.Value.Type() == "bool" && f.DefValue == "false" {
+				f.Value = plainSwitch{f.Value}
+			}
+		})
+		help(c, args)
+	})
+}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -61,13 +60,6 @@ func Author(actor string, claim attribution.Claim) string {
 	}
 	return By(actor, claim)
 }
-
-// formulaStart matches where a spreadsheet would begin a formula. In many locales, a semicolon
-// starts a cell.
-var formulaStart = regexp.MustCompile(`(^|;)("*[-=+@＝＋－＠])`)
-
-// TextCell returns a cell for a table or a CSV file, in which an apostrophe precedes anything like a formula.
-func TextCell(text string) string { return formulaStart.ReplaceAllString(OneLine(text), "${1}'${2}") }
 
 // OneLine escapes the characters with which a writer could add a line, reorder one, or control a
 // terminal. Joiners stay, because several scripts need them.

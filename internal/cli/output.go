@@ -12,9 +12,9 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
 	"golang.org/x/term"
 
+	"github.com/pemba-authz/pemba/internal/format/table"
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
 )
 
@@ -45,13 +45,14 @@ type Item struct {
 // Printer writes the items of one command to stdout in the chosen format.
 // Every command ends with close.
 type Printer struct {
-	format string
-	Out    *bufio.Writer
-	item   bytes.Buffer // the one that is being formatted
-	table  *tabwriter.Writer
-	csv    *csv.Writer
-	Items  int
-	single bool // the command answers with one thing, not with a list of them
+	format  string
+	Out     *bufio.Writer
+	item    bytes.Buffer // the one that is being formatted
+	table   *tabwriter.Writer
+	csv     *csv.Writer
+	guarded []string // the cells of the row that csv is writing
+	Items   int
+	single  bool // the command answers with one thing, not with a list of them
 }
 
 // List starts an answer of any number of items.
@@ -81,12 +82,24 @@ func (a *App) One(columns []string, it Item) error {
 
 func (p *Printer) cells(cells []string) {
 	if p.csv != nil {
+		p.guarded = p.guarded[:0]
+		for _, cell := range cells {
+			p.guarded = append(p.guarded, csvCell(cell))
+		}
 		// A csv.Writer keeps its first error; close returns it.
-		_ = p.csv.Write(cells)
+		_ = p.csv.Write(p.guarded)
 		p.csv.Flush()
 		return
 	}
 	_, _ = io.WriteString(p.table, strings.Join(cells, "\t")+"\n")
+}
+
+// csvCell guards a cell against spreadsheets. A negative number stays a number for programs.
+func csvCell(text string) string {
+	if digits, negative := strings.CutPrefix(text, "-"); negative && strings.Trim(digits, "0123456789.") == "" {
+		return text
+	}
+	return table.Guard(text)
 }
 
 // spaceTrimmer leaves out the spaces at the ends of lines. A tabwriter aligns only lines
@@ -175,36 +188,6 @@ func (p *Printer) addJSON(value any) error {
 		p.item.WriteByte('\n')
 	}
 	return nil
-}
-
-// addYAML goes by way of JSON, which is YAML in flow style, so that one set of
-// field names serves both.
-func (p *Printer) addYAML(value any) error {
-	if !p.single {
-		value = []any{value} // lists of one, one after the other, are a list
-	}
-	data, err := humanize.JSON(value)
-	if err != nil {
-		return err
-	}
-	var node yaml.Node
-	if err := yaml.Unmarshal(data, &node); err != nil {
-		return err
-	}
-	blockStyle(&node)
-	enc := yaml.NewEncoder(&p.item)
-	enc.SetIndent(2)
-	if err := enc.Encode(&node); err != nil {
-		return err
-	}
-	return enc.Close()
-}
-
-func blockStyle(n *yaml.Node) {
-	n.Style = 0
-	for _, c := range n.Content {
-		blockStyle(c)
-	}
 }
 
 // Close ends the answer and returns the first error of writing it.

@@ -6,24 +6,11 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/pemba-authz/pemba/internal/format/table"
 )
 
 const byteOrderMark = "\ufeff"
-
-// formulaStarts are the characters that make a spreadsheet compute a cell instead of
-// showing it, including their full-width forms.
-const formulaStarts = "=+-@\t\r\n＝＋－＠"
-
-// computed reports whether a spreadsheet would compute a cell with this text.
-func computed(s string) bool { return s != "" && strings.ContainsAny(firstRune(s), formulaStarts) }
-
-// safeCell returns a text in a form that no spreadsheet computes.
-func safeCell(s string) string {
-	if computed(s) {
-		return "'" + s
-	}
-	return s
-}
 
 // dateWords are the words that may occur in numbers and dates.
 const dateWords = " e am pm jan january feb february mar march apr april may jun june jul july aug august sep september oct october nov november dec december "
@@ -42,7 +29,8 @@ func rewritten(s string) bool {
 	return strings.ContainsFunc(s, unicode.IsDigit)
 }
 
-// exactCell returns a text in a form that no spreadsheet changes. textOfCell reverses it.
+// exactCell returns a text that a spreadsheet keeps as it is, once csvLine has guarded it.
+// textOfCell reverses both.
 func exactCell(s string) string {
 	if marked(s) {
 		return "'" + s
@@ -51,18 +39,20 @@ func exactCell(s string) string {
 }
 
 // marked reports whether exactCell puts the spreadsheet's text mark (') before a text. A
-// text that already looks marked gets another mark.
+// text that already looks marked gets another mark. A formula gets its mark from csvLine.
 func marked(s string) bool {
-	return computed(s) || rewritten(s) || (strings.HasPrefix(s, "'") && marked(s[1:]))
+	s = strings.TrimLeft(s, "'")
+	return rewritten(s) && !table.IsFormula(s)
 }
 
-// textOfCell returns the text of a cell that exactCell or a person may have marked. ok is
+// textOfCell returns the text of a cell that an export or a person may have marked. ok is
 // false if a spreadsheet would compute the cell.
 func textOfCell(s string) (text string, ok bool) {
-	if rest, quoted := strings.CutPrefix(s, "'"); quoted && marked(rest) {
-		return rest, true
+	text = table.Unguard(s)
+	if marked(text) {
+		text = strings.TrimPrefix(text, "'")
 	}
-	return s, !computed(s)
+	return text, !table.IsFormula(s)
 }
 
 func firstRune(s string) string {
@@ -75,7 +65,7 @@ func csvLine(cells ...string) string {
 	var b strings.Builder
 	w := csv.NewWriter(&b)
 	for i, c := range cells {
-		cells[i] = safeCell(c)
+		cells[i] = table.Guard(c)
 	}
 	if err := w.Write(cells); err != nil {
 		panic(fmt.Sprintf("portal: writing a CSV row: %v", err)) // writing to a strings.Builder never fails

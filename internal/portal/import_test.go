@@ -246,7 +246,7 @@ func TestCSVInjection(t *testing.T) {
 	text := f.exports(&portalv1.ExportUsersRequest{})
 	for _, line := range strings.Split(strings.TrimPrefix(text, byteOrderMark), "\n") {
 		for _, cell := range strings.Split(line, ",") {
-			if cell = strings.TrimPrefix(cell, `"`); cell != "" && strings.ContainsAny(firstRune(cell), formulaStarts) {
+			if cell = strings.TrimPrefix(cell, `"`); cell != "" && strings.ContainsAny(firstRune(cell), "=+-@\t\r\n＝＋－＠") {
 				t.Errorf("the cell %q is computed", cell)
 			}
 		}

@@ -36,6 +36,22 @@ type Row struct {
 // ErrEmpty is the error for a table without content.
 var ErrEmpty = errors.New("it is empty")
 
+// ErrDashes is the error for a row of which IsDashes is true. Such a table is not read by skipping
+// the line, because it may also shorten, wrap or escape its cells.
+var ErrDashes = errors.New("this line of dashes is not a row: delete it and any footer, or save the table as CSV, as psql --csv does")
+
+// IsDashes reports whether a row is the line that psql, MySQL or Markdown draws below a header.
+func IsDashes(cells []string) bool {
+	dashes := 0
+	for _, cell := range cells {
+		if strings.TrimLeft(cell, "-+|:= ") != "" {
+			return false
+		}
+		dashes += strings.Count(cell, "--")
+	}
+	return dashes > 0
+}
+
 // Reader reads tables with known columns.
 type Reader struct {
 	// Known reports whether a text is the name of a column. It is used to find the
@@ -132,6 +148,9 @@ func chosen(cells []string, used []bool) []string {
 // fit returns the cells of a row, as many as the header has.
 func (r *record) fit(columns int, by rune) ([]string, error) {
 	cells := r.clean()
+	if IsDashes(cells) {
+		return nil, ErrDashes
+	}
 	for len(cells) > columns && cells[len(cells)-1] == "" {
 		cells = cells[:len(cells)-1]
 	}

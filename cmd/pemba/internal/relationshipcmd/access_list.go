@@ -122,7 +122,7 @@ type accessJSON struct {
 	Via            string   `json:"via,omitempty"`
 }
 
-// accessItem returns a row, in whose cells an apostrophe precedes anything like a formula.
+// accessItem returns a row of the list.
 func accessItem(d *pembav1.AccessDifference) cli.Item {
 	j := differenceData(d)
 	access := j.Before
@@ -140,11 +140,6 @@ func accessItem(d *pembav1.AccessDifference) cli.Item {
 	// A reason can quote stored context, and some spreadsheets also end a cell at these characters.
 	reason := strings.NewReplacer(";", " ", "\t", " ", "\r", " ", "\n", " ").Replace(j.Reason)
 	cells := []string{j.Resource, j.Permission, j.Subject, j.Before, strings.Join(d.MissingContext, " "), strings.Join(j.Exceptions, " "), reason, d.Via}
-	for i, cell := range cells {
-		if cell != "" && (cell[0] < 'A' || cell[0] > 'z' || strings.Contains(cell, ";")) { // spares most cells the search
-			cells[i] = cli.TextCell(cell)
-		}
-	}
 	return cli.Item{
 		Text:  cli.Words(j.Resource, j.Permission, j.Subject, access, except, reason, via),
 		Cells: cells,

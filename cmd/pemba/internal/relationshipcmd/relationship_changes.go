@@ -269,7 +269,7 @@ func revisionItem(r *pembav1.RevisionChanges) cli.Item {
 		Text: cli.Words(fmt.Sprint(d.Revision), d.Time, cli.Author(d.Actor, d.Claim), append(counts, other...).String()) + updateLines(r.Examples, d.Created+d.Replaced+d.Deleted),
 		Cells: []string{
 			fmt.Sprint(d.Revision), d.Time, d.Actor, fmt.Sprint(d.Created), fmt.Sprint(d.Replaced), fmt.Sprint(d.Deleted), other.String(),
-			cli.TextCell(d.OnBehalfOf), cli.TextCell(d.Reason),
+			cli.OneLine(d.OnBehalfOf), cli.OneLine(d.Reason),
 		},
 		Value: d,
 	}

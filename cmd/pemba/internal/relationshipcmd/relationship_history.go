@@ -99,6 +99,6 @@ func eventItem(r *pembav1.RevisionChanges, operation string, u *v1.RelationshipU
 	revision := strconv.FormatUint(d.Revision, 10)
 	return cli.Item{
 		Text:  fmt.Sprintf("%s  %-8s  %s", revision, operation, cli.Words(changed.String(), d.Time, cli.Author(d.Actor, d.Claim))),
-		Cells: []string{revision, operation, changed.String(), d.Time, d.Actor, cli.TextCell(d.OnBehalfOf), cli.TextCell(d.Reason)}, Value: d,
+		Cells: []string{revision, operation, changed.String(), d.Time, d.Actor, cli.OneLine(d.OnBehalfOf), cli.OneLine(d.Reason)}, Value: d,
 	}
 }

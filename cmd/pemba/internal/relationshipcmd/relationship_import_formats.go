@@ -240,7 +240,7 @@ func yamlValue(n *yaml.Node) (value any, err error) {
 			}
 		}
 		return fields, nil
-	case n.Tag == "!!int" || n.Tag == "!!float":
+	case (n.Tag == "!!int" || n.Tag == "!!float") && json.Valid([]byte(n.Value)): // 007 and 0x1f are text
 		return json.Number(n.Value), nil
 	case n.Tag == "!!bool" || n.Tag == "!!null":
 		err = n.Decode(&value)

@@ -63,6 +63,9 @@ func TestReadRecordsAsEdited(t *testing.T) {
 		{"text", "# admins\ndoc:a#viewer@user:eve\n", "2:a"},
 		{"validation", "---\nrelationships: |\n  doc:a#viewer@user:eve\n", "a validation file"},
 
+		{"psql", " resource | relation | subject\n----------+----------+---------\n doc:a | viewer | user:eve\n", "line 2: this line of dashes …"},
+		{"Markdown", "| resource | relation | subject |\n|:--|---|---|\n| doc:a | viewer | user:eve |\n", "line 2: this line of dashes …"},
+		{"SQLite", "resource  relation  subject\n--------  --------  -------\ndoc:a  viewer  user:eve\n", "line 2: this line of dashes …"},
 		{"bad value", "# x\n---\n" + a + "- resource: doc:b\n", `3:a line 6: "relation" is missing…`},
 		{"bad syntax", "# x\n---\n" + a + b + "  caveat: a: b\n", "3:a line 9: not YAML: …"},
 		{"outdented field", "---\n" + indented(a) + "expires: 2030-01-01T00:00:00Z\n", "line 5: not YAML: …"},
@@ -76,6 +79,31 @@ func TestReadRecordsAsEdited(t *testing.T) {
 			if got != c.want && (!open || !strings.HasPrefix(got, start)) {
 				t.Errorf("%s: %q\ngot  %s\nwant %s", c.name, text, got, c.want)
 			}
+		}
+	}
+}
+
+func TestReadRecordsKeepsIDs(t *testing.T) {
+	for text, want := range map[string]string{
+		"- {resource_id: 007}\n":  "007",
+		"- {resource_id: 0x1f}\n": "0x1f",
+		"- {resource_id: no}\n":   "no",
+
+		// Only an export has guarded cells.
+		"resource,relation,subject,caveat,context,expires\ndoc:a;'=1,viewer,user:eve,,,\n": "doc:a;=1",
+		"resource,relation,subject\ndoc:a;'=1,viewer,user:eve\n":                           "doc:a;'=1",
+	} {
+		in := bufio.NewReader(strings.NewReader(text))
+		cli.StartsValidation(in) // buffers the start
+		var got string
+		for l, err := range readRecords(in, nil) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			got += l.Text
+		}
+		if !strings.Contains(got, `"`+want+`"`) {
+			t.Errorf("%q is read as %s, want the id %s", text, got, want)
 		}
 	}
 }

@@ -79,6 +79,9 @@ func readHeader(line int, names []string, found *doubts) (*rowReader, error) {
 }
 
 func (emit emitRecord) row(line int, rows *rowReader, cells []string) error {
+	if table.IsDashes(cells) {
+		return fmt.Errorf("line %d: %w", line, table.ErrDashes)
+	}
 	if len(cells) != len(rows.columns) {
 		if isFence(strings.Join(cells, "")) {
 			return fmt.Errorf("line %d: %w", line, errFence)
@@ -103,7 +106,15 @@ func csvRecords(in io.Reader, head *table.Header, found *doubts, emit emitRecord
 	if err := checkTitle(head, found); err != nil {
 		return err
 	}
-	return head.EachRow(in, func(line int, cells []string) error { return emit.row(line, rows, cells) })
+	isExport := slices.Equal(head.Names, relationshipColumns)
+	return head.EachRow(in, func(line int, cells []string) error {
+		if isExport { // other programs guard no cells
+			for i, cell := range cells {
+				cells[i] = table.Unguard(cell)
+			}
+		}
+		return emit.row(line, rows, cells)
+	})
 }
 
 // spacedRecords reads a header and rows that are separated by spaces. No cell can be empty or have a space.

@@ -95,7 +95,7 @@ func (j revocationJSON) item() cli.Item {
 	if j.Reason != "" {
 		text += ": " + j.Reason
 	}
-	cells := []string{j.Action, fmt.Sprint(j.Revision), j.Store, cli.TextCell(j.Relationship), cli.TextCell(j.Reason)}
+	cells := []string{j.Action, fmt.Sprint(j.Revision), j.Store, cli.OneLine(j.Relationship), cli.OneLine(j.Reason)}
 	return cli.Item{Text: cli.OneLine(text), Cells: cells, Value: j}
 }
 

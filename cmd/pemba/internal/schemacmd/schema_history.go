@@ -76,7 +76,7 @@ func printSchemas(ctx context.Context, cl *cli.Client, storeID string, out *cli.
 			}
 			revision := strconv.FormatUint(d.Revision, 10)
 			text := cli.Words(revision, d.ModelID, d.Time, cli.Author(d.Actor, attribution.Claim{OnBehalfOf: d.OnBehalfOf}), cli.OneLine(d.Reason))
-			cells := []string{revision, d.Time, d.Actor, cli.TextCell(d.Reason), strconv.FormatUint(d.Bytes, 10), cli.TextCell(d.OnBehalfOf)}
+			cells := []string{revision, d.Time, d.Actor, cli.OneLine(d.Reason), strconv.FormatUint(d.Bytes, 10), cli.OneLine(d.OnBehalfOf)}
 			if storeID != "" {
 				cells = append(cells, d.ModelID)
 			}
