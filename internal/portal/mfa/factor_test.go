@@ -59,6 +59,7 @@ func TestRecovery(t *testing.T) {
 func TestNewPasskeys(t *testing.T) {
 	for url, want := range map[string]error{
 		"https://portal.example.com": nil, "http://localhost:8080": nil, "http://portal.example.com": ErrAddress, "https://10.0.0.1": ErrAddress, "http://[::1]:8080": ErrAddress,
+		"https://Portal.Example.com": nil, "https://bücher.example:8443": nil, "https://portal": nil, "http://127.0.0.1:8080": ErrAddress,
 	} {
 		if _, err := NewPasskeys(url); !errors.Is(err, want) {
 			t.Errorf("%s: %v, want %v", url, err, want)

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"strings"
 
 	"github.com/go-webauthn/webauthn/protocol"
 	"github.com/go-webauthn/webauthn/webauthn"
+	"golang.org/x/net/idna"
 )
 
 // Passkeys creates and checks the passkeys of one portal.
@@ -17,6 +19,10 @@ type Passkeys struct{ party *webauthn.WebAuthn }
 // ErrAddress means that browsers do not create passkeys for the portal's URL.
 var ErrAddress = errors.New("passkeys require a portal URL with https and a host name")
 
+// anyKeyOrder accepts authenticators that do not sort the keys of their CBOR maps. The order
+// proves nothing, and such an authenticator may hold a user's only second factor.
+var anyKeyOrder = protocol.WithResponsePolicy(protocol.ResponsePolicy{AllowNonCanonicalKeyOrder: true})
+
 // NewPasskeys returns ErrAddress if the portal's URL has no host name, or does not use
 // https.
 func NewPasskeys(publicURL string) (*Passkeys, error) {
@@ -24,6 +30,13 @@ func NewPasskeys(publicURL string) (*Passkeys, error) {
 	if err != nil {
 		return nil, fmt.Errorf("parsing the portal URL: %w", err)
 	}
+	// Browsers report a host name in lower case and in ASCII, however the URL spells it.
+	u.Host = strings.ToLower(u.Host)
+	name, err := idna.ToASCII(u.Hostname())
+	if err != nil {
+		return nil, ErrAddress
+	}
+	u.Host = strings.Replace(u.Host, u.Hostname(), name, 1)
 	if _, err := netip.ParseAddr(u.Hostname()); err == nil || (u.Scheme != "https" && u.Hostname() != "localhost") {
 		return nil, ErrAddress
 	}
@@ -73,11 +86,7 @@ func (p *Passkeys) Make(h *Holder) (options, state json.RawMessage, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	var present []protocol.CredentialDescriptor
-	for _, key := range who.keys {
-		present = append(present, key.Descriptor())
-	}
-	creation, session, err := p.party.BeginRegistration(who, webauthn.WithExclusions(present))
+	creation, session, err := p.party.BeginRegistration(who)
 	if err != nil {
 		return nil, nil, fmt.Errorf("starting passkey registration: %w", err)
 	}
@@ -90,7 +99,7 @@ func (p *Passkeys) Made(h *Holder, state, answer json.RawMessage) (key json.RawM
 	if err != nil {
 		return nil, err
 	}
-	parsed, err := protocol.ParseCredentialCreationResponseBytes(answer)
+	parsed, err := protocol.ParseCredentialCreationResponseBytes(answer, anyKeyOrder)
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +137,7 @@ func (p *Passkeys) Proved(h *Holder, state, answer json.RawMessage) (*Proof, err
 	if err != nil {
 		return nil, err
 	}
-	parsed, err := protocol.ParseCredentialRequestResponseBytes(answer)
+	parsed, err := protocol.ParseCredentialRequestResponseBytes(answer, anyKeyOrder)
 	if err != nil {
 		return nil, err
 	}
