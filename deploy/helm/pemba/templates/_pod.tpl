@@ -32,6 +32,13 @@ imagePullPolicy: {{ .pullPolicy }}
 {{- end }}
 {{- end }}
 
+{{/* Pemba reads its limits of memory and CPU only when it starts. */}}
+{{- define "pemba.resizePolicy" -}}
+resizePolicy:
+  - {resourceName: cpu, restartPolicy: RestartContainer}
+  - {resourceName: memory, restartPolicy: RestartContainer}
+{{- end }}
+
 {{- define "pemba.container" -}}
 {{- include "pemba.image" . }}
 {{- with .Values.resources }}

@@ -34,6 +34,7 @@ spec:
           {{- include "pemba.image" $ | trim | nindent 10 }}
           securityContext: {{ toJson $.Values.securityContext }}
           resources: {{ .resources | default dict | toJson }}
+          {{- include "pemba.resizePolicy" $ | nindent 10 }}
           args:
             - {{ $command }}
             {{- toYaml $args | nindent 12 }}
