@@ -179,3 +179,53 @@ export const restored = async ({ d }) => {
     await chrome.chrome.close()
   }
 }
+
+/** A tab that is left open neither writes as the next user, nor shows them the page. */
+export const openTabs = async ({ d, browser, as }) => {
+  browser.expect(/status of 40[19]/)
+  const model = await newModel(d, { name: 'Open tabs' })
+  const { diagram } = await model.call(`POST workspaces/${model.id}/diagrams`, { name: 'Plan', content: '- Plan' })
+  const first = await as(d.owner)
+  await first.goto(`${d.modeler}/diagrams/${diagram.id}`)
+  await ready(first)
+  await first.getByLabel('Comment', { exact: true }).fill('Not yet sent')
+  const [form, idle, other] = await Promise.all([1, 2, 3].map(() => first.context().newPage()))
+  await Promise.all([form.goto(model.url), idle.goto(model.url)])
+  const shownAgain = (page) => page.evaluate(() => document.dispatchEvent(new Event('visibilitychange')))
+
+  await model.call('PATCH me', { givenName: 'Olga', surname: 'Renamed' })
+  await shownAgain(idle)
+  await idle.getByRole('banner').getByText('Renamed').waitFor()
+  await other.goto(d.modeler)
+  assert.match(await person(other), /Renamed$/)
+
+  // The administrator may comment and create here too, so only the session stands in the way.
+  await other.goto(d.base + '/healthz')
+  await other.evaluate(
+    (body) => fetch('/portal/v1/session', { method: 'POST', headers: { 'Content-Type': 'application/json' }, body }).then((r) => r.text()),
+    JSON.stringify(d.admin),
+  )
+  await other.goto(d.modeler)
+  const next = await nameOf(d, d.admin)
+  assert.equal(await person(other), next)
+
+  await press(first, 'Add comment')
+  await heading(first, 'Models')
+  assert.equal((await model.call(`GET diagrams/${diagram.id}/comments`)).comments?.length ?? 0, 0)
+
+  await form.setViewportSize(desktop)
+  await form.getByLabel('Name of a new diagram').fill('Not theirs')
+  await press(form, 'Create diagram')
+  await form.getByRole('alert').getByText('Nothing was saved').waitFor()
+  await audit(form, 'modeler-other-session')
+  assert.equal((await model.call(`GET workspaces/${model.id}/diagrams`)).diagrams.length, 1)
+
+  await shownAgain(idle)
+  await heading(idle, 'Models')
+  assert.equal(await person(idle), next)
+
+  await press(other, 'Sign out')
+  await other.getByRole('button', { name: 'Next' }).waitFor()
+  await shownAgain(idle)
+  await idle.getByRole('button', { name: 'Next' }).waitFor()
+}

@@ -13,14 +13,17 @@ import (
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
 )
 
-var errSignedOut = status.Error(codes.Unauthenticated, "not signed in")
+var (
+	errSignedOut    = status.Error(codes.Unauthenticated, "not signed in")
+	errOtherSession = status.Error(codes.Aborted, "nothing was saved, because there was a new sign-in after this page was opened. Reload the page")
+)
 
 // byScript reports whether a request comes from the script of a page, which stays open
 // with its unsaved work whatever the answer is.
 func byScript(r *http.Request) bool { return r.Header.Get("Accept") == "text/plain" }
 
 // fail says why a request failed, or sends the browser to sign in.
-func (m *Modeler) fail(w http.ResponseWriter, r *http.Request, person string, err error) {
+func (m *Modeler) fail(w http.ResponseWriter, r *http.Request, s *session, err error) {
 	_, over := errors.AsType[*oauth2.RetrieveError](err)
 	over = over || status.Code(err) == codes.Unauthenticated // the session ended, or the right to enter
 	switch {
@@ -33,7 +36,7 @@ func (m *Modeler) fail(w http.ResponseWriter, r *http.Request, person string, er
 		http.Error(w, note, code)
 	default:
 		code, note := m.explain(r, err)
-		m.show(w, "failure.html", code, page{Title: cmp.Or(titles[code], "Request failed"), Person: person, Note: note})
+		m.show(w, "failure.html", code, page{Title: cmp.Or(titles[code], "Request failed"), Person: s.person(), Note: note})
 	}
 }
 

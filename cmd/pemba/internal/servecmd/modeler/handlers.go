@@ -2,6 +2,7 @@ package modeler
 
 import (
 	"context"
+	"encoding/json"
 	"io"
 	"net/http"
 	"net/url"
@@ -20,17 +21,25 @@ import (
 // that Pemba stores, converted to UTF-8 and with every byte escaped.
 const maxForm = 13 << 20
 
-// signedIn lets in users who are signed in. Calls to Pemba with ctx are made in their name.
-func (m *Modeler) signedIn(next func(ctx context.Context, w http.ResponseWriter, r *http.Request, s *session) error) http.HandlerFunc {
+// handler serves a user who is signed in. Calls to Pemba with ctx are made in their name.
+type handler func(ctx context.Context, w http.ResponseWriter, r *http.Request, s *session) error
+
+// signedIn lets in users who are signed in. It accepts a form only from the session that loaded
+// it, because all tabs share the cookie, which may be another person's by now.
+func (m *Modeler) signedIn(next handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		s := m.signIns.find(r)
 		if s == nil {
-			m.fail(w, r, "", errSignedOut)
+			m.fail(w, r, nil, errSignedOut)
 			return
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, maxForm)
 		if err := r.ParseForm(); err != nil {
-			m.fail(w, r, s.name, status.Errorf(codes.InvalidArgument, "the form cannot be read: %v", err))
+			m.fail(w, r, s, status.Errorf(codes.InvalidArgument, "the form cannot be read: %v", err))
+			return
+		}
+		if r.Method == http.MethodPost && r.PostForm.Get("session") != s.mark {
+			m.fail(w, r, s, errOtherSession)
 			return
 		}
 		ctx, err := s.as(r.Context())
@@ -38,9 +47,27 @@ func (m *Modeler) signedIn(next func(ctx context.Context, w http.ResponseWriter,
 			err = next(ctx, w, r, s)
 		}
 		if err != nil {
-			m.fail(w, r, s.name, err)
+			m.fail(w, r, s, err)
 		}
 	}
+}
+
+// named is signedIn for what shows the user's name, which may have changed since the sign-in.
+func (m *Modeler) named(next handler) http.HandlerFunc {
+	return m.signedIn(func(ctx context.Context, w http.ResponseWriter, r *http.Request, s *session) (err error) {
+		current := *s // other requests read s
+		if current.name, err = m.pemba.name(ctx); err != nil {
+			return err
+		}
+		return next(ctx, w, r, &current)
+	})
+}
+
+// viewer tells an open page whose session the browser has now.
+func viewer(_ context.Context, w http.ResponseWriter, _ *http.Request, s *session) error {
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(s.person()) // fails only if the browser has left
+	return nil
 }
 
 // models lists the models that the user may read and the published diagrams, the last
@@ -59,7 +86,7 @@ func (m *Modeler) models(ctx context.Context, w http.ResponseWriter, r *http.Req
 	if err != nil {
 		return err
 	}
-	m.show(w, "models.html", http.StatusOK, page{Title: "Models", Person: s.name, Data: map[string]any{
+	m.show(w, "models.html", http.StatusOK, page{Title: "Models", Person: s.person(), Data: map[string]any{
 		"Search": search, "Models": models, "Published": published,
 	}})
 	return nil
@@ -71,7 +98,7 @@ func (m *Modeler) model(ctx context.Context, w http.ResponseWriter, r *http.Requ
 	if err != nil {
 		return err
 	}
-	m.show(w, "model.html", http.StatusOK, page{Title: model.Name, Person: s.name, Data: map[string]any{
+	m.show(w, "model.html", http.StatusOK, page{Title: model.Name, Person: s.person(), Data: map[string]any{
 		"Model": model, "Diagrams": diagrams,
 	}})
 	return nil
@@ -117,7 +144,7 @@ func (m *Modeler) diagram(ctx context.Context, w http.ResponseWriter, r *http.Re
 			return err
 		}
 	}
-	m.show(w, "diagram.html", http.StatusOK, page{Title: d.Name, Person: s.name, Note: actions[r.Form.Get("done")].done, Data: map[string]any{
+	m.show(w, "diagram.html", http.StatusOK, page{Title: d.Name, Person: s.person(), Note: actions[r.Form.Get("done")].done, Data: map[string]any{
 		"Diagram": d, "BPMN": file, "Shown": mark(got.Content), "Comments": comments,
 		"May": may, "Restricted": restricted, "User": s.user, "Mine": d.GetCheckedOutBy().GetId() == s.user,
 	}})

@@ -57,12 +57,13 @@ func New(c Config) (*Modeler, error) {
 		m.show(w, "failure.html", code, page{Title: "Not signed in", Note: note})
 	})
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /{$}", m.signedIn(m.models))
-	mux.HandleFunc("GET /models/{model}", m.signedIn(m.model))
+	mux.HandleFunc("GET /{$}", m.named(m.models))
+	mux.HandleFunc("GET /models/{model}", m.named(m.model))
 	mux.HandleFunc("POST /models/{model}/diagrams", m.signedIn(m.create))
-	mux.HandleFunc("GET /diagrams/{diagram}", m.signedIn(m.diagram))
+	mux.HandleFunc("GET /diagrams/{diagram}", m.named(m.diagram))
 	mux.HandleFunc("GET /diagrams/{diagram}/preview.svg", m.signedIn(m.preview))
 	mux.HandleFunc("POST /diagrams/{diagram}/{action}", m.signedIn(m.act))
+	mux.HandleFunc("GET /session", m.named(viewer))
 	mux.HandleFunc("GET /callback", m.signIns.callback)
 	mux.HandleFunc("POST /sign-out", m.signIns.signOut)
 	mux.HandleFunc("GET /{file}", serveFiles(pages, "static/"))
@@ -86,10 +87,24 @@ func (m *Modeler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // page is what every page shows.
 type page struct {
 	Title  string
-	Person string
+	Person *shownPerson // nil: nobody is signed in
 	Portal string
 	Note   string // what was done, or why it was refused
 	Data   any
+}
+
+// shownPerson is what a page knows of its session.
+type shownPerson struct {
+	User    string `json:"user"`
+	Name    string `json:"name"`
+	Session string `json:"session"`
+}
+
+func (s *session) person() *shownPerson {
+	if s == nil {
+		return nil
+	}
+	return &shownPerson{User: s.user, Name: s.name, Session: s.mark}
 }
 
 func (m *Modeler) show(w http.ResponseWriter, name string, code int, p page) {

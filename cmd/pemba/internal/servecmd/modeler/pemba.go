@@ -19,10 +19,17 @@ type pemba struct {
 	permissions v1.PermissionsServiceClient
 	workspaces  portalv1.WorkspaceServiceClient
 	diagrams    portalv1.DiagramServiceClient
+	sessions    portalv1.SessionServiceClient
 }
 
 func newPemba(conn grpc.ClientConnInterface, key string) *pemba {
-	return &pemba{key, v1.NewPermissionsServiceClient(conn), portalv1.NewWorkspaceServiceClient(conn), portalv1.NewDiagramServiceClient(conn)}
+	return &pemba{
+		key:         key,
+		permissions: v1.NewPermissionsServiceClient(conn),
+		workspaces:  portalv1.NewWorkspaceServiceClient(conn),
+		diagrams:    portalv1.NewDiagramServiceClient(conn),
+		sessions:    portalv1.NewSessionServiceClient(conn),
+	}
 }
 
 // bearing is a context whose calls show a token, in place of any other.

@@ -1,6 +1,7 @@
 package modeler
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -81,6 +82,12 @@ func (p *pemba) create(ctx context.Context, model, name, content, formID string)
 		return "", err
 	}
 	return made.Diagram.Id, actions["check-out"].do(ctx, p, made.Diagram.Id, nil)
+}
+
+// name returns the user's current name. That in the ID token is as old as the sign-in.
+func (p *pemba) name(ctx context.Context) (string, error) {
+	me, err := p.sessions.GetMe(ctx, &portalv1.GetMeRequest{})
+	return cmp.Or(fullName(me.GetPerson()), me.GetPerson().GetEmail()), err
 }
 
 // diagram returns a diagram and its content.

@@ -48,6 +48,7 @@ type pending struct {
 // session is a user who is signed in.
 type session struct {
 	user, name string
+	mark       string // in its pages and their forms; unlike the cookie, it is no credential
 	begun      time.Time
 	idToken    string
 	tokens     oauth2.TokenSource // their access token, refreshed when it expires
@@ -203,7 +204,7 @@ func (s *signIns) exchange(ctx context.Context, code string, p pending) (*sessio
 		claims.Name = claims.Email
 	}
 	return &session{
-		user: id.Subject, name: claims.Name, begun: time.Now(), idToken: raw,
+		user: id.Subject, name: claims.Name, mark: rand.Text(), begun: time.Now(), idToken: raw,
 		tokens: party.TokenSource(ctx, tokens),
 	}, nil
 }

@@ -14,12 +14,16 @@ import (
 
 // words are the functions of the templates.
 var words = template.FuncMap{
-	"name":    func(p *portalv1.Person) string { return strings.TrimSpace(p.GetGivenName() + " " + p.GetSurname()) },
+	"name":    fullName,
 	"mayEdit": func(w *portalv1.Workspace) bool { return slices.Contains(w.Allowed, "edit") },
 	"ago":     ago,
 	"capital": humanize.Capital,
 	"counted": counted,
 	"formID":  rand.Text, // see once
+}
+
+func fullName(p *portalv1.Person) string {
+	return strings.TrimSpace(p.GetGivenName() + " " + p.GetSurname())
 }
 
 func counted(n uint32, noun string) string {

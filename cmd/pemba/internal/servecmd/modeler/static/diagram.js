@@ -4,6 +4,7 @@ import { bpmn, draw, fit, toXML } from './canvas.js'
 import * as draft from './draft.js'
 import { download, fromServer, read, same } from './file.js'
 import { $, complain, editable, kept, make, reason } from './page.js'
+import { checkSession } from './session.js'
 import './steps.js'
 
 const comment = kept('comment')
@@ -55,7 +56,7 @@ async function act(action) {
   finishLabel()
   await keeping
   const sent = unsaved
-  const body = new URLSearchParams({ ...sent && { content: sent.xml, encoding: sent.encoding ?? '', shown }, ...action === 'comment' && { text: $('comment').value, form: $('diagram').dataset.form } })
+  const body = new URLSearchParams({ session: $('person').dataset.session, ...sent && { content: sent.xml, encoding: sent.encoding ?? '', shown }, ...action === 'comment' && { text: $('comment').value, form: $('diagram').dataset.form } })
   const answer = await fetch(`${location.pathname}/${action}`, { method: 'POST', body, headers: { Accept: 'text/plain' }, signal: AbortSignal.timeout(30_000 + Math.ceil((sent?.xml.length ?? 0) / 20)) })
     .catch(() => new Response('Modeler Services cannot be reached. Try again.', { status: 503 }))
   if (answer.headers.has('Saved')) {
@@ -69,6 +70,7 @@ async function act(action) {
   if (editable && !unsaved) $('status').textContent = 'Saved'
   if (!answer.ok) {
     complain(await answer.text() + (!unsaved ? '' : await inTurn(() => keep(unsaved ?? stored)) ? ' Your changes are kept in this browser.' : ' Download the diagram to keep your changes.'))
+    if (answer.status === 409) await checkSession()
     return
   }
   complain()
@@ -165,7 +167,7 @@ if (editable) {
     target.value = '' // so that the same file can be chosen again
   }
   addEventListener('beforeunload', (e) => {
-    if (document.body.hidden) return // history.js reloads a page that the user has already left
+    if (document.body.hidden) return // session.js replaces a page that the user has already left
     if (unsaved || waiting || bpmn.get('directEditing').isActive()) e.preventDefault()
     finishLabel()
   })
