@@ -23,7 +23,7 @@ var auditActions = []struct{ names, meaning string }{
 	{"client.save client.delete", "the client of a service was saved or deleted"},
 	{"company.create", "a company was created"},
 	{"diagram.create diagram.save diagram.delete", "a diagram was created, saved or deleted"},
-	{"diagram.check_out diagram.check_in diagram.force_check_in diagram.work_offline", "the lock of a diagram was taken, returned, taken over, or taken for work offline"},
+	{"diagram.check_out diagram.check_in diagram.force_check_in diagram.work_offline", "the lock of a diagram was taken, returned, taken over or released by an owner, or taken for work offline"},
 	{"diagram.publish diagram.unpublish", "a diagram was published or withdrawn"},
 	{"diagram.comment diagram.audience", "a comment was added, or the users named in a diagram were changed"},
 	{"domain.prove domain.release domain.set", "a domain was verified or released, or an operator set its verification"},

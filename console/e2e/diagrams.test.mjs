@@ -117,3 +117,36 @@ export const relationships = async ({ d, as }) => {
   await page.getByRole('menuitem', { name: 'Export' }).click()
   await page.getByRole('dialog').waitFor()
 }
+
+/** checkIn: an editor returns a diagram that they may no longer save, and a forced check-in frees one for everybody. */
+export const checkIn = async ({ d, as }) => {
+  const { call, model, at } = await motorClaims(d)
+  const editor = await caller(d, d.editor)
+  const { diagram } = await call(`POST workspaces/${model.id}/diagrams`, { name: 'Held', content: '- Hold' })
+  const holder = async () => (await call(`GET diagrams/${diagram.id}`)).diagram.checkedOutBy
+  const choose = async (who, action) => {
+    const page = await as(who, `${at}?tab=diagrams`)
+    await page.setViewportSize({ width: 1360, height: 860 })
+    await button(page, 'Actions for Held').click()
+    await page.getByRole('menuitem', { name: action, exact: true }).click()
+    return page
+  }
+  await editor(`POST diagrams/${diagram.id}/check-out`, {})
+  const owner = await choose(d.owner, 'Force check-in')
+  await audit(owner, 'force-check-in')
+  await button(owner.getByRole('dialog'), 'Force check-in').click()
+  await owner.getByRole('dialog').waitFor({ state: 'detached' })
+  assert.ok(!(await holder()))
+
+  await editor(`POST diagrams/${diagram.id}/check-out`, {})
+  await call(`POST diagrams/${diagram.id}/publish`, {})
+  await call(`PATCH subscriptions/${model.subscriptionId}/switches`, { publishOpen: false })
+  try {
+    await (await choose(d.editor, 'Check in')).getByText('Held: check in').first().waitFor()
+    assert.ok(!(await holder()))
+    const log = await as(d.admin, '/audit')
+    await log.getByText('turned “Editors may publish” off').first().waitFor()
+  } finally {
+    await call(`PATCH subscriptions/${model.subscriptionId}/switches`, { publishOpen: true })
+  }
+}

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { audit, inServer, oneTimeCode, signIn, until } from './harness.mjs'
 
-// What is written past the portal are sessions, to bring their end nearer.
+// What is written past the portal are sessions and links, to bring their end nearer.
 export const world = inServer(['--portal', '--portal-raw-writes'])
 
 const titled = (page, name) => page.getByRole('heading', { level: 1, name }).waitFor()
@@ -58,12 +58,9 @@ export const firstRun = async ({ server, browser, page }) => {
   await audit(other, 'home-no-service')
 
   // A link is good once.
-  browser.expect(/400 /) // there is no mail server to send another
   await other.goto(link)
   await titled(other, 'This link is no longer valid')
   await audit(other, 'invite-gone')
-  await other.getByLabel('Email').fill(ben.email)
-  await other.getByRole('button', { name: 'Send me a new link' }).click()
   await other.getByText('ask an administrator', { exact: false }).waitFor()
 }
 
@@ -93,6 +90,29 @@ export const over = async ({ server, browser, page }) => {
   await page.keyboard.press('Enter')
   await dialog.waitFor({ state: 'detached' })
   await page.getByText('No results').waitFor()
+}
+
+/** outdatedLink: an invitation expires by the clock, and its page leads on. */
+export const outdatedLink = async ({ server, browser, page }) => {
+  browser.expect(/40[14]/)
+  const session = await fetch(server.base + '/portal/v1/session', { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(ada) })
+  const as = { Authorization: 'Bearer ' + session.headers.getSetCookie()[0].split(/[=;]/)[1] }
+  const { companyId } = await server.api('/portal/v1/me', undefined, as)
+  const { user, link } = await server.api('/portal/v1/users', { email: 'late@acme.example', givenName: 'Late' }, as)
+  await page.setViewportSize({ width: 1360, height: 860 })
+  await page.goto(link)
+  await page.getByLabel('Repeat password').waitFor()
+
+  const key = `portal/c/${companyId}/link/${user.id}`
+  const { document: d } = await server.api('/pemba/v1/documents/get', { key })
+  await server.api('/pemba/v1/documents/write', { key, documentClass: d.documentClass, value: { ...d.value, expires: new Date(Date.now() - 1000).toISOString() } })
+  await page.reload()
+  await page.getByRole('heading', { name: 'This link is no longer valid' }).waitFor()
+  await page.getByText('Ask an administrator of your company').waitFor()
+  assert.equal(await page.getByRole('button').count(), 0, 'without a mail server, no link can be sent')
+  await audit(page, 'invite-expired')
+  await page.getByRole('link', { name: 'Sign in' }).click()
+  await page.getByRole('heading', { level: 1, name: 'Sign in' }).waitFor()
 }
 
 /** wrong: a sign-in that fails says the same for every address, and after some there is a wait. */

@@ -136,3 +136,29 @@ export const reusedAddress = async ({ d, as }) => {
   await page.getByText('1 user did not regain their credentials or administrator role.').waitFor()
   await lou.waitFor()
 }
+
+/** lostLetters: Excel's plain CSV spoils no name, and the review shows what a row replaces. */
+export const lostLetters = async ({ d, browser, as }) => {
+  browser.expect(/400 .*users:read/)
+  const call = await caller(d, d.admin)
+  await call('POST users', { email: 'ana@harbour.example', givenName: 'Ana', surname: 'Petrović' })
+  await call('POST users', { email: 'soren@harbour.example', givenName: 'Soren', surname: 'Dahl' })
+  const rows = ['email,given_name,surname,job_title', 'ana@harbour.example,Ana,Petrovi?,', 'luka@harbour.example,Luka,Modri?,', 'soren@harbour.example,Søren,Dahl,Actuary']
+  const page = await as(d.admin, '/people/import')
+  await page.setViewportSize({ width: 1360, height: 860 })
+  await page.locator('input[type=file]').setInputFiles({ name: 'excel.csv', mimeType: 'text/csv', buffer: Buffer.from(rows.join('\r\n'), 'latin1') })
+  await page.getByText('Line 4: not UTF-8 text').waitFor()
+  assert.doesNotMatch(await page.locator('main').innerText(), /--encoding|Context/)
+  await audit(page, 'import-encoding')
+  await page.getByLabel('Encoding').selectOption('windows-1252')
+  await page.getByRole('button', { name: 'Next' }).click()
+  await page.getByRole('checkbox', { name: /already|existing/i }).first().check()
+  await page.locator('main button[type=submit]').click()
+  await page.getByRole('row', { name: /ana@.*Surname: "Petrovi\?" has a question mark/ }).waitFor()
+  await page.getByRole('row', { name: /luka@.*Surname: "Modri\?"/ }).waitFor()
+  await page.getByRole('row', { name: /Given name: Soren → Søren · Job title: \(empty\) → Actuary/ }).waitFor()
+  await audit(page, 'import-edits')
+  await page.getByRole('button', { name: 'Import 1' }).click()
+  await page.getByRole('button', { name: /another/ }).waitFor()
+  assert.equal((await call('GET users?search=ana@harbour')).users[0].surname, 'Petrović')
+}

@@ -1,7 +1,7 @@
 // A double click, and a retry after a lost response, write once. A deliberate second action writes again.
 import assert from 'node:assert/strict'
 import { caller, company } from './demo.mjs'
-import { go, scenario, settled } from './harness.mjs'
+import { audit, go, scenario, settled } from './harness.mjs'
 
 const button = (within, name) => within.getByRole('button', { name, exact: true }).last()
 
@@ -24,7 +24,7 @@ async function submitTwice(_, target) {
 }
 
 /** retry clicks again after the server has applied a write whose response the page never saw. */
-async function retry(page, target) {
+async function retry(page, target, meanwhile) {
   await page.evaluate(() => {
     const real = window.fetch
     window.fetch = async (path, init) => {
@@ -36,6 +36,7 @@ async function retry(page, target) {
   })
   await target.click()
   await page.getByRole('dialog').getByText('The server cannot be reached').waitFor()
+  await meanwhile?.()
   await target.click()
 }
 
@@ -49,10 +50,39 @@ export const models = () =>
     for (const [i, send] of [doubleClick, submitTwice, retry].entries()) {
       await button(page, 'Create model').click()
       await dialog.getByLabel('Name').fill('Twin')
+      if (i === 1) {
+        await dialog.getByText('Another model has this name').waitFor()
+        await audit(page, 'model-same-name')
+      }
       await send(page, button(dialog, 'Create model'))
       await dialog.waitFor({ state: 'hidden' })
       await settled(page)
       assert.equal((await all()).filter((w) => w.name === 'Twin').length, i + 1, send.name)
+    }
+  })
+
+/** The retry of Add user reports the first call, and shows a link that works. */
+export const users = () =>
+  company(async ({ d, as }) => {
+    const page = await as(d.admin)
+    await page.setViewportSize({ width: 1360, height: 860 })
+    const dialog = page.getByRole('dialog')
+    for (const [name, path, open, send] of [
+      ['ada', '/people', 'Add', 'Add'],
+      ['bo', '/services/harbour-modeler?tab=users', 'Create user', 'Create user'],
+    ]) {
+      await go(page, path)
+      await button(page, open).click()
+      await dialog.getByLabel('Given name').fill(name)
+      await dialog.getByLabel(/^Email/).fill(name + '@harbour.example')
+      await retry(page, button(dialog, send), async () => {
+        await page.waitForTimeout(400) // the address is looked up after a pause
+        await settled(page)
+        assert.equal(await dialog.locator('[aria-invalid=true]').count(), 0, 'the address is reported as taken')
+        await audit(page, 'lost-response-' + name)
+      })
+      const token = (await page.getByText(/pemba_link_/).innerText()).split('/').pop()
+      assert.equal((await (await caller(d, d.admin))('POST links/inspect', { token })).email, name + '@harbour.example')
     }
   })
 

@@ -1,7 +1,7 @@
 // Without a mail server, a forgotten password is reset through an administrator.
 import assert from 'node:assert/strict'
 import { caller, inCompany as world } from './demo.mjs'
-import { audit, go } from './harness.mjs'
+import { audit, go, settled } from './harness.mjs'
 import { heading, press } from './sso/actions.mjs'
 
 export { world }
@@ -36,4 +36,30 @@ export const withoutMail = async ({ d, browser, as }) => {
   await audit(page, 'reset-link')
   assert.notEqual(link, invitation)
   await setPassword(await browser.window(), link, 'noch ein Pferd 78 Klammer')
+}
+
+/** A refusal is in the page's words, and no button is offered that always fails. */
+export const refusals = async ({ d, browser, as }) => {
+  browser.expect(/status of 40[04]/)
+  const call = await caller(d, d.admin)
+  const { link } = await call('POST users', { email: 'dee@harbour.example', givenName: 'Dee' })
+  const dee = await browser.window({ width: 1360 })
+  await go(dee, '/invite/' + link.split('/').pop())
+  await dee.locator('input[type=password]').first().waitFor()
+  for (const field of await dee.locator('input[type=password]').all()) await field.fill('abc')
+  await press(dee, 'Set password and sign in')
+  assert.match(await dee.getByRole('alert').innerText(), /^The value has 3 characters/)
+  await audit(dee, 'invite-short-password')
+
+  const { person } = await call('GET me')
+  const page = await as(d.admin, `/people/${person.id}?tab=sessions`)
+  await page.setViewportSize({ width: 1360, height: 860 })
+  await settled(page)
+  assert.equal(await page.getByRole('button', { name: 'Reset password' }).count(), 0)
+
+  await go(page, '/audit?since=2030-01-02&until=2030-01-01')
+  await page.getByText('The end date is before the start date').waitFor()
+  await audit(page, 'audit-ends-early')
+  await press(page, 'Clear the end date')
+  await page.getByText('No records match the filter').waitFor()
 }

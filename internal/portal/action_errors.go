@@ -27,7 +27,7 @@ type Error struct {
 	Msg  string // what was wrong, and what would be right
 
 	Field      string        // of the request; for Invalid and Taken
-	Rule       string        // number of the domain rule: "12"
+	Rule       string        // number in docs/portal/overview.md#rules: "12"
 	Resource   engine.Object // object on which the permission is missing
 	Permission string        // the missing permission
 	Grantors   []string      // who can grant it: names and e-mail addresses, at most 5
@@ -43,7 +43,8 @@ func invalid(field, format string, args ...any) error {
 	return &Error{Code: Invalid, Field: field, Msg: field + ": " + fmt.Sprintf(format, args...)}
 }
 
-// ruleViolation refuses a request that a domain rule forbids in the current state.
+// ruleViolation refuses a request that a domain rule forbids in the current state. rule is its
+// number in docs/portal/overview.md#rules.
 func ruleViolation(rule, format string, args ...any) error {
 	return &Error{Code: Rule, Rule: rule, Msg: fmt.Sprintf(format, args...)}
 }

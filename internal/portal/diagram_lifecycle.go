@@ -119,9 +119,13 @@ func (s *diagramService) CheckIn(ctx context.Context, r *portalv1.CheckInRequest
 	})
 }
 
-// ForceCheckIn transfers another user's lock to the caller.
+// ForceCheckIn transfers another user's lock to the caller, or releases it.
 func (s *diagramService) ForceCheckIn(ctx context.Context, r *portalv1.ForceCheckInRequest) (*portalv1.Written, error) {
-	return s.step(ctx, r.Id, "diagram.force_check_in", "force_check_in", "took over the lock of", func(v *view, a *action, on engine.Object, d *diagramDoc) error {
+	sentence := "took over the lock of"
+	if r.Release {
+		sentence = "forced the check-in of"
+	}
+	return s.step(ctx, r.Id, "diagram.force_check_in", "force_check_in", sentence, func(v *view, a *action, on engine.Object, d *diagramDoc) error {
 		if err := v.need(ctx, on, a.permission); err != nil {
 			return err
 		}
@@ -129,20 +133,22 @@ func (s *diagramService) ForceCheckIn(ctx context.Context, r *portalv1.ForceChec
 		if err != nil {
 			return err
 		}
-		switch holder {
-		case "":
-			return ruleViolation("15", "%s is not checked out; check it out", v.called(on))
-		case v.caller.User:
+		switch {
+		case holder == "" && r.Release, holder == v.caller.User && !r.Release:
 			a.unchanged = true
 			return nil
+		case holder == "":
+			return ruleViolation("15", "%s is not checked out; check it out", v.called(on))
 		}
 		a.before = map[string]any{"checked_out_by": holder}
-		a.after = map[string]any{"checked_out_by": v.caller.User}
 		a.requireRelationship(on, "checked_out_by", subject(user(holder), ""), true)
 		a.relation(store.Delete, on, "checked_out_by", subject(user(holder), ""))
-		a.relation(store.Create, on, "checked_out_by", subject(user(v.caller.User), ""))
-		d.CheckedOut = v.engine.Now
 		d.Offline = false
+		if !r.Release {
+			a.after = map[string]any{"checked_out_by": v.caller.User}
+			a.relation(store.Create, on, "checked_out_by", subject(user(v.caller.User), ""))
+			d.CheckedOut = v.engine.Now
+		}
 		return nil
 	})
 }

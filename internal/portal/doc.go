@@ -11,6 +11,11 @@
 // *Error, to which the server assigns a status code. It does not know how the log works, or
 // where it is stored. Its only clock is Config.Now.
 //
+// # Rules
+//
+// "Rule 18" in a comment, and the "18" in ruleViolation("18", …), are numbers in the list under
+// "Rules" in docs/portal/overview.md. Clients get the number with the error.
+//
 // # Reading order
 //
 // portal.go opens the portal. The prefix of any other file names its part:
@@ -29,9 +34,11 @@
 //	signin        authentication
 //	credential    passwords, factors, sessions, tokens and links, and their revocation
 //	audit, mail   records and notifications
+//	upgrade       the schemas and documents of earlier releases
 //
 // Read view.go and action.go first. The parts are not layers: removing a user from a group can
 // free a license, end roles and need a new owner, all in one transaction. So people, group,
 // subscription, workspace and leaver call each other. What needs no view is a package below this
-// directory.
+// directory: browser, idp, mail, mfa, scim, session, sso and userstatus. internal/e2e tests them
+// together through a server.
 package portal

@@ -5,10 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/pemba-authz/pemba/internal/format/normalize"
 	"github.com/pemba-authz/pemba/internal/format/table"
@@ -59,8 +57,7 @@ func userFile(field string, file []byte, columns map[string]string) (*table.Tabl
 		return nil, invalid(field, "the file has no header row; the first row names the columns: %s", strings.Join(UserColumns, ", "))
 	}
 	if fault, ok := errors.AsType[*textfile.EncodingError](err); ok {
-		return nil, invalid(field, "line %d: not UTF-8 text: save the file as “CSV UTF-8”, or name its encoding: "+
-			"under Encoding in the console, or with --encoding on the command line", fault.Line)
+		return nil, invalid(field, "line %d: not UTF-8 text: save the file as “CSV UTF-8”, or choose its encoding", fault.Line)
 	}
 	if err != nil {
 		return nil, invalid(field, "%v", err)
@@ -102,7 +99,6 @@ func readUsers(field string, file []byte, columns, guesses map[string]string) (*
 		return nil, err
 	}
 	h := &userHead{names: names, statuses: statuses}
-	h.lossy = !strings.ContainsFunc(t.Text, func(r rune) bool { return r > unicode.MaxASCII })
 	for _, label := range t.Head {
 		h.keys = append(h.keys, columnKey(label))
 	}
@@ -138,7 +134,6 @@ type userHead struct {
 	keys     []string // the header row in the form of columnKey
 	names    []string // what each column holds; "": a status, or nothing that is imported
 	statuses statusColumns
-	lossy    bool // the encoding may have lost letters
 }
 
 // readHead returns which user column each column of the file holds; "": none, or a status.
@@ -196,9 +191,14 @@ func readHead(field string, t *table.Table, statuses statusColumns, columns map[
 	return names, nil
 }
 
-// LostLetter matches the question mark that a spreadsheet writes for a letter that its
-// encoding lacks.
-var LostLetter = regexp.MustCompile(`\?\pL`)
+// checkLetters refuses a name or address with a question mark, which a spreadsheet writes for a
+// letter that its encoding lacks. That a file is UTF-8 proves nothing, as it may have been converted.
+func checkLetters(column, text string) error {
+	if !strings.Contains(text, "?") {
+		return nil
+	}
+	return invalid(column, "%.60q has a question mark for a letter that was lost when the file was saved; save the original as “CSV UTF-8”", text)
+}
 
 // read fills in a row, and returns its first error. It reads the other cells too, because a
 // row with an error still deactivates its user.
@@ -211,7 +211,7 @@ func (row *userRow) read(h *userHead, cells []string) error {
 		switch {
 		case name != "":
 			first = cmp.Or(first, row.readCell(h, i, text, ok))
-		case !ok || (h.lossy && LostLetter.MatchString(text)):
+		case !ok:
 		case h.keys[i] == "displayname":
 			row.displayName = text
 		case h.keys[i] == "mail", h.keys[i] == "userprincipalname":
@@ -223,6 +223,7 @@ func (row *userRow) read(h *userHead, cells []string) error {
 	if otherAddress != "" && (own == "" || (tenantLogin(own) && !tenantLogin(otherAddress))) {
 		row.login = own
 		row.cells["email"] = address(otherAddress)
+		first = cmp.Or(first, checkLetters("email", otherAddress))
 	}
 	return cmp.Or(first, row.readStatus(h.statuses, cells))
 }
@@ -254,10 +255,8 @@ func (row *userRow) readCell(h *userHead, column int, text string, plain bool) e
 		return invalid(name, "a spreadsheet would evaluate a cell that begins with %q as a formula; prefix it with ' to keep it as text", firstRune(text))
 	case strings.Contains(text, "\n") && (!repeatable(name) || strings.Contains(text, "@")):
 		return invalid(name, "the value spans several lines, beginning with %.40q; is a quote missing in line %d?", text[:strings.Index(text, "\n")], row.line)
-	case h.lossy && LostLetter.MatchString(text):
-		return invalid(name, "%.60q has a question mark for a letter that was lost when the file was saved; save it as “CSV UTF-8”", text)
 	}
-	return nil
+	return checkLetters(name, text)
 }
 
 // address returns the e-mail address in a cell that was copied from a mail program or a

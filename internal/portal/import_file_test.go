@@ -137,11 +137,29 @@ func TestReadUserFile(t *testing.T) {
 // TestImportUsers_LostLetters refuses names that a spreadsheet has spoilt.
 func TestImportUsers_LostLetters(t *testing.T) {
 	f := found(t)
-	same(t, "lost", f.imports(&portalv1.ImportUsersRequest{Csv: "email,given_name\na@acme.example,?ukasz\nb@acme.example,Zoe?\n"}), `
-2 error [given_name] given_name: "?ukasz" has a question mark for a letter that was lost when the file was saved; save it as “CSV UTF-8”
-3 created email,given_name`)
-	same(t, "UTF-8 loses none", f.imports(&portalv1.ImportUsersRequest{Csv: "email,given_name,surname\nc@acme.example,Zoë,Why?Not\n"}),
-		"2 created email,given_name,surname")
+	const advice = " has a question mark for a letter that was lost when the file was saved; save the original as “CSV UTF-8”"
+	for _, c := range []struct{ file, want string }{
+		{"email,given_name\na@acme.example,?ukasz", `[given_name] given_name: "?ukasz"`},
+		{"email,given_name,surname\na@acme.example,Zoë,Modri?", `[surname] surname: "Modri?"`},
+		{"email,given_name,job_title\na@acme.example,Ida,???? ??????", `[job_title] job_title: "???? ??????"`},
+		{"email,given_name,groups\na@acme.example,Ida,Sprzeda?", `[groups] groups: "Sprzeda?"`},
+		{"email,given_name\nmicha?@acme.example,Ida", `[email] email: "micha?@acme.example"`},
+		{"userPrincipalName,displayName\na@acme.example,Micha? Nowak", `[given_name] given_name: "Micha? Nowak"`},
+		{"userPrincipalName,displayName,mail\na@acme.onmicrosoft.com,Ida,micha?@acme.example", `[email] email: "micha?@acme.example"`},
+	} {
+		same(t, c.file, f.imports(&portalv1.ImportUsersRequest{Csv: c.file}), "2 error "+c.want+advice)
+	}
+	same(t, "a column that is skipped", f.imports(&portalv1.ImportUsersRequest{
+		Csv: "email,given_name,surname,photo\nc@acme.example,Ana,Petrović,https://acme.example/?id=c", Columns: map[string]string{"photo": ""},
+	}), "2 created email,given_name,surname")
+	same(t, "an update", f.imports(&portalv1.ImportUsersRequest{Csv: "email,surname\nc@acme.example,Petrovi?", Update: true}),
+		`2 error [surname] surname: "Petrovi?"`+advice)
+
+	review, err := f.people.ImportUsers(as(t, "acme", f.ada), &portalv1.ImportUsersRequest{Csv: "email,surname\nc@acme.example,Petrovic", Update: true, DryRun: true})
+	done(t, err)
+	if e := review.Rows[0].Edits; len(e) != 1 || e[0].Column != "surname" || e[0].Before != "Petrović" || e[0].After != "Petrovic" {
+		t.Errorf("the review has the edits %v", e)
+	}
 }
 
 // TestImportUsers_CopiedAddresses reads addresses as mail programs and links have them.

@@ -275,7 +275,7 @@ func (row *importRow) create(p *importPlan, part *action) error {
 // nameAfter sets the given name, and a missing surname, from a display name.
 func (d *userDoc) nameAfter(displayName string) error {
 	given, err := line("given_name", displayName, 0, 100)
-	if err != nil {
+	if err := cmp.Or(err, checkLetters("given_name", given)); err != nil {
 		return err
 	}
 	if given == "" {
@@ -332,6 +332,9 @@ func (im *importing) change(ctx context.Context, p *importPlan, part *action, ro
 	if err != nil {
 		return err
 	}
+	if im.request.DryRun {
+		row.result.Edits = edits(changes, part)
+	}
 	part.merge(statusChange)
 	p.effects = append(p.effects, effects...)
 	if statusChange.name != "" {
@@ -358,6 +361,17 @@ func (im *importing) change(ctx context.Context, p *importPlan, part *action, ro
 		part.after = withField(part.after, "not_restored", row.comeback.NotRestored)
 	}
 	return nil
+}
+
+// edits returns the old and new values of the columns that planEditUser has changed.
+func edits(columns []string, part *action) []*portalv1.ImportRow_Edit {
+	before, _ := part.before.(map[string]any)
+	after, _ := part.after.(map[string]any)
+	var all []*portalv1.ImportRow_Edit
+	for _, column := range columns {
+		all = append(all, &portalv1.ImportRow_Edit{Column: column, Before: fmt.Sprint(before[column]), After: fmt.Sprint(after[column])})
+	}
+	return all
 }
 
 // statusChange plans to activate or deactivate the user of a row. The action is empty if the row

@@ -37,10 +37,13 @@ func (v *view) signInContext(ctx context.Context, returnTo string) (*portalv1.Ge
 	} else {
 		_, err = v.document(clientKey(of, request.Client), &client)
 	}
+	resp := &portalv1.GetFirstRunResponse{NoMail: v.portal.config.Mailer == nil}
 	if err != nil || of == "" {
-		return &portalv1.GetFirstRunResponse{}, err
+		return resp, err
 	}
 	var d companyDoc
 	_, err = v.document(companyKey(of), &d)
-	return &portalv1.GetFirstRunResponse{CompanyName: d.Name, ClientName: client.Name}, err
+	resp.CompanyName = d.Name
+	resp.ClientName = client.Name
+	return resp, err
 }

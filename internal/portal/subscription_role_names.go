@@ -23,3 +23,10 @@ var workspaceRoles = map[string][]string{
 
 // switchNames are the policies of a subscription: the relations that turn them on.
 var switchNames = []string{"create_open", "publish_open", "editor_share_open"}
+
+// switchLabels are the switches as the console names them.
+var switchLabels = map[string]string{
+	"create_open":       "All users may create workspaces",
+	"publish_open":      "Editors may publish",
+	"editor_share_open": "Editors may share",
+}

@@ -297,7 +297,7 @@ func (s *subscriptionService) SetSwitches(ctx context.Context, r *portalv1.SetSw
 				op = store.Touch
 				word = "on"
 			}
-			words = append(words, name+" "+word)
+			words = append(words, "“"+switchLabels[name]+"” "+word)
 			a.relation(op, sub, name, everybody)
 		}
 		a.unchanged = len(words) == 0

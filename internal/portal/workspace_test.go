@@ -245,6 +245,16 @@ func TestRule15_OneLock(t *testing.T) {
 	}
 	_, err = s.ForceCheckIn(o.as("cora"), &portalv1.ForceCheckInRequest{Id: id})
 	missing(t, err, "force_check_in")
+	release := &portalv1.ForceCheckInRequest{Id: id, Release: true}
+	_, err = s.ForceCheckIn(o.as("cora"), release)
+	missing(t, err, "force_check_in")
+	for range 2 { // the second finds no lock
+		_, err = s.ForceCheckIn(o.as("eli"), release)
+		done(t, err)
+	}
+	ruled(t, save("cora"), "15")
+	_, err = s.CheckOut(o.as("cora"), &portalv1.CheckOutRequest{Id: id})
+	done(t, err)
 	if _, err := s.ForceCheckIn(o.as("eli"), &portalv1.ForceCheckInRequest{Id: id}); err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,6 @@ test('other bytes are refused with their line', async () => {
 
 test('a code page spoils no letters', async () => {
   await expect(readText(file('S\xc3\xb8ren'), 'windows-1252')).rejects.toThrow('The file is UTF-8')
-  await expect(readText(file('S\xf8ren\n?ukasz'), 'windows-1252')).rejects.toThrow('Line 2 has a question mark')
   expect(await readText(file('Soren'), 'windows-1252')).toBe('Soren')
-  expect(await readText(file('S\xc3\xb8 Why?Not'))).toBe('Sø Why?Not')
+  expect(await readText(file('S\xf8ren,/?id=1'), 'windows-1252')).toBe('Søren,/?id=1')
 })

@@ -10,9 +10,6 @@ export async function readText(file: Blob, encoding = 'utf-8'): Promise<string> 
   const faults = [text.indexOf('\0'), isValid(bytes, name) ? -1 : text.indexOf('\ufffd')].filter((at) => at >= 0)
   const lineAt = (at: number) => text.slice(0, at).split(/\r\n?|\n/).length
   if (faults.length > 0) throw new Error(texts.common.notText(lineAt(Math.min(...faults)), name.toUpperCase()))
-  // A spreadsheet writes "?" for a letter that a code page lacks. The server looks for that only in ASCII.
-  const lost = name.startsWith('utf-') || isValid(bytes, 'utf-8') ? -1 : text.search(/\?\p{L}/u)
-  if (lost >= 0) throw new Error(texts.common.lostLetter(lineAt(lost)))
   return text
 }
 

@@ -17,7 +17,8 @@ import (
 func DiagramCommands(a *cli.App) *cobra.Command {
 	c := cli.Group("diagram", "Manage the diagrams of models", "Name a diagram by its id, and a model by its name or id.",
 		diagramListCommand(a), diagramCreateCommand(a), diagramShowCommand(a), diagramSaveCommand(a), diagramCommentCommand(a),
-		diagramCommentsCommand(a), diagramAudienceCommand(a), diagramMatrixCommand(a), diagramProcessesCommand(a), diagramPublishedCommand(a))
+		diagramCommentsCommand(a), diagramAudienceCommand(a), diagramMatrixCommand(a), diagramProcessesCommand(a), diagramPublishedCommand(a),
+		diagramForceCommand(a))
 	for _, step := range []struct {
 		use, short, done string
 		call             func(p *Client, ctx context.Context, id string) (*portalv1.Written, error)
@@ -27,9 +28,6 @@ func DiagramCommands(a *cli.App) *cobra.Command {
 		}},
 		{"check-in", "Release your lock on a diagram", "checked in", func(p *Client, ctx context.Context, id string) (*portalv1.Written, error) {
 			return p.Diagrams.CheckIn(ctx, &portalv1.CheckInRequest{Id: id})
-		}},
-		{"force-check-in", "Take over a lock that another user holds", "the lock is yours", func(p *Client, ctx context.Context, id string) (*portalv1.Written, error) {
-			return p.Diagrams.ForceCheckIn(ctx, &portalv1.ForceCheckInRequest{Id: id})
 		}},
 		{"work-offline", "Lock a diagram to work on it offline", "checked out for work offline", func(p *Client, ctx context.Context, id string) (*portalv1.Written, error) {
 			return p.Diagrams.WorkOffline(ctx, &portalv1.WorkOfflineRequest{Id: id})
@@ -52,6 +50,23 @@ func DiagramCommands(a *cli.App) *cobra.Command {
 			return did(p.App, w, "%s: %s", args[0], step.done)
 		}))
 	}
+	return c
+}
+
+func diagramForceCommand(a *cli.App) *cobra.Command {
+	var release bool
+	c := ask(a, "force-check-in DIAGRAM", "Take over or release a lock that another user holds", "", cli.ExactArgs(1, "DIAGRAM"),
+		func(ctx context.Context, p *Client, args []string) error {
+			w, err := p.Diagrams.ForceCheckIn(ctx, &portalv1.ForceCheckInRequest{Id: args[0], Release: release})
+			switch {
+			case err != nil:
+				return err
+			case release:
+				return did(p.App, w, "%s: checked in", args[0])
+			}
+			return did(p.App, w, "%s: the lock is yours", args[0])
+		})
+	c.Flags().BoolVar(&release, "release", false, "check the diagram in, so that any editor can check it out")
 	return c
 }
 

@@ -12,7 +12,7 @@ func TestToUTF8(t *testing.T) {
 		{"\ufeffSøren", "windows-1252", "\ufeffSøren", ""},
 		{"Søren,Why?Not", "utf-8", "Søren,Why?Not", ""},
 		{"Søren", "windows-1252", "", "the file is UTF-8: omit --encoding"},
-		{"S\xf8ren\r\n?ukasz", "windows-1252", "", "line 2: a question mark"},
+		{"S\xf8ren,https://acme.example/?id=1", "windows-1252", "Søren,https://acme.example/?id=1", ""},
 	} {
 		got, err := toUTF8([]byte(c.file), c.encoding)
 		if string(got) != c.want || (err == nil) != (c.fault == "") || (err != nil && !strings.Contains(err.Error(), c.fault)) {

@@ -2,7 +2,7 @@ import { useQuery } from '@tanstack/react-query'
 import { get, post, query } from '../client'
 import type { GetUserAccessResponseJson, GetUserResponseJson, ListUsersResponseJson, PreviewResponseJson, UserJson } from '../gen/pemba/portal/v1/people_pb'
 import type { WrittenJson } from '../gen/pemba/portal/v1/common_pb'
-import type { ListSessionsResponseJson } from '../gen/pemba/portal/v1/session_pb'
+import type { GetFirstRunResponseJson, ListSessionsResponseJson } from '../gen/pemba/portal/v1/session_pb'
 import { kept, path, useChange, useRead } from './lists'
 import { personName } from './words'
 
@@ -47,3 +47,17 @@ export async function everyone(filter: Filter, signal: AbortSignal): Promise<Use
 }
 
 export const userName = (u: UserJson | undefined): string => personName(u)
+
+/**
+ * invitationLink is the link to hand to a user who was just created. The server sends it only once, so the retry after
+ * a lost response has none, and a new one replaces it. With a mail server there is no link.
+ */
+export async function invitationLink(link: string | undefined, user: string | undefined): Promise<string | undefined> {
+  if (link || !user) return link
+  try {
+    const { noMail } = await get<GetFirstRunResponseJson>(path('first-run'))
+    return noMail ? (await post<WrittenJson>(path('users', user, 'invite'), {})).link : undefined
+  } catch {
+    return undefined // the user exists, and the list offers to resend the invitation
+  }
+}

@@ -81,7 +81,6 @@ export const common = {
     noSafeOrder: 'The change is too large for one transaction, and has no order in which all checks stay correct. Split it, or suspend checks meanwhile.',
   },
   isUtf8: 'The file is UTF-8. Choose UTF-8 under Encoding.',
-  lostLetter: (line: number) => `Line ${line} has a question mark for a letter that the encoding lacks. Save the file as UTF-8.`,
   notText: (line: number, encoding: string) => `Line ${line} is not ${encoding} text. Save the file as UTF-8.`,
   offline: 'The server cannot be reached. What you see may be out of date.',
   old: (why: string) => `What you see may be out of date: the refresh failed. ${why}`,

@@ -57,6 +57,7 @@ export const portal = {
     noPortal: 'An administrator must first enter this service’s portal URL in Sign-in settings.',
     editProject: 'edit it',
     create: (noun: string) => `Create ${noun}`, createAbout: (noun: string) => `You will be the owner of this ${noun}.`, created: (n: string) => `${n} was created`,
+    sameName: (noun: string) => `Another ${noun} has this name. A different one is easier to tell apart.`,
     setOwnerOf: (some: string) => `Assign owner to ${some}`, chosenAbout: (some: string) => `This user becomes an owner of ${some}. Current owners keep their role.`, more: (n: number) => `${n} more`,
     setOwner: 'Assign owner', setOwnerAbout: 'This user becomes the owner of every workspace here that has no active owner.', newOwner: 'New owner', ownerSet: (n: string, w: string) => `${n} now owns ${w}`,
     search: 'Search by name', all: 'All', mine: 'Mine', inactive: 'Without active owner', none: (noun: string) => `No ${noun}s yet`, noneHint: (noun: string) => `A ${noun} is where users work together. Create the first one.`,
@@ -85,7 +86,7 @@ export const portal = {
     create: 'Create diagram', name: 'Name', none: 'No diagrams yet', noneHint: 'A diagram is a draft until it is published.', published: 'published', draft: 'draft',
     lock: (n: string) => `checked out by ${n}`, checkIn: 'Check in', force: 'Force check-in', publish: 'Publish', unpublish: 'Unpublish', delete: 'Delete',
     done: (n: string, what: string) => `${n}: ${what}`, matrix: 'Permissions', matrixAbout: 'A user’s permissions on each diagram.', matrixPeople: 'The permissions on this diagram of each user with a role on the model.', matrixNone: 'Nothing to show yet', person: 'User', deleteTitle: (n: string) => `Delete ${n}?`, deleteAbout: 'Its content and its comments are deleted. This cannot be undone.',
-    forceTitle: (n: string) => `Force check-in of ${n}?`, forceAbout: (who: string) => `${who} will not be able to save their changes.`, comments: 'Comments', comment: 'Comment', noComments: 'No comments yet', add: 'Add comment',
+    forceTitle: (n: string) => `Force check-in of ${n}?`, forceAbout: (who: string) => `${who} will not be able to save their changes, and any editor can check it out.`, comments: 'Comments', comment: 'Comment', noComments: 'No comments yet', add: 'Add comment',
   },
   first: {
     none: 'This installation has no company yet.', begin: 'Start setup', about: 'This installation has no company yet. Enter the setup code that a node printed at startup.', code: 'Code', codeHint: 'Printed by each node when it started. Use any of the codes; the others then expire.', company: 'Company name', services: 'Licenses', licences: 'Licenses', go: 'Create company', done: 'Setup is already complete.',
@@ -99,6 +100,7 @@ export const portal = {
   },
   invite: {
     about: (company: string) => `You were invited to ${company}.`, reset: 'Choose a new password.', password: 'New password', again: 'Repeat password', differ: 'The passwords do not match', go: 'Set password and sign in', gone: 'This link is no longer valid', goneHint: 'It was used or has expired. Ask for a new one.', ask: 'Send me a new link', sent: 'If the address is known, a new link has been sent.',
+    askAdministrator: 'It was used or has expired. Ask an administrator of your company for a new one.', havePassword: 'Already have a password?', signIn: 'Sign in',
     meter: ['very easy to guess', 'easy to guess', 'fair', 'good', 'very good'],
   },
 } as const

@@ -16,6 +16,8 @@ const day = (s: Search, name: string): string | undefined => {
   return v && /^\d{4}-\d{2}-\d{2}$/.test(v) && !Number.isNaN(Date.parse(v)) ? v : undefined
 }
 
+export const endsEarly = ({ since, until }: AuditSearch): boolean => !!since && !!until && until < since
+
 /** params are what the API is asked: whole days in the time of the browser, until the end of the last. Which record is open is not a filter, and what is not asked for is left out. */
 export function params({ since, until, ...rest }: AuditSearch): Record<string, string> {
   const asked = { ...rest, record: undefined, since: since && midnight(since, 0), until: until && midnight(until, 1) }

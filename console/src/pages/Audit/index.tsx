@@ -18,7 +18,7 @@ import { Record } from '../../components/portal/Record'
 import { When } from '../../components/When'
 import { count } from '../../lib/format'
 import { texts } from '../../lib/texts'
-import { params, readAudit } from './filter'
+import { endsEarly, params, readAudit } from './filter'
 import { Filters } from './Filters'
 
 const t = texts.company.audit
@@ -32,7 +32,8 @@ export function Audit() {
   const search = route.useSearch()
   const navigate = route.useNavigate()
   const asked = params(search)
-  const all = usePaged(path('audit'), asked, (a: ListAuditRecordsResponseJson) => a.records)
+  const invalid = endsEarly(search)
+  const all = usePaged(path('audit'), asked, (a: ListAuditRecordsResponseJson) => a.records, !invalid)
   const set = (change: { [name: string]: string | null }) => void navigate({ search: (was) => readAudit({ ...was, ...change }), replace: true })
   const open = (r: AuditRecordJson) => void navigate({ search: (was) => readAudit({ ...was, record: r.number }) })
   const clear = () => void navigate({ search: {}, replace: true })
@@ -43,12 +44,13 @@ export function Audit() {
       <Stack gap="sm">
         {!isRefused(all.error) && <Filters value={search} onChange={set} />}
         {fresh && <Group role="status" gap="xs"><Text size="sm">{t.fresh}</Text><Button size="compact-sm" variant="light" loading={all.isRefetching} onClick={() => void all.refetch()}>{t.showFresh}</Button></Group>}
-        {all.isPending && <Loading rows={10} height={44} />}
+        {all.isLoading && <Loading rows={10} height={44} />}
         {all.isError && <Refused error={all.error} what={t.readingLog} permission="read_audit" retry={all.refetch} />}
-        {all.isSuccess && all.rows.length === 0 && (filtered
+        {invalid && <Empty kind="noMatch" title={t.endsEarly} action={<Button variant="default" onClick={() => set({ until: null })}>{t.clearEnd}</Button>} />}
+        {!invalid && all.isSuccess && all.rows.length === 0 && (filtered
           ? <Empty kind="noMatch" title={t.noMatch} action={<Button variant="default" onClick={clear}>{texts.common.clear}</Button>}>{all.first?.excluding && t.excluding(t.parts[all.first.excluding] ?? all.first.excluding)}</Empty>
           : <Empty kind="nothing" title={t.nothing} />)}
-        {all.rows.length > 0 && (
+        {!invalid && all.rows.length > 0 && (
           <DataTable label={texts.company.pages.audit} columns={recordColumns} rows={all.rows} rowKey={(r) => r.number ?? ''} rowName={(r) => `${actorOf(r)}: ${r.sentence ?? ''}`}
             total={all.total} hasMore={all.hasNextPage} loadingMore={all.isFetchingNextPage} onMore={all.more} onOpen={open} actions={(r) => [{ label: t.open, onClick: () => open(r) }]} />
         )}

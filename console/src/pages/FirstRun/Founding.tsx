@@ -8,6 +8,7 @@ import type { BeginSignInResponseJson, SignInResponseJson } from '../../api/gen/
 import { faults } from '../../api/portal/fields'
 import { allServices, serviceName } from '../../api/portal/words'
 import { ProviderFields, Redirect } from '../../components/portal/ProviderFields'
+import { sentence } from '../../lib/sentence'
 import { texts } from '../../lib/texts'
 import { arrive } from '../../shell/arrive'
 import { remember, remembered } from './remember'
@@ -91,7 +92,7 @@ export function Founding({ redirectUrl }: { redirectUrl: string }) {
             {allServices.map((s) => <NumberInput key={s} label={`${serviceName(s)}: ${t.licences.toLowerCase()}`} min={0} max={1_000_000} allowDecimal={false} {...form.getInputProps(`licences.${s}`)} />)}
           </SimpleGrid>
         </fieldset>
-        {begin.isError && !Object.values(form.errors).some(Boolean) && <Alert color="red" role="alert">{begin.error.message}</Alert>}
+        {begin.isError && !Object.values(form.errors).some(Boolean) && <Alert color="red" role="alert">{sentence(begin.error.message)}</Alert>}
         <Button type="submit" loading={begin.isPending}>{outside ? t.atProvider : t.go}</Button>
       </Stack>
     </form>

@@ -1,6 +1,7 @@
 import { useState } from 'react'
 import { Anchor, Button, FileInput, Group, NativeSelect, Stack, Text, Textarea } from '@mantine/core'
 import { useMutation } from '@tanstack/react-query'
+import { faults } from '../../api/portal/fields'
 import { Failure } from '../../components/Failure'
 import { Form } from '../../components/Form'
 import { csv, download } from '../../lib/download'
@@ -47,14 +48,15 @@ export function Choose({ onRead }: { onRead: (file: UserFile) => void }) {
     if (file.read.rows) onRead(file)
     else setError(t.noRows)
   }
+  const refusal = faults(reading.error, ['file'])['file']
   return (
     <Form onSubmit={() => { if (chosen?.read.text === text) go(chosen); else read(new Blob([text]), 'utf-8', go) }}>
       <Stack maw={760}>
         <Text size="sm">{t.about} <Anchor component="button" type="button" size="sm" onClick={template}>{t.template}</Anchor></Text>
-        <FileInput label={t.file} placeholder={t.pickFile} accept=".csv,.tsv,.txt,text/csv,text/tab-separated-values,text/plain" clearable clearButtonProps={{ 'aria-label': t.clearFile }} onChange={(file) => pick(file, encoding)} />
+        <FileInput label={t.file} placeholder={t.pickFile} accept=".csv,.tsv,.txt,text/csv,text/tab-separated-values,text/plain" clearable clearButtonProps={{ 'aria-label': t.clearFile }} onChange={(file) => pick(file, encoding)} error={picked && !text && refusal} />
         <NativeSelect label={t.encoding} description={t.encodingHint} data={encodings} value={encoding} onChange={(e) => chooseEncoding(e.currentTarget.value)} />
-        <Textarea label={t.paste} autosize minRows={6} maxRows={16} value={text} onChange={(e) => { setText(e.currentTarget.value); fresh() }} error={error || undefined} spellCheck={false} styles={{ input: { fontFamily: 'var(--mantine-font-family-monospace)' } }} />
-        {reading.isError && <Failure error={reading.error} what={t.file} />}
+        <Textarea label={t.paste} autosize minRows={6} maxRows={16} value={text} onChange={(e) => { setText(e.currentTarget.value); fresh() }} error={error || (picked && !text ? undefined : refusal)} spellCheck={false} styles={{ input: { fontFamily: 'var(--mantine-font-family-monospace)' } }} />
+        {reading.isError && !refusal && <Failure error={reading.error} what={t.file} />}
         <Group justify="flex-end"><Button type="submit" loading={reading.isPending} disabled={text.trim() === ''}>{t.next}</Button></Group>
       </Stack>
     </Form>

@@ -1,8 +1,10 @@
 import { Badge, SegmentedControl, Stack, Text } from '@mantine/core'
 import { useState } from 'react'
 import type { ImportRowJson } from '../../api/gen/pemba/portal/v1/people_pb'
+import { withoutField } from '../../api/portal/fields'
 import { DataTable, type Column } from '../../components/DataTable'
 import { count, list } from '../../lib/format'
+import { sentence } from '../../lib/sentence'
 import { texts } from '../../lib/texts'
 import { accountChanges } from './run'
 
@@ -13,11 +15,20 @@ const kinds: Record<string, Kind> = { RESULT_CREATED: 'created', RESULT_CHANGED:
 const colors: Record<Kind, string> = { created: 'green', changed: 'blue', unchanged: 'gray', failed: 'red' }
 const kindOf = (r: ImportRowJson): Kind => kinds[r.result ?? ''] ?? 'failed'
 
+const label = (column: string): string => (t.targets as Record<string, string>)[column] ?? column
+
+/** problem is the error of a row, with its column as the page names it. */
+function problem({ error = '', column = '' }: ImportRowJson): string {
+  const text = withoutField(error, column)
+  return text !== error && column in t.targets ? `${label(column)}: ${text}` : sentence(text)
+}
+
 /** details is the error of a row, or what it does beyond its result. */
 function details(r: ImportRowJson): string {
-  if (r.error) return r.error
+  if (r.error) return problem(r)
   const changed = kindOf(r) === 'changed' ? r.changes ?? [] : []
-  const fields = changed.filter((c) => c !== 'active' && c in t.targets).map((c) => t.targets[c as keyof typeof t.targets])
+  const fields = changed.filter((c) => c !== 'active' && c in t.targets).map(label)
+  const edits = (r.edits ?? []).map((e) => t.edit(label(e.column ?? ''), e.before ?? '', e.after ?? ''))
   return [
     r.deactivated && t.outcome.deactivated,
     r.reactivated && t.outcome.reactivated,
@@ -25,8 +36,9 @@ function details(r: ImportRowJson): string {
     r.administratorRestored && t.comeback.administrator,
     r.notRestored?.length && t.comeback.notRestored(list(r.notRestored.map((name) => t.comeback.lost[name] ?? name))),
     r.reactivationWithheld && t.outcome.withheld,
-    fields.length > 0 && t.changes(list(fields)),
-    r.previousEmail && t.outcome.previous(r.previousEmail),
+    ...edits,
+    edits.length === 0 && fields.length > 0 && t.changes(list(fields)),
+    edits.length === 0 && r.previousEmail && t.outcome.previous(r.previousEmail),
     r.groups?.length && t.outcome.groups(r.groups.join(', ')),
     r.services?.length && t.outcome.services(r.services.join(', ')),
     r.invited && t.outcome.invited,

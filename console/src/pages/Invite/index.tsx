@@ -1,12 +1,15 @@
 import { useEffect, useState } from 'react'
-import { Alert, Button, Center, Checkbox, Paper, PasswordInput, Progress, Stack, Text, TextInput, Title } from '@mantine/core'
+import { Button, Center, Checkbox, Paper, PasswordInput, Progress, Stack, Text, TextInput, Title } from '@mantine/core'
 import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
 import { getRouteApi, useRouter } from '@tanstack/react-router'
 import { post } from '../../api/client'
 import { isApiError } from '../../api/errors'
 import type { InspectLinkResponseJson, SecondFactorJson, SignInResponseJson } from '../../api/gen/pemba/portal/v1/session_pb'
+import { useFirstRun } from '../../api/portal/account'
+import { faults } from '../../api/portal/fields'
 import { SecondStep } from '../../components/factor/SecondStep'
 import { Failure } from '../../components/Failure'
+import { TextLink } from '../../components/links'
 import { Loading } from '../../components/Loading'
 import { PlainHttp } from '../../components/PlainHttp'
 import { texts } from '../../lib/texts'
@@ -30,7 +33,7 @@ export function Invite() {
         <Title order={1} size="h2" mb="sm">{gone ? t.gone : texts.portal.pages.invite}</Title>
         <PlainHttp />
         {link.isPending && <Loading rows={3} />}
-        {gone && <AskAgain />}
+        {gone && <Gone />}
         {link.isError && !gone && <Failure error={link.error} what={texts.common.loading} retry={link.refetch} />}
         {link.data && <Form token={token} link={link.data} />}
       </Paper>
@@ -56,6 +59,7 @@ function Form({ token, link }: { token: string; link: InspectLinkResponseJson })
   })
   const score = strength(password)
   const differ = again !== '' && again !== password
+  const weak = faults(redeem.error, ['password'])['password']
   if (second) return <SecondStep of={second} onDone={enter} />
   return (
     <form onSubmit={(e) => { e.preventDefault(); if (password === again) redeem.mutate() }}>
@@ -63,15 +67,27 @@ function Form({ token, link }: { token: string; link: InspectLinkResponseJson })
         <Text>{link.kind === 'reset' ? t.reset : t.about(link.companyName ?? '')}</Text>
         <TextInput label={texts.portal.email} value={link.email ?? ''} readOnly autoComplete="username" />
         <div>
-          <PasswordInput label={t.password} required autoComplete="new-password" value={password} onChange={(e) => setPassword(e.currentTarget.value)} />
+          <PasswordInput label={t.password} required autoComplete="new-password" value={password} onChange={(e) => { setPassword(e.currentTarget.value); if (weak) redeem.reset() }} error={weak} errorProps={{ role: 'alert' }} />
           {password !== '' && <><Progress mt={6} size="sm" value={25 * score} aria-label={t.meter[score] ?? ''} /><Text size="xs" role="status">{t.meter[score]}</Text></>}
         </div>
         <PasswordInput label={t.again} required autoComplete="new-password" value={again} onChange={(e) => setAgain(e.currentTarget.value)} error={differ ? t.differ : undefined} />
         {link.kind === 'reset' && <Checkbox label={texts.company.me.revokeTokens} description={texts.company.me.revokeTokensHint} checked={revokeTokens} onChange={(e) => setRevoke(e.currentTarget.checked)} />}
-        {redeem.isError && <Alert color="red" role="alert">{redeem.error.message}</Alert>}
+        {redeem.isError && !weak && <Failure error={redeem.error} what={t.go} />}
         <Button type="submit" loading={redeem.isPending}>{t.go}</Button>
       </Stack>
     </form>
+  )
+}
+
+/** Gone is for a link that was used or has expired. Most who open it again have set their password already. */
+function Gone() {
+  const portal = useFirstRun()
+  if (portal.isPending) return <Loading rows={2} />
+  return (
+    <Stack>
+      {portal.data?.noMail ? <Text>{t.askAdministrator}</Text> : <AskAgain />}
+      <Text size="sm">{t.havePassword} <TextLink to="/sign-in" size="sm" underline="always">{t.signIn}</TextLink></Text>
+    </Stack>
   )
 }
 

@@ -2,12 +2,13 @@ import { useState } from 'react'
 import { Checkbox, Textarea } from '@mantine/core'
 import { useForm } from '@mantine/form'
 import { post } from '../../api/client'
+import { isDeclined } from '../../api/errors'
 import type { MemberJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import type { CreateUserResponseJson } from '../../api/gen/pemba/portal/v1/people_pb'
 import { faults } from '../../api/portal/fields'
 import { someGroups } from '../../api/portal/groups'
 import { path, useChange } from '../../api/portal/lists'
-import { userName } from '../../api/portal/people'
+import { invitationLink, userName } from '../../api/portal/people'
 import { saved } from '../../components/Announcer'
 import { Dialog } from '../../components/Dialog'
 import { DialogForm } from '../../components/DialogForm'
@@ -39,7 +40,7 @@ function Form({ onClose }: { onClose: () => void }) {
       const { user, link } = await create.mutateAsync(v)
       saved(t.people.added(userName(user)))
       onClose()
-      handOver(link, userName(user), user?.id)
+      if (v.active && v.notify) handOver(await invitationLink(link, user?.id), userName(user), user?.id)
     } catch (e) {
       form.setErrors(faults(e, fieldNames))
     }
@@ -47,7 +48,8 @@ function Form({ onClose }: { onClose: () => void }) {
   const invites = form.values.active && form.values.notify
   return (
     <DialogForm onCancel={onClose} onSubmit={send} action={texts.common.add} dirty={form.isDirty() || groups.length > 0} busy={create.isPending}>
-      <PersonFields form={form} />
+      {/* Without a verdict, the address may have been taken by this very form. */}
+      <PersonFields form={form} {...(create.variables && !isDeclined(create.error) ? { own: create.variables.email.trim() } : {})} />
       <MemberPicker label={t.form.groups} description={t.form.groupsHint} value={groups} onChange={setGroups} of="groups" search={someGroups} />
       <Checkbox label={t.form.active} description={t.form.activeHint} {...form.getInputProps('active', { type: 'checkbox' })} />
       <Checkbox label={t.form.notify} description={t.form.notifyHint} disabled={!form.values.active} {...form.getInputProps('notify', { type: 'checkbox' })} checked={invites} />

@@ -3,6 +3,7 @@ import { Group, Text } from '@mantine/core'
 import { post } from '../../api/client'
 import type { WrittenJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import type { UserJson } from '../../api/gen/pemba/portal/v1/people_pb'
+import { useMe } from '../../api/me'
 import { path, useChange } from '../../api/portal/lists'
 import { userName } from '../../api/portal/people'
 import { can } from '../../api/portal/words'
@@ -18,7 +19,8 @@ const t = texts.company.resetPassword
 export function ResetPassword({ of: u }: { of: UserJson }) {
   const [asking, setAsking] = useState(false)
   const reset = useChange(() => post<WrittenJson>(path('users', u.id ?? '', 'reset-password'), {}))
-  if (!can(u.allowed, 'edit') || u.state === 'USER_STATE_DEACTIVATED') return null
+  const own = useMe().person?.id === u.id // one's own is changed under My account
+  if (own || !can(u.allowed, 'edit') || u.state === 'USER_STATE_DEACTIVATED') return null
   const name = userName(u)
   const confirm = async () => {
     const { link } = await reset.mutateAsync()

@@ -1,9 +1,10 @@
 import { Select, SimpleGrid, Text, TextInput } from '@mantine/core'
 import { useForm } from '@mantine/form'
 import { post } from '../../api/client'
-import { isApiError } from '../../api/errors'
 import type { CreateSubscriptionUserResponseJson, SubscriptionJson } from '../../api/gen/pemba/portal/v1/subscriptions_pb'
+import { faults } from '../../api/portal/fields'
 import { path, useChange } from '../../api/portal/lists'
+import { invitationLink } from '../../api/portal/people'
 import { can, roleLabel } from '../../api/portal/words'
 import { saved } from '../../components/Announcer'
 import { Dialog } from '../../components/Dialog'
@@ -20,8 +21,6 @@ export function CreateUser({ of: s, opened, onClose }: { of: SubscriptionJson; o
   return <Dialog opened={opened} onClose={onClose} title={t.service.create} size="lg">{opened && <Form of={s} onClose={onClose} />}</Dialog>
 }
 
-const fields: Record<string, string> = { given_name: 'givenName', job_title: 'jobTitle', manager_email: 'managerEmail' }
-
 function Form({ of: s, onClose }: { of: SubscriptionJson; onClose: () => void }) {
   const form = useForm({ initialValues: { email: '', givenName: '', surname: '', jobTitle: '', managerEmail: '', role: 'user' }, validate: { email: needed, givenName: needed } })
   const create = useChange((v: typeof form.values) => post<CreateSubscriptionUserResponseJson>(path('subscriptions', s.id ?? '') + '/users:create', v))
@@ -30,10 +29,9 @@ function Form({ of: s, onClose }: { of: SubscriptionJson; onClose: () => void })
       const { link, userId } = await create.mutateAsync(v)
       saved(`${t.service.included}: ${v.givenName} ${v.surname}`)
       onClose()
-      handOver(link, `${v.givenName} ${v.surname}`.trim(), userId)
+      handOver(await invitationLink(link, userId), `${v.givenName} ${v.surname}`.trim(), userId)
     } catch (e) {
-      const field = isApiError(e) ? e.metadata['field'] : undefined
-      if (field && e instanceof Error) form.setFieldError(fields[field] ?? field, e.message)
+      form.setErrors(faults(e, Object.keys(v)))
     }
   }
   const unplaced = create.error && !Object.values(form.errors).some(Boolean)

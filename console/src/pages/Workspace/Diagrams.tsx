@@ -3,6 +3,7 @@ import { Alert, Badge, Button, Group, SegmentedControl, Text } from '@mantine/co
 import { del, post } from '../../api/client'
 import type { DiagramJson, ListDiagramsResponseJson } from '../../api/gen/pemba/portal/v1/diagrams_pb'
 import type { WorkspaceJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
+import { useMe } from '../../api/me'
 import { path, useChange, usePaged } from '../../api/portal/lists'
 import { can, personName } from '../../api/portal/words'
 import { saved } from '../../components/Announcer'
@@ -33,8 +34,8 @@ const columns: Column<DiagramJson>[] = [
 ]
 
 // Steps that need no question, each with the permission that allows it.
-const steps: { permission: string; call: string; label: string; when: (d: DiagramJson) => boolean }[] = [
-  { permission: 'save', call: 'check-in', label: t.checkIn, when: (d) => !!d.checkedOutBy },
+const steps: { permission: string; call: string; label: string; when: (d: DiagramJson, mine: boolean) => boolean }[] = [
+  { permission: 'view', call: 'check-in', label: t.checkIn, when: (_, mine) => mine }, // also for those who may no longer save
   { permission: 'publish', call: 'publish', label: t.publish, when: (d) => !d.published },
   { permission: 'unpublish', call: 'unpublish', label: t.unpublish, when: (d) => !!d.published },
 ]
@@ -51,19 +52,21 @@ export function Diagrams({ of: w }: { of: WorkspaceJson }) {
   const [open, setOpen] = useState<Open>()
   const all = usePaged(path('workspaces', w.id ?? '', 'diagrams'), { search, state }, (a: ListDiagramsResponseJson) => a.diagrams)
   const step = useChange(({ d, call }: { d: DiagramJson; call: string }) => post(path('diagrams', d.id ?? '', call), {}))
-  const force = useChange((d: DiagramJson) => post(path('diagrams', d.id ?? '', 'force-check-in'), {}))
+  const force = useChange((d: DiagramJson) => post(path('diagrams', d.id ?? '', 'force-check-in'), { release: true }))
   const remove = useChange((d: DiagramJson) => del(path('diagrams', d.id ?? '')))
   const opening = useOpening()
+  const { person } = useMe()
+  const holds = (d: DiagramJson) => !!d.checkedOutBy && d.checkedOutBy.id === person?.id
   const actions = (d: DiagramJson): RowAction[] => [
     ...opening.actions(d),
-    ...steps.filter((s) => s.when(d) && can(d.allowed, s.permission)).map((s) => ({
+    ...steps.filter((s) => s.when(d, holds(d)) && can(d.allowed, s.permission)).map((s) => ({
       label: s.label,
       onClick: () => step.mutate({ d, call: s.call }, { onSuccess: () => saved(t.done(d.name ?? '', s.label.toLowerCase())) }),
     })),
     ...(can(d.allowed, 'check_out') ? [{ label: texts.diagrams.audience.action, onClick: () => setOpen({ what: 'audience', diagram: d }), ...lock(d) }] : []),
     { label: t.comments, onClick: () => setOpen({ what: 'comments', diagram: d }) },
     ...(can(w.allowed, 'share') ? [{ label: t.matrix, onClick: () => setOpen({ what: 'rights', diagram: d }) }] : []),
-    ...(d.checkedOutBy && can(d.allowed, 'force_check_in') && !can(d.allowed, 'save') ? [{ label: t.force, onClick: () => setOpen({ what: 'force', diagram: d }) }] : []),
+    ...(d.checkedOutBy && can(d.allowed, 'force_check_in') && !holds(d) ? [{ label: t.force, onClick: () => setOpen({ what: 'force', diagram: d }) }] : []),
     ...(can(d.allowed, 'delete') ? [{ label: t.delete, danger: true, onClick: () => setOpen({ what: 'delete', diagram: d }) }] : []),
   ]
   const chosen = (what: Open['what']) => (open?.what === what && 'diagram' in open ? open.diagram : undefined)

@@ -1,10 +1,10 @@
-import { Text, Textarea, TextInput } from '@mantine/core'
+import { Alert, Text, Textarea, TextInput } from '@mantine/core'
 import { useForm } from '@mantine/form'
 import { patch, post } from '../../api/client'
 import type { WrittenJson } from '../../api/gen/pemba/portal/v1/common_pb'
 import type { WorkspaceJson } from '../../api/gen/pemba/portal/v1/workspaces_pb'
 import { path, useChange } from '../../api/portal/lists'
-import { useWorkspace } from '../../api/portal/workspaces'
+import { useNamesakes, useWorkspace } from '../../api/portal/workspaces'
 import { Dialog } from '../../components/Dialog'
 import { savedWith } from '../../components/portal/HandOver'
 import { StoredForm } from '../../components/portal/StoredForm'
@@ -32,6 +32,7 @@ function Form({ subscription, noun, workspace, onClose }: Props) {
     workspace
       ? patch<WrittenJson>(path('workspaces', workspace.id ?? ''), { ...changed(form.getInitialValues(), v, kept), ifVersion: v.version })
       : post<WrittenJson>(path('subscriptions', subscription, 'workspaces'), { name: v.name, description: v.description }))
+  const taken = useNamesakes(subscription, form.values.name).some((w) => w.id !== workspace?.id) && change.isIdle
   const save = async (v: typeof form.values) => {
     savedWith(workspace ? t.saved : t.created(v.name), await change.mutateAsync(v))
   }
@@ -39,6 +40,7 @@ function Form({ subscription, noun, workspace, onClose }: Props) {
     <StoredForm form={form} stored={fieldsOf(stored)} onSave={save} onClose={onClose} {...(workspace ? {} : { action: t.create(noun) })} fresh={!workspace} labels={labels} compared={kept} meanwhile={t.changedMeanwhile}>
       {!workspace && <Text size="sm">{t.createAbout(noun)}</Text>}
       <TextInput label={labels.name} required maxLength={200} data-autofocus {...form.getInputProps('name')} />
+      {taken && <Alert color="yellow" role="status" p="xs">{t.sameName(noun)}</Alert>}
       <Textarea label={labels.description} autosize minRows={2} maxRows={8} maxLength={4000} {...form.getInputProps('description')} />
     </StoredForm>
   )

@@ -792,6 +792,7 @@ func (x *CheckInRequest) GetId() string {
 type ForceCheckInRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Release       bool                   `protobuf:"varint,2,opt,name=release,proto3" json:"release,omitempty"` // nobody holds the lock afterwards
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -831,6 +832,13 @@ func (x *ForceCheckInRequest) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+func (x *ForceCheckInRequest) GetRelease() bool {
+	if x != nil {
+		return x.Release
+	}
+	return false
 }
 
 type WorkOfflineRequest struct {
@@ -1724,9 +1732,10 @@ const file_pemba_portal_v1_diagrams_proto_rawDesc = "" +
 	"written_at\x18\x02 \x01(\v2\x18.authzed.api.v1.ZedTokenR\twrittenAt\x12\x14\n" +
 	"\x05audit\x18\x03 \x01(\x04R\x05audit\" \n" +
 	"\x0eCheckInRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"%\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"?\n" +
 	"\x13ForceCheckInRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"$\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
+	"\arelease\x18\x02 \x01(\bR\arelease\"$\n" +
 	"\x12WorkOfflineRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\" \n" +
 	"\x0ePublishRequest\x12\x0e\n" +

@@ -59,7 +59,7 @@ type DiagramServiceClient interface {
 	Save(ctx context.Context, in *SaveRequest, opts ...grpc.CallOption) (*SaveResponse, error)
 	// CheckIn releases the caller's own lock.
 	CheckIn(ctx context.Context, in *CheckInRequest, opts ...grpc.CallOption) (*Written, error)
-	// ForceCheckIn takes the lock from the user who holds it and gives it to the caller.
+	// ForceCheckIn takes the lock from the user who holds it, and gives it to the caller or releases it.
 	ForceCheckIn(ctx context.Context, in *ForceCheckInRequest, opts ...grpc.CallOption) (*Written, error)
 	// WorkOffline locks a diagram for offline work. It is refused while the diagram is
 	// published.
@@ -282,7 +282,7 @@ type DiagramServiceServer interface {
 	Save(context.Context, *SaveRequest) (*SaveResponse, error)
 	// CheckIn releases the caller's own lock.
 	CheckIn(context.Context, *CheckInRequest) (*Written, error)
-	// ForceCheckIn takes the lock from the user who holds it and gives it to the caller.
+	// ForceCheckIn takes the lock from the user who holds it, and gives it to the caller or releases it.
 	ForceCheckIn(context.Context, *ForceCheckInRequest) (*Written, error)
 	// WorkOffline locks a diagram for offline work. It is refused while the diagram is
 	// published.

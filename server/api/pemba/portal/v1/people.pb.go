@@ -2012,8 +2012,10 @@ type ImportRow struct {
 	NotRestored           []string `protobuf:"bytes,17,rep,name=not_restored,json=notRestored,proto3" json:"not_restored,omitempty"`
 	ReactivatedName       string   `protobuf:"bytes,18,opt,name=reactivated_name,json=reactivatedName,proto3" json:"reactivated_name,omitempty"`                    // whose account the row reactivates: their name before it
 	AdministratorRestored bool     `protobuf:"varint,19,opt,name=administrator_restored,json=administratorRestored,proto3" json:"administrator_restored,omitempty"` // the reactivated user is an administrator again
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// edits are set only in a dry run, and leave out the status.
+	Edits         []*ImportRow_Edit `protobuf:"bytes,20,rep,name=edits,proto3" json:"edits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ImportRow) Reset() {
@@ -2177,6 +2179,13 @@ func (x *ImportRow) GetAdministratorRestored() bool {
 		return x.AdministratorRestored
 	}
 	return false
+}
+
+func (x *ImportRow) GetEdits() []*ImportRow_Edit {
+	if x != nil {
+		return x.Edits
+	}
+	return nil
 }
 
 type ExportUsersRequest struct {
@@ -3015,6 +3024,67 @@ func (x *RemoveAdministratorRequest) GetUserId() string {
 	return ""
 }
 
+// Edit is a value of an existing user that a row replaces.
+type ImportRow_Edit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Column        string                 `protobuf:"bytes,1,opt,name=column,proto3" json:"column,omitempty"`
+	Before        string                 `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
+	After         string                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportRow_Edit) Reset() {
+	*x = ImportRow_Edit{}
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportRow_Edit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportRow_Edit) ProtoMessage() {}
+
+func (x *ImportRow_Edit) ProtoReflect() protoreflect.Message {
+	mi := &file_pemba_portal_v1_people_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportRow_Edit.ProtoReflect.Descriptor instead.
+func (*ImportRow_Edit) Descriptor() ([]byte, []int) {
+	return file_pemba_portal_v1_people_proto_rawDescGZIP(), []int{24, 0}
+}
+
+func (x *ImportRow_Edit) GetColumn() string {
+	if x != nil {
+		return x.Column
+	}
+	return ""
+}
+
+func (x *ImportRow_Edit) GetBefore() string {
+	if x != nil {
+		return x.Before
+	}
+	return ""
+}
+
+func (x *ImportRow_Edit) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
 var File_pemba_portal_v1_people_proto protoreflect.FileDescriptor
 
 const file_pemba_portal_v1_people_proto_rawDesc = "" +
@@ -3189,7 +3259,7 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\x14reactivating_columns\x18\v \x03(\v2=.pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntryR\x13reactivatingColumns\x1aF\n" +
 	"\x18ReactivatingColumnsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf3\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf8\x06\n" +
 	"\tImportRow\x12\x12\n" +
 	"\x04line\x18\x01 \x01(\rR\x04line\x129\n" +
 	"\x06result\x18\x02 \x01(\x0e2!.pemba.portal.v1.ImportRow.ResultR\x06result\x12\x14\n" +
@@ -3210,7 +3280,12 @@ const file_pemba_portal_v1_people_proto_rawDesc = "" +
 	"\x15reactivation_withheld\x18\x10 \x01(\bR\x14reactivationWithheld\x12!\n" +
 	"\fnot_restored\x18\x11 \x03(\tR\vnotRestored\x12)\n" +
 	"\x10reactivated_name\x18\x12 \x01(\tR\x0freactivatedName\x125\n" +
-	"\x16administrator_restored\x18\x13 \x01(\bR\x15administratorRestored\"p\n" +
+	"\x16administrator_restored\x18\x13 \x01(\bR\x15administratorRestored\x125\n" +
+	"\x05edits\x18\x14 \x03(\v2\x1f.pemba.portal.v1.ImportRow.EditR\x05edits\x1aL\n" +
+	"\x04Edit\x12\x16\n" +
+	"\x06column\x18\x01 \x01(\tR\x06column\x12\x16\n" +
+	"\x06before\x18\x02 \x01(\tR\x06before\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\tR\x05after\"p\n" +
 	"\x06Result\x12\x16\n" +
 	"\x12RESULT_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eRESULT_CREATED\x10\x01\x12\x12\n" +
@@ -3323,7 +3398,7 @@ func file_pemba_portal_v1_people_proto_rawDescGZIP() []byte {
 }
 
 var file_pemba_portal_v1_people_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_pemba_portal_v1_people_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_pemba_portal_v1_people_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_pemba_portal_v1_people_proto_goTypes = []any{
 	(UserState)(0),                      // 0: pemba.portal.v1.UserState
 	(ImportRow_Result)(0),               // 1: pemba.portal.v1.ImportRow.Result
@@ -3369,116 +3444,118 @@ var file_pemba_portal_v1_people_proto_goTypes = []any{
 	nil,                                 // 41: pemba.portal.v1.ImportUsersRequest.ColumnsEntry
 	nil,                                 // 42: pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntry
 	nil,                                 // 43: pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntry
-	(*timestamppb.Timestamp)(nil),       // 44: google.protobuf.Timestamp
-	(Service)(0),                        // 45: pemba.portal.v1.Service
-	(*Person)(nil),                      // 46: pemba.portal.v1.Person
-	(*Member)(nil),                      // 47: pemba.portal.v1.Member
-	(*Paging)(nil),                      // 48: pemba.portal.v1.Paging
-	(*Page)(nil),                        // 49: pemba.portal.v1.Page
-	(*v1.ZedToken)(nil),                 // 50: authzed.api.v1.ZedToken
-	(*Effect)(nil),                      // 51: pemba.portal.v1.Effect
-	(*Succession)(nil),                  // 52: pemba.portal.v1.Succession
-	(*Step)(nil),                        // 53: pemba.portal.v1.Step
-	(*Written)(nil),                     // 54: pemba.portal.v1.Written
-	(*ListSessionsResponse)(nil),        // 55: pemba.portal.v1.ListSessionsResponse
+	(*ImportRow_Edit)(nil),              // 44: pemba.portal.v1.ImportRow.Edit
+	(*timestamppb.Timestamp)(nil),       // 45: google.protobuf.Timestamp
+	(Service)(0),                        // 46: pemba.portal.v1.Service
+	(*Person)(nil),                      // 47: pemba.portal.v1.Person
+	(*Member)(nil),                      // 48: pemba.portal.v1.Member
+	(*Paging)(nil),                      // 49: pemba.portal.v1.Paging
+	(*Page)(nil),                        // 50: pemba.portal.v1.Page
+	(*v1.ZedToken)(nil),                 // 51: authzed.api.v1.ZedToken
+	(*Effect)(nil),                      // 52: pemba.portal.v1.Effect
+	(*Succession)(nil),                  // 53: pemba.portal.v1.Succession
+	(*Step)(nil),                        // 54: pemba.portal.v1.Step
+	(*Written)(nil),                     // 55: pemba.portal.v1.Written
+	(*ListSessionsResponse)(nil),        // 56: pemba.portal.v1.ListSessionsResponse
 }
 var file_pemba_portal_v1_people_proto_depIdxs = []int32{
 	0,  // 0: pemba.portal.v1.User.state:type_name -> pemba.portal.v1.UserState
-	44, // 1: pemba.portal.v1.User.created_at:type_name -> google.protobuf.Timestamp
-	44, // 2: pemba.portal.v1.User.seen_at:type_name -> google.protobuf.Timestamp
-	45, // 3: pemba.portal.v1.User.services:type_name -> pemba.portal.v1.Service
-	46, // 4: pemba.portal.v1.User.manager:type_name -> pemba.portal.v1.Person
+	45, // 1: pemba.portal.v1.User.created_at:type_name -> google.protobuf.Timestamp
+	45, // 2: pemba.portal.v1.User.seen_at:type_name -> google.protobuf.Timestamp
+	46, // 3: pemba.portal.v1.User.services:type_name -> pemba.portal.v1.Service
+	47, // 4: pemba.portal.v1.User.manager:type_name -> pemba.portal.v1.Person
 	6,  // 5: pemba.portal.v1.User.inclusions:type_name -> pemba.portal.v1.Inclusion
 	5,  // 6: pemba.portal.v1.User.identity_links:type_name -> pemba.portal.v1.IdentityLink
-	44, // 7: pemba.portal.v1.IdentityLink.linked_at:type_name -> google.protobuf.Timestamp
-	45, // 8: pemba.portal.v1.Inclusion.service:type_name -> pemba.portal.v1.Service
-	47, // 9: pemba.portal.v1.Inclusion.groups:type_name -> pemba.portal.v1.Member
-	48, // 10: pemba.portal.v1.ListUsersRequest.paging:type_name -> pemba.portal.v1.Paging
+	45, // 7: pemba.portal.v1.IdentityLink.linked_at:type_name -> google.protobuf.Timestamp
+	46, // 8: pemba.portal.v1.Inclusion.service:type_name -> pemba.portal.v1.Service
+	48, // 9: pemba.portal.v1.Inclusion.groups:type_name -> pemba.portal.v1.Member
+	49, // 10: pemba.portal.v1.ListUsersRequest.paging:type_name -> pemba.portal.v1.Paging
 	0,  // 11: pemba.portal.v1.ListUsersRequest.state:type_name -> pemba.portal.v1.UserState
-	45, // 12: pemba.portal.v1.ListUsersRequest.service:type_name -> pemba.portal.v1.Service
+	46, // 12: pemba.portal.v1.ListUsersRequest.service:type_name -> pemba.portal.v1.Service
 	4,  // 13: pemba.portal.v1.ListUsersResponse.users:type_name -> pemba.portal.v1.User
-	49, // 14: pemba.portal.v1.ListUsersResponse.page:type_name -> pemba.portal.v1.Page
+	50, // 14: pemba.portal.v1.ListUsersResponse.page:type_name -> pemba.portal.v1.Page
 	4,  // 15: pemba.portal.v1.GetUserResponse.user:type_name -> pemba.portal.v1.User
-	50, // 16: pemba.portal.v1.GetUserResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	51, // 16: pemba.portal.v1.GetUserResponse.read_at:type_name -> authzed.api.v1.ZedToken
 	4,  // 17: pemba.portal.v1.CreateUserResponse.user:type_name -> pemba.portal.v1.User
-	50, // 18: pemba.portal.v1.CreateUserResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	51, // 19: pemba.portal.v1.PreviewResponse.effects:type_name -> pemba.portal.v1.Effect
-	50, // 20: pemba.portal.v1.PreviewResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	52, // 21: pemba.portal.v1.PreviewResponse.successions:type_name -> pemba.portal.v1.Succession
+	51, // 18: pemba.portal.v1.CreateUserResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	52, // 19: pemba.portal.v1.PreviewResponse.effects:type_name -> pemba.portal.v1.Effect
+	51, // 20: pemba.portal.v1.PreviewResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	53, // 21: pemba.portal.v1.PreviewResponse.successions:type_name -> pemba.portal.v1.Succession
 	41, // 22: pemba.portal.v1.ImportUsersRequest.columns:type_name -> pemba.portal.v1.ImportUsersRequest.ColumnsEntry
 	42, // 23: pemba.portal.v1.ImportUsersRequest.guessed_columns:type_name -> pemba.portal.v1.ImportUsersRequest.GuessedColumnsEntry
 	24, // 24: pemba.portal.v1.ReadUserFileResponse.columns:type_name -> pemba.portal.v1.UserFileColumn
 	26, // 25: pemba.portal.v1.ImportUsersResponse.rows:type_name -> pemba.portal.v1.ImportRow
-	50, // 26: pemba.portal.v1.ImportUsersResponse.written_at:type_name -> authzed.api.v1.ZedToken
-	51, // 27: pemba.portal.v1.ImportUsersResponse.effects:type_name -> pemba.portal.v1.Effect
+	51, // 26: pemba.portal.v1.ImportUsersResponse.written_at:type_name -> authzed.api.v1.ZedToken
+	52, // 27: pemba.portal.v1.ImportUsersResponse.effects:type_name -> pemba.portal.v1.Effect
 	43, // 28: pemba.portal.v1.ImportUsersResponse.reactivating_columns:type_name -> pemba.portal.v1.ImportUsersResponse.ReactivatingColumnsEntry
 	1,  // 29: pemba.portal.v1.ImportRow.result:type_name -> pemba.portal.v1.ImportRow.Result
-	0,  // 30: pemba.portal.v1.ExportUsersRequest.state:type_name -> pemba.portal.v1.UserState
-	45, // 31: pemba.portal.v1.ExportUsersRequest.service:type_name -> pemba.portal.v1.Service
-	48, // 32: pemba.portal.v1.ListUsersByRoleRequest.paging:type_name -> pemba.portal.v1.Paging
-	45, // 33: pemba.portal.v1.ListUsersByRoleRequest.service:type_name -> pemba.portal.v1.Service
-	46, // 34: pemba.portal.v1.RoleHolder.person:type_name -> pemba.portal.v1.Person
-	47, // 35: pemba.portal.v1.RoleHolder.through:type_name -> pemba.portal.v1.Member
-	30, // 36: pemba.portal.v1.ListUsersByRoleResponse.holders:type_name -> pemba.portal.v1.RoleHolder
-	49, // 37: pemba.portal.v1.ListUsersByRoleResponse.page:type_name -> pemba.portal.v1.Page
-	45, // 38: pemba.portal.v1.AccessLine.service:type_name -> pemba.portal.v1.Service
-	47, // 39: pemba.portal.v1.AccessLine.through:type_name -> pemba.portal.v1.Member
-	53, // 40: pemba.portal.v1.AccessLine.why:type_name -> pemba.portal.v1.Step
-	33, // 41: pemba.portal.v1.GetUserAccessResponse.lines:type_name -> pemba.portal.v1.AccessLine
-	50, // 42: pemba.portal.v1.GetUserAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	4,  // 43: pemba.portal.v1.ListAdministratorsResponse.administrators:type_name -> pemba.portal.v1.User
-	50, // 44: pemba.portal.v1.ListAdministratorsResponse.read_at:type_name -> authzed.api.v1.ZedToken
-	7,  // 45: pemba.portal.v1.PeopleService.ListUsers:input_type -> pemba.portal.v1.ListUsersRequest
-	9,  // 46: pemba.portal.v1.PeopleService.GetUser:input_type -> pemba.portal.v1.GetUserRequest
-	11, // 47: pemba.portal.v1.PeopleService.CreateUser:input_type -> pemba.portal.v1.CreateUserRequest
-	13, // 48: pemba.portal.v1.PeopleService.UpdateUser:input_type -> pemba.portal.v1.UpdateUserRequest
-	13, // 49: pemba.portal.v1.PeopleService.PreviewUpdate:input_type -> pemba.portal.v1.UpdateUserRequest
-	14, // 50: pemba.portal.v1.PeopleService.ActivateUser:input_type -> pemba.portal.v1.ActivateUserRequest
-	15, // 51: pemba.portal.v1.PeopleService.DeactivateUser:input_type -> pemba.portal.v1.DeactivateUserRequest
-	17, // 52: pemba.portal.v1.PeopleService.PreviewDeactivation:input_type -> pemba.portal.v1.PreviewDeactivationRequest
-	16, // 53: pemba.portal.v1.PeopleService.EraseUser:input_type -> pemba.portal.v1.EraseUserRequest
-	19, // 54: pemba.portal.v1.PeopleService.ResendInvitation:input_type -> pemba.portal.v1.ResendInvitationRequest
-	20, // 55: pemba.portal.v1.PeopleService.ResetUserPassword:input_type -> pemba.portal.v1.ResetUserPasswordRequest
-	21, // 56: pemba.portal.v1.PeopleService.ImportUsers:input_type -> pemba.portal.v1.ImportUsersRequest
-	22, // 57: pemba.portal.v1.PeopleService.ReadUserFile:input_type -> pemba.portal.v1.ReadUserFileRequest
-	27, // 58: pemba.portal.v1.PeopleService.ExportUsers:input_type -> pemba.portal.v1.ExportUsersRequest
-	29, // 59: pemba.portal.v1.PeopleService.ListUsersByRole:input_type -> pemba.portal.v1.ListUsersByRoleRequest
-	32, // 60: pemba.portal.v1.PeopleService.GetUserAccess:input_type -> pemba.portal.v1.GetUserAccessRequest
-	35, // 61: pemba.portal.v1.PeopleService.ListUserSessions:input_type -> pemba.portal.v1.ListUserSessionsRequest
-	36, // 62: pemba.portal.v1.PeopleService.EndUserSessions:input_type -> pemba.portal.v1.EndUserSessionsRequest
-	37, // 63: pemba.portal.v1.PeopleService.ListAdministrators:input_type -> pemba.portal.v1.ListAdministratorsRequest
-	39, // 64: pemba.portal.v1.PeopleService.IncludeAdministrator:input_type -> pemba.portal.v1.IncludeAdministratorRequest
-	40, // 65: pemba.portal.v1.PeopleService.RemoveAdministrator:input_type -> pemba.portal.v1.RemoveAdministratorRequest
-	3,  // 66: pemba.portal.v1.PeopleService.ResetUserFactors:input_type -> pemba.portal.v1.ResetUserFactorsRequest
-	2,  // 67: pemba.portal.v1.PeopleService.UnlinkUser:input_type -> pemba.portal.v1.UnlinkUserRequest
-	8,  // 68: pemba.portal.v1.PeopleService.ListUsers:output_type -> pemba.portal.v1.ListUsersResponse
-	10, // 69: pemba.portal.v1.PeopleService.GetUser:output_type -> pemba.portal.v1.GetUserResponse
-	12, // 70: pemba.portal.v1.PeopleService.CreateUser:output_type -> pemba.portal.v1.CreateUserResponse
-	54, // 71: pemba.portal.v1.PeopleService.UpdateUser:output_type -> pemba.portal.v1.Written
-	18, // 72: pemba.portal.v1.PeopleService.PreviewUpdate:output_type -> pemba.portal.v1.PreviewResponse
-	54, // 73: pemba.portal.v1.PeopleService.ActivateUser:output_type -> pemba.portal.v1.Written
-	54, // 74: pemba.portal.v1.PeopleService.DeactivateUser:output_type -> pemba.portal.v1.Written
-	18, // 75: pemba.portal.v1.PeopleService.PreviewDeactivation:output_type -> pemba.portal.v1.PreviewResponse
-	54, // 76: pemba.portal.v1.PeopleService.EraseUser:output_type -> pemba.portal.v1.Written
-	54, // 77: pemba.portal.v1.PeopleService.ResendInvitation:output_type -> pemba.portal.v1.Written
-	54, // 78: pemba.portal.v1.PeopleService.ResetUserPassword:output_type -> pemba.portal.v1.Written
-	25, // 79: pemba.portal.v1.PeopleService.ImportUsers:output_type -> pemba.portal.v1.ImportUsersResponse
-	23, // 80: pemba.portal.v1.PeopleService.ReadUserFile:output_type -> pemba.portal.v1.ReadUserFileResponse
-	28, // 81: pemba.portal.v1.PeopleService.ExportUsers:output_type -> pemba.portal.v1.ExportUsersResponse
-	31, // 82: pemba.portal.v1.PeopleService.ListUsersByRole:output_type -> pemba.portal.v1.ListUsersByRoleResponse
-	34, // 83: pemba.portal.v1.PeopleService.GetUserAccess:output_type -> pemba.portal.v1.GetUserAccessResponse
-	55, // 84: pemba.portal.v1.PeopleService.ListUserSessions:output_type -> pemba.portal.v1.ListSessionsResponse
-	54, // 85: pemba.portal.v1.PeopleService.EndUserSessions:output_type -> pemba.portal.v1.Written
-	38, // 86: pemba.portal.v1.PeopleService.ListAdministrators:output_type -> pemba.portal.v1.ListAdministratorsResponse
-	54, // 87: pemba.portal.v1.PeopleService.IncludeAdministrator:output_type -> pemba.portal.v1.Written
-	54, // 88: pemba.portal.v1.PeopleService.RemoveAdministrator:output_type -> pemba.portal.v1.Written
-	54, // 89: pemba.portal.v1.PeopleService.ResetUserFactors:output_type -> pemba.portal.v1.Written
-	54, // 90: pemba.portal.v1.PeopleService.UnlinkUser:output_type -> pemba.portal.v1.Written
-	68, // [68:91] is the sub-list for method output_type
-	45, // [45:68] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	44, // 30: pemba.portal.v1.ImportRow.edits:type_name -> pemba.portal.v1.ImportRow.Edit
+	0,  // 31: pemba.portal.v1.ExportUsersRequest.state:type_name -> pemba.portal.v1.UserState
+	46, // 32: pemba.portal.v1.ExportUsersRequest.service:type_name -> pemba.portal.v1.Service
+	49, // 33: pemba.portal.v1.ListUsersByRoleRequest.paging:type_name -> pemba.portal.v1.Paging
+	46, // 34: pemba.portal.v1.ListUsersByRoleRequest.service:type_name -> pemba.portal.v1.Service
+	47, // 35: pemba.portal.v1.RoleHolder.person:type_name -> pemba.portal.v1.Person
+	48, // 36: pemba.portal.v1.RoleHolder.through:type_name -> pemba.portal.v1.Member
+	30, // 37: pemba.portal.v1.ListUsersByRoleResponse.holders:type_name -> pemba.portal.v1.RoleHolder
+	50, // 38: pemba.portal.v1.ListUsersByRoleResponse.page:type_name -> pemba.portal.v1.Page
+	46, // 39: pemba.portal.v1.AccessLine.service:type_name -> pemba.portal.v1.Service
+	48, // 40: pemba.portal.v1.AccessLine.through:type_name -> pemba.portal.v1.Member
+	54, // 41: pemba.portal.v1.AccessLine.why:type_name -> pemba.portal.v1.Step
+	33, // 42: pemba.portal.v1.GetUserAccessResponse.lines:type_name -> pemba.portal.v1.AccessLine
+	51, // 43: pemba.portal.v1.GetUserAccessResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	4,  // 44: pemba.portal.v1.ListAdministratorsResponse.administrators:type_name -> pemba.portal.v1.User
+	51, // 45: pemba.portal.v1.ListAdministratorsResponse.read_at:type_name -> authzed.api.v1.ZedToken
+	7,  // 46: pemba.portal.v1.PeopleService.ListUsers:input_type -> pemba.portal.v1.ListUsersRequest
+	9,  // 47: pemba.portal.v1.PeopleService.GetUser:input_type -> pemba.portal.v1.GetUserRequest
+	11, // 48: pemba.portal.v1.PeopleService.CreateUser:input_type -> pemba.portal.v1.CreateUserRequest
+	13, // 49: pemba.portal.v1.PeopleService.UpdateUser:input_type -> pemba.portal.v1.UpdateUserRequest
+	13, // 50: pemba.portal.v1.PeopleService.PreviewUpdate:input_type -> pemba.portal.v1.UpdateUserRequest
+	14, // 51: pemba.portal.v1.PeopleService.ActivateUser:input_type -> pemba.portal.v1.ActivateUserRequest
+	15, // 52: pemba.portal.v1.PeopleService.DeactivateUser:input_type -> pemba.portal.v1.DeactivateUserRequest
+	17, // 53: pemba.portal.v1.PeopleService.PreviewDeactivation:input_type -> pemba.portal.v1.PreviewDeactivationRequest
+	16, // 54: pemba.portal.v1.PeopleService.EraseUser:input_type -> pemba.portal.v1.EraseUserRequest
+	19, // 55: pemba.portal.v1.PeopleService.ResendInvitation:input_type -> pemba.portal.v1.ResendInvitationRequest
+	20, // 56: pemba.portal.v1.PeopleService.ResetUserPassword:input_type -> pemba.portal.v1.ResetUserPasswordRequest
+	21, // 57: pemba.portal.v1.PeopleService.ImportUsers:input_type -> pemba.portal.v1.ImportUsersRequest
+	22, // 58: pemba.portal.v1.PeopleService.ReadUserFile:input_type -> pemba.portal.v1.ReadUserFileRequest
+	27, // 59: pemba.portal.v1.PeopleService.ExportUsers:input_type -> pemba.portal.v1.ExportUsersRequest
+	29, // 60: pemba.portal.v1.PeopleService.ListUsersByRole:input_type -> pemba.portal.v1.ListUsersByRoleRequest
+	32, // 61: pemba.portal.v1.PeopleService.GetUserAccess:input_type -> pemba.portal.v1.GetUserAccessRequest
+	35, // 62: pemba.portal.v1.PeopleService.ListUserSessions:input_type -> pemba.portal.v1.ListUserSessionsRequest
+	36, // 63: pemba.portal.v1.PeopleService.EndUserSessions:input_type -> pemba.portal.v1.EndUserSessionsRequest
+	37, // 64: pemba.portal.v1.PeopleService.ListAdministrators:input_type -> pemba.portal.v1.ListAdministratorsRequest
+	39, // 65: pemba.portal.v1.PeopleService.IncludeAdministrator:input_type -> pemba.portal.v1.IncludeAdministratorRequest
+	40, // 66: pemba.portal.v1.PeopleService.RemoveAdministrator:input_type -> pemba.portal.v1.RemoveAdministratorRequest
+	3,  // 67: pemba.portal.v1.PeopleService.ResetUserFactors:input_type -> pemba.portal.v1.ResetUserFactorsRequest
+	2,  // 68: pemba.portal.v1.PeopleService.UnlinkUser:input_type -> pemba.portal.v1.UnlinkUserRequest
+	8,  // 69: pemba.portal.v1.PeopleService.ListUsers:output_type -> pemba.portal.v1.ListUsersResponse
+	10, // 70: pemba.portal.v1.PeopleService.GetUser:output_type -> pemba.portal.v1.GetUserResponse
+	12, // 71: pemba.portal.v1.PeopleService.CreateUser:output_type -> pemba.portal.v1.CreateUserResponse
+	55, // 72: pemba.portal.v1.PeopleService.UpdateUser:output_type -> pemba.portal.v1.Written
+	18, // 73: pemba.portal.v1.PeopleService.PreviewUpdate:output_type -> pemba.portal.v1.PreviewResponse
+	55, // 74: pemba.portal.v1.PeopleService.ActivateUser:output_type -> pemba.portal.v1.Written
+	55, // 75: pemba.portal.v1.PeopleService.DeactivateUser:output_type -> pemba.portal.v1.Written
+	18, // 76: pemba.portal.v1.PeopleService.PreviewDeactivation:output_type -> pemba.portal.v1.PreviewResponse
+	55, // 77: pemba.portal.v1.PeopleService.EraseUser:output_type -> pemba.portal.v1.Written
+	55, // 78: pemba.portal.v1.PeopleService.ResendInvitation:output_type -> pemba.portal.v1.Written
+	55, // 79: pemba.portal.v1.PeopleService.ResetUserPassword:output_type -> pemba.portal.v1.Written
+	25, // 80: pemba.portal.v1.PeopleService.ImportUsers:output_type -> pemba.portal.v1.ImportUsersResponse
+	23, // 81: pemba.portal.v1.PeopleService.ReadUserFile:output_type -> pemba.portal.v1.ReadUserFileResponse
+	28, // 82: pemba.portal.v1.PeopleService.ExportUsers:output_type -> pemba.portal.v1.ExportUsersResponse
+	31, // 83: pemba.portal.v1.PeopleService.ListUsersByRole:output_type -> pemba.portal.v1.ListUsersByRoleResponse
+	34, // 84: pemba.portal.v1.PeopleService.GetUserAccess:output_type -> pemba.portal.v1.GetUserAccessResponse
+	56, // 85: pemba.portal.v1.PeopleService.ListUserSessions:output_type -> pemba.portal.v1.ListSessionsResponse
+	55, // 86: pemba.portal.v1.PeopleService.EndUserSessions:output_type -> pemba.portal.v1.Written
+	38, // 87: pemba.portal.v1.PeopleService.ListAdministrators:output_type -> pemba.portal.v1.ListAdministratorsResponse
+	55, // 88: pemba.portal.v1.PeopleService.IncludeAdministrator:output_type -> pemba.portal.v1.Written
+	55, // 89: pemba.portal.v1.PeopleService.RemoveAdministrator:output_type -> pemba.portal.v1.Written
+	55, // 90: pemba.portal.v1.PeopleService.ResetUserFactors:output_type -> pemba.portal.v1.Written
+	55, // 91: pemba.portal.v1.PeopleService.UnlinkUser:output_type -> pemba.portal.v1.Written
+	69, // [69:92] is the sub-list for method output_type
+	46, // [46:69] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_pemba_portal_v1_people_proto_init() }
@@ -3495,7 +3572,7 @@ func file_pemba_portal_v1_people_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pemba_portal_v1_people_proto_rawDesc), len(file_pemba_portal_v1_people_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   42,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

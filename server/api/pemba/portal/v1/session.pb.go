@@ -134,7 +134,9 @@ type GetFirstRunResponse struct {
 	// client_name names the service whose authorization request return_to resumes, if any.
 	ClientName string `protobuf:"bytes,3,opt,name=client_name,json=clientName,proto3" json:"client_name,omitempty"`
 	// company_name names that service's company, or else the installation's only company.
-	CompanyName   string `protobuf:"bytes,4,opt,name=company_name,json=companyName,proto3" json:"company_name,omitempty"`
+	CompanyName string `protobuf:"bytes,4,opt,name=company_name,json=companyName,proto3" json:"company_name,omitempty"`
+	// no_mail is true if the portal has no mail server, so that RequestLink is refused.
+	NoMail        bool `protobuf:"varint,5,opt,name=no_mail,json=noMail,proto3" json:"no_mail,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -195,6 +197,13 @@ func (x *GetFirstRunResponse) GetCompanyName() string {
 		return x.CompanyName
 	}
 	return ""
+}
+
+func (x *GetFirstRunResponse) GetNoMail() bool {
+	if x != nil {
+		return x.NoMail
+	}
+	return false
 }
 
 type CompleteFirstRunRequest struct {
@@ -2277,13 +2286,14 @@ const file_pemba_portal_v1_session_proto_rawDesc = "" +
 	"\n" +
 	"\x1dpemba/portal/v1/session.proto\x12\x0fpemba.portal.v1\x1a\x19authzed/api/v1/core.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1cpemba/portal/v1/common.proto\x1a\x1epemba/portal/v1/settings.proto\"1\n" +
 	"\x12GetFirstRunRequest\x12\x1b\n" +
-	"\treturn_to\x18\x01 \x01(\tR\breturnTo\"\x96\x01\n" +
+	"\treturn_to\x18\x01 \x01(\tR\breturnTo\"\xaf\x01\n" +
 	"\x13GetFirstRunResponse\x12\x18\n" +
 	"\awaiting\x18\x01 \x01(\bR\awaiting\x12!\n" +
 	"\fredirect_url\x18\x02 \x01(\tR\vredirectUrl\x12\x1f\n" +
 	"\vclient_name\x18\x03 \x01(\tR\n" +
 	"clientName\x12!\n" +
-	"\fcompany_name\x18\x04 \x01(\tR\vcompanyName\"\x93\x02\n" +
+	"\fcompany_name\x18\x04 \x01(\tR\vcompanyName\x12\x17\n" +
+	"\ano_mail\x18\x05 \x01(\bR\x06noMail\"\x93\x02\n" +
 	"\x17CompleteFirstRunRequest\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x1d\n" +
 	"\n" +

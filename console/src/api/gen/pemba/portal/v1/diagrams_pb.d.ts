@@ -699,6 +699,13 @@ export declare type ForceCheckInRequest = Message<"pemba.portal.v1.ForceCheckInR
    * @generated from field: string id = 1;
    */
   id: string;
+
+  /**
+   * nobody holds the lock afterwards
+   *
+   * @generated from field: bool release = 2;
+   */
+  release: boolean;
 };
 
 /**
@@ -709,6 +716,13 @@ export declare type ForceCheckInRequestJson = {
    * @generated from field: string id = 1;
    */
   id?: string;
+
+  /**
+   * nobody holds the lock afterwards
+   *
+   * @generated from field: bool release = 2;
+   */
+  release?: boolean;
 };
 
 /**
@@ -1410,7 +1424,7 @@ export declare const DiagramService: GenService<{
     output: typeof WrittenSchema;
   },
   /**
-   * ForceCheckIn takes the lock from the user who holds it and gives it to the caller.
+   * ForceCheckIn takes the lock from the user who holds it, and gives it to the caller or releases it.
    *
    * @generated from rpc pemba.portal.v1.DiagramService.ForceCheckIn
    */

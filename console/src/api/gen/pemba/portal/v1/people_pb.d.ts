@@ -1980,6 +1980,13 @@ export declare type ImportRow = Message<"pemba.portal.v1.ImportRow"> & {
    * @generated from field: bool administrator_restored = 19;
    */
   administratorRestored: boolean;
+
+  /**
+   * edits are set only in a dry run, and leave out the status.
+   *
+   * @generated from field: repeated pemba.portal.v1.ImportRow.Edit edits = 20;
+   */
+  edits: ImportRow_Edit[];
 };
 
 /**
@@ -2116,6 +2123,13 @@ export declare type ImportRowJson = {
    * @generated from field: bool administrator_restored = 19;
    */
   administratorRestored?: boolean;
+
+  /**
+   * edits are set only in a dry run, and leave out the status.
+   *
+   * @generated from field: repeated pemba.portal.v1.ImportRow.Edit edits = 20;
+   */
+  edits?: ImportRow_EditJson[];
 };
 
 /**
@@ -2123,6 +2137,56 @@ export declare type ImportRowJson = {
  * Use `create(ImportRowSchema)` to create a new message.
  */
 export declare const ImportRowSchema: GenMessage<ImportRow, {jsonType: ImportRowJson}>;
+
+/**
+ * Edit is a value of an existing user that a row replaces.
+ *
+ * @generated from message pemba.portal.v1.ImportRow.Edit
+ */
+export declare type ImportRow_Edit = Message<"pemba.portal.v1.ImportRow.Edit"> & {
+  /**
+   * @generated from field: string column = 1;
+   */
+  column: string;
+
+  /**
+   * @generated from field: string before = 2;
+   */
+  before: string;
+
+  /**
+   * @generated from field: string after = 3;
+   */
+  after: string;
+};
+
+/**
+ * Edit is a value of an existing user that a row replaces.
+ *
+ * @generated from message pemba.portal.v1.ImportRow.Edit
+ */
+export declare type ImportRow_EditJson = {
+  /**
+   * @generated from field: string column = 1;
+   */
+  column?: string;
+
+  /**
+   * @generated from field: string before = 2;
+   */
+  before?: string;
+
+  /**
+   * @generated from field: string after = 3;
+   */
+  after?: string;
+};
+
+/**
+ * Describes the message pemba.portal.v1.ImportRow.Edit.
+ * Use `create(ImportRow_EditSchema)` to create a new message.
+ */
+export declare const ImportRow_EditSchema: GenMessage<ImportRow_Edit, {jsonType: ImportRow_EditJson}>;
 
 /**
  * @generated from enum pemba.portal.v1.ImportRow.Result

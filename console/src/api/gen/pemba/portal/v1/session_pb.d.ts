@@ -77,6 +77,13 @@ export declare type GetFirstRunResponse = Message<"pemba.portal.v1.GetFirstRunRe
    * @generated from field: string company_name = 4;
    */
   companyName: string;
+
+  /**
+   * no_mail is true if the portal has no mail server, so that RequestLink is refused.
+   *
+   * @generated from field: bool no_mail = 5;
+   */
+  noMail: boolean;
 };
 
 /**
@@ -110,6 +117,13 @@ export declare type GetFirstRunResponseJson = {
    * @generated from field: string company_name = 4;
    */
   companyName?: string;
+
+  /**
+   * no_mail is true if the portal has no mail server, so that RequestLink is refused.
+   *
+   * @generated from field: bool no_mail = 5;
+   */
+  noMail?: boolean;
 };
 
 /**
