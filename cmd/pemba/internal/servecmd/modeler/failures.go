@@ -15,7 +15,7 @@ import (
 
 var (
 	errSignedOut    = status.Error(codes.Unauthenticated, "not signed in")
-	errOtherSession = status.Error(codes.Aborted, "nothing was saved, because there was a new sign-in after this page was opened. Reload the page")
+	errOtherSession = status.Error(codes.Aborted, "nothing was saved, because there was a new sign-in after the page was loaded. Open it again")
 )
 
 // byScript reports whether a request comes from the script of a page, which stays open
