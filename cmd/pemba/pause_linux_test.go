@@ -45,3 +45,16 @@ func TestPausedServerRefusesWaitingWrite(t *testing.T) {
 		return create() == nil
 	})
 }
+
+// TestCommandRepeatsWriteAfterPause relies on the kernel, which accepts connections for a stopped process.
+func TestCommandRepeatsWriteAfterPause(t *testing.T) {
+	t.Parallel()
+	w := &pgWorld{synced: newSynced(t, "")}
+	server := w.serve("--in-memory")
+	w.run("schema", "write", w.file("definition user {}\ndefinition doc { relation viewer: user }"))
+	for _, verb := range []string{"create", "delete"} {
+		w.ok(server.cmd.Process.Signal(syscall.SIGSTOP))
+		time.AfterFunc(3*time.Second, func() { _ = server.cmd.Process.Signal(syscall.SIGCONT) }) // the command fails if this does
+		w.run("relationship", verb, "doc:plan", "viewer", "user:bo")
+	}
+}

@@ -126,6 +126,9 @@ func (c *CallContext) Value(key any) any {
 	if key == (replica.ArrivalKey{}) {
 		return &c.Call.Start
 	}
+	if key == (replica.StreamKey{}) {
+		return c.Call.Stream
+	}
 	if key == (replica.ReceiptKey{}) {
 		return &c.Call.receipt
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/cli/refusal"
 	"github.com/pemba-authz/pemba/internal/lib/retry"
+	"github.com/pemba-authz/pemba/internal/protocol/reason"
 )
 
 // ratePatience is how long one call waits for its key's rate. Most commands make several
@@ -22,12 +23,15 @@ func RateLimited(err error) bool {
 	return IsCode(err, codes.ResourceExhausted) && refusal.KeyRate.Matches(err)
 }
 
-// paced repeats a call while it exceeds its key's rate, and returns the call's last error.
+// hadNoEffect reports whether a call was refused for its key's rate, or because the server was paused.
+func hadNoEffect(err error) bool {
+	err = CallError("", err) // converts OpenFGA's codes
+	return RateLimited(err) || reason.Paused.Matches(err)
+}
+
+// paced repeats a call while it has no effect, and returns the call's last error.
 func paced(ctx context.Context, call func() error) (last error) {
-	loop := retry.Loop{
-		MaxWait:   ratePatience,
-		Retryable: func(err error) bool { return RateLimited(CallError("", err)) }, // converts OpenFGA's codes
-	}
+	loop := retry.Loop{MaxWait: ratePatience, Retryable: hadNoEffect}
 	_ = loop.Run(ctx, func() error { last = call(); return last })
 	return last
 }

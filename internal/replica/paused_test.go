@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,7 +40,7 @@ func TestPausedMemberAppliesNoEarlierWrite(t *testing.T) {
 			pauseProcess(r)
 			began := time.Now()
 			_, err := r.Propose(sent, grant)
-			if refusal, ok := errors.AsType[*UnavailableError](err); !ok || refusal.MayApply || time.Since(began) > time.Second {
+			if refusal, ok := errors.AsType[*UnavailableError](err); !ok || !refusal.Paused || refusal.MayApply || time.Since(began) > time.Second {
 				t.Errorf("%s: %v after %v, want a refusal without retries", role, err, time.Since(began))
 			}
 			time.Sleep(3 * time.Second)
@@ -65,4 +67,47 @@ func TestPausedLeaderReturnsForwardedWrites(t *testing.T) {
 			t.Errorf("the write was sent %d times, want it returned and sent again", sent)
 		}
 	})
+}
+
+func TestLongCallsOutlastAPause(t *testing.T) {
+	for _, role := range []string{"only member", "leader", "follower", "busy follower"} {
+		for _, call := range []string{"stream", "second transaction", "abandoned stream"} {
+			grouped(t, func(t *testing.T, g *group) {
+				if role == "only member" {
+					g.found(1)
+				} else {
+					g.found(3)
+				}
+				r := g.leader()
+				if strings.HasSuffix(role, "follower") {
+					r = g.follower()
+				}
+				if role == "busy follower" {
+					r.forwarding.calls = maxForwardCalls
+				}
+				ctx, cancel := context.WithCancel(WithArrival(t.Context()))
+				defer cancel()
+				if call == "second transaction" {
+					ctx = context.WithValue(ctx, ReceiptKey{}, &Receipt{})
+				} else {
+					ctx = context.WithValue(ctx, StreamKey{}, true)
+				}
+				before, err := r.Propose(ctx, Proposal{Tx: schemaOf(testSchema)})
+				if err != nil {
+					t.Fatal(err)
+				}
+				pauseProcess(r)
+				abandoned := call == "abandoned stream"
+				if abandoned { // the server reads the cancellation within the backlog
+					time.AfterFunc(400*time.Millisecond, cancel)
+				}
+				_, err = r.Propose(ctx, Proposal{Tx: touch(t, "document:a#viewer@user:anne")})
+				time.Sleep(3 * time.Second)
+				applied := g.leader().Head() != before.Revision
+				if applied == abandoned || (err != nil) != abandoned {
+					t.Errorf("%s, %s: applied: %t, error: %v", role, call, applied, err)
+				}
+			})
+		}
+	}
 }

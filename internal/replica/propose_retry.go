@@ -37,19 +37,28 @@ func (r *Replica) retryUntilKnown(ctx context.Context, data []byte, w writegate.
 			}
 			return nil, err
 		}
+		if paused, ok := errors.AsType[*UnavailableError](r.delayedByPause(ctx)); ok {
+			paused.MayApply = gone.MayApply
+			gone = paused
+		}
 		now := time.Now()
 		switch {
 		case firstFailure.IsZero() || (gone.MayApply && !doubt): // the latter lost a leader that had received it
 			firstFailure = now
 			failingSince = now
-		case r.leaderIsChanging(err):
+		case gone.Paused || r.leaderIsChanging(err):
 			failingSince = now
 		case r.node.raft.CurrentTerm() != term: // it was queued by a leader that has been replaced
 			failingSince = failingSince.Add(now.Sub(began))
 		}
 		doubt = doubt || gone.MayApply
 		exhausted := now.Sub(failingSince) >= patience || now.Sub(firstFailure) >= retryFor-forwardTimeout
-		if (doubt && !again) || r.node.alone() || exhausted || r.usable() != nil || r.stuck() != nil || r.delayedByPause(ctx) != nil {
+		hopeless := r.node.alone()
+		if gone.Paused {
+			hopeless = !outlastsPause(ctx)
+			pause = gone.RetryAfter // earlier tries would look like more of the backlog
+		}
+		if (doubt && !again) || hopeless || exhausted || r.usable() != nil || r.stuck() != nil {
 			gone.MayApply = doubt
 			return nil, gone
 		}

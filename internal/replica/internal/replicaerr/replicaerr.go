@@ -21,6 +21,7 @@ type UnavailableError struct {
 	RetryAfter time.Duration // when a retry is likely to succeed; 0 means at once
 	Err        error         // may be nil
 	Stale      bool          // the node's data is older than Config.MaxStaleness
+	Paused     bool          // a write may have waited while the node was paused
 	Queued     bool          // a consistent read has waited in vain for earlier writes to be applied
 }
 
