@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -16,7 +17,7 @@ import (
 // newReplica wires the components, each after those that it uses. Nothing runs until open.
 func newReplica(c Config) *Replica {
 	r := &Replica{config: c, proposalIDs: newProposalIDs(), meters: newMeters()}
-	r.since = c.Now()
+	r.since = time.Now() // c.Now may be set back, as the demo does to write its history
 	r.lifecycle.start(c.Logger)
 	r.admission = newAdmission()
 	r.retention = newRetention(&c)

@@ -80,7 +80,7 @@ func (r *Replica) Damaged() error { return r.damage.Err() }
 func (r *Replica) newVerifier() *verification.Verifier {
 	c := &r.config
 	return verification.New(verification.Config{
-		Marker: r.damage, Every: c.VerifyEvery, Rate: c.VerifyRate, Now: c.Now, Started: r.since, Logger: c.Logger,
+		Marker: r.damage, Every: c.VerifyEvery, Rate: c.VerifyRate, Now: c.Now, Started: c.Now(), Logger: c.Logger,
 		Read: func(ctx context.Context, o store.VerifyOptions) (store.Verified, error) {
 			found, err := r.store.VerifyWith(ctx, o)
 			if err != nil {
