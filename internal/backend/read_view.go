@@ -50,6 +50,22 @@ func (a *ReadView) alsoRefuse(refuse func(*schema.Relation) error) {
 // Token returns the token of the snapshot.
 func (a *ReadView) Token() *v1.ZedToken { return apiconv.FromToken(a.Snap.Token()) }
 
+// Under returns an engine that uses the relationships with another schema and its renames.
+// The overlay keeps results for a discarded schema out of the result cache.
+func (a *ReadView) Under(next *schema.Schema, renames []store.Move) engine.Engine {
+	e := a.Engine
+	e.Schema = next
+	e.Reader = engine.Overlay(a.Snap, nil)
+	if len(renames) > 0 {
+		renamings := make([]engine.Renaming, len(renames))
+		for i, m := range renames {
+			renamings[i] = engine.Renaming(m)
+		}
+		e.Reader = engine.Renamed(a.Snap, renamings, e.Now)
+	}
+	return e
+}
+
 // NewReadView returns a view with the requested consistency. caveatContext can be
 // nil.
 func (s *Backend) NewReadView(ctx context.Context, consistency *v1.Consistency, caveatContext *structpb.Struct) (*ReadView, error) {

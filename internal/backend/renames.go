@@ -2,7 +2,6 @@ package backend
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,12 +16,7 @@ import (
 	"github.com/pemba-authz/pemba/schema"
 )
 
-const (
-	// AssertionsPrefix precedes the name of an assertion set in the key of its document.
-	AssertionsPrefix = "pemba/console/assertions/"
-
-	maxRenames = 100
-)
+const maxRenames = 100
 
 // toRenames parses the renames of a request.
 func toRenames(texts []string) ([]store.Move, error) {
@@ -136,23 +130,4 @@ func readersOf(ctx context.Context, snap *replica.Snapshot, m store.Move) (users
 		}
 	})
 	return users, err
-}
-
-// EachAssertion visits the checks of all stored assertions.
-func EachAssertion(ctx context.Context, snap *replica.Snapshot, visit func(set string, check engine.Relationship)) error {
-	for doc, err := range snap.Documents(ctx, AssertionsPrefix, "") {
-		if err != nil {
-			return err
-		}
-		var set struct{ Assertions []struct{ Text string } }
-		if doc.Class != store.ClassOpen || json.Unmarshal(doc.Value, &set) != nil {
-			continue // it cannot be run either
-		}
-		for _, a := range set.Assertions {
-			if r, err := engine.ParseRelationship(strings.TrimSpace(a.Text)); err == nil {
-				visit(strings.TrimPrefix(doc.Key, AssertionsPrefix), r)
-			}
-		}
-	}
-	return nil
 }

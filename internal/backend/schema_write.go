@@ -30,6 +30,7 @@ type SchemaWrite struct {
 	Reason         string
 	IfVersion      *store.Revision // 0: there must be no schema
 	IdempotencyKey string
+	SkipAssertions bool
 
 	Bootstrap bool // replace everything except the teams' parts
 }
@@ -63,9 +64,8 @@ func (s *Backend) writeSchemaOnce(ctx context.Context, w SchemaWrite) (replica.R
 		return replica.Result{}, err
 	}
 	inForce := replica.Result{Outcome: store.Outcome{Revision: snap.Revision()}, Token: snap.Token(), Repeated: true}
-	p, err := s.PlanSchema(ctx, snap, w)
-	snap.Close()
-	if err := cmp.Or(err, p.refusal); err != nil {
+	p, err := s.planWrite(ctx, snap, w)
+	if err != nil {
 		return replica.Result{}, err
 	}
 	if w.Bootstrap && (p.unchanged || p.suspended) { // the node must start, so that the change can finish
@@ -84,6 +84,23 @@ func (s *Backend) writeSchemaOnce(ctx context.Context, w SchemaWrite) (replica.R
 		return inForce, nil // a retry joins to a different text after another team's write
 	}
 	return result, err
+}
+
+// planWrite is PlanSchema with the refusals that precede admission. It closes the snapshot.
+func (s *Backend) planWrite(ctx context.Context, snap *replica.Snapshot, w SchemaWrite) (SchemaPlan, error) {
+	v, err := s.ViewOfSnapshot(snap, s.Now(), nil)
+	if err != nil {
+		return SchemaPlan{}, err
+	}
+	defer v.Close()
+	p, err := s.PlanSchema(ctx, snap, w)
+	if err := cmp.Or(err, p.refusal); err != nil {
+		return p, err
+	}
+	if w.SkipAssertions || (w.Bootstrap && p.suspended) { // the latter is not written
+		return p, nil
+	}
+	return p, s.checkAssertions(ctx, v, p)
 }
 
 // IsPart reports whether the caller's key or request limits the write to a part.

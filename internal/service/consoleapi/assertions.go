@@ -19,7 +19,7 @@ import (
 )
 
 // assertionService is pemba.console.v1.AssertionService. assertion_sets.go
-// has the stored form of sets, and runs single assertions.
+// validates sets. Package backend has their stored form, and runs single assertions.
 type assertionService struct {
 	consolev1.UnimplementedAssertionServiceServer
 	*API
@@ -117,7 +117,7 @@ func (s *assertionService) RunAssertions(ctx context.Context, r *consolev1.RunAs
 	resp := &consolev1.RunAssertionsResponse{CheckedAt: a.Token()}
 	for _, set := range sets {
 		for i, one := range set.Assertions {
-			outcome, err := judgeAssertion(ctx, a.Engine, one)
+			outcome, err := backend.JudgeAssertion(ctx, a.Engine, one)
 			if err != nil {
 				return nil, err
 			}
@@ -188,15 +188,15 @@ func (v *review) assertions(ctx context.Context, s *API, resp *consolev1.ReviewS
 	if err != nil {
 		return err
 	}
-	under := v.under()
+	under := v.Under(v.text, v.renames)
 	for _, set := range sets {
 		for _, one := range set.Assertions {
 			resp.AssertionsRun++
-			now, err := judgeAssertion(ctx, v.Engine, one)
+			now, err := backend.JudgeAssertion(ctx, v.Engine, one)
 			if err != nil {
 				return err
 			}
-			then, err := judgeAssertion(ctx, under, one)
+			then, err := backend.JudgeAssertion(ctx, under, one)
 			if err != nil {
 				return err
 			}
@@ -211,7 +211,7 @@ func (v *review) assertions(ctx context.Context, s *API, resp *consolev1.ReviewS
 // fromSet converts a stored set. If the set cannot be read, Fault says why.
 func (s *API) fromSet(doc store.Document) *consolev1.AssertionSet {
 	out := &consolev1.AssertionSet{Name: strings.TrimPrefix(doc.Key, assertionsPrefix), Version: uint64(doc.Version)}
-	var stored storedSet
+	var stored backend.StoredSet
 	var err error
 	switch {
 	case doc.Class != store.ClassOpen:
@@ -219,7 +219,7 @@ func (s *API) fromSet(doc store.Document) *consolev1.AssertionSet {
 	case json.Unmarshal(doc.Value, &stored) != nil:
 		err = errors.New("the document is not a set of assertions")
 	default:
-		out.Assertions, err = stored.assertions()
+		out.Assertions, err = stored.Messages()
 	}
 	if err == nil {
 		out.Description = stored.Description

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/request/scope"
@@ -140,22 +139,6 @@ type review struct {
 	left     int      // relationships that the review may still read
 	unjudged []string // constraints that could not be checked completely
 	reserved *backend.Reserved
-}
-
-// under returns an engine that uses the stored relationships with the new schema.
-// The overlay keeps results for a discarded schema out of the result cache.
-func (v *review) under() engine.Engine {
-	e := v.Engine
-	e.Schema = v.text
-	e.Reader = engine.Overlay(v.Snap, nil)
-	if len(v.renames) > 0 {
-		renamings := make([]engine.Renaming, len(v.renames))
-		for i, m := range v.renames {
-			renamings[i] = engine.Renaming(m)
-		}
-		e.Reader = engine.Renamed(v.Snap, renamings, e.Now)
-	}
-	return e
 }
 
 // changes returns the differences, each with its class and, if there is a refusal, its obstacles.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/engine/caveat"
+	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/format/validationfile"
 	"github.com/pemba-authz/pemba/internal/service/pembaapi"
@@ -100,7 +101,7 @@ func (s *sandboxService) RunSandbox(ctx context.Context, r *consolev1.RunSandbox
 
 // CheckSandbox runs one check and explains its answer.
 func (s *sandboxService) CheckSandbox(ctx context.Context, r *consolev1.CheckSandboxRequest) (*consolev1.CheckSandboxResponse, error) {
-	q, err := parseAssertion(r.Text)
+	q, err := backend.ParseAssertion(r.Text)
 	if err != nil {
 		return nil, fmt.Errorf("text: %w", err)
 	}

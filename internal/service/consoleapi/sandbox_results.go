@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/format/validationfile"
 	"github.com/pemba-authz/pemba/schema/syntax"
 	consolev1 "github.com/pemba-authz/pemba/server/api/pemba/console/v1"
@@ -132,9 +133,9 @@ func fromOutcome(o *validationfile.Outcome, room *lineRoom) *consolev1.SandboxRe
 		Micros: uint64(o.Took.Microseconds()),
 	}
 	if o.Claim != nil {
-		out.Expected = fromAnswer(o.Claim.Want)
+		out.Expected = backend.FromAnswer(o.Claim.Want)
 		if o.Answered {
-			out.Answer = fromAnswer(o.Answer.State)
+			out.Answer = backend.FromAnswer(o.Answer.State)
 			out.Missing = o.Answer.Missing
 		}
 		return out

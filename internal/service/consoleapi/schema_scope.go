@@ -82,7 +82,7 @@ func (s *API) reviewedSets(ctx context.Context, a *backend.ReadView) ([]*console
 			return nil, err
 		}
 		for _, one := range s.fromSet(doc).Assertions {
-			if q, err := parseAssertion(one.Text); err == nil && key.Writes(q.Resource.Type, "") && key.Type(q.Subject.Type) {
+			if backend.ConcernsKey(key, one) {
 				one.Note = ""
 				own.Assertions = append(own.Assertions, one)
 			}

@@ -37,6 +37,7 @@ func (t *schemaTools) WriteSchema(ctx context.Context, r *consolev1.WriteSchemaR
 	}
 	result, err := t.Backend.WriteSchema(ctx, backend.SchemaWrite{
 		Text: r.SchemaText, Parts: r.Parts, Renames: r.Renames, Reason: r.Reason, IfVersion: &seen, IdempotencyKey: r.IdempotencyKey,
+		SkipAssertions: r.SkipAssertions,
 	})
 	if err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 
 // WriteSchemaText exposes all options of a schema write.
 func (s *schemaTextService) WriteSchemaText(ctx context.Context, r *pembav1.WriteSchemaTextRequest) (*pembav1.WriteSchemaTextResponse, error) {
-	w := backend.SchemaWrite{Text: r.SchemaText, Parts: r.Parts, Renames: r.Renames, Reason: r.Reason, IdempotencyKey: r.IdempotencyKey}
+	w := backend.SchemaWrite{Text: r.SchemaText, Parts: r.Parts, Renames: r.Renames, Reason: r.Reason, IdempotencyKey: r.IdempotencyKey, SkipAssertions: r.SkipAssertions}
 	if r.IfVersion != nil {
 		version, err := s.Replica.ParseToken(r.IfVersion.Token)
 		if err != nil {

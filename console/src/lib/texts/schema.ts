@@ -48,6 +48,7 @@ export const schema = {
   blocked: 'This cannot be written until the blocked changes are resolved.',
   unjudged: (names: string) => `Not checked, as there are too many relationships: ${names}. They are checked when you write the schema.`,
   assertionsRun: (n: number) => `${plural(n, 'stored assertion')} ${n === 1 ? 'was' : 'were'} run`,
+  skipAssertions: (n: number) => `Write it although it breaks ${plural(n, 'stored assertion')}`,
   assertionsSame: 'No results change.',
   assertionChanges: (now: string, then: string) => `${now} now, ${then} after the change`,
   write: 'Write',

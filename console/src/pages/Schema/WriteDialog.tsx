@@ -1,5 +1,5 @@
 import { useState } from 'react'
-import { TextInput } from '@mantine/core'
+import { Checkbox, TextInput } from '@mantine/core'
 import { useQueryClient } from '@tanstack/react-query'
 import { isApiError } from '../../api/errors'
 import { useReview, useWriteSchema, type Live } from '../../api/schemaTools'
@@ -23,10 +23,12 @@ export function WriteDialog({ text, renames, base, onClose }: { text: string; re
   const reviewed = review.isFetchedAfterMount && review.isSuccess // a cached review may be of a replaced schema
   const [reason, setReason] = useState('')
   const [missing, setMissing] = useState(false)
+  const [skip, setSkip] = useState(false)
+  const broken = reviewed && !review.data.blocked ? (review.data.assertions ?? []).filter((a) => a.now?.passed && !a.then?.passed).length : 0
   const submit = () => {
     setMissing(reason.trim() === '')
     if (reason.trim() === '') return
-    write.mutate({ schemaText: text, renames, reason: reason.trim(), ...(base ? { seen: { token: base.token } } : {}) }, { onSuccess: () => { saved(t.written); onClose() } })
+    write.mutate({ schemaText: text, renames, reason: reason.trim(), ...(skip ? { skipAssertions: true } : {}), ...(base ? { seen: { token: base.token } } : {}) }, { onSuccess: () => { saved(t.written); onClose() } })
   }
   const reload = () => {
     void client.invalidateQueries({ queryKey: ['schema'] })
@@ -34,10 +36,11 @@ export function WriteDialog({ text, renames, base, onClose }: { text: string; re
   }
   return (
     <Dialog opened onClose={onClose} title={t.writeTitle} size="xl">
-      <DialogForm onSubmit={submit} onCancel={onClose} action={t.write} dirty={reason !== ''} busy={write.isPending} ready={reviewed && !review.data.blocked}>
+      <DialogForm onSubmit={submit} onCancel={onClose} action={t.write} dirty={reason !== ''} busy={write.isPending} ready={reviewed && !review.data.blocked && (broken === 0 || skip)}>
         {!reviewed && !review.isError && <Loading rows={3} label={t.reviewing} />}
         {review.isError && <Failure error={review.error} what={t.reviewing} retry={review.refetch} />}
         {reviewed && <ScrollBox label={t.tabs.review} low><Reviewed review={review.data} proposal={{ text, renames, first: !base }} /></ScrollBox>}
+        {broken > 0 && <Checkbox label={t.skipAssertions(broken)} checked={skip} onChange={(e) => setSkip(e.currentTarget.checked)} />}
         <TextInput label={t.reason} description={t.reasonHint} value={reason} onChange={(e) => setReason(e.currentTarget.value)} maxLength={500} required data-autofocus {...(missing ? { error: t.reasonNeeded } : {})} />
         {isApiError(write.error, 'ABORTED') ? <Conflict onReload={reload}>{write.error.message}</Conflict> : write.isError && <Failure error={write.error} what={t.writeTitle} />}
       </DialogForm>
