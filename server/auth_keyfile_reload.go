@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/pemba-authz/pemba/internal/format/textfile"
 	"github.com/pemba-authz/pemba/internal/lib/reload"
@@ -16,14 +17,19 @@ import (
 type keyLoader struct {
 	name  string
 	check func(*Key) error // a further condition for a line, or nil
+	now   func() time.Time
 
-	inUse *keyFile // nil at the start
+	inUse      *keyFile  // nil at the start
+	emptySince time.Time // zero unless the last read found the file empty
 }
+
+// emptyKeyFileGrace is how long a rewrite may leave the key file empty.
+const emptyKeyFileGrace = 10 * time.Second
 
 // newKeyLoader returns the function that loads the key file of a configuration. It refuses lines
 // that would have no effect.
 func (a *Auth) newKeyLoader(c *AuthConfig) func() (*keyFile, error) {
-	l := &keyLoader{name: c.KeyFile}
+	l := &keyLoader{name: c.KeyFile, now: c.Now}
 	l.check = func(k *Key) error {
 		switch {
 		case k.subject != "" && c.OIDC == nil:
@@ -51,6 +57,12 @@ func (a *Auth) newKeyLoader(c *AuthConfig) func() (*keyFile, error) {
 // about them.
 func (l *keyLoader) read() (*keyFile, error) {
 	text, damage, err := textfile.ReadDamaged(l.name)
+	isEmpty := err == nil && strings.TrimSpace(text) == ""
+	if !isEmpty {
+		l.emptySince = time.Time{}
+	} else if l.emptySince.IsZero() {
+		l.emptySince = l.now()
+	}
 	if err != nil {
 		return nil, fmt.Errorf("reading the key file: %w", err)
 	}
@@ -60,8 +72,8 @@ func (l *keyLoader) read() (*keyFile, error) {
 		return f, errors.Join(damage, err)
 	}
 	// Removing the only key leaves an empty file too, and must work after a leak.
-	if strings.TrimSpace(text) == "" && len(l.inUse.keys) > 1 {
-		return nil, fmt.Errorf("%s is empty, which looks like a failed write; to remove all keys at once, leave a comment in it", l.name)
+	if isEmpty && len(l.inUse.keys) > 1 && l.now().Sub(l.emptySince) < emptyKeyFileGrace {
+		return nil, fmt.Errorf("%s is empty, perhaps because it is being written; all keys are revoked if it stays so for %v", l.name, emptyKeyFileGrace)
 	}
 	lines, cutOff := l.complete(lines)
 	f, err := parseKeys(l.name, lines, l.check)

@@ -47,6 +47,16 @@ func TestKeyFileWithFaults(t *testing.T) {
 		clock.Move(10 * time.Second)
 		server.ReloadWarning(auth, server.Certificates{}) // reads the file
 	}
+	admitted := func() string {
+		var admins []string
+		for _, name := range []string{"a", "b", "c", "d", "ana", "eve"} {
+			_, err := h.Permissions.CheckPermission(servertest.As(t.Context(), tokens[name]), servertest.ViewRequest("plan", "ana"))
+			if status.Code(err) == codes.FailedPrecondition { // admitted: there is no schema
+				admins = append(admins, name)
+			}
+		}
+		return strings.Join(admins, " ")
+	}
 	for _, step := range []struct {
 		name, text string
 		admins     string // ana is never one
@@ -71,16 +81,19 @@ func TestKeyFileWithFaults(t *testing.T) {
 	} {
 		write(before)
 		write(step.text)
-		var admins []string
-		for _, name := range []string{"a", "b", "c", "d", "ana", "eve"} {
-			_, err := h.Permissions.CheckPermission(servertest.As(t.Context(), tokens[name]), servertest.ViewRequest("plan", "ana"))
-			if status.Code(err) == codes.FailedPrecondition { // admitted: there is no schema
-				admins = append(admins, name)
-			}
-		}
 		warning := server.ReloadWarning(auth, server.Certificates{})
-		if got := strings.Join(admins, " "); got != step.admins || (warning == "") != step.valid {
+		if got := admitted(); got != step.admins || (warning == "") != step.valid {
 			t.Errorf("%s: admits %q, want %q; warning %q", step.name, got, step.admins, warning)
+		}
+	}
+
+	write(before)
+	write("")
+	for _, want := range []string{"a b c eve", "ana eve"} { // after 6 and 12 seconds; JWTs keep the issuer's roles
+		clock.Move(6 * time.Second)
+		server.ReloadWarning(auth, server.Certificates{})
+		if got := admitted(); got != want {
+			t.Errorf("a file that stays empty admits %q, want %q", got, want)
 		}
 	}
 }
