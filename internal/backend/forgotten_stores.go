@@ -39,7 +39,8 @@ func (s *Backend) CheckForgottenStores(ctx context.Context, o engine.Object, don
 	return forgottenStoresError(o, stores, done.Token)
 }
 
-// ReportRemainingStores names in a header the stores in which an offboarding would leave tuples.
+// ReportRemainingStores names in a header the stores that a delete, review or history of an
+// object in the main schema leaves out.
 func (s *Backend) ReportRemainingStores(ctx context.Context, o engine.Object, at store.Revision) error {
 	stores, err := s.remainingStores(ctx, o, at)
 	if err != nil || len(stores) == 0 {

@@ -93,8 +93,8 @@ const (
 	// somebody would gain access without them. The response message has no field for it.
 	KeptBans = "pemba-kept-bans"
 
-	// RemainingStores, in the response of PlanWrite for the delete of an object, names the stores in
-	// which it would keep tuples. It is percent-encoded text for a person.
+	// RemainingStores, in the response of PlanWrite for the delete of an object, and of CompareAccess
+	// and ListChanges for one subject, names the stores that have tuples of it. It is percent-encoded text for a person.
 	RemainingStores = "pemba-remaining-stores"
 
 	// ChangeID has the changeid.ID of a call.

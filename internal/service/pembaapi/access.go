@@ -50,6 +50,12 @@ func (s *accessService) CompareAccess(r *pembav1.CompareAccessRequest, stream pe
 	}
 	defer views.close() // last, because a response may refer to the graph of a snapshot
 	defer slot.Leave()
+	isReview := r.GetNoAccess() != nil && r.StoreId == "" && c.Subject.ID != ""
+	if isReview && r.Cursor == "" {
+		if err := s.ReportRemainingStores(ctx, c.Subject, views.before.Snap.Revision()); err != nil {
+			return err
+		}
+	}
 	return s.compare(ctx, c, r, views, deadline, func(m *pembav1.CompareAccessResponse) error {
 		m.Within = r.Within != nil
 		return s.SendComparison(ctx, slot, func() error { return stream.Send(m) })

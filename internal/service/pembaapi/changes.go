@@ -9,6 +9,7 @@ import (
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pemba-authz/pemba/engine"
 	"github.com/pemba-authz/pemba/internal/backend"
 	"github.com/pemba-authz/pemba/internal/backend/apiconv"
 	"github.com/pemba-authz/pemba/internal/backend/largechange"
@@ -50,6 +51,13 @@ func (s *changeService) ListChanges(ctx context.Context, req *pembav1.ListChange
 		}
 		resp.RetainedFrom = uint64(floor)
 		resp.RetainedSince = apiconv.FromTime(since)
+		subject := req.Filter.GetOptionalSubjectFilter()
+		if req.StoreId == "" && req.SkipExamples == 0 && subject.GetOptionalSubjectId() != "" {
+			o := engine.Object{Type: subject.SubjectType, ID: subject.OptionalSubjectId}
+			if err := s.ReportRemainingStores(ctx, o, v.Snap.Revision()); err != nil {
+				return err
+			}
+		}
 		return s.list(ctx, v, req, filters, resp)
 	})
 }

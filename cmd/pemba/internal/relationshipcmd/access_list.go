@@ -30,7 +30,8 @@ Access is "allowed", "conditional" on caveat values that were not given, or "err
 check has no result. TYPE:* stands for every subject of the type except those that the row
 names. -o csv is safe to open in a spreadsheet.
 
-OpenFGA stores are not included: --store lists every relation of one store instead.
+OpenFGA stores are not included: --store lists every relation of one store instead. For one
+subject, a note names the stores that have tuples of it.
 
 The exit code is 4 if the list is incomplete or has an error row.`,
 		Example: "  pemba access list --subject user:ana\n  pemba access list --resource document:plan --at 2h -o csv\n  pemba access list --within org:acme --cascade document#org",
@@ -93,6 +94,9 @@ func listAccess(ctx context.Context, a *cli.App, cl *cli.Client, r *pembav1.Comp
 	summary := o.results[0].total
 	if summary.Coverage.GetScoped() {
 		a.Note("not listed: resources and subjects outside the types of this key")
+	}
+	if o.unlistedStores != "" {
+		noteUnlistedStores(a, r.Subject, o.unlistedStores)
 	}
 	if models := summary.Coverage.GetOmittedModelIds(); len(models) > 0 {
 		a.Note("not listed: access under the store's earlier models, which an application may still use; list each with --model-id: %s", firstOf(models, len(models)))

@@ -1,6 +1,7 @@
 package relationshipcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,7 @@ type accessRun struct {
 	barTotal         int64
 	announced        bool   // early examples were printed
 	waitsFor         string // the last refusal that was noted
+	unlistedStores   string // those that a review of one subject leaves out
 }
 
 // compareAll returns an error only if there is no result to print.
@@ -178,6 +180,8 @@ func (o *accessRun) receive(ctx context.Context, r *accessResult, request *pemba
 		}
 	}
 	if summary != nil {
+		header, _ := stream.Header() // it has preceded the summary
+		o.unlistedStores = cmp.Or(o.unlistedStores, remainingStores(header))
 		return summary, nil
 	}
 	if errors.Is(err, io.EOF) {

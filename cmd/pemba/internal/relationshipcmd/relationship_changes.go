@@ -63,6 +63,8 @@ type changeList struct {
 
 	client *cli.Client
 	out    *cli.Printer
+
+	unlistedStores string // those that have tuples of the filter's subject
 }
 
 // command completes a command with its arguments and flags. The fields have the defaults.
@@ -150,6 +152,7 @@ func (l *changeList) page(ctx context.Context, req *pembav1.ListChangesRequest) 
 	if req.Within != nil && !page.Within {
 		return nil, errWithinIgnored
 	}
+	l.unlistedStores = cmp.Or(l.unlistedStores, remainingStores(header))
 	return page, nil
 }
 
@@ -193,8 +196,11 @@ func (l *changeList) finish(ctx context.Context, a *cli.App, last *pembav1.ListC
 	if l.out.Items == 0 {
 		a.Note("no retained revision matches")
 	}
-	if req.StoreId == "" {
-		noteOmittedStore(ctx, a, l.client, req.Filter.GetOptionalSubjectFilter().GetSubjectType())
+	subject := req.Filter.GetOptionalSubjectFilter()
+	if l.unlistedStores != "" {
+		noteUnlistedStores(a, subject.GetSubjectType()+":"+subject.GetOptionalSubjectId(), l.unlistedStores)
+	} else if req.StoreId == "" { // a store may have had tuples of the subject earlier
+		noteOmittedStore(ctx, a, l.client, subject.GetSubjectType())
 	}
 	if last.GetNextRevision() != 0 {
 		a.Note("stopped at --limit %d; continue with --to %d", l.limit, last.GetNextRevision())

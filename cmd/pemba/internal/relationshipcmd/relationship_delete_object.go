@@ -3,7 +3,6 @@ package relationshipcmd
 import (
 	"context"
 	"fmt"
-	"net/url"
 
 	v1 "github.com/authzed/authzed-go/proto/authzed/api/v1"
 	"github.com/spf13/cobra"
@@ -14,7 +13,6 @@ import (
 	"github.com/pemba-authz/pemba/internal/cli"
 	"github.com/pemba-authz/pemba/internal/format/fgamodel"
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
-	"github.com/pemba-authz/pemba/internal/protocol/headers"
 	"github.com/pemba-authz/pemba/internal/protocol/relproto"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
@@ -155,11 +153,8 @@ func (d *objectDelete) finish(ctx context.Context, w *written) error {
 }
 
 func (d *objectDelete) noteRemainingStores() {
-	for _, value := range d.planHeader.Get(headers.RemainingStores) {
-		stores, err := url.PathUnescape(value)
-		if err == nil {
-			d.app.Note("note: %s keeps its tuples in these OpenFGA stores: %s; to delete those too, run the command with --store ID", d.object, stores)
-		}
+	if stores := remainingStores(d.planHeader); stores != "" {
+		d.app.Note("note: %s keeps its tuples in these OpenFGA stores: %s; to delete those too, run the command with --store ID", d.object, stores)
 	}
 }
 
