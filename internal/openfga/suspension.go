@@ -10,6 +10,7 @@ import (
 
 	"github.com/pemba-authz/pemba/internal/protocol/sourcestate"
 	"github.com/pemba-authz/pemba/internal/replica"
+	"github.com/pemba-authz/pemba/internal/request/upstream"
 	"github.com/pemba-authz/pemba/internal/store"
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
@@ -40,18 +41,50 @@ func (k *knownStore) describeSuspension() *pembav1.Suspension {
 	return d
 }
 
-// suspendedStores caches the suspended stores, because every scrape of the metrics asks for them.
-// It is exact at revision.
+// suspendedStores caches the stores that are suspended or follow an import, because every scrape
+// of the metrics and every status asks for them. It is exact at revision.
 type suspendedStores struct {
 	mu       sync.Mutex
 	revision store.Revision
-	byID     map[string]*pembav1.Suspension
+	byID     map[string]*knownStore
 	scanned  int // stores at the last scan
 }
 
-// Suspensions returns the suspended stores at this node's newest revision, ordered by id. The
-// caller must not change them. s is nil if OpenFGA's API is off.
+// Suspensions returns the suspended stores at this node's newest revision, ordered by id.
+// s is nil if OpenFGA's API is off.
 func (s *Service) Suspensions(ctx context.Context) ([]*pembav1.Suspension, error) {
+	stores, err := s.notableStores(ctx)
+	var all []*pembav1.Suspension
+	for _, k := range stores {
+		if d := k.describeSuspension(); d != nil {
+			all = append(all, d)
+		}
+	}
+	return all, err
+}
+
+// FollowedImports returns the imports that stores follow at this node's newest revision, by the
+// stores' ids. s is nil if OpenFGA's API is off.
+func (s *Service) FollowedImports(ctx context.Context) (map[string]*upstream.Copy, error) {
+	stores, err := s.notableStores(ctx)
+	all := map[string]*upstream.Copy{}
+	for _, k := range stores {
+		if k.followsImport() {
+			all[k.id] = new(k.upstream())
+		}
+	}
+	return all, err
+}
+
+func (k *knownStore) followsImport() bool {
+	c := k.upstream()
+	return c.Limited() || !c.AsOf.IsZero()
+}
+
+func (k *knownStore) isNotable() bool { return k.Suspended != "" || k.followsImport() }
+
+// notableStores returns the cached stores, ordered by id.
+func (s *Service) notableStores(ctx context.Context) ([]*knownStore, error) {
 	if s == nil {
 		return nil, nil
 	}
@@ -61,7 +94,7 @@ func (s *Service) Suspensions(ctx context.Context) ([]*pembav1.Suspension, error
 	if err := c.refresh(ctx, s.config.Replica); err != nil {
 		return nil, err
 	}
-	byID := func(a, b *pembav1.Suspension) int { return strings.Compare(a.StoreId, b.StoreId) }
+	byID := func(a, b *knownStore) int { return strings.Compare(a.id, b.id) }
 	return slices.SortedFunc(maps.Values(c.byID), byID), nil
 }
 
@@ -113,8 +146,8 @@ func (c *suspendedStores) replay(ctx context.Context, snap *store.Snapshot) erro
 			return err
 		}
 		delete(next, found.id)
-		if d := found.describeSuspension(); d != nil {
-			next[found.id] = d
+		if found.isNotable() {
+			next[found.id] = found
 		}
 	}
 	c.byID = next
@@ -123,15 +156,15 @@ func (c *suspendedStores) replay(ctx context.Context, snap *store.Snapshot) erro
 }
 
 func (c *suspendedStores) scan(ctx context.Context, snap *store.Snapshot) error {
-	next := map[string]*pembav1.Suspension{}
+	next := map[string]*knownStore{}
 	count := 0
 	for found, err := range storesAfter(ctx, snap, "") {
 		if err != nil {
 			return err
 		}
 		count++
-		if d := found.describeSuspension(); d != nil {
-			next[found.id] = d
+		if found.isNotable() {
+			next[found.id] = found
 		}
 	}
 	c.byID = next

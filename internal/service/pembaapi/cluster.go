@@ -61,6 +61,10 @@ func (s *clusterService) Status(ctx context.Context, _ *pembav1.StatusRequest) (
 	if all, err := s.Suspensions(ctx); err == nil {
 		resp.Suspensions, resp.OmittedSuspensions = firstSuspensions(all)
 	}
+	if copies, err := s.CopyStatus(ctx); err == nil {
+		resp.StaleCopies = firstSentences(copies.Stale, "Further stale sources and imports")
+		resp.Notes = append(firstSentences(copies.Behind, "Further sources and imports that lag"), resp.Notes...)
+	}
 	return resp, nil
 }
 

@@ -53,11 +53,21 @@ func memberNotes(members []replica.Member) []string {
 	return notes
 }
 
+// mostListed bounds the lists of a status.
+const mostListed = 10
+
+// firstSentences ends a long list with the number of the others.
+func firstSentences(all []string, others string) []string {
+	if len(all) <= mostListed {
+		return all
+	}
+	return append(all[:mostListed:mostListed], fmt.Sprintf("%s: %d.", others, len(all)-mostListed))
+}
+
 // firstNames keeps a note short.
 func firstNames(names []string) string {
-	const most = 10
-	if len(names) <= most {
+	if len(names) <= mostListed {
 		return strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:mostListed], ", "), len(names)-mostListed)
 }

@@ -33,7 +33,8 @@ type statusJSON struct {
 	Suspensions        []suspensionJSON `json:"suspensions,omitempty"`
 	OmittedSuspensions uint32           `json:"omittedSuspensions,omitempty"` // further suspended stores
 
-	Notes []string `json:"notes,omitempty"` // what production lacks; not faults
+	StaleCopies []string `json:"staleCopies,omitempty"` // sources and imports that make checks fail
+	Notes       []string `json:"notes,omitempty"`       // what production lacks, and copies that lag; not faults
 }
 
 // suspensionJSON is a suspension, as data.
@@ -64,6 +65,15 @@ func suspensionLines(s *pembav1.StatusResponse) []string {
 	}
 	if rest := len(all) - len(shown) + int(s.GetOmittedSuspensions()); rest > 0 {
 		lines = append(lines, fmt.Sprintf("warning  further suspended stores: %d; see `pemba openfga store list`", rest))
+	}
+	return lines
+}
+
+// staleLines name the sources and imports that make checks fail.
+func staleLines(s *pembav1.StatusResponse) []string {
+	var lines []string
+	for _, text := range s.GetStaleCopies() {
+		lines = append(lines, "warning  "+text)
 	}
 	return lines
 }
@@ -179,6 +189,10 @@ func memberRole(s *pembav1.StatusResponse, m *pembav1.Member) string {
 	return "read replica"
 }
 
+// inService is false for a drained member too. It still replicates and votes, which is what the
+// API calls healthy, but it is not ready until it restarts.
+func inService(m *pembav1.Member) bool { return m.GetHealthy() && !m.GetDraining() }
+
 // memberHealth is one word or a sentence.
 func memberHealth(m *pembav1.Member) string {
 	reason := m.GetReason()
@@ -212,7 +226,7 @@ func memberHealth(m *pembav1.Member) string {
 
 func memberData(s *pembav1.StatusResponse, m *pembav1.Member) memberJSON {
 	d := memberJSON{
-		ID: m.GetId(), Name: m.GetName(), Role: memberRole(s, m), Health: memberHealth(m), Healthy: m.GetHealthy(),
+		ID: m.GetId(), Name: m.GetName(), Role: memberRole(s, m), Health: memberHealth(m), Healthy: inService(m),
 		Raft: m.GetAddress(), Serves: m.GetServes(), Term: m.GetTerm(), Behind: m.GetLag(), ClockWarning: m.GetClockWarning(), GraphWarning: m.GetGraphWarning(),
 		Oldest: m.GetFloor(), Newest: m.GetHead(), Applied: m.GetApplied(), LastIndex: m.GetLastIndex(), Snapshot: m.GetSnapshot(),
 		FreeBytes: m.GetFreeBytes(), TotalBytes: m.GetTotalBytes(), NearlyFull: m.GetNearlyFull(), LowOnMemory: m.GetLowOnMemory(),
@@ -255,6 +269,7 @@ func statusData(s *pembav1.StatusResponse) statusJSON {
 		d.Suspensions = append(d.Suspensions, suspensionData(one))
 	}
 	d.OmittedSuspensions = s.GetOmittedSuspensions()
+	d.StaleCopies = s.GetStaleCopies()
 	d.Notes = s.GetNotes()
 	return d
 }
@@ -358,7 +373,7 @@ func statusText(s *pembav1.StatusResponse) string {
 	for _, x := range s.GetStrangers() {
 		line("warning  %s", strangerText(s, x))
 	}
-	for _, text := range slices.Concat(promotionLines(s), reloadLines(members), keyLines(members), diskLines(members), suspensionLines(s), holdLines(s), certificateLines(members), noteLines(s)) {
+	for _, text := range slices.Concat(promotionLines(s), reloadLines(members), keyLines(members), diskLines(members), suspensionLines(s), staleLines(s), holdLines(s), certificateLines(members), noteLines(s)) {
 		line("%s", text)
 	}
 	line("")
@@ -444,8 +459,8 @@ func clusterStatusCommand(a *cli.App) *cobra.Command {
 		Long: `Queries every member, and prints the leader and the failure tolerance. For each member it
 prints the term, replication lag, last contact with the leader, clock skew, log write latency,
 oldest and newest readable revision, and free disk space. It also shows suspended permissions
-and stores, members whose keys differ, and notes on what production lacks, such as a backup.
-Notes do not affect --exit-status.`,
+and stores, sources and imports that are stale, and members whose keys differ. Notes say what
+lags, and what production lacks, such as a backup. They do not affect --exit-status.`,
 		Args: cli.ExactArgs(0, ""),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return withCluster(c.Context(), a, func(cl *cli.Client) error {
@@ -463,7 +478,7 @@ Notes do not affect --exit-status.`,
 			})
 		},
 	}
-	c.Flags().BoolVar(&exitStatus, "exit-status", false, "exit with 3 unless there is a leader, every member is healthy, none awaits its vote, a cluster of several voters can lose one, no known node serves another cluster or history, no key file or TLS file failed to reload, no keys have differed between members for 30 seconds, no continuous backup is failing and nothing is suspended")
+	c.Flags().BoolVar(&exitStatus, "exit-status", false, "exit with 3 unless there is a leader, every member is healthy, none is drained or awaits its vote, a cluster of several voters can lose one, no known node serves another cluster or history, no key file or TLS file failed to reload, no keys have differed between members for 30 seconds, no continuous backup is failing, nothing is suspended and no source or import is stale")
 	return c
 }
 
@@ -472,7 +487,7 @@ func printStatus(a *cli.App, s *pembav1.StatusResponse) error {
 		return a.One(nil, cli.Item{Text: statusText(s), Value: statusData(s)})
 	}
 	members := sortedMembers(s.GetMembers())
-	for _, text := range slices.Concat(promotionLines(s), reloadLines(members), keyLines(members), diskLines(members), suspensionLines(s), noteLines(s)) { // these have no column
+	for _, text := range slices.Concat(promotionLines(s), reloadLines(members), keyLines(members), diskLines(members), suspensionLines(s), staleLines(s), noteLines(s)) { // these have no column
 		a.Note("%s", text)
 	}
 	for _, x := range s.GetStrangers() {
@@ -489,7 +504,7 @@ func printStatus(a *cli.App, s *pembav1.StatusResponse) error {
 
 // wellStatus reports whether nobody needs to look.
 func wellStatus(s *pembav1.StatusResponse) bool {
-	if s.GetLeader() == "" || s.GetNotServing() != "" || len(s.GetSuspensions()) > 0 {
+	if s.GetLeader() == "" || s.GetNotServing() != "" || len(s.GetSuspensions())+len(s.GetStaleCopies()) > 0 {
 		return false
 	}
 	if quorumAtRisk(s) || slices.ContainsFunc(s.GetMembers(), (*pembav1.Member).GetAwaitsVote) {
@@ -501,7 +516,7 @@ func wellStatus(s *pembav1.StatusResponse) bool {
 		}
 	}
 	for _, m := range s.GetMembers() {
-		if !m.GetHealthy() || m.GetNearlyFull() || m.GetLowOnMemory() || certificateExpired(m) {
+		if !inService(m) || m.GetNearlyFull() || m.GetLowOnMemory() || certificateExpired(m) {
 			return false
 		}
 		if m.GetBackupWarning() != "" || m.GetReloadWarning() != "" || m.GetKeysWarning() != "" {

@@ -92,3 +92,20 @@ func TestStatusOfSplit(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusOfStaleCopiesAndDrainedMembers(t *testing.T) {
+	m := &pembav1.Member{Id: "a", Reachable: true, Healthy: true}
+	s := &pembav1.StatusResponse{Cluster: "c", Leader: "a", Members: []*pembav1.Member{m}, Notes: []string{"A source lags."}}
+	if !wellStatus(s) {
+		t.Error("--exit-status fails for a note")
+	}
+	s.StaleCopies = []string{"A source is stale."}
+	if text := statusText(s); !strings.Contains(text, "warning  A source is stale.") || len(statusData(s).StaleCopies) != 1 || wellStatus(s) {
+		t.Errorf("--exit-status passes: %t\n%s", wellStatus(s), text)
+	}
+	s.StaleCopies = nil
+	m.Draining = true
+	if wellStatus(s) || memberData(s, m).Healthy {
+		t.Error("a drained member counts as healthy")
+	}
+}

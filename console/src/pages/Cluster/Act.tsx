@@ -15,11 +15,11 @@ export type Action = { kind: 'transfer' | 'promote' | 'demote' | 'remove' | 'dra
 const paths = { transfer: 'transfer-leader', promote: 'promote', demote: 'demote', remove: 'remove', drain: 'drain' } as const
 
 /** Act asks once more, with what follows, and does it. */
-export function Act({ action: { kind, member, blocked }, onClose }: { action: Action; onClose: () => void }) {
+export function Act({ action: { kind, member, blocked }, alone, onClose }: { action: Action; alone: boolean; onClose: () => void }) {
   const client = useQueryClient()
   const name = nameOf(member)
   const words = { transfer: t.transfer, promote: t.promote, demote: t.demote, remove: t.remove, drain: t.drain }[kind]
-  const effect = { transfer: t.transferEffect(name), promote: t.promoteEffect(name), demote: t.demoteEffect(name), remove: t.removeEffect(name), drain: t.drainEffect }[kind]
+  const effect = { transfer: t.transferEffect(name), promote: t.promoteEffect(name), demote: t.demoteEffect(name), remove: t.removeEffect(name), drain: alone ? t.drainOnlyEffect : t.drainEffect }[kind]
   const run = async () => {
     await post('/pemba/v1/cluster/' + paths[kind], kind === 'transfer' || kind === 'drain' ? { optionalId: member.id } : { id: member.id })
     await client.invalidateQueries({ queryKey: ['cluster'] })

@@ -67,7 +67,7 @@ function Identity({ m, status }: Of) {
       <Table.Th scope="row"><TextLink to="/ops/nodes/$id" params={{ id: m.id ?? '' }} size="sm" className="app-quiet" underline="hover">{nameOf(m)}</TextLink><Text size="xs" c="dimmed">{m.address}</Text></Table.Th>
       <Table.Td><Badge variant={m.leader ? 'filled' : 'default'}>{m.leader ? t.roles.leader : m.voter ? t.roles.voter : t.roles.replica}</Badge></Table.Td>
       <Table.Td maw={220}>
-        <Badge variant="light" color={slow ? 'yellow' : m.healthy && !m.lowOnMemory ? 'green' : 'red'}>{slow ? t.states.slow : state(m)}</Badge>
+        <Badge variant="light" color={slow ? 'yellow' : m.healthy && !m.draining && !m.lowOnMemory ? 'green' : 'red'}>{slow ? t.states.slow : state(m)}</Badge>
         {m.reason && (m.reachable ? <Text size="xs">{m.reason}</Text> : <details><summary>{texts.common.details}</summary><Text size="xs" className="app-wrap">{m.reason}</Text></details>)}
       </Table.Td>
     </>

@@ -16,6 +16,18 @@ test('one sentence', () => {
   expect(judge({ notServing: 'it was removed', leader: 'n1', members }).sentence).toContain('it was removed')
 })
 
+test('what stops checks, or a node, is not healthy', () => {
+  const members = [member('n1'), member('n2'), member('n3')]
+  const withThird = (change: Partial<MemberJson>) => judge({ leader: 'n1', members: [member('n1'), member('n2'), member('n3', change)] })
+  expect(judge({ leader: 'n1', members, staleCopies: ['source "app" is stale'] })).toMatchObject({ level: 'bad', sentence: expect.stringContaining('is stale') })
+  expect(judge({ leader: 'n1', members, suspensions: [{}] })).toMatchObject({ level: 'bad', sentence: expect.stringContaining('suspended') })
+  expect(judge({ leader: 'n1', members: [member('n1', { draining: true })] })).toMatchObject({ level: 'bad', sentence: expect.stringContaining('The only node is out of service') })
+  expect(withThird({ draining: true })).toMatchObject({ level: 'warning', sentence: expect.stringContaining('Out of service until a restart: n3.') })
+  for (const change of [{ nearlyFull: true }, { backupWarning: 'full' }, { reloadWarning: 'missing' }, { awaitsVote: true }]) expect(withThird(change).level).toBe('warning')
+  expect(judge({ leader: 'n1', members, strangers: [{}] }).level).toBe('warning')
+  expect(judge({ leader: 'n1', members, strangers: [{ stopped: true }] }).level).toBe('good')
+})
+
 test('what is not wrong yet', () => {
   expect(warnings({ members: [member('n1', { keysWarning: 'its keys differ' })] })).toEqual(['n1: its keys differ.'])
   expect(warnings({ members: [member('n1'), member('n2')] })).toEqual([])

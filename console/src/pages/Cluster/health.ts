@@ -24,15 +24,40 @@ export function judge(s: StatusResponseJson): Verdict {
   const leader = members.find((m) => m.id === s.leader)
   const since = leader?.since ? { since: leader.since } : {}
   const voters = members.filter((m) => m.voter).length
-  const sick = members.filter((m) => !m.healthy).map((m) => nameOf(m, members))
   const rest = `${t.leader(nameOf(leader, members) || s.leader)} ${t.canLose(s.failureTolerance ?? 0, voters)}`
-  const lowOnMemory = members.filter((m) => m.lowOnMemory).map((m) => nameOf(m, members))
-  const otherKeys = members.filter((m) => m.keysWarning).map((m) => nameOf(m, members))
-  const problems: string[] = []
-  if (sick.length > 0) problems.push(t.sick(sick))
-  if (lowOnMemory.length > 0) problems.push(t.lowOnMemory(lowOnMemory))
-  if (otherKeys.length > 0) problems.push(t.keysDiffer(otherKeys))
-  return problems.length > 0 ? { level: 'warning', sentence: `${problems.join(' ')} ${rest}`, ...since } : { level: 'good', sentence: `${t.healthy} ${rest}`, ...since }
+  const bad = outages(s)
+  const problems = [...bad, ...faults(s)]
+  if (problems.length === 0) return { level: 'good', sentence: `${t.healthy} ${rest}`, ...since }
+  return { level: bad.length > 0 ? 'bad' : 'warning', sentence: `${problems.join(' ')} ${rest}`, ...since }
+}
+
+/** outages make requests fail although there is a leader. */
+function outages(s: StatusResponseJson): string[] {
+  const found: string[] = []
+  if (s.staleCopies?.length) found.push(t.staleCopies)
+  if (s.suspensions?.length) found.push(t.suspended)
+  if (s.members?.length === 1 && s.members[0]?.draining) found.push(t.onlyDrained)
+  return found
+}
+
+/** faults need attention, and also fail `pemba cluster status --exit-status`. */
+function faults(s: StatusResponseJson): string[] {
+  const members = s.members ?? []
+  const naming = (say: (names: string[]) => string, has: (m: MemberJson) => unknown) => {
+    const names = members.filter(has).map((m) => nameOf(m, members))
+    return names.length > 0 ? [say(names)] : []
+  }
+  return [
+    ...naming(t.sick, (m) => !m.healthy),
+    ...naming(t.drained, (m) => m.draining && members.length > 1),
+    ...naming(t.nearlyFull, (m) => m.nearlyFull),
+    ...naming(t.lowOnMemory, (m) => m.lowOnMemory),
+    ...naming(t.backupFails, (m) => m.backupWarning),
+    ...naming(t.reloadFails, (m) => m.reloadWarning),
+    ...naming(t.keysDiffer, (m) => m.keysWarning),
+    ...naming(t.awaitVote, (m) => m.awaitsVote),
+    ...(s.strangers?.some((x) => !x.stopped) ? [t.strangers] : []),
+  ]
 }
 
 /** warnings are what is not wrong yet: slow members, different builds, clocks that differ. */

@@ -35,6 +35,7 @@ export function Cluster() {
           <>
             <Alert variant="light" color={colors[verdict.level]} data-health={verdict.level}
               title={<><span role="status">{verdict.sentence}</span> {verdict.since && <>{t.started} <Ago at={verdict.since} now={new Date(status.dataUpdatedAt)} />.</>}</>}>{verdict.advice}</Alert>
+            {s.staleCopies?.map((stale) => <Alert key={stale} variant="light" color="red" className="app-wrap">{stale}</Alert>)}
             {warnings(s).map((w) => <Alert key={w} variant="light" color="yellow" title={w} />)}
             <Members status={s} mayAct={mayAct} onAct={setAction} />
             {s.notes && s.notes.length > 0 && (
@@ -47,7 +48,7 @@ export function Cluster() {
           </>
         )}
       </Stack>
-      {action && <Act action={action} onClose={() => setAction(undefined)} />}
+      {action && <Act action={action} alone={s?.members?.length === 1} onClose={() => setAction(undefined)} />}
     </Page>
   )
 }
