@@ -61,7 +61,7 @@ func TestScopedPreviews(t *testing.T) {
 	s.Tells("/CompareAccess", compare+"write { deletes { resource_type: 'one/doc' } }", "KIND_LOST")
 	s.Tells("/CompareAccess", compare+"write { moves { resource_type: 'one/doc' from: 'viewer' to: 'editor' } }", "KIND_LOST")
 
-	s.Must("one", "/WriteSchemaText", "reason: 'opened' schema_text: "+opened)
+	s.Must("one", "/WriteSchemaText", "reason: 'opened' skip_assertions: true schema_text: "+opened)
 	s.Must("two", "/WriteSchemaText", fmt.Sprintf("reason: 'marker' schema_text: %q", linkedRest+"definition marker/more {}"))
 	s.Tells("/ListSchemas", "optional_limit: 1", "opened")
 

@@ -80,6 +80,8 @@ func pembaReasons(t *testing.T, source string) map[string]string {
 		"INCOMPLETE":   "FailedPrecondition",
 
 		"IMPORT_BESIDE_SOURCE": "FailedPrecondition",
+		"SERVER_PAUSED":        "Unavailable",
+		"BREAKS_ASSERTIONS":    "FailedPrecondition",
 
 		"KEY_RATE_EXCEEDED": "ResourceExhausted",
 		"INVALID_TOKEN":     "PermissionDenied",
@@ -191,9 +193,11 @@ var reasonDescriptions = map[string]string{
 	"NOT_COMPARED": "The delete was too large to compare, so it kept what can restrict access. Repeat it, or send `pemba-allow-gain: true`.",
 	"INCOMPLETE":   "A removal has deleted, but access remains; or an export would miss objects, or a cascade would strand their grants and has deleted nothing. Add the relations that the message names, or send `pemba-allow-remaining: true`. If a revocation has lifted a ban, ban the subject directly.",
 
-	"SUSPENDED":  "A large change, an import or a restore is incomplete, so a permission, a schema write or a store (Unavailable) is refused. See [the runbook](../operate/runbook.md#checks-are-suspended).",
-	"STALE_COPY": "A source or an import is further behind than its `--max-staleness`. Stores and permission sets return Unavailable.",
-	"STALE_NODE": "The node's data is older than the `--max-staleness` of `pemba serve`. Retry on another node.",
+	"SUSPENDED":         "A large change, an import or a restore is incomplete, so a permission, a schema write or a store (Unavailable) is refused. See [the runbook](../operate/runbook.md#checks-are-suspended).",
+	"BREAKS_ASSERTIONS": "The schema would break a [stored assertion](testing.md#stored-assertions) that passes now. Update the assertion first, or set `skip_assertions`.",
+	"SERVER_PAUSED":     "The write may have waited for a paused server, and was not applied. Send it again if it is still wanted, as the commands do.",
+	"STALE_COPY":        "A source or an import is further behind than its `--max-staleness`. Stores and permission sets return Unavailable.",
+	"STALE_NODE":        "The node's data is older than the `--max-staleness` of `pemba serve`. Retry on another node.",
 
 	"IMPORT_BESIDE_SOURCE": "A PostgreSQL source and an import that follows or suspends would write to the same store, or both to the main schema. The message says which to end.",
 
