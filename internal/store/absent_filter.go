@@ -28,9 +28,9 @@ const (
 )
 
 // filterFor returns the filter for a transaction, nil if there is none. The caller holds mu.
-func (s *Store) filterFor(j *validator) *keyFilter {
-	d := j.db
-	large := len(j.tx.Updates) >= s.config.Thresholds.FilterUpdates
+func (s *Store) filterFor(v *validator) *keyFilter {
+	d := v.db
+	large := len(v.tx.Updates) >= s.config.Thresholds.FilterUpdates
 	if large && d.filter == nil && !d.unfiltered {
 		d.filter = s.newFilter()
 		d.unfiltered = d.filter == nil
@@ -38,8 +38,8 @@ func (s *Store) filterFor(j *validator) *keyFilter {
 	switch {
 	case d.filter == nil:
 	case large:
-		d.filter.used = j.now
-	case j.now.Sub(d.filter.used) > filterIdle:
+		d.filter.used = v.now
+	case v.now.Sub(d.filter.used) > filterIdle:
 		d.filter = nil
 	}
 	return d.filter

@@ -26,11 +26,11 @@ import (
 func (s *Store) Apply(rev Revision, tx *Transaction) (*Outcome, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j, err := s.validate(rev, tx)
+	v, err := s.validate(rev, tx)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.commit(j); err != nil {
+	if err := s.commit(v); err != nil {
 		return nil, err
 	}
 	if s.config.Sync {
@@ -39,7 +39,7 @@ func (s *Store) Apply(rev Revision, tx *Transaction) (*Outcome, error) {
 			return nil, fmt.Errorf("syncing revision %d: %w", rev, err)
 		}
 	}
-	return &j.outcome, nil
+	return &v.outcome, nil
 }
 
 // ApplyPipelined is Apply for a series of transactions: the next one is validated while this one
@@ -48,25 +48,25 @@ func (s *Store) Apply(rev Revision, tx *Transaction) (*Outcome, error) {
 func (s *Store) ApplyPipelined(rev Revision, tx *Transaction) (*Outcome, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j, err := s.validate(rev, tx)
+	v, err := s.validate(rev, tx)
 	if err != nil {
 		return nil, err
 	}
 	switch {
-	case s.joinsGroup(j):
-		s.addPendingWrite(j, nil)
+	case s.joinsGroup(v):
+		s.addPendingWrite(v, nil)
 	case s.hasGroup():
 		if err := s.finishWriting(); err != nil {
 			return nil, err
 		}
-		s.startWriting(j)
+		s.startWriting(v)
 	default:
-		s.startWriting(j)
+		s.startWriting(v)
 	}
-	if !tx.pipelined() || len(j.entries) >= s.config.Thresholds.LoaderEntries || len(s.pendingWrites) >= maxPendingWrites {
+	if !tx.pipelined() || len(v.entries) >= s.config.Thresholds.LoaderEntries || len(s.pendingWrites) >= maxPendingWrites {
 		err = s.finishWriting()
 	}
-	return &j.outcome, err
+	return &v.outcome, err
 }
 
 // maxPendingWrites is how many transactions may be pending while the next one is
@@ -133,13 +133,13 @@ func (s *Store) validate(rev Revision, tx *Transaction) (*validator, error) {
 	if err := s.awaitPending(tx); err != nil {
 		return nil, err
 	}
-	j := s.newValidator(rev, tx)
-	j.filter = s.filterFor(j)
-	err := j.validate(context.Background())
+	v := s.newValidator(rev, tx)
+	v.filter = s.filterFor(v)
+	err := v.validate(context.Background())
 	if err == nil {
-		err = runSteps(context.Background(), j.cacheMoves, j.chains, j.counters, j.recordRequests, j.finish)
+		err = runSteps(context.Background(), v.cacheMoves, v.chains, v.counters, v.recordRequests, v.finish)
 	}
-	return j, err
+	return v, err
 }
 
 // validate runs the steps that need only a snapshot.
@@ -163,10 +163,10 @@ func (s *Store) validate(rev Revision, tx *Transaction) (*validator, error) {
 // Store.validate continues with the steps that need the store's lock, or matter only for a write.
 // counters and recordRequests need the settled changes. finish is last, because it encodes the
 // change record with the final state hash.
-func (j *validator) validate(ctx context.Context) error {
+func (v *validator) validate(ctx context.Context) error {
 	return runSteps(ctx,
-		j.readSchema, j.unnamed, j.preconditions, j.documentPreconditions, j.guards, j.filterAliases, j.filterDeletes, j.moves, j.expired, j.updates,
-		j.updateAliases, j.tuples, j.settle, j.schemaChange, j.constraints, j.documents, j.recordMoves,
+		v.readSchema, v.unnamed, v.preconditions, v.documentPreconditions, v.guards, v.filterAliases, v.filterDeletes, v.moves, v.expired, v.updates,
+		v.updateAliases, v.tuples, v.settle, v.schemaChange, v.constraints, v.documents, v.recordMoves,
 	)
 }
 
@@ -180,11 +180,11 @@ func runSteps(ctx context.Context, steps ...func() error) error {
 }
 
 // commit writes a validated transaction and makes it the head. The caller holds mu.
-func (s *Store) commit(j *validator) error {
+func (s *Store) commit(v *validator) error {
 	if err := s.finishWriting(); err != nil {
 		return err
 	}
-	s.startWriting(j)
+	s.startWriting(v)
 	return s.finishWriting()
 }
 
@@ -197,23 +197,23 @@ type pendingWrite struct {
 
 // startWriting starts to write a validated transaction. The caller holds mu, and calls
 // finishWriting.
-func (s *Store) startWriting(j *validator) {
-	s.addPendingWrite(j, s.db().backend.startParts(j.record.Revision, j.entries))
+func (s *Store) startWriting(v *validator) {
+	s.addPendingWrite(v, s.db().backend.startParts(v.record.Revision, v.entries))
 }
 
 // addPendingWrite makes a validated transaction part of the state. The caller holds mu.
-func (s *Store) addPendingWrite(j *validator, ended <-chan error) {
-	j.in = nil // otherwise each transaction of an import would keep the one before it in memory
-	s.pendingWrites = append(s.pendingWrites, &pendingWrite{j, ended})
-	s.deleteCursors.follow(j)
-	j.filter.addAll(j.changes)
-	s.state.countChanges(j.changes)
-	s.state.updateCounters(j.registered)
-	maps.Copy(s.state.chains, j.heads)
-	s.state.head = j.record.Revision
-	s.state.floor = j.record.Floor
-	s.state.time = j.record.Time.UnixMilli()
-	s.state.hash = j.record.Hash
+func (s *Store) addPendingWrite(v *validator, ended <-chan error) {
+	v.in = nil // otherwise each transaction of an import would keep the one before it in memory
+	s.pendingWrites = append(s.pendingWrites, &pendingWrite{v, ended})
+	s.deleteCursors.follow(v)
+	v.filter.addAll(v.changes)
+	s.state.countChanges(v.changes)
+	s.state.updateCounters(v.registered)
+	maps.Copy(s.state.chains, v.heads)
+	s.state.head = v.record.Revision
+	s.state.floor = v.record.Floor
+	s.state.time = v.record.Time.UnixMilli()
+	s.state.hash = v.record.Hash
 }
 
 // finishWriting waits for the pending transactions, and makes the newest one the
@@ -245,18 +245,18 @@ func (s *Store) finishWriting() error {
 		}
 	}
 	for _, f := range flushed {
-		j := f.validator
+		v := f.validator
 		if !overlap {
-			j.applyToGraph(s.db().graph)
+			v.applyToGraph(s.db().graph)
 		}
-		s.db().documents.note(&j.record)
-		s.db().stores.note(&j.record)
-		s.db().requests.add(j.record.Previous, j.record.Revision, j.terms())
-		if slices.ContainsFunc(j.record.Documents, func(c DocumentChange) bool { return c.Key == MovesKey }) {
+		s.db().documents.note(&v.record)
+		s.db().stores.note(&v.record)
+		s.db().requests.add(v.record.Previous, v.record.Revision, v.terms())
+		if slices.ContainsFunc(v.record.Documents, func(c DocumentChange) bool { return c.Key == MovesKey }) {
 			s.db().moves.Store(nil)
 		}
-		if j.record.Schema {
-			s.db().schemas.add(j.record.Revision, j.schema)
+		if v.record.Schema {
+			s.db().schemas.add(v.record.Revision, v.schema)
 		}
 	}
 	if len(flushed) > 0 {
@@ -272,28 +272,28 @@ func (s *Store) finishWriting() error {
 
 // maintain does the work that may be lost in a crash without harm: it raises the
 // floor, and removes old records.
-func (s *Store) maintain(j *validator) error {
-	if j.tx.Floor > 0 {
-		s.db().readers.raise(j.record.Floor, s.db().backend)
-		s.db().requests.forget(j.record.Floor)
+func (s *Store) maintain(v *validator) error {
+	if v.tx.Floor > 0 {
+		s.db().readers.raise(v.record.Floor, s.db().backend)
+		s.db().requests.forget(v.record.Floor)
 	}
 	if err := s.prune(); err != nil {
 		s.failed = err
-		return fmt.Errorf("after revision %d: %w", j.record.Revision, &StorageError{Op: "writing", Err: err})
+		return fmt.Errorf("after revision %d: %w", v.record.Revision, &StorageError{Op: "writing", Err: err})
 	}
 	return nil
 }
 
 // finish makes the entries. The keys of each index are sorted, because Badger writes these much
 // faster.
-func (j *validator) finish() error {
-	j.entries = slices.Grow(j.entries, 2*len(j.changes)+len(j.changes)/64+2) // the rest is for the chunks of the record
-	for _, c := range j.changes {
-		j.entries = append(j.entries, entry{key: c.key, value: c.after, remove: !c.has})
+func (v *validator) finish() error {
+	v.entries = slices.Grow(v.entries, 2*len(v.changes)+len(v.changes)/64+2) // the rest is for the chunks of the record
+	for _, c := range v.changes {
+		v.entries = append(v.entries, entry{key: c.key, value: c.after, remove: !c.has})
 	}
-	reverse := make([][]byte, len(j.changes))
-	hashes := sections(len(j.changes), func(from, to int) (h Hash) {
-		changes := j.changes[from:to]
+	reverse := make([][]byte, len(v.changes))
+	hashes := sections(len(v.changes), func(from, to int) (h Hash) {
+		changes := v.changes[from:to]
 		keysOf(reverse[from:to], func(i int) *engine.Relationship { return &changes[i].Relationship }, reverseKey)
 		for _, c := range changes {
 			if c.had {
@@ -306,24 +306,24 @@ func (j *validator) finish() error {
 		return h
 	})
 	for _, h := range hashes {
-		j.record.Hash.join(h)
+		v.record.Hash.join(h)
 	}
 	for _, i := range spool.Ascending(reverse) {
-		c := j.changes[i]
-		j.entries = append(j.entries, entry{key: reverse[i], value: c.after, remove: !c.has})
+		c := v.changes[i]
+		v.entries = append(v.entries, entry{key: reverse[i], value: c.after, remove: !c.has})
 	}
-	if j.record.Schema {
-		text := []byte(*j.tx.Schema)
-		if j.previous != nil {
-			j.record.Hash.remove([]byte{tableSchemas}, []byte(j.previous.Source()), 0)
+	if v.record.Schema {
+		text := []byte(*v.tx.Schema)
+		if v.previous != nil {
+			v.record.Hash.remove([]byte{tableSchemas}, []byte(v.previous.Source()), 0)
 		}
-		j.record.Hash.add([]byte{tableSchemas}, text, 0)
-		j.entries = appendChunks(j.entries, tableSchemas, j.record.Revision, text)
+		v.record.Hash.add([]byte{tableSchemas}, text, 0)
+		v.entries = appendChunks(v.entries, tableSchemas, v.record.Revision, text)
 	}
-	record, err := encodeRecord(&j.record, j.changes)
+	record, err := encodeRecord(&v.record, v.changes)
 	if err != nil {
 		return err
 	}
-	j.entries = appendChunks(j.entries, tableChanges, j.record.Revision, record)
+	v.entries = appendChunks(v.entries, tableChanges, v.record.Revision, record)
 	return nil
 }

@@ -21,16 +21,16 @@ const maxGroupedEntries = 32
 func (s *Store) hasGroup() bool { return len(s.pendingWrites) > 0 && s.pendingWrites[0].ended == nil }
 
 // joinsGroup reports whether the write of a transaction is postponed until it lands. The caller holds mu.
-func (s *Store) joinsGroup(j *validator) bool {
-	small := j.tx.pipelined() && len(j.entries) <= maxGroupedEntries
+func (s *Store) joinsGroup(v *validator) bool {
+	small := v.tx.pipelined() && len(v.entries) <= maxGroupedEntries
 	return small && (len(s.pendingWrites) == 0 || s.hasGroup())
 }
 
 // startGroup starts to write grouped pending writes, and sends the result of all.
 func (b *backend) startGroup(pendingWrites []*pendingWrite) <-chan error {
 	if len(pendingWrites) == 1 {
-		j := pendingWrites[0].validator
-		return b.startParts(j.record.Revision, j.entries)
+		v := pendingWrites[0].validator
+		return b.startParts(v.record.Revision, v.entries)
 	}
 	prepared := make([][]entry, len(pendingWrites))
 	count := 0

@@ -151,8 +151,8 @@ func TestSalvageOmitsPagesByEitherIndex(t *testing.T) {
 		w := &logWriter{t: t, store: openAt(t, config, nil)}
 		for _, lostTables := range [][]byte{{damaged}, nil, {tableForward, tableReverse}} {
 			must(t, w.take("a"))
-			j := w.store.pendingWrites[w.rev-1].validator
-			j.entries = slices.DeleteFunc(j.entries, func(e entry) bool { return slices.Contains(lostTables, e.key[0]) })
+			v := w.store.pendingWrites[w.rev-1].validator
+			v.entries = slices.DeleteFunc(v.entries, func(e entry) bool { return slices.Contains(lostTables, e.key[0]) })
 		}
 		must(t, w.store.Flush())
 		crashed := t.TempDir()

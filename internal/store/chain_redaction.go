@@ -55,13 +55,13 @@ func (tx *Transaction) UsesRedaction() bool {
 }
 
 // redact applies the redactions of a new record, and adds their attestations to its link.
-func (j *validator) redact(r *ChainRecord, first uint64, by *Link) error {
+func (v *validator) redact(r *ChainRecord, first uint64, by *Link) error {
 	for _, redaction := range r.Redacts {
 		refuse := func(why string) error {
 			return &ChainError{Chain: r.Chain, Msg: fmt.Sprintf("cannot have record %d redacted: %s", redaction.Number, why)}
 		}
 		key := recordKey(r.Chain, redaction.Number)
-		doc, ok, err := j.view.document(key)
+		doc, ok, err := v.view.document(key)
 		var compact bytes.Buffer
 		switch {
 		case err != nil:
@@ -70,14 +70,14 @@ func (j *validator) redact(r *ChainRecord, first uint64, by *Link) error {
 			return refuse("only a new record can attest a redaction")
 		case !ok || redaction.Number < first:
 			return refuse("there is no such record")
-		case j.redacted[key]:
+		case v.redacted[key]:
 			return refuse("the transaction redacts it twice")
 		case json.Compact(&compact, redaction.Value) != nil:
 			return refuse("the new content is not valid JSON")
 		}
 		l, err := ParseLink(doc.Value)
 		if err != nil {
-			return j.store.corrupt(fmt.Sprintf("document %q is not a record of its chain", key), err)
+			return v.store.corrupt(fmt.Sprintf("document %q is not a record of its chain", key), err)
 		}
 		l.Original = l.Hash()
 		l.RedactedBy = by.Number
@@ -86,15 +86,15 @@ func (j *validator) redact(r *ChainRecord, first uint64, by *Link) error {
 		if len(value) > MaxDocument {
 			return refuse(fmt.Sprintf("it would take %d bytes; at most %d are allowed", len(value), MaxDocument))
 		}
-		if j.redacted == nil {
-			j.redacted = map[string]bool{}
+		if v.redacted == nil {
+			v.redacted = map[string]bool{}
 		}
-		j.redacted[key] = true
+		v.redacted[key] = true
 		mark := documentMark(ClassOpen, true)
-		j.record.Hash.remove(documentKey(key), doc.Value, mark)
-		j.record.Hash.add(documentKey(key), value, mark)
-		j.entries = append(j.entries, entry{key: documentKey(key), value: value, mark: mark})
-		j.record.Documents = append(j.record.Documents, DocumentChange{Op: Touch, Key: key, Class: ClassOpen, Chained: true})
+		v.record.Hash.remove(documentKey(key), doc.Value, mark)
+		v.record.Hash.add(documentKey(key), value, mark)
+		v.entries = append(v.entries, entry{key: documentKey(key), value: value, mark: mark})
+		v.record.Documents = append(v.record.Documents, DocumentChange{Op: Touch, Key: key, Class: ClassOpen, Chained: true})
 		by.Redacts = append(by.Redacts, Attestation{l.Number, l.digest()})
 	}
 	return nil

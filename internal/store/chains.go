@@ -102,20 +102,20 @@ func (s *scan) link(chain string) (Link, error) {
 
 // chains validates the changes to chains. It runs after documents, because a document
 // must not be in a chain.
-func (j *validator) chains() error {
-	for i := range j.tx.Forget {
-		if err := j.forget(&j.tx.Forget[i]); err != nil {
+func (v *validator) chains() error {
+	for i := range v.tx.Forget {
+		if err := v.forget(&v.tx.Forget[i]); err != nil {
 			return err
 		}
 	}
-	for i := range j.tx.Records {
-		if err := j.appendRecord(&j.tx.Records[i]); err != nil {
+	for i := range v.tx.Records {
+		if err := v.appendRecord(&v.tx.Records[i]); err != nil {
 			return err
 		}
 	}
-	for i := range j.tx.Documents {
-		key := j.tx.Documents[i].Key
-		if chain := chainAbove(key, j.isChain); chain != "" {
+	for i := range v.tx.Documents {
+		key := v.tx.Documents[i].Key
+		if chain := chainAbove(key, v.isChain); chain != "" {
 			return &DocumentError{Key: key, Msg: fmt.Sprintf("is inside the append-only chain %q; choose another key", chain)}
 		}
 	}
@@ -123,43 +123,43 @@ func (j *validator) chains() error {
 }
 
 // chain returns a chain as the transaction has left it so far.
-func (j *validator) chain(name string) (ChainState, bool) {
-	if c, ok := j.heads[name]; ok {
+func (v *validator) chain(name string) (ChainState, bool) {
+	if c, ok := v.heads[name]; ok {
 		return c, true
 	}
-	c, ok := j.store.state.chains[name]
+	c, ok := v.store.state.chains[name]
 	return c, ok
 }
 
-func (j *validator) isChain(name string) bool {
-	_, ok := j.chain(name)
+func (v *validator) isChain(name string) bool {
+	_, ok := v.chain(name)
 	return ok
 }
 
-func (j *validator) setChain(name string, c ChainState) {
-	if j.heads == nil {
-		j.heads = map[string]ChainState{}
+func (v *validator) setChain(name string, c ChainState) {
+	if v.heads == nil {
+		v.heads = map[string]ChainState{}
 	}
-	j.heads[name] = c
+	v.heads[name] = c
 }
 
 // appendRecord appends a record to its chain, which may be new.
-func (j *validator) appendRecord(r *ChainRecord) error {
+func (v *validator) appendRecord(r *ChainRecord) error {
 	if len(r.Value) > MaxRecord && !r.Stored {
 		return &ChainError{Chain: r.Chain, Msg: fmt.Sprintf("cannot accept a record of %d bytes; at most %d are allowed", len(r.Value), MaxRecord)}
 	}
-	c, ok := j.chain(r.Chain)
+	c, ok := v.chain(r.Chain)
 	if !ok {
 		c = ChainState{First: 1, Next: 1}
-		if err := j.newChain(r.Chain); err != nil {
+		if err := v.newChain(r.Chain); err != nil {
 			return err
 		}
 	}
-	l, err := j.newLink(r, &c, ok)
+	l, err := v.newLink(r, &c, ok)
 	if err != nil {
 		return err
 	}
-	if err := j.redact(r, c.First, &l); err != nil {
+	if err := v.redact(r, c.First, &l); err != nil {
 		return err
 	}
 	value := l.encode()
@@ -168,20 +168,20 @@ func (j *validator) appendRecord(r *ChainRecord) error {
 	}
 	c.Next = l.Number + 1
 	c.LastHash = l.Hash()
-	j.setChain(r.Chain, c)
+	v.setChain(r.Chain, c)
 	key := recordKey(r.Chain, l.Number)
 	mark := documentMark(ClassOpen, true)
-	j.record.Hash.add(documentKey(key), value, mark)
-	j.entries = append(j.entries, entry{key: documentKey(key), value: value, mark: mark})
-	j.record.Documents = append(j.record.Documents, DocumentChange{Op: Create, Key: key, Class: ClassOpen, Chained: true})
-	j.outcome.Records = append(j.outcome.Records, l.Number)
+	v.record.Hash.add(documentKey(key), value, mark)
+	v.entries = append(v.entries, entry{key: documentKey(key), value: value, mark: mark})
+	v.record.Documents = append(v.record.Documents, DocumentChange{Op: Create, Key: key, Class: ClassOpen, Chained: true})
+	v.outcome.Records = append(v.outcome.Records, l.Number)
 	return nil
 }
 
 // newLink makes the next record, or checks that a stored one can be the next.
-func (j *validator) newLink(r *ChainRecord, c *ChainState, known bool) (Link, error) {
+func (v *validator) newLink(r *ChainRecord, c *ChainState, known bool) (Link, error) {
 	if !r.Stored {
-		l := Link{Number: c.Next, Revision: j.record.Revision, Time: j.record.Time, Previous: c.LastHash}
+		l := Link{Number: c.Next, Revision: v.record.Revision, Time: v.record.Time, Previous: c.LastHash}
 		var compact bytes.Buffer
 		if err := json.Compact(&compact, r.Value); err != nil {
 			return l, &ChainError{Chain: r.Chain, Msg: "cannot accept a record that is not valid JSON"}
@@ -204,19 +204,19 @@ func (j *validator) newLink(r *ChainRecord, c *ChainState, known bool) (Link, er
 
 // newChain checks that a chain can begin: no documents may have the keys of its
 // records, and it must not be inside another chain.
-func (j *validator) newChain(name string) error {
+func (v *validator) newChain(name string) error {
 	if name == "" || len(name) > maxChain || strings.IndexByte(name, 0) >= 0 || !utf8.ValidString(name) {
 		return &ChainError{Chain: name, Msg: fmt.Sprintf("has an invalid name; 1 to %d bytes of UTF-8 without a zero byte are allowed", maxChain)}
 	}
-	if above := chainAbove(name, j.isChain); above != "" {
+	if above := chainAbove(name, v.isChain); above != "" {
 		return &ChainError{Chain: name, Msg: fmt.Sprintf("would be nested in the chain %q; choose another name", above)}
 	}
-	for _, other := range slices.Sorted(maps.Keys(j.heads)) {
+	for _, other := range slices.Sorted(maps.Keys(v.heads)) {
 		if strings.HasPrefix(other, name+"/") {
 			return &ChainError{Chain: name, Msg: fmt.Sprintf("would contain the chain %q; choose another name", other)}
 		}
 	}
-	s, err := j.view.scan(documentKey(name + "/"))
+	s, err := v.view.scan(documentKey(name + "/"))
 	if err != nil {
 		return err
 	}
@@ -233,33 +233,33 @@ func (j *validator) newChain(name string) error {
 }
 
 // forget removes the oldest records of a chain, but never the newest one.
-func (j *validator) forget(f *ForgetRecords) error {
-	c, ok := j.chain(f.Chain)
+func (v *validator) forget(f *ForgetRecords) error {
+	c, ok := v.chain(f.Chain)
 	if !ok {
 		return &ChainError{Chain: f.Chain, Msg: "has no records to remove"}
 	}
 	for through := min(f.Through, c.Next-2); c.First <= through; c.First++ {
-		if j.forgotten == maxForget || j.forgottenBytes >= maxForgetBytes {
-			j.outcome.More = true
+		if v.forgotten == maxForget || v.forgottenBytes >= maxForgetBytes {
+			v.outcome.More = true
 			break
 		}
 		key := recordKey(f.Chain, c.First)
-		doc, ok, err := j.view.document(key)
+		doc, ok, err := v.view.document(key)
 		if err != nil {
 			return err
 		}
 		l, fault := ParseLink(doc.Value)
 		if !ok || !doc.Chained || fault != nil {
-			return j.store.corrupt(fmt.Sprintf("record %d of the chain %q is missing, or is not a record", c.First, f.Chain), fault)
+			return v.store.corrupt(fmt.Sprintf("record %d of the chain %q is missing, or is not a record", c.First, f.Chain), fault)
 		}
 		c.FloorHash = l.Hash()
-		j.forgotten++
-		j.forgottenBytes += len(doc.Value)
-		j.record.Hash.remove(documentKey(key), doc.Value, documentMark(doc.Class, true))
-		j.entries = append(j.entries, entry{key: documentKey(key), remove: true})
-		j.record.Documents = append(j.record.Documents, DocumentChange{Op: Delete, Key: key, Class: doc.Class, Chained: true})
+		v.forgotten++
+		v.forgottenBytes += len(doc.Value)
+		v.record.Hash.remove(documentKey(key), doc.Value, documentMark(doc.Class, true))
+		v.entries = append(v.entries, entry{key: documentKey(key), remove: true})
+		v.record.Documents = append(v.record.Documents, DocumentChange{Op: Delete, Key: key, Class: doc.Class, Chained: true})
 	}
-	j.setChain(f.Chain, c)
+	v.setChain(f.Chain, c)
 	return nil
 }
 

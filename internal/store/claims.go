@@ -23,13 +23,13 @@ func (tx *Transaction) MatchesNames() bool {
 }
 
 // overtaken validates a transaction of tuples, or one that was validated before the current schema was written.
-func (j *validator) overtaken() error {
-	guarded := j.tx.KeepRevocations && len(j.tx.Guards) > 0 // the new schema may suspend their permissions
-	if j.tx.Schema != nil || (!j.tx.MatchesNames() && !guarded) {
-		claims, _, err := j.view.document(ClaimsKey)
-		if err != nil || claims.Version <= j.tx.NamesChecked {
+func (v *validator) overtaken() error {
+	guarded := v.tx.KeepRevocations && len(v.tx.Guards) > 0 // the new schema may suspend their permissions
+	if v.tx.Schema != nil || (!v.tx.MatchesNames() && !guarded) {
+		claims, _, err := v.view.document(ClaimsKey)
+		if err != nil || claims.Version <= v.tx.NamesChecked {
 			return err
 		}
 	}
-	return &SchemaMovedError{ValidatedAt: j.tx.NamesChecked}
+	return &SchemaMovedError{ValidatedAt: v.tx.NamesChecked}
 }

@@ -16,16 +16,16 @@ const (
 
 // constraints checks the resources that the transaction changes, in the state after
 // it.
-func (j *validator) constraints() error {
-	g := j.db.backend.gaps(j.view.revision(), len(j.changes))
+func (v *validator) constraints() error {
+	g := v.db.backend.gaps(v.view.revision(), len(v.changes))
 	defer g.close()
-	for from := 0; from < len(j.changes); {
-		resource := j.changes[from].Relationship.Resource
+	for from := 0; from < len(v.changes); {
+		resource := v.changes[from].Relationship.Resource
 		to := from + 1
-		for to < len(j.changes) && j.changes[to].Relationship.Resource == resource {
+		for to < len(v.changes) && v.changes[to].Relationship.Resource == resource {
 			to++
 		}
-		if err := j.conflicts.add(j.constrain(g, resource, j.changes[from:to])); err != nil {
+		if err := v.conflicts.add(v.constrain(g, resource, v.changes[from:to])); err != nil {
 			return err
 		}
 		from = to
@@ -34,33 +34,33 @@ func (j *validator) constraints() error {
 }
 
 // constrain checks one resource, given the changes to it.
-func (j *validator) constrain(g *gaps, resource engine.Object, changes []*change) error {
-	if j.schema == nil {
+func (v *validator) constrain(g *gaps, resource engine.Object, changes []*change) error {
+	if v.schema == nil {
 		return nil
 	}
-	t := j.schema.Type(resource.Type)
+	t := v.schema.Type(resource.Type)
 	if t == nil || len(t.Constraints) == 0 {
 		return nil
 	}
-	j.bare = g.freePrefix(resourcePrefix(nil, resource))
-	defer func() { j.bare = false }()
+	v.bare = g.freePrefix(resourcePrefix(nil, resource))
+	defer func() { v.bare = false }()
 	for _, c := range t.Constraints {
 		var subjects []engine.Subject
 		var violated bool
 		var err error
 		switch c.Kind {
 		case schema.Exclusive:
-			subjects, err = j.sharedBy(c, changes)
+			subjects, err = v.sharedBy(c, changes)
 			violated = len(subjects) > 0
 		case schema.AtMostOne:
 			if adds(changes, c.Relations[0].Name) {
-				subjects, err = j.subjectsAfter(resource, c.Relations[0].Name)
+				subjects, err = v.subjectsAfter(resource, c.Relations[0].Name)
 				violated = len(subjects) > 1
 			}
 		case schema.AtLeastOne:
 			gains := func(ch *change) bool { return ch.has && ch.Relationship.Relation == c.Relations[0].Name }
 			if !slices.ContainsFunc(changes, gains) {
-				violated, err = j.lacks(resource, c.Relations[0].Name)
+				violated, err = v.lacks(resource, c.Relations[0].Name)
 			}
 		}
 		if err != nil {
@@ -88,7 +88,7 @@ func adds(changes []*change, relation string) bool {
 
 // sharedBy returns the subjects that changes add to one of the constraint's
 // relations while they are in another.
-func (j *validator) sharedBy(c *schema.Constraint, changes []*change) ([]engine.Subject, error) {
+func (v *validator) sharedBy(c *schema.Constraint, changes []*change) ([]engine.Subject, error) {
 	var shared []engine.Subject
 	for _, ch := range changes {
 		r := ch.Relationship
@@ -100,7 +100,7 @@ func (j *validator) sharedBy(c *schema.Constraint, changes []*change) ([]engine.
 				continue
 			}
 			r.Relation = other.Name
-			has, err := j.hasAfter(&r)
+			has, err := v.hasAfter(&r)
 			if err != nil {
 				return nil, err
 			}
@@ -120,9 +120,9 @@ func tidySubjects(subjects []engine.Subject) []engine.Subject {
 }
 
 // subjectsAfter returns the first subjects of a relation after the transaction.
-func (j *validator) subjectsAfter(resource engine.Object, relation string) ([]engine.Subject, error) {
+func (v *validator) subjectsAfter(resource engine.Object, relation string) ([]engine.Subject, error) {
 	var subjects []engine.Subject
-	err := j.walkAfter(setPrefix(nil, resource, relation), func(r engine.Relationship) bool {
+	err := v.walkAfter(setPrefix(nil, resource, relation), func(r engine.Relationship) bool {
 		subjects = append(subjects, r.Subject)
 		return len(subjects) < maxExampleSubjects
 	})
@@ -130,13 +130,13 @@ func (j *validator) subjectsAfter(resource engine.Object, relation string) ([]en
 }
 
 // lacks reports whether a resource has relationships, but none in the relation.
-func (j *validator) lacks(resource engine.Object, relation string) (bool, error) {
-	subjects, err := j.subjectsAfter(resource, relation)
+func (v *validator) lacks(resource engine.Object, relation string) (bool, error) {
+	subjects, err := v.subjectsAfter(resource, relation)
 	if err != nil || len(subjects) > 0 {
 		return false, err
 	}
 	any := false
-	err = j.walkAfter(resourcePrefix(nil, resource), func(engine.Relationship) bool {
+	err = v.walkAfter(resourcePrefix(nil, resource), func(engine.Relationship) bool {
 		any = true
 		return false
 	})
@@ -144,28 +144,28 @@ func (j *validator) lacks(resource engine.Object, relation string) (bool, error)
 }
 
 // hasAfter reports whether a relationship is stored after the transaction.
-func (j *validator) hasAfter(r *engine.Relationship) (bool, error) {
+func (v *validator) hasAfter(r *engine.Relationship) (bool, error) {
 	key := forwardKey(nil, r)
-	if c := j.change(key); c != nil {
+	if c := v.change(key); c != nil {
 		return c.has, nil
 	}
 	c := change{key: key}
-	err := j.stored(&c, j.bare)
+	err := v.stored(&c, v.bare)
 	return c.had, err
 }
 
 // walkAfter visits the relationships whose forward keys have a prefix after the
 // transaction, in order and without traits, until visit returns false.
-func (j *validator) walkAfter(prefix []byte, visit func(engine.Relationship) bool) error {
+func (v *validator) walkAfter(prefix []byte, visit func(engine.Relationship) bool) error {
 	var layers [][]*change // changes on top of what is stored, the newest last
-	for _, f := range j.in {
+	for _, f := range v.in {
 		layers = append(layers, withPrefix(f.validator.changes, prefix))
 	}
-	layers = append(layers, withPrefix(j.changes, prefix))
+	layers = append(layers, withPrefix(v.changes, prefix))
 	var s *scan
-	if !j.bare {
+	if !v.bare {
 		var err error
-		if s, err = j.view.scan(prefix); err != nil {
+		if s, err = v.view.scan(prefix); err != nil {
 			return err
 		}
 		defer s.close()
@@ -221,7 +221,7 @@ func withPrefix(changes []*change, prefix []byte) []*change {
 
 // newConstraints checks constraints that the old schema did not guarantee, on all
 // relationships that are stored after the transaction.
-func (j *validator) newConstraints(constraints []*schema.Constraint) error {
+func (v *validator) newConstraints(constraints []*schema.Constraint) error {
 	refusal := &ConstraintsError{}
 	for len(constraints) > 0 {
 		t := constraints[0].Relations[0].Type
@@ -231,7 +231,7 @@ func (j *validator) newConstraints(constraints []*schema.Constraint) error {
 			some = constraints[:i]
 		}
 		constraints = constraints[len(some):]
-		if err := j.validateStored(appendParts([]byte{tableForward}, t.Name), some, refusal); err != nil {
+		if err := v.validateStored(appendParts([]byte{tableForward}, t.Name), some, refusal); err != nil {
 			return err
 		}
 	}
@@ -243,7 +243,7 @@ func (j *validator) newConstraints(constraints []*schema.Constraint) error {
 
 // validateStored checks the constraints of one type on the relationships that are
 // stored under a prefix after the transaction.
-func (j *validator) validateStored(prefix []byte, constraints []*schema.Constraint, refusal *ConstraintsError) error {
+func (v *validator) validateStored(prefix []byte, constraints []*schema.Constraint, refusal *ConstraintsError) error {
 	if len(constraints) == 0 {
 		return nil
 	}
@@ -252,7 +252,7 @@ func (j *validator) validateStored(prefix []byte, constraints []*schema.Constrai
 		Constraints: func(*schema.Type) []*schema.Constraint { return constraints },
 		Violated:    refusal.add,
 	}
-	err := j.walkAfter(prefix, func(r engine.Relationship) bool {
+	err := v.walkAfter(prefix, func(r engine.Relationship) bool {
 		w.Add(t, r)
 		return !refusal.More
 	})

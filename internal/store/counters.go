@@ -19,12 +19,12 @@ type Counter struct {
 
 // counters applies the counter updates. A new counter counts the state after the
 // transaction.
-func (j *validator) counters() error {
-	for i := range j.tx.Counters {
-		u := &j.tx.Counters[i]
-		known, named := j.registered[u.Name]
+func (v *validator) counters() error {
+	for i := range v.tx.Counters {
+		u := &v.tx.Counters[i]
+		known, named := v.registered[u.Name]
 		if !named {
-			known = j.store.state.counters[u.Name]
+			known = v.store.state.counters[u.Name]
 		}
 		switch {
 		case u.Filter == nil && known == nil:
@@ -35,32 +35,32 @@ func (j *validator) counters() error {
 		var registered *Counter
 		if u.Filter != nil {
 			registered = &Counter{Name: u.Name, Filter: *u.Filter}
-			if err := j.countAll(registered); err != nil {
+			if err := v.countAll(registered); err != nil {
 				return err
 			}
 		}
-		if j.registered == nil {
-			j.registered = map[string]*Counter{}
+		if v.registered == nil {
+			v.registered = map[string]*Counter{}
 		}
-		j.registered[u.Name] = registered
+		v.registered[u.Name] = registered
 	}
 	return nil
 }
 
 // countAll counts the relationships of a new counter.
-func (j *validator) countAll(c *Counter) error {
+func (v *validator) countAll(c *Counter) error {
 	if err := c.Filter.validate(); err != nil {
 		return err
 	}
 	if f := &c.Filter; f.ResourceID+f.ResourceIDPrefix == "" && (f.Subject == nil || f.Subject.ID == "") {
-		c.Count = f.countKinds(j.countsAfter())
+		c.Count = f.countKinds(v.countsAfter())
 		return nil
 	}
-	err := j.walk(&c.Filter, nil, func(engine.Relationship, *scan) (bool, error) {
+	err := v.walk(&c.Filter, nil, func(engine.Relationship, *scan) (bool, error) {
 		c.Count++
 		return true, nil
 	})
-	for _, ch := range j.changes {
+	for _, ch := range v.changes {
 		c.change(&ch.Change)
 	}
 	return err

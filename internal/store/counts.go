@@ -5,7 +5,7 @@ import "context"
 // Counts returns the number of relationships of each kind at the snapshot's revision, without
 // tuples. It reads the records of all later revisions.
 func (sn *Snapshot) Counts(ctx context.Context) (map[Kind]int64, error) {
-	j, head, err := sn.db.store.schemaValidator(&Transaction{})
+	v, head, err := sn.db.store.schemaValidator(&Transaction{})
 	if err != nil {
 		return nil, err
 	}
@@ -16,13 +16,13 @@ func (sn *Snapshot) Counts(ctx context.Context) (map[Kind]int64, error) {
 		}
 		for c := range r.Changes(AllRelationships) {
 			if c.Op != Delete {
-				j.counts[KindOf(&c.Relationship)]--
+				v.counts[KindOf(&c.Relationship)]--
 			}
 			c.Relationship.Trait = c.Before
 			if c.Op != Create {
-				j.counts[KindOf(&c.Relationship)]++
+				v.counts[KindOf(&c.Relationship)]++
 			}
 		}
 	}
-	return withoutTuples(j.counts), nil
+	return withoutTuples(v.counts), nil
 }

@@ -56,21 +56,21 @@ func (s *deleteCursors) forget(f *Filter) {
 }
 
 // follow updates the delete cursors after a transaction.
-func (s *deleteCursors) follow(j *validator) {
-	for i := range j.tx.Deletes {
-		s.forget(&j.tx.Deletes[i].Filter)
+func (s *deleteCursors) follow(v *validator) {
+	for i := range v.tx.Deletes {
+		s.forget(&v.tx.Deletes[i].Filter)
 	}
-	for _, m := range j.tx.Moves {
+	for _, m := range v.tx.Moves {
 		for _, f := range m.filters() {
 			s.forget(&f)
 		}
 	}
-	*s = append(slices.Clone(j.swept), *s...)
+	*s = append(slices.Clone(v.swept), *s...)
 	*s = (*s)[:min(len(*s), maxDeleteCursors)]
 	if len(*s) == 0 {
 		return
 	}
-	for _, c := range j.named {
+	for _, c := range v.named {
 		if c.has {
 			s.written(&c.Relationship)
 		}

@@ -139,12 +139,12 @@ func (s *scan) document() (Document, error) {
 }
 
 // documentPreconditions checks the versions of documents.
-func (j *validator) documentPreconditions() error {
-	for _, p := range j.tx.DocumentPreconditions {
+func (v *validator) documentPreconditions() error {
+	for _, p := range v.tx.DocumentPreconditions {
 		if err := checkDocumentKey(p.Key); err != nil {
 			return err
 		}
-		doc, _, err := j.view.document(p.Key)
+		doc, _, err := v.view.document(p.Key)
 		if err != nil {
 			return err
 		}
@@ -157,10 +157,10 @@ func (j *validator) documentPreconditions() error {
 
 // documents validates the document updates, and adds their changes to the record, the
 // hash and the entries.
-func (j *validator) documents() error {
+func (v *validator) documents() error {
 	seen := map[string]bool{}
-	for i := range j.tx.Documents {
-		u := &j.tx.Documents[i]
+	for i := range v.tx.Documents {
+		u := &v.tx.Documents[i]
 		if err := u.validate(); err != nil {
 			return err
 		}
@@ -168,7 +168,7 @@ func (j *validator) documents() error {
 			return &DocumentError{Key: u.Key, Msg: "is updated twice in one transaction; keep one of the updates"}
 		}
 		seen[u.Key] = true
-		old, had, err := j.view.document(u.Key)
+		old, had, err := v.view.document(u.Key)
 		if err != nil {
 			return err
 		}
@@ -178,12 +178,12 @@ func (j *validator) documents() error {
 		if had && u.Value != nil && old.Class != u.Class {
 			return &DocumentClassError{Key: u.Key, Have: old.Class, Ask: u.Class}
 		}
-		j.writeDocument(u, old, had)
+		v.writeDocument(u, old, had)
 	}
 	return nil
 }
 
-func (j *validator) writeDocument(u *DocumentUpdate, old Document, had bool) {
+func (v *validator) writeDocument(u *DocumentUpdate, old Document, had bool) {
 	if !had && u.Value == nil {
 		return
 	}
@@ -192,16 +192,16 @@ func (j *validator) writeDocument(u *DocumentUpdate, old Document, had bool) {
 	if had {
 		change.Op = Touch
 		change.Class = old.Class
-		j.record.Hash.remove(key, old.Value, byte(old.Class))
+		v.record.Hash.remove(key, old.Value, byte(old.Class))
 	}
 	if u.Value == nil {
 		change.Op = Delete
-		j.entries = append(j.entries, entry{key: key, remove: true})
+		v.entries = append(v.entries, entry{key: key, remove: true})
 	} else {
-		j.record.Hash.add(key, u.Value, byte(u.Class))
-		j.entries = append(j.entries, entry{key: key, value: u.Value, mark: byte(u.Class)})
+		v.record.Hash.add(key, u.Value, byte(u.Class))
+		v.entries = append(v.entries, entry{key: key, value: u.Value, mark: byte(u.Class)})
 	}
-	j.record.Documents = append(j.record.Documents, change)
+	v.record.Documents = append(v.record.Documents, change)
 }
 
 func (u *DocumentUpdate) validate() error {

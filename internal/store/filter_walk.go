@@ -57,9 +57,9 @@ func (sn *Snapshot) walk(ctx context.Context, f *Filter, after *engine.Relations
 }
 
 // walk visits the matches before the transaction, from a key on; nil for the beginning.
-func (j *validator) walk(f *Filter, from []byte, visit visitor) error {
-	w := walker{db: j.db, view: j.view, graph: new(graphindex.Source), locked: j.applying, filter: f, plan: planFilter(f)}
-	w.graph.Open(j.db.graph, uint64(j.view.revision()))
+func (v *validator) walk(f *Filter, from []byte, visit visitor) error {
+	w := walker{db: v.db, view: v.view, graph: new(graphindex.Source), locked: v.applying, filter: f, plan: planFilter(f)}
+	w.graph.Open(v.db.graph, uint64(v.view.revision()))
 	defer w.graph.Close()
 	return w.run(context.Background(), from, visit)
 }

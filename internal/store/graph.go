@@ -47,14 +47,14 @@ func graphChange(r *engine.Relationship, value []byte, deleted bool) graph.Chang
 	}
 }
 
-func (j *validator) applyToGraph(x *graphindex.Index) {
-	x.Apply(graph.Stamp{Revision: uint64(j.record.Revision), Hash: j.record.Hash}, uint64(j.record.Floor), len(j.changes), func() []graph.Change {
-		return j.appendGraphChanges(make([]graph.Change, 0, len(j.changes)))
+func (v *validator) applyToGraph(x *graphindex.Index) {
+	x.Apply(graph.Stamp{Revision: uint64(v.record.Revision), Hash: v.record.Hash}, uint64(v.record.Floor), len(v.changes), func() []graph.Change {
+		return v.appendGraphChanges(make([]graph.Change, 0, len(v.changes)))
 	})
 }
 
-func (j *validator) appendGraphChanges(changes []graph.Change) []graph.Change {
-	for _, c := range j.changes {
+func (v *validator) appendGraphChanges(changes []graph.Change) []graph.Change {
+	for _, c := range v.changes {
 		changes = append(changes, graphChange(&c.Relationship, c.after, !c.has))
 	}
 	return changes
@@ -77,10 +77,10 @@ func (s *Store) applyPendingToGraph(pendingWrites []*pendingWrite) {
 	steps := make([]graphindex.Step, len(pendingWrites))
 	changes := make([]graph.Change, 0, n)
 	for i, f := range pendingWrites {
-		j := f.validator
-		at := graph.Stamp{Revision: uint64(j.record.Revision), Hash: j.record.Hash}
-		steps[i] = graphindex.Step{At: at, Floor: uint64(j.record.Floor), Changes: len(j.changes)}
-		changes = j.appendGraphChanges(changes)
+		v := f.validator
+		at := graph.Stamp{Revision: uint64(v.record.Revision), Hash: v.record.Hash}
+		steps[i] = graphindex.Step{At: at, Floor: uint64(v.record.Floor), Changes: len(v.changes)}
+		changes = v.appendGraphChanges(changes)
 	}
 	x.ApplySeries(steps, changes)
 }

@@ -16,18 +16,18 @@ const (
 )
 
 // guards checks the permission guards in the state before the transaction.
-func (j *validator) guards() error {
-	if len(j.tx.Guards) == 0 {
+func (v *validator) guards() error {
+	if len(v.tx.Guards) == 0 {
 		return nil
 	}
-	if len(j.tx.Guards) > MaxGuards {
-		return &TooManyGuardsError{Count: len(j.tx.Guards), Limit: MaxGuards}
+	if len(v.tx.Guards) > MaxGuards {
+		return &TooManyGuardsError{Count: len(v.tx.Guards), Limit: MaxGuards}
 	}
-	if j.previous == nil {
+	if v.previous == nil {
 		return ErrNoSchema
 	}
-	for i := range j.tx.Guards {
-		if err := j.guard(&j.tx.Guards[i]); err != nil {
+	for i := range v.tx.Guards {
+		if err := v.guard(&v.tx.Guards[i]); err != nil {
 			return err
 		}
 	}
@@ -37,8 +37,8 @@ func (j *validator) guards() error {
 // guard checks one guard. By the old rules, a caveat that cannot be evaluated
 // refuses the transaction whenever the walk reaches it, even if the answer does not
 // depend on it.
-func (j *validator) guard(g *Guard) error {
-	e := j.guardEngine(g, stateReader{j.view})
+func (v *validator) guard(g *Guard) error {
+	e := v.guardEngine(g, stateReader{v.view})
 	answer, err := e.Check(context.Background(), g.Resource, g.Permission, g.Subject)
 	if err != nil {
 		return err
@@ -49,12 +49,12 @@ func (j *validator) guard(g *Guard) error {
 	return nil
 }
 
-func (j *validator) guardEngine(g *Guard, r engine.Reader) engine.Engine {
+func (v *validator) guardEngine(g *Guard, r engine.Reader) engine.Engine {
 	e := engine.Engine{
-		Schema: j.previous, Reader: r, Now: j.now, Context: g.Context,
-		Limits: engine.Limits{Depth: guardDepth, Reads: guardReads, CaveatCost: guardCaveatCost}, Strict: j.tx.OldRules, RejectCycles: true,
+		Schema: v.previous, Reader: r, Now: v.now, Context: g.Context,
+		Limits: engine.Limits{Depth: guardDepth, Reads: guardReads, CaveatCost: guardCaveatCost}, Strict: v.tx.OldRules, RejectCycles: true,
 	}
-	if j.tx.OldGuards || j.tx.OldRules {
+	if v.tx.OldGuards || v.tx.OldRules {
 		useOldGuardRules(&e)
 	}
 	return e

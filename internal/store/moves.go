@@ -98,9 +98,9 @@ func (m Move) checkRetired(after *schema.Schema) error {
 }
 
 // checkMoves validates the names. Without swaps and chains, no target is also a source.
-func (j *validator) checkMoves() error {
-	for i, m := range j.tx.Moves {
-		for k, other := range j.tx.Moves {
+func (v *validator) checkMoves() error {
+	for i, m := range v.tx.Moves {
+		for k, other := range v.tx.Moves {
 			switch {
 			case k == i || other.Type != m.Type:
 			case other.From == m.From:
@@ -110,13 +110,13 @@ func (j *validator) checkMoves() error {
 			}
 		}
 	}
-	for _, m := range j.tx.Moves {
-		if j.previous == nil {
+	for _, m := range v.tx.Moves {
+		if v.previous == nil {
 			return ErrNoSchema
 		}
-		err := m.Check(j.previous, j.schema)
-		if err == nil && j.tx.Schema != nil {
-			err = m.checkRetired(j.schema)
+		err := m.Check(v.previous, v.schema)
+		if err == nil && v.tx.Schema != nil {
+			err = m.checkRetired(v.schema)
 		}
 		if err != nil {
 			return err
@@ -126,34 +126,34 @@ func (j *validator) checkMoves() error {
 }
 
 // moves rewrites the relationships that the filter deletes have left.
-func (j *validator) moves() error {
-	if err := j.checkMoves(); err != nil || len(j.tx.Moves) == 0 {
+func (v *validator) moves() error {
+	if err := v.checkMoves(); err != nil || len(v.tx.Moves) == 0 {
 		return err
 	}
-	room := MaxDelete - len(j.byKey)
-	if j.tx.MoveLimit > 0 {
-		room = min(room, j.tx.MoveLimit)
+	room := MaxDelete - len(v.byKey)
+	if v.tx.MoveLimit > 0 {
+		room = min(room, v.tx.MoveLimit)
 	}
-	for _, m := range j.tx.Moves {
+	for _, m := range v.tx.Moves {
 		for _, f := range m.filters() {
-			sources, rest, err := j.removeSources(&f, room)
+			sources, rest, err := v.removeSources(&f, room)
 			if err != nil {
 				return err
 			}
-			if rest != nil && j.tx.MoveLimit == 0 {
+			if rest != nil && v.tx.MoveLimit == 0 {
 				return m.refuse("one revision can rewrite at most %d relationships; instead, write a schema with both relations (%s + %s), "+
 					"have applications write %[3]s and delete from both, run `pemba relationship move %[4]s#%[2]s %[3]s`, and then remove %[2]s",
 					MaxDelete, m.From, m.To, m.Type)
 			}
 			for _, source := range sources {
-				if err := j.conflicts.add(j.writeTarget(m, source)); err != nil {
+				if err := v.conflicts.add(v.writeTarget(m, source)); err != nil {
 					return err
 				}
 			}
 			room -= len(sources)
 			if rest != nil {
-				j.outcome.More = true
-				j.swept = append(j.swept, newDeleteCursor(f, rest))
+				v.outcome.More = true
+				v.swept = append(v.swept, newDeleteCursor(f, rest))
 				return nil
 			}
 		}
@@ -162,47 +162,47 @@ func (j *validator) moves() error {
 }
 
 // removeSources deletes up to limit relationships. rest is the first one that remains.
-func (j *validator) removeSources(f *Filter, limit int) (sources []*change, rest *engine.Relationship, err error) {
-	err = j.matching(f, true, func(r engine.Relationship, value []byte) bool {
-		if j.byKey[string(forwardKey(nil, &r))] != nil {
+func (v *validator) removeSources(f *Filter, limit int) (sources []*change, rest *engine.Relationship, err error) {
+	err = v.matching(f, true, func(r engine.Relationship, value []byte) bool {
+		if v.byKey[string(forwardKey(nil, &r))] != nil {
 			return true // already deleted or moved
 		}
 		if len(sources) >= limit {
 			rest = new(r)
 			return false
 		}
-		sources = append(sources, j.removeSource(r, value))
+		sources = append(sources, v.removeSource(r, value))
 		return true
 	})
 	return sources, rest, err
 }
 
 // writeTarget writes a removed relationship under its new names.
-func (j *validator) writeTarget(m Move, source *change) error {
-	if !source.Before.Alive(j.now) {
+func (v *validator) writeTarget(m Move, source *change) error {
+	if !source.Before.Alive(v.now) {
 		return nil
 	}
-	r := moved(source.Relationship, j.tx.Moves)
-	if err := engine.Validate(j.schema, r); err != nil {
+	r := moved(source.Relationship, v.tx.Moves)
+	if err := engine.Validate(v.schema, r); err != nil {
 		return m.refuse("the schema does not allow the result for %s: %v", source.Relationship.Key(), err)
 	}
 	key := forwardKey(nil, &r)
-	c := j.byKey[string(key)]
+	c := v.byKey[string(key)]
 	if c == nil {
 		c = &change{Change: Change{Relationship: r}, key: key}
-		if err := j.stored(c, false); err != nil {
+		if err := v.stored(c, false); err != nil {
 			return err
 		}
 		// Replacing an expired target would extend it. Before version 7, only snapshots refuse that.
-		keep := j.tx.KeepRevocations || j.conflicts != nil || c.Before.Alive(j.now)
+		keep := v.tx.KeepRevocations || v.conflicts != nil || c.Before.Alive(v.now)
 		c.has = c.had && keep
 		c.after = c.before
 		c.Relationship.Trait = c.Before
-		j.byKey[string(key)] = c
+		v.byKey[string(key)] = c
 	}
 	if c.has && !bytes.Equal(c.after, source.before) {
 		remedy := "delete one of them"
-		if len(j.recorded.Aliases(r)) > 0 {
+		if len(v.recorded.Aliases(r)) > 0 {
 			remedy = "in one write, touch one of them and delete the other"
 		}
 		return m.refuse("%s and %s differ in caveat or expiration; %s", source.Relationship, c.Relationship, remedy)

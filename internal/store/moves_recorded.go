@@ -53,9 +53,9 @@ func (d *database) movesAt(v view) (Moves, error) {
 func (sn *Snapshot) RecordedMoves() (Moves, error) { return sn.db.movesAt(sn.view) }
 
 // cacheMoves requires the store's mu.
-func (j *validator) cacheMoves() error {
-	if j.tx.KeepRevocations && j.db.moves.Load() == nil {
-		j.db.moves.Store(&cachedMoves{j.view.revision(), j.recorded})
+func (v *validator) cacheMoves() error {
+	if v.tx.KeepRevocations && v.db.moves.Load() == nil {
+		v.db.moves.Store(&cachedMoves{v.view.revision(), v.recorded})
 	}
 	return nil
 }
@@ -139,56 +139,56 @@ func (tx *Transaction) deletes(r *engine.Relationship) bool {
 }
 
 // filterAliases refuses deletes and negative preconditions that overlook an alias.
-func (j *validator) filterAliases() (err error) {
-	if j.tx.KeepRevocations {
-		j.recorded, err = j.db.movesAt(j.view)
+func (v *validator) filterAliases() (err error) {
+	if v.tx.KeepRevocations {
+		v.recorded, err = v.db.movesAt(v.view)
 	}
-	if len(j.recorded) == 0 {
+	if len(v.recorded) == 0 {
 		return err
 	}
 	check := func(what string, f Filter, deleting bool) {
-		for _, alias := range j.recorded.FilterAliases(f) {
-			fault := j.matching(&alias, false, func(r engine.Relationship, _ []byte) bool {
-				if err == nil && (!deleting || !j.tx.deletes(&r)) {
-					err = j.recorded.refuse(what+f.String(), r)
+		for _, alias := range v.recorded.FilterAliases(f) {
+			fault := v.matching(&alias, false, func(r engine.Relationship, _ []byte) bool {
+				if err == nil && (!deleting || !v.tx.deletes(&r)) {
+					err = v.recorded.refuse(what+f.String(), r)
 				}
 				return err == nil
 			})
 			err = cmp.Or(fault, err)
 		}
 	}
-	for _, p := range j.tx.Preconditions {
+	for _, p := range v.tx.Preconditions {
 		if !p.MustMatch {
 			check("the precondition ", p.Filter, false)
 		}
 	}
-	for _, d := range j.tx.Deletes {
+	for _, d := range v.tx.Deletes {
 		check("the filter ", d.Filter, true)
 	}
 	return err
 }
 
 // updateAliases refuses updates that leave a different alias, unless they replace one by the other.
-func (j *validator) updateAliases() error {
-	for i := 0; i < len(j.named) && len(j.recorded) > 0; i++ {
-		c := j.named[i]
+func (v *validator) updateAliases() error {
+	for i := 0; i < len(v.named) && len(v.recorded) > 0; i++ {
+		c := v.named[i]
 		if !c.stamped {
 			continue
 		}
-		for _, r := range j.recorded.Aliases(c.Relationship) {
-			alias := j.change(forwardKey(nil, &r))
+		for _, r := range v.recorded.Aliases(c.Relationship) {
+			alias := v.change(forwardKey(nil, &r))
 			if alias == nil {
 				alias = &change{key: forwardKey(nil, &r)}
-				if err := j.stored(alias, false); err != nil {
+				if err := v.stored(alias, false); err != nil {
 					return err
 				}
-				alias.has = alias.had && alias.Before.Alive(j.now)
+				alias.has = alias.had && alias.Before.Alive(v.now)
 				alias.after = alias.before
 			}
-			replaces := len(j.tx.UnchangedMatches) > 0 // its filters do not delete every match
-			deletedLater := !replaces && slices.ContainsFunc(j.tx.PartOf, func(d Deletion) bool { return d.Filter.Matches(&r) })
+			replaces := len(v.tx.UnchangedMatches) > 0 // its filters do not delete every match
+			deletedLater := !replaces && slices.ContainsFunc(v.tx.PartOf, func(d Deletion) bool { return d.Filter.Matches(&r) })
 			if alias.has && !deletedLater && ((c.has && !bytes.Equal(c.after, alias.after)) || (!c.has && !alias.stamped)) {
-				return j.recorded.refuse("the update of "+c.Relationship.Key().String(), r)
+				return v.recorded.refuse("the update of "+c.Relationship.Key().String(), r)
 			}
 		}
 	}
@@ -196,15 +196,15 @@ func (j *validator) updateAliases() error {
 }
 
 // recordMoves adds the moves of the transaction to MovesKey, and removes those that its schema ends.
-func (j *validator) recordMoves() error {
-	if !j.tx.KeepRevocations || (len(j.tx.Moves) == 0 && !j.record.Schema) {
+func (v *validator) recordMoves() error {
+	if !v.tx.KeepRevocations || (len(v.tx.Moves) == 0 && !v.record.Schema) {
 		return nil
 	}
-	all := slices.Concat(j.recorded, j.tx.Moves)
+	all := slices.Concat(v.recorded, v.tx.Moves)
 	var next Moves
 	for _, m := range all {
-		retired := func(name string) bool { return Move{Type: m.Type, From: name}.checkRetired(j.schema) == nil }
-		if j.record.Schema && retired(m.To) { // a later move or rename may have replaced the target
+		retired := func(name string) bool { return Move{Type: m.Type, From: name}.checkRetired(v.schema) == nil }
+		if v.record.Schema && retired(m.To) { // a later move or rename may have replaced the target
 			others := slices.DeleteFunc(all.names(m.Type, m.From, false)[1:], retired)
 			m.To = cmp.Or(others...)
 		}
@@ -212,16 +212,16 @@ func (j *validator) recordMoves() error {
 			next = append(next, m)
 		}
 	}
-	if slices.Equal(next, j.recorded) {
+	if slices.Equal(next, v.recorded) {
 		return nil
 	}
 	u := next.Document()
-	old, had, err := j.view.document(MovesKey)
-	if had && len(j.recorded) == 0 {
+	old, had, err := v.view.document(MovesKey)
+	if had && len(v.recorded) == 0 {
 		err = &DocumentError{Key: MovesKey, Msg: "is needed to record the move; store its value under another key, and delete it"}
 	}
 	if err = cmp.Or(err, u.validate()); err == nil {
-		j.writeDocument(&u, old, had)
+		v.writeDocument(&u, old, had)
 	}
 	return err
 }

@@ -56,9 +56,9 @@ func TestLargeRevision(t *testing.T) {
 	tx := large(t, n)
 	tx.Time = testTime
 	s.mu.Lock()
-	j, err := s.validate(9, tx)
+	v, err := s.validate(9, tx)
 	if err == nil {
-		err = s.db().backend.apply(9, j.entries[:20_000])
+		err = s.db().backend.apply(9, v.entries[:20_000])
 	}
 	s.mu.Unlock()
 	if err != nil {

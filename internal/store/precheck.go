@@ -25,17 +25,17 @@ func (v *Verdict) Changes() []Change {
 // Validate returns what Apply would return if the snapshot were the head. It writes nothing and
 // does not block writes. Chains and counters are not validated: only the head has their state.
 func (sn *Snapshot) Validate(ctx context.Context, tx Transaction) (*Verdict, error) {
-	j, err := sn.newValidator(ctx, &tx)
+	v, err := sn.newValidator(ctx, &tx)
 	if err != nil {
 		return nil, err
 	}
-	if err = j.validate(ctx); err == nil {
-		err = j.sweptTargets(ctx, sn)
+	if err = v.validate(ctx); err == nil {
+		err = v.sweptTargets(ctx, sn)
 	}
-	if err := cmp.Or(j.conflicts.err(), err); err != nil {
+	if err := cmp.Or(v.conflicts.err(), err); err != nil {
 		return nil, err
 	}
-	return &Verdict{j.outcome, j.changes}, nil
+	return &Verdict{v.outcome, v.changes}, nil
 }
 
 func (sn *Snapshot) newValidator(ctx context.Context, tx *Transaction) (*validator, error) {
@@ -44,18 +44,18 @@ func (sn *Snapshot) newValidator(ctx context.Context, tx *Transaction) (*validat
 		now = fromMillis(tx.Time.UnixMilli())
 	}
 	tx.ValidatedAt = 0
-	j := &validator{
+	v := &validator{
 		store: sn.db.store, db: sn.db, tx: tx, view: sn.view, now: now, byKey: map[string]*change{},
 		record: ChangeRecord{Previous: sn.rev, Expiry: len(tx.Expired) > 0}, outcome: Outcome{Time: now},
 	}
 	if len(tx.Moves) > 0 {
-		j.conflicts = &conflicts{}
+		v.conflicts = &conflicts{}
 	}
 	if err == nil && (tx.Schema != nil || len(tx.Moves) > 0) {
-		j.counts, err = sn.Counts(ctx)
-		maps.DeleteFunc(j.counts, func(_ Kind, n int64) bool { return n == 0 })
+		v.counts, err = sn.Counts(ctx)
+		maps.DeleteFunc(v.counts, func(_ Kind, n int64) bool { return n == 0 })
 	}
-	return j, cmp.Or(err, ctx.Err())
+	return v, cmp.Or(err, ctx.Err())
 }
 
 // Precheck validates the cheap parts of a transaction on the newest state: preconditions, guards,
@@ -90,18 +90,18 @@ func (s *Store) Precheck(tx *Transaction) error {
 		return nil
 	}
 	ctx := context.Background()
-	j, err := sn.newValidator(ctx, new(cheap))
+	v, err := sn.newValidator(ctx, new(cheap))
 	if err != nil {
 		return err
 	}
 	fails := func(g Guard) bool { // with the graph, which the validator must not use
-		e := j.guardEngine(&g, sn)
+		e := v.guardEngine(&g, sn)
 		answer, err := e.Check(ctx, g.Resource, g.Permission, g.Subject)
 		return err != nil || answer.State != g.wanted()
 	}
-	j.previous = current
+	v.previous = current
 	if current != nil && len(tx.Guards) <= MaxGuards && !slices.ContainsFunc(tx.Guards, fails) {
-		j.tx.Guards = nil
+		v.tx.Guards = nil
 	}
-	return j.validate(ctx)
+	return v.validate(ctx)
 }

@@ -64,18 +64,18 @@ func (d *decoder) deletion() Deletion {
 	return Deletion{f, d.Byte() != 0}
 }
 
-func (j *validator) recordRequests() error {
-	r := &j.record.Requests
-	r.Recorded = j.tx.KeepRevocations
+func (v *validator) recordRequests() error {
+	r := &v.record.Requests
+	r.Recorded = v.tx.KeepRevocations
 	if !r.Recorded {
 		return nil
 	}
-	for _, d := range j.tx.Deletes {
-		r.Deletions = append(r.Deletions, Deletion{d.Filter, d.Partial && j.outcome.More})
+	for _, d := range v.tx.Deletes {
+		r.Deletions = append(r.Deletions, Deletion{d.Filter, d.Partial && v.outcome.More})
 	}
-	r.Deletions = append(r.Deletions, j.tx.PartOf...)
+	r.Deletions = append(r.Deletions, v.tx.PartOf...)
 	for _, d := range r.Deletions { // a revocation counts under both names of a move
-		for _, alias := range j.recorded.FilterAliases(d.Filter) {
+		for _, alias := range v.recorded.FilterAliases(d.Filter) {
 			r.Deletions = append(r.Deletions, Deletion{alias, d.More})
 		}
 	}
@@ -85,15 +85,15 @@ func (j *validator) recordRequests() error {
 		r.unchanged = appendBytes(binary.AppendUvarint(r.unchanged, uint64(shared)), key[shared:])
 		last = key
 	}
-	changes := j.changes // a subsequence of j.named
-	for _, c := range j.named {
+	changes := v.changes // a subsequence of v.named
+	for _, c := range v.named {
 		if len(changes) > 0 && changes[0] == c {
 			changes = changes[1:]
 		} else {
 			add(c.key)
 		}
-		for _, alias := range j.recorded.Aliases(c.Relationship) {
-			if key := forwardKey(nil, &alias); j.change(key) == nil {
+		for _, alias := range v.recorded.Aliases(c.Relationship) {
+			if key := forwardKey(nil, &alias); v.change(key) == nil {
 				add(key)
 			}
 		}
@@ -116,17 +116,17 @@ func (e *OvertakenError) Error() string {
 }
 
 // unnamed reads only records above the floor of the log, which no member has pruned.
-func (j *validator) unnamed() error {
-	since := j.tx.UnnamedSince
-	if since == 0 || since >= j.record.Previous {
+func (v *validator) unnamed() error {
+	since := v.tx.UnnamedSince
+	if since == 0 || since >= v.record.Previous {
 		return nil
 	}
 	overtaken := error(&OvertakenError{since})
-	if floor, err := j.view.floor(); err != nil || since < floor {
+	if floor, err := v.view.floor(); err != nil || since < floor {
 		return cmp.Or(err, overtaken)
 	}
-	search := newNameSearch(j.tx)
-	for r, err := range j.view.records(since, j.record.Previous) {
+	search := newNameSearch(v.tx)
+	for r, err := range v.view.records(since, v.record.Previous) {
 		if err == nil {
 			search.read(r)
 			err = r.err
@@ -139,7 +139,7 @@ func (j *validator) unnamed() error {
 			return overtaken
 		}
 	}
-	return j.view.fault()
+	return v.view.fault()
 }
 
 // nameSearch looks for the relationships of a transaction in records.

@@ -62,15 +62,15 @@ func (t *recordTerms) addDeletions(deletions []Deletion, unrecorded bool) {
 }
 
 // terms must agree with RecordReader.terms.
-func (j *validator) terms() (terms recordTerms) {
-	requests := &j.record.Requests
-	terms.addLabel(j.record.Label)
-	for _, c := range j.changes {
-		if !c.has && !j.record.Expiry {
+func (v *validator) terms() (terms recordTerms) {
+	requests := &v.record.Requests
+	terms.addLabel(v.record.Label)
+	for _, c := range v.changes {
+		if !c.has && !v.record.Expiry {
 			terms.addDeleted(c.key)
 		}
 	}
-	terms.addDeletions(requests.Deletions, !requests.Recorded && !j.record.Expiry)
+	terms.addDeletions(requests.Deletions, !requests.Recorded && !v.record.Expiry)
 	var key []byte
 	for d := newDecoder(requests.unchanged); len(d.Rest) > 0 && d.Err == nil; {
 		key = d.compressedKey(key)

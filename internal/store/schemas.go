@@ -99,13 +99,13 @@ func (s *schemas) compile(text string) (*schema.Schema, error) {
 
 // schemaChange checks whether the new schema may replace the old one, given the
 // relationships that are stored after the transaction.
-func (j *validator) schemaChange() error {
-	if !j.record.Schema || j.previous == nil {
+func (v *validator) schemaChange() error {
+	if !v.record.Schema || v.previous == nil {
 		return nil
 	}
-	demands := schema.Compat(j.previous, j.schema)
+	demands := schema.Compat(v.previous, v.schema)
 	refusal := &SchemaInUseError{}
-	counts := j.countsAfter()
+	counts := v.countsAfter()
 	for _, d := range demands.Absent {
 		k := Kind{
 			Type: d.Type, Relation: d.Relation, SubjectType: d.SubjectType, SubjectRelation: d.SubjectRelation,
@@ -128,42 +128,42 @@ func (j *validator) schemaChange() error {
 		}
 	}
 	if len(refusal.Conflicts) > 0 {
-		if err := j.examples(refusal); err != nil {
+		if err := v.examples(refusal); err != nil {
 			return err
 		}
 		return refusal
 	}
-	if j.tx.ValidatedAt > 0 {
-		return j.constraintsSince(j.tx.ValidatedAt, demands.Unguaranteed)
+	if v.tx.ValidatedAt > 0 {
+		return v.constraintsSince(v.tx.ValidatedAt, demands.Unguaranteed)
 	}
-	return j.newConstraints(demands.Unguaranteed)
+	return v.newConstraints(demands.Unguaranteed)
 }
 
 // countsAfter returns the number of relationships of each kind after the
 // transaction.
-func (j *validator) countsAfter() map[Kind]int64 {
-	before := j.counts
+func (v *validator) countsAfter() map[Kind]int64 {
+	before := v.counts
 	if before == nil {
-		before = j.store.state.counts
+		before = v.store.state.counts
 	}
 	after := state{counts: withoutTuples(before)}
-	after.countChanges(j.changes)
+	after.countChanges(v.changes)
 	return after.counts
 }
 
 // examples finds an example for every conflict. They do not affect the decision.
-func (j *validator) examples(e *SchemaInUseError) error {
+func (v *validator) examples(e *SchemaInUseError) error {
 	for i := range e.Conflicts {
 		c := &e.Conflicts[i]
 		slices.SortFunc(c.kinds, Kind.Compare)
 		k := c.kinds[0]
 		f := Filter{ResourceType: k.Type, Relation: k.Relation, Subject: &SubjectFilter{Type: k.SubjectType, Relation: &k.SubjectRelation}}
-		for _, ch := range j.changes {
+		for _, ch := range v.changes {
 			if ch.has && KindOf(&ch.Relationship) == k {
 				c.Example = ch.Relationship
 			}
 		}
-		err := j.walk(&f, nil, func(r engine.Relationship, s *scan) (bool, error) {
+		err := v.walk(&f, nil, func(r engine.Relationship, s *scan) (bool, error) {
 			value, err := s.value()
 			if err != nil {
 				return false, err
@@ -171,7 +171,7 @@ func (j *validator) examples(e *SchemaInUseError) error {
 			if r.Trait, err = decodeTrait(value); err != nil {
 				return false, err
 			}
-			if KindOf(&r) != k || j.change(s.key()) != nil {
+			if KindOf(&r) != k || v.change(s.key()) != nil {
 				return true, nil
 			}
 			c.Example = r

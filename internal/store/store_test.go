@@ -150,7 +150,7 @@ func applyUnchecked(t testing.TB, s *Store, rels []engine.Relationship) {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j := s.newValidator(s.state.head+1, &Transaction{Time: testTime})
+	v := s.newValidator(s.state.head+1, &Transaction{Time: testTime})
 	for _, r := range rels {
 		value, err := encodeTrait(r.Trait)
 		if err != nil {
@@ -158,13 +158,13 @@ func applyUnchecked(t testing.TB, s *Store, rels []engine.Relationship) {
 		}
 		c := &change{key: forwardKey(nil, &r), stamped: true, has: true, after: value}
 		c.Relationship = r
-		j.named = append(j.named, c)
+		v.named = append(v.named, c)
 	}
-	slices.SortFunc(j.named, func(a, b *change) int { return bytes.Compare(a.key, b.key) })
-	if err := runSteps(t.Context(), j.readSchema, j.settle, j.finish); err != nil {
+	slices.SortFunc(v.named, func(a, b *change) int { return bytes.Compare(a.key, b.key) })
+	if err := runSteps(t.Context(), v.readSchema, v.settle, v.finish); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.commit(j); err != nil {
+	if err := s.commit(v); err != nil {
 		t.Fatal(err)
 	}
 }

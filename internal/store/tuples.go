@@ -89,17 +89,17 @@ var errMixedTuples = errors.New("a transaction cannot change both tuples and oth
 
 // tuples validates the updates of tuples in the order of their keys. Several updates of one
 // tuple apply one after the other, so that an import can replay a history.
-func (j *validator) tuples() error {
-	updates := j.tx.Tuples
+func (v *validator) tuples() error {
+	updates := v.tx.Tuples
 	if len(updates) == 0 {
 		return nil
 	}
-	if len(j.named) > 0 {
+	if len(v.named) > 0 {
 		return errMixedTuples
 	}
 	keys := make([][]byte, len(updates))
 	keysOf(keys, func(i int) *engine.Relationship { return &updates[i].Relationship }, forwardKey)
-	g := j.db.backend.gaps(j.view.revision(), len(keys))
+	g := v.db.backend.gaps(v.view.revision(), len(keys))
 	defer g.close()
 	all := make([]change, len(keys))
 	effective := make([]bool, len(keys))
@@ -112,21 +112,21 @@ func (j *validator) tuples() error {
 		if c == nil || !bytes.Equal(c.key, keys[i]) {
 			c = &all[i]
 			c.key = keys[i]
-			if err := j.stored(c, g.free(c.key)); err != nil {
+			if err := v.stored(c, g.free(c.key)); err != nil {
 				return err
 			}
 			c.has = c.had
 			c.after = c.before
-			j.named = append(j.named, c)
+			v.named = append(v.named, c)
 		}
 		var err error
-		effective[i], err = updates[i].applyTo(c, j.now)
+		effective[i], err = updates[i].applyTo(c, v.now)
 		first.before(refusal{i, err})
 	}
-	if first.err != nil || j.tx.TupleLog == "" {
+	if first.err != nil || v.tx.TupleLog == "" {
 		return first.err
 	}
-	return j.logTuples(effective)
+	return v.logTuples(effective)
 }
 
 func (u *TupleUpdate) wellFormed() bool {

@@ -156,31 +156,31 @@ func ParseTuplePage(value []byte) (TuplePage, error) {
 }
 
 // logTuples appends the updates that changed something to the transaction's log.
-func (j *validator) logTuples(effective []bool) error {
-	log := j.tx.TupleLog
+func (v *validator) logTuples(effective []bool) error {
+	log := v.tx.TupleLog
 	if err := checkDocumentKey(recordKey(log, 1)); err != nil {
 		return err
 	}
-	end, err := j.endOfLog(log)
+	end, err := v.endOfLog(log)
 	if err != nil {
 		return err
 	}
 	pager := TuplePager{latest: end.latest, Page: func(value []byte) error {
 		end.number++
-		j.writeDocument(&DocumentUpdate{Key: recordKey(log, end.number), Class: ClassOpen, Value: value}, Document{}, false)
+		v.writeDocument(&DocumentUpdate{Key: recordKey(log, end.number), Class: ClassOpen, Value: value}, Document{}, false)
 		return nil
 	}}
-	for i, u := range j.tx.Tuples {
+	for i, u := range v.tx.Tuples {
 		if !effective[i] {
 			continue
 		}
-		u.Time = u.timeOr(j.now)
+		u.Time = u.timeOr(v.now)
 		if err := pager.Add(u); err != nil {
 			return err
 		}
 	}
 	end.latest = pager.latest
-	j.logEnd = &end
+	v.logEnd = &end
 	return pager.Flush()
 }
 
@@ -191,13 +191,13 @@ type logEnd struct {
 }
 
 // endOfLog includes the pending transactions.
-func (j *validator) endOfLog(log string) (logEnd, error) {
-	for _, f := range slices.Backward(j.in) {
+func (v *validator) endOfLog(log string) (logEnd, error) {
+	for _, f := range slices.Backward(v.in) {
 		if f.validator.logEnd != nil && f.validator.tx.TupleLog == log {
 			return *f.validator.logEnd, nil
 		}
 	}
-	return j.view.endOfLog(log)
+	return v.view.endOfLog(log)
 }
 
 func (v view) endOfLog(log string) (logEnd, error) {

@@ -61,7 +61,7 @@ func (s *Store) timeOf(tx *Transaction) int64 {
 
 func (s *Store) newValidator(rev Revision, tx *Transaction) *validator {
 	ms := s.timeOf(tx)
-	j := &validator{
+	v := &validator{
 		store: s, db: s.db(), tx: tx, view: s.db().backend.view(s.Head()), in: s.pendingWrites, now: fromMillis(ms), deleteCursors: s.deleteCursors,
 		byKey: map[string]*change{}, applying: true,
 		record: ChangeRecord{
@@ -69,46 +69,46 @@ func (s *Store) newValidator(rev Revision, tx *Transaction) *validator {
 			Hash: s.state.hash, Actor: tx.Actor, Metadata: tx.Metadata, Label: tx.Label, Expiry: len(tx.Expired) > 0,
 		},
 	}
-	j.outcome.Revision = rev
-	j.outcome.Time = j.record.Time
-	return j
+	v.outcome.Revision = rev
+	v.outcome.Time = v.record.Time
+	return v
 }
 
 // readSchema finds the schema before the transaction and compiles the new one.
-func (j *validator) readSchema() error {
+func (v *validator) readSchema() error {
 	var err error
 	var written Revision
-	j.previous, written, err = j.db.schemas.at(j.record.Previous)
+	v.previous, written, err = v.db.schemas.at(v.record.Previous)
 	if err != nil && !errors.Is(err, ErrNoSchema) {
 		return err
 	}
-	if seen := j.tx.SchemaSeen; seen != nil && written > *seen {
+	if seen := v.tx.SchemaSeen; seen != nil && written > *seen {
 		return &SchemaVersionError{Have: written, Seen: *seen}
 	}
-	if at := j.tx.NamesChecked; at > 0 && (written > at || len(j.tx.Tuples) > 0) {
-		if err := j.overtaken(); err != nil {
+	if at := v.tx.NamesChecked; at > 0 && (written > at || len(v.tx.Tuples) > 0) {
+		if err := v.overtaken(); err != nil {
 			return err
 		}
 	}
-	j.schema = j.previous
-	if j.tx.Schema == nil || (j.previous != nil && j.previous.Source() == *j.tx.Schema && !j.tx.claims()) {
+	v.schema = v.previous
+	if v.tx.Schema == nil || (v.previous != nil && v.previous.Source() == *v.tx.Schema && !v.tx.claims()) {
 		return nil
 	}
-	if len(*j.tx.Schema) > MaxSchema {
-		return fmt.Errorf("the schema has %d bytes; at most %d are allowed", len(*j.tx.Schema), MaxSchema)
+	if len(*v.tx.Schema) > MaxSchema {
+		return fmt.Errorf("the schema has %d bytes; at most %d are allowed", len(*v.tx.Schema), MaxSchema)
 	}
-	j.schema, err = j.db.schemas.compile(*j.tx.Schema)
-	if err == nil && j.tx.OldGuards && j.schema.CaveatComments() {
+	v.schema, err = v.db.schemas.compile(*v.tx.Schema)
+	if err == nil && v.tx.OldGuards && v.schema.CaveatComments() {
 		err = errCaveatComments
 	}
-	j.record.Schema = err == nil
+	v.record.Schema = err == nil
 	return err
 }
 
-func (j *validator) preconditions() error {
-	for _, p := range j.tx.Preconditions {
+func (v *validator) preconditions() error {
+	for _, p := range v.tx.Preconditions {
 		matched := false
-		err := j.matching(&p.Filter, false, func(engine.Relationship, []byte) bool {
+		err := v.matching(&p.Filter, false, func(engine.Relationship, []byte) bool {
 			matched = true
 			return false
 		})
@@ -123,12 +123,12 @@ func (j *validator) preconditions() error {
 }
 
 // matching visits the relationships that match a filter, with their encoded traits.
-func (j *validator) matching(f *Filter, withExpired bool, visit func(r engine.Relationship, value []byte) bool) error {
-	from := j.deleteCursors.from(f)
-	if from != nil && (withExpired || j.tx.DeleteExpired) && j.deleteCursors[j.deleteCursors.index(f)].skipped {
+func (v *validator) matching(f *Filter, withExpired bool, visit func(r engine.Relationship, value []byte) bool) error {
+	from := v.deleteCursors.from(f)
+	if from != nil && (withExpired || v.tx.DeleteExpired) && v.deleteCursors[v.deleteCursors.index(f)].skipped {
 		from = nil
 	}
-	return j.walk(f, from, func(r engine.Relationship, s *scan) (bool, error) {
+	return v.walk(f, from, func(r engine.Relationship, s *scan) (bool, error) {
 		value, err := s.value()
 		if err != nil {
 			return false, err
@@ -136,23 +136,23 @@ func (j *validator) matching(f *Filter, withExpired bool, visit func(r engine.Re
 		if r.Trait, err = decodeTrait(value); err != nil {
 			return false, err
 		}
-		return (!withExpired && !r.Trait.Alive(j.now)) || visit(r, value), nil
+		return (!withExpired && !r.Trait.Alive(v.now)) || visit(r, value), nil
 	})
 }
 
-func (j *validator) filterDeletes() error {
-	for i := range j.tx.Deletes {
-		d := j.tx.Deletes[i]
-		if room := MaxDelete - len(j.byKey); d.Limit == 0 || d.Limit > room {
+func (v *validator) filterDeletes() error {
+	for i := range v.tx.Deletes {
+		d := v.tx.Deletes[i]
+		if room := MaxDelete - len(v.byKey); d.Limit == 0 || d.Limit > room {
 			d.Limit = room
 		}
 		n := 0
 		var rest *engine.Relationship
-		err := j.matching(&d.Filter, j.tx.DeleteExpired, func(r engine.Relationship, value []byte) bool {
+		err := v.matching(&d.Filter, v.tx.DeleteExpired, func(r engine.Relationship, value []byte) bool {
 			switch {
-			case j.tx.DeleteExpired && len(j.byKey) >= MaxDelete:
+			case v.tx.DeleteExpired && len(v.byKey) >= MaxDelete:
 				n = d.Limit + 1
-			case r.Trait.Alive(j.now): // the limit and the count are about what the caller can see
+			case r.Trait.Alive(v.now): // the limit and the count are about what the caller can see
 				n++
 			}
 			if n > d.Limit {
@@ -160,7 +160,7 @@ func (j *validator) filterDeletes() error {
 				return false
 			}
 			key := forwardKey(nil, &r)
-			j.byKey[string(key)] = &change{
+			v.byKey[string(key)] = &change{
 				Change: Change{Op: Delete, Relationship: r, Before: r.Trait},
 				key:    key, before: bytes.Clone(value), had: true,
 			}
@@ -173,10 +173,10 @@ func (j *validator) filterDeletes() error {
 			if !d.Partial {
 				return &DeleteLimitError{Filter: d.Filter, Limit: d.Limit}
 			}
-			j.outcome.More = true
+			v.outcome.More = true
 			progress := newDeleteCursor(d.Filter, rest)
-			progress.skipped = !j.tx.DeleteExpired
-			j.swept = append(j.swept, progress)
+			progress.skipped = !v.tx.DeleteExpired
+			v.swept = append(v.swept, progress)
 		}
 	}
 	return nil
@@ -184,22 +184,22 @@ func (j *validator) filterDeletes() error {
 
 // expired removes the relationships in Expired that have expired by the time of the
 // transaction.
-func (j *validator) expired() error {
-	for i := range j.tx.Expired {
-		c := &change{key: forwardKey(nil, &j.tx.Expired[i])}
-		if j.byKey[string(c.key)] != nil {
+func (v *validator) expired() error {
+	for i := range v.tx.Expired {
+		c := &change{key: forwardKey(nil, &v.tx.Expired[i])}
+		if v.byKey[string(c.key)] != nil {
 			continue
 		}
-		if err := j.stored(c, false); err != nil {
+		if err := v.stored(c, false); err != nil {
 			return err
 		}
-		cutoff := j.now
-		if t := j.tx.Expired[i].Trait; j.tx.DeleteExpired && t != nil && !t.Expires.IsZero() && t.Expires.Before(cutoff) {
+		cutoff := v.now
+		if t := v.tx.Expired[i].Trait; v.tx.DeleteExpired && t != nil && !t.Expires.IsZero() && t.Expires.Before(cutoff) {
 			cutoff = t.Expires
 		}
 		if c.had && !c.Before.Alive(cutoff) {
-			c.Relationship = j.tx.Expired[i]
-			j.byKey[string(c.key)] = c
+			c.Relationship = v.tx.Expired[i]
+			v.byKey[string(c.key)] = c
 		}
 	}
 	return nil
@@ -208,32 +208,32 @@ func (j *validator) expired() error {
 // updates validates every update, in the order of the keys because that is how
 // relationships are stored. If several must be refused, it reports the first in the
 // order of the transaction.
-func (j *validator) updates() error {
-	if len(j.tx.Updates) > 0 && j.schema == nil {
+func (v *validator) updates() error {
+	if len(v.tx.Updates) > 0 && v.schema == nil {
 		return ErrNoSchema
 	}
-	keys, values, refused := j.prepare()
+	keys, values, refused := v.prepare()
 	order := spool.Ascending(keys)
 	all := make([]change, len(keys))
-	j.named = make([]*change, len(keys), len(keys)+len(j.byKey))
+	v.named = make([]*change, len(keys), len(keys)+len(v.byKey))
 	firsts := sections(len(keys), func(from, to int) (first refusal) {
-		g := j.db.backend.gaps(j.view.revision(), to-from)
+		g := v.db.backend.gaps(v.view.revision(), to-from)
 		defer g.close()
 		for n := from; n < to; n++ {
 			i := order[n]
-			u := &j.tx.Updates[i]
+			u := &v.tx.Updates[i]
 			if n > 0 && bytes.Equal(keys[i], keys[order[n-1]]) {
 				first.before(refusal{i, &DuplicateUpdateError{Relationship: u.Relationship}})
 				continue
 			}
-			c := j.byKey[string(keys[i])]
+			c := v.byKey[string(keys[i])]
 			if c == nil {
 				c = &all[n]
 				c.key = keys[i]
-				if err := j.stored(c, j.filter.lacks(c.key) || g.free(c.key)); err != nil {
+				if err := v.stored(c, v.filter.lacks(c.key) || g.free(c.key)); err != nil {
 					return refusal{-1, err}
 				}
-				if u.Op == Create && c.had && c.Before.Alive(j.now) {
+				if u.Op == Create && c.had && c.Before.Alive(v.now) {
 					first.before(refusal{i, &AlreadyExistsError{Relationship: u.Relationship}})
 				}
 			} else if u.Op == Create && c.has { // the target of a move
@@ -243,22 +243,22 @@ func (j *validator) updates() error {
 			c.Relationship = u.Relationship
 			c.has = u.Op != Delete
 			c.after = values[i]
-			j.named[n] = c
+			v.named[n] = c
 		}
 		return first
 	})
 	for _, first := range firsts {
 		refused.before(first)
 	}
-	if refused.err != nil || len(j.byKey) == 0 {
+	if refused.err != nil || len(v.byKey) == 0 {
 		return refused.err
 	}
-	for _, c := range j.byKey {
+	for _, c := range v.byKey {
 		if !c.stamped {
-			j.named = append(j.named, c)
+			v.named = append(v.named, c)
 		}
 	}
-	slices.SortFunc(j.named, func(a, b *change) int { return bytes.Compare(a.key, b.key) })
+	slices.SortFunc(v.named, func(a, b *change) int { return bytes.Compare(a.key, b.key) })
 	return nil
 }
 
@@ -276,19 +276,19 @@ func (r *refusal) before(other refusal) {
 }
 
 // prepare prepares the updates, up to the first one that the schema does not allow.
-func (j *validator) prepare() (keys, values [][]byte, refused refusal) {
-	before := j.previous
+func (v *validator) prepare() (keys, values [][]byte, refused refusal) {
+	before := v.previous
 	if before == nil {
-		before = j.schema
+		before = v.schema
 	}
-	updates := j.tx.Updates
+	updates := v.tx.Updates
 	keys = make([][]byte, len(updates))
 	values = make([][]byte, len(updates))
 	firsts := sections(len(updates), func(from, to int) refusal {
 		keysOf(keys[from:to], func(i int) *engine.Relationship { return &updates[from+i].Relationship }, forwardKey)
 		for i := from; i < to; i++ {
 			var err error
-			if values[i], err = checkUpdate(before, j.schema, &updates[i], j.tx.updateRules()); err != nil {
+			if values[i], err = checkUpdate(before, v.schema, &updates[i], v.tx.updateRules()); err != nil {
 				return refusal{i, &UpdateError{Update: updates[i], Err: err}}
 			}
 		}
@@ -344,17 +344,17 @@ func checkUpdate(before, after *schema.Schema, u *Update, rules updateRules) ([]
 
 // change returns what the transaction does to a relationship, nil if it does not
 // name it.
-func (j *validator) change(key []byte) *change {
-	i, ok := slices.BinarySearchFunc(j.named, key, func(c *change, key []byte) int { return bytes.Compare(c.key, key) })
+func (v *validator) change(key []byte) *change {
+	i, ok := slices.BinarySearchFunc(v.named, key, func(c *change, key []byte) int { return bytes.Compare(c.key, key) })
 	if !ok {
 		return nil
 	}
-	return j.named[i]
+	return v.named[i]
 }
 
 // stored finds the relationship as it is before the transaction.
-func (j *validator) stored(c *change, absent bool) error {
-	for _, f := range slices.Backward(j.in) {
+func (v *validator) stored(c *change, absent bool) error {
+	for _, f := range slices.Backward(v.in) {
 		if p := f.validator.change(c.key); p != nil {
 			c.had = p.has
 			c.before = p.after
@@ -367,7 +367,7 @@ func (j *validator) stored(c *change, absent bool) error {
 	if absent {
 		return nil
 	}
-	found, had, err := j.view.get(c.key)
+	found, had, err := v.view.get(c.key)
 	if err != nil || !had {
 		return err
 	}
@@ -378,31 +378,31 @@ func (j *validator) stored(c *change, absent bool) error {
 }
 
 // settle sorts out the changes, and drops those that change nothing.
-func (j *validator) settle() error {
-	j.changes = make([]*change, 0, len(j.named))
-	for _, c := range j.named {
+func (v *validator) settle() error {
+	v.changes = make([]*change, 0, len(v.named))
+	for _, c := range v.named {
 		if c.had == c.has && bytes.Equal(c.before, c.after) {
-			j.outcome.Unchanged++
+			v.outcome.Unchanged++
 			continue
 		}
 		switch {
 		case !c.has:
 			c.Op = Delete
 			c.Relationship.Trait = c.Before
-			if c.stamped || j.record.Expiry || c.Before.Alive(j.now) { // see filterDeletes
-				j.outcome.Deleted++
+			if c.stamped || v.record.Expiry || c.Before.Alive(v.now) { // see filterDeletes
+				v.outcome.Deleted++
 			}
 		case c.had:
 			c.Op = Touch
-			j.outcome.Touched++
+			v.outcome.Touched++
 		default:
 			c.Op = Create
-			j.outcome.Created++
+			v.outcome.Created++
 		}
 		if len(c.after) == 0 && c.has {
 			c.Relationship.Trait = nil
 		}
-		j.changes = append(j.changes, c)
+		v.changes = append(v.changes, c)
 	}
 	return nil
 }

@@ -47,23 +47,23 @@ func (c *conflicts) err() error {
 // transactions. It holds partSize relationships at a time, or all of one resource if they depend
 // on each other, and calls pause for each that it reads.
 func (sn *Snapshot) ValidateInParts(ctx context.Context, tx Transaction, partSize int, pause func(context.Context) error) error {
-	j, err := sn.newValidator(ctx, &tx)
+	v, err := sn.newValidator(ctx, &tx)
 	if err == nil {
-		err = runSteps(ctx, j.readSchema, j.preconditions, j.filterAliases, j.checkMoves, j.recordMoves)
+		err = runSteps(ctx, v.readSchema, v.preconditions, v.filterAliases, v.checkMoves, v.recordMoves)
 	}
-	if err != nil || j.schema == nil {
+	if err != nil || v.schema == nil {
 		return err
 	}
-	for _, t := range j.schema.Types() {
+	for _, t := range v.schema.Types() {
 		affected := len(t.Constraints) > 0 && slices.ContainsFunc(tx.Deletes, func(d FilterDelete) bool { return cmp.Or(d.Filter.ResourceType, t.Name) == t.Name })
-		for k := range j.counts {
+		for k := range v.counts {
 			affected = affected || (k.Type == t.Name && tx.moveOf(k) >= 0)
 		}
 		if affected && err == nil {
-			err = j.typeInParts(ctx, t, partSize, pause)
+			err = v.typeInParts(ctx, t, partSize, pause)
 		}
 	}
-	return cmp.Or(err, j.sweptTargets(ctx, sn), j.conflicts.err())
+	return cmp.Or(err, v.sweptTargets(ctx, sn), v.conflicts.err())
 }
 
 // moveOf returns the index of the first move that rewrites a kind, or -1.
@@ -71,31 +71,31 @@ func (tx *Transaction) moveOf(k Kind) int {
 	return slices.IndexFunc(tx.Moves, func(m Move) bool { return m.Rewrites(k) })
 }
 
-func (j *validator) typeInParts(ctx context.Context, t *schema.Type, partSize int, pause func(context.Context) error) error {
+func (v *validator) typeInParts(ctx context.Context, t *schema.Type, partSize int, pause func(context.Context) error) error {
 	var part []*change
 	flush := func() error {
 		for _, c := range part {
-			if !j.tx.deletes(&c.Relationship) {
-				if err := j.conflicts.add(j.writeTarget(j.tx.Moves[j.tx.moveOf(KindOf(&c.Relationship))], c)); err != nil {
+			if !v.tx.deletes(&c.Relationship) {
+				if err := v.conflicts.add(v.writeTarget(v.tx.Moves[v.tx.moveOf(KindOf(&c.Relationship))], c)); err != nil {
 					return err
 				}
 			}
 		}
-		defer clear(j.byKey)
+		defer clear(v.byKey)
 		part = nil
-		return runSteps(ctx, j.updates, j.settle, j.constraints)
+		return runSteps(ctx, v.updates, v.settle, v.constraints)
 	}
-	independent := len(t.Constraints)+len(j.tx.Deletes) == 0 && len(j.tx.Moves) == 1
+	independent := len(t.Constraints)+len(v.tx.Deletes) == 0 && len(v.tx.Moves) == 1
 	var err error
-	fault := j.matching(&Filter{ResourceType: t.Name}, true, func(r engine.Relationship, value []byte) bool {
-		if err = pause(ctx); err != nil || (!j.tx.deletes(&r) && j.tx.moveOf(KindOf(&r)) < 0) {
+	fault := v.matching(&Filter{ResourceType: t.Name}, true, func(r engine.Relationship, value []byte) bool {
+		if err = pause(ctx); err != nil || (!v.tx.deletes(&r) && v.tx.moveOf(KindOf(&r)) < 0) {
 			return err == nil
 		}
 		// With subjects of the same type, two sources can have one target.
-		if len(part) >= partSize && (part[len(part)-1].Relationship.Resource != r.Resource || (independent && (!j.tx.Moves[0].Subjects || j.tx.Moves[0].Type != t.Name))) {
+		if len(part) >= partSize && (part[len(part)-1].Relationship.Resource != r.Resource || (independent && (!v.tx.Moves[0].Subjects || v.tx.Moves[0].Type != t.Name))) {
 			err = flush()
 		}
-		part = append(part, j.removeSource(r, value))
+		part = append(part, v.removeSource(r, value))
 		return err == nil
 	})
 	if err = cmp.Or(fault, err); err != nil {
@@ -104,23 +104,23 @@ func (j *validator) typeInParts(ctx context.Context, t *schema.Type, partSize in
 	return flush()
 }
 
-func (j *validator) removeSource(r engine.Relationship, value []byte) *change {
+func (v *validator) removeSource(r engine.Relationship, value []byte) *change {
 	c := &change{Change: Change{Op: Delete, Relationship: r, Before: r.Trait}, key: forwardKey(nil, &r), before: bytes.Clone(value), had: true}
-	j.byKey[string(c.key)] = c
+	v.byKey[string(c.key)] = c
 	return c
 }
 
 // sweptTargets finds targets that expired and were removed while their source was stored. Only
 // the retained history has them, and reading it would take too long for Apply.
-func (j *validator) sweptTargets(ctx context.Context, sn *Snapshot) error {
+func (v *validator) sweptTargets(ctx context.Context, sn *Snapshot) error {
 	expires := func(r *schema.Relation) bool {
 		return slices.ContainsFunc(r.Allowed, func(a *schema.Allowed) bool { return a.Expiration })
 	}
-	hadTarget := func(m Move) bool { return j.previous.Relation(m.Type, m.To) != nil }
-	if !slices.ContainsFunc(j.tx.Moves, hadTarget) || !slices.ContainsFunc(j.previous.Relations(), expires) {
+	hadTarget := func(m Move) bool { return v.previous.Relation(m.Type, m.To) != nil }
+	if !slices.ContainsFunc(v.tx.Moves, hadTarget) || !slices.ContainsFunc(v.previous.Relations(), expires) {
 		return nil
 	}
-	for r, err := range j.view.records(sn.db.readers.oldest(), sn.rev) {
+	for r, err := range v.view.records(sn.db.readers.oldest(), sn.rev) {
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
@@ -128,7 +128,7 @@ func (j *validator) sweptTargets(ctx context.Context, sn *Snapshot) error {
 			continue
 		}
 		for c := range r.Changes(AllRelationships) {
-			if err := j.conflicts.add(j.sweptTarget(sn, c.Relationship, r.Revision)); err != nil {
+			if err := v.conflicts.add(v.sweptTarget(sn, c.Relationship, r.Revision)); err != nil {
 				return err
 			}
 		}
@@ -136,15 +136,15 @@ func (j *validator) sweptTargets(ctx context.Context, sn *Snapshot) error {
 	return nil
 }
 
-func (j *validator) sweptTarget(sn *Snapshot, target engine.Relationship, swept Revision) error {
-	for _, alias := range Moves(j.tx.Moves).Aliases(target) {
+func (v *validator) sweptTarget(sn *Snapshot, target engine.Relationship, swept Revision) error {
+	for _, alias := range Moves(v.tx.Moves).Aliases(target) {
 		source, written, stored, err := sn.Written(alias)
 		_, _, renewed, fault := sn.Written(target)
 		if err := cmp.Or(err, fault); err != nil {
 			return err
 		}
-		if stored && written < swept && !renewed && source.Trait.Alive(j.now) && moved(alias, j.tx.Moves) == target.Key() {
-			return j.tx.Moves[j.tx.moveOf(KindOf(&source))].refuse("%s would renew %s, which has expired; delete the first, or write the second again", source, target)
+		if stored && written < swept && !renewed && source.Trait.Alive(v.now) && moved(alias, v.tx.Moves) == target.Key() {
+			return v.tx.Moves[v.tx.moveOf(KindOf(&source))].refuse("%s would renew %s, which has expired; delete the first, or write the second again", source, target)
 		}
 	}
 	return nil

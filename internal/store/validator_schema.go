@@ -61,19 +61,19 @@ func (s *Store) schemaValidator(tx *Transaction) (*validator, *Snapshot, error) 
 
 // constraintsSince checks new constraints that held for everything stored at the
 // revision validated, on what has changed since.
-func (j *validator) constraintsSince(validated Revision, constraints []*schema.Constraint) error {
+func (v *validator) constraintsSince(validated Revision, constraints []*schema.Constraint) error {
 	if len(constraints) == 0 {
 		return nil
 	}
 	moved := &SchemaMovedError{ValidatedAt: validated}
-	_, written, err := j.db.schemas.at(j.record.Previous)
+	_, written, err := v.db.schemas.at(v.record.Previous)
 	if err != nil {
 		return err
 	}
-	if written > validated || validated < j.store.state.floor || validated > j.record.Previous {
+	if written > validated || validated < v.store.state.floor || validated > v.record.Previous {
 		return moved
 	}
-	resources, all, err := j.changedSince(validated, constraints)
+	resources, all, err := v.changedSince(validated, constraints)
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (j *validator) constraintsSince(validated Revision, constraints []*schema.C
 	}
 	refusal := &ConstraintsError{}
 	for _, resource := range resources {
-		if err := j.validateStored(resourcePrefix(nil, resource), ofType(constraints, resource.Type), refusal); err != nil {
+		if err := v.validateStored(resourcePrefix(nil, resource), ofType(constraints, resource.Type), refusal); err != nil {
 			return err
 		}
 	}
@@ -94,7 +94,7 @@ func (j *validator) constraintsSince(validated Revision, constraints []*schema.C
 
 // changedSince returns the resources with one of the constraints that have changed
 // after a revision, in order; all is false if there are too many.
-func (j *validator) changedSince(validated Revision, constraints []*schema.Constraint) (resources []engine.Object, all bool, err error) {
+func (v *validator) changedSince(validated Revision, constraints []*schema.Constraint) (resources []engine.Object, all bool, err error) {
 	n := 0
 	see := func(r *engine.Relationship) {
 		n++
@@ -102,7 +102,7 @@ func (j *validator) changedSince(validated Revision, constraints []*schema.Const
 			resources = append(resources, r.Resource)
 		}
 	}
-	for r, err := range j.view.records(validated, j.record.Previous) {
+	for r, err := range v.view.records(validated, v.record.Previous) {
 		if err != nil {
 			return nil, false, &StorageError{Op: "reading", Err: err} // not a refusal, because other nodes can read it
 		}
@@ -113,7 +113,7 @@ func (j *validator) changedSince(validated Revision, constraints []*schema.Const
 			}
 		}
 	}
-	for _, c := range j.changes {
+	for _, c := range v.changes {
 		see(&c.Relationship)
 	}
 	slices.SortFunc(resources, func(a, b engine.Object) int { return strings.Compare(a.String(), b.String()) })
