@@ -2,7 +2,8 @@
 // which of them are revocations.
 //
 // entry.go defines the file in which a restore lists them, rules.go tells a revocation from a grant,
-// tally.go counts them, and net.go finds the state to which they lead.
+// tally.go counts them, commands.go groups them, selection.go finds those of a mistake, and net.go
+// finds the state to which the others lead.
 package discarded
 
 import (
@@ -72,14 +73,6 @@ type Entry struct {
 	Time  time.Time `json:"time,omitzero"`
 	Actor string    `json:"actor,omitempty"`
 	attribution.Claim
-}
-
-// Command returns the first revision of the command that made the change.
-func (e *Entry) Command() uint64 {
-	if e.PartOf != 0 {
-		return e.PartOf
-	}
-	return e.Revision
 }
 
 // Validate checks all but the relationship itself, whose rules depend on the store.

@@ -2,13 +2,10 @@ package discarded
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/pemba-authz/pemba/internal/lib/humanize"
-	"github.com/pemba-authz/pemba/internal/protocol/attribution"
 )
 
 // Counts are numbers of entries.
@@ -41,49 +38,43 @@ func (c Counts) Text(always ...Kind) string {
 	return strings.Join(parts, ", ")
 }
 
-// Command is a write that may have revoked relationships, in one or more revisions.
-type Command struct {
-	Revision uint64 // its first
-	Time     time.Time
-	Actor    string
-	Claim    attribution.Claim
-	Counts   Counts
-
-	total int
+// revoking returns the number of entries that may revoke.
+func (c Counts) revoking() (total int) {
+	for kind, n := range c {
+		if kind.MayRevoke() {
+			total += n
+		}
+	}
+	return total
 }
 
 // Tally counts entries. The zero value is empty.
 type Tally struct {
-	Counts   Counts
-	commands map[uint64]*Command
+	Counts Counts
+	parts  []*part
 }
 
-// Add counts an entry.
+// Add takes the entries in the order of their revisions.
 func (t *Tally) Add(e *Entry) {
 	if t.Counts == nil {
 		t.Counts = Counts{}
-		t.commands = map[uint64]*Command{}
 	}
 	t.Counts[e.Kind]++
-	if !e.Kind.MayRevoke() {
+	if e.Kind == Gap { // it is no change, and has the revision of none
 		return
 	}
-	c := t.commands[e.Command()]
-	if c == nil {
-		c = &Command{Revision: e.Command(), Time: e.Time, Actor: e.Actor, Claim: e.Claim, Counts: Counts{}}
-		t.commands[c.Revision] = c
+	if len(t.parts) == 0 || t.parts[len(t.parts)-1].revision != e.Revision {
+		t.parts = append(t.parts, &part{author: author{e.Actor, e.Claim}, revision: e.Revision, partOf: e.PartOf, time: e.Time, counts: Counts{}})
 	}
-	c.Counts[e.Kind]++
-	c.total++
+	t.parts[len(t.parts)-1].add(e)
 }
 
-// Largest returns up to n commands, oldest first, and the number of the others. A mistake is
-// usually among them.
+// Largest returns up to n commands that may have revoked relationships, oldest first, and the number
+// of the others. A mistake is usually among them.
 func (t *Tally) Largest(n int) (largest []*Command, others int) {
-	all := slices.SortedFunc(maps.Values(t.commands), func(a, b *Command) int {
-		return cmp.Or(cmp.Compare(b.total, a.total), cmp.Compare(a.Revision, b.Revision))
-	})
+	all := slices.DeleteFunc(group(t.parts), func(c *Command) bool { return c.Counts.revoking() == 0 })
+	slices.SortStableFunc(all, func(a, b *Command) int { return cmp.Compare(b.Counts.revoking(), a.Counts.revoking()) })
 	largest = all[:min(n, len(all))]
-	slices.SortFunc(largest, func(a, b *Command) int { return cmp.Compare(a.Revision, b.Revision) })
+	slices.SortFunc(largest, func(a, b *Command) int { return cmp.Compare(a.First, b.First) })
 	return largest, len(all) - len(largest)
 }

@@ -29,7 +29,12 @@ type describer struct {
 
 	last       store.Revision
 	schemaText string            // as of last
-	unfinished map[string]uint64 // by actor, the first revision of a command with more parts
+	unfinished map[author]uint64 // the first revision of a command with more parts
+}
+
+type author struct {
+	actor string
+	claim attribution.Claim
 }
 
 func newDescriber(ctx context.Context, target *store.Snapshot, emit func(*discarded.Entry) error) (*describer, error) {
@@ -42,7 +47,7 @@ func newDescriber(ctx context.Context, target *store.Snapshot, emit func(*discar
 	d := &describer{
 		target: target, emit: emit, last: target.Revision(), schemaText: s.Source(),
 		rules:   map[*openfga.Archived]*discarded.Rules{nil: discarded.NewRules(s)},
-		deleted: map[*openfga.Archived]bool{}, unfinished: map[string]uint64{},
+		deleted: map[*openfga.Archived]bool{}, unfinished: map[author]uint64{},
 	}
 	d.stores, err = openfga.ReadArchivedStores(ctx, target)
 	return d, err
@@ -108,20 +113,21 @@ func (d *describer) describe(ctx context.Context, delta *store.Delta) error {
 	return err
 }
 
-// partOf finds the command of a transaction by its actor, because a backup has no IDs of labels.
-// The parts of a delete by filter have no label, so each counts as a command.
+// partOf finds the command of a transaction by its author, because a backup has no IDs of labels.
+// The parts of a delete by filter have no label at all, so package discarded presumes them.
 func (d *describer) partOf(delta *store.Delta) (first uint64) {
 	if !delta.Labeled {
 		return 0
 	}
+	by := author{delta.Actor, attribution.FromMetadata(delta.Metadata)}
 	if !delta.Label.First {
-		first = d.unfinished[delta.Actor]
+		first = d.unfinished[by]
 	}
 	switch {
 	case delta.Label.More && first == 0:
-		d.unfinished[delta.Actor] = uint64(delta.Revision)
+		d.unfinished[by] = uint64(delta.Revision)
 	case !delta.Label.More && first != 0:
-		delete(d.unfinished, delta.Actor)
+		delete(d.unfinished, by)
 	}
 	return first
 }

@@ -13,7 +13,7 @@ import (
 	pembav1 "github.com/pemba-authz/pemba/server/api/pemba/v1"
 )
 
-// shownLeavers is the number of possible leavers that an error names. JSON has all that the server lists.
+// shownLeavers is the number of possible leavers that a message names. The JSON of an undo has all that the server lists.
 const shownLeavers = 20
 
 // noteRevocations warns of ineffective exclusions and of overlapping undos.

@@ -29,7 +29,7 @@ const (
 // RepeatRevocationsCommand is "pemba backup repeat-revocations".
 func RepeatRevocationsCommand(a *cli.App) *cobra.Command {
 	r := &repetition{app: a}
-	var except []string
+	var except, repeat []string
 	c := &cobra.Command{
 		Use:   "repeat-revocations FILE",
 		Short: "Repeat the revocations that a restore has discarded",
@@ -37,8 +37,9 @@ func RepeatRevocationsCommand(a *cli.App) *cobra.Command {
 narrowed grants, in the main schema and in all stores. It gives nobody access. Only the last change
 of a relationship counts, so a grant that was deleted and written again stays.
 
-Name the mistake that the restore was meant to undo with --except, or it is repeated too. If it
-took several revisions, pass their range, and check with --dry-run that none of them remains.
+Name the mistake that the restore was meant to undo with --except, or it is repeated too. Pass its
+revision or range as the restore or --dry-run prints it: the changes of others in between are then
+repeated. Any other range leaves out all that it has, and is refused if it divides a command.
 
 It writes what it can, and exits with 6 if it lists anything as "left", such as an action in the
 Customer Portal, or a change that both revokes and grants. It can be run again, but would then also
@@ -47,7 +48,10 @@ revoke what you have granted anew since the restore.`,
 			"  pemba backup repeat-revocations data/discarded.jsonl --data-dir data --except 4712 --yes",
 		Args: cli.ExactArgs(1, "FILE"),
 		RunE: func(c *cobra.Command, args []string) (err error) {
-			if r.except, err = parseExceptions(except); err != nil {
+			if r.except, err = parseRanges("--except", except); err != nil {
+				return err
+			}
+			if r.repeat, err = parseRanges("--repeat", repeat); err != nil {
 				return err
 			}
 			return a.WithClient(c.Context(), func(cl *cli.Client) error {
@@ -57,6 +61,7 @@ revoke what you have granted anew since the restore.`,
 		},
 	}
 	c.Flags().StringSliceVar(&except, "except", nil, "leave out the changes of this `REVISION`, or of a range such as 4712..4720 (repeatable)")
+	c.Flags().StringSliceVar(&repeat, "repeat", nil, "repeat this `REVISION` or range although --except has it, or the rest of its command (repeatable)")
 	c.Flags().BoolVar(&r.dryRun, "dry-run", false, "list what would be written, and write nothing")
 	c.Flags().BoolVar(&r.yes, "yes", false, "write without confirmation")
 	c.Flags().BoolVar(&r.allowGain, "allow-gain", false, "also repeat the changes that both revoke and grant, or whose effect is not known")
@@ -67,10 +72,11 @@ revoke what you have granted anew since the restore.`,
 type repetition struct {
 	app                    *cli.App
 	client                 *cli.Client
-	except                 []*exception
+	except, repeat         []discarded.Range
 	dryRun, yes, allowGain bool
 
 	plans             map[string]*revocationPlan // by the id of the store; "" is the main schema
+	omissions         discarded.Omissions
 	included, omitted discarded.Tally
 	events            []revocationJSON
 }
@@ -104,7 +110,14 @@ func NoteRevokingCommands(a *cli.App, t *discarded.Tally) {
 	largest, others := t.Largest(shownCommands)
 	for _, c := range largest {
 		origin := strings.TrimSpace(timeparse.Format(c.Time) + " " + cli.By(c.Actor, c.Claim))
-		a.Note("  revision %d at %s: %s", c.Revision, origin, c.Counts.Text())
+		switch {
+		case c.Presumed:
+			a.Note("  revisions %s at %s: %s in %d parts that look like one delete by filter", c.Range, origin, c.Counts.Text(), c.Revisions())
+		case c.Revisions() > 1:
+			a.Note("  revisions %s at %s: %s in %d parts", c.Range, origin, c.Counts.Text(), c.Revisions())
+		default:
+			a.Note("  revision %s at %s: %s", c.Range, origin, c.Counts.Text())
+		}
 	}
 	if others > 0 {
 		a.Note("  and %s", humanize.Count(others, "smaller change"))
@@ -151,6 +164,10 @@ func (r *repetition) noteSelection(plans []*revocationPlan) {
 		r.app.Note("--except leaves out %s", text)
 		NoteRevokingCommands(r.app, &r.omitted)
 	}
+	for _, c := range r.omissions.Presumed {
+		r.app.Note("warning: the backup does not say where the delete of %s ends; if %s is a real revocation, add --repeat %d",
+			c.Range, cli.OneLine(c.End()), c.Last)
+	}
 	if text := r.included.Counts.Text(); text != "" {
 		r.app.Note("to be repeated, unless superseded or already in effect: %s", text)
 		NoteRevokingCommands(r.app, &r.included)
@@ -158,9 +175,16 @@ func (r *repetition) noteSelection(plans []*revocationPlan) {
 	for _, p := range plans {
 		if leavers := p.net.Leavers(); len(leavers) > 0 {
 			r.app.Note("warning: these lost grants after the mistake, but keep those that the mistake had deleted: %s; if one has left, run `pemba relationship delete-object SUBJECT%s`",
-				cli.OneLine(strings.Join(leavers, ", ")), p.storeFlag())
+				cli.OneLine(someLeavers(leavers)), p.storeFlag())
 		}
 	}
+}
+
+func someLeavers(all []string) string {
+	if len(all) <= shownLeavers {
+		return strings.Join(all, ", ")
+	}
+	return fmt.Sprintf("%s and %d more (each is the subject of a later delete in the file)", strings.Join(all[:shownLeavers], ", "), len(all)-shownLeavers)
 }
 
 func (r *repetition) confirm(ctx context.Context, plans []*revocationPlan) error {

@@ -1,61 +1,62 @@
 package relationshipcmd
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json/v2"
+	"errors"
 	"fmt"
-	"strconv"
-	"strings"
+	"io"
 
 	"github.com/pemba-authz/pemba/internal/change/discarded"
 	"github.com/pemba-authz/pemba/internal/cli"
 )
 
-// exception is a value of --except.
-type exception struct {
-	text        string
-	first, last uint64
-	used        bool
-}
-
-// parseExceptions takes only numbers, because the server no longer has these revisions.
-func parseExceptions(texts []string) (all []*exception, _ error) {
+func parseRanges(flag string, texts []string) (all []discarded.Range, _ error) {
 	for _, text := range texts {
-		from, to, isRange := strings.Cut(strings.TrimSpace(text), "..")
-		if !isRange {
-			to = from
+		r, ok := discarded.ParseRange(text)
+		if !ok {
+			return nil, cli.Usagef("%s %q: specify a revision such as 4712, or a range such as 4712..4720", flag, text)
 		}
-		first, badFirst := strconv.ParseUint(from, 10, 64)
-		last, badLast := strconv.ParseUint(to, 10, 64)
-		if badFirst != nil || badLast != nil || first > last {
-			return nil, cli.Usagef("--except %q: specify a revision such as 4712, or a range such as 4712..4720", text)
-		}
-		all = append(all, &exception{text: text, first: first, last: last})
+		all = append(all, r)
 	}
 	return all, nil
 }
 
-func (x *exception) has(revision uint64) bool { return x.first <= revision && revision <= x.last }
-
-func (r *repetition) excepts(e *discarded.Entry) (found bool) {
-	for _, x := range r.except {
-		if x.has(e.Revision) || x.has(e.Command()) {
-			x.used = true
-			found = true
-		}
-	}
-	return found
-}
-
-// read checks the whole list before anything is written.
+// read checks the whole list before anything is written. It reads it twice, because only the later
+// lines tell where a command ends.
 func (r *repetition) read(ctx context.Context, name string) error {
-	in, _, err := r.app.OpenInput(name)
+	in, size, err := r.app.OpenInput(name)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = in.Close() }() // it was only read
+	list, isFile := in.(io.ReaderAt)
+	if !isFile || size < 0 {
+		piped, err := io.ReadAll(in)
+		if err != nil {
+			return err
+		}
+		list = bytes.NewReader(piped)
+		size = int64(len(piped))
+	}
+	var all discarded.Tally
+	err = eachEntry(name, io.NewSectionReader(list, 0, size), func(e *discarded.Entry) error {
+		all.Add(e)
+		return ctx.Err()
+	})
+	if err != nil {
+		return err
+	}
+	if r.omissions, err = all.Omit(r.except, r.repeat); err != nil {
+		return cli.Usagef("%v", err)
+	}
 	r.plans = map[string]*revocationPlan{}
+	return eachEntry(name, io.NewSectionReader(list, 0, size), func(e *discarded.Entry) error { return r.add(ctx, e) })
+}
+
+func eachEntry(name string, in io.Reader, visit func(*discarded.Entry) error) error {
 	previous := uint64(0)
 	for line, err := range cli.ReadLines(in) {
 		if err != nil {
@@ -64,18 +65,13 @@ func (r *repetition) read(ctx context.Context, name string) error {
 		e, err := parseEntry(line.Text, previous)
 		if err == nil {
 			previous = e.Revision
-			err = r.add(ctx, e)
+			err = visit(e)
 		}
-		if cli.Is[*cli.ServerError](err) {
+		if cli.Is[*cli.ServerError](err) || errors.Is(err, context.Canceled) {
 			return err
 		}
 		if err != nil {
 			return cli.Refusedf("%s: %w; nothing was written", cli.DisplayName(name), line.Fault(err))
-		}
-	}
-	for _, x := range r.except {
-		if !x.used { // a mistyped number would repeat the mistake
-			return cli.Usagef("--except %s: %s has no change with that revision; --dry-run without --except lists the largest", x.text, cli.DisplayName(name))
 		}
 	}
 	return nil
@@ -106,7 +102,7 @@ var eventAdvice = map[discarded.Kind]string{
 }
 
 func (r *repetition) add(ctx context.Context, e *discarded.Entry) error {
-	omitted := r.excepts(e)
+	omitted := r.omissions.Revisions[e.Revision]
 	if omitted {
 		r.omitted.Add(e)
 	}
