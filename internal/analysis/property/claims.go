@@ -72,7 +72,7 @@ func (m *Model) resolve(source *schema.Statement) (*resolved, *fault) {
 		}
 		r.exceptions = append(r.exceptions, e)
 	}
-	gaps := m.addClaims(r, types)
+	gaps := m.addClaims(r, types, source.Type == "")
 	switch {
 	case gaps != nil && source.Type != "":
 		faults = append(faults, faultsOf(gaps)...)
@@ -111,14 +111,18 @@ func checkAtMostOne(s *statement) *fault {
 }
 
 // addClaims adds those for which a type has all names, and returns the others.
-func (m *Model) addClaims(r *resolved, types []*schema.Type) (gaps []gap) {
+func (m *Model) addClaims(r *resolved, types []*schema.Type, isGeneral bool) (gaps []gap) {
 	for _, t := range types {
 		for _, match := range matchesOf(r.statement, t) {
 			if slices.ContainsFunc(r.exceptions, func(e exception) bool { return e.covers(m.typeName(t), match) }) {
 				continue
 			}
 			c := claim{t, match}
-			if faults := m.checkClaim(r.statement, c); faults != nil {
+			faults := m.checkClaim(r.statement, c)
+			if faults == nil && isGeneral {
+				faults = m.checkRepetitions(r.statement, t)
+			}
+			if faults != nil {
 				gaps = append(gaps, gap{c, faults})
 			} else {
 				r.claims = append(r.claims, c)

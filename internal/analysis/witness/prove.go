@@ -195,7 +195,7 @@ func (p *Prover) doubt(ctx context.Context, claim Claim, subjectType string, giv
 	case result == impossible:
 		return ""
 	case result == possible:
-		return "it may fail if relationships form a cycle, or break a constraint that proofs do not use"
+		return "it may fail through a caveat, or if relationships form a cycle or break a constraint that proofs do not use"
 	case p.steps <= 0:
 		return fmt.Sprintf("the properties of the schema need more than %d steps together", p.budget)
 	}
