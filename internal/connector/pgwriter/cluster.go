@@ -67,10 +67,12 @@ func (c *Conn) readRecords(ctx context.Context, tx pgx.Tx) (r records, err error
 	return r, nil
 }
 
-// admit fails if the database serves another cluster. A copy is free for any cluster, unless it has a writer.
+// admit fails if the database serves another cluster. A copy is free for any cluster, unless it has a
+// writer. The lease in a dump is that of the original's writer, so there the process waits for its end.
 func (r *records) admit(who Claimant, hasWriter bool) error {
 	err := who.Admit(cmp.Or(r.stored.Cluster, who.Presumed))
-	if err != nil && r.copied && !hasWriter {
+	isDump := r.stored.Objects != r.own.Objects
+	if err != nil && r.copied && (isDump || !hasWriter) {
 		return who.CopyRefusal
 	}
 	return err
