@@ -36,7 +36,7 @@ func (s *Backend) checkAssertions(ctx context.Context, v *ReadView, p SchemaPlan
 		named += fmt.Sprintf("\n  and %d more", rest)
 	}
 	return reason.BreaksAssertions.Errorf(codes.FailedPrecondition, "the schema was not written, because it would break %s:\n  %s\n"+
-		"if that is intended, first update the set with `pemba assertion save`, or run `pemba schema write --force` (WriteSchemaText with skip_assertions)",
+		"if that is intended, first update the set with `pemba assertion save`, or run `pemba schema write --force` of 0.13.0 or later (WriteSchemaText with skip_assertions)",
 		humanize.Count(len(broken), "stored assertion"), named)
 }
 

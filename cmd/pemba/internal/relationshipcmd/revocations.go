@@ -174,8 +174,8 @@ func (r *repetition) noteSelection(plans []*revocationPlan) {
 	}
 	for _, p := range plans {
 		if leavers := p.net.Leavers(); len(leavers) > 0 {
-			r.app.Note("warning: these lost grants after the mistake, but keep those that the mistake had deleted: %s; if one has left, run `pemba relationship delete-object SUBJECT%s`",
-				cli.OneLine(someLeavers(leavers)), p.storeFlag())
+			r.app.Note("warning: these lost grants after the mistake, but keep those that the mistake had deleted: %s; if one has left, run `pemba relationship delete-object %s`",
+				cli.OneLine(someLeavers(leavers)), strings.TrimSpace("SUBJECT"+p.storeFlag()+" "+r.app.TargetFlags()))
 		}
 	}
 }
